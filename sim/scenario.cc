@@ -603,9 +603,8 @@ std::string Describe(const ScenarioOptions& options) {
       options.with_lister ? "; a client lists all keys" : "",
       options.with_follower ? "; a client reads all changes" : "",
       options.updates > 0 ? "; clients count" : "",
-      options.workload.max_written_bytes == UINT64_MAX
-          ? "; the log is cleaned"
-          : "",
+      options.workload.max_written_bytes == UINT64_MAX ? "; the log is cleaned"
+                                                       : "",
       options.fills_pools ? "; live data fills the pools" : "",
       c.evicts ? "; old keys are evicted" : "", "; faults:");
   for (size_t i = 0; i < kFaultKinds; ++i) {
