@@ -39,7 +39,11 @@ constexpr uint64_t kMarkedGroupBytes = 64 << 10;
 // Cleaning begins when only this part of the slots is free. Each slot that
 // stays free makes the others fuller, and fuller slots cost more to clean.
 constexpr uint32_t kLowWaterPart = 40;
-constexpr uint64_t kRecordsAhead = 6;
+// Index lines are fetched for so many records ahead, and headers for twice as
+// many. Longer records count as kMostBytesAhead together: short ones may
+// follow.
+constexpr uint64_t kRecordsAhead = 8;
+constexpr uint64_t kMostBytesAhead = 16 << 10;
 // Emptying a fuller slot wins nothing.
 constexpr double kMostLive = 0.97;
 // Dead records are marked once tombstones that cannot go take up this part of
@@ -232,6 +236,23 @@ bool Cleaner::ChooseVictim() {
   return true;
 }
 
+void Cleaner::FetchAhead(Scan* scan, uint64_t until) const {
+  bool damaged = false;  // ReadGroup reports it
+  while (scan->fetched < until) {
+    const RecordHeader* record =
+        state_->settled.RecordAt(scan->slot, scan->fetched, &damaged);
+    if (record == nullptr) return;
+    const uint64_t bytes = logstore::RecordBytes(*record);
+    scan->fetched += bytes;
+    // Many records have the same length, so this is the one after the next few.
+    // Most keys end in the second line.
+    PrefetchForRead(
+        reinterpret_cast<const std::byte*>(record) + kRecordsAhead * bytes,
+        128);
+    state_->index.Prefetch(logstore::KeyHashOf(*record));
+  }
+}
+
 std::span<const Cleaner::Entry> Cleaner::ReadGroup(Scan* scan,
                                                    uint64_t most_bytes) {
   size_t count = 0;
@@ -244,14 +265,9 @@ std::span<const Cleaner::Entry> Cleaner::ReadGroup(Scan* scan,
     const uint64_t bytes = logstore::RecordBytes(*record);
     if (count > 0 && scan->offset + bytes - begin > most_bytes) break;
     scan->offset += bytes;
-    // Many records have the same length, so this is the one after the next few.
-    const auto* ahead =
-        reinterpret_cast<const std::byte*>(record) + kRecordsAhead * bytes;
-    Prefetch(ahead);
-    Prefetch(ahead + sizeof(RecordHeader));
-    const uint64_t hash = logstore::KeyHashOf(*record);
-    state_->index.Prefetch(hash);
-    group_[count++] = {record, hash};
+    FetchAhead(scan,
+               scan->offset + std::min(kRecordsAhead * bytes, kMostBytesAhead));
+    group_[count++] = {record, logstore::KeyHashOf(*record)};
   }
   if (damaged) damage_ = Lsn(scan->slot.newest);
   return std::span(group_).first(count);
@@ -271,17 +287,25 @@ void Cleaner::Gather(uint64_t most_bytes,
     }
     // Records that were moved before the slots ran out are not live here any
     // more.
-    if (!std::all_of(group.begin(), group.end(),
-                     [this](const Entry& entry) { return GatherOne(entry); })) {
-      break;
-    }
+    if (!GatherGroup(group)) break;
     victim_ = next;
   }
   if (!Planted(PlantedBug::kCopiesNotPublished)) state_->settled.Publish();
 }
 
-bool Cleaner::GatherOne(const Entry& entry) {
-  if (!IsLive(entry)) return true;
+// The value of a live record is fetched while the record before it is copied.
+bool Cleaner::GatherGroup(std::span<const Entry> group) {
+  const Entry* fetched = nullptr;
+  for (const Entry& entry : group) {
+    if (!IsLive(entry)) continue;
+    PrefetchForRead(entry.record, logstore::RecordBytes(*entry.record));
+    if (fetched != nullptr && !GatherLive(*fetched)) return false;
+    fetched = &entry;
+  }
+  return fetched == nullptr || GatherLive(*fetched);
+}
+
+bool Cleaner::GatherLive(const Entry& entry) {
   const RecordHeader& record = *entry.record;
   state_->expired_keys.Retire(record);
   if (logstore::IsTombstone(record) && MayDrop(entry)) {

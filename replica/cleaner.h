@@ -132,7 +132,8 @@ class Cleaner {
   struct Scan {
     logstore::SettledLog::Slot slot;
     uint64_t offset = 0;
-    Lsn since;  // applied when it began
+    uint64_t fetched = 0;  // FetchAhead has seen the records below this offset
+    Lsn since;             // applied when it began
   };
   struct Retired {
     uint32_t slot;
@@ -169,14 +170,17 @@ class Cleaner {
   uint64_t StuckTombstones() const;
   bool ChooseVictim();
   bool ChooseToMark();
-  // Reads up to kGroup records from `scan` on and starts fetching what their
-  // look-ups need. The group ends before the record that makes it longer than
-  // `most_bytes`, but has one at least. Empty at the end of the slot, or where
-  // it is damaged.
+  // Starts fetching the index lines of the records below the offset `until`.
+  void FetchAhead(Scan* scan, uint64_t until) const;
+  // Reads up to kGroup records from `scan` on. The group ends before the record
+  // that makes it longer than `most_bytes`, but has one at least. Empty at the
+  // end of the slot, or where it is damaged.
   std::span<const Entry> ReadGroup(Scan* scan, uint64_t most_bytes);
   // Copies live records until `most_bytes` have been copied.
   void Gather(uint64_t most_bytes, absl::FunctionRef<void()> save_committed);
-  bool GatherOne(const Entry& entry);
+  // Both return false if no slot is free, or if a record is damaged.
+  bool GatherGroup(std::span<const Entry> group);
+  bool GatherLive(const Entry& entry);
   // Copies the record; nullptr if no slot is free. Copies only the
   // tombstone of an expired record.
   const logstore::RecordHeader* CopyOf(const logstore::RecordHeader& record,
