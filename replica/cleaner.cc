@@ -29,9 +29,10 @@ constexpr int64_t kGraceNs = 10'000'000;
 constexpr int64_t kReadersNs = 50'000'000;
 // Clients come and go while nothing is written.
 constexpr int64_t kSpareNs = 100'000'000;
-// Bytes copied in one turn. They double with each slot that is short, up to
-// 64 KiB.
-constexpr uint64_t kLeastPerTurn = 4 << 10;
+// Bounds of the bytes copied in one turn. They double with each slot that is
+// short, up to 64 KiB.
+constexpr uint64_t kLeastPace = 512;
+constexpr uint64_t kMostPace = 4 << 10;
 constexpr uint32_t kMostDoublings = 4;
 // Dead records are read much faster than live ones are copied.
 constexpr int kGroupsPerTurn = 32;
@@ -178,9 +179,19 @@ bool Cleaner::Clean(absl::FunctionRef<void()> save_committed) {
       retired_.empty() || (state_->pool->free_slots(state_->shard) > 0 &&
                            (HasRoomForNotes() || !NextFloor()));
   if (!victim_ && (!may_begin || !ChooseVictim())) return false;
-  const uint32_t short_of = LowWater() - std::min(LowWater(), FreeSlots());
-  Gather(kLeastPerTurn << std::min(short_of, kMostDoublings), save_committed);
+  Gather(Pace(), save_committed);
   return true;
+}
+
+// A write waits for a few turns of the cleaner. So turns are short while writes
+// come alone, and long, which costs less per byte, while they come in batches.
+uint64_t Cleaner::Pace() {
+  const Lsn end = state_->backup_log.announced();
+  if (end > paced_at_) batch_bytes_ = end - paced_at_;
+  paced_at_ = end;
+  const uint32_t short_of = LowWater() - std::min(LowWater(), FreeSlots());
+  return std::clamp(batch_bytes_ / 2, kLeastPace, kMostPace)
+         << std::min(short_of, kMostDoublings);
 }
 
 // ---------------------------------------------------------------- gathering

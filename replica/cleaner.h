@@ -148,6 +148,8 @@ class Cleaner {
 
   // Marks or gathers a little, if there is anything to gain.
   bool Clean(absl::FunctionRef<void()> save_committed);
+  // Returns the bytes to copy in this turn.
+  uint64_t Pace();
 
   uint32_t FreeSlots() const;
   uint32_t LowWater() const;
@@ -210,6 +212,8 @@ class Cleaner {
   // When the log was told last how many slots to leave: segment and time.
   uint64_t spared_at_ = 0;
   int64_t spared_at_ns_ = 0;
+  Lsn paced_at_;              // the log's end at the last turn that gathered
+  uint64_t batch_bytes_ = 0;  // its last growth from one such turn to the next
   std::optional<Scan> victim_;
   Lsn clean_since_;  // of all slots but the victim
   std::optional<Scan> marking_;
