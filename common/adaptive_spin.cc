@@ -13,6 +13,11 @@ constexpr int64_t kSwitchNs = 1'500;
 constexpr int64_t kKeepNs = 3'000;
 // Those who share hand the processor on sooner, nearly always.
 constexpr int64_t kTimeSliceNs = 2'000'000;
+// Background work keeps the processor for so long: shortly while the next
+// request is expected, because its sender may be waiting for this processor.
+// Otherwise offers are rare, so that few requests of others are delayed.
+constexpr int64_t kShortStretchNs = 5'000;
+constexpr int64_t kLongStretchNs = kTimeSliceNs / 4;
 constexpr int kStreak = 3;
 constexpr int64_t kStreakNs = 10'000'000;  // from one of a streak to the next
 constexpr int64_t kNoOfferNs = 100'000'000;
@@ -30,9 +35,24 @@ void AdaptiveSpin::OnWork(int64_t now_ns) {
   if (slept_) Adapt(now_ns - idle_since_ns_);
   slept_ = false;
   idle_ = false;
+  worked_ns_ = now_ns;
+  background_since_ns_.reset();
+}
+
+bool AdaptiveSpin::OnBackgroundWork(int64_t now_ns) {
+  if (!background_since_ns_) background_since_ns_ = now_ns;
+  const int64_t stretch_ns =
+      now_ns - worked_ns_ < window_ns_ ? kShortStretchNs : kLongStretchNs;
+  if (now_ns - *background_since_ns_ < stretch_ns ||
+      now_ns < no_offer_until_ns_)
+    return false;
+  background_since_ns_.reset();
+  Offer(now_ns);
+  return true;
 }
 
 bool AdaptiveSpin::KeepLooking(int64_t now_ns) {
+  background_since_ns_.reset();
   if (!idle_) {
     idle_ = true;
     idle_since_ns_ = now_ns;

@@ -15,11 +15,16 @@
 // processor for whole time slices again and again, offering it costs far more
 // than waking up does, so for a while the thread sleeps at once.
 //
+// Work that nobody waits for, such as cleaning, is interrupted by offers, too.
+// Otherwise it would take whole time slices, and the others would stop
+// offering.
+//
 // Thread-safety: none.
 #ifndef WHALE_COMMON_ADAPTIVE_SPIN_H_
 #define WHALE_COMMON_ADAPTIVE_SPIN_H_
 
 #include <cstdint>
+#include <optional>
 
 #include "common/clock.h"
 
@@ -35,6 +40,9 @@ class AdaptiveSpin {
 
   // There was work that somebody waited for: an idle time is over.
   void OnWork(int64_t now_ns);
+  // There was only work that nobody waited for. Returns true if the processor
+  // was offered, so that some time has passed.
+  bool OnBackgroundWork(int64_t now_ns);
   // There was none. True: look again (some time has passed); false: sleep now,
   // and say so.
   bool KeepLooking(int64_t now_ns);
@@ -50,6 +58,8 @@ class AdaptiveSpin {
   Clock* const clock_;
   const int64_t most_ns_;
   int64_t window_ns_;
+  int64_t worked_ns_ = 0;                       // the last OnWork
+  std::optional<int64_t> background_since_ns_;  // without a break
   int64_t idle_since_ns_ = 0;
   int64_t no_offer_until_ns_ = 0;
   int64_t lost_slice_ns_ = 0;  // the last time

@@ -90,6 +90,48 @@ TEST(AdaptiveSpin, AFewTimeSlicesLostNowAndThenAreNoReason) {
   }
 }
 
+// Works in the background, in turns of a microsecond. An offer of the processor
+// lasts `away_ns`. Returns the number of offers.
+int WorkInBackground(AdaptiveSpin* spin, TestClock* clock, int turns,
+                     int64_t away_ns = 0) {
+  int offers = 0;
+  for (int turn = 0; turn < turns; ++turn) {
+    const int64_t now_ns = clock->now_ns + 1000;
+    clock->now_ns = now_ns + away_ns;
+    if (spin->OnBackgroundWork(now_ns)) {
+      ++offers;
+    } else {
+      clock->now_ns = now_ns;
+    }
+  }
+  return offers;
+}
+
+TEST(AdaptiveSpin, BackgroundWorkTakesNoWholeTimeSlice) {
+  TestClock clock;
+  clock.now_ns = kMs;
+  AdaptiveSpin spin(&clock, AdaptiveSpin::kMostNs);
+  EXPECT_EQ(WorkInBackground(&spin, &clock, 400), 0);
+  spin.KeepLooking(clock.now_ns);
+  EXPECT_EQ(WorkInBackground(&spin, &clock, 400), 0);
+  EXPECT_EQ(WorkInBackground(&spin, &clock, 2000), 4);
+}
+
+TEST(AdaptiveSpin, BackgroundWorkOffersSoonAfterARequest) {
+  TestClock clock;
+  clock.now_ns = kMs;
+  AdaptiveSpin spin(&clock, AdaptiveSpin::kMostNs);
+  spin.OnWork(clock.now_ns);
+  EXPECT_EQ(WorkInBackground(&spin, &clock, 10), 1);
+}
+
+TEST(AdaptiveSpin, BackgroundWorkStopsOfferingWhereOffersTakeLong) {
+  TestClock clock;
+  clock.now_ns = 100 * kMs;
+  AdaptiveSpin spin(&clock, AdaptiveSpin::kMostNs);
+  EXPECT_EQ(WorkInBackground(&spin, &clock, 50'000, 3 * kMs), 3);
+}
+
 TEST(AdaptiveSpin, ZeroNeverLooks) {
   TestClock clock;
   AdaptiveSpin spin(&clock, 0);

@@ -26,11 +26,13 @@ std::string WorkerLoop::Run(node::Server* server) {
     const int64_t now_ns = clock_->NowNs();
     turns_.OnTurn(begin_ns, now_ns, worked);
     begin_ns = now_ns;
-    if (worked) {
-      if (server->urgent()) spin_.OnWork(now_ns);
+    if (worked && server->urgent()) {
+      spin_.OnWork(now_ns);
       continue;
     }
-    if (!spin_.KeepLooking(now_ns)) {
+    if (worked) {
+      if (!spin_.OnBackgroundWork(now_ns)) continue;
+    } else if (!spin_.KeepLooking(now_ns)) {
       spin_.OnSleep();
       fabric_->Wait(server->NextDeadlineNs());
     }
