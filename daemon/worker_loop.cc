@@ -18,6 +18,7 @@ WorkerLoop::WorkerLoop(fabric::Fabric* fabric, Clock* clock,
 
 std::string WorkerLoop::Run(node::Server* server) {
   int64_t begin_ns = clock_->NowNs();
+  uint64_t served = 0;
   while (!stop_.load(std::memory_order_relaxed)) {
     TakeDirectives(server);
     snapshots_.PublishIfWanted(*server, turns_.summary());
@@ -26,6 +27,10 @@ std::string WorkerLoop::Run(node::Server* server) {
     const int64_t now_ns = clock_->NowNs();
     turns_.OnTurn(begin_ns, now_ns, worked);
     begin_ns = now_ns;
+    if (const uint64_t count = fabric_->served(); count != served) {
+      served = count;
+      spin_.OnWork(now_ns);
+    }
     if (worked && server->urgent()) {
       spin_.OnWork(now_ns);
       continue;

@@ -224,6 +224,10 @@ class Fabric {
   // How long to hold back news for which nobody waits, so that they travel with
   // other work. Long where each message costs system calls at both ends.
   virtual int64_t news_delay_ns() const { return 100'000; }
+  // Grows whenever Poll or Wait answers one-sided requests of a peer. The peer
+  // waits for this thread then, although no event says so. Stays 0 where such
+  // requests need no processor here.
+  virtual uint64_t served() const { return 0; }
 
   // --- Memory ---
   // Errors: kInvalidArgument (empty, no descriptor where one is needed),
@@ -293,7 +297,7 @@ class Fabric {
   virtual size_t Poll(std::span<Event> events) = 0;
   // Sleeps until Poll would find something, Wake is called, or the time on
   // CLOCK_BOOTTIME reaches `deadline_ns`. One-sided WRITEs without immediate
-  // by peers do not end it.
+  // by peers end it only if served() grows.
   virtual void Wait(int64_t deadline_ns) = 0;
   // Ends a Wait now or the next one. Safe from any thread.
   virtual void Wake() = 0;

@@ -41,6 +41,9 @@ class PairFabric : public Fabric {
     return std::max(servers_->events_at_once(), clients_->events_at_once());
   }
   int64_t news_delay_ns() const override { return servers_->news_delay_ns(); }
+  uint64_t served() const override {
+    return servers_->served() + clients_->served();
+  }
 
   absl::StatusOr<RegionId> Register(const Memory& memory,
                                     const Access& access) override;

@@ -44,6 +44,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   size_t max_connections() const override { return options_.max_connections; }
   size_t events_at_once() const override { return kMostEventsAtOnce; }
   int64_t news_delay_ns() const override { return 1'000'000; }
+  uint64_t served() const override { return served_; }
   Traffic traffic() const override { return traffic_; }
 
   absl::StatusOr<RegionId> Register(const Memory& memory,
@@ -239,6 +240,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   std::vector<Buffer> orphans_;  // of connections that have ended
   std::vector<ConnectionId> handed_out_;
   Traffic traffic_;
+  uint64_t served_ = 0;
   uint32_t polls_ = 0;
   int64_t last_tick_ns_ = 0;
   bool is_woken_ = false;

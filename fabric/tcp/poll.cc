@@ -204,6 +204,7 @@ bool TcpFabric::NeedsTicks() const {
 
 void TcpFabric::Wait(int64_t deadline_ns) {
   BootClock clock;
+  const uint64_t served = served_;
   for (;;) {
     FlushMessages();
     const int64_t now_ns = clock.NowNs();
@@ -217,7 +218,7 @@ void TcpFabric::Wait(int64_t deadline_ns) {
     ServeListed();
     SendHeld();
     if (std::exchange(is_woken_, false) || needs_poll_ || !queue_.empty() ||
-        now_ns >= deadline_ns) {
+        served_ != served || now_ns >= deadline_ns) {
       return;
     }
   }

@@ -21,7 +21,10 @@ void TcpFabric::Serve(Connection& c) {
     return Die(c, Outcome::kRemoteError, WhyOver(c));
   }
   // At once: the peer waits, and this end's own code may take long.
-  if (!c.answers.empty()) Transmit(c);
+  if (!c.answers.empty()) {
+    ++served_;
+    Transmit(c);
+  }
   if (c.state == State::kOpen) c.input.GiveBack();
 }
 

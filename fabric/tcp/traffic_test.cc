@@ -76,5 +76,23 @@ TEST(TcpTraffic, BatchTakesOneSendPerBackup) {
   EXPECT_EQ(TrafficOf(backups[0].party).sends, 0u);
 }
 
+TEST(TcpTraffic, AnswerToAWriteEndsWaitAndCountsAsServed) {
+  Party sender(Open({}));
+  Backup backup;
+  Connect(sender, backup);
+  Fabric& receiver = backup.party.fabric();
+  backup.party.Poll();
+  EXPECT_EQ(receiver.served(), 0u);
+  WorkRequest write = sender.Write(backup.party.grant(), 0, 256, 1);
+  write.signaled = true;
+  ASSERT_EQ(sender.fabric().Post(backup.connection, {&write, 1}),
+            PostResult::kOk);
+  sender.fabric().FlushMessages();
+  receiver.Wait(INT64_MAX);
+  EXPECT_EQ(receiver.served(), 1u);
+  backup.party.Poll();
+  EXPECT_EQ(receiver.served(), 1u);
+}
+
 }  // namespace
 }  // namespace whale::fabric::tcp::traffic_test
