@@ -33,9 +33,8 @@ std::string WorkerLoop::Run(node::Server* server) {
     }
     if (worked && server->urgent()) {
       spin_.OnWork(now_ns);
-      continue;
-    }
-    if (worked) {
+      if (!placement_.OnWork(now_ns)) continue;
+    } else if (worked) {
       if (!spin_.OnBackgroundWork(now_ns)) continue;
     } else if (!spin_.KeepLooking(now_ns)) {
       spin_.OnSleep();

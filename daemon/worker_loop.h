@@ -19,6 +19,7 @@
 
 #include "common/adaptive_spin.h"
 #include "common/clock.h"
+#include "daemon/placement.h"
 #include "daemon/snapshot.h"
 #include "daemon/turn_times.h"
 #include "fabric/fabric.h"
@@ -45,6 +46,7 @@ class WorkerLoop {
   fabric::Fabric* const fabric_;
   Clock* const clock_;
   AdaptiveSpin spin_;
+  Placement placement_;
   ThreadClock processor_time_;
   TurnTimes turns_{&processor_time_};
   SnapshotExchange snapshots_;

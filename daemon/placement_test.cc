@@ -1,0 +1,39 @@
+#include "daemon/placement.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "common/input_file.h"
+
+namespace whale::daemon::placement_test {
+namespace {
+
+TEST(Placement, IdleTimesExcludeTheSumAndOtherLines) {
+  EXPECT_EQ(ParseIdleTimes("cpu  2 4 6 11 0\n"
+                           "cpu0 1 2 3 4 0\n"
+                           "cpu12 1 2 3 7 0\n"
+                           "cpu13 1\n"
+                           "intr 1 2 3 4 5\n",
+                           10),
+            (IdleTimes{{0, 40}, {12, 70}}));
+}
+
+TEST(Placement, ThisMachineHasIdleTimes) {
+  EXPECT_FALSE(ParseIdleTimes(ReadText("/proc/stat").value_or(""), 1).empty());
+}
+
+TEST(Placement, ChosenProcessorIsAllowedAndIdledMostOfTheTime) {
+  const IdleTimes before{{0, 900}, {1, 0}, {2, 0}, {3, 0}};
+  const IdleTimes after{{0, 900}, {1, 50}, {2, 70}, {3, 100}, {4, 500}};
+  const auto idlest = [&](const std::vector<int>& allowed) {
+    return IdlestProcessor(before, after, 100, allowed);
+  };
+  EXPECT_EQ(idlest({0, 1, 2, 3}), 3);
+  EXPECT_EQ(idlest({0, 1, 2}), 2);
+  EXPECT_EQ(idlest({0, 1}), std::nullopt);
+  EXPECT_EQ(idlest({4, 5}), std::nullopt);
+}
+
+}  // namespace
+}  // namespace whale::daemon::placement_test
