@@ -14,7 +14,6 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "common/adaptive_spin.h"
 #include "common/address.h"
 #include "common/units.h"
 #include "control/rpc/security.h"
@@ -42,8 +41,10 @@ struct ServerOptions {
   FabricOptions fabric;
   // For values on their way from clients.
   uint64_t value_buffer_bytes = 64 * kMiB;
-  // The longest that an idle worker looks for work before it sleeps.
-  absl::Duration spin = absl::Nanoseconds(AdaptiveSpin::kMostNs);
+  // The longest that an idle worker looks for work before it sleeps. It must
+  // cover the round trip of a batch over TCP with TLS, wake-ups included.
+  // Otherwise servers that have slept once sleep after each batch.
+  absl::Duration spin = absl::Microseconds(500);
   LogOptions log;
 };
 
