@@ -89,6 +89,11 @@ enum class PlantedBug : uint8_t {
   kVersionIgnored,      // new messages are sent before all servers know them
   kOnlyValueDropped,    // a log goes that has a value which others lack
   kMarkIgnored,         // old records of another shard in a slot count
+  kOpenSlotIgnored,     // tombstones go though their puts were just copied
+  kReadersIgnored,      // a slot is used again under a WRITE to a client
+  kMissingUncovered,    // a tombstone goes that hides a missing value
+  kAbsentIsCleaned,     // a restart passes over an absent segment of the run
+  kDeletesRefused,      // a full pool refuses deletes as it refuses puts
   // Disks that may lag:
   kRestoredCounts,      // a replica restored from its disk counts as survivor
   kAbsentIgnored,       // nobody waits for a member that may have its memory
@@ -178,6 +183,11 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kVersionIgnored, "version-ignored"},
     {PlantedBug::kOnlyValueDropped, "only-value-dropped"},
     {PlantedBug::kMarkIgnored, "mark-ignored"},
+    {PlantedBug::kOpenSlotIgnored, "open-slot-ignored"},
+    {PlantedBug::kReadersIgnored, "readers-ignored"},
+    {PlantedBug::kMissingUncovered, "missing-uncovered"},
+    {PlantedBug::kAbsentIsCleaned, "absent-is-cleaned"},
+    {PlantedBug::kDeletesRefused, "deletes-refused"},
     {PlantedBug::kRestoredCounts, "restored-counts"},
     {PlantedBug::kAbsentIgnored, "absent-ignored"},
     {PlantedBug::kVersionsUsedAgain, "versions-used-again"},

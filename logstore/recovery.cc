@@ -107,7 +107,10 @@ class Walker {
   bool SkipDamage(bool has_header) {
     const Lsn begin = at_;
     at_ = FindRecord(begin);
-    result_.damage.push_back({begin, at_, has_header});
+    if (!Planted(PlantedBug::kAbsentIsCleaned) ||
+        segments_.Has(segments_.NumberOf(begin))) {
+      result_.damage.push_back({begin, at_, has_header});
+    }
     return at_ != begin;
   }
 

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "common/check.h"
+#include "common/planted_bug.h"
 #include "common/remote_memory.h"
 
 namespace whale::logstore {
@@ -96,7 +97,9 @@ SettledLog::Slot* SettledLog::Find(uint32_t slot) {
 }
 
 Lsn SettledLog::CleanSince(uint32_t except) const {
-  Lsn least = open_ ? open_->clean_since : kMaxLsn;
+  Lsn least = open_ && !Planted(PlantedBug::kOpenSlotIgnored)
+                  ? open_->clean_since
+                  : kMaxLsn;
   for (const Slot& slot : slots_) {
     if (slot.slot != except) least = std::min(least, slot.clean_since);
   }

@@ -157,7 +157,8 @@ bool Ordering::TryOrder(const Write& write, wire::Reason* why) {
   }
   const uint64_t record_bytes =
       logstore::RecordBytes(write.key.size(), value_bytes);
-  if (!is_delete && !HasRoom(record_bytes, why)) return false;
+  const bool needs_room = !is_delete || Planted(PlantedBug::kDeletesRefused);
+  if (needs_room && !HasRoom(record_bytes, why)) return false;
   switch (Admit(record_bytes)) {
     case Admission::kOk: {
       const Lsn lsn = Append(write, decision.type, parts, value_bytes, expiry);

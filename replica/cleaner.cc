@@ -139,7 +139,7 @@ uint32_t Cleaner::fullness_of_share() const {
 
 void Cleaner::Recycle(int64_t now_ns, const Readers& readers) {
   now_ns_ = now_ns;
-  posted_ = readers.posted;
+  posted_ = Planted(PlantedBug::kReadersIgnored) ? 0 : readers.posted;
   while (!retired_.empty() && readers.done >= retired_.front().readers &&
          now_ns - retired_.front().at_ns >= kGraceNs) {
     state_->pool->Recycle(retired_.front().slot);
@@ -395,7 +395,8 @@ bool Cleaner::MayDrop(const Entry& entry) const {
   if (state_->filling && !Planted(PlantedBug::kFillingForgotten)) return false;
   const bool hides_nothing = Lsn(entry.record->lsn) < clean_since_ ||
                              Planted(PlantedBug::kTombstoneTooEarly);
-  return hides_nothing && !state_->missing.HasHash(entry.hash);
+  return hides_nothing && (!state_->missing.HasHash(entry.hash) ||
+                           Planted(PlantedBug::kMissingUncovered));
 }
 
 // Where the disk lags, a record could go there before the newer one of its key

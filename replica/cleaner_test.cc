@@ -135,6 +135,29 @@ TEST_F(CleanerTest, TombstonesGoBesideColdData) {
   EXPECT_LT(state_->live.total().tombstones, 24 * 4096 / 5);
 }
 
+// Little is live, so the slot with the copy of a put stays open for long.
+TEST_F(CleanerTest, TombstoneStaysWhileItsPutIsInTheOpenSlot) {
+  Prng prng(9);
+  for (int round = 0; round < 20; ++round) {
+    ASSERT_TRUE(Put(Key(0), "value"));
+    const auto find = [this] {
+      return state_->index.Find(HashKey(Key(0)), Key(0));
+    };
+    const auto write_until_it_moves = [&] {
+      for (const auto* const record = find(); find() == record;) {
+        ASSERT_TRUE(Put(Key(1), std::string(900, 'v')));
+        Clean();
+      }
+    };
+    write_until_it_moves();
+    ASSERT_TRUE(Delete(Key(0)));
+    write_until_it_moves();
+    for (int i = 0; i < 10; ++i) Clean();
+    Restart(prng);
+    ASSERT_TRUE(IsAbsent(Key(0))) << "round " << round;
+  }
+}
+
 // Older puts of their keys may still come from the primary.
 TEST_F(CleanerTest, TombstonesStayWhileALearnerLacksRecords) {
   ASSERT_TRUE(Put("gone", "value") && Delete("gone"));
@@ -224,7 +247,8 @@ TEST_F(CleanerTest, FreedSlotWaitsForReaders) {
   now_ns_ += 1'000'000'000;
   state_->cleaner.Recycle(now_ns_, {});
   readers_ = {.posted = 5, .done = 4};
-  while (Append(RecordType::kPut, "key", std::string(90, 'v'))) {
+  for (int i = 0; Append(RecordType::kPut, "key", std::string(90, 'v')); ++i) {
+    ASSERT_LT(i, 2000) << "slots are used again";
   }
   const uint32_t free = test_.pool->free_slots();
   EXPECT_EQ(state_->cleaner.OverdueReaders(now_ns_, readers_), 5u);
@@ -255,6 +279,32 @@ TEST(CleanerOfLargeSlotsTest, FullPoolGoesOnAfterAnyRestart) {
     if (prng.Chance(0.01)) store.Restart(prng);
     if (testing::Test::HasFatalFailure()) FAIL() << i;
   }
+}
+
+// Returns the mean bytes of the turns that copy, while so many puts come at
+// once.
+uint64_t BytesPerTurn(int batch) {
+  TestStore store(24, 64 << 10);
+  const Cleaner::Counters& counters = store.state_->cleaner.counters();
+  Prng prng(10);
+  uint64_t bytes = 0;
+  uint64_t turns = 0;
+  for (int puts = 0; puts < 10'000; puts += batch) {
+    for (int i = 0; i < batch; ++i) {
+      EXPECT_TRUE(
+          store.Put(TestStore::Key(prng.Below(2000)), std::string(400, 'v')));
+    }
+    const uint64_t before = counters.copied_bytes;
+    store.Clean();
+    bytes += counters.copied_bytes - before;
+    turns += counters.copied_bytes > before;
+  }
+  return turns == 0 ? 0 : bytes / turns;
+}
+
+TEST(CleanerOfLargeSlotsTest, LonePutsWaitForShorterTurnsThanBatches) {
+  EXPECT_LT(BytesPerTurn(1), 3000u);
+  EXPECT_GT(BytesPerTurn(32), 6000u);
 }
 
 // The slot in which they begin may be emptied before the next try.

@@ -259,6 +259,20 @@ TEST_F(HolesTest, WhatIsWrittenSinceStands) {
   EXPECT_FALSE(cluster_->store().lacks_values());
 }
 
+TEST_F(HolesTest, DeletedKeyStaysAbsentWhileTheLogIsCleaned) {
+  ASSERT_TRUE(Put("key", "newer").ok());  // a delete alone would be refused
+  ASSERT_TRUE(Do(OperationType::kDelete, "key", "").status.ok());
+  const ClusterSetup setup = ChainOnly();
+  const uint64_t puts =
+      4 * setup.segment_slots * setup.segment_bytes / kValueBytes;
+  for (uint64_t i = 0; i < puts; ++i) {
+    ASSERT_TRUE(Put("other", std::string(kValueBytes, 'o')).ok());
+  }
+  EXPECT_EQ(Get("key").status().code(), absl::StatusCode::kNotFound);
+  RestartOthers();
+  EXPECT_EQ(Get("key").status().code(), absl::StatusCode::kNotFound);
+}
+
 TEST_F(HolesTest, WhatIsGivenUpStaysLostUntilItIsWritten) {
   GiveUp();
   EXPECT_EQ(Missing().values(), 0u);

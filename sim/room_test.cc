@@ -83,6 +83,28 @@ TEST_F(RoomTest, MoreServersHaveRoomForMoreData) {
   EXPECT_GT(FillUp(), 2 * before);
 }
 
+TEST_F(RoomTest, FullPoolsTakeDeletesAfterARestartAndThenPuts) {
+  ClusterSetup setup;
+  setup.shards = 1;
+  setup.segment_slots = 24;
+  Form(1, setup);
+  FillUp();
+  for (size_t i = 0; i < setup.servers; ++i) cluster_->CrashServer(i, false);
+  for (size_t i = 0; i < setup.servers; ++i) cluster_->StartServer(i);
+  Run(3 * kSecond);
+  FillUp();
+  int short_keys = 0;  // so that not even a tombstone would fit
+  while (Put("s" + std::to_string(short_keys), "").ok()) ++short_keys;
+  EXPECT_TRUE(Get("key0").ok());
+  for (int i = 0; i < keys_; i += 4) {
+    ASSERT_TRUE(
+        Do(OperationType::kDelete, "key" + std::to_string(i), "").status.ok());
+  }
+  Run(kSecond);
+  const int before = keys_;
+  EXPECT_GT(FillUp(), before);
+}
+
 TEST_F(RoomTest, FullCachesMakeRoomForOneMoreReplica) {
   FormTwoReplicasEach(/*evicts=*/true);
   const std::string value(8 << 10, 'v');

@@ -5,11 +5,17 @@
    The put comes before the delete. Each slot is clean since an LSN: every record
    in it that was superseded before that LSN is marked as dead. A restart finds
    what is in the slots and not marked. With COPY the replica is a learner, which
-   gets the put from the source, late.
+   gets the put from the source, late. With MISSING the put's value is missing,
+   and may come back as a new record.
 
    Each other #ifdef is a rule broken on purpose. */
+#ifdef MISSING
+#define SLOTS 4 /* one more, for the value that comes back */
+#define END 3
+#else
 #define SLOTS 3
 #define END 6 /* the last LSN */
+#endif
 #define PUT 1
 #define DELETE 2
 #define OTHER 4
@@ -28,12 +34,20 @@ bit sent;           /* the put is on its way: it was live when it was sent */
 #else
 #define filling 0
 #endif
+#ifdef MISSING
+bit missing = 1;
+#else
+#define missing 0
+#endif
 byte i, all;
 
 #define LIVE(r) (r == OTHER || (r == PUT && !deleted) || (r == DELETE && deleted))
 
 inline check_drop() {
+  may_drop = !filling && !missing;
+#ifdef TOMBSTONE_DROPPED_UNDER_MISSING
   may_drop = !filling;
+#endif
 #ifdef TOMBSTONE_DROPPED_WHILE_FILLING
   may_drop = 1;
 #endif
@@ -53,7 +67,7 @@ inline check_drop() {
 }
 
 active proctype Replica() {
-#ifdef COPY
+#if defined(COPY) || defined(MISSING)
   holds[0] = OTHER;
 #else
   holds[0] = PUT | OTHER;
@@ -66,6 +80,17 @@ active proctype Replica() {
        clean[1] = now; now++; deleted = now;
        holds[1] = DELETE; dead[1] = 0; used = used | 2
      }
+#ifdef MISSING
+  :: atomic { /* the value is appended to the run, and its segment settles */
+#ifdef RETURNED_BEHIND_DELETE
+       missing && !(used & 4) && to != 2 ->
+#else
+       missing && !(used & 4) && to != 2 && !deleted ->
+#endif
+       clean[2] = now; missing = 0;
+       holds[2] = PUT; dead[2] = 0; used = used | 4
+     }
+#endif
   /* gathering: a slot is chosen, its live records are copied one by one, the
      copies are published, the slot is free */
   :: atomic {
@@ -80,7 +105,10 @@ active proctype Replica() {
        fi
      }
   :: atomic { from < SLOTS && to < SLOTS && taken == 0 ->
-       clean[to] = now; holds[to] = 0; dead[to] = 0; taken = OTHER;
+#ifndef OLD_BYTES_BEHIND_COPIES
+       holds[to] = 0;
+#endif
+       clean[to] = now; dead[to] = 0; taken = OTHER;
        holds[to] = holds[to] | (holds[from] & OTHER) }
   :: atomic { from < SLOTS && to < SLOTS && taken == OTHER -> taken = taken | PUT;
        if :: LIVE(PUT) && !(dead[from] & PUT) -> holds[to] = holds[to] | (holds[from] & PUT) :: else fi }
@@ -95,6 +123,10 @@ active proctype Replica() {
 #else
   :: atomic { from < SLOTS && to < SLOTS && taken == 7 -> used = used | (1 << to); to = 255 }
   :: atomic { from < SLOTS && to == 255 -> used = used & ~(1 << from); from = 255; taken = 0 }
+#endif
+#ifdef VICTIM_MARKED
+  :: atomic { /* the index points to the copy, so the original looks dead */
+       from < SLOTS && (taken & OTHER) -> dead[from] = dead[from] | OTHER }
 #endif
   /* marking: the records of a slot are looked at one by one */
   :: atomic { marking == 255 && from == 255 ->
@@ -136,9 +168,9 @@ active proctype Replica() {
        od;
        assert(all & OTHER);
 #ifndef COPY
-       assert(deleted || (all & PUT));
+       assert(deleted || missing || (all & PUT));
 #endif
-       assert(!(deleted && (all & PUT) && !(all & DELETE)));
+       assert(!(deleted && (missing || (all & PUT)) && !(all & DELETE)));
        all = 0; i = 0 }
   od
 }
