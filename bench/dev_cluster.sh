@@ -14,23 +14,35 @@ if [[ ! -x $whale ]]; then
   echo "${0##*/}: no program $whale; build the release, or name its directory" >&2
   exit 2
 fi
-readonly port=${PORT:-17400}
-readonly cluster=127.0.0.1:$port
+port=${PORT:-17400}
+cluster=127.0.0.1:$port
 work=$(mktemp -d -p /dev/shm whale-test.XXXXXX)
 data=$work/data
-dev=
+dev= # the cluster that was started last
+devs=()
 
-stop_dev() {
-  [[ -z $dev ]] || { kill -CONT "$dev"; kill -INT "$dev"; wait "$dev"; } || true
+stop_dev() { # all clusters
+  for dev in "${devs[@]}"; do
+    { kill -CONT "$dev"; kill -INT "$dev"; wait "$dev"; } || true
+  done
   dev=
+  devs=()
 }
 trap 'stop_dev; rm -rf "$work"' EXIT
+
+# For scripts with several clusters at once: the following commands mean this one.
+use_dev() { # number, from 0
+  port=$((${PORT:-17400} + 100 * $1))
+  cluster=127.0.0.1:$port
+  data=$work/data.$1
+}
 
 start_dev() { # arguments of whale dev...
   rm -rf "$data" "$work/ready"
   "$whale" dev --port "$port" --dir "$data" --ready-file "$work/ready" \
     "$@" >"$work/dev.log" 2>&1 &
   dev=$!
+  devs+=("$dev")
   until [[ -e $work/ready ]]; do
     kill -0 "$dev" || { cat "$work/dev.log" >&2; exit 2; }
     sleep 0.1
@@ -46,4 +58,10 @@ await_whole() {
 
 process_of() { # server
   pgrep -P "$dev" -f "serve --id $1 "
+}
+
+# Each line has two figures. The second is divided by the first.
+median_ratio() { # file
+  awk '{ print $2 / $1 }' "$1" | sort -g |
+    awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'
 }

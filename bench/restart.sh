@@ -16,10 +16,11 @@ readonly value_bytes=1000 record_bytes=1072 victim=3
 pool_records=$(((pool_mib - 64) * 1024 * 1024 / record_bytes))
 records=$((pool_records * 7 / 10))
 
+# Another seed each time: keys written in the same order leave whole segments dead.
 ycsb() { # operations arguments...
   "$whale" bench ycsb --cluster "$cluster" --workload w --records "$records" \
     --operations "$1" --value-bytes "$value_bytes" --threads 1 --pipeline 32 \
-    --distribution uniform --quiet "${@:2}"
+    --distribution uniform --seed "$RANDOM" --quiet "${@:2}"
 }
 now_ms() { date +%s%3N; }
 
