@@ -28,10 +28,10 @@ if(WHALE_BUILD_BENCH)
              DEPS whale_bench_peers)
   whale_program(whale_bench_peer SOURCES peers/main.cc DEPS whale_bench_peers CLI11::CLI11)
 
-  # What shared memory allows.
+  # What shared memory and TCP allow.
   pkg_check_modules(LIBPMEM REQUIRED IMPORTED_TARGET libpmem)
   whale_library(whale_bench_floor
-    SOURCES floor/client.cc floor/floor.cc floor/servers.cc
+    SOURCES floor/client.cc floor/floor.cc floor/servers.cc floor/tcp_floor.cc
     DEPS whale_bench_ycsb whale_common PkgConfig::LIBPMEM)
   whale_test(bench_floor_test SOURCES floor/floor_test.cc DEPS whale_bench_floor)
   whale_program(whale_floor SOURCES floor/main.cc DEPS whale_bench_floor CLI11::CLI11)

@@ -9,7 +9,8 @@
 #
 # bench/peers/STORE.sh says how the other store is run and what was chosen to be
 # fair to it. Whale is `whale dev` with its defaults and one client. The primaries
-# of all shards are on one server (whale), or spread (whale_spread).
+# of all shards are on one server (whale), or spread (whale_spread). With
+# --fabric tcp, a program that only passes the messages on runs, too (tcp_floor).
 #
 # A repetition measures every system once, one after the other, each freshly
 # started and alone. So what slows the machine down for a while slows all of them
@@ -155,6 +156,23 @@ run_driver() { # file phase workload pipeline operations, further arguments
     --value-bytes "$value_bytes" --json "$file" "$@"
 }
 
+needs_floor() {
+  floor=$(dirname "$driver")/whale_floor
+  [[ -x $floor ]] || die "no program $floor; build it"
+}
+
+run_floor() { # file depth operations, further arguments
+  local file=$1 depth=$2 count=$3
+  shift 3
+  "$floor" --depth "$depth" --operations "$count" \
+    --value-bytes "$value_bytes" --json "$file" "$@" >/dev/null
+}
+
+measure_tcp_floor() { # repetition
+  run_floor "$work/$1.tcp_floor.put32.json" 32 $((2 * operations)) --tcp
+  run_floor "$work/$1.tcp_floor.put1.json" 1 "$latency_operations" --tcp --warmup 1000
+}
+
 # The runs of one repetition on a system that is running. RUN is run_whale or a
 # function that takes the same arguments.
 measure() { # repetition system run
@@ -252,6 +270,8 @@ report() {
      get_throughput_ratio_gathered:
        rate("whale"; "get32"; $store; "get32_gathered"),
      get_latency_ratio: latency("whale"; "get1"; $store; .p50_us),
+     tcp_floor_put_throughput: rate("tcp_floor"; "put32"; $store; "put32"),
+     tcp_floor_put_latency: latency("tcp_floor"; "put1"; $store; .p50_us),
      harness_ns_per_operation: (of("harness"; "put32")
        | map(1e9 / .operations_per_second) | median)}
     | with_entries(select(.value != null))
@@ -279,6 +299,11 @@ show_report() {
   jq -r 'to_entries[] | select(.key | test("_ratio"))
     | [.key, (.value * 100 | round / 100)] | @tsv' "$work/report" |
     awk -F'\t' '{ printf "  %-36s %8.2f\n", $1, $2 }'
+  jq -r 'def short: . * 100 | round / 100;
+    select(.tcp_floor_put_latency)
+    | "The messages alone (tcp_floor) are \(.tcp_floor_put_throughput | short) times"
+      + " as fast, and \(.tcp_floor_put_latency | short) times with one in flight."' \
+    "$work/report"
   jq -r '.harness_ns_per_operation // empty
     | "The harness alone takes \(round) ns per operation."' "$work/report"
 }
@@ -294,9 +319,11 @@ source "$bench_dir/peers/$store.sh"
 parse_options "$@"
 needs jq jq
 check_store
+[[ $fabric != tcp ]] || needs_floor
 for ((i = 1; i <= repetitions; ++i)); do
   echo "repetition $i of $repetitions" >&2
   measure_store "$i"
+  [[ $fabric != tcp ]] || measure_tcp_floor "$i"
   measure_whale "$i"
 done
 report

@@ -10,9 +10,12 @@
 #include <bit>
 #include <cerrno>
 #include <cstring>
+#include <functional>
 #include <new>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "bench/floor/tcp_floor.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 
@@ -90,10 +93,9 @@ absl::StatusOr<Shared*> Lay(const FloorOptions& options, Arena* arena) {
 // The servers as child processes; ends them when it goes.
 class Servers {
  public:
-  explicit Servers(Shared* shared) : shared_(shared) {}
+  explicit Servers(std::function<void()> stop) : stop_(std::move(stop)) {}
   ~Servers() {
-    shared_->stop.store(true);
-    shared_->primary.Ring();
+    stop_();
     for (const pid_t pid : pids_) waitpid(pid, nullptr, 0);
   }
   Servers(const Servers&) = delete;
@@ -117,16 +119,38 @@ class Servers {
   }
 
  private:
-  Shared* const shared_;
+  const std::function<void()> stop_;
   std::vector<pid_t> pids_;
 };
+
+absl::StatusOr<ycsb::PhaseResult> RunOverTcp(const FloorOptions& options) {
+  TcpFloor tcp(options);
+  WHALE_RETURN_IF_ERROR(tcp.Connect());
+  Servers servers([&tcp] { tcp.Disconnect(); });
+  WHALE_RETURN_IF_ERROR(servers.Start([&] {
+    Pin(options, 1);
+    tcp.RunPrimary();
+  }));
+  for (uint32_t b = 0; b < options.backups; ++b) {
+    WHALE_RETURN_IF_ERROR(servers.Start([&] {
+      Pin(options, 2 + b);
+      tcp.RunBackup(b);
+    }));
+  }
+  Pin(options, 0);
+  return tcp.RunClient();
+}
 
 }  // namespace
 
 absl::StatusOr<ycsb::PhaseResult> RunFloor(const FloorOptions& options) {
+  if (options.tcp) return RunOverTcp(options);
   Arena arena;
   WHALE_ASSIGN_OR_RETURN(Shared* const shared, Lay(options, &arena));
-  Servers servers(shared);
+  Servers servers([shared] {
+    shared->stop.store(true);
+    shared->primary.Ring();
+  });
   WHALE_RETURN_IF_ERROR(servers.Start([&] {
     Pin(options, 1);
     arena.Populate();

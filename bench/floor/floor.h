@@ -37,6 +37,7 @@ enum class Backups : uint8_t {
 };
 
 struct FloorOptions {
+  bool tcp = false;  // instead of shared memory; see tcp_floor.h
   uint64_t operations = 1'000'000;
   uint64_t warmup = 10'000;  // operations before the measured ones
   uint32_t depth = 32;       // in flight
@@ -44,7 +45,7 @@ struct FloorOptions {
   uint32_t backups = 2;
   Backups backup_mode = Backups::kSleep;
   bool write_back = false;  // lines of all logs and cells, with one fence
-  int64_t most_spin_ns = AdaptiveSpin::kMostNs;  // as `whale dev --spin`
+  int64_t most_spin_ns = AdaptiveSpin::kMostNs;  // as clients of Whale
   uint64_t log_bytes = uint64_t{256} << 20;      // each; used round and round
   std::vector<int> pin_cpus;  // client, primary, backups, in turn
 };

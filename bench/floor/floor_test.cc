@@ -36,6 +36,17 @@ TEST(Floor, AnswersEveryOperationAtAnyDepthAndSize) {
   }
 }
 
+TEST(Floor, AnswersEveryOperationOverTcp) {
+  for (const uint32_t depth : {1u, 32u}) {
+    FloorOptions options = Small();
+    options.tcp = true;
+    options.operations = 500;
+    options.depth = depth;
+    options.value_bytes = 20'000;  // a batch comes in several parts
+    ExpectAll(options);
+  }
+}
+
 TEST(Floor, BackupsMayPollOrBeAbsentAndLinesBeWrittenBack) {
   for (const Backups mode : {Backups::kSleep, Backups::kPoll, Backups::kNone}) {
     FloorOptions options = Small();

@@ -1,4 +1,4 @@
-// whale_floor: what shared memory on this machine allows a replicated put.
+// whale_floor: what this machine allows a replicated put.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <fstream>
@@ -36,7 +36,7 @@ int Run(const FloorOptions& options, const std::string& json_file) {
   run.value_bytes = options.value_bytes;
   constexpr const char* kModes[] = {"sleep", "poll", "none"};
   ycsb::Circumstances circumstances;
-  circumstances.fabric = "none: shared memory";
+  circumstances.fabric = options.tcp ? "none: TCP" : "none: shared memory";
   circumstances.domain =
       options.write_back ? "lines written back" : "lines not written back";
   circumstances.policy = absl::StrCat(
@@ -79,6 +79,9 @@ int Main(int argc, char** argv) {
                  "client, primary, backups, in turn")
       ->delimiter(',')
       ->check(CLI::Range(0, CPU_SETSIZE - 1));
+  app.add_flag("--tcp", options.tcp,
+               "only pass the messages of a put on, over TCP")
+      ->excludes("--backup-mode", "--write-back");
   app.add_option("--json", json_file);
   CLI11_PARSE(app, argc, argv);
   if (options.log_bytes < 256 * (options.value_bytes + 64)) {

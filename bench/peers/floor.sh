@@ -6,19 +6,9 @@
 # answers at once. Its cost is in Whale's figures and not in the floor's.
 readonly promise='three processes have a copy of the value'
 
-check_store() {
-  floor=$(dirname "$driver")/whale_floor
-  [[ -x $floor ]] || die "no program $floor; build it"
-}
+check_store() { needs_floor; }
 
 store_version() { echo "of this machine"; }
-
-run_floor() { # file depth operations, further arguments
-  local file=$1 depth=$2 count=$3
-  shift 3
-  "$floor" --depth "$depth" --operations "$count" \
-    --value-bytes "$value_bytes" --json "$file" "$@" >/dev/null
-}
 
 measure_store() { # repetition
   # As short as Whale's runs would say little: the floor is so much faster.
