@@ -128,8 +128,8 @@ void SessionTable::Undo(Lsn from) {
   }
 }
 
-void SessionTable::Release(Lsn committed) {
-  if (ended_ == 0 || oldest_end_ >= committed) return;
+bool SessionTable::Release(Lsn committed) {
+  if (ended_ == 0 || oldest_end_ >= committed) return false;
   oldest_end_ = kMaxLsn;
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     if (it->second.ended() && it->second.ended_at < committed) {
@@ -142,6 +142,7 @@ void SessionTable::Release(Lsn committed) {
       ++it;
     }
   }
+  return true;
 }
 
 void SessionTable::Touch(SessionId session, int64_t now_ns) {

@@ -56,7 +56,8 @@ class SessionTable {
   // replaced is a window older and need not come back.
   void Undo(Lsn from);
   // No cut will come below `committed`: sessions ended below it are dropped.
-  void Release(Lsn committed);
+  // Returns true if there may have been any.
+  bool Release(Lsn committed);
 
   // --- Expiry; the caller decides when a session has been idle too long ---
   void Touch(SessionId session, int64_t now_ns);

@@ -510,7 +510,29 @@ void Cleaner::SpareSlotsForNotes() {
   if (last == spared_at_ && now_ns_ - spared_at_ns_ < kSpareNs) return;
   spared_at_ = last;
   spared_at_ns_ = now_ns_;
-  too_few_ = 0;  // sessions may have ended since
+  CountSlotsForNotes();
+}
+
+void Cleaner::OnSessionsEnded() {
+  const Lsn floor = state_->log.begin();
+  const std::vector<Lsn> answers = OutcomesWithAnswers(*state_, floor);
+  const auto is_needed = [&](RecordType type, uint64_t subject) {
+    if (type == RecordType::kSessionNote) {
+      return state_->sessions.ExistedBelow(SessionId(subject), floor);
+    }
+    return type != RecordType::kAnswerNote ||
+           std::binary_search(answers.begin(), answers.end(), Lsn(subject));
+  };
+  absl::erase_if(notes_, [&](const Notes::value_type& note) {
+    if (is_needed(note.first.first, note.first.second)) return false;
+    state_->live.Remove(*note.second);
+    return true;
+  });
+  CountSlotsForNotes();
+}
+
+void Cleaner::CountSlotsForNotes() {
+  too_few_ = 0;  // the notes may be shorter now
   uint64_t bytes = logstore::MostNoteBytes(state_->sessions);
   for (const auto& [key, note] : notes_) {
     if (key.first == RecordType::kAnswerNote) {

@@ -74,6 +74,9 @@ class Cleaner {
   // Makes the log leave enough slots for the notes of the next floor. Call
   // before the log gets another segment. Cheap unless something has changed.
   void SpareSlotsForNotes();
+  // Gives back the room of notes that nobody can ask for any more. The next
+  // floor would do that, too, but no floor rises while puts are refused.
+  void OnSessionsEnded();
   // The floor to which the run should end, if it should rise now. REQUIRES:
   // NeedsRoom().
   std::optional<uint64_t> WantedFloor() const;
@@ -199,6 +202,7 @@ class Cleaner {
   using Notes = absl::flat_hash_map<NoteKey, const logstore::RecordHeader*>;
   // Returns the notes for `floor`, or std::nullopt if there is no room.
   std::optional<Notes> WriteNotes(uint64_t floor);
+  void CountSlotsForNotes();
   bool HasRoomForNotes() const;
   std::optional<uint64_t> NextFloor() const;
   void Uncount(const Notes& notes);

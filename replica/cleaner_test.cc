@@ -118,6 +118,29 @@ TEST_F(CleanerTest, FloorRisesAfterItHasWaitedInAFullPool) {
   EXPECT_EQ(write(2000), 2000);
 }
 
+// No floor rises while puts are refused.
+TEST_F(CleanerTest, SessionsThatEndGiveTheirRoomBackAtOnce) {
+  for (uint64_t session = 100; session < 200; ++session) {
+    state_->sessions.Open(SessionId(session), state_->log.begin());
+  }
+  ASSERT_TRUE(Update(Key(0), "value"));
+  for (int i = 0; i < 5000; ++i) ASSERT_TRUE(PassTime(i + 1));
+  const uint64_t live = state_->live.total().live;
+  const uint64_t capacity = state_->cleaner.capacity();
+  for (uint64_t session = 100; session < 200; ++session) {
+    state_->sessions.End(SessionId(session), state_->log.begin());
+  }
+  Commit();
+  EXPECT_EQ(state_->live.total().live,
+            live - 100 * logstore::RecordBytes(0, 8));
+  EXPECT_GT(state_->cleaner.capacity(), capacity);
+  Compare();
+  const Lsn update = outcomes_[requests_];
+  ASSERT_NE(state_->cleaner.AnswerNote(update), nullptr);
+  ASSERT_TRUE(Append(RecordType::kSessionEnd, "", ""));
+  EXPECT_EQ(state_->cleaner.AnswerNote(update), nullptr);
+}
+
 // Slots full of live records are never emptied, and tombstones go all the same.
 TEST_F(CleanerTest, TombstonesGoBesideColdData) {
   for (int i = 0; i < kKeys; ++i)

@@ -140,7 +140,8 @@ void ReplicaState::Apply() {
     pending.PopFront();
     --fetched;
   }
-  sessions.Release(committed);
+  // Only applied records are known to be committed after a loss of power.
+  if (sessions.Release(limit)) cleaner.OnSessionsEnded();
   time.Commit(committed);
   if (!missing.empty()) missing.Expire(time.committed_ms());
   WHALE_INVARIANT(Applied() <= committed);

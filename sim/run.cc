@@ -246,8 +246,12 @@ bool Run::Heal() {
 }
 
 bool Run::WaitForFinals(const char* what) {
-  if (RunUntil(kFinalNs, [this] { return finals_->unanswered() == 0; }))
+  // Notes of sessions that clients have given up may fill a small pool until
+  // these sessions end.
+  const int64_t most_ns = kFinalNs + options_.cluster.session_lease_ns;
+  if (RunUntil(most_ns, [this] { return finals_->unanswered() == 0; })) {
     return true;
+  }
   return Fails(Result::kLiveness,
                absl::StrCat(finals_->unanswered(), " ", what,
                             " get no answer after everything healed; last: ",
