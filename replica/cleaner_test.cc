@@ -262,6 +262,26 @@ TEST_F(CleanerTest, OnlyAFullPoolPromisesRoom) {
   EXPECT_TRUE(state_->cleaner.MayMakeRoom());
 }
 
+TEST_F(CleanerTest, FullPoolIsSearchedOnceForEachTime) {
+  for (int keys = 0; state_->cleaner.fullness() < kMostForPuts; ++keys) {
+    ASSERT_TRUE(PutUntil(1000, Key(keys), std::string(400, 'e')));
+  }
+  ExpiredKeys& expired = state_->expired_keys;
+  const auto busy_turns = [&](int turns) {
+    int busy = 0;
+    while (turns-- > 0) busy += expired.Turn(now_ns_ += 100'000, true);
+    return busy;
+  };
+  busy_turns(10);
+  EXPECT_EQ(busy_turns(100), 0);
+  ASSERT_TRUE(PassTime(500));
+  expired.TakeTime();
+  EXPECT_EQ(busy_turns(100), 1);
+  EXPECT_TRUE(expired.may_make_room());
+  EXPECT_EQ(busy_turns(2000), 0);
+  EXPECT_FALSE(expired.may_make_room());
+}
+
 // Clients may read a value from the log while its slot is emptied.
 TEST_F(CleanerTest, FreedSlotWaitsForReaders) {
   for (int i = 0; i < 400; ++i)

@@ -48,13 +48,19 @@ bool ExpiredKeys::Turn(int64_t now_ns, bool is_full) {
     full_since_ns_ = now_ns;
     searched_ = false;
   }
-  const bool awaited = is_full && may_make_room();
+  const Reach reach{.time_ms = time_ms_, .floor = state_->log.floor()};
+  const bool has_news = reach != walked_;
+  if (!has_news) searched_ |= now_ns - full_since_ns_ >= kTimeIsNewNs;
+  const bool awaited = is_full && may_make_room() && has_news;
   if (Planted(PlantedBug::kExpiredKeepRoom) ||
       (!awaited && now_ns < due_at_ns_)) {
     return false;
   }
   due_at_ns_ = now_ns + kPauseNs;
-  if (cursor_ == logstore::Index::Cursor()) began_at_ns_ = now_ns;
+  if (cursor_ == logstore::Index::Cursor()) {
+    began_at_ns_ = now_ns;
+    walking_ = reach;
+  }
 
   const std::vector<logstore::Index::Walked> page =
       state_->index.NextPage(&cursor_);
@@ -66,7 +72,8 @@ bool ExpiredKeys::Turn(int64_t now_ns, bool is_full) {
   }
   if (cursor_.at_end()) {
     cursor_ = {};
-    searched_ = is_full && began_at_ns_ - full_since_ns_ >= kTimeIsNewNs;
+    walked_ = walking_;
+    searched_ |= is_full && began_at_ns_ - full_since_ns_ >= kTimeIsNewNs;
   }
   return awaited && !searched_;
 }

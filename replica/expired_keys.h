@@ -31,7 +31,7 @@ class ExpiredKeys {
   bool has_newest_time() const;
 
   // Looks at some keys. `is_full`: puts wait for the result, so it does not
-  // pause. Returns true if more should follow at once.
+  // pause while it may find more. Returns true if more should follow at once.
   bool Turn(int64_t now_ns, bool is_full);
   // Returns true if a full pool may soon have room: no whole walk has ended
   // since it became full.
@@ -42,9 +42,19 @@ class ExpiredKeys {
   bool Retire(const logstore::RecordHeader& record);
 
  private:
+  // Decides which records a walk retires. Another walk with the same reach is
+  // not worth any hurry.
+  struct Reach {
+    uint64_t time_ms = 0;
+    uint64_t floor = 0;
+    bool operator==(const Reach&) const = default;
+  };
+
   ReplicaState* const state_;
   uint64_t time_ms_ = 0;
   logstore::Index::Cursor cursor_;
+  Reach walking_;  // when the present walk began
+  Reach walked_;   // when the last whole walk began
   int64_t due_at_ns_ = 0;
   int64_t began_at_ns_ = 0;  // the present walk
   int64_t full_since_ns_ = 0;
