@@ -4,8 +4,7 @@
 #include <cstring>
 
 #if defined(__x86_64__)
-#include <nmmintrin.h>
-#include <wmmintrin.h>
+#include <immintrin.h>
 #endif
 
 namespace whale {
@@ -51,6 +50,8 @@ uint32_t RunPortable(uint32_t crc, uint8_t* to, const uint8_t* from,
 
 const bool kHasInstructions = __builtin_cpu_supports("sse4.2") != 0 &&
                               __builtin_cpu_supports("pclmul") != 0;
+const bool kHasPairs = __builtin_cpu_supports("avx2") != 0 &&
+                       __builtin_cpu_supports("vpclmulqdq") != 0;
 
 // Reads the word at `offset` once, and copies it.
 template <bool kCopies, typename Word>
@@ -76,10 +77,14 @@ using Part = __m128i;
 // power for its own distance. The product of two reflected numbers already has
 // x^33 in it.
 template <size_t kBytes>
-__attribute__((target("sse4.2,pclmul"))) inline Part Move(Part part) {
+inline Part Powers() {
   constexpr uint32_t kFirst = PowerOfX(8 * kBytes + 64 - 33);
   constexpr uint32_t kSecond = PowerOfX(8 * kBytes - 33);
-  const Part powers = _mm_set_epi64x(kSecond, kFirst);
+  return _mm_set_epi64x(kSecond, kFirst);
+}
+template <size_t kBytes>
+__attribute__((target("sse4.2,pclmul"))) inline Part Move(Part part) {
+  const Part powers = Powers<kBytes>();
   return _mm_xor_si128(_mm_clmulepi64_si128(part, powers, 0x00),
                        _mm_clmulepi64_si128(part, powers, 0x11));
 }
@@ -88,6 +93,17 @@ __attribute__((target("sse4.2,pclmul"))) inline Part Move(Part part) {
 // several parts do not, so they are faster for long data.
 constexpr size_t kBlockBytes = 4 * sizeof(Part);
 constexpr size_t kLongBytes = 4 * kBlockBytes;
+
+// Returns the state after the four parts of a block.
+__attribute__((target("sse4.2,pclmul"))) inline uint64_t StateOf(Part a, Part b,
+                                                                 Part c,
+                                                                 Part d) {
+  b = _mm_xor_si128(Move<16>(a), b);
+  c = _mm_xor_si128(Move<16>(b), c);
+  d = _mm_xor_si128(Move<16>(c), d);
+  return _mm_crc32_u64(_mm_crc32_u64(0, _mm_cvtsi128_si64(d)),
+                       _mm_extract_epi64(d, 1));
+}
 
 // Returns the state after `length_bytes`, a multiple of kBlockBytes.
 template <bool kCopies>
@@ -107,11 +123,43 @@ __attribute__((target("sse4.2,pclmul"), noinline)) uint64_t RunBlocks(
     c = _mm_xor_si128(Move<kBlockBytes>(c), take(at + 32));
     d = _mm_xor_si128(Move<kBlockBytes>(d), take(at + 48));
   }
-  b = _mm_xor_si128(Move<16>(a), b);
-  c = _mm_xor_si128(Move<16>(b), c);
-  d = _mm_xor_si128(Move<16>(c), d);
-  return _mm_crc32_u64(_mm_crc32_u64(0, _mm_cvtsi128_si64(d)),
-                       _mm_extract_epi64(d, 1));
+  return StateOf(a, b, c, d);
+}
+
+// As RunBlocks, where one instruction multiplies a pair of parts.
+using Pair = __m256i;
+// Shorter data gains little. So tests also run RunBlocks on each processor.
+constexpr size_t kPairsFromBytes = 2 * kLongBytes;
+
+// Adds the pair at `offset`, which it reads once, and copies it.
+template <bool kCopies>
+__attribute__((target("avx2"))) inline Pair AddPair(Pair sum, uint8_t* to,
+                                                    const uint8_t* from,
+                                                    size_t offset) {
+  const Pair pair = *reinterpret_cast<const volatile __m256i_u*>(from + offset);
+  if constexpr (kCopies)
+    _mm256_storeu_si256(reinterpret_cast<__m256i_u*>(to + offset), pair);
+  return _mm256_xor_si256(sum, pair);
+}
+
+__attribute__((target("avx2,vpclmulqdq"))) inline Pair MovePair(Pair pair) {
+  const Pair powers = _mm256_broadcastsi128_si256(Powers<kBlockBytes>());
+  return _mm256_xor_si256(_mm256_clmulepi64_epi128(pair, powers, 0x00),
+                          _mm256_clmulepi64_epi128(pair, powers, 0x11));
+}
+
+template <bool kCopies>
+__attribute__((target("avx2,pclmul,vpclmulqdq"), noinline)) uint64_t RunPairs(
+    uint64_t state, uint8_t* to, const uint8_t* from, size_t length_bytes) {
+  Pair ab = AddPair<kCopies>(
+      _mm256_set_epi64x(0, 0, 0, static_cast<int64_t>(state)), to, from, 0);
+  Pair cd = AddPair<kCopies>(_mm256_setzero_si256(), to, from, 32);
+  for (size_t at = kBlockBytes; at < length_bytes; at += kBlockBytes) {
+    ab = AddPair<kCopies>(MovePair(ab), to, from, at);
+    cd = AddPair<kCopies>(MovePair(cd), to, from, at + 32);
+  }
+  return StateOf(_mm256_castsi256_si128(ab), _mm256_extracti128_si256(ab, 1),
+                 _mm256_castsi256_si128(cd), _mm256_extracti128_si256(cd, 1));
 }
 
 template <bool kCopies>
@@ -121,7 +169,9 @@ __attribute__((target("sse4.2"))) uint32_t RunInstructions(
   size_t at = 0;
   if (length_bytes >= kLongBytes) {
     at = length_bytes - length_bytes % kBlockBytes;
-    state = RunBlocks<kCopies>(state, to, from, at);
+    state = kHasPairs && at >= kPairsFromBytes
+                ? RunPairs<kCopies>(state, to, from, at)
+                : RunBlocks<kCopies>(state, to, from, at);
   }
   for (const size_t end = length_bytes - length_bytes % 8; at < end; at += 8) {
     state = _mm_crc32_u64(state, Take<kCopies, uint64_t>(to, from, at));
