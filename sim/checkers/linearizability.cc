@@ -234,7 +234,8 @@ bool KeySearch::Prepare() {
   AddExpiries();
   Prng random(operations_.size());
   std::map<std::pair<OperationType, uint64_t>, OptionalClass> classes;
-  std::vector<OptionalClass> expiries;
+  // The first class has those of all unread writes, which are interchangeable.
+  std::vector<OptionalClass> expiries(1);
   int last = -1;
   for (int i = 0; i < static_cast<int>(steps_.size()); ++i) {
     Step& step = steps_[i];
@@ -246,7 +247,10 @@ bool KeySearch::Prepare() {
       ++steps_[step.read_writer].reads_left;
     }
     if (step.ends >= 0) {
-      expiries.push_back({.steps = {i}});
+      OptionalClass& optional = steps_[step.ends].optional
+                                    ? expiries.front()
+                                    : expiries.emplace_back();
+      optional.steps.push_back(i);
       continue;
     }
     if (step.optional) {

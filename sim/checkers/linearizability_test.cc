@@ -451,6 +451,21 @@ TEST(LinearizabilityTest, KeyThatWasGivenUpIsThereUntilItIsDeleted) {
   EXPECT_TRUE(CheckLinearizability(history).ok());
 }
 
+// Any 20 of the 40 lifetimes may have ended. The search must not try them all.
+TEST(LinearizabilityTest, DecidesWithManyUnknownWritesThatExpire) {
+  Builder b;
+  for (int i = 1; i <= 40; ++i)
+    b.Unknown(Type::kPut, i, absl::StrCat("u", i)).Expires();
+  for (int at = 100; at < 300; at += 10) {
+    b.Put(at, at + 1, absl::StrCat("v", at), at).Absent(at + 2, at + 3);
+  }
+  EXPECT_TRUE(b.Ok()) << b.problem();
+  b.Get(400, 401, "late", 500).Put(402, 403, "late", 500);
+  EXPECT_FALSE(b.Ok());
+  EXPECT_NE(b.problem().find("not linearizable"), std::string::npos)
+      << b.problem();
+}
+
 TEST(LinearizabilityTest, WriteWithUnknownOutcomeMayExpireToo) {
   EXPECT_TRUE(Builder()
                   .Put(1, 2, "a", 1)
