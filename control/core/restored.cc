@@ -69,6 +69,16 @@ void TrimToValues(const ShardView& view, Counted* counted) {
   }
 }
 
+// Returns how far the log can reach while a member's disk ends at `lsn`. Pads
+// for the versions of lost writes ignore the window, and fill whole segments.
+uint64_t FarthestEnd(const ShardView& view, uint64_t lsn) {
+  uint64_t end = lsn + MostUnwritten(view);
+  for (const proto::LostWrites& lost : view.stored().lost()) {
+    end = std::max(end, lost.end() + view.cluster.stored.segment_bytes());
+  }
+  return end;
+}
+
 bool CanRejoin(const ShardView& view, const proto::ShardReport& report,
                const Cut& cut) {
   const proto::StoredShard& stored = view.stored();
@@ -78,7 +88,7 @@ bool CanRejoin(const ShardView& view, const proto::ShardReport& report,
       cut.lacks_values && whole_below < report.announced();
   return !report.damaged() && !may_lose_values &&
          report.epoch() <= stored.epoch() &&
-         whole_below + MostUnwritten(view) >= cut.start &&
+         FarthestEnd(view, whole_below) >= cut.start &&
          logstore::HistoryFrom(stored.history()).CanFollow(Lsn(whole_below)) &&
          std::none_of(cut.members.begin(), cut.members.end(),
                       [&](uint32_t member) {

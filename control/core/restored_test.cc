@@ -72,6 +72,23 @@ TEST_F(RestoredTest, AllThatWasKnownToBeCommittedStaysWhenAllLosePower) {
   EXPECT_EQ(cluster_.directive(2, 0).lost_size(), 1);
 }
 
+TEST_F(RestoredTest, MembersThatLackOnlyPadsRejoin) {
+  for (uint32_t id = 1; id <= 3; ++id) LosePower(id, 4096);
+  for (uint32_t id = 1; id <= 3; ++id) cluster_.Start(id);
+  cluster_.Rounds(5);
+  ASSERT_EQ(stored().lost_size(), 1);
+  const uint64_t padded =
+      (stored().lost(0).end() / kTestSegmentBytes + 1) * kTestSegmentBytes;
+  LosePower(1, padded - kFirst);
+  LosePower(2, 4096);
+  LosePower(3, 4096);
+  for (uint32_t id = 1; id <= 3; ++id) cluster_.Start(id);
+  cluster_.Rounds(5);
+  EXPECT_TRUE(cluster_.AllActive());
+  EXPECT_EQ(stored().start(), padded);
+  EXPECT_THAT(stored().members(), ElementsAre(1, 2, 3));
+}
+
 TEST_F(RestoredTest, MemberThatIsAwayMayHaveKeptItsMemory) {
   LosePower(1, 4096);
   LosePower(2, 6144);
