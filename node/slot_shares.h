@@ -23,7 +23,11 @@ class SlotShares {
   void Turn(const std::vector<std::unique_ptr<Replica>>& replicas);
 
  private:
+  void MakeRoomForLearners(
+      const std::vector<std::unique_ptr<Replica>>& replicas);
+
   Runtime* const runtime_;
+  int64_t free_at_ns_ = 0;
   int64_t next_ns_ = 0;
 };
 

@@ -47,6 +47,8 @@ if(WHALE_BUILD_TESTS)
     endfunction()
     whale_sim_test(sim_seeds_1 1..40 sim)
     whale_sim_test(sim_seeds_41 41..80 sim)
+    # Two servers swap shards, and the released logs fill their pools.
+    whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
     # Only in tests/full.sh.
     foreach(first 81 161 241 321)

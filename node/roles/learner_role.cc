@@ -112,6 +112,12 @@ bool LearnerRole::Turn() {
   return busy;
 }
 
+// Sooner than the copy restarts.
+bool LearnerRole::IsOutOfRoom() const {
+  return (lacks_segment_ || settled_.lacks_room()) &&
+         had_room_at_ns_ + kRestartNs / 2 <= parts_.runtime->now_ns;
+}
+
 bool LearnerRole::Copy() {
   if (stopped_ || must_restart_at_) return false;
   const int64_t now_ns = parts_.runtime->now_ns;

@@ -52,6 +52,8 @@ class LearnerRole final : public Role {
   void DrainSent() override {}
   bool MayLandAt(ServerId) const override { return false; }
   void FillReport(proto::ShardReport*) const override {}
+  // Returns true if the copy has found no room in the pool for a while.
+  bool IsOutOfRoom() const;
 
  private:
   Lsn at() const { return parts_.state->backup_log.durable(); }

@@ -72,6 +72,24 @@ bool Replica::Release() {
   return false;
 }
 
+bool Replica::IsOutOfRoom() const {
+  const auto* learner = std::get_if<LearnerRole>(&role_);
+  return learner != nullptr && learner->IsOutOfRoom();
+}
+
+// The log counts for no cut. A learner in its place could restart its copy,
+// too.
+bool Replica::GiveUpReleasedLog() {
+  if (phase_ != Phase::kReleased || wanted_.step() != proto::STEP_RELEASE ||
+      wanted_epoch() < durable_.epoch() || wanted_.lacks_values()) {
+    return false;
+  }
+  RareBranch<"pool: a released log makes room for a learner">();
+  FreeLog();
+  SetPhase(Phase::kAbsent);
+  return true;
+}
+
 // First the log belongs to no epoch, then there is none: a restart in the
 // middle must not take the rest for a log whose beginning was cleaned.
 void Replica::FreeLog() {

@@ -60,6 +60,11 @@ class Replica final {
     return is_absent() ? runtime_->pool->free_slots(shard_) > 0
                        : state_.cleaner.CanSpareSlot();
   }
+  // Returns true if this is a learner that finds no room in the pool.
+  bool IsOutOfRoom() const;
+  // Frees the log of a former member before the coordinator says so, unless
+  // values are missing. Returns true if it did.
+  bool GiveUpReleasedLog();
 
   // See replica::Cleaner.
   void set_share(uint32_t slots) { state_.cleaner.set_share(slots); }
