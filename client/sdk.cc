@@ -139,7 +139,7 @@ Operation MakeList(const ListOptions& options) {
   return operation;
 }
 
-absl::StatusOr<WriteResult> ToWriteResult(OperationResult result) {
+absl::StatusOr<WriteResult> ToWriteResult(OperationResult&& result) {
   if (!result.status.ok()) return std::move(result.status);
   WriteResult written{result.version, static_cast<int>(result.copies)};
   if (result.value.empty()) return written;
@@ -151,7 +151,7 @@ absl::StatusOr<WriteResult> ToWriteResult(OperationResult result) {
   return written;
 }
 
-absl::StatusOr<ReadResult> ToReadResult(OperationResult result) {
+absl::StatusOr<ReadResult> ToReadResult(OperationResult&& result) {
   if (!result.status.ok()) return std::move(result.status);
   return ReadResult{.value = std::move(result.value),
                     .version = result.version,
@@ -205,7 +205,7 @@ class Client::Impl {
   }
 
   // Runs one operation to its end.
-  OperationResult Run(Operation operation) {
+  OperationResult Run(Operation&& operation) {
     operation.timeout_ns = timeout_ns_;
     return RunFor(operation);
   }
@@ -227,12 +227,12 @@ class Client::Impl {
     free_calls_.pop_back();
     return call;
   }
-  void Start(Operation operation, Call* call) {
+  void Start(Operation&& operation, Call* call) {
     operation.timeout_ns = timeout_ns_;
     StartFor(operation, call);
   }
   void StartFor(const Operation& operation, Call* call) {
-    core_.Submit(operation, [this, call](OperationResult result) {
+    core_.Submit(operation, [this, call](OperationResult&& result) {
       call->result = std::move(result);
       finished_.push_back(call);
     });

@@ -12,24 +12,25 @@ absl::StatusOr<std::unique_ptr<Store>> ClientStore::Open(
 }
 
 void ClientStore::Read(std::string_view key, ReadDone done) {
-  client_->GetAsync(
-      key, options_.read,
-      [done = std::move(done)](absl::StatusOr<ReadResult> result) mutable {
-        if (result.ok()) {
-          done(std::move(result->value));
-        } else {
-          done(result.status());
-        }
-      });
+  const size_t index = reads_.Add(std::move(done));
+  client_->GetAsync(key, options_.read,
+                    [this, index](absl::StatusOr<ReadResult>&& result) {
+                      ReadDone read = reads_.Take(index);
+                      if (result.ok()) {
+                        read(std::move(result->value));
+                      } else {
+                        read(result.status());
+                      }
+                    });
 }
 
 void ClientStore::Write(std::string_view key, std::string_view value,
                         WriteDone done) {
-  client_->PutAsync(
-      key, value, options_.write,
-      [done = std::move(done)](absl::StatusOr<WriteResult> result) mutable {
-        done(result.status());
-      });
+  const size_t index = writes_.Add(std::move(done));
+  client_->PutAsync(key, value, options_.write,
+                    [this, index](const absl::StatusOr<WriteResult>& result) {
+                      writes_.Take(index)(result.status());
+                    });
 }
 
 size_t ClientStore::Poll(int64_t wait_ns) {

@@ -5,6 +5,8 @@
 #define WHALE_BENCH_YCSB_CLIENT_STORE_H_
 
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "bench/ycsb/store.h"
@@ -29,10 +31,37 @@ class ClientStore final : public Store {
   size_t Poll(int64_t wait_ns) override;
 
  private:
+  // The callbacks of the operations in flight. The SDK's callback captures only
+  // an index: capturing a callback would allocate for each operation.
+  template <typename Done>
+  class Callbacks {
+   public:
+    size_t Add(Done&& done) {
+      if (free_.empty()) {
+        free_.push_back(all_.size());
+        all_.emplace_back();
+      }
+      const size_t index = free_.back();
+      free_.pop_back();
+      all_[index] = std::move(done);
+      return index;
+    }
+    Done Take(size_t index) {
+      free_.push_back(index);
+      return std::move(all_[index]);
+    }
+
+   private:
+    std::vector<Done> all_;
+    std::vector<size_t> free_;
+  };
+
   ClientStore(const ClientStoreOptions& options, std::unique_ptr<Client> client)
       : options_(options), client_(std::move(client)) {}
 
   const ClientStoreOptions options_;
+  Callbacks<ReadDone> reads_;
+  Callbacks<WriteDone> writes_;
   std::unique_ptr<Client> client_;
 };
 
