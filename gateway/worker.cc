@@ -2,12 +2,12 @@
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
+
+#include "common/epoll_wait.h"
 
 namespace whale::gateway {
 namespace {
@@ -179,15 +179,7 @@ bool Worker::TakeTasks() {
 // Returns whether there was something, not counting what came from the store.
 bool Worker::LookAtSockets(int64_t timeout_ns) {
   epoll_event events[64];
-  const timespec timeout{.tv_sec = timeout_ns / 1'000'000'000,
-                         .tv_nsec = timeout_ns % 1'000'000'000};
-  int count =
-      epoll_pwait2(epoll_.get(), events, std::size(events), &timeout, nullptr);
-  if (count < 0 && errno == ENOSYS) {
-    // Before Linux 5.11. A wait shorter than a millisecond becomes a look.
-    count = epoll_wait(epoll_.get(), events, std::size(events),
-                       static_cast<int>(timeout_ns / 1'000'000));
-  }
+  const int count = EpollWait(epoll_.get(), events, timeout_ns);
   bool has_worked = false;
   for (int i = 0; i < count; ++i) {
     auto* const connection = static_cast<Connection*>(events[i].data.ptr);

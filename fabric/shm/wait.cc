@@ -1,15 +1,14 @@
 // Sleeping and waking of the shm provider, and what is looked at only now and
 // then: sockets, and the rings of connections whose bit may have been lost.
 #include <sys/epoll.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <bit>
-#include <cerrno>
 
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
+#include "common/epoll_wait.h"
 #include "fabric/shm/epoll_tags.h"
 #include "fabric/shm/fabric_impl.h"
 
@@ -40,16 +39,7 @@ void ShmFabric::Tick() {
 
 bool ShmFabric::LookAtSockets(int64_t timeout_ns) {
   epoll_event events[64];
-  const timespec timeout{.tv_sec = timeout_ns / 1'000'000'000,
-                         .tv_nsec = timeout_ns % 1'000'000'000};
-  int count =
-      epoll_pwait2(epoll_.get(), events, std::size(events), &timeout, nullptr);
-  if (count < 0 && errno == ENOSYS) {
-    // Before Linux 5.11, and under valgrind. A wait shorter than a millisecond
-    // becomes a look.
-    count = epoll_wait(epoll_.get(), events, std::size(events),
-                       static_cast<int>(timeout_ns / 1'000'000));
-  }
+  const int count = EpollWait(epoll_.get(), events, timeout_ns);
   bool woken = false;
   for (int i = 0; i < count; ++i) {
     const uint64_t tag = events[i].data.u64;

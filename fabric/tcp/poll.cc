@@ -1,14 +1,13 @@
 // Poll, Wait and Wake of the tcp provider.
 #include <fcntl.h>
 #include <sys/epoll.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "common/clock.h"
+#include "common/epoll_wait.h"
 #include "fabric/tcp/fabric_impl.h"
 
 namespace whale::fabric::tcp {
@@ -116,16 +115,7 @@ void TcpFabric::List(Connection& c) {
 
 void TcpFabric::LookAtSockets(int64_t timeout_ns) {
   epoll_event events[64];
-  const timespec timeout{.tv_sec = timeout_ns / 1'000'000'000,
-                         .tv_nsec = timeout_ns % 1'000'000'000};
-  int count =
-      epoll_pwait2(epoll_.get(), events, std::size(events), &timeout, nullptr);
-  if (count < 0 && errno == ENOSYS) {
-    // Before Linux 5.11, and under valgrind. A wait shorter than a millisecond
-    // becomes a look.
-    count = epoll_wait(epoll_.get(), events, std::size(events),
-                       static_cast<int>(timeout_ns / 1'000'000));
-  }
+  const int count = EpollWait(epoll_.get(), events, timeout_ns);
   int callers = 0;
   for (int i = 0; i < count; ++i) {
     const uint64_t tag = events[i].data.u64;

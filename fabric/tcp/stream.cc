@@ -15,7 +15,7 @@ class PlainStream final : public Stream {
       : Stream(socket.get()), socket_(std::move(socket)), limit_(limit) {}
 
   Moved Receive(std::span<std::byte> room) override {
-    const size_t most = *limit_ ? (*limit_)(room.size()) : room.size();
+    const size_t most = Limited(room.size());
     const ssize_t got = recv(fd(), room.data(), most, 0);
     if (got < 0) return Failed();
     if (got == 0) return {.is_over = true};
@@ -24,7 +24,8 @@ class PlainStream final : public Stream {
   }
 
   Moved Send(std::span<const iovec> pieces) override {
-    if (*limit_) return SendLimited(pieces.front());
+    // The kernel takes less time for send than for sendmsg.
+    if (pieces.size() == 1 || *limit_) return SendOne(pieces.front());
     msghdr message{};
     message.msg_iov = const_cast<iovec*>(pieces.data());
     message.msg_iovlen = pieces.size();
@@ -36,6 +37,10 @@ class PlainStream final : public Stream {
   void EndSending() override { shutdown(fd(), SHUT_WR); }
 
  private:
+  size_t Limited(size_t bytes) const {
+    return *limit_ ? (*limit_)(bytes) : bytes;
+  }
+
   Moved Failed() {
     if (errno == EAGAIN) return {.is_blocked = true};
     if (errno == EINTR) return {};
@@ -43,9 +48,9 @@ class PlainStream final : public Stream {
     return {.is_over = true};
   }
 
-  Moved SendLimited(const iovec& piece) {
+  Moved SendOne(const iovec& piece) {
     const ssize_t sent =
-        send(fd(), piece.iov_base, (*limit_)(piece.iov_len), MSG_NOSIGNAL);
+        send(fd(), piece.iov_base, Limited(piece.iov_len), MSG_NOSIGNAL);
     if (sent < 0) return Failed();
     return {.bytes = static_cast<size_t>(sent)};
   }
