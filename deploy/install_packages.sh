@@ -19,7 +19,7 @@ packages=(
   protobuf-compiler-grpc
   libcli11-dev libspdlog-dev libtomlplusplus-dev nlohmann-json3-dev
   libxxhash-dev libpmem-dev liburing-dev libibverbs-dev prometheus-cpp-dev
-  libmicrohttpd-dev
+  libmicrohttpd-dev libgnutls28-dev
   libgtest-dev libgmock-dev libbenchmark-dev
   libssl-dev openssl etcd-server dpkg-dev jq redis-tools python3-redis
   python3-yaml curl

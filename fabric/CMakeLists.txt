@@ -1,12 +1,12 @@
 # The boundary to the network, and the providers that need no adapter.
-find_package(OpenSSL REQUIRED COMPONENTS SSL)
+find_package(GnuTLS REQUIRED)
 whale_library(whale_fabric
   SOURCES fabric.cc hostile.cc shared_memory.cc pair/pair_fabric.cc
     shm/close_aside.cc shm/connect.cc shm/doorbell.cc shm/flush.cc shm/guard.cc shm/handshake.cc shm/listener.cc shm/mapping.cc shm/messages.cc shm/poll.cc
     shm/process.cc shm/regions.cc shm/remote_region.cc shm/ring.cc shm/shm_fabric.cc shm/socket.cc shm/wait.cc shm/work.cc
     tcp/answers.cc tcp/callers.cc tcp/connect.cc tcp/connections.cc tcp/create.cc tcp/departing.cc tcp/greeting.cc tcp/output.cc tcp/poll.cc tcp/regions.cc
-    tcp/resolver.cc tcp/serve.cc tcp/sockets.cc tcp/stream.cc tcp/tls.cc tcp/transmit.cc tcp/work.cc
-  DEPS whale_common OpenSSL::SSL absl::status absl::statusor absl::strings Threads::Threads)
+    tcp/resolver.cc tcp/serve.cc tcp/sockets.cc tcp/stream.cc tcp/tls.cc tcp/tls_transport.cc tcp/transmit.cc tcp/work.cc
+  DEPS whale_common GnuTLS::GnuTLS absl::status absl::statusor absl::strings Threads::Threads)
 
 # The provider for adapters, and opening any provider by its name. Without
 # libibverbs the provider only says that it is not there. WHALE_IBVERBS_ROOT:
@@ -55,8 +55,10 @@ if(WHALE_BUILD_TESTS)
 endif()
 whale_test(shm_conformance_test SOURCES shm/shm_conformance_test.cc DEPS whale_fabric_conformance whale_fabric TIMEOUT 600)
 if(WHALE_BUILD_TESTS)
+  # The tests check TLS against a second library.
+  find_package(OpenSSL REQUIRED COMPONENTS SSL)
   add_library(whale_tcp_test_certificates STATIC tcp/test_certificates.cc)
-  target_link_libraries(whale_tcp_test_certificates PUBLIC whale_fabric)
+  target_link_libraries(whale_tcp_test_certificates PUBLIC whale_fabric OpenSSL::SSL)
 endif()
 whale_test(pair_conformance_test SOURCES pair/pair_conformance_test.cc DEPS whale_fabric_conformance whale_fabric TIMEOUT 600)
 whale_test(tcp_conformance_test SOURCES tcp/tcp_conformance_test.cc DEPS whale_tcp_test_certificates whale_fabric_conformance whale_fabric TIMEOUT 600)
@@ -72,7 +74,7 @@ if(IBVERBS_FOUND)
 endif()
 whale_test(fabric_tests
   SOURCES callers_test.cc hostile_test.cc open_test.cc shm/flush_test.cc shm/guard_test.cc shm/hostile_test.cc shm/process_test.cc shm/ring_test.cc shm/socket_test.cc tcp/address_test.cc tcp/hostile_test.cc tcp/tls_test.cc
-          tcp/traffic_test.cc
+          tcp/tls_stream_test.cc tcp/traffic_test.cc
   DEPS whale_shm_test_support whale_tcp_test_certificates whale_fabric_verbs)
 
 if(WHALE_BUILD_BENCH)

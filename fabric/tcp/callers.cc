@@ -15,7 +15,7 @@
 namespace whale::fabric::tcp {
 namespace {
 
-// Bounds one turn's work for callers, whose TLS handshakes take a fraction of a
+// Bounds one turn's work for callers, whose TLS handshakes take about a
 // millisecond each. The rest stays with the listener.
 constexpr int kCallersAtOnce = 16;
 

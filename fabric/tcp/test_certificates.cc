@@ -3,6 +3,7 @@
 #include <openssl/ec.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 
 #include <memory>
@@ -15,7 +16,10 @@ namespace {
 using Key = std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)>;
 using Signed = std::unique_ptr<X509, void (*)(X509*)>;
 
-Key MakeKey() { return Key(EVP_EC_gen("P-256"), &EVP_PKEY_free); }
+Key MakeKey(size_t rsa_bits) {
+  return Key(rsa_bits != 0 ? EVP_RSA_gen(rsa_bits) : EVP_EC_gen("P-256"),
+             &EVP_PKEY_free);
+}
 
 void AddExtension(X509* certificate, int kind, const std::string& value) {
   X509_EXTENSION* const extension =
@@ -54,15 +58,17 @@ std::string TextOf(X509* certificate) {
 
 }  // namespace
 
-TcpTls MakeTestTls(const std::string& names) {
-  const Key authority_key = MakeKey(), key = MakeKey();
+TcpTls MakeTestTls(const TestCertificate& wanted) {
+  const Key authority_key = MakeKey(0), key = MakeKey(wanted.rsa_bits);
   const Signed authority = MakeCertificate(authority_key.get(), "test CA");
   X509_set_issuer_name(authority.get(), X509_get_subject_name(authority.get()));
   AddExtension(authority.get(), NID_basic_constraints, "critical,CA:TRUE");
   X509_sign(authority.get(), authority_key.get(), EVP_sha256());
   const Signed own = MakeCertificate(key.get(), "test");
   X509_set_issuer_name(own.get(), X509_get_subject_name(authority.get()));
-  AddExtension(own.get(), NID_subject_alt_name, names);
+  AddExtension(own.get(), NID_subject_alt_name, wanted.names);
+  AddExtension(own.get(), NID_ext_key_usage, wanted.purposes);
+  X509_gmtime_adj(X509_getm_notAfter(own.get()), wanted.seconds_left);
   X509_sign(own.get(), authority_key.get(), EVP_sha256());
   return {.ca = TextOf(authority.get()),
           .certificate = TextOf(own.get()),

@@ -10,9 +10,16 @@
 
 namespace whale::fabric::tcp {
 
-// An authority of its own, and a certificate that it signed for `names`, as
-// OpenSSL writes them: "DNS:localhost,IP:127.0.0.1".
-TcpTls MakeTestTls(const std::string& names = "IP:127.0.0.1,IP:::1");
+// Names and purposes are written as for OpenSSL.
+struct TestCertificate {
+  std::string names = "IP:127.0.0.1,IP:::1";
+  std::string purposes = "serverAuth,clientAuth";
+  int seconds_left = 24 * 3600;
+  size_t rsa_bits = 0;  // 0: the curve P-256
+};
+
+// Returns a new authority, and a certificate that it has signed.
+TcpTls MakeTestTls(const TestCertificate& wanted = {});
 
 }  // namespace whale::fabric::tcp
 

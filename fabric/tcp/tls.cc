@@ -1,289 +1,282 @@
 #include "fabric/tcp/tls.h"
 
-#include <arpa/inet.h>
-#include <openssl/bio.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
+#include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstring>
+#include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "common/status_macros.h"
+#include "absl/strings/strip.h"
+#include "fabric/tcp/tls_transport.h"
 
 namespace whale::fabric::tcp {
 namespace {
 
-// The largest record, which one SSL_write makes.
+// The most bytes in one record.
 constexpr size_t kRecordBytes = 16 * 1024;
-// Read from the socket at once, so that small records share a system call.
-constexpr size_t kReadAheadBytes = 64 * 1024;
-// Far below what one key may encrypt (RFC 8446, section 5.5).
-constexpr uint64_t kBytesPerKey = uint64_t{1} << 37;
+// The fastest cipher and the fastest group come first. PROFILE_MEDIUM refuses
+// certificates that are weaker than RSA with 2048 bits. The finite-field groups
+// are excluded: a stranger could make a worker compute for a long time.
+constexpr char kPriorities[] =
+    "NORMAL:-VERS-ALL:+VERS-TLS1.3:%PROFILE_MEDIUM"
+    ":-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305"
+    ":-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-SECP384R1";
 
-std::string OpensslError() {
-  const unsigned long error = ERR_peek_last_error();
-  const char* reason = ERR_reason_error_string(error);
-  return reason == nullptr ? "unknown error" : reason;
+gnutls_datum_t DatumOf(const std::string& text) {
+  return {reinterpret_cast<unsigned char*>(const_cast<char*>(text.data())),
+          static_cast<unsigned>(text.size())};
 }
 
-// OpenSSL clears every slot of its queue, though the queue is nearly always
-// empty.
-void ClearErrors() {
-  if (ERR_peek_error() != 0) ERR_clear_error();
+// Turns a sentence of GnuTLS into a part of a longer message.
+std::string Clause(absl::string_view sentence) {
+  return std::string(
+      absl::StripSuffix(absl::StripAsciiWhitespace(sentence), "."));
 }
 
-using Pem = std::unique_ptr<BIO, int (*)(BIO*)>;
-Pem OpenPem(const std::string& text) {
-  return Pem(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())),
-             &BIO_free);
+using Session = std::unique_ptr<gnutls_session_int, decltype(&gnutls_deinit)>;
+
+// Returns what is wrong with the peer's certificate.
+std::string CertificateFault(gnutls_session_t session) {
+  gnutls_datum_t text{};
+  if (gnutls_certificate_verification_status_print(
+          gnutls_session_get_verify_cert_status(session), GNUTLS_CRT_X509,
+          &text, 0) < 0) {
+    return "no memory";
+  }
+  const std::string fault = Clause(absl::StripPrefix(
+      reinterpret_cast<char*>(text.data), "The certificate is NOT trusted."));
+  gnutls_free(text.data);
+  return fault;
 }
 
-using Certificate = std::unique_ptr<X509, void (*)(X509*)>;
-Certificate ReadCertificate(BIO* pem) {
-  return Certificate(PEM_read_bio_X509(pem, nullptr, nullptr, nullptr),
-                     &X509_free);
-}
-
-bool UseAuthorities(SSL_CTX* context, const std::string& text) {
-  const Pem pem = OpenPem(text);
-  int count = 0;
-  while (const Certificate authority = ReadCertificate(pem.get())) {
-    if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) !=
-        1) {
-      return false;
+std::string Explain(gnutls_session_t session, int error) {
+  if (error == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR) {
+    return "its certificate is refused: " + CertificateFault(session);
+  }
+  if (error == GNUTLS_E_FATAL_ALERT_RECEIVED) {
+    if (const char* alert = gnutls_alert_get_name(gnutls_alert_get(session))) {
+      return absl::StrCat("TLS: the peer says: ", alert);
     }
-    ++count;
   }
-  return count > 0;
+  return "TLS: " + Clause(gnutls_strerror(error));
 }
 
-// The own certificate, then those between it and the authority.
-bool UseCertificate(SSL_CTX* context, const std::string& text) {
-  const Pem pem = OpenPem(text);
-  const Certificate own = ReadCertificate(pem.get());
-  if (own == nullptr || SSL_CTX_use_certificate(context, own.get()) != 1) {
-    return false;
+// Returns one record: the first piece if it is long enough, else a copy.
+iovec GatherRecord(std::span<const iovec> pieces) {
+  if (pieces.size() == 1 || pieces[0].iov_len >= kRecordBytes) {
+    return {pieces[0].iov_base, std::min(pieces[0].iov_len, kRecordBytes)};
   }
-  while (const Certificate next = ReadCertificate(pem.get())) {
-    if (SSL_CTX_add1_chain_cert(context, next.get()) != 1) return false;
+  static thread_local std::array<std::byte, kRecordBytes> copy;
+  size_t bytes = 0;
+  for (const iovec& piece : pieces) {
+    const size_t part = std::min(piece.iov_len, copy.size() - bytes);
+    std::memcpy(copy.data() + bytes, piece.iov_base, part);
+    bytes += part;
+    if (bytes == copy.size()) break;
   }
-  return true;
+  return {copy.data(), bytes};
 }
-
-bool UseKey(SSL_CTX* context, const std::string& text) {
-  const Pem pem = OpenPem(text);
-  const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(
-      PEM_read_bio_PrivateKey(pem.get(), nullptr, nullptr, nullptr),
-      &EVP_PKEY_free);
-  return key != nullptr && SSL_CTX_use_PrivateKey(context, key.get()) == 1 &&
-         SSL_CTX_check_private_key(context) == 1;
-}
-
-// ----------------------------------------------- OpenSSL's way to the socket
-
-struct Below {
-  std::unique_ptr<Stream> stream;
-  bool is_drained = false;  // the last read took all that had come
-};
-
-// OpenSSL's own sockets raise SIGPIPE, which would end a client's process.
-int WriteSocket(BIO* bio, const char* data, int bytes) {
-  auto* const below = static_cast<Below*>(BIO_get_data(bio));
-  const iovec piece{const_cast<char*>(data), static_cast<size_t>(bytes)};
-  BIO_clear_retry_flags(bio);
-  const Moved moved = below->stream->Send(std::span(&piece, 1));
-  if (moved.bytes > 0) return static_cast<int>(moved.bytes);
-  if (!moved.is_over) BIO_set_retry_write(bio);
-  return -1;
-}
-
-int ReadSocket(BIO* bio, char* data, int bytes) {
-  auto* const below = static_cast<Below*>(BIO_get_data(bio));
-  BIO_clear_retry_flags(bio);
-  const Moved moved = below->stream->Receive(
-      std::as_writable_bytes(std::span(data, static_cast<size_t>(bytes))));
-  below->is_drained = moved.is_blocked;
-  if (moved.bytes > 0) return static_cast<int>(moved.bytes);
-  if (moved.is_over) return 0;
-  BIO_set_retry_read(bio);
-  return -1;
-}
-
-long ControlSocket(BIO*, int command, long, void*) {
-  return command == BIO_CTRL_FLUSH ? 1 : 0;
-}
-
-const BIO_METHOD* SocketMethod() {
-  static const BIO_METHOD* const method = [] {
-    BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK,
-                                    "whale socket");
-    BIO_meth_set_write(made, &WriteSocket);
-    BIO_meth_set_read(made, &ReadSocket);
-    BIO_meth_set_ctrl(made, &ControlSocket);
-    return made;
-  }();
-  return method;
-}
-
-using Session = std::unique_ptr<SSL, void (*)(SSL*)>;
 
 class TlsStream final : public Stream {
  public:
-  TlsStream(std::unique_ptr<Stream> below, Session session)
-      : Stream(below->fd()),
-        below_{.stream = std::move(below)},
+  // `host`: the peer is a server with this name. Nothing: the peer is a client.
+  TlsStream(std::unique_ptr<Stream> socket, Session session,
+            std::optional<std::string> host)
+      : Stream(socket->fd()),
+        transport_(std::move(socket)),
+        purpose_(host ? GNUTLS_KP_TLS_WWW_SERVER : GNUTLS_KP_TLS_WWW_CLIENT),
+        host_(host.value_or("")),
         session_(std::move(session)) {
-    BIO* const bio = BIO_new(SocketMethod());
-    BIO_set_data(bio, &below_);
-    BIO_set_init(bio, 1);
-    SSL_set_bio(session_.get(), bio, bio);  // which owns it now
+    gnutls_session_set_verify_cert2(session_.get(), wanted_.data(),
+                                    host ? 2 : 1, 0);
+    gnutls_transport_set_ptr(session_.get(), &transport_);
+    gnutls_transport_set_pull_function(session_.get(), &Pull);
+    gnutls_transport_set_vec_push_function(session_.get(), &Push);
   }
 
   Moved Receive(std::span<std::byte> room) override {
+    if (state_ != State::kOpen && !Handshake()) return Stalled();
+    transport_.LookAgain();
     Moved moved;
-    // More may have come since the last call.
-    below_.is_drained = false;
-    while (moved.bytes < room.size()) {
-      size_t part = 0;
-      ClearErrors();
-      const int result = SSL_read_ex(session_.get(), room.data() + moved.bytes,
-                                     room.size() - moved.bytes, &part);
-      if (result != 1) {
-        const Moved end = Failed(result);
-        moved.is_blocked = end.is_blocked;
+    while (moved.bytes < room.size() && !moved.is_blocked) {
+      const ssize_t part = gnutls_record_recv(
+          session_.get(), room.data() + moved.bytes, room.size() - moved.bytes);
+      if (part <= 0 && part != GNUTLS_E_AGAIN) {
+        End(static_cast<int>(part));
         // Bytes from before the end are taken first.
-        moved.is_over = end.is_over && moved.bytes == 0;
+        moved.is_over = moved.bytes == 0;
         break;
       }
-      moved.bytes += part;
-      if (below_.is_drained && SSL_has_pending(session_.get()) == 0) {
-        moved.is_blocked = true;  // as another system call would tell
-        break;
-      }
+      moved.bytes += std::max<ssize_t>(part, 0);
+      // GNUTLS_E_AGAIN also follows a record without data, such as a new key.
+      moved.is_blocked = transport_.is_drained() &&
+                         gnutls_record_check_pending(session_.get()) == 0;
     }
     return moved;
   }
 
+  // The bytes of a record count as sent when the socket has the whole record.
   Moved Send(std::span<const iovec> pieces) override {
-    if (sent_with_key_ > kBytesPerKey &&
-        SSL_key_update(session_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1) {
-      sent_with_key_ = 0;
+    if (state_ != State::kOpen && !Handshake()) return Stalled();
+    if (encrypted_bytes_ == 0) {
+      const iovec record = GatherRecord(pieces);
+      const ssize_t result =
+          gnutls_record_send(session_.get(), record.iov_base, record.iov_len);
+      if (result < 0) {
+        End(static_cast<int>(result));
+        return {.is_over = true};
+      }
+      encrypted_bytes_ = result;
     }
-    const iovec record = Gather(pieces);
-    Moved moved;
-    ClearErrors();
-    const int result = SSL_write_ex(session_.get(), record.iov_base,
-                                    record.iov_len, &moved.bytes);
-    if (result != 1) return Failed(result);
-    sent_with_key_ += moved.bytes;
-    return moved;
+    const Moved flushed = transport_.Flush();
+    if (flushed.is_over) why_over_ = transport_.socket().why_over();
+    if (flushed.is_blocked || flushed.is_over) return flushed;
+    return {.bytes = std::exchange(encrypted_bytes_, 0)};
   }
 
   void EndSending() override {
-    ClearErrors();
-    if (SSL_is_init_finished(session_.get())) SSL_shutdown(session_.get());
-    ClearErrors();
-    below_.stream->EndSending();
+    if (state_ == State::kOpen) gnutls_bye(session_.get(), GNUTLS_SHUT_WR);
+    transport_.Flush();
+    transport_.socket().EndSending();
   }
 
  private:
-  // Returns one record: the first piece if it is long enough, else a copy.
-  static iovec Gather(std::span<const iovec> pieces) {
-    if (pieces.size() == 1 || pieces[0].iov_len >= kRecordBytes) {
-      return {pieces[0].iov_base, std::min(pieces[0].iov_len, kRecordBytes)};
+  enum class State { kHandshake, kOpen, kFailed };
+
+  static ssize_t Pull(void* transport, void* data, size_t bytes) {
+    const Moved moved = static_cast<TlsTransport*>(transport)->Read(
+        {static_cast<std::byte*>(data), bytes});
+    if (moved.bytes > 0 || moved.is_over) {
+      return static_cast<ssize_t>(moved.bytes);
     }
-    static thread_local std::array<std::byte, kRecordBytes> copy;
-    size_t bytes = 0;
-    for (const iovec& piece : pieces) {
-      const size_t part = std::min(piece.iov_len, copy.size() - bytes);
-      std::memcpy(copy.data() + bytes, piece.iov_base, part);
-      bytes += part;
-      if (bytes == copy.size()) break;
-    }
-    return {copy.data(), bytes};
+    errno = EAGAIN;
+    return -1;
   }
 
-  Moved Failed(int result) {
-    const int error = SSL_get_error(session_.get(), result);
-    if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) {
-      return {.is_blocked = true};
-    }
-    if (!why_over_.empty()) return {.is_over = true};  // the first error counts
-    why_over_ = below_.stream->why_over();
-    const long verified = SSL_get_verify_result(session_.get());
-    if (verified != X509_V_OK) {
-      why_over_ = absl::StrCat("its certificate is refused: ",
-                               X509_verify_cert_error_string(verified));
-    } else if (error == SSL_ERROR_SSL) {
-      why_over_ = absl::StrCat("TLS: ", OpensslError());
-    }
-    return {.is_over = true};
+  static ssize_t Push(void* transport, const iovec* pieces, int count) {
+    return static_cast<ssize_t>(static_cast<TlsTransport*>(transport)->Write(
+        {pieces, static_cast<size_t>(count)}));
   }
 
-  Below below_;
+  // Continues the handshake. Returns true if it has succeeded.
+  bool Handshake() {
+    if (state_ == State::kFailed) return false;
+    transport_.LookAgain();
+    int result;
+    do {
+      result = gnutls_handshake(session_.get());
+    } while (result == GNUTLS_E_AGAIN && !transport_.is_drained());
+    transport_.Flush();  // the next Read reports a broken socket
+    if (result == GNUTLS_E_SUCCESS) {
+      state_ = State::kOpen;
+    } else if (result != GNUTLS_E_AGAIN) {
+      End(result);
+    }
+    return state_ == State::kOpen;
+  }
+
+  Moved Stalled() const {
+    return {.is_blocked = state_ == State::kHandshake,
+            .is_over = state_ == State::kFailed};
+  }
+
+  // `error` is 0 if the peer has only ended its sending. It may still receive.
+  void End(int error) {
+    if (error == 0) return;
+    state_ = State::kFailed;
+    why_over_ = transport_.socket().why_over();
+    if (why_over_.empty() || error != GNUTLS_E_PREMATURE_TERMINATION) {
+      why_over_ = Explain(session_.get(), error);
+    }
+    gnutls_alert_send_appropriate(session_.get(), error);
+    transport_.Flush();
+  }
+
+  TlsTransport transport_;
+  // The session points to these demands on the peer's certificate. The check of
+  // names also takes IP addresses.
+  const std::string purpose_;
+  const std::string host_;
+  std::array<gnutls_typed_vdata_st, 2> wanted_{
+      {{.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = DatumOf(purpose_).data},
+       {.type = GNUTLS_DT_DNS_HOSTNAME, .data = DatumOf(host_).data}}};
   const Session session_;
-  uint64_t sent_with_key_ = 0;
+  State state_ = State::kHandshake;
+  size_t encrypted_bytes_ = 0;  // of the caller, in the record being sent
 };
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<TlsContext>> TlsContext::Create(
     const TcpTls& certificates) {
-  ERR_clear_error();
-  Context context(SSL_CTX_new(TLS_method()), &SSL_CTX_free);
-  if (context == nullptr) {
-    return absl::ResourceExhaustedError("tcp: TLS: " + OpensslError());
+  std::unique_ptr<TlsContext> context(new TlsContext());
+  if (const int error = context->Load(certificates); error < 0) {
+    return absl::InvalidArgumentError("tcp: cannot use the TLS certificates: " +
+                                      Clause(gnutls_strerror(error)));
   }
-  SSL_CTX* const c = context.get();
-  if (!UseAuthorities(c, certificates.ca) ||
-      !UseCertificate(c, certificates.certificate) ||
-      !UseKey(c, certificates.key)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("tcp: cannot use the TLS certificates: ", OpensslError()));
+  return context;
+}
+
+int TlsContext::Load(const TcpTls& certificates) {
+  int result = gnutls_priority_init(&priorities_, kPriorities, nullptr);
+  if (result < 0) return result;
+  result = gnutls_certificate_allocate_credentials(&credentials_);
+  if (result < 0) return result;
+  const gnutls_datum_t authorities = DatumOf(certificates.ca);
+  result = gnutls_certificate_set_x509_trust_mem(credentials_, &authorities,
+                                                 GNUTLS_X509_FMT_PEM);
+  if (result <= 0) return result < 0 ? result : GNUTLS_E_NO_CERTIFICATE_FOUND;
+  const gnutls_datum_t chain = DatumOf(certificates.certificate);
+  const gnutls_datum_t key = DatumOf(certificates.key);
+  return gnutls_certificate_set_x509_key_mem(credentials_, &chain, &key,
+                                             GNUTLS_X509_FMT_PEM);
+}
+
+TlsContext::~TlsContext() {
+  if (credentials_) gnutls_certificate_free_credentials(credentials_);
+  if (priorities_) gnutls_priority_deinit(priorities_);
+}
+
+std::unique_ptr<Stream> TlsContext::Wrap(std::unique_ptr<Stream> socket,
+                                         std::optional<std::string> host) {
+  // Nobody resumes sessions. GnuTLS replaces a key before it has encrypted too
+  // much (RFC 8446, section 5.5).
+  const unsigned flags =
+      GNUTLS_NONBLOCK | GNUTLS_NO_TICKETS |
+      (host ? GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT | GNUTLS_KEY_SHARE_TOP
+            : GNUTLS_SERVER);
+  gnutls_session_t made = nullptr;
+  if (gnutls_init(&made, flags) < 0) return nullptr;
+  Session session(made, &gnutls_deinit);
+  if (gnutls_priority_set(made, priorities_) < 0 ||
+      gnutls_credentials_set(made, GNUTLS_CRD_CERTIFICATE, credentials_) < 0) {
+    return nullptr;
   }
-  SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION);
-  SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
-                     nullptr);
-  SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE |
-                          SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                          SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_read_ahead(c, 1);
-  SSL_CTX_set_default_read_buffer_len(c, kReadAheadBytes);
-  // Nobody resumes sessions.
-  SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_num_tickets(c, 0);
-  return std::unique_ptr<TlsContext>(new TlsContext(std::move(context)));
+  gnutls_handshake_set_timeout(made, 0);  // the stream's owner has a time-out
+  if (!host) {
+    gnutls_certificate_server_set_request(made, GNUTLS_CERT_REQUIRE);
+    // The names of all authorities could be more than the socket takes at once.
+    gnutls_certificate_send_x509_rdn_sequence(made, /*status=*/1);
+  }
+  return std::make_unique<TlsStream>(std::move(socket), std::move(session),
+                                     std::move(host));
 }
 
 std::unique_ptr<Stream> TlsContext::Connect(
     FileDescriptor socket, const std::string& host,
     const std::function<size_t(size_t)>* limit) {
-  Session session(SSL_new(context_.get()), &SSL_free);
-  if (session == nullptr) return nullptr;
-  SSL_set_connect_state(session.get());
-  in6_addr any;
-  const bool is_ip = inet_pton(AF_INET, host.c_str(), &any) == 1 ||
-                     inet_pton(AF_INET6, host.c_str(), &any) == 1;
-  X509_VERIFY_PARAM* const wanted = SSL_get0_param(session.get());
-  if ((is_ip ? X509_VERIFY_PARAM_set1_ip_asc(wanted, host.c_str())
-             : X509_VERIFY_PARAM_set1_host(wanted, host.c_str(), 0)) != 1) {
-    return nullptr;
-  }
-  return std::make_unique<TlsStream>(MakePlainStream(std::move(socket), limit),
-                                     std::move(session));
+  return Wrap(MakePlainStream(std::move(socket), limit), host);
 }
 
 std::unique_ptr<Stream> TlsContext::Accept(
     FileDescriptor socket, const std::function<size_t(size_t)>* limit) {
-  Session session(SSL_new(context_.get()), &SSL_free);
-  if (session == nullptr) return nullptr;
-  SSL_set_accept_state(session.get());
-  return std::make_unique<TlsStream>(MakePlainStream(std::move(socket), limit),
-                                     std::move(session));
+  return Wrap(MakePlainStream(std::move(socket), limit), std::nullopt);
 }
 
 }  // namespace whale::fabric::tcp

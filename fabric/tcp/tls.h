@@ -1,13 +1,16 @@
 // TLS 1.3 over the sockets of a tcp fabric, with certificates on both sides.
 //
+// GnuTLS takes less time per record than OpenSSL 3.0 (docs/performance.md).
+//
 // Thread-safety: none. Ownership: the context outlives its streams.
 #ifndef WHALE_FABRIC_TCP_TLS_H_
 #define WHALE_FABRIC_TCP_TLS_H_
 
-#include <openssl/ssl.h>
+#include <gnutls/gnutls.h>
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -19,9 +22,12 @@ namespace whale::fabric::tcp {
 
 class TlsContext {
  public:
-  // Errors: kInvalidArgument (certificates that OpenSSL does not take).
+  // Errors: kInvalidArgument (certificates that GnuTLS does not take).
   static absl::StatusOr<std::unique_ptr<TlsContext>> Create(
       const TcpTls& certificates);
+  ~TlsContext();
+  TlsContext(const TlsContext&) = delete;
+  TlsContext& operator=(const TlsContext&) = delete;
 
   // The handshake goes on in Receive and Send. The peer's certificate must be
   // for `host`, a name or an IP address. `limit`: as for MakePlainStream.
@@ -34,10 +40,15 @@ class TlsContext {
                                  const std::function<size_t(size_t)>* limit);
 
  private:
-  using Context = std::unique_ptr<SSL_CTX, void (*)(SSL_CTX*)>;
-  explicit TlsContext(Context context) : context_(std::move(context)) {}
+  TlsContext() = default;
+  // Returns an error of GnuTLS, which is negative, if it fails.
+  int Load(const TcpTls& certificates);
+  // `host`: as for Connect. Nothing: this end is the server.
+  std::unique_ptr<Stream> Wrap(std::unique_ptr<Stream> socket,
+                               std::optional<std::string> host);
 
-  const Context context_;
+  gnutls_priority_t priorities_ = nullptr;
+  gnutls_certificate_credentials_t credentials_ = nullptr;
 };
 
 }  // namespace whale::fabric::tcp

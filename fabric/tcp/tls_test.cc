@@ -57,8 +57,41 @@ TEST(TcpTls, ServerOfAnotherAuthorityIsRefused) {
 }
 
 TEST(TcpTls, ServerWithACertificateForAnotherHostIsRefused) {
-  const TcpTls tls = MakeTestTls("DNS:localhost,IP:127.0.0.2");
-  EXPECT_THAT(TryToConnect(tls, tls), HasSubstr("IP address mismatch"));
+  const TcpTls tls = MakeTestTls({.names = "DNS:localhost,IP:127.0.0.2"});
+  EXPECT_THAT(TryToConnect(tls, tls), HasSubstr("name in the certificate"));
+}
+
+// Each end trusts the other's authority. Only one end has the given
+// certificate.
+enum class Owner { kServer, kClient };
+std::string TryCertificate(Owner owner, const TestCertificate& certificate) {
+  TcpTls given = MakeTestTls(certificate), other = MakeTestTls();
+  std::swap(given.ca, other.ca);
+  return owner == Owner::kServer ? TryToConnect(given, other)
+                                 : TryToConnect(other, given);
+}
+
+TEST(TcpTls, CertificateMustBeForItsPurpose) {
+  EXPECT_EQ(TryCertificate(Owner::kServer, {.purposes = "serverAuth"}), "");
+  EXPECT_EQ(TryCertificate(Owner::kClient, {.purposes = "clientAuth"}), "");
+  EXPECT_THAT(TryCertificate(Owner::kServer, {.purposes = "clientAuth"}),
+              HasSubstr("purpose"));
+  EXPECT_THAT(TryCertificate(Owner::kClient, {.purposes = "serverAuth"}),
+              HasSubstr("Certificate is bad"));
+}
+
+TEST(TcpTls, ExpiredCertificateIsRefused) {
+  EXPECT_THAT(TryCertificate(Owner::kServer, {.seconds_left = -60}),
+              HasSubstr("expired"));
+  EXPECT_THAT(TryCertificate(Owner::kClient, {.seconds_left = -60}),
+              HasSubstr("Certificate is bad"));
+}
+
+TEST(TcpTls, RsaKeyNeeds2048Bits) {
+  for (const Owner owner : {Owner::kServer, Owner::kClient}) {
+    EXPECT_EQ(TryCertificate(owner, {.rsa_bits = 2048}), "");
+    EXPECT_NE(TryCertificate(owner, {.rsa_bits = 1024}), "");
+  }
 }
 
 TEST(TcpTls, ClientOfAnotherAuthorityIsRefused) {

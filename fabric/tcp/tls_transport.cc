@@ -1,0 +1,49 @@
+#include "fabric/tcp/tls_transport.h"
+
+#include <algorithm>
+
+namespace whale::fabric::tcp {
+
+Moved TlsTransport::Read(std::span<std::byte> room) {
+  if (is_drained()) return {.is_blocked = true};
+  Moved moved;
+  if (unread_.empty()) {
+    buffer_ = std::make_unique_for_overwrite<std::byte[]>(kReadAheadBytes);
+    moved = socket_->Receive({buffer_.get(), kReadAheadBytes});
+    unread_ = {buffer_.get(), moved.bytes};
+    is_socket_empty_ = moved.is_blocked;
+  }
+  moved.bytes = std::min(room.size(), unread_.size());
+  std::copy_n(unread_.begin(), moved.bytes, room.begin());
+  unread_ = unread_.subspan(moved.bytes);
+  if (unread_.empty()) buffer_.reset();
+  moved.is_blocked = is_drained();
+  return moved;
+}
+
+size_t TlsTransport::Write(std::span<const iovec> pieces) {
+  size_t sent = unsent_.empty() ? socket_->Send(pieces).bytes : 0;
+  size_t bytes = 0;
+  for (const iovec& piece : pieces) {
+    bytes += piece.iov_len;
+    const size_t skipped = std::min(sent, piece.iov_len);
+    sent -= skipped;
+    if (skipped == piece.iov_len) continue;
+    unsent_.append(static_cast<const char*>(piece.iov_base) + skipped,
+                   piece.iov_len - skipped);
+  }
+  return bytes;
+}
+
+Moved TlsTransport::Flush() {
+  while (!unsent_.empty()) {
+    const iovec piece{unsent_.data(), unsent_.size()};
+    const Moved moved = socket_->Send(std::span(&piece, 1));
+    if (moved.is_blocked || moved.is_over) return moved;
+    unsent_.erase(0, moved.bytes);
+    if (unsent_.empty()) unsent_.shrink_to_fit();
+  }
+  return {};
+}
+
+}  // namespace whale::fabric::tcp

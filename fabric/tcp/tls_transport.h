@@ -1,0 +1,55 @@
+// The socket below a TLS session, as the TLS library sees it.
+//
+// The library asks for a record's header and its body one by one. The transport
+// reads ahead, so that many records share a system call. Writes never block:
+// the transport keeps the bytes that the socket does not take. So the library
+// never has to resume a write. An idle transport has no buffer.
+//
+// Thread-safety: none. Ownership: the transport owns the stream.
+#ifndef WHALE_FABRIC_TCP_TLS_TRANSPORT_H_
+#define WHALE_FABRIC_TCP_TLS_TRANSPORT_H_
+
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "fabric/tcp/buffers.h"
+#include "fabric/tcp/stream.h"
+
+namespace whale::fabric::tcp {
+
+class TlsTransport {
+ public:
+  explicit TlsTransport(std::unique_ptr<Stream> socket)
+      : socket_(std::move(socket)) {}
+
+  // As Stream::Receive. A drained transport makes no system call.
+  Moved Read(std::span<std::byte> room);
+  // Returns true if Read has returned all bytes that had arrived.
+  bool is_drained() const { return unread_.empty() && is_socket_empty_; }
+  // More bytes may have arrived since the last Read.
+  void LookAgain() { is_socket_empty_ = false; }
+
+  // Takes all bytes, and returns their number. Flush reports errors.
+  size_t Write(std::span<const iovec> pieces);
+  // Sends the bytes that Write kept. All are sent unless the result is blocked
+  // or over. The result counts no bytes.
+  Moved Flush();
+
+  Stream& socket() { return *socket_; }
+
+ private:
+  static constexpr size_t kReadAheadBytes = 48 * 1024;
+
+  const std::unique_ptr<Stream> socket_;
+  Buffer buffer_;
+  std::span<std::byte> unread_;  // in buffer_
+  bool is_socket_empty_ = false;
+  std::string unsent_;
+};
+
+}  // namespace whale::fabric::tcp
+
+#endif  // WHALE_FABRIC_TCP_TLS_TRANSPORT_H_
