@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kChunkBytes = kHugePageBytes;
 // From so many chunks on huge pages waste little, and pages of 4 KiB miss the
 // TLB at every look-up.
-constexpr size_t kSmallChunks = 2;
+constexpr size_t kSmallChunks = 3;
 
 // Zeroed memory of a chunk, aligned to its size.
 void* MapChunk(bool huge) {
@@ -75,9 +75,9 @@ Index::Page* Index::NewPage(uint16_t depth) {
     auto* chunk = static_cast<Chunk*>(MapChunk(huge));
     chunk->huge = huge;
     chunks_.push_back(chunk);
-    // Those from before follow, one at a time: each takes a moment.
-    if (huge && chunks_.size() <= 2 * kSmallChunks) {
-      Chunk* const earlier = chunks_[chunks_.size() - 1 - kSmallChunks];
+    // Full small chunks follow, one at a time: each takes a moment.
+    if (chunks_.size() >= kSmallChunks && chunks_.size() < 2 * kSmallChunks) {
+      Chunk* const earlier = chunks_[chunks_.size() - kSmallChunks];
       MoveToHugePages(earlier, kChunkBytes);
       earlier->huge = true;
     }

@@ -104,7 +104,9 @@ class Index {
   static constexpr size_t kPageLines = 64;
   static_assert(kPageLines == 1 << (kHashBits - kMaxDepth));
   static constexpr size_t kPageEntries = kPageLines * kLineEntries;
-  static constexpr size_t kSplitAt = kPageEntries * 9 / 10;
+  // In a fuller page, a search that finds nothing reads many lines. The cleaner
+  // makes such a search for each dead record.
+  static constexpr size_t kSplitAt = kPageEntries * 8 / 10;
 
   // Entry: hash bits << 36 | place; 0: free (no record lies at place 0).
   // A line's entries lie at its front.
