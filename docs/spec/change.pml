@@ -14,7 +14,8 @@
    looked at. Without it, as a property of every state: whoever may serve would
    answer nothing that is too old and nothing that is not committed. READS adds
    a reader that takes its steps one by one, CONFIRM one at a primary without a
-   lease. Every other #ifdef is a rule broken on purpose.
+   lease. RELEASE lets one former member free its log at any time.
+   Every other #ifdef is a rule broken on purpose.
 
    Scratch variables are hidden, so they are no part of a state; each is set
    before it is used in the same atomic step. */
@@ -79,6 +80,7 @@ bit second_key; /* key of write 2 */
 byte exposed[L], newest[2];
 byte lost;
 bit ever_damaged;
+bit freed; /* a former member has freed its log */
 
 hidden byte x, y, best, holes, at, from, w;
 
@@ -195,9 +197,10 @@ inline acknowledge(r, i) {
   y = tag[AT(r, i)];
   assert(exposed[i] == y);
   assert(MIN_REPLICAS <= MIRRORS || /* too few members to keep the promise */
-         ON_POOL(0, i, y) + ON_POOL(1, i, y) + ON_POOL(2, i, y) + damages >
-           MIRRORS);
-  assert(HAS(r, 0, i) + HAS(r, 1, i) + HAS(r, 2, i) + damages >= MIN_REPLICAS);
+         ON_POOL(0, i, y) + ON_POOL(1, i, y) + ON_POOL(2, i, y) + damages +
+           freed > MIRRORS);
+  assert(HAS(r, 0, i) + HAS(r, 1, i) + HAS(r, 2, i) + damages + freed >=
+         MIN_REPLICAS);
   acknowledged[y & 3] = 1
 }
 
@@ -377,6 +380,22 @@ proctype Replica(byte r) {
        tag[AT(r, late_at[r])] = late[r];
        late[r] = 0;
        late_at[r] = 0
+     }
+#endif
+#ifdef RELEASE
+  :: atomic { /* by a directive of epoch 2, which may be stale by now */
+       up[r] && !freed && ended[r] <= 2 &&
+#ifdef FREED_BEFORE_STORED
+       reserved >= 2 ->
+#else
+       members[2] != 0 && !IN(r, members[2]) ->
+#endif
+       freed = 1;
+       ended[r] = 2;
+       epoch_of[r] = 0;
+       granted[r] = 0;
+       committed[r] = 0;
+       forget(r, 0)
      }
 #endif
   :: atomic { lease[r] -> lease[r] = 0 }

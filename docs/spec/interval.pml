@@ -2,6 +2,7 @@
    what a replica has after a loss of power is an earlier state of its log.
 
    Positions are versions. Replicas that were away join again as learners.
+   A member that is there stays a member, however much of a gap it lacks.
 
    Each #ifdef is a rule broken on purpose. */
 #define N 3
