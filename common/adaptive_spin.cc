@@ -15,7 +15,8 @@ constexpr int64_t kKeepNs = 3'000;
 constexpr int64_t kTimeSliceNs = 2'000'000;
 // Background work keeps the processor for so long: shortly while the next
 // request is expected, because its sender may be waiting for this processor.
-// Otherwise offers are rare, so that few requests of others are delayed.
+// Short stretches also fit between the batches of others. Lone requests leave
+// no such gaps. Then offers are rare, so that few requests are delayed.
 constexpr int64_t kShortStretchNs = 5'000;
 constexpr int64_t kLongStretchNs = kTimeSliceNs / 4;
 constexpr int kStreak = 3;
@@ -39,10 +40,11 @@ void AdaptiveSpin::OnWork(int64_t now_ns) {
   background_since_ns_.reset();
 }
 
-bool AdaptiveSpin::OnBackgroundWork(int64_t now_ns) {
+bool AdaptiveSpin::OnBackgroundWork(int64_t now_ns, bool batched) {
   if (!background_since_ns_) background_since_ns_ = now_ns;
-  const int64_t stretch_ns =
-      now_ns - worked_ns_ < window_ns_ ? kShortStretchNs : kLongStretchNs;
+  const int64_t stretch_ns = batched || now_ns - worked_ns_ < window_ns_
+                                 ? kShortStretchNs
+                                 : kLongStretchNs;
   if (now_ns - *background_since_ns_ < stretch_ns ||
       now_ns < no_offer_until_ns_)
     return false;

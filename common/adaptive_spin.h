@@ -41,8 +41,9 @@ class AdaptiveSpin {
   // There was work that somebody waited for: an idle time is over.
   void OnWork(int64_t now_ns);
   // There was only work that nobody waited for. Returns true if the processor
-  // was offered, so that some time has passed.
-  bool OnBackgroundWork(int64_t now_ns);
+  // was offered, so that some time has passed. `batched`: the others have
+  // many requests in flight.
+  bool OnBackgroundWork(int64_t now_ns, bool batched);
   // There was none. True: look again (some time has passed); false: sleep now,
   // and say so.
   bool KeepLooking(int64_t now_ns);

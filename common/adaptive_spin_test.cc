@@ -93,12 +93,12 @@ TEST(AdaptiveSpin, AFewTimeSlicesLostNowAndThenAreNoReason) {
 // Works in the background, in turns of a microsecond. An offer of the processor
 // lasts `away_ns`. Returns the number of offers.
 int WorkInBackground(AdaptiveSpin* spin, TestClock* clock, int turns,
-                     int64_t away_ns = 0) {
+                     int64_t away_ns = 0, bool batched = false) {
   int offers = 0;
   for (int turn = 0; turn < turns; ++turn) {
     const int64_t now_ns = clock->now_ns + 1000;
     clock->now_ns = now_ns + away_ns;
-    if (spin->OnBackgroundWork(now_ns)) {
+    if (spin->OnBackgroundWork(now_ns, batched)) {
       ++offers;
     } else {
       clock->now_ns = now_ns;
@@ -123,6 +123,13 @@ TEST(AdaptiveSpin, BackgroundWorkOffersSoonAfterARequest) {
   AdaptiveSpin spin(&clock, AdaptiveSpin::kMostNs);
   spin.OnWork(clock.now_ns);
   EXPECT_EQ(WorkInBackground(&spin, &clock, 10), 1);
+}
+
+TEST(AdaptiveSpin, BackgroundWorkOffersOftenBesideBatches) {
+  TestClock clock;
+  clock.now_ns = kMs;
+  AdaptiveSpin spin(&clock, AdaptiveSpin::kMostNs);
+  EXPECT_EQ(WorkInBackground(&spin, &clock, 60, 0, /*batched=*/true), 10);
 }
 
 TEST(AdaptiveSpin, BackgroundWorkStopsOfferingWhereOffersTakeLong) {

@@ -35,7 +35,7 @@ std::string WorkerLoop::Run(node::Server* server) {
       spin_.OnWork(now_ns);
       if (!placement_.OnWork(now_ns)) continue;
     } else if (worked) {
-      if (!spin_.OnBackgroundWork(now_ns)) continue;
+      if (!spin_.OnBackgroundWork(now_ns, server->batched())) continue;
     } else if (!spin_.KeepLooking(now_ns)) {
       spin_.OnSleep();
       fabric_->Wait(server->NextDeadlineNs());

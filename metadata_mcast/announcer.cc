@@ -46,6 +46,16 @@ void Announcer::ReadCell() {
   known_limit_ = std::max(known_limit_, Lsn(cell->limit));
 }
 
+// REQUIRES: all records of the newest cell are announced.
+void Announcer::JudgeBatches() {
+  constexpr uint64_t kLeastCells = 16;
+  const uint64_t cells = cell_sequence_ - judged_sequence_;
+  if (cells < kLeastCells) return;
+  batched_ = unjudged_records_ >= 2 * cells;
+  judged_sequence_ = cell_sequence_;
+  unjudged_records_ = 0;
+}
+
 Announcer::Found Announcer::FindNext(const Log& log, const History& history,
                                      Announced& out) {
   announced_ = SkipImplicitPad(log, announced_, delivered_);

@@ -79,6 +79,8 @@ class Announcer {
   uint64_t ReleaseRing(Lsn durable);
   // The newest cell was seen to claim more than has been announced.
   bool behind() const { return announced_ < delivered_; }
+  // Returns true if the recent deliveries had several records each.
+  bool batched() const { return batched_; }
 
   // Where something delivered stays unreadable: the LSN.
   std::optional<Lsn> damage() const { return damage_; }
@@ -89,6 +91,7 @@ class Announcer {
 
   // Takes over the newest cell. Cheap if there is none newer than the last.
   void ReadCell();
+  void JudgeBatches();
   // The record at announced_.
   Found FindNext(const logstore::Log& log, const logstore::History& history,
                  Announced& out);
@@ -118,6 +121,9 @@ class Announcer {
   uint32_t failures_in_a_row_ = 0;
   uint64_t failed_tries_ = 0;
   std::optional<Lsn> damage_;
+  bool batched_ = false;
+  uint64_t judged_sequence_ = 0;   // of the cell at which batched_ was set
+  uint64_t unjudged_records_ = 0;  // announced since then
 };
 
 template <typename Visitor>
@@ -134,12 +140,14 @@ size_t Announcer::Announce(const logstore::Log& log,
     ++count;
     if (record.by_value) bytes += record.header.value_bytes;
   }
+  unjudged_records_ += count;
   if (count == most || bytes >= most_bytes) return count;
   if (announced_ < delivered_) {
     if (count > 0) failures_in_a_row_ = 0;
     CountFailure();
   } else {
     failures_in_a_row_ = 0;
+    JudgeBatches();
   }
   return count;
 }

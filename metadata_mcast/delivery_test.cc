@@ -204,6 +204,19 @@ TEST(Delivery, ABackupAnnouncesByValueAndByMetadataInLsnOrder) {
   EXPECT_EQ(link.Announce(), 0u);
 }
 
+TEST(Delivery, BackupTellsBatchesFromLoneWritesThatItReadsTogether) {
+  Link link({});
+  for (const int records : {1, 4, 1}) {
+    for (int delivery = 0; delivery < 20; ++delivery) {
+      for (int i = 0; i < records; ++i) link.Append("key", 10);
+      link.backup().Execute(link.Plan());
+      link.sender().OnCompletion();
+    }
+    link.Announce();
+    EXPECT_EQ(link.announcer().batched(), records > 1);
+  }
+}
+
 TEST(Delivery, LongRecordsByValueAreAnnouncedAFewAtATime) {
   Link link({.by_value_max_bytes = 10'000});
   for (int i = 0; i < 5; ++i) link.Append("long", 9000);

@@ -31,6 +31,8 @@ struct Runtime {
   fabric::RegionId pool_region;  // the whole mapping of the pool
   // Clients or peers wait for what this turn does.
   bool urgent = false;
+  // The last writes that a backup got came in batches.
+  bool batched = false;
   int64_t now_ns = 0;          // read once per turn
   ClusterClock cluster_clock;  // as the coordinator tells it
   Counters counters;

@@ -33,6 +33,7 @@ class Server::Impl {
 
   bool Step();
   bool urgent() const { return runtime_.urgent; }
+  bool batched() const { return runtime_.batched; }
   int64_t NextDeadlineNs() const;
   void OnDirective(const proto::Directive& directive);
   void Shutdown();
@@ -401,6 +402,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Create(
 
 bool Server::Step() { return impl_->Step(); }
 bool Server::urgent() const { return impl_->urgent(); }
+bool Server::batched() const { return impl_->batched(); }
 int64_t Server::NextDeadlineNs() const { return impl_->NextDeadlineNs(); }
 void Server::OnDirective(const proto::Directive& directive) {
   impl_->OnDirective(directive);

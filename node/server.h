@@ -42,6 +42,8 @@ class Server {
   // Somebody waits for what the last Step did: more may come soon. False for
   // what a backup does behind the commits.
   bool urgent() const;
+  // Returns true if the last writes that a backup got came in batches.
+  bool batched() const;
   int64_t NextDeadlineNs() const;
 
   // Takes the wishes of the coordinator. The next Step works on them.

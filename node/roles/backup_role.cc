@@ -382,6 +382,9 @@ bool BackupRole::TurnIfDue() {
   TimedApply();
   if (more && now_ns - whole_turn_at_ns_ < busy_ns_) return true;
   whole_turn_at_ns_ = now_ns;
+  if (announced != log.announced()) {
+    parts_.runtime->batched = announcer_.batched();
+  }
   const uint64_t sent_bytes = chain_.sent_bytes();
   const bool more_to_send = ForwardSome();
   busy |= sent_bytes != chain_.sent_bytes();
