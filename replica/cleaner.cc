@@ -49,7 +49,10 @@ constexpr uint64_t kMostBytesAhead = 16 << 10;
 constexpr double kMostLive = 0.97;
 // Dead records are marked once tombstones that cannot go take up this part of
 // the pool.
-constexpr uint64_t kMostStuckTombstones = 32;
+constexpr uint64_t kMostStuckTombstones = 64;
+// Tombstones count as live data and have entries in the index. So they are
+// dropped once they take up this part of the pool, even if slots are free.
+constexpr uint64_t kMostTombstones = 32;
 // The last free slot is for copies: only they free others.
 constexpr uint32_t kSparedByNotes = 1;
 
@@ -81,6 +84,15 @@ bool Cleaner::IsScarce() const {
 }
 
 bool Cleaner::NeedsRoom() const {
+  return IsShortOfRoom() || HasManyTombstones();
+}
+
+bool Cleaner::HasManyTombstones() const {
+  return state_->live.total().tombstones > PoolBytes() / kMostTombstones &&
+         state_->backup_log.announced() >= tombstones_stay_until_;
+}
+
+bool Cleaner::IsShortOfRoom() const {
   return FreeSlots() < LowWater() || IsFullOfTombstones() ||
          (state_->live.total().expiring > 0 && fullness() >= kMostForPuts);
 }
@@ -100,7 +112,7 @@ bool Cleaner::MayMakeRoom() const {
 bool Cleaner::IsFullOfTombstones() const {
   const logstore::LiveBytes::Use& use = state_->live.total();
   const uint64_t most = capacity() * kMostForPuts / 1000;
-  const uint64_t staying = 2 * PoolBytes() / kMostStuckTombstones;
+  const uint64_t staying = 2 * PoolBytes() / kMostTombstones;
   return use.live >= most && use.live - use.tombstones + staying < most;
 }
 
@@ -222,6 +234,7 @@ bool Cleaner::ChooseVictim() {
   const double capacity = static_cast<double>(SlotCapacity());
   const SettledLog::Slot* best = nullptr;
   double best_score = 0;
+  const bool only_for_tombstones = !IsShortOfRoom();
   for (const SettledLog::Slot& slot : slots) {
     const logstore::LiveBytes::Use use = state_->live.Of(slot.slot);
     // The tombstones of a slot hide records in other slots only.
@@ -230,6 +243,9 @@ bool Cleaner::ChooseVictim() {
     const uint64_t needed = use.live - (tombstones_go ? use.tombstones : 0);
     const double share = static_cast<double>(needed) / capacity;
     if (share > kMostLive) continue;
+    // While there is room, a slot must not cost more copies than it has
+    // tombstones.
+    if (only_for_tombstones && needed >= use.tombstones) continue;
     // Cost and benefit as in LFS (Rosenblum and Ousterhout, TOCS 1992). Old
     // records tend to stay, so the room that they leave stays useful for
     // longer.
@@ -241,7 +257,11 @@ bool Cleaner::ChooseVictim() {
       best_score = score;
     }
   }
-  if (best == nullptr) return false;
+  if (best == nullptr) {
+    tombstones_stay_until_ =
+        state_->backup_log.announced() + state_->log.segment_bytes() / 8;
+    return false;
+  }
   victim_ = Scan{.slot = *best};
   clean_since_ = state_->settled.CleanSince(best->slot);
   return true;

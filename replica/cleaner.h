@@ -119,7 +119,8 @@ class Cleaner {
   // Returns true if one slot less leaves enough of them free, and enough room
   // for live data.
   bool CanSpareSlot() const;
-  // Slots are running out, or a full pool may soon have room.
+  // Slots are running out, tombstones are many, or a full pool may soon have
+  // room.
   bool NeedsRoom() const;
   // The pool is full, but expired or deleted keys may soon make room, so that
   // writes wait.
@@ -169,6 +170,9 @@ class Cleaner {
     }
   };
   Oldest FindOldest() const;
+  // The two reasons of NeedsRoom.
+  bool IsShortOfRoom() const;
+  bool HasManyTombstones() const;
   // So many tombstones fill the pool that most of them can go.
   bool IsFullOfTombstones() const;
   // Bytes of tombstones that only marking can make superfluous.
@@ -223,6 +227,8 @@ class Cleaner {
   std::optional<Scan> marking_;
   // Slots are being marked that are clean since before this LSN; 0: none are.
   Lsn mark_before_;
+  // No slot was worth emptying. Searching in each turn would be slow.
+  Lsn tombstones_stay_until_;
   std::array<Entry, kGroup> group_;
   std::deque<Retired> retired_;
   int64_t now_ns_ = 0;

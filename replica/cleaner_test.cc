@@ -153,9 +153,10 @@ TEST_F(CleanerTest, TombstonesGoBesideColdData) {
     if (i % 4000 != 3999) continue;
     Restart(prng);
     Compare();
-    EXPECT_EQ(state_->index.Find(HashKey("hot0"), "hot0"), nullptr);
+    // The first tombstones share a slot with cold data, and may stay.
+    EXPECT_EQ(state_->index.Find(HashKey("hot100"), "hot100"), nullptr);
   }
-  EXPECT_LT(state_->live.total().tombstones, 24 * 4096 / 5);
+  EXPECT_LT(state_->live.total().tombstones, 24 * 4096 / 10);
 }
 
 // Little is live, so the slot with the copy of a put stays open for long.
@@ -369,6 +370,24 @@ TEST(CleanerOfSmallPoolTest, NotesThatFindNoRoomDoNotCountAsLive) {
     if (i % 100 == 0) store.Compare();
     if (testing::Test::HasFatalFailure()) FAIL() << i;
   }
+}
+
+TEST(CleanerOfLargePoolTest, TombstonesStayBelowFivePercent) {
+  constexpr uint32_t kSlots = 200;
+  constexpr uint64_t kPoolBytes = kSlots * 4096;
+  TestStore store(kSlots);
+  const logstore::LiveBytes& live = store.state_->live;
+  for (int i = 0; live.total().live < kPoolBytes * 7 / 10; ++i) {
+    ASSERT_TRUE(store.Put(TestStore::Key(i), std::string(180, 'c')));
+  }
+  for (int i = 0; i < 10'000; ++i) {
+    const std::string key = "hot" + std::to_string(i);
+    ASSERT_TRUE(store.Put(key, std::string(100, 'h')) && store.Delete(key));
+    // Marking takes a turn for each of these small slots.
+    for (int turn = 0; turn < 10; ++turn) store.Clean();
+    ASSERT_LT(live.total().tombstones, kPoolBytes / 20) << i;
+  }
+  store.Compare();
 }
 
 // A full pool of this size is short of 58 slots.

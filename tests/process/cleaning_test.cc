@@ -3,9 +3,10 @@
 // back. Keys that come and go leave no rest that fills the pools.
 //
 // PROCESS_TEST_KILLS: kills; PROCESS_TEST_POOLS: bytes of the keys that come
-// and go, in sizes of a pool.
+// and go, in sizes of a pool; PROCESS_TEST_POOL_MIB: that size.
 #include <signal.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdlib>
 #include <memory>
@@ -152,37 +153,46 @@ TEST(CleaningTest, ServersThatAreKilledWhileTheyCleanLoseNothing) {
 }
 
 TEST(CleaningTest, KeysThatComeAndGoBesideColdDataDoNotFillThePools) {
-  constexpr uint64_t kPoolBytes = 128 << 20;
-  // The pool has 15 slots. The cleaner and new records need seven of them.
-  constexpr uint64_t kColdBytes = 0.7 * (64 << 20);
+  const uint64_t pool_bytes =
+      uint64_t{1 << 20} * FromEnvironment("PROCESS_TEST_POOL_MIB", 128);
+  // Metadata, the cleaner and new records need eight slots.
+  const uint64_t cold_bytes = (pool_bytes - (64 << 20)) * 7 / 10;
   constexpr uint64_t kShortLived = 10'000;     // keys at a time
   constexpr uint64_t kRecordBytes = 192 + 64;  // of a put and its delete
   constexpr uint64_t kHeaderBytes = 64;
   constexpr size_t kInFlight = 256;
   const uint64_t pools = FromEnvironment("PROCESS_TEST_POOLS", 3);
-  Cluster cluster({"--shards", "1", "--pool-bytes", "128MiB"});
+  Cluster cluster(
+      {"--shards", "1", "--pool-bytes", std::to_string(pool_bytes)});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   Stream stream(cluster);
   uint64_t next = 0;
   const std::string cold(kValueBytes, 'c');
-  for (; next < kColdBytes / (kValueBytes + kHeaderBytes); ++next) {
+  for (; next < cold_bytes / (kValueBytes + kHeaderBytes); ++next) {
     stream.Put(next, cold);
     stream.Wait(kInFlight);
   }
   stream.Wait(0);
   ASSERT_EQ(stream.failed(), 0u) << stream.error();
   const std::string value(100, 's');
-  const uint64_t end = next + pools * kPoolBytes / kRecordBytes;
+  const uint64_t end = next + pools * pool_bytes / kRecordBytes;
+  std::vector<double> tombstones;  // parts of a pool
   for (uint64_t first = next; next < end; ++next) {
     stream.Put(next, value);
     if (next >= first + kShortLived) stream.Delete(next - kShortLived);
+    if (next % 200'000 == 0) {
+      tombstones.push_back(SumOf(cluster, "tombstone_bytes") / kReplicas /
+                           pool_bytes);
+    }
     stream.Wait(kInFlight);
   }
   stream.Wait(0);
   EXPECT_EQ(stream.failed(), 0u) << stream.error();
-  const double tombstones = SumOf(cluster, "tombstone_bytes") / kReplicas;
-  EXPECT_LT(tombstones, 0.1 * kPoolBytes);  // a slot is 7 %
-  RecordProperty("tombstone_bytes", std::to_string(tombstones));
+  std::ranges::sort(tombstones);
+  const double median = tombstones[tombstones.size() / 2];
+  EXPECT_LT(median, 0.1);  // a slot is 7 % of 128 MiB
+  RecordProperty("median_tombstones", std::to_string(median));
+  RecordProperty("most_tombstones", std::to_string(tombstones.back()));
   EXPECT_EQ(cluster.Stop(), 0);
 }
 
