@@ -499,10 +499,11 @@ std::optional<uint64_t> Cleaner::WantedFloor() const {
 
 bool Cleaner::HasRoomForNotes() const {
   const uint32_t free = state_->pool->free_slots(state_->shard);
-  // Sessions may have come since the log took its last slot.
+  // Sessions may have come since the log took its last slot. Or notes took a
+  // slot before a restart, and that slot is still open.
   const bool gets_no_more = retired_.empty() && !victim_;
-  return free > too_few_ && (free >= state_->log.spared_slots() ||
-                             (gets_no_more && free > kSparedByNotes));
+  return free > too_few_ &&
+         (free >= state_->log.spared_slots() || gets_no_more);
 }
 
 std::optional<uint64_t> Cleaner::NextFloor() const {

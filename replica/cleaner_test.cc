@@ -118,6 +118,20 @@ TEST_F(CleanerTest, FloorRisesAfterItHasWaitedInAFullPool) {
   EXPECT_EQ(write(2000), 2000);
 }
 
+TEST_F(CleanerTest, FloorRisesAfterARestartBetweenItsNotesAndItsStore) {
+  limit_may_rise_ = false;
+  while (Put(Key(0), std::string(90, 'v'))) {
+  }
+  limit_may_rise_ = true;
+  Commit();
+  state_->cleaner.RaiseFloor(state_->cleaner.WantedFloor().value(), [] {});
+  Prng prng(1);
+  Restart(prng);
+  ASSERT_EQ(test_.pool->free_slots(kShard), 1u);
+  EXPECT_TRUE(Put(Key(0), std::string(90, 'v')));
+  Compare();
+}
+
 // No floor rises while puts are refused.
 TEST_F(CleanerTest, SessionsThatEndGiveTheirRoomBackAtOnce) {
   for (uint64_t session = 100; session < 200; ++session) {
