@@ -29,6 +29,8 @@ constexpr int64_t kGraceNs = 10'000'000;
 constexpr int64_t kReadersNs = 50'000'000;
 // Clients come and go while nothing is written.
 constexpr int64_t kSpareNs = 100'000'000;
+// Another replica counts as full for so long after the last such news.
+constexpr int64_t kHelpNs = 1'000'000'000;
 // Bounds of the bytes copied in one turn. They double with each slot that is
 // short, up to 64 KiB.
 constexpr uint64_t kLeastPace = 512;
@@ -84,7 +86,11 @@ bool Cleaner::IsScarce() const {
 }
 
 bool Cleaner::NeedsRoom() const {
-  return IsShortOfRoom() || HasManyTombstones();
+  return IsShortOfRoom() || HasManyTombstones() || now_ns_ < helps_until_ns_;
+}
+
+void Cleaner::OnOtherReplicaIsFull() {
+  if (state_->live.total().expiring > 0) helps_until_ns_ = now_ns_ + kHelpNs;
 }
 
 bool Cleaner::HasManyTombstones() const {

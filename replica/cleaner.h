@@ -122,6 +122,9 @@ class Cleaner {
   // Slots are running out, tombstones are many, or a full pool may soon have
   // room.
   bool NeedsRoom() const;
+  // Lets keys expire for a while, although this pool has room. A smaller pool
+  // needs the primary's time, and a learner its count of live data.
+  void OnOtherReplicaIsFull();
   // The pool is full, but expired or deleted keys may soon make room, so that
   // writes wait.
   bool MayMakeRoom() const;
@@ -170,7 +173,7 @@ class Cleaner {
     }
   };
   Oldest FindOldest() const;
-  // The two reasons of NeedsRoom.
+  // Reasons of NeedsRoom.
   bool IsShortOfRoom() const;
   bool HasManyTombstones() const;
   // So many tombstones fill the pool that most of them can go.
@@ -232,6 +235,7 @@ class Cleaner {
   std::array<Entry, kGroup> group_;
   std::deque<Retired> retired_;
   int64_t now_ns_ = 0;
+  int64_t helps_until_ns_ = INT64_MIN;  // see OnOtherReplicaIsFull
   uint64_t posted_ = 0;
   Notes notes_;           // as of the present floor
   uint32_t too_few_ = 0;  // free slots, for the notes of the next one

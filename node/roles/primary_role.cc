@@ -248,10 +248,13 @@ void PrimaryRole::UpdateRoom() {
         .may_grow = may_grow};
   };
   writes_.ordering().set_room(room_above(fullness));
+  fullness = std::max(fullness, copy_source_.FullnessOfShares());
+  if (fullness >= replica::kMostForPuts) {
+    parts_.state->cleaner.OnOtherReplicaIsFull();
+  }
   if (!configuration_.evicts || !writes_.is_open()) return;
   // Puts go on while the data shrink to the shard's share.
-  fullness = std::max({fullness, state.cleaner.fullness_of_share(),
-                       copy_source_.FullnessOfShares()});
+  fullness = std::max(fullness, state.cleaner.fullness_of_share());
   for (const BackupChannel& backup : backups_) {
     fullness = std::max(fullness, backup.fullness_of_share());
   }
