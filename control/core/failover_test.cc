@@ -151,6 +151,20 @@ TEST(Failover, ReturningServerBecomesTheLastMember) {
   EXPECT_THAT(cluster.Violations(), IsEmpty());
 }
 
+TEST(Failover, OverfullLearnerIsNotTakenIn) {
+  FakeCluster cluster(WithShards(1));
+  cluster.Form();
+  cluster.lost_reports = {1};
+  cluster.Rounds(10);
+  cluster.lost_reports.clear();
+  cluster.server(1).shard(0).set_fullness(1100);
+  cluster.Rounds(60);
+  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3));
+  cluster.server(1).shard(0).set_fullness(950);
+  cluster.Rounds(10);
+  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3, 1));
+}
+
 TEST(Failover, LearnerThatRestartsItsCopyIsNotTakenIn) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();

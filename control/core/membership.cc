@@ -16,6 +16,8 @@ namespace {
 // A learner has caught up when it lacks no more than this part of the window:
 // the rest is delivered within the configuration that it joins.
 constexpr uint64_t kWindowPart = 16;
+// Fullness is in thousandths.
+constexpr uint32_t kWholePool = 1000;
 
 const std::string& StoredPool(const proto::StoredState& stored,
                               uint32_t server) {
@@ -133,6 +135,14 @@ bool HasCaughtUp(const ShardView& view, uint32_t server) {
   if (own == nullptr || primary == nullptr || own->damaged() ||
       own->phase() != proto::SHARD_LEARNING || own->epoch() != stored.epoch() ||
       LacksOldRecords(*own, *primary)) {
+    return false;
+  }
+  // A member without a free slot stops all writes, also those that make room.
+  // That risk is taken only if no write is possible without the learner, or
+  // if the primary is overfull, too.
+  if (own->fullness() > kWholePool && primary->fullness() <= kWholePool &&
+      static_cast<uint32_t>(stored.members_size()) >=
+          stored.policy().min_replicas()) {
     return false;
   }
   // A member must tell apart what different epochs wrote above its copy.
