@@ -49,8 +49,6 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_seeds_41 41..80 sim)
     # Two servers swap shards, and the released logs fill their pools.
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
-    # Expired keys fill a backup, while the primary has room.
-    whale_sim_test(sim_full_backup 922251869929..922251869929 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
     # Only in tests/full.sh.
     foreach(first 81 161 241 321)

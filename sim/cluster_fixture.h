@@ -33,16 +33,18 @@ class ClusterTest : public ::testing::Test {
                              const std::string& value,
                              uint64_t expected_version = 0,
                              uint32_t replica = 0) {
+    return Do({.type = type,
+               .key = key,
+               .value = value,
+               .expected_version = expected_version,
+               .replica = replica});
+  }
+  client::OperationResult Do(client::Operation operation) {
+    operation.timeout_ns = 500 * kMillisecond;
     std::optional<client::OperationResult> result;
-    client_->Submit({.type = type,
-                     .key = key,
-                     .value = value,
-                     .expected_version = expected_version,
-                     .replica = replica,
-                     .timeout_ns = 500 * kMillisecond},
-                    [&result](client::OperationResult answer) {
-                      result = std::move(answer);
-                    });
+    client_->Submit(operation, [&result](client::OperationResult answer) {
+      result = std::move(answer);
+    });
     while (!result) {
       if (!world_->RunOne(world_->now_ns() + kSecond)) break;
     }

@@ -19,6 +19,19 @@ class RoomTest : public ClusterTest {
     return keys_;
   }
 
+  // Puts keys that live for a minute. Returns false if a put is refused.
+  bool PutExpiring(int count) {
+    const std::string value(8 << 10, 'v');
+    for (; count > 0; --count) {
+      const std::string key = "key" + std::to_string(keys_++);
+      client::Operation put{
+          .type = OperationType::kPut, .key = key, .value = value};
+      put.lifetime_ms = 60'000;
+      if (!Do(put).status.ok()) return false;
+    }
+    return true;
+  }
+
   // Three shards on three servers, two replicas of each: a server has two.
   void FormTwoReplicasEach(bool evicts) {
     ClusterSetup setup;
@@ -125,6 +138,24 @@ TEST_F(RoomTest, DeletesMakeRoomForAReplicaThatLackedIt) {
         Do(OperationType::kDelete, "key" + std::to_string(i), "").status.ok());
   }
   Run(20 * kSecond);
+  EXPECT_TRUE(operator_->Done());
+}
+
+// Server 2 has three shards, so its pool is full long before the others.
+TEST_F(RoomTest, ExpiryMakesRoomAtABackupWhileThePrimaryHasRoom) {
+  FormTwoReplicasEach(/*evicts=*/false);
+  Place(2);
+  for (int refused = 0; refused < 300;) refused += !PutExpiring(1);
+  Run(62 * kSecond);
+  EXPECT_TRUE(PutExpiring(500));
+}
+
+TEST_F(RoomTest, ExpiryMakesRoomForALearnerWhileThePrimaryHasRoom) {
+  FormTwoReplicasEach(/*evicts=*/false);
+  ASSERT_TRUE(PutExpiring(3000));
+  Place(2);
+  ASSERT_FALSE(operator_->Done());
+  Run(60 * kSecond);
   EXPECT_TRUE(operator_->Done());
 }
 
