@@ -48,8 +48,9 @@ absl::Status LogPart::Read(std::string_view bytes,
     const auto& header = *reinterpret_cast<const RecordHeader*>(bytes.data());
     const uint64_t record_bytes = logstore::RecordBytes(header);
     bool is_valid = Belongs(header, next_, is_first);
-    if (is_valid && (header.type == RecordType::kMissing ||
-                     header.type == RecordType::kLost)) {
+    if (is_valid &&
+        (header.type == RecordType::kMissing ||
+         header.type == RecordType::kLost || logstore::IsMarked(header))) {
       return is_first ? ChangesAreGone() : absl::OkStatus();
     }
     if (is_valid && header.type != RecordType::kPad) {

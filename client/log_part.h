@@ -27,8 +27,8 @@ class LogPart {
   LogPart(uint64_t from, uint64_t committed);
 
   // Calls `visit` for each put, delete and relocated record of the answer, in
-  // the order of their LSNs. Errors: kOutOfRange (a value there is missing or
-  // lost), kDataLoss (the bytes are damaged).
+  // the order of their LSNs. Errors: kOutOfRange (a value there is missing,
+  // lost or cleaned), kDataLoss (the bytes are damaged).
   absl::Status Read(
       std::string_view bytes,
       absl::FunctionRef<void(const logstore::RecordHeader&)> visit);

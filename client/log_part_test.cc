@@ -19,8 +19,10 @@ constexpr uint64_t kBegin = 4096;
 // A log, and the keys that a client reads from it.
 class LogPartTest : public testing::Test {
  protected:
-  void Add(RecordType type, const std::string& key, const std::string& value) {
+  void Add(RecordType type, const std::string& key, const std::string& value,
+           uint8_t flags = 0) {
     RecordHeader header{};
+    header.flags = flags;
     header.magic = logstore::MagicOf(ShardId(0));
     header.type = type;
     header.key_bytes = static_cast<uint16_t>(key.size());
@@ -106,6 +108,15 @@ TEST_F(LogPartTest, MissingAndLostValuesEndTheChanges) {
     EXPECT_EQ(keys_, Keys{"a"});
     EXPECT_TRUE(absl::IsOutOfRange(Read(second)));
   }
+}
+
+// The primary cleans while the answer is on its way from the log.
+TEST_F(LogPartTest, MarkedRecordsEndTheChangesAndAreNoDamage) {
+  Add(RecordType::kDead, "a", "value");
+  EXPECT_TRUE(absl::IsOutOfRange(Read(kBegin)));
+  log_.clear();
+  Add(RecordType::kPut, "a", "value", logstore::kFlagExpired);
+  EXPECT_TRUE(absl::IsOutOfRange(Read(kBegin)));
 }
 
 TEST_F(LogPartTest, EachDamagedByteIsFound) {

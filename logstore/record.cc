@@ -10,10 +10,6 @@ namespace {
 // length is bounded by its segment, which only the reader knows.
 bool LengthsFit(const RecordHeader& header) {
   const uint32_t value_bytes = header.value_bytes;
-  if (header.type == RecordType::kPut && header.flags == 0) {  // nearly all
-    return header.key_bytes >= 1 && header.key_bytes <= kMaxKeyBytes &&
-           value_bytes <= kMaxValueBytes;
-  }
   const bool has_answer = (header.flags & kFlagAnswer) != 0;
   // A missing or dead record may have had an answer.
   const size_t most_bytes =
@@ -122,9 +118,13 @@ uint32_t ChecksumInPlace(const std::byte* record) {
 }
 
 bool IsWellFormed(const RecordHeader& header) {
+  if (header.unsettled >= wire::kSessionWindow) return false;
+  if (header.type == RecordType::kPut && header.flags == 0) {  // nearly all
+    return header.key_bytes >= 1 && header.key_bytes <= kMaxKeyBytes &&
+           header.value_bytes <= kMaxValueBytes;
+  }
   return header.type >= RecordType::kPut &&
-         header.type <= RecordType::kAnswerNote &&
-         header.unsettled < wire::kSessionWindow && FlagsFit(header) &&
+         header.type <= RecordType::kAnswerNote && FlagsFit(header) &&
          LengthsFit(header);
 }
 

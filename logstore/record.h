@@ -167,6 +167,12 @@ inline bool IsTombstone(const RecordHeader& header) {
          (header.flags & (kFlagTombstone | kFlagExpired)) != 0;
 }
 
+// True if cleaning has changed the record in its place. Only settled records
+// are marked, but a slow reader of another server's run can meet one.
+inline bool IsMarked(const RecordHeader& header) {
+  return header.type == RecordType::kDead || (header.flags & kFlagExpired) != 0;
+}
+
 // The time at which the record's key expires; 0: never.
 inline uint64_t ExpiryOf(const RecordHeader& header) {
   return uint64_t{header.expires_high} << 32 | header.expires_low;

@@ -55,8 +55,8 @@ bool SegmentMap::Belongs(Lsn lsn, const RecordHeader& header,
                          const History& history) const {
   const bool of_shard =
       header.magic == magic_ || Planted(PlantedBug::kMarkIgnored);
-  return of_shard && IsWellFormed(header) && header.lsn == lsn.value() &&
-         history.Accepts(lsn, header.epoch_low) &&
+  return of_shard && IsWellFormed(header) && !IsMarked(header) &&
+         header.lsn == lsn.value() && history.Accepts(lsn, header.epoch_low) &&
          RecordBytes(header) <= segment_bytes_ - OffsetIn(lsn);
 }
 

@@ -64,9 +64,9 @@ class SegmentMap {
     const uint64_t rest = segment_bytes_ - OffsetIn(next);
     return rest < sizeof(RecordHeader) ? next + rest : next;
   }
-  // Whether a header for `lsn` belongs to the log there: well formed, shard,
-  // LSN, epoch by the history, within the segment. Says nothing about the
-  // bytes.
+  // Whether a header for `lsn` belongs to the run there: well formed, not
+  // marked, shard, LSN, epoch by the history, within the segment. Says nothing
+  // about the bytes.
   bool Belongs(Lsn lsn, const RecordHeader& header,
                const History& history) const;
   // Any LSN may be asked for.

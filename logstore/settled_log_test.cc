@@ -131,6 +131,21 @@ TEST_F(SettledLogTest, DeadRecordsAreNotFoundAgain) {
   EXPECT_THAT(damaged_, IsEmpty());
 }
 
+// A learner would lose the request's outcome or answer with such a record.
+TEST_F(SettledLogTest, MarkedRecordsAreNotValidInARun) {
+  Log log(test_.pool.get(), kShard);
+  ASSERT_TRUE(log.AddSegment(1));
+  History history;
+  history.Add(Epoch(1), log.begin());
+  for (const auto mark : {MarkDead, MarkExpired}) {
+    const Lsn lsn = log.Reserve(3, 5);
+    log.Write(lsn, {.epoch = Epoch(1), .expiry = 1}, "key", "value");
+    ASSERT_EQ(log.Check(lsn, history), RecordValidity::kValid);
+    mark(reinterpret_cast<RecordHeader*>(log.At(lsn)));
+    EXPECT_EQ(log.Check(lsn, history), RecordValidity::kNothing);
+  }
+}
+
 TEST_F(SettledLogTest, DamagedRecordNamesItsSlot) {
   auto* record = const_cast<RecordHeader*>(Append(4096));
   log_->Publish();
