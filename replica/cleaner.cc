@@ -197,8 +197,10 @@ bool Cleaner::Clean(absl::FunctionRef<void()> save_committed) {
       retired_.empty() || (state_->pool->free_slots(state_->shard) > 0 &&
                            (HasRoomForNotes() || !NextFloor()));
   if (!victim_ && (!may_begin || !ChooseVictim())) return false;
+  const uint64_t offset = victim_->offset;
   Gather(Pace(), save_committed);
-  return true;
+  // A pool without a slot for the copies must not keep the worker busy.
+  return !victim_ || victim_->offset != offset || !retired_.empty();
 }
 
 // A write waits for a few turns of the cleaner. So turns are short while writes

@@ -132,6 +132,23 @@ TEST_F(CleanerTest, FloorRisesAfterARestartBetweenItsNotesAndItsStore) {
   Compare();
 }
 
+// A learner's copy may take the last slot.
+TEST_F(CleanerTest, CleanerRestsWithoutASlotForItsCopies) {
+  for (int i = 0; !state_->cleaner.NeedsRoom(); ++i) {
+    ASSERT_TRUE(Put(Key(i / 2), std::string(400, 'v')));
+  }
+  state_->cleaner.RaiseFloor(state_->cleaner.WantedFloor().value(), [] {});
+  const auto* record = state_->index.Find(HashKey(Key(0)), Key(0));
+  bool damaged = false;
+  while (const auto* copy =
+             state_->settled.Append(*record, state_->Applied(), &damaged)) {
+    state_->live.Add(*copy);
+  }
+  int busy_turns = 0;
+  for (int i = 0; i < 100; ++i) busy_turns += state_->cleaner.Turn([] {});
+  EXPECT_LT(busy_turns, 5);
+}
+
 // No floor rises while puts are refused.
 TEST_F(CleanerTest, SessionsThatEndGiveTheirRoomBackAtOnce) {
   for (uint64_t session = 100; session < 200; ++session) {
