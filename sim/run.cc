@@ -78,6 +78,7 @@ class Run {
   bool Heal();
   bool FinalReads();
   bool FinalLists();
+  void StartDeletes(uint64_t keep_one_in);
   bool MakeRoom();
   bool FinalWrites();
   bool Check();
@@ -182,7 +183,13 @@ bool Run::Age() {
 }
 
 bool Run::FinishMoves() {
-  if (RunUntil(kFinalNs, [this] { return operator_->Done(); })) return true;
+  // The status costs far more than an event.
+  for (int64_t waited = 0; waited < kFinalNs; waited += kMillisecond) {
+    if (operator_->Done()) return true;
+    // The operator may have put more data on a server than its pool holds.
+    if (waited == 5 * kSecond) StartDeletes(/*keep_one_in=*/8);
+    world_.RunUntil(world_.now_ns() + kMillisecond);
+  }
   return Fails(Result::kLiveness,
                absl::StrCat("replicas do not reach their servers", State()));
 }
@@ -282,11 +289,15 @@ bool Run::FinalLists() {
 }
 
 // Deletes must work in a full pool, and make room for puts.
-bool Run::MakeRoom() {
-  if (!options_.fills_pools) return true;
+void Run::StartDeletes(uint64_t keep_one_in) {
+  if (!options_.fills_pools) return;
   for (const std::string& key : workload_->keys()) {
-    if (HashKey(key) % 2 != 0) finals_->Delete(key);
+    if (HashKey(key) % keep_one_in != 0) finals_->Delete(key);
   }
+}
+
+bool Run::MakeRoom() {
+  StartDeletes(/*keep_one_in=*/2);
   return WaitForFinals("deletes");
 }
 
