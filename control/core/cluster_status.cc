@@ -141,15 +141,17 @@ void WarnOfMissing(proto::ClusterStatus* status) {
       lsns = absl::StrCat(" (LSN ", shard.first(0).lsn(), " to ",
                           shard.first(shard.first_size() - 1).lsn(), ")");
     }
+    std::string holders;
+    if (!shard.may_be_at().empty()) {
+      holders = absl::StrCat("they may be in the pools of servers ",
+                             absl::StrJoin(shard.may_be_at(), ", "),
+                             "; bring them back, or ");
+    }
     status->add_warnings(absl::StrCat(
         "shard ", shard.shard(), " lacks ", shard.values(), " committed values",
-        lsns,
-        ", whose keys answer \"unavailable\": they "
-        "may be in the pools of servers ",
-        absl::StrJoin(shard.may_be_at(), ", "),
-        "; bring them back, or give the values up with `whale admin "
-        "declare-lost ",
-        shard.shard(), "`"));
+        lsns, ", whose keys answer \"unavailable\": ", holders,
+        "give the values up with `whale admin declare-lost ", shard.shard(),
+        "`"));
   }
 }
 

@@ -110,9 +110,12 @@ void PrintValues(const LostFlags& flags, uint32_t shard, const Values& values,
                        "they are written again\n"));
     return;
   }
+  const std::string holders =
+      missing.may_be_at().empty()
+          ? "former members"
+          : absl::StrCat("servers ", absl::StrJoin(missing.may_be_at(), ", "));
   Print(absl::StrCat("shard ", shard, " lacks ", missing.values(),
-                     " values, which may be in the pools of servers ",
-                     absl::StrJoin(missing.may_be_at(), ", "),
+                     " values, which may be in the pools of ", holders,
                      ". Nothing was changed: bring those back, or give the "
                      "values up for good with --confirm\n"));
 }
