@@ -98,6 +98,16 @@ bool Cleaner::HasManyTombstones() const {
          state_->backup_log.announced() >= tombstones_stay_until_;
 }
 
+// Only settled tombstones can be dropped.
+bool Cleaner::RunHasManyTombstones() const {
+  if (!HasManyTombstones()) return false;
+  uint64_t bytes = state_->live.total().tombstones;
+  for (const SettledLog::Slot& slot : state_->settled.slots()) {
+    bytes -= state_->live.Of(slot.slot).tombstones;
+  }
+  return bytes > PoolBytes() / kMostStuckTombstones;
+}
+
 bool Cleaner::IsShortOfRoom() const {
   return FreeSlots() < LowWater() || IsFullOfTombstones() ||
          (state_->live.total().expiring > 0 && fullness() >= kMostForPuts);
@@ -527,7 +537,9 @@ std::optional<uint64_t> Cleaner::NextFloor() const {
       std::min<uint64_t>(state_->pool->quota(state_->shard), live_slots);
   const uint64_t kept = IsScarce() ? 0 : spare / 4;
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
-  const uint64_t floor = std::min(highest, last - std::min(last, kept));
+  uint64_t floor = last - std::min(last, kept);
+  if (RunHasManyTombstones()) floor = std::max(floor, log.floor() + 1);
+  floor = std::min(floor, highest);
   if (floor <= log.floor()) return std::nullopt;
   return floor;
 }

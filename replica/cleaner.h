@@ -176,6 +176,7 @@ class Cleaner {
   // Reasons of NeedsRoom.
   bool IsShortOfRoom() const;
   bool HasManyTombstones() const;
+  bool RunHasManyTombstones() const;
   // So many tombstones fill the pool that most of them can go.
   bool IsFullOfTombstones() const;
   // Bytes of tombstones that only marking can make superfluous.

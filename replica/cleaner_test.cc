@@ -403,12 +403,12 @@ TEST(CleanerOfSmallPoolTest, NotesThatFindNoRoomDoNotCountAsLive) {
   }
 }
 
-TEST(CleanerOfLargePoolTest, TombstonesStayBelowFivePercent) {
+void ExpectFewTombstones(int cold_percent) {
   constexpr uint32_t kSlots = 200;
   constexpr uint64_t kPoolBytes = kSlots * 4096;
   TestStore store(kSlots);
   const logstore::LiveBytes& live = store.state_->live;
-  for (int i = 0; live.total().live < kPoolBytes * 7 / 10; ++i) {
+  for (int i = 0; live.total().live < kPoolBytes * cold_percent / 100; ++i) {
     ASSERT_TRUE(store.Put(TestStore::Key(i), std::string(180, 'c')));
   }
   for (int i = 0; i < 10'000; ++i) {
@@ -419,6 +419,15 @@ TEST(CleanerOfLargePoolTest, TombstonesStayBelowFivePercent) {
     ASSERT_LT(live.total().tombstones, kPoolBytes / 20) << i;
   }
   store.Compare();
+}
+
+TEST(CleanerOfLargePoolTest, TombstonesStayBelowFivePercent) {
+  ExpectFewTombstones(/*cold_percent=*/70);
+}
+
+// The run would be a quarter of this pool.
+TEST(CleanerOfLargePoolTest, TombstonesShortenTheRun) {
+  ExpectFewTombstones(/*cold_percent=*/0);
 }
 
 // A full pool of this size is short of 58 slots.

@@ -3,7 +3,8 @@
 // back. Keys that come and go leave no rest that fills the pools.
 //
 // PROCESS_TEST_KILLS: kills; PROCESS_TEST_POOLS: bytes of the keys that come
-// and go, in sizes of a pool; PROCESS_TEST_POOL_MIB: that size.
+// and go, in sizes of a pool; PROCESS_TEST_POOL_MIB: that size;
+// PROCESS_TEST_SHARDS: the shards that share it.
 #include <signal.h>
 
 #include <algorithm>
@@ -162,8 +163,9 @@ TEST(CleaningTest, KeysThatComeAndGoBesideColdDataDoNotFillThePools) {
   constexpr uint64_t kHeaderBytes = 64;
   constexpr size_t kInFlight = 256;
   const uint64_t pools = FromEnvironment("PROCESS_TEST_POOLS", 3);
-  Cluster cluster(
-      {"--shards", "1", "--pool-bytes", std::to_string(pool_bytes)});
+  const uint64_t shards = FromEnvironment("PROCESS_TEST_SHARDS", 1);
+  Cluster cluster({"--shards", std::to_string(shards), "--pool-bytes",
+                   std::to_string(pool_bytes)});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   Stream stream(cluster);
   uint64_t next = 0;
