@@ -427,10 +427,16 @@ void Cleaner::Moved(const Entry& from, const RecordHeader& to) {
   }
 }
 
+void Cleaner::OnOthersMiss(std::span<const uint64_t> lsns, bool complete) {
+  if (complete) others_miss_.clear();
+  others_miss_.insert(lsns.begin(), lsns.end());
+}
+
 // An older put of the key may lie in another slot. A restart would find that
 // put and not the tombstone.
 bool Cleaner::MayDrop(const Entry& entry) const {
   if (state_->filling && !Planted(PlantedBug::kFillingForgotten)) return false;
+  if (others_miss_.contains(entry.record->lsn)) return false;
   const bool hides_nothing = Lsn(entry.record->lsn) < clean_since_ ||
                              Planted(PlantedBug::kTombstoneTooEarly);
   return hides_nothing && (!state_->missing.HasHash(entry.hash) ||

@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "absl/functional/function_ref.h"
 #include "common/ids.h"
 #include "logstore/record.h"
@@ -125,6 +126,9 @@ class Cleaner {
   // Lets keys expire for a while, although this pool has room. A smaller pool
   // needs the primary's time, and a learner its count of live data.
   void OnOtherReplicaIsFull();
+  // Other replicas miss the records at these LSNs, so no tombstone among them
+  // is dropped. An incomplete list adds to the last one.
+  void OnOthersMiss(std::span<const uint64_t> lsns, bool complete);
   // The pool is full, but expired or deleted keys may soon make room, so that
   // writes wait.
   bool MayMakeRoom() const;
@@ -236,7 +240,8 @@ class Cleaner {
   std::array<Entry, kGroup> group_;
   std::deque<Retired> retired_;
   int64_t now_ns_ = 0;
-  int64_t helps_until_ns_ = INT64_MIN;  // see OnOtherReplicaIsFull
+  int64_t helps_until_ns_ = INT64_MIN;         // see OnOtherReplicaIsFull
+  absl::flat_hash_set<uint64_t> others_miss_;  // LSNs
   uint64_t posted_ = 0;
   Notes notes_;           // as of the present floor
   uint32_t too_few_ = 0;  // free slots, for the notes of the next one

@@ -326,4 +326,29 @@ const RecordHeader* FindOrdered(const ReplicaState& state, uint64_t hash,
   return newest;
 }
 
+const RecordHeader* FindOriginal(const ReplicaState& state,
+                                 const MissingValue& value) {
+  const auto matches = [&](const RecordHeader& record) {
+    return logstore::IsKeyed(record) && record.lsn == value.version &&
+           record.checksum == value.checksum &&
+           logstore::RecordBytes(record) == value.record_bytes;
+  };
+  const Lsn lsn(value.version);
+  if (lsn >= state.log.begin()) {
+    const bool whole =
+        state.log.Check(lsn, state.history) == logstore::Log::Validity::kValid;
+    return whole && matches(state.log.HeaderAt(lsn)) ? &state.log.HeaderAt(lsn)
+                                                     : nullptr;
+  }
+  const RecordHeader* found = nullptr;
+  state.index.ForHash(value.hash, [&](const RecordHeader& record) {
+    if (matches(record) &&
+        logstore::ChecksumInPlace(
+            reinterpret_cast<const std::byte*>(&record)) == value.checksum) {
+      found = &record;
+    }
+  });
+  return found;
+}
+
 }  // namespace whale::replica

@@ -147,6 +147,12 @@ inline const MissingValue* FindHiding(const ReplicaState& state, uint64_t hash,
 const logstore::RecordHeader* FindOrdered(const ReplicaState& state,
                                           uint64_t hash, std::string_view key);
 
+// Returns the whole record of a value that other replicas miss, or nullptr. The
+// record may be in the run or settled. Uses the version, hash, checksum and
+// record_bytes of `value`.
+const logstore::RecordHeader* FindOriginal(const ReplicaState& state,
+                                           const MissingValue& value);
+
 }  // namespace whale::replica
 
 #endif  // WHALE_REPLICA_REPLICA_STATE_H_

@@ -142,27 +142,16 @@ bool Refill::AppendFetched(primary::Ordering* ordering) {
 bool Refill::AppendOwn(primary::Ordering* ordering) {
   bool busy = false;
   for (const proto::MissingValue& value : parts_.wanted->missing()) {
-    const Lsn lsn(value.lsn());
     if (parts_.state->missing.At(value.lsn()) != nullptr ||
-        !parts_.state->log.HasSegment(parts_.state->log.SegmentOf(lsn))) {
+        IsOrdered(value.key_hash(), value.lsn())) {
       continue;
     }
-    // Checked below: what costs most comes last.
-    const logstore::RecordHeader& header = parts_.state->log.HeaderAt(lsn);
-    if (!parts_.state->log.segments().Belongs(lsn, header,
-                                              parts_.state->history) ||
-        !logstore::IsKeyed(header)) {
-      continue;
-    }
-    const uint64_t hash = logstore::KeyHashOf(header);
-    const logstore::RecordHeader* newest =
-        replica::FindOrdered(*parts_.state, hash, logstore::KeyOf(header));
-    // Superseded, or done already.
-    if (newest == nullptr || newest->lsn != value.lsn() ||
-        IsOrdered(hash, value.lsn()) || !HasValue(*parts_.state, value)) {
-      continue;
-    }
-    if (!ordering->Relocate(header)) {
+    const logstore::RecordHeader* record = FindValue(*parts_.state, value);
+    if (record == nullptr) continue;
+    const logstore::RecordHeader* newest = replica::FindOrdered(
+        *parts_.state, value.key_hash(), logstore::KeyOf(*record));
+    if (newest != record) continue;  // superseded, or relocated already
+    if (!ordering->Relocate(*record)) {
       next_try_ns_ = parts_.runtime->now_ns + kTryAgainNs;
       break;
     }

@@ -14,13 +14,12 @@ static_assert(kOffersAtATime <= wire::kMaxGrantsPerMessage);
 
 }  // namespace
 
-bool HasValue(const replica::ReplicaState& state,
-              const proto::MissingValue& value) {
-  const Lsn lsn(value.lsn());
-  return state.log.Check(lsn, state.history) ==
-             logstore::Log::Validity::kValid &&
-         state.log.HeaderAt(lsn).type != logstore::RecordType::kMissing &&
-         state.log.HeaderAt(lsn).checksum == value.checksum();
+const logstore::RecordHeader* FindValue(const replica::ReplicaState& state,
+                                        const proto::MissingValue& value) {
+  return replica::FindOriginal(state, {.version = value.lsn(),
+                                       .hash = value.key_hash(),
+                                       .record_bytes = value.record_bytes(),
+                                       .checksum = value.checksum()});
 }
 
 bool ValueOffers::MayHold(const proto::ShardDirective& wanted, Lsn from) const {
@@ -29,7 +28,7 @@ bool ValueOffers::MayHold(const proto::ShardDirective& wanted, Lsn from) const {
   return std::any_of(wanted.missing().begin(), wanted.missing().end(),
                      [&](const proto::MissingValue& value) {
                        return Lsn(value.lsn()) >= from &&
-                              HasValue(*state_, value);
+                              FindValue(*state_, value) != nullptr;
                      });
 }
 
@@ -55,13 +54,12 @@ void ValueOffers::Turn(const proto::ShardDirective& wanted) {
        ++looked) {
     next_ = (next_ + 1) % wanted.missing_size();
     const proto::MissingValue& value = wanted.missing(next_);
-    if (!HasValue(*state_, value)) continue;
-    const Lsn lsn(value.lsn());
+    const logstore::RecordHeader* record = FindValue(*state_, value);
+    if (record == nullptr) continue;
     message.entries[count++] = {
         .number = value.lsn(),
         .grant = ToWire(runtime_->GrantOf(
-            state_->log.At(lsn),
-            logstore::RecordBytes(state_->log.HeaderAt(lsn))))};
+            reinterpret_cast<const std::byte*>(record), value.record_bytes()))};
   }
   if (count == 0) return;
   RareBranch<"refill: offers what others miss">();

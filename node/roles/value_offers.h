@@ -18,10 +18,9 @@
 
 namespace whale::node {
 
-// Returns true if the log has the record that is meant, valid and with its
-// value.
-bool HasValue(const replica::ReplicaState& state,
-              const proto::MissingValue& value);
+// Returns the record of a listed value if this replica has it, else nullptr.
+const logstore::RecordHeader* FindValue(const replica::ReplicaState& state,
+                                        const proto::MissingValue& value);
 
 class ValueOffers {
  public:

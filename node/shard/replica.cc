@@ -88,6 +88,10 @@ void Replica::SetPhase(Phase phase) {
 // count until the turn stops the epoch, and for reads under way.
 void Replica::OnDirective(const proto::ShardDirective& directive) {
   wanted_ = directive;
+  std::vector<uint64_t> missed;
+  for (const auto& value : wanted_.missing()) missed.push_back(value.lsn());
+  state_.cleaner.OnOthersMiss(
+      missed, wanted_.missing_is_complete() || !wanted_.lacks_values());
   if (phase_ == Phase::kActive && wanted_epoch() > role()->epoch() &&
       !Planted(PlantedBug::kFencedServes)) {
     lease_.OnNewerEpoch();
