@@ -36,8 +36,8 @@ class LiveBytes {
   void Add(const RecordHeader& record) { Count(record, 1); }
   // The record does not count any more. REQUIRES: it did.
   void Remove(const RecordHeader& record) { Count(record, -1); }
-  // No record of the slot counts any more. Missing records that came back are
-  // only taken off here.
+  // No record of the slot counts any more. This corrects the sums if a header
+  // was damaged between Add and Remove.
   void Clear(uint32_t slot) {
     total_.live -= slots_[slot].live;
     total_.tombstones -= slots_[slot].tombstones;

@@ -499,7 +499,10 @@ void Cleaner::MarkDeadRecords(absl::FunctionRef<void()> save_committed) {
         ReadGroup(&*marking_, kMarkedGroupBytes);
     at_end = group.empty();
     for (const Entry& entry : group) {
-      if (!logstore::IsKeyed(*entry.record) || IsLive(entry)) continue;
+      // A tombstone also hides missing records of its key.
+      const bool has_key = logstore::IsKeyed(*entry.record) ||
+                           entry.record->type == RecordType::kMissing;
+      if (!has_key || IsLive(entry)) continue;
       auto* record = const_cast<RecordHeader*>(entry.record);
       logstore::MarkDead(record);
       domain.WriteBack(record, sizeof(uint64_t));

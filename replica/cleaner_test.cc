@@ -190,6 +190,54 @@ TEST_F(CleanerTest, TombstonesGoBesideColdData) {
   EXPECT_LT(state_->live.total().tombstones, 24 * 4096 / 10);
 }
 
+// The missing record lies among cold data, and its tombstone goes.
+TEST_F(CleanerTest, DeleteThatCameBackIsNotMissingAfterARestart) {
+  const Lsn version = AppendMissing(RecordType::kDelete, "gone", "");
+  for (int i = 0; i < kKeys; ++i) {
+    ASSERT_TRUE(Put(Key(i), std::string(180, 'c')));
+  }
+  for (int i = 0; i < 5000; ++i) {
+    if (i == 2000) Relocate(version, "gone", "", logstore::kFlagTombstone);
+    const std::string key = "hot" + std::to_string(i);
+    ASSERT_TRUE(Put(key, "value") && Delete(key));
+    Clean();
+  }
+  ASSERT_EQ(state_->index.Find(HashKey("gone"), "gone"), nullptr);
+  Prng prng(1);
+  Restart(prng);
+  EXPECT_TRUE(IsAbsent("gone"));
+}
+
+TEST_F(CleanerTest, WritesThatOthersMissAreFoundAfterCleaning) {
+  ASSERT_TRUE(Put("put", "value") && Delete("deleted"));
+  const auto list = [this](std::string_view key) {
+    const auto& record = *state_->index.Find(HashKey(key), key);
+    state_->cleaner.OnOthersMiss({&record.lsn, 1}, /*complete=*/false);
+    return MissingValue{.version = record.lsn,
+                        .hash = HashKey(key),
+                        .record_bytes = logstore::RecordBytes(record),
+                        .checksum = record.checksum};
+  };
+  const MissingValue deleted = list("deleted");
+  const MissingValue put = list("put");
+  for (int i = 0; i < 5000; ++i) {
+    ASSERT_TRUE(Put(Key(i % 10), std::string(100, 'v')));
+    Clean();
+  }
+  EXPECT_NE(FindOriginal(*state_, put), nullptr);
+  EXPECT_NE(FindOriginal(*state_, deleted), nullptr);
+}
+
+// Otherwise slots full of missing records would never be emptied.
+TEST_F(CleanerTest, ValueThatCameBackCountsOnce) {
+  const std::string value(3000, 'v');
+  const Lsn version = AppendMissing(RecordType::kPut, "back", value, 100);
+  const uint64_t live = state_->live.total().live;
+  Relocate(version, "back", value);
+  EXPECT_EQ(state_->live.total().live, live);
+  EXPECT_EQ(state_->live.total().expiring, 0u);
+}
+
 // Little is live, so the slot with the copy of a put stays open for long.
 TEST_F(CleanerTest, TombstoneStaysWhileItsPutIsInTheOpenSlot) {
   Prng prng(9);

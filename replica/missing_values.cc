@@ -15,11 +15,10 @@ void MissingValues::Count(const MissingValue& value, int by) {
   (value.lost ? lost_count_ : missing_count_) += by;
 }
 
-void MissingValues::OnMissing(const RecordHeader& header) {
+const RecordHeader* MissingValues::OnMissing(const RecordHeader& header) {
   const logstore::MissingBody body = logstore::MissingBodyOf(header);
   const auto [it, added] = values_.try_emplace(header.lsn);
   MissingValue& value = it->second;
-  value.missing_record = &header;
   value.version = header.lsn;
   value.hash = body.hash;
   value.record_bytes = logstore::RecordBytes(header);
@@ -28,12 +27,14 @@ void MissingValues::OnMissing(const RecordHeader& header) {
   value.key_bytes = header.key_bytes;
   value.type = body.type;
   time_ms_ = 0;
-  if (!added) return;
-  versions_[body.hash].push_back(header.lsn);
-  Count(value, 1);
+  if (added) {
+    versions_[body.hash].push_back(header.lsn);
+    Count(value, 1);
+  }
+  return std::exchange(value.missing_record, &header);
 }
 
-void MissingValues::OnLost(const RecordHeader& header) {
+const RecordHeader* MissingValues::OnLost(const RecordHeader& header) {
   const logstore::LostValue lost = logstore::LostValueOf(header);
   const uint64_t version = logstore::VersionOf(header);
   const auto [it, added] = values_.try_emplace(version);
@@ -50,8 +51,8 @@ void MissingValues::OnLost(const RecordHeader& header) {
   }
   value.lost = true;
   value.expired = false;
-  value.lost_record = &header;
   Count(value, 1);
+  return std::exchange(value.lost_record, &header);
 }
 
 void MissingValues::Expire(uint64_t time_ms) {
@@ -79,9 +80,10 @@ void MissingValues::Move(const RecordHeader& from, const RecordHeader& to) {
       &to;
 }
 
-void MissingValues::OnKeyed(uint64_t hash, const RecordHeader& header) {
+const RecordHeader* MissingValues::OnKeyed(uint64_t hash,
+                                           const RecordHeader& header) {
   const auto it = versions_.find(hash);
-  if (it == versions_.end()) return;
+  if (it == versions_.end()) return nullptr;
   const uint64_t version = logstore::VersionOf(header);
   const MissingValue* back = nullptr;
   for (const uint64_t of_hash : it->second) {
@@ -94,7 +96,10 @@ void MissingValues::OnKeyed(uint64_t hash, const RecordHeader& header) {
       back = &value;
     }
   }
-  if (back != nullptr) Erase(*back);
+  if (back == nullptr) return nullptr;
+  const RecordHeader* const record = back->missing_record;
+  Erase(*back);
+  return record;
 }
 
 void MissingValues::Erase(const MissingValue& value) {

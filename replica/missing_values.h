@@ -47,10 +47,12 @@ class MissingValues {
   bool empty() const { return values_.empty(); }
 
   // The record was applied. REQUIRES: in the log; of type kMissing, of type
-  // kLost, or keyed with `hash`.
-  void OnMissing(const logstore::RecordHeader& header);
-  void OnLost(const logstore::RecordHeader& header);
-  void OnKeyed(uint64_t hash, const logstore::RecordHeader& header);
+  // kLost, or keyed with `hash`. Each returns the missing or lost record that
+  // is no longer needed because of it, or nullptr.
+  const logstore::RecordHeader* OnMissing(const logstore::RecordHeader& header);
+  const logstore::RecordHeader* OnLost(const logstore::RecordHeader& header);
+  const logstore::RecordHeader* OnKeyed(uint64_t hash,
+                                        const logstore::RecordHeader& header);
 
   // The shard's time is `time_ms`. Cheap unless it has changed.
   void Expire(uint64_t time_ms);

@@ -94,26 +94,31 @@ bool ReplicaState::TakeChain(Lsn sent_upto) {
 }
 
 void ReplicaState::ApplyRecord(uint64_t hash, const RecordHeader& header) {
+  const auto uncount = [this](const RecordHeader* dead) {
+    if (dead != nullptr) live.Remove(*dead);
+  };
   if (logstore::IsKeyed(header)) {
     const RecordHeader* replaced = nullptr;
     if (index.Apply(hash, &header, &replaced)) {
       live.Add(header);
-      if (replaced != nullptr) live.Remove(*replaced);
+      uncount(replaced);
     }
-    if (!missing.empty()) missing.OnKeyed(hash, header);
+    if (!missing.empty()) uncount(missing.OnKeyed(hash, header));
     return;
   }
   if (header.type == RecordType::kMissing) {
-    missing.OnMissing(header);
+    uncount(missing.OnMissing(header));
   } else if (header.type == RecordType::kLost) {
-    missing.OnLost(header);
+    uncount(missing.OnLost(header));
   } else {
     return;  // A record whose value never came was made a pad.
   }
   live.Add(header);
   // Settled records come in any order: a newer one may be here already.
   index.ForHash(hash, [&](const RecordHeader& keyed) {
-    if (logstore::KeyHashOf(keyed) == hash) missing.OnKeyed(hash, keyed);
+    if (logstore::KeyHashOf(keyed) == hash) {
+      uncount(missing.OnKeyed(hash, keyed));
+    }
   });
 }
 

@@ -129,6 +129,24 @@ bool AddKeys(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
   return cursor.at_end();
 }
 
+// Returns true if the run has brought a newer record, or the missing value. A
+// slot must get no record that is dead already: the slot counts as clean.
+bool IsOutdated(const ReplicaState& state, const RecordHeader& record) {
+  const uint64_t hash = logstore::KeyHashOf(record);
+  if (logstore::IsKeyed(record)) {
+    const RecordHeader* newest =
+        state.index.Find(hash, logstore::KeyOf(record));
+    return newest != nullptr &&
+           logstore::VersionOf(*newest) >= logstore::VersionOf(record);
+  }
+  if (record.type != logstore::RecordType::kMissing) return false;
+  bool is_back = false;
+  state.index.ForHash(hash, [&](const RecordHeader& keyed) {
+    is_back |= logstore::VersionOf(keyed) == record.lsn;
+  });
+  return is_back;
+}
+
 }  // namespace
 
 size_t FillCopy(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
@@ -167,14 +185,7 @@ CopyResult TakeCopy(std::span<const std::byte> records, ReplicaState* state) {
     at += logstore::RecordBytes(*record);
   }
   for (const RecordHeader* record : found) {
-    if (logstore::IsKeyed(*record)) {
-      const std::string_view key = logstore::KeyOf(*record);
-      const RecordHeader* newest = state->index.Find(HashKey(key), key);
-      if (newest != nullptr &&
-          logstore::VersionOf(*newest) >= logstore::VersionOf(*record)) {
-        continue;
-      }
-    }
+    if (IsOutdated(*state, *record)) continue;
     bool damaged = false;
     const RecordHeader* copy =
         state->settled.Append(*record, state->Applied(), &damaged);

@@ -90,6 +90,19 @@ class SettledCopyTest : public testing::Test {
   std::vector<std::byte> buffer_ = std::vector<std::byte>(2048);
 };
 
+TEST_F(SettledCopyTest, MissingRecordIsSkippedIfTheRunHasBroughtItsValue) {
+  const logstore::Log& log = source_.state_->log;
+  const Lsn version =
+      source_.AppendMissing(logstore::RecordType::kDelete, "gone", "");
+  ASSERT_TRUE(source_.MakeRoom(log.segment_bytes()));
+  Begin(log.end());
+  source_.Relocate(version, "gone", "", logstore::kFlagTombstone);
+  CopyRun();
+  EXPECT_EQ(TakeCopy({log.At(version), logstore::RecordBytes(4, 0)}, &learner_),
+            CopyResult::kTaken);
+  EXPECT_EQ(pool_.pool->used_slots(TestStore::kShard), 1u);
+}
+
 TEST_F(SettledCopyTest, LearnerHasEverythingThoughTheSourceGoesOn) {
   Prng prng(1);
   const auto write = [&](int count) {

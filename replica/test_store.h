@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <cstring>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 
 #include "common/hash.h"
 #include "common/prng.h"
+#include "logstore/missing.h"
 #include "logstore/recovery.h"
 #include "logstore/test_memory.h"
 #include "replica/replica_state.h"
@@ -89,6 +91,33 @@ class TestStore {
   bool PutUntil(uint64_t expiry, const std::string& key,
                 const std::string& value) {
     return Append(logstore::RecordType::kPut, key, value, expiry);
+  }
+  // Appends a missing record in the place of a write. Returns its version.
+  Lsn AppendMissing(logstore::RecordType type, std::string_view key,
+                    std::string_view value, uint64_t expiry = 0) {
+    EXPECT_TRUE(MakeRoom(logstore::RecordBytes(key.size(), value.size())));
+    logstore::Log& log = state_->log;
+    const Lsn lsn = log.Reserve(key.size(), value.size());
+    log.Write(lsn, {.type = type, .epoch = epoch_, .expiry = expiry}, key,
+              value);
+    const logstore::MissingRecord record =
+        logstore::MakeMissing(log.HeaderAt(lsn), HashKey(key));
+    std::memcpy(log.At(lsn), &record, sizeof(record));
+    Take(lsn, key);
+    return lsn;
+  }
+  // Brings a missing write back.
+  void Relocate(Lsn version, std::string_view key, std::string_view value,
+                uint8_t flags = 0) {
+    ASSERT_TRUE(MakeRoom(logstore::RecordBytes(key.size(), value.size())));
+    const Lsn lsn = state_->log.Reserve(key.size(), value.size());
+    state_->log.Write(lsn,
+                      {.type = logstore::RecordType::kRelocated,
+                       .flags = flags,
+                       .epoch = epoch_,
+                       .session = SessionId(version.value())},
+                      key, value);
+    Take(lsn, key);
   }
   bool PassTime(uint64_t time_ms) {
     if (!MakeRoom(logstore::RecordBytes(0, 0))) return false;
