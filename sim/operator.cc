@@ -1,8 +1,10 @@
 #include "sim/operator.h"
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
 #include "control/core/plans.h"
+#include "control/core/policy.h"
 #include "sim/workload.h"
 
 namespace whale::sim {
@@ -102,6 +104,24 @@ void Operator::GiveUp() {
     cluster_->world().Trace(absl::StrCat("operator: declare-lost ",
                                          request.ShortDebugString(),
                                          taken ? "" : ": refused"));
+  }
+}
+
+void Operator::AllowOneSurvivor() {
+  const auto status = cluster_->coordinator().Status();
+  if (!status) return;
+  for (const proto::ShardEntry& shard : status->map().shards()) {
+    if (!absl::StrContains(shard.why_not(), "each lacks what another has")) {
+      continue;
+    }
+    proto::SetPolicyRequest request;
+    request.add_shards(shard.shard());
+    request.mutable_policy()->set_min_replicas(1);
+    cluster_->coordinator().Ask([request](proto::StoredState* state) {
+      return control::PlanPolicy(request, state);
+    });
+    cluster_->world().Trace(
+        absl::StrCat("operator: set-policy ", request.ShortDebugString()));
   }
 }
 

@@ -30,6 +30,9 @@ class Operator {
   // Asks for something now and then, until Stop.
   void Start();
   void Stop() { stopped_ = true; }
+  // Sets min_replicas to 1 for shards that wait because each survivor lacks a
+  // value that another has. Their status gives this advice.
+  void AllowOneSurvivor();
   // All that was asked for is done.
   bool Done();
   // Gives up what is missing now and then, until Stop. Writes down what the

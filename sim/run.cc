@@ -65,6 +65,7 @@ class Run {
   bool AddSpareServers();
   // The shards' life until now, if it was a long one.
   bool Age();
+  void FollowAdvice();
   bool FinishMoves();
   bool ZonesAreApart();
   // Missing values come back, or are given up where their pool is lost.
@@ -182,12 +183,20 @@ bool Run::Age() {
   return true;
 }
 
+// Two states wait for the operator by design: a pool is too small for a move,
+// or the only server with all values has lost its pool.
+void Run::FollowAdvice() {
+  StartDeletes(/*keep_one_in=*/8);
+  if (options_.faults.lose_values && faults_->pools_lost() > 0) {
+    operator_->AllowOneSurvivor();
+  }
+}
+
 bool Run::FinishMoves() {
   // The status costs far more than an event.
   for (int64_t waited = 0; waited < kFinalNs; waited += kMillisecond) {
     if (operator_->Done()) return true;
-    // The operator may have put more data on a server than its pool holds.
-    if (waited == 5 * kSecond) StartDeletes(/*keep_one_in=*/8);
+    if (waited == 5 * kSecond) FollowAdvice();
     world_.RunUntil(world_.now_ns() + kMillisecond);
   }
   return Fails(Result::kLiveness,
