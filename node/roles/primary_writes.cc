@@ -115,8 +115,9 @@ void PrimaryWrites::OpenSession(const primary::Write& request) {
     Refuse(request, wire::Result::kUnavailable, wire::Reason::kStarting);
     return;
   }
-  parts_.state->sessions.Touch(request.session, parts_.runtime->now_ns);
   ordering_.OpenSession(request);
+  // A new session exists only now.
+  parts_.state->sessions.Touch(request.session, parts_.runtime->now_ns);
 }
 
 void PrimaryWrites::KeepAlive(const primary::Write& request) {
