@@ -74,6 +74,7 @@ enum class PlantedBug : uint8_t {
   kFillingForgotten,   // a learner drops tombstones before its copy is complete
   kEarlierServed,      // a client's earlier connection is served on
   kExpiredReturned,    // a backup does not ask for the shard's time
+  kRenewalMissed,      // a fetched value expires though a newer one came first
   kTimeForgotten,      // the shard's time goes with the records that had it
   kExpiredKeepRoom,    // expired keys stay until something replaces them
   kZonesIgnored,       // replicas are placed by load only
@@ -168,6 +169,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kFillingForgotten, "filling-forgotten"},
     {PlantedBug::kEarlierServed, "earlier-connection-served"},
     {PlantedBug::kExpiredReturned, "expired-returned"},
+    {PlantedBug::kRenewalMissed, "renewal-missed"},
     {PlantedBug::kTimeForgotten, "time-forgotten"},
     {PlantedBug::kExpiredKeepRoom, "expired-keep-room"},
     {PlantedBug::kZonesIgnored, "zones-ignored"},

@@ -28,7 +28,7 @@ whale_library(whale_sim_cluster
 whale_test(sim_cluster_tests
   SOURCES access_test.cc change_test.cc holes_test.cc room_test.cc server_access_test.cc server_clients_test.cc
           server_lists_test.cc server_peers_test.cc silent_clients_test.cc traffic_test.cc
-          upgrade_test.cc
+          lifetimes_test.cc upgrade_test.cc
   DEPS whale_sim_cluster SHARDS 8)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
 set_target_properties(whale_sim_program PROPERTIES OUTPUT_NAME whale_sim)

@@ -9,7 +9,8 @@
    Each answer must fit a point in the order of the records: not before a point
    that an earlier answer has shown, and not above the commit watermark.
 
-   Each #ifdef is a rule broken on purpose. */
+   FETCH: a backup may have to READ the value from the primary. Each other #ifdef
+   is a rule broken on purpose. */
 #ifndef RECORDS
 #define RECORDS 4
 #endif
@@ -31,6 +32,8 @@ byte primary;
 byte shown = 1;         /* no answer may be from before this point */
 byte waits;             /* LSN of the time record that a get waits for; 0: none */
 byte since;             /* `shown` when that get came */
+byte fetches;           /* LSN of the value that a get at 2 READs; 0: none */
+byte fetches_since;     /* `shown` when that get came */
 byte lifetimes;         /* puts with one, so far */
 
 #define IS_PUT(r, k) (has[r] >> k & 1 && kind[k] == PUT)
@@ -189,10 +192,28 @@ active proctype World() {
 #endif
           if :: EXPIRED -> found = ABSENT :: else fi;
           i = 0; at = 0;
-          answer(found, shown)
+          if
+          :: answer(found, shown)
+#ifdef FETCH
+          :: r == 2 && found && !fetches -> fetches = found; fetches_since = shown
+#endif
+          fi
        :: else
        fi;
        forget(); r = 0 }
+  /* the value comes from the primary, and the time may have moved on */
+  :: atomic { fetches ->
+       look(2, known[2]);
+       expiry = arg[fetches];
+#ifdef RENEWAL_MISSED
+       found = fetches;
+#endif
+       if
+       :: !EXPIRED -> answer(fetches, fetches_since)
+       :: EXPIRED && found == fetches -> answer(ABSENT, fetches_since)
+       :: else /* the get starts again */
+       fi;
+       fetches = 0; fetches_since = 0; forget() }
   /* cleaning: any record that the replica knows to be committed */
   :: atomic {
        select(r : 1 .. 2);
@@ -223,7 +244,7 @@ active proctype World() {
        forget(); r = 0; j = 0 }
   /* the primary dies: 1 leads, and cuts the log where its own ends */
   :: atomic { primary == 0 ->
-       primary = 1; waits = 0; since = 0;
+       primary = 1; waits = 0; since = 0; fetches = 0; fetches_since = 0;
        end = got[1];
        if :: got[2] > end -> got[2] = end :: else fi;
        committed = got[2]; known[1] = committed;

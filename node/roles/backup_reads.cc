@@ -35,7 +35,7 @@ void BackupReads::Serve(const Get& get) {
                     (get.level == ReadLevel::kSession &&
                      parts_.state->committed >= get.least_seen);
   waiting.read_cell = weak;
-  Look(std::move(waiting), weak);
+  Look(std::move(waiting));
 }
 
 bool BackupReads::NeedsLease(const Waiting& waiting) const {
@@ -44,7 +44,13 @@ bool BackupReads::NeedsLease(const Waiting& waiting) const {
           parts_.state->committed < waiting.get.least_seen);
 }
 
-void BackupReads::Look(Waiting waiting, bool final_watermark) {
+replica::Visible BackupReads::Find(const Waiting& waiting) const {
+  return FindVisible(*parts_.state, waiting.get.hash, waiting.key,
+                     parts_.state->committed, waiting.read_cell,
+                     waiting.not_this);
+}
+
+void BackupReads::Look(Waiting waiting) {
   if (++waiting.tries > kMaxTries) {
     Refuse(waiting, wire::Result::kUnavailable, wire::Reason::kHole);
     return;
@@ -53,9 +59,7 @@ void BackupReads::Look(Waiting waiting, bool final_watermark) {
     Refuse(waiting, wire::Result::kNotServing);
     return;
   }
-  const replica::Visible visible =
-      FindVisible(*parts_.state, waiting.get.hash, waiting.key,
-                  parts_.state->committed, final_watermark, waiting.not_this);
+  const replica::Visible visible = Find(waiting);
   switch (visible.kind) {
     case replica::Visible::Kind::kUncommitted:
       for_next_cell_.push_back(std::move(waiting));
@@ -128,7 +132,13 @@ void BackupReads::AnswerForwarded(Waiting waiting,
       AnswerRecord(waiting, record, /*in_log=*/false);
       return;
     case replica::Life::kOver:
-      AnswerAbsent(waiting);
+      // The time has moved on during the READ. A newer put may come before it.
+      if (Find(waiting).lsn == Lsn(record.lsn) ||
+          Planted(PlantedBug::kRenewalMissed)) {
+        AnswerAbsent(waiting);
+      } else {
+        Look(std::move(waiting));
+      }
       return;
     case replica::Life::kUncommitted:
       AskAgain(std::move(waiting));
@@ -224,7 +234,7 @@ void BackupReads::OnCommitCell(fabric::Outcome outcome) {
     role_->Announce();
     for (Waiting& waiting : ready) {
       waiting.read_cell = true;
-      Look(std::move(waiting), true);
+      Look(std::move(waiting));
     }
   }
   StartCommitCellRead();
@@ -275,10 +285,9 @@ bool BackupReads::HoleIsValid(size_t slot) const {
   const HoleRead& hole = holes_[slot];
   logstore::RecordHeader header;
   std::memcpy(&header, parts_.landing->hole(slot), sizeof(header));
-  return header.magic == logstore::MagicOf(parts_.state->shard) &&
-         logstore::IsWellFormed(header) && header.lsn == hole.lsn.value() &&
+  return parts_.state->log.segments().Belongs(hole.lsn, header,
+                                              parts_.state->history) &&
          logstore::RecordBytes(header) == hole.record_bytes &&
-         parts_.state->history.Accepts(hole.lsn, header.epoch_low) &&
          logstore::ChecksumInPlace(parts_.landing->hole(slot)) ==
              header.checksum;
 }
@@ -291,7 +300,7 @@ void BackupReads::OnHole(size_t slot, fabric::Outcome outcome) {
     Refuse(waiting, wire::Result::kNotServing);
   } else if (!HoleIsValid(slot)) {
     // Freed meanwhile, or torn: the value may be here by now.
-    Look(std::move(waiting), true);
+    Look(std::move(waiting));
   } else {
     const auto* record = reinterpret_cast<const logstore::RecordHeader*>(
         parts_.landing->hole(slot));
@@ -307,7 +316,7 @@ void BackupReads::OnHole(size_t slot, fabric::Outcome outcome) {
       AnswerForwarded(std::move(waiting), *record);
     } else {
       waiting.not_this = hole.lsn;
-      Look(std::move(waiting), true);
+      Look(std::move(waiting));
     }
   }
   hole.busy = false;
@@ -315,7 +324,7 @@ void BackupReads::OnHole(size_t slot, fabric::Outcome outcome) {
   while (!hole.busy && !for_hole_slot_.empty()) {
     Waiting next = std::move(for_hole_slot_.front());
     for_hole_slot_.pop_front();
-    Look(std::move(next), true);
+    Look(std::move(next));
   }
 }
 

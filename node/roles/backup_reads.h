@@ -49,9 +49,9 @@ class BackupReads {
     uint32_t tries = 0;
   };
 
-  // Answers, or starts waiting. `final_watermark`: the commit cell was read
-  // after the request came.
-  void Look(Waiting waiting, bool final_watermark);
+  replica::Visible Find(const Waiting& waiting) const;
+  // Answers, or starts waiting.
+  void Look(Waiting waiting);
   // `in_log`: the record stays where it is.
   void AnswerRecord(const Waiting& waiting,
                     const logstore::RecordHeader& record, bool in_log);
