@@ -456,6 +456,24 @@ void AddLifetimes(uint64_t seed, ScenarioOptions* options) {
   workload.max_written_bytes = UINT64_MAX;
 }
 
+// A few keys are renewed just before they expire, and a request may take as
+// long as a lifetime. Drawn apart, as above.
+void AddRenewals(uint64_t seed, ScenarioOptions* options) {
+  Prng random(seed ^ 0x72656e6577);
+  WorkloadOptions& workload = options->workload;
+  if (workload.lifetimes == 0 || workload.keys > 80 || !random.Chance(0.2)) {
+    return;
+  }
+  workload.keys = 3;
+  workload.in_flight = 3;
+  workload.think_ns = 200 * kMicrosecond;
+  workload.compares = 8;
+  workload.lifetimes = 1;
+  workload.max_lifetime_ms = 5;
+  options->cluster.network.slow_chance = 0.05;
+  options->cluster.network.slow_delay_ns = 3 * kMillisecond;
+}
+
 // Messages cost as much as over tcp. Drawn apart, as above.
 void AddCostlyMessages(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x746370);
@@ -561,6 +579,7 @@ ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
   OvertakeLearners(seed, &options);
   AddEviction(seed, &options);
   AddLifetimes(seed, &options);
+  AddRenewals(seed, &options);
   AddCostlyMessages(seed, &options);
   AddZones(seed, &options);
   AddLists(seed, &options);
