@@ -161,7 +161,9 @@ TEST_F(EtcdStoreTest, OneLeadsAndItsSuccessorGoesOnFromItsState) {
   EXPECT_EQ(leader, "first:1");
 
   etcd_.Kill(0);  // two of three go on
-  EXPECT_TRUE(first->CompareAndSwap(2, State(3)).ok());
+  // Their election may take longer than a call, or than the term.
+  ASSERT_TRUE(Leads(*first)) << last_;
+  EXPECT_EQ(first->CompareAndSwap(2, State(3)), absl::OkStatus());
   first.reset();
   ASSERT_TRUE(Leads(*second)) << last_;
   loaded = second->Load();
