@@ -53,12 +53,14 @@ class ClusterTest : public ::testing::Test {
   absl::Status Put(const std::string& key, const std::string& value) {
     return Do(OperationType::kPut, key, value).status;
   }
-  void PutAll(const std::vector<std::string>& keys, const std::string& value) {
+  void PutAll(const std::vector<std::string>& keys, const std::string& value,
+              uint64_t lifetime_ms = 0) {
     size_t acknowledged = 0;
     for (const std::string& key : keys) {
       client_->Submit({.type = OperationType::kPut,
                        .key = key,
                        .value = value,
+                       .lifetime_ms = lifetime_ms,
                        .timeout_ns = kSecond},
                       [&acknowledged](const client::OperationResult& answer) {
                         acknowledged += answer.status.ok();

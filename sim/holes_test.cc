@@ -18,7 +18,7 @@ constexpr uint64_t kMostSeeds = 200;
 
 class HolesTest : public ClusterTest {
  protected:
-  HolesTest() {
+  explicit HolesTest(uint64_t lifetime_ms = 0) : lifetime_ms_(lifetime_ms) {
     // The first that loses something: a value is on its way to the chain for
     // a moment only.
     for (uint64_t seed = 1; seed <= kMostSeeds && primary_ == 0; ++seed) {
@@ -53,7 +53,7 @@ class HolesTest : public ClusterTest {
     EXPECT_TRUE(Put("other", "here").ok());
     Run(kSecond);
     primary_ = cluster_->coordinator().map()->shards(0).members(0);
-    PutAll(keys, std::string(kValueBytes, 'n'));
+    PutAll(keys, std::string(kValueBytes, 'n'), lifetime_ms_);
     cluster_->CrashServer(primary_ - 1, false);
     Run(2 * kSecond);
     return Missing().values() > 0;
@@ -93,6 +93,15 @@ class HolesTest : public ClusterTest {
     StartOthers();
     Run(3 * kSecond);
   }
+  // Writes another key until the log was cleaned several times.
+  void OverwritePools() {
+    const ClusterSetup setup = ChainOnly();
+    const uint64_t puts =
+        4 * setup.segment_slots * setup.segment_bytes / kValueBytes;
+    for (uint64_t i = 0; i < puts; ++i) {
+      ASSERT_TRUE(Put("other", std::string(kValueBytes, 'o')).ok());
+    }
+  }
   // Of the first primary, among those that serve; -1: it does not.
   int Place() {
     const proto::ShardEntry& shard = cluster_->coordinator().map()->shards(0);
@@ -103,6 +112,7 @@ class HolesTest : public ClusterTest {
                : static_cast<int>(it - members.begin());
   }
 
+  const uint64_t lifetime_ms_;  // of the lost values; 0: no end
   uint32_t primary_ = 0;
 };
 
@@ -262,12 +272,7 @@ TEST_F(HolesTest, WhatIsWrittenSinceStands) {
 TEST_F(HolesTest, DeletedKeyStaysAbsentWhileTheLogIsCleaned) {
   ASSERT_TRUE(Put("key", "newer").ok());  // a delete alone would be refused
   ASSERT_TRUE(Do(OperationType::kDelete, "key", "").status.ok());
-  const ClusterSetup setup = ChainOnly();
-  const uint64_t puts =
-      4 * setup.segment_slots * setup.segment_bytes / kValueBytes;
-  for (uint64_t i = 0; i < puts; ++i) {
-    ASSERT_TRUE(Put("other", std::string(kValueBytes, 'o')).ok());
-  }
+  OverwritePools();
   EXPECT_EQ(Get("key").status().code(), absl::StatusCode::kNotFound);
   RestartOthers();
   EXPECT_EQ(Get("key").status().code(), absl::StatusCode::kNotFound);
@@ -301,6 +306,33 @@ TEST_F(HolesTest, NothingIsGivenUpThatIsNotMissing) {
   Run(kSecond);
   EXPECT_EQ(Missing().values(), 1u);
   EXPECT_EQ(Missing().lost_values(), 0u);
+}
+
+class ExpiringHolesTest : public HolesTest {
+ protected:
+  ExpiringHolesTest() : HolesTest(/*lifetime_ms=*/4000) {}
+
+  void ExpectAbsentEverywhere() {
+    for (uint32_t server = 1; server <= cluster_->server_count(); ++server) {
+      EXPECT_EQ(Get("key", server).status().code(), absl::StatusCode::kNotFound)
+          << "server " << server;
+    }
+    Run(kSecond);
+    EXPECT_EQ(cluster_->CompareLogs(/*lacks_values=*/false).problem, "");
+  }
+};
+
+// One replica has the expired value. The others keep the older one.
+TEST_F(ExpiringHolesTest, OlderValueStaysHiddenAfterCleaningAndRestarts) {
+  Run(4 * kSecond);
+  ASSERT_EQ(Missing().values(), 0u);
+  Return();
+  ExpectAbsentEverywhere();
+  RestartOthers();
+  ExpectAbsentEverywhere();
+  OverwritePools();
+  RestartOthers();
+  ExpectAbsentEverywhere();
 }
 
 }  // namespace

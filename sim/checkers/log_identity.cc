@@ -5,9 +5,12 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/hash.h"
 #include "logstore/log.h"
+#include "logstore/missing.h"
 #include "logstore/recovery.h"
 
 namespace whale::checkers {
@@ -87,15 +90,23 @@ struct Newest {
 };
 using Keys = std::map<std::string, Newest>;
 
+struct Contents {
+  Keys keys;
+  std::vector<const RecordHeader*> missing;  // in the pool
+};
+
 // Reads the records below `committed` as a restart would, by key, and the
 // newest time. Returns a problem if it finds damage.
-std::string ReadKeys(Pool* pool, ShardId shard, Lsn committed, Keys* keys,
-                     uint64_t* time) {
+std::string ReadKeys(Pool* pool, ShardId shard, Lsn committed,
+                     Contents* contents, uint64_t* time) {
   const auto state = pool->LoadState(shard);
   if (!state.ok()) return std::string(state.status().message());
-  const auto take = [keys, time](const RecordHeader& record) {
+  const auto take = [contents, time](const RecordHeader& record) {
     if (record.type == logstore::RecordType::kTime) {
       *time = std::max(*time, record.request);
+    }
+    if (record.type == logstore::RecordType::kMissing) {
+      contents->missing.push_back(&record);
     }
     if (!logstore::IsKeyed(record)) return;
     const Newest found{.version = logstore::VersionOf(record),
@@ -103,7 +114,7 @@ std::string ReadKeys(Pool* pool, ShardId shard, Lsn committed, Keys* keys,
                        .tombstone = logstore::IsTombstone(record),
                        .expiry = logstore::ExpiryOf(record),
                        .value = std::string(logstore::ValueOf(record))};
-    Newest& newest = (*keys)[std::string(logstore::KeyOf(record))];
+    Newest& newest = contents->keys[std::string(logstore::KeyOf(record))];
     if (std::pair(found.version, found.lsn) >
         std::pair(newest.version, newest.lsn)) {
       newest = found;
@@ -133,20 +144,31 @@ std::string ReadKeys(Pool* pool, ShardId shard, Lsn committed, Keys* keys,
 }
 
 // A tombstone counts as no key, and so does a key that has expired.
-void DropDeadKeys(uint64_t time, Keys* keys) {
-  std::erase_if(*keys, [time](const auto& key) {
+// A missing value that has expired hides the older versions of its key.
+Keys LiveKeys(Contents contents, uint64_t time) {
+  for (const RecordHeader* missing : contents.missing) {
+    if (!logstore::HasExpired(*missing, time)) continue;
+    std::erase_if(contents.keys, [missing](const auto& key) {
+      return key.second.version < missing->lsn &&
+             HashKey(key.first) == logstore::KeyHashOf(*missing);
+    });
+  }
+  std::erase_if(contents.keys, [time](const auto& key) {
     return key.second.tombstone ||
            (key.second.expiry != 0 && key.second.expiry <= time);
   });
+  return std::move(contents.keys);
 }
 
 std::string CheckKeys(Pool* first, Pool* other, ShardId shard, Lsn committed) {
-  Keys a, b;
+  Contents in_first, in_other;
   uint64_t time = 0;
-  std::string problem = ReadKeys(first, shard, committed, &a, &time);
-  if (problem.empty()) problem = ReadKeys(other, shard, committed, &b, &time);
-  DropDeadKeys(time, &a);
-  DropDeadKeys(time, &b);
+  std::string problem = ReadKeys(first, shard, committed, &in_first, &time);
+  if (problem.empty()) {
+    problem = ReadKeys(other, shard, committed, &in_other, &time);
+  }
+  Keys a = LiveKeys(std::move(in_first), time);
+  Keys b = LiveKeys(std::move(in_other), time);
   if (!problem.empty() || a == b) return problem;
   const auto [in_a, in_b] =
       std::mismatch(a.begin(), a.end(), b.begin(), b.end());

@@ -1,11 +1,14 @@
 #include "sim/checkers/log_identity.h"
 
+#include <cstring>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "common/hash.h"
 #include "gtest/gtest.h"
 #include "logstore/log.h"
+#include "logstore/missing.h"
 #include "logstore/settled_log.h"
 #include "sim/sim_memory.h"
 
@@ -58,6 +61,11 @@ class Replica {
                  .epoch = kEpoch,
                  .request = RequestNumber(time_ms)},
                 "", "");
+  }
+  void MakeMissing(Lsn lsn, const std::string& key) {
+    const logstore::MissingRecord record =
+        logstore::MakeMissing(log_->HeaderAt(lsn), HashKey(key));
+    std::memcpy(log_->At(lsn), &record, sizeof(record));
   }
   void SettleFirstSegment() {
     log_->EnterNextSegment(kEpoch);
@@ -136,6 +144,46 @@ TEST_F(LogIdentityTest, AcceptsAKeyThatHasExpiredAtOneReplica) {
   EXPECT_NE(Check(committed), "");
   a_.AppendTime(kExpiry);
   EXPECT_EQ(Check(committed), "");
+}
+
+class MissingValueTest : public LogIdentityTest {
+ protected:
+  static constexpr uint64_t kExpiry = 1000;
+
+  MissingValueTest() {
+    Append("older");
+    newer_ = a_.log().end();
+    for (Replica* replica : {&a_, &b_}) {
+      replica->Append(std::string(100, 'x'), {.expiry = kExpiry});
+    }
+  }
+  void AppendTime(uint64_t time_ms) {
+    a_.AppendTime(time_ms);
+    b_.AppendTime(time_ms);
+  }
+
+  Lsn newer_;
+};
+
+TEST_F(MissingValueTest, HidesAnOlderVersionOnceItHasExpired) {
+  a_.MakeMissing(newer_, "key");
+  AppendTime(kExpiry - 1);
+  EXPECT_NE(Check(), "");
+  AppendTime(kExpiry);
+  EXPECT_EQ(Check(), "");
+}
+
+TEST_F(MissingValueTest, HidesNoNewerVersion) {
+  a_.MakeMissing(newer_, "key");
+  AppendTime(kExpiry);
+  Append("newest");
+  EXPECT_EQ(Check(), "");
+}
+
+TEST_F(MissingValueTest, HidesNoOtherKey) {
+  a_.MakeMissing(newer_, "yek");
+  AppendTime(kExpiry);
+  EXPECT_NE(Check(), "");
 }
 
 }  // namespace
