@@ -15,7 +15,7 @@ whale_library(whale_tools
           doctor/adapters.cc doctor/choice.cc doctor/disk.cc doctor/host.cc doctor/limits.cc doctor/peers.cc doctor/pmem.cc
           backup/entry_file.cc backup/folder.cc backup/manifest.cc backup/shard_copy.cc backup/shard_state.cc
           options/cluster_flags.cc options/formation_flags.cc options/security_flags.cc options/serve_flags.cc
-          pool/compare.cc pool/view.cc
+          pool/compare.cc pool/keys.cc pool/view.cc
   DEPS whale_tools_options whale_daemon whale_client whale_control_coordinator)
 
 # A library, so that a test can run the commands as the next release would.

@@ -2,48 +2,21 @@
 
 #include <algorithm>
 #include <memory>
-#include <string_view>
-#include <unordered_map>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "common/cluster_clock.h"
-#include "common/hash.h"
 #include "common/status_macros.h"
-#include "logstore/missing.h"
-#include "replica/missing_values.h"
+#include "tools/pool/keys.h"
 #include "tools/pool/view.h"
 
 namespace whale::tools {
 namespace {
 
-// The newest committed record of each key of one shard, by the pool that knows
-// most of it.
-using Newest =
-    std::unordered_map<std::string_view, const logstore::RecordHeader*>;
-
-// Erases records that are older than a lost value of their key. Errors:
-// kUnavailable (a value is missing and not given up).
-absl::Status EraseHidden(const replica::MissingValues& missing, ShardId shard,
-                         Newest* newest) {
-  if (missing.missing_count() > 0) {
-    return absl::UnavailableError(absl::StrCat(
-        missing.missing_count(), " values of shard ", shard.value(),
-        " are not in this pool, nor in others of its configuration; bring the "
-        "servers that have them back, or see whale admin declare-lost"));
-  }
-  if (missing.empty()) return absl::OkStatus();
-  std::erase_if(*newest, [&missing](const auto& entry) {
-    return missing.Hiding(HashKey(entry.first), entry.first.size(),
-                          logstore::VersionOf(*entry.second)) != nullptr;
-  });
-  return absl::OkStatus();
-}
-
 // Keys that have expired by `now_ms` are absent.
-absl::Status CollectShard(const PoolView& pool, ShardId shard, uint64_t now_ms,
-                          Newest* newest) {
+absl::StatusOr<ShardKeys> CollectShard(const PoolView& pool, ShardId shard,
+                                       uint64_t now_ms) {
   WHALE_ASSIGN_OR_RETURN(
       const ShardView state,
       pool.Walk(shard, [](Lsn, const logstore::RecordHeader&) {}));
@@ -60,30 +33,15 @@ absl::Status CollectShard(const PoolView& pool, ShardId shard, uint64_t now_ms,
                      " had not come yet, the first at LSN ", hole.lsn.value(),
                      "; give its primary's pool"));
   }
-  replica::MissingValues missing;
-  WHALE_RETURN_IF_ERROR(
-      pool.Walk(shard,
-                [&](Lsn lsn, const logstore::RecordHeader& header) {
-                  if (lsn >= state.committed) return;
-                  if (header.type == logstore::RecordType::kMissing) {
-                    missing.OnMissing(header);
-                  } else if (header.type == logstore::RecordType::kLost) {
-                    missing.OnLost(header);
-                  }
-                  if (!logstore::IsKeyed(header)) return;
-                  missing.OnKeyed(logstore::KeyHashOf(header), header);
-                  auto& entry = (*newest)[KeyOf(header)];
-                  if (entry == nullptr || logstore::VersionOf(*entry) <=
-                                              logstore::VersionOf(header)) {
-                    entry = &header;
-                  }
-                })
-          .status());
-  const uint64_t time_ms = std::max(now_ms, state.time_ms);
-  std::erase_if(*newest, [time_ms](const auto& entry) {
-    return logstore::HasExpired(*entry.second, time_ms);
-  });
-  return EraseHidden(missing, shard, newest);
+  WHALE_ASSIGN_OR_RETURN(ShardKeys keys,
+                         ReadShardKeys(pool, shard, state.committed, now_ms));
+  if (keys.missing_values > 0) {
+    return absl::UnavailableError(absl::StrCat(
+        keys.missing_values, " values of shard ", shard.value(),
+        " are not in this pool, nor in others of its configuration; bring the "
+        "servers that have them back, or see whale admin declare-lost"));
+  }
+  return keys;
 }
 
 // Which pool knows the most committed records of a shard; nullptr: none has it.
@@ -130,12 +88,11 @@ absl::Status DumpPools(const std::vector<std::string>& paths,
                        " is in none of these pools; give those of "
                        "all servers"));
     }
-    Newest newest;
-    WHALE_RETURN_IF_ERROR(CollectShard(*pool, shard, now_ms, &newest));
-    for (const auto& [key, header] : newest) {
-      if (logstore::IsTombstone(*header)) continue;
+    WHALE_ASSIGN_OR_RETURN(const ShardKeys keys,
+                           CollectShard(*pool, shard, now_ms));
+    for (const logstore::RecordHeader* header : keys.records) {
       const uint64_t expiry = logstore::ExpiryOf(*header);
-      WHALE_RETURN_IF_ERROR(output->Write(key, ValueOf(*header),
+      WHALE_RETURN_IF_ERROR(output->Write(KeyOf(*header), ValueOf(*header),
                                           expiry == 0 ? 0 : expiry - now_ms));
     }
   }

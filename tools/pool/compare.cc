@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
 #include "common/status_macros.h"
-#include "logstore/index.h"
+#include "tools/pool/keys.h"
 #include "tools/pool/view.h"
 
 namespace whale::tools {
@@ -38,13 +38,9 @@ struct Contents {
 
 absl::StatusOr<Contents> ContentsOf(const PoolView& pool, uint32_t server,
                                     ShardId shard, Lsn committed) {
-  logstore::Index newest(pool.base());
-  WHALE_ASSIGN_OR_RETURN(
-      const ShardView view,
-      pool.Walk(shard, [&](Lsn lsn, const logstore::RecordHeader& header) {
-        if (lsn >= committed || !logstore::IsKeyed(header)) return;
-        newest.Apply(HashKey(logstore::KeyOf(header)), &header);
-      }));
+  WHALE_ASSIGN_OR_RETURN(const ShardKeys keys,
+                         ReadShardKeys(pool, shard, committed));
+  const ShardView& view = keys.view;
   if (view.walk.end < committed || view.damaged_places() > 0 ||
       !view.walk.holes.empty() || view.state.incomplete) {
     return absl::DataLossError(absl::StrCat(
@@ -54,16 +50,12 @@ absl::StatusOr<Contents> ContentsOf(const PoolView& pool, uint32_t server,
         view.walk.holes.size(), " holes)"));
   }
   Contents contents;
-  newest.ForEach([&](const logstore::RecordHeader& header) {
-    if (logstore::IsTombstone(header) ||
-        logstore::HasExpired(header, view.time_ms)) {
-      return;
-    }
-    const uint64_t bytes = logstore::RecordBytes(header);
+  for (const logstore::RecordHeader* record : keys.records) {
+    const uint64_t bytes = logstore::RecordBytes(*record);
     ++contents.keys;
     contents.bytes += bytes;
-    contents.digest += HashKey({reinterpret_cast<const char*>(&header), bytes});
-  });
+    contents.digest += HashKey({reinterpret_cast<const char*>(record), bytes});
+  }
   return contents;
 }
 

@@ -5,23 +5,46 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <map>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "logstore/log.h"
+#include "logstore/missing.h"
 #include "logstore/pool_mapping.h"
+#include "logstore/settled_log.h"
 #include "tools/pool/compare.h"
+#include "tools/pool/keys.h"
 
 namespace whale::tools::pool_view_test {
 namespace {
 
 using testing::ElementsAre;
 using testing::HasSubstr;
+using testing::IsEmpty;
 
 constexpr ShardId kShard{0};
 constexpr Epoch kEpoch{3};
+constexpr uint64_t kExpiry = 1000;
+
+Lsn AppendPut(logstore::Log* log, const std::string& key, uint64_t expiry = 0) {
+  const std::string value = "value of " + key;
+  const Lsn lsn = log->Reserve(key.size(), value.size());
+  log->Write(lsn, {.epoch = kEpoch, .expiry = expiry}, key, value);
+  return lsn;
+}
+
+Lsn AppendMissing(logstore::Log* log, const std::string& key,
+                  uint64_t expiry = 0) {
+  const Lsn lsn = AppendPut(log, key, expiry);
+  const logstore::MissingRecord record =
+      logstore::MakeMissing(log->HeaderAt(lsn), HashKey(key));
+  std::memcpy(log->At(lsn), &record, sizeof(record));
+  return lsn;
+}
 
 // Pools of two servers, written as if by a cluster of one shard.
 class PoolViewTest : public testing::Test {
@@ -37,6 +60,16 @@ class PoolViewTest : public testing::Test {
 
   // A pool with these puts; everything is durable, the last is not committed.
   void MakePool(uint32_t server, const std::vector<std::string>& keys) {
+    WritePool(server, [&](logstore::Pool*, logstore::Log* log) {
+      for (const std::string& key : keys) last_ = AppendPut(log, key);
+      return last_;
+    });
+  }
+
+  // `write` returns the commit watermark.
+  void WritePool(
+      uint32_t server,
+      absl::FunctionRef<Lsn(logstore::Pool*, logstore::Log*)> write) {
     logstore::Geometry geometry;
     geometry.pool_uuid[0] = static_cast<uint8_t>(server);
     geometry.server = ServerId(server);
@@ -56,13 +89,8 @@ class PoolViewTest : public testing::Test {
     logstore::ShardState state;
     state.epoch = kEpoch;
     state.history.Add(kEpoch, log.begin());
-    for (const std::string& key : keys) {
-      state.committed = log.end();
-      const std::string value = "value of " + key;
-      const Lsn lsn = log.Reserve(key.size(), value.size());
-      log.Write(lsn, {.epoch = kEpoch}, key, value);
-      last_ = lsn;
-    }
+    state.committed = write(pool->get(), &log);
+    state.floor = log.floor();
     state.announced = state.durable = log.end();
     (*pool)->StoreState(kShard, state);
     committed_ = state.committed;
@@ -174,6 +202,63 @@ TEST_F(PoolViewTest, ALogThatIsNotWholeIsFound) {
   MakePool(2, {"alpha"});
   MakePool(1, {"alpha", "beta", "gamma"});
   EXPECT_EQ(Compare().status().code(), absl::StatusCode::kDataLoss);
+}
+
+TEST_F(PoolViewTest, MissingValueCountsUntilItExpiresAndHidesOlderOnes) {
+  WritePool(1, [](logstore::Pool*, logstore::Log* log) {
+    AppendPut(log, "alpha");
+    AppendMissing(log, "alpha", kExpiry);
+    return log->end();
+  });
+  const auto view = PoolView::Open(Path(1)).value();
+  for (const uint64_t now_ms : {kExpiry - 1, kExpiry}) {
+    const ShardKeys keys =
+        ReadShardKeys(*view, kShard, committed_, now_ms).value();
+    EXPECT_EQ(keys.missing_values, now_ms < kExpiry ? 1u : 0u);
+    EXPECT_THAT(keys.records, IsEmpty());
+  }
+}
+
+TEST_F(PoolViewTest, ReplacedValueIsNotMissingAfterCleaningChangedTheOrder) {
+  WritePool(1, [](logstore::Pool* pool, logstore::Log* log) {
+    const Lsn missing = AppendMissing(log, "alpha");
+    const Lsn newer = AppendPut(log, "alpha");
+    EXPECT_TRUE(log->AddSegment(2));
+    log->EnterNextSegment(kEpoch);
+    logstore::SettledLog settled(pool, kShard);
+    for (const Lsn lsn : {newer, missing}) {
+      bool damaged = false;
+      EXPECT_NE(settled.Append(log->HeaderAt(lsn), log->end(), &damaged),
+                nullptr);
+    }
+    settled.Publish();
+    for (const logstore::SegmentInfo& segment : log->RaiseFloor(2)) {
+      settled.AddSegment(segment);
+      settled.Retire(segment.slot);
+    }
+    return log->end();
+  });
+  const auto view = PoolView::Open(Path(1)).value();
+  const ShardKeys keys = ReadShardKeys(*view, kShard, committed_).value();
+  EXPECT_EQ(keys.view.settled_records, 2u);
+  EXPECT_EQ(keys.missing_values, 0u);
+  EXPECT_EQ(keys.records.size(), 1u);
+}
+
+TEST_F(PoolViewTest, ReplicasAreEqualIfOneLacksAnExpiredValue) {
+  for (const uint32_t server : {1, 2}) {
+    WritePool(server, [server](logstore::Pool*, logstore::Log* log) {
+      AppendPut(log, "alpha");
+      (server == 1 ? AppendPut : AppendMissing)(log, "alpha", kExpiry);
+      log->Write(log->Reserve(0, 0),
+                 {.type = logstore::RecordType::kTime,
+                  .epoch = kEpoch,
+                  .request = RequestNumber(kExpiry)},
+                 "", "");
+      return log->end();
+    });
+  }
+  EXPECT_EQ(Compare().status(), absl::OkStatus());
 }
 
 }  // namespace
