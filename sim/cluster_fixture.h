@@ -54,7 +54,7 @@ class ClusterTest : public ::testing::Test {
     return Do(OperationType::kPut, key, value).status;
   }
   void PutAll(const std::vector<std::string>& keys, const std::string& value,
-              uint64_t lifetime_ms = 0) {
+              int64_t lifetime_ms = 0) {
     size_t acknowledged = 0;
     for (const std::string& key : keys) {
       client_->Submit({.type = OperationType::kPut,
