@@ -14,12 +14,19 @@
 namespace whale::tools {
 namespace {
 
+// The pool that knows the most committed records of a shard.
+struct Source {
+  const PoolView* pool = nullptr;  // nullptr: no pool has the shard
+  Lsn committed;
+};
+
 // Keys that have expired by `now_ms` are absent.
-absl::StatusOr<ShardKeys> CollectShard(const PoolView& pool, ShardId shard,
+absl::StatusOr<ShardKeys> CollectShard(const Source& source, ShardId shard,
                                        uint64_t now_ms) {
-  WHALE_ASSIGN_OR_RETURN(
-      const ShardView state,
-      pool.Walk(shard, [](Lsn, const logstore::RecordHeader&) {}));
+  const PoolView& pool = *source.pool;
+  WHALE_ASSIGN_OR_RETURN(ShardKeys keys,
+                         ReadShardKeys(pool, shard, source.committed, now_ms));
+  const ShardView& state = keys.view;
   if (state.damaged_places() > 0) {
     return absl::DataLossError(absl::StrCat(
         pool.path(), ": the log of shard ", shard.value(),
@@ -27,14 +34,12 @@ absl::StatusOr<ShardKeys> CollectShard(const PoolView& pool, ShardId shard,
         "more)"));
   }
   for (const logstore::Hole& hole : state.walk.holes) {
-    if (hole.lsn >= state.committed) continue;
+    if (hole.lsn >= source.committed) continue;
     return absl::UnavailableError(
         absl::StrCat(pool.path(), ": values of shard ", shard.value(),
                      " had not come yet, the first at LSN ", hole.lsn.value(),
                      "; give its primary's pool"));
   }
-  WHALE_ASSIGN_OR_RETURN(ShardKeys keys,
-                         ReadShardKeys(pool, shard, state.committed, now_ms));
   if (keys.missing_values > 0) {
     return absl::UnavailableError(absl::StrCat(
         keys.missing_values, " values of shard ", shard.value(),
@@ -44,20 +49,17 @@ absl::StatusOr<ShardKeys> CollectShard(const PoolView& pool, ShardId shard,
   return keys;
 }
 
-// Which pool knows the most committed records of a shard; nullptr: none has it.
-absl::StatusOr<const PoolView*> BestPool(
+absl::StatusOr<Source> BestPool(
     const std::vector<std::unique_ptr<PoolView>>& pools, ShardId shard) {
-  const PoolView* best = nullptr;
-  Lsn most;
+  Source best;
   for (const auto& pool : pools) {
     WHALE_ASSIGN_OR_RETURN(
         const ShardView view,
         pool->Walk(shard, [](Lsn, const logstore::RecordHeader&) {}));
     // A copy that is not finished lacks records.
     if (view.state.epoch == Epoch() || view.state.incomplete) continue;
-    if (best == nullptr || view.committed > most) {
-      best = pool.get();
-      most = view.committed;
+    if (best.pool == nullptr || view.committed > best.committed) {
+      best = {pool.get(), view.committed};
     }
   }
   return best;
@@ -81,15 +83,15 @@ absl::Status DumpPools(const std::vector<std::string>& paths,
   const uint64_t now_ms = ClusterTimeNow();
   for (uint32_t i = 0; i < pools[0]->geometry().shard_count; ++i) {
     const ShardId shard(static_cast<uint16_t>(i));
-    WHALE_ASSIGN_OR_RETURN(const PoolView* pool, BestPool(pools, shard));
-    if (pool == nullptr) {
+    WHALE_ASSIGN_OR_RETURN(const Source source, BestPool(pools, shard));
+    if (source.pool == nullptr) {
       return absl::NotFoundError(
           absl::StrCat("shard ", i,
                        " is in none of these pools; give those of "
                        "all servers"));
     }
     WHALE_ASSIGN_OR_RETURN(const ShardKeys keys,
-                           CollectShard(*pool, shard, now_ms));
+                           CollectShard(source, shard, now_ms));
     for (const logstore::RecordHeader* header : keys.records) {
       const uint64_t expiry = logstore::ExpiryOf(*header);
       WHALE_RETURN_IF_ERROR(output->Write(KeyOf(*header), ValueOf(*header),
