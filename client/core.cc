@@ -330,7 +330,7 @@ void Core::Impl::Unplace(PendingOperation* operation) {
 void Core::Impl::Finish(PendingOperation* operation, absl::Status status) {
   Unplace(operation);
   DeadlineList::Remove(operation);
-  if (operation->number != 0) ReleaseNumber(operation, /*settled=*/true);
+  if (operation->number != 0) ReleaseNumber(operation);
   if (operation->range != nullptr) {
     ReleaseRange(std::exchange(operation->range, nullptr));
   }

@@ -191,7 +191,7 @@ class Core::Impl {
   void OnInternalAnswer(PendingOperation* operation, wire::Result result);
   void DropSession(Shard* shard);
   void OnUnknownSession(PendingOperation* operation);
-  void ReleaseNumber(PendingOperation* operation, bool settled);
+  void ReleaseNumber(PendingOperation* operation);
   void SendKeepAlives();
   void SendInternal(Shard* shard, wire::RequestType type, int64_t deadline_ns);
   void EndInternal(PendingOperation* operation);

@@ -104,11 +104,6 @@ struct Attempt : ListNode<OfLink> {
   wire::RequestType type = wire::RequestType::kGet;
   uint64_t epoch = 0;
   int64_t sent_ns = 0;
-  // The request number that a late answer settles after its operation ended.
-  bool settles_number = false;
-  Shard* shard = nullptr;
-  uint64_t session = 0;
-  uint64_t number = 0;
 };
 
 using OperationQueue = IntrusiveList<PendingOperation, InQueue>;

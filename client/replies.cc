@@ -101,12 +101,6 @@ bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
 }
 
 // Answers after which nothing of the request can take effect any more.
-bool IsFinal(Result result) {
-  return result == Result::kOk || result == Result::kNotFound ||
-         result == Result::kCompareFailed || result == Result::kDataLoss ||
-         result >= Result::kNotANumber;
-}
-
 const absl::Status& NotFound() {
   static const absl::Status* const kStatus =
       new absl::Status(absl::StatusCode::kNotFound, "the key is not there");
@@ -168,18 +162,11 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
 
 // Its operation has expired or was retried elsewhere.
 void Core::Impl::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
-  if (attempt->type == RequestType::kShowTicket) {
-    if (reply.result != Result::kOk) attempt->link->shown_key = 0;  // again
-    ReleaseAttempt(attempt);
-    return;
+  if (attempt->type == RequestType::kShowTicket &&
+      reply.result != Result::kOk) {
+    attempt->link->shown_key = 0;  // again
   }
-  Shard* shard = attempt->shard;
-  const bool settles = attempt->settles_number && IsFinal(reply.result) &&
-                       reply.epoch >= attempt->epoch &&
-                       attempt->session == shard->session;
-  if (settles) shard->window.Settle(attempt->number);
   ReleaseAttempt(attempt);
-  if (settles) PumpTurn(shard);
 }
 
 void Core::Impl::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
@@ -369,7 +356,6 @@ void Core::Impl::OnForbidden(PendingOperation* operation) {
 }
 
 void Core::Impl::FinishInDoubt(PendingOperation* operation) {
-  if (operation->number != 0) ReleaseNumber(operation, /*settled=*/false);
   Finish(operation, ExpiredStatus(*operation));
 }
 

@@ -4,11 +4,9 @@
 // the distance from the oldest unsettled number to the newest must stay below
 // that.
 //
-// A number is live while its operation is unfinished. It is settled once no
-// server can execute it any more: it got a final answer, or it was never sent.
-// It is abandoned if its operation expired with an unknown outcome; a late
-// answer settles it. An abandoned number may become the oldest of a full
-// window. Then the client must replace the session.
+// A number is settled when its operation has finished, even with an unknown
+// outcome: the client never asks for it again. Later requests tell this to the
+// servers, which forget the outcome and refuse the number from then on.
 //
 // Thread-safety: none; a plain value.
 #ifndef WHALE_CLIENT_REQUEST_WINDOW_H_
@@ -28,14 +26,11 @@ class RequestWindow {
   void Reset() { *this = RequestWindow(); }
 
   bool full() const { return next_ - oldest_ >= wire::kSessionWindow; }
-  bool oldest_abandoned() const {
-    return oldest_ < next_ && At(oldest_) == State::kAbandoned;
-  }
 
-  // Returns the next number, which is live. REQUIRES: !full().
+  // Returns the next number, which is not settled. REQUIRES: !full().
   uint64_t Take() {
     WHALE_CHECK(!full());
-    At(next_) = State::kLive;
+    IsUnsettled(next_) = true;
     return next_++;
   }
   // Numbers from the oldest that is not settled up to `number`, which is none
@@ -43,26 +38,21 @@ class RequestWindow {
   uint16_t UnsettledBefore(uint64_t number) const {
     return static_cast<uint16_t>(number - oldest_);
   }
+  // REQUIRES: `number` was taken and is not settled.
   void Settle(uint64_t number) {
-    if (number < oldest_ || number >= next_) return;
-    At(number) = State::kSettled;
-    while (oldest_ < next_ && At(oldest_) == State::kSettled) ++oldest_;
-  }
-  // REQUIRES: `number` is live.
-  void Abandon(uint64_t number) {
     WHALE_CHECK(number >= oldest_ && number < next_);
-    At(number) = State::kAbandoned;
+    IsUnsettled(number) = false;
+    while (oldest_ < next_ && !IsUnsettled(oldest_)) ++oldest_;
   }
 
  private:
-  enum class State : uint8_t { kSettled, kLive, kAbandoned };
-
-  State& At(uint64_t number) { return states_[number % states_.size()]; }
-  State At(uint64_t number) const { return states_[number % states_.size()]; }
+  bool& IsUnsettled(uint64_t number) {
+    return unsettled_[number % unsettled_.size()];
+  }
 
   uint64_t oldest_ = 1;  // smallest number that is not settled
   uint64_t next_ = 1;
-  std::array<State, wire::kSessionWindow> states_ = {};
+  std::array<bool, wire::kSessionWindow> unsettled_ = {};
 };
 
 }  // namespace whale::client

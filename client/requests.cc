@@ -51,7 +51,6 @@ void Core::Impl::PumpLink(Link* link) {
         buffer_queue_.PushBack(operation);
         break;
       case SendResult::kFailed:
-        if (operation->in_doubt) ReleaseNumber(operation, /*settled=*/false);
         Finish(operation, buffer_.status());
         break;
     }
@@ -210,7 +209,6 @@ void Core::Impl::ReleaseAttempt(Attempt* attempt) {
   BufferRange* range = std::exchange(attempt->range, nullptr);
   attempt->operation = nullptr;
   attempt->link = nullptr;
-  attempt->settles_number = false;
   ++attempt->generation;  // its tag is void
   free_attempts_.push_back(attempt);
   if (range != nullptr) ReleaseRange(range);

@@ -61,21 +61,10 @@ void Core::Impl::Expire(PendingOperation* operation) {
     ExpireInternal(operation);
     return;
   }
-  const absl::Status status = ExpiredStatus(*operation);
-  Attempt* attempt = operation->attempt;
-  if (operation->number != 0 && attempt != nullptr) {
-    // Only the newest attempt's answer can be the last word.
+  if (operation->number != 0 && operation->attempt != nullptr) {
     RareBranch<"client: gives up with a request under way">();
-    attempt->settles_number = true;
-    attempt->shard = operation->shard;
-    attempt->session = operation->session;
-    attempt->number = operation->number;
   }
-  Unplace(operation);
-  if (operation->number != 0 && operation->in_doubt) {
-    ReleaseNumber(operation, /*settled=*/false);
-  }
-  Finish(operation, status);
+  Finish(operation, ExpiredStatus(*operation));
 }
 
 void Core::Impl::CheckLinks() {

@@ -24,10 +24,6 @@ int64_t Core::Impl::KeepAlivePauseNs() const {
 void Core::Impl::PumpTurn(Shard* shard) {
   if (pass_.ticket.role == wire::Role::kReader) RefuseWrites(shard);
   while (PendingOperation* operation = shard->turn.front()) {
-    if (shard->session_state == Shard::Session::kOpen && shard->window.full() &&
-        shard->window.oldest_abandoned()) {
-      DropSession(shard);
-    }
     if (shard->session_state != Shard::Session::kOpen) {
       OpenSession(shard);
       return;
@@ -77,22 +73,16 @@ void Core::Impl::OnUnknownSession(PendingOperation* operation) {
     FinishInDoubt(operation);
     return;
   }
-  ReleaseNumber(operation, /*settled=*/true);
+  ReleaseNumber(operation);
   Place(operation);
 }
 
-void Core::Impl::ReleaseNumber(PendingOperation* operation, bool settled) {
+void Core::Impl::ReleaseNumber(PendingOperation* operation) {
   Shard* shard = operation->shard;
   const uint64_t number = std::exchange(operation->number, 0);
   const uint64_t session = std::exchange(operation->session, 0);
   --shard->writes_in_flight;
-  if (session == shard->session) {
-    if (settled) {
-      shard->window.Settle(number);
-    } else {
-      shard->window.Abandon(number);
-    }
-  }
+  if (session == shard->session) shard->window.Settle(number);
   if (!shard->turn.empty()) PumpTurn(shard);
 }
 

@@ -132,44 +132,36 @@ TEST_F(SessionTest, NewestNumberStaysNearTheOldestUnanswered) {
   EXPECT_EQ(sent.front().header.session, kSession);
 }
 
-TEST_F(SessionTest, ExpiredInDoubtBlocksNothingForLong) {
+TEST_F(SessionTest, ServersMayForgetAWriteThatExpiredInDoubt) {
   fabric_.AddServer(1, 101, 1000, kUuid);
   Ready();
   auto lost = Put("lost", "v", 10 * kMs);
-  const SentRequest hung = TakeOne();
+  TakeOne();
+  Put("key", "v");
+  const SentRequest before = TakeOne();
+  EXPECT_EQ(before.header.unsettled, 1);
+  Reply(before, Result::kOk, 16);
   Advance(20 * kMs);
   ASSERT_TRUE(lost->has_value());
-  // Its number stays used: the window closes behind it ...
-  uint64_t newest = 0;
-  for (uint64_t i = 1; i < wire::kSessionWindow; ++i) {
-    Put("key", "v");
-    const SentRequest request = TakeOne();
-    EXPECT_EQ(request.header.session, kSession);
-    newest = request.header.request;
-    Reply(request, Result::kOk, 16);
-  }
-  EXPECT_EQ(newest, hung.header.request + wire::kSessionWindow - 1);
-  // ... and then a new session is opened.
-  auto put = Put("key", "v");
-  const SentRequest request = TakeOne();
-  EXPECT_EQ(request.header.session, kSession + 1);
-  EXPECT_EQ(request.header.request, 1u);
-}
-
-TEST_F(SessionTest, LateAnswerSettlesItsNumber) {
-  fabric_.AddServer(1, 101, 1000, kUuid);
-  Ready();
-  auto lost = Put("lost", "v", 10 * kMs);
-  const SentRequest late = TakeOne();
-  Advance(20 * kMs);
-  Reply(late, Result::kOk, 16);
-  EXPECT_EQ((*lost)->status.code(), absl::StatusCode::kDeadlineExceeded);
   for (uint64_t i = 0; i < 2 * wire::kSessionWindow; ++i) {
     Put("key", "v");
     const SentRequest request = TakeOne();
     ASSERT_EQ(request.header.session, kSession);
+    ASSERT_EQ(request.header.unsettled, 0);
     Reply(request, Result::kOk, 16);
   }
+}
+
+// A server refuses a request that it may forget as one of an unknown session.
+TEST_F(SessionTest, LateRefusalOfAnExpiredWriteKeepsTheSession) {
+  Ready();
+  auto lost = Put("lost", "v", 10 * kMs);
+  const SentRequest late = TakeOne();
+  Advance(20 * kMs);
+  Reply(late, Result::kUnknownSession);
+  EXPECT_EQ((*lost)->status.code(), absl::StatusCode::kDeadlineExceeded);
+  Put("key", "v");
+  EXPECT_EQ(TakeOne().header.session, kSession);
 }
 
 TEST_F(SessionTest, AtMostMaxInFlightWritesPerShard) {
@@ -199,17 +191,6 @@ TEST(RequestWindowTest, FullAtItsBound) {
   EXPECT_EQ(window.Take(), wire::kSessionWindow + 1);
   EXPECT_EQ(window.Take(), wire::kSessionWindow + 2);
   EXPECT_TRUE(window.full());
-}
-
-TEST(RequestWindowTest, AbandonedStaysUntilSettled) {
-  RequestWindow window;
-  const uint64_t number = window.Take();
-  window.Abandon(number);
-  EXPECT_TRUE(window.oldest_abandoned());
-  window.Settle(number);
-  EXPECT_FALSE(window.oldest_abandoned());
-  window.Settle(number);  // once more changes nothing
-  EXPECT_EQ(window.Take(), 2u);
 }
 
 }  // namespace

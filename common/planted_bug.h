@@ -49,6 +49,7 @@ enum class PlantedBug : uint8_t {
   kCommitAnyBackup,       // committed when one backup has it
   kOwnNotDurable,         // the primary does not persist its own log
   kRetryRunsAgain,        // a retry is ordered as a new request
+  kForgottenRunsAgain,    // a request is ordered although it was forgotten
   kConditionFromApplied,  // conditions decided against applied records
   kPendingNotAsked,       // reads ask the index only
   kOldWatermark,          // a backup does not ask for the commit watermark
@@ -144,6 +145,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kCommitAnyBackup, "commit-any-backup"},
     {PlantedBug::kOwnNotDurable, "own-not-durable"},
     {PlantedBug::kRetryRunsAgain, "retry-runs-again"},
+    {PlantedBug::kForgottenRunsAgain, "forgotten-runs-again"},
     {PlantedBug::kConditionFromApplied, "condition-from-applied"},
     {PlantedBug::kPendingNotAsked, "pending-not-asked"},
     {PlantedBug::kOldWatermark, "old-watermark"},

@@ -30,7 +30,7 @@ class SessionTable {
     kUnknownSession,  // never opened, or ended: refuse
     kNew,             // not carried out yet
     kDuplicate,       // carried out; `lsn` is the outcome
-    kTooOld,          // the client has its answer
+    kTooOld,          // the client has its answer, or has given up
   };
   struct Found {
     Answer answer = Answer::kUnknownSession;

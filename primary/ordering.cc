@@ -182,8 +182,11 @@ bool Ordering::AnswerKnown(const Write& write) {
   switch (known.answer) {
     case SessionTable::Answer::kNew:
       return false;
-    case SessionTable::Answer::kUnknownSession:
     case SessionTable::Answer::kTooOld:
+      RareBranch<"order: request is forgotten">();
+      if (Planted(PlantedBug::kForgottenRunsAgain)) return false;
+      [[fallthrough]];
+    case SessionTable::Answer::kUnknownSession:
       effects_->Refuse(write, wire::Result::kUnknownSession,
                        wire::Reason::kNone);
       return true;

@@ -425,6 +425,21 @@ TEST_F(OrderingTest, ARetryAttachesToItsRecord) {
   EXPECT_EQ(state_.log.end(), end);
 }
 
+// The client has given the write up, and its retry comes after a newer write.
+TEST_F(OrderingTest, ARetryOfAForgottenWriteIsRefused) {
+  const Write given_up = Request(RequestType::kPut, "k", "old");
+  ordering_->Submit(given_up);
+  Write newer = Request(RequestType::kPut, "k", "new");
+  newer.unsettled = 0;
+  ordering_->Submit(newer);
+  const Lsn end = state_.log.end();
+  ordering_->Submit(given_up);
+  EXPECT_EQ(refusals_,
+            (std::vector<Refusal>{
+                {given_up.tag, Result::kUnknownSession, Reason::kNone}}));
+  EXPECT_EQ(state_.log.end(), end);
+}
+
 TEST_F(OrderingTest, ARetryOfAnEarlierEpochsRecordNeedsCopies) {
   const Write write = Request(RequestType::kPut, "k", "v");
   ordering_->Submit(write);

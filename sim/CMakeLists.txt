@@ -38,7 +38,7 @@ if(WHALE_BUILD_TESTS)
     # What planted_bugs.sh runs.
     add_custom_target(planted_bugs DEPENDS
       whale_sim_program sim_cluster_tests chain_tests control_core_tests node_tests replica_tests
-      logstore_tests)
+      logstore_tests primary_tests)
   else()
     # NAME SEEDS LABEL [further arguments]
     function(whale_sim_test name seeds label)

@@ -118,6 +118,27 @@ TEST_F(RoomTest, FullPoolsTakeDeletesAfterARestartAndThenPuts) {
   EXPECT_GT(FillUp(), before);
 }
 
+// The old values are answers. Together they are larger than the pool.
+TEST_F(RoomTest, AnswersTakeNoRoomBehindAWriteThatTimedOut) {
+  ClusterSetup setup;
+  setup.shards = 1;
+  setup.segment_bytes = 32 << 10;
+  setup.segment_slots = 12;
+  Form(1, setup);
+  const std::string value(1000, 'v');
+  ASSERT_TRUE(Put("key", value).ok());
+  cluster_->network().CutLink(client_->node(), cluster_->server(0).node());
+  ASSERT_TRUE(absl::IsDeadlineExceeded(Put("lost", "")));
+  cluster_->network().HealAllLinks();
+  Run(3 * kSecond);
+  for (int i = 0; i < 500; ++i) {
+    client::Operation swap{
+        .type = OperationType::kPut, .key = "key", .value = value};
+    swap.returns_old = true;
+    ASSERT_EQ(Do(swap).status, absl::OkStatus()) << i;
+  }
+}
+
 TEST_F(RoomTest, FullCachesMakeRoomForOneMoreReplica) {
   FormTwoReplicasEach(/*evicts=*/true);
   const std::string value(8 << 10, 'v');
