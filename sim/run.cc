@@ -220,6 +220,7 @@ bool Run::FinishMissing() {
   }
   for (int i = 0; i < 30 && faults_->pools_lost() > 0; ++i) {
     operator_->GiveUp();
+    operator_->AllowOneSurvivor();
     if (RunUntil(kSecond, none)) return true;
   }
   return Fails(Result::kLiveness, absl::StrCat("values stay missing", State()));
