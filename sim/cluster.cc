@@ -292,23 +292,42 @@ checkers::Verdict Cluster::CompareZones() const {
   return {};
 }
 
-checkers::Verdict Cluster::CompareLogs(bool lacks_values) {
+std::vector<Cluster::ShardLogs> Cluster::Logs() {
+  std::vector<ShardLogs> all;
   for (const proto::ShardEntry& shard : coordinator().map()->shards()) {
-    uint64_t committed = UINT64_MAX;
-    std::vector<logstore::Pool*> pools;
+    ShardLogs logs{.shard = ShardId(static_cast<uint16_t>(shard.shard()))};
     for (const uint32_t member : shard.members()) {
       ServerNode& server = *servers_[member - 1];
-      pools.push_back(server.pool());
+      logs.pools.push_back(server.pool());
       for (const proto::ShardReport& report :
            server.server()->last_report().shards()) {
         if (report.shard() != shard.shard()) continue;
-        committed = std::min({committed, report.committed(), report.durable()});
+        logs.reported = std::min(
+            {logs.reported, Lsn(report.committed()), Lsn(report.durable())});
       }
     }
-    if (committed == UINT64_MAX) continue;
-    checkers::Verdict verdict = checkers::CheckLogIdentity(
-        pools, ShardId(static_cast<uint16_t>(shard.shard())), Lsn(committed),
-        lacks_values);
+    if (logs.reported != kMaxLsn) all.push_back(std::move(logs));
+  }
+  return all;
+}
+
+bool Cluster::LogsAreAtRest() {
+  return std::ranges::all_of(Logs(), [](const ShardLogs& logs) {
+    return checkers::CommonEnd(logs.pools, logs.shard, logs.reported)
+        .has_value();
+  });
+}
+
+checkers::Verdict Cluster::CompareLogs(bool lacks_values) {
+  for (const ShardLogs& logs : Logs()) {
+    const std::optional<Lsn> end =
+        checkers::CommonEnd(logs.pools, logs.shard, logs.reported);
+    if (!end) {
+      return {absl::StrCat("shard ", logs.shard.value(),
+                           ": the logs end at different LSNs")};
+    }
+    checkers::Verdict verdict =
+        checkers::CheckLogIdentity(logs.pools, logs.shard, *end, lacks_values);
     if (!verdict.ok()) return verdict;
   }
   return {};

@@ -110,7 +110,10 @@ class Cluster {
   // No zone has two replicas of a shard more than another that has a free
   // server. REQUIRES: all that operators asked for is done.
   checkers::Verdict CompareZones() const;
+  // Returns true if all members of each shard have the whole log.
+  bool LogsAreAtRest();
   // Where the members of a shard have all values, they have the same bytes.
+  // Logs that are not at rest count as different.
   checkers::Verdict CompareLogs(bool lacks_values = false);
   // What the coordinator sends this node takes so much longer.
   void DelayDirectives(uint32_t node, int64_t delay_ns) {
@@ -125,6 +128,13 @@ class Cluster {
   void Calm();
 
  private:
+  // The pools of a shard's members.
+  struct ShardLogs {
+    ShardId shard;
+    std::vector<logstore::Pool*> pools;
+    Lsn reported = kMaxLsn;  // committed and durable at each; may be old
+  };
+  std::vector<ShardLogs> Logs();
   // All members of all shards, and as many as there must be.
   template <typename Predicate>
   bool AllServe(Predicate and_has);

@@ -341,6 +341,10 @@ std::vector<checkers::LostVersions> Run::LostOf(const std::string& name) {
 bool Run::LogsAreIdentical() {
   // Values of the last writes may still be on their way down the chain.
   world_.RunUntil(world_.now_ns() + kSecond);
+  if (!RunUntil(kFinalNs, [this] { return cluster_->LogsAreAtRest(); })) {
+    return Fails(Result::kLiveness,
+                 absl::StrCat("the logs never end at one LSN", State()));
+  }
   const bool lacks_values =
       options_.faults.lose_values || operator_->given_up() > 0;
   const checkers::Verdict verdict = cluster_->CompareLogs(lacks_values);

@@ -129,15 +129,9 @@ std::string ReadKeys(Pool* pool, ShardId shard, Lsn committed,
   if (!logstore::VisitSettled(&settled, take).empty()) {
     return "a settled record is damaged";
   }
-  // This replica may know of later commits, and have dropped keys that have
-  // expired since. So the time counts up to the end of its log.
-  Lsn lsn = log.begin();
-  while (lsn < committed ||
-         log.Check(lsn, state->history) == Log::Validity::kValid) {
+  for (Lsn lsn = log.begin(); lsn < committed;) {
     const RecordHeader& record = log.HeaderAt(lsn);
-    if (lsn < committed || record.type == logstore::RecordType::kTime) {
-      take(record);
-    }
+    take(record);
     lsn = log.After(lsn, logstore::RecordBytes(record));
   }
   return "";
@@ -180,7 +174,28 @@ std::string CheckKeys(Pool* first, Pool* other, ShardId shard, Lsn committed) {
                       b[key].version, " in what a restart would find");
 }
 
+Lsn EndOf(Pool* pool, ShardId shard, Lsn from) {
+  const auto state = pool->LoadState(shard);
+  if (!state.ok()) return from;  // CheckPair reports it
+  Log log(pool, shard);
+  log.RaiseFloor(state->floor);
+  Lsn lsn = std::max(from, log.begin());
+  while (log.Check(lsn, state->history) == Log::Validity::kValid) {
+    lsn = log.After(lsn, logstore::RecordBytes(log.HeaderAt(lsn)));
+  }
+  return lsn;
+}
+
 }  // namespace
+
+std::optional<Lsn> CommonEnd(const std::vector<Pool*>& replicas, ShardId shard,
+                             Lsn from) {
+  const Lsn end = EndOf(replicas[0], shard, from);
+  for (size_t i = 1; i < replicas.size(); ++i) {
+    if (EndOf(replicas[i], shard, from) != end) return std::nullopt;
+  }
+  return end;
+}
 
 Verdict CheckLogIdentity(const std::vector<Pool*>& replicas, ShardId shard,
                          Lsn committed, bool lacks_values) {

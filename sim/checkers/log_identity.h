@@ -10,6 +10,7 @@
 #ifndef WHALE_SIM_CHECKERS_LOG_IDENTITY_H_
 #define WHALE_SIM_CHECKERS_LOG_IDENTITY_H_
 
+#include <optional>
 #include <vector>
 
 #include "common/ids.h"
@@ -18,7 +19,13 @@
 
 namespace whale::checkers {
 
-// `committed`: a watermark below which every replica has everything.
+// Returns the LSN at which the logs of all replicas end, or std::nullopt if one
+// is behind. Every replica has everything below `from`.
+std::optional<Lsn> CommonEnd(const std::vector<logstore::Pool*>& replicas,
+                             ShardId shard, Lsn from);
+
+// `committed`: the common end of the logs. Below an earlier LSN, replicas may
+// differ: one has dropped a record that a later one supersedes.
 // `lacks_values`: some replicas may lack values for good.
 Verdict CheckLogIdentity(const std::vector<logstore::Pool*>& replicas,
                          ShardId shard, Lsn committed,

@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -130,20 +131,29 @@ TEST_F(LogIdentityTest, IgnoresWhatIsNotBelowTheWatermark) {
   EXPECT_EQ(Check(committed), "");
 }
 
-// A replica that knows of more commits than another has made the key a
-// tombstone.
+TEST_F(LogIdentityTest, LogsHaveNoCommonEndWhileOneIsBehind) {
+  const auto common_end = [this] {
+    return CommonEnd({a_.pool(), b_.pool()}, kShard, a_.log().begin());
+  };
+  for (int i = 0; i < 40; ++i) Append(std::string(1000, 'x'));
+  b_.Append("last");
+  EXPECT_EQ(common_end(), std::nullopt);
+  a_.Append("last");
+  EXPECT_EQ(common_end(), a_.log().end());
+}
+
+// Only one replica has made the key a tombstone so far.
 TEST_F(LogIdentityTest, AcceptsAKeyThatHasExpiredAtOneReplica) {
   constexpr uint64_t kExpiry = 1000;
   for (Replica* replica : {&a_, &b_}) {
     replica->Append("value", {.expiry = kExpiry});
     replica->SettleFirstSegment();
   }
-  const Lsn committed = a_.log().end();
   logstore::MarkExpired(reinterpret_cast<logstore::RecordHeader*>(
       a_.log().At(a_.log().SegmentStart(1))));
-  EXPECT_NE(Check(committed), "");
-  a_.AppendTime(kExpiry);
-  EXPECT_EQ(Check(committed), "");
+  EXPECT_NE(Check(), "");
+  for (Replica* replica : {&a_, &b_}) replica->AppendTime(kExpiry);
+  EXPECT_EQ(Check(), "");
 }
 
 class MissingValueTest : public LogIdentityTest {
