@@ -39,6 +39,11 @@ bit missing = 1;
 #else
 #define missing 0
 #endif
+#ifdef OPEN_SLOT_IGNORED
+byte open = 255;    /* the slot that got the last copies */
+#else
+#define open 255
+#endif
 byte i, all;
 
 #define LIVE(r) (r == OTHER || (r == PUT && !deleted) || (r == DELETE && deleted))
@@ -56,7 +61,7 @@ inline check_drop() {
   do
   :: i < SLOTS ->
      if
-     :: (used >> i & 1) && i != from && clean[i] <= deleted -> may_drop = 0
+     :: (used >> i & 1) && i != from && i != open && clean[i] <= deleted -> may_drop = 0
      :: else
      fi;
      i++
@@ -121,7 +126,11 @@ active proctype Replica() {
   :: atomic { from < SLOTS && taken == 7 && !(used >> from & 1) ->
        used = used | (1 << to); from = 255; to = 255; taken = 0 }
 #else
-  :: atomic { from < SLOTS && to < SLOTS && taken == 7 -> used = used | (1 << to); to = 255 }
+  :: atomic { from < SLOTS && to < SLOTS && taken == 7 ->
+#ifdef OPEN_SLOT_IGNORED
+       open = to;
+#endif
+       used = used | (1 << to); to = 255 }
   :: atomic { from < SLOTS && to == 255 -> used = used & ~(1 << from); from = 255; taken = 0 }
 #endif
 #ifdef VICTIM_MARKED
