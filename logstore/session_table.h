@@ -110,6 +110,9 @@ class SessionTable {
     int64_t active_ns = 0;
     uint64_t newest = 0;  // request number
     uint64_t oldest = 1;  // request number that may still be asked for
+    // The least request number that was recorded. Notes do not restore
+    // `oldest`, so only this shows that they have few outcomes.
+    uint64_t least = UINT64_MAX;
     // LSN of request r at r mod size, 0: not carried out. Grows with `newest`
     // up to the window; holds requests above newest - size only.
     std::vector<uint64_t> outcomes;

@@ -71,6 +71,24 @@ TEST_F(CleaningTest, RetryGetsItsAnswerAfterCleaningAndARestart) {
   EXPECT_EQ(Get("number").value(), "42");
 }
 
+// A restart knows these sessions from notes, which do not say how many of the
+// earlier outcomes were forgotten.
+TEST_F(CleaningTest, IdleSessionsTakeNoMoreRoomAfterARestart) {
+  Form(1, setup_);
+  std::vector<std::shared_ptr<ClientNode>> idle;
+  while (idle.size() < 30) {
+    for (int i = 0; i < 300; ++i) ASSERT_TRUE(Put("hot", "").ok());
+    idle.push_back(std::exchange(client_, cluster_->AddClient()));
+  }
+  const std::string value(4 << 10, 'v');
+  for (int i = 0; i < 30; ++i) {
+    ASSERT_TRUE(Put("cold" + std::to_string(i), value).ok());
+  }
+  CycleThroughPools();
+  RestartAll();
+  CycleThroughPools();
+}
+
 TEST_F(CleaningTest, SlowReaderGetsItsValueAlthoughTheSlotIsEmptied) {
   setup_.network.retry_ns = 2 * kSecond;  // the WRITEs outlast the cleaning
   Form(1, setup_);
