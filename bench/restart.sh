@@ -63,7 +63,7 @@ begun=$(now_ms)
 kill -CONT "$dev"
 await_whole
 whole=$(($(now_ms) - begun))
-kill "$load"
+pkill -P "$load" # the benchmark is a child of that shell
 wait "$load" || true
 awk -v ms="$whole" -v rate="$rate" -v mib=$((records * record_bytes / 1048576)) \
   'BEGIN { printf "A server that was away too long is whole after %.1f s " \
