@@ -100,7 +100,6 @@ bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
              .has_value();
 }
 
-// Answers after which nothing of the request can take effect any more.
 const absl::Status& NotFound() {
   static const absl::Status* const kStatus =
       new absl::Status(absl::StatusCode::kNotFound, "the key is not there");
