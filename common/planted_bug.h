@@ -50,6 +50,7 @@ enum class PlantedBug : uint8_t {
   kOwnNotDurable,         // the primary does not persist its own log
   kRetryRunsAgain,        // a retry is ordered as a new request
   kForgottenRunsAgain,    // a request is ordered although it was forgotten
+  kNotesUnbounded,        // no session ends although notes are too long
   kConditionFromApplied,  // conditions decided against applied records
   kPendingNotAsked,       // reads ask the index only
   kOldWatermark,          // a backup does not ask for the commit watermark
@@ -146,6 +147,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kOwnNotDurable, "own-not-durable"},
     {PlantedBug::kRetryRunsAgain, "retry-runs-again"},
     {PlantedBug::kForgottenRunsAgain, "forgotten-runs-again"},
+    {PlantedBug::kNotesUnbounded, "notes-unbounded"},
     {PlantedBug::kConditionFromApplied, "condition-from-applied"},
     {PlantedBug::kPendingNotAsked, "pending-not-asked"},
     {PlantedBug::kOldWatermark, "old-watermark"},

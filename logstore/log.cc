@@ -65,7 +65,7 @@ Log::Log(Pool* pool, ShardId shard)
 
 bool Log::AddSegment(uint64_t number) {
   if (HasSegment(number)) return true;
-  if (pool_->free_slots(shard_) <= spared_slots_) return false;
+  if (pool_->free_slots(shard_) <= kCleanerSlots) return false;
   const absl::StatusOr<uint32_t> slot = pool_->AllocateSegment(shard_, number);
   if (!slot.ok()) return false;
   segments_.Add(number, pool_->SlotBase(*slot));

@@ -54,9 +54,6 @@ class Log {
   // Returns true if the segment is here now: it was already, or a slot was free
   // beside the cleaner's.
   bool AddSegment(uint64_t number);
-  // Free slots that AddSegment leaves to the cleaner.
-  uint32_t spared_slots() const { return spared_slots_; }
-  void set_spared_slots(uint32_t slots) { spared_slots_ = slots; }
   // Ends the run's part below segment `floor` and returns the segments that
   // were there: they are settled now. REQUIRES: floor >= floor().
   std::vector<SegmentInfo> RaiseFloor(uint64_t floor);
@@ -125,7 +122,6 @@ class Log {
   const ShardId shard_;
   SegmentMap segments_;
   uint64_t floor_ = 1;
-  uint32_t spared_slots_ = kCleanerSlots;
   Lsn end_;
 };
 

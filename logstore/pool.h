@@ -123,8 +123,8 @@ struct GatheredSlot {
   uint64_t bytes = 0;  // of the records
 };
 
-// Slots of each shard that Log leaves to the cleaner at least, also in a full
-// pool: one for copies, one for notes.
+// Slots of each shard that Log leaves to the cleaner, also in a full pool:
+// one for copies, one for notes.
 inline constexpr uint32_t kCleanerSlots = 2;
 
 class Pool {

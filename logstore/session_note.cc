@@ -7,11 +7,6 @@
 namespace whale::logstore {
 namespace {
 
-struct NotedOutcome {
-  uint64_t request;
-  uint64_t lsn;
-};
-
 std::string MakeNote(ShardId shard, RecordHeader header, Lsn floor,
                      std::string_view value) {
   std::string record(RecordBytes(0, value.size()), '\0');
@@ -26,11 +21,6 @@ std::string MakeNote(ShardId shard, RecordHeader header, Lsn floor,
 }
 
 }  // namespace
-
-uint64_t MostNoteBytes(const SessionTable& sessions) {
-  return sessions.size() * RecordBytes(0, sizeof(uint64_t)) +
-         sessions.MostOutcomes() * sizeof(NotedOutcome);
-}
 
 std::string MakeSessionNote(ShardId shard, const SessionTable& sessions,
                             SessionId session, Lsn floor) {

@@ -14,6 +14,7 @@
 #define WHALE_LOGSTORE_SESSION_NOTE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -23,8 +24,19 @@
 
 namespace whale::logstore {
 
-// Bytes that the notes of all open sessions take up at most.
-uint64_t MostNoteBytes(const SessionTable& sessions);
+struct NotedOutcome {
+  uint64_t request;
+  uint64_t lsn;
+};
+
+// Bytes of the note of a session without outcomes.
+inline constexpr uint64_t kSessionNoteBytes = RecordBytes(0, sizeof(uint64_t));
+
+// Bytes that an outcome adds to the notes, with its answer if it has one.
+constexpr uint64_t NoteBytes(std::optional<std::string_view> answer) {
+  return sizeof(NotedOutcome) +
+         (answer ? RecordBytes(0, answer->size() + kAnswerLengthBytes) : 0);
+}
 
 // The record, whole, key and value included. Returns an empty string if the
 // session did not exist below `floor`.

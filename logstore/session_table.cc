@@ -105,7 +105,6 @@ void SessionTable::Record(SessionId session, RequestNumber request, Lsn lsn,
     return;
   }
   found->outcomes[r & (found->outcomes.size() - 1)] = lsn.value();
-  found->least = std::min(found->least, r);
   if (r > unsettled) found->oldest = std::max(found->oldest, r - unsettled);
 }
 
@@ -165,17 +164,6 @@ size_t SessionTable::memory_bytes() const {
              session.outcomes.capacity() * sizeof(uint64_t);
   }
   return bytes;
-}
-
-uint64_t SessionTable::MostOutcomes() const {
-  uint64_t count = 0;
-  for (const auto& [id, session] : sessions_) {
-    const uint64_t first = std::max(session.oldest, session.least);
-    if (first > session.newest) continue;
-    count +=
-        std::min<uint64_t>(session.outcomes.size(), session.newest + 1 - first);
-  }
-  return count;
 }
 
 void SessionTable::Clear() {

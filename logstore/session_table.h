@@ -99,8 +99,6 @@ class SessionTable {
   // Those of the client that this session belongs to (wire::ClientOf).
   uint32_t OpenOfClient(SessionId session) const;
   size_t memory_bytes() const;
-  // How many outcomes are kept at most, of all sessions.
-  uint64_t MostOutcomes() const;
   void Clear();
 
  private:
@@ -110,9 +108,6 @@ class SessionTable {
     int64_t active_ns = 0;
     uint64_t newest = 0;  // request number
     uint64_t oldest = 1;  // request number that may still be asked for
-    // The least request number that was recorded. Notes do not restore
-    // `oldest`, so only this shows that they have few outcomes.
-    uint64_t least = UINT64_MAX;
     // LSN of request r at r mod size, 0: not carried out. Grows with `newest`
     // up to the window; holds requests above newest - size only.
     std::vector<uint64_t> outcomes;

@@ -214,17 +214,5 @@ TEST(SessionTableTest, AgreesWithAModel) {
   EXPECT_EQ(kept, expected);
 }
 
-// A restart records the outcomes of a note in this way.
-TEST(SessionTableTest, OutcomesThatWereNeverRecordedDoNotCount) {
-  SessionTable table;
-  table.Open(kSession, Lsn(16));
-  EXPECT_EQ(table.MostOutcomes(), 0u);
-  table.Record(kSession, R(1000), Lsn(32));
-  table.Record(kSession, R(1001), Lsn(48));
-  EXPECT_EQ(table.MostOutcomes(), 2u);
-  table.Record(kSession, R(999), Lsn(64), /*unsettled=*/0);
-  EXPECT_EQ(table.MostOutcomes(), 3u);
-}
-
 }  // namespace
 }  // namespace whale::logstore::session_table_test

@@ -9,7 +9,9 @@
 #include "common/rare_branch.h"
 #include "logstore/missing.h"
 #include "logstore/record.h"
+#include "logstore/session_note.h"
 #include "primary/write_decision.h"
+#include "replica/request_answers.h"
 
 namespace whale::primary {
 namespace {
@@ -39,6 +41,7 @@ Ordering::Ordering(replica::ReplicaState* state, const OrderingOptions& options,
       committer_(committer),
       effects_(effects),
       deferred_(options.max_deferred),
+      note_budget_(state),
       replicated_(options.start) {}
 
 void Ordering::Submit(const Write& write) {
@@ -93,7 +96,13 @@ bool Ordering::HasRoom(uint64_t record_bytes, wire::Reason* why) const {
   return false;
 }
 
+bool Ordering::MakeRoomForNotes() {
+  return note_budget_.MakeRoom(
+      [this](SessionId session) { return EndSession(session); });
+}
+
 bool Ordering::TryOrder(const Write& write, wire::Reason* why) {
+  if (!MakeRoomForNotes()) return false;
   if (AnswerKnown(write)) return true;
   const logstore::RecordHeader* newest =
       Planted(PlantedBug::kConditionFromApplied)
@@ -132,6 +141,7 @@ bool Ordering::TryOrder(const Write& write, wire::Reason* why) {
   }
   const bool is_delete = decision.type == RecordType::kDelete;
   const bool keeps_value = write.type == wire::RequestType::kSetLifetime;
+  WHALE_CHECK(!keeps_value || ordered.record != nullptr);
   std::string_view value = is_delete     ? std::string_view()
                            : keeps_value ? logstore::ValueOf(*ordered.record)
                                          : write.value;
@@ -162,6 +172,9 @@ bool Ordering::TryOrder(const Write& write, wire::Reason* why) {
   switch (Admit(record_bytes)) {
     case Admission::kOk: {
       const Lsn lsn = Append(write, decision.type, parts, value_bytes, expiry);
+      note_budget_.Spend(logstore::NoteBytes(
+          write.has_answer() ? logstore::AnswerOf(state_->log.HeaderAt(lsn))
+                             : std::nullopt));
       committer_->Wait(write, wire::Result::kOk, lsn.value(), lsn,
                        ReplyKind::kWrite);
       return true;
@@ -210,8 +223,12 @@ bool Ordering::AnswerKnown(const Write& write) {
     effects_->Refuse(write, wire::Result::kEpochEnded, wire::Reason::kHole);
     return true;
   }
+  // If the record was lost with a server, only its value has come back.
+  const bool is_lost =
+      write.has_answer() && !replica::FindAnswer(*state_, known.lsn);
   // A retry attaches to its record, committed or not.
-  committer_->Wait(write, wire::Result::kOk, known.lsn.value(), known.lsn,
+  committer_->Wait(write, is_lost ? wire::Result::kDataLoss : wire::Result::kOk,
+                   known.lsn.value(), known.lsn,
                    is_earlier ? ReplyKind::kEarlierWrite : ReplyKind::kWrite);
   return true;
 }
@@ -331,20 +348,23 @@ void Ordering::OpenSession(const Write& request) {
                      wire::Reason::kSessions);
     return;
   }
-  if (Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) {
+  if (!MakeRoomForNotes() ||
+      Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) {
     effects_->Refuse(request, wire::Result::kResourceExhausted,
                      wire::Reason::kWindowFull);
     return;
   }
   const Lsn lsn =
       AppendControl(RecordType::kSessionOpen, request.session, 0, {});
+  note_budget_.Spend(logstore::kSessionNoteBytes);
   committer_->Wait(request, wire::Result::kOk, /*version=*/0, lsn,
                    ReplyKind::kWrite);
 }
 
-void Ordering::EndSession(SessionId session) {
-  if (Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) return;
+bool Ordering::EndSession(SessionId session) {
+  if (Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) return false;
   AppendControl(RecordType::kSessionEnd, session, 0, {});
+  return true;
 }
 
 bool Ordering::Relocate(const logstore::RecordHeader& record) {

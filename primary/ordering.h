@@ -21,6 +21,7 @@
 #include "primary/committer.h"
 #include "primary/deferred_writes.h"
 #include "primary/new_value.h"
+#include "primary/note_budget.h"
 #include "primary/reply_queue.h"
 #include "primary/write.h"
 #include "proto/wire.h"
@@ -62,8 +63,8 @@ class Ordering {
   // Records the epoch's beginning, the first record of every epoch; false if
   // there is no room just now. Nothing may be submitted before.
   bool BeginEpoch(Lsn committed_start);
-  // Ends a session by a record, if there is room just now.
-  void EndSession(SessionId session);
+  // Ends a session by a record. Returns false if there is no room just now.
+  bool EndSession(SessionId session);
   // A value that was missing is here again, in the log under the same version;
   // or is given up. False if there is no room just now.
   // REQUIRES: `record` is whole, key and value follow it.
@@ -90,7 +91,7 @@ class Ordering {
   void set_writable_segment(uint64_t number) { writable_segment_ = number; }
   // Bytes that live records may still take up in the fullest pool. `counted`:
   // records below it were live or dead when this was measured. Deletes need no
-  // room: a tombstone is never longer than the record that it replaces.
+  // room: a tombstone takes the place of a record, and is dropped later.
   struct Room {
     Lsn counted;
     uint64_t for_puts = UINT64_MAX;
@@ -110,6 +111,9 @@ class Ordering {
   // helps.
   bool HasRoom(uint64_t record_bytes, wire::Reason* why) const;
   Admission Admit(uint64_t record_bytes);
+  // Ends sessions if their notes are too long. Returns false if it must go on
+  // later.
+  bool MakeRoomForNotes();
   // Fills the log up to the first version that was never used. Returns false if
   // it must go on later.
   bool SkipUsedVersions();
@@ -141,6 +145,7 @@ class Ordering {
   Committer* const committer_;
   OrderingEffects* const effects_;
   DeferredWrites deferred_;
+  NoteBudget note_budget_;
   NewValue update_;  // of the write at hand
   uint64_t writable_segment_ = 0;
   Room room_;

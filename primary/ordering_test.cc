@@ -677,6 +677,37 @@ TEST_F(OrderingTest, AValueThatIsBackIsARelocatedRecordOfItsVersion) {
   EXPECT_EQ(LastAnswer().version, version.value());
 }
 
+TEST_F(OrderingTest, ARetryHearsThatItsAnswerDidNotComeBackWithTheValue) {
+  Write write = MissingPut("key");
+  write.old_value_flags = wire::kReturnOld;
+  ASSERT_TRUE(ordering_->Relocate(
+      *reinterpret_cast<const logstore::RecordHeader*>(original_.data())));
+  CommitAll();
+  ordering_->Submit(write);
+  EXPECT_EQ(LastAnswer().result, Result::kDataLoss);
+}
+
+TEST_F(OrderingTest, TheSessionWithTheLongestNotesEndsInTime) {
+  constexpr SessionId kOther{6};
+  ASSERT_TRUE(state_.log.AddSegment(2));
+  ordering_->set_writable_segment(2);
+  ordering_->OpenSession(Write{.session = kOther});
+  const std::string value(400, 'v');
+  int updates = 0;
+  for (; refusals_.empty(); ++updates) {
+    Write swap = Request(RequestType::kPut, "key", value);
+    swap.old_value_flags = wire::kReturnOld;
+    swap.unsettled = static_cast<uint16_t>(updates);
+    ordering_->Submit(swap);
+    Replicate();
+    ASSERT_LT(updates, 10);
+  }
+  EXPECT_EQ(updates,
+            6);  // four answers are half a slot, and the first is empty
+  EXPECT_EQ(refusals_.back().result, Result::kUnknownSession);
+  EXPECT_TRUE(state_.sessions.IsOpen(kOther));
+}
+
 TEST_F(OrderingTest, WhatIsGivenUpIsLostUntilItIsWrittenOrDeleted) {
   const Write write = MissingPut("key");
   ASSERT_TRUE(ordering_->DeclareLost(*state_.missing.At(missing_.value())));

@@ -19,6 +19,7 @@
 namespace whale::replica {
 namespace {
 
+using logstore::kCleanerSlots;
 using logstore::RecordHeader;
 using logstore::RecordType;
 using logstore::SettledLog;
@@ -27,8 +28,6 @@ using logstore::SettledLog;
 constexpr int64_t kGraceNs = 10'000'000;
 // Clients that have not taken their values by then are in the way.
 constexpr int64_t kReadersNs = 50'000'000;
-// Clients come and go while nothing is written.
-constexpr int64_t kSpareNs = 100'000'000;
 // Another replica counts as full for so long after the last such news.
 constexpr int64_t kHelpNs = 1'000'000'000;
 // Bounds of the bytes copied in one turn. They double with each slot that is
@@ -77,12 +76,12 @@ uint32_t Cleaner::UsedSlots() const {
 
 uint32_t Cleaner::LowWater() const {
   return kWriteSlots +
-         std::max(state_->log.spared_slots(),
+         std::max(kCleanerSlots,
                   state_->pool->quota(state_->shard) / kLowWaterPart);
 }
 
 bool Cleaner::IsScarce() const {
-  return FreeSlots() < state_->log.spared_slots() + kWriteSlots;
+  return FreeSlots() < kCleanerSlots + kWriteSlots;
 }
 
 bool Cleaner::NeedsRoom() const {
@@ -115,7 +114,7 @@ bool Cleaner::IsShortOfRoom() const {
 
 bool Cleaner::CanSpareSlot() const {
   return state_->pool->free_slots(state_->shard) >=
-             state_->log.spared_slots() + kWriteSlots &&
+             kCleanerSlots + kWriteSlots &&
          state_->live.total().live <
              (capacity() - SlotCapacity()) / 1000 * kMostToSpare;
 }
@@ -143,7 +142,7 @@ uint64_t Cleaner::SlotCapacity() const {
 }
 
 uint64_t Cleaner::CapacityOf(uint32_t slots) const {
-  const uint32_t overhead = state_->log.spared_slots() + kWriteSlots;
+  const uint32_t overhead = kCleanerSlots + kWriteSlots;
   return (slots > overhead ? slots - overhead : 1) * SlotCapacity();
 }
 
@@ -526,11 +525,9 @@ std::optional<uint64_t> Cleaner::WantedFloor() const {
 
 bool Cleaner::HasRoomForNotes() const {
   const uint32_t free = state_->pool->free_slots(state_->shard);
-  // Sessions may have come since the log took its last slot. Or notes took a
-  // slot before a restart, and that slot is still open.
+  // Notes may have taken a slot before a restart, and that slot is still open.
   const bool gets_no_more = retired_.empty() && !victim_;
-  return free > too_few_ &&
-         (free >= state_->log.spared_slots() || gets_no_more);
+  return free > too_few_ && (free >= kCleanerSlots || gets_no_more);
 }
 
 std::optional<uint64_t> Cleaner::NextFloor() const {
@@ -553,16 +550,6 @@ std::optional<uint64_t> Cleaner::NextFloor() const {
   return floor;
 }
 
-// Without slots for the next notes, the floor could never rise again. They grow
-// until then.
-void Cleaner::SpareSlotsForNotes() {
-  const uint64_t last = state_->log.SegmentOf(state_->backup_log.announced());
-  if (last == spared_at_ && now_ns_ - spared_at_ns_ < kSpareNs) return;
-  spared_at_ = last;
-  spared_at_ns_ = now_ns_;
-  CountSlotsForNotes();
-}
-
 void Cleaner::OnSessionsEnded() {
   const Lsn floor = state_->log.begin();
   const std::vector<Lsn> answers = OutcomesWithAnswers(*state_, floor);
@@ -578,19 +565,7 @@ void Cleaner::OnSessionsEnded() {
     state_->live.Remove(*note.second);
     return true;
   });
-  CountSlotsForNotes();
-}
-
-void Cleaner::CountSlotsForNotes() {
-  too_few_ = 0;  // the notes may be shorter now
-  uint64_t bytes = logstore::MostNoteBytes(state_->sessions);
-  for (const auto& [key, note] : notes_) {
-    if (key.first == RecordType::kAnswerNote) {
-      bytes += logstore::RecordBytes(*note);
-    }
-  }
-  const uint64_t slots = 1 + (bytes + SlotCapacity() / 2) / SlotCapacity();
-  state_->log.set_spared_slots(kSparedByNotes + static_cast<uint32_t>(slots));
+  too_few_ = 0;  // the notes are shorter now
 }
 
 void Cleaner::Uncount(const Notes& notes) {

@@ -72,9 +72,6 @@ class Cleaner {
   // of a key goes. Else a loss of power could take the newer one, too.
   bool Turn(absl::FunctionRef<void()> save_committed);
 
-  // Makes the log leave enough slots for the notes of the next floor. Call
-  // before the log gets another segment. Cheap unless something has changed.
-  void SpareSlotsForNotes();
   // Gives back the room of notes that nobody can ask for any more. The next
   // floor would do that, too, but no floor rises while puts are refused.
   void OnSessionsEnded();
@@ -214,7 +211,6 @@ class Cleaner {
   using Notes = absl::flat_hash_map<NoteKey, const logstore::RecordHeader*>;
   // Returns the notes for `floor`, or std::nullopt if there is no room.
   std::optional<Notes> WriteNotes(uint64_t floor);
-  void CountSlotsForNotes();
   bool HasRoomForNotes() const;
   std::optional<uint64_t> NextFloor() const;
   void Uncount(const Notes& notes);
@@ -224,10 +220,7 @@ class Cleaner {
   void Moved(const Entry& from, const logstore::RecordHeader& to);
 
   ReplicaState* const state_;
-  uint32_t share_ = 0;  // slots; 0: not known yet
-  // When the log was told last how many slots to leave: segment and time.
-  uint64_t spared_at_ = 0;
-  int64_t spared_at_ns_ = 0;
+  uint32_t share_ = 0;        // slots; 0: not known yet
   Lsn paced_at_;              // the log's end at the last turn that gathered
   uint64_t batch_bytes_ = 0;  // its last growth from one such turn to the next
   std::optional<Scan> victim_;

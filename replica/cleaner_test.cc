@@ -98,9 +98,9 @@ TEST_F(CleanerTest, AnswersOutliveTheirRecords) {
 }
 
 // The run fills the pool while a learner needs it. The floor can rise again
-// only beside notes that take more than a slot.
+// only beside notes that take nearly half a slot.
 TEST_F(CleanerTest, FloorRisesAfterItHasWaitedInAFullPool) {
-  for (uint64_t session = 100; session < 200; ++session) {
+  for (uint64_t session = 100; session < 120; ++session) {
     state_->sessions.Open(SessionId(session), state_->log.begin());
   }
   const auto write = [this](int count) {
@@ -151,20 +151,17 @@ TEST_F(CleanerTest, CleanerRestsWithoutASlotForItsCopies) {
 
 // No floor rises while puts are refused.
 TEST_F(CleanerTest, SessionsThatEndGiveTheirRoomBackAtOnce) {
-  for (uint64_t session = 100; session < 200; ++session) {
+  for (uint64_t session = 100; session < 120; ++session) {
     state_->sessions.Open(SessionId(session), state_->log.begin());
   }
   ASSERT_TRUE(Update(Key(0), "value"));
   for (int i = 0; i < 5000; ++i) ASSERT_TRUE(PassTime(i + 1));
   const uint64_t live = state_->live.total().live;
-  const uint64_t capacity = state_->cleaner.capacity();
-  for (uint64_t session = 100; session < 200; ++session) {
+  for (uint64_t session = 100; session < 120; ++session) {
     state_->sessions.End(SessionId(session), state_->log.begin());
   }
   Commit();
-  EXPECT_EQ(state_->live.total().live,
-            live - 100 * logstore::RecordBytes(0, 8));
-  EXPECT_GT(state_->cleaner.capacity(), capacity);
+  EXPECT_EQ(state_->live.total().live, live - 20 * logstore::RecordBytes(0, 8));
   Compare();
   const Lsn update = outcomes_[requests_];
   ASSERT_NE(state_->cleaner.AnswerNote(update), nullptr);

@@ -141,7 +141,6 @@ class TestStore {
     logstore::Log& log = state_->log;
     if (log.Fits(record_bytes)) return true;
     const uint64_t next = log.SegmentOf(log.end()) + 1;
-    state_->cleaner.SpareSlotsForNotes();
     for (int i = 0; !log.AddSegment(next); ++i) {
       if (i > 2000) return false;
       Clean();

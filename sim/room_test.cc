@@ -1,8 +1,10 @@
 // How much data a cluster has room for.
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/cluster_fixture.h"
 #include "sim/operator.h"
@@ -17,6 +19,39 @@ class RoomTest : public ClusterTest {
     const std::string value(8 << 10, 'v');
     while (Put("key" + std::to_string(keys_), value).ok()) ++keys_;
     return keys_;
+  }
+
+  // One shard in small pools, with up to `keys` values of 1,000 bytes.
+  void FormSmallPools(int keys) {
+    ClusterSetup setup;
+    setup.shards = 1;
+    setup.segment_bytes = 32 << 10;
+    setup.segment_slots = 24;
+    Form(1, setup);
+    const std::string value(1000, 'v');
+    while (keys_ < keys && Put("key" + std::to_string(keys_), value).ok()) {
+      ++keys_;
+    }
+  }
+
+  // Four clients start `count` writes at once, and each write returns the old
+  // value. Returns how many succeed.
+  int WriteAtOnce(OperationType type, const std::string& value, int count) {
+    std::vector<std::shared_ptr<ClientNode>> clients;
+    while (clients.size() < 4) clients.push_back(cluster_->AddClient());
+    int succeeded = 0;
+    for (int i = 0; i < count; ++i) {
+      const std::string key = "key" + std::to_string(i % keys_);
+      client::Operation write{.type = type, .key = key, .value = value};
+      write.returns_old = true;
+      write.timeout_ns = 5 * kSecond;
+      clients[i % clients.size()]->Submit(
+          write, [&succeeded](const client::OperationResult& result) {
+            succeeded += result.status.ok() && result.value.size() > 1000;
+          });
+    }
+    Run(6 * kSecond);
+    return succeeded;
   }
 
   // Puts keys that live for a minute. Returns false if a put is refused.
@@ -137,6 +172,31 @@ TEST_F(RoomTest, AnswersTakeNoRoomBehindAWriteThatTimedOut) {
     swap.returns_old = true;
     ASSERT_EQ(Do(swap).status, absl::OkStatus()) << i;
   }
+}
+
+// The answers that are under way would fill several slots.
+TEST_F(RoomTest, ManyAnswersAtOnceDoNotStopTheLog) {
+  FormSmallPools(100);
+  EXPECT_EQ(WriteAtOnce(OperationType::kPut, std::string(1000, 'w'), 2000),
+            2000);
+}
+
+TEST_F(RoomTest, FullPoolsTakeManyDeletesThatReturnTheirValues) {
+  FormSmallPools(1000);
+  ASSERT_LT(keys_, 1000);
+  EXPECT_EQ(WriteAtOnce(OperationType::kDelete, "", keys_), keys_);
+  EXPECT_EQ(Put("key", "value"), absl::OkStatus());
+}
+
+// Each client dies after one write, and its session stays for a minute.
+TEST_F(RoomTest, FullPoolsTakeDeletesAfterManyShortSessions) {
+  FormSmallPools(1000);
+  for (int i = 0; i < 3000; ++i) {
+    client_ = cluster_->AddClient();
+    ASSERT_TRUE(absl::IsNotFound(Do(OperationType::kDelete, "no", "").status))
+        << i;
+  }
+  EXPECT_EQ(Do(OperationType::kDelete, "key0", "").status, absl::OkStatus());
 }
 
 TEST_F(RoomTest, FullCachesMakeRoomForOneMoreReplica) {

@@ -36,7 +36,6 @@ void BackupSegments::Turn() {
   // While there was no room, the floor may have passed the last one.
   last_ = std::max(last_, log.floor() - 1);
   const uint64_t first = last_ + 1;
-  if (last_ < wanted) parts_.state->cleaner.SpareSlotsForNotes();
   while (last_ < wanted && log.AddSegment(last_ + 1)) ++last_;
   if (last_ >= first) Grant(first, last_);
 }

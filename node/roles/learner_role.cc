@@ -186,7 +186,6 @@ void LearnerRole::CountRead(uint64_t bytes, bool limited) {
 void LearnerRole::StartRead() {
   note_.clear();
   const uint64_t number = parts_.state->log.SegmentOf(at());
-  parts_.state->cleaner.SpareSlotsForNotes();
   lacks_segment_ = !parts_.state->log.AddSegment(number);
   if (lacks_segment_) {
     note_ = "the pool has no room for segment " + std::to_string(number);

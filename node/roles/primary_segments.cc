@@ -40,7 +40,6 @@ bool PrimarySegments::KeepAhead() {
   // While there was no room, the floor may have passed the last one.
   const uint64_t before = std::max(last_, log.floor() - 1);
   last_ = before;
-  if (last_ < wanted) parts_.state->cleaner.SpareSlotsForNotes();
   while (last_ < wanted && log.AddSegment(last_ + 1)) ++last_;
   if (last_ == before) return false;
   for (const BackupChannel& backup : *backups_) {

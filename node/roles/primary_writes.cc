@@ -227,15 +227,20 @@ void PrimaryWrites::Answer(const primary::WaitingReply& reply) {
     parts_.answers->Written(reply, copies);
     return;
   }
-  // A retry may come after its record was lost with a server. Only the value
-  // comes back then.
+  if (reply.result == wire::Result::kDataLoss) {
+    parts_.answers->Refuse(reply.connection, reply.type, reply.tag,
+                           reply.result, wire::Reason::kAnswerLost);
+    return;
+  }
   const auto answer =
       replica::FindAnswer(*parts_.state, /*outcome=*/Lsn(reply.version));
   if (answer) {
     parts_.answers->Written(reply, copies, *answer);
   } else {
+    // The session has ended while the reply waited, and its notes are gone.
+    // This result leaves the client in doubt.
     parts_.answers->Refuse(reply.connection, reply.type, reply.tag,
-                           wire::Result::kDataLoss, wire::Reason::kAnswerLost);
+                           wire::Result::kEpochEnded, wire::Reason::kNone);
   }
 }
 

@@ -177,7 +177,6 @@ RecoveredLog RecoverLog(const ShardState& saved, replica::ReplicaState* state) {
         " on (", result.damage.size(),
         " places); run `whale log verify` on the pool");
   }
-  state->cleaner.SpareSlotsForNotes();
   recovered.ring_is_complete =
       HasAll(RingMetadata(*state->pool, state->shard, saved.ring), holes);
   return recovered;
