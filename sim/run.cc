@@ -43,8 +43,9 @@ class Run {
                                        &history_, seed);
     follower_ = std::make_unique<Follower>(cluster_.get(), workload_.get(),
                                            &history_, seed);
-    updater_ = std::make_unique<Updater>(cluster_.get(), workload_.get(), seed,
-                                         options_.updates);
+    updater_ =
+        std::make_unique<Updater>(cluster_.get(), workload_.get(), seed,
+                                  options_.updates, options_.long_answers);
     finals_ =
         std::make_unique<FinalOperations>(&world_, workload_.get(), &history_);
   }

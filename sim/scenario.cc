@@ -510,7 +510,10 @@ void AddChanges(uint64_t seed, ScenarioOptions* options) {
 void AddUpdates(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x75706461746573);
   if (options->faults.lose_values || options->cluster.evicts) return;
-  if (random.Chance(0.4)) options->updates = 1000;
+  if (!random.Chance(0.4)) return;
+  options->long_answers =
+      options->workload.max_written_bytes == UINT64_MAX && random.Chance(0.4);
+  options->updates = options->long_answers ? 3000 : 1000;
 }
 
 // The memories have disks, which take their time. Drawn apart, as above.
@@ -622,6 +625,7 @@ std::string Describe(const ScenarioOptions& options) {
       options.with_lister ? "; a client lists all keys" : "",
       options.with_follower ? "; a client reads all changes" : "",
       options.updates > 0 ? "; clients count" : "",
+      options.long_answers ? "; long answers come in bursts" : "",
       options.workload.max_written_bytes == UINT64_MAX ? "; the log is cleaned"
                                                        : "",
       options.fills_pools ? "; live data fills the pools" : "",

@@ -23,6 +23,7 @@ struct ScenarioOptions {
   bool with_lister = false;      // a client lists all keys
   bool with_follower = false;    // a client reads all changes
   uint64_t updates = 0;          // of clients that count and append
+  bool long_answers = false;     // they come in bursts, and fill slots
   uint64_t earlier_changes = 0;  // of the shard, before all that
   bool fills_pools = false;      // puts are refused until keys are deleted
 };

@@ -16,6 +16,8 @@ using client::OperationType;
 
 constexpr size_t kClients = 2;
 constexpr size_t kInFlight = 4;
+constexpr size_t kInFlightInBursts = 64;
+constexpr size_t kLongValueBytes = 1000;
 constexpr int64_t kMostBetweenUpdatesNs = 60 * kMillisecond;
 constexpr int64_t kReadTimeoutNs = 2 * kSecond;
 constexpr int64_t kReadAgainNs = 20 * kMillisecond;
@@ -25,7 +27,9 @@ constexpr size_t kMostAppends = 100;
 }  // namespace
 
 void Updater::After(int64_t most_ns, void (Updater::*action)()) {
-  const auto pause = static_cast<int64_t>(random_.Below(most_ns));
+  const int64_t pause = long_answers_
+                            ? most_ns - cluster_->world().now_ns() % most_ns
+                            : static_cast<int64_t>(random_.Below(most_ns));
   cluster_->world().After(pause, [this, action, alive = alive_] {
     if (*alive) (this->*action)();
   });
@@ -36,7 +40,8 @@ void Updater::Start() {
            {.key = "updated-text", .kind = UpdateKind::kAppend},
            {.key = "updated-turn", .kind = UpdateKind::kSwap}};
   clients_.resize(kClients);
-  for (size_t i = 0; i < kClients * kInFlight; ++i) {
+  const size_t in_flight = long_answers_ ? kInFlightInBursts : kInFlight;
+  for (size_t i = 0; i < kClients * in_flight; ++i) {
     After(kMostBetweenUpdatesNs, &Updater::Update);
   }
 }
@@ -53,6 +58,9 @@ void Updater::Update() {
   const size_t update = key.updates.size();
   key.updates.push_back({.piece = absl::StrFormat("<%06d>", update),
                          .invoked = workload_->Stamp()});
+  if (long_answers_ && key.kind == UpdateKind::kSwap) {
+    key.updates.back().piece.resize(kLongValueBytes, '.');
+  }
   client::Operation operation;
   operation.key = key.key;
   operation.value = key.updates.back().piece;

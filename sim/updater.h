@@ -22,13 +22,15 @@ namespace whale::sim {
 class Updater {
  public:
   // `workload`: for times. `seed`: of the updates and their times.
-  // `max_updates`: of all keys together.
+  // `max_updates`: of all keys together. `long_answers`: many updates start at
+  // the same time, and old values are nearly as long as they may be.
   Updater(Cluster* cluster, Workload* workload, uint64_t seed,
-          uint64_t max_updates)
+          uint64_t max_updates, bool long_answers)
       : cluster_(cluster),
         workload_(workload),
         random_(seed),
-        updates_left_(max_updates) {}
+        updates_left_(max_updates),
+        long_answers_(long_answers) {}
   ~Updater() { *alive_ = false; }
 
   // Such keys belong to an updater, and the history has nothing of them.
@@ -59,6 +61,7 @@ class Updater {
   Workload* const workload_;
   Prng random_;
   uint64_t updates_left_;
+  const bool long_answers_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::vector<std::shared_ptr<ClientNode>> clients_;
   std::vector<checkers::UpdatedKey> keys_;
