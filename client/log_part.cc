@@ -65,7 +65,10 @@ absl::Status LogPart::Read(std::string_view bytes,
           "the log has no valid record at LSN ", next_,
           "; run whale log verify on the pool of the shard's primary"));
     }
-    if (logstore::IsKeyed(header)) visit(header);
+    // A relocated record repeats an earlier change, which may be superseded.
+    if (logstore::IsKeyed(header) && header.type != RecordType::kRelocated) {
+      visit(header);
+    }
     next_ = header.lsn + record_bytes;
     bytes.remove_prefix(std::min<uint64_t>(record_bytes, bytes.size()));
   }

@@ -26,9 +26,9 @@ class LogPart {
   // `committed`: the commit watermark that came with the answer.
   LogPart(uint64_t from, uint64_t committed);
 
-  // Calls `visit` for each put, delete and relocated record of the answer, in
-  // the order of their LSNs. Errors: kOutOfRange (a value there is missing,
-  // lost or cleaned), kDataLoss (the bytes are damaged).
+  // Calls `visit` for each put and delete of the answer, in the order of their
+  // versions. Errors: kOutOfRange (a value there is missing, lost or cleaned),
+  // kDataLoss (the bytes are damaged).
   absl::Status Read(
       std::string_view bytes,
       absl::FunctionRef<void(const logstore::RecordHeader&)> visit);

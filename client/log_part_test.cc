@@ -98,6 +98,16 @@ TEST_F(LogPartTest, PadsArePassedWithoutTheirBodies) {
   EXPECT_EQ(next_, kBegin + log_.size());
 }
 
+TEST_F(LogPartTest, ValueThatComesBackAfterItsDeleteIsNoChange) {
+  Add(RecordType::kPut, "a", "value");
+  Add(RecordType::kDelete, "a", "");
+  const uint64_t third = kBegin + log_.size();
+  Add(RecordType::kRelocated, "a", "value");
+  ASSERT_TRUE(Read(third).ok());
+  EXPECT_EQ(keys_, Keys());
+  EXPECT_EQ(next_, kBegin + log_.size());
+}
+
 TEST_F(LogPartTest, MissingAndLostValuesEndTheChanges) {
   for (const RecordType type : {RecordType::kMissing, RecordType::kLost}) {
     log_.clear();

@@ -58,10 +58,8 @@ void Follower::Take(size_t number, int64_t asked,
   client::LogPart part(shard.at, result.version + 1);
   const absl::Status status =
       part.Read(result.value, [&shard](const logstore::RecordHeader& record) {
-        const uint64_t version = logstore::VersionOf(record);
-        uint64_t& newest = shard.versions[std::string(KeyOf(record))];
-        if (version < newest) return;  // a value that came back
-        newest = logstore::IsTombstone(record) ? 0 : version;
+        shard.versions[std::string(KeyOf(record))] =
+            logstore::IsTombstone(record) ? 0 : logstore::VersionOf(record);
       });
   shard.is_over |= absl::IsOutOfRange(status);
   if (absl::IsDataLoss(status)) problem_ = std::string(status.message());

@@ -145,7 +145,6 @@ absl::Status ShardCopy::TakeChanges() {
                 .key = std::move(change.key)};
     if (change.value) entry.value = *std::move(change.value);
     Entry& newest = changes_[entry.key];
-    if (newest.version > entry.version) continue;
     changes_bytes_ += entry.key.size() + entry.value.size();
     changes_bytes_ -= newest.key.size() + newest.value.size();
     newest = std::move(entry);

@@ -308,9 +308,8 @@ class Client {
   //     if (result->next >= result->end) absl::SleepFor(absl::Seconds(1));
   //   }
   //
-  // This also works if servers fail in between. A value that was missing for a
-  // while may come again, with the same version. A key that disappears by its
-  // lifetime is no change.
+  // This also works if servers fail in between. Each change comes once. A key
+  // that disappears by its lifetime is no change.
   //
   // kOutOfRange: the changes from there on are not known any more, because the
   // log was cleaned or a value was lost. Then list all keys: call ReadChanges
