@@ -702,8 +702,8 @@ TEST_F(OrderingTest, TheSessionWithTheLongestNotesEndsInTime) {
     Replicate();
     ASSERT_LT(updates, 10);
   }
-  EXPECT_EQ(updates,
-            6);  // four answers are half a slot, and the first is empty
+  // The first answer is empty, the next four fill half a slot.
+  EXPECT_EQ(updates, 6);
   EXPECT_EQ(refusals_.back().result, Result::kUnknownSession);
   EXPECT_TRUE(state_.sessions.IsOpen(kOther));
 }
