@@ -77,6 +77,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_shard_count(geometry.shard_count);
   report->set_workers(geometry.workers);
   report->set_leaving(leaving_);
+  report->set_rival(rival_);
   report->set_ticket_key(runtime_->keys.newest());
   if (runtime_->stages.enabled()) FillStages(report);
   for (const ServerId peer : BrokenPeers(replicas)) {

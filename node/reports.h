@@ -39,6 +39,11 @@ class Reports {
     interval_ns_ = std::max(lease_ns / 4, kLeastIntervalNs);
   }
   void set_leaving() { leaving_ = true; }
+  // Proves that this process lives beside another that claims its id.
+  void NameRival(uint64_t incarnation) {
+    rival_ = incarnation;
+    SendNow();
+  }
 
   int64_t next_ns() const { return next_ns_; }
   uint64_t next_sequence() const { return sequence_ + 1; }
@@ -68,6 +73,7 @@ class Reports {
   int64_t interval_ns_ = 100'000'000;  // until a lease says how long it is
   uint64_t generations_ = 0;           // sum of the replicas', as last reported
   bool leaving_ = false;
+  uint64_t rival_ = 0;
   std::optional<Waiting> waiting_;
   uint64_t told_generations_ = 0;  // as of the shards in `last_`
 };

@@ -143,6 +143,10 @@ Server::Impl::~Impl() {
 // --- Control ---
 
 void Server::Impl::OnDirective(const proto::Directive& directive) {
+  if (directive.rival() != 0) {
+    reports_.NameRival(directive.rival());
+    return;
+  }
   // Leases are counted at once; the rest waits for the turn.
   if (directive.lease_for_sequence() != 0) {
     const auto lease_ns = static_cast<int64_t>(directive.lease_us()) * 1000;

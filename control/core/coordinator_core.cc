@@ -31,6 +31,13 @@ SendDirective Refusal(const proto::ServerReport& report, std::string why) {
   return refusal;
 }
 
+SendDirective AskForProofOfLife(const ServerState& holder) {
+  SendDirective question{
+      ServerId(holder.id()), Incarnation(holder.incarnation()), {}};
+  question.directive.set_rival(holder.rival);
+  return question;
+}
+
 template <typename T>
 void Append(std::vector<T> from, std::vector<T>* to) {
   std::move(from.begin(), from.end(), std::back_inserter(*to));
@@ -98,6 +105,11 @@ void CoordinatorCore::OnReport(const proto::ServerReport& report,
       report, options_.cluster, stored, others_may_come, SilenceNs(), now_ns);
   if (answer.verdict == Registry::Verdict::kRefused) {
     effects->directives.push_back(Refusal(report, answer.why));
+    return;
+  }
+  if (answer.verdict == Registry::Verdict::kRival) {
+    effects->directives.push_back(
+        AskForProofOfLife(*registry_.Find(report.server_id())));
     return;
   }
   if (answer.verdict == Registry::Verdict::kIgnored) return;

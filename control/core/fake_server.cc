@@ -27,6 +27,7 @@ void FakeServer::Restart(uint64_t incarnation) {
   base.set_sequence(0);
   base.clear_dead_peers();
   base.clear_leaving();
+  base.clear_rival();
   base.clear_ticket_key();
   alive = true;
   lease_until_sequence = 0;
@@ -57,6 +58,10 @@ bool FakeServer::Obey(const proto::Directive& directive) {
   if (!directive.refused().empty()) {
     refused = directive.refused();
     return false;
+  }
+  if (directive.rival() != 0) {
+    base.set_rival(directive.rival());
+    return true;
   }
   const bool fresh = base.cluster_uuid().empty();
   base.set_cluster_uuid(directive.cluster_uuid());

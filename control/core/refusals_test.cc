@@ -2,6 +2,8 @@
 
 #include "control/core/refusals.h"
 
+#include <vector>
+
 #include "control/core/fake_cluster.h"
 #include "control/core/plans.h"
 #include "gmock/gmock.h"
@@ -180,6 +182,7 @@ TEST(SecondProcess, WithTheSameIdIsRefusedOnceTheFirstProvesItLives) {
         refused = send.directive.refused();
       }
     }
+    cluster.Execute(std::move(effects));
     return refused;
   };
   EXPECT_EQ(told(), "");  // the first may be dead: not told anything yet
@@ -190,6 +193,22 @@ TEST(SecondProcess, WithTheSameIdIsRefusedOnceTheFirstProvesItLives) {
   EXPECT_THAT(cluster.Violations(), IsEmpty());
 }
 
+TEST(SecondProcess, IsRefusedBeforeTheClusterIsFormed) {
+  FakeCluster cluster(OneShard());
+  cluster.AddServer(2);
+  cluster.Settle();
+  FakeServer second(2, 9999);
+  Effects first;
+  cluster.core().OnReport(second.Report(), cluster.now_ns, &first);
+  cluster.Execute(std::move(first));
+  cluster.Settle();
+  Effects next;
+  cluster.core().OnReport(second.Report(), cluster.now_ns, &next);
+  ASSERT_EQ(next.directives.size(), 1u);
+  EXPECT_THAT(next.directives[0].directive.refused(),
+              HasSubstr("another process with server id 2"));
+}
+
 TEST(SecondProcess, TakesOverWhenTheFirstWasDead) {
   FakeCluster cluster(OneShard());
   cluster.Form();
@@ -198,6 +217,31 @@ TEST(SecondProcess, TakesOverWhenTheFirstWasDead) {
   cluster.Start(2);
   cluster.Settle();
   EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
+  Effects effects;
+  cluster.core().OnServerGone(ServerId(2), Incarnation(old), cluster.now_ns,
+                              &effects);
+  cluster.Execute(std::move(effects));
+  cluster.Settle();
+  EXPECT_EQ(cluster.stored_shard(0).epoch(), 2u);
+  EXPECT_TRUE(cluster.AllActive());
+}
+
+TEST(SecondProcess, TakesOverAlthoughReportsOfTheDeadFirstArriveLate) {
+  FakeCluster cluster(OneShard());
+  cluster.Form();
+  const uint64_t old = cluster.server(2).incarnation();
+  std::vector<proto::ServerReport> late(5);
+  for (proto::ServerReport& report : late) report = cluster.server(2).Report();
+  cluster.Start(2);
+  cluster.Settle();
+  for (const proto::ServerReport& report : late) {
+    Effects effects;
+    cluster.core().OnReport(report, cluster.now_ns, &effects);
+    cluster.Execute(std::move(effects));
+    cluster.Say(2);
+    cluster.Settle();
+  }
+  ASSERT_EQ(cluster.server(2).refused, "");
   Effects effects;
   cluster.core().OnServerGone(ServerId(2), Incarnation(old), cluster.now_ns,
                               &effects);

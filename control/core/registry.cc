@@ -8,9 +8,6 @@
 namespace whale::control {
 namespace {
 
-// A process that has reported so often since a rival appeared is alive; one
-// report may still have been on its way when the process died.
-constexpr int kReportsThatProveLife = 2;
 // Rejected processes that are remembered; more are judged again.
 constexpr size_t kMaxRejected = 64;
 
@@ -40,7 +37,6 @@ Registry::Answer Registry::OnReport(const proto::ServerReport& report,
 
   ServerState& state = servers_[report.server_id()];
   if (state.incarnation() == report.incarnation()) {
-    if (state.rival != 0) ++state.reports_since_rival;
     const bool newer = report.sequence() > state.report.sequence();
     // A stream that was opened again says the same once more: it is there.
     if (!newer && state.attached) return {Verdict::kIgnored, ""};
@@ -61,16 +57,12 @@ Registry::Answer Registry::OnReport(const proto::ServerReport& report,
 
 Registry::Answer Registry::OnRival(ServerState& state,
                                    const proto::ServerReport& report) {
-  if (state.rival != report.incarnation()) {
-    state.rival = report.incarnation();
-    state.reports_since_rival = 0;
-  }
+  state.rival = report.incarnation();
   state.rival_report = report;
   // Either the holder has just died and its stream is not closed yet, or two
-  // processes run with one id. Which, its next reports tell.
-  if (state.reports_since_rival < kReportsThatProveLife) {
-    return {Verdict::kIgnored, ""};
-  }
+  // processes run with one id. Any number of a dead holder's reports may still
+  // arrive, but none of them can name its successor.
+  if (state.report.rival() != state.rival) return {Verdict::kRival, ""};
   std::string why = absl::StrCat(
       "another process with server id ", state.id(), " is attached (fabric ",
       state.report.fabric_address(), ", http ", state.report.http_address(),

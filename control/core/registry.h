@@ -29,7 +29,6 @@ struct ServerState {
   // Another process that claims the same id while this one seems to live.
   uint64_t rival = 0;
   proto::ServerReport rival_report;  // its newest
-  int reports_since_rival = 0;
 
   uint32_t id() const { return report.server_id(); }
   uint64_t incarnation() const { return report.incarnation(); }
@@ -40,6 +39,7 @@ class Registry {
   enum class Verdict {
     kAccepted,  // the report counts
     kIgnored,   // an old one, or of a process that has to wait
+    kRival,     // another process holds the id: ask the holder if it lives
     kRefused,   // the process may not join: see `why`
   };
   struct Answer {
