@@ -209,23 +209,6 @@ TEST(SecondProcess, IsRefusedBeforeTheClusterIsFormed) {
               HasSubstr("another process with server id 2"));
 }
 
-TEST(SecondProcess, TakesOverWhenTheFirstWasDead) {
-  FakeCluster cluster(OneShard());
-  cluster.Form();
-  // The next process reports before the stream of the last is closed.
-  const uint64_t old = cluster.server(2).incarnation();
-  cluster.Start(2);
-  cluster.Settle();
-  EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
-  Effects effects;
-  cluster.core().OnServerGone(ServerId(2), Incarnation(old), cluster.now_ns,
-                              &effects);
-  cluster.Execute(std::move(effects));
-  cluster.Settle();
-  EXPECT_EQ(cluster.stored_shard(0).epoch(), 2u);
-  EXPECT_TRUE(cluster.AllActive());
-}
-
 TEST(SecondProcess, TakesOverAlthoughReportsOfTheDeadFirstArriveLate) {
   FakeCluster cluster(OneShard());
   cluster.Form();
@@ -242,6 +225,7 @@ TEST(SecondProcess, TakesOverAlthoughReportsOfTheDeadFirstArriveLate) {
     cluster.Settle();
   }
   ASSERT_EQ(cluster.server(2).refused, "");
+  EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);  // the old stream is open
   Effects effects;
   cluster.core().OnServerGone(ServerId(2), Incarnation(old), cluster.now_ns,
                               &effects);
