@@ -63,9 +63,10 @@ checkers::ReplicaSays SaidOf(const proto::ServerReport& report,
                                 .replicated = shard.replicated(),
                                 .log_bytes = shard.log_bytes(),
                                 .time = shard.time_ms()};
-  // One slot may hold copies that the cleaner has made.
+  // One slot may hold copies that the cleaner has made. A new member of a shard
+  // without live data may hold no slot at all.
   const bool may_clean = shard.limit() > report.segment_bytes();
-  if (may_clean) says.log_bytes -= report.segment_bytes();
+  if (may_clean && says.log_bytes > 0) says.log_bytes -= report.segment_bytes();
   if (shard.phase() == proto::SHARD_ACTIVE) says.phase = Phase::kActive;
   if (shard.phase() == proto::SHARD_SEALED) says.phase = Phase::kStopped;
   for (const proto::EpochStart& entry : shard.history()) {
