@@ -69,19 +69,18 @@ void Operator::AskForSomething() {
   }
 }
 
-void Operator::StartGivingUp(const std::vector<std::string>& keys,
-                             checkers::History* history) {
+void Operator::RecordLosses(const std::vector<std::string>& keys,
+                            checkers::History* history) {
   keys_ = keys;
   history_ = history;
-  PlanGivingUp();
 }
 
-void Operator::PlanGivingUp() {
+void Operator::StartGivingUp() {
   const int64_t pause = static_cast<int64_t>(random_.Below(2 * kSecond));
   cluster_->world().After(pause, [this] {
     if (stopped_) return;
     GiveUp();
-    PlanGivingUp();
+    StartGivingUp();
   });
 }
 

@@ -35,10 +35,12 @@ class Operator {
   void AllowOneSurvivor();
   // All that was asked for is done.
   bool Done();
-  // Gives up what is missing now and then, until Stop. Writes down what the
-  // operator has given up, for the keys of `keys`.
-  void StartGivingUp(const std::vector<std::string>& keys,
-                     checkers::History* history);
+  // Records in `history` the values of `keys` that are given up from now on.
+  // The checkers accept no other loss of a value.
+  void RecordLosses(const std::vector<std::string>& keys,
+                    checkers::History* history);
+  // Gives up what is missing now and then, until Stop.
+  void StartGivingUp();
   // Gives up what is missing at this moment.
   void GiveUp();
   uint64_t given_up() const { return given_up_; }
@@ -47,7 +49,6 @@ class Operator {
  private:
   void Plan();
   void AskForSomething();
-  void PlanGivingUp();
   uint32_t AnyServer() {
     return 1 +
            static_cast<uint32_t>(random_.Below(cluster_->server_count() + 1));

@@ -70,6 +70,7 @@ class Run {
   bool FinishMoves();
   bool ZonesAreApart();
   // Missing values come back, or are given up where their pool is lost.
+  bool PowerMayTakeValues() const;
   bool FinishMissing();
   // The servers that hold the key.
   std::vector<uint32_t> HoldersOf(const std::string& key);
@@ -209,6 +210,12 @@ bool Run::ZonesAreApart() {
   return verdict.ok() || Fails(Result::kSafety, verdict.problem);
 }
 
+// A replica that joins for a move is no mirror. If the disks lag, and primary
+// and mirrors lose power, it may have only the metadata of the last values.
+bool Run::PowerMayTakeValues() const {
+  return options_.cluster.disk_interval_ns > 0 && options_.with_operator;
+}
+
 bool Run::FinishMissing() {
   // Values that went with a pool a moment ago are not known to be missing
   // before there is a configuration without it.
@@ -216,10 +223,9 @@ bool Run::FinishMissing() {
     return options_.faults.lose_values ? cluster_->IsWhole()
                                        : !cluster_->store().lacks_values();
   };
-  if (RunUntil(faults_->pools_lost() > 0 ? 3 * kSecond : kFinalNs, none)) {
-    return true;
-  }
-  for (int i = 0; i < 30 && faults_->pools_lost() > 0; ++i) {
+  const bool may_be_lost = faults_->pools_lost() > 0 || PowerMayTakeValues();
+  if (RunUntil(may_be_lost ? 3 * kSecond : kFinalNs, none)) return true;
+  for (int i = 0; i < 30 && may_be_lost; ++i) {
     operator_->GiveUp();
     operator_->AllowOneSurvivor();
     if (RunUntil(kSecond, none)) return true;
@@ -242,9 +248,10 @@ bool Run::Safety() {
   if (options_.with_lister) lister_->Start();
   if (options_.with_follower) follower_->Start();
   if (options_.updates > 0) updater_->Start();
-  if (options_.faults.lose_values) {
-    operator_->StartGivingUp(workload_->keys(), &history_);
+  if (options_.faults.lose_values || PowerMayTakeValues()) {
+    operator_->RecordLosses(workload_->keys(), &history_);
   }
+  if (options_.faults.lose_values) operator_->StartGivingUp();
   world_.RunUntil(world_.now_ns() + options_.safety_ns);
   if (cluster_->Failure().empty()) return true;
   return Fails(Result::kSafety, cluster_->Failure());

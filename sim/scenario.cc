@@ -531,8 +531,8 @@ void AddDisks(uint64_t seed, ScenarioOptions* options) {
       options->cluster.session_lease_ns, 100 * options->cluster.disk_write_ns);
 }
 
-// The disks may lag, and power fails. All values go to all replicas, so that
-// one memory that is kept is enough. Drawn apart, as above.
+// The disks may lag, and power fails. All backups are mirrors, so one memory
+// that is kept is enough, except during a move. Drawn apart, as above.
 void AddLaggingDisks(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x696e74657276616c);
   ClusterSetup& cluster = options->cluster;
