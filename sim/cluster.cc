@@ -151,22 +151,27 @@ Cluster::Cluster(World* world, const ClusterSetup& setup)
 Cluster::~Cluster() = default;
 
 void Cluster::OnConfiguration(const proto::StoredShard& stored) {
-  const int64_t last_ns =
-      std::exchange(configured_ns_[stored.shard()], world_->now_ns());
+  const Configured last = std::exchange(
+      configured_[stored.shard()], {world_->now_ns(), stored.members_size()});
   if (stored.lost().empty() ||
       stored.lost().rbegin()->epoch() != stored.epoch()) {
     return;
   }
   const proto::LostWrites& lost = *stored.lost().rbegin();
-  int64_t first_ns = world_->now_ns();
-  for (const uint32_t member : stored.members()) {
-    for (const int64_t at_ns : servers_[member - 1]->power_losses()) {
-      if (at_ns >= last_ns) first_ns = std::min(first_ns, at_ns);
-    }
-  }
   // Fences close many groups, which a disk writes one after the other.
   const int64_t behind_ns =
       setup_.disk_interval_ns + 32 * setup_.disk_write_ns + kMillisecond;
+  // A server that stands still gives its disk nothing. That matters only if
+  // another member's disk is gone.
+  const bool pauses_count = stored.members_size() < last.members;
+  int64_t first_ns = world_->now_ns();
+  for (const uint32_t member : stored.members()) {
+    for (const auto& [at_ns, pause] : servers_[member - 1]->power_losses()) {
+      if (at_ns < last.at_ns) continue;
+      const bool paused = pauses_count && pause.end_ns > at_ns - behind_ns;
+      first_ns = std::min(first_ns, paused ? pause.begin_ns : at_ns);
+    }
+  }
   power_losses_.push_back({stored.shard(),
                            {.begin = lost.begin(),
                             .end = lost.end(),

@@ -174,7 +174,11 @@ class Cluster {
   std::map<std::pair<uint32_t, uint32_t>, std::string> printed_;
   uint32_t next_client_node_ = kFirstClientNode;
   std::vector<PowerLoss> power_losses_;
-  std::map<uint32_t, int64_t> configured_ns_;  // shards, last
+  struct Configured {
+    int64_t at_ns = 0;
+    int members = 0;
+  };
+  std::map<uint32_t, Configured> configured_;  // by shard, the last
   std::string failure_;
   checkers::Watermarks watermarks_;
 };

@@ -1,5 +1,6 @@
 #include "sim/server_node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -84,7 +85,8 @@ void ServerNode::Die(bool power) {
                              power ? " loses power" : " crashes",
                              in_turn_ ? " in mid-turn" : ""));
   dead_ = true;
-  if (power) power_losses_.push_back(world_->now_ns());
+  if (power) power_losses_.push_back({world_->now_ns(), last_pause_});
+  last_pause_ = {};
   effects_left_ = 0;
   // What the dying process still does, in this turn and in its destructors,
   // reaches nobody, its own memory included.
@@ -186,11 +188,17 @@ void ServerNode::Send(const proto::ServerReport& report) {
 // read its clock already.
 void ServerNode::PauseUntil(int64_t time_ns) {
   if (stepper_ == nullptr) return;
+  world_->Trace(absl::StrCat("server ", node(), " stands still until ",
+                             time_ns / kMillisecond, " ms"));
+  const int64_t now_ns = world_->now_ns();
+  if (last_pause_.end_ns < now_ns) last_pause_.begin_ns = now_ns;
+  last_pause_.end_ns = std::max(last_pause_.end_ns, time_ns);
   clock_.ReadBeforePause();
   stepper_->PauseUntil(time_ns);
 }
 
 void ServerNode::Resume() {
+  last_pause_.end_ns = std::min(last_pause_.end_ns, world_->now_ns());
   if (stepper_ != nullptr) stepper_->Resume();
 }
 

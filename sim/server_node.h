@@ -81,8 +81,15 @@ class ServerNode final : public node::ControlLink {
   void RotRecord(uint32_t shard, Lsn lsn);
   bool MayBeDamaged(const proto::ShardReport& report);
   bool is_rotten() const { return rotten_shard_.has_value(); }
-  // When the machine lost power.
-  const std::vector<int64_t>& power_losses() const { return power_losses_; }
+  struct Pause {
+    int64_t begin_ns = 0;
+    int64_t end_ns = 0;
+  };
+  struct PowerLoss {
+    int64_t at_ns = 0;
+    Pause last_pause;  // of the process that died
+  };
+  const std::vector<PowerLoss>& power_losses() const { return power_losses_; }
   void PauseUntil(int64_t time_ns);
   void Resume();
   // Turns take so many times longer.
@@ -109,7 +116,8 @@ class ServerNode final : public node::ControlLink {
   bool formatted_ = false;
   std::optional<uint32_t> rotten_shard_;
   bool rot_is_known_ = false;  // to the server, or as soon as it starts
-  std::vector<int64_t> power_losses_;
+  Pause last_pause_;
+  std::vector<PowerLoss> power_losses_;
   std::string warning_;
   Incarnation incarnation_;
   int64_t turn_cost_ns_ = 1 * kMicrosecond;
