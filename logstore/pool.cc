@@ -373,6 +373,11 @@ void Pool::StoreState(ShardId shard, const ShardState& state) {
                   mapping_.base + layout.State(shard, 1));
 }
 
+std::optional<ShardId> Pool::ShardWithSegmentIn(uint32_t slot) const {
+  if (table_[slot].kind != TableEntry::Kind::kSegment) return std::nullopt;
+  return ShardOf(slot);
+}
+
 std::byte* Pool::SlotBase(uint32_t slot) const {
   WHALE_CHECK(slot < geometry_.segment_slots);
   return mapping_.base + LayoutOf(geometry_).segments +

@@ -192,6 +192,9 @@ class Pool {
   // Allocated segments of a shard, by number.
   std::vector<SegmentInfo> Segments(ShardId shard) const;
   std::vector<GatheredSlot> GatheredSlots(ShardId shard) const;
+  // Returns the shard that has a segment in the slot; nothing if the slot is
+  // free or has gathered records.
+  std::optional<ShardId> ShardWithSegmentIn(uint32_t slot) const;
   std::byte* SlotBase(uint32_t slot) const;
   // Offset in the mapping (what a grant counts from).
   uint64_t OffsetOf(const void* address) const {

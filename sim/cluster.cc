@@ -252,6 +252,7 @@ std::string Cluster::Failure() const {
   if (!failure_.empty()) return failure_;
   if (!watermarks_.verdict().ok()) return watermarks_.verdict().problem;
   for (const auto& server : servers_) {
+    if (!server->stray_write().empty()) return server->stray_write();
     if (!server->warning().empty()) {
       return absl::StrCat("server ", server->node(),
                           " warns: ", server->warning());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
 #include "common/units.h"
@@ -68,6 +69,7 @@ absl::Status ServerNode::Start() {
   memory_.MarkKept();
   fabric_->set_crash_point([this] { OnEffect(); });
   memory_.set_crash_point([this] { OnEffect(); });
+  memory_.set_on_landing([this](const std::byte* at) { CheckLanding(at); });
   stepper_ = std::make_unique<Stepper>(world_, [this] { return Turn(); });
   stepper_->set_turn_cost_ns(turn_cost_ns_);
   stepper_->Wake();
@@ -177,6 +179,30 @@ void ServerNode::OnEffect() {
   if (effects_left_ == 0 || --effects_left_ > 0 || !in_turn_) return;
   Die(crash_power_);
   after_crash_();
+}
+
+// Most stray WRITEs bring the bytes that are there already, or hit bytes that
+// nobody reads again. So the other checkers rarely notice one.
+void ServerNode::CheckLanding(const std::byte* address) {
+  if (!running() || !stray_write_.empty() || address < pool_->SlotBase(0)) {
+    return;
+  }
+  const auto slot = static_cast<uint32_t>((address - pool_->SlotBase(0)) /
+                                          pool_->geometry().segment_bytes);
+  const std::optional<ShardId> shard = pool_->ShardWithSegmentIn(slot);
+  const auto is_outside = [&](const proto::ShardReport& report) {
+    return report.shard() == shard->value() &&
+           (report.phase() == proto::SHARD_LEARNING ||
+            report.phase() == proto::SHARD_RELEASED);
+  };
+  if (shard && absl::c_none_of(server_->last_report().shards(), is_outside)) {
+    return;
+  }
+  stray_write_ = absl::StrCat(
+      "a WRITE lands in slot ", slot, " of server ", node(), ", which ",
+      shard ? absl::StrCat("is no member of shard ", shard->value())
+            : "has no segment there");
+  world_->Trace(stray_write_);
 }
 
 void ServerNode::Send(const proto::ServerReport& report) {

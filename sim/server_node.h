@@ -56,6 +56,9 @@ class ServerNode final : public node::ControlLink {
   // The newest of what it told the operator, in all its lives. Among honest
   // neighbours there is nothing to tell.
   const std::string& warning() const { return warning_; }
+  // The first WRITE of a peer that landed where this server allows none; empty
+  // if there was none.
+  const std::string& stray_write() const { return stray_write_; }
 
   // Formats the pool the first time, recovers it later. A pool that cannot be
   // opened or recovered is an error: the simulator never harms what was
@@ -104,6 +107,7 @@ class ServerNode final : public node::ControlLink {
   void TakeDirectives();
   int64_t Turn();
   void OnEffect();
+  void CheckLanding(const std::byte* address);
   void Die(bool power);
   void Bury();
 
@@ -119,6 +123,7 @@ class ServerNode final : public node::ControlLink {
   Pause last_pause_;
   std::vector<PowerLoss> power_losses_;
   std::string warning_;
+  std::string stray_write_;
   Incarnation incarnation_;
   int64_t turn_cost_ns_ = 1 * kMicrosecond;
 

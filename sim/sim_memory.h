@@ -73,6 +73,14 @@ class SimMemory final : public pmem::PersistenceDomain {
     crash_point_ = std::move(crash_point);
   }
 
+  // Called when bytes of a peer's WRITE land, with the address of the first.
+  void set_on_landing(std::function<void(const std::byte*)> on_landing) {
+    on_landing_ = std::move(on_landing);
+  }
+  void OnLanding(const std::byte* address) {
+    if (on_landing_) on_landing_(address);
+  }
+
   // Carries out a remote flush. Calls `done(true)` when the range is durable,
   // or `done(false)` if the process dies before.
   void Flush(const void* data, size_t length_bytes,
@@ -113,6 +121,7 @@ class SimMemory final : public pmem::PersistenceDomain {
   std::vector<Pending> pending_;
   std::vector<std::byte> pending_bytes_;
   std::function<void()> crash_point_;
+  std::function<void(const std::byte*)> on_landing_;
   // Makes the disk for the next process; none: there is no disk.
   std::function<std::unique_ptr<SimDisk>()> make_disk_;
   std::unique_ptr<SimDisk> disk_;  // null after a crash

@@ -494,8 +494,9 @@ void SimNetwork::Land(const HalfPtr& to, const std::shared_ptr<Region>& region,
 
 void SimNetwork::Store(const Half::Piece& piece) {
   if (!piece.region->registered) return;
-  std::memcpy(piece.region->base + piece.offset, piece.data.data(),
-              piece.data.size());
+  std::byte* const address = piece.region->base + piece.offset;
+  if (piece.region->memory != nullptr) piece.region->memory->OnLanding(address);
+  std::memcpy(address, piece.data.data(), piece.data.size());
 }
 
 // Lands what is due, and comes back for the rest.
