@@ -36,6 +36,7 @@ enum class PlantedBug : uint8_t {
   kMetadataWithoutRequest,  // metadata records without the request number
   kStoreAfterActivate,      // a configuration activated before it is stored
   kRevokeForgotten,         // fenced by epoch only: nobody is revoked
+  kExcludedNotRevoking,     // an excluded member that sealed revokes nobody
   kDamagedCounts,           // a damaged survivor counts for the cut
   kNoHistory,               // the cut is not read against the history
   kLearnerCounts,           // a learner counts for the cut
@@ -134,6 +135,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kMetadataWithoutRequest, "metadata-without-request"},
     {PlantedBug::kStoreAfterActivate, "store-after-activate"},
     {PlantedBug::kRevokeForgotten, "revoke-forgotten"},
+    {PlantedBug::kExcludedNotRevoking, "excluded-not-revoking"},
     {PlantedBug::kDamagedCounts, "damaged-counts"},
     {PlantedBug::kNoHistory, "no-history"},
     {PlantedBug::kLearnerCounts, "learner-counts"},

@@ -62,6 +62,7 @@ bool Replica::Seal() {
     news_.note = "a dead peer's writes are not fenced yet";
     return false;
   }
+  in_flight_.OnSealed(wanted_);
   if (BackupRole* backup = this->backup()) backup->AnnounceFinally();
   state_.TakeLanded();
   durable_.SaveWhole(state_);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "absl/algorithm/container.h"
+#include "common/planted_bug.h"
 #include "common/rare_branch.h"
 
 namespace whale::node {
@@ -81,6 +83,14 @@ void InFlight::OnRoleEnds(const Role* role) {
     if (!MayLandAt(member.member, member.incarnation, role)) continue;
     RareBranch<"stop: writes to a peer may still land">();
     undrained_.emplace(member.member, member.incarnation);
+  }
+}
+
+// A peer that reports a stop has drained only its writes to survivors.
+void InFlight::OnSealed(const proto::ShardDirective& wanted) {
+  if (absl::c_linear_search(wanted.members(), self_.value()) ||
+      Planted(PlantedBug::kExcludedNotRevoking)) {
+    peers_may_write_ = false;
   }
 }
 

@@ -45,8 +45,9 @@ class InFlight {
   void OnRoleEnds(const Role* role);
 
   // --- Writes of others, here ---
-  // All that could still write here have stopped or were revoked.
-  void OnSealed() { peers_may_write_ = false; }
+  // This server has sealed as `wanted` asks. If it is a survivor, no write can
+  // land here any more. An excluded server must still call Fence.
+  void OnSealed(const proto::ShardDirective& wanted);
   // Takes away the rights that peers may have from the last epoch. Returns
   // false if one is stuck in the middle of a write: try again.
   bool Fence();

@@ -39,7 +39,6 @@ bool Replica::Learn() {
 
 bool Replica::EndMembership() {
   if (!EndCopy()) return false;
-  if (phase_ == Phase::kSealed) in_flight_.OnSealed();
   if (wanted_epoch() > durable_.ended_epoch()) EndEpochs(wanted_epoch());
   if (phase_ == Phase::kStopping) FinishStop();
   // Writes that a former peer has in flight would land on what comes next.
