@@ -95,6 +95,7 @@ enum class PlantedBug : uint8_t {
   kMarkIgnored,         // old records of another shard in a slot count
   kOpenSlotIgnored,     // tombstones go though their puts were just copied
   kReadersIgnored,      // a slot is used again under a WRITE to a client
+  kResentCounted,       // the limit passes values that the chain sends again
   kMissingUncovered,    // a tombstone goes that hides a missing value
   kAbsentIsCleaned,     // a restart passes over an absent segment of the run
   kDeletesRefused,      // a full pool refuses deletes as it refuses puts
@@ -193,6 +194,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kMarkIgnored, "mark-ignored"},
     {PlantedBug::kOpenSlotIgnored, "open-slot-ignored"},
     {PlantedBug::kReadersIgnored, "readers-ignored"},
+    {PlantedBug::kResentCounted, "resent-counted"},
     {PlantedBug::kMissingUncovered, "missing-uncovered"},
     {PlantedBug::kAbsentIsCleaned, "absent-is-cleaned"},
     {PlantedBug::kDeletesRefused, "deletes-refused"},

@@ -239,6 +239,9 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
       state.log, state.history,
       [&](const metadata_mcast::Announced& record) {
         if (lags) GiveToDisk(record);
+        if (!record.by_value && record.lsn < ring_complete_at_) {
+          resent_end_ = record.lsn + logstore::RecordBytes(record.header);
+        }
         state.Learn(record.lsn, record.header, record.hash, record.by_value);
       },
       most, most_bytes);
@@ -331,11 +334,21 @@ void BackupRole::GiveToDisk(const metadata_mcast::Announced& record) {
   }
 }
 
+// The chain sends all values behind the first hole of an earlier epoch, also
+// those that are here. The cleaner must not reuse their room under such a
+// WRITE.
+Lsn BackupRole::DurableToTell() const {
+  const Lsn durable = parts_.state->backup_log.durable();
+  if (Planted(PlantedBug::kResentCounted)) return durable;
+  return std::min(durable, chain_sent_ < resent_end_ ? chain_sent_
+                                                     : announcer_.announced());
+}
+
 void BackupRole::TellProgress() {
   const replica::BackupLog& log = parts_.state->backup_log;
   replica::ProgressCell cell{};
   cell.announced = log.announced().value();
-  cell.durable = log.durable().value();
+  cell.durable = DurableToTell().value();
   cell.applied = parts_.state->Applied().value();
   cell.ring_released = announcer_.ReleaseRing(
       Planted(PlantedBug::kRingReleasedEarly) ? log.announced()
@@ -393,7 +406,8 @@ bool BackupRole::TurnIfDue() {
   TellProgress();
   if (log.hole_count() == 0) lag_since_ns_ = now_ns;
   const bool waits = busy || announcer_.behind() || progress_.in_flight() ||
-                     untold_ || log.hole_count() > 0;
+                     untold_ || log.hole_count() > 0 ||
+                     chain_sent_ < resent_end_;
   interval_ns_ = waits ? busy_ns_ : std::min(interval_ns_ * 2, most_idle_ns_);
   next_turn_ns_ = more || more_values || more_to_send
                       ? now_ns

@@ -99,6 +99,7 @@ class BackupRole final : public Role {
   bool ForwardSome();
   // REQUIRES: the disk lags, and the record is the last that was announced.
   void GiveToDisk(const metadata_mcast::Announced& record);
+  Lsn DurableToTell() const;
   void TellProgress();
   // Returns true if the disk has what a cell says that was not told yet.
   bool HasDurableProgress() const;
@@ -131,6 +132,9 @@ class BackupRole final : public Role {
   std::optional<Untold> untold_;
 
   Lsn chain_sent_;  // values below it came along the chain, by its last cell
+  // Behind the last record that was announced before this epoch, and that the
+  // chain brings in this one.
+  Lsn resent_end_;
   int64_t next_turn_ns_ = 0;
   int64_t interval_ns_;
   int64_t whole_turn_at_ns_ = 0;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "logstore/metadata_record.h"
+#include "logstore/missing.h"
 #include "node/grants.h"
 #include "node/roles/test_backup.h"
 
@@ -16,7 +17,9 @@ namespace {
 
 class BackupRoleTest : public BackupTest {
  protected:
-  BackupRoleTest() {
+  BackupRoleTest() { PrimaryIsReady(); }
+
+  void PrimaryIsReady() {
     constexpr wire::BufferGrant kCells{.length_bytes = 4096};
     ReceiveFromPrimary(wire::PrimaryReady{
         .header = {.type = wire::PeerMessageType::kPrimaryReady,
@@ -28,14 +31,25 @@ class BackupRoleTest : public BackupTest {
 
   // The primary delivers a record by metadata.
   void Deliver(std::string_view key, std::string_view value) {
-    const Lsn lsn = Append(key, value);
-    const logstore::ShardArea area = pool_.pool->Area(kShard);
-    const auto metadata =
-        logstore::MakeMetadataRecord(primary_log_.HeaderAt(lsn), HashKey(key));
-    std::memcpy(area.rings[0] + in_ring_ * sizeof(metadata), &metadata,
-                sizeof(metadata));
-    ++in_ring_;
+    StoreMetadata(Append(key, value));
     StoreDeliveryCell();
+  }
+  void StoreMetadata(Lsn lsn) {
+    const logstore::RecordHeader& header = primary_log_.HeaderAt(lsn);
+    const auto metadata =
+        logstore::MakeMetadataRecord(header, logstore::KeyHashOf(header));
+    std::memcpy(pool_.pool->Area(kShard).rings[0] + in_ring_ * sizeof(metadata),
+                &metadata, sizeof(metadata));
+    ++in_ring_;
+  }
+  // The predecessor sends the values below `end`, and its cell.
+  void Forward(Lsn end) {
+    const Lsn begin = state_.log.begin();
+    std::memcpy(state_.log.At(begin), primary_log_.At(begin), end - begin);
+    replica::StoreOwnCell(pool_.pool->Area(kShard).chain_cells,
+                          replica::ChainCell{.epoch = kEpoch.value(),
+                                             .sent_upto = end.value(),
+                                             .sequence = ++forwarded_});
   }
   // The primary delivers a record by value. The flush is still to come.
   Lsn DeliverByValue(std::string_view key, std::string_view value) {
@@ -70,6 +84,7 @@ class BackupRoleTest : public BackupTest {
 
   uint64_t in_ring_ = 0;
   uint64_t delivered_ = 0;
+  uint64_t forwarded_ = 0;
 };
 
 // Other shards and the cleaner need the slots.
@@ -129,6 +144,33 @@ TEST_F(BackupRoleTest, CleansNothingThatIsStillToBeAnnounced) {
   while (Turn()) {
   }
   EXPECT_EQ(state_.limit, next_segment);
+}
+
+// The predecessor sends all values behind the first hole, also those that the
+// backup has. The limit of cleaning must not pass a WRITE that is still to
+// come.
+TEST_F(BackupRoleTest, ValueThatTheChainSendsAgainCountsOnceItHasLanded) {
+  const Lsn hole = state_.log.begin();
+  Deliver("lacks", "value");
+  const Lsn present = DeliverByValue("has", "value");
+  ASSERT_TRUE(Turn());
+
+  BeginEpoch();
+  PrimaryIsReady();
+  in_ring_ = 0;  // all goes by metadata now
+  StoreMetadata(hole);
+  StoreMetadata(present);
+  StoreDeliveryCell();
+  Forward(present);
+  const auto first = Turn();
+  ASSERT_TRUE(first);
+  ASSERT_EQ(state_.backup_log.durable(), primary_log_.end());
+  EXPECT_EQ(first->durable, present.value());
+
+  Forward(primary_log_.end());
+  const auto second = Turn();
+  ASSERT_TRUE(second);
+  EXPECT_EQ(second->durable, primary_log_.end().value());
 }
 
 class LaggingDiskTest : public BackupRoleTest {
