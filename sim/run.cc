@@ -69,8 +69,8 @@ class Run {
   void FollowAdvice();
   bool FinishMoves();
   bool ZonesAreApart();
-  // Missing values come back, or are given up where their pool is lost.
   bool PowerMayTakeValues() const;
+  // Missing values come back, or are given up where they may be lost for good.
   bool FinishMissing();
   // The servers that hold the key.
   std::vector<uint32_t> HoldersOf(const std::string& key);
