@@ -60,13 +60,15 @@ class BackupRoleTest : public BackupTest {
     return lsn;
   }
   void StoreDeliveryCell(Lsn limit = Lsn()) {
-    replica::StoreOwnCell(
-        pool_.pool->Area(kShard).delivery_cells,
-        replica::DeliveryCell{.epoch = kEpoch.value(),
-                              .delivered = primary_log_.end().value(),
-                              .ring_position = in_ring_,
-                              .sequence = ++delivered_,
-                              .limit = limit.value()});
+    StoreDeliveryCellUpTo(primary_log_.end(), limit);
+  }
+  void StoreDeliveryCellUpTo(Lsn delivered, Lsn limit = Lsn()) {
+    replica::StoreOwnCell(pool_.pool->Area(kShard).delivery_cells,
+                          replica::DeliveryCell{.epoch = kEpoch.value(),
+                                                .delivered = delivered.value(),
+                                                .ring_position = in_ring_,
+                                                .sequence = ++delivered_,
+                                                .limit = limit.value()});
   }
 
   // Returns what a turn tells the primary; none if it tells nothing.
@@ -168,6 +170,30 @@ TEST_F(BackupRoleTest, ValueThatTheChainSendsAgainCountsOnceItHasLanded) {
   EXPECT_EQ(first->durable, present.value());
 
   Forward(primary_log_.end());
+  const auto second = Turn();
+  ASSERT_TRUE(second);
+  EXPECT_EQ(second->durable, primary_log_.end().value());
+}
+
+// Until then, the backup does not know whether the value will be sent again.
+TEST_F(BackupRoleTest, ValueOfAnEarlierEpochCountsOnceItIsAnnouncedAgain) {
+  const Lsn hole = state_.log.begin();
+  Deliver("lacks", "value");
+  const Lsn present = DeliverByValue("has", "value");
+  ASSERT_TRUE(Turn());
+
+  BeginEpoch();
+  PrimaryIsReady();
+  in_ring_ = 0;
+  StoreMetadata(hole);
+  StoreDeliveryCellUpTo(present);
+  Forward(present);
+  const auto first = Turn();
+  ASSERT_TRUE(first);
+  ASSERT_EQ(state_.backup_log.durable(), primary_log_.end());
+  EXPECT_EQ(first->durable, present.value());
+
+  StoreDeliveryCell();  // the second record, by value
   const auto second = Turn();
   ASSERT_TRUE(second);
   EXPECT_EQ(second->durable, primary_log_.end().value());
