@@ -87,7 +87,8 @@ enum class PlantedBug : uint8_t {
   kAnswerOfNow,        // an update is answered with what its key has now
   kAnswersForgotten,   // answers go with the records that had them
   kOwnDiskIgnored,     // the primary does not wait for its own disk
-  kFlushBeforeDisk,    // a flush is answered before the disk has the bytes
+  kMetadataBeforeDisk,  // metadata is sent before the disk has the value
+  kFlushBeforeDisk,     // a flush is answered before the disk has the bytes
   kProgressBeforeDisk,  // a backup tells of values that its disk lacks
   kReportBeforeDisk,    // a server reports an epoch's end that its disk lacks
   kVersionIgnored,      // new messages are sent before all servers know them
@@ -186,6 +187,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kAnswerOfNow, "answer-of-now"},
     {PlantedBug::kAnswersForgotten, "answers-forgotten"},
     {PlantedBug::kOwnDiskIgnored, "own-disk-ignored"},
+    {PlantedBug::kMetadataBeforeDisk, "metadata-before-disk"},
     {PlantedBug::kFlushBeforeDisk, "flush-before-disk"},
     {PlantedBug::kProgressBeforeDisk, "progress-before-disk"},
     {PlantedBug::kReportBeforeDisk, "report-before-disk"},

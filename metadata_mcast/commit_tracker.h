@@ -26,6 +26,7 @@ class CommitTracker {
 
   // The primary's own log is durable below `lsn`. Smaller than before: ignored.
   void OnOwnDurable(Lsn lsn);
+  Lsn own_durable() const { return own_durable_; }
   // DeliverySender::acked() of this backup has reached `lsn`.
   // REQUIRES: backup < backups.
   void OnAcked(size_t backup, Lsn lsn);

@@ -164,6 +164,10 @@ bool DeliverySender::PlanValue(const logstore::Log& log, Lsn lsn,
 
 bool DeliverySender::PlanMetadata(const logstore::Log& log, Lsn lsn,
                                   const RecordHeader& header, Batch& batch) {
+  if (lsn >= metadata_held_from_ && !Planted(PlantedBug::kMetadataBeforeDisk)) {
+    RareBranch<"deliver: metadata waits for the disk">();
+    return false;
+  }
   if (ring_position_ - ring_released_ == config_.ring_slots) {
     RareBranch<"deliver: ring is full">();
     blocked_on_ring_ = true;

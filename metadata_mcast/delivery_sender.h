@@ -66,6 +66,9 @@ class DeliverySender {
   void ForgetSegmentsBelow(uint64_t number) { segments_.ForgetBelow(number); }
   // Travels in every cell from now on.
   void set_limit(Lsn limit) { limit_ = limit; }
+  // Records from `lsn` on wait if they go by metadata. The primary's disk lacks
+  // their values, so a loss of power would leave holes that nobody can fill.
+  void HoldMetadataFrom(Lsn lsn) { metadata_held_from_ = lsn; }
   // The primary enters a segment only when every backup has granted it.
   bool HasSegment(uint64_t number) const { return segments_.Has(number); }
 
@@ -152,6 +155,7 @@ class DeliverySender {
   Lsn acked_;
   Lsn sent_committed_;
   Lsn last_metadata_end_;
+  Lsn metadata_held_from_{UINT64_MAX};
   uint64_t ring_position_ = 0;
   uint64_t ring_released_ = 0;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO

@@ -251,6 +251,19 @@ TEST_F(DeliverySenderTest, AFullRingHoldsUpWhatFollows) {
   EXPECT_FALSE(sender.blocked_on_ring());
 }
 
+TEST_F(DeliverySenderTest, MetadataWaitsForTheDiskAndValuesDoNot) {
+  DeliverySender sender = MakeSender(Config());
+  sender.HoldMetadataFrom(AppendSmall());
+  const Lsn first = AppendLarge();
+  const Lsn second = AppendLarge();
+  Plan(sender);
+  EXPECT_EQ(sender.posted(), first);
+  EXPECT_EQ(Plan(sender).size(), 0u);
+  sender.HoldMetadataFrom(second);
+  Plan(sender);
+  EXPECT_EQ(sender.posted(), second);
+}
+
 TEST_F(DeliverySenderTest, ARingThatWrapsIsTwoWrites) {
   DeliverySender sender = MakeSender(Config());
   for (uint32_t i = 0; i < backup_.ring_slots() - 1; ++i) AppendLarge();

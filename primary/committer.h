@@ -68,6 +68,8 @@ class Committer {
   }
 
   Lsn committed() const { return commit_.committed(); }
+  // The primary's own part of a commit is done below it.
+  Lsn own_durable() const { return commit_.own_durable(); }
   Lsn replicated() const { return replicated_.replicated(); }
   const chain::ReplicatedTracker& progress() const { return replicated_; }
   // Somebody waits for more than commit: backups should be woken.

@@ -16,6 +16,12 @@ namespace {
 constexpr uint64_t kValueBytes = 30 << 10;
 constexpr uint64_t kMostSeeds = 200;
 
+std::vector<std::string> EightKeys() {
+  std::vector<std::string> keys;
+  for (int i = 0; i < 8; ++i) keys.push_back("key" + std::to_string(i));
+  return keys;
+}
+
 class HolesTest : public ClusterTest {
  protected:
   explicit HolesTest(uint64_t lifetime_ms = 0) : lifetime_ms_(lifetime_ms) {
@@ -36,12 +42,6 @@ class HolesTest : public ClusterTest {
     setup.network.slow_land_chance = 0.3;
     setup.network.slow_land_delay_ns = 5 * kMillisecond;
     return setup;
-  }
-
-  static std::vector<std::string> EightKeys() {
-    std::vector<std::string> keys;
-    for (int i = 0; i < 8; ++i) keys.push_back("key" + std::to_string(i));
-    return keys;
   }
 
   // The primary dies when puts of `keys` are acknowledged. True: nobody else
@@ -307,6 +307,56 @@ TEST_F(HolesTest, NothingIsGivenUpThatIsNotMissing) {
   EXPECT_EQ(Missing().values(), 1u);
   EXPECT_EQ(Missing().lost_values(), 0u);
 }
+
+// Primary and mirrors lose power while puts are in flight. The chain backups go
+// on without them, and must not know of a value that no disk has.
+class PowerLossTest : public ClusterTest,
+                      public ::testing::WithParamInterface<uint32_t> {};
+
+TEST_P(PowerLossTest, KeysAreReadableOnceAllPoolsAreBack) {
+  ClusterSetup setup;
+  setup.shards = 1;
+  setup.mirrors = GetParam();
+  setup.min_replicas = 1;
+  setup.lease_us = 300'000;
+  setup.network.slow_land_chance = 0.3;
+  setup.network.slow_land_delay_ns = 5 * kMillisecond;
+  setup.survives = pmem::Survives::kPower;
+  setup.disk_write_ns = 5 * kMillisecond;
+  const std::string value(kValueBytes, 'n');
+  int missing = 0;
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    SCOPED_TRACE(seed);
+    Form(seed, setup);
+    Run(kSecond);
+    PutAll(EightKeys(), "old");
+    const auto members = cluster_->coordinator().map()->shards(0).members();
+    for (const std::string& key : EightKeys()) {
+      client_->Submit({.type = OperationType::kPut,
+                       .key = key,
+                       .value = value,
+                       .timeout_ns = 100 * kMillisecond},
+                      [](const client::OperationResult&) {});
+      Run(world_->Between(0, setup.disk_write_ns));
+    }
+    for (uint32_t m = 0; m <= setup.mirrors; ++m) {
+      cluster_->CrashServer(members.at(m) - 1, /*power=*/true);
+    }
+    Run(2 * kSecond);
+    missing += cluster_->store().lacks_values();
+    for (uint32_t m = 0; m <= setup.mirrors; ++m) {
+      cluster_->StartServer(members.at(m) - 1);
+    }
+    Run(3 * kSecond);
+    for (const std::string& key : EightKeys()) {
+      const std::string read = Get(key).value_or("unavailable");
+      ASSERT_TRUE(read == "old" || read == value) << key << ": " << read;
+    }
+  }
+  EXPECT_GT(missing, 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(Mirrors, PowerLossTest, ::testing::Values(0, 1));
 
 class ExpiringHolesTest : public HolesTest {
  protected:

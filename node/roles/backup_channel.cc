@@ -85,8 +85,9 @@ void BackupChannel::OnSegmentGrants(
 
 // ------------------------------------------------------------------ delivery
 
-bool BackupChannel::Deliver(Lsn end) {
+bool BackupChannel::Deliver(Lsn end, Lsn own_durable) {
   if (sender_->posted() >= end) return false;
+  sender_->HoldMetadataFrom(own_durable);
   const StageTimer timer(&parts_.runtime->stages, Stage::kPost);
   const bool posted =
       link_.Post([&](fabric::WorkRequest* out, size_t capacity) {

@@ -51,7 +51,8 @@ class BackupChannel {
 
   // --- Delivery. REQUIRES: is_ready() ---
   // Posts a batch of the records below `end`. Returns true if there was one.
-  bool Deliver(Lsn end);
+  // Metadata is sent only of records below `own_durable`.
+  bool Deliver(Lsn end, Lsn own_durable);
   // Sends the commit watermark alone, if no delivery has carried it.
   void TellCommitted();
   // Returns true if the commit watermark has not been sent and could be.

@@ -286,7 +286,7 @@ bool PrimaryRole::PersistOwn() {
   return true;
 }
 
-// Backups persist at the same time as this server's disk.
+// Backups persist values at the same time as this server's disk.
 void PrimaryRole::TakeDurable() {
   if (persisting_.empty()) return;
   const pmem::Ticket durable = parts_.state->pool->domain().durable();
@@ -300,7 +300,7 @@ bool PrimaryRole::Deliver() {
   bool posted = false;
   for (BackupChannel& backup : backups_) {
     if (!backup.is_ready()) continue;
-    if (backup.Deliver(sendable_)) {
+    if (backup.Deliver(sendable_, writes_.committer().own_durable())) {
       last_delivery_ns_ = parts_.runtime->now_ns;
       posted = true;
     } else if (parts_.runtime->now_ns - last_delivery_ns_ >= idle_commit_ns_) {

@@ -101,7 +101,7 @@ class PrimaryRole final : public Role {
   // A commit watermark that no delivery carries is sent after this long.
   const int64_t idle_commit_ns_;
   // The log below it is whole. It is on its way to be durable here, and may be
-  // sent to others.
+  // sent to others by value.
   Lsn sendable_;
   // Parts of the log that the disk has not confirmed yet, if there is a disk.
   struct Persisting {
