@@ -148,55 +148,52 @@ TEST_F(BackupRoleTest, CleansNothingThatIsStillToBeAnnounced) {
   EXPECT_EQ(state_.limit, next_segment);
 }
 
+// A new epoch begins at a backup that lacks one value and has the next. The
+// primary has delivered the first record again.
+class ResendTest : public BackupRoleTest {
+ protected:
+  ResendTest() {
+    const Lsn hole = state_.log.begin();
+    Deliver("lacks", "value");
+    present_ = DeliverByValue("has", "value");
+    EXPECT_TRUE(Turn());
+    BeginEpoch();
+    PrimaryIsReady();
+    in_ring_ = 0;
+    StoreMetadata(hole);
+    StoreDeliveryCellUpTo(present_);
+  }
+
+  // Returns the durable watermark that a turn tells; 0 if it tells nothing.
+  Lsn ToldDurable() {
+    return Lsn(Turn().value_or(replica::ProgressCell{}).durable);
+  }
+
+  Lsn present_;
+};
+
 // The predecessor sends all values behind the first hole, also those that the
 // backup has. The limit of cleaning must not pass a WRITE that is still to
 // come.
-TEST_F(BackupRoleTest, ValueThatTheChainSendsAgainCountsOnceItHasLanded) {
-  const Lsn hole = state_.log.begin();
-  Deliver("lacks", "value");
-  const Lsn present = DeliverByValue("has", "value");
-  ASSERT_TRUE(Turn());
-
-  BeginEpoch();
-  PrimaryIsReady();
-  in_ring_ = 0;  // all goes by metadata now
-  StoreMetadata(hole);
-  StoreMetadata(present);
+TEST_F(ResendTest, ValueThatTheChainSendsAgainCountsOnceItHasLanded) {
+  StoreMetadata(present_);
   StoreDeliveryCell();
-  Forward(present);
-  const auto first = Turn();
-  ASSERT_TRUE(first);
+  Forward(present_);
+  EXPECT_EQ(ToldDurable(), present_);
   ASSERT_EQ(state_.backup_log.durable(), primary_log_.end());
-  EXPECT_EQ(first->durable, present.value());
 
   Forward(primary_log_.end());
-  const auto second = Turn();
-  ASSERT_TRUE(second);
-  EXPECT_EQ(second->durable, primary_log_.end().value());
+  EXPECT_EQ(ToldDurable(), primary_log_.end());
 }
 
 // Until then, the backup does not know whether the value will be sent again.
-TEST_F(BackupRoleTest, ValueOfAnEarlierEpochCountsOnceItIsAnnouncedAgain) {
-  const Lsn hole = state_.log.begin();
-  Deliver("lacks", "value");
-  const Lsn present = DeliverByValue("has", "value");
-  ASSERT_TRUE(Turn());
-
-  BeginEpoch();
-  PrimaryIsReady();
-  in_ring_ = 0;
-  StoreMetadata(hole);
-  StoreDeliveryCellUpTo(present);
-  Forward(present);
-  const auto first = Turn();
-  ASSERT_TRUE(first);
+TEST_F(ResendTest, ValueOfAnEarlierEpochCountsOnceItIsAnnouncedAgain) {
+  Forward(present_);
+  EXPECT_EQ(ToldDurable(), present_);
   ASSERT_EQ(state_.backup_log.durable(), primary_log_.end());
-  EXPECT_EQ(first->durable, present.value());
 
   StoreDeliveryCell();  // the second record, by value
-  const auto second = Turn();
-  ASSERT_TRUE(second);
-  EXPECT_EQ(second->durable, primary_log_.end().value());
+  EXPECT_EQ(ToldDurable(), primary_log_.end());
 }
 
 class LaggingDiskTest : public BackupRoleTest {
