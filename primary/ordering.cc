@@ -206,6 +206,7 @@ bool Ordering::AnswerKnown(const Write& write) {
     case SessionTable::Answer::kDuplicate:
       RareBranch<"order: request is known">();
       if (Planted(PlantedBug::kRetryRunsAgain)) return false;
+      effects_->OnRetry();
       break;
   }
   // That it took effect is known, its value is not.

@@ -40,6 +40,8 @@ class OrderingEffects {
   virtual bool OthersMayLack(Lsn lsn) const = 0;
   // The cluster's time by this server's clock; 0 while no write is taken.
   virtual uint64_t NowMs() const = 0;
+  // A request came again, and was recognised. For metrics.
+  virtual void OnRetry() {}
 };
 
 struct OrderingOptions {

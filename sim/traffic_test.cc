@@ -95,6 +95,23 @@ TEST_F(TrafficTest, PrimarySendsALargeValueOnceOrToEachMirror) {
   }
 }
 
+TEST_F(TrafficTest, CountersSayHowValuesTravelled) {
+  Form(/*mirrors=*/1);
+  const auto members = cluster_->coordinator().map()->shards(0).members();
+  const auto& primary = cluster_->server(members[0] - 1).server()->counters();
+  const auto& mirror = cluster_->server(members[1] - 1).server()->counters();
+  EXPECT_NEAR(primary.delivered_bytes, kValueBytes, 1024);
+  EXPECT_EQ(primary.delivered_metadata, 1u);
+  EXPECT_EQ(primary.chain_bytes, 0u);
+  EXPECT_NEAR(mirror.chain_bytes, kValueBytes, 1024);
+  EXPECT_EQ(primary.duplicates, 0u);
+
+  // The put cannot commit in this epoch, so the client sends it again.
+  cluster_->CrashServer(members[2] - 1, /*power=*/false);
+  Put(1, 100);
+  EXPECT_GT(primary.duplicates, 0u);
+}
+
 // Where messages cost much, the next put tells backups that the last one is
 // committed.
 TEST_F(TrafficTest, CommitsTravelWithTheNextPutWhereMessagesCostMuch) {

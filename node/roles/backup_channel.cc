@@ -89,14 +89,21 @@ bool BackupChannel::Deliver(Lsn end, Lsn own_durable) {
   if (sender_->posted() >= end) return false;
   sender_->HoldMetadataFrom(own_durable);
   const StageTimer timer(&parts_.runtime->stages, Stage::kPost);
+  const auto before = sender_->counters();
   const bool posted =
       link_.Post([&](fabric::WorkRequest* out, size_t capacity) {
         return sender_->Plan(parts_.state->log, end, parts_.state->committed,
                              out, capacity, parts_.landing->staging(index_),
                              Cookie().Encode());
       });
-  if (posted) TimeDelivery();
-  return posted;
+  if (!posted) return false;
+  Counters& counters = parts_.runtime->counters;
+  const auto& after = sender_->counters();
+  counters.delivered_bytes += after.by_value_bytes - before.by_value_bytes;
+  counters.delivered_metadata +=
+      after.metadata_records - before.metadata_records;
+  TimeDelivery();
+  return true;
 }
 
 // Times the batch just posted, if it is sampled and no other is being timed.

@@ -54,7 +54,11 @@ bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie) {
   if (!forwarder_ || forwarder_->sent() >= end) return false;
   const StageTimer timer(&runtime_->stages, Stage::kForward);
   return link_.Post([&](fabric::WorkRequest* out, size_t capacity) {
-    return forwarder_->Plan(*log_, end, out, capacity, cookie.Encode(), wake);
+    const uint64_t before = sent_bytes();
+    const size_t count =
+        forwarder_->Plan(*log_, end, out, capacity, cookie.Encode(), wake);
+    runtime_->counters.chain_bytes += sent_bytes() - before;
+    return count;
   });
 }
 

@@ -60,6 +60,7 @@ class PrimaryWrites final : private primary::OrderingEffects,
   uint32_t CopiesOf(Lsn lsn) const;
 
   // primary::OrderingEffects
+  void OnRetry() override { ++parts_.runtime->counters.duplicates; }
   void Refuse(const primary::Write& write, wire::Result result,
               wire::Reason reason) override;
   bool OthersMayLack(Lsn lsn) const override;
