@@ -6,6 +6,7 @@ whale_library(whale_control_rpc
           local_user.cc security.cc setup_exchange.cc
   DEPS whale_fabric_verbs whale_proto_grpc whale_common OpenSSL::Crypto Threads::Threads)
 
-whale_test(control_rpc_tests SOURCES local_user_test.cc security_test.cc DEPS whale_control_rpc)
+whale_test(control_rpc_tests SOURCES credentials_test.cc local_user_test.cc security_test.cc
+  DEPS whale_control_rpc)
 whale_test(setup_exchange_test SOURCES setup_exchange_test.cc
   DEPS whale_control_rpc LABEL process)

@@ -25,6 +25,14 @@ namespace {
 constexpr char kHeader[] = "authorization";
 constexpr std::string_view kBearer = "Bearer ";
 
+// By default OpenSSL frees the state of all threads in exit(). gRPC does not
+// join all its threads, and a thread that ends at that moment frees its state
+// a second time (https://github.com/grpc/grpc/issues/38539). Only the first
+// use of OpenSSL in a process can turn the clean-up off, so this runs before
+// main().
+[[maybe_unused]] const int kKeepOpenSslAtExit =
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+
 // Takes as long wherever they differ, so that nobody finds a token letter by
 // letter.
 bool SameToken(std::string_view a, std::string_view b) {
