@@ -288,5 +288,49 @@ TEST_F(ChangeTest, RecordsOfAnOldCutStayOutAfterManyChanges) {
   }
 }
 
+// The learner cannot end while its READ is in flight, so it is still there when
+// the server must copy again.
+TEST_F(ChangeTest, MoveEndsThatWasCanceledAndOrderedAgainDuringARead) {
+  constexpr uint32_t kTarget = 3;
+  ClusterSetup setup;
+  setup.shards = 1;
+  setup.replicas = 2;
+  setup.segment_slots = 64;
+  const std::string value(8 << 10, 'v');
+  const auto place_second_replica_on = [this](uint32_t server) {
+    return cluster_->coordinator().Ask([server](proto::StoredState* state) {
+      state->mutable_shards(0)->set_placed(1, server);
+      return absl::StatusOr<std::string>("");
+    });
+  };
+  for (uint64_t seed = 1; seed <= 5; ++seed) {
+    Form(seed, setup);
+    // With a short log, the server would join before it has copied anything.
+    for (int i = 0; i < 500; ++i) {
+      ASSERT_TRUE(Put("key" + std::to_string(i), value).ok());
+    }
+    Operator an_operator(cluster_.get(), seed);
+    an_operator.AddSpareServers();
+    Run(kSecond);
+    cluster_->StartServer(kTarget - 1);
+    Run(kSecond);
+    ASSERT_TRUE(place_second_replica_on(kTarget));
+    const int64_t end_ns = world_->now_ns() + 5 * kSecond;
+    while (cluster_->server(kTarget - 1).server()->counters().copied_bytes ==
+           0) {
+      ASSERT_TRUE(world_->RunOne(end_ns));
+    }
+    network().CutLink(kTarget, 1);
+    ASSERT_TRUE(place_second_replica_on(2));
+    Run(10 * kMillisecond);
+    ASSERT_TRUE(place_second_replica_on(kTarget));
+    Run(10 * kMillisecond);
+    network().HealAllLinks();
+    Run(5 * kSecond);
+    ASSERT_TRUE(an_operator.Done()) << "seed " << seed;
+    EXPECT_EQ(Get("key0", kTarget).value(), value);
+  }
+}
+
 }  // namespace
 }  // namespace whale::sim::change_test

@@ -33,6 +33,7 @@ class LearnerRole final : public Role {
   LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch);
 
   ServerId source() const { return source_; }
+  bool is_stopped() const { return stopped_; }
   // Returns true if nothing can land in the log any more. REQUIRES: Stop was
   // called.
   bool is_idle() const { return !reading_ && settled_.idle(); }

@@ -23,7 +23,10 @@ bool Replica::Learn() {
   const LearnerRole* learner = this->learner();
   if (learner != nullptr && learner->epoch() == wanted_epoch() &&
       learner->source() == source) {
-    return RestartCopy();
+    if (!learner->is_stopped()) return RestartCopy();
+    // An earlier directive ended the copy while a READ was in flight. A stopped
+    // role never resumes, so a new one takes its place.
+    RareBranch<"learn: is wanted again while the copy ends">();
   }
   if (!EndMembership()) return false;
   if (MustKeepLog()) {
