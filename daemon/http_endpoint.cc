@@ -1,7 +1,10 @@
 #include "daemon/http_endpoint.h"
 
 #include <microhttpd.h>
+#include <poll.h>
+#include <sys/eventfd.h>
 
+#include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,8 +15,6 @@
 namespace whale::daemon {
 namespace {
 
-// Further connections wait until one of these ends.
-constexpr unsigned kHttpConnections = 512;
 constexpr unsigned kSilentSeconds = 5;
 // For the headers of a request, and for an answer on its way.
 constexpr size_t kConnectionBytes = 16 * kKiB;
@@ -59,7 +60,27 @@ MHD_Result OnRequest(void* endpoint, MHD_Connection* connection,
   return queued;
 }
 
+unsigned ConnectionsOf(MHD_Daemon* daemon) {
+  return MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)
+      ->num_connections;
+}
+
+// Lets the library work once. Returns the milliseconds until it must work again
+// without an event, or -1 for never.
+int RunOnce(MHD_Daemon* daemon) {
+  const unsigned before = ConnectionsOf(daemon);
+  MHD_run(daemon);
+  // A full daemon watches its listener again only in the run after a close.
+  if (ConnectionsOf(daemon) < before) return 0;
+  MHD_UNSIGNED_LONG_LONG wait_ms = 0;
+  if (MHD_get_timeout(daemon, &wait_ms) == MHD_NO) return -1;
+  return static_cast<int>(wait_ms);
+}
+
 }  // namespace
+
+HttpEndpoint::HttpEndpoint(std::map<std::string, HttpHandler> handlers)
+    : handlers_(std::move(handlers)), stop_(eventfd(0, EFD_CLOEXEC)) {}
 
 absl::StatusOr<std::unique_ptr<HttpEndpoint>> HttpEndpoint::Start(
     const HostPort& address, std::map<std::string, HttpHandler> handlers) {
@@ -69,25 +90,40 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> HttpEndpoint::Start(
 
 absl::StatusOr<std::unique_ptr<HttpEndpoint>> HttpEndpoint::StartOn(
     FileDescriptor listener, const std::string& address,
-    std::map<std::string, HttpHandler> handlers) {
+    std::map<std::string, HttpHandler> handlers, unsigned max_connections) {
   auto endpoint =
       std::unique_ptr<HttpEndpoint>(new HttpEndpoint(std::move(handlers)));
-  endpoint->daemon_ = MHD_start_daemon(
-      MHD_USE_AUTO_INTERNAL_THREAD, 0, nullptr, nullptr, &OnRequest,
-      endpoint.get(), MHD_OPTION_LISTEN_SOCKET, listener.get(),
-      MHD_OPTION_CONNECTION_LIMIT, kHttpConnections,
-      MHD_OPTION_CONNECTION_TIMEOUT, kSilentSeconds,
-      MHD_OPTION_CONNECTION_MEMORY_LIMIT, kConnectionBytes, MHD_OPTION_END);
+  if (endpoint->stop_.valid()) {
+    endpoint->daemon_ = MHD_start_daemon(
+        MHD_USE_EPOLL, 0, nullptr, nullptr, &OnRequest, endpoint.get(),
+        MHD_OPTION_LISTEN_SOCKET, listener.get(), MHD_OPTION_CONNECTION_LIMIT,
+        max_connections, MHD_OPTION_CONNECTION_TIMEOUT, kSilentSeconds,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, kConnectionBytes, MHD_OPTION_END);
+  }
   if (endpoint->daemon_ == nullptr) {
-    return absl::ResourceExhaustedError(absl::StrCat(
-        "cannot serve HTTP on ", address, ": out of threads or files"));
+    return absl::ResourceExhaustedError(
+        absl::StrCat("cannot serve HTTP on ", address, ": out of files"));
   }
   listener.Release();  // the daemon closes it
+  endpoint->thread_ = std::thread(&HttpEndpoint::Serve, endpoint.get());
   return endpoint;
 }
 
 HttpEndpoint::~HttpEndpoint() {
-  if (daemon_ != nullptr) MHD_stop_daemon(daemon_);
+  if (daemon_ == nullptr) return;
+  eventfd_write(stop_.get(), 1);
+  thread_.join();
+  MHD_stop_daemon(daemon_);
+}
+
+void HttpEndpoint::Serve() {
+  const int events =
+      MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+  std::array<pollfd, 2> watched{
+      {{stop_.get(), POLLIN, 0}, {events, POLLIN, 0}}};
+  while (watched[0].revents == 0) {
+    poll(watched.data(), watched.size(), RunOnce(daemon_));
+  }
 }
 
 HttpResponse HttpEndpoint::Answer(std::string_view method,

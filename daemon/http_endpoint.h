@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "absl/status/statusor.h"
 #include "common/address.h"
@@ -30,13 +31,17 @@ using HttpHandler = std::function<HttpResponse()>;
 
 class HttpEndpoint {
  public:
+  // Further connections wait until one of these ends.
+  static constexpr unsigned kMaxConnections = 512;
+
   // Serves each path by its handler. Errors: as ListenOn.
   static absl::StatusOr<std::unique_ptr<HttpEndpoint>> Start(
       const HostPort& address, std::map<std::string, HttpHandler> handlers);
   // Serves them on a socket that listens. `address`: for messages.
   static absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartOn(
       FileDescriptor listener, const std::string& address,
-      std::map<std::string, HttpHandler> handlers);
+      std::map<std::string, HttpHandler> handlers,
+      unsigned max_connections = kMaxConnections);
   // Waits for a handler that is running.
   ~HttpEndpoint();
 
@@ -44,11 +49,17 @@ class HttpEndpoint {
   HttpResponse Answer(std::string_view method, const std::string& path) const;
 
  private:
-  explicit HttpEndpoint(std::map<std::string, HttpHandler> handlers)
-      : handlers_(std::move(handlers)) {}
+  explicit HttpEndpoint(std::map<std::string, HttpHandler> handlers);
+
+  // Runs the library until `stop_` is readable.
+  void Serve();
 
   const std::map<std::string, HttpHandler> handlers_;
+  const FileDescriptor stop_;  // eventfd
   MHD_Daemon* daemon_ = nullptr;
+  // Replaces the library's own thread. libmicrohttpd 0.9.75 crashes if it
+  // refuses a request during MHD_stop_daemon, so this thread ends first.
+  std::thread thread_;
 };
 
 }  // namespace whale::daemon

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "common/socket_address.h"
 #include "daemon/http_endpoint.h"
 
 namespace whale::daemon::net_test {
@@ -33,7 +34,9 @@ uint16_t FreePort() {
 
 class HttpTest : public testing::Test {
  protected:
-  HttpTest() : port_(FreePort()) {
+  HttpTest() { Start(); }
+  void Start() {
+    port_ = FreePort();
     auto endpoint = HttpEndpoint::Start(
         {"127.0.0.1", port_},
         {{"/readyz",
@@ -56,7 +59,7 @@ class HttpTest : public testing::Test {
     return fd;
   }
 
-  uint16_t port_;
+  uint16_t port_ = 0;
   std::unique_ptr<HttpEndpoint> endpoint_;
 };
 
@@ -91,6 +94,16 @@ TEST_F(HttpTest, SilentConnectionsHoldNobodyUp) {
   for (const int fd : silent) close(fd);
 }
 
+TEST_F(HttpTest, AcceptsAgainAfterItWasFull) {
+  port_ = FreePort();
+  endpoint_ = *HttpEndpoint::StartOn(*ListenOn({"127.0.0.1", port_}), "", {},
+                                     /*max_connections=*/1);
+  for (int i = 0; i < 20; ++i) {
+    const auto answer = Get("/");
+    ASSERT_TRUE(answer.ok()) << answer.status();
+  }
+}
+
 TEST_F(HttpTest, RequestsInPiecesAndWithArgumentsAreAnswered) {
   const int fd = Connect();
   for (const std::string piece :
@@ -120,6 +133,20 @@ TEST_F(HttpTest, GarbageIsSurvived) {
   send(fd, garbage.data(), garbage.size(), MSG_NOSIGNAL);
   close(fd);
   EXPECT_EQ(Get("/metrics")->status, 200);
+}
+
+TEST_F(HttpTest, StopsWhileItRefusesRequests) {
+  constexpr std::string_view kBadVersion = "GET / HTTP/9.9\r\n\r\n";
+  for (int round = 0; round < 50; ++round) {
+    std::vector<FileDescriptor> clients;
+    for (int i = 0; i < 50; ++i) clients.emplace_back(Connect());
+    ASSERT_EQ(Get("/metrics")->status, 200);  // all clients are accepted
+    for (const FileDescriptor& client : clients) {
+      send(client.get(), kBadVersion.data(), kBadVersion.size(), MSG_NOSIGNAL);
+    }
+    endpoint_.reset();
+    Start();
+  }
 }
 
 TEST(HttpGet, NobodyThereIsUnavailable) {
