@@ -50,6 +50,23 @@ for signal in HUP QUIT; do
   stop_by "$signal"
 done
 
+# A server that crashes during the stop is an error. The signal stays pending
+# while the server is paused.
+ulimit -c 0
+start_cluster "$port" --ready-file "$work/ready" || cat "$work/dev.log"
+until [[ -e $work/ready ]]; do sleep 0.05; done
+server=$(pgrep -P "$dev_pid" -f 'serve --id 2 ')
+kill -STOP "$server"
+while grep -q '^State:.[^T]' /proc/"$server"/task/*/status; do sleep 0.05; done
+kill -ABRT "$server"
+kill -INT "$dev_pid"
+until grep -q 'stopping' "$work/dev.log"; do sleep 0.05; done
+kill -CONT "$server"
+stop_cluster
+expect "a crash during the stop is an error" 0 '' test $? -eq 2
+expect "the error names the server" 0 'server 2 failed while it stopped .signal 6' \
+  cat "$work/dev.log"
+
 # What was started by nohup outlives its terminal.
 trap '' HUP
 start_cluster "$port" || cat "$work/dev.log"

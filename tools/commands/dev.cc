@@ -112,8 +112,7 @@ absl::Status RunDevCluster(const DevFlags& flags) {
     WHALE_RETURN_IF_ERROR(cluster->Tend());
   }
   Say("whale: stopping");
-  cluster->Stop();
-  return absl::OkStatus();
+  return cluster->Stop();
 }
 
 int RunDev(const DevFlags& flags) {

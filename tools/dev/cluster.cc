@@ -75,7 +75,7 @@ DevCluster::DevCluster(const DevOptions& options, Report report)
   }
 }
 
-DevCluster::~DevCluster() { Stop(); }
+DevCluster::~DevCluster() { Stop().IgnoreError(); }
 
 std::string DevCluster::coordinator() const {
   return absl::StrCat(kHost, ":", options_.port);
@@ -366,7 +366,32 @@ absl::Status DevCluster::OnEnd(Member* member) {
   return absl::OkStatus();
 }
 
-void DevCluster::Stop() {
+absl::Status DevCluster::AwaitStop(Member* member, absl::Time deadline) {
+  ChildProcess& process = *member->process;
+  if (!process.WaitFor(
+          std::max(deadline - absl::Now(), absl::ZeroDuration()))) {
+    process.Signal(SIGKILL);
+    process.WaitFor(absl::Seconds(5));
+    return absl::InternalError(
+        absl::StrCat(member->name, " did not stop within ",
+                     absl::FormatDuration(kStopTimeout),
+                     " and was killed: ", LastWords(*member)));
+  }
+  const bool reported =
+      member->stopped || member->restart_at != absl::InfiniteFuture();
+  // SIGKILL is another program's doing. SIGTERM kills a process that has only
+  // just started.
+  const int code = process.exit_code();
+  if (reported || code == 0 || code == 128 + SIGKILL || code == 128 + SIGTERM) {
+    return absl::OkStatus();
+  }
+  return absl::InternalError(
+      absl::StrCat(member->name, " failed while it stopped (",
+                   process.HowItEnded(), "): ", LastWords(*member)));
+}
+
+absl::Status DevCluster::Stop() {
+  absl::Status status;
   // Servers first: they tell the coordinator that they leave.
   for (const bool servers : {true, false}) {
     const absl::Time deadline = absl::Now() + kStopTimeout;
@@ -376,17 +401,13 @@ void DevCluster::Stop() {
       }
     }
     for (Member& member : members_) {
-      if ((member.name != "coordinator") != servers || !member.process) {
-        continue;
-      }
-      if (!member.process->WaitFor(
-              std::max(deadline - absl::Now(), absl::ZeroDuration()))) {
-        member.process->Signal(SIGKILL);
-        member.process->WaitFor(absl::Seconds(5));
+      if ((member.name != "coordinator") == servers && member.process) {
+        status.Update(AwaitStop(&member, deadline));
       }
     }
   }
   members_.clear();
+  return status;
 }
 
 }  // namespace whale::tools

@@ -71,8 +71,9 @@ class DevCluster {
   // without it. Errors: kUnavailable (the coordinator stopped, or the last
   // server, with its own words).
   absl::Status Tend();
-  // Ends all, servers first; returns when they are gone.
-  void Stop();
+  // Ends all, servers first; returns when they are gone. Errors: kInternal (the
+  // first process that crashed, failed or hung while it stopped).
+  absl::Status Stop();
 
   const std::string& dir() const { return dir_; }
   // Variables that a client with this role needs; none without TLS.
@@ -113,6 +114,8 @@ class DevCluster {
   // The error in a process's log since its last start, or the last line.
   std::string LastWords(const Member& member) const;
   absl::Status OnEnd(Member* member);
+  // Waits for a member that got SIGTERM, and kills it at `deadline`.
+  absl::Status AwaitStop(Member* member, absl::Time deadline);
 
   DevOptions options_;
   const Report report_;
