@@ -6,7 +6,7 @@ set -euo pipefail
 whale=$1
 here=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-metrics.XXXXXX")
-port=$((13000 + $$ % 30 * 32))
+port=$("$(dirname "$0")/../tests/reserve_ports.py" $$)
 "$whale" dev --port "$port" --shards 2 --ready-file "$work/ready" >"$work/log" 2>&1 &
 dev=$!
 cleanup() {

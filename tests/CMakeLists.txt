@@ -29,7 +29,7 @@ add_executable(process_test_next_whale process/next_whale.cc)
 target_link_libraries(process_test_next_whale PRIVATE whale_commands)
 
 whale_library(whale_process_fixture
-  SOURCES process/cluster_fixture.cc process/etcd_cluster.cc process/final_reads.cc
+  SOURCES process/cluster_fixture.cc process/reserved_ports.cc process/etcd_cluster.cc process/final_reads.cc
           process/history_file.cc process/load.cc process/processes.cc
           process/ycsb_load.cc
   DEPS whale_bench_ycsb whale_client whale_checkers whale_logstore whale_pmem whale_common

@@ -10,7 +10,7 @@ client=$2
 library=$3
 other_grpc=$4
 cpp_sdk=$5
-port=$((25000 + $$ % 100 * 20))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 export WHALE_CLUSTER=127.0.0.1:$port
 
 exported=$(nm -D --defined-only "$library" | awk '$2 != "A" { print $3 }')

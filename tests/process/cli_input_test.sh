@@ -5,7 +5,7 @@
 #   cli_input_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$((26000 + $$ % 150 * 32))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 export WHALE_CLUSTER=127.0.0.1:$port
 # Each command, with the arguments that it needs.
 commands=(dev serve coordinator "put k v" "get k" "delete k" "cas k 0 v" status

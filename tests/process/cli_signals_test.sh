@@ -5,7 +5,7 @@
 #   cli_signals_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$((20000 + $$ % 180 * 32))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 export WHALE_CLUSTER=127.0.0.1:$port
 
 # ---------------------------------------------------------------- log rotation

@@ -1,10 +1,7 @@
 #include "tests/process/cluster_fixture.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,37 +17,8 @@
 namespace whale::process_test {
 namespace {
 
-// The cluster uses this port and some above it, see `whale dev`.
-constexpr int kPortsPerCluster = 32;
 // Making pools is most of a cluster's start.
 constexpr char kPoolBytes[] = "264MiB";
-
-bool PortIsFree(int port) {
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const int on = 1;
-  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-  sockaddr_in address = {};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(static_cast<uint16_t>(port));
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  const bool free =
-      bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0;
-  close(fd);
-  return free;
-}
-
-// Below the range that the kernel hands out to outgoing connections.
-int FindPorts() {
-  const int first = 20'000 + getpid() % 300 * kPortsPerCluster;
-  for (int port = first; port < 32'000; port += kPortsPerCluster) {
-    bool free = true;
-    for (int i = 0; i < kPortsPerCluster && free; ++i) {
-      free = PortIsFree(port + i);
-    }
-    if (free) return port;
-  }
-  WHALE_CHECK_MSG(false, "no free ports for a test cluster");
-}
 
 // Pools in memory are faster to make than pools on disk. The domain disk needs
 // a disk.
@@ -100,7 +68,7 @@ Cluster::Cluster(std::vector<std::string> dev_arguments, int coordinators)
            std::to_string(reinterpret_cast<uintptr_t>(this))),
       shared_memory_before_(ListFolder("/dev/shm")),
       folder_(MakeFolder(dev_arguments_)),
-      port_(FindPorts()) {}
+      ports_(ReservePorts()) {}
 
 Cluster::~Cluster() {
   KillAll();
@@ -121,7 +89,7 @@ Cluster::~Cluster() {
 std::string Cluster::coordinator() const {
   std::string all;
   for (int i = 0; i < coordinators_; ++i) {
-    absl::StrAppend(&all, i == 0 ? "" : ",", "127.0.0.1:", port_ + i);
+    absl::StrAppend(&all, i == 0 ? "" : ",", "127.0.0.1:", port() + i);
   }
   return all;
 }
@@ -145,7 +113,7 @@ std::vector<std::string> Cluster::DevCommand() const {
                                       "--dir",
                                       folder_ + "/data",
                                       "--port",
-                                      std::to_string(port_),
+                                      std::to_string(port()),
                                       "--redis-port",
                                       "0",
                                       "--ready-file",
@@ -265,7 +233,7 @@ std::unique_ptr<ChildProcess> Cluster::StartServer(uint32_t number) const {
       "--coordinator",
       coordinator(),
       "--http-port",
-      std::to_string(port_ + kHttpPortOffset + number),
+      std::to_string(port() + kHttpPortOffset + number),
       "--pool-bytes",
       "512MiB",
       "--fabric-listen",

@@ -16,6 +16,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/process/processes.h"
+#include "tests/process/reserved_ports.h"
 #include "whale/client.h"
 
 namespace whale::process_test {
@@ -58,7 +59,7 @@ class Cluster {
   std::vector<pid_t> Pids(const std::string& role) const;
 
   const std::string& folder() const { return folder_; }
-  int port() const { return port_; }
+  int port() const { return ports_.first; }
   // HOST:PORT of all, from port() on, with commas.
   std::string coordinator() const;
   const std::string& tag() const { return tag_; }
@@ -95,7 +96,7 @@ class Cluster {
   const std::string tag_;
   const std::vector<std::string> shared_memory_before_;
   const std::string folder_;
-  const int port_;
+  const ReservedPorts ports_;
   std::string program_ = "tools/whale";
   std::unique_ptr<ChildProcess> dev_;
 };

@@ -7,7 +7,7 @@
 set -uo pipefail
 [[ $(id -u) -eq 0 ]] || { echo "skipped: needs root"; exit 77; }
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-users-test.XXXXXX")
-port=$((16000 + $$ % 100 * 32))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 failures=0
 cases=0
 dev=

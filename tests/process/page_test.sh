@@ -15,7 +15,7 @@ for program in chromedriver curl jq; do
 done
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-page-test.XXXXXX")
-port=$((20000 + $$ % 300 * 16))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 declare -A process=()
 session=
 cleanup() {

@@ -20,7 +20,9 @@ import whale
 import whale.aio
 
 program = os.path.abspath(sys.argv.pop(1))
-PORT = 31000 + os.getpid() % 40 * 40
+PORT = int(subprocess.check_output(
+    [os.path.dirname(os.path.abspath(__file__)) + "/../reserve_ports.py",
+     str(os.getpid())]))
 ADDRESS = f"127.0.0.1:{PORT}"
 EVERY_BYTE = bytes(range(256))
 

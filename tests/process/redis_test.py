@@ -21,7 +21,9 @@ import redis
 
 whale = os.path.abspath(sys.argv.pop(1))
 check_histories = os.path.abspath(sys.argv.pop(1))
-BASE_PORT = 18000 + os.getpid() % 100 * 30
+BASE_PORT = int(subprocess.check_output(
+    [os.path.dirname(os.path.abspath(__file__)) + "/../reserve_ports.py",
+     str(os.getpid())]))
 
 
 def wait_for(condition, what, seconds=60):

@@ -7,7 +7,7 @@
 set -uo pipefail
 whale=$1
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-tls-test.XXXXXX")
-port=$((15000 + $$ % 150 * 32))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 address=localhost:$port
 failures=0
 cases=0

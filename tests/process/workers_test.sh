@@ -6,7 +6,7 @@
 #   workers_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$((9000 + $$ % 90 * 32))
+port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 export WHALE_CLUSTER=127.0.0.1:$port WHALE_COORDINATOR=127.0.0.1:$port
 export WHALE_FABRIC=tcp port
 declare -A hosts
