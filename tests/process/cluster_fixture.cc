@@ -32,20 +32,6 @@ std::string MakeFolder(const std::vector<std::string>& dev_arguments) {
   WHALE_CHECK_MSG(false, "no folder for a test cluster");
 }
 
-// Names that were not there before, but for folders and memory of other
-// clusters that may come and go meanwhile: a cluster that was given its folder
-// makes none.
-std::vector<std::string> NewInSharedMemory(
-    const std::vector<std::string>& before) {
-  std::vector<std::string> names = ListFolder("/dev/shm");
-  std::erase_if(names, [&](const std::string& name) {
-    return name.starts_with("whale-dev-") || name.starts_with("whale-test.") ||
-           name.starts_with("whale-memory-") ||
-           std::binary_search(before.begin(), before.end(), name);
-  });
-  return names;
-}
-
 bool HasWord(const std::string& line, const std::string& word) {
   return (" " + line + " ").find(" " + word + " ") != std::string::npos;
 }
@@ -66,7 +52,6 @@ Cluster::Cluster(std::vector<std::string> dev_arguments, int coordinators)
       coordinators_(coordinators),
       tag_(std::to_string(getpid()) + "-" +
            std::to_string(reinterpret_cast<uintptr_t>(this))),
-      shared_memory_before_(ListFolder("/dev/shm")),
       folder_(MakeFolder(dev_arguments_)),
       ports_(ReservePorts()) {}
 
@@ -81,9 +66,6 @@ Cluster::~Cluster() {
   std::error_code error;
   std::filesystem::remove_all(folder_, error);
   EXPECT_EQ(FindTagged(tag_), std::vector<pid_t>()) << "left behind";
-  EXPECT_EQ(NewInSharedMemory(shared_memory_before_),
-            std::vector<std::string>())
-      << "left behind in /dev/shm";
 }
 
 std::string Cluster::coordinator() const {

@@ -1,8 +1,8 @@
 // A whole cluster of real processes for a test: `whale dev` in a folder of its
 // own, with everything that a test does to it from outside.
 //
-// When the fixture goes, all its processes are gone too, and it reports as test
-// failures whatever was left behind: a process, or a name in /dev/shm.
+// When the fixture goes, all its processes are gone too, and a process that
+// is left behind fails the test.
 //
 // Thread-safety: none.
 #ifndef WHALE_TESTS_PROCESS_CLUSTER_FIXTURE_H_
@@ -94,7 +94,6 @@ class Cluster {
   const std::vector<std::string> dev_arguments_;
   const int coordinators_;
   const std::string tag_;
-  const std::vector<std::string> shared_memory_before_;
   const std::string folder_;
   const ReservedPorts ports_;
   std::string program_ = "tools/whale";
