@@ -13,6 +13,7 @@
 #include <mutex>
 
 #include "absl/functional/function_ref.h"
+#include "absl/strings/match.h"
 #include "common/prng.h"
 #include "control/core/fake_cluster.h"
 #include "control/rpc/cluster_client.h"
@@ -228,14 +229,14 @@ TEST_F(CoordinatorServerTest, PolicyIsInForceWhenTheCallReturns) {
   EXPECT_EQ(refused.status().code(), absl::StatusCode::kInvalidArgument);
 }
 
-// For calls that the client repeats until their time is over. Even a busy
-// machine answers within one of the times.
+// For calls that the client repeats until their time is over, because there is
+// no cluster. Even a busy machine answers within one of the times.
 template <typename T>
 absl::StatusOr<T> CallInVain(
     absl::FunctionRef<absl::StatusOr<T>(absl::Duration)> call) {
   absl::StatusOr<T> reply = call(absl::Milliseconds(100));
   for (auto time = absl::Seconds(1);
-       reply.status().code() == absl::StatusCode::kDeadlineExceeded &&
+       !absl::StrContains(reply.status().message(), "not formed yet") &&
        time < kLong;
        time *= 4) {
     reply = call(time);
@@ -267,6 +268,15 @@ TEST_F(CoordinatorServerTest, NoTicketsBeforeThereIsACluster) {
   const auto reply = CallInVain<proto::TicketReply>(
       [&](absl::Duration time) { return client_->GetTicket({}, time); });
   EXPECT_FALSE(reply.ok());
+  EXPECT_THAT(std::string(reply.status().message()),
+              HasSubstr("not formed yet"));
+}
+
+TEST_F(CoordinatorServerTest, DeadCoordinatorDoesNotHideTheAnswerOfALiveOne) {
+  StartCoordinator();
+  ClusterClient client({Address(), "127.0.0.1:1"});
+  const auto reply = CallInVain<proto::TicketReply>(
+      [&](absl::Duration time) { return client.GetTicket({}, time); });
   EXPECT_THAT(std::string(reply.status().message()),
               HasSubstr("not formed yet"));
 }

@@ -56,18 +56,20 @@ class ClusterClient::Impl {
     Backoff backoff(static_cast<uint64_t>(absl::ToUnixNanos(deadline)),
                     kMinPause, kMaxPause);
     absl::Status last = absl::UnavailableError("no coordinator is named");
+    std::string said;  // latest reason from a coordinator that was reached
     for (;;) {
       size_t untrusted = 0;
       // A coordinator that stands by may name the leader, which is asked next.
       for (size_t i = 0, n = size(); i < n; ++i) {
-        const size_t at = Preferred(i);
+        size_t at = Preferred(i);
         Reply reply;
         bool redirected = false;
         last = Try<Service>(at, method, request, &reply, wait, deadline,
                             &redirected);
         if (redirected) {
-          last = Try<Service>(Preferred(0), method, request, &reply, wait,
-                              deadline, &redirected);
+          at = Preferred(0);
+          last = Try<Service>(at, method, request, &reply, wait, deadline,
+                              &redirected);
         } else if (last.ok()) {
           Prefer(at);
         }
@@ -75,15 +77,20 @@ class ClusterClient::Impl {
         if (!absl::IsUnavailable(last) && !absl::IsDeadlineExceeded(last)) {
           return last;
         }
+        if (absl::IsUnavailable(last) &&
+            channel(at)->GetState(/*try_to_connect=*/false) ==
+                GRPC_CHANNEL_READY) {
+          said = std::string(last.message());
+        }
         untrusted += IsUntrusted(last);
-        if (absl::Now() >= deadline) return NoAnswer(last);
+        if (absl::Now() >= deadline) return NoAnswer(last, said);
       }
       if (untrusted > 0 && untrusted == size()) {
-        return absl::UnauthenticatedError(NoAnswer(last).message());
+        return absl::UnauthenticatedError(NoAnswer(last, said).message());
       }
       const absl::Duration pause = backoff.Next();
       if (size() == 0 || absl::Now() + pause >= deadline) {
-        return NoAnswer(last);
+        return NoAnswer(last, said);
       }
       if (PauseOrCancelled(pause)) return Cancelled();
     }
@@ -149,12 +156,18 @@ class ClusterClient::Impl {
     return absl::CancelledError("the client is being closed");
   }
 
-  absl::Status NoAnswer(const absl::Status& last) {
+  // Includes `said`, so that a dead coordinator does not hide the reason that a
+  // live one gave.
+  absl::Status NoAnswer(const absl::Status& last, const std::string& said) {
+    std::string why(last.message());
+    if (!said.empty() && said != why) {
+      absl::StrAppend(&why, "; the last answer was: ", said);
+    }
     std::lock_guard lock(mutex_);
     return absl::Status(
         last.code(),
         absl::StrCat("the coordinator at ", absl::StrJoin(addresses_, ", "),
-                     " gives no answer: ", std::string(last.message())));
+                     " gives no answer: ", why));
   }
 
   size_t size() {
