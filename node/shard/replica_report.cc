@@ -84,6 +84,8 @@ void Replica::FillReport(proto::ShardReport* report) const {
   report->set_incomplete(durable_.saved().incomplete);
   report->set_restored(durable_.saved().restored);
   report->set_fullness(state_.cleaner.fullness());
+  report->set_slots(runtime_->pool->quota(shard_));
+  report->set_capacity_bytes(state_.cleaner.capacity());
   report->set_live_bytes(state_.live.total().live);
   report->set_deleted_keys(state_.live.total().deleted_keys);
   report->set_reserved_keys(state_.live.reserved().keys);
