@@ -125,6 +125,12 @@ enum class PlantedBug : uint8_t {
   kLearnerIgnoresDisk,  // a learner copies faster than its disk writes
   kLearnerOutrun,       // writers do not slow down for a learner
   kReplacementRefused,  // a full pool refuses writes that add no data
+  // Pools that grow, and capacity:
+  kAreaBeforeZeros,       // a slot is an area before it is blank
+  kGrownBeforeTables,     // the superblock has slots that the tables do not
+  kGrowthMovesOwners,     // owners of slots follow from the new number of slots
+  kFileGrowsUnannounced,  // a file gets longer before its header says so
+  kDrainUnchecked,        // a drain begins although its replicas do not fit
   // Append streams, and the methods of bench/replication:
   kSlotReleasedEarly,  // a slot is released before it was taken
   kStreamStopsAtGap,   // recovery of a stream stops at a void slot
@@ -282,6 +288,11 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kLearnerIgnoresDisk, "learner-ignores-disk"},
     {PlantedBug::kLearnerOutrun, "learner-outrun"},
     {PlantedBug::kReplacementRefused, "replacement-refused"},
+    {PlantedBug::kAreaBeforeZeros, "area-before-zeros"},
+    {PlantedBug::kGrownBeforeTables, "grown-before-tables"},
+    {PlantedBug::kGrowthMovesOwners, "growth-moves-owners"},
+    {PlantedBug::kFileGrowsUnannounced, "file-grows-unannounced"},
+    {PlantedBug::kDrainUnchecked, "drain-unchecked"},
     {PlantedBug::kSlotReleasedEarly, "slot-released-early"},
     {PlantedBug::kStreamStopsAtGap, "stream-stops-at-gap"},
     {PlantedBug::kAppendNotFlushed, "append-not-flushed"},

@@ -6,9 +6,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
+#include "common/planted_bug.h"
 #include "common/remote_memory.h"
 #include "common/status_macros.h"
 #include "common/version.h"
+#include "logstore/pool_copies.h"
 #include "logstore/pool_layout.h"
 
 namespace whale::logstore {
@@ -16,18 +18,6 @@ namespace {
 
 std::span<const std::byte> MemoryOf(const Mapping& mapping) {
   return {mapping.base, mapping.length_bytes};
-}
-
-// Writes a page into both copies, one after the other, so that a crash leaves
-// at least one whole.
-template <typename Page>
-void WriteBothCopies(pmem::PersistenceDomain& domain, const Page& page,
-                     std::byte* copy0, std::byte* copy1) {
-  for (std::byte* copy : {copy0, copy1}) {
-    StoreShared(copy, page);
-    std::atomic_thread_fence(std::memory_order_seq_cst);
-    domain.Persist(copy, sizeof(Page));
-  }
 }
 
 void Zero(const Mapping& mapping, uint64_t offset, uint64_t length_bytes) {
@@ -46,11 +36,20 @@ Pool::Pool(const Mapping& mapping, const Geometry& geometry, uint32_t version)
     : mapping_(mapping),
       geometry_(geometry),
       version_(version),
-      state_generations_(geometry.shard_count),
+      segments_(mapping.base + LayoutOf(geometry).segments),
+      ring_bytes_(LayoutOf(geometry).ring_bytes),
+      shard_limit_(geometry.shard_count),
+      areas_(std::max<uint32_t>(geometry.shard_count, kShardMarks)),
+      state_generations_(areas_.size()),
       table_(geometry.segment_slots),
       retirements_(geometry.segment_slots),
-      slots_(geometry.shard_count),
-      free_(geometry.shard_count) {}
+      slots_(areas_.size()),
+      free_(areas_.size()) {
+  const PoolLayout layout = LayoutOf(geometry);
+  for (uint32_t i = 0; i < geometry.shard_count; ++i) {
+    areas_[i] = mapping.base + layout.Area(ShardId(static_cast<uint16_t>(i)));
+  }
+}
 
 uint64_t Pool::BytesNeeded(const Geometry& geometry) {
   return LayoutOf(geometry).total_bytes;
@@ -58,6 +57,7 @@ uint64_t Pool::BytesNeeded(const Geometry& geometry) {
 
 absl::StatusOr<std::unique_ptr<Pool>> Pool::Format(const Mapping& mapping,
                                                    const Geometry& geometry) {
+  WHALE_CHECK(geometry.added_slots == 0);
   WHALE_RETURN_IF_ERROR(CheckGeometry(geometry));
   const PoolLayout layout = LayoutOf(geometry);
   if (mapping.length_bytes < layout.total_bytes) {
@@ -111,17 +111,10 @@ absl::StatusOr<std::unique_ptr<Pool>> Pool::Open(const Mapping& mapping) {
     pool->WriteSuperblock();
   }
   WHALE_RETURN_IF_ERROR(pool->LoadTable());
-  const PoolLayout layout = LayoutOf(superblock.geometry);
-  for (uint32_t i = 0; i < superblock.geometry.shard_count; ++i) {
+  pool->PersistFoundAreas();
+  for (uint32_t i = 0; i < pool->shard_limit_; ++i) {
     const ShardId shard(static_cast<uint16_t>(i));
-    // A damaged state is LoadState's to report.
-    const auto stored = ReadState(shard, mapping.base + layout.State(shard, 0),
-                                  mapping.base + layout.State(shard, 1));
-    if (!stored.ok()) continue;
-    pool->state_generations_[i] = stored->generation;
-    if (!stored->copy_whole[0] || !stored->copy_whole[1]) {
-      pool->StoreState(shard, stored->state);
-    }
+    if (pool->HasArea(shard)) pool->RepairArea(shard);
   }
   return pool;
 }
@@ -131,12 +124,12 @@ absl::StatusOr<std::unique_ptr<Pool>> Pool::Open(const Mapping& mapping) {
 void Pool::PersistFound() {
   const PoolLayout layout = LayoutOf(geometry_);
   domain().WriteBack(mapping_.base, 2 * kPageBytes);
-  for (uint32_t i = 0; i < geometry_.shard_count; ++i) {
-    const ShardId shard(static_cast<uint16_t>(i));
-    domain().WriteBack(mapping_.base + layout.State(shard, 0), 2 * kPageBytes);
-  }
   domain().WriteBack(mapping_.base + layout.tables[0],
                      layout.segments - layout.tables[0]);
+  if (geometry_.added_slots > 0) {
+    domain().WriteBack(mapping_.base + layout.added_tables[0],
+                       layout.total_bytes - layout.added_tables[0]);
+  }
   domain().Fence();
 }
 
@@ -163,21 +156,62 @@ void Pool::SetClusterUuid(const Uuid& cluster_uuid) {
   WriteSuperblock();
 }
 
+absl::Status Pool::Grow(uint32_t segment_slots) {
+  if (version_ < kVersion12) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("a pool of version ", version_,
+                     " cannot grow; run `whale admin raise-version` first"));
+  }
+  const uint32_t present = geometry_.segment_slots;
+  const Geometry grown =
+      GrownGeometry(geometry_, std::max(segment_slots, present));
+  const PoolLayout layout = LayoutOf(grown);
+  if (segment_slots <= present || layout.total_bytes > mapping_.length_bytes ||
+      SlotsAfterGrowth(geometry_, layout.total_bytes) != segment_slots) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "a pool of ", present, " slots cannot grow to ", segment_slots, " in ",
+        mapping_.length_bytes, " bytes; the most is ",
+        SlotsAfterGrowth(geometry_, mapping_.length_bytes)));
+  }
+  geometry_ = grown;
+  table_.resize(segment_slots);
+  retirements_.resize(segment_slots);
+  // The new tables are beyond all that the stored superblock describes.
+  for (uint32_t slot = layout.first_slots; slot < segment_slots; ++slot) {
+    for (int copy = 0; copy < 2; ++copy) StoreTableWord(copy, slot);
+  }
+  domain().WriteBack(mapping_.base + layout.added_tables[0],
+                     layout.total_bytes - layout.added_tables[0]);
+  if (!Planted(PlantedBug::kGrownBeforeTables)) domain().Fence();
+  WriteSuperblock();
+  for (uint32_t slot = segment_slots; slot-- > present;) AddSlot(slot);
+  return absl::OkStatus();
+}
+
 absl::Status Pool::LoadTable() {
   const PoolLayout layout = LayoutOf(geometry_);
+  const auto damaged = [](uint32_t slot) {
+    return absl::DataLossError(absl::StrCat(
+        "the segment table is damaged at slot ", slot,
+        "; remove the pool's file and let the server be refilled from the "
+        "others"));
+  };
+  // Areas first: only a shard that has one can own slots.
   for (uint32_t slot = geometry_.segment_slots; slot-- > 0;) {
     const std::optional<TableEntry> entry =
         ReadTable(MemoryOf(mapping_), layout, geometry_, slot);
-    if (entry) table_[slot] = *entry;
-    const bool twice = entry && entry->kind == TableEntry::Kind::kSegment &&
-                       FindSlot(ShardOf(slot), entry->value).has_value();
-    if (!entry || twice) {
-      return absl::DataLossError(absl::StrCat(
-          "the segment table is damaged at slot ", slot,
-          "; remove the pool's file and let the server be refilled from the "
-          "others"));
+    if (!entry) return damaged(slot);
+    table_[slot] = *entry;
+    if (entry->kind == TableEntry::Kind::kArea && !TakeArea(slot)) {
+      return damaged(slot);
     }
-    AddSlot(slot);
+  }
+  for (uint32_t slot = geometry_.segment_slots; slot-- > 0;) {
+    const TableEntry& entry = table_[slot];
+    const bool twice = entry.kind == TableEntry::Kind::kSegment &&
+                       FindSlot(ShardOf(slot), entry.value).has_value();
+    if (twice || !HasArea(ShardOf(slot))) return damaged(slot);
+    if (entry.kind != TableEntry::Kind::kArea) AddSlot(slot);
     RepairTableWord(slot);
   }
   return absl::OkStatus();
@@ -185,9 +219,9 @@ absl::Status Pool::LoadTable() {
 
 void Pool::RepairTableWord(uint32_t slot) {
   const PoolLayout layout = LayoutOf(geometry_);
-  for (uint64_t table : layout.tables) {
+  for (int copy = 0; copy < 2; ++copy) {
     const uint64_t word =
-        LoadRemoteWord(mapping_.base + table + slot * sizeof(uint64_t));
+        LoadRemoteWord(mapping_.base + layout.TableWord(copy, slot));
     if (word != TableWord(slot)) return WriteTableWord(slot);
   }
 }
@@ -197,8 +231,7 @@ uint64_t Pool::TableWord(uint32_t slot) const {
 }
 
 void Pool::StoreTableWord(int copy, uint32_t slot) {
-  StoreSharedWord(mapping_.base + LayoutOf(geometry_).tables[copy] +
-                      slot * sizeof(uint64_t),
+  StoreSharedWord(mapping_.base + LayoutOf(geometry_).TableWord(copy, slot),
                   TableWord(slot));
 }
 
@@ -206,9 +239,8 @@ void Pool::WriteTableWord(uint32_t slot) {
   const PoolLayout layout = LayoutOf(geometry_);
   for (int copy = 0; copy < 2; ++copy) {
     StoreTableWord(copy, slot);
-    domain().Persist(
-        mapping_.base + layout.tables[copy] + slot * sizeof(uint64_t),
-        sizeof(uint64_t));
+    domain().Persist(mapping_.base + layout.TableWord(copy, slot),
+                     sizeof(uint64_t));
   }
 }
 
@@ -219,15 +251,16 @@ void Pool::SetUse(uint32_t slot, TableEntry::Kind kind, uint64_t value) {
 }
 
 // In a new pool, the first shard has the first slots, and so on. The shards
-// have one each of those that are left over.
+// have one each, in turn, of those that are left over or added later.
 ShardId Pool::ShardOf(uint32_t slot) const {
   if (const uint32_t taker = table_[slot].taker; taker != 0) {
     return ShardId(static_cast<uint16_t>(taker - 1));
   }
   const uint32_t shards = ShardsHeld(geometry_);
-  const uint32_t each = geometry_.segment_slots / shards;
-  const uint32_t place =
-      slot < each * shards ? slot / each : slot - each * shards;
+  const uint32_t added =
+      Planted(PlantedBug::kGrowthMovesOwners) ? 0 : geometry_.added_slots;
+  const uint32_t each = (geometry_.segment_slots - added) / shards;
+  const uint32_t place = slot < each * shards ? slot / each : slot % shards;
   const uint32_t first =
       geometry_.workers == 1 ? 0 : NumberOfWorker(geometry_.server.value()) - 1;
   return ShardId(static_cast<uint16_t>(place * geometry_.workers + first));
@@ -252,14 +285,15 @@ std::optional<uint32_t> Pool::FindSlot(ShardId shard, uint64_t number) const {
 }
 
 absl::StatusOr<uint32_t> Pool::AllocateSegment(ShardId shard, uint64_t number) {
-  WHALE_CHECK(shard.value() < geometry_.shard_count);
+  WHALE_CHECK(HasArea(shard));
   WHALE_CHECK(number >= 1 && number <= kMaxTableValue);
   WHALE_CHECK(!FindSlot(shard, number).has_value());
   if (free_slots(shard) == 0) {
     return absl::ResourceExhaustedError(absl::StrCat(
         "the pool of server ", geometry_.server.value(), " is full: shard ",
         shard.value(), " has used ", used_slots(shard), " of its ",
-        quota(shard), " segments; delete data or use larger pools"));
+        quota(shard),
+        " segments; delete keys, or restart it with a larger --pool-bytes"));
   }
   const uint32_t slot = *TakeSlot(shard);
   SetUse(slot, TableEntry::Kind::kSegment, number);
@@ -304,7 +338,8 @@ void Pool::FreeAll(ShardId shard) {
 }
 
 void Pool::MoveSlot(ShardId from, ShardId to) {
-  WHALE_CHECK(slots_can_move() && free_slots(from) > 0 && CanHold(to));
+  WHALE_CHECK(slots_can_move() && free_slots(from) > 0 && CanHold(to) &&
+              HasArea(to));
   const uint32_t slot = *TakeSlot(from);
   std::erase(slots_[from.value()], slot);
   table_[slot].taker = to.value() + 1;
@@ -343,43 +378,6 @@ uint32_t Pool::free_slots() const {
   return static_cast<uint32_t>(free);
 }
 
-ShardArea Pool::Area(ShardId shard) const {
-  WHALE_CHECK(shard.value() < geometry_.shard_count);
-  const PoolLayout layout = LayoutOf(geometry_);
-  std::byte* cells = mapping_.base + layout.Cells(shard);
-  static_assert((kDeliveryCells + 6 + 2 * kMaxBackups) * kCellBytes <=
-                kPageBytes);
-  std::byte* pairs = cells + kDeliveryCells * kCellBytes;
-  return ShardArea{
-      .delivery_cells = cells,
-      .chain_cells = pairs,
-      .commit_cells = pairs + 2 * kCellBytes,
-      .epoch_cells = pairs + 4 * kCellBytes,
-      .progress_cells = pairs + 6 * kCellBytes,
-      .rings = {mapping_.base + layout.Ring(shard, 0),
-                mapping_.base + layout.Ring(shard, 1)},
-  };
-}
-
-absl::StatusOr<ShardState> Pool::LoadState(ShardId shard) const {
-  WHALE_CHECK(shard.value() < geometry_.shard_count);
-  const PoolLayout layout = LayoutOf(geometry_);
-  WHALE_ASSIGN_OR_RETURN(
-      StoredShardState stored,
-      ReadState(shard, mapping_.base + layout.State(shard, 0),
-                mapping_.base + layout.State(shard, 1)));
-  return std::move(stored.state);
-}
-
-void Pool::StoreState(ShardId shard, const ShardState& state) {
-  WHALE_CHECK(shard.value() < geometry_.shard_count && state.ring < 2);
-  const PoolLayout layout = LayoutOf(geometry_);
-  StatePage page;
-  FillState(shard, state, ++state_generations_[shard.value()], &page);
-  WriteBothCopies(domain(), page, mapping_.base + layout.State(shard, 0),
-                  mapping_.base + layout.State(shard, 1));
-}
-
 std::optional<ShardId> Pool::ShardWithSegmentIn(uint32_t slot) const {
   if (table_[slot].kind != TableEntry::Kind::kSegment) return std::nullopt;
   return ShardOf(slot);
@@ -387,8 +385,7 @@ std::optional<ShardId> Pool::ShardWithSegmentIn(uint32_t slot) const {
 
 std::byte* Pool::SlotBase(uint32_t slot) const {
   WHALE_CHECK(slot < geometry_.segment_slots);
-  return mapping_.base + LayoutOf(geometry_).segments +
-         slot * geometry_.segment_bytes;
+  return segments_ + slot * geometry_.segment_bytes;
 }
 
 }  // namespace whale::logstore

@@ -1,6 +1,7 @@
 // A server's pool: one range of (persistent) memory that holds its superblock,
 // per shard a state block, cells and metadata rings, the segment table and the
-// segments. The byte picture is in docs/internals/formats.md.
+// segments. It can grow by slots, and a slot can become the area of a shard
+// that a split makes. The byte picture is in docs/internals/formats.md.
 //
 // The pool neither knows files (pmem/pool_file.h maps them) nor the protocol:
 // it says where things lie, checks them when it is opened, and keeps the
@@ -44,12 +45,14 @@ struct Geometry {
   Uuid pool_uuid{};
   Uuid cluster_uuid{};
   ServerId server;
-  uint32_t shard_count = 0;
+  uint32_t shard_count = 0;    // at that time; see Pool::shard_limit
   uint32_t workers = 1;        // of the server's host, see common/workers.h
   bool key_tags = false;       // of its cluster; see common/placement.h
   uint64_t segment_bytes = 0;  // power of two; in production >= 8 MiB
   uint32_t segment_slots = 0;
   uint32_t ring_slots = 0;  // metadata records per ring; power of two
+  // The last so many of `segment_slots` were added by Pool::Grow.
+  uint32_t added_slots = 0;
 };
 
 // Memory that holds, or will hold, a pool.
@@ -87,6 +90,22 @@ struct ShardState {
   bool restored = false;
 };
 
+// A range of key hashes. The pool stores both words, and does not read them.
+struct StoredRange {
+  uint64_t first = 0;
+  uint64_t last = 0;
+
+  bool operator==(const StoredRange&) const = default;
+};
+
+// The keys that a replica serves, and those that it keeps.
+struct ShardRanges {
+  StoredRange serves;
+  StoredRange keeps;
+
+  bool operator==(const ShardRanges&) const = default;
+};
+
 // Addresses within one shard's area, all in registered, persistent memory.
 // Cells of a kind are written in turn, so that one is whole.
 struct ShardArea {
@@ -105,6 +124,7 @@ struct TableEntry {
     kFree = 0,
     kSegment = 1,   // value: its number, from 1
     kGathered = 2,  // value: bytes from the slot's start that hold records
+    kArea = 3,      // of the shard that `taker` names; value: 0
   };
   Kind kind = Kind::kFree;
   uint64_t value = 0;
@@ -161,16 +181,49 @@ class Pool {
   // It also learns then that the cluster has key tags. Durable.
   void SetKeyTags();
 
+  // Adds free slots, up to `segment_slots`. No existing slot changes its
+  // address or its shard. Durable, and atomic in a crash. REQUIRES: no log uses
+  // the pool yet. Errors, which change nothing: kFailedPrecondition (version
+  // below 12), kInvalidArgument (too few slots, or more than the mapping has).
+  absl::Status Grow(uint32_t segment_slots);
+
+  // --- Areas ---
+  // The shards below geometry().shard_count have their areas from the start. A
+  // later shard gets one in a slot, and keeps it.
+
+  // Returns 1 + the highest shard that has an area. Lower ones may have none.
+  uint32_t shard_limit() const { return shard_limit_; }
+  bool HasArea(ShardId shard) const {
+    return shard.value() < areas_.size() && areas_[shard.value()] != nullptr;
+  }
+  // Errors: kFailedPrecondition (version below 12, no mark for the shard,
+  // segments smaller than an area, a shard of another worker).
+  absl::Status CheckCanAddArea(ShardId shard) const;
+  // Turns a free slot of `donor` into a blank area. The slot is in no quota
+  // then, and `shard` has no slots before MoveSlot. Durable, and atomic in a
+  // crash. REQUIRES: CheckCanAddArea(shard).ok(), !HasArea(shard),
+  // free_slots(donor) > 0.
+  void AddArea(ShardId shard, ShardId donor);
+
+  // The other functions of this section REQUIRE: HasArea(shard).
   ShardArea Area(ShardId shard) const;
 
   // Errors: kDataLoss (both copies damaged; a blank state is not an error).
   absl::StatusOr<ShardState> LoadState(ShardId shard) const;
   void StoreState(ShardId shard, const ShardState& state);
 
+  // Returns nothing if no ranges were ever stored. Errors: kDataLoss (both
+  // copies are corrupt).
+  absl::StatusOr<std::optional<ShardRanges>> LoadRanges(ShardId shard) const;
+  // Durable, and atomic in a crash. REQUIRES: version() is at least 12.
+  void StoreRanges(ShardId shard, const ShardRanges& ranges);
+
   // --- Slots ---
   // Each slot belongs to one shard. In a new pool, the shards that the server
   // can hold have equally many. Free slots can go to other shards. Records have
-  // the mark of their shard, so that old bytes in a slot are none.
+  // the mark of their shard, so that old bytes in a slot are none. A shard
+  // without an area has no slots, and may be asked about if it is below
+  // kShardMarks.
 
   // Takes a free slot for segment `number`. Its bytes are what they are.
   // REQUIRES: number >= 1, not allocated to the shard already.
@@ -191,7 +244,7 @@ class Pool {
   // Frees all slots of the shard.
   void FreeAll(ShardId shard);
   // Gives a free slot of one shard to another. REQUIRES: slots_can_move(),
-  // there is a free one, and the server can hold both shards.
+  // there is a free one, the server can hold both shards, and HasArea(to).
   void MoveSlot(ShardId from, ShardId to);
   // Returns false if the cluster has so many shards that some have equal marks.
   bool slots_can_move() const { return geometry_.shard_count <= kShardMarks; }
@@ -200,7 +253,7 @@ class Pool {
   std::vector<SegmentInfo> Segments(ShardId shard) const;
   std::vector<GatheredSlot> GatheredSlots(ShardId shard) const;
   // Returns the shard that has a segment in the slot; nothing if the slot is
-  // free or has gathered records.
+  // free, has gathered records or is an area.
   std::optional<ShardId> ShardWithSegmentIn(uint32_t slot) const;
   std::byte* SlotBase(uint32_t slot) const;
   // How often the slot was retired since the pool was opened. Its records stay
@@ -234,6 +287,11 @@ class Pool {
   // Reads the table, mends a damaged word from the other copy.
   absl::Status LoadTable();
   void PersistFound();
+  void PersistFoundAreas();
+  // Writes state and ranges again if their copies differ.
+  void RepairArea(ShardId shard);
+  // Returns false if the slot's shard cannot have an area there.
+  bool TakeArea(uint32_t slot);
   void RepairTableWord(uint32_t slot);
   uint64_t TableWord(uint32_t slot) const;
   void SetUse(uint32_t slot, TableEntry::Kind kind, uint64_t value);
@@ -246,7 +304,11 @@ class Pool {
   Mapping mapping_;
   Geometry geometry_;
   uint32_t version_;
+  std::byte* segments_;
+  uint64_t ring_bytes_;
+  uint32_t shard_limit_;
   uint64_t generation_ = 0;                   // of the superblock
+  std::vector<std::byte*> areas_;             // by shard; null: it has none
   std::vector<uint64_t> state_generations_;   // by shard
   std::vector<TableEntry> table_;             // by slot
   std::vector<uint32_t> retirements_;         // by slot

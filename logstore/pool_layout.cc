@@ -15,16 +15,18 @@
 namespace whale::logstore {
 namespace {
 
-// Both page formats have their checksum at bytes 12 .. 15.
+// Pages and cells have their checksum at bytes 12 .. 15.
 constexpr size_t kChecksumOffset = 12;
 static_assert(offsetof(SuperblockPage, checksum) == kChecksumOffset);
 static_assert(offsetof(StatePage, checksum) == kChecksumOffset);
+static_assert(offsetof(RangesCell, checksum) == kChecksumOffset);
 
-uint32_t PageChecksum(const void* page) {
-  const auto* bytes = static_cast<const std::byte*>(page);
+template <typename Page>
+uint32_t PageChecksum(const Page* page) {
+  const auto* bytes = reinterpret_cast<const std::byte*>(page);
   const uint32_t crc = ExtendCrc32c(0, bytes, kChecksumOffset);
   return ExtendCrc32c(crc, bytes + kChecksumOffset + 4,
-                      kPageBytes - kChecksumOffset - 4);
+                      sizeof(Page) - kChecksumOffset - 4);
 }
 
 bool AllZero(std::span<const std::byte> bytes) {
@@ -41,6 +43,7 @@ Geometry GeometryOf(const SuperblockPage& page) {
   geometry.segment_bytes = page.segment_bytes;
   geometry.segment_slots = page.segment_slots;
   geometry.ring_slots = page.ring_slots;
+  geometry.added_slots = page.added_slots;
   geometry.workers = std::max(1u, page.workers);
   geometry.key_tags = page.key_tags != 0;
   return geometry;
@@ -105,7 +108,7 @@ std::optional<TableEntry> DecodeTableWord(const Uuid& pool_uuid, uint32_t slot,
 namespace {
 
 bool MakesSense(const TableEntry& entry, const Geometry& geometry) {
-  if (entry.taker > geometry.shard_count ||
+  if (entry.taker > std::max<uint32_t>(geometry.shard_count, kShardMarks) ||
       (entry.taker != 0 &&
        !CanHold(geometry.workers, geometry.server.value(), entry.taker - 1))) {
     return false;
@@ -118,6 +121,8 @@ bool MakesSense(const TableEntry& entry, const Geometry& geometry) {
     case TableEntry::Kind::kGathered:
       return entry.value <= geometry.segment_bytes &&
              entry.value % kRecordAlignment == 0;
+    case TableEntry::Kind::kArea:
+      return entry.value == 0 && entry.taker > geometry.shard_count;
   }
   return false;
 }
@@ -127,9 +132,9 @@ bool MakesSense(const TableEntry& entry, const Geometry& geometry) {
 std::optional<TableEntry> ReadTable(std::span<const std::byte> memory,
                                     const PoolLayout& layout,
                                     const Geometry& geometry, uint32_t slot) {
-  for (uint64_t table : layout.tables) {
+  for (int copy = 0; copy < 2; ++copy) {
     const uint64_t word =
-        LoadRemoteWord(memory.data() + table + slot * sizeof(uint64_t));
+        LoadRemoteWord(memory.data() + layout.TableWord(copy, slot));
     const auto entry = DecodeTableWord(geometry.pool_uuid, slot, word);
     if (entry.has_value() && MakesSense(*entry, geometry)) return entry;
   }
@@ -156,7 +161,9 @@ absl::Status CheckGeometry(const Geometry& geometry) {
     return Bad("workers of a host", geometry.workers,
                "1, or up to 99 and one shard for each");
   }
-  if (geometry.segment_slots / ShardsHeld(geometry) <= kCleanerSlots) {
+  if (geometry.added_slots > geometry.segment_slots ||
+      (geometry.segment_slots - geometry.added_slots) / ShardsHeld(geometry) <=
+          kCleanerSlots) {
     return Bad("segment slots", geometry.segment_slots,
                "at least three per shard");
   }
@@ -173,15 +180,42 @@ PoolLayout LayoutOf(const Geometry& geometry) {
   layout.areas = 2 * kPageBytes;
   layout.ring_bytes =
       RoundUp(uint64_t{geometry.ring_slots} * kRingSlotBytes, kPageBytes);
-  layout.area_bytes = 3 * kPageBytes + 2 * layout.ring_bytes;
-  const uint64_t table_bytes =
-      RoundUp(uint64_t{geometry.segment_slots} * sizeof(uint64_t), kPageBytes);
+  layout.area_bytes = kAreaRingsOffset + 2 * layout.ring_bytes;
+  const auto table_bytes = [](uint64_t slots) {
+    return RoundUp(slots * sizeof(uint64_t), kPageBytes);
+  };
+  layout.first_slots = geometry.segment_slots - geometry.added_slots;
   layout.tables[0] = layout.areas + geometry.shard_count * layout.area_bytes;
-  layout.tables[1] = layout.tables[0] + table_bytes;
-  layout.segments = layout.tables[1] + table_bytes;
-  layout.total_bytes =
+  layout.tables[1] = layout.tables[0] + table_bytes(layout.first_slots);
+  layout.segments = layout.tables[1] + table_bytes(layout.first_slots);
+  layout.added_tables[0] =
       layout.segments + geometry.segment_slots * geometry.segment_bytes;
+  layout.added_tables[1] =
+      layout.added_tables[0] + table_bytes(geometry.added_slots);
+  layout.total_bytes =
+      layout.added_tables[1] + table_bytes(geometry.added_slots);
   return layout;
+}
+
+Geometry GrownGeometry(Geometry geometry, uint32_t segment_slots) {
+  geometry.added_slots += segment_slots - geometry.segment_slots;
+  geometry.segment_slots = segment_slots;
+  return geometry;
+}
+
+uint32_t SlotsAfterGrowth(const Geometry& geometry, uint64_t bytes) {
+  const PoolLayout present = LayoutOf(geometry);
+  bytes = std::min(bytes, kMaxPoolBytes);
+  if (bytes <= present.total_bytes) return geometry.segment_slots;
+  for (auto slots = static_cast<uint32_t>((bytes - present.segments) /
+                                          geometry.segment_bytes);
+       slots > geometry.segment_slots; --slots) {
+    const PoolLayout grown = LayoutOf(GrownGeometry(geometry, slots));
+    // The present tables must stay intact until the new ones count.
+    if (grown.added_tables[0] < present.total_bytes) break;
+    if (grown.total_bytes <= bytes) return slots;
+  }
+  return geometry.segment_slots;
 }
 
 void FillSuperblock(const Geometry& geometry, uint32_t version,
@@ -198,6 +232,7 @@ void FillSuperblock(const Geometry& geometry, uint32_t version,
   page->segment_bytes = geometry.segment_bytes;
   page->segment_slots = geometry.segment_slots;
   page->ring_slots = geometry.ring_slots;
+  page->added_slots = geometry.added_slots;
   page->workers = geometry.workers == 1 ? 0 : geometry.workers;
   page->key_tags = geometry.key_tags ? 1 : 0;
   page->checksum = PageChecksum(page);
@@ -308,6 +343,37 @@ absl::StatusOr<StoredShardState> ReadState(ShardId shard,
         std::memcmp(&pages[copy], best, sizeof(*best)) == 0;
   }
   return result;
+}
+
+RangesCell CellOfRanges(ShardId shard,
+                        const std::optional<ShardRanges>& ranges) {
+  RangesCell cell{};
+  if (!ranges) return cell;
+  cell.magic = kRangesMagic;
+  cell.shard = shard.value();
+  cell.ranges = *ranges;
+  cell.checksum = PageChecksum(&cell);
+  return cell;
+}
+
+absl::StatusOr<std::optional<ShardRanges>> ReadRanges(ShardId shard,
+                                                      const std::byte* cells) {
+  bool has_blank = false;
+  for (const std::byte* copy : {cells, cells + kCellBytes}) {
+    RangesCell cell;
+    std::memcpy(&cell, copy, sizeof(cell));
+    if (cell.magic == kRangesMagic && cell.shard == shard.value() &&
+        cell.checksum == PageChecksum(&cell)) {
+      return std::optional(cell.ranges);
+    }
+    has_blank |= AllZero({copy, kCellBytes});
+  }
+  // A crash in the first store leaves the second copy blank.
+  if (has_blank) return std::optional<ShardRanges>();
+  return absl::DataLossError(absl::StrCat(
+      "both copies of the hash ranges of shard ", shard.value(),
+      " are corrupt; remove the pool's file and let the server be refilled "
+      "from the others"));
 }
 
 }  // namespace whale::logstore

@@ -9,6 +9,9 @@
 //   | copy 0 | copy 1 | cells rings |     | copy 0| copy 1|         |      |
 //   +--------+--------+-------------+-----+-------+-------+---------+------+
 //
+// Slots that growth adds follow the others. Their words are in two more tables
+// after the last slot, so that growth moves no slot.
+//
 // Thread-safety: pure functions.
 #ifndef WHALE_LOGSTORE_POOL_LAYOUT_H_
 #define WHALE_LOGSTORE_POOL_LAYOUT_H_
@@ -26,8 +29,9 @@
 namespace whale::logstore {
 
 inline constexpr uint64_t kPageBytes = 4096;
-inline constexpr uint64_t kPoolMagic = 0x314c'5045'4c41'4857;   // "WHALEPL1"
-inline constexpr uint64_t kStateMagic = 0x3154'5345'4c41'4857;  // "WHALEST1"
+inline constexpr uint64_t kPoolMagic = 0x314c'5045'4c41'4857;    // "WHALEPL1"
+inline constexpr uint64_t kStateMagic = 0x3154'5345'4c41'4857;   // "WHALEST1"
+inline constexpr uint64_t kRangesMagic = 0x3147'5245'4c41'4857;  // "WHALERG1"
 inline constexpr size_t kRingSlotBytes = 64;
 // Places in the index have 36 bits of 16-byte units.
 inline constexpr uint64_t kMaxPoolBytes = uint64_t{1} << 40;
@@ -49,7 +53,9 @@ struct SuperblockPage {
   uint32_t ring_slots;
   uint32_t workers;  // 0: one
   uint8_t key_tags;  // 1 or 0
-  uint8_t zero[kPageBytes - 93];
+  uint8_t zero24[3];
+  uint32_t added_slots;  // of segment_slots; from version 12 on
+  uint8_t zero[kPageBytes - 100];
 };
 static_assert(sizeof(SuperblockPage) == kPageBytes);
 
@@ -79,6 +85,21 @@ struct StatePage {
 };
 static_assert(sizeof(StatePage) == kPageBytes);
 
+// One copy of a shard's ranges. All zeros: none are stored.
+struct RangesCell {
+  uint64_t magic;
+  uint32_t shard;
+  uint32_t checksum;  // CRC-32C of the cell without this field
+  ShardRanges ranges;
+  uint64_t zero[2];
+};
+static_assert(sizeof(RangesCell) == kCellBytes);
+
+// Offsets in a shard's area. The two copies of its state come first.
+inline constexpr uint64_t kAreaCellsOffset = 2 * kPageBytes;
+inline constexpr uint64_t kAreaRangesOffset = 3 * kPageBytes - 2 * kCellBytes;
+inline constexpr uint64_t kAreaRingsOffset = 3 * kPageBytes;
+
 // A word of the segment table: bits 0-36 value, 37-45 taker, 46-47 kind (see
 // TableEntry), 48-63 check: CRC-32C of pool uuid, slot and bits 0-47, folded to
 // 16 bits.
@@ -103,17 +124,25 @@ struct PoolLayout {
   uint64_t ring_bytes = 0;
   uint64_t tables[2] = {};
   uint64_t segments = 0;
+  uint32_t first_slots = 0;  // that the pool was formatted with
+  uint64_t added_tables[2] = {};
   uint64_t total_bytes = 0;
 
+  uint64_t TableWord(int copy, uint32_t slot) const {
+    return slot < first_slots
+               ? tables[copy] + slot * sizeof(uint64_t)
+               : added_tables[copy] + (slot - first_slots) * sizeof(uint64_t);
+  }
+  // The rest REQUIRES: the pool was formatted with the shard.
   uint64_t Area(ShardId shard) const {
     return areas + shard.value() * area_bytes;
   }
   uint64_t State(ShardId shard, int copy) const {
     return Area(shard) + copy * kPageBytes;
   }
-  uint64_t Cells(ShardId shard) const { return Area(shard) + 2 * kPageBytes; }
+  uint64_t Cells(ShardId shard) const { return Area(shard) + kAreaCellsOffset; }
   uint64_t Ring(ShardId shard, int ring) const {
-    return Area(shard) + 3 * kPageBytes + ring * ring_bytes;
+    return Area(shard) + kAreaRingsOffset + ring * ring_bytes;
   }
 };
 
@@ -121,6 +150,11 @@ struct PoolLayout {
 absl::Status CheckGeometry(const Geometry& geometry);
 // REQUIRES: CheckGeometry(geometry).ok().
 PoolLayout LayoutOf(const Geometry& geometry);
+// Returns the most slots that the pool can grow to within `bytes`; its present
+// number if it cannot grow.
+uint32_t SlotsAfterGrowth(const Geometry& geometry, uint64_t bytes);
+// REQUIRES: `segment_slots` is not below geometry.segment_slots.
+Geometry GrownGeometry(Geometry geometry, uint32_t segment_slots);
 
 struct Superblock {
   Geometry geometry;
@@ -150,6 +184,13 @@ absl::StatusOr<StoredShardState> ReadState(ShardId shard,
                                            const std::byte* copy1);
 void FillState(ShardId shard, const ShardState& state, uint64_t generation,
                StatePage* page);
+
+// `cells`: both copies. Of two whole ones the first counts: it is written
+// first. Errors: kDataLoss (neither copy is whole or blank).
+absl::StatusOr<std::optional<ShardRanges>> ReadRanges(ShardId shard,
+                                                      const std::byte* cells);
+RangesCell CellOfRanges(ShardId shard,
+                        const std::optional<ShardRanges>& ranges);
 
 }  // namespace whale::logstore
 

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,8 +28,9 @@ namespace whale::tools {
 
 struct ShardView {
   logstore::ShardState state;
-  Lsn committed;                  // as far as this replica knows
-  logstore::RecoveryResult walk;  // of the run
+  std::optional<logstore::ShardRanges> ranges;  // nothing: none are stored
+  Lsn committed;                                // as far as this replica knows
+  logstore::RecoveryResult walk;                // of the run
   uint64_t settled_records = 0;
   uint64_t settled_bytes = 0;
   uint64_t time_ms = 0;  // keys that expire up to then are absent
@@ -53,11 +55,15 @@ class PoolView {
 
   const std::string& path() const { return path_; }
   const logstore::Geometry& geometry() const { return pool_->geometry(); }
+  // Returns 1 + the highest shard that the pool has ever held or can hold.
+  uint32_t shard_limit() const { return pool_->shard_limit(); }
+  bool HasShard(ShardId shard) const { return pool_->HasArea(shard); }
   const std::byte* base() const { return pool_->mapping().base; }
 
   // Visits all whole records of a shard: the settled ones in any order, then
   // the run in its order. Headers stay valid, key and value follow them.
-  // Errors: kDataLoss (the shard's state).
+  // The view is empty unless HasShard(shard). Errors: kDataLoss (the shard's
+  // state or ranges).
   absl::StatusOr<ShardView> Walk(ShardId shard,
                                  logstore::RecordVisitor visit) const;
 

@@ -1,0 +1,146 @@
+// The part of Pool that keeps the shards' areas: state, ranges, cells and
+// rings.
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "common/check.h"
+#include "common/planted_bug.h"
+#include "common/status_macros.h"
+#include "common/version.h"
+#include "logstore/pool.h"
+#include "logstore/pool_copies.h"
+#include "logstore/pool_layout.h"
+#include "logstore/pool_shares.h"
+
+namespace whale::logstore {
+
+absl::Status Pool::CheckCanAddArea(ShardId shard) const {
+  const auto refusal = [&](const auto&... why) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the pool of server ", geometry_.server.value(),
+                     " cannot take shard ", shard.value(), ": ", why...));
+  };
+  if (version_ < kVersion12) {
+    return refusal("it has version ", version_,
+                   "; run `whale admin raise-version`");
+  }
+  if (shard.value() >= kShardMarks) {
+    return refusal("splits make at most ", kShardMarks, " shards");
+  }
+  if (!CanHold(shard)) {
+    return refusal("only worker ",
+                   WorkerOfShard(geometry_.workers, shard.value()),
+                   " of a host can hold it");
+  }
+  if (!AreaFitsSegment(geometry_.segment_bytes, geometry_.ring_slots)) {
+    return refusal("rings of ", geometry_.ring_slots,
+                   " slots do not fit into a segment; restore a backup into a "
+                   "cluster with more --shards or fewer --ring-slots");
+  }
+  return absl::OkStatus();
+}
+
+void Pool::AddArea(ShardId shard, ShardId donor) {
+  WHALE_CHECK(CheckCanAddArea(shard).ok() && !HasArea(shard));
+  WHALE_CHECK(free_slots(donor) > 0);
+  const uint32_t slot = free_[donor.value()].back();
+  free_[donor.value()].pop_back();
+  std::erase(slots_[donor.value()], slot);
+  table_[slot] = {.kind = TableEntry::Kind::kArea, .taker = shard.value() + 1u};
+  const bool is_taken = TakeArea(slot);
+  WHALE_CHECK(is_taken);
+  if (Planted(PlantedBug::kAreaBeforeZeros)) WriteTableWord(slot);
+  // Old records could pass for cells or metadata records.
+  const uint64_t area_bytes = LayoutOf(geometry_).area_bytes;
+  std::memset(SlotBase(slot), 0, area_bytes);
+  domain().Persist(SlotBase(slot), area_bytes);
+  StoreState(shard, ShardState());
+  WriteTableWord(slot);
+}
+
+bool Pool::TakeArea(uint32_t slot) {
+  const ShardId shard = ShardOf(slot);
+  if (HasArea(shard) || !CheckCanAddArea(shard).ok()) return false;
+  areas_[shard.value()] = SlotBase(slot);
+  shard_limit_ = std::max(shard_limit_, shard.value() + 1u);
+  return true;
+}
+
+void Pool::PersistFoundAreas() {
+  for (const std::byte* area : areas_) {
+    if (area == nullptr) continue;
+    domain().WriteBack(area, 2 * kPageBytes);
+    domain().WriteBack(area + kAreaRangesOffset, 2 * kCellBytes);
+  }
+  domain().Fence();
+}
+
+// What is corrupt in both copies is for LoadState and LoadRanges to report.
+void Pool::RepairArea(ShardId shard) {
+  std::byte* const area = areas_[shard.value()];
+  if (const auto stored = ReadState(shard, area, area + kPageBytes);
+      stored.ok()) {
+    state_generations_[shard.value()] = stored->generation;
+    if (!stored->copy_whole[0] || !stored->copy_whole[1]) {
+      StoreState(shard, stored->state);
+    }
+  }
+  std::byte* const cells = area + kAreaRangesOffset;
+  if (const auto ranges = ReadRanges(shard, cells);
+      ranges.ok() && std::memcmp(cells, cells + kCellBytes, kCellBytes) != 0) {
+    // The copy that counts keeps its bytes, so a crash in here is harmless.
+    WriteBothCopies(domain(), CellOfRanges(shard, *ranges), cells,
+                    cells + kCellBytes);
+  }
+}
+
+ShardArea Pool::Area(ShardId shard) const {
+  WHALE_CHECK(HasArea(shard));
+  std::byte* const area = areas_[shard.value()];
+  std::byte* const cells = area + kAreaCellsOffset;
+  static_assert((kDeliveryCells + 6 + 2 * kMaxBackups) * kCellBytes <=
+                kAreaRangesOffset - kAreaCellsOffset);
+  std::byte* const pairs = cells + kDeliveryCells * kCellBytes;
+  return ShardArea{
+      .delivery_cells = cells,
+      .chain_cells = pairs,
+      .commit_cells = pairs + 2 * kCellBytes,
+      .epoch_cells = pairs + 4 * kCellBytes,
+      .progress_cells = pairs + 6 * kCellBytes,
+      .rings = {area + kAreaRingsOffset, area + kAreaRingsOffset + ring_bytes_},
+  };
+}
+
+absl::StatusOr<ShardState> Pool::LoadState(ShardId shard) const {
+  WHALE_CHECK(HasArea(shard));
+  const std::byte* const area = areas_[shard.value()];
+  WHALE_ASSIGN_OR_RETURN(StoredShardState stored,
+                         ReadState(shard, area, area + kPageBytes));
+  return std::move(stored.state);
+}
+
+void Pool::StoreState(ShardId shard, const ShardState& state) {
+  WHALE_CHECK(HasArea(shard) && state.ring < 2);
+  std::byte* const area = areas_[shard.value()];
+  StatePage page;
+  FillState(shard, state, ++state_generations_[shard.value()], &page);
+  WriteBothCopies(domain(), page, area, area + kPageBytes);
+}
+
+absl::StatusOr<std::optional<ShardRanges>> Pool::LoadRanges(
+    ShardId shard) const {
+  WHALE_CHECK(HasArea(shard));
+  return ReadRanges(shard, areas_[shard.value()] + kAreaRangesOffset);
+}
+
+void Pool::StoreRanges(ShardId shard, const ShardRanges& ranges) {
+  WHALE_CHECK(HasArea(shard) && version_ >= kVersion12);
+  std::byte* const cells = areas_[shard.value()] + kAreaRangesOffset;
+  WriteBothCopies(domain(), CellOfRanges(shard, ranges), cells,
+                  cells + kCellBytes);
+}
+
+}  // namespace whale::logstore

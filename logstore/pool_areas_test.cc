@@ -1,0 +1,180 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstring>
+#include <optional>
+#include <string>
+
+#include "common/prng.h"
+#include "common/version.h"
+#include "logstore/pool.h"
+#include "logstore/pool_layout.h"
+#include "logstore/test_memory.h"
+
+namespace whale::logstore::pool_areas_test {
+namespace {
+
+using ::testing::HasSubstr;
+
+constexpr uint64_t kSegmentBytes = 32768;
+constexpr ShardId kParent(0);
+constexpr ShardId kChild(5);
+constexpr ShardRanges kWhole = {.serves = {0, 99}, .keeps = {0, 99}};
+constexpr ShardRanges kHalf = {.serves = {0, 49}, .keeps = {0, 99}};
+
+// A pool of version 12 whose slots have old bytes.
+struct UsedPool : TestPool {
+  explicit UsedPool(const Geometry& geometry = SmallGeometry(kSegmentBytes))
+      : TestPool(geometry) {
+    pool->RaiseVersion(kVersion12);
+    const uint64_t bytes = geometry.segment_slots * geometry.segment_bytes;
+    std::memset(pool->SlotBase(0), 0x5a, bytes);
+    memory.Persist(pool->SlotBase(0), bytes);
+  }
+  std::byte* RangesCells() const {
+    return pool->Area(kParent).rings[0] - 2 * kCellBytes;
+  }
+};
+
+bool IsBlank(const ShardArea& area) {
+  return std::all_of(area.delivery_cells, area.rings[1] + 4 * kRingSlotBytes,
+                     [](std::byte byte) { return byte == std::byte{0}; });
+}
+
+std::string WhyNoArea(const Pool& pool, uint16_t shard) {
+  return std::string(pool.CheckCanAddArea(ShardId(shard)).message());
+}
+
+TEST(PoolAreas, LaterShardKeepsAreaStateAndSlots) {
+  UsedPool test;
+  EXPECT_FALSE(test.pool->HasArea(kChild));
+  EXPECT_EQ(test.pool->quota(kChild), 0u);
+  test.pool->AddArea(kChild, kParent);
+  EXPECT_TRUE(IsBlank(test.pool->Area(kChild)));
+  const std::byte* const cells = test.pool->Area(kChild).delivery_cells;
+  test.pool->MoveSlot(kParent, kChild);
+  ASSERT_TRUE(test.pool->AllocateSegment(kChild, 77).ok());
+  ShardState state;
+  state.floor = 77;
+  test.pool->StoreState(kChild, state);
+  test.pool->StoreRanges(kChild, kHalf);
+  test.pool->FreeAll(kParent);
+
+  test.Reopen();
+  EXPECT_EQ(test.pool->shard_limit(), 6u);
+  EXPECT_EQ(test.pool->geometry().shard_count, 2u);
+  EXPECT_FALSE(test.pool->HasArea(ShardId(4)));
+  EXPECT_EQ(test.pool->Area(kChild).delivery_cells, cells);
+  EXPECT_EQ(test.pool->LoadState(kChild)->floor, 77u);
+  EXPECT_EQ(*test.pool->LoadRanges(kChild), kHalf);
+  EXPECT_EQ(test.pool->Segments(kChild).at(0).number, 77u);
+  EXPECT_EQ(test.pool->quota(kParent), 2u);
+  test.pool->FreeAll(kChild);
+  test.Reopen();
+  EXPECT_TRUE(test.pool->HasArea(kChild));
+  EXPECT_EQ(test.pool->quota(kChild), 1u);
+}
+
+TEST(PoolAreas, PowerLossLeavesABlankAreaOrNone) {
+  int areas = 0;
+  int runs = 0;
+  for (int fences = 0; fences < 7; ++fences) {
+    for (uint64_t seed = 0; seed < 6; ++seed, ++runs) {
+      UsedPool test;
+      test.memory.LosePowerAfter(fences);
+      test.pool->AddArea(kChild, kParent);
+      Prng prng(seed);
+      test.memory.Crash(prng);
+      test.Reopen();
+      const bool has_area = test.pool->HasArea(kChild);
+      ASSERT_EQ(test.pool->quota(kParent), has_area ? 3u : 4u);
+      if (!has_area) continue;
+      ++areas;
+      ASSERT_TRUE(IsBlank(test.pool->Area(kChild))) << fences;
+      ASSERT_TRUE(test.pool->LoadState(kChild).ok()) << fences;
+    }
+  }
+  EXPECT_GT(areas, 0);
+  EXPECT_LT(areas, runs);
+}
+
+TEST(PoolAreas, RefusalsNameTheirCause) {
+  EXPECT_THAT(WhyNoArea(*TestPool(SmallGeometry(kSegmentBytes)).pool, 2),
+              HasSubstr("whale admin raise-version"));
+  EXPECT_THAT(WhyNoArea(*UsedPool(SmallGeometry()).pool, 2),
+              HasSubstr("--ring-slots"));
+  EXPECT_THAT(WhyNoArea(*UsedPool().pool, 256), HasSubstr("at most 256"));
+  EXPECT_EQ(WhyNoArea(*UsedPool().pool, 255), "");
+}
+
+TEST(PoolAreas, WorkerTakesOnlyItsOwnShards) {
+  Geometry geometry = SmallGeometry(kSegmentBytes);
+  geometry.workers = 2;
+  geometry.server = ServerId(WorkerServer(1, 2));
+  UsedPool test(geometry);
+  EXPECT_THAT(WhyNoArea(*test.pool, 4), HasSubstr("only worker 1"));
+  test.pool->AddArea(kChild, ShardId(1));
+  test.pool->MoveSlot(ShardId(1), kChild);
+  test.Reopen();
+  EXPECT_EQ(test.pool->quota(ShardId(1)), 6u);
+  EXPECT_EQ(test.pool->quota(kChild), 1u);
+}
+
+TEST(PoolAreas, PreviousReleaseRefusesThePool) {
+  UsedPool test;
+  test.pool->AddArea(kChild, kParent);
+  SetSpokenVersions(kOnlyVersion11);
+  const absl::Status status = Pool::Open(test.memory.mapping()).status();
+  SetSpokenVersions(kReleaseVersions);
+  EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
+}
+
+TEST(PoolAreas, SlotOfAShardWithoutAreaIsCorruption) {
+  UsedPool test;
+  const Geometry geometry = test.pool->geometry();
+  const uint64_t word = EncodeTableWord(geometry.pool_uuid, 3, {.taker = 6});
+  for (int copy = 0; copy < 2; ++copy) {
+    std::memcpy(test.memory.base() + LayoutOf(geometry).TableWord(copy, 3),
+                &word, sizeof(word));
+  }
+  EXPECT_TRUE(absl::IsDataLoss(Pool::Open(test.memory.mapping()).status()));
+}
+
+TEST(PoolRanges, PowerLossLeavesTheOldOrTheNew) {
+  for (uint64_t seed = 0; seed < 60; ++seed) {
+    UsedPool test;
+    Prng prng(seed);
+    std::optional<ShardRanges> stored;
+    ASSERT_EQ(*test.pool->LoadRanges(kParent), stored);
+    for (const ShardRanges& next : {kWhole, kHalf, kWhole}) {
+      const auto fences = static_cast<int>(prng.Below(3));
+      test.memory.LosePowerAfter(fences);
+      test.pool->StoreRanges(kParent, next);
+      test.memory.Crash(prng);
+      test.Reopen();
+      const auto found = test.pool->LoadRanges(kParent);
+      ASSERT_TRUE(found.ok()) << found.status();
+      ASSERT_TRUE(*found == next || (fences == 0 && *found == stored));
+      stored = *found;
+    }
+  }
+}
+
+TEST(PoolRanges, OneCorruptCopyIsRepairedAndTwoAreReported) {
+  UsedPool test;
+  test.pool->StoreRanges(kParent, kWhole);
+  test.pool->StoreRanges(kParent, kHalf);
+  for (size_t at = 0; at < 2 * kCellBytes; ++at) {
+    test.RangesCells()[at] ^= std::byte{1};
+    test.Reopen();
+    ASSERT_EQ(*test.pool->LoadRanges(kParent), kHalf) << at;
+  }
+  test.RangesCells()[20] ^= std::byte{1};
+  test.RangesCells()[kCellBytes + 20] ^= std::byte{1};
+  test.Reopen();
+  EXPECT_TRUE(absl::IsDataLoss(test.pool->LoadRanges(kParent).status()));
+}
+
+}  // namespace
+}  // namespace whale::logstore::pool_areas_test
