@@ -18,8 +18,9 @@ inline uint64_t HashKey(std::string_view key) {
   return XXH3_64bits(key.data(), key.size());
 }
 
-// The shard of a key. Uses the hash's high bits (multiply-shift); the index
-// uses the low ones. REQUIRES: shard_count > 0.
+// The shard of a key in a cluster that was never split (common/hash_range.h).
+// Uses the hash's high bits (multiply-shift); the index uses the low ones.
+// REQUIRES: shard_count > 0.
 inline ShardId ShardOfHash(uint64_t hash, uint32_t shard_count) {
   return ShardId(static_cast<uint16_t>(
       (static_cast<unsigned __int128>(hash) * shard_count) >> 64));

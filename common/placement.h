@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "common/hash.h"
+#include "common/hash_range.h"
 #include "common/ids.h"
 #include "common/reserved_keys.h"
 
@@ -31,13 +32,20 @@ constexpr std::string_view TagOfKey(std::string_view key) {
 struct KeyPlacement {
   uint32_t shards = 1;
   bool key_tags = false;
+  uint32_t first_shards = 0;  // before the first split; 0: there was none
 
-  // `hash`: HashKey(key).
-  ShardId ShardOf(std::string_view key, uint64_t hash) const {
+  // Returns the hash that decides the shard. `hash`: HashKey(key).
+  uint64_t PlacingHash(std::string_view key, uint64_t hash) const {
     if (key_tags) [[unlikely]] {
-      hash = HashOfTag(key);
+      return HashOfTag(key);
     }
-    return ShardOfHash(hash, shards);
+    return hash;
+  }
+
+  ShardId ShardOf(std::string_view key, uint64_t hash) const {
+    hash = PlacingHash(key, hash);
+    return first_shards == 0 ? ShardOfHash(hash, shards)
+                             : ShardOfHash(hash, first_shards, shards);
   }
 
   // Never depends on whether two hashes happen to choose the same shard.

@@ -179,6 +179,28 @@ enum class PlantedBug : uint8_t {
   kVolumeAcksUnordered,      // acknowledged before earlier records
   kVolumeZeroSkipped,        // a late page lands where zeros were not written
   kVolumeExportUnchecked,    // an export misses folded records
+  // Splits.
+  kSplitDoubtRerouted,       // a write in doubt follows the new map
+  kSplitMovedBeforeSession,  // kMoved is the reply before the session is asked
+  kSplitCopiesUnreplicated,  // records are copied before they are replicated
+  kSplitEndsAtA,             // the copy ends at A of the parent's epoch
+  kSplitPositionEarly,       // a position is reported before it is replicated
+  kSplitRestartKeeps,        // a restart of the copy keeps the child's contents
+  kSplitNoRestart,           // the copy continues after the parent lost writes
+  kSplitDroppedEarly,        // the parent drops keys before the takeover
+  kSplitTombstoneSkipped,    // the child forgets the deletes of the run
+  kSplitTimeLow,             // the child does not take the parent's time
+  kSplitFirstLsnLow,         // the child's log begins below the parent's end
+  kSplitListEndsEarly,       // lists end at the pool's number of shards
+  kSplitMovedListed,         // the parent lists keys that have moved
+  kSplitMovedServed,         // a restarted parent serves its old range
+  kSplitChangesMissChild,    // a reader of changes is not told of the child
+  kSplitMembersSkipped,      // the copy steps over the members of a batch
+  kSplitTypeLost,            // the copy loses the type of a value
+  kSplitBatchNotMoved,       // only a batch's first key is checked for kMoved
+  kSplitBatchMovedEarly,     // a batch gets kMoved before the session is asked
+  kSplitMissingSkipped,      // an expired missing value leaves no tombstone
+  kSplitLostSkipped,         // lost records are not copied
 };
 
 struct PlantedBugName {
@@ -337,6 +359,27 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kVolumeAcksUnordered, "volume-acks-unordered"},
     {PlantedBug::kVolumeZeroSkipped, "volume-zero-skipped"},
     {PlantedBug::kVolumeExportUnchecked, "volume-export-unchecked"},
+    {PlantedBug::kSplitDoubtRerouted, "split-doubt-rerouted"},
+    {PlantedBug::kSplitMovedBeforeSession, "split-moved-before-session"},
+    {PlantedBug::kSplitCopiesUnreplicated, "split-copies-unreplicated"},
+    {PlantedBug::kSplitEndsAtA, "split-ends-at-a"},
+    {PlantedBug::kSplitPositionEarly, "split-position-early"},
+    {PlantedBug::kSplitRestartKeeps, "split-restart-keeps"},
+    {PlantedBug::kSplitNoRestart, "split-no-restart"},
+    {PlantedBug::kSplitDroppedEarly, "split-dropped-early"},
+    {PlantedBug::kSplitTombstoneSkipped, "split-tombstone-skipped"},
+    {PlantedBug::kSplitTimeLow, "split-time-low"},
+    {PlantedBug::kSplitFirstLsnLow, "split-first-lsn-low"},
+    {PlantedBug::kSplitListEndsEarly, "split-list-ends-early"},
+    {PlantedBug::kSplitMovedListed, "split-moved-listed"},
+    {PlantedBug::kSplitMovedServed, "split-moved-served"},
+    {PlantedBug::kSplitChangesMissChild, "split-changes-miss-child"},
+    {PlantedBug::kSplitMembersSkipped, "split-members-skipped"},
+    {PlantedBug::kSplitTypeLost, "split-type-lost"},
+    {PlantedBug::kSplitBatchNotMoved, "split-batch-not-moved"},
+    {PlantedBug::kSplitBatchMovedEarly, "split-batch-moved-early"},
+    {PlantedBug::kSplitMissingSkipped, "split-missing-skipped"},
+    {PlantedBug::kSplitLostSkipped, "split-lost-skipped"},
 };
 
 #ifdef WHALE_PLANTED_BUGS

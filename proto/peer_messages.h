@@ -38,6 +38,9 @@ enum class PeerMessageType : uint8_t {
   // types ignore them.
   kWantRecord = 13,  // RecordPart alone: the sender's copy is corrupt
   kRecordPart = 14,  // RecordPart, then `count` bytes of the record
+  // Between the primaries of a split. Shard and epoch are the parent's.
+  kWantRange = 15,  // child -> parent
+  kRange = 16,      // parent -> child: records, to read
 };
 
 struct PeerHeader {
@@ -126,6 +129,42 @@ struct Settled {
   BufferGrant records;  // length 0: none
 };
 static_assert(sizeof(Settled) == 72);
+
+// How far the child of a split has copied its parent. All zeros: the beginning.
+struct RangePosition {
+  uint64_t below;     // LSN: records from here on come with the run
+  uint64_t run;       // LSN of the run's next record
+  CopyPosition keys;  // kCopyMissing for lost values, kCopyKeys, kCopyEnd
+
+  bool operator==(const RangePosition&) const = default;
+};
+
+struct WantRange {
+  PeerHeader header;  // `count`: number of the request
+  RangePosition from;
+  uint32_t child;
+  uint32_t zero32;
+};
+static_assert(sizeof(WantRange) == 56);
+
+enum class RangeResult : uint32_t {
+  kOk = 0,
+  kBusy = 1,     // the epoch has not begun, or there is no buffer: ask again
+  kMissing = 2,  // values of the parent are missing: ask again
+  kGone = 3,     // the parent's run does not have the position
+};
+
+struct Range {
+  PeerHeader header;  // as in the request
+  RangePosition next;
+  BufferGrant records;  // length 0: none
+  uint64_t lag_bytes;   // of the replicated run, after `next`
+  uint64_t end;         // not 0: the copy is complete; see proto::SplitCopy
+  uint64_t time_ms;     // the parent's clock
+  uint32_t checksum;    // CRC-32C of the records
+  RangeResult result;
+};
+static_assert(sizeof(Range) == 104);
 
 struct RecordPart {
   PeerHeader header;

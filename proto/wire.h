@@ -254,6 +254,9 @@ enum class Result : uint8_t {
   kTooLong = 15,     // kAppend: the new value would be longer than a value may
                      // be; kReturnOld: the old one is longer than an answer
   kWrongType = 16,   // kIncrement, kAppend, kIfEqual, kReturnOld: it is typed
+  // A split has moved the key to another shard. The request has had no effect
+  // in this one, and never will.
+  kMoved = 17,
 };
 
 // The answer to kReadLog: bytes of the shard's log from the LSN on, as
