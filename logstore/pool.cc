@@ -36,6 +36,7 @@ Pool::Pool(const Mapping& mapping, const Geometry& geometry, uint32_t version)
     : mapping_(mapping),
       geometry_(geometry),
       version_(version),
+      counts_(ShardCounts::Unsplit(geometry.shard_count)),
       segments_(mapping.base + LayoutOf(geometry).segments),
       ring_bytes_(LayoutOf(geometry).ring_bytes),
       shard_limit_(geometry.shard_count),
@@ -107,6 +108,7 @@ absl::StatusOr<std::unique_ptr<Pool>> Pool::Open(const Mapping& mapping) {
       new Pool(mapping, superblock.geometry, superblock.version));
   pool->PersistFound();
   pool->generation_ = superblock.generation;
+  pool->counts_ = superblock.counts;
   if (!superblock.copy_whole[0] || !superblock.copy_whole[1]) {
     pool->WriteSuperblock();
   }
@@ -135,13 +137,19 @@ void Pool::PersistFound() {
 
 void Pool::WriteSuperblock() {
   SuperblockPage page;
-  FillSuperblock(geometry_, version_, ++generation_, &page);
+  FillSuperblock(geometry_, version_, ++generation_, &page, counts_);
   WriteBothCopies(domain(), page, mapping_.base, mapping_.base + kPageBytes);
 }
 
 void Pool::RaiseVersion(uint32_t version) {
   WHALE_CHECK(version > version_);
   version_ = version;
+  WriteSuperblock();
+}
+
+void Pool::StoreShardCounts(const ShardCounts& counts) {
+  WHALE_CHECK(counts.is_valid() && version_ >= kVersion12);
+  counts_ = counts;
   WriteSuperblock();
 }
 

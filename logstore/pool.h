@@ -24,6 +24,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/hash_range.h"
 #include "common/ids.h"
 #include "common/placement.h"
 #include "common/workers.h"
@@ -90,22 +91,6 @@ struct ShardState {
   bool restored = false;
 };
 
-// A range of key hashes. The pool stores both words, and does not read them.
-struct StoredRange {
-  uint64_t first = 0;
-  uint64_t last = 0;
-
-  bool operator==(const StoredRange&) const = default;
-};
-
-// The keys that a replica serves, and those that it keeps.
-struct ShardRanges {
-  StoredRange serves;
-  StoredRange keeps;
-
-  bool operator==(const ShardRanges&) const = default;
-};
-
 // Addresses within one shard's area, all in registered, persistent memory.
 // Cells of a kind are written in turn, so that one is whole.
 struct ShardArea {
@@ -168,8 +153,16 @@ class Pool {
   const Geometry& geometry() const { return geometry_; }
   const Mapping& mapping() const { return mapping_; }
   pmem::PersistenceDomain& domain() const { return *mapping_.domain; }
+  // Of the cluster's splits. Until they are stored, those of an unsplit cluster
+  // with geometry().shard_count shards.
+  const ShardCounts& shard_counts() const { return counts_; }
+  // Durable, and atomic in a crash. REQUIRES: counts.is_valid(), and version()
+  // is at least 12.
+  void StoreShardCounts(const ShardCounts& counts);
   KeyPlacement placement() const {
-    return {geometry_.shard_count, geometry_.key_tags};
+    return {.shards = counts_.routed,
+            .key_tags = geometry_.key_tags,
+            .first_shards = counts_.was_split() ? counts_.first : 0};
   }
   // The cluster's version, by which all is written (common/version.h).
   uint32_t version() const { return version_; }
@@ -211,12 +204,6 @@ class Pool {
   // Errors: kDataLoss (both copies damaged; a blank state is not an error).
   absl::StatusOr<ShardState> LoadState(ShardId shard) const;
   void StoreState(ShardId shard, const ShardState& state);
-
-  // Returns nothing if no ranges were ever stored. Errors: kDataLoss (both
-  // copies are corrupt).
-  absl::StatusOr<std::optional<ShardRanges>> LoadRanges(ShardId shard) const;
-  // Durable, and atomic in a crash. REQUIRES: version() is at least 12.
-  void StoreRanges(ShardId shard, const ShardRanges& ranges);
 
   // --- Slots ---
   // Each slot belongs to one shard. In a new pool, the shards that the server
@@ -288,7 +275,7 @@ class Pool {
   absl::Status LoadTable();
   void PersistFound();
   void PersistFoundAreas();
-  // Writes state and ranges again if their copies differ.
+  // Writes the state again if its copies differ.
   void RepairArea(ShardId shard);
   // Returns false if the slot's shard cannot have an area there.
   bool TakeArea(uint32_t slot);
@@ -304,6 +291,7 @@ class Pool {
   Mapping mapping_;
   Geometry geometry_;
   uint32_t version_;
+  ShardCounts counts_;
   std::byte* segments_;
   uint64_t ring_bytes_;
   uint32_t shard_limit_;

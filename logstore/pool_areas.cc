@@ -1,5 +1,4 @@
-// The part of Pool that keeps the shards' areas: state, ranges, cells and
-// rings.
+// The part of Pool that keeps the shards' areas: state, cells and rings.
 
 #include <algorithm>
 #include <cstring>
@@ -71,14 +70,12 @@ bool Pool::TakeArea(uint32_t slot) {
 
 void Pool::PersistFoundAreas() {
   for (const std::byte* area : areas_) {
-    if (area == nullptr) continue;
-    domain().WriteBack(area, 2 * kPageBytes);
-    domain().WriteBack(area + kAreaRangesOffset, 2 * kCellBytes);
+    if (area != nullptr) domain().WriteBack(area, 2 * kPageBytes);
   }
   domain().Fence();
 }
 
-// What is corrupt in both copies is for LoadState and LoadRanges to report.
+// What is corrupt in both copies is for LoadState to report.
 void Pool::RepairArea(ShardId shard) {
   std::byte* const area = areas_[shard.value()];
   if (const auto stored = ReadState(shard, area, area + kPageBytes);
@@ -88,13 +85,6 @@ void Pool::RepairArea(ShardId shard) {
       StoreState(shard, stored->state);
     }
   }
-  std::byte* const cells = area + kAreaRangesOffset;
-  if (const auto ranges = ReadRanges(shard, cells);
-      ranges.ok() && std::memcmp(cells, cells + kCellBytes, kCellBytes) != 0) {
-    // The copy that counts keeps its bytes, so a crash in here is harmless.
-    WriteBothCopies(domain(), CellOfRanges(shard, *ranges), cells,
-                    cells + kCellBytes);
-  }
 }
 
 ShardArea Pool::Area(ShardId shard) const {
@@ -102,7 +92,7 @@ ShardArea Pool::Area(ShardId shard) const {
   std::byte* const area = areas_[shard.value()];
   std::byte* const cells = area + kAreaCellsOffset;
   static_assert((kDeliveryCells + 6 + 2 * kMaxBackups) * kCellBytes <=
-                kAreaRangesOffset - kAreaCellsOffset);
+                kPageBytes);
   std::byte* const pairs = cells + kDeliveryCells * kCellBytes;
   return ShardArea{
       .delivery_cells = cells,
@@ -128,19 +118,6 @@ void Pool::StoreState(ShardId shard, const ShardState& state) {
   StatePage page;
   FillState(shard, state, ++state_generations_[shard.value()], &page);
   WriteBothCopies(domain(), page, area, area + kPageBytes);
-}
-
-absl::StatusOr<std::optional<ShardRanges>> Pool::LoadRanges(
-    ShardId shard) const {
-  WHALE_CHECK(HasArea(shard));
-  return ReadRanges(shard, areas_[shard.value()] + kAreaRangesOffset);
-}
-
-void Pool::StoreRanges(ShardId shard, const ShardRanges& ranges) {
-  WHALE_CHECK(HasArea(shard) && version_ >= kVersion12);
-  std::byte* const cells = areas_[shard.value()] + kAreaRangesOffset;
-  WriteBothCopies(domain(), CellOfRanges(shard, ranges), cells,
-                  cells + kCellBytes);
 }
 
 }  // namespace whale::logstore

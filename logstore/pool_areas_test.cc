@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <optional>
 #include <string>
 
 #include "common/prng.h"
@@ -20,8 +19,7 @@ using ::testing::HasSubstr;
 constexpr uint64_t kSegmentBytes = 32768;
 constexpr ShardId kParent(0);
 constexpr ShardId kChild(5);
-constexpr ShardRanges kWhole = {.serves = {0, 99}, .keeps = {0, 99}};
-constexpr ShardRanges kHalf = {.serves = {0, 49}, .keeps = {0, 99}};
+constexpr ShardCounts kSplit = {.first = 2, .named = 6, .routed = 6, .kept = 5};
 
 // A pool of version 12 whose slots have old bytes.
 struct UsedPool : TestPool {
@@ -31,9 +29,6 @@ struct UsedPool : TestPool {
     const uint64_t bytes = geometry.segment_slots * geometry.segment_bytes;
     std::memset(pool->SlotBase(0), 0x5a, bytes);
     memory.Persist(pool->SlotBase(0), bytes);
-  }
-  std::byte* RangesCells() const {
-    return pool->Area(kParent).rings[0] - 2 * kCellBytes;
   }
 };
 
@@ -58,7 +53,7 @@ TEST(PoolAreas, LaterShardKeepsAreaStateAndSlots) {
   ShardState state;
   state.floor = 77;
   test.pool->StoreState(kChild, state);
-  test.pool->StoreRanges(kChild, kHalf);
+  test.pool->StoreShardCounts(kSplit);
   test.pool->FreeAll(kParent);
 
   test.Reopen();
@@ -67,7 +62,7 @@ TEST(PoolAreas, LaterShardKeepsAreaStateAndSlots) {
   EXPECT_FALSE(test.pool->HasArea(ShardId(4)));
   EXPECT_EQ(test.pool->Area(kChild).delivery_cells, cells);
   EXPECT_EQ(test.pool->LoadState(kChild)->floor, 77u);
-  EXPECT_EQ(*test.pool->LoadRanges(kChild), kHalf);
+  EXPECT_EQ(test.pool->shard_counts(), kSplit);
   EXPECT_EQ(test.pool->Segments(kChild).at(0).number, 77u);
   EXPECT_EQ(test.pool->quota(kParent), 2u);
   test.pool->FreeAll(kChild);
@@ -141,39 +136,39 @@ TEST(PoolAreas, SlotOfAShardWithoutAreaIsCorruption) {
   EXPECT_TRUE(absl::IsDataLoss(Pool::Open(test.memory.mapping()).status()));
 }
 
-TEST(PoolRanges, PowerLossLeavesTheOldOrTheNew) {
-  for (uint64_t seed = 0; seed < 60; ++seed) {
+TEST(PoolShardCounts, PowerLossLeavesTheOldOrTheNew) {
+  for (uint64_t seed = 0; seed < 30; ++seed) {
     UsedPool test;
     Prng prng(seed);
-    std::optional<ShardRanges> stored;
-    ASSERT_EQ(*test.pool->LoadRanges(kParent), stored);
-    for (const ShardRanges& next : {kWhole, kHalf, kWhole}) {
-      const auto fences = static_cast<int>(prng.Below(3));
-      test.memory.LosePowerAfter(fences);
-      test.pool->StoreRanges(kParent, next);
-      test.memory.Crash(prng);
-      test.Reopen();
-      const auto found = test.pool->LoadRanges(kParent);
-      ASSERT_TRUE(found.ok()) << found.status();
-      ASSERT_TRUE(*found == next || (fences == 0 && *found == stored));
-      stored = *found;
-    }
+    const auto fences = static_cast<int>(seed % 3);
+    test.memory.LosePowerAfter(fences);
+    test.pool->StoreShardCounts(kSplit);
+    test.memory.Crash(prng);
+    test.Reopen();
+    const ShardCounts found = test.pool->shard_counts();
+    ASSERT_TRUE(found == kSplit ||
+                (fences == 0 && found == ShardCounts::Unsplit(2)));
   }
 }
 
-TEST(PoolRanges, OneCorruptCopyIsRepairedAndTwoAreReported) {
+TEST(PoolShardCounts, DecideThePlacementAndOutlastOtherChanges) {
   UsedPool test;
-  test.pool->StoreRanges(kParent, kWhole);
-  test.pool->StoreRanges(kParent, kHalf);
-  for (size_t at = 0; at < 2 * kCellBytes; ++at) {
-    test.RangesCells()[at] ^= std::byte{1};
-    test.Reopen();
-    ASSERT_EQ(*test.pool->LoadRanges(kParent), kHalf) << at;
-  }
-  test.RangesCells()[20] ^= std::byte{1};
-  test.RangesCells()[kCellBytes + 20] ^= std::byte{1};
+  EXPECT_EQ(test.pool->placement().first_shards, 0u);
+  test.pool->StoreShardCounts(kSplit);
   test.Reopen();
-  EXPECT_TRUE(absl::IsDataLoss(test.pool->LoadRanges(kParent).status()));
+  test.pool->SetKeyTags();
+  test.Reopen();
+  EXPECT_EQ(test.pool->placement().shards, 6u);
+  EXPECT_EQ(test.pool->placement().first_shards, 2u);
+}
+
+TEST(PoolShardCounts, ThatMakeNoSenseAreCorruption) {
+  UsedPool test;
+  SuperblockPage page;
+  FillSuperblock(test.pool->geometry(), kVersion12, 99, &page,
+                 ShardCounts{.first = 2, .named = 9, .routed = 2, .kept = 2});
+  std::memcpy(test.memory.base(), &page, sizeof(page));
+  EXPECT_TRUE(absl::IsDataLoss(Pool::Open(test.memory.mapping()).status()));
 }
 
 }  // namespace

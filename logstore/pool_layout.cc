@@ -15,18 +15,16 @@
 namespace whale::logstore {
 namespace {
 
-// Pages and cells have their checksum at bytes 12 .. 15.
+// Both page formats have their checksum at bytes 12 .. 15.
 constexpr size_t kChecksumOffset = 12;
 static_assert(offsetof(SuperblockPage, checksum) == kChecksumOffset);
 static_assert(offsetof(StatePage, checksum) == kChecksumOffset);
-static_assert(offsetof(RangesCell, checksum) == kChecksumOffset);
 
-template <typename Page>
-uint32_t PageChecksum(const Page* page) {
-  const auto* bytes = reinterpret_cast<const std::byte*>(page);
+uint32_t PageChecksum(const void* page) {
+  const auto* bytes = static_cast<const std::byte*>(page);
   const uint32_t crc = ExtendCrc32c(0, bytes, kChecksumOffset);
   return ExtendCrc32c(crc, bytes + kChecksumOffset + 4,
-                      sizeof(Page) - kChecksumOffset - 4);
+                      kPageBytes - kChecksumOffset - 4);
 }
 
 bool AllZero(std::span<const std::byte> bytes) {
@@ -47,6 +45,14 @@ Geometry GeometryOf(const SuperblockPage& page) {
   geometry.workers = std::max(1u, page.workers);
   geometry.key_tags = page.key_tags != 0;
   return geometry;
+}
+
+ShardCounts CountsOfPage(const SuperblockPage& page) {
+  if (page.first_shards == 0) return ShardCounts::Unsplit(page.shard_count);
+  return {.first = page.first_shards,
+          .named = page.named_shards,
+          .routed = page.routed_shards,
+          .kept = page.kept_shards};
 }
 
 ShardState StateOf(const StatePage& page) {
@@ -219,7 +225,8 @@ uint32_t SlotsAfterGrowth(const Geometry& geometry, uint64_t bytes) {
 }
 
 void FillSuperblock(const Geometry& geometry, uint32_t version,
-                    uint64_t generation, SuperblockPage* page) {
+                    uint64_t generation, SuperblockPage* page,
+                    const std::optional<ShardCounts>& counts) {
   *page = SuperblockPage{};
   page->magic = kPoolMagic;
   page->version = version;
@@ -235,6 +242,12 @@ void FillSuperblock(const Geometry& geometry, uint32_t version,
   page->added_slots = geometry.added_slots;
   page->workers = geometry.workers == 1 ? 0 : geometry.workers;
   page->key_tags = geometry.key_tags ? 1 : 0;
+  if (counts && *counts != ShardCounts::Unsplit(geometry.shard_count)) {
+    page->first_shards = counts->first;
+    page->named_shards = counts->named;
+    page->routed_shards = counts->routed;
+    page->kept_shards = counts->kept;
+  }
   page->checksum = PageChecksum(page);
 }
 
@@ -274,10 +287,16 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
                      ", or start with a new pool"));
   }
   Superblock result{.geometry = GeometryOf(*best),
+                    .counts = CountsOfPage(*best),
                     .version = best->version,
                     .generation = best->generation};
   if (absl::Status status = CheckGeometry(result.geometry); !status.ok()) {
     return absl::DataLossError(status.message());
+  }
+  if (!result.counts.is_valid()) {
+    return absl::DataLossError(
+        "the superblock's numbers of shards make no sense; remove the file and "
+        "let the server be refilled from the others");
   }
   const uint64_t needed = LayoutOf(result.geometry).total_bytes;
   if (best->pool_bytes != needed || memory.size() < needed) {
@@ -343,37 +362,6 @@ absl::StatusOr<StoredShardState> ReadState(ShardId shard,
         std::memcmp(&pages[copy], best, sizeof(*best)) == 0;
   }
   return result;
-}
-
-RangesCell CellOfRanges(ShardId shard,
-                        const std::optional<ShardRanges>& ranges) {
-  RangesCell cell{};
-  if (!ranges) return cell;
-  cell.magic = kRangesMagic;
-  cell.shard = shard.value();
-  cell.ranges = *ranges;
-  cell.checksum = PageChecksum(&cell);
-  return cell;
-}
-
-absl::StatusOr<std::optional<ShardRanges>> ReadRanges(ShardId shard,
-                                                      const std::byte* cells) {
-  bool has_blank = false;
-  for (const std::byte* copy : {cells, cells + kCellBytes}) {
-    RangesCell cell;
-    std::memcpy(&cell, copy, sizeof(cell));
-    if (cell.magic == kRangesMagic && cell.shard == shard.value() &&
-        cell.checksum == PageChecksum(&cell)) {
-      return std::optional(cell.ranges);
-    }
-    has_blank |= AllZero({copy, kCellBytes});
-  }
-  // A crash in the first store leaves the second copy blank.
-  if (has_blank) return std::optional<ShardRanges>();
-  return absl::DataLossError(absl::StrCat(
-      "both copies of the hash ranges of shard ", shard.value(),
-      " are corrupt; remove the pool's file and let the server be refilled "
-      "from the others"));
 }
 
 }  // namespace whale::logstore

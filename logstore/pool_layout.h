@@ -29,9 +29,8 @@
 namespace whale::logstore {
 
 inline constexpr uint64_t kPageBytes = 4096;
-inline constexpr uint64_t kPoolMagic = 0x314c'5045'4c41'4857;    // "WHALEPL1"
-inline constexpr uint64_t kStateMagic = 0x3154'5345'4c41'4857;   // "WHALEST1"
-inline constexpr uint64_t kRangesMagic = 0x3147'5245'4c41'4857;  // "WHALERG1"
+inline constexpr uint64_t kPoolMagic = 0x314c'5045'4c41'4857;   // "WHALEPL1"
+inline constexpr uint64_t kStateMagic = 0x3154'5345'4c41'4857;  // "WHALEST1"
 inline constexpr size_t kRingSlotBytes = 64;
 // Places in the index have 36 bits of 16-byte units.
 inline constexpr uint64_t kMaxPoolBytes = uint64_t{1} << 40;
@@ -55,7 +54,12 @@ struct SuperblockPage {
   uint8_t key_tags;  // 1 or 0
   uint8_t zero24[3];
   uint32_t added_slots;  // of segment_slots; from version 12 on
-  uint8_t zero[kPageBytes - 100];
+  // ShardCounts, from version 12 on. All 0: `shard_count` shards, never split.
+  uint32_t first_shards;
+  uint32_t named_shards;
+  uint32_t routed_shards;
+  uint32_t kept_shards;
+  uint8_t zero[kPageBytes - 116];
 };
 static_assert(sizeof(SuperblockPage) == kPageBytes);
 
@@ -85,19 +89,8 @@ struct StatePage {
 };
 static_assert(sizeof(StatePage) == kPageBytes);
 
-// One copy of a shard's ranges. All zeros: none are stored.
-struct RangesCell {
-  uint64_t magic;
-  uint32_t shard;
-  uint32_t checksum;  // CRC-32C of the cell without this field
-  ShardRanges ranges;
-  uint64_t zero[2];
-};
-static_assert(sizeof(RangesCell) == kCellBytes);
-
 // Offsets in a shard's area. The two copies of its state come first.
 inline constexpr uint64_t kAreaCellsOffset = 2 * kPageBytes;
-inline constexpr uint64_t kAreaRangesOffset = 3 * kPageBytes - 2 * kCellBytes;
 inline constexpr uint64_t kAreaRingsOffset = 3 * kPageBytes;
 
 // A word of the segment table: bits 0-36 value, 37-45 taker, 46-47 kind (see
@@ -158,6 +151,7 @@ Geometry GrownGeometry(Geometry geometry, uint32_t segment_slots);
 
 struct Superblock {
   Geometry geometry;
+  ShardCounts counts;
   uint32_t version = 0;
   uint64_t generation = 0;
   bool copy_whole[2] = {};  // which copies hold just this
@@ -171,7 +165,8 @@ std::optional<TableEntry> ReadTable(std::span<const std::byte> memory,
                                     const PoolLayout& layout,
                                     const Geometry& geometry, uint32_t slot);
 void FillSuperblock(const Geometry& geometry, uint32_t version,
-                    uint64_t generation, SuperblockPage* page);
+                    uint64_t generation, SuperblockPage* page,
+                    const std::optional<ShardCounts>& counts = std::nullopt);
 
 struct StoredShardState {
   ShardState state;
@@ -184,13 +179,6 @@ absl::StatusOr<StoredShardState> ReadState(ShardId shard,
                                            const std::byte* copy1);
 void FillState(ShardId shard, const ShardState& state, uint64_t generation,
                StatePage* page);
-
-// `cells`: both copies. Of two whole ones the first counts: it is written
-// first. Errors: kDataLoss (neither copy is whole or blank).
-absl::StatusOr<std::optional<ShardRanges>> ReadRanges(ShardId shard,
-                                                      const std::byte* cells);
-RangesCell CellOfRanges(ShardId shard,
-                        const std::optional<ShardRanges>& ranges);
 
 }  // namespace whale::logstore
 

@@ -67,9 +67,6 @@ absl::StatusOr<ShardView> PoolView::Walk(
     ShardId shard, logstore::RecordVisitor visitor) const {
   ShardView view;
   if (!HasShard(shard)) return view;
-  const auto ranges = pool_->LoadRanges(shard);
-  if (!ranges.ok()) return WithPath(path_, ranges.status());
-  view.ranges = *ranges;
   const auto state = pool_->LoadState(shard);
   if (!state.ok()) return WithPath(path_, state.status());
   view.state = *state;

@@ -12,7 +12,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,9 +27,8 @@ namespace whale::tools {
 
 struct ShardView {
   logstore::ShardState state;
-  std::optional<logstore::ShardRanges> ranges;  // nothing: none are stored
-  Lsn committed;                                // as far as this replica knows
-  logstore::RecoveryResult walk;                // of the run
+  Lsn committed;                  // as far as this replica knows
+  logstore::RecoveryResult walk;  // of the run
   uint64_t settled_records = 0;
   uint64_t settled_bytes = 0;
   uint64_t time_ms = 0;  // keys that expire up to then are absent
@@ -57,13 +55,14 @@ class PoolView {
   const logstore::Geometry& geometry() const { return pool_->geometry(); }
   // Returns 1 + the highest shard that the pool has ever held or can hold.
   uint32_t shard_limit() const { return pool_->shard_limit(); }
+  const ShardCounts& shard_counts() const { return pool_->shard_counts(); }
   bool HasShard(ShardId shard) const { return pool_->HasArea(shard); }
   const std::byte* base() const { return pool_->mapping().base; }
 
   // Visits all whole records of a shard: the settled ones in any order, then
   // the run in its order. Headers stay valid, key and value follow them.
   // The view is empty unless HasShard(shard). Errors: kDataLoss (the shard's
-  // state or ranges).
+  // state).
   absl::StatusOr<ShardView> Walk(ShardId shard,
                                  logstore::RecordVisitor visit) const;
 
