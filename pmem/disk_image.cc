@@ -110,9 +110,9 @@ absl::Status WriteGroupAt(int fd, const std::string& path,
 }
 
 absl::Status WriteZeros(int fd, const std::string& path, uint64_t bytes,
-                        const StepProgress& progress) {
+                        const StepProgress& progress, uint64_t from_bytes) {
   const std::vector<std::byte> zeros(std::min<uint64_t>(kCopiedBytes, bytes));
-  for (uint64_t done = 0; done < bytes;) {
+  for (uint64_t done = from_bytes; done < bytes;) {
     const uint64_t step = std::min<uint64_t>(zeros.size(), bytes - done);
     WHALE_RETURN_IF_ERROR(
         WriteImageAt(fd, path, done, std::span(zeros).first(step)));

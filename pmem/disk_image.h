@@ -43,10 +43,10 @@ absl::Status WriteImageAt(int fd, const std::string& path,
 absl::Status WriteGroupAt(int fd, const std::string& path,
                           uint64_t offset_bytes, const BlockGroup& group);
 
-// Fills the first `bytes` of the file with zeros, on the disk. Until then, the
-// file system would note with each sync which blocks have been written.
+// Fills [from_bytes, bytes) of the file with zeros, on the disk. Until then,
+// the file system would note with each sync which blocks have been written.
 absl::Status WriteZeros(int fd, const std::string& path, uint64_t bytes,
-                        const StepProgress& progress);
+                        const StepProgress& progress, uint64_t from_bytes = 0);
 
 }  // namespace whale::pmem
 

@@ -25,16 +25,13 @@
 #include "pmem/device_dax.h"
 #include "pmem/disk_domain.h"
 #include "pmem/disk_image.h"
+#include "pmem/file_growth.h"
 #include "pmem/memory_errors.h"
 #include "pmem/pmem_domain.h"
 #include "pmem/shm_domain.h"
 
 namespace whale::pmem {
 namespace {
-
-bool IsDisk(DomainKind domain) {
-  return domain == DomainKind::kDisk || domain == DomainKind::kLaggingDisk;
-}
 
 void Warn(const PoolFileOptions& options, const std::string& text) {
   if (options.warn) options.warn(text);
@@ -110,14 +107,17 @@ absl::Status CheckDamage(int fd, const std::string& path,
 PoolFile::PoolFile(const std::string& path, FileDescriptor lock)
     : path_(path), lock_(std::move(lock)) {}
 
-PoolFile::~PoolFile() {
+PoolFile::~PoolFile() { Unmap(header_.file_bytes); }
+
+void PoolFile::Unmap(uint64_t file_bytes) {
   if (map_ == nullptr) return;
   watched_ = WatchedMapping();
   if (mapped_by_libpmem_) {
-    pmem_unmap(map_, header_.file_bytes);
+    pmem_unmap(map_, file_bytes);
   } else {
-    munmap(map_, header_.file_bytes);
+    munmap(map_, file_bytes);
   }
+  map_ = nullptr;
 }
 
 absl::StatusOr<std::unique_ptr<PoolFile>> PoolFile::Create(
@@ -220,15 +220,15 @@ absl::StatusOr<std::unique_ptr<PoolFile>> PoolFile::Open(
       return absl::NotFoundError(absl::StrCat(path, " holds no pool yet"));
     }
   }
-  WHALE_ASSIGN_OR_RETURN(const PoolFileHeader header,
+  WHALE_ASSIGN_OR_RETURN(PoolFileHeader header,
                          ReadPoolFileHeader(lock.get(), path));
   WHALE_ASSIGN_OR_RETURN(const std::string boot_id, BootId(options));
   WHALE_RETURN_IF_ERROR(Check(path, header, boot_id));
-  WHALE_RETURN_IF_ERROR(CheckInterval(path, header.domain, options.interval));
   if (header.domain == DomainKind::kLaggingDisk) {
     WHALE_RETURN_IF_ERROR(FinishCatchUp(lock.get(), path, header.generation));
   }
   if (!mappable.is_device_dax) {
+    WHALE_RETURN_IF_ERROR(UndoGrowth(lock.get(), path, &header));
     // A copy may be sparse.
     WHALE_RETURN_IF_ERROR(Allocate(lock.get(), path, header.file_bytes,
                                    Step(options, 0, 2 * header.file_bytes)));
@@ -296,6 +296,70 @@ absl::Status PoolFile::MarkOpen(const std::string& boot_id) {
   header_.closed_cleanly = 0;
   SetBootId(boot_id, &header_);
   return WritePoolFileHeader(lock_.get(), path_, &header_);
+}
+
+absl::Status PoolFile::Grow(uint64_t bytes, const PoolFileOptions& options) {
+  WHALE_CHECK(bytes > length() && !IsDeviceDax(path_));
+  WHALE_RETURN_IF_ERROR(domain_->Await(domain_->Fence()));
+  const uint64_t old_bytes = header_.file_bytes;
+  // A crash may leave memory and image with different lengths. The next process
+  // then reads the image, which has everything now.
+  if (IsDisk(header_.domain) && !is_restored_) {
+    header_.closed_cleanly = 1;
+    WHALE_RETURN_IF_ERROR(WritePoolFileHeader(lock_.get(), path_, &header_));
+  }
+  const absl::Status lengthened =
+      Lengthen(std::max(PoolFileBytes(bytes), old_bytes + 2 * kPageBytes));
+  absl::Status status =
+      lengthened.ok() ? MapAgain(old_bytes, options) : absl::OkStatus();
+  if (status.ok()) status = MarkOpen(std::string(header_.boot_id));
+  if (status.ok()) return lengthened;
+  domain_.reset();
+  Unmap(header_.file_bytes);
+  return status;
+}
+
+absl::Status PoolFile::Lengthen(uint64_t file_bytes) {
+  if (!IsDisk(header_.domain)) {
+    return GrowFile(lock_.get(), path_, file_bytes, /*write_zeros=*/false,
+                    &header_);
+  }
+  absl::Status status = Allocate(
+      file_.get(), absl::StrCat("memory for ", path_), file_bytes, nullptr);
+  if (status.ok()) {
+    status = GrowFile(lock_.get(), path_, file_bytes, /*write_zeros=*/true,
+                      &header_);
+  }
+  if (!status.ok() &&
+      ftruncate(file_.get(), static_cast<off_t>(header_.file_bytes)) != 0) {
+    return FileError("shorten the memory for", path_);
+  }
+  return status;
+}
+
+absl::Status PoolFile::MapAgain(uint64_t old_bytes,
+                                const PoolFileOptions& options) {
+  domain_.reset();
+  Unmap(old_bytes);
+  if (!IsDisk(header_.domain)) {
+    WHALE_RETURN_IF_ERROR(Map(options));
+    watched_ = WatchedMapping::Own(map_, header_.file_bytes, path_.c_str(),
+                                   kDamageCure);
+    return Prefault(map_, header_.file_bytes, path_, nullptr,
+                    is_dax_ || !IsOnDisk(file_.get()));
+  }
+  WHALE_RETURN_IF_ERROR(MapShared());
+  // The id of the memory is in its last word.
+  StoreSharedWord(map_ + header_.file_bytes - sizeof(uint64_t),
+                  LoadRemoteWord(map_ + old_bytes - sizeof(uint64_t)));
+  std::memset(map_ + old_bytes - 2 * kPageBytes, 0, 2 * kPageBytes);
+  if (!memory_path_.empty()) {
+    watched_ = WatchedMapping::Own(map_, header_.file_bytes,
+                                   memory_path_.c_str(), kDamageCure);
+  }
+  domain_ = std::make_unique<DiskDomain>(map_, header_.file_bytes, lock_.get(),
+                                         0, path_, options.interval);
+  return Prefault(map_, header_.file_bytes, path_, nullptr);
 }
 
 absl::Status PoolFile::Keep() {

@@ -1,4 +1,4 @@
-// A pool's file: created whole, allocated in full, mapped, locked.
+// A pool's file: created whole, allocated in full, mapped, locked. It can grow.
 //
 // In domain disk the file is an image, and the store is in memory. This ends
 // with the process; but if the image may be behind, the next process finds it
@@ -36,7 +36,8 @@ struct PoolFileOptions {
   // Domain pmem on a path that is not DAX: persists by msync instead of
   // refusing.
   bool allow_non_dax = false;
-  // Domain disk: how far the image may be behind; 0: not at all.
+  // Domain disk: how far the image may be behind; 0: not at all. Open ignores
+  // it in other domains.
   std::chrono::nanoseconds interval{};
   // Told how far allocating and prefaulting has come, in bytes of `total`.
   std::function<void(uint64_t done, uint64_t total)> progress;
@@ -78,7 +79,9 @@ class PoolFile {
 
   // The store's memory: behind the fabric's guard, before the header. Page
   // aligned.
-  std::byte* base() const { return map_ + kGuardBytes; }
+  std::byte* base() const {
+    return map_ == nullptr ? nullptr : map_ + kGuardBytes;
+  }
   uint64_t length() const {
     return header_.file_bytes - kGuardBytes - 2 * kPageBytes;
   }
@@ -96,6 +99,13 @@ class PoolFile {
   // Returns true if the memory came from an image that may have been behind.
   bool is_restored() const { return is_restored_; }
 
+  // Makes room for a store of at least `bytes`, which keeps its contents and
+  // gets zeros after them. A crash leaves the old length or the new one. base()
+  // and domain() change. REQUIRES: `bytes` > length(), no device, nobody else
+  // has the memory, and all that was written to it is persisted. Errors:
+  // kResourceExhausted (disk or memory), I/O. The file then has its old length,
+  // unless base() is null: it cannot be mapped, and is of no more use.
+  absl::Status Grow(uint64_t bytes, const PoolFileOptions& options);
   // From now on, the next process goes on from here. Until then it would read
   // the image again, and hear that it was restored. Call this once the store
   // has noted that, and before anything is promised. Errors: I/O.
@@ -126,6 +136,10 @@ class PoolFile {
   absl::Status MarkOpen(const std::string& boot_id);
   absl::Status Map(const PoolFileOptions& options);
   absl::Status MapShared();
+  void Unmap(uint64_t file_bytes);
+  // Memory and file. Errors: as Grow; both have their old length then.
+  absl::Status Lengthen(uint64_t file_bytes);
+  absl::Status MapAgain(uint64_t old_bytes, const PoolFileOptions& options);
   absl::Status MapPmem(bool allow_non_dax);
   absl::Status Start(const PoolFileHeader& header, uint64_t done_before,
                      const PoolFileOptions& options);

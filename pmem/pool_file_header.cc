@@ -3,9 +3,11 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <optional>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "common/crc32c.h"
@@ -57,6 +59,63 @@ absl::StatusOr<std::optional<PoolFileHeader>> ReadCopy(int fd,
   return header;
 }
 
+// Of the file's last two pages. Errors: as ReadCopy, if neither is a header.
+absl::StatusOr<std::optional<PoolFileHeader>> ReadNewerCopy(
+    int fd, const std::string& path, const Mappable& file) {
+  std::optional<PoolFileHeader> best;
+  if (file.bytes < PoolFileBytes(0) || file.bytes % kPageBytes != 0)
+    return best;
+  absl::Status unreadable;
+  for (int copy = 0; copy < 2; ++copy) {
+    const auto header = ReadCopy(fd, path, file, copy);
+    if (!header.ok()) unreadable = header.status();
+    if (!header.ok() || !header->has_value()) continue;
+    if (!best.has_value() || (*header)->generation > best->generation) {
+      best = *header;
+    }
+  }
+  if (!best.has_value() && !unreadable.ok()) return unreadable;
+  return best;
+}
+
+// Returns the end of the last page before `end` that is not all zeros; 0 if
+// there is none, or it cannot be read.
+uint64_t EndOfContent(int fd, uint64_t end) {
+  const std::vector<std::byte> zeros(kPageBytes);
+  std::vector<std::byte> chunk(kMiB);
+  while (end > 0) {
+    const uint64_t begin = end - std::min<uint64_t>(end, chunk.size());
+    const auto bytes = static_cast<ssize_t>(end - begin);
+    if (pread(fd, chunk.data(), bytes, static_cast<off_t>(begin)) != bytes) {
+      return 0;
+    }
+    for (; end > begin; end -= kPageBytes) {
+      const std::byte* const page = &chunk[end - begin - kPageBytes];
+      if (std::memcmp(page, zeros.data(), kPageBytes) != 0) return end;
+    }
+  }
+  return 0;
+}
+
+// An interrupted growth leaves the old header, zeros, and perhaps pieces of the
+// new header.
+std::optional<PoolFileHeader> FindHeaderBeforeGrowth(int fd,
+                                                     const std::string& path,
+                                                     const Mappable& file) {
+  if (file.is_device_dax || file.bytes < PoolFileBytes(0) ||
+      file.bytes % kPageBytes != 0) {
+    return std::nullopt;
+  }
+  Mappable before = file;
+  before.bytes = EndOfContent(fd, file.bytes - 2 * kPageBytes);
+  const std::optional<PoolFileHeader> header =
+      ReadNewerCopy(fd, path, before).value_or(std::nullopt);
+  const bool is_announced = header.has_value() &&
+                            header->file_bytes == before.bytes &&
+                            header->growing_to == file.bytes;
+  return is_announced ? header : std::nullopt;
+}
+
 absl::Status WriteCopy(int fd, const std::string& path,
                        const PoolFileHeader& header, const Mappable& file,
                        int copy) {
@@ -80,20 +139,13 @@ uint64_t PoolFileBytes(uint64_t store_bytes) {
 absl::StatusOr<PoolFileHeader> ReadPoolFileHeader(int fd,
                                                   const std::string& path) {
   WHALE_ASSIGN_OR_RETURN(const Mappable file, ExamineMappable(fd));
-  const uint64_t file_bytes = file.bytes;
-  std::optional<PoolFileHeader> best;
-  absl::Status unreadable;
-  if (file_bytes >= PoolFileBytes(0) && file_bytes % kPageBytes == 0) {
-    for (int copy = 0; copy < 2; ++copy) {
-      const auto header = ReadCopy(fd, path, file, copy);
-      if (!header.ok()) unreadable = header.status();
-      if (!header.ok() || !header->has_value()) continue;
-      if (!best.has_value() || (*header)->generation > best->generation) {
-        best = *header;
-      }
-    }
+  uint64_t file_bytes = file.bytes;
+  WHALE_ASSIGN_OR_RETURN(std::optional<PoolFileHeader> best,
+                         ReadNewerCopy(fd, path, file));
+  if (!best.has_value()) {
+    best = FindHeaderBeforeGrowth(fd, path, file);
+    if (best.has_value()) file_bytes = best->file_bytes;
   }
-  if (!best.has_value() && !unreadable.ok()) return unreadable;
   if (!best.has_value()) {
     return absl::DataLossError(absl::StrCat(
         path, " (", file_bytes,

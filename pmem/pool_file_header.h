@@ -37,6 +37,10 @@ enum class DomainKind : uint8_t {
   kLaggingDisk = 4,  // the image may be behind
 };
 
+inline bool IsDisk(DomainKind domain) {
+  return domain == DomainKind::kDisk || domain == DomainKind::kLaggingDisk;
+}
+
 struct PoolFileHeader {
   uint64_t magic;
   uint32_t format_version;
@@ -50,15 +54,19 @@ struct PoolFileHeader {
   char boot_id[40];  // of the machine then; zeros behind
   // Lagging disk: the last 8 bytes of the memory that is ahead of the image.
   uint64_t memory_id;
-  uint8_t zero[kPageBytes - 88];
+  // Not 0: the file may have this length, and zeros after this header
+  // (file_growth.h).
+  uint64_t growing_to;
+  uint8_t zero[kPageBytes - 96];
 };
 static_assert(sizeof(PoolFileHeader) == kPageBytes);
 
 // Bytes of a file for a store of `store_bytes`.
 uint64_t PoolFileBytes(uint64_t store_bytes);
 
-// The newer whole copy. Errors: kDataLoss (neither is whole, or the length is
-// another), kFailedPrecondition (format version), kUnavailable (I/O).
+// The newer whole copy; after an interrupted growth, of the file before it.
+// Errors: kDataLoss (neither is whole, or the length is another),
+// kFailedPrecondition (format version), kUnavailable (I/O).
 absl::StatusOr<PoolFileHeader> ReadPoolFileHeader(int fd,
                                                   const std::string& path);
 // Seals `header` and writes both copies, durably; counts its generation up.
