@@ -1,16 +1,17 @@
 # The core needs no gRPC and no particular fabric: the simulator runs it, too.
 whale_library(whale_client_core
   SOURCES batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
-          retries.cc routing.cc sessions.cc tickets.cc
+          retries.cc routing.cc sessions.cc tickets.cc types.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
-       absl::cord absl::function_ref)
+       absl::cord absl::function_ref absl::statusor absl::time)
+target_include_directories(whale_client_core PUBLIC
+  $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)
 
 whale_library(whale_client
-  SOURCES coordinator_link.cc sdk.cc sdk_connect.cc transaction.cc
+  SOURCES conversions.cc coordinator_link.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc
+          sdk_writes.cc transaction.cc version_watch.cc
   DEPS whale_client_core whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
-target_include_directories(whale_client PUBLIC
-  $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)
 target_compile_features(whale_client PUBLIC cxx_std_20)
 add_library(whale::client ALIAS whale_client)
 

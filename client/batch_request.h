@@ -25,6 +25,10 @@ class BatchRequest {
   void IfAbsentSince(std::string_view key, uint64_t watermark);
   // Takes key, value and TTL of a kPut, or the key of a kDelete.
   void Write(const Operation& operation);
+  // The batch fails with kInvalidArgument.
+  void Refuse(const char* why) {
+    status_.Update(absl::InvalidArgumentError(why));
+  }
 
   // The first limit that was broken.
   absl::Status status() const;

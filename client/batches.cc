@@ -12,7 +12,7 @@
 namespace whale::client {
 
 void Core::Impl::SubmitBatch(const BatchRequest& batch, bool full_durability,
-                             int64_t timeout_ns, Done done) {
+                             int64_t timeout_ns, Done&& done) {
   PendingOperation* pending = NewOperation();
   pending->type = wire::RequestType::kBatch;
   pending->is_write = !batch.offsets().empty();
@@ -33,7 +33,7 @@ void Core::Impl::SubmitBatch(const BatchRequest& batch, bool full_durability,
                         buffer_.capacity_bytes(), "; raise buffer_bytes")));
     return;
   }
-  pending->value = batch.bytes();
+  pending->Keep({}, {}, batch.bytes());
   pending->value_bytes = static_cast<uint32_t>(batch.bytes().size());
   if (has_map_) {
     ToShard(pending);

@@ -69,14 +69,22 @@ void Core::Impl::Connect(Link* link) {
   links_by_connection_[link->connection.value] = link;
 }
 
+Link* Core::Impl::LinkOf(fabric::ConnectionId connection) {
+  if (last_heard_ == nullptr || last_heard_->state == Link::State::kIdle ||
+      last_heard_->connection.value != connection.value) {
+    const auto found = links_by_connection_.find(connection.value);
+    last_heard_ = found == links_by_connection_.end() ? nullptr : found->second;
+  }
+  return last_heard_;
+}
+
 void Core::Impl::OnEvent(const fabric::Event& event) {
   if (event.kind == fabric::EventKind::kConnectRequest) {
     fabric_->Reject(event.connection, "this is a client");
     return;
   }
-  const auto found = links_by_connection_.find(event.connection.value);
-  if (found == links_by_connection_.end()) return;  // given up before
-  Link* link = found->second;
+  Link* link = LinkOf(event.connection);
+  if (link == nullptr) return;  // given up before
   switch (event.kind) {
     case fabric::EventKind::kReceived:
       OnReply(link, event);

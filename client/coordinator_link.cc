@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
+#include "common/version.h"
 
 namespace whale::client {
 namespace {
@@ -13,11 +14,6 @@ constexpr absl::Duration kTimeout = absl::Seconds(2);
 
 }  // namespace
 
-CoordinatorLink::CoordinatorLink(const std::vector<std::string>& coordinators,
-                                 const control::ClientSecurity& security,
-                                 fabric::Fabric* fabric)
-    : fabric_(fabric), coordinator_(coordinators, security) {}
-
 template <typename T>
 void CoordinatorLink::Arrive(std::optional<absl::StatusOr<T>>* slot,
                              absl::StatusOr<T> answer) {
@@ -27,6 +23,18 @@ void CoordinatorLink::Arrive(std::optional<absl::StatusOr<T>>* slot,
   }
   arrived_.store(true, std::memory_order_release);
   fabric_->Wake();
+}
+
+CoordinatorLink::CoordinatorLink(const std::vector<std::string>& coordinators,
+                                 const control::ClientSecurity& security,
+                                 fabric::Fabric* fabric,
+                                 const proto::ClusterMap& first_map)
+    : fabric_(fabric), coordinator_(coordinators, security) {
+  if (first_map.cluster_version() >= SpokenVersions().newest) return;
+  version_watch_.emplace(
+      coordinators, security, first_map, [this](proto::ClusterMap map) {
+        Arrive<proto::ClusterMap>(&raised_map_, std::move(map));
+      });
 }
 
 void CoordinatorLink::RequestMap(uint64_t known_version) {
@@ -50,12 +58,15 @@ void CoordinatorLink::RequestTicket(const proto::GetTicketRequest& request) {
 void CoordinatorLink::DeliverArrived(Core* core) {
   std::optional<absl::StatusOr<proto::ClusterMap>> map;
   std::optional<absl::StatusOr<proto::TicketReply>> ticket;
+  std::optional<absl::StatusOr<proto::ClusterMap>> raised_map;
   arrived_.store(false, std::memory_order_relaxed);
   {
     const std::lock_guard lock(mutex_);
     map.swap(map_);
     ticket.swap(ticket_);
+    raised_map.swap(raised_map_);
   }
+  if (raised_map.has_value()) core->OnMap(**raised_map);
   if (map.has_value()) {
     asking_map_ = false;
     if (map->ok()) {

@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/core.h"
+#include "client/version_watch.h"
 #include "control/rpc/cluster_client.h"
 #include "fabric/fabric.h"
 
@@ -24,9 +25,10 @@ namespace whale::client {
 
 class CoordinatorLink final : public MapSource {
  public:
+  // Also brings the map in which the cluster version of `first_map` is raised.
   CoordinatorLink(const std::vector<std::string>& coordinators,
                   const control::ClientSecurity& security,
-                  fabric::Fabric* fabric);
+                  fabric::Fabric* fabric, const proto::ClusterMap& first_map);
 
   // Does nothing while an earlier request of the same kind is unanswered.
   void RequestMap(uint64_t known_version) override;
@@ -51,10 +53,12 @@ class CoordinatorLink final : public MapSource {
   // Guarded by mutex_.
   std::optional<absl::StatusOr<proto::ClusterMap>> map_;
   std::optional<absl::StatusOr<proto::TicketReply>> ticket_;
+  std::optional<absl::StatusOr<proto::ClusterMap>> raised_map_;
 
-  // Declared last: its destructor cancels requests and runs their callbacks,
-  // which use the members above.
+  // Declared last: their callbacks use the members above until they are
+  // destroyed.
   control::AsyncClusterClient coordinator_;
+  std::optional<VersionWatch> version_watch_;
 };
 
 }  // namespace whale::client

@@ -13,7 +13,7 @@
 namespace whale::client {
 namespace {
 
-// A recycled operation keeps the memory of its strings up to this.
+// A recycled operation keeps the memory of its request and result up to this.
 constexpr size_t kKeptBytes = 16 * 1024;
 
 // Longer timeouts mean this one: a year.
@@ -89,8 +89,9 @@ PendingOperation* Core::Impl::NewOperation() {
 }
 
 void Core::Impl::Recycle(PendingOperation* operation) {
-  Trim(&operation->key);
-  Trim(&operation->value);
+  operation->key = operation->value = {};
+  if (operation->bytes.size() > kKeptBytes) operation->bytes = RequestBytes();
+  Trim(&operation->result.value);
   operation->done = nullptr;
   operation->stage = Stage::kFree;
   operation->flags = 0;
@@ -142,20 +143,19 @@ void Core::Impl::FillIn(const Operation& operation, PendingOperation* pending) {
   } else {
     FillInWrite(operation, pending);
   }
-  pending->key.assign(operation.key);
   pending->key_hash = HashKey(operation.key);
+  std::string_view expected;
   if (operation.if_value) {
+    expected = *operation.if_value;
     pending->flags |= wire::kIfEqual;
-    pending->expected_bytes = static_cast<uint32_t>(operation.if_value->size());
-    std::string both(*operation.if_value);
-    if (wire::Is<wire::kValued>(pending->type)) both.append(operation.value);
-    StoreValue(pending, both);
-  } else if (wire::Is<wire::kValued>(pending->type)) {
-    StoreValue(pending, operation.value);
+    pending->expected_bytes = static_cast<uint32_t>(expected.size());
   }
+  StoreBytes(pending, operation.key, expected,
+             wire::Is<wire::kValued>(pending->type) ? operation.value
+                                                    : std::string_view());
 }
 
-void Core::Impl::Submit(const Operation& operation, Done done) {
+void Core::Impl::Submit(const Operation& operation, Done&& done) {
   if (operation.type == OperationType::kWaitReplicated ||
       operation.type == OperationType::kList) {
     if (operation.type == OperationType::kList) {
@@ -170,10 +170,9 @@ void Core::Impl::Submit(const Operation& operation, Done done) {
   pending->timeout_ns = operation.timeout_ns;
   ++in_flight_;
   StartDeadline(pending, DeadlineAfter(operation.timeout_ns));
-  absl::Status limits = CheckLimits(operation);
-  if (!limits.ok()) {
-    Finish(pending, std::move(limits));
-    return;
+  if (!IsPlain(operation)) {
+    absl::Status limits = CheckLimits(operation);
+    if (!limits.ok()) return Finish(pending, std::move(limits));
   }
   FillIn(operation, pending);
   if (has_map_ && (operation.typed || placement_.key_tags)) [[unlikely]] {
@@ -203,9 +202,9 @@ void Core::Impl::SubmitList(const Operation& operation, Done done) {
   }
   wire::ListPosition from = *ParseCursor(operation.value);
   from.mode = operation.list_mode;
-  pending->key.assign(operation.key);
   pending->key_hash = from.shard;
-  StoreValue(pending, {reinterpret_cast<const char*>(&from), sizeof(from)});
+  StoreBytes(pending, operation.key, {},
+             {reinterpret_cast<const char*>(&from), sizeof(from)});
   if (has_map_) {
     ToShard(pending);
   } else {
@@ -214,7 +213,7 @@ void Core::Impl::SubmitList(const Operation& operation, Done done) {
 }
 
 void Core::Impl::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-                         int64_t timeout_ns, uint64_t wait_ms, Done done) {
+                         int64_t timeout_ns, uint64_t wait_ms, Done&& done) {
   PendingOperation* pending = NewOperation();
   pending->type = wire::RequestType::kReadLog;
   pending->lifetime_ms = std::min(wait_ms, wire::kMaxLogWaitMs);
@@ -355,13 +354,10 @@ size_t Core::Impl::RunCallbacks() {
   size_t count = 0;
   while (PendingOperation* operation = batch.PopFront()) {
     if (operation->pieces != nullptr) EndPieces(operation);
-    Done done = std::move(operation->done);
-    OperationResult result = std::move(operation->result);
-    operation->result.value.clear();
-    Recycle(operation);
     --in_flight_;
     ++count;
-    done(std::move(result));
+    operation->done(std::move(operation->result));
+    Recycle(operation);
   }
   return count;
 }
@@ -403,18 +399,15 @@ Core::Core(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
     : impl_(std::make_unique<Impl>(options, fabric, clock, maps)) {}
 Core::~Core() = default;
 
-void Core::Submit(const Operation& operation,
-                  absl::AnyInvocable<void(OperationResult)> done) {
+void Core::Submit(const Operation& operation, Done&& done) {
   impl_->Submit(operation, std::move(done));
 }
 void Core::SubmitPieces(const Operation& operation,
-                        std::span<const std::string_view> pieces,
-                        absl::AnyInvocable<void(OperationResult)> done) {
+                        std::span<const std::string_view> pieces, Done&& done) {
   impl_->SubmitPieces(operation, pieces, std::move(done));
 }
 void Core::SubmitBatch(const BatchRequest& batch, bool full_durability,
-                       int64_t timeout_ns,
-                       absl::AnyInvocable<void(OperationResult)> done) {
+                       int64_t timeout_ns, Done&& done) {
   impl_->SubmitBatch(batch, full_durability, timeout_ns, std::move(done));
 }
 absl::Status Core::Register(const fabric::Memory& memory) {
@@ -424,9 +417,7 @@ absl::Status Core::Unregister(const void* data) {
   return impl_->Unregister(data);
 }
 void Core::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-                   int64_t timeout_ns,
-                   absl::AnyInvocable<void(OperationResult)> done,
-                   uint64_t wait_ms) {
+                   int64_t timeout_ns, Done&& done, uint64_t wait_ms) {
   impl_->ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, std::move(done));
 }
 size_t Core::Step() { return impl_->Step(); }

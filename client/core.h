@@ -89,6 +89,8 @@ absl::Status CheckLifetime(const Operation& operation);
 
 // Marks the status of a write that the key's typed value has prevented.
 inline constexpr char kWrongTypePayload[] = "whale/wrong-type";
+// Has the index of the condition that has failed a batch, as text.
+inline constexpr char kFailedConditionPayload[] = "whale/failed-condition";
 
 class BatchRequest;
 
@@ -117,24 +119,24 @@ struct CoreOptions {
 
 class Core {
  public:
+  // It may take the result. What it leaves is the core's to use again.
+  using Done = absl::AnyInvocable<void(OperationResult&&)>;
+
   Core(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
        MapSource* maps);
   ~Core();
 
   // Starts an operation. `done` runs once, inside Step(), unless the core is
   // destroyed first. `done` may call Submit, but not Step.
-  void Submit(const Operation& operation,
-              absl::AnyInvocable<void(OperationResult)> done);
+  void Submit(const Operation& operation, Done&& done);
   // As Submit, for a kPut or kCompareAndPut whose value is the concatenation of
   // `pieces`. Client::PutPieces says which of them are copied.
   void SubmitPieces(const Operation& operation,
-                    std::span<const std::string_view> pieces,
-                    absl::AnyInvocable<void(OperationResult)> done);
+                    std::span<const std::string_view> pieces, Done&& done);
   // As Submit. With kFailedPrecondition, `version` of the result is the index
   // of the failed condition. Else see BatchRequest::offsets.
   void SubmitBatch(const BatchRequest& batch, bool full_durability,
-                   int64_t timeout_ns,
-                   absl::AnyInvocable<void(OperationResult)> done);
+                   int64_t timeout_ns, Done&& done);
   // As those of whale::Client.
   absl::Status Register(const fabric::Memory& memory);
   absl::Status Unregister(const void* data);
@@ -143,9 +145,7 @@ class Core {
   // that is more than fits into a message, and `version`. `done`: as above.
   // The server may wait for records for `wait_ms`, which adds to the timeout.
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-               int64_t timeout_ns,
-               absl::AnyInvocable<void(OperationResult)> done,
-               uint64_t wait_ms = 0);
+               int64_t timeout_ns, Done&& done, uint64_t wait_ms = 0);
   // Sends, receives, retries, and ends operations whose deadline has passed.
   // Returns the number of callbacks that ran.
   size_t Step();

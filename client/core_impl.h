@@ -29,6 +29,7 @@
 #include "client/request_window.h"
 #include "common/placement.h"
 #include "common/prng.h"
+#include "common/units.h"
 #include "tickets/ticket.h"
 
 namespace whale::client {
@@ -85,6 +86,15 @@ struct Shard {
   uint64_t replicated_lsn = 0;  // every replica has all values below it
 };
 
+// These say which of an operation's members must be checked against its type.
+inline bool HasConditions(const Operation& operation) {
+  return operation.if_absent || operation.if_present || operation.if_value ||
+         operation.returns_old || operation.typed;
+}
+inline bool HasLifetime(const Operation& operation) {
+  return operation.lifetime_ms != 0 || operation.keep_lifetime;
+}
+
 // The header of the operation's next request. REQUIRES: it has a link.
 [[gnu::always_inline]] inline wire::Request RequestOf(
     const PendingOperation& operation, uint64_t tag) {
@@ -127,21 +137,17 @@ class Core::Impl {
        MapSource* maps);
   ~Impl();
 
-  void Submit(const Operation& operation,
-              absl::AnyInvocable<void(OperationResult)> done);
+  void Submit(const Operation& operation, Done&& done);
   void SubmitPieces(const Operation& operation,
-                    std::span<const std::string_view> parts,
-                    absl::AnyInvocable<void(OperationResult)> done);
+                    std::span<const std::string_view> parts, Done&& done);
   void SubmitBatch(const BatchRequest& batch, bool full_durability,
-                   int64_t timeout_ns,
-                   absl::AnyInvocable<void(OperationResult)> done);
+                   int64_t timeout_ns, Done&& done);
   absl::Status Register(const fabric::Memory& memory);
   absl::Status Unregister(const void* data) {
     return program_memory_.Unregister(data);
   }
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-               int64_t timeout_ns, uint64_t wait_ms,
-               absl::AnyInvocable<void(OperationResult)> done);
+               int64_t timeout_ns, uint64_t wait_ms, Done&& done);
   size_t Step();
   int64_t NextDeadlineNs() const;
   size_t in_flight() const { return in_flight_; }
@@ -151,8 +157,6 @@ class Core::Impl {
   const proto::ClusterMap& map() const { return map_; }
 
  private:
-  using Done = absl::AnyInvocable<void(OperationResult)>;
-
   // core.cc
   PendingOperation* NewOperation();
   void Recycle(PendingOperation* operation);
@@ -193,6 +197,7 @@ class Core::Impl {
 
   // connections.cc
   void Connect(Link* link);
+  Link* LinkOf(fabric::ConnectionId connection);
   void OnEvent(const fabric::Event& event);
   void OnConnected(Link* link, const fabric::Event& event);
   void LoseLink(Link* link, std::string error, bool alive = true);
@@ -233,10 +238,11 @@ class Core::Impl {
     return attempt;
   }
   void WriteMessage(const PendingOperation& operation, uint64_t tag,
-                    const BufferRange* range, bool value_inline,
-                    std::byte* out);
+                    const BufferRange* range, std::byte* out);
   bool FitsInline(size_t key_bytes, size_t value_bytes) const;
-  void StoreValue(PendingOperation* operation, std::string_view value);
+  // The request's value is `expected`, followed by `value`.
+  void StoreBytes(PendingOperation* operation, std::string_view key,
+                  std::string_view expected, std::string_view value);
   static uint64_t TagOf(const Attempt& attempt);
   Attempt* NewAttempt();
   void ReleaseAttempt(Attempt* attempt);
@@ -305,6 +311,12 @@ class Core::Impl {
   void AskCoordinator();
 
   // messages.cc
+  // Returns true for an operation that needs no CheckLimits, as most do not.
+  bool IsPlain(const Operation& operation) const {
+    return !operation.key.empty() && operation.key.size() <= kMaxKeyBytes &&
+           FitsInline(operation.key.size(), operation.value.size()) &&
+           !HasConditions(operation) && !HasLifetime(operation);
+  }
   absl::Status CheckLimits(const Operation& operation) const;
   absl::Status CheckList(const Operation& operation) const;
   static absl::Status NoEffectStatus(const PendingOperation& operation,
@@ -334,6 +346,7 @@ class Core::Impl {
   std::vector<std::unique_ptr<Link>> links_;  // in order of first appearance
   absl::flat_hash_map<uint32_t, Link*> links_by_server_;
   absl::flat_hash_map<uint64_t, Link*> links_by_connection_;
+  Link* last_heard_ = nullptr;  // events come in runs of one connection
   std::vector<std::unique_ptr<Shard>> shards_;  // by number
   uint64_t spread_ = 0;                         // next replica to read from
 
@@ -356,7 +369,7 @@ class Core::Impl {
   // Operations whose callback has not run, without internal ones.
   size_t in_flight_ = 0;
 
-  std::deque<Attempt> attempts_;  // by index
+  std::vector<std::unique_ptr<Attempt>> attempts_;  // by index
   std::vector<Attempt*> free_attempts_;
 
   // Events of one Poll. The fabric says how many to take.

@@ -41,16 +41,10 @@ class IntrusiveList {
     return ToElement(static_cast<const Node*>(element)->previous);
   }
 
-  void PushBack(T* element) { InsertAfter(back(), element); }
+  void PushBack(T* element) { Link(head_.previous, element); }
   // Inserts `element` behind `position`, or at the front if that is nullptr.
   void InsertAfter(T* position, T* element) {
-    Node* node = element;
-    Node* before = position == nullptr ? &head_ : static_cast<Node*>(position);
-    WHALE_DCHECK(!node->linked());
-    node->previous = before;
-    node->next = before->next;
-    before->next->previous = node;
-    before->next = node;
+    Link(position == nullptr ? &head_ : static_cast<Node*>(position), element);
   }
   T* PopFront() {
     T* element = front();
@@ -67,10 +61,22 @@ class IntrusiveList {
   }
   // Moves all elements of `other` to the end of this list.
   void TakeAll(IntrusiveList& other) {
-    while (T* element = other.PopFront()) PushBack(element);
+    if (other.empty()) return;
+    other.head_.next->previous = head_.previous;
+    head_.previous->next = other.head_.next;
+    other.head_.previous->next = &head_;
+    head_.previous = other.head_.previous;
+    other.head_.previous = other.head_.next = &other.head_;
   }
 
  private:
+  static void Link(Node* before, Node* node) {
+    WHALE_DCHECK(!node->linked());
+    node->previous = before;
+    node->next = before->next;
+    before->next->previous = node;
+    before->next = node;
+  }
   T* ToElement(Node* node) const {
     return node == &head_ ? nullptr : static_cast<T*>(node);
   }

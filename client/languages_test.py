@@ -28,7 +28,8 @@ PLACES = {
     "ReadResult": ("whale_result whale_details", "ReadResult"),
     "Condition": ("whale_condition", "Condition"),
     "Observation": ("whale_details whale_condition", "Observation"),
-    "Mutation": ("whale_mutation whale_flags", "Put"),
+    "MutationType": ("whale_operation_type", "Client"),
+    "Mutation": ("whale_mutation", "Put Increment Client"),
     "Batch": ("whale_batch whale_flags", "commit"),
     "BatchResult": ("whale_result whale_details", "BatchResult"),
     "Transaction": ("transaction whale_operation_type", "Transaction _Collector"),
@@ -57,6 +58,11 @@ SPELLINGS = {
     "keep_lifetime": ("keep_lifetime", "keep_ttl"),
     "expires": ("expires_unix_ms", "expires"),
     "replica": ("at_replica", "replica"),
+    "kSetLifetime": ("set_lifetime", "set_ttl"),
+    "type": ("type", "write"),  # Python has a class for each type
+    "amount": ("amount", "by"),
+    "if_version": ("version", "if_version"),
+    "options": ("flags", "ttl"),  # compared as WriteOptions
     "kKeys": ("list_keys", "list_keys"),
     "kCount": ("count_keys", "count_keys"),
     "mode": ("count_keys", "count_keys"),
@@ -88,6 +94,7 @@ MISSING = {
         **{f"Memory::{name}": MOVES for name in ("data", "bytes", "fd", "fd_offset")},
         **{f"Client::{name}": MOVES
            for name in ("Register", "Unregister", "PutPieces", "CompareAndPutPieces")},
+        "Mutation::pieces": MOVES,
         **{f"Client::{name}": LOOP
            for name in ("Poll", "Wake", "descriptor", "PrepareWait", "in_flight")},
     },
@@ -102,10 +109,12 @@ def cpp_names(header):
     """Yields (type, member). An asynchronous call counts as the plain one."""
     for kind, name, body in re.findall(r"^(struct|class|enum class) (\w+) \{(.*?)^\};",
                                        without_comments(header), re.M | re.S):
+        if name == "OwnedMutation":
+            continue  # a container, as other languages have their own
         if kind == "enum class":
             members = re.findall(r"(\w+),", body)
         elif kind == "struct":
-            members = re.findall(r"(\w+)[,;]", re.sub(r" =[^;]*", "", body))
+            members = re.findall(r"(\w+)[,;]", re.sub(r" =[^;]*|.*\) \{.*", "", body))
         else:
             public = re.sub(r"using [^;]*;", "", body.split("private:")[0])
             members = [call.removesuffix("Async") for call in re.findall(r"(\w+)\(", public)

@@ -167,12 +167,11 @@ absl::Status Core::Impl::CheckLimits(const Operation& operation) const {
         operation.if_value ? " bytes with the expected one" : " bytes",
         "; values have at most ", kMaxValueBytes));
   }
-  if (operation.if_absent || operation.if_present || operation.if_value ||
-      operation.returns_old || operation.typed) {
+  if (HasConditions(operation)) {
     absl::Status conditions = CheckConditions(operation);
     if (!conditions.ok()) return conditions;
   }
-  if (operation.lifetime_ms != 0 || operation.keep_lifetime) {
+  if (HasLifetime(operation)) {
     absl::Status lifetime = CheckLifetime(operation);
     if (!lifetime.ok()) return lifetime;
   }

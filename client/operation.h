@@ -8,10 +8,13 @@
 #ifndef WHALE_CLIENT_OPERATION_H_
 #define WHALE_CLIENT_OPERATION_H_
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -66,10 +69,40 @@ struct Failure {
 // Of a put whose value lies in the program's memory, at least in part.
 struct PieceList {
   std::vector<ProgramMemory::Piece> pieces;
+  std::string copied;  // the pieces outside registered memory
   std::vector<std::pair<Link*, uint64_t>> attempts;  // all so far, with tags
 };
 
+// Memory that is used again without being cleared.
+class RequestBytes {
+ public:
+  // Returns at least so many bytes. Earlier ones become invalid.
+  char* Reserve(size_t bytes) {
+    if (bytes > size_) {
+      data_.reset(new char[bytes]);
+      size_ = bytes;
+    }
+    return data_.get();
+  }
+  size_t size() const { return size_; }
+
+ private:
+  std::unique_ptr<char[]> data_;
+  size_t size_ = 0;
+};
+
 struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
+  // Sets `key` and `value` to copies. The value has two parts.
+  void Keep(std::string_view new_key, std::string_view first,
+            std::string_view second) {
+    const size_t length = first.size() + second.size();
+    char* const start = bytes.Reserve(new_key.size() + length);
+    char* const middle = std::ranges::copy(new_key, start).out;
+    std::ranges::copy(second, std::ranges::copy(first, middle).out);
+    key = {start, new_key.size()};
+    value = {middle, length};
+  }
+
   Stage stage = Stage::kFree;
   wire::RequestType type = wire::RequestType::kGet;
   uint8_t flags = 0;         // of its requests, without kHasBuffer
@@ -100,12 +133,14 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
   int64_t timeout_ns = 0;
   Timers::iterator timer;  // in kTimer
 
-  std::string key;
-  std::string value;  // puts: the value, unless `range` holds it
-  // If set, `value` and `range` have only the pieces that were copied.
+  RequestBytes bytes;  // the key and then the value, as they are sent
+  std::string_view key;
+  std::string_view value;  // empty if `range` holds it
+  // If set, `value` and `range` have only the pieces that were copied, and
+  // `value` refers to this.
   std::unique_ptr<PieceList> pieces;
   OperationResult result;
-  absl::AnyInvocable<void(OperationResult)> done;
+  Core::Done done;
 };
 
 struct Attempt : ListNode<OfLink> {

@@ -51,14 +51,14 @@ absl::Status Core::Impl::Register(const fabric::Memory& memory) {
     return absl::FailedPreconditionError(absl::StrCat(
         "puts from registered memory need cluster version ", kVersion12,
         ", and the cluster has version ", map_.cluster_version(),
-        ": upgrade it, run `whale admin raise-version`, and connect again"));
+        ": upgrade it, and run `whale admin raise-version`"));
   }
   return program_memory_.Register(memory);
 }
 
 void Core::Impl::SubmitPieces(const Operation& operation,
                               std::span<const std::string_view> parts,
-                              Done done) {
+                              Done&& done) {
   uint64_t value_bytes = 0;
   for (const std::string_view part : parts) value_bytes += part.size();
   absl::Status status = CheckPieces(operation, parts.size(), value_bytes);
@@ -89,7 +89,7 @@ void Core::Impl::SubmitPieces(const Operation& operation,
   }
   copied.value = {};
   FillIn(copied, pending);
-  pending->value = std::move(copied_bytes);
+  pending->value = pending->pieces->copied = std::move(copied_bytes);
   pending->value_bytes = static_cast<uint32_t>(value_bytes);
   ToShard(pending);
 }

@@ -1,6 +1,7 @@
 // From queue to fabric: credits, the client's buffer, the message itself.
 #include <algorithm>
 #include <cstring>
+#include <memory>
 #include <utility>
 
 #include "client/core_impl.h"
@@ -65,18 +66,17 @@ bool Core::Impl::FitsInline(size_t key_bytes, size_t value_bytes) const {
 }
 
 // Straight into the buffer when it is large and there is room.
-void Core::Impl::StoreValue(PendingOperation* operation,
-                            std::string_view value) {
-  operation->value_bytes = static_cast<uint32_t>(value.size());
-  if (!FitsInline(operation->key.size(), value.size()) &&
-      buffer_queue_.empty()) {
-    operation->range = buffer_.Allocate(value.size());
+void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
+                            std::string_view expected, std::string_view value) {
+  const size_t length = expected.size() + value.size();
+  operation->value_bytes = static_cast<uint32_t>(length);
+  if (!FitsInline(key.size(), length) && buffer_queue_.empty()) {
+    operation->range = buffer_.Allocate(length);
   }
-  if (operation->range == nullptr) {
-    operation->value.assign(value);
-  } else {
-    std::memcpy(buffer_.Data(*operation->range), value.data(), value.size());
-  }
+  if (operation->range == nullptr) return operation->Keep(key, expected, value);
+  operation->Keep(key, {}, {});
+  auto* const out = reinterpret_cast<char*>(buffer_.Data(*operation->range));
+  std::ranges::copy(value, std::ranges::copy(expected, out).out);
 }
 
 bool Core::Impl::MoveToBuffer(PendingOperation* operation) {
@@ -84,7 +84,7 @@ bool Core::Impl::MoveToBuffer(PendingOperation* operation) {
   if (operation->range == nullptr) return false;
   std::memcpy(buffer_.Data(*operation->range), operation->value.data(),
               operation->value.size());
-  operation->value.clear();
+  operation->value = {};
   return true;
 }
 
@@ -121,25 +121,22 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
   BufferRange* range = nullptr;
   const SendResult prepared = PrepareBuffer(operation, &range);
   if (prepared != SendResult::kSent) return prepared;
-  const bool value_inline = operation->range == nullptr;
   const size_t size = sizeof(wire::Request) +
                       (range != nullptr ? sizeof(wire::BufferGrant) : 0) +
-                      operation->key.size() +
-                      (value_inline ? operation->value.size() : 0);
+                      operation->key.size() + operation->value.size();
   std::byte* out = fabric_->BeginMessage(link->connection, size);
   if (out == nullptr) {
     if (range != nullptr) ReleaseRange(range);
     return SendResult::kLinkBlocked;
   }
   const Attempt* attempt = BeginAttempt(link, operation, range);
-  WriteMessage(*operation, TagOf(*attempt), range, value_inline, out);
+  WriteMessage(*operation, TagOf(*attempt), range, out);
   fabric_->EndMessage(link->connection, size);
   return SendResult::kSent;
 }
 
 void Core::Impl::WriteMessage(const PendingOperation& operation, uint64_t tag,
-                              const BufferRange* range, bool value_inline,
-                              std::byte* out) {
+                              const BufferRange* range, std::byte* out) {
   wire::Request request = RequestOf(operation, tag);
   if (range != nullptr) request.flags |= wire::kHasBuffer;
   std::memcpy(out, &request, sizeof(request));
@@ -151,16 +148,15 @@ void Core::Impl::WriteMessage(const PendingOperation& operation, uint64_t tag,
     std::memcpy(out, &grant, sizeof(grant));
     out += sizeof(grant);
   }
-  std::memcpy(out, operation.key.data(), operation.key.size());
-  if (value_inline) {
-    std::memcpy(out + operation.key.size(), operation.value.data(),
-                operation.value.size());
-  }
+  std::copy_n(operation.key.data(),
+              operation.key.size() + operation.value.size(),
+              reinterpret_cast<char*>(out));
 }
 
 Attempt* Core::Impl::NewAttempt() {
   if (free_attempts_.empty()) {
-    Attempt* attempt = &attempts_.emplace_back();
+    Attempt* attempt =
+        attempts_.emplace_back(std::make_unique<Attempt>()).get();
     attempt->index = static_cast<uint32_t>(attempts_.size() - 1);
     attempt->generation = 1;
     return attempt;
@@ -194,7 +190,7 @@ void Core::Impl::DetachAttempt(PendingOperation* operation) {
 Attempt* Core::Impl::FindAttempt(Link* link, uint64_t tag) {
   const uint64_t index = tag & (kMaxAttempts - 1);
   if (index >= attempts_.size()) return nullptr;
-  Attempt* attempt = &attempts_[index];
+  Attempt* attempt = attempts_[index].get();
   if (TagOf(*attempt) != tag || attempt->link != link) return nullptr;
   return attempt;
 }

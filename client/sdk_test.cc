@@ -7,11 +7,14 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <atomic>
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
+#include "absl/time/clock.h"
 #include "common/version.h"
 #include "proto/control.grpc.pb.h"
 #include "proto/wire.h"
@@ -51,6 +54,10 @@ class FakeCoordinator final : public proto::Cluster::Service {
   grpc::Status GetMap(grpc::ServerContext*, const proto::GetMapRequest*,
                       proto::ClusterMap* reply) override {
     *reply = map;
+    if (is_raised) {
+      reply->set_cluster_version(kReleaseVersions.newest);
+      reply->set_version(map.version() + 1);
+    }
     return grpc::Status::OK;
   }
   grpc::Status GetTicket(grpc::ServerContext*, const proto::GetTicketRequest*,
@@ -64,6 +71,7 @@ class FakeCoordinator final : public proto::Cluster::Service {
   }
 
   proto::ClusterMap map;  // changed before the first call only
+  std::atomic<bool> is_raised = false;
 
  private:
   int port_ = 0;
@@ -240,6 +248,85 @@ int WaitInLoop(Client& client) {
   return poll(&source, 1,
               static_cast<int>(absl::ToInt64Milliseconds(
                   std::min(most, absl::Seconds(60)))));
+}
+
+TEST_F(SdkTest, IdleClientNoticesARaisedVersion) {
+  coordinator_.map.set_cluster_version(kOnlyVersion11.newest);
+  auto client = MustConnect();
+  ASSERT_NE(client, nullptr);
+  EXPECT_FALSE(client->cluster().has_batches);
+  coordinator_.is_raised = true;
+  // It sends nothing, and sleeps until its descriptor is readable.
+  const absl::Time deadline = absl::Now() + absl::Seconds(30);
+  while (!client->cluster().has_batches && absl::Now() < deadline) {
+    WaitInLoop(*client);
+  }
+  Batch batch;
+  batch.Add({.key = "key", .value = "value"});
+  ExpectError(client->Commit(batch).status(), absl::StatusCode::kUnavailable,
+              "server 1");
+}
+
+TEST_F(SdkTest, MutationThatContradictsItselfIsRefused) {
+  auto client = MustConnect();
+  const std::string_view pieces[] = {"a", "b"};
+  const std::pair<Mutation, std::string> cases[] = {
+      {{.type = MutationType::kIncrement, .key = "k", .if_version = 1},
+       "compare the key's version"},
+      {{.type = MutationType::kSetLifetime, .key = "k", .if_version = 1},
+       "compare the key's version"},
+      {{.type = MutationType::kDelete, .key = "k", .value = "v"}, "if_value"},
+      {{.key = "k", .amount = 1}, "amount"},
+      {{.key = "k", .value = "v", .pieces = pieces}, "pieces"},
+      {{.type = MutationType::kAppend, .key = "k", .pieces = pieces},
+       "pieces"}};
+  for (const auto& [mutation, text] : cases) {
+    ExpectError(client->Write(mutation).status(),
+                absl::StatusCode::kInvalidArgument, text);
+    absl::Status status;
+    client->WriteAsync(mutation, [&status](const auto& written) {
+      status = written.status();
+    });
+    EXPECT_TRUE(status.ok());
+    EXPECT_EQ(client->Poll(), 1u);
+    ExpectError(status, absl::StatusCode::kInvalidArgument, text);
+  }
+}
+
+TEST_F(SdkTest, BatchTakesOnlyPlainPutsAndDeletes) {
+  auto client = MustConnect();
+  const Mutation cases[] = {
+      {.type = MutationType::kIncrement, .key = "k"},
+      {.type = MutationType::kAppend, .key = "k"},
+      {.type = MutationType::kSetLifetime, .key = "k"},
+      {.key = "k", .if_version = 0},
+      {.key = "k", .options = {.durability = Durability::kReplicated}},
+      {.key = "k", .options = {.if_absent = true}},
+      {.key = "k", .options = {.if_present = true}},
+      {.key = "k", .options = {.if_value = ""}},
+      {.key = "k", .options = {.return_old = true}}};
+  for (const Mutation& mutation : cases) {
+    Batch batch;
+    batch.Add(mutation);
+    ExpectError(client->Commit(batch).status(),
+                absl::StatusCode::kInvalidArgument, "only puts and deletes");
+  }
+}
+
+TEST(OwnedMutationTest, OutlivesTheBytesThatItWasGiven) {
+  std::string bytes = "key, value, expected";
+  const std::string_view all = bytes;
+  const std::string_view pieces[] = {all.substr(5, 2), all.substr(7, 3)};
+  const std::vector<OwnedMutation> copies(
+      2, OwnedMutation({.key = all.substr(0, 3),
+                        .pieces = pieces,
+                        .options = {.if_value = all.substr(12)}}));
+  std::ranges::fill(bytes, '-');
+  const Mutation mutation = copies.back().view();
+  EXPECT_EQ(mutation.key, "key");
+  EXPECT_EQ(mutation.value, "value");
+  EXPECT_TRUE(mutation.pieces.empty());
+  EXPECT_EQ(mutation.options.if_value, "expected");
 }
 
 TEST_F(SdkTest, OperationsEndInAnEventLoop) {

@@ -7,10 +7,11 @@ namespace whale {
 std::optional<absl::StatusOr<ReadResult>> Transaction::Known(
     std::string_view key) const {
   if (const auto write = writes_.find(key); write != writes_.end()) {
-    const Mutation& mutation = batch_.mutations[write->second];
-    if (mutation.value) {
-      return ReadResult{
-          .value = *mutation.value, .version = 0, .typed = mutation.typed};
+    const Mutation mutation = batch_.mutations[write->second].view();
+    if (mutation.type == MutationType::kPut) {
+      return ReadResult{.value = std::string(mutation.value),
+                        .version = 0,
+                        .typed = mutation.options.typed};
     }
   } else if (const auto read = reads_.find(key); read == reads_.end()) {
     return std::nullopt;
@@ -56,34 +57,33 @@ void Transaction::Put(std::string_view key, std::string_view value,
         "a put in a transaction has no condition, old value or durability of "
         "its own; get the key, and give the durability to the commit");
   }
-  Mutation put{.key = std::string(key),
-               .value = std::string(value),
-               .lifetime = options.lifetime,
-               .expires = options.expires,
-               .keep_lifetime = options.keep_lifetime,
-               .typed = options.typed};
+  Mutation put{.key = key, .value = value, .options = options};
   // The TTL to keep is that of this transaction's earlier write.
   const auto earlier = writes_.find(key);
-  if (put.keep_lifetime && earlier != writes_.end() &&
-      put.lifetime == absl::InfiniteDuration() &&
-      put.expires == absl::InfiniteFuture()) {
-    const Mutation& before = batch_.mutations[earlier->second];
-    put.lifetime = before.lifetime;
-    put.expires = before.expires;
-    put.keep_lifetime = before.keep_lifetime;
+  if (options.keep_lifetime && earlier != writes_.end() &&
+      options.lifetime == absl::InfiniteDuration() &&
+      options.expires == absl::InfiniteFuture()) {
+    const WriteOptions before =
+        batch_.mutations[earlier->second].view().options;
+    put.options.lifetime = before.lifetime;
+    put.options.expires = before.expires;
+    put.options.keep_lifetime = before.keep_lifetime;
   }
-  Write(std::move(put));
+  Write(put);
 }
 
 void Transaction::Delete(std::string_view key) {
-  Write({.key = std::string(key)});
+  Write({.type = MutationType::kDelete, .key = key});
 }
 
-void Transaction::Write(Mutation mutation) {
+void Transaction::Write(const Mutation& mutation) {
   const auto [write, is_new] =
-      writes_.try_emplace(mutation.key, batch_.mutations.size());
-  if (is_new) batch_.mutations.emplace_back();
-  batch_.mutations[write->second] = std::move(mutation);
+      writes_.try_emplace(std::string(mutation.key), batch_.mutations.size());
+  if (is_new) {
+    batch_.Add(mutation);
+  } else {
+    batch_.mutations[write->second] = OwnedMutation(mutation);
+  }
 }
 
 absl::StatusOr<Batch> Transaction::Take(Durability durability) {

@@ -6,8 +6,8 @@ pkg_check_modules(LUA REQUIRED IMPORTED_TARGET GLOBAL lua5.1-cjson lua5.1-bitop 
 whale_library(whale_collection SOURCES collection.cc DEPS absl::flat_hash_map)
 whale_library(whale_gateway_commands
   SOURCES arguments.cc atomic_work.cc call.cc database.cc draft.cc glob.cc group_commands.cc key_plan.cc
-          lifetime_arguments.cc numbers.cc reply.cc snapshot.cc
-          request_parser.cc scan_cursor.cc script_cache.cc session.cc shortcut.cc stats.cc transaction.cc
+          lifetime_arguments.cc mutation.cc numbers.cc reply.cc snapshot.cc
+          request_parser.cc scan_cursor.cc script_cache.cc session.cc stats.cc transaction.cc
           updates.cc words.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc
           lua/redis_library.cc lua/sandbox.cc
@@ -19,8 +19,6 @@ whale_library(whale_gateway_commands
   DEPS whale_collection whale_client_core whale_common OpenSSL::Crypto PkgConfig::LUA absl::any_invocable absl::function_ref
        absl::flat_hash_map absl::flat_hash_set absl::inlined_vector
        absl::random_random absl::status absl::statusor absl::str_format absl::strings absl::time)
-# The types of whale/client.h, not the client.
-target_include_directories(whale_gateway_commands PUBLIC ${PROJECT_SOURCE_DIR}/client/include)
 
 whale_library(whale_gateway
   SOURCES accounts.cc connection.cc gateway.cc monitor.cc report_sender.cc worker.cc

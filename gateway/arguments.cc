@@ -31,8 +31,12 @@ int LastKeyOf(const Call& call) {
 
 std::string WhyOverLimits(const Call& call, int database) {
   std::string error;
-  ForEachKeyOf(call, [&error, database](std::string_view key) {
-    if (!key.empty() && key.size() <= MaxKeyBytesIn(database)) return;
+  const auto could_be_key = [database](std::string_view argument) {
+    return !argument.empty() && argument.size() <= MaxKeyBytesIn(database);
+  };
+  if (std::ranges::all_of(call.arguments(), could_be_key)) return error;
+  ForEachKeyOf(call, [&](std::string_view key) {
+    if (could_be_key(key)) return;
     error = absl::StrCat("ERR the key has ", key.size(),
                          " bytes; keys have 1 to ", MaxKeyBytesIn(database));
   });

@@ -121,9 +121,9 @@ void AtomicWork::BeginOnKey() {
   Database& database = *call_.session().database();
   if (plan_.may_write()) {
     const auto [number, name] = SplitStoredKey(plan_.first());
-    database.updates(number).Add(
-        &call_, name,
-        [](Call& call, Entry& entry) { call.work()->Apply(entry); }, {});
+    database.updates(number).Add(&call_, name, [](Call& call, Entry& entry) {
+      call.work()->Apply(entry);
+    });
     return;
   }
   // Among updates it would share their errors, such as OOM.

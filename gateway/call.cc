@@ -34,13 +34,26 @@ Call::~Call() = default;
 void Call::KeepArguments() {
   if (has_kept_) return;
   has_kept_ = true;
+  Keep(arguments_);
+}
+
+void Call::KeepMutation() {
+  if (has_kept_) return;
+  std::optional<std::string_view>& expected = mutation_.options.if_value;
+  std::string_view views[] = {mutation_.value, expected.value_or("")};
+  Keep(views);
+  mutation_.value = views[0];
+  if (expected) expected = views[1];
+}
+
+void Call::Keep(std::span<std::string_view> views) {
   size_t bytes = 0;
-  for (const std::string_view argument : arguments_) bytes += argument.size();
-  kept_.reserve(bytes);  // so that nothing moves
-  for (std::string_view& argument : arguments_) {
-    const size_t offset = kept_.size();
-    kept_.append(argument);
-    argument = std::string_view(kept_.data() + offset, argument.size());
+  for (const std::string_view view : views) bytes += view.size();
+  if (kept_.size() < bytes) kept_.resize(bytes);
+  char* out = kept_.data();
+  for (std::string_view& view : views) {
+    view = {out, view.copy(out, view.size())};
+    out += view.size();
   }
 }
 
@@ -126,40 +139,55 @@ void Call::Read(Answer answer) {
     return Finish();
   }
   KeepArguments();
-  store().Get(arguments_[1], [this, answer](absl::StatusOr<ReadResult> result) {
-    const bool is_hit = result.ok();
-    if (!is_hit && !absl::IsNotFound(result.status())) {
-      return FinishWithError(AsReadFailure(result.status()));
-    }
-    const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
-    if (TakesTypeOf(entry)) answer(*this, entry);
-    if (!Hold(reply_.text().size())) return Defer();
-    CountLookup(arguments_[1], is_hit);
-    Finish();
-  });
+  store().Get(
+      arguments_[1], [this, answer](absl::StatusOr<ReadResult>&& result) {
+        const bool is_hit = result.ok();
+        if (!is_hit && !absl::IsNotFound(result.status())) {
+          return FinishWithError(AsReadFailure(result.status()));
+        }
+        const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
+        if (TakesTypeOf(entry)) answer(*this, entry);
+        if (!Hold(reply_.text().size())) return Defer();
+        CountLookup(arguments_[1], is_hit);
+        Finish();
+      });
 }
 
-void Call::Update(Change change, MakeShortcut make_shortcut) {
+void Call::Write(const Mutation& mutation, ReplyForm form) {
+  reply_form_ = form;
   if (draft_ != nullptr) {
-    const bool overwrites =
-        make_shortcut != nullptr &&
-        make_shortcut(*this).kind == Shortcut::Kind::kOverwrite;
-    Entry& entry = draft_->mutable_entry(database_, arguments_[1], overwrites);
+    ReplyTo(ApplyMutation(
+        mutation,
+        draft_->mutable_entry(database_, arguments_[1], Overwrites(mutation))));
+    return Finish();
+  }
+  const std::string_view key = arguments_[1];
+  mutation_ = mutation;
+  // The store's reply would not tell WATCH whether the key was there.
+  const bool needs_read = session_->transaction().WatchesAbsent(database_, key);
+  Updates& updates = session_->database()->updates(database_);
+  if (!needs_read && updates.TryOverwriteNow(this, key)) return;
+  KeepMutation();
+  if (needs_read || !SuitsStore(mutation) || mutation.options.return_old) {
+    CountAsLargeWrite();
+  }
+  updates.AddMutation(this, key, needs_read);
+}
+
+void Call::ReplyTo(const Outcome& outcome) {
+  if (!outcome.error.empty()) return reply_.Error(outcome.error);
+  reply_form_(outcome, &reply_);
+}
+
+void Call::Update(Change change) {
+  if (draft_ != nullptr) {
+    Entry& entry = draft_->mutable_entry(database_, arguments_[1]);
     if (TakesTypeOf(entry)) change(*this, entry);
     return Finish();
   }
   KeepArguments();
-  // A shortcut would not tell WATCH whether the key was there.
-  const Shortcut shortcut =
-      make_shortcut == nullptr ||
-              session_->transaction().WatchesAbsent(database_, arguments_[1])
-          ? Shortcut()
-          : make_shortcut(*this);
-  if (shortcut.kind == Shortcut::Kind::kNone || shortcut.options.return_old) {
-    CountAsLargeWrite();
-  }
-  session_->database()->updates(database_).Add(this, arguments_[1], change,
-                                               shortcut);
+  CountAsLargeWrite();
+  session_->database()->updates(database_).Add(this, arguments_[1], change);
 }
 
 void Call::Adopt(std::unique_ptr<AtomicWork> work) {
@@ -187,9 +215,8 @@ void Call::Recycle() {
   command_ = nullptr;
   arguments_.clear();
   if (arguments_.capacity() > kKeptArguments) arguments_.shrink_to_fit();
-  kept_.clear();
   has_kept_ = false;
-  if (kept_.capacity() > kKeptArgumentBytes) kept_.shrink_to_fit();
+  if (kept_.size() > kKeptArgumentBytes) std::string().swap(kept_);
   reply_.Start(2);
   key_hashes_.clear();
   is_exclusive_ = is_queued_ = has_run_ = is_large_write_ = is_finished_ =

@@ -20,8 +20,8 @@
 #include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 #include "gateway/entry.h"
+#include "gateway/mutation.h"
 #include "gateway/reply.h"
-#include "gateway/shortcut.h"
 #include "gateway/store.h"
 
 namespace whale::gateway {
@@ -39,8 +39,6 @@ class Call {
   // run again on another entry, if somebody has changed the key meanwhile. Does
   // not finish the call.
   using Change = void (*)(Call& call, Entry& entry);
-  // Returns what the store can do for an update, by the command's arguments.
-  using MakeShortcut = Shortcut (*)(const Call& call);
 
   explicit Call(Session* session);
   // A command of a transaction or script. The arguments outlive the call.
@@ -95,8 +93,15 @@ class Call {
 
   // These use the key that is argument 1, and finish the call.
   void Read(Answer answer);
-  // See updates.h.
-  void Update(Change change, MakeShortcut make_shortcut = nullptr);
+  // For what a mutation can say; see mutation.h. It needs no key, and refers
+  // only to arguments.
+  void Write(const Mutation& mutation, ReplyForm form);
+  // For all other changes; see updates.h.
+  void Update(Change change);
+  // That of Write, without its key, while it is among the updates.
+  const Mutation& mutation() const { return mutation_; }
+  // Writes the reply to Write.
+  void ReplyTo(const Outcome& outcome);
   // Returns false, with WRONGTYPE as the reply, if the command is for strings
   // and the entry is none.
   bool TakesTypeOf(const Entry& entry) {
@@ -115,6 +120,10 @@ class Call {
   void Recycle();
   void CountAsLargeWrite();
   bool TakesTypedValue();
+  // Copies the bytes of the views, and makes them refer to the copies.
+  void Keep(std::span<std::string_view> views);
+  // As KeepArguments, for those that the mutation refers to.
+  void KeepMutation();
 
   Session* const session_;
   Draft* const draft_ = nullptr;
@@ -122,9 +131,11 @@ class Call {
   const Command* command_ = nullptr;
   int database_ = 0;
   std::vector<std::string_view> arguments_;
-  std::string kept_;  // the bytes of arguments_, after KeepArguments
+  std::string kept_;  // begins with the bytes of Keep
   bool has_kept_ = false;
   size_t bytes_ = 0;  // of all arguments
+  Mutation mutation_;
+  ReplyForm reply_form_ = nullptr;
   Reply reply_;
   absl::InlinedVector<uint64_t, 1> key_hashes_;
   bool is_exclusive_ = false;  // runs while no other call of the session does

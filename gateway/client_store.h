@@ -17,39 +17,11 @@ class ClientStore final : public ClusterStore {
  public:
   explicit ClientStore(Client* client) : client_(client) {}
 
-  void Get(std::string_view key, Client::ReadDone done) override {
+  void Get(std::string_view key, Client::ReadDone&& done) override {
     client_->GetAsync(key, {}, std::move(done));
   }
-  void Put(std::string_view key, std::string_view value,
-           const WriteOptions& options, Client::WriteDone done) override {
-    client_->PutAsync(key, value, options, std::move(done));
-  }
-  void CompareAndPut(std::string_view key, uint64_t expected_version,
-                     std::string_view value, const WriteOptions& options,
-                     Client::WriteDone done) override {
-    client_->CompareAndPutAsync(key, expected_version, value, options,
-                                std::move(done));
-  }
-  void Delete(std::string_view key, const WriteOptions& options,
-              Client::WriteDone done) override {
-    client_->DeleteAsync(key, options, std::move(done));
-  }
-  void DeleteIf(std::string_view key, uint64_t expected_version,
-                Client::WriteDone done) override {
-    client_->DeleteIfAsync(key, expected_version, {}, std::move(done));
-  }
-  void Increment(std::string_view key, int64_t by,
-                 Client::WriteDone done) override {
-    client_->IncrementAsync(key, by, {}, std::move(done));
-  }
-  void Append(std::string_view key, std::string_view suffix,
-              Client::WriteDone done) override {
-    client_->AppendAsync(key, suffix, {}, std::move(done));
-  }
-  void SetLifetime(std::string_view key, absl::Duration lifetime,
-                   const WriteOptions& options,
-                   Client::WriteDone done) override {
-    client_->SetLifetimeAsync(key, lifetime, options, std::move(done));
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override {
+    client_->WriteAsync(mutation, std::move(done));
   }
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
     client_->ListKeysAsync(options, std::move(done));

@@ -23,8 +23,8 @@ enum CommandFlag : uint32_t {
   kExclusive = 1 << 3,
   // Is not queued by MULTI.
   kAtOnce = 1 << 4,
-  // Writes by Call::Update only. Such commands need not wait for each other,
-  // because updates of one key keep their order.
+  // Writes by Call::Write or Call::Update only. Such commands need not wait for
+  // each other, because updates of one key keep their order.
   kUpdating = 1 << 5 | kWrites,
   // Runs a script.
   kScript = 1 << 6,
@@ -32,7 +32,7 @@ enum CommandFlag : uint32_t {
   kAllKeys = 1 << 7 | kExclusive,
   // The argument before the first key says how many there are.
   kCountsKeys = 1 << 8,
-  // Call::Read and Call::Update refuse a hash or set for it.
+  // Call::Read, Write and Update refuse a hash or set for it.
   kOnString = 1 << 9,
   // Its option DB may put the second key into another database.
   kNamesDatabase = 1 << 10,

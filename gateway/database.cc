@@ -16,39 +16,14 @@ class NumberedStore final : public Store {
  public:
   NumberedStore(Store* store, int number) : store_(*store), number_(number) {}
 
-  void Get(std::string_view key, Client::ReadDone done) override {
+  void Get(std::string_view key, Client::ReadDone&& done) override {
     store_.Get(Stored(key), std::move(done));
   }
-  void Put(std::string_view key, std::string_view value,
-           const WriteOptions& options, Client::WriteDone done) override {
-    store_.Put(Stored(key), value, options, std::move(done));
-  }
-  void CompareAndPut(std::string_view key, uint64_t expected_version,
-                     std::string_view value, const WriteOptions& options,
-                     Client::WriteDone done) override {
-    store_.CompareAndPut(Stored(key), expected_version, value, options,
-                         std::move(done));
-  }
-  void Delete(std::string_view key, const WriteOptions& options,
-              Client::WriteDone done) override {
-    store_.Delete(Stored(key), options, std::move(done));
-  }
-  void DeleteIf(std::string_view key, uint64_t expected_version,
-                Client::WriteDone done) override {
-    store_.DeleteIf(Stored(key), expected_version, std::move(done));
-  }
-  void Increment(std::string_view key, int64_t by,
-                 Client::WriteDone done) override {
-    store_.Increment(Stored(key), by, std::move(done));
-  }
-  void Append(std::string_view key, std::string_view suffix,
-              Client::WriteDone done) override {
-    store_.Append(Stored(key), suffix, std::move(done));
-  }
-  void SetLifetime(std::string_view key, absl::Duration lifetime,
-                   const WriteOptions& options,
-                   Client::WriteDone done) override {
-    store_.SetLifetime(Stored(key), lifetime, options, std::move(done));
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override {
+    const std::string key = Stored(mutation.key);
+    Mutation stored = mutation;
+    stored.key = key;
+    store_.Write(stored, std::move(done));
   }
   // A prefix that no key can have is shortened, so callers must match the keys.
   void ListKeys(const ListOptions& options, Client::ListDone done) override {

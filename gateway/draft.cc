@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "gateway/database_keys.h"
+#include "gateway/mutation.h"
 #include "gateway/session.h"
 
 namespace whale::gateway {
@@ -137,7 +138,7 @@ bool Draft::CheckReply(const Reply& reply) {
   return !has_stopped();
 }
 
-void Draft::Get(std::string_view key, Client::ReadDone done) {
+void Draft::Get(std::string_view key, Client::ReadDone&& done) {
   answers_.emplace_back([&found = entry(effects_.database, key),
                          done = std::move(done)]() mutable {
     if (!found.exists()) return done(absl::NotFoundError(""));
@@ -146,48 +147,19 @@ void Draft::Get(std::string_view key, Client::ReadDone done) {
   });
 }
 
-void Draft::Put(std::string_view key, std::string_view value,
-                const WriteOptions& options, Client::WriteDone done) {
-  Entry& put = mutable_entry(effects_.database, key, !options.keep_lifetime);
-  put.SetValue(std::string(value), options.typed);
-  if (!options.keep_lifetime) {
-    put.SetExpiry({options.lifetime, options.expires});
+void Draft::Write(const Mutation& mutation, Client::WriteDone&& done) {
+  absl::StatusOr<WriteResult> result =
+      WriteResult{.version = kDraftVersion, .copies = 0};
+  Entry& changed =
+      mutable_entry(effects_.database, mutation.key, Overwrites(mutation));
+  if (!ApplyMutation(mutation, changed).is_done) {
+    result = changed.exists() || mutation.type == MutationType::kPut
+                 ? absl::FailedPreconditionError("")
+                 : absl::NotFoundError("");
   }
-  Answer(std::move(done), absl::OkStatus());
-}
-
-void Draft::CompareAndPut(std::string_view key, uint64_t expected_version,
-                          std::string_view value, const WriteOptions& options,
-                          Client::WriteDone done) {
-  if (entry(effects_.database, key).exists() != (expected_version != 0)) {
-    return Answer(std::move(done), absl::FailedPreconditionError(""));
-  }
-  Put(key, value, options, std::move(done));
-}
-
-void Draft::Delete(std::string_view key, const WriteOptions&,
-                   Client::WriteDone done) {
-  SetLifetime(key, absl::ZeroDuration(), {}, std::move(done));
-}
-
-void Draft::DeleteIf(std::string_view key, uint64_t, Client::WriteDone done) {
-  Delete(key, {}, std::move(done));
-}
-
-void Draft::SetLifetime(std::string_view key, absl::Duration lifetime,
-                        const WriteOptions& options, Client::WriteDone done) {
-  if (!entry(effects_.database, key).exists()) {
-    return Answer(std::move(done), absl::NotFoundError(""));
-  }
-  mutable_entry(effects_.database, key).SetExpiry({lifetime, options.expires});
-  Answer(std::move(done), absl::OkStatus());
-}
-
-void Draft::Answer(Client::WriteDone done, absl::Status status) {
   answers_.emplace_back(
-      [done = std::move(done), status = std::move(status)]() mutable {
-        if (!status.ok()) return done(status);
-        done(WriteResult{.version = kDraftVersion, .copies = 0});
+      [done = std::move(done), result = std::move(result)]() mutable {
+        done(std::move(result));
       });
 }
 

@@ -143,26 +143,15 @@ class Draft final : public KeyStore {
   bool has_stopped() const { return stop_ != Stop::kNone; }
   const std::string& error() const { return error_; }
 
-  // In the selected database. Of `options`, only TTL and type count.
-  void Get(std::string_view key, Client::ReadDone done) override;
-  void Put(std::string_view key, std::string_view value,
-           const WriteOptions& options, Client::WriteDone done) override;
-  void CompareAndPut(std::string_view key, uint64_t expected_version,
-                     std::string_view value, const WriteOptions& options,
-                     Client::WriteDone done) override;
-  void Delete(std::string_view key, const WriteOptions& options,
-              Client::WriteDone done) override;
-  void DeleteIf(std::string_view key, uint64_t expected_version,
-                Client::WriteDone done) override;
-  void SetLifetime(std::string_view key, absl::Duration lifetime,
-                   const WriteOptions& options,
-                   Client::WriteDone done) override;
+  // In the selected database.
+  void Get(std::string_view key, Client::ReadDone&& done) override;
+  // REQUIRES: it is no increment or append, and asks for no old value.
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override;
 
  private:
   bool CheckGroup(std::string_view stored_key);
   Slot& SlotOf(int database, std::string_view key, bool overwrites);
   void CountWrittenBytes();
-  void Answer(Client::WriteDone done, absl::Status status);
   void Count(const Command& command, const Reply& reply);
 
   const Options options_;

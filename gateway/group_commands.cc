@@ -45,16 +45,14 @@ void SetInBatch(Call& call) {
   Batch batch;
   batch.mutations.reserve(call.size() / 2);
   absl::flat_hash_set<std::string_view> seen(call.size() / 2);
+  const KeyPlacement placement = call.session().database()->placement();
+  const std::string first = StoredKey(call.database(), call[1]);
+  std::string key;
   for (size_t i = call.size() - 1; i > 1; i -= 2) {
     if (!seen.insert(call[i - 1]).second) continue;
-    batch.mutations.push_back({.key = StoredKey(call.database(), call[i - 1]),
-                               .value = std::string(call[i])});
-  }
-  const KeyPlacement placement = call.session().database()->placement();
-  for (const Mutation& mutation : batch.mutations) {
-    if (!placement.SameGroup(batch.mutations.front().key, mutation.key)) {
-      return RunKeyByKey(call);
-    }
+    key.assign(DatabasePrefix(call.database())).append(call[i - 1]);
+    if (!placement.SameGroup(first, key)) return RunKeyByKey(call);
+    batch.Add({.key = key, .value = call[i]});
   }
   if (!FitsInBatch(batch)) return RunKeyByKey(call);
   call.session().database()->cluster().Commit(

@@ -11,8 +11,6 @@
 namespace whale::gateway {
 namespace {
 
-// A reply that was longer gives its memory back.
-constexpr size_t kKeptReplyBytes = 4 * 1024;
 // An error may quote an argument. Longer text is cut off.
 constexpr size_t kMaxErrorBytes = 1024;
 
@@ -39,19 +37,13 @@ std::string_view ErrorCode(const absl::Status& status, bool is_write) {
 
 }  // namespace
 
-void Reply::Start(int protocol_version) {
-  protocol_version_ = protocol_version;
-  text_.clear();
-  if (text_.capacity() > kKeptReplyBytes) text_.shrink_to_fit();
-}
-
 void Reply::Line(char type, int64_t value) {
   char line[32];
   line[0] = type;
   char* end = std::to_chars(line + 1, line + sizeof(line) - 2, value).ptr;
   *end++ = '\r';
   *end++ = '\n';
-  text_.append(line, end);
+  text_.append(line, end - line);
 }
 
 void Reply::Line(char type, std::string_view text) {
@@ -140,7 +132,7 @@ std::string_view Reply::error_code() const {
 }
 
 void Reply::MoveTo(std::string* output) {
-  if (output->empty() && text_.size() > kKeptReplyBytes) {
+  if (output->empty() && text_.size() > kKeptBytes) {
     output->swap(text_);
   } else {
     output->append(text_);

@@ -19,9 +19,17 @@ namespace whale::gateway {
 class Reply {
  public:
   // Begins an empty reply.
-  void Start(int protocol_version);
+  void Start(int protocol_version) {
+    protocol_version_ = protocol_version;
+    Clear();
+  }
+  // The same in the version that it has.
+  void Clear() {
+    text_.clear();
+    if (text_.capacity() > kKeptBytes) text_.shrink_to_fit();
+  }
 
-  void Ok() { Simple("OK"); }
+  void Ok() { text_.append("+OK\r\n"); }
   // Line breaks become blanks.
   void Simple(std::string_view text);
   void Integer(int64_t value);
@@ -59,6 +67,9 @@ class Reply {
   int protocol_version() const { return protocol_version_; }
 
  private:
+  // A reply that was longer gives its memory back.
+  static constexpr size_t kKeptBytes = 4 * 1024;
+
   void Line(char type, int64_t value);
   void Line(char type, std::string_view text);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <climits>
+#include <cstddef>
 #include <cstring>
 #include <optional>
 #include <utility>
@@ -20,6 +21,27 @@ constexpr size_t kUsualBytes = 16 * 1024;
 constexpr size_t kLeastRoomBytes = 4 * 1024;
 // As in Redis: longer strings are an error of the protocol.
 constexpr int64_t kMaxStringBytes = 512 << 20;
+// Bounds the work that is done in vain for a request that is not whole.
+constexpr int64_t kMaxWholeStrings = 1024;
+
+// As RequestParser::TakeShortNumber, for the line at `*line`, which has its
+// first byte.
+int64_t ReadShortNumber(const char** line, const char* end) {
+  constexpr ptrdiff_t kMaxDigits = 6;
+  const char* const digits = *line + 1;
+  if (end - digits < 3) return -1;
+  const char* const limit = digits + std::min(kMaxDigits, end - digits - 2);
+  const char* next = digits;
+  int64_t number = 0;
+  for (; next != limit && absl::ascii_isdigit(*next); ++next) {
+    number = number * 10 + (*next - '0');
+  }
+  // TakeLine judges everything else, such as "01".
+  if (next == digits || (digits[0] == '0' && next - digits > 1)) return -1;
+  if (next[0] != '\r' || next[1] != '\n') return -1;
+  *line = next + 2;
+  return number;
+}
 
 }  // namespace
 
@@ -57,6 +79,7 @@ void RequestParser::Append(std::string_view bytes) {
 RequestParser::Result RequestParser::Next() {
   FinishRequest();
   if (!error_.empty()) return Result::kBroken;
+  if (strings_left_ == 0 && TakeWholeArray()) return Result::kRequest;
   while (true) {
     Step step;
     if (strings_left_ == 0) {
@@ -136,19 +159,34 @@ RequestParser::Step RequestParser::TakeLine(std::string_view* line,
 }
 
 int64_t RequestParser::TakeShortNumber() {
-  constexpr size_t kMostDigits = 6;
-  if (end_ - position_ < 1 + kMostDigits + 2) return -1;
-  const char* const digits = at(position_ + 1);
-  size_t count = 0;
-  int64_t number = 0;
-  while (count < kMostDigits && absl::ascii_isdigit(digits[count])) {
-    number = number * 10 + (digits[count++] - '0');
-  }
-  // TakeLine judges everything else, such as "01".
-  if (count == 0 || (digits[0] == '0' && count > 1)) return -1;
-  if (digits[count] != '\r' || digits[count + 1] != '\n') return -1;
-  position_ += 1 + count + 2;
+  const char* line = at(position_);
+  const int64_t number = ReadShortNumber(&line, at(end_));
+  position_ = line - at(0);
   return number;
+}
+
+bool RequestParser::TakeWholeArray() {
+  const char* const start = at(position_);
+  const char* const end = at(end_);
+  const char* next = start;
+  if (next == end || *next != '*') return false;
+  int64_t left = ReadShortNumber(&next, end);
+  if (left <= 0 || left > kMaxWholeStrings) return false;
+  const size_t overhead_bytes = left * kArgumentBytes;
+  for (; left > 0 && next != end && *next == '$'; --left) {
+    const int64_t length = ReadShortNumber(&next, end);
+    if (length < 0 || end - next < length + 2) break;
+    arguments_.emplace_back(next, length);
+    next += length + 2;
+  }
+  if (left > 0 || next - start + overhead_bytes > max_request_bytes_) {
+    arguments_.clear();
+    return false;
+  }
+  begin_ = position_;
+  position_ += next - start;
+  is_delivered_ = true;
+  return true;
 }
 
 RequestParser::Step RequestParser::BeginRequest() {

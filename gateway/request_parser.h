@@ -45,6 +45,14 @@ class RequestParser {
   // The words of the last kRequest; never empty. Valid until Next or Room is
   // called.
   const std::vector<std::string_view>& arguments() const { return arguments_; }
+  // Gives them away in exchange for an empty vector, whose memory is used next.
+  void SwapArguments(std::vector<std::string_view>* empty) {
+    arguments_.swap(*empty);
+  }
+  // Returns true if Next would have nothing to do.
+  bool is_drained() const {
+    return position_ == end_ && !is_delivered_ && error_.empty();
+  }
   // Why the result is kBroken, in the words of Redis.
   const std::string& error() const { return error_; }
 
@@ -60,6 +68,9 @@ class RequestParser {
     size_t length = 0;
   };
 
+  // Takes an array of short strings that has come whole, as nearly all do.
+  // Returns false, with nothing taken, for everything else.
+  bool TakeWholeArray();
   Step BeginRequest();
   Step TakeInline();
   Step TakeLength();

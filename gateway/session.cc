@@ -130,7 +130,9 @@ bool Session::IsReplaying() const {
 }
 
 void Session::Run() {
-  if (is_running_) return;
+  const bool has_nothing = deferred_ == 0 && next_ == nullptr &&
+                           parser_.is_drained() && !transaction_.has_next();
+  if (is_running_ || has_nothing) return;
   is_running_ = true;
   while (deferred_ > 0 && Resume()) {
   }
@@ -160,8 +162,8 @@ bool Session::TakeNext() {
   if (result == RequestParser::Result::kIncomplete) return false;
   next_ = NewCall();
   if (result != RequestParser::Result::kRequest) return true;
-  next_->arguments_ = parser_.arguments();
-  next_->command_ = FindCommand((*next_)[0]);
+  parser_.SwapArguments(&next_->arguments_);
+  next_->command_ = CommandNamed((*next_)[0]);
   if (next_->command_ != nullptr) {
     FindKeys(*next_);
     const uint32_t flags = next_->command_->flags;
@@ -192,20 +194,46 @@ void Session::FindKeys(Call& call) const {
       call.key_hashes_.end());
 }
 
-bool Session::MayStart(const Call& call) const {
+const Command* Session::CommandNamed(std::string_view command_name) {
+  if (command_name == last_name_) return last_command_;
+  const Command* const command = FindCommand(command_name);
+  if (command != nullptr) {
+    last_name_ = command_name;
+    last_command_ = command;
+  }
+  return command;
+}
+
+bool Session::MayStart(const Call& call) {
   if (runs_exclusively_) return false;
   if (call.is_exclusive_) return running_ == 0;
-  if (running_ == 0) return true;
+  if (running_ == 0 || call.key_hashes_.empty()) return true;
+  const KeyMode mode = ModeOf(call);
+  if (common_mode_) {
+    if (mode == *common_mode_ && mode != KeyMode::kWrite) return true;
+    common_mode_.reset();
+    for (const auto& other : calls_) {
+      if (!other->is_finished_) TrackKeysOf(*other);
+    }
+  }
   for (const uint64_t hash : call.key_hashes_) {
     const auto found = keys_.find(hash);
     if (found == keys_.end()) continue;
-    const KeyMode mode = ModeOf(call);
     if (mode == KeyMode::kWrite || mode != found->second.mode) return false;
   }
   return true;
 }
 
+void Session::TrackKeysOf(const Call& call) {
+  for (const uint64_t hash : call.key_hashes_) {
+    KeyUse& use = keys_[hash];
+    use.mode = ModeOf(call);
+    ++use.calls;
+  }
+}
+
 Session::KeyMode Session::ModeOf(const Call& call) {
+  if (call.command_ == nullptr) return KeyMode::kRead;
   const uint32_t flags = call.command_->flags;
   if ((flags & kUpdating) == kUpdating) return KeyMode::kUpdate;
   return (flags & kWrites) != 0 ? KeyMode::kWrite : KeyMode::kRead;
@@ -213,18 +241,14 @@ Session::KeyMode Session::ModeOf(const Call& call) {
 
 void Session::Start() {
   Call& call = *calls_.emplace_back(std::move(next_));
-  ++running_;
+  if (running_++ == 0) common_mode_ = ModeOf(call);
   call.bytes_ = 0;
   for (const std::string_view argument : call.arguments_) {
     call.bytes_ += argument.size();
   }
   running_bytes_ += call.bytes_;
   runs_exclusively_ = call.is_exclusive_;
-  for (const uint64_t hash : call.key_hashes_) {
-    KeyUse& use = keys_[hash];
-    use.mode = ModeOf(call);
-    ++use.calls;
-  }
+  if (!common_mode_) TrackKeysOf(call);
   call.reply_.Start(protocol_version);
   call.database_ = selected_;
   if (!Check(call)) return;
@@ -338,9 +362,11 @@ void Session::OnFinished(Call& call) {
   gathered_bytes_ -= std::exchange(call.held_bytes_, 0);
   if (call.is_large_write_) --large_writes_;
   if (call.is_exclusive_) runs_exclusively_ = false;
-  for (const uint64_t hash : call.key_hashes_) {
-    const auto found = keys_.find(hash);
-    if (--found->second.calls == 0) keys_.erase(found);
+  if (!common_mode_) {
+    for (const uint64_t hash : call.key_hashes_) {
+      const auto found = keys_.find(hash);
+      if (--found->second.calls == 0) keys_.erase(found);
+    }
   }
   finished_bytes_ += call.reply_.text().size();
   expected_bytes_ = std::max(call.reply_.text().size(), expected_bytes_ / 2);

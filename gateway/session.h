@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -131,7 +132,9 @@ class Session {
   bool TakeNext();
   std::unique_ptr<Call> NewCall();
   void FindKeys(Call& call) const;
-  bool MayStart(const Call& call) const;
+  const Command* CommandNamed(std::string_view command_name);
+  bool MayStart(const Call& call);
+  void TrackKeysOf(const Call& call);
   void Start();
   // Refuses what the client may not do now, or queues it. Returns true if the
   // command is to run.
@@ -161,15 +164,20 @@ class Session {
   size_t large_writes_ = 0;   // running ones
   size_t running_bytes_ = 0;  // of the arguments of running calls
   bool runs_exclusively_ = false;
-  // Keys of running calls, by their hash. Calls of one mode share a key, but
-  // for those that write.
+  // Calls of one mode share a key, but for those that write.
   enum class KeyMode : uint8_t { kRead, kUpdate, kWrite };
   struct KeyUse {
     KeyMode mode = KeyMode::kRead;
     uint32_t calls = 0;
   };
   static KeyMode ModeOf(const Call& call);
+  // The mode of all running calls that have keys, as long as they cannot
+  // conflict. Otherwise `keys_` has their keys, by hash.
+  std::optional<KeyMode> common_mode_;
   absl::flat_hash_map<uint64_t, KeyUse> keys_;
+  // Clients repeat their commands. The name is as they have sent it.
+  std::string last_name_;
+  const Command* last_command_ = nullptr;
 
   std::string output_;
   size_t finished_bytes_ = 0;  // of replies that wait for earlier ones

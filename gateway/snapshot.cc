@@ -49,14 +49,15 @@ std::optional<Mutation> MutationOf(const std::string& key,
   const bool was_absent = slot.original != nullptr && !slot.original->exists();
   if (!entry.exists()) {
     if (was_absent) return std::nullopt;
-    return Mutation{.key = key};
+    return DeleteOf(key);
   }
-  Mutation put{.key = key, .value = entry.value(), .typed = entry.is_typed()};
+  Mutation put{.key = key,
+               .value = entry.value(),
+               .options = {.typed = entry.is_typed()}};
   if (entry.has_new_lifetime()) {
-    put.lifetime = entry.expiry().lifetime;
-    put.expires = entry.expiry().at;
+    put.options = entry.expiry().In(put.options);
   } else {
-    put.keep_lifetime = !was_absent;
+    put.options.keep_lifetime = !was_absent;
   }
   return put;
 }
@@ -80,9 +81,9 @@ bool FitsInBatch(const Batch& batch) {
   for (const Condition& condition : batch.conditions) {
     bytes += condition.key.size();
   }
-  for (const Mutation& mutation : batch.mutations) {
-    bytes += mutation.key.size();
-    if (mutation.value) bytes += mutation.value->size();
+  for (const OwnedMutation& owned : batch.mutations) {
+    const Mutation mutation = owned.view();
+    bytes += mutation.key.size() + mutation.value.size();
   }
   return entries <= kMaxBatchEntries && bytes <= kMaxBatchBytes;
 }
@@ -133,8 +134,8 @@ Batch Snapshot::BatchOf(const Draft& draft,
       watermark = read.watermark;
     }
     if (draft.has_stopped()) continue;
-    if (std::optional<Mutation> mutation = MutationOf(key, slot)) {
-      batch.mutations.push_back(*std::move(mutation));
+    if (const std::optional<Mutation> mutation = MutationOf(key, slot)) {
+      batch.Add(*mutation);
     }
   }
   if (batch.mutations.empty() && is_of_one_moment) return {};

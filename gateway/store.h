@@ -25,34 +25,23 @@ inline absl::Status AsReadFailure(const absl::Status& status) {
              : status;
 }
 
+inline Mutation DeleteOf(std::string_view key,
+                         std::optional<uint64_t> if_version = std::nullopt) {
+  return {.type = MutationType::kDelete, .key = key, .if_version = if_version};
+}
+
 // The calls that a command on one key makes.
 class KeyStore {
  public:
   virtual ~KeyStore() = default;
 
-  virtual void Get(std::string_view key, Client::ReadDone done) = 0;
-  virtual void Put(std::string_view key, std::string_view value,
-                   const WriteOptions& options, Client::WriteDone done) = 0;
-  virtual void CompareAndPut(std::string_view key, uint64_t expected_version,
-                             std::string_view value,
-                             const WriteOptions& options,
-                             Client::WriteDone done) = 0;
-  virtual void Delete(std::string_view key, const WriteOptions& options,
-                      Client::WriteDone done) = 0;
-  virtual void DeleteIf(std::string_view key, uint64_t expected_version,
-                        Client::WriteDone done) = 0;
-  virtual void SetLifetime(std::string_view key, absl::Duration lifetime,
-                           const WriteOptions& options,
-                           Client::WriteDone done) = 0;
+  virtual void Get(std::string_view key, Client::ReadDone&& done) = 0;
+  virtual void Write(const Mutation& mutation, Client::WriteDone&& done) = 0;
 };
 
 // The keys of one database.
 class Store : public KeyStore {
  public:
-  virtual void Increment(std::string_view key, int64_t by,
-                         Client::WriteDone done) = 0;
-  virtual void Append(std::string_view key, std::string_view suffix,
-                      Client::WriteDone done) = 0;
   virtual void ListKeys(const ListOptions& options, Client::ListDone done) = 0;
   virtual void WaitReplicated(absl::Duration timeout,
                               Client::WaitDone done) = 0;

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/hash/hash.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "client/core.h"
 #include "common/units.h"
 #include "gateway/atomic_work.h"
 
@@ -24,31 +24,92 @@ constexpr absl::Duration kMaxLosingTime = absl::Seconds(5);
 // The write takes effect whatever the store has.
 constexpr uint64_t kAnyVersion = UINT64_MAX;
 
+// So many keys stay for later use, if they hold little memory.
+constexpr size_t kMaxSpareKeys = 1024;
+constexpr size_t kKeptUpdates = 16;
+constexpr size_t kKeptValueBytes = 1024;
+
 // How much an increment or append adds to the number in its result.
-int64_t AmountOf(const Shortcut& shortcut) {
-  return shortcut.kind == Shortcut::Kind::kAppend
-             ? static_cast<int64_t>(shortcut.value.size())
-             : shortcut.by;
+int64_t AmountOf(const Call& call) {
+  const Mutation& mutation = call.mutation();
+  return mutation.type == MutationType::kAppend
+             ? static_cast<int64_t>(mutation.value.size())
+             : mutation.amount;
+}
+
+void ChangeByMutation(Call& call, Entry& entry) {
+  call.ReplyTo(ApplyMutation(call.mutation(), entry));
+}
+
+bool DependsOnKey(const absl::Status& status) {
+  return absl::IsNotFound(status) || absl::IsFailedPrecondition(status) ||
+         absl::IsOutOfRange(status);
 }
 
 }  // namespace
 
-void Updates::Add(Call* call, std::string_view name, Call::Change change,
-                  const Shortcut& shortcut) {
-  std::unique_ptr<Key>& key = keys_[std::string(name)];
-  const bool is_new = key == nullptr;
-  if (is_new) {
-    key = std::make_unique<Key>();
-    key->name = name;
+void Updates::Add(Call* call, std::string_view name, Call::Change change) {
+  Enqueue(name, {call, change});
+}
+
+void Updates::AddMutation(Call* call, std::string_view name, bool needs_read) {
+  Enqueue(name, {call, &ChangeByMutation,
+                 /*is_direct=*/!needs_read && SuitsStore(call->mutation())});
+}
+
+bool Updates::TryOverwriteNow(Call* call, std::string_view name) {
+  if (!Overwrites(call->mutation()) || !SuitsStore(call->mutation())) {
+    return false;
   }
-  key->waiting.push_back({call, change, shortcut});
-  if (is_new) GoOn(key.get());
+  const auto [key, is_new] = Open(name);
+  if (!is_new) return false;
+  key->applied.push_back({call, nullptr});
+  Mutation put = call->mutation();
+  put.key = name;
+  store_->Write(put, [this, key = key](absl::StatusOr<WriteResult>&& result) {
+    key->applied.front().call->ReplyTo({.is_done = true});
+    FinishApplied(key, result.status());
+    GoOn(key);
+  });
+  return true;
+}
+
+std::pair<Updates::Key*, bool> Updates::Open(std::string_view name) {
+  if (spare_.empty()) spare_.push_back(std::make_unique<Key>());
+  Key* const fresh = spare_.back().get();
+  fresh->name.assign(name);
+  fresh->hash = absl::Hash<absl::string_view>()({name.data(), name.size()});
+  const auto [found, is_new] = keys_.try_emplace(fresh);
+  if (is_new) {
+    found->second = std::move(spare_.back());
+    spare_.pop_back();
+  }
+  return {found->second.get(), is_new};
+}
+
+void Updates::Close(Key* key) {
+  const auto found = keys_.find(key);
+  if (spare_.size() < kMaxSpareKeys &&
+      key->waiting.capacity() + key->applied.capacity() <= kKeptUpdates &&
+      key->entry.value().capacity() <= kKeptValueBytes) {
+    key->is_known = false;
+    key->covered = 0;
+    key->attempts = 0;
+    spare_.push_back(std::move(found->second));
+  }
+  keys_.erase(found);
+}
+
+void Updates::Enqueue(std::string_view name, const Update& update) {
+  const auto [key, is_new] = Open(name);
+  key->waiting.push_back(update);
+  if (is_new) GoOn(key);
 }
 
 void Updates::GoOn(Key* key) {
   while (!key->waiting.empty()) {
-    if (const size_t count = CountShort(*key); count > 0) {
-      SendShortcut(key, count);
+    if (const size_t count = CountDirect(*key); count > 0) {
+      SendDirect(key, count);
       return;
     }
     if (!key->is_known && !TryOverwrite(key)) {
@@ -59,7 +120,7 @@ void Updates::GoOn(Key* key) {
     if (key->applied.empty()) return ApplyAside(key);
     if (!Conclude(key)) return;
   }
-  keys_.erase(keys_.find(key->name));
+  Close(key);
 }
 
 bool Updates::Conclude(Key* key) {
@@ -82,24 +143,24 @@ bool Updates::Conclude(Key* key) {
   return true;
 }
 
-// ------------------------------------------------------------------ shortcuts
+// ------------------------------------------------------- decided by the store
 
-size_t Updates::CountShort(const Key& key) {
-  const Shortcut::Kind kind = key.waiting.front().shortcut.kind;
-  if (kind == Shortcut::Kind::kNone || kind == Shortcut::Kind::kOverwrite) {
-    return 0;
-  }
+size_t Updates::CountDirect(const Key& key) {
+  const Update& first = key.waiting.front();
+  if (!first.is_direct) return 0;
+  const MutationType type = first.call->mutation().type;
   const size_t most = std::min(key.waiting.size(), kMostAtOnce);
   size_t count = 1;
-  if (kind == Shortcut::Kind::kIncrement || kind == Shortcut::Kind::kAppend) {
-    int64_t sum = AmountOf(key.waiting.front().shortcut);
+  if (type == MutationType::kIncrement || type == MutationType::kAppend) {
+    int64_t sum = AmountOf(*first.call);
     const bool adds = sum >= 0;
     // With one sign, each number in between is valid if the last one is.
     for (; count < most; ++count) {
-      const Shortcut& next = key.waiting[count].shortcut;
-      if (next.kind != kind || (AmountOf(next) >= 0) != adds ||
-          __builtin_add_overflow(sum, AmountOf(next), &sum) ||
-          (kind == Shortcut::Kind::kAppend &&
+      const Update& next = key.waiting[count];
+      if (!next.is_direct || next.call->mutation().type != type ||
+          (AmountOf(*next.call) >= 0) != adds ||
+          __builtin_add_overflow(sum, AmountOf(*next.call), &sum) ||
+          (type == MutationType::kAppend &&
            sum > static_cast<int64_t>(kMaxValueBytes))) {
         break;
       }
@@ -108,82 +169,63 @@ size_t Updates::CountShort(const Key& key) {
   return count == most || key.attempts > 0 ? count : 0;
 }
 
-void Updates::SendShortcut(Key* key, size_t count) {
+void Updates::SendDirect(Key* key, size_t count) {
   Take(key, count);
-  const Shortcut& first = key->applied.front().shortcut;
-  auto done = [this, key](absl::StatusOr<WriteResult> result) {
-    OnShortcut(key, std::move(result));
-  };
-  switch (first.kind) {
-    case Shortcut::Kind::kIncrement: {
-      int64_t sum = 0;
-      for (const Update& update : key->applied) sum += update.shortcut.by;
-      store_->Increment(key->name, sum, std::move(done));
-      return;
+  Mutation sum = key->applied.front().call->mutation();
+  sum.key = key->name;
+  std::string suffix;
+  if (count > 1) {
+    sum.amount = 0;
+    for (const Update& update : key->applied) {
+      sum.amount += update.call->mutation().amount;
+      suffix.append(update.call->mutation().value);
     }
-    case Shortcut::Kind::kAppend: {
-      std::string suffix;
-      for (const Update& update : key->applied) {
-        suffix.append(update.shortcut.value);
-      }
-      store_->Append(key->name, suffix, std::move(done));
-      return;
-    }
-    case Shortcut::Kind::kDelete:
-      store_->Delete(key->name, first.options, std::move(done));
-      return;
-    case Shortcut::Kind::kSetLifetime:
-      store_->SetLifetime(key->name, first.options.lifetime, first.options,
-                          std::move(done));
-      return;
-    default:
-      store_->Put(key->name, first.value, first.options, std::move(done));
+    sum.value = suffix;
   }
+  store_->Write(sum, [this, key](absl::StatusOr<WriteResult>&& result) {
+    OnDirect(key, std::move(result));
+  });
 }
 
-void Updates::OnShortcut(Key* key, absl::StatusOr<WriteResult> result) {
+void Updates::OnDirect(Key* key, absl::StatusOr<WriteResult>&& result) {
   key->is_known = false;
   key->covered = 0;
   key->attempts = 0;
-  const absl::Status status = result.status();
-  const bool depends_on_key = absl::IsNotFound(status) ||
-                              absl::IsFailedPrecondition(status) ||
-                              absl::IsOutOfRange(status);
-  if (!status.ok() && !depends_on_key) {
-    FinishApplied(key, status);
-  } else if (Answer(key, std::move(result))) {
+  // After a lost write, each has the reply of that attempt.
+  for (const Update& update : key->applied) update.call->reply().Clear();
+  Call& first = *key->applied.front().call;
+  if (result.ok()) {
+    ReplyToDirect(*key, *std::move(result));
+    FinishApplied(key, absl::OkStatus());
+  } else if (!DependsOnKey(result.status())) {
+    FinishApplied(key, result.status());
+  } else if (const auto outcome =
+                 OutcomeOfRefusal(first.mutation(), result.status())) {
+    for (const Update& update : key->applied) update.call->ReplyTo(*outcome);
     FinishApplied(key, absl::OkStatus());
   } else {
-    for (Update& update : key->applied) update.shortcut = {};
+    for (Update& update : key->applied) update.is_direct = false;
     PutBack(key, 0);
   }
   GoOn(key);
 }
 
-bool Updates::Answer(Key* key, absl::StatusOr<WriteResult> result) {
-  if (!result.ok() && result.status().GetPayload(client::kWrongTypePayload)) {
-    return false;
+void Updates::ReplyToDirect(const Key& key, WriteResult&& result) {
+  Outcome outcome{.is_done = true,
+                  .number = result.number,
+                  .old_value = std::move(result.old_value)};
+  for (size_t i = key.applied.size(); i-- > 0;) {
+    Call& call = *key.applied[i].call;
+    call.ReplyTo(outcome);
+    outcome.number -= AmountOf(call);
   }
-  if (result.ok()) {
-    for (const Update& update : key->applied) {
-      result->number -= AmountOf(update.shortcut);
-    }
-  }
-  for (const Update& update : key->applied) {
-    if (result.ok()) result->number += AmountOf(update.shortcut);
-    Reply& reply = update.call->reply();
-    reply.Start(reply.protocol_version());
-    if (!update.shortcut.answer(*update.call, result)) return false;
-  }
-  return true;
 }
 
 // ----------------------------------------------------------- read and compare
 
 bool Updates::TryOverwrite(Key* key) {
-  if (key->waiting.front().shortcut.kind != Shortcut::Kind::kOverwrite) {
-    return false;
-  }
+  const Update& first = key->waiting.front();
+  if (!first.is_direct || !Overwrites(first.call->mutation())) return false;
   key->version = kAnyVersion;
   key->entry = Entry();
   key->is_known = true;
@@ -227,8 +269,7 @@ void Updates::Apply(Key* key, size_t max_count) {
        ++count) {
     if (key->entry.is_typed()) bytes += key->entry.value().size();
     const Update& update = key->waiting[count];
-    Reply& reply = update.call->reply();
-    reply.Start(reply.protocol_version());
+    update.call->reply().Clear();
     const AtomicWork* const work = update.call->work();
     if (work == nullptr && key->entry.exists())
       update.call->OnKeyFound(key->name);
@@ -259,30 +300,19 @@ void Updates::Take(Key* key, size_t count) {
 
 void Updates::Write(Key* key) {
   const Entry& entry = key->entry;
-  auto done = [this, key](absl::StatusOr<WriteResult> result) {
-    OnWritten(key, std::move(result));
-  };
-  if (!entry.exists() && key->version == kAnyVersion) {
-    store_->Delete(key->name, {}, std::move(done));
-    return;
-  }
+  Mutation write{.key = key->name, .value = entry.value()};
+  if (key->version != kAnyVersion) write.if_version = key->version;
   if (!entry.exists()) {
-    store_->DeleteIf(key->name, key->version, std::move(done));
-    return;
-  }
-  WriteOptions options;
-  if (entry.has_new_lifetime()) {
-    options = entry.expiry().In({});
+    write.type = MutationType::kDelete;
+  } else if (entry.has_new_lifetime()) {
+    write.options = entry.expiry().In({.typed = entry.is_typed()});
   } else {
-    options.keep_lifetime = key->version != 0;
+    write.options = {.keep_lifetime = key->version != 0,
+                     .typed = entry.is_typed()};
   }
-  options.typed = entry.is_typed();
-  if (key->version == kAnyVersion) {
-    store_->Put(key->name, entry.value(), options, std::move(done));
-    return;
-  }
-  store_->CompareAndPut(key->name, key->version, entry.value(), options,
-                        std::move(done));
+  store_->Write(write, [this, key](absl::StatusOr<WriteResult> result) {
+    OnWritten(key, std::move(result));
+  });
 }
 
 void Updates::OnWritten(Key* key, absl::StatusOr<WriteResult> result) {
@@ -315,15 +345,16 @@ void Updates::PutBack(Key* key, size_t first) {
   key->applied.erase(begin, key->applied.end());
 }
 
-// A client whose call is finished may add its next one.
+// A client whose call is finished may add its next one, which waits.
 void Updates::FinishApplied(Key* key, const absl::Status& status) {
-  for (const Update& update : std::exchange(key->applied, {})) {
+  for (const Update& update : key->applied) {
     if (status.ok()) {
       update.call->Finish();
     } else {
       update.call->FinishWithError(status);
     }
   }
+  key->applied.clear();
 }
 
 }  // namespace whale::gateway

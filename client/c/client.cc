@@ -73,32 +73,6 @@ void whale_client::Run(const whale::c::Request& request,
       return result->Set(sdk->Observe(request.key, request.read));
     case whale::c::kCommitType:
       return result->Set(sdk->Commit(request.batch));
-    case WHALE_PUT:
-      return result->Set(
-          request.pieces.empty()
-              ? sdk->Put(request.key, request.value, request.write)
-              : sdk->PutPieces(request.key, request.pieces, request.write));
-    case WHALE_DELETE:
-      return result->Set(sdk->Delete(request.key, request.write));
-    case WHALE_COMPARE_AND_PUT:
-      return result->Set(
-          request.pieces.empty()
-              ? sdk->CompareAndPut(request.key, request.version, request.value,
-                                   request.write)
-              : sdk->CompareAndPutPieces(request.key, request.version,
-                                         request.pieces, request.write));
-    case WHALE_DELETE_IF:
-      return result->Set(
-          sdk->DeleteIf(request.key, request.version, request.write));
-    case WHALE_SET_LIFETIME:
-      return result->Set(
-          sdk->SetLifetime(request.key, request.lifetime, request.write));
-    case WHALE_INCREMENT:
-      return result->Set(
-          sdk->Increment(request.key, request.amount, request.write));
-    case WHALE_APPEND:
-      return result->Set(
-          sdk->Append(request.key, request.value, request.write));
     case WHALE_COUNT_KEYS:
       result->CountListedKeys();
       [[fallthrough]];
@@ -106,8 +80,8 @@ void whale_client::Run(const whale::c::Request& request,
       return result->Set(sdk->ListKeys(whale::c::ListOptionsOf(request)));
     case WHALE_WAIT_REPLICATED:
       return result->Set(sdk->WaitReplicated(TimeoutOf(request)));
-    default:
-      break;  // Parse refuses other types
+    default:  // Parse refuses types that it does not know
+      return result->Set(sdk->Write(request.mutation()));
   }
 }
 
@@ -121,36 +95,6 @@ void whale_client::Start(const whale::c::Request& request,
       return sdk->ObserveAsync(request.key, request.read, std::move(finish));
     case whale::c::kCommitType:
       return sdk->CommitAsync(request.batch, std::move(finish));
-    case WHALE_PUT:
-      if (!request.pieces.empty()) {
-        return sdk->PutPiecesAsync(request.key, request.pieces, request.write,
-                                   std::move(finish));
-      }
-      return sdk->PutAsync(request.key, request.value, request.write,
-                           std::move(finish));
-    case WHALE_DELETE:
-      return sdk->DeleteAsync(request.key, request.write, std::move(finish));
-    case WHALE_COMPARE_AND_PUT:
-      if (!request.pieces.empty()) {
-        return sdk->CompareAndPutPiecesAsync(request.key, request.version,
-                                             request.pieces, request.write,
-                                             std::move(finish));
-      }
-      return sdk->CompareAndPutAsync(request.key, request.version,
-                                     request.value, request.write,
-                                     std::move(finish));
-    case WHALE_DELETE_IF:
-      return sdk->DeleteIfAsync(request.key, request.version, request.write,
-                                std::move(finish));
-    case WHALE_SET_LIFETIME:
-      return sdk->SetLifetimeAsync(request.key, request.lifetime, request.write,
-                                   std::move(finish));
-    case WHALE_INCREMENT:
-      return sdk->IncrementAsync(request.key, request.amount, request.write,
-                                 std::move(finish));
-    case WHALE_APPEND:
-      return sdk->AppendAsync(request.key, request.value, request.write,
-                              std::move(finish));
     case WHALE_COUNT_KEYS:
       finish.result->CountListedKeys();
       [[fallthrough]];
@@ -160,6 +104,6 @@ void whale_client::Start(const whale::c::Request& request,
     case WHALE_WAIT_REPLICATED:
       return sdk->WaitReplicatedAsync(TimeoutOf(request), std::move(finish));
     default:
-      break;  // Parse refuses other types
+      return sdk->WriteAsync(request.mutation(), std::move(finish));
   }
 }

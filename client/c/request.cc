@@ -166,10 +166,7 @@ absl::Status ParseShared(const Struct& given, const Traits& traits,
                          Bytes("value", given.value, given.value_bytes));
   request->version = given.version;
   if (given.lifetime_ms != 0) {
-    request->lifetime = absl::Milliseconds(given.lifetime_ms);
-    if (given.type != WHALE_SET_LIFETIME) {
-      request->write.lifetime = request->lifetime;
-    }
+    request->write.lifetime = absl::Milliseconds(given.lifetime_ms);
   }
   return absl::OkStatus();
 }
@@ -216,6 +213,35 @@ absl::Status ParsePieces(const whale_mutation& given, Request* request) {
 }
 
 }  // namespace
+
+// Takes only the members that the type uses: whale_run() ignores the others.
+Mutation Request::mutation() const {
+  Mutation made{.key = key, .options = write};
+  if (type == WHALE_COMPARE_AND_PUT || type == WHALE_DELETE_IF) {
+    made.if_version = version;
+  }
+  switch (type) {
+    case WHALE_DELETE:
+    case WHALE_DELETE_IF:
+      made.type = MutationType::kDelete;
+      break;
+    case WHALE_SET_LIFETIME:
+      made.type = MutationType::kSetLifetime;
+      break;
+    case WHALE_INCREMENT:
+      made.type = MutationType::kIncrement;
+      made.amount = amount;
+      break;
+    case WHALE_APPEND:
+      made.type = MutationType::kAppend;
+      made.value = value;
+      break;
+    default:
+      made.value = value;
+      made.pieces = pieces;
+  }
+  return made;
+}
 
 absl::StatusOr<Request> Parse(const whale_operation* operation) {
   WHALE_ASSIGN_OR_RETURN(const whale_operation given,
@@ -314,13 +340,7 @@ absl::StatusOr<Request> Parse(const whale_batch* batch) {
   const whale_mutation* mutation = given.mutations;
   for (size_t i = 0; i < given.mutation_count; ++i) {
     WHALE_ASSIGN_OR_RETURN(const Request member, ParseMember(mutation));
-    Mutation& added = request.batch.mutations.emplace_back(
-        Mutation{.key = std::string(member.key),
-                 .lifetime = member.write.lifetime,
-                 .expires = member.write.expires,
-                 .keep_lifetime = member.write.keep_lifetime,
-                 .typed = member.write.typed});
-    if (member.type == WHALE_PUT) added.value.emplace(member.value);
+    request.batch.Add(member.mutation());
     mutation = reinterpret_cast<const whale_mutation*>(
         reinterpret_cast<const char*>(mutation) + mutation->size);
   }

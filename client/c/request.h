@@ -17,6 +17,9 @@ namespace whale::c {
 inline constexpr uint32_t kCommitType = UINT32_MAX;
 
 struct Request {
+  // The result refers to this request. REQUIRES: the type is one of a write.
+  Mutation mutation() const;
+
   uint32_t type = 0;
   // They point to the caller's memory.
   std::string_view key;
@@ -26,7 +29,6 @@ struct Request {
   int64_t amount = 0;
   WriteOptions write;
   ReadOptions read;
-  absl::Duration lifetime = absl::InfiniteDuration();  // WHALE_SET_LIFETIME
   absl::Duration timeout;  // WHALE_WAIT_REPLICATED; zero: the client's
   uint64_t most_keys = 0;
   ListMode list_mode = ListMode::kKeys;

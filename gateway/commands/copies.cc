@@ -75,22 +75,20 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   }
 
   void WriteTarget() {
-    const WriteOptions options{.expires = source_.expires,
-                               .typed = source_.typed};
-    if (overwrites_ && target_version_ == 0) {
-      target().Put(call_[2], source_.value, options, Then(&Transfer::OnTarget));
-    } else {
-      target().CompareAndPut(call_[2], target_version_, source_.value, options,
-                             Then(&Transfer::OnTarget));
-    }
+    Mutation put{
+        .key = call_[2],
+        .value = source_.value,
+        .options = {.expires = source_.expires, .typed = source_.typed}};
+    if (!overwrites_ || target_version_ != 0) put.if_version = target_version_;
+    target().Write(put, Then(&Transfer::OnTarget));
   }
 
   void OnTarget(const absl::StatusOr<WriteResult>& put) {
     if (put.ok()) {
       if (!options_.renames) return Finish(/*is_done=*/true);
       target_version_ = put->version;
-      call_.cluster().DeleteIf(call_[1], source_.version,
-                               Then(&Transfer::OnSourceDeleted));
+      call_.cluster().Write(DeleteOf(call_[1], source_.version),
+                            Then(&Transfer::OnSourceDeleted));
     } else if (target_version_ != 0 ||
                !absl::IsFailedPrecondition(put.status())) {
       Fail(put.status());
@@ -118,12 +116,12 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     if (overwrites_) {
       return Fail(absl::AbortedError("another client has changed the old key"));
     }
-    target().DeleteIf(call_[2], target_version_,
-                      [self = shared_from_this(),
-                       error](const absl::StatusOr<WriteResult>& deleted) {
-                        if (!deleted.ok()) return self->Fail(deleted.status());
-                        self->call_.FinishWithError(error);
-                      });
+    target().Write(DeleteOf(call_[2], target_version_),
+                   [self = shared_from_this(),
+                    error](const absl::StatusOr<WriteResult>& deleted) {
+                     if (!deleted.ok()) return self->Fail(deleted.status());
+                     self->call_.FinishWithError(error);
+                   });
   }
 
   void Fail(const absl::Status& status) {

@@ -15,41 +15,15 @@ constexpr std::string_view kNoInteger =
     "ERR value is not an integer or out of range";
 constexpr std::string_view kNoFloat = "ERR value is not a valid float";
 
-// Replies with the sum, or with the reason why nothing was added.
-void AddToEntry(Call& call, Entry& entry, int64_t by) {
-  const std::optional<int64_t> value =
-      entry.exists() ? ParseInteger(entry.value()) : 0;
-  int64_t sum = 0;
-  if (!value) {
-    call.reply().Error(kNoInteger);
-  } else if (__builtin_add_overflow(*value, by, &sum)) {
-    call.reply().Error("ERR increment or decrement would overflow");
-  } else {
-    entry.SetValue(std::to_string(sum));
-    call.reply().Integer(sum);
-  }
-}
-
-// If the store could not add, the key is read to find out why.
-bool ReplySum(Call& call, const absl::StatusOr<WriteResult>& result) {
-  if (result.ok()) call.reply().Integer(result->number);
-  return result.ok();
-}
-
-Shortcut AddAtStore(int64_t by) {
-  return {.kind = Shortcut::Kind::kIncrement, .by = by, .answer = &ReplySum};
+void AddToCounter(Call& call, int64_t amount) {
+  call.Write({.type = MutationType::kIncrement, .amount = amount},
+             &ReplyNumber);
 }
 
 void RunIncrBy(Call& call) {
-  if (!ParseInteger(call[2])) {
-    call.FinishWithError(kNoInteger);
-    return;
-  }
-  call.Update(
-      [](Call& update, Entry& entry) {
-        AddToEntry(update, entry, *ParseInteger(update[2]));
-      },
-      [](const Call& update) { return AddAtStore(*ParseInteger(update[2])); });
+  const std::optional<int64_t> by = ParseInteger(call[2]);
+  if (!by) return call.FinishWithError(kNoInteger);
+  AddToCounter(call, *by);
 }
 
 void RunDecrBy(Call& call) {
@@ -62,11 +36,7 @@ void RunDecrBy(Call& call) {
     call.FinishWithError("ERR decrement would overflow");
     return;
   }
-  call.Update(
-      [](Call& update, Entry& entry) {
-        AddToEntry(update, entry, -*ParseInteger(update[2]));
-      },
-      [](const Call& update) { return AddAtStore(-*ParseInteger(update[2])); });
+  AddToCounter(call, -*by);
 }
 
 void ChangeByFloat(Call& call, Entry& entry) {
@@ -88,19 +58,9 @@ void ChangeByFloat(Call& call, Entry& entry) {
 
 constexpr Command kCounters[] = {
     {"incr", 2, kUpdating | kOnString, 1, 1, 1, "string",
-     "Adds one to a number",
-     [](Call& call) {
-       call.Update(
-           [](Call& update, Entry& entry) { AddToEntry(update, entry, 1); },
-           [](const Call&) { return AddAtStore(1); });
-     }},
+     "Adds one to a number", [](Call& call) { AddToCounter(call, 1); }},
     {"decr", 2, kUpdating | kOnString, 1, 1, 1, "string",
-     "Takes one from a number",
-     [](Call& call) {
-       call.Update(
-           [](Call& update, Entry& entry) { AddToEntry(update, entry, -1); },
-           [](const Call&) { return AddAtStore(-1); });
-     }},
+     "Takes one from a number", [](Call& call) { AddToCounter(call, -1); }},
     {"incrby", 3, kUpdating | kOnString, 1, 1, 1, "string", "Adds to a number",
      &RunIncrBy},
     {"decrby", 3, kUpdating | kOnString, 1, 1, 1, "string",

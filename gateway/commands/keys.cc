@@ -26,22 +26,9 @@ void RunDelEx(Call& call) {
     call.FinishWithSyntaxError();
     return;
   }
-  call.Update(
-      [](Call& update, Entry& entry) {
-        if (entry.is_typed() && update.size() > 2) {
-          return update.reply().Error(kWrongType);
-        }
-        const bool is_met = entry.exists() &&
-                            (update.size() == 2 || entry.value() == update[3]);
-        if (is_met) entry.Delete();
-        update.reply().Integer(is_met ? 1 : 0);
-      },
-      [](const Call& update) {
-        Shortcut shortcut{.kind = Shortcut::Kind::kDelete,
-                          .answer = &ReplyWhetherDone};
-        if (update.size() > 2) shortcut.options.if_value = update[3];
-        return shortcut;
-      });
+  Mutation remove{.type = MutationType::kDelete};
+  if (call.size() > 2) remove.options.if_value = call[3];
+  call.Write(remove, &ReplyWhetherDone);
 }
 
 // MEMORY USAGE KEY [SAMPLES N]. The key is argument 2.

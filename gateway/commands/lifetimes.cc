@@ -85,11 +85,12 @@ void RunExpire(Call& call) {
     call.reply().Integer(result.ok() ? 1 : 0);
     call.Finish();
   };
+  Mutation write = DeleteOf(call[1]);
   if (!expiry->is_over()) {
-    call.store().SetLifetime(call[1], expiry->lifetime, expiry->In({}), done);
-  } else {
-    call.store().Delete(call[1], {}, done);
+    write.type = MutationType::kSetLifetime;
+    write.options = expiry->In({});
   }
+  call.store().Write(write, done);
 }
 
 void ChangeByPersist(Call& call, Entry& entry) {
@@ -119,14 +120,6 @@ void ReplyValueOf(Call& call, const Entry& entry) {
   }
 }
 
-Shortcut ShortcutOfGetEx(const Call& call) {
-  const Expiry expiry = **GetExLifetimeOf(call);
-  if (expiry.is_over()) return {};
-  return {.kind = Shortcut::Kind::kSetLifetime,
-          .options = expiry.In({.return_old = true}),
-          .answer = &ReplyOldValue};
-}
-
 void RunGetEx(Call& call) {
   const auto lifetime = GetExLifetimeOf(call);
   if (!lifetime.ok()) {
@@ -134,12 +127,9 @@ void RunGetEx(Call& call) {
   } else if (!lifetime->has_value()) {
     call.Read(&ReplyValueOf);
   } else {
-    call.Update(
-        [](Call& update, Entry& entry) {
-          ReplyValueOf(update, entry);
-          if (entry.exists()) entry.SetExpiry(**GetExLifetimeOf(update));
-        },
-        &ShortcutOfGetEx);
+    call.Write({.type = MutationType::kSetLifetime,
+                .options = (*lifetime)->In({.return_old = true})},
+               &ReplyOldValue);
   }
 }
 

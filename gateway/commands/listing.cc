@@ -279,7 +279,8 @@ class Flush final : public Fanout {
     ForEach(
         page_.keys.size(),
         [this](size_t i) {
-          store_.Delete(page_.keys[i].key, {}, OnWritten([](const auto&) {}));
+          store_.Write(DeleteOf(page_.keys[i].key),
+                       OnWritten([](const auto&) {}));
         },
         [this] {
           if (!page_.cursor.empty()) return Next();

@@ -40,12 +40,12 @@ class DeleteKeys final : public Fanout {
     ForEach(
         keys_.size(),
         [this](size_t i) {
-          call_.store().Delete(call_[keys_[i]], {},
-                               OnWritten([this, i](const auto& deleted) {
-                                 if (!deleted.ok()) return;
-                                 ++deleted_;
-                                 call_.OnKeyFound(call_[keys_[i]]);
-                               }));
+          call_.store().Write(DeleteOf(call_[keys_[i]]),
+                              OnWritten([this, i](const auto& deleted) {
+                                if (!deleted.ok()) return;
+                                ++deleted_;
+                                call_.OnKeyFound(call_[keys_[i]]);
+                              }));
         },
         [this] {
           call_.reply().Integer(deleted_);
@@ -138,8 +138,9 @@ class SetKeys final : public Fanout {
     ForEach(
         keys_.size(),
         [this](size_t i) {
-          call_.store().Put(call_[keys_[i]], call_[keys_[i] + 1], {},
-                            OnWritten([](const auto&) {}));
+          call_.store().Write(
+              {.key = call_[keys_[i]], .value = call_[keys_[i] + 1]},
+              OnWritten([](const auto&) {}));
         },
         [this] {
           call_.reply().Ok();
@@ -180,8 +181,8 @@ class SetAllOrNone final : public Fanout {
         is_met_ ? keys_.size() : 0,
         [this](size_t i) {
           const size_t key = keys_[i];
-          call_.store().CompareAndPut(
-              call_[key], 0, call_[key + 1], {},
+          call_.store().Write(
+              {.key = call_[key], .value = call_[key + 1], .if_version = 0},
               OnWritten([this, key](const auto& put) {
                 if (put.ok()) return written_.push_back({key, put->version});
                 is_met_ = false;
@@ -195,10 +196,11 @@ class SetAllOrNone final : public Fanout {
     ForEach(
         is_met_ ? 0 : written_.size(),
         [this](size_t i) {
-          call_.store().DeleteIf(call_[written_[i].key], written_[i].version,
-                                 OnWritten([this](const auto& deleted) {
-                                   if (!deleted.ok()) is_taken_back_ = false;
-                                 }));
+          call_.store().Write(
+              DeleteOf(call_[written_[i].key], written_[i].version),
+              OnWritten([this](const auto& deleted) {
+                if (!deleted.ok()) is_taken_back_ = false;
+              }));
         },
         [this] { Finish(); });
   }

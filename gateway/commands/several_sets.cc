@@ -92,23 +92,17 @@ class SetsCommand : public Fanout {
 
   void Send(std::string_view key, bool was_read) {
     const Entry& entry = entries_[key];
-    KeyStore& store = call_.store();
-    auto done = OnWritten([this, was_read](const auto& written) {
-      is_lost_ = was_read && !written.ok();
-    });
-    const WriteOptions options{
-        .keep_lifetime = entry.version() != 0 && !entry.has_new_lifetime(),
-        .typed = true};
-    if (entry.exists() && was_read) {
-      store.CompareAndPut(key, entry.version(), entry.value(), options,
-                          std::move(done));
-    } else if (entry.exists()) {
-      store.Put(key, entry.value(), options, std::move(done));
-    } else if (was_read) {
-      store.DeleteIf(key, entry.version(), std::move(done));
-    } else {
-      store.Delete(key, {}, std::move(done));
+    Mutation write = DeleteOf(key);
+    if (entry.exists()) {
+      const bool keeps = entry.version() != 0 && !entry.has_new_lifetime();
+      write = {.key = key,
+               .value = entry.value(),
+               .options = {.keep_lifetime = keeps, .typed = true}};
     }
+    if (was_read) write.if_version = entry.version();
+    call_.store().Write(write, OnWritten([this, was_read](const auto& written) {
+                          is_lost_ = was_read && !written.ok();
+                        }));
   }
 
   std::vector<std::string_view> keys_;  // of the last Read

@@ -27,183 +27,76 @@ void ReplyValue(Call& call, const Entry& entry) {
 
 // ------------------------------------------------------------------------ SET
 
-struct SetOptions {
-  bool if_absent = false;
-  bool if_present = false;
-  std::optional<std::string_view> if_equal;
-  bool returns_old = false;
-  bool keeps_lifetime = false;
-  Expiry expiry;
-};
-
-absl::StatusOr<SetOptions> SetOptionsOf(const Call& call) {
-  const absl::Status syntax = absl::InvalidArgumentError("ERR syntax error");
-  SetOptions options;
+// Errors: the message is that for the client.
+absl::Status ParseSetOptions(const Call& call, WriteOptions* options) {
+  const auto syntax = [] {
+    return absl::InvalidArgumentError("ERR syntax error");
+  };
   bool has_lifetime = false;
   for (size_t i = 3; i < call.size(); ++i) {
     const bool has_next = i + 1 < call.size();
     if (const auto kind = TimeKindOf(call, i); kind && has_next) {
-      if (has_lifetime) return syntax;
+      if (has_lifetime) return syntax();
       has_lifetime = true;
-      WHALE_ASSIGN_OR_RETURN(options.expiry, LifetimeOf(call, ++i, *kind));
+      WHALE_ASSIGN_OR_RETURN(const Expiry expiry, LifetimeOf(call, ++i, *kind));
+      *options = expiry.In(*options);
     } else if (call.Is(i, "nx")) {
-      options.if_absent = true;
+      options->if_absent = true;
     } else if (call.Is(i, "xx")) {
-      options.if_present = true;
+      options->if_present = true;
     } else if (call.Is(i, "ifeq") && has_next) {
-      options.if_equal = call[++i];
+      options->if_value = call[++i];
     } else if (call.Is(i, "get")) {
-      options.returns_old = true;
+      options->return_old = true;
     } else if (call.Is(i, "keepttl")) {
-      options.keeps_lifetime = true;
+      options->keep_lifetime = true;
     } else {
-      return syntax;
+      return syntax();
     }
   }
   const int conditions =
-      options.if_absent + options.if_present + options.if_equal.has_value();
-  if (conditions > 1 || (has_lifetime && options.keeps_lifetime)) return syntax;
-  return options;
-}
-
-void ChangeBySet(Call& call, Entry& entry) {
-  const SetOptions options = *SetOptionsOf(call);
-  if (entry.is_typed() && (options.returns_old || options.if_equal)) {
-    return call.reply().Error(kWrongType);
+      options->if_absent + options->if_present + options->if_value.has_value();
+  if (conditions > 1 || (has_lifetime && options->keep_lifetime)) {
+    return syntax();
   }
-  const bool is_met =
-      !(options.if_absent && entry.exists()) &&
-      !(options.if_present && !entry.exists()) &&
-      !(options.if_equal &&
-        (!entry.exists() || entry.value() != *options.if_equal));
-  if (options.returns_old) {
-    ReplyValue(call, entry);
-  } else if (is_met) {
-    call.reply().Ok();
-  } else {
-    call.reply().Null();
-  }
-  if (!is_met) return;
-  entry.SetValue(std::string(call[2]));
-  if (!options.keeps_lifetime) entry.SetExpiry(options.expiry);
-}
-
-bool ReplyToSet(Call& call, const absl::StatusOr<WriteResult>& result) {
-  if (result.ok()) {
-    call.reply().Ok();
-  } else {
-    call.reply().Null();
-  }
-  return true;
-}
-
-Shortcut Overwrite(const Call&) { return {.kind = Shortcut::Kind::kOverwrite}; }
-
-Shortcut ShortcutOfSet(const Call& call) {
-  const SetOptions options = *SetOptionsOf(call);
-  if (!options.if_absent && !options.if_present && !options.if_equal &&
-      !options.returns_old && !options.keeps_lifetime) {
-    return Overwrite(call);
-  }
-  // The key would disappear at once.
-  if (options.expiry.is_over()) return {};
-  return {.kind = Shortcut::Kind::kPut,
-          .value = call[2],
-          .options = options.expiry.In({.keep_lifetime = options.keeps_lifetime,
-                                        .if_absent = options.if_absent,
-                                        .if_present = options.if_present,
-                                        .if_value = options.if_equal,
-                                        .return_old = options.returns_old}),
-          .answer = options.returns_old ? &ReplyOldValue : &ReplyToSet};
+  return absl::OkStatus();
 }
 
 void RunSet(Call& call) {
-  const absl::StatusOr<SetOptions> options = SetOptionsOf(call);
-  if (!options.ok()) {
-    call.FinishWithError(std::string(options.status().message()));
-    return;
-  }
-  call.Update(&ChangeBySet, &ShortcutOfSet);
-}
-
-void ChangeBySetNx(Call& call, Entry& entry) {
-  call.reply().Integer(entry.exists() ? 0 : 1);
-  if (!entry.exists()) entry.SetValue(std::string(call[2]));
+  Mutation put{.value = call[2]};
+  const absl::Status parsed = ParseSetOptions(call, &put.options);
+  if (!parsed.ok()) return call.FinishWithError(std::string(parsed.message()));
+  call.Write(put, put.options.return_old ? &ReplyOldValue : &ReplyOkIfDone);
 }
 
 void RunSetNx(Call& call) {
-  call.Update(&ChangeBySetNx, [](const Call& set) {
-    return Shortcut{.kind = Shortcut::Kind::kPut,
-                    .value = set[2],
-                    .options = {.if_absent = true},
-                    .answer = &ReplyWhetherDone};
-  });
-}
-
-TimeKind SetExKind(const Call& call) {
-  return {.in_seconds = call.command().name == "setex"};
-}
-
-void ChangeBySetEx(Call& call, Entry& entry) {
-  entry.SetValue(std::string(call[3]));
-  entry.SetExpiry(*LifetimeOf(call, 2, SetExKind(call)));
-  call.reply().Ok();
+  call.Write({.value = call[2], .options = {.if_absent = true}},
+             &ReplyWhetherDone);
 }
 
 void RunSetEx(Call& call) {
-  const auto lifetime = LifetimeOf(call, 2, SetExKind(call));
-  if (!lifetime.ok()) {
-    call.FinishWithError(std::string(lifetime.status().message()));
-  } else {
-    call.Update(&ChangeBySetEx, &Overwrite);
+  const absl::StatusOr<Expiry> expiry =
+      LifetimeOf(call, 2, {.in_seconds = call.command().name == "setex"});
+  if (!expiry.ok()) {
+    return call.FinishWithError(std::string(expiry.status().message()));
   }
-}
-
-void ChangeByGetSet(Call& call, Entry& entry) {
-  ReplyValue(call, entry);
-  entry.SetValue(std::string(call[2]));
-  entry.SetExpiry({});
+  call.Write({.value = call[3], .options = expiry->In({})}, &ReplyOkIfDone);
 }
 
 void RunGetSet(Call& call) {
-  call.Update(&ChangeByGetSet, [](const Call& set) {
-    return Shortcut{.kind = Shortcut::Kind::kPut,
-                    .value = set[2],
-                    .options = {.return_old = true},
-                    .answer = &ReplyOldValue};
-  });
+  call.Write({.value = call[2], .options = {.return_old = true}},
+             &ReplyOldValue);
 }
 
-void ChangeByGetDel(Call& call, Entry& entry) {
-  ReplyValue(call, entry);
-  if (entry.exists()) entry.Delete();
+void RunGetDel(Call& call) {
+  call.Write({.type = MutationType::kDelete, .options = {.return_old = true}},
+             &ReplyOldValue);
 }
 
 // ----------------------------------------------------------------------- Parts
 
-void ChangeByAppend(Call& call, Entry& entry) {
-  const size_t size = entry.value().size() + call[2].size();
-  if (size > kMaxValueBytes) {
-    call.reply().Error(kValueTooLong);
-    return;
-  }
-  std::string value;
-  value.reserve(size);
-  value.append(entry.value()).append(call[2]);
-  entry.SetValue(std::move(value));
-  call.reply().Integer(static_cast<int64_t>(size));
-}
-
 void RunAppend(Call& call) {
-  call.Update(&ChangeByAppend, [](const Call& append) {
-    return Shortcut{.kind = Shortcut::Kind::kAppend,
-                    .value = append[2],
-                    .answer = [](Call& finished,
-                                 const absl::StatusOr<WriteResult>& result) {
-                      if (result.ok()) finished.reply().Integer(result->number);
-                      return result.ok();
-                    }};
-  });
+  call.Write({.type = MutationType::kAppend, .value = call[2]}, &ReplyNumber);
 }
 
 void ReplyRange(Call& call, const Entry& entry) {
@@ -270,14 +163,7 @@ constexpr Command kStrings[] = {
     {"getset", 3, kUpdating | kOnString, 1, 1, 1, "string",
      "Sets the value of a key and returns the old one", &RunGetSet},
     {"getdel", 2, kUpdating | kOnString, 1, 1, 1, "string",
-     "Deletes a key and returns its value",
-     [](Call& call) {
-       call.Update(&ChangeByGetDel, [](const Call&) {
-         return Shortcut{.kind = Shortcut::Kind::kDelete,
-                         .options = {.return_old = true},
-                         .answer = &ReplyOldValue};
-       });
-     }},
+     "Deletes a key and returns its value", &RunGetDel},
     {"append", 3, kUpdating | kOnString, 1, 1, 1, "string",
      "Appends to the value of a key", &RunAppend},
     {"strlen", 2, kReads | kOnString, 1, 1, 1, "string",

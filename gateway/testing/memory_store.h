@@ -23,6 +23,7 @@
 #include "common/hash.h"
 #include "common/integer_text.h"
 #include "common/reserved_keys.h"
+#include "common/status_macros.h"
 #include "common/units.h"
 #include "common/version.h"
 #include "gateway/store.h"
@@ -39,7 +40,7 @@ class MemoryStore final : public ClusterStore {
     bool typed = false;
   };
 
-  void Get(std::string_view key, Client::ReadDone done) override {
+  void Get(std::string_view key, Client::ReadDone&& done) override {
     Add([this, key = std::string(key), done = std::move(done)]() mutable {
       ++gets;
       const auto found = values.find(key);
@@ -68,78 +69,19 @@ class MemoryStore final : public ClusterStore {
       if (!IsValid(batch)) {
         return done(absl::InvalidArgumentError("bad batch"), std::nullopt);
       }
-      for (const Mutation& mutation : batch.mutations) BeginWrite(mutation.key);
+      for (const OwnedMutation& owned : batch.mutations)
+        BeginWrite(std::string(owned.view().key));
       for (size_t i = 0; i < batch.conditions.size(); ++i) {
         if (Holds(batch.conditions[i]) || i >= max_conditions) continue;
         return done(absl::FailedPreconditionError("a condition is not met"), i);
       }
-      for (const Mutation& mutation : batch.mutations) Apply(mutation);
+      for (const OwnedMutation& owned : batch.mutations) Apply(owned.view());
       done(std::exchange(next_write_answer, {}), std::nullopt);
     });
   }
-  void Put(std::string_view key, std::string_view value,
-           const WriteOptions& options, Client::WriteDone done) override {
-    AddWrite(key, options.if_absent ? 0 : kAnyVersion, options, std::move(done),
-             [this, value = std::string(value), options](Value* old) {
-               Write(old, value, options);
-             });
-  }
-  void CompareAndPut(std::string_view key, uint64_t expected_version,
-                     std::string_view value, const WriteOptions& options,
-                     Client::WriteDone done) override {
-    AddWrite(key, expected_version, options, std::move(done),
-             [this, value = std::string(value), options](Value* old) {
-               Write(old, value, options);
-             });
-  }
-  void Delete(std::string_view key, const WriteOptions& options,
-              Client::WriteDone done) override {
-    AddWrite(
-        key, kAnyVersion, options, std::move(done),
-        [](Value* old) { old->version = 0; }, /*needs_key=*/true);
-  }
-  void DeleteIf(std::string_view key, uint64_t expected_version,
-                Client::WriteDone done) override {
-    AddWrite(
-        key, expected_version, {}, std::move(done),
-        [](Value* old) { old->version = 0; }, /*needs_key=*/true);
-  }
-  void Increment(std::string_view key, int64_t by,
-                 Client::WriteDone done) override {
-    AddUpdate(
-        key, std::move(done), [by](Value* old) -> absl::StatusOr<int64_t> {
-          const auto number = old->version == 0 ? 0 : ParseInteger(old->value);
-          if (!number) return absl::FailedPreconditionError("no number");
-          int64_t sum = 0;
-          if (__builtin_add_overflow(*number, by, &sum)) {
-            return absl::OutOfRangeError("overflow");
-          }
-          old->value = std::to_string(sum);
-          return sum;
-        });
-  }
-  void Append(std::string_view key, std::string_view suffix,
-              Client::WriteDone done) override {
-    AddUpdate(
-        key, std::move(done),
-        [suffix = std::string(suffix)](Value* old) -> absl::StatusOr<int64_t> {
-          if (old->value.size() + suffix.size() > kMaxValueBytes) {
-            return absl::OutOfRangeError("too long");
-          }
-          old->value.append(suffix);
-          return static_cast<int64_t>(old->value.size());
-        });
-  }
-  void SetLifetime(std::string_view key, absl::Duration lifetime,
-                   const WriteOptions& options,
-                   Client::WriteDone done) override {
-    AddWrite(
-        key, kAnyVersion, options, std::move(done),
-        [this, lifetime, expires = options.expires](Value* old) {
-          SetExpiry(old, lifetime, expires);
-          old->version = ++last_version;
-        },
-        /*needs_key=*/true);
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override {
+    Add([this, owned = OwnedMutation(mutation),
+         done = std::move(done)]() mutable { done(Perform(owned.view())); });
   }
   // A few keys at a time, in the order of their hashes.
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
@@ -204,59 +146,87 @@ class MemoryStore final : public ClusterStore {
   absl::Status next_write_answer;
 
  private:
-  static constexpr uint64_t kAnyVersion = UINT64_MAX;
-
   void Add(absl::AnyInvocable<void()> request) {
     requests_.push_back(std::move(request));
   }
 
-  void AddWrite(std::string_view key, uint64_t expected_version,
-                const WriteOptions& options, Client::WriteDone done,
-                std::function<void(Value*)> change, bool needs_key = false) {
-    const auto if_value =
-        options.if_value
-            ? std::optional<std::string>(std::string(*options.if_value))
-            : std::nullopt;
-    Add([=, this, key = std::string(key), done = std::move(done),
-         change = std::move(change)]() mutable {
-      BeginWrite(key);
-      const Value old = ValueUnder(key);
-      if (options.typed && version < kVersion12) return done(NeedsVersion12());
-      if (old.typed && (if_value || options.return_old)) {
-        return done(WrongType());
-      }
-      if ((expected_version != kAnyVersion &&
-           expected_version != old.version) ||
-          (if_value && (old.version == 0 || *if_value != old.value)) ||
-          (options.if_present && old.version == 0)) {
-        return done(absl::FailedPreconditionError("a condition is not met"));
-      }
-      if (needs_key && old.version == 0) {
-        return done(absl::NotFoundError("absent"));
-      }
-      if (options.return_old && old.value.size() > kMaxOldValueBytes) {
-        return done(absl::OutOfRangeError("too long"));
-      }
-      Value value = old;
-      change(&value);
-      WriteResult result{value.version, 3};
-      if (options.return_old && old.version != 0) result.old_value = old.value;
-      EndWrite(key, value, std::move(result), std::move(done));
-    });
+  // Written apart from gateway/mutation.h, which tests compare with it.
+  absl::StatusOr<WriteResult> Perform(const Mutation& mutation) {
+    const std::string key(mutation.key);
+    BeginWrite(key);
+    Value value = ValueUnder(key);
+    WHALE_RETURN_IF_ERROR(Check(mutation, value));
+    WriteResult result{.version = 0, .copies = 3};
+    if (mutation.options.return_old && value.version != 0) {
+      result.old_value = value.value;
+    }
+    WHALE_ASSIGN_OR_RETURN(result.number, Modify(mutation, &value));
+    if (mutation.type == MutationType::kDelete) {
+      Erase(key);
+    } else {
+      result.version = value.version = ++last_version;
+      values[key] = std::move(value);
+    }
+    WHALE_RETURN_IF_ERROR(std::exchange(next_write_answer, {}));
+    return result;
   }
 
-  // `change` returns the number of the result.
-  void AddUpdate(std::string_view key, Client::WriteDone done,
-                 std::function<absl::StatusOr<int64_t>(Value*)> change) {
-    Add([=, this, key = std::string(key), done = std::move(done)]() mutable {
-      BeginWrite(key);
-      Value value = ValueUnder(key);
-      if (value.typed) return done(WrongType());
-      const absl::StatusOr<int64_t> number = change(&value);
-      if (!number.ok()) return done(number.status());
-      value.version = ++last_version;
-      EndWrite(key, value, {value.version, 3, *number}, std::move(done));
-    });
+  absl::Status Check(const Mutation& mutation, const Value& old) const {
+    const WriteOptions& options = mutation.options;
+    const bool exists = old.version != 0;
+    if (options.lifetime <= absl::ZeroDuration()) {
+      return absl::InvalidArgumentError("the TTL is over");
+    }
+    if (options.typed && version < kVersion12) return NeedsVersion12();
+    if (old.typed && (options.if_value || options.return_old ||
+                      mutation.type == MutationType::kIncrement ||
+                      mutation.type == MutationType::kAppend)) {
+      return WrongType();
+    }
+    if (mutation.if_version.value_or(old.version) != old.version ||
+        (options.if_value && (!exists || *options.if_value != old.value)) ||
+        (exists ? options.if_absent : options.if_present)) {
+      return absl::FailedPreconditionError("a condition is not met");
+    }
+    if (!exists && (mutation.type == MutationType::kDelete ||
+                    mutation.type == MutationType::kSetLifetime)) {
+      return absl::NotFoundError("absent");
+    }
+    if (options.return_old && old.value.size() > kMaxOldValueBytes) {
+      return absl::OutOfRangeError("too long");
+    }
+    return absl::OkStatus();
+  }
+
+  // Returns the number of the result.
+  static absl::StatusOr<int64_t> Modify(const Mutation& mutation, Value* old) {
+    const WriteOptions& options = mutation.options;
+    int64_t number = 0;
+    switch (mutation.type) {
+      case MutationType::kPut:
+        SetValue(old, mutation);
+        break;
+      case MutationType::kDelete:
+        break;
+      case MutationType::kSetLifetime:
+        SetExpiry(old, options.lifetime, options.expires);
+        break;
+      case MutationType::kIncrement: {
+        const auto before = old->version == 0 ? 0 : ParseInteger(old->value);
+        if (!before) return absl::FailedPreconditionError("no number");
+        if (__builtin_add_overflow(*before, mutation.amount, &number)) {
+          return absl::OutOfRangeError("overflow");
+        }
+        old->value = std::to_string(number);
+        break;
+      }
+      case MutationType::kAppend:
+        if (old->value.size() + mutation.value.size() > kMaxValueBytes) {
+          return absl::OutOfRangeError("too long");
+        }
+        number = std::ssize(old->value.append(mutation.value));
+    }
+    return number;
   }
 
   static ReadResult ResultOf(const Value& value) {
@@ -274,8 +244,8 @@ class MemoryStore final : public ClusterStore {
 
   bool IsValid(const Batch& batch) const {
     std::set<std::string> keys;
-    for (const Mutation& mutation : batch.mutations) {
-      if (!keys.insert(mutation.key).second) return false;
+    for (const OwnedMutation& owned : batch.mutations) {
+      if (!keys.emplace(owned.view().key).second) return false;
     }
     for (const Condition& condition : batch.conditions) {
       keys.insert(condition.key);
@@ -292,12 +262,10 @@ class MemoryStore final : public ClusterStore {
             tombstones_[condition.key] < condition.absent_since);
   }
   void Apply(const Mutation& mutation) {
-    if (!mutation.value) return Erase(mutation.key);
-    Write(&values[mutation.key], *mutation.value,
-          {.lifetime = mutation.lifetime,
-           .keep_lifetime = mutation.keep_lifetime,
-           .expires = mutation.expires,
-           .typed = mutation.typed});
+    const std::string key(mutation.key);
+    if (mutation.type == MutationType::kDelete) return Erase(key);
+    SetValue(&values[key], mutation);
+    values[key].version = ++last_version;
   }
   void Erase(const std::string& key) {
     values.erase(key);
@@ -312,25 +280,13 @@ class MemoryStore final : public ClusterStore {
     const auto found = values.find(key);
     return found == values.end() ? Value() : found->second;
   }
-  void EndWrite(const std::string& key, const Value& value, WriteResult result,
-                Client::WriteDone done) {
-    if (value.version == 0) {
-      Erase(key);
-    } else {
-      values[key] = value;
-    }
-    const absl::Status answer = std::exchange(next_write_answer, {});
-    if (!answer.ok()) return done(answer);
-    done(std::move(result));
-  }
 
-  void Write(Value* old, const std::string& value,
-             const WriteOptions& options) {
-    old->value = value;
-    old->typed = options.typed;
-    old->version = ++last_version;
-    if (!options.keep_lifetime)
-      SetExpiry(old, options.lifetime, options.expires);
+  static void SetValue(Value* old, const Mutation& put) {
+    old->value = put.value;
+    old->typed = put.options.typed;
+    if (!put.options.keep_lifetime) {
+      SetExpiry(old, put.options.lifetime, put.options.expires);
+    }
   }
   // Lifetimes do not run down here.
   static void SetExpiry(Value* value, absl::Duration lifetime,

@@ -25,61 +25,15 @@ class ShuffledStore final : public ClusterStore {
  public:
   explicit ShuffledStore(Prng* random) : random_(random) {}
 
-  void Get(std::string_view key, Client::ReadDone done) override {
+  void Get(std::string_view key, Client::ReadDone&& done) override {
     Add(std::move(done), [this, key = std::string(key)](auto answer) {
       memory.Get(key, std::move(answer));
     });
   }
-  void Put(std::string_view key, std::string_view value,
-           const WriteOptions& options, Client::WriteDone done) override {
-    AddWrite(key, value, options, std::move(done),
-             [this](auto k, auto v, const auto& o, auto answer) {
-               memory.Put(k, v, o, std::move(answer));
-             });
-  }
-  void CompareAndPut(std::string_view key, uint64_t version,
-                     std::string_view value, const WriteOptions& options,
-                     Client::WriteDone done) override {
-    AddWrite(key, value, options, std::move(done),
-             [this, version](auto k, auto v, const auto& o, auto answer) {
-               memory.CompareAndPut(k, version, v, o, std::move(answer));
-             });
-  }
-  void Delete(std::string_view key, const WriteOptions& options,
-              Client::WriteDone done) override {
-    AddWrite(key, "", options, std::move(done),
-             [this](auto k, auto, const auto& o, auto answer) {
-               memory.Delete(k, o, std::move(answer));
-             });
-  }
-  void DeleteIf(std::string_view key, uint64_t version,
-                Client::WriteDone done) override {
-    AddWrite(key, "", {}, std::move(done),
-             [this, version](auto k, auto, const auto&, auto answer) {
-               memory.DeleteIf(k, version, std::move(answer));
-             });
-  }
-  void Increment(std::string_view key, int64_t by,
-                 Client::WriteDone done) override {
-    AddWrite(key, "", {}, std::move(done),
-             [this, by](auto k, auto, const auto&, auto answer) {
-               memory.Increment(k, by, std::move(answer));
-             });
-  }
-  void Append(std::string_view key, std::string_view suffix,
-              Client::WriteDone done) override {
-    AddWrite(key, suffix, {}, std::move(done),
-             [this](auto k, auto v, const auto&, auto answer) {
-               memory.Append(k, v, std::move(answer));
-             });
-  }
-  void SetLifetime(std::string_view key, absl::Duration lifetime,
-                   const WriteOptions& options,
-                   Client::WriteDone done) override {
-    AddWrite(key, "", options, std::move(done),
-             [this, lifetime](auto k, auto, const auto& o, auto answer) {
-               memory.SetLifetime(k, lifetime, o, std::move(answer));
-             });
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override {
+    Add(std::move(done), [this, owned = OwnedMutation(mutation)](auto answer) {
+      memory.Write(owned.view(), std::move(answer));
+    });
   }
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
     Add(std::move(done), [this, options](auto answer) {
@@ -153,20 +107,6 @@ class ShuffledStore final : public ClusterStore {
       }));
       memory.RunOne();
     });
-  }
-
-  // Copies the arguments, as the SDK does.
-  template <typename Write>
-  void AddWrite(std::string_view key, std::string_view value,
-                const WriteOptions& options, Client::WriteDone done,
-                Write write) {
-    Add(std::move(done),
-        [write, options, key = std::string(key), value = std::string(value),
-         expected = std::string(options.if_value.value_or(""))](auto answer) {
-          WriteOptions kept = options;
-          if (kept.if_value) kept.if_value = expected;
-          write(key, value, kept, std::move(answer));
-        });
   }
 
   Prng* const random_;

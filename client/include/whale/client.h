@@ -152,6 +152,41 @@ struct WriteOptions {
   bool typed = false;
 };
 
+enum class MutationType {
+  kPut,
+  kDelete,
+  kSetLifetime,  // to that of `options`
+  kIncrement,
+  kAppend,
+};
+
+// One write of one key. Like a string_view, it refers to the caller's bytes.
+// Client's calls with the names of the types describe what they do.
+struct Mutation {
+  MutationType type = MutationType::kPut;
+  std::string_view key = {};
+  std::string_view value = {};  // kPut, kAppend
+  // kPut, in the place of `value`: as in Client::PutPieces.
+  std::span<const std::string_view> pieces = {};
+  int64_t amount = 0;  // kIncrement
+  // kPut, kDelete: nothing happens unless the key has this version. 0: unless
+  // it does not exist.
+  std::optional<uint64_t> if_version = std::nullopt;
+  WriteOptions options = {};  // TTL, other conditions, durability
+};
+
+// A copy of a mutation that owns its bytes. Pieces are joined into one value.
+class OwnedMutation {
+ public:
+  explicit OwnedMutation(const Mutation& mutation);
+  // The result is valid until this object is changed, moved or destroyed.
+  Mutation view() const;
+
+ private:
+  Mutation mutation_;  // its views are void
+  std::string key_, value_, if_value_;
+};
+
 struct ReadOptions {
   Consistency consistency = Consistency::kLinearizable;
   // Spreads reads over all replicas. Otherwise the primary answers.
@@ -197,21 +232,14 @@ struct Observation {
   uint64_t watermark = 0;
 };
 
-// A put or delete in a batch.
-struct Mutation {
-  std::string key;
-  std::optional<std::string> value = std::nullopt;  // none: delete the key
-  // Puts: as in WriteOptions.
-  absl::Duration lifetime = absl::InfiniteDuration();
-  absl::Time expires = absl::InfiniteFuture();
-  bool keep_lifetime = false;
-  bool typed = false;
-};
-
 // Conditions and writes of one group of keys. A key is written at most once.
 struct Batch {
+  // Copies a put or delete. It has no condition, old value or durability of its
+  // own; else Commit fails with kInvalidArgument.
+  void Add(const Mutation& mutation) { mutations.emplace_back(mutation); }
+
   std::vector<Condition> conditions = {};
-  std::vector<Mutation> mutations = {};
+  std::vector<OwnedMutation> mutations = {};
   Durability durability = Durability::kCommitted;
 };
 
@@ -366,6 +394,11 @@ class Client {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
+  // Carries out any write of one key. Put, Delete, CompareAndPut, DeleteIf,
+  // Increment, Append, SetLifetime and the puts of pieces are short forms of
+  // it.
+  absl::StatusOr<WriteResult> Write(const Mutation& mutation);
+
   // Writes `value` under `key`, whether or not the key exists.
   absl::StatusOr<WriteResult> Put(std::string_view key, std::string_view value,
                                   const WriteOptions& options = {});
@@ -451,7 +484,8 @@ class Client {
   // Errors, besides those of all writes:
   //   kFailedPrecondition  a condition did not hold; FailedCondition says which
   //   kInvalidArgument     the keys are of several groups, a key is written
-  //                        twice, or the batch is above its limits
+  //                        twice, a mutation does not suit a batch, or the
+  //                        batch is above its limits
   //   kUnimplemented       the cluster's version is below 12
   absl::StatusOr<BatchResult> Commit(const Batch& batch);
 
@@ -499,7 +533,8 @@ class Client {
   absl::StatusOr<ChangesResult> ReadChanges(const ChangesOptions& options);
 
   // Describes the cluster without asking it. The result is at least as new as
-  // each reply that this client has had.
+  // each reply that this client has had. After `whale admin raise-version`, it
+  // has the new version within moments, also if the client is idle.
   ClusterInfo cluster() const;
 
   // Waits until every replica has stored all writes that this client has had
@@ -514,6 +549,7 @@ class Client {
   // Operations make progress and time out only while the thread is in Poll() or
   // in a synchronous call. `done` runs once, inside Poll(). It may call the
   // client, but must not destroy it.
+  void WriteAsync(const Mutation& mutation, WriteDone done);
   void PutAsync(std::string_view key, std::string_view value,
                 const WriteOptions& options, WriteDone done);
   void GetAsync(std::string_view key, const ReadOptions& options,

@@ -59,7 +59,7 @@ class Transaction {
   // Returns nothing if the cluster must be asked.
   std::optional<absl::StatusOr<ReadResult>> Known(std::string_view key) const;
   absl::StatusOr<ReadResult> Remember(absl::StatusOr<Observation> observed);
-  void Write(Mutation mutation);
+  void Write(const Mutation& mutation);
   absl::StatusOr<Batch> Take(Durability durability);
 
   Client* const client_;

@@ -1,0 +1,103 @@
+#include "client/sdk_impl.h"
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include "client/conversions.h"
+
+namespace whale {
+namespace {
+
+constexpr absl::Duration kMaxPollWait = absl::Hours(24);
+
+client::CoreOptions CoreOptionsFor(const ClientOptions& options) {
+  client::CoreOptions core;
+  core.buffer_bytes = options.buffer_bytes;
+  core.seed = std::random_device()();
+  return core;
+}
+
+}  // namespace
+
+Client::Impl::Impl(const ClientOptions& options, client::Connected connected)
+    : timeout_ns_(absl::ToInt64Nanoseconds(options.timeout)),
+      fabric_(std::move(connected.fabric)),
+      coordinator_(options.coordinators, client::SecurityOf(options),
+                   fabric_.get(), connected.map),
+      core_(CoreOptionsFor(options), fabric_.get(), &core_clock_,
+            &coordinator_) {
+  core_.OnMap(connected.map);
+  core_.OnTicket(connected.ticket);
+}
+
+Client::Impl::~Impl() {
+  while (finished_.PopFront() != nullptr) {
+  }
+}
+
+Client::Impl::Call* Client::Impl::NewCall() {
+  ++in_flight_;
+  if (free_calls_.empty()) return &calls_.emplace_back();
+  Call* const call = free_calls_.back();
+  free_calls_.pop_back();
+  return call;
+}
+
+size_t Client::Impl::Poll() {
+  Step();
+  return RunCallbacks();
+}
+
+size_t Client::Impl::Poll(absl::Duration wait) {
+  const int64_t most_ns = absl::ToInt64Nanoseconds(
+      std::clamp(wait, absl::ZeroDuration(), kMaxPollWait));
+  StepUntil(
+      [this] {
+        return !finished_.empty() || in_flight_ == 0 ||
+               is_woken_.exchange(false, std::memory_order_acquire);
+      },
+      clock_.NowNs() + most_ns);
+  return RunCallbacks();
+}
+
+void Client::Impl::Wake() {
+  is_woken_.store(true, std::memory_order_release);
+  fabric_->Wake();
+}
+
+absl::Duration Client::Impl::PrepareWait() {
+  Step();
+  if (!finished_.empty()) return absl::ZeroDuration();
+  const int64_t until_ns =
+      std::min(core_.NextDeadlineNs(), fabric_->PrepareWait());
+  const int64_t left_ns = until_ns - clock_.NowNs();
+  return absl::Nanoseconds(std::max<int64_t>(left_ns, 0));
+}
+
+size_t Client::Impl::RunCallbacks() {
+  // Those that callbacks add are for the next call; a callback may run some
+  // itself, by Poll.
+  const size_t most = finished_count_;
+  size_t count = 0;
+  for (; count < most && !finished_.empty(); ++count) {
+    Call* const call = finished_.PopFront();
+    --finished_count_;
+    --in_flight_;
+    if (call->write_done) {
+      call->write_done(client::ToWriteResult(std::move(call->result)));
+      call->write_done = nullptr;
+    } else if (call->read_done) {
+      call->read_done(client::ToReadResult(std::move(call->result)));
+      call->read_done = nullptr;
+    } else {
+      // A temporary, so that the call keeps no large value.
+      call->done(client::OperationResult(std::move(call->result)));
+      call->done = nullptr;
+    }
+    free_calls_.push_back(call);
+  }
+  return count;
+}
+
+}  // namespace whale
