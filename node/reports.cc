@@ -22,12 +22,6 @@ std::vector<ServerId> BrokenPeers(const Reports::Replicas& replicas) {
   return broken;
 }
 
-uint64_t SumOfGenerations(const Reports::Replicas& replicas) {
-  uint64_t sum = 0;
-  for (const auto& replica : replicas) sum += replica->report_generation();
-  return sum;
-}
-
 }  // namespace
 
 void Reports::FillStages(proto::ServerReport* report) const {
@@ -131,13 +125,13 @@ void Reports::HoldShards(Shards told) {
   *last_.mutable_shards() = std::move(told);
 }
 
-bool Reports::IsDue(const Replicas& replicas) const {
-  return runtime_->now_ns >= next_ns_ ||
-         SumOfGenerations(replicas) != generations_ || HasDurableShards();
+bool Reports::IsDue() const {
+  return runtime_->now_ns >= next_ns_ || runtime_->generation != generations_ ||
+         HasDurableShards();
 }
 
 void Reports::Send(const Replicas& replicas) {
-  generations_ = SumOfGenerations(replicas);
+  generations_ = runtime_->generation;
   next_ns_ = runtime_->now_ns + interval_ns_;
   ++sequence_;
   Shards told = std::move(*last_.mutable_shards());

@@ -33,7 +33,7 @@ class Reports {
   Reports(Runtime* runtime, Lease* lease, const LinkWatch* links)
       : runtime_(runtime), lease_(lease), links_(links) {}
 
-  bool IsDue(const Replicas& replicas) const;
+  bool IsDue() const;
   void Send(const Replicas& replicas);
   void SendNow() { next_ns_ = 0; }
   // A coordinator that will soon lose its leadership grants only what is left
@@ -78,7 +78,7 @@ class Reports {
   uint64_t sequence_ = 0;
   int64_t next_ns_ = 0;
   int64_t interval_ns_ = 100'000'000;  // until a lease says how long it is
-  uint64_t generations_ = 0;           // sum of the replicas', as last reported
+  uint64_t generations_ = 0;           // Runtime::generation, as last reported
   bool leaving_ = false;
   uint64_t rival_ = 0;
   proto::StoreWitness witness_;

@@ -13,6 +13,7 @@
 #include "common/stage_costs.h"
 #include "fabric/fabric.h"
 #include "logstore/pool.h"
+#include "node/agenda.h"
 #include "node/counters.h"
 #include "node/options.h"
 #include "tickets/keys.h"
@@ -38,6 +39,8 @@ struct Runtime {
   bool batched = false;
   int64_t now_ns = 0;          // read once per turn
   ClusterClock cluster_clock;  // as the coordinator tells it
+  Agenda agenda;
+  uint64_t generation = 1;  // see ShardNews
   Counters counters;
   int64_t copy_at_ns = 0;      // when learners may copy on, by their limit
   uint64_t fetched_bytes = 0;  // of values that clients put

@@ -345,7 +345,8 @@ size_t Server::Impl::PollFabric() {
   for (size_t i = 0; i < count; ++i) {
     if (is_completion(i)) Dispatch(events_[i]);
   }
-  for (const auto& replica : replicas_) replica->Commit();
+  runtime_.agenda.ForEachDue(
+      [this](size_t shard) { replicas_[shard]->Commit(); });
   size_t fetched = 0;
   for (size_t i = 0; i < count; ++i) {
     if (fetched < std::min(i + kFetchAhead, count)) {
@@ -378,11 +379,13 @@ void Server::Impl::CheckDisk() {
 // long records.
 bool Server::Impl::TurnReplicas() {
   bool busy = false;
-  const size_t first = runtime_.counters.turns % replicas_.size();
-  for (size_t i = first; i < replicas_.size(); ++i) {
-    busy |= replicas_[i]->Turn();
-  }
-  for (size_t i = 0; i < first; ++i) busy |= replicas_[i]->Turn();
+  runtime_.agenda.Run(runtime_.now_ns, runtime_.counters.turns,
+                      [&](size_t shard) {
+                        Replica& replica = *replicas_[shard];
+                        if (!replica.Turn()) return replica.NextTurn();
+                        busy = true;
+                        return Agenda::Next{};
+                      });
   return busy;
 }
 
@@ -392,8 +395,10 @@ bool Server::Impl::Step() {
   runtime_.urgent = false;
   TakeDirective();
   bool busy = PollFabric() > 0;
-  for (const fabric::ConnectionId closed : clients_.TakeClosed()) {
-    OnConnectionLost(closed);
+  if (clients_.has_closed()) {
+    for (const fabric::ConnectionId closed : clients_.TakeClosed()) {
+      OnConnectionLost(closed);
+    }
   }
   values_->Turn();
   peers_.Turn();
@@ -403,7 +408,7 @@ bool Server::Impl::Step() {
   clients_.Turn();
   slot_shares_.Turn(replicas_);
   scrubbing_->Turn(replicas_);
-  if (reports_.IsDue(replicas_)) Report();
+  if (reports_.IsDue()) Report();
   // Nobody else may ask a disk that lags whether it is time to write.
   if (disk_lags_) runtime_.pool->domain().durable();
   runtime_.fabric->FlushMessages();
@@ -412,14 +417,13 @@ bool Server::Impl::Step() {
     runtime_.fabric->FlushMessages();
     busy = true;
   }
+  if (busy) runtime_.agenda.OnWork();
   return busy || clients_.has_closed();
 }
 
 int64_t Server::Impl::NextDeadlineNs() const {
   int64_t deadline = std::min(reports_.next_ns(), scrubbing_->next_ns());
-  for (const auto& replica : replicas_) {
-    deadline = std::min(deadline, replica->NextDeadlineNs());
-  }
+  deadline = std::min(deadline, runtime_.agenda.NextDeadlineNs());
   deadline = std::min(deadline, peers_.NextDeadlineNs());
   deadline = std::min(deadline, values_->NextDeadlineNs());
   if (clients_.has_backlog()) {

@@ -51,6 +51,7 @@ class BackupRole final : public Role {
   void OnWake() override;
   bool Turn() override;
   int64_t NextDeadlineNs() const override { return next_turn_ns_; }
+  int64_t NextLookNs() const override { return untold_ ? 0 : INT64_MAX; }
   void Stop() override { reads_.Stop(); }
   void DrainSent() override;
   bool MayLandAt(ServerId peer) const override;

@@ -403,6 +403,17 @@ int64_t PrimaryRole::NextDeadlineNs() const {
   return std::min(deadline, log_reads_.NextDeadlineNs());
 }
 
+int64_t PrimaryRole::NextLookNs() const {
+  if (has_unsent() || !persisting_.empty() || !writes_.is_open() ||
+      writes_.ordering().has_deferred()) {
+    return 0;
+  }
+  const primary::Committer& committer = writes_.committer();
+  return committer.replicated() < sendable_ || committer.awaits_replication()
+             ? progress_read_at_ns_ + kReadProgressNs
+             : INT64_MAX;
+}
+
 // ------------------------------------------------------------------- the end
 
 void PrimaryRole::Stop() {

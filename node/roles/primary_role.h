@@ -52,6 +52,8 @@ class PrimaryRole final : public Role {
   void Serve(const Get& get) { reads_.Serve(get); }
   void Serve(ListKeys list) { lists_.Serve(std::move(list)); }
   void Serve(const LogRead& read) { log_reads_.Serve(read); }
+  // Returns true if records wait for a turn to send them.
+  bool has_unsent() const { return parts_.state->log.end() > sendable_; }
   // Commits and answers what the backups hold by now; Turn does, too.
   void Commit();
 
@@ -62,6 +64,7 @@ class PrimaryRole final : public Role {
   void OnConnectionLost(fabric::ConnectionId connection) override;
   bool Turn() override;
   int64_t NextDeadlineNs() const override;
+  int64_t NextLookNs() const override;
   void Stop() override;
   void DrainSent() override;
   bool MayLandAt(ServerId peer) const override;

@@ -43,6 +43,9 @@ class Role {
   // Returns true if there was anything to do.
   virtual bool Turn() = 0;
   virtual int64_t NextDeadlineNs() const = 0;
+  // When a server that is awake should give it a turn before that: no event
+  // tells of cells and disks.
+  virtual int64_t NextLookNs() const { return 0; }
 
   // Sends nothing new and answers nobody any more; clients that wait are told
   // to ask again. No Turn after it.

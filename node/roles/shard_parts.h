@@ -19,8 +19,9 @@ namespace whale::node {
 
 // Told to the coordinator and the operator besides the watermarks.
 struct ShardNews {
-  // Grows whenever the coordinator should hear at once.
-  uint64_t generation = 1;
+  // Grows whenever the coordinator should hear at once. All shards of a server
+  // have the same one, Runtime::generation.
+  uint64_t& generation;
   std::string damage;  // of the log; empty if there is none
   std::string note;    // why the wanted step cannot be taken; empty if it can
 

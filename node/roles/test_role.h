@@ -28,7 +28,7 @@ class RoleTest : public ClientsTest {
   BootClock clock_;
   Lease lease_;
   ShardLease shard_lease_{&runtime_, &lease_};
-  ShardNews news_;
+  ShardNews news_{.generation = runtime_.generation};
   proto::ShardDirective wanted_;
   const ShardParts parts_{.runtime = &runtime_,
                           .peers = &peers_,

@@ -8,8 +8,20 @@ namespace {
 
 // More than cleaning copies of short records in one turn.
 constexpr uint64_t kLongBytes = 128 << 10;
+// A pool with few free slots may have nothing to clean for a long time.
+constexpr int64_t kCleanerRestNs = 200'000;
 
 }  // namespace
+
+bool Replica::CleanIfDue() {
+  if (runtime_->now_ns < clean_at_ns_ && state_.limit == cleaned_limit_) {
+    return false;
+  }
+  const bool busy = Clean();
+  clean_at_ns_ = busy ? 0 : runtime_->now_ns + kCleanerRestNs;
+  cleaned_limit_ = state_.limit;
+  return busy;
+}
 
 bool Replica::Clean() {
   if (!state_.filling && durable_.saved().incomplete) durable_.EndFilling();

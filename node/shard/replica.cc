@@ -39,6 +39,7 @@ Replica::Replica(Runtime* runtime, Peers* peers, ClientPort* clients,
       durable_(runtime->pool, shard),
       in_flight_(peers, runtime->options.id),
       lease_(runtime, lease),
+      news_{.generation = runtime->generation},
       parts_{.runtime = runtime,
              .peers = peers,
              .answers = &answers_,
@@ -49,7 +50,9 @@ Replica::Replica(Runtime* runtime, Peers* peers, ClientPort* clients,
              .wanted = &wanted_},
       offers_(runtime, peers, &state_),
       refill_(parts_),
-      repair_(runtime, peers, &state_) {}
+      repair_(runtime, peers, &state_) {
+  runtime->agenda.Add(shard);
+}
 
 absl::StatusOr<std::unique_ptr<Replica>> Replica::Recover(
     Runtime* runtime, Peers* peers, ClientPort* clients, ClientValues* values,
@@ -106,6 +109,7 @@ void Replica::SetPhase(Phase phase) {
 // of the server's shards: the coordinator does not wait for it here. It would
 // count until the turn stops the epoch, and for reads under way.
 void Replica::OnDirective(const proto::ShardDirective& directive) {
+  SetDue();
   wanted_ = directive;
   std::vector<uint64_t> missed;
   for (const auto& value : wanted_.missing()) missed.push_back(value.lsn());
@@ -207,6 +211,7 @@ void Replica::Serve(const Get& get) {
     backup->Serve(get);
   } else if (primary != nullptr) {
     primary->Serve(get);
+    if (primary->has_unsent()) SetDue();  // a time record
   } else {
     // The role has ended since the request was admitted.
     answers_.Refuse(get.connection, wire::RequestType::kGet, get.tag,
@@ -215,6 +220,7 @@ void Replica::Serve(const Get& get) {
 }
 
 void Replica::Serve(ListKeys list) {
+  SetDue();
   ++runtime_->counters.lists;
   PrimaryRole* primary = this->primary();
   if (primary != nullptr && phase_ == Phase::kActive) {
@@ -229,6 +235,7 @@ void Replica::Serve(ListKeys list) {
 // --------------------------------------------------------------------- peers
 
 void Replica::OnPeerMessage(ServerId from, std::span<const std::byte> message) {
+  SetDue();
   if (message.size() < sizeof(wire::PeerHeader)) {
     BreakWith(from, "sent a message that is too short");
     return;
@@ -263,11 +270,15 @@ void Replica::BreakWith(ServerId member, std::string_view why) {
 }
 
 void Replica::OnImmediate() {
-  if (RoleWorks()) role()->OnWake();
+  // A primary is not woken this way, and a chain does not name its shard.
+  if (!RoleWorks() || primary() != nullptr) return;
+  SetDue();
+  role()->OnWake();
 }
 
 void Replica::OnCompletion(const WorkCookie& cookie,
                            const fabric::Event& event) {
+  SetDue();
   if (cookie.kind == WorkKind::kRefill) {
     refill_.OnCompletion(event);
   } else if (RoleWorks() && cookie.epoch_low == static_cast<uint32_t>(
@@ -277,6 +288,7 @@ void Replica::OnCompletion(const WorkCookie& cookie,
 }
 
 void Replica::OnConnectionLost(fabric::ConnectionId connection) {
+  SetDue();
   if (in_flight_.OnConnectionLost(connection)) ++news_.generation;
   if (Role* role = this->role()) role->OnConnectionLost(connection);
   refill_.OnConnectionLost(connection);
@@ -305,24 +317,30 @@ bool Replica::Turn() {
   }
   const bool busy = role->Turn();
   durable_.SaveFloors(state_, runtime_->now_ns);
-  return Clean() || busy;
+  return CleanIfDue() || busy;
 }
 
-int64_t Replica::NextDeadlineNs() const {
-  // Reconciling waits for connections; they are tried again by the peers.
-  const int64_t deadline = offers_.NextDeadlineNs(wanted_);
-  if (phase_ != Phase::kActive && phase_ != Phase::kLearning) {
-    return phase_ == Phase::kSealed
-               ? std::min(deadline, repair_.NextDeadlineNs())
-               : deadline;
-  }
+Agenda::Next Replica::NextTurn() const {
+  int64_t deadline_ns = offers_.NextDeadlineNs(wanted_);
   const Role* role = this->role();
-  return role == nullptr ? deadline
-                         : std::min(deadline, role->NextDeadlineNs());
+  if (role != nullptr &&
+      (phase_ == Phase::kActive || phase_ == Phase::kLearning)) {
+    deadline_ns = std::min(deadline_ns, role->NextDeadlineNs());
+    return {std::min(deadline_ns, role->NextLookNs()), deadline_ns};
+  }
+  if (phase_ == Phase::kSealed) {
+    deadline_ns = std::min(deadline_ns, repair_.NextDeadlineNs());
+  }
+  // A change waits for connections. They are tried again by the peers, and have
+  // no event here.
+  const bool rests = (phase_ == Phase::kAbsent || phase_ == Phase::kReleased) &&
+                     wanted_.step() != proto::STEP_LEARN;
+  return {rests ? deadline_ns : 0, deadline_ns};
 }
 
 void Replica::Shutdown() {
   if (phase_ != Phase::kActive) return;
+  SetDue();
   EndEpochs(durable_.ended_epoch());
   if (BackupRole* backup = this->backup()) backup->AnnounceFinally();
   FinishStop();

@@ -80,8 +80,6 @@ class Replica final {
   // --- Control ---
   void OnDirective(const proto::ShardDirective& directive);
   void FillReport(proto::ShardReport* report) const;
-  // Changes whenever the coordinator should hear at once.
-  uint64_t report_generation() const { return news_.generation; }
   // Why the wanted step cannot be taken, for the operator; empty if it can.
   const std::string& note() const { return news_.note; }
   // Adds the members to which a connection of this epoch has broken.
@@ -94,6 +92,7 @@ class Replica final {
   // REQUIRES: Admit(request). `value_owner`: see primary::Write.
   void Write(const ClientRequest& request, std::string_view key, uint64_t hash,
              const primary::ValueOwner* value_owner = nullptr) {
+    SetDue();
     primary()->Write(request, key, hash, value_owner);
   }
   // Start fetching what a request for this key will need: first its place in
@@ -107,7 +106,10 @@ class Replica final {
   void Serve(const Get& get);
   void Serve(ListKeys list);
   // REQUIRES: Admit has permitted it.
-  void Serve(const LogRead& read) { primary()->Serve(read); }
+  void Serve(const LogRead& read) {
+    SetDue();
+    primary()->Serve(read);
+  }
 
   // --- Peers ---
   void OnPeerMessage(ServerId from, std::span<const std::byte> message);
@@ -117,8 +119,10 @@ class Replica final {
 
   // Commits and answers what its backups hold by now; Turn does, too.
   void Commit();
+  // Returns true if there was anything to do.
   bool Turn();
-  int64_t NextDeadlineNs() const;
+  // When it needs a turn, unless an event comes first.
+  Agenda::Next NextTurn() const;
   // Clean shutdown: ends as a sender, persists.
   void Shutdown();
 
@@ -147,6 +151,8 @@ class Replica final {
   // Reads the log again, now that its gaps are filled.
   void FinishRepair();
 
+  // Every event asks for a turn this way.
+  void SetDue() { runtime_->agenda.SetDue(shard_); }
   void Reconcile();
   Epoch wanted_epoch() const { return Epoch(wanted_.epoch()); }
 
@@ -181,6 +187,7 @@ class Replica final {
   // clean_step.cc: keeps slots of the pool free. Returns true if there was
   // anything to do.
   bool Clean();
+  bool CleanIfDue();
 
   void SetPhase(Phase phase);
   proto::ShardPhase ReportedPhase() const;
@@ -219,6 +226,10 @@ class Replica final {
   Refill refill_;
   Repair repair_;
   Lsn claimed_;  // see proto::ShardReport::claimed
+  // The cleaner had nothing to do. It rests until then, or until the limit
+  // rises above this one.
+  int64_t clean_at_ns_ = 0;
+  Lsn cleaned_limit_;
 
   Phase phase_ = Phase::kRecovered;
   Phase reported_while_stopping_ = Phase::kRecovered;
