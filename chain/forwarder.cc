@@ -41,6 +41,10 @@ size_t Forwarder::Plan(const logstore::Log& log, Lsn end, WorkRequest* out,
               .room = in_flight_ < config_.max_in_flight ? capacity - 1 : 0};
   Lsn lsn = metadata_mcast::SkipImplicitPad(log, sent_, end);
   while (lsn < end) {
+    if (lsn >= by_value_from_) {
+      lsn = end;
+      break;
+    }
     const RecordHeader& header = log.HeaderAt(lsn);
     if (Wanted(header) && !PlanRecord(log, lsn, header, batch)) break;
     lsn = std::min(log.After(lsn, logstore::RecordBytes(header)), end);

@@ -55,6 +55,10 @@ class Forwarder {
   void ForgetSegmentsBelow(uint64_t number) { segments_.ForgetBelow(number); }
   bool HasSegment(uint64_t number) const { return segments_.Has(number); }
 
+  // The primary has sent all records from `lsn` on by value, so Plan need not
+  // read them.
+  void set_by_value_from(Lsn lsn) { by_value_from_ = lsn; }
+
   // Plans one batch from [sent(), end). Returns the number of requests written
   // to `out`: WRITEs, and last the cell, the only signaled one, with `cookie`;
   // as kWriteWithImm if `wake`. 0: nothing to send, or no room. Values that
@@ -101,6 +105,7 @@ class Forwarder {
   replica::CellWriter<replica::ChainCell> cells_;
   Lsn sent_;
   Lsn acked_;
+  Lsn by_value_from_ = kMaxLsn;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO
   size_t oldest_batch_ = 0;
   size_t in_flight_ = 0;

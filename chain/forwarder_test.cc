@@ -49,6 +49,17 @@ class ForwarderTest : public testing::Test {
   std::array<WorkRequest, 16> out_;
 };
 
+TEST_F(ForwarderTest, PassesOverWhatIsKnownToGoByValue) {
+  Forwarder forwarder = MakeForwarder(Config());
+  const Lsn large = Append(1000);
+  forwarder.set_by_value_from(log().end());
+  Append(10);
+  const auto batch = Plan(forwarder);
+  ASSERT_EQ(batch.size(), 2U);
+  EXPECT_EQ(batch[0].local, log().At(large));
+  EXPECT_EQ(forwarder.sent(), log().end());
+}
+
 TEST_F(ForwarderTest, SendsOnlyWhatDidNotGoByValue) {
   Forwarder forwarder = MakeForwarder(Config());
   Append(10);

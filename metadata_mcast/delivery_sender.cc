@@ -140,12 +140,7 @@ size_t DeliverySender::Plan(const logstore::Log& log, Lsn end, Lsn committed,
   blocked_on_ring_ = false;
   if (posted_ >= end || !HasRoom(capacity)) return 0;
   Batch batch(out, capacity, staging, Flushes(config_.flush), cells_per_batch_);
-  Lsn lsn = SkipImplicitPad(log, posted_, end);
-  while (lsn < end && PlanRecord(log, lsn, batch)) {
-    const RecordHeader& header = log.HeaderAt(lsn);
-    if (has_volatile_cells()) batch.needs_claim |= NeedsClaim(header);
-    lsn = std::min(log.After(lsn, logstore::RecordBytes(header)), end);
-  }
+  const Lsn lsn = PlanRecords(log, end, batch);
   if (lsn == posted_) return 0;
   return Finish(lsn, committed, cookie, batch);
 }
@@ -158,32 +153,50 @@ size_t DeliverySender::PlanCommit(Lsn committed, WorkRequest* out,
   return Finish(posted_, committed, cookie, batch);
 }
 
-// Adds the record at `lsn` to the batch; false if it must wait. A segment must
-// have been granted for metadata too: what is delivered has its place.
-bool DeliverySender::PlanRecord(const logstore::Log& log, Lsn lsn,
+// A segment must have been granted for metadata too: what is delivered has its
+// place.
+Lsn DeliverySender::PlanRecords(const logstore::Log& log, Lsn end,
                                 Batch& batch) {
-  const uint64_t number = log.SegmentOf(lsn);
-  const fabric::Grant* segment = segments_.Find(number);
-  if (segment == nullptr || segment->length_bytes < log.segment_bytes()) {
-    blocked_on_segment_ = number;
-    return false;
+  Lsn lsn = SkipImplicitPad(log, posted_, end);
+  while (lsn < end) {
+    const fabric::Grant* segment = SegmentOf(log, lsn);
+    if (segment == nullptr) break;
+    // Only a segment that the log has left ends with a pad.
+    if (lsn >= by_value_from_ && log.SegmentOf(lsn) == log.SegmentOf(end)) {
+      return PlanBytes(log, lsn, end - lsn, *segment, batch) ? end : lsn;
+    }
+    const RecordHeader& header = log.HeaderAt(lsn);
+    WHALE_DCHECK(header.lsn == lsn.value());
+    const bool planned =
+        by_value(header) ? PlanBytes(log, lsn, logstore::TransferBytes(header),
+                                     *segment, batch)
+                         : PlanMetadata(log, lsn, header, batch);
+    if (!planned) break;
+    if (has_volatile_cells()) batch.needs_claim |= NeedsClaim(header);
+    lsn = std::min(log.After(lsn, logstore::RecordBytes(header)), end);
   }
-  const RecordHeader& header = log.HeaderAt(lsn);
-  WHALE_DCHECK(header.lsn == lsn.value());
-  return by_value(header) ? PlanValue(log, lsn, header, *segment, batch)
-                          : PlanMetadata(log, lsn, header, batch);
+  return lsn;
 }
 
-bool DeliverySender::PlanValue(const logstore::Log& log, Lsn lsn,
-                               const RecordHeader& header,
-                               const fabric::Grant& segment, Batch& batch) {
-  const uint64_t offset = lsn - log.SegmentStart(log.SegmentOf(lsn));
-  const uint64_t length = logstore::TransferBytes(header);
+inline const fabric::Grant* DeliverySender::SegmentOf(const logstore::Log& log,
+                                                      Lsn lsn) {
+  const uint64_t number = log.SegmentOf(lsn);
+  const fabric::Grant* segment = segments_.Find(number);
+  if (segment != nullptr && segment->length_bytes >= log.segment_bytes()) {
+    return segment;
+  }
+  blocked_on_segment_ = number;
+  return nullptr;
+}
+
+inline bool DeliverySender::PlanBytes(const logstore::Log& log, Lsn lsn,
+                                      uint64_t length,
+                                      const fabric::Grant& segment,
+                                      Batch& batch) {
   if (!batch.Append(batch.value_run, log.At(lsn), length, segment.key,
-                    segment.address + offset)) {
+                    segment.address + log.segments().OffsetIn(lsn))) {
     return false;
   }
-  ++counters_.by_value_records;
   counters_.by_value_bytes += length;
   return true;
 }

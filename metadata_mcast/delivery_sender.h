@@ -77,6 +77,9 @@ class DeliverySender {
   // Records from `lsn` on wait if they go by metadata. The primary's disk lacks
   // their values, so a loss of power would leave holes that nobody can fill.
   void HoldMetadataFrom(Lsn lsn) { metadata_held_from_ = lsn; }
+  // All records from `lsn` on go by value to every backup, so Plan need not
+  // read them.
+  void set_by_value_from(Lsn lsn) { by_value_from_ = lsn; }
   // The primary enters a segment only when every backup has granted it.
   bool HasSegment(uint64_t number) const { return segments_.Has(number); }
 
@@ -130,7 +133,6 @@ class DeliverySender {
 
   struct Counters {
     uint64_t batches = 0;
-    uint64_t by_value_records = 0;
     uint64_t by_value_bytes = 0;
     uint64_t metadata_records = 0;
   };
@@ -142,9 +144,11 @@ class DeliverySender {
  private:
   struct Batch;
 
-  bool PlanRecord(const logstore::Log& log, Lsn lsn, Batch& batch);
-  bool PlanValue(const logstore::Log& log, Lsn lsn,
-                 const logstore::RecordHeader& header,
+  // Returns the position up to which records were added to the batch.
+  Lsn PlanRecords(const logstore::Log& log, Lsn end, Batch& batch);
+  // Returns nullptr if the backup has not granted the segment of `lsn`.
+  const fabric::Grant* SegmentOf(const logstore::Log& log, Lsn lsn);
+  bool PlanBytes(const logstore::Log& log, Lsn lsn, uint64_t length,
                  const fabric::Grant& segment, Batch& batch);
   bool PlanMetadata(const logstore::Log& log, Lsn lsn,
                     const logstore::RecordHeader& header, Batch& batch);
@@ -170,6 +174,7 @@ class DeliverySender {
   Lsn sent_committed_;
   Lsn last_metadata_end_;
   Lsn metadata_held_from_{UINT64_MAX};
+  Lsn by_value_from_ = kMaxLsn;
   uint64_t ring_position_ = 0;
   uint64_t ring_released_ = 0;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO

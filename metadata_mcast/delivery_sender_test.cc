@@ -7,9 +7,11 @@
 #include <cstring>
 #include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "common/hash.h"
+#include "common/prng.h"
 #include "logstore/metadata_record.h"
 #include "logstore/missing.h"
 #include "replica/test_replica.h"
@@ -192,7 +194,7 @@ TEST_F(DeliverySenderTest, WhatStandsForAValueGoesAsThatDoes) {
   }
   DeliverySender sender = MakeSender(Config());
   backup_.Execute(Plan(sender));
-  EXPECT_EQ(sender.counters().by_value_records, 1u);
+  EXPECT_EQ(sender.counters().by_value_bytes, sizeof(logstore::MissingRecord));
   EXPECT_EQ(backup_.log().HeaderAt(small).type, logstore::RecordType::kMissing);
   const auto* ring = reinterpret_cast<const logstore::MetadataRecord*>(
       backup_.area().rings[0]);
@@ -207,6 +209,43 @@ TEST_F(DeliverySenderTest, WhatStandsForAValueGoesAsThatDoes) {
   EXPECT_EQ(backup_.log().HeaderAt(large).type, logstore::RecordType::kMissing);
 }
 
+TEST_F(DeliverySenderTest, PlansTheSameWithoutReadingTheRecords) {
+  DeliverySender reading = MakeSender(Config());
+  DeliverySender told = MakeSender(Config());
+  const auto plan = [&](DeliverySender& sender) {
+    std::vector<std::tuple<Opcode, uint64_t, uint32_t, const void*>> requests;
+    for (const WorkRequest& request : Plan(sender, /*capacity=*/4)) {
+      requests.emplace_back(request.opcode, request.remote_address,
+                            request.length_bytes,
+                            request.inline_data ? nullptr : request.local);
+    }
+    if (!requests.empty()) sender.OnCompletion();
+    sender.OnProgress(sender.ring_position());
+    return requests;
+  };
+  Prng prng(1);
+  told.set_by_value_from(log().end());
+  uint64_t granted = 1;
+  while (granted < 4) {
+    for (uint64_t i = prng.Below(12); i > 0; --i) {
+      if (prng.Below(20) == 0) {
+        AppendLarge();
+        told.set_by_value_from(log().end());
+      } else {
+        primary_.Append(kEpoch, "key", std::string(prng.Below(200), 'v'));
+      }
+    }
+    ASSERT_EQ(plan(told), plan(reading));
+    ASSERT_EQ(told.posted(), reading.posted());
+    ASSERT_EQ(told.blocked_on_segment(), reading.blocked_on_segment());
+    if (!reading.blocked_on_segment()) continue;
+    backup_.AddSegment(++granted);
+    reading.AddSegment(granted, backup_.SegmentGrant(granted));
+    told.AddSegment(granted, backup_.SegmentGrant(granted));
+  }
+  EXPECT_EQ(told.counters().by_value_bytes, reading.counters().by_value_bytes);
+}
+
 TEST_F(DeliverySenderTest, OnlyPutsAndDeletesGoByMetadata) {
   DeliveryConfig config = Config();
   config.by_value_max_bytes = 0;
@@ -216,7 +255,7 @@ TEST_F(DeliverySenderTest, OnlyPutsAndDeletesGoByMetadata) {
   primary_.Append(kEpoch, "", "", logstore::RecordType::kSessionOpen);
   Plan(sender);
   EXPECT_EQ(sender.counters().metadata_records, 2u);
-  EXPECT_EQ(sender.counters().by_value_records, 1u);
+  EXPECT_EQ(sender.counters().by_value_bytes, sizeof(RecordHeader));
 }
 
 TEST_F(DeliverySenderTest, WithAFlushItCoversEveryWriteAndEndsTheBatch) {

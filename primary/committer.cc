@@ -13,6 +13,7 @@ Committer::Committer(replica::ReplicaState* state,
     : state_(state),
       options_(options),
       effects_(effects),
+      commit_cells_(state->pool->Area(state->shard).commit_cells),
       commit_(options.committed_start, options.backups),
       replicated_(state->log.end(), options.backups) {
   state_->committed = std::max(state_->committed, options.committed_start);
@@ -25,12 +26,11 @@ void Committer::StoreCommitCell() {
   cell.epoch = options_.epoch.value();
   cell.committed = state_->committed.value();
   cell.sequence = ++cell_sequence_;
-  std::byte* const cells = state_->pool->Area(state_->shard).commit_cells;
-  replica::StoreOwnCell(cells, cell);
+  replica::StoreOwnCell(commit_cells_, cell);
   // If all lose power, a replica that lacks committed records does not count.
   pmem::PersistenceDomain& domain = state_->pool->domain();
   if (domain.lags() && !Planted(PlantedBug::kCommitNotGiven)) {
-    domain.WriteBack(cells, 2 * logstore::kCellBytes);
+    domain.WriteBack(commit_cells_, 2 * logstore::kCellBytes);
   }
 }
 

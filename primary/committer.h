@@ -85,6 +85,7 @@ class Committer {
   replica::ReplicaState* const state_;
   const CommitterOptions options_;
   CommitEffects* const effects_;
+  std::byte* const commit_cells_;
   metadata_mcast::CommitTracker commit_;
   chain::ReplicatedTracker replicated_;
   ReplyQueue waiting_;

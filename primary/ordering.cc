@@ -35,7 +35,8 @@ Ordering::Ordering(replica::ReplicaState* state, const OrderingOptions& options,
       effects_(effects),
       deferred_(options.max_deferred),
       note_budget_(state),
-      replicated_(options.start) {}
+      replicated_(options.start),
+      by_value_from_(state->log.end()) {}
 
 void Ordering::Submit(const Write& write) {
   wire::Reason why = wire::Reason::kNone;
@@ -379,6 +380,7 @@ Lsn Ordering::Append(const Write& write, RecordType type, uint8_t flags,
                  write.key, value);
   // Nothing that is ordered now is committed yet.
   WHALE_INVARIANT(lsn >= state_->committed);
+  if (log.end() - lsn > options_.by_value_max_bytes) by_value_from_ = log.end();
   state_->Learn(lsn, log.HeaderAt(lsn), write.hash, true);
   return lsn;
 }

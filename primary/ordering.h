@@ -53,6 +53,7 @@ struct OrderingOptions {
   Lsn unused_from;
   uint64_t window_bytes = 0;
   size_t max_deferred = 0;
+  uint64_t by_value_max_bytes = 0;  // see metadata_mcast::GoesByValue
 };
 
 class Ordering {
@@ -110,6 +111,9 @@ class Ordering {
   void set_replicated(Lsn replicated) { replicated_ = replicated; }
 
   bool has_deferred() const { return !deferred_.empty(); }
+  // All records from here on go by value to every backup, and all but pads are
+  // sent whole.
+  Lsn by_value_from() const { return by_value_from_; }
   uint64_t WindowBytes() const { return state_->log.end() - replicated_; }
 
  private:
@@ -193,6 +197,7 @@ class Ordering {
   uint64_t writable_segment_ = 0;
   Room room_;
   Lsn replicated_;
+  Lsn by_value_from_;
   Lsn end_limit_ = kMaxLsn;
   bool time_is_awaited_ = false;  // a time record found no room
 };

@@ -89,8 +89,8 @@ void BackupChannel::OnSegmentGrants(
 
 // ------------------------------------------------------------------ delivery
 
-bool BackupChannel::Deliver(Lsn end, Lsn own_durable) {
-  if (sender_->posted() >= end) return false;
+bool BackupChannel::Deliver(Lsn end, Lsn own_durable, Lsn by_value_from) {
+  sender_->set_by_value_from(by_value_from);
   sender_->HoldMetadataFrom(own_durable);
   const StageTimer timer(&parts_.runtime->stages, Stage::kPost);
   const auto before = sender_->counters();

@@ -52,9 +52,10 @@ class BackupChannel {
   }
 
   // --- Delivery. REQUIRES: is_ready() ---
-  // Posts a batch of the records below `end`. Returns true if there was one.
-  // Metadata is sent only of records below `own_durable`.
-  bool Deliver(Lsn end, Lsn own_durable);
+  // Posts a batch of the records below `end`. Returns false if it has to wait.
+  // Metadata is sent only of records below `own_durable`. `by_value_from`: see
+  // primary::Ordering.
+  bool Deliver(Lsn end, Lsn own_durable, Lsn by_value_from);
   // Sends the commit watermark alone, if no delivery has carried it.
   void TellCommitted();
   // Returns true if the commit watermark has not been sent and could be.

@@ -93,6 +93,7 @@ BackupRole::BackupRole(const ShardParts& parts,
              *configuration_.PositionOf(parts.runtime->options.id)),
       segments_(parts, &configuration_),
       reads_(parts, this),
+      by_value_from_(ring_complete_at_),
       interval_ns_(busy_ns_),
       lag_since_ns_(parts.runtime->now_ns) {
   parts.state->committed =
@@ -263,8 +264,12 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
       state.log, state.history,
       [&](const metadata_mcast::Announced& record) {
         if (lags) GiveToDisk(record);
+        const uint64_t bytes = logstore::RecordBytes(record.header);
         if (!record.by_value && record.lsn < ring_complete_at_) {
-          resent_end_ = record.lsn + logstore::RecordBytes(record.header);
+          resent_end_ = record.lsn + bytes;
+        }
+        if (bytes > configuration_.by_value_max_bytes) {
+          by_value_from_ = std::max(by_value_from_, record.lsn + bytes);
         }
         state.Learn(record.lsn, record.header, record.hash, record.by_value);
       },
@@ -342,7 +347,7 @@ void BackupRole::TimedApply() {
 bool BackupRole::Forward() {
   const bool wake = parts_.runtime->now_ns - woken_at_ns_ < kWakeLastsNs;
   return chain_.Forward(parts_.state->backup_log.durable(), wake,
-                        Cookie(WorkKind::kChain));
+                        Cookie(WorkKind::kChain), by_value_from_);
 }
 
 // Peers do not ask for a flush where the disk may lag.

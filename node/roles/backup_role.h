@@ -140,6 +140,7 @@ class BackupRole final : public Role {
   // Behind the last record that was announced before this epoch, and that the
   // chain brings in this one.
   Lsn resent_end_;
+  Lsn by_value_from_;  // announced records from here on do not need the chain
   int64_t next_turn_ns_ = 0;
   int64_t interval_ns_;
   int64_t whole_turn_at_ns_ = 0;

@@ -50,8 +50,10 @@ void ChainSender::OnSegmentGrants(
   }
 }
 
-bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie) {
+bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie,
+                          Lsn by_value_from) {
   if (!forwarder_ || forwarder_->sent() >= end) return false;
+  forwarder_->set_by_value_from(by_value_from);
   const StageTimer timer(&runtime_->stages, Stage::kForward);
   return link_.Post([&](fabric::WorkRequest* out, size_t capacity) {
     const uint64_t before = sent_bytes();

@@ -44,7 +44,9 @@ class ChainSender {
 
   // Sends a batch of the values below `end`; with `wake` the successor does not
   // wait for its timer. `cookie`: of its completion. True if there was one.
-  bool Forward(Lsn end, bool wake, const WorkCookie& cookie);
+  // `by_value_from`: no record from there on needs the chain.
+  bool Forward(Lsn end, bool wake, const WorkCookie& cookie,
+               Lsn by_value_from = kMaxLsn);
   // Counts all batches so far.
   uint64_t sent_bytes() const {
     return forwarder_ ? forwarder_->counters().bytes : 0;

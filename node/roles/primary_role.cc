@@ -344,7 +344,9 @@ bool PrimaryRole::Deliver() {
   bool posted = false;
   for (BackupChannel& backup : backups_) {
     if (!backup.is_ready()) continue;
-    if (backup.Deliver(sendable_, writes_.committer().own_durable())) {
+    if (backup.sender().posted() < sendable_ &&
+        backup.Deliver(sendable_, writes_.committer().own_durable(),
+                       writes_.ordering().by_value_from())) {
       last_delivery_ns_ = parts_.runtime->now_ns;
       posted = true;
     } else if (parts_.runtime->now_ns - last_delivery_ns_ >= idle_commit_ns_) {
@@ -356,7 +358,8 @@ bool PrimaryRole::Deliver() {
 
 bool PrimaryRole::Forward() {
   return chain_.Forward(sendable_, writes_.committer().awaits_replication(),
-                        Cookie(WorkKind::kChain));
+                        Cookie(WorkKind::kChain),
+                        writes_.ordering().by_value_from());
 }
 
 void PrimaryRole::WakeWhereNeeded() {

@@ -20,6 +20,7 @@ PrimaryWrites::PrimaryWrites(const ShardParts& parts,
     : parts_(parts),
       backups_(backups),
       reads_(reads),
+      members_(static_cast<uint32_t>(configuration.backups()) + 1),
       committed_start_(configuration.committed_start),
       session_lease_ns_(configuration.session_lease_ns),
       committer_(parts.state,
@@ -33,7 +34,8 @@ PrimaryWrites::PrimaryWrites(const ShardParts& parts,
                  .start = configuration.start,
                  .unused_from = configuration.unused_from,
                  .window_bytes = configuration.window_bytes,
-                 .max_deferred = parts.runtime->options.max_deferred_writes},
+                 .max_deferred = parts.runtime->options.max_deferred_writes,
+                 .by_value_max_bytes = configuration.by_value_max_bytes},
                 &committer_, this) {
   // Clients may only just learn that this is the primary now.
   parts.state->sessions.TouchAll(parts.runtime->now_ns);
@@ -216,11 +218,16 @@ bool PrimaryWrites::OthersMayLack(Lsn lsn) const {
 
 uint64_t PrimaryWrites::NowMs() const { return is_open_ ? parts_.NowMs() : 0; }
 
-uint32_t PrimaryWrites::CopiesOf(Lsn lsn) const {
-  // Settled records are everywhere, and may be at any place.
-  if (lsn < parts_.state->log.begin()) {
-    return static_cast<uint32_t>(backups_->size()) + 1;
+inline uint32_t PrimaryWrites::CopiesOf(Lsn lsn) const {
+  // A committed record that went by value is everywhere. So are settled
+  // records, which may be at any place.
+  if (lsn >= ordering_.by_value_from() || lsn < parts_.state->log.begin()) {
+    return members_;
   }
+  return CountCopies(lsn);
+}
+
+uint32_t PrimaryWrites::CountCopies(Lsn lsn) const {
   const logstore::RecordHeader& header = parts_.state->log.HeaderAt(lsn);
   const Lsn end = lsn + logstore::RecordBytes(header);
   return committer_.progress().CopiesOf(end, [&](size_t b) {

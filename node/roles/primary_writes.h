@@ -57,7 +57,9 @@ class PrimaryWrites final : private primary::OrderingEffects,
   void WaitReplicated(const primary::Write& request, Lsn lsn);
   void ExpireSessions();
   void KeepTime();
+  // REQUIRES: the record at `lsn` is committed.
   uint32_t CopiesOf(Lsn lsn) const;
+  [[gnu::noinline]] uint32_t CountCopies(Lsn lsn) const;
 
   // primary::OrderingEffects
   void OnRetry() override { ++parts_.runtime->counters.duplicates; }
@@ -71,6 +73,7 @@ class PrimaryWrites final : private primary::OrderingEffects,
   const ShardParts parts_;
   const std::vector<BackupChannel>* const backups_;
   PrimaryReads* const reads_;
+  const uint32_t members_;
   const Lsn committed_start_;
   const int64_t session_lease_ns_;
 
