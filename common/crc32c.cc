@@ -3,6 +3,8 @@
 #include <array>
 #include <cstring>
 
+#include "common/crc32c_inline.h"
+
 #if defined(__x86_64__)
 #include <immintrin.h>
 #endif
@@ -173,23 +175,18 @@ __attribute__((target("sse4.2"))) uint32_t RunInstructions(
                 ? RunPairs<kCopies>(state, to, from, at)
                 : RunBlocks<kCopies>(state, to, from, at);
   }
-  for (const size_t end = length_bytes - length_bytes % 8; at < end; at += 8) {
-    state = _mm_crc32_u64(state, Take<kCopies, uint64_t>(to, from, at));
-  }
-  auto tail = static_cast<uint32_t>(state);
-  if (length_bytes % 8 >= 4) {
-    tail = _mm_crc32_u32(tail, Take<kCopies, uint32_t>(to, from, at));
-    at += 4;
-  }
-  for (; at < length_bytes; ++at) {
-    tail = _mm_crc32_u8(tail, Take<kCopies, uint8_t>(to, from, at));
-  }
-  return ~tail;
+  return ~crc32c_internal::RunWords<kCopies>(state, kCopies ? to + at : nullptr,
+                                             from + at, length_bytes - at);
 }
 
 #endif
 
 }  // namespace
+
+#if defined(__x86_64__)
+const size_t crc32c_internal::kInlineBelowBytes =
+    kHasInstructions ? kLongBytes : 0;
+#endif
 
 uint32_t ExtendCrc32cPortable(uint32_t crc, const void* data,
                               size_t length_bytes) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/crc32c_inline.h"
 #include "common/prng.h"
 
 namespace whale::crc32c_test {
@@ -47,6 +48,22 @@ TEST(Crc32cTest, ProcessorAgreesWithTable) {
     ASSERT_EQ(ExtendCrc32c(start, &bytes[at], length),
               ExtendCrc32cPortable(start, &bytes[at], length))
         << length;
+  }
+}
+
+TEST(Crc32cTest, InlineVersionsAgreeWithTable) {
+  Prng prng(2);
+  const auto bytes = RandomBytes(prng, 400);
+  for (size_t length = 0; length < 300; ++length) {
+    const uint8_t* from = &bytes[prng.Below(16)];
+    const auto start = static_cast<uint32_t>(prng.Next());
+    const uint32_t expected = ExtendCrc32cPortable(start, from, length);
+    ASSERT_EQ(InlineExtendCrc32c(start, from, length), expected) << length;
+    std::vector<uint8_t> copy(length + 1, 0xee);
+    ASSERT_EQ(InlineCopyAndExtendCrc32c(start, copy.data(), from, length),
+              expected);
+    ASSERT_EQ(std::memcmp(copy.data(), from, length), 0) << length;
+    ASSERT_EQ(copy[length], 0xee);
   }
 }
 

@@ -35,6 +35,7 @@ T LoadRemote(const void* from) {
   static_assert(std::is_trivially_copyable_v<T> && sizeof(T) % 8 == 0);
   uint64_t words[sizeof(T) / 8];
   const auto* source = static_cast<const uint64_t*>(from);
+#pragma GCC unroll 8
   for (size_t i = 0; i < sizeof(T) / 8; ++i) {
     words[i] = __atomic_load_n(source + i, __ATOMIC_RELAXED);
   }
@@ -52,6 +53,7 @@ void StoreShared(void* to, const T& value) {
   std::memcpy(words, &value, sizeof(T));
   std::atomic_thread_fence(std::memory_order_release);
   auto* target = static_cast<uint64_t*>(to);
+#pragma GCC unroll 8
   for (size_t i = 0; i < sizeof(T) / 8; ++i) {
     __atomic_store_n(target + i, words[i], __ATOMIC_RELAXED);
   }

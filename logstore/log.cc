@@ -6,7 +6,7 @@
 #include <cstring>
 
 #include "common/check.h"
-#include "common/crc32c.h"
+#include "common/crc32c_inline.h"
 #include "common/prefetch.h"
 
 namespace whale::logstore {
@@ -17,8 +17,8 @@ namespace {
 // it, those of earlier records into the log too.
 using HeaderWords = std::array<uint64_t, sizeof(RecordHeader) / 8>;
 
-HeaderWords WordsOf(ShardId shard, Lsn lsn, const RecordFields& fields,
-                    uint64_t key_bytes, uint64_t value_bytes) {
+inline HeaderWords WordsOf(ShardId shard, Lsn lsn, const RecordFields& fields,
+                           uint64_t key_bytes, uint64_t value_bytes) {
   static_assert(std::endian::native == std::endian::little);
   return {uint64_t{MagicOf(shard)} << 32 | fields.expiry >> 32 << 40 |
               uint64_t{static_cast<uint8_t>(fields.type)} << 48 |
@@ -32,14 +32,15 @@ HeaderWords WordsOf(ShardId shard, Lsn lsn, const RecordFields& fields,
 }
 
 // With a checksum of 0; returns that of the words.
-uint32_t StoreHeader(std::byte* record, const HeaderWords& header) {
+[[gnu::always_inline]] inline uint32_t StoreHeader(std::byte* record,
+                                                   const HeaderWords& header) {
+#pragma GCC unroll 6
   for (size_t i = 0; i < header.size(); ++i) {
     std::memcpy(record + 8 * i, &header[i], 8);
   }
-  const auto behind_checksum = static_cast<uint32_t>(header[0] >> 32);
-  const uint32_t crc =
-      ExtendCrc32c(0, &behind_checksum, sizeof(behind_checksum));
-  return ExtendCrc32c(crc, &header[1], sizeof(header) - sizeof(header[0]));
+  // Each load is within one of these stores.
+  const uint32_t crc = InlineExtendCrc32c(0, record + 4, 4);
+  return InlineExtendCrc32c(crc, record + 8, sizeof(header) - 8);
 }
 
 // How far ahead of the log's end memory is fetched: a few small records.

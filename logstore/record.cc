@@ -1,6 +1,6 @@
 #include "logstore/record.h"
 
-#include "common/crc32c.h"
+#include "common/crc32c_inline.h"
 #include "common/planted_bug.h"
 #include "common/remote_memory.h"
 #include "proto/batch.h"
@@ -87,7 +87,7 @@ RecordHeader MakeTimeRecord(ShardId shard, Lsn lsn, uint64_t time_ms) {
 }
 
 uint32_t HeaderChecksum(const RecordHeader& header) {
-  return ExtendCrc32c(
+  return InlineExtendCrc32c(
       0, reinterpret_cast<const std::byte*>(&header) + sizeof(header.checksum),
       sizeof(header) - sizeof(header.checksum));
 }

@@ -29,7 +29,7 @@
 #include <optional>
 #include <type_traits>
 
-#include "common/crc32c.h"
+#include "common/crc32c_inline.h"
 #include "common/ids.h"
 #include "common/remote_memory.h"
 #include "logstore/pool.h"
@@ -116,7 +116,7 @@ static_assert(kIsCell<ProgressCell>);
 template <typename Cell>
 uint32_t CellCrc(const Cell& cell) {
   static_assert(kIsCell<Cell>);
-  return ExtendCrc32c(0, &cell, offsetof(Cell, crc));
+  return InlineExtendCrc32c(0, &cell, offsetof(Cell, crc));
 }
 template <typename Cell>
 void SealCell(Cell& cell) {
