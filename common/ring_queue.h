@@ -20,6 +20,7 @@ class RingQueue {
     size_t capacity = 1;
     while (capacity < initial_capacity) capacity *= 2;
     items_.resize(capacity);
+    mask_ = capacity - 1;
   }
 
   bool empty() const { return head_ == tail_; }
@@ -47,7 +48,7 @@ class RingQueue {
   void push_back(T item) { push_back() = std::move(item); }
   // The new item, to be assigned: what it holds now means nothing.
   T& push_back() {
-    if (size() == items_.size()) Grow();
+    if (size() > mask_) Grow();
     return items_[tail_++ & Mask()];
   }
   void pop_front() {
@@ -61,16 +62,18 @@ class RingQueue {
   void clear() { head_ = tail_ = 0; }
 
  private:
-  size_t Mask() const { return items_.size() - 1; }
-  void Grow() {
+  size_t Mask() const { return mask_; }
+  [[gnu::noinline]] void Grow() {
     std::vector<T> bigger(items_.size() * 2);
     for (size_t i = 0; i < size(); ++i) bigger[i] = std::move((*this)[i]);
     tail_ = size();
     head_ = 0;
     items_ = std::move(bigger);
+    mask_ = items_.size() - 1;
   }
 
   std::vector<T> items_;
+  size_t mask_ = 0;
   size_t head_ = 0;  // both only grow; positions are taken modulo capacity
   size_t tail_ = 0;
 };

@@ -61,7 +61,7 @@ class StageCosts {
   bool Count(Stage stage) {
     return enabled_ && (counts_[Number(stage)]++ & (kSampleEvery - 1)) == 0;
   }
-  void Add(Stage stage, uint64_t cycles) {
+  [[gnu::noinline]] void Add(Stage stage, uint64_t cycles) {
     Durations& d = durations_[Number(stage)];
     ++d.buckets[BucketOf(cycles)];
     ++d.samples;

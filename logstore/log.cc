@@ -94,12 +94,6 @@ void Log::FreeSegmentsAfter(Lsn end) {
   }
 }
 
-bool Log::Fits(uint64_t record_bytes) const {
-  return HasSegment(SegmentOf(end_)) &&
-         segments_.OffsetIn(end_) + record_bytes + sizeof(RecordHeader) <=
-             segment_bytes();
-}
-
 void Log::EnterNextSegment(Epoch epoch) {
   const uint64_t next = SegmentOf(end_) + 1;
   WHALE_CHECK(HasSegment(next));
@@ -137,6 +131,26 @@ void Log::WriteParts(Lsn lsn, const RecordFields& fields, std::string_view key,
   }
   ZeroPadding(record, sizeof(RecordHeader) + key.size() + value_bytes);
   std::memcpy(record, &checksum, sizeof(checksum));
+}
+
+const RecordHeader* Log::TryAppend(const RecordFields& fields,
+                                   std::string_view key,
+                                   std::string_view value) {
+  const uint64_t bytes = RecordBytes(key.size(), value.size());
+  if (!Fits(bytes)) return nullptr;
+  std::byte* const record = At(end_);
+  // The padding first: it is a part of these bytes.
+  std::memset(record + bytes - kRecordAlignment, 0, kRecordAlignment);
+  uint32_t checksum = StoreHeader(
+      record, WordsOf(shard_, end_, fields, key.size(), value.size()));
+  end_ += bytes;
+  PrefetchForWrite(record + kFetchAheadBytes, bytes);
+  std::byte* const to = record + sizeof(RecordHeader);
+  checksum = InlineCopyAndExtendCrc32c(checksum, to, key.data(), key.size());
+  checksum = InlineCopyAndExtendCrc32c(checksum, to + key.size(), value.data(),
+                                       value.size());
+  std::memcpy(record, &checksum, sizeof(checksum));
+  return reinterpret_cast<const RecordHeader*>(record);
 }
 
 void Log::WritePad(Lsn lsn, Epoch epoch, uint64_t record_bytes) {

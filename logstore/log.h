@@ -72,7 +72,11 @@ class Log {
   // Whether a record of so many bytes fits into the current segment: it is
   // there, and room for a pad's header stays, so that only EnterNextSegment
   // ever moves the end into a segment that peers may not have granted yet.
-  bool Fits(uint64_t record_bytes) const;
+  bool Fits(uint64_t record_bytes) const {
+    return HasSegment(SegmentOf(end_)) &&
+           segments_.OffsetIn(end_) + record_bytes + sizeof(RecordHeader) <=
+               segment_bytes();
+  }
   // Pads the rest of the current segment (a rest too small for a header is an
   // implicit pad) and moves end() to the start of the next one.
   // REQUIRES: the next segment is there.
@@ -89,6 +93,10 @@ class Log {
   // Does this for a value whose parts lie apart; there is at least one.
   void WriteParts(Lsn lsn, const RecordFields& fields, std::string_view key,
                   std::span<const std::string_view> value);
+  // Reserves and writes in one step. Returns nullptr if the record does not
+  // fit.
+  const RecordHeader* TryAppend(const RecordFields& fields,
+                                std::string_view key, std::string_view value);
   // Writes a pad of `record_bytes` at `lsn`.
   void WritePad(Lsn lsn, Epoch epoch, uint64_t record_bytes);
 

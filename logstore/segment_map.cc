@@ -34,6 +34,7 @@ void SegmentMap::Remove(uint64_t number) {
 
 void SegmentMap::Rebuild(size_t slots) {
   table_.assign(slots, Segment());
+  mask_ = slots - 1;
   for (const Segment& segment : sorted_) {
     uint64_t i = segment.number;
     while (table_[i & (slots - 1)].base != nullptr) ++i;

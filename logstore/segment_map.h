@@ -82,7 +82,7 @@ class SegmentMap {
   // a table at most half full, probed from the number's low bits.
   std::byte* Lookup(uint64_t number) const {
     for (uint64_t i = number;; ++i) {
-      const Segment& slot = table_[i & (table_.size() - 1)];
+      const Segment& slot = table_[i & mask_];
       if (slot.base == nullptr || slot.number == number) return slot.base;
     }
   }
@@ -93,6 +93,7 @@ class SegmentMap {
   int shift_;
   std::vector<Segment> sorted_;  // by number
   std::vector<Segment> table_ = std::vector<Segment>(2);
+  uint64_t mask_ = 1;  // for positions in the table
 };
 
 }  // namespace whale::logstore

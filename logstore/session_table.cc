@@ -17,9 +17,12 @@ SessionTable::SessionTable(uint64_t window) : window_(window) {
   WHALE_CHECK(std::has_single_bit(window));
 }
 
-const SessionTable::Session* SessionTable::Find(SessionId session) const {
+const SessionTable::Session* SessionTable::FindOther(SessionId session) const {
   const auto it = sessions_.find(session.value());
-  return it == sessions_.end() ? nullptr : &it->second;
+  if (it == sessions_.end()) return nullptr;
+  last_id_ = session;
+  last_ = &it->second;
+  return last_;
 }
 
 void SessionTable::Open(SessionId session, Lsn lsn, int64_t now_ns) {
@@ -61,20 +64,6 @@ Lsn SessionTable::OpenedAt(SessionId session) const {
   return found->opened;
 }
 
-SessionTable::Found SessionTable::Lookup(SessionId session,
-                                         RequestNumber request) const {
-  const Session* found = Find(session);
-  if (found == nullptr || found->ended()) return {};
-  const uint64_t r = request.value();
-  if (r > found->newest) return {.answer = Answer::kNew};
-  if (r < found->oldest || found->newest - r >= window_) {
-    return {.answer = Answer::kTooOld};
-  }
-  const uint64_t lsn = found->outcomes[r & (found->outcomes.size() - 1)];
-  if (lsn == 0) return {.answer = Answer::kNew};
-  return {.answer = Answer::kDuplicate, .lsn = Lsn(lsn)};
-}
-
 // Makes `request` the newest: room for it, and what falls out of the window
 // forgotten.
 void SessionTable::Advance(Session& session, uint64_t request) const {
@@ -94,21 +83,8 @@ void SessionTable::Advance(Session& session, uint64_t request) const {
   session.newest = request;
 }
 
-void SessionTable::Record(SessionId session, RequestNumber request, Lsn lsn,
-                          uint64_t unsettled) {
-  Session* found = Find(session);
-  const uint64_t r = request.value();
-  if (found == nullptr || found->ended() || r == 0) return;
-  if (r > found->newest) {
-    Advance(*found, r);
-  } else if (found->newest - r >= window_) {
-    return;
-  }
-  found->outcomes[r & (found->outcomes.size() - 1)] = lsn.value();
-  if (r > unsettled) found->oldest = std::max(found->oldest, r - unsettled);
-}
-
 void SessionTable::Undo(Lsn from) {
+  last_ = nullptr;
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     Session& session = it->second;
     if (session.ended_at >= from && session.ended()) {
@@ -130,6 +106,7 @@ void SessionTable::Undo(Lsn from) {
 
 bool SessionTable::Release(Lsn committed) {
   if (ended_ == 0 || oldest_end_ >= committed) return false;
+  last_ = nullptr;
   oldest_end_ = kMaxLsn;
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     if (it->second.ended() && it->second.ended_at < committed) {
@@ -143,12 +120,6 @@ bool SessionTable::Release(Lsn committed) {
     }
   }
   return true;
-}
-
-void SessionTable::Touch(SessionId session, int64_t now_ns) {
-  if (Session* found = Find(session); found != nullptr) {
-    found->active_ns = std::max(found->active_ns, now_ns);
-  }
 }
 
 void SessionTable::TouchAll(int64_t now_ns) {
@@ -167,6 +138,7 @@ size_t SessionTable::memory_bytes() const {
 }
 
 void SessionTable::Clear() {
+  last_ = nullptr;
   sessions_.clear();
   open_by_client_.clear();
   ended_ = 0;

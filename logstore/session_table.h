@@ -39,6 +39,8 @@ class SessionTable {
 
   // `window`: a power of two.
   explicit SessionTable(uint64_t window = wire::kSessionWindow);
+  SessionTable(const SessionTable&) = delete;
+  SessionTable& operator=(const SessionTable&) = delete;
 
   // The session-open record at `lsn`. Open already: only counts as activity.
   void Open(SessionId session, Lsn lsn, int64_t now_ns = 0);
@@ -60,7 +62,11 @@ class SessionTable {
   bool Release(Lsn committed);
 
   // --- Expiry; the caller decides when a session has been idle too long ---
-  void Touch(SessionId session, int64_t now_ns);
+  void Touch(SessionId session, int64_t now_ns) {
+    if (Session* found = Find(session); found != nullptr) {
+      found->active_ns = std::max(found->active_ns, now_ns);
+    }
+  }
   void TouchAll(int64_t now_ns);
   // Calls `visit(SessionId, int64_t last_activity_ns)` for open sessions. The
   // table must not change meanwhile.
@@ -117,7 +123,10 @@ class SessionTable {
 
   template <typename Visitor>
   static void VisitOutcomes(const Session& state, Visitor&& visit);
-  const Session* Find(SessionId session) const;
+  const Session* Find(SessionId session) const {
+    return session == last_id_ && last_ != nullptr ? last_ : FindOther(session);
+  }
+  const Session* FindOther(SessionId session) const;
   Session* Find(SessionId session) {
     return const_cast<Session*>(std::as_const(*this).Find(session));
   }
@@ -131,9 +140,42 @@ class SessionTable {
   // std, not absl: absl's order of iteration differs between processes.
   std::unordered_map<uint64_t, Session> sessions_;
   std::unordered_map<uint64_t, uint32_t> open_by_client_;  // none with 0
+  // The session that was found last; nullptr once any is erased.
+  mutable const Session* last_ = nullptr;
+  mutable SessionId last_id_;
   size_t ended_ = 0;  // sessions that only wait for Release
   Lsn oldest_end_;    // not above any of theirs; while there are some
 };
+
+inline SessionTable::Found SessionTable::Lookup(SessionId session,
+                                                RequestNumber request) const {
+  const Session* found = Find(session);
+  if (found == nullptr || found->ended()) return {};
+  const uint64_t r = request.value();
+  if (r > found->newest) return {.answer = Answer::kNew};
+  if (r < found->oldest || found->newest - r >= window_) {
+    return {.answer = Answer::kTooOld};
+  }
+  const uint64_t lsn = found->outcomes[r & (found->outcomes.size() - 1)];
+  if (lsn == 0) return {.answer = Answer::kNew};
+  return {.answer = Answer::kDuplicate, .lsn = Lsn(lsn)};
+}
+
+inline void SessionTable::Record(SessionId session, RequestNumber request,
+                                 Lsn lsn, uint64_t unsettled) {
+  Session* found = Find(session);
+  const uint64_t r = request.value();
+  if (found == nullptr || found->ended() || r == 0) return;
+  if (r == found->newest + 1 && found->outcomes.size() == window_) {
+    found->newest = r;
+  } else if (r > found->newest) {
+    Advance(*found, r);
+  } else if (found->newest - r >= window_) {
+    return;
+  }
+  found->outcomes[r & (found->outcomes.size() - 1)] = lsn.value();
+  if (r > unsettled) found->oldest = std::max(found->oldest, r - unsettled);
+}
 
 template <typename Visitor>
 void SessionTable::VisitOutcomes(const Session& state, Visitor&& visit) {

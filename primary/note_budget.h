@@ -25,11 +25,12 @@ class NoteBudget {
   // A record was ordered that makes the notes longer by at most `bytes`.
   void Spend(uint64_t bytes) { left_bytes_ -= static_cast<int64_t>(bytes); }
 
+  bool has_room() const { return left_bytes_ > 0; }
   // Returns true if one more such record may be ordered. Calls `end` first for
   // each session that must end. `end` returns false if the log has no room just
   // now; then this returns false, too.
   bool MakeRoom(absl::FunctionRef<bool(SessionId)> end) {
-    return left_bytes_ > 0 || Renew(end);
+    return has_room() || Renew(end);
   }
 
  private:

@@ -39,6 +39,48 @@ Ordering::Ordering(replica::ReplicaState* state, const OrderingOptions& options,
       by_value_from_(state->log.end()) {}
 
 void Ordering::Submit(const Write& write) {
+  if (!TryPlainPut(write)) OrderOrDefer(write);
+}
+
+inline bool Ordering::TryPlainPut(const Write& write) {
+  logstore::Log& log = state_->log;
+  const Lsn lsn = log.end();
+  const uint64_t bytes =
+      logstore::RecordBytes(write.key.size(), write.value.size());
+  const bool is_plain =
+      !AsksForKey(write) && write.lifetime_ms == 0 && !write.typed;
+  if (!is_plain || has_deferred() || !note_budget_.has_room() ||
+      lsn - room_.counted + bytes > room_.for_puts || IsWindowFull() ||
+      log.SegmentOf(lsn) > writable_segment_ ||
+      state_->sessions.Lookup(write.session, write.request).answer !=
+          SessionTable::Answer::kNew) {
+    return false;
+  }
+  const logstore::RecordHeader* record =
+      log.TryAppend({.type = RecordType::kPut,
+                     .epoch = options_.epoch,
+                     .session = write.session,
+                     .request = write.request,
+                     .unsettled = write.unsettled},
+                    write.key, write.value);
+  if (record == nullptr) return false;
+  OnAppended(lsn, *record, write.hash);
+  note_budget_.Spend(logstore::NoteBytes(std::nullopt));
+  committer_->Wait(write, wire::Result::kOk, lsn.value(), lsn,
+                   ReplyKind::kWrite);
+  return true;
+}
+
+inline void Ordering::OnAppended(Lsn lsn, const logstore::RecordHeader& record,
+                                 uint64_t hash) {
+  // Nothing that is ordered now is committed yet.
+  WHALE_INVARIANT(lsn >= state_->committed);
+  const Lsn end = state_->log.end();
+  if (end - lsn > options_.by_value_max_bytes) by_value_from_ = end;
+  state_->Learn(lsn, record, hash, true);
+}
+
+void Ordering::OrderOrDefer(const Write& write) {
   wire::Reason why = wire::Reason::kNone;
   if (deferred_.empty() && TryOrder(write, &why)) return;
   if (!deferred_.Push(write)) {
@@ -68,8 +110,7 @@ void Ordering::RefuseDeferred(wire::Result result, wire::Reason reason) {
 }
 
 Ordering::Admission Ordering::Admit(uint64_t record_bytes) {
-  if (WindowBytes() >= options_.window_bytes ||
-      state_->log.end() >= end_limit_) {
+  if (IsWindowFull()) {
     RareBranch<"order: window is full">();
     return Admission::kWindowFull;
   }
@@ -378,10 +419,7 @@ Lsn Ordering::Append(const Write& write, RecordType type, uint8_t flags,
                   .unsettled = write.unsettled,
                   .expiry = expiry},
                  write.key, value);
-  // Nothing that is ordered now is committed yet.
-  WHALE_INVARIANT(lsn >= state_->committed);
-  if (log.end() - lsn > options_.by_value_max_bytes) by_value_from_ = log.end();
-  state_->Learn(lsn, log.HeaderAt(lsn), write.hash, true);
+  OnAppended(lsn, log.HeaderAt(lsn), write.hash);
   return lsn;
 }
 

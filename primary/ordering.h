@@ -151,6 +151,14 @@ class Ordering {
   // Fills the log up to the first version that was never used. Returns false if
   // it must go on later.
   bool SkipUsedVersions();
+  bool IsWindowFull() const {
+    return WindowBytes() >= options_.window_bytes ||
+           state_->log.end() >= end_limit_;
+  }
+  // The short path of TryOrder: a new put without condition or TTL, for which
+  // there is room. Returns false, and has done nothing, in all other cases.
+  bool TryPlainPut(const Write& write);
+  [[gnu::noinline]] void OrderOrDefer(const Write& write);
   // False: it must wait, for `why`.
   bool TryOrder(const Write& write, wire::Reason* why);
   // Answers retries and requests of unknown sessions; false: it is new.
@@ -168,6 +176,8 @@ class Ordering {
   Lsn Append(const Write& write, logstore::RecordType type, uint8_t flags,
              std::span<const std::string_view> value, size_t value_bytes,
              uint64_t expiry);
+  // A put or delete is the log's last record.
+  void OnAppended(Lsn lsn, const logstore::RecordHeader& record, uint64_t hash);
   // `hash`: of the key that it is about, 0: none.
   Lsn AppendControl(logstore::RecordType type, SessionId session, uint64_t hash,
                     std::string_view value,

@@ -26,15 +26,6 @@ void BackupLog::OnAnnounced(Lsn lsn, uint64_t record_bytes, bool has_value) {
   hole_bytes_ += record_bytes;
 }
 
-void BackupLog::OnAnnouncedUpTo(Lsn announced) {
-  announced_ = std::max(announced_, announced);
-}
-
-Lsn BackupLog::durable() const {
-  if (Planted(PlantedBug::kDurableOverHoles)) return announced_;
-  return holes_.empty() ? announced_ : holes_.front().lsn;
-}
-
 LsnRange BackupLog::TakeChain(Lsn sent_upto, const logstore::Log& log,
                               const logstore::History& history) {
   const Lsn before = durable();

@@ -14,11 +14,13 @@
 #ifndef WHALE_REPLICA_BACKUP_LOG_H_
 #define WHALE_REPLICA_BACKUP_LOG_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 
 #include "common/ids.h"
+#include "common/planted_bug.h"
 #include "common/ring_queue.h"
 #include "logstore/history.h"
 #include "logstore/log.h"
@@ -46,7 +48,9 @@ class BackupLog {
   void OnAnnounced(Lsn lsn, uint64_t record_bytes, bool has_value);
   // Everything below `announced` has been: to be called after a round of
   // OnAnnounced, because implicit pads are not records.
-  void OnAnnouncedUpTo(Lsn announced);
+  void OnAnnouncedUpTo(Lsn announced) {
+    announced_ = std::max(announced_, announced);
+  }
 
   // Takes the values below `sent_upto`, which the predecessor says it has sent:
   // in order, each checked, persisted together. Stops at the first that is not
@@ -63,7 +67,10 @@ class BackupLog {
   void DropFrom(Lsn lsn);
 
   Lsn announced() const { return announced_; }
-  Lsn durable() const;
+  Lsn durable() const {
+    if (Planted(PlantedBug::kDurableOverHoles)) return announced_;
+    return holes_.empty() ? announced_ : holes_.front().lsn;
+  }
   // Announced records whose values are still to come.
   size_t hole_count() const { return hole_count_; }
   uint64_t hole_bytes() const { return hole_bytes_; }

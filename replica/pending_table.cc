@@ -12,23 +12,6 @@ PendingTable::PendingTable(size_t initial_capacity)
       entries_(mask_ + 1),
       heads_(mask_ + 1) {}
 
-void PendingTable::PopFront() {
-  WHALE_DCHECK(!empty());
-  ++first_;
-  // From the first slot again: the same few stay in the cache.
-  if (empty()) first_ = next_ = (next_ + mask_) & ~mask_;
-}
-
-// Puts a record at the head of its bucket's list. Records without a key are in
-// none: no read asks for them.
-void PendingTable::Link(uint64_t number) {
-  Entry& entry = At(number);
-  if (!entry.record.keyed()) return;
-  uint64_t& head = Head(entry.record.hash);
-  entry.older = head;
-  head = number;
-}
-
 void PendingTable::Resize(uint64_t capacity) {
   const uint64_t old_mask = mask_;
   std::vector<Entry> old = std::move(entries_);
@@ -37,14 +20,15 @@ void PendingTable::Resize(uint64_t capacity) {
   heads_.assign(capacity, 0);
   for (uint64_t number = first_; number < next_; ++number) {
     At(number).record = old[number & old_mask].record;
-    Link(number);
+    Link(number, &At(number));
   }
 }
 
 // Slots are used in turn, all of them: what a burst made large would push
 // everything else out of the cache for ever after.
-void PendingTable::ShrinkWhenUnused() {
-  if (entries_.size() == least_capacity_ || size() * 8 > entries_.size()) {
+void PendingTable::AdjustCapacity() {
+  if (size() == entries_.size()) Resize(2 * entries_.size());
+  if (size() * 8 > entries_.size()) {
     small_pushes_ = 0;
   } else if (++small_pushes_ > 16 * entries_.size()) {
     small_pushes_ = 0;

@@ -33,8 +33,8 @@ struct PendingRecord {
   bool has_value = false;  // its bytes are in this server's log
 
   // Takes the fields of a header; `hash` is 0 for a record without a key.
-  static PendingRecord Of(const logstore::RecordHeader& header, uint64_t hash,
-                          bool has_value);
+  void Assign(const logstore::RecordHeader& header, uint64_t key_hash,
+              bool is_here);
   // It says something about a key, also that its value is missing or lost.
   bool keyed() const {
     switch (type) {
@@ -60,23 +60,32 @@ class PendingTable {
   // Records it has room for without growing.
   size_t capacity() const { return entries_.size(); }
 
-  // Inline, as PendingRecord::Of: the fields go right into the table. Copied
-  // from where they had just been written, they would wait until everything
-  // stored before them, the log's lines too, is in the cache.
-  // REQUIRES: `record.lsn` is above that of every record here.
-  void Push(const PendingRecord& record) {
-    WHALE_DCHECK(empty() || At(next_ - 1).record.lsn < record.lsn);
-    if (size() == entries_.size()) Resize(2 * entries_.size());
-    ShrinkWhenUnused();
-    At(next_).record = record;
-    Link(next_++);
+  // Inline, as PendingRecord::Assign: the fields go right into the table.
+  // Copied from where they had just been written, they would wait until
+  // everything stored before them, the log's lines too, is in the cache.
+  // REQUIRES: the record's LSN is above that of every record here.
+  void Push(const logstore::RecordHeader& header, uint64_t hash,
+            bool has_value) {
+    WHALE_DCHECK(empty() || At(next_ - 1).record.lsn < Lsn(header.lsn));
+    if (size() > mask_ || mask_ >= least_capacity_) [[unlikely]] {
+      AdjustCapacity();
+    }
+    const uint64_t number = next_++;
+    Entry& entry = At(number);
+    entry.record.Assign(header, hash, has_value);
+    Link(number, &entry);
   }
   // The oldest. REQUIRES: !empty().
   const PendingRecord& front() const {
     WHALE_DCHECK(!empty());
     return At(first_).record;
   }
-  void PopFront();
+  void PopFront() {
+    WHALE_DCHECK(!empty());
+    ++first_;
+    // From the first slot again: the same few stay in the cache.
+    if (empty()) first_ = next_ = (next_ + mask_) & ~mask_;
+  }
   // The one that is `ahead` places behind the oldest. REQUIRES: ahead < size().
   const PendingRecord& Ahead(size_t ahead) const {
     WHALE_DCHECK(ahead < size());
@@ -111,10 +120,18 @@ class PendingTable {
   size_t Bucket(uint64_t hash) const {
     return static_cast<size_t>((hash ^ (hash >> 32)) & mask_);
   }
-  void Link(uint64_t number);
+  // Puts a record at the head of its bucket's list. Records without a key are
+  // in none: no read asks for them.
+  void Link(uint64_t number, Entry* entry) {
+    if (!entry->record.keyed()) return;
+    uint64_t& head = Head(entry->record.hash);
+    entry->older = head;
+    head = number;
+  }
   // Makes room for so many, a power of two, at least size().
   void Resize(uint64_t capacity);
-  void ShrinkWhenUnused();
+  // Before a push.
+  void AdjustCapacity();
   // Push number of the first record at or above `lsn`; next_ if there is none.
   uint64_t LowerBound(Lsn lsn) const;
 
@@ -127,19 +144,17 @@ class PendingTable {
   uint64_t small_pushes_ = 0;  // in a row, with most of the room unused
 };
 
-inline PendingRecord PendingRecord::Of(const logstore::RecordHeader& header,
-                                       uint64_t hash, bool has_value) {
-  PendingRecord record;
-  record.lsn = Lsn(header.lsn);
-  record.version = logstore::VersionOf(header);
-  record.hash = hash;
-  record.record_bytes = logstore::OwnBytes(header);
-  record.value_bytes = header.value_bytes;
-  record.key_bytes = header.key_bytes;
-  record.type = header.type;
-  record.tombstone = logstore::IsTombstone(header);
-  record.has_value = has_value;
-  return record;
+inline void PendingRecord::Assign(const logstore::RecordHeader& header,
+                                  uint64_t key_hash, bool is_here) {
+  lsn = Lsn(header.lsn);
+  version = logstore::VersionOf(header);
+  hash = key_hash;
+  record_bytes = logstore::OwnBytes(header);
+  value_bytes = header.value_bytes;
+  key_bytes = header.key_bytes;
+  type = header.type;
+  tombstone = logstore::IsTombstone(header);
+  has_value = is_here;
 }
 
 template <typename Visitor>

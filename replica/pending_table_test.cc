@@ -19,6 +19,11 @@ PendingRecord Put(uint64_t lsn, uint64_t hash) {
   return record;
 }
 
+void Push(PendingTable* table, const PendingRecord& put) {
+  table->Push({.type = put.type, .key_bytes = 1, .lsn = put.lsn.value()},
+              put.hash, put.has_value);
+}
+
 std::vector<uint64_t> LsnsOf(const PendingTable& table, uint64_t hash) {
   std::vector<uint64_t> lsns;
   table.ForHash(hash, [&](const PendingRecord& record) {
@@ -30,9 +35,9 @@ std::vector<uint64_t> LsnsOf(const PendingTable& table, uint64_t hash) {
 
 TEST(PendingTable, FindsAllRecordsOfAHashNewestFirst) {
   PendingTable table;
-  table.Push(Put(100, 7));
-  table.Push(Put(200, 8));
-  table.Push(Put(300, 7));
+  Push(&table, Put(100, 7));
+  Push(&table, Put(200, 8));
+  Push(&table, Put(300, 7));
   EXPECT_EQ(LsnsOf(table, 7), (std::vector<uint64_t>{300, 100}));
   EXPECT_EQ(LsnsOf(table, 8), (std::vector<uint64_t>{200}));
   EXPECT_EQ(LsnsOf(table, 9), (std::vector<uint64_t>{}));
@@ -40,7 +45,7 @@ TEST(PendingTable, FindsAllRecordsOfAHashNewestFirst) {
 
 TEST(PendingTable, VisitorStopsTheSearch) {
   PendingTable table;
-  for (uint64_t lsn = 1; lsn <= 5; ++lsn) table.Push(Put(lsn, 7));
+  for (uint64_t lsn = 1; lsn <= 5; ++lsn) Push(&table, Put(lsn, 7));
   int visits = 0;
   table.ForHash(7, [&](const PendingRecord&) { return ++visits < 2; });
   EXPECT_EQ(visits, 2);
@@ -48,8 +53,8 @@ TEST(PendingTable, VisitorStopsTheSearch) {
 
 TEST(PendingTable, AppliedRecordsAreNotFound) {
   PendingTable table;
-  table.Push(Put(100, 7));
-  table.Push(Put(200, 7));
+  Push(&table, Put(100, 7));
+  Push(&table, Put(200, 7));
   EXPECT_EQ(table.front().lsn, Lsn(100));
   table.PopFront();
   EXPECT_EQ(LsnsOf(table, 7), (std::vector<uint64_t>{200}));
@@ -63,7 +68,7 @@ TEST(PendingTable, RecordsWithoutAKeyAreInTheFifoOnly) {
   logstore::RecordHeader header{};
   header.type = logstore::RecordType::kPad;
   header.lsn = 100;
-  table.Push(PendingRecord::Of(header, 0, true));
+  table.Push(header, 0, true);
   EXPECT_EQ(LsnsOf(table, 0), (std::vector<uint64_t>{}));
   EXPECT_EQ(table.front().lsn, Lsn(100));
   table.DropFrom(Lsn(0));
@@ -76,7 +81,8 @@ TEST(PendingTable, ARelocatedRecordKeepsVersionAndTombstone) {
   header.flags = logstore::kFlagTombstone;
   header.lsn = 500;
   header.session = 90;
-  const PendingRecord record = PendingRecord::Of(header, 3, false);
+  PendingRecord record;
+  record.Assign(header, 3, false);
   EXPECT_EQ(record.version, 90u);
   EXPECT_TRUE(record.tombstone);
   EXPECT_FALSE(record.has_value);
@@ -84,8 +90,8 @@ TEST(PendingTable, ARelocatedRecordKeepsVersionAndTombstone) {
 
 TEST(PendingTable, ValueArrives) {
   PendingTable table;
-  table.Push(Put(100, 7));
-  table.Push(Put(200, 7));
+  Push(&table, Put(100, 7));
+  Push(&table, Put(200, 7));
   EXPECT_FALSE(table.MarkValue(Lsn(150)));
   EXPECT_FALSE(table.MarkValue(Lsn(300)));
   EXPECT_TRUE(table.MarkValue(Lsn(200)));
@@ -95,12 +101,12 @@ TEST(PendingTable, ValueArrives) {
 
 TEST(PendingTable, ACutDropsTheNewestAndLaterPushesTakeTheirPlace) {
   PendingTable table;
-  table.Push(Put(100, 7));
-  table.Push(Put(200, 7));
-  table.Push(Put(300, 7));
+  Push(&table, Put(100, 7));
+  Push(&table, Put(200, 7));
+  Push(&table, Put(300, 7));
   table.DropFrom(Lsn(200));
   EXPECT_EQ(LsnsOf(table, 7), (std::vector<uint64_t>{100}));
-  table.Push(Put(200, 7));
+  Push(&table, Put(200, 7));
   EXPECT_EQ(LsnsOf(table, 7), (std::vector<uint64_t>{200, 100}));
 }
 
@@ -118,7 +124,7 @@ TEST(PendingTable, AgreesWithAModel) {
       if (dice < 50) {
         lsn += 16 * (1 + prng.Below(4));
         model.push_back(Put(lsn, prng.Below(12)));
-        table.Push(model.back());
+        Push(&table, model.back());
       } else if (dice < 90) {
         if (model.empty()) continue;
         ASSERT_EQ(table.front().lsn, model.front().lsn);
@@ -147,7 +153,7 @@ TEST(PendingTable, ShrinksAfterABurstAndKeepsWhatIsPending) {
   uint64_t lsn = 0;
   const auto push_next = [&] {
     ++lsn;
-    table.Push(Put(lsn, lsn % 5));
+    Push(&table, Put(lsn, lsn % 5));
   };
   for (int i = 0; i < 4096; ++i) push_next();
   while (table.size() > 3) table.PopFront();

@@ -35,6 +35,19 @@ ReplicaState::ReplicaState(logstore::Pool* pool, ShardId shard)
 
 void ReplicaState::Learn(Lsn lsn, const RecordHeader& header, uint64_t hash,
                          bool has_value) {
+  if (header.type != RecordType::kPut || !has_value ||
+      lsn < backup_log.announced()) [[unlikely]] {
+    LearnAny(lsn, header, hash, has_value);
+    return;
+  }
+  backup_log.OnAnnouncedUpTo(lsn + logstore::OwnBytes(header));
+  pending.Push(header, hash, /*has_value=*/true);
+  sessions.Record(SessionId(header.session), RequestNumber(header.request), lsn,
+                  header.unsettled);
+}
+
+void ReplicaState::LearnAny(Lsn lsn, const RecordHeader& header, uint64_t hash,
+                            bool has_value) {
   if (lsn < backup_log.announced()) {
     if (has_value && backup_log.Fill(lsn)) pending.MarkValue(lsn);
     return;
@@ -67,7 +80,7 @@ void ReplicaState::Learn(Lsn lsn, const RecordHeader& header, uint64_t hash,
     default:
       if (!logstore::IsKeyed(header)) return;
   }
-  pending.Push(PendingRecord::Of(header, hash, has_value));
+  pending.Push(header, hash, has_value);
 }
 
 void ReplicaState::LearnBatch(Lsn lsn) {
@@ -84,7 +97,7 @@ void ReplicaState::LearnBatch(Lsn lsn) {
             backup_log.announced()) {
       return;
     }
-    pending.Push(PendingRecord::Of(member, hash, /*has_value=*/true));
+    pending.Push(member, hash, /*has_value=*/true);
   });
 }
 

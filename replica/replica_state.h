@@ -94,6 +94,8 @@ struct ReplicaState {
   ExpiredKeys expired_keys;
 
  private:
+  [[gnu::noinline]] void LearnAny(Lsn lsn, const logstore::RecordHeader& header,
+                                  uint64_t hash, bool has_value);
   // A batch always goes by value, so it is whole in the log.
   [[gnu::noinline]] void LearnBatch(Lsn lsn);
 };
