@@ -32,8 +32,8 @@ size_t FindTyped(std::string_view log) {
 
 }  // namespace
 
-wire::Reply Answers::Make(wire::RequestType type, uint64_t tag,
-                          wire::Result result) const {
+inline wire::Reply Answers::Make(wire::RequestType type, uint64_t tag,
+                                 wire::Result result) const {
   wire::Reply reply{};
   reply.type = type;
   reply.result = result;
@@ -65,16 +65,18 @@ void Answers::Refuse(fabric::ConnectionId connection, wire::RequestType type,
 
 void Answers::Written(const primary::WaitingReply& waiting, uint32_t copies,
                       std::string_view answer) {
-  wire::Reply reply = Make(waiting.type, waiting.tag, waiting.result);
-  if (waiting.result == wire::Result::kWrongType &&
-      !clients_->KnowsTypes(waiting.connection)) [[unlikely]] {
-    reply.result = wire::Result::kInvalid;
-  }
-  reply.version = waiting.version;
-  reply.lsn = waiting.after.value();
-  reply.copies = copies;
-  reply.value_bytes = static_cast<uint32_t>(answer.size());
-  clients_->Answer(waiting.connection, reply, answer);
+  const bool is_unknown = waiting.result == wire::Result::kWrongType &&
+                          !clients_->KnowsTypes(waiting.connection);
+  clients_->AnswerWith(waiting.connection, answer, [&] {
+    wire::Reply reply =
+        Make(waiting.type, waiting.tag,
+             is_unknown ? wire::Result::kInvalid : waiting.result);
+    reply.version = waiting.version;
+    reply.lsn = waiting.after.value();
+    reply.copies = copies;
+    reply.value_bytes = static_cast<uint32_t>(answer.size());
+    return reply;
+  });
 }
 
 wire::Reply Answers::MakeFound(uint64_t tag,
@@ -95,6 +97,26 @@ wire::Reply Answers::MakeFound(uint64_t tag,
 void Answers::Found(fabric::ConnectionId connection, uint64_t tag,
                     const wire::BufferGrant& buffer,
                     const logstore::RecordHeader& record, Lsn seen) {
+  if (record.type != logstore::RecordType::kPut || record.flags != 0 ||
+      logstore::ExpiryOf(record) != 0 ||
+      !ClientPort::FitsIntoAnswer(record.value_bytes)) {
+    FoundAny(connection, tag, buffer, record, seen);
+    return;
+  }
+  const std::string_view value = logstore::ValueOf(record);
+  runtime_->counters.bytes_read += value.size();
+  clients_->AnswerWith(connection, value, [&] {
+    wire::Reply reply = Make(wire::RequestType::kGet, tag, wire::Result::kOk);
+    reply.value_bytes = static_cast<uint32_t>(value.size());
+    reply.version = record.lsn;
+    reply.lsn = seen.value();
+    return reply;
+  });
+}
+
+void Answers::FoundAny(fabric::ConnectionId connection, uint64_t tag,
+                       const wire::BufferGrant& buffer,
+                       const logstore::RecordHeader& record, Lsn seen) {
   if (RefuseTyped(connection, tag, record)) return;
   if (clients_->AnswerValue(connection, MakeFound(tag, record, seen), buffer,
                             logstore::ValueOf(record))) {

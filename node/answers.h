@@ -74,6 +74,11 @@ class Answers {
     Refuse(connection, wire::RequestType::kGet, tag, wire::Result::kInvalid);
     return true;
   }
+  // Found, for a value that is long, typed or relocated, or has a TTL.
+  [[gnu::noinline]] void FoundAny(fabric::ConnectionId connection, uint64_t tag,
+                                  const wire::BufferGrant& buffer,
+                                  const logstore::RecordHeader& record,
+                                  Lsn seen);
   wire::Reply MakeFound(uint64_t tag, const logstore::RecordHeader& record,
                         Lsn seen) const;
 

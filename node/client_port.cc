@@ -61,6 +61,20 @@ bool MayHavePieces(const ClientRequest& request, size_t list_bytes) {
          list_bytes / sizeof(wire::BufferGrant) < wire::kMaxPieces;
 }
 
+// `rest`: what follows the header.
+bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
+  const wire::Request& header = request->header;
+  if (rest.size() < sizeof(wire::BufferGrant) + header.key_bytes) return false;
+  std::memcpy(&request->buffer, rest.data(), sizeof(wire::BufferGrant));
+  rest.remove_prefix(sizeof(wire::BufferGrant));
+  request->key = {rest.data(), header.key_bytes};
+  rest.remove_prefix(header.key_bytes);
+  request->value = {rest.data(), 0};
+  request->more_pieces = rest;
+  return rest.empty() ? request->buffer.length_bytes >= header.value_bytes
+                      : MayHavePieces(*request, rest.size());
+}
+
 }  // namespace
 
 // Those of the servers must not be taken by clients: the cluster would come to
@@ -116,7 +130,8 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
   Client client = ClientWith(hello.ticket);
   client.version = hello.version;
   client.knows_types = (hello.features & wire::kKnowsTypes) != 0;
-  clients_.emplace(event.connection, client);
+  found_connection_ = event.connection;
+  found_ = &clients_.emplace(event.connection, client).first->second;
   runtime_->counters.connections = clients_.size();
   wire::Hello answer{};
   answer.magic = wire::kHelloMagic;
@@ -181,6 +196,8 @@ void ClientPort::OnConnectionEvent(const fabric::Event& event) {
 
 void ClientPort::Forget(fabric::ConnectionId connection) {
   clients_.erase(connection);
+  found_connection_ = connection;
+  found_ = nullptr;
   const auto backlog = overflow_.find(connection);
   if (backlog != overflow_.end()) {
     overflow_bytes_ -= TotalBytes(backlog->second.messages);
@@ -211,47 +228,23 @@ void ClientPort::CloseBad(fabric::ConnectionId connection,
       runtime_->counters.bad_messages, " bad messages so far"));
 }
 
-ClientPort::Subject ClientPort::SubjectOf(const fabric::Event& event) {
-  wire::Request header;
-  if (event.kind != fabric::EventKind::kReceived ||
-      event.length_bytes < sizeof(header)) {
-    return {};
-  }
-  std::memcpy(&header, event.data, sizeof(header));
-  const size_t key_at =
-      sizeof(header) +
-      ((header.flags & wire::kHasBuffer) != 0 ? sizeof(wire::BufferGrant) : 0);
-  if (key_at + header.key_bytes > event.length_bytes) return {};
-  const auto* bytes = reinterpret_cast<const char*>(event.data);
-  return {.shard = header.shard, .key = {bytes + key_at, header.key_bytes}};
+ClientPort::Client* ClientPort::FindOther(
+    fabric::ConnectionId connection) const {
+  const auto client = clients_.find(connection);
+  found_connection_ = connection;
+  found_ = client == clients_.end() ? nullptr : &client->second;
+  return found_;
 }
 
-bool ClientPort::Parse(const fabric::Event& event, ClientRequest* request) {
-  Client& client = clients_.at(event.connection);
-  const uint32_t credits = runtime_->options.client_credits;
-  if (client.unanswered >= credits) {
-    CloseBad(event.connection,
-             absl::StrCat("sent more than its ", credits,
-                          " requests without taking the answers; it must not "
-                          "exceed the credits of the server's hello"));
-    return false;
-  }
-  if (!IsWellFormed(event, request)) {
-    CloseBad(event.connection,
-             "sent a malformed request; use the same release on both sides");
-    return false;
-  }
-  ++client.unanswered;
-  const wire::RequestType type = request->header.type;
-  request->is_permitted =
-      type == wire::RequestType::kGet ||
-      (client.writes &&
-       wire::ClientOf(request->header.session) == client.number &&
-       type != wire::RequestType::kShowTicket) ||
-      type == wire::RequestType::kList || type == wire::RequestType::kReadLog ||
-      // Ordering refuses it if it has writes.
-      (type == wire::RequestType::kBatch && request->header.request == 0);
-  return true;
+void ClientPort::CloseForRequest(fabric::ConnectionId connection,
+                                 bool has_credit) {
+  CloseBad(connection,
+           has_credit
+               ? "sent a malformed request; use the same release on both sides"
+               : absl::StrCat("sent more than its ",
+                              runtime_->options.client_credits,
+                              " requests without taking the answers; it must "
+                              "not exceed the credits of the server's hello"));
 }
 
 bool ClientPort::TakePieces(const ClientRequest& request,
@@ -278,59 +271,35 @@ void ClientPort::OnImmediate(fabric::ConnectionId connection) {
   CloseBad(connection, "sent an immediate, which only servers do");
 }
 
-bool ClientPort::IsWellFormed(const fabric::Event& event,
-                              ClientRequest* request) {
+bool ClientPort::Parse(const fabric::Event& event, ClientRequest* request) {
   wire::Request& header = request->header;
   if (event.length_bytes < sizeof(header)) return false;
   std::memcpy(&header, event.data, sizeof(header));
-  const bool has_buffer = (header.flags & wire::kHasBuffer) != 0;
-  const size_t value_bytes = has_buffer ? 0 : header.value_bytes;
-  const size_t grant_bytes = has_buffer ? sizeof(wire::BufferGrant) : 0;
-  const size_t expected =
-      sizeof(header) + grant_bytes + header.key_bytes + value_bytes;
   if (!LengthsAreValid(header)) return false;
-  if (event.length_bytes != expected &&
-      (!has_buffer || event.length_bytes < expected)) {
-    return false;
-  }
-  const auto* bytes = reinterpret_cast<const char*>(event.data);
-  if (has_buffer) {
-    std::memcpy(&request->buffer, bytes + sizeof(header), grant_bytes);
-    request->more_pieces = {bytes + expected, event.length_bytes - expected};
-    const bool is_valid =
-        request->more_pieces.empty()
-            ? request->buffer.length_bytes >= header.value_bytes
-            : MayHavePieces(*request, request->more_pieces.size());
-    if (!is_valid) return false;
-  }
+  std::string_view rest(
+      reinterpret_cast<const char*>(event.data) + sizeof(header),
+      event.length_bytes - sizeof(header));
   request->connection = event.connection;
-  request->key = {bytes + sizeof(header) + grant_bytes, header.key_bytes};
-  request->value = {request->key.data() + request->key.size(), value_bytes};
-  return true;
-}
-
-bool ClientPort::TrySend(fabric::ConnectionId connection,
-                         const wire::Reply& reply, std::string_view value) {
-  std::byte* room =
-      runtime_->fabric->BeginMessage(connection, sizeof(reply) + value.size());
-  if (room == nullptr) return false;
-  std::memcpy(room, &reply, sizeof(reply));
-  value.copy(reinterpret_cast<char*>(room + sizeof(reply)), value.size());
-  runtime_->fabric->EndMessage(connection, sizeof(reply) + value.size());
+  if ((header.flags & wire::kHasBuffer) != 0) {
+    return ParseWithBuffer(rest, request);
+  }
+  if (rest.size() != size_t{header.key_bytes} + header.value_bytes)
+    return false;
+  request->buffer = {};
+  request->key = {rest.data(), header.key_bytes};
+  request->value = {rest.data() + header.key_bytes, header.value_bytes};
+  request->more_pieces = {};
   return true;
 }
 
 void ClientPort::Answer(fabric::ConnectionId connection,
                         const wire::Reply& reply, std::string_view value) {
-  const StageTimer timer(&runtime_->stages, Stage::kReply);
-  const auto client = clients_.find(connection);
-  if (client == clients_.end()) return;
-  if ((overflow_.empty() || !overflow_.contains(connection)) &&
-      TrySend(connection, reply, value)) {
-    WHALE_DCHECK(client->second.unanswered > 0);
-    --client->second.unanswered;
-    return;
-  }
+  AnswerWith(connection, value, [&reply] { return reply; });
+}
+
+void ClientPort::AddToBacklog(fabric::ConnectionId connection,
+                              const wire::Reply& reply,
+                              std::string_view value) {
   std::string message(reinterpret_cast<const char*>(&reply), sizeof(reply));
   message.append(value);
   Backlog& backlog = overflow_[connection];
@@ -349,10 +318,6 @@ void ClientPort::CloseLongestBacklog() {
       });
   ++runtime_->counters.silent_clients;
   Close(longest->first);
-}
-
-bool ClientPort::FitsIntoAnswer(size_t value_bytes) {
-  return sizeof(wire::Reply) + value_bytes <= fabric::kMaxMessageBytes;
 }
 
 bool ClientPort::AnswerValue(fabric::ConnectionId connection, wire::Reply reply,

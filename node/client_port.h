@@ -15,14 +15,17 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <deque>
 #include <map>
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "common/check.h"
 #include "node/runtime.h"
 #include "node/work_cookie.h"
 #include "proto/wire.h"
@@ -63,25 +66,22 @@ class ClientPort {
   // Refuses clients that speak an older version, also those that are connected.
   void RequireVersion(uint32_t oldest);
   bool IsClient(fabric::ConnectionId connection) const {
-    return clients_.contains(connection);
+    return Find(connection) != nullptr;
   }
   // Returns false if the client would take a typed value for a string.
   bool KnowsTypes(fabric::ConnectionId connection) const {
-    const auto client = clients_.find(connection);
-    return client != clients_.end() && client->second.knows_types;
+    const Client* client = Find(connection);
+    return client != nullptr && client->knows_types;
   }
   void OnConnectionEvent(const fabric::Event& event);
 
-  // The shard and key that a message seems to be about; an empty key if it
-  // seems to be about none. A guess, to fetch memory early: nothing is checked.
-  struct Subject {
-    uint16_t shard = 0;
-    std::string_view key;
-  };
-  static Subject SubjectOf(const fabric::Event& event);
-
-  // Takes a message apart. False: it broke the rules, the connection is closed.
-  bool Parse(const fabric::Event& event, ClientRequest* request);
+  // Takes a message apart, whoever sent it. Returns false if it is no request
+  // that keeps to the rules.
+  static bool Parse(const fabric::Event& event, ClientRequest* request);
+  // Counts a client's request against its credits, and checks its rights.
+  // `request`: nullptr if Parse has failed. Returns false if the client broke
+  // the rules; then its connection is closed.
+  bool Take(fabric::ConnectionId connection, ClientRequest* request);
 
   // Copies the grants of all pieces out of a request with `more_pieces`. False:
   // they broke the rules, and the connection is closed.
@@ -91,12 +91,19 @@ class ClientPort {
   // A client sent an immediate, as only servers do: closes the connection.
   void OnImmediate(fabric::ConnectionId connection);
 
-  // Sends the one answer to a request that Parse took; kept and retried if the
+  // Sends the one answer to a request that Take took; kept and retried if the
   // client's queue is full, dropped if the client is gone.
   void Answer(fabric::ConnectionId connection, const wire::Reply& reply,
               std::string_view value = {});
+  // Does this with the result of `wire::Reply make()`, written in its place. A
+  // copy of what was just stored in pieces would wait for all stores before it.
+  template <typename MakeReply>
+  void AnswerWith(fabric::ConnectionId connection, std::string_view value,
+                  const MakeReply& make);
   // Whether an answer has room for a value.
-  static bool FitsIntoAnswer(size_t value_bytes);
+  static bool FitsIntoAnswer(size_t value_bytes) {
+    return sizeof(wire::Reply) + value_bytes <= fabric::kMaxMessageBytes;
+  }
   // Answers a get with a value that lies in registered memory: in the message,
   // or by WRITE into the client's buffer first. True: that WRITE is in flight,
   // the value must stay unchanged until its completion, with
@@ -135,10 +142,19 @@ class ClientPort {
   void CloseIf(Predicate has_ended);
   void CloseEarlier(uint64_t client_number);
   bool HasRoom(size_t reserved, std::string* why_not) const;
-  bool TrySend(fabric::ConnectionId connection, const wire::Reply& reply,
-               std::string_view value);
-  // Whether the message keeps to the rules; takes it apart as far as it does.
-  static bool IsWellFormed(const fabric::Event& event, ClientRequest* request);
+  // Returns nullptr if the connection is not that of a client.
+  Client* Find(fabric::ConnectionId connection) const {
+    return connection == found_connection_ ? found_ : FindOther(connection);
+  }
+  [[gnu::noinline]] Client* FindOther(fabric::ConnectionId connection) const;
+  [[gnu::noinline]] void CloseForRequest(fabric::ConnectionId connection,
+                                         bool has_credit);
+  [[gnu::noinline]] void AddToBacklog(fabric::ConnectionId connection,
+                                      const wire::Reply& reply,
+                                      std::string_view value);
+  bool HasBacklog(fabric::ConnectionId connection) const {
+    return has_backlog() && overflow_.contains(connection);
+  }
   void CloseBad(fabric::ConnectionId connection, std::string_view why);
   // Returns true if the client has room for all of it.
   bool SendBacklog(fabric::ConnectionId connection, Backlog* backlog);
@@ -146,13 +162,83 @@ class ClientPort {
   void CloseLongestBacklog();
 
   Runtime* const runtime_;
-  absl::flat_hash_map<fabric::ConnectionId, Client> clients_;
+  mutable absl::flat_hash_map<fabric::ConnectionId, Client> clients_;
+  // The last result of Find. Requests and replies come in runs of one client.
+  mutable fabric::ConnectionId found_connection_;
+  mutable Client* found_ = nullptr;
   std::vector<fabric::ConnectionId> closed_;
   uint32_t oldest_version_ = 0;
   int64_t warn_again_ns_ = 0;
   std::map<fabric::ConnectionId, Backlog> overflow_;  // ordered: it is iterated
   uint64_t overflow_bytes_ = 0;
 };
+
+inline bool ClientPort::Take(fabric::ConnectionId connection,
+                             ClientRequest* request) {
+  Client& client = *Find(connection);
+  const bool has_credit = client.unanswered < runtime_->options.client_credits;
+  if (!has_credit || request == nullptr) [[unlikely]] {
+    CloseForRequest(connection, has_credit);
+    return false;
+  }
+  ++client.unanswered;
+  const wire::RequestType type = request->header.type;
+  request->is_permitted =
+      type == wire::RequestType::kGet ||
+      (client.writes &&
+       wire::ClientOf(request->header.session) == client.number &&
+       type != wire::RequestType::kShowTicket) ||
+      type == wire::RequestType::kList || type == wire::RequestType::kReadLog ||
+      // Ordering refuses it if it has writes.
+      (type == wire::RequestType::kBatch && request->header.request == 0);
+  return true;
+}
+
+// Field by field, so that `reply` need not be in memory. `to` is not aligned.
+[[gnu::always_inline]] inline void StoreReply(const wire::Reply& reply,
+                                              std::byte* to) {
+  const auto store = [&to](auto field) {
+    std::memcpy(to, &field, sizeof(field));
+    to += sizeof(field);
+  };
+  const auto& [type, result, shard, value_bytes, tag, epoch, version, lsn,
+               copies, detail, lifetime_ms] = reply;
+  static_assert(std::has_unique_object_representations_v<wire::Reply>);
+  store(type);
+  store(result);
+  store(shard);
+  store(value_bytes);
+  store(tag);
+  store(epoch);
+  store(version);
+  store(lsn);
+  store(copies);
+  store(detail);
+  store(lifetime_ms);
+}
+
+template <typename MakeReply>
+[[gnu::always_inline]] inline void ClientPort::AnswerWith(
+    fabric::ConnectionId connection, std::string_view value,
+    const MakeReply& make) {
+  const StageTimer timer(&runtime_->stages, Stage::kReply);
+  Client* const client = Find(connection);
+  if (client == nullptr) return;
+  const size_t bytes = sizeof(wire::Reply) + value.size();
+  std::byte* const room =
+      HasBacklog(connection)
+          ? nullptr
+          : runtime_->fabric->BeginMessage(connection, bytes);
+  if (room == nullptr) [[unlikely]] {
+    AddToBacklog(connection, make(), value);
+    return;
+  }
+  StoreReply(make(), room);
+  value.copy(reinterpret_cast<char*>(room + sizeof(wire::Reply)), value.size());
+  WHALE_DCHECK(client->unanswered > 0);
+  --client->unanswered;
+  runtime_->fabric->EndMessage(connection, bytes);
+}
 
 }  // namespace whale::node
 

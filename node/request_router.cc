@@ -1,13 +1,22 @@
 #include "node/request_router.h"
 
+#include <cstring>
 #include <string_view>
 #include <utility>
 
 #include "common/hash.h"
 
 namespace whale::node {
+namespace {
 
-void RequestRouter::CountQueued() {
+bool MayGoOn(const ClientRequest& request) {
+  return request.is_permitted ||
+         request.header.type == wire::RequestType::kWaitReplicated;
+}
+
+}  // namespace
+
+inline void RequestRouter::CountQueued() {
   if (runtime_->stages.Count(Stage::kQueue)) {
     runtime_->stages.Add(Stage::kQueue, CycleCount() - polled_cycles_);
   }
@@ -17,96 +26,101 @@ void RequestRouter::CountQueued() {
 
 void RequestRouter::OnPolled(std::span<const fabric::Event> events) {
   polled_cycles_ = CycleCount();
-  subject_count_ = 0;
-  if (events.size() == 1) return;  // nothing to fetch it beside
+  polled_count_ = events.size();
+  char* keys = keys_->data();
+  Polled* polled = polled_.data();
   for (const fabric::Event& event : events) {
-    const ClientPort::Subject about = ClientPort::SubjectOf(event);
-    Subject& subject = subjects_[subject_count_++];
-    subject.replica = about.key.empty() ? nullptr : Find(about.shard);
-    if (subject.replica != nullptr) subject.hash = HashKey(about.key);
+    ClientRequest& request = polled->request;
+    polled->replica = nullptr;
+    polled->is_request = event.kind == fabric::EventKind::kReceived &&
+                         ClientPort::Parse(event, &request);
+    if (polled->is_request) {
+      if (request.header.type != wire::RequestType::kGet) {
+        std::memcpy(keys, request.key.data(), request.key.size());
+        request.key = {keys, request.key.size()};
+        keys += request.key.size();
+      }
+      polled->replica = Find(request.header.shard);
+      polled->hash = HashKey(request.key);
+    }
+    ++polled;
   }
 }
 
 // One right behind the other: what misses the TLB holds up what follows it, but
 // not others of its kind.
 void RequestRouter::PrefetchIndex() const {
-  for (size_t i = 0; i < subject_count_; ++i) {
-    const Subject& subject = subjects_[i];
-    if (subject.replica != nullptr) subject.replica->Prefetch(subject.hash);
+  for (const Polled& polled : std::span(polled_).first(polled_count_)) {
+    if (polled.replica != nullptr) polled.replica->Prefetch(polled.hash);
   }
 }
 
 void RequestRouter::PrefetchRecords(size_t begin, size_t end) const {
-  for (size_t i = begin; i < end; ++i) {
-    const Subject& subject = subjects_[i];
-    if (subject.replica != nullptr) {
-      subject.replica->PrefetchRecord(subject.hash);
-    }
+  for (const Polled& polled : std::span(polled_).subspan(begin, end - begin)) {
+    if (polled.replica != nullptr) polled.replica->PrefetchRecord(polled.hash);
   }
 }
 
 // ------------------------------------------------------------------- requests
 
-void RequestRouter::OnMessage(const fabric::Event& event) {
-  ClientRequest request;
-  if (!clients_->Parse(event, &request)) return;
-  Replica* replica = Find(request.header.shard);
-  const auto refuse = [&](wire::Result result,
-                          wire::Reason reason = wire::Reason::kNone) {
-    wire::Reply reply{};
-    reply.type = request.header.type;
-    reply.result = result;
-    reply.shard = request.header.shard;
-    reply.tag = request.header.tag;
-    reply.detail = static_cast<uint32_t>(reason);
-    clients_->Answer(event.connection, reply);
-  };
-  if (!request.is_permitted &&
-      request.header.type != wire::RequestType::kWaitReplicated) {
-    const bool renewed =
-        request.header.type == wire::RequestType::kShowTicket &&
-        clients_->TakeTicket(request);
-    refuse(renewed ? wire::Result::kOk : wire::Result::kForbidden);
+void RequestRouter::Refuse(const ClientRequest& request, wire::Result result,
+                           wire::Reason reason) {
+  wire::Reply reply{};
+  reply.type = request.header.type;
+  reply.result = result;
+  reply.shard = request.header.shard;
+  reply.tag = request.header.tag;
+  reply.detail = static_cast<uint32_t>(reason);
+  clients_->Answer(request.connection, reply);
+}
+
+void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
+  Polled& polled = polled_[index];
+  ClientRequest& request = polled.request;
+  if (!clients_->Take(connection, polled.is_request ? &request : nullptr)) {
     return;
   }
-  if (replica == nullptr) {
-    refuse(wire::Result::kInvalid);
+  const wire::RequestType type = request.header.type;
+  if (!MayGoOn(request) || polled.replica == nullptr) [[unlikely]] {
+    OnStray(polled);
     return;
   }
-  if (!replica->Admit(request)) return;
-  std::string_view key = request.key;
-  const bool is_get = request.header.type == wire::RequestType::kGet;
-  if (!is_get) {
-    if (request.header.type == wire::RequestType::kList) {
-      const wire::Result result = lists_.Add(request);
-      if (result != wire::Result::kOk) {
-        refuse(result, wire::Reason::kQueueFull);
-      }
-      return;
-    }
-    if (request.header.type == wire::RequestType::kReadLog) {
-      replica->Serve(LogReadOf(request));
-      return;
-    }
-    // The client may change its memory: what is hashed must be what is stored.
-    key.copy(key_.data(), key.size());
-    key = {key_.data(), key.size()};
-  }
-  const uint64_t hash = HashKey(key);
-  if (!key.empty() && runtime_->pool->placement().ShardOf(key, hash).value() !=
-                          request.header.shard) {
-    refuse(wire::Result::kInvalid);
-    return;
-  }
-  if (is_get) {
-    gets_.push_back({replica, GetOf(request, hash)});
+  if (!polled.replica->Admit(request)) return;
+  if (type == wire::RequestType::kList || type == wire::RequestType::kReadLog) {
+    OnListOrLogRead(polled);
+  } else if (!request.key.empty() &&
+             runtime_->pool->placement().ShardOf(request.key, polled.hash) !=
+                 polled.replica->shard()) {
+    Refuse(request, wire::Result::kInvalid);
+  } else if (type == wire::RequestType::kGet) {
+    gets_.push_back(&polled);
   } else if (request.value.size() < request.header.value_bytes) {
-    request.key = key;
     values_->Fetch(request);
   } else {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kAppend);
-    replica->Write(request, key, hash);
+    polled.replica->Write(request, polled.hash);
+  }
+}
+
+void RequestRouter::OnStray(const Polled& polled) {
+  const ClientRequest& request = polled.request;
+  if (MayGoOn(request)) {
+    Refuse(request, wire::Result::kInvalid);
+    return;
+  }
+  const bool renewed = request.header.type == wire::RequestType::kShowTicket &&
+                       clients_->TakeTicket(request);
+  Refuse(request, renewed ? wire::Result::kOk : wire::Result::kForbidden);
+}
+
+void RequestRouter::OnListOrLogRead(const Polled& polled) {
+  const ClientRequest& request = polled.request;
+  if (request.header.type == wire::RequestType::kReadLog) {
+    polled.replica->Serve(LogReadOf(request));
+  } else if (const wire::Result result = lists_.Add(request);
+             result != wire::Result::kOk) {
+    Refuse(request, result, wire::Reason::kQueueFull);
   }
 }
 
@@ -116,21 +130,21 @@ void RequestRouter::OrderPut(const ClientRequest& request,
   Replica* replica = Find(request.header.shard);
   if (!replica->Admit(request)) return;
   const StageTimer timer(&runtime_->stages, Stage::kAppend);
-  replica->Write(request, request.key, HashKey(request.key), &value);
+  replica->Write(request, HashKey(request.key), &value);
 }
 
 void RequestRouter::ServeReads() {
   if (gets_.empty()) return;
-  Replica* announced = nullptr;
-  for (const PendingGet& pending : gets_) {
+  const Replica* announced = nullptr;
+  for (const Polled* get : gets_) {
     // Gets of one shard mostly come together; announcing twice does no harm.
-    if (pending.replica != announced) pending.replica->AnnounceForReads();
-    announced = pending.replica;
+    if (get->replica != announced) get->replica->AnnounceForReads();
+    announced = get->replica;
   }
-  for (const PendingGet& pending : gets_) {
+  for (const Polled* get : gets_) {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kLookup);
-    pending.replica->Serve(pending.get);
+    get->replica->Serve(GetOf(get->request, get->hash));
   }
   gets_.clear();
 }

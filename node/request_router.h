@@ -1,8 +1,7 @@
 // Takes requests of clients to the replicas that they are for.
 //
 // The index and the log are larger than the caches. So the requests of one poll
-// wait for memory together: their keys are looked at first, to fetch what each
-// request will need.
+// wait for memory together: all are parsed first, to fetch what each will need.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_REQUEST_ROUTER_H_
@@ -41,7 +40,7 @@ class RequestRouter {
   }
 
   // --- Fetching memory early ---
-  // These events are about to be dispatched. REQUIRES: at most
+  // Parses the events that are about to be dispatched. REQUIRES: at most
   // fabric::kMostEventsAtOnce.
   void OnPolled(std::span<const fabric::Event> events);
   // Fetches the places in the index that their requests will look at.
@@ -50,7 +49,8 @@ class RequestRouter {
   void PrefetchRecords(size_t begin, size_t end) const;
 
   // --- Requests ---
-  void OnMessage(const fabric::Event& event);
+  // Takes the event at `index` of the last poll, a message of a client.
+  void OnMessage(fabric::ConnectionId connection, size_t index);
   // Takes a put whose value has been fetched from the client.
   void OrderPut(const ClientRequest& request, const primary::ValueOwner& value);
   // Serves the gets that came since the last call. To be called before the next
@@ -63,15 +63,20 @@ class RequestRouter {
   }
 
  private:
-  struct Subject {
-    const Replica* replica = nullptr;  // nullptr: the event is about no key
+  struct Polled {
+    // Unless it is a get, its key is in `keys_`.
+    ClientRequest request;
+    bool is_request = false;
+    Replica* replica = nullptr;  // nullptr: no request, or no such shard
     uint64_t hash = 0;
   };
-  struct PendingGet {
-    Replica* replica;
-    Get get;
-  };
+  using Keys = std::array<char, fabric::kMostEventsAtOnce * kMaxKeyBytes>;
 
+  void Refuse(const ClientRequest& request, wire::Result result,
+              wire::Reason reason = wire::Reason::kNone);
+  // Takes a request that is not permitted, or is for no replica.
+  [[gnu::noinline]] void OnStray(const Polled& polled);
+  [[gnu::noinline]] void OnListOrLogRead(const Polled& polled);
   void CountQueued();
 
   Runtime* const runtime_;
@@ -80,13 +85,14 @@ class RequestRouter {
   const std::vector<std::unique_ptr<Replica>>* const replicas_;
 
   uint64_t polled_cycles_ = 0;  // when the events at hand were polled
-  size_t subject_count_ = 0;
-  std::array<Subject, fabric::kMostEventsAtOnce> subjects_;
+  size_t polled_count_ = 0;
+  std::array<Polled, fabric::kMostEventsAtOnce> polled_;
+  // The client may change its memory: what is hashed must be what is stored.
+  const std::unique_ptr<Keys> keys_ = std::make_unique_for_overwrite<Keys>();
   // The gets of one poll: served together, after everything delivered before
   // them was announced.
-  std::vector<PendingGet> gets_;
+  std::vector<const Polled*> gets_;
   ListQueue lists_;
-  std::array<char, kMaxKeyBytes> key_;  // of the write at hand
 };
 
 }  // namespace whale::node

@@ -67,9 +67,12 @@ class Server::Impl {
   size_t EventsAtOnce();
   bool TurnReplicas();
   size_t PollFabric();
-  void Dispatch(const fabric::Event& event);
+  // These take `events_[index]`.
+  void Dispatch(size_t index);
+  void OnMessage(size_t index);
+  void OnCompletion(const fabric::Event& event);
+  [[gnu::noinline]] void OnOtherEvent(const fabric::Event& event);
   void TakeKeys(const proto::TicketKeys& keys);
-  void OnMessage(const fabric::Event& event);
   void OnConnectionLost(fabric::ConnectionId connection);
   void OnConnectionGone(const fabric::Event& event);
   void Report();
@@ -250,9 +253,10 @@ void Server::Impl::TakeDirective() {
 
 // --- Data ---
 
-void Server::Impl::OnMessage(const fabric::Event& event) {
+inline void Server::Impl::OnMessage(size_t index) {
+  const fabric::Event& event = events_[index];
   if (clients_.IsClient(event.connection)) {  // most are
-    requests_->OnMessage(event);
+    requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
     uint16_t shard = 0;
     if (event.length_bytes >= 4) std::memcpy(&shard, event.data + 2, 2);
@@ -273,23 +277,34 @@ void Server::Impl::OnConnectionGone(const fabric::Event& event) {
   if (!peers_.OnConnectionEvent(event)) clients_.OnConnectionEvent(event);
 }
 
-void Server::Impl::Dispatch(const fabric::Event& event) {
-  if (event.kind != fabric::EventKind::kCompleted) runtime_.urgent = true;
+void Server::Impl::OnCompletion(const fabric::Event& event) {
+  const WorkCookie cookie = WorkCookie::Decode(event.cookie);
+  runtime_.urgent |= !IsBackground(cookie.kind);
+  links_.OnCompletion(event.connection);
+  if (cookie.kind == WorkKind::kProbe) return;
+  if (cookie.kind == WorkKind::kClientValue) {
+    values_->OnCompletion(event);
+  } else if (Replica* replica = requests_->Find(cookie.shard.value())) {
+    replica->OnCompletion(cookie, event);
+  }
+}
+
+// Completions were taken before.
+inline void Server::Impl::Dispatch(size_t index) {
+  const fabric::EventKind kind = events_[index].kind;
+  if (kind == fabric::EventKind::kCompleted) return;
+  runtime_.urgent = true;
+  if (kind == fabric::EventKind::kReceived) {
+    OnMessage(index);
+  } else {
+    OnOtherEvent(events_[index]);
+  }
+}
+
+void Server::Impl::OnOtherEvent(const fabric::Event& event) {
   switch (event.kind) {
-    case fabric::EventKind::kCompleted: {
-      const WorkCookie cookie = WorkCookie::Decode(event.cookie);
-      runtime_.urgent |= !IsBackground(cookie.kind);
-      links_.OnCompletion(event.connection);
-      if (cookie.kind == WorkKind::kProbe) return;
-      if (cookie.kind == WorkKind::kClientValue) {
-        values_->OnCompletion(event);
-      } else if (Replica* replica = requests_->Find(cookie.shard.value())) {
-        replica->OnCompletion(cookie, event);
-      }
-      return;
-    }
+    case fabric::EventKind::kCompleted:
     case fabric::EventKind::kReceived:
-      OnMessage(event);
       return;
     case fabric::EventKind::kReceivedImm:
       if (clients_.IsClient(event.connection)) {
@@ -334,27 +349,25 @@ size_t Server::Impl::PollFabric() {
   events_taken_ = count;
   if (count == 0) return 0;
   requests_->OnPolled({events_.data(), count});
-  if (count == 1) {
-    Dispatch(events_[0]);
-    return count;
+  const bool prefetches = count > 1;  // else there is nothing to do meanwhile
+  if (prefetches) requests_->PrefetchIndex();
+  bool completed = false;
+  for (const fabric::Event& event : std::span(events_).first(count)) {
+    if (event.kind != fabric::EventKind::kCompleted) continue;
+    OnCompletion(event);
+    completed = true;
   }
-  const auto is_completion = [this](size_t i) {
-    return events_[i].kind == fabric::EventKind::kCompleted;
-  };
-  requests_->PrefetchIndex();
-  for (size_t i = 0; i < count; ++i) {
-    if (is_completion(i)) Dispatch(events_[i]);
+  if (completed) {
+    runtime_.agenda.ForEachDue(
+        [this](size_t shard) { replicas_[shard]->Commit(); });
   }
-  runtime_.agenda.ForEachDue(
-      [this](size_t shard) { replicas_[shard]->Commit(); });
-  size_t fetched = 0;
-  for (size_t i = 0; i < count; ++i) {
-    if (fetched < std::min(i + kFetchAhead, count)) {
-      const size_t end = std::min(i + 2 * kFetchAhead, count);
-      requests_->PrefetchRecords(fetched, end);
-      fetched = end;
-    }
-    if (!is_completion(i)) Dispatch(events_[i]);
+  size_t fetched = prefetches ? 0 : count;
+  for (size_t begin = 0; begin < count; begin += kFetchAhead) {
+    const size_t fetch_end = std::min(begin + 2 * kFetchAhead, count);
+    requests_->PrefetchRecords(fetched, fetch_end);
+    fetched = fetch_end;
+    const size_t end = std::min(begin + kFetchAhead, count);
+    for (size_t i = begin; i < end; ++i) Dispatch(i);
   }
   return count;
 }

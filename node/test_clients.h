@@ -59,12 +59,13 @@ class ClientsTest : public ::testing::Test {
     std::string message(reinterpret_cast<const char*>(&front), sizeof(front));
     message += key;
     ClientRequest request;
-    ASSERT_TRUE(clients_.Parse(
+    ASSERT_TRUE(ClientPort::Parse(
         {.kind = fabric::EventKind::kReceived,
          .connection = client,
          .data = reinterpret_cast<const std::byte*>(message.data()),
          .length_bytes = static_cast<uint32_t>(message.size())},
         &request));
+    ASSERT_TRUE(clients_.Take(client, &request));
     take(request);
   }
   size_t CountAnswers(fabric::ConnectionId client) const {

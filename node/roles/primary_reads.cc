@@ -13,8 +13,12 @@ namespace whale::node {
 void PrimaryReads::Serve(const Get& get) {
   if (get.level == ReadLevel::kStale || parts_.lease->IsValid()) {
     Answer(get);
-    return;
+  } else {
+    AnswerOnceConfirmed(get);
   }
+}
+
+void PrimaryReads::AnswerOnceConfirmed(const Get& get) {
   // By then the message with the key is gone, and the record may have moved.
   confirm_.Add([this, again = Get(get),
                 key = std::string(get.key)](bool confirmed) mutable {

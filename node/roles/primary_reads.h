@@ -56,8 +56,10 @@ class PrimaryReads {
   };
 
   void Answer(const Get& get);
+  [[gnu::noinline]] void AnswerOnceConfirmed(const Get& get);
   // Returns true if the key has expired; then the get is answered, or waits.
-  bool AnswerExpired(const Get& get, const logstore::RecordHeader& record);
+  [[gnu::noinline]] bool AnswerExpired(const Get& get,
+                                       const logstore::RecordHeader& record);
   void ServeAfterTime();
 
   const ShardParts parts_;

@@ -45,9 +45,9 @@ class PrimaryRole final : public Role {
 
   // --- Clients ---
   // `value_owner`: see primary::Write.
-  void Write(const ClientRequest& request, std::string_view key, uint64_t hash,
+  void Write(const ClientRequest& request, uint64_t hash,
              const primary::ValueOwner* value_owner) {
-    writes_.Take(request, key, hash, value_owner);
+    writes_.Take(request, hash, value_owner);
   }
   void Serve(const Get& get) { reads_.Serve(get); }
   void Serve(ListKeys list) { lists_.Serve(std::move(list)); }

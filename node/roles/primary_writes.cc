@@ -49,8 +49,7 @@ bool PrimaryWrites::Begin() {
 
 // ------------------------------------------------------------------ requests
 
-void PrimaryWrites::Take(const ClientRequest& request, std::string_view key,
-                         uint64_t hash,
+void PrimaryWrites::Take(const ClientRequest& request, uint64_t hash,
                          const primary::ValueOwner* value_owner) {
   const wire::Request& header = request.header;
   constexpr uint8_t kOldValueFlags =
@@ -71,7 +70,7 @@ void PrimaryWrites::Take(const ClientRequest& request, std::string_view key,
       .typed = (header.flags & wire::kTypedValue) != 0,
       .old_value_flags = static_cast<uint8_t>(header.flags & kOldValueFlags),
       .hash = hash,
-      .key = key,
+      .key = request.key,
       .value = {request.value.data() + header.expected_bytes,
                 request.value.size() - header.expected_bytes},
       .expected = {request.value.data(), header.expected_bytes},
@@ -245,8 +244,13 @@ void PrimaryWrites::Answer(const primary::WaitingReply& reply) {
   const uint32_t copies = has_record ? CopiesOf(Lsn(reply.version)) : 0;
   if (!reply.has_answer) {
     parts_.answers->Written(reply, copies);
-    return;
+  } else {
+    AnswerFromRecord(reply, copies);
   }
+}
+
+void PrimaryWrites::AnswerFromRecord(const primary::WaitingReply& reply,
+                                     uint32_t copies) {
   if (reply.result == wire::Result::kDataLoss) {
     parts_.answers->Refuse(reply.connection, reply.type, reply.tag,
                            reply.result, wire::Reason::kAnswerLost);

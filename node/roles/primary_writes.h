@@ -28,7 +28,7 @@ class PrimaryWrites final : private primary::OrderingEffects,
                 const std::vector<BackupChannel>* backups, PrimaryReads* reads);
 
   // `value_owner`: see primary::Write.
-  void Take(const ClientRequest& request, std::string_view key, uint64_t hash,
+  void Take(const ClientRequest& request, uint64_t hash,
             const primary::ValueOwner* value_owner);
 
   // Begins the epoch with its first record, unless that was done. Returns true
@@ -57,6 +57,9 @@ class PrimaryWrites final : private primary::OrderingEffects,
   void WaitReplicated(const primary::Write& request, Lsn lsn);
   void ExpireSessions();
   void KeepTime();
+  // Replies with the answer that is stored with the record.
+  [[gnu::noinline]] void AnswerFromRecord(const primary::WaitingReply& reply,
+                                          uint32_t copies);
   // REQUIRES: the record at `lsn` is committed.
   uint32_t CopiesOf(Lsn lsn) const;
   [[gnu::noinline]] uint32_t CountCopies(Lsn lsn) const;

@@ -89,11 +89,12 @@ class Replica final {
   // Returns true if the request may go on. Else it has been answered: it is for
   // another epoch, or for another role.
   bool Admit(const ClientRequest& request);
-  // REQUIRES: Admit(request). `value_owner`: see primary::Write.
-  void Write(const ClientRequest& request, std::string_view key, uint64_t hash,
+  // REQUIRES: Admit(request); its key cannot change any more. `value_owner`:
+  // see primary::Write.
+  void Write(const ClientRequest& request, uint64_t hash,
              const primary::ValueOwner* value_owner = nullptr) {
     SetDue();
-    primary()->Write(request, key, hash, value_owner);
+    primary()->Write(request, hash, value_owner);
   }
   // Start fetching what a request for this key will need: first its place in
   // the index, a while later the record that stands there.
