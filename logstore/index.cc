@@ -29,7 +29,25 @@ void* MapChunk(bool huge) {
   return mapped;
 }
 
-bool IsNewer(const RecordHeader& a, const RecordHeader& b) {
+// Without a call: most keys are a few words long.
+[[gnu::always_inline]] inline bool HasKey(const RecordHeader& record,
+                                          std::string_view key) {
+  if (record.key_bytes != key.size()) return false;
+  const char* const own = KeyOf(record).data();
+  if (key.size() < 8) {
+    for (size_t i = 0; i < key.size(); ++i) {
+      if (own[i] != key[i]) return false;
+    }
+    return true;
+  }
+  const size_t last = key.size() - 8;
+  for (size_t at = 0; at < last; at += 8) {
+    if (std::memcmp(own + at, key.data() + at, 8) != 0) return false;
+  }
+  return std::memcmp(own + last, key.data() + last, 8) == 0;
+}
+
+inline bool IsNewer(const RecordHeader& a, const RecordHeader& b) {
   const uint64_t version_a = VersionOf(a);
   const uint64_t version_b = VersionOf(b);
   return version_a != version_b ? version_a > version_b : a.lsn > b.lsn;
@@ -156,9 +174,28 @@ Index::Entry* Index::FindEntry(uint64_t hash, const Predicate& is_it) const {
   return nullptr;
 }
 
+// Nearly always the first candidate in the home line is the key's, or there is
+// none.
+[[gnu::always_inline]] inline Index::Entry* Index::FindKey(
+    uint64_t hash, std::string_view key) const {
+  const uint32_t bits = StoredBits(hash);
+  Entry* const line = PageOf(bits)->lines[HomeLine(bits)];
+  if (const uint32_t matching = Matching(line, bits); matching != 0) {
+    Entry* const entry = &line[std::countr_zero(matching)];
+    if (*entry != 0 && HasKey(*RecordOf(*entry), key)) return entry;
+  } else if (line[kLineEntries - 1] == 0 && overflow_.empty()) {
+    return nullptr;
+  }
+  return SearchKey(hash, key);
+}
+
+Index::Entry* Index::SearchKey(uint64_t hash, std::string_view key) const {
+  return FindEntry(hash,
+                   [key](const RecordHeader* r) { return KeyOf(*r) == key; });
+}
+
 const RecordHeader* Index::Find(uint64_t hash, std::string_view key) const {
-  const Entry* entry = FindEntry(
-      hash, [key](const RecordHeader* r) { return KeyOf(*r) == key; });
+  const Entry* entry = FindKey(hash, key);
   return entry == nullptr ? nullptr : RecordOf(*entry);
 }
 
@@ -186,9 +223,7 @@ bool Index::Apply(uint64_t hash, const RecordHeader* record,
                   const RecordHeader** replaced) {
   WHALE_DCHECK(IsKeyed(*record));
   const Entry fresh = EntryOf(StoredBits(hash), record);
-  Entry* entry = FindEntry(hash, [key = KeyOf(*record)](const RecordHeader* r) {
-    return KeyOf(*r) == key;
-  });
+  Entry* entry = FindKey(hash, KeyOf(*record));
   if (entry == nullptr) {
     Insert(hash, fresh);
     ++size_;

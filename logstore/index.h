@@ -147,7 +147,10 @@ class Index {
   // The entry whose record satisfies `is_it`, or nullptr.
   template <typename Predicate>
   Entry* FindEntry(uint64_t hash, const Predicate& is_it) const;
-  void Insert(uint64_t hash, Entry entry);
+  // The entry of the key, or nullptr.
+  Entry* FindKey(uint64_t hash, std::string_view key) const;
+  [[gnu::noinline]] Entry* SearchKey(uint64_t hash, std::string_view key) const;
+  [[gnu::noinline]] void Insert(uint64_t hash, Entry entry);
   void Remove(uint64_t hash, Entry* entry);
   static void Place(Page* page, Entry entry);
   static void TakeOut(Entry* line, Entry* entry);

@@ -13,6 +13,7 @@
 #ifndef WHALE_METADATA_MCAST_ANNOUNCER_H_
 #define WHALE_METADATA_MCAST_ANNOUNCER_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -24,6 +25,7 @@
 #include "logstore/history.h"
 #include "logstore/log.h"
 #include "logstore/metadata_record.h"
+#include "logstore/plain_puts.h"
 #include "replica/cells.h"
 
 namespace whale::metadata_mcast {
@@ -97,6 +99,10 @@ class Announcer {
   // The record at announced_.
   Found FindNext(const logstore::Log& log, const logstore::History& history,
                  Announced& out);
+  // The short path of FindNext. Returns false, and has done nothing, unless the
+  // record is among `puts`.
+  bool FindPlainPut(const logstore::Log& log, const logstore::PlainPuts& puts,
+                    Announced& out);
   Found FindInRing(const logstore::Log& log, Announced& out);
   Found FindInLog(const logstore::Log& log, const logstore::History& history,
                   Announced& out);
@@ -128,6 +134,20 @@ class Announcer {
   uint64_t unjudged_records_ = 0;  // announced since then
 };
 
+inline bool Announcer::FindPlainPut(const logstore::Log& log,
+                                    const logstore::PlainPuts& puts,
+                                    Announced& out) {
+  if (ring_read_ < ring_end_) return false;
+  const char* const key = puts.Read(announced_, &out.header);
+  if (key == nullptr) return false;
+  out.lsn = announced_;
+  out.hash = HashKey({key, out.header.key_bytes});
+  out.by_value = true;
+  announced_ = std::min(log.After(announced_, logstore::OwnBytes(out.header)),
+                        delivered_);
+  return true;
+}
+
 template <typename Visitor>
 size_t Announcer::Announce(const logstore::Log& log,
                            const logstore::History& history, Visitor&& visit,
@@ -136,8 +156,10 @@ size_t Announcer::Announce(const logstore::Log& log,
   size_t count = 0;
   uint64_t bytes = 0;
   Announced record;
+  const logstore::PlainPuts puts(log, history, announced_, delivered_);
   while (count < most && bytes < most_bytes && announced_ < delivered_ &&
-         FindNext(log, history, record) == Found::kRecord) {
+         (FindPlainPut(log, puts, record) ||
+          FindNext(log, history, record) == Found::kRecord)) {
     visit(static_cast<const Announced&>(record));
     ++count;
     if (record.header.type == logstore::RecordType::kBatch) [[unlikely]] {

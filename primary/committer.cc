@@ -80,7 +80,7 @@ void Committer::Advance() {
     WHALE_INVARIANT(commit_.committed() <= state_->backup_log.durable());
     state_->committed = commit_.committed();
     StoreCommitCell();
-    state_->Apply();
+    state_->Apply(/*is_fetched=*/true);
   }
   Release();
 }

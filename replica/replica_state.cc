@@ -129,18 +129,25 @@ bool ReplicaState::TakeChain(Lsn sent_upto) {
 }
 
 void ReplicaState::ApplyRecord(uint64_t hash, const RecordHeader& header) {
+  if (!logstore::IsKeyed(header)) [[unlikely]] {
+    ApplyUnkeyed(hash, header);
+    return;
+  }
+  const RecordHeader* replaced = nullptr;
+  if (index.Apply(hash, &header, &replaced)) {
+    live.Add(header);
+    if (replaced != nullptr) live.Remove(*replaced);
+  }
+  if (missing.empty()) return;
+  if (const RecordHeader* dead = missing.OnKeyed(hash, header)) {
+    live.Remove(*dead);
+  }
+}
+
+void ReplicaState::ApplyUnkeyed(uint64_t hash, const RecordHeader& header) {
   const auto uncount = [this](const RecordHeader* dead) {
     if (dead != nullptr) live.Remove(*dead);
   };
-  if (logstore::IsKeyed(header)) {
-    const RecordHeader* replaced = nullptr;
-    if (index.Apply(hash, &header, &replaced)) {
-      live.Add(header);
-      uncount(replaced);
-    }
-    if (!missing.empty()) uncount(missing.OnKeyed(hash, header));
-    return;
-  }
   if (header.type == RecordType::kMissing) {
     uncount(missing.OnMissing(header));
   } else if (header.type == RecordType::kLost) {
@@ -157,7 +164,7 @@ void ReplicaState::ApplyRecord(uint64_t hash, const RecordHeader& header) {
   });
 }
 
-void ReplicaState::Apply() {
+void ReplicaState::Apply(bool is_fetched) {
   Lsn limit = std::min(committed, backup_log.durable());
   if (Planted(PlantedBug::kEarlyChainValue)) limit = backup_log.durable();
   const auto has_next = [&] {
@@ -166,7 +173,8 @@ void ReplicaState::Apply() {
   // The log is larger than the caches: the records whose keys are compared are
   // fetched while those before them are applied, in groups (see
   // PrefetchNewest).
-  size_t fetched = 0;  // of the pending records
+  size_t fetched =
+      is_fetched ? pending.size() + kFetchAhead : 0;  // of the pending records
   while (has_next()) {
     if (fetched < kFetchAhead) {
       const size_t end = std::min(2 * kFetchAhead, pending.size());
@@ -187,11 +195,6 @@ void ReplicaState::Apply() {
   WHALE_INVARIANT(Applied() <= committed);
   WHALE_INVARIANT(Applied() <= backup_log.durable());
   WHALE_INVARIANT(backup_log.durable() <= backup_log.announced());
-}
-
-Lsn ReplicaState::Applied() const {
-  const Lsn limit = std::min(committed, backup_log.durable());
-  return pending.empty() ? limit : std::min(limit, pending.front().lsn);
 }
 
 void ReplicaState::BeginCopy(Lsn begin) {

@@ -10,6 +10,7 @@
 #ifndef WHALE_REPLICA_REPLICA_STATE_H_
 #define WHALE_REPLICA_REPLICA_STATE_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -51,13 +52,17 @@ struct ReplicaState {
   // Takes the values below `sent_upto`, which the predecessor says it has sent.
   // Returns true if there were any.
   bool TakeChain(Lsn sent_upto);
-  // Applies what is committed and here.
-  void Apply();
+  // Applies what is committed and here. `is_fetched`: the records that these
+  // replace were prefetched when their requests came.
+  void Apply(bool is_fetched = false);
   // Takes a committed record up into the index, or among the missing values. In
   // any order: the newest version counts. `hash`: of its key.
   void ApplyRecord(uint64_t hash, const logstore::RecordHeader& header);
   // Below it everything is applied.
-  Lsn Applied() const;
+  Lsn Applied() const {
+    const Lsn end = std::min(committed, backup_log.durable());
+    return pending.empty() ? end : std::min(end, pending.front().lsn);
+  }
   // Fills the holes at which the whole record lies in the log all the same: it
   // came, and the cell that says so did not. REQUIRES: nobody writes here any
   // more. Does not persist.
@@ -96,6 +101,8 @@ struct ReplicaState {
  private:
   [[gnu::noinline]] void LearnAny(Lsn lsn, const logstore::RecordHeader& header,
                                   uint64_t hash, bool has_value);
+  [[gnu::noinline]] void ApplyUnkeyed(uint64_t hash,
+                                      const logstore::RecordHeader& header);
   // A batch always goes by value, so it is whole in the log.
   [[gnu::noinline]] void LearnBatch(Lsn lsn);
 };
