@@ -22,6 +22,7 @@ inline bool IsWordCopy(const void* shared, size_t length_bytes) {
 
 inline void CopyIn(std::byte* shared, const void* from, size_t length_bytes) {
   if (IsWordCopy(shared, length_bytes)) {
+#pragma GCC unroll 8
     for (size_t i = 0; i < length_bytes; i += 8) {
       uint64_t word;
       std::memcpy(&word, static_cast<const std::byte*>(from) + i, 8);

@@ -133,10 +133,19 @@ class ShmFabric final : public Fabric {
   // --- messages.cc ---
   // False: there was nothing new to publish.
   bool PublishReady(Connection& c);
-  void RingDoorbell(Connection& c);
+  [[gnu::noinline]] void RingDoorbell(Connection& c);
+  [[gnu::noinline]] void OnBrokenRing(Connection& c);
+  // Rings the doorbell after a run of messages, or notes that it is owed.
+  [[gnu::noinline]] void Announce(Connection& c);
 
   // --- work.cc ---
   enum class Check { kReady, kWait, kRefused, kWrong, kAppend };
+  // Returns true if all are valid WRITEs that need not wait, to the memory that
+  // was used last. Post has a short path for such a batch.
+  bool ArePlainWrites(const Connection& c,
+                      std::span<const WorkRequest> requests) const;
+  [[gnu::noinline]] PostResult PostAny(Connection* c,
+                                       std::span<const WorkRequest> requests);
   Check CheckRequest(Connection& c, const WorkRequest& request,
                      RemoteRegion** region);
   RemoteRegion* FindRegion(Connection& c, uint64_t key);

@@ -19,23 +19,29 @@ std::byte* ShmFabric::BeginMessage(ConnectionId connection,
   if (c == nullptr || c->state != State::kOpen) return nullptr;
   std::byte* room = c->sender.Open(length_bytes);
   if (__builtin_expect(c->sender.broken(), 0)) {
-    Die(*c, Outcome::kRemoteError,
-        absl::StrCat("shm: ", c->name, " damaged its message ring"));
+    OnBrokenRing(*c);
     return nullptr;
   }
   return room;
+}
+
+void ShmFabric::OnBrokenRing(Connection& c) {
+  Die(c, Outcome::kRemoteError,
+      absl::StrCat("shm: ", c.name, " damaged its message ring"));
 }
 
 void ShmFabric::EndMessage(ConnectionId connection, size_t length_bytes) {
   Connection* c = Find(connection);
   if (c == nullptr || c->state != State::kOpen) return;
   c->sender.CommitMessage(length_bytes);
-  if (++c->unpublished >= kMessagesPerDoorbell && PublishReady(*c)) {
-    RingDoorbell(*c);
-  }
-  if (c->unflushed) return;
-  c->unflushed = true;
-  unflushed_.push_back(connection);
+  if (++c->unpublished >= kMessagesPerDoorbell || !c->unflushed) Announce(*c);
+}
+
+void ShmFabric::Announce(Connection& c) {
+  if (c.unpublished >= kMessagesPerDoorbell && PublishReady(c)) RingDoorbell(c);
+  if (c.unflushed) return;
+  c.unflushed = true;
+  unflushed_.push_back(c.id);
 }
 
 void ShmFabric::FlushMessages() {

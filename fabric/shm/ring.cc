@@ -42,7 +42,10 @@ void RingSender::ReadHead() const {
 }
 
 bool RingSender::Fits(uint64_t bytes) {
-  if (committed_ + bytes - head_ <= ring_bytes_) return true;
+  return committed_ + bytes - head_ <= ring_bytes_ || FitsByNow(bytes);
+}
+
+bool RingSender::FitsByNow(uint64_t bytes) {
   ReadHead();
   if (committed_ + bytes - head_ <= ring_bytes_) return true;
   // Ask to be told, then look once more: the receiver may have made room and

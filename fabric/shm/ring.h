@@ -55,6 +55,8 @@ class RingSender {
  private:
   RingHeader* header() const;
   bool Fits(uint64_t bytes);
+  // Asks the receiver's position first.
+  [[gnu::noinline]] bool FitsByNow(uint64_t bytes);
   // A caller that finds too little room does not ask for it. So this must find
   // out by itself when there is more.
   uint64_t FreeBytes() const {

@@ -3,6 +3,7 @@
 // connection behind it.
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
@@ -16,6 +17,16 @@ namespace {
 bool IsEmptyWrite(const WorkRequest& request) {
   return request.length_bytes == 0 && (request.opcode == Opcode::kWrite ||
                                        request.opcode == Opcode::kWriteWithImm);
+}
+
+[[gnu::always_inline]] inline void CarryWrite(const WorkRequest& request,
+                                              const RemoteRegion& region) {
+  std::byte* remote = region.At(request.remote_address);
+  CopyIn(remote, request.local, request.length_bytes);
+  // Large ones tend to go on where they ended: into logs.
+  if (request.length_bytes > kWordCopyMaxBytes) {
+    PrefetchForWrite(remote + request.length_bytes, request.length_bytes);
+  }
 }
 
 }  // namespace
@@ -37,6 +48,43 @@ PostResult ShmFabric::Post(ConnectionId connection,
   if (requests.size() > options_.send_queue_depth - c->used_slots) {
     return PostResult::kQueueFull;
   }
+  if (!ArePlainWrites(*c, requests)) return PostAny(c, requests);
+  c->used_slots += static_cast<uint32_t>(requests.size());
+  const bool published = PublishReady(*c);  // messages that ended before
+  RemoteRegion& region = *c->last_region;
+  const bool entered = region.Enter();
+  if (entered) {
+    for (const WorkRequest& request : requests) CarryWrite(request, region);
+  }
+  if (!entered || !region.Leave()) {
+    FailRequests(*c, requests, Outcome::kRemoteAccess);
+    return PostResult::kOk;
+  }
+  for (const WorkRequest& request : requests) Complete(*c, request);
+  if (std::exchange(c->unflushed, false) || published) RingDoorbell(*c);
+  return PostResult::kOk;
+}
+
+inline bool ShmFabric::ArePlainWrites(
+    const Connection& c, std::span<const WorkRequest> requests) const {
+  const RemoteRegion* region = c.last_region;
+  if (region == nullptr || c.peer_needs_flush || !c.pending.empty()) {
+    return false;
+  }
+  for (const WorkRequest& request : requests) {
+    const bool is_plain =
+        request.opcode == Opcode::kWrite && request.length_bytes > 0 &&
+        request.remote_key == region->key() && region->Allows(request) &&
+        (request.inline_data
+             ? request.length_bytes <= kMaxInlineBytes
+             : regions_.Covers(request.local, request.length_bytes));
+    if (!is_plain) return false;
+  }
+  return !requests.empty();
+}
+
+PostResult ShmFabric::PostAny(Connection* c,
+                              std::span<const WorkRequest> requests) {
   size_t immediates = 0;
   for (const WorkRequest& request : requests) {
     immediates += request.opcode == Opcode::kWriteWithImm;
@@ -181,11 +229,7 @@ void ShmFabric::Carry(const WorkRequest& request, RemoteRegion& region) {
   switch (request.opcode) {
     case Opcode::kWrite:
     case Opcode::kWriteWithImm:
-      CopyIn(remote, request.local, request.length_bytes);
-      // Large ones tend to go on where they ended: into logs.
-      if (request.length_bytes > kWordCopyMaxBytes) {
-        PrefetchForWrite(remote + request.length_bytes, request.length_bytes);
-      }
+      CarryWrite(request, region);
       return;
     case Opcode::kRead:
       CopyOut(request.local, remote, request.length_bytes);
