@@ -5,10 +5,12 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <string>
+#include <vector>
 
 #include "bench/one_process/cluster.h"
 #include "bench/ycsb/generators.h"
 #include "bench/ycsb/values.h"
+#include "common/hash.h"
 #include "common/prng.h"
 
 namespace whale::bench::one_process {
@@ -19,6 +21,18 @@ constexpr uint64_t kTurnsPerBackupTurn = 16;
 // What an operation takes, by the cluster's clock: sets how often timers are
 // due, a backup's above all.
 constexpr int64_t kOperationNs = 600;
+constexpr uint32_t kBusyShards = 3;
+
+// Returns the numbers of `count` keys that are in the busy shards.
+std::vector<uint64_t> ChooseKeys(uint64_t count, uint32_t shards) {
+  std::vector<uint64_t> numbers;
+  for (uint64_t number = 0; numbers.size() < count; ++number) {
+    ycsb::KeyBuffer buffer;
+    const uint64_t hash = HashKey(ycsb::KeyName(number, &buffer));
+    if (hash < UINT64_MAX / shards * kBusyShards) numbers.push_back(number);
+  }
+  return numbers;
+}
 
 }  // namespace
 
@@ -27,16 +41,20 @@ struct Flags {
   uint64_t operations = 20'000;
   uint64_t depth = 32;
   uint64_t value_bytes = 100;
+  uint32_t idle_shards = 0;
 };
 
 class Driver {
  public:
   Driver(const Flags& flags, Cluster* cluster)
-      : flags_(flags), cluster_(cluster), values_(flags.value_bytes) {}
+      : flags_(flags),
+        cluster_(cluster),
+        keys_(ChooseKeys(flags.records, kBusyShards + flags.idle_shards)),
+        values_(flags.value_bytes) {}
 
   void Put(uint64_t number) {
     ycsb::KeyBuffer buffer;
-    const std::string_view key = ycsb::KeyName(number, &buffer);
+    const std::string_view key = ycsb::KeyName(keys_[number], &buffer);
     cluster_->client().Submit(
         {.type = client::OperationType::kPut,
          .key = key,
@@ -45,7 +63,7 @@ class Driver {
   }
   void Get(uint64_t number) {
     ycsb::KeyBuffer buffer;
-    const std::string_view key = ycsb::KeyName(number, &buffer);
+    const std::string_view key = ycsb::KeyName(keys_[number], &buffer);
     cluster_->client().Submit(
         {.type = client::OperationType::kGet, .key = key},
         [this](const client::OperationResult& result) { Done(result); });
@@ -77,6 +95,7 @@ class Driver {
  private:
   const Flags& flags_;
   Cluster* const cluster_;
+  const std::vector<uint64_t> keys_;
   ycsb::Values values_;
   Prng prng_{1};
   uint64_t done_ = 0, failed_ = 0, turns_ = 0;
@@ -108,8 +127,12 @@ namespace {
 
 int Run(const Flags& flags) {
   const uint64_t writes = flags.records + flags.operations;
+  const uint32_t shards = kBusyShards + flags.idle_shards;
+  // Each busy shard has the same share, however many are idle.
   auto cluster =
-      Cluster::Start({.log_bytes = writes * (flags.value_bytes + 160) * 2});
+      Cluster::Start({.shards = shards,
+                      .log_bytes = writes * (flags.value_bytes + 160) * 2 *
+                                   shards / kBusyShards});
   if (!cluster.ok()) {
     std::fprintf(stderr, "whale_one_process: %s\n",
                  std::string(cluster.status().message()).c_str());
@@ -135,6 +158,9 @@ int Main(int argc, char** argv) {
   app.add_option("--depth", flags.depth, "in flight")
       ->check(CLI::Range(1, 256));
   app.add_option("--value-bytes", flags.value_bytes);
+  app.add_option("--idle-shards", flags.idle_shards,
+                 "beside the three that have keys")
+      ->check(CLI::Range(0, 253));
   CLI11_PARSE(app, argc, argv);
   return Run(flags);
 }
