@@ -2,9 +2,9 @@
 // each again as soon as it is acknowledged, kills a process meanwhile, and
 // prints the longest pause between two acknowledgements of one key.
 //
-//   whale_failover_gap --cluster HOST:PORT --kill PID
+//   whale_failover_gap --cluster HOST:PORT --kill PID [--orderly]
 //
-// See bench/failover.sh, which starts the cluster.
+// See bench/failover.sh and bench/rolling_restart.sh, which start the cluster.
 #include <signal.h>
 
 #include <CLI/CLI.hpp>
@@ -95,10 +95,12 @@ int main(int argc, char** argv) {
   std::string cluster = "127.0.0.1:7400";
   pid_t victim = 0;
   int keys = 24;
+  bool is_orderly = false;
   CLI::App app("Kills a process and measures for how long puts stop.");
   app.add_option("--cluster", cluster, "HOST:PORT of the coordinator");
   app.add_option("--kill", victim, "Process to kill")->required();
   app.add_option("--keys", keys, "Keys, spread over the shards by their hash");
+  app.add_flag("--orderly", is_orderly, "Send SIGTERM instead of SIGKILL");
   CLI11_PARSE(app, argc, argv);
   auto client = whale::Client::Connect(
       {.coordinators = {cluster}, .timeout = absl::Seconds(60)});
@@ -111,11 +113,11 @@ int main(int argc, char** argv) {
   gaps.RunFor(kSecond);
   gaps.Forget();
   gaps.RunFor(kSecond / 2);
-  if (kill(victim, SIGKILL) != 0) {
+  if (kill(victim, is_orderly ? SIGTERM : SIGKILL) != 0) {
     std::perror("kill");
     return 2;
   }
-  gaps.RunFor(4 * kSecond);
+  gaps.RunFor((is_orderly ? 8 : 4) * kSecond);
   gaps.Stop();
   gaps.Print();
   return 0;

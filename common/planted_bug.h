@@ -45,6 +45,7 @@ enum class PlantedBug : uint8_t {
   kTailCommitted,           // what lies between A and T counts as committed
   kEmptyLearnerCounts,      // an empty learner counts for min_replicas
   kTwoLeaders,              // leases are granted beyond the leadership
+  kStopperNotSealed,        // a stopping server's lease ends when it asks
   kMissingAnswersOlder,     // what is older is served where a value is missing
   // Ours, one per rule.
   kCommitAnyBackup,       // committed when one backup has it
@@ -236,6 +237,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kTailCommitted, "tail-counts-as-committed"},
     {PlantedBug::kEmptyLearnerCounts, "empty-learner-counts"},
     {PlantedBug::kTwoLeaders, "two-leaders"},
+    {PlantedBug::kStopperNotSealed, "stopper-not-sealed"},
     {PlantedBug::kMissingAnswersOlder, "missing-answers-older"},
     {PlantedBug::kCommitAnyBackup, "commit-any-backup"},
     {PlantedBug::kOwnNotDurable, "own-not-durable"},

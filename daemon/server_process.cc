@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <thread>
@@ -51,8 +52,8 @@ class ServerProcess {
 
   // Recovers and starts.
   absl::Status Start();
-  // Waits for a signal to stop, or until the server cannot go on. Then shuts
-  // the server down and closes the pool.
+  // Waits for a signal to stop, or until the server cannot go on. Then hands
+  // the shards over, shuts the server down and closes the pool.
   absl::Status RunToEnd();
 
  private:
@@ -78,6 +79,7 @@ class ServerProcess {
   // The worker's until it has ended.
   std::string why_over_;
   absl::Status fabric_failure_;
+  std::atomic<bool> fabric_has_failed_{false};
   std::thread worker_;
 };
 
@@ -122,6 +124,7 @@ absl::Status ServerProcess::OpenFabric() {
     Log(LogLevel::kError, "the fabric has failed; the server stops",
         {{"reason", std::string(why.message())}});
     fabric_failure_ = why;
+    fabric_has_failed_ = true;
     RequestStop();
   };
   WHALE_ASSIGN_OR_RETURN(
@@ -235,7 +238,11 @@ absl::Status ServerProcess::RunToEnd() {
   Log(LogLevel::kInfo, "stopping", {{"signal", strsignal(signal)}});
   watch.Stop();
   http_.reset();
-  loop_->Stop();
+  if (control_->connected() && !fabric_has_failed_) {
+    loop_->HandOverAndStop();
+  } else {
+    loop_->Stop();
+  }
   worker_.join();
   if (why_over_.empty()) control_->Flush(absl::Milliseconds(500));
   control_.reset();

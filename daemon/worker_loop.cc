@@ -1,5 +1,10 @@
 #include "daemon/worker_loop.h"
 
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "daemon/logging.h"
+
 namespace whale::daemon {
 namespace {
 
@@ -42,8 +47,32 @@ std::string WorkerLoop::Run(node::Server* server) {
     }
     begin_ns = clock_->NowNs();
   }
+  if (stop_.load() && hands_over_.load()) HandOver(server);
+  if (!server->why_over().empty()) return server->why_over();
   Shutdown(server);
   return "";
+}
+
+void WorkerLoop::HandOver(node::Server* server) {
+  using State = node::HandOver::State;
+  const int64_t begin_ns = clock_->NowNs();
+  hand_over_.Begin(begin_ns);
+  server->AnnounceStop();
+  State state = State::kWaiting;
+  while (server->why_over().empty()) {
+    TakeDirectives(server);
+    state = hand_over_.StateAt(clock_->NowNs());
+    if (state != State::kWaiting) break;
+    if (server->Step()) continue;
+    fabric_->Wait(std::min(server->NextDeadlineNs(), hand_over_.deadline_ns()));
+  }
+  if (state == State::kDone) {
+    Log(LogLevel::kInfo, "no shard needs this server any longer",
+        {{"ms", absl::StrCat((clock_->NowNs() - begin_ns) / 1'000'000)}});
+  } else if (state != State::kWaiting) {
+    Log(LogLevel::kInfo, "stopping without a hand-over",
+        {{"reason", std::string(node::HandOver::WhyNotDone(state))}});
+  }
 }
 
 void WorkerLoop::Shutdown(node::Server* server) {
@@ -64,6 +93,7 @@ void WorkerLoop::TakeDirectives(node::Server* server) {
   }
   for (const proto::Directive& directive : directives) {
     server->OnDirective(directive);
+    hand_over_.OnDirective(directive, clock_->NowNs());
   }
 }
 
@@ -76,8 +106,13 @@ void WorkerLoop::Post(const proto::Directive& directive) {
   fabric_->Wake();
 }
 
+void WorkerLoop::HandOverAndStop() {
+  hands_over_.store(true);
+  Stop();
+}
+
 void WorkerLoop::Stop() {
-  stop_.store(true, std::memory_order_relaxed);
+  stop_.store(true);
   fabric_->Wake();
 }
 

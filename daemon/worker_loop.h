@@ -6,8 +6,8 @@
 // doorbell or a deadline of the server ends it: an idle server uses next to no
 // CPU, a busy one never waits for a wake-up.
 //
-// Thread-safety: Run on the worker's thread; Post and Stop from any thread.
-// Ownership: server, fabric and clock outlive the loop.
+// Thread-safety: Run on the worker's thread; Post and the two stops from any
+// thread. Ownership: server, fabric and clock outlive the loop.
 #ifndef WHALE_DAEMON_WORKER_LOOP_H_
 #define WHALE_DAEMON_WORKER_LOOP_H_
 
@@ -23,6 +23,7 @@
 #include "daemon/snapshot.h"
 #include "daemon/turn_times.h"
 #include "fabric/fabric.h"
+#include "node/hand_over.h"
 #include "node/server.h"
 
 namespace whale::daemon {
@@ -37,10 +38,13 @@ class WorkerLoop {
 
   void Post(const proto::Directive& directive);
   void Stop();
+  // Like Stop, but the server first hands its shards over (node/hand_over.h).
+  void HandOverAndStop();
   SnapshotExchange& snapshots() { return snapshots_; }
 
  private:
   void TakeDirectives(node::Server* server);
+  void HandOver(node::Server* server);
   void Shutdown(node::Server* server);
 
   fabric::Fabric* const fabric_;
@@ -50,7 +54,9 @@ class WorkerLoop {
   ThreadClock processor_time_;
   TurnTimes turns_{&processor_time_};
   SnapshotExchange snapshots_;
+  node::HandOver hand_over_;
   std::atomic<bool> stop_{false};
+  std::atomic<bool> hands_over_{false};  // set before stop_
   std::atomic<bool> has_directives_{false};
   std::mutex mutex_;
   std::deque<proto::Directive> directives_;  // guarded by mutex_

@@ -9,6 +9,10 @@
 namespace whale::node {
 namespace {
 
+// A hand-over waits for watermarks of the other members. And the replies tell a
+// stopping server that a coordinator is at work.
+constexpr int64_t kHandOverIntervalNs = 50'000'000;
+
 std::string BytesOf(const logstore::Uuid& uuid) {
   if (uuid == logstore::Uuid{}) return "";
   return {reinterpret_cast<const char*>(uuid.data()), uuid.size()};
@@ -79,6 +83,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_shard_count(geometry.shard_count);
   report->set_key_tags(geometry.key_tags);
   report->set_workers(geometry.workers);
+  report->set_stopping(stopping_);
   report->set_leaving(leaving_);
   report->set_rival(rival_);
   *report->mutable_witness() = witness_;
@@ -132,7 +137,10 @@ bool Reports::IsDue() const {
 
 void Reports::Send(const Replicas& replicas) {
   generations_ = runtime_->generation;
-  next_ns_ = runtime_->now_ns + interval_ns_;
+  const bool is_urgent = stopping_ || is_awaited_;
+  next_ns_ =
+      runtime_->now_ns +
+      (is_urgent ? std::min(interval_ns_, kHandOverIntervalNs) : interval_ns_);
   ++sequence_;
   Shards told = std::move(*last_.mutable_shards());
   last_.Clear();

@@ -41,8 +41,15 @@ class Reports {
   void OnLeaseLength(int64_t lease_ns) {
     interval_ns_ = std::max(lease_ns / 4, kLeastIntervalNs);
   }
-  void Remember(const proto::StoreWitness& told) {
-    RememberStore(told, &witness_);
+  void OnDirective(const proto::Directive& directive) {
+    RememberStore(directive.witness(), &witness_);
+    const bool is_awaited = directive.hand_over() == proto::HAND_OVER_WAIT;
+    if (is_awaited && !is_awaited_) SendNow();
+    is_awaited_ = is_awaited;
+  }
+  void set_stopping() {
+    stopping_ = true;
+    SendNow();
   }
   void set_leaving() { leaving_ = true; }
   // Proves that this process lives beside another that claims its id.
@@ -79,6 +86,8 @@ class Reports {
   int64_t next_ns_ = 0;
   int64_t interval_ns_ = 100'000'000;  // until a lease says how long it is
   uint64_t generations_ = 0;           // Runtime::generation, as last reported
+  bool stopping_ = false;
+  bool is_awaited_ = false;  // by a hand-over
   bool leaving_ = false;
   uint64_t rival_ = 0;
   proto::StoreWitness witness_;

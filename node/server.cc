@@ -41,6 +41,7 @@ class Server::Impl {
   bool batched() const { return runtime_.batched; }
   int64_t NextDeadlineNs() const;
   void OnDirective(const proto::Directive& directive);
+  void AnnounceStop() { reports_.set_stopping(); }
   void Shutdown();
 
   const std::string& why_over() const { return why_over_; }
@@ -179,7 +180,7 @@ void Server::Impl::OnDirective(const proto::Directive& directive) {
     }
   }
   if (!why.empty()) return;
-  reports_.Remember(directive.witness());
+  reports_.OnDirective(directive);
   // Leases are counted at once; the rest waits for the turn.
   if (directive.lease_for_sequence() != 0) {
     const auto lease_ns = static_cast<int64_t>(directive.lease_us()) * 1000;
@@ -476,6 +477,7 @@ void Server::OnDirective(const proto::Directive& directive) {
   impl_->OnDirective(directive);
 }
 const std::string& Server::why_over() const { return impl_->why_over(); }
+void Server::AnnounceStop() { impl_->AnnounceStop(); }
 void Server::Shutdown() { impl_->Shutdown(); }
 const Server::Counters& Server::counters() const { return impl_->counters(); }
 const proto::ServerReport& Server::last_report() const {

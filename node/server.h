@@ -52,6 +52,9 @@ class Server {
   // the pool's disk has failed. The process should stop.
   const std::string& why_over() const;
 
+  // Asks the coordinator to move this server's roles. The server goes on as
+  // before; node/hand_over.h says for how long it should.
+  void AnnounceStop();
   // Stops ordering, says so to the coordinator, and persists; for a clean
   // shutdown. Step until it returns false afterwards.
   void Shutdown();

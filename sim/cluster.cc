@@ -243,6 +243,13 @@ void Cluster::CrashServerAfter(size_t index, uint64_t effects, bool power,
                               });
 }
 
+void Cluster::StopServer(size_t index, std::function<void()> then) {
+  servers_[index]->Stop([this, index, then = std::move(then)] {
+    StreamBreaks(*servers_[index]);
+    then();
+  });
+}
+
 // The coordinator notices some time later.
 void Cluster::StreamBreaks(ServerNode& server) {
   const Incarnation incarnation = server.incarnation();

@@ -99,6 +99,8 @@ class Cluster {
   // In mid-turn; `then` runs when it has happened.
   void CrashServerAfter(size_t index, uint64_t effects, bool power,
                         std::function<void()> then);
+  // As ServerNode::Stop.
+  void StopServer(size_t index, std::function<void()> then);
   // Not empty: a server could not recover, or was refused.
   std::string Failure() const;
   // Every replica of every shard serves, and has all values of the epochs

@@ -23,6 +23,7 @@
 #include "sim/lister.h"
 #include "sim/operator.h"
 #include "sim/scenario.h"
+#include "sim/stop_faults.h"
 #include "sim/store_faults.h"
 #include "sim/updater.h"
 
@@ -53,6 +54,8 @@ class Run {
     clock_faults_ = std::make_unique<ClockFaults>(cluster_.get(), seed);
     operator_ = std::make_unique<Operator>(cluster_.get(), seed);
     store_faults_ = std::make_unique<StoreFaults>(cluster_.get(), seed);
+    stop_faults_ =
+        std::make_unique<StopFaults>(cluster_.get(), workload_.get(), seed);
     lister_ = std::make_unique<Lister>(cluster_.get(), workload_.get(),
                                        &history_, seed);
     follower_ = std::make_unique<Follower>(cluster_.get(), workload_.get(),
@@ -117,6 +120,7 @@ class Run {
   std::unique_ptr<ClockFaults> clock_faults_;
   std::unique_ptr<Operator> operator_;
   std::unique_ptr<StoreFaults> store_faults_;
+  std::unique_ptr<StopFaults> stop_faults_;
   std::unique_ptr<Lister> lister_;
   std::unique_ptr<Follower> follower_;
   std::unique_ptr<Updater> updater_;
@@ -285,6 +289,7 @@ bool Run::Safety() {
   if (options_.jumps_clocks) clock_faults_->Start();
   if (options_.with_operator) operator_->Start();
   if (options_.replaces_store) store_faults_->Start();
+  if (options_.stops_servers) stop_faults_->Start();
   if (options_.with_lister) lister_->Start();
   if (options_.with_follower) follower_->Start();
   if (options_.updates > 0) updater_->Start();
@@ -311,12 +316,13 @@ bool Run::Heal() {
   pool_faults_->Stop();
   link_faults_->Stop();
   clock_faults_->Stop();
+  stop_faults_->Stop();
   faults_->Heal();
   operator_->Stop();
   store_faults_->Stop();
   if (RunUntil(kQuietNs, [this] {
-        return workload_->Quiet() && updater_->is_quiet() &&
-               (bank_ == nullptr || bank_->is_quiet());
+        return stop_faults_->AreOver() && workload_->Quiet() &&
+               updater_->is_quiet() && (bank_ == nullptr || bank_->is_quiet());
       })) {
     return true;
   }

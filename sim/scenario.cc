@@ -454,6 +454,19 @@ void AddVersion(uint64_t seed, ScenarioOptions* options) {
   options->cluster.puts_pieces = kind > 0.75;
 }
 
+// Servers stop in order, alone or beside the other faults. Drawn apart, as
+// above. The first seeds have no stops: planted bugs are known by them.
+void AddStops(uint64_t seed, ScenarioOptions* options) {
+  constexpr uint64_t kFirstSeedWithStops = 10'000;
+  Prng random(seed ^ 0x7369677465726d);
+  if (seed < kFirstSeedWithStops || !random.Chance(0.25) ||
+      options->checks_progress || options->jumps_clocks) {
+    return;
+  }
+  options->stops_servers = true;
+  if (random.Chance(0.3)) options->faults.enabled = {};
+}
+
 }  // namespace
 
 ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
@@ -485,6 +498,7 @@ ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
   AddLyingLeases(seed, &options);
   AddOldStores(seed, &options);
   AddVersion(seed, &options);
+  AddStops(seed, &options);
   return options;
 }
 

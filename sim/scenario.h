@@ -32,6 +32,7 @@ struct ScenarioOptions {
   bool fails_links = false;      // see link_faults.h
   bool checks_progress = false;  // of writes, while a link has failed
   bool jumps_clocks = false;     // see clock_faults.h
+  bool stops_servers = false;    // see stop_faults.h
 };
 
 // `random`: the world's generator, which the run goes on using.

@@ -54,6 +54,7 @@ std::string Describe(const ScenarioOptions& options) {
   absl::StrAppend(&text, options.pool_faults.Names());
   if (options.fails_links) text += " fail-links";
   if (options.checks_progress) text += " (writes must go on)";
+  if (options.stops_servers) text += " orderly-stop";
   if (options.jumps_clocks) text += " jump-clock";
   if (options.faults.leases_lie) text += " lying-leases";
   if (options.replaces_store) text += " old-store";

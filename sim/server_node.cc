@@ -113,6 +113,8 @@ void ServerNode::Bury() {
   pool_.reset();
   fabric_.reset();
   directives_.clear();
+  hand_over_ = {};
+  after_stop_ = nullptr;
   memory_.Restart();
   dead_ = false;
 }
@@ -123,6 +125,27 @@ void ServerNode::CrashAfter(uint64_t effects, bool power,
   effects_left_ = effects;
   crash_power_ = power;
   after_crash_ = std::move(then);
+}
+
+void ServerNode::Stop(std::function<void()> then) {
+  if (!running() || after_stop_ != nullptr) return;
+  after_stop_ = std::move(then);
+  hand_over_.Begin(clock_.LocalTime(world_->now_ns()));
+  server_->AnnounceStop();
+  stepper_->Wake();
+}
+
+// As daemon/worker_loop.h does. The memory outlives the process.
+void ServerNode::ExitIfHandedOver() {
+  if (dead_ || after_stop_ == nullptr) return;
+  stop_state_ = hand_over_.StateAt(clock_.LocalTime(world_->now_ns()));
+  if (stop_state_ == node::HandOver::State::kWaiting) return;
+  world_->Trace(absl::StrCat("server ", node(), " exits"));
+  server_->Shutdown();
+  server_->Step();
+  if (dead_) return;
+  Die(/*power=*/false);
+  after_stop_();
 }
 
 void ServerNode::LosePool() {
@@ -262,6 +285,7 @@ void ServerNode::Wake() {
 void ServerNode::TakeDirectives() {
   for (const proto::Directive& directive : directives_) {
     server_->OnDirective(directive);
+    hand_over_.OnDirective(directive, clock_.LocalTime(world_->now_ns()));
   }
   directives_.clear();
 }
@@ -270,6 +294,7 @@ int64_t ServerNode::Turn() {
   in_turn_ = true;
   if (!clock_.read_before_pause()) TakeDirectives();
   const bool busy = server_->Step() || !directives_.empty();
+  ExitIfHandedOver();
   in_turn_ = false;
   if (dead_) {
     Bury();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "logstore/pool.h"
+#include "node/hand_over.h"
 #include "node/server.h"
 #include "sim/sim_clock.h"
 #include "sim/sim_fabric.h"
@@ -79,6 +80,13 @@ class ServerNode final : public node::ControlLink {
   // The same, but in the middle of a turn: before the `effects`-th time from
   // now that it persists, posts or sends something. `then` runs at that time.
   void CrashAfter(uint64_t effects, bool power, std::function<void()> then);
+  // The process hands its shards over and exits, as on SIGTERM. `then` runs at
+  // the exit, unless the process dies first. Does nothing if it is down or
+  // stopping.
+  void Stop(std::function<void()> then);
+  bool is_stopping() const { return after_stop_ != nullptr; }
+  // How the last Stop ended.
+  node::HandOver::State stop_state() const { return stop_state_; }
   // The crash that CrashAfter asked for and that has not come does not come.
   void CancelCrash() { effects_left_ = 0; }
   // The pool is gone for good; the next start begins with an empty one.
@@ -119,6 +127,7 @@ class ServerNode final : public node::ControlLink {
  private:
   void TakeDirectives();
   int64_t Turn();
+  void ExitIfHandedOver();
   void OnEffect();
   void CheckLanding(const std::byte* address);
   void Die(bool power);
@@ -148,6 +157,10 @@ class ServerNode final : public node::ControlLink {
   std::function<void()> after_crash_;
   bool in_turn_ = false;
   bool dead_ = false;  // died in a turn that is not over
+
+  node::HandOver hand_over_;
+  std::function<void()> after_stop_;  // null: it is not stopping
+  node::HandOver::State stop_state_ = node::HandOver::State::kWaiting;
 
   // For the next turn; a process that stands still takes none.
   std::vector<proto::Directive> directives_;

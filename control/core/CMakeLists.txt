@@ -2,7 +2,7 @@
 whale_library(whale_control_core
   SOURCES activation.cc balance.cc change_reason.cc clocks.cc cluster_map.cc cluster_status.cc cluster_version.cc completeness.cc coordinator_core.cc
           coordinator_requests.cc copy_progress.cc cut.cc damage.cc dead_connections.cc directives.cc
-          formation.cc gateways.cc holding.cc leases.cc links.cc membership.cc missing.cc next_configuration.cc placement.cc plans.cc
+          formation.cc gateways.cc hand_over.cc holding.cc leases.cc links.cc membership.cc missing.cc next_configuration.cc placement.cc plans.cc
           policy.cc recent_changes.cc refusals.cc registry.cc restored.cc shard_change.cc shard_directive.cc shard_machine.cc
           shard_status.cc short_logs.cc state_writer.cc stored_state.cc ticket_issuer.cc ticket_keys.cc
           term.cc zone_status.cc zones.cc
@@ -15,7 +15,7 @@ if(WHALE_BUILD_TESTS)
 endif()
 whale_test(control_core_tests
   SOURCES change_steps_test.cc cluster_status_test.cc cluster_version_test.cc cut_test.cc damage_test.cc failover_test.cc
-          formation_test.cc gateways_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
+          formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
   DEPS whale_control_testing)

@@ -51,6 +51,7 @@ std::vector<uint32_t> HoldingUp(const ShardView& view) {
 }
 
 bool OldLeasesAreOver(const ShardView& view) {
+  if (view.stored().epoch() == 1) return true;  // there is no older one
   std::vector<uint32_t> excluded;
   for (const proto::StoredServer& server : view.cluster.stored.servers()) {
     if (!view.IsMember(server.server_id())) {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/activation.h"
 #include "control/core/damage.h"
+#include "control/core/hand_over.h"
 #include "control/core/links.h"
 #include "control/core/membership.h"
 
@@ -31,6 +32,10 @@ std::string WhyMembersChange(const ShardView& view) {
   if (!joining.empty()) {
     return absl::StrCat("server ", joining.front(), " has caught up");
   }
+  const std::vector<uint32_t> stopping = HandingOver(view);
+  if (!stopping.empty()) {
+    return absl::StrCat("server ", stopping.front(), " is stopping");
+  }
   const std::vector<uint32_t> leaving = Leaving(view);
   if (leaving.empty()) return "";
   return absl::StrCat("server ", leaving.front(),
@@ -46,7 +51,9 @@ std::string WhyChange(const ShardView& view) {
       state.activation.may_serve && WhyNotAllServe(view).empty();
   // A shard that serves must not stop for a change that cannot end.
   const bool must_not_stop = serves && DamageForbidsChange(view);
-  if (view.stored().has_next_policy() && !must_not_stop) {
+  // A hand-over brings the next policy with it.
+  if (view.stored().has_next_policy() && !must_not_stop &&
+      !(serves && (AwaitsHandOver(view) || !HandingOver(view).empty()))) {
     return "a new policy was set";
   }
   for (const uint32_t member : view.stored().members()) {

@@ -10,6 +10,7 @@
 #include "control/core/cluster_map.h"
 #include "control/core/cluster_version.h"
 #include "control/core/formation.h"
+#include "control/core/hand_over.h"
 #include "control/core/lost_shard.h"
 #include "control/core/plans.h"
 #include "control/core/policy.h"
@@ -277,6 +278,7 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
     for (const auto& [server, incarnation] : decision.returned_leases) {
       leases_.GivenBack(s, server, incarnation);
     }
+    if (decision.older_leases_are_over) leases_.OlderGivenBack(s);
     for (const ChangeRecord& change : decision.finished) {
       recent_changes_.Note(change, now_ns);
     }
@@ -354,11 +356,12 @@ void CoordinatorCore::SpreadPrimaries(const ClusterView& cluster) {
       shards_.begin(), shards_.end(), [&](const ShardMachine& shard) {
         return shard.View(cluster).state.wanted_primary != 0;
       });
-  if (moving || primary_mover_.IsPaused(cluster.now_ns)) return;
-  const std::optional<Move> move =
-      primary_mover_.Next(state_.stored(), options_.cluster.primaries_on,
-                          options_.spread_pause_ns, cluster.now_ns);
-  if (move) shards_[move->shard].WantPrimary(move->to);
+  if (moving || AnyIsStopping(cluster)) return;
+  for (const Move& move :
+       primary_mover_.Next(state_.stored(), options_.cluster.primaries_on,
+                           options_.spread_pause_ns, cluster.now_ns)) {
+    shards_[move.shard].WantPrimary(move.to);
+  }
 }
 
 void CoordinatorCore::IssueTickets(int64_t now_ns, Effects* effects) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "control/core/clocks.h"
+#include "control/core/hand_over.h"
 #include "control/core/shard_directive.h"
 
 namespace whale::control {
@@ -29,6 +30,23 @@ void AddPeers(const ClusterView& cluster, const Shards& shards,
   }
 }
 
+proto::HandOverStep HandOverStepFor(const ClusterView& cluster,
+                                    const Shards& shards,
+                                    const ServerState& server) {
+  if (!server.report.stopping()) {
+    const bool takes_over = std::any_of(
+        shards.begin(), shards.end(), [&](const ShardMachine& shard) {
+          return TakesOver(shard.View(cluster), server.id());
+        });
+    return takes_over ? proto::HAND_OVER_WAIT : proto::HAND_OVER_OFFERED;
+  }
+  const bool is_needed =
+      std::any_of(shards.begin(), shards.end(), [&](const ShardMachine& shard) {
+        return NeedsStopping(shard.View(cluster), server);
+      });
+  return is_needed ? proto::HAND_OVER_WAIT : proto::HAND_OVER_DONE;
+}
+
 proto::Directive DirectiveOfAll(const ClusterView& cluster,
                                 const Shards& shards,
                                 const proto::TicketKeys& keys,
@@ -45,6 +63,7 @@ proto::Directive DirectiveOfAll(const ClusterView& cluster,
   }
   AddPeers(cluster, shards, server, &directive);
   *directive.mutable_ticket_keys() = keys;
+  directive.set_hand_over(HandOverStepFor(cluster, shards, server));
   return directive;
 }
 

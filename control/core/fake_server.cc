@@ -28,6 +28,7 @@ void FakeServer::Restart(uint64_t incarnation) {
   base.set_sequence(0);
   base.clear_dead_peers();
   base.clear_leaving();
+  base.clear_stopping();
   base.clear_rival();
   base.clear_ticket_key();
   base.mutable_witness()->Clear();

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <tuple>
 #include <vector>
 
@@ -53,6 +54,8 @@ class Leases {
   // This process will not use any lease for `shard` that it was granted before:
   // it has ended the epoch that they are for.
   void GivenBack(uint32_t shard, uint32_t server, uint64_t incarnation);
+  // No process will use a lease for `shard` that an earlier leader granted.
+  void OlderGivenBack(uint32_t shard) { without_older_.insert(shard); }
 
   // When none of `excluded` can hold a lease for `shard` any more, from this
   // leader or an earlier one. 0 if `excluded` is empty.
@@ -75,6 +78,7 @@ class Leases {
   int64_t leadership_end_ns_ = INT64_MAX;
   bool withheld_ = false;
   Granting until_ns_;
+  std::set<uint32_t> without_older_;  // shards; see OlderGivenBack
 };
 
 }  // namespace whale::control

@@ -8,6 +8,7 @@
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
+#include "control/core/hand_over.h"
 #include "control/core/links.h"
 #include "logstore/history_message.h"
 
@@ -160,7 +161,10 @@ bool HasCaughtUp(const ShardView& view, uint32_t server) {
 std::vector<uint32_t> Joining(const ShardView& view) {
   std::vector<uint32_t> joining;
   for (const uint32_t server : view.stored().placed()) {
-    if (view.IsMember(server) || !WhyUnfit(view, server).empty()) continue;
+    if (view.IsMember(server) || !WhyUnfit(view, server).empty() ||
+        IsStopping(view.cluster, server)) {
+      continue;
+    }
     if (IsPaused(view.state.pauses, server, view.now_ns()) ||
         IsPaused(view.state.damage_pauses, server, view.now_ns()) ||
         IsPaused(view.state.link_pauses, server, view.now_ns()) ||
@@ -179,6 +183,7 @@ bool AllPlacedAreWhole(const ShardView& view) {
                      [&](uint32_t server) {
                        const proto::ShardReport* report = view.ReportOf(server);
                        return view.IsMember(server) && report != nullptr &&
+                              !IsStopping(view.cluster, server) &&
                               report->phase() == proto::SHARD_ACTIVE &&
                               report->epoch() == stored.epoch() &&
                               report->durable() >= stored.start();

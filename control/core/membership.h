@@ -39,8 +39,8 @@ bool HasCaughtUp(const ShardView& view, uint32_t server);
 // Learners that may become members now.
 std::vector<uint32_t> Joining(const ShardView& view);
 
-// Returns true if all servers that the plan has the shard on are members,
-// reach each other, and have all values below the cut.
+// Returns true if all servers that the plan has the shard on are members that
+// stay, reach each other, and have all values below the cut.
 bool AllPlacedAreWhole(const ShardView& view);
 
 // Members that the plan moves the shard away from, and that may go now.

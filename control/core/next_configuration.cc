@@ -8,6 +8,7 @@
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "control/core/damage.h"
+#include "control/core/hand_over.h"
 #include "control/core/membership.h"
 #include "control/core/restored.h"
 #include "logstore/history_message.h"
@@ -124,6 +125,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
     next.mutable_policy()->Swap(next.mutable_next_policy());
     next.clear_next_policy();
   }
+  MirrorAllIfPrimaryStays(view, change, &next);
   return next;
 }
 

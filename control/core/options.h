@@ -60,7 +60,7 @@ struct CoreOptions {
   // So long after a coordinator began, a server from which it has not heard yet
   // may still be on its way back to it.
   int64_t register_grace_ns = 2'000'000'000;
-  // Between two shards whose primary is moved to spread them evenly.
+  // Between two rounds of moves that spread the primaries evenly.
   int64_t spread_pause_ns = 2'000'000'000;
   std::string description;  // version and store, for status
   VersionRange versions = SpokenVersions();

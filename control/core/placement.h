@@ -6,7 +6,7 @@
 #define WHALE_CONTROL_CORE_PLACEMENT_H_
 
 #include <cstdint>
-#include <optional>
+#include <vector>
 
 #include "control/core/shard_state.h"
 #include "proto/control.pb.h"
@@ -19,25 +19,28 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
-// The next change of a primary that spreads primaries more evenly over the
-// servers or, with `primaries_on` not 0, brings one more to that server; none:
-// they are where they should be.
-std::optional<Move> NextMove(const proto::StoredState& stored,
-                             uint32_t primaries_on);
+// The changes of primaries, at most one for each shard, that spread primaries
+// evenly over the servers or, with `primaries_on` not 0, bring them to that
+// server; none: they are where they should be.
+std::vector<Move> MovesToSpread(const proto::StoredState& stored,
+                                uint32_t primaries_on);
 
-// Moves one primary at a time, with pauses: a change costs its clients a
-// moment.
+// Moves primaries in rounds, with pauses: a change costs the clients of its
+// shard a moment.
 class PrimaryMover {
  public:
-  bool IsPaused(int64_t now_ns) const { return now_ns < pause_.until_ns; }
-  // The next move, if there is one. A pause of `pause_ns` begins then, or a
-  // longer one if the same move did not succeed the last time.
-  std::optional<Move> Next(const proto::StoredState& stored,
-                           uint32_t primaries_on, int64_t pause_ns,
-                           int64_t now_ns);
+  // The moves to make now. A round begins a pause of `pause_ns`, or a longer
+  // one if it repeats a move that did not succeed. A server's replicas catch up
+  // one by one, so during the pause more shards may follow to its servers.
+  std::vector<Move> Next(const proto::StoredState& stored,
+                         uint32_t primaries_on, int64_t pause_ns,
+                         int64_t now_ns);
 
  private:
-  std::optional<Move> last_;
+  bool ContinuesRound(const Move& move) const;
+
+  std::vector<Move> round_;
+  uint64_t revision_ = 0;  // of the stored state at the last look
   Pause pause_;
 };
 

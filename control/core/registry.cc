@@ -82,6 +82,7 @@ void Registry::Accept(ServerState& state, const proto::ServerReport& report,
     state.progress = report.data_progress();
     state.progress_ns = now_ns;
   }
+  if (!state.report.stopping()) state.stopping_since_ns = now_ns;
   state.report = report;
   state.attached = true;
   state.heard_ns = now_ns;

@@ -2,12 +2,14 @@
 // Adopting and serving is activation (shard_machine.cc).
 
 #include <algorithm>
+#include <iterator>
 
 #include "common/check.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
 #include "control/core/damage.h"
+#include "control/core/hand_over.h"
 #include "control/core/membership.h"
 #include "control/core/next_configuration.h"
 #include "control/core/shard_machine.h"
@@ -60,9 +62,15 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
       change.survivors.push_back(server);
     }
   }
-  if (healthy && change.joining.empty()) change.leaving = Leaving(view);
+  if (healthy && change.joining.empty()) ChooseLeaving(view, &change);
   for (const uint32_t server : change.joining) BeginPause(view, server);
-  for (const uint32_t server : change.leaving) BeginPause(view, server);
+  if (change.hands_over && Planted(PlantedBug::kStopperNotSealed)) {
+    for (const uint32_t server : change.leaving) {
+      std::erase(change.survivors, server);
+      decision->returned_leases[server] =
+          view.cluster.registry.Find(server)->incarnation();
+    }
+  }
 
   proto::StoredShard next = view.wanted();
   next.set_reserved_epoch(view.NextEpoch());
@@ -88,6 +96,28 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
                      .counted_until_ns = view.now_ns()};
   state_.phase = std::move(change);
   decision->store = std::move(next);
+}
+
+// REQUIRES: all members serve.
+void ShardMachine::ChooseLeaving(const ShardView& view, Change* change) {
+  if (std::ssize(change->survivors) == view.stored().members_size()) {
+    change->leaving = HandingOver(view);
+  }
+  change->hands_over = !change->leaving.empty();
+  if (!change->hands_over) {
+    change->leaving = Leaving(view);
+    for (const uint32_t server : change->leaving) BeginPause(view, server);
+    return;
+  }
+  for (const uint32_t server : change->leaving) {
+    const uint64_t process = view.cluster.registry.Find(server)->incarnation();
+    HandOverAttempts& attempts = state_.hand_overs[server];
+    if (attempts.incarnation != process) attempts = {.incarnation = process};
+    ++attempts.count;
+    // It has not failed, and may rejoin at once.
+    state_.pauses.erase(server);
+    if (state_.wanted_primary == server) state_.wanted_primary = 0;
+  }
 }
 
 template <typename Step>
@@ -199,6 +229,8 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   NoteCut(view, change, *cut, &change.progress.record);
   // A process that has ended the old epoch uses no lease of it any more.
   decision->returned_leases = change.processes;
+  // That epoch served, so leases of epochs before it were over.
+  decision->older_leases_are_over = change.hands_over;
   std::erase_if(change.processes, [&](const auto& process) {
     return !Contains(decision->store->members(), process.first);
   });

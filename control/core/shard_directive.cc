@@ -39,6 +39,8 @@ proto::ShardStep StepFor(const ShardView& view, const ServerState& server) {
                                                     : proto::STEP_STOP;
   }
   if (!view.IsMember(server.id())) {
+    // To learn, it would break connections that its other shards still use.
+    if (server.report.stopping()) return proto::STEP_NONE;
     return view.IsPlaced(server.id()) ? proto::STEP_LEARN : proto::STEP_RELEASE;
   }
   if (!view.TakesPart(server)) return proto::STEP_NONE;

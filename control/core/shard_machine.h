@@ -29,6 +29,8 @@ struct ShardDecision {
   std::vector<ChangeRecord> finished;       // changes that are over
   // Processes that use no lease of the shard any more that they had before.
   Processes returned_leases;
+  // Nobody has a lease of the shard from an earlier coordinator.
+  bool older_leases_are_over = false;
 };
 
 class ShardMachine {
@@ -64,6 +66,7 @@ class ShardMachine {
   // ---- shard_change.cc
   void BeginChange(const ShardView& view, std::string reason,
                    ShardDecision* decision);
+  void ChooseLeaving(const ShardView& view, Change* change);
   void AdvanceChange(const ShardView& view, ShardDecision* decision);
   void AdvanceStop(const ShardView& view);
   void AdvanceSeal(const ShardView& view, ShardDecision* decision);

@@ -70,6 +70,9 @@ struct Change {
   std::vector<uint32_t> survivors;  // members that take part, in stored order
   std::vector<uint32_t> joining;    // learners that become members
   std::vector<uint32_t> leaving;    // survivors that will not be members
+  // `leaving` are stopping servers. All members served when the change began,
+  // and all take part.
+  bool hands_over = false;
   // The processes of survivors and joining servers. While the cut is being
   // stored, only those of its members are left.
   Processes processes;
@@ -122,6 +125,12 @@ struct Idle {
   uint64_t epoch = 0;
 };
 
+// Changes that were begun so that a stopping process can leave.
+struct HandOverAttempts {
+  uint64_t incarnation = 0;
+  int count = 0;
+};
+
 // The highest commit watermark that a serving member has reported. It reveals
 // pools that all came back from an earlier time of the same epoch.
 struct HeardCommitted {
@@ -141,11 +150,12 @@ struct ShardState {
   // reason. Empty: none did since the last change began.
   std::string dead_connection;
   uint32_t wanted_primary = 0;  // leads after the next change if it can; 0: any
-  std::map<uint32_t, Idle> idle;  // by server
-  Pauses pauses;                  // of servers that changes were made for
-  Pauses damage_pauses;           // of servers excluded because of damage
-  Pauses link_pauses;             // of servers excluded as in links.h
-  int64_t damaged_since_ns = 0;   // any member; 0: none is damaged
+  std::map<uint32_t, Idle> idle;                    // by server
+  std::map<uint32_t, HandOverAttempts> hand_overs;  // by server
+  Pauses pauses;                 // of servers that changes were made for
+  Pauses damage_pauses;          // of servers excluded because of damage
+  Pauses link_pauses;            // of servers excluded as in links.h
+  int64_t damaged_since_ns = 0;  // any member; 0: none is damaged
 };
 
 }  // namespace whale::control
