@@ -8,7 +8,6 @@
 #ifndef WHALE_CLIENT_OPERATION_H_
 #define WHALE_CLIENT_OPERATION_H_
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -73,6 +72,11 @@ struct PieceList {
   std::vector<std::pair<Link*, uint64_t>> attempts;  // all so far, with tags
 };
 
+// Returns the end of the copy. GCC 12's std::ranges::copy goes byte by byte.
+inline char* CopyBytes(std::string_view bytes, char* out) {
+  return out + bytes.copy(out, bytes.size());
+}
+
 // Memory that is used again without being cleared.
 class RequestBytes {
  public:
@@ -97,8 +101,8 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
             std::string_view second) {
     const size_t length = first.size() + second.size();
     char* const start = bytes.Reserve(new_key.size() + length);
-    char* const middle = std::ranges::copy(new_key, start).out;
-    std::ranges::copy(second, std::ranges::copy(first, middle).out);
+    char* const middle = CopyBytes(new_key, start);
+    CopyBytes(second, CopyBytes(first, middle));
     key = {start, new_key.size()};
     value = {middle, length};
   }

@@ -76,7 +76,7 @@ void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
   if (operation->range == nullptr) return operation->Keep(key, expected, value);
   operation->Keep(key, {}, {});
   auto* const out = reinterpret_cast<char*>(buffer_.Data(*operation->range));
-  std::ranges::copy(value, std::ranges::copy(expected, out).out);
+  CopyBytes(value, CopyBytes(expected, out));
 }
 
 bool Core::Impl::MoveToBuffer(PendingOperation* operation) {

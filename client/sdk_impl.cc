@@ -10,12 +10,22 @@ namespace whale {
 namespace {
 
 constexpr absl::Duration kMaxPollWait = absl::Hours(24);
+constexpr size_t kMaxCopiedValueBytes = 512;
 
 client::CoreOptions CoreOptionsFor(const ClientOptions& options) {
   client::CoreOptions core;
   core.buffer_bytes = options.buffer_bytes;
   core.seed = std::random_device()();
   return core;
+}
+
+// A short value is copied. The client then uses its buffer again, and a caller
+// frees the copy before the next is made, which is the allocator's fast path.
+absl::StatusOr<ReadResult> ReadResultOf(client::OperationResult& result) {
+  if (result.value.capacity() <= kMaxCopiedValueBytes) {
+    return client::ToReadResult(client::OperationResult(result));
+  }
+  return client::ToReadResult(std::move(result));
 }
 
 }  // namespace
@@ -88,7 +98,7 @@ size_t Client::Impl::RunCallbacks() {
       call->write_done(client::ToWriteResult(std::move(call->result)));
       call->write_done = nullptr;
     } else if (call->read_done) {
-      call->read_done(client::ToReadResult(std::move(call->result)));
+      call->read_done(ReadResultOf(call->result));
       call->read_done = nullptr;
     } else {
       // A temporary, so that the call keeps no large value.

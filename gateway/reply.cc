@@ -11,6 +11,7 @@
 namespace whale::gateway {
 namespace {
 
+constexpr std::string_view kLineEnd = "\r\n";
 // An error may quote an argument. Longer text is cut off.
 constexpr size_t kMaxErrorBytes = 1024;
 
@@ -49,7 +50,7 @@ void Reply::Line(char type, int64_t value) {
 void Reply::Line(char type, std::string_view text) {
   text_.push_back(type);
   for (const char c : text) text_.push_back(c == '\r' || c == '\n' ? ' ' : c);
-  text_.append("\r\n");
+  text_.append(kLineEnd);
 }
 
 void Reply::Simple(std::string_view text) { Line('+', text); }
@@ -59,7 +60,7 @@ void Reply::Integer(int64_t value) { Line(':', value); }
 void Reply::Bulk(std::string_view bytes) {
   Line('$', static_cast<int64_t>(bytes.size()));
   text_.append(bytes);
-  text_.append("\r\n");
+  text_.append(kLineEnd);
 }
 
 void Reply::Text(std::string_view text, std::string_view format) {
@@ -70,7 +71,7 @@ void Reply::Text(std::string_view text, std::string_view format) {
   Line('=', static_cast<int64_t>(text.size()) + 4);
   text_.append(format).push_back(':');
   text_.append(text);
-  text_.append("\r\n");
+  text_.append(kLineEnd);
 }
 
 void Reply::Null() {
@@ -123,7 +124,7 @@ void Reply::ErrorElement(std::string_view text) {
   for (const char c : text.substr(0, kMaxErrorBytes)) {
     text_.push_back(absl::ascii_iscntrl(c) ? ' ' : c);
   }
-  text_.append("\r\n");
+  text_.append(kLineEnd);
 }
 
 std::string_view Reply::error_code() const {

@@ -26,10 +26,10 @@ class Reply {
   // The same in the version that it has.
   void Clear() {
     text_.clear();
-    if (text_.capacity() > kKeptBytes) text_.shrink_to_fit();
+    if (text_.capacity() > kKeptBytes) Shrink();
   }
 
-  void Ok() { text_.append("+OK\r\n"); }
+  void Ok() { text_.append(std::string_view("+OK\r\n")); }
   // Line breaks become blanks.
   void Simple(std::string_view text);
   void Integer(int64_t value);
@@ -70,6 +70,7 @@ class Reply {
   // A reply that was longer gives its memory back.
   static constexpr size_t kKeptBytes = 4 * 1024;
 
+  [[gnu::noinline]] void Shrink() { text_.shrink_to_fit(); }
   void Line(char type, int64_t value);
   void Line(char type, std::string_view text);
 

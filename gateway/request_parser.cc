@@ -26,7 +26,8 @@ constexpr int64_t kMaxWholeStrings = 1024;
 
 // As RequestParser::TakeShortNumber, for the line at `*line`, which has its
 // first byte.
-int64_t ReadShortNumber(const char** line, const char* end) {
+[[gnu::always_inline]] inline int64_t ReadShortNumber(const char** line,
+                                                      const char* end) {
   constexpr ptrdiff_t kMaxDigits = 6;
   const char* const digits = *line + 1;
   if (end - digits < 3) return -1;

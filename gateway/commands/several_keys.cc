@@ -24,7 +24,9 @@ std::vector<size_t> DistinctKeys(const Call& call) {
   const auto step = static_cast<size_t>(call.command().key_step);
   if (call.size() == 1 + step) return {1};
   std::vector<size_t> keys;
+  keys.reserve(call.size() / step);
   absl::flat_hash_set<std::string_view> seen;
+  seen.reserve(call.size() / step);
   for (size_t end = call.size(); end > 1; end -= step) {
     if (seen.insert(call[end - step]).second) keys.push_back(end - step);
   }
