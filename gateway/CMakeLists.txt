@@ -6,6 +6,7 @@ pkg_check_modules(LUA REQUIRED IMPORTED_TARGET GLOBAL lua5.1-cjson lua5.1-bitop 
 whale_library(whale_collection SOURCES collection.cc DEPS absl::flat_hash_map)
 whale_library(whale_gateway_commands
   SOURCES arguments.cc atomic_work.cc call.cc database.cc draft.cc glob.cc group_commands.cc key_plan.cc
+          key_by_key.cc key_lists.cc
           lifetime_arguments.cc mutation.cc numbers.cc reply.cc snapshot.cc
           request_parser.cc scan_cursor.cc script_cache.cc session.cc stats.cc transaction.cc
           updates.cc words.cc

@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "gateway/command.h"
 #include "gateway/database_keys.h"
+#include "gateway/key_by_key.h"
 #include "gateway/session.h"
 
 namespace whale::gateway {
@@ -72,13 +73,15 @@ void AtomicWork::RunDraft(Draft::Finder find,
                .is_quick = place_ == Place::kSession,
                .uses_batch = uses_batch_,
                .placement = plan_.placement(),
-               .group = plan_.first()},
+               .group = plan_.first(),
+               .lists = lists_.get()},
               find);
   Run(draft);
   stop_ = draft.stop();
   effects_ = std::move(draft.effects());
   wanted_ = std::move(draft.wanted());
-  if (!wanted_.empty()) return;
+  if (has_wanted()) return;
+  if (stop_ == Draft::Stop::kListsKeys) effects_.Reset(call_.database());
   if (stop_ == Draft::Stop::kTooLarge) {
     place_ = Place::kWantsSide;
     return;
@@ -170,13 +173,39 @@ void AtomicWork::ReadWanted() {
       &call_.session().database()->cluster(), std::exchange(wanted_, {}),
       [this](Observation observation) {
         snapshot_.Add(std::move(observation));
-        return !snapshot_.is_too_large();
+        return !is_too_large();
       },
       [this](const absl::Status& status) {
         if (!status.ok()) return End(status);
-        if (snapshot_.is_too_large()) return StopAtBatchLimit();
+        if (is_too_large()) return StopAtBatchLimit();
+        if (lists_ != nullptr) return ReadWantedLists();
         RunThen(&AtomicWork::ApplyToSnapshot, &AtomicWork::Commit);
       });
+}
+
+void AtomicWork::RunAcrossGroups() {
+  lists_ = std::make_unique<KeyLists>();
+  uses_batch_ = true;
+  snapshot_.Clear();
+  ReadWanted();
+}
+
+void AtomicWork::ReadWantedLists() {
+  if (++runs_with_lists_ > kMaxRunsAcrossGroups) return StopAtBatchLimit();
+  lists_->ReadWanted(
+      call_.session().database(), [this](const absl::Status& status) {
+        if (!status.ok()) return End(status);
+        RunThen(&AtomicWork::ApplyToSnapshot, &AtomicWork::Commit);
+      });
+}
+
+bool AtomicWork::has_wanted() const {
+  return !wanted_.empty() || (lists_ != nullptr && lists_->has_wanted());
+}
+
+bool AtomicWork::is_too_large() const {
+  return snapshot_.is_too_large(lists_ == nullptr ? kMaxBatchEntries
+                                                  : kMaxKeysAcrossGroups);
 }
 
 void AtomicWork::ApplyToSnapshot() {
@@ -187,7 +216,8 @@ void AtomicWork::ApplyToSnapshot() {
 
 // Also an error waits for the check: it may come from reads of two moments.
 void AtomicWork::Commit() {
-  if (!wanted_.empty()) return ReadWanted();
+  if (has_wanted()) return ReadWanted();
+  if (lists_ != nullptr) return WriteKeyByKey(call_, std::move(batch_));
   if (!FitsInBatch(batch_)) return StopAtBatchLimit();
   if (batch_.conditions.empty() && batch_.mutations.empty()) {
     return End(absl::OkStatus());
@@ -228,12 +258,14 @@ void AtomicWork::Retry(const std::string& changed_key) {
 void AtomicWork::StopAtBatchLimit() {
   stop_ = Draft::Stop::kNotAtomic;
   effects_.Reset(call_.database());
-  call_.reply().Error(kOverBatchLimits);
+  call_.reply().Error(lists_ == nullptr ? kOverBatchLimits
+                                        : kOverLimitsAcrossGroups);
   End(absl::OkStatus());
 }
 
 void AtomicWork::End(const absl::Status& status) {
-  if (!turn_.empty()) call_.session().database()->turns().End(turn_);
+  if (!turn_.empty())
+    call_.session().database()->turns().End(std::exchange(turn_, {}));
   if (!status.ok()) return call_.FinishWithError(status);
   call_.Finish();
 }

@@ -9,6 +9,9 @@
 // read and the write. Work on several keys ends with a batch, which checks all
 // reads. Work that uses keys which it has not named starts again with them.
 //
+// A script that lists keys cannot be atomic. It runs on drafts all the same,
+// but their keys are of any group, and are written one by one (key_lists.h).
+//
 // A draft runs on the session's thread only for a moment. If that is not
 // enough, it is dropped and runs on the side thread, while clients of other
 // keys are served.
@@ -34,6 +37,7 @@
 #include "gateway/call.h"
 #include "gateway/draft.h"
 #include "gateway/entry.h"
+#include "gateway/key_lists.h"
 #include "gateway/key_plan.h"
 #include "gateway/snapshot.h"
 
@@ -66,6 +70,8 @@ class AtomicWork {
   virtual bool Conclude(Draft::Stop stop, const DraftEffects& effects) {
     return true;
   }
+  // For Conclude, after Stop::kListsKeys: starts again, and is not atomic.
+  void RunAcrossGroups();
 
   Call& call_;
 
@@ -86,6 +92,9 @@ class AtomicWork {
 
   // With a batch.
   void ReadWanted();
+  void ReadWantedLists();
+  bool has_wanted() const;
+  bool is_too_large() const;
   void ApplyToSnapshot();
   void Commit();
   void OnCommitted(const absl::Status& status, std::optional<size_t> failed);
@@ -101,6 +110,8 @@ class AtomicWork {
   Entry read_;  // for work on one key that does not write
   Snapshot snapshot_;
   Batch batch_;
+  std::unique_ptr<KeyLists> lists_;  // null unless it runs across groups
+  int runs_with_lists_ = 0;
   std::string turn_;  // the key at which it has taken one; see turns.h
   int attempts_ = 0;  // that others have spoilt
   absl::Time first_lost_;

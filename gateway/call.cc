@@ -101,6 +101,14 @@ bool Call::Hold(size_t bytes) {
 
 void Call::Defer() { session_->Defer(*this); }
 
+bool Call::RunAlone() {
+  is_exclusive_ = session_->runs_exclusively_ = true;
+  if (session_->running_ == 1) return true;
+  KeepArguments();
+  Defer();
+  return false;
+}
+
 std::optional<int> Call::DatabaseAt(size_t argument) {
   const std::optional<int> number = ParseDatabase(arguments_[argument]);
   if (!number) {

@@ -67,7 +67,7 @@ class Call {
   Draft* draft() const { return draft_; }
   // The keys of the call's database, or its draft.
   KeyStore& store();
-  // The same for what never happens on a draft, such as lists.
+  // The same for what never happens on a draft.
   Store& cluster();
   // A read has looked up this key.
   void CountLookup(std::string_view key, bool is_hit);
@@ -87,6 +87,10 @@ class Call {
   // Drops the reply. The command's function runs again when there is space.
   // REQUIRES: the call has kept its arguments and has written nothing.
   void Defer();
+  // Lets the call run while no other one of its client does. Returns false if
+  // earlier ones still run; then the command's function runs again later.
+  bool RunAlone();
+  bool runs_alone() const { return is_exclusive_; }
   // Returns the database that an argument names; or nullopt, with the call
   // finished.
   std::optional<int> DatabaseAt(size_t argument);

@@ -14,6 +14,8 @@ namespace {
 
 // Commands only tell a key that exists from one that does not, which has 0.
 constexpr uint64_t kDraftVersion = 1;
+// A longer list is copied on the side thread.
+constexpr size_t kMaxQuickListedKeys = 1000;
 
 absl::Duration TimeLimitOf(const Draft::Options& options) {
   const Facts& facts = options.session->facts();
@@ -60,7 +62,8 @@ void Draft::Count(const Command& command, const Reply& reply) {
 
 bool Draft::CheckGroup(std::string_view stored_key) {
   if (group_.empty()) group_ = stored_key;
-  if (!options_.placement.SameGroup(group_, stored_key)) {
+  if (options_.lists == nullptr &&
+      !options_.placement.SameGroup(group_, stored_key)) {
     Fail(SecondGroupError(options_.has_numbered_databases));
   }
   return !has_stopped();
@@ -72,8 +75,9 @@ Draft::Slot& Draft::SlotOf(int database, std::string_view key,
   if (const auto found = slots_.find(stored); found != slots_.end()) {
     return found->second;
   }
-  if (slots_.size() == kMaxBatchEntries) {
-    Fail(kOverBatchLimits, Stop::kNotAtomic);
+  if (slots_.size() ==
+      (options_.lists == nullptr ? kMaxBatchEntries : kMaxKeysAcrossGroups)) {
+    FailAtSize();
   }
   if (!CheckGroup(stored)) return void_slot_;
   Slot slot;
@@ -105,9 +109,12 @@ void Draft::CountWrittenBytes() {
     written_bytes_ += bytes - std::exchange(slot->counted_bytes, bytes);
   }
   uncounted_.clear();
-  if (written_bytes_ > kMaxDraftValueBytes) {
-    Fail(kOverBatchLimits, Stop::kNotAtomic);
-  }
+  if (written_bytes_ > kMaxDraftValueBytes) FailAtSize();
+}
+
+void Draft::FailAtSize() {
+  Fail(options_.lists == nullptr ? kOverBatchLimits : kOverLimitsAcrossGroups,
+       Stop::kNotAtomic);
 }
 
 void Draft::Fail(std::string_view error, Stop stop) {
@@ -161,6 +168,44 @@ void Draft::Write(const Mutation& mutation, Client::WriteDone&& done) {
       [done = std::move(done), result = std::move(result)]() mutable {
         done(std::move(result));
       });
+}
+
+void Draft::ListKeys(const ListOptions& options, Client::ListDone done) {
+  ListResult page;
+  if (options_.lists == nullptr) {
+    Fail(kAllKeysInDraft, Stop::kListsKeys);
+  } else if (const KeyLists::Keys* const listed =
+                 options_.lists->Find(effects_.database, options.prefix)) {
+    if (options_.is_quick && listed->size() > kMaxQuickListedKeys) {
+      FailAtLimit({});
+    }
+    if (CheckTime()) page = PageOf(*listed, options.prefix);
+  }
+  answers_.emplace_back(
+      [done = std::move(done), page = std::move(page)]() mutable {
+        done(std::move(page));
+      });
+}
+
+ListResult Draft::PageOf(const KeyLists::Keys& listed,
+                         std::string_view prefix) const {
+  KeyLists::Keys keys = listed;
+  for (const auto& [stored, slot] : slots_) {
+    const auto [database, key] = SplitStoredKey(stored);
+    if (database != effects_.database || !key.starts_with(prefix) ||
+        !slot.written || !slot.written->is_changed()) {
+      continue;
+    }
+    if (slot.written->exists()) {
+      keys.emplace(key);
+    } else {
+      keys.erase(std::string(key));
+    }
+  }
+  ListResult page;
+  page.keys.reserve(keys.size());
+  for (const std::string& key : keys) page.keys.push_back({.key = key});
+  return page;
 }
 
 }  // namespace whale::gateway

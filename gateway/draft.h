@@ -31,6 +31,7 @@
 #include "gateway/cpu_budget.h"
 #include "gateway/entry.h"
 #include "gateway/facts.h"
+#include "gateway/key_lists.h"
 #include "gateway/reply.h"
 #include "gateway/store.h"
 
@@ -88,6 +89,7 @@ class Draft final : public KeyStore {
     kNone,
     kTooLarge,   // it needs more time or memory than a quick draft has
     kNotAtomic,  // an error, unless the commands can run one by one
+    kListsKeys,  // an error, unless it can run again with lists
     kError,
   };
   struct Options {
@@ -101,6 +103,8 @@ class Draft final : public KeyStore {
     KeyPlacement placement;
     // A stored key of the group. If empty, the first key that is used.
     std::string_view group;
+    // If set, the draft may list keys, and use those of any group.
+    KeyLists* lists = nullptr;
   };
   // Returns what a stored key had when it was read, or null if it was not.
   using Finder = absl::FunctionRef<const Entry*(std::string_view key)>;
@@ -116,7 +120,8 @@ class Draft final : public KeyStore {
   Draft(const Options& options, Finder find);
 
   // Runs a command, whose reply replaces `reply` in the same protocol version.
-  // REQUIRES: it has the right number of arguments, and is not kExclusive.
+  // REQUIRES: it has the right number of arguments, and is not kExclusive
+  // unless it only lists keys.
   void Run(const Command& command, std::span<const std::string_view> arguments,
            Reply* reply);
 
@@ -147,10 +152,19 @@ class Draft final : public KeyStore {
   void Get(std::string_view key, Client::ReadDone&& done) override;
   // REQUIRES: it is no increment or append, and asks for no old value.
   void Write(const Mutation& mutation, Client::WriteDone&& done) override;
+  // One page has all keys of the prefix, with the draft's own writes.
+  void ListKeys(const ListOptions& options, Client::ListDone done) override;
+  // For a random choice that each run must repeat.
+  uint64_t NextSeed() {
+    return options_.lists == nullptr ? 0 : options_.lists->seed() + seeds_++;
+  }
 
  private:
   bool CheckGroup(std::string_view stored_key);
   Slot& SlotOf(int database, std::string_view key, bool overwrites);
+  void FailAtSize();
+  ListResult PageOf(const KeyLists::Keys& listed,
+                    std::string_view prefix) const;
   void CountWrittenBytes();
   void Count(const Command& command, const Reply& reply);
 
@@ -162,6 +176,7 @@ class Draft final : public KeyStore {
   std::vector<std::string> wanted_;
   absl::InlinedVector<Slot*, 2> uncounted_;  // written by the running command
   size_t written_bytes_ = 0;
+  uint64_t seeds_ = 0;
   CpuBudget budget_;
   // Callbacks that wait until the command's function has returned.
   std::vector<absl::AnyInvocable<void()>> answers_;

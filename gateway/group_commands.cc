@@ -19,10 +19,7 @@ namespace whale::gateway {
 namespace {
 
 void RunKeyByKey(Call& call) {
-  if (call.session().transaction().AdmitsQueued(call) ||
-      call.session().facts().AdmitCrossGroup(call.command().name)) {
-    return call.command().run(call);
-  }
+  if (call.session().AdmitCrossGroup(call)) return call.command().run(call);
   call.FinishWithError(kCrossGroupRefused);
 }
 

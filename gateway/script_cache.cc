@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
@@ -50,6 +51,18 @@ absl::Status ParseShebang(const std::string& line, Script* script) {
   return absl::OkStatus();
 }
 
+bool NamesListing(absl::string_view source) {
+  constexpr std::array<absl::string_view, 4> kNames = {"keys", "scan", "dbsize",
+                                                       "randomkey"};
+  for (const absl::string_view text :
+       absl::StrSplit(source, absl::ByAnyChar("'\""))) {
+    for (const absl::string_view name : kNames) {
+      if (absl::EqualsIgnoreCase(text, name)) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 std::string Sha1Hex(std::string_view text) {
@@ -73,6 +86,7 @@ absl::StatusOr<Script> ParseScript(std::string_view text) {
     text.remove_prefix(line.size());  // the line numbers stay
   }
   script.source = text;
+  script.may_list_keys = NamesListing(script.source);
   return script;
 }
 

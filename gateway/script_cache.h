@@ -19,6 +19,8 @@ struct Script {
   std::string sha;
   std::string source;         // without the text of its "#!lua" line
   bool is_read_only = false;  // that line has the flag no-writes
+  // It has the name of a command that lists keys, in quotes.
+  bool may_list_keys = false;
 };
 
 // In hexadecimal digits, as Redis names a script.

@@ -146,7 +146,8 @@ TEST_F(ScriptsTest, SecondKeyIsRefusedAndNothingIsWritten) {
   ExpectLimit(
       "CROSSSLOT",
       {"redis.pcall('get', 'other')", "redis.pcall('rename', 'k', 'other')",
-       "redis.pcall('copy', 'k', 'k', 'db', 1)", "redis.pcall('keys', '*')",
+       "redis.pcall('copy', 'k', 'k', 'db', 1)", "redis.pcall('flushdb')",
+       "redis.pcall('ke' .. 'ys', '*')",
        "redis.call('select', 1) redis.pcall('get', 'k')"});
   EXPECT_THAT(Do({"eval", "return 1", "2", "a", "b"}),
               StartsWith("-CROSSSLOT"));
@@ -159,6 +160,82 @@ TEST_F(ScriptsTest, UndeclaredKeyKeepsItsPlaceInThePipeline) {
   Send("SET n 5\r\n" + Encode({"eval", "return redis.call('incr', 'n')", "0"}) +
        "GET n\r\n");
   EXPECT_EQ(Receive(), "+OK\r\n:6\r\n$1\r\n6\r\n");
+}
+
+constexpr char kClear[] =
+    "local keys = redis.call('KEYS', KEYS[1]) "
+    "for i = 1, #keys do redis.call('del', keys[i]) end return #keys";
+
+TEST_F(ScriptsTest, ScriptThatListsKeysRunsAcrossGroups) {
+  for (int i = 0; i < 50; ++i) Say(absl::StrCat("set limit", i, " v"));
+  Say("set other v");
+  EXPECT_EQ(Do({"eval", kClear, "1", "limit*"}), ":50\r\n");
+  EXPECT_EQ(store_.values.size(), 1u);
+  EXPECT_EQ(facts_.cross_group_commands, 1u);
+  facts_.refuses_cross_group = true;
+  EXPECT_THAT(Do({"eval", kClear, "1", "*"}),
+              AllOf(StartsWith("-CROSSSLOT"), HasSubstr("--cross-group")));
+  EXPECT_EQ(store_.values.size(), 1u);
+  // The name alone does not count.
+  EXPECT_EQ(Eval("return redis.call('set', KEYS[1], 'keys')"), "+OK\r\n");
+}
+
+TEST_F(ScriptsTest, ListsShowTheScriptsOwnWritesAndDatabase) {
+  Say("mset a 1 b 2");
+  Say("select 1");
+  Say("mset c 3 d 4");
+  ExpectReplies(
+      {{"redis.call('dbsize') redis.call('set', 'e', 5) redis.call('del', 'c') "
+        "return table.concat(redis.call('keys', '*'))",
+        "$2\r\nde"},
+       {"local page = redis.call('scan', 0, 'match', 'e*', 'count', 1) "
+        "return page[1] .. table.concat(page[2])",
+        "$2\r\n0e"},
+       {"redis.call('select', 0) return redis.call('dbsize')", ":2"},
+       {"return redis.call('del', redis.call('randomkey'))", ":1"}});
+  EXPECT_EQ(Say("dbsize"), ":1\r\n");
+}
+
+TEST_F(ScriptsTest, ScriptThatListsKeysKeepsItsPlaceInThePipeline) {
+  Send("SET a 1\r\nSET b 2\r\n" + Encode({"eval", kClear, "1", "*"}) +
+       "GET a\r\nSET c 3\r\n");
+  EXPECT_EQ(Receive(), "+OK\r\n+OK\r\n:2\r\n$-1\r\n+OK\r\n");
+  EXPECT_EQ(store_.values.size(), 1u);
+}
+
+TEST_F(ScriptsTest, TransactionWithAScriptThatListsKeysIsNotAtomic) {
+  const std::string count = "eval return(redis.call('dbsize')) 0";
+  EXPECT_EQ(Exec({"set a 1", count}), "*2\r\n+OK\r\n:1\r\n");
+  EXPECT_EQ(facts_.cross_group_commands, 1u);
+  Say("watch a");
+  EXPECT_THAT(Exec({"set a 2", count}), StartsWith("-CROSSSLOT"));
+  EXPECT_EQ(store_.values["a"].value, "1");
+}
+
+TEST_F(ScriptsTest, ScriptThatListsKeysLosesNoUpdateOfOthers) {
+  Say("mset a 1 b 1");
+  store_.before_write = [this](const std::string& key) {
+    if (key == "a") store_.values[key] = {"7", ++store_.last_version};
+  };
+  const std::string add =
+      "for _, key in ipairs(redis.call('keys', KEYS[1])) do "
+      "redis.call('incr', key) end";
+  EXPECT_THAT(Do({"eval", add, "1", "a"}), StartsWith("-TRYAGAIN"));
+  EXPECT_THAT(Do({"eval", add, "1", "*"}), StartsWith("-UNCERTAIN"));
+  EXPECT_EQ(store_.values["a"].value, "7");
+  EXPECT_EQ(Do({"eval", kClear, "1", "*"}), ":2\r\n");
+  EXPECT_TRUE(store_.values.empty());
+}
+
+TEST_F(ScriptsTest, ListsHaveLimits) {
+  EXPECT_THAT(Eval("redis.call('set', KEYS[1], 1) "
+                   "for i = 1, 65 do redis.call('keys', i .. '*') end"),
+              HasSubstr("at most 64 prefixes"));
+  facts_.script_timeout = absl::Minutes(1);
+  EXPECT_THAT(Eval("redis.call('dbsize') "
+                   "for i = 0, 100000 do redis.call('set', i, 1) end"),
+              HasSubstr("at most 100000 keys"));
+  EXPECT_EQ(store_.writes, 0);
 }
 
 TEST_F(ScriptsTest, FiftyClientsShareAReadAndAWrite) {

@@ -110,6 +110,7 @@ void Session::Defer(Call& call) {
 bool Session::Resume() {
   Call& call = **std::ranges::find_if(
       calls_, [](const auto& other) { return other->is_deferred_; });
+  if (call.is_exclusive_ && running_ > 1) return false;
   const size_t needed_bytes =
       &call == calls_.front().get()
           ? UnreadBytes()
@@ -417,6 +418,11 @@ void Session::Authenticate(std::string token,
                         if (database.ok()) database_ = *database;
                         done(database.status());
                       });
+}
+
+bool Session::AdmitCrossGroup(const Call& call) {
+  return transaction_.AdmitsQueued(call) ||
+         facts_->AdmitCrossGroup(call.command().name);
 }
 
 void Session::Reset() {

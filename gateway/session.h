@@ -113,6 +113,8 @@ class Session {
                 absl::AnyInvocable<void()> done) {
     host_->RunAside(std::move(job), std::move(done));
   }
+  // As Facts::AdmitCrossGroup, but an EXEC and its commands count once.
+  bool AdmitCrossGroup(const Call& call);
   Transaction& transaction() { return transaction_; }
 
  private:

@@ -113,8 +113,8 @@ std::vector<std::string> Snapshot::Keys() const {
   return keys;
 }
 
-bool Snapshot::is_too_large() const {
-  return bytes_ > kMaxDraftValueBytes || reads_.size() > kMaxBatchEntries;
+bool Snapshot::is_too_large(size_t max_keys) const {
+  return bytes_ > kMaxDraftValueBytes || reads_.size() > max_keys;
 }
 
 Batch Snapshot::BatchOf(const Draft& draft,

@@ -40,7 +40,7 @@ class Snapshot {
   const Entry* Find(std::string_view key) const;
   std::vector<std::string> Keys() const;
   // It has more than a draft may hold in memory.
-  bool is_too_large() const;
+  bool is_too_large(size_t max_keys) const;
 
   // Has `watched` as its first conditions, then those of the draft's reads, and
   // the draft's writes unless it has stopped. Is empty if the draft's result

@@ -30,19 +30,19 @@ inline Mutation DeleteOf(std::string_view key,
   return {.type = MutationType::kDelete, .key = key, .if_version = if_version};
 }
 
-// The calls that a command on one key makes.
+// The calls that also work on a draft.
 class KeyStore {
  public:
   virtual ~KeyStore() = default;
 
   virtual void Get(std::string_view key, Client::ReadDone&& done) = 0;
   virtual void Write(const Mutation& mutation, Client::WriteDone&& done) = 0;
+  virtual void ListKeys(const ListOptions& options, Client::ListDone done) = 0;
 };
 
 // The keys of one database.
 class Store : public KeyStore {
  public:
-  virtual void ListKeys(const ListOptions& options, Client::ListDone done) = 0;
   virtual void WaitReplicated(absl::Duration timeout,
                               Client::WaitDone done) = 0;
 };

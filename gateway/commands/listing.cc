@@ -10,9 +10,11 @@
 
 #include "absl/random/random.h"
 #include "absl/strings/ascii.h"
+#include "common/prng.h"
 #include "common/units.h"
 #include "gateway/command.h"
 #include "gateway/commands/fanout.h"
+#include "gateway/draft.h"
 #include "gateway/glob.h"
 #include "gateway/numbers.h"
 #include "gateway/scan_cursor.h"
@@ -40,7 +42,7 @@ class Listing : public std::enable_shared_from_this<Listing> {
 
  protected:
   void Next() {
-    call_.cluster().ListKeys(
+    call_.store().ListKeys(
         options_, [self = shared_from_this()](absl::StatusOr<ListResult> page) {
           if (!page.ok()) return self->call_.FinishWithError(page.status());
           self->options_.cursor = page->cursor;
@@ -212,16 +214,19 @@ void RunDbSize(Call& call) { std::make_shared<Count>(&call)->Start(); }
 // Begins anywhere, and takes any of the next keys.
 class Choice final : public Listing {
  public:
-  explicit Choice(Call* call) : Listing(call, {}) {
-    options_.cursor =
-        ListCursorAt(absl::Uniform<uint64_t>(random_, 0, kScanCursorsPerShard));
+  explicit Choice(Call* call)
+      : Listing(call, {}),
+        random_(call->draft() != nullptr
+                    ? call->draft()->NextSeed()
+                    : absl::Uniform<uint64_t>(absl::BitGen())) {
+    options_.cursor = ListCursorAt(random_.Below(kScanCursorsPerShard));
   }
 
  private:
   void OnPage(ListResult page) override {
     for (ListedKey& listed : page.keys) {
       ++seen_;
-      if (absl::Uniform<uint64_t>(random_, 0, seen_) == 0) {
+      if (random_.Below(seen_) == 0) {
         chosen_ = std::move(listed.key);
       }
     }
@@ -237,7 +242,7 @@ class Choice final : public Listing {
     call_.Finish();
   }
 
-  absl::BitGen random_;
+  Prng random_;
   std::optional<std::string> chosen_;
   uint64_t seen_ = 0;
   int pages_ = 0;

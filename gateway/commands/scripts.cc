@@ -1,4 +1,4 @@
-// Lua scripts. Each runs atomically on keys of one group.
+// Lua scripts. Each runs atomically on keys of one group, unless it lists keys.
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -62,6 +62,18 @@ class ScriptWork final : public AtomicWork {
  private:
   void Run(Draft& draft) override { step_(call_, *script_, draft); }
 
+  bool Conclude(Draft::Stop stop, const DraftEffects&) override {
+    // Other commands of the pipeline may have overtaken a call that is not
+    // alone.
+    if (stop != Draft::Stop::kListsKeys || !call_.runs_alone()) return true;
+    if (!call_.session().AdmitCrossGroup(call_)) {
+      call_.reply().Error(kCrossGroupRefused);
+      return true;
+    }
+    RunAcrossGroups();
+    return false;
+  }
+
   const std::shared_ptr<const Script> script_;
   const Step step_;
 };
@@ -87,6 +99,7 @@ void StartScript(Call& call, std::shared_ptr<const Script> script) {
     Evaluate(call, *script, *draft);
     return call.Finish();
   }
+  if (script->may_list_keys && !call.RunAlone()) return;
   const Database& database = *call.session().database();
   KeyPlan plan(database.placement());
   plan.AddKeysOf(call, call.database());

@@ -101,7 +101,8 @@ class AtomicExec final : public AtomicWork {
     if (stop == Draft::Stop::kNone && effects.database != call_.database()) {
       session.Select(effects.database);
     }
-    if (stop == Draft::Stop::kNotAtomic && transaction_.watched().empty() &&
+    if ((stop == Draft::Stop::kNotAtomic || stop == Draft::Stop::kListsKeys) &&
+        transaction_.watched().empty() &&
         session.facts().AdmitCrossGroup("exec")) {
       StartReplay(call_, /*is_admitted=*/true);
     }

@@ -70,7 +70,10 @@ void RunWords(Context& context) {
   } else if (HasWrongSize(*command, context.words.size())) {
     reply.Error("ERR Wrong number of args calling Redis command from script");
   } else if ((command->flags & kAllKeys) == kAllKeys) {
-    context.draft->Fail(kAllKeysInDraft);
+    if ((command->flags & kWrites) != 0) {
+      return context.draft->Fail(kAllKeysInDraft);
+    }
+    context.draft->Run(*command, context.words, &reply);
   } else if (!IsForScripts(*command)) {
     reply.Error(kNotForScripts);
   } else if ((command->flags & kWrites) != 0 &&

@@ -20,3 +20,5 @@ def check(limiter: strategies.RateLimiter, name: str) -> None:
 storage = limits.storage.storage_from_string(f"redis://{sys.argv[1]}")
 check(strategies.FixedWindowRateLimiter(storage), "fixed")
 check(strategies.FixedWindowElasticExpiryRateLimiter(storage), "elastic")
+assert storage.reset() == 2
+assert storage.reset() == 0
