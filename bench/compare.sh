@@ -9,7 +9,7 @@
 #
 # bench/peers/STORE.sh says how the other store is run and what was chosen to be
 # fair to it. Whale is `whale dev` with its defaults and one client. The primaries
-# of all shards are on one server (whale), or spread (whale_spread). With
+# are spread, as by default (whale_spread), or all on one server (whale). With
 # --fabric tcp, a program that only passes the messages on runs, too (tcp_floor).
 #
 # A repetition measures every system once, one after the other, each freshly
@@ -29,6 +29,10 @@ fabric=shm
 second_fabric=
 whale=$bench_dir/../build/release/tools/whale
 driver=
+peer=
+io_threads=1
+runs=all
+whale_operations=
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-compare.XXXXXX")
 pids=()
 
@@ -39,13 +43,17 @@ print_help() {
 Options:
   --json FILE              all figures as JSON
   --records N              loaded before measuring ($records)
-  --operations N           of each run with 32 in flight ($operations);
-                           Whale $whale_times times as many
+  --operations N           of each run with 32 in flight ($operations)
+  --whale-operations N     the same for Whale ($whale_times times as many)
   --latency-operations N   of each run with one in flight ($latency_operations)
   --repetitions N          of everything ($repetitions)
   --value-bytes N          ($value_bytes)
   --fabric NAME            Whale's network: shm, or tcp as the others use ($fabric)
   --second-fabric NAME     also Whale on this one, as whale_NAME and whale_spread_NAME
+  --runs WHICH             all, or put32: only puts with 32 in flight ($runs)
+  --peer PROGRAM           of the other store, such as valkey-server (that of Debian)
+  --io-threads N           of Redis; "best": a trial chooses among 1, 2, 4 and 8,
+                           up to the number of CPUs ($io_threads)
   --whale BINARY           (build/release/tools/whale)
   --driver BINARY          (bench/whale_bench_peer beside it)
 TEXT
@@ -67,6 +75,10 @@ parse_options() {
       --value-bytes) value_bytes=${2-} ;;
       --fabric) fabric=${2-} ;;
       --second-fabric) second_fabric=${2-} ;;
+      --whale-operations) whale_operations=${2-} ;;
+      --runs) runs=${2-} ;;
+      --peer) peer=${2-} ;;
+      --io-threads) io_threads=${2-} ;;
       --whale) whale=${2-} ;;
       --driver) driver=${2-} ;;
       -h | --help)
@@ -83,6 +95,12 @@ parse_options() {
     [[ ${!number} =~ ^[1-9][0-9]*$ ]] ||
       die "--${number//_/-}: \"${!number}\" is not a positive number"
   done
+  whale_operations=${whale_operations:-$((whale_times * operations))}
+  [[ $whale_operations =~ ^[1-9][0-9]*$ ]] || die "--whale-operations is a positive number"
+  [[ $runs =~ ^(all|put32)$ ]] || die "--runs is all or put32"
+  [[ $io_threads =~ ^([1-9][0-9]*|best)$ ]] || die "--io-threads is a positive number, or best"
+  [[ $store == redis || $io_threads == 1 ]] || die "only Redis has --io-threads"
+  [[ $store != floor || -z $peer ]] || die "the floor has no --peer; it lies beside --driver"
   driver=${driver:-$(dirname "$whale")/../bench/whale_bench_peer}
   [[ -x $whale ]] || die "no program $whale; build the release or give --whale"
   [[ -x $driver ]] || die "no program $driver; build it or give --driver"
@@ -182,6 +200,7 @@ measure() { # repetition system run
   local to=$work/$1.$2
   "$3" "$to.load.json" load w 32 "$operations"
   "$3" "$to.put32.json" run w 32 "$operations"
+  [[ $runs == all ]] || return 0
   "$3" "$to.get32.json" run c 32 "$operations"
   "$3" "$to.put1.json" run w 1 "$latency_operations"
   "$3" "$to.get1.json" run c 1 "$latency_operations"
@@ -192,8 +211,8 @@ readonly whale_promise='put: the write is in the logs of all three servers, and 
 # Runs about as long as the others' are, not a fraction of a second.
 readonly whale_times=10
 measure_whale() { # repetition [fabric, if not the first]
-  local on fabric=${2:-$fabric} operations=$((whale_times * operations))
-  for on in 1 0; do
+  local on fabric=${2:-$fabric} operations=$whale_operations
+  for on in 0 1; do
     start_whale "$on"
     measure "$1" "$([[ $on -eq 1 ]] && echo whale || echo whale_spread)${2:+_$2}" run_whale
     stop_all
@@ -241,19 +260,19 @@ circumstances() {
   jq '{commit, host, fabric, domain, policy, pinning, value_bytes,
        distribution}' "$work/1.whale.put32.json" |
     jq --argjson cpus "$(nproc)" --argjson records "$records" \
-      --argjson operations "$operations" --argjson times "$whale_times" \
+      --argjson operations "$operations" --argjson ours "$whale_operations" \
       --argjson repetitions "$repetitions" \
       --argjson latency_operations "$latency_operations" \
       --arg load "$(cut -d' ' -f1-3 /proc/loadavg)" \
       '. + {cpus: $cpus, records: $records, operations: $operations,
-            whale_operations: ($operations * $times),
+            whale_operations: $ours,
             latency_operations: $latency_operations,
             repetitions: $repetitions, load_average_at_end: $load}'
 }
 
 report() {
   collect | jq --argjson circumstances "$(circumstances)" \
-    --arg store "$store" --arg version "$(store_version)" \
+    --arg store "$store" --arg version "$(store_version)" --arg title "$(store_title)" \
     --arg theirs "${promise:?}" --arg ours "$whale_promise" "$jq_functions"'
     {benchmark: "vs_\($store)",
      put_throughput_ratio: rate("whale"; "put32"; $store; "put32"),
@@ -279,18 +298,19 @@ report() {
        | map(1e9 / .operations_per_second) | median)}
     | with_entries(select(.value != null))
     | . + {promises: {($store): $theirs, whale: $ours}} + $circumstances
-      + {store_version: $version}' >"$work/ratios"
+      + {store_version: $version, store_title: $title}' >"$work/ratios"
   collect | jq --slurpfile ratios "$work/ratios" "$jq_functions"'
     $ratios[0] + {medians: medians, raw: .}' >"$work/report"
 }
 
 show_report() {
-  jq -r '"Whale against \(.benchmark[3:]) \(.store_version)",
+  jq -r '"Whale against \(.store_title)",
     "\(.value_bytes) B values, \(.records) records, \(.repetitions) repetitions, \(.cpus) processors",
     "An answer means:",
     (.promises | to_entries[] | "  \(.key)  \(.value)"),
     "  (Whale here: \(.domain))", ""' "$work/report"
-  jq -r '.medians | to_entries[]
+  jq -r '.medians | to_entries
+    | sort_by(.key | if test("^whale_spread") then 0 elif test("^whale") then 1 else 2 end)[]
     | select(.key | test("load$") | not)
     | [.key, (.value | .operations_per_second, .p50_us, .p99_us, .max_us)]
     | @tsv' "$work/report" |
@@ -298,8 +318,8 @@ show_report() {
         "operations/s", "p50 us", "p99 us", "max us" }
       { printf "%-28s %12.0f %10.1f %10.1f %10.1f\n", $1, $2, $3, $4, $5 }'
   echo
-  echo "Whale is so many times as fast (medians of ratios)"
-  jq -r 'to_entries[] | select(.key | test("_ratio"))
+  echo "Whale is so many times as fast (medians of ratios; _spread: default flags)"
+  jq -r 'to_entries | sort_by(.key | test("_spread") | not)[] | select(.key | test("_ratio"))
     | [.key, (.value * 100 | round / 100)] | @tsv' "$work/report" |
     awk -F'\t' '{ printf "  %-36s %8.2f\n", $1, $2 }'
   jq -r 'def short: . * 100 | round / 100;
@@ -322,11 +342,12 @@ source "$bench_dir/peers/$store.sh"
 parse_options "$@"
 needs jq jq
 check_store
-[[ $fabric != tcp ]] || needs_floor
+[[ $fabric != tcp || $runs != all ]] || needs_floor
+[[ $io_threads != best ]] || choose_io_threads
 for ((i = 1; i <= repetitions; ++i)); do
   echo "repetition $i of $repetitions" >&2
   measure_store "$i"
-  [[ $fabric != tcp ]] || measure_tcp_floor "$i"
+  [[ $fabric != tcp || $runs != all ]] || measure_tcp_floor "$i"
   measure_whale "$i"
   [[ -z $second_fabric ]] || measure_whale "$i" "$second_fabric"
 done

@@ -18,6 +18,7 @@ gateway_repetitions=$(scaled 3)
   --operations "$(scaled 40000)" --latency-operations "$(scaled 5000)" \
   --json "$work/compare.json" >&2
 "$root/bench/redis.sh" --whale "$build/tools/whale" --requests "$(scaled 30000)" \
+  --rows '^(replicated SET|INCR $|[SG]ET .*-r)' \
   --repetitions "$gateway_repetitions" | tee "$work/gateway" >&2
 
 redis="Redis $(jq -r .store_version "$work/compare.json")"
@@ -36,10 +37,10 @@ row() { # TITLE SYSTEM [SUFFIX OF THE RUNS]
   ' "$work/compare.json"
 }
 default_rows() {
-  row "$redis over TCP, \`SET\` and \`WAIT 2\`" redis
-  row "$redis over TCP, 32 commands and one \`WAIT 2\` per packet" redis _gathered
   row "Whale over TCP" whale_spread
   row "Whale over shared memory (one machine only)" whale_spread_shm
+  row "$redis over TCP, \`SET\` and \`WAIT 2\`" redis
+  row "$redis over TCP, 32 commands and one \`WAIT 2\` per packet" redis _gathered
 }
 
 {

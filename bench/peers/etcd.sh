@@ -10,12 +10,15 @@ readonly promise='put: a majority (two of three members) has the write in its sy
 # As many as etcd does in some seconds.
 records=20000 operations=40000 latency_operations=5000
 
+peer=etcd
+
 check_store() {
-  needs etcd etcd-server
+  needs "$peer" etcd-server
   needs etcdctl etcd-client
 }
 
-store_version() { etcd --version | sed -n 's/^etcd Version: //p'; }
+store_version() { "$peer" --version | sed -n 's/^etcd Version: //p'; }
+store_title() { echo "etcd $(store_version)"; }
 
 start_etcd() {
   local first i members=
@@ -27,7 +30,7 @@ start_etcd() {
     store_data=$(mktemp -d -p /dev/shm whale-etcd.XXXXXX)
   rm -rf "${store_data:?}"/*
   for i in 0 1 2; do
-    etcd --name "m$i" --data-dir "$store_data/m$i" --log-level error \
+    "$peer" --name "m$i" --data-dir "$store_data/m$i" --log-level error \
       --listen-client-urls "http://127.0.0.1:$((first + i))" \
       --advertise-client-urls "http://127.0.0.1:$((first + i))" \
       --listen-peer-urls "http://127.0.0.1:$((first + 3 + i))" \

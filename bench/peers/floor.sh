@@ -9,10 +9,12 @@ readonly promise='three processes have a copy of the value'
 check_store() { needs_floor; }
 
 store_version() { echo "of this machine"; }
+store_title() { echo "the floor of this machine"; }
 
 measure_store() { # repetition
   # As short as Whale's runs would say little: the floor is so much faster.
   run_floor "$work/$1.floor.put32.json" 32 $((5 * operations))
+  [[ $runs == all ]] || return 0
   run_floor "$work/$1.floor.put1.json" 1 $((5 * latency_operations))
   run_floor "$work/$1.floor_written_back.put32.json" 32 $((5 * operations)) \
     --write-back
