@@ -102,9 +102,9 @@ class LoadRedisTest(ClusterTest):
     def stored(self, prefix):
         """By key: value and TTL."""
         dump = subprocess.check_output([WHALE, "dump", "--format", "json", "--quiet", "-"])
-        records = {bytes_of(record, "key"): (bytes_of(record, "value"), record.get("ttl_ms"))
-                   for record in map(json.loads, dump.splitlines())}
-        return {key: record for key, record in records.items() if key.startswith(prefix)}
+        records = {bytes_of(record, "key"): record for record in map(json.loads, dump.splitlines())}
+        return {key: (bytes_of(record, "value"), record.get("ttl_ms"))
+                for key, record in records.items() if key.startswith(prefix)}
 
     def test_strings_are_copied_with_their_ttls(self):
         url, source = self.start_redis()
@@ -175,6 +175,31 @@ class LoadRedisTest(ClusterTest):
         self.assertEqual(reasons["value_too_large"]["first"], [{"key": "u/large"}])
         self.assertLess(source.info()["total_net_output_bytes"], MIB)
 
+    def test_few_large_elements_take_little_memory(self):
+        url, source = self.start_redis()
+        for i in range(32):
+            source.hset(f"m/{i}", "field", b"v" * MIB)
+        source.hset("m/huge", "field", b"v" * 32 * MIB)
+        source.config_resetstat()
+        summary = json.loads(self.load(url, "--json", "--target-database", "6", code=2))
+        self.assertEqual((summary["records"], summary["skipped"]), (32, 1))
+        commands = source.info("commandstats")
+        self.assertEqual(commands["cmdstat_hgetall"]["calls"], 32)
+        self.assertGreaterEqual(commands["cmdstat_exec"]["calls"], 4)
+
+    def test_a_database_is_counted_and_listed_without_its_prefix(self):
+        url, source = self.start_redis()
+        source.mset({"p/a": "12", "q": "345"})
+        summary = json.loads(self.load(url, "--json", "--target-database", "7"))
+        self.assertEqual(summary["bytes"], 9)
+
+        def listed(*words):
+            return sorted(subprocess.check_output([WHALE, "list", *words]).split())
+
+        self.assertEqual(listed("--database", "7"), [b"p/a", b"q"])
+        self.assertEqual(listed("--database", "7", "--prefix", "p"), [b"p/a"])
+        self.assertEqual(listed("--prefix", "p/"), [])
+
     def test_keys_that_change_during_the_load(self):
         url, source = self.start_redis()
         source.mset(dict.fromkeys(
@@ -201,7 +226,7 @@ class LoadRedisTest(ClusterTest):
             source.mset({"d/key": database, "k" * 4079: "too long beside the prefix"})
             source.swapdb(0, database)
         self.load(url + "/3", "--skip-unsupported",
-                  says=r"(?s)1 key with a name that is too long.*have keys too \(20\)")
+                  says=r"(?s)1 key with a name that is too long.*end the URL with /20\n")
         self.assertEqual(subprocess.check_output([WHALE, "get", RESERVED + b"d\x03d/key"]), b"3")
         self.assertEqual(self.stored(b"d/"), {})
         self.load(url + "/20", code=2, says="no database 20.*--target-database")

@@ -122,6 +122,29 @@ class TransactionsTest(unittest.TestCase):
         self.assertEqual(self.client.get("{k}2"), b"other")
         self.assertIsNotNone(self.client.read("{k}2").ttl)
 
+    def test_typed_value_is_not_shown_as_a_string(self):
+        self.client.write(whale.Put("typed", b"h\x01a\x01b", typed=True))
+        for get in (self.client.get, self.client.get_entry, self.client.transaction().get,
+                    lambda key: self.client.get_many([key, "other"])):
+            with self.assertRaisesRegex(whale.WrongType, "typed value"):
+                get("typed")
+
+        async def get_in_loop():
+            async with whale.aio.connect(ADDRESS, timeout=60) as client:
+                await client.get("typed")
+
+        with self.assertRaises(whale.WrongType):
+            asyncio.run(get_in_loop())
+        self.assertTrue(self.client.read("typed").typed)
+        command = [program, "get", "--cluster", ADDRESS, "typed"]
+        plain = subprocess.run(command, capture_output=True, check=False)
+        self.assertEqual((plain.returncode, plain.stdout), (2, b""))
+        self.assertIn(b"typed value (hash)", plain.stderr)
+        shown = json.loads(subprocess.check_output([*command, "--json"]))
+        self.assertEqual((shown["type"], shown["typed_value_base64"], "value" in shown),
+                         ("hash", "aAFhAWI=", False))
+        self.client.delete("typed")
+
     def test_type_survives_dumps_and_backups(self):
         self.client.commit([whale.Put("{t}hash", b"\\!\t\xff", ttl=600, typed=True),
                             whale.Put("{t}text", b"\\!")], replicated=True)

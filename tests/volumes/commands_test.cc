@@ -36,7 +36,7 @@ TEST(VolumeCommands, CreateImportExportListAndDelete) {
       Whale(cluster, {"volume", "create", "zeros", "--size", "1MiB", "--json"}),
       HasSubstr(R"({"name":"zeros","bytes":1048576,"id":")"));
   EXPECT_THAT(Whale(cluster, {"volume", "import", "zeros", file}, 2),
-              HasSubstr("exists"));
+              HasSubstr("exists; choose another name, or give --replace"));
   EXPECT_THAT(
       Whale(cluster, {"volume", "import", "v", file, "--size", "1KiB"}, 2),
       HasSubstr("larger --size"));

@@ -29,7 +29,8 @@ void RegisterGet(Program& program) {
   Command& command = program.Add(
       "get", "Reads a key's value",
       "Prints exactly the value's bytes (with --json also the version). Exit "
-      "code 1 when the\nkey is not there.");
+      "code 1 when the\nkey is not there. A typed value, such as a Redis hash, "
+      "is an error without --json.");
   auto flags = std::make_shared<GetFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
   AddReadFlags(&command.options, &flags->read);

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "gateway/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
@@ -15,6 +16,7 @@ namespace {
 struct ListFlags {
   ClusterFlags cluster;
   std::string prefix;
+  int database = 0;
   uint64_t limit = 0;
   bool json = false;
 };
@@ -34,13 +36,17 @@ void PrintKey(const ListedKey& listed, bool is_first, bool json) {
 int RunList(const ListFlags& flags) {
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
-  ListOptions options{.prefix = flags.prefix};
+  const size_t hidden_bytes = gateway::DatabasePrefix(flags.database).size();
+  ListOptions options{
+      .prefix = gateway::StoredKey(flags.database, flags.prefix),
+      .with_reserved = flags.database != 0};
   uint64_t printed = 0;
   do {
     if (flags.limit != 0) options.most_keys = flags.limit - printed;
-    const auto page = (*client)->ListKeys(options);
+    auto page = (*client)->ListKeys(options);
     if (!page.ok()) return PrintError(page.status());
-    for (const ListedKey& listed : page->keys) {
+    for (ListedKey& listed : page->keys) {
+      listed.key.erase(0, hidden_bytes);
       PrintKey(listed, printed++ == 0, flags.json);
     }
     options.cursor = page->cursor;
@@ -63,6 +69,10 @@ void RegisterList(Program& program) {
   AddClusterFlags(&command.options, &flags->cluster);
   command.options.AddString("prefix", &flags->prefix,
                             "only keys that begin with this");
+  command.options.AddCount(
+      "database", &flags->database,
+      "database of the gateway; 0 has the keys of the SDKs", 0,
+      gateway::kDatabaseCount - 1);
   command.options.AddCount("limit", &flags->limit, "max keys to print; 0: all");
   command.options.AddFlag("json", &flags->json,
                           "print JSON, with versions and sizes of the values");

@@ -73,7 +73,7 @@ absl::Status CopyDatabase(const RedisUrl& url, int database,
                        bool is_typed, absl::Time expires) {
     write.typed = is_typed;
     write.expires = expires;
-    return loader->Put(gateway::StoredKey(database, key), value, write);
+    return loader->Put(std::string(key), value, write);
   };
   RedisConnection redis(std::move(source));
   WHALE_ASSIGN_OR_RETURN(const std::vector<std::string> warnings,
@@ -93,7 +93,7 @@ absl::Status LoadDatabase(const std::string& url_text, const LoadFlags& flags,
       redis_flags.target_database.value_or(static_cast<int>(url.database));
   daemon::BlockSignals();
   WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags.cluster));
-  Loader loader(flags, client.get());
+  Loader loader(flags, client.get(), gateway::DatabasePrefix(database));
   SkippedKeys skipped;
   WHALE_RETURN_IF_ERROR(
       loader.Finish(url.Text(), CopyDatabase(url, database, redis_flags.source,

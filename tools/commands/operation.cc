@@ -5,8 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/input_file.h"
+#include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/units.h"
+#include "gateway/collection.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/records/records.h"
@@ -64,12 +66,20 @@ int PrintRead(const std::string& key, const absl::StatusOr<ReadResult>& result,
               bool json) {
   if (!result.ok()) return PrintOutcome(result.status());
   if (json) {
-    Json out =
-        Json::parse(FormatRecord(RecordFormat::kJson, key, result->value));
+    Json out = Json::parse(FormatRecord(RecordFormat::kJson, key, result->value,
+                                        /*lifetime_ms=*/0, result->typed));
+    if (result->typed) out["type"] = gateway::TypeNameOf(result->value);
     out["version"] = result->version;
     AddLifetime(result->lifetime, &out);
     Print(out.dump() + "\n");
     return kExitOk;
+  }
+  if (result->typed) {
+    return PrintError(absl::FailedPreconditionError(absl::StrCat(
+        "key ", QuotedInput(key), " has a typed value (",
+        std::string(gateway::TypeNameOf(result->value)),
+        "), not a string; read it with a Redis client, or give --json for its "
+        "encoding")));
   }
   // Exactly the value's bytes; on a terminal the prompt gets its own line.
   Print(result->value);

@@ -126,8 +126,14 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
                     .read = read,
                     .replace = flags.replace};
   from.progress = ByteProgress("import " + flags.name, flags.quiet);
-  WHALE_ASSIGN_OR_RETURN(const VolumeInfo info, Volume::Import(client, from));
-  PrintVolumeDone(flags, "imported", info, timer);
+  const absl::StatusOr<VolumeInfo> info = Volume::Import(client, from);
+  if (absl::IsAlreadyExists(info.status())) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("volume ", flags.name,
+                     " exists; choose another name, or give --replace"));
+  }
+  WHALE_RETURN_IF_ERROR(info.status());
+  PrintVolumeDone(flags, "imported", *info, timer);
   return absl::OkStatus();
 }
 

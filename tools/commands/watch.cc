@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "client/log_part.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "daemon/signals.h"
@@ -32,8 +33,12 @@ namespace {
 // Between two reads of a shard that brought nothing: servers of the previous
 // release do not wait.
 constexpr absl::Duration kWatchPause = absl::Milliseconds(100);
-// More reads than this would fill the client's buffer while they wait.
-constexpr size_t kMaxWaitingFeeds = 48;
+// A server lets a client have so many requests in flight.
+constexpr size_t kMaxWaitingFeeds = 256;
+// Each read holds a part of the buffer while it waits. The rest is for records
+// that are longer.
+constexpr uint64_t kWatchBufferBytes =
+    kMaxWaitingFeeds * client::kLogPartBytes + (16 << 20);
 
 struct WatchFlags {
   ClusterFlags cluster;
@@ -194,7 +199,7 @@ class Watcher {
 
 int RunWatch(const WatchFlags& flags) {
   StopWatchOnSignal();
-  const auto client = ConnectTo(flags.cluster);
+  const auto client = ConnectTo(flags.cluster, kWatchBufferBytes);
   if (!client.ok()) return PrintError(client.status());
   const absl::Status status = Watcher(flags, client->get()).Run();
   return status.ok() ? kExitOk : PrintError(status);

@@ -27,7 +27,7 @@ absl::Status Loader::Put(const std::string& key, std::string_view value,
   const auto position = keys_.insert(key).first;
   const uint64_t size = key.size() + value.size();
   bytes_in_flight_ += size;
-  client_->PutAsync(key, value, options,
+  client_->PutAsync(key_prefix_ + key, value, options,
                     [this, position, size](absl::StatusOr<WriteResult> put) {
                       Done(position, size, put.status());
                     });

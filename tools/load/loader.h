@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -29,10 +30,12 @@ struct LoadFlags {
 
 class Loader {
  public:
-  // The client outlives the loader.
-  Loader(const LoadFlags& flags, Client* client)
+  // The client outlives the loader. Keys are stored after `key_prefix`, which
+  // counts and messages leave out.
+  Loader(const LoadFlags& flags, Client* client, std::string key_prefix = "")
       : max_in_flight_(flags.in_flight),
         client_(client),
+        key_prefix_(std::move(key_prefix)),
         progress_("load", flags.quiet) {}
 
   // Starts a write, after waiting for capacity. Of two writes of one key, the
@@ -56,6 +59,7 @@ class Loader {
 
   const uint32_t max_in_flight_;
   Client* const client_;
+  const std::string key_prefix_;
   std::set<std::string> keys_;  // in flight
   uint64_t bytes_in_flight_ = 0;
   absl::Status status_;  // the first failure

@@ -57,13 +57,13 @@ std::vector<std::string> WarningsOf(const std::string& info,
     const size_t end = line.find(":keys=");
     if (absl::StartsWith(line, "db") && end != absl::string_view::npos &&
         line.substr(2, end - 2) != absl::StrCat(database)) {
-      others.emplace_back(line.substr(2, end - 2));
+      others.push_back(absl::StrCat("/", line.substr(2, end - 2)));
     }
   }
   if (!others.empty()) {
-    warnings.push_back(absl::StrCat("other databases have keys too (",
-                                    absl::StrJoin(others, ", "),
-                                    "); load each by its own URL"));
+    warnings.push_back(absl::StrCat(
+        "other databases have keys too; to load them, end the URL with ",
+        absl::StrJoin(others, ", then ")));
   }
   return warnings;
 }

@@ -27,17 +27,22 @@ constexpr int64_t kKeyStays = -1;
 constexpr int64_t kKeyIsGone = -2;
 
 // A hash or set of more elements is read in pages.
-constexpr int64_t kMaxFetchedElements = 512;
-// What an element is taken to have, to bound the replies of a fetch.
-constexpr uint64_t kAssumedElementBytes = 1024;
+constexpr uint64_t kMaxFetchedElements = 512;
+
+// Returns true if a hash or set that takes so much of Redis's memory cannot fit
+// into a value, whatever Redis's tables and allocator add.
+bool IsSurelyTooLarge(uint64_t memory_bytes, uint64_t elements) {
+  return memory_bytes > 4 * kMaxValueBytes + 512 * elements;
+}
 
 using gateway::Collection;
 using gateway::CollectionType;
 
 struct SourceKey {
   std::string_view name;  // in the page of SCAN
-  uint64_t length = 0;    // of a string, when it was inspected
+  uint64_t length = 0;    // bytes or elements, when it was inspected
   // A string that has grown beyond this is cut off, and fetched again.
+  // Of a hash or set: what it takes of Redis's memory.
   uint64_t max_bytes = 0;
   std::optional<CollectionType> type = std::nullopt;  // none: a string
 };
@@ -165,18 +170,34 @@ class Scan {
     for (const SourceKey& key : collections_) {
       redis_->Send({IsHash(key) ? "HLEN" : "SCARD", key.name});
     }
-    std::vector<SourceKey> large;
+    std::vector<SourceKey> counted;
     for (SourceKey& key : std::exchange(collections_, {})) {
       WHALE_ASSIGN_OR_RETURN(const RedisReply count, redis_->Receive());
       if (IsRedisError(*count, "WRONGTYPE")) {
         changed_.push_back(key.name);
       } else if (count->type != REDIS_REPLY_INTEGER) {
         return UnexpectedReply(IsHash(key) ? "HLEN" : "SCARD", *count);
-      } else if (count->integer > kMaxFetchedElements) {
-        large.push_back(key);
+      } else if (count->integer > static_cast<int64_t>(kMaxValueBytes / 2)) {
+        skipped_->Add(kValueIsTooLarge, key.name);
       } else {
-        key.max_bytes = count->integer * kAssumedElementBytes;
-        keys->push_back(key);
+        key.length = static_cast<uint64_t>(count->integer);
+        counted.push_back(key);
+      }
+    }
+    for (const SourceKey& key : counted) {
+      redis_->Send({"MEMORY", "USAGE", key.name, "SAMPLES", "0"});
+    }
+    std::vector<SourceKey> large;
+    for (SourceKey& key : counted) {
+      WHALE_ASSIGN_OR_RETURN(const RedisReply memory, redis_->Receive());
+      // If Redis does not tell, the key ends its fetch.
+      key.max_bytes = memory->type == REDIS_REPLY_INTEGER
+                          ? static_cast<uint64_t>(memory->integer)
+                          : kMaxFetchBytes;
+      if (IsSurelyTooLarge(key.max_bytes, key.length)) {
+        skipped_->Add(kValueIsTooLarge, key.name);
+      } else {
+        (key.length > kMaxFetchedElements ? large : *keys).push_back(key);
       }
     }
     for (const SourceKey& key : large) WHALE_RETURN_IF_ERROR(CopyInPages(key));

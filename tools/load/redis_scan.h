@@ -6,9 +6,10 @@
 //
 // A page of keys takes three round trips: SCAN; types and lengths; values and
 // TTLs. The lengths bound the size of the replies, so a string that is too
-// large is never fetched. The size of a hash or set is not known before it is
-// read. A small one is fetched like a string. Another one is read by HSCAN or
-// SSCAN until it is too large, and so need not be of one moment.
+// large is never fetched. For hashes and sets, two more round trips ask for
+// their elements and memory, which bound them roughly. One with few elements is
+// fetched like a string. Another one is read by HSCAN or SSCAN until it is too
+// large, and so need not be of one moment.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_LOAD_REDIS_SCAN_H_

@@ -1,5 +1,7 @@
 #include "tools/options/cluster_flags.h"
 
+#include <algorithm>
+
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
@@ -73,8 +75,10 @@ absl::StatusOr<ClientOptions> ClientOptionsOf(const ClusterFlags& flags) {
   return options;
 }
 
-absl::StatusOr<std::unique_ptr<Client>> ConnectTo(const ClusterFlags& flags) {
-  WHALE_ASSIGN_OR_RETURN(const ClientOptions options, ClientOptionsOf(flags));
+absl::StatusOr<std::unique_ptr<Client>> ConnectTo(const ClusterFlags& flags,
+                                                  uint64_t min_buffer_bytes) {
+  WHALE_ASSIGN_OR_RETURN(ClientOptions options, ClientOptionsOf(flags));
+  options.buffer_bytes = std::max(options.buffer_bytes, min_buffer_bytes);
   auto client = Client::Connect(options);
   if (!client.ok()) return WithCure(client.status());
   return client;

@@ -30,7 +30,8 @@ void AddClusterFlags(Options* options, ClusterFlags* flags);
 // kInvalidArgument: files that cannot be read.
 absl::StatusOr<ClientOptions> ClientOptionsOf(const ClusterFlags& flags);
 // Errors: as Client::Connect and ClientOptionsOf.
-absl::StatusOr<std::unique_ptr<Client>> ConnectTo(const ClusterFlags& flags);
+absl::StatusOr<std::unique_ptr<Client>> ConnectTo(
+    const ClusterFlags& flags, uint64_t min_buffer_bytes = 0);
 // Calls to the coordinators; the same errors but what they would say.
 absl::StatusOr<std::unique_ptr<control::ClusterClient>> OpenCoordinators(
     const std::vector<std::string>& addresses, const SecurityFlags& security);

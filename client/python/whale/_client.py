@@ -65,7 +65,8 @@ class Client:
 
     def get(self, key: Data, *, consistency: str = "linearizable",
             any_replica: bool = False) -> Optional[bytes]:
-        """Returns the key's value, or None if the key does not exist."""
+        """Returns the key's value, or None if the key does not exist. Raises
+        WrongType for a typed value, which read() returns."""
         return self._run(requests.get(key, consistency, any_replica))
 
     def get_entry(self, key: Data, *, consistency: str = "linearizable",

@@ -161,3 +161,7 @@ def later(name: str) -> Any:
 
 def details_of(result: Result) -> Any:
     return later("details_of")(result).contents
+
+
+# Servers give an older library no typed values.
+KNOWS_TYPES = hasattr(_brief, "whale_details_of")

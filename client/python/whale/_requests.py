@@ -8,7 +8,7 @@ from typing import (Any, Callable, List, NamedTuple, Optional, Tuple, TypeVar,
                     Union)
 
 from . import _library as lib
-from ._errors import InvalidArgument
+from ._errors import InvalidArgument, WrongType
 
 T = TypeVar("T")
 # Text is stored as UTF-8.
@@ -98,9 +98,20 @@ def _value(result: Any) -> bytes:
     return string_at(result.value, result.value_bytes)
 
 
+def typed_value_error() -> WrongType:
+    return WrongType("the key has a typed value, such as a Redis hash or set; "
+                     "use a Redis client, or read() for its encoding")
+
+
+def _string(result: Any) -> bytes:
+    if lib.KNOWS_TYPES and lib.details_of(result).typed:
+        raise typed_value_error()
+    return string_at(result.value, result.value_bytes)
+
+
 def _entry(result: Any) -> Entry:
     lifetime_ms = result.lifetime_ms
-    return Entry(_value(result), result.version,
+    return Entry(_string(result), result.version,
                  lifetime_ms / 1000 if lifetime_ms else None)
 
 
@@ -121,7 +132,7 @@ def put(key: Data, value: Data, ttl: Optional[Time], keep_ttl: bool,
 
 def get(key: Data, consistency: str,
         any_replica: bool) -> Request[Optional[bytes]]:
-    return _value, None, (lib.GET, read_flags(consistency, any_replica),
+    return _string, None, (lib.GET, read_flags(consistency, any_replica),
                           to_bytes(key), b"", 0, 0, 0)
 
 

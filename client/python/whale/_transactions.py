@@ -8,7 +8,8 @@ from typing import (TYPE_CHECKING, Any, Dict, Iterable, List, NamedTuple,
 from . import _library as lib
 from ._mutations import Delete, Moment, Put, struct_of
 from ._reads import Condition, Observation
-from ._requests import RAISES, Data, Request, Time, to_bytes, unsigned
+from ._requests import (RAISES, Data, Request, Time, to_bytes, typed_value_error,
+                        unsigned)
 
 if TYPE_CHECKING:
     from . import _client, aio
@@ -74,10 +75,12 @@ class _Collector:
 
     def _value(self, key: bytes) -> Optional[bytes]:
         write = self._writes.get(key)
-        if write is not None:
-            return to_bytes(write.value) if isinstance(write, Put) else None
-        found = self._reads[key].found
-        return found.value if found is not None else None
+        found = write if write is not None else self._reads[key].found
+        if found is None or isinstance(found, Delete):
+            return None
+        if found.typed:
+            raise typed_value_error()
+        return to_bytes(found.value)
 
     def _take(self) -> Tuple[List[Member], List[Condition]]:
         reads, writes = self._reads, self._writes
