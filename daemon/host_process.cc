@@ -25,6 +25,7 @@
 #include "daemon/merged_metrics.h"
 #include "daemon/net.h"
 #include "daemon/pool_checks.h"
+#include "daemon/pool_growth.h"
 #include "daemon/private_directory.h"
 #include "daemon/processors.h"
 #include "daemon/server_metrics.h"
@@ -71,6 +72,8 @@ class Host {
 
  private:
   absl::Status CheckRoom() const;
+  // Keeps the servers from growing pools that do not fit into memory together.
+  void LimitGrowth();
   absl::Status StartServer(HostServer* server);
   absl::Status StartHttp();
   absl::Status Tend();
@@ -111,6 +114,7 @@ absl::Status Host::Start() {
                      "other; give fewer, or more processors"));
   }
   WHALE_ASSIGN_OR_RETURN(arguments_, OwnArguments());
+  LimitGrowth();
   WHALE_RETURN_IF_ERROR(StartHttp());
   for (HostServer& server : servers_) {
     WHALE_RETURN_IF_ERROR(StartServer(&server));
@@ -131,6 +135,18 @@ absl::Status Host::CheckRoom() const {
                            options_.pool.domain)
              ? CheckPoolFitsMemory(needed, /*is_new=*/true, FindMemoryRoom())
              : absl::OkStatus();
+}
+
+void Host::LimitGrowth() {
+  if (!options_.pool.given.contains("pool-bytes")) return;
+  uint64_t bytes = options_.pool.pool_bytes;
+  const std::string why = WhyPoolsCannotGrow(options_.dir, bytes);
+  if (why.empty()) return;
+  Log(LogLevel::kWarning, why);
+  for (const ExistingPool& pool : ExistingPoolsIn(options_.dir)) {
+    bytes = std::min(bytes, pool.bytes);
+  }
+  arguments_.insert(arguments_.end(), {"--pool-bytes", absl::StrCat(bytes)});
 }
 
 absl::Status Host::StartServer(HostServer* server) {

@@ -69,6 +69,7 @@ absl::Status StartLogging(const LogOptions& options, const std::string& who) {
   }
   json = options.format == "json";
   process_name = who;
+  spdlog::drop("whale");  // of an earlier call
   auto logger = spdlog::stderr_logger_mt("whale");
   logger->set_level(level);
   logger->set_pattern(

@@ -2,8 +2,6 @@
 
 #include <unistd.h>
 
-#include <algorithm>
-
 #include "absl/strings/str_cat.h"
 #include "common/unit_text.h"
 #include "common/units.h"
@@ -81,29 +79,37 @@ std::vector<std::string> IgnoredPoolFlags(const OpenedPool& opened,
                                           const PoolOptions& options) {
   const logstore::Geometry& geometry = opened.pool->geometry();
   std::vector<std::string> warnings;
-  const auto warn_if = [&](bool differs, const std::string& flag,
-                           const std::string& wanted, const std::string& has) {
-    if (!differs || !options.given.contains(flag)) return;
-    warnings.push_back(absl::StrCat(
-        "--", flag, " ", wanted, " is ignored: the existing pool has ", has,
-        ". The flag applies only to a new pool, in an empty --dir"));
-  };
-  // A pool is made of whole segments, so it is a little smaller than asked for.
-  const uint64_t bytes = opened.file->length();
-  warn_if(std::max(bytes, options.pool_bytes) -
-                  std::min(bytes, options.pool_bytes) >
-              geometry.segment_bytes + kMiB / 16,
-          "pool-bytes", ExactBytes(options.pool_bytes), HumanBytes(bytes));
+  const auto warn_if =
+      [&](bool differs, const std::string& flag, const std::string& wanted,
+          const std::string& has,
+          const char* cure =
+              "The flag applies only to a new pool, in an empty --dir") {
+        if (!differs || !options.given.contains(flag)) return;
+        warnings.push_back(absl::StrCat("--", flag, " ", wanted,
+                                        " is ignored: the existing pool has ",
+                                        has, ". ", cure));
+      };
+  // GrowPool warns of a larger size.
+  const uint64_t bytes = logstore::Pool::BytesNeeded(geometry);
+  warn_if(options.pool_bytes < bytes, "pool-bytes",
+          ExactBytes(options.pool_bytes), HumanBytes(bytes),
+          "A pool never shrinks; the other replicas fill a smaller one in an "
+          "empty --dir");
   warn_if(options.segment_bytes != geometry.segment_bytes, "segment-bytes",
           ExactBytes(options.segment_bytes),
           ExactBytes(geometry.segment_bytes));
   warn_if(options.ring_slots != geometry.ring_slots, "ring-slots",
           absl::StrCat(options.ring_slots), absl::StrCat(geometry.ring_slots));
   warn_if(options.shards != geometry.shard_count, "shards",
-          absl::StrCat(options.shards), absl::StrCat(geometry.shard_count));
+          absl::StrCat(options.shards),
+          absl::StrCat("been made for ", geometry.shard_count),
+          "It takes the shards that `whale admin split` adds without the flag");
   const std::string domain(opened.file->domain().name());
   warn_if(options.domain != "auto" && options.domain != domain, "domain",
           options.domain, "the domain " + domain);
+  warn_if(options.persist != "always" && domain != "disk", "persist",
+          options.persist, "the domain " + domain,
+          "An interval is only for the domain disk");
   return warnings;
 }
 

@@ -29,7 +29,8 @@ absl::Status CheckNewPoolCanBePinned(const std::string& path,
                                      const PoolOptions& options);
 absl::Status CheckPoolCanBePinned(const pmem::PoolFile& file);
 
-// Returns a warning for each given flag that an existing pool does not follow.
+// Returns a warning for each given flag that an existing pool does not follow,
+// except for a larger --pool-bytes (pool_growth.h).
 std::vector<std::string> IgnoredPoolFlags(const OpenedPool& opened,
                                           const PoolOptions& options);
 

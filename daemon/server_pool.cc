@@ -19,6 +19,7 @@
 #include "daemon/logging.h"
 #include "daemon/memory_room.h"
 #include "daemon/pool_checks.h"
+#include "daemon/pool_growth.h"
 #include "logstore/pool_mapping.h"
 #include "pmem/allocate.h"
 #include "pmem/disk_image.h"
@@ -251,6 +252,10 @@ absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
   if (options.is_pinned) {
     WHALE_RETURN_IF_ERROR(CheckPoolCanBePinned(*opened.file));
   }
+  WHALE_ASSIGN_OR_RETURN(
+      const std::string not_grown,
+      GrowPool(options, FileOptionsOf(options, interval), &opened));
+  if (!not_grown.empty()) Log(LogLevel::kWarning, not_grown, {{"path", path}});
   for (const std::string& warning : IgnoredPoolFlags(opened, options)) {
     Log(LogLevel::kWarning, warning, {{"path", path}});
   }

@@ -1,4 +1,4 @@
-// A server's pool: opened, or made when there is none yet.
+// A server's pool: opened and perhaps enlarged, or made when there is none yet.
 #ifndef WHALE_DAEMON_SERVER_POOL_H_
 #define WHALE_DAEMON_SERVER_POOL_H_
 
@@ -24,7 +24,8 @@ struct PoolOptions {
   // Domain disk: "always", or "interval=TIME" if the disk may be behind by
   // TIME.
   std::string persist = "always";
-  // The others are for a pool that is made; an existing pool stays as it is.
+  // The others are for a pool that is made. An existing pool follows only a
+  // larger `pool_bytes`, if that is in `given`.
   // "shm", "disk", "pmem", or "auto": disk if the directory is on a disk, else
   // shm.
   std::string domain = "auto";

@@ -95,12 +95,14 @@ TEST_F(ServerPoolTest, OnlyGivenFlagsThatDifferAreCalledIgnored) {
   const auto pool = Open("auto");
   ASSERT_TRUE(pool.ok()) << pool.status();
   const std::set<std::string> all = {"pool-bytes", "segment-bytes",
-                                     "ring-slots", "shards", "domain"};
+                                     "ring-slots", "shards",
+                                     "domain",     "persist"};
   EXPECT_THAT(IgnoredPoolFlags(
                   *pool, {.pool_bytes = 80 * kMiB, .shards = 1, .given = all}),
               ::testing::IsEmpty());
-  PoolOptions other{.domain = "disk",
-                    .pool_bytes = 96 * kMiB,
+  PoolOptions other{.persist = "interval",
+                    .domain = "disk",
+                    .pool_bytes = 72 * kMiB,
                     .segment_bytes = 16 * kMiB,
                     .ring_slots = 64,
                     .shards = 2};

@@ -62,6 +62,16 @@ absl::StatusOr<uint32_t> ChooseWorkers(const std::string& dir) {
   return std::min(DefaultWorkers(UsableProcessors()), kMaxWorkers);
 }
 
+absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted) {
+  const bool has_single_pool =
+      std::filesystem::exists(absl::StrCat(dir, "/", kPoolName));
+  if (has_single_pool ? wanted == 1
+                      : !std::filesystem::exists(WorkersPath(dir))) {
+    return wanted;
+  }
+  return ChooseWorkers(dir);
+}
+
 absl::Status KeepWorkers(const std::string& dir, uint32_t workers) {
   const std::string path = WorkersPath(dir);
   if (!std::filesystem::exists(path)) {

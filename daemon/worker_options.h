@@ -1,7 +1,7 @@
 // The servers that `whale serve --workers N` runs on one host, one for each
 // processor.
 //
-// Thread-safety: pure functions, and two that use the file DIR/workers.
+// Thread-safety: pure functions, and three that use the file DIR/workers.
 #ifndef WHALE_DAEMON_WORKER_OPTIONS_H_
 #define WHALE_DAEMON_WORKER_OPTIONS_H_
 
@@ -21,6 +21,10 @@ std::string WorkerDirectory(const std::string& dir, uint32_t server);
 // Returns the number of workers that `dir` was made for; if it is new, one for
 // each processor. Errors: kDataLoss.
 absl::StatusOr<uint32_t> ChooseWorkers(const std::string& dir);
+
+// Returns `wanted`, unless `dir` has only pools for another number of workers.
+// Errors: kDataLoss.
+absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted);
 
 // Makes a new `dir` one for so many workers. Errors: kFailedPrecondition (it
 // was made for another number), kDataLoss, those of ReplaceFile.

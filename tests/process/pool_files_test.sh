@@ -40,9 +40,9 @@ wait "$server"
 expect "a deleted pool ends its server" 0 '^2 .*was deleted while the server ran' \
   echo "$? $(tail -n 1 "$work/log")"
 
-start --pool-bytes 1GiB --ring-slots 64 --segment-bytes 8MiB
+start --pool-bytes 72MiB --ring-slots 64 --workers 2 --segment-bytes 8MiB
 await grep -q serving "$work/log"
 expect "the only replica has lost nothing" 0 '^moved$' "$whale" get key
-expect "flags that the pool cannot follow" 0 '^--pool-bytes --ring-slots$' \
+expect "flags that the pool cannot follow" 0 '^--workers --pool-bytes --ring-slots$' \
   echo "$(grep 'is ignored' "$work/log" | grep -oE -- '--[a-z-]+ [^ ]+ is' | cut -d ' ' -f 1 | xargs)"
 finish

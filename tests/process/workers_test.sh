@@ -106,13 +106,12 @@ expect_sh "the host ends well" 0 '^0$' "tail --pid=${hosts[1]} -f /dev/null; ech
 wait "${hosts[1]}"
 expect "its exit code" 0 '^0$' echo $?
 expect "no server is left" 1 '' kill -0 "$(process_of 101)"
-# shellcheck disable=SC2046
-expect "another number of workers" 2 'made with --workers 2, not 3; give that number' \
-  "$whale" serve $(host 1 --workers 3)
-start 1 --workers auto
+start 1 --workers 3 --pool-bytes 288MiB
 # The status is healthy as long as the leases of the stopped servers last.
 eventually "the host is ready again" 0 '^ok' "get 1 /readyz | tail -n 1"
 until_whole
+expect "another number of workers" 0 'workers 3 is ignored.*made with --workers 2' cat "$work/log-1"
+expect "both pools have grown" 0 '^2$' grep -c 'the pool has grown' "$work/log-1"
 expect "the replicas are the same" 0 . "$whale" bench ycsb --records 1000 \
   --operations 5000 --pipeline 8 --quiet --verify
 expect "the value is there" 0 value "$whale" get key

@@ -139,6 +139,32 @@ class SamplesTest(unittest.TestCase):
             cluster.tool("put", "new", "write")
             cluster.stop_all()
 
+    def test_format11_grows_once_the_version_is_raised(self):
+        name = "format11-crash"
+        cluster = self.unpack(name)
+        cluster.server_flags = ["--pool-bytes", "130MiB"]
+
+        def segments():
+            return [server.get("pool_segments")
+                    for server in cluster.status()["servers"]]
+
+        cluster.start()
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assertRegex((cluster.directory / "log" / "1.log").read_text(),
+                         "--pool-bytes 130MiB is ignored.*admin raise-version")
+        self.assertLess(max(segments()), 16)
+        cluster.tool("admin", "raise-version")
+        wait_for("pools of version 12", lambda: all(
+            server.get("pool_version") == 12
+            for server in cluster.status()["servers"]))
+        cluster.stop_all()
+        cluster.start()
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assertEqual(segments(), [16] * 3)
+        self.assert_has(self.dump(cluster), name)
+        cluster.stop_all()
+        self.assert_has(self.dump_pools(cluster.pools()), name)
+
     def test_format11_is_served_and_its_backups_restore(self):
         backups = self.serve("format11", shards=3)
         cluster = self.empty_cluster()

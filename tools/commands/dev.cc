@@ -102,6 +102,9 @@ absl::Status RunDevCluster(const DevFlags& flags) {
   DevOptions dev = flags.dev;
   dev.replicas_given = flags.options->Given("replicas");
   dev.redis_port_given = flags.options->Given("redis-port");
+  for (const std::string& name : flags.options->names()) {
+    if (flags.options->Given(name)) dev.server.pool.given.insert(name);
+  }
   const ReadyFile ready_file(flags.ready_file);
   WHALE_ASSIGN_OR_RETURN(const auto cluster,
                          DevCluster::Start(dev, StopRequested, Report));

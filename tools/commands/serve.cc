@@ -6,6 +6,7 @@
 #include "common/status_macros.h"
 #include "common/workers.h"
 #include "daemon/host_process.h"
+#include "daemon/logging.h"
 #include "daemon/processors.h"
 #include "daemon/server_process.h"
 #include "daemon/worker_options.h"
@@ -24,11 +25,30 @@ struct ServeFlags {
   uint32_t worker = 0;   // only this one; 0: all
 };
 
+// The number of workers decides the ids of the servers and their shards.
+absl::Status KeepWorkersOfPools(ServeFlags* flags) {
+  const daemon::ServerOptions& server = flags->server;
+  const uint32_t wanted = flags->workers;
+  WHALE_ASSIGN_OR_RETURN(flags->workers,
+                         daemon::WorkersToRun(server.dir, wanted));
+  if (flags->workers == wanted || flags->worker != 0) return absl::OkStatus();
+  WHALE_RETURN_IF_ERROR(
+      daemon::StartLogging(server.log, absl::StrCat("host ", server.id)));
+  daemon::Log(
+      daemon::LogLevel::kWarning,
+      absl::StrCat("--workers ", wanted,
+                   " is ignored: the existing pools were made with --workers ",
+                   flags->workers, ". The flag applies only to a new cluster"),
+      {{"path", server.dir}});
+  return absl::OkStatus();
+}
+
 absl::Status Run(ServeFlags* flags) {
   daemon::ServerOptions& server = flags->server;
   if (flags->workers == 0) {
     WHALE_ASSIGN_OR_RETURN(flags->workers, daemon::ChooseWorkers(server.dir));
   }
+  WHALE_RETURN_IF_ERROR(KeepWorkersOfPools(flags));
   if (server.pool.shards == 0) {
     server.pool.given.erase("shards");
     server.pool.shards = kDefaultShards * flags->workers;

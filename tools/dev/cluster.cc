@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -17,6 +18,7 @@
 #include "control/rpc/local_user.h"
 #include "daemon/host.h"
 #include "daemon/net.h"
+#include "daemon/pool_growth.h"
 #include "daemon/server_pool.h"
 #include "tools/commands/dump_format3.h"
 #include "tools/options/formation_flags.h"
@@ -87,6 +89,7 @@ absl::StatusOr<std::unique_ptr<DevCluster>> DevCluster::Start(
     WHALE_RETURN_IF_ERROR(cluster->StartMember(&member));
   }
   WHALE_RETURN_IF_ERROR(cluster->WaitUntilReady(interrupted));
+  cluster->ReportIgnoredFlags();
   WHALE_RETURN_IF_ERROR(cluster->StartGateway());
   return cluster;
 }
@@ -118,6 +121,7 @@ absl::Status DevCluster::Prepare() {
   WHALE_RETURN_IF_ERROR(CheckFormat());
   WHALE_RETURN_IF_ERROR(CheckReplicas());
   RaisePoolBytes();
+  LimitGrowth();
   WHALE_RETURN_IF_ERROR(CheckPorts());
   WHALE_RETURN_IF_ERROR(CheckPoolSpace());
   for (uint32_t id = 1; id <= replicas(); ++id) {
@@ -178,6 +182,34 @@ void DevCluster::RaisePoolBytes() {
   if (bytes == pool.pool_bytes) return;
   report_(daemon::PoolBytesRaisedText(pool.pool_bytes, bytes));
   pool.pool_bytes = bytes;
+}
+
+void DevCluster::LimitGrowth() {
+  daemon::PoolOptions& pool = options_.server.pool;
+  if (!pool.given.contains("pool-bytes")) return;
+  const std::string why = daemon::WhyPoolsCannotGrow(dir_, pool.pool_bytes);
+  if (why.empty()) return;
+  report_(why);
+  pool.given.erase("pool-bytes");
+}
+
+void DevCluster::ReportIgnoredFlags() const {
+  for (uint32_t id = 1; id <= replicas(); ++id) {
+    const Member& server = members_[id];
+    std::ifstream log(server.log_path);
+    log.seekg(static_cast<std::streamoff>(server.log_start));
+    for (std::string line; std::getline(log, line);) {
+      const size_t flag = line.find("--");
+      if (flag == std::string::npos ||
+          !absl::StrContains(line, " is ignored: "))
+        continue;
+      const size_t name = flag + 2;
+      if (options_.server.pool.given.contains(
+              line.substr(name, line.find(' ', name) - name))) {
+        report_(absl::StrCat(server.name, ": ", line.substr(flag)));
+      }
+    }
+  }
 }
 
 absl::Status DevCluster::CheckReplicas() {
@@ -259,9 +291,15 @@ void DevCluster::AddMembers() {
         // There is one machine: nobody has to be told that it may fail.
         "--zone", absl::StrCat("server-", id), "--coordinator",
         this->coordinator(), "--http-port",
-        absl::StrCat(options_.port + kHttpPortOffset + id - 1), "--pool-bytes",
-        absl::StrCat(options_.server.pool.pool_bytes), "--shards",
+        absl::StrCat(options_.port + kHttpPortOffset + id - 1), "--shards",
         absl::StrCat(options_.cluster.shard_count)};
+    // The default size must not enlarge an existing pool.
+    const daemon::PoolOptions& pool = options_.server.pool;
+    if (pool.given.contains("pool-bytes") ||
+        !fs::exists(ServerDir(dir_, id) + "/" + daemon::kPoolName)) {
+      server.arguments.insert(server.arguments.end(),
+                              {"--pool-bytes", absl::StrCat(pool.pool_bytes)});
+    }
     for (std::string& argument : ServeArguments(options_.server)) {
       server.arguments.push_back(std::move(argument));
     }

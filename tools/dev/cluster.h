@@ -108,6 +108,10 @@ class DevCluster {
   absl::Status CheckFormat() const;
   absl::Status CheckReplicas();
   void RaisePoolBytes();
+  // Keeps the servers from growing pools that do not fit into memory together.
+  void LimitGrowth();
+  // Repeats the servers' warnings about flags that the user has given.
+  void ReportIgnoredFlags() const;
   DevSecurity security() const { return DevSecurity(dir_ + "/tls"); }
   absl::Status CheckPorts() const;
   absl::Status CheckPoolSpace() const;

@@ -12,6 +12,7 @@
 #include "common/unit_text.h"
 #include "daemon/memory_room.h"
 #include "daemon/net.h"
+#include "daemon/pool_growth.h"
 #include "tools/doctor/checks.h"
 
 namespace whale::tools {
@@ -40,7 +41,11 @@ Finding CheckProcessor() {
 }
 
 Finding CheckPools(const DoctorFlags& flags) {
-  const uint64_t needed = flags.pool_bytes * flags.replicas;
+  uint64_t needed = flags.pool_bytes * flags.replicas;
+  // Pools that are there need only what they grow by.
+  for (const daemon::ExistingPool& pool : daemon::ExistingPoolsIn(flags.dir)) {
+    needed -= std::min({needed, pool.bytes, flags.pool_bytes});
+  }
   const absl::Status status = daemon::CheckSpace(flags.dir, needed);
   if (!status.ok()) {
     return {"space for pools", Verdict::kProblem, std::string(status.message()),

@@ -8,8 +8,9 @@ namespace whale::tools {
 
 void AddPoolFlags(Options* options, daemon::ServerOptions* server) {
   const Options::Section section(options, "Storage");
-  options->AddBytes("pool-bytes", &server->pool.pool_bytes,
-                    "size of a new pool");
+  options->AddBytes(
+      "pool-bytes", &server->pool.pool_bytes,
+      "size of the pool; an existing one grows to it, and never shrinks");
   options->AddBytes("segment-bytes", &server->pool.segment_bytes,
                     "size of the log's segments in a new pool: a power of two, "
                     "the same on all servers");
