@@ -19,8 +19,9 @@ std::string_view ReasonText(Reason reason) {
     case Reason::kWindowFull:
       return "the replication window is full: the chain is behind";
     case Reason::kPoolFull:
-      return "a pool is full of live data: delete keys, add servers, or use "
-             "servers with larger pools";
+      return "a pool is full of live data: delete keys, or restart its server "
+             "with a larger --pool-bytes; `whale status` names the server, and "
+             "other ways to more capacity";
     case Reason::kQueueFull:
       return "too many requests wait there";
     case Reason::kHole:

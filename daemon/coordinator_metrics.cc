@@ -41,6 +41,14 @@ void AddStatus(const proto::ClusterStatus& status, MetricFamilies* families) {
          status.warnings_size());
   AddOne(families, "coordinator_moves",
          "Replicas that are moving to or from a server", status.moves_size());
+  if (status.has_capacity()) {
+    AddOne(families, "coordinator_live_bytes",
+           "Live records of all shards, counting one replica",
+           static_cast<double>(status.capacity().live_bytes()));
+    AddOne(families, "coordinator_free_bytes",
+           "Live data that still fits before the first shard is full",
+           static_cast<double>(status.capacity().free_bytes()));
+  }
   std::set<uint32_t> sharing;
   for (const proto::SharedZone& shared : status.shared_zones()) {
     sharing.insert(shared.shard());

@@ -12,6 +12,18 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
+Json CapacityJson(const proto::Capacity& capacity) {
+  return {{"total_bytes", capacity.live_bytes() + capacity.free_bytes()},
+          {"live_bytes", capacity.live_bytes()},
+          {"free_bytes", capacity.free_bytes()},
+          {"limiting_shard", capacity.limiting_shard()},
+          {"limiting_server", capacity.limiting_server()},
+          {"limit", capacity.limit()},
+          {"advice", capacity.advice()},
+          {"idle_servers", capacity.idle_servers()},
+          {"assumed_servers", capacity.assumed_servers()}};
+}
+
 Json ReplicaJson(const proto::ClusterStatus& status,
                  const proto::ShardEntry& shard, int position) {
   const uint32_t server = shard.members(position);
@@ -178,6 +190,19 @@ Json GatewayJson(const proto::GatewayStatus& gateway) {
 
 }  // namespace
 
+std::string ForecastJson(const proto::ForecastReply& reply) {
+  const Json json = {
+      {"before", CapacityJson(reply.before())},
+      {"after", CapacityJson(reply.after())},
+      {"copied_replicas", reply.copied_replicas()},
+      {"copied_bytes", reply.copied_bytes()},
+      {"suggested_shards", reply.suggested_shards()},
+      {"after_split",
+       reply.has_after_split() ? CapacityJson(reply.after_split()) : Json()},
+      {"message", reply.message()}};
+  return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
 std::string StatusJson(const proto::ClusterStatus& status) {
   const proto::ClusterMap& map = status.map();
   Json json = {{"cluster_uuid", absl::BytesToHexString(map.cluster_uuid())},
@@ -211,6 +236,8 @@ std::string StatusJson(const proto::ClusterStatus& status) {
   for (const auto& shard : map.shards()) {
     json["shards"].push_back(ShardJson(status, shard));
   }
+  json["capacity"] =
+      status.has_capacity() ? CapacityJson(status.capacity()) : Json();
   json["gateways"] = Json::array();
   for (const proto::GatewayStatus& gateway : status.gateways()) {
     json["gateways"].push_back(GatewayJson(gateway));

@@ -13,6 +13,8 @@ namespace whale::daemon {
 
 // Bytes that are no UTF-8 are replaced. Ends with a newline.
 std::string StatusJson(const proto::ClusterStatus& status);
+// What `whale admin` prints with --dry-run --json.
+std::string ForecastJson(const proto::ForecastReply& reply);
 
 }  // namespace whale::daemon
 

@@ -35,6 +35,7 @@ whale_test(sim_cluster_tests
   DEPS whale_sim_cluster SHARDS 8)
 whale_test(sim_stop_test SOURCES stop_test.cc DEPS whale_sim_cluster)
 whale_test(sim_batches_test SOURCES batches_test.cc DEPS whale_sim_cluster)
+whale_test(sim_capacity_test SOURCES capacity_test.cc DEPS whale_sim_cluster)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
 set_target_properties(whale_sim_program PROPERTIES OUTPUT_NAME whale_sim)
 

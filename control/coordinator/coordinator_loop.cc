@@ -285,6 +285,17 @@ void CoordinatorLoop::GetStatus(Callback<proto::ClusterStatus> done) {
   if (!taken) (*shared)(Stopping());
 }
 
+void CoordinatorLoop::Forecast(proto::ForecastRequest request,
+                               Callback<proto::ForecastReply> done) {
+  auto shared =
+      std::make_shared<Callback<proto::ForecastReply>>(std::move(done));
+  const bool taken = Post(
+      [this, request = std::move(request), shared](int64_t now_ns, Effects*) {
+        (*shared)(core_.Forecast(request, now_ns));
+      });
+  if (!taken) (*shared)(Stopping());
+}
+
 void CoordinatorLoop::ReportGateway(proto::GatewayReport report,
                                     Callback<proto::GatewayReply> done) {
   auto shared =

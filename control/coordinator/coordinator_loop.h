@@ -83,6 +83,8 @@ class CoordinatorLoop {
   // Answers when it is stored.
   void DeclareLost(proto::DeclareLostRequest request,
                    Callback<proto::AdminReply> done);
+  void Forecast(proto::ForecastRequest request,
+                Callback<proto::ForecastReply> done);
   // Answers when the rebuilt state is stored, if it is to be.
   void Recover(proto::RecoverRequest request,
                Callback<proto::RecoverReply> done);

@@ -386,6 +386,14 @@ class AdminService final : public proto::Admin::CallbackService {
                                     proto::AdminReply* response) override {
     return Change(context, PlanBalance, request, response);
   }
+  grpc::ServerUnaryReactor* Forecast(grpc::CallbackServerContext* context,
+                                     const proto::ForecastRequest* request,
+                                     proto::ForecastReply* response) override {
+    return front_->Handle(
+        context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
+          loop.Forecast(*request, AnswerTo(reactor, response));
+        });
+  }
   grpc::ServerUnaryReactor* DeclareLost(
       grpc::CallbackServerContext* context,
       const proto::DeclareLostRequest* request,

@@ -6,6 +6,7 @@ whale_library(whale_control_core
           policy.cc recent_changes.cc refusals.cc registry.cc restored.cc shard_change.cc shard_directive.cc shard_machine.cc
           shard_status.cc short_logs.cc state_writer.cc stored_state.cc ticket_issuer.cc ticket_keys.cc
           term.cc zone_status.cc zones.cc
+          capacity.cc capacity_text.cc forecast.cc
           coordinator_recovery.cc lost_shard.cc rebuild.cc rebuild_shard.cc store_check.cc unique_numbers.cc volume_rules.cc ways_out.cc
   DEPS whale_tickets whale_logstore whale_proto whale_common)
 
@@ -18,4 +19,5 @@ whale_test(control_core_tests
           formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
+          capacity_test.cc
   DEPS whale_control_testing)

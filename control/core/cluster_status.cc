@@ -63,8 +63,8 @@ void WarnOfServer(const ServerState& server, const std::string& away,
           "shard ", shard.shard(), " fills ", shard.fullness() / 10,
           " % of its part of the pool of server ", server.id(),
           " with live data, and refuses puts from 92 % on; delete keys, "
-          "replace "
-          "the server by one with a larger pool, or let the shard delete old "
+          "restart the server with a larger --pool-bytes, or let the shard "
+          "delete old "
           "keys by itself: `whale admin set-policy --when-full evict`"));
     }
     if (!shard.damaged()) continue;

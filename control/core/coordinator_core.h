@@ -86,6 +86,9 @@ class CoordinatorCore {
       absl::FunctionRef<absl::StatusOr<std::string>(proto::StoredState* state)>;
   absl::StatusOr<std::string> Change(Plan plan, int64_t now_ns,
                                      Effects* effects);
+  // Says what a request would bring, and changes nothing; see ForecastOf.
+  absl::StatusOr<proto::ForecastReply> Forecast(
+      const proto::ForecastRequest& request, int64_t now_ns) const;
   // Each shard named changes at once, and has the policy from then on; see
   // PolicyPending. Errors: as PlanPolicy.
   absl::Status SetPolicy(const proto::SetPolicyRequest& request, int64_t now_ns,

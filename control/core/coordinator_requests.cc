@@ -7,9 +7,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/status_macros.h"
+#include "control/core/capacity.h"
 #include "control/core/cluster_status.h"
 #include "control/core/cluster_version.h"
 #include "control/core/coordinator_core.h"
+#include "control/core/forecast.h"
 #include "control/core/formation.h"
 #include "control/core/missing.h"
 #include "control/core/policy.h"
@@ -60,10 +62,17 @@ absl::StatusOr<std::string> CoordinatorCore::Change(Plan plan, int64_t now_ns,
   WHALE_ASSIGN_OR_RETURN(std::string answer, plan(&planned));
   WHALE_RETURN_IF_ERROR(
       CheckPlanWithVolumes(state_.wanted(), planned, registry_));
+  WHALE_RETURN_IF_ERROR(CheckPlanFits(state_.wanted(), planned, registry_));
   leases_.NoteConfigured(planned.longest_lease_us());
   *state_.Edit() = std::move(planned);
   Settle(now_ns, 0, effects);
   return answer;
+}
+
+absl::StatusOr<proto::ForecastReply> CoordinatorCore::Forecast(
+    const proto::ForecastRequest& request, int64_t now_ns) const {
+  WHALE_RETURN_IF_ERROR(CheckLeads(now_ns));
+  return ForecastOf(request, View(now_ns));
 }
 
 absl::Status CoordinatorCore::SetPolicy(const proto::SetPolicyRequest& request,
@@ -173,6 +182,10 @@ proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
   if (leads()) {
     AddShards(View(now_ns), shards_, progress_, &status);
     AddWaysOut(View(now_ns), shards_, &status);
+    if (auto capacity =
+            PredictCapacity(state_.stored(), state_.stored(), registry_)) {
+      *status.mutable_capacity() = *std::move(capacity);
+    }
   }
   store_check_.AddWarnings(now_ns, &status);
   // Empty ranges only tell servers with old logs to copy everything.

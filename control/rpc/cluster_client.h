@@ -60,6 +60,8 @@ class ClusterClient {
   absl::StatusOr<proto::AdminReply> MoveShard(
       const proto::MoveShardRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Balance(absl::Duration timeout);
+  absl::StatusOr<proto::ForecastReply> Forecast(
+      const proto::ForecastRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> DeclareLost(
       const proto::DeclareLostRequest& request, absl::Duration timeout);
 

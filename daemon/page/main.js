@@ -7,7 +7,7 @@ import {showNumbers} from './numbers.js';
 import {Rates} from './rates.js';
 import {lightServers, showServers} from './servers.js';
 import {showChanges, showWatermarks} from './tables.js';
-import {roughly} from './units.js';
+import {bytes, capitalized, roughly} from './units.js';
 import {judge} from './verdict.js';
 
 const INTERVAL_MS = 1000;
@@ -40,6 +40,15 @@ function showStory(status) {
   byId('story-answer').hidden = mirrors === 0;
 }
 
+function showCapacity(capacity) {
+  byId('capacity').hidden = !capacity;
+  if (!capacity) return;
+  setText(byId('capacity-text'),
+          `${bytes(capacity.live_bytes)} of live data, and space for ${
+              bytes(capacity.free_bytes)} more. ${capitalized(capacity.limit)}.`);
+  setProse(byId('capacity-advice'), `For more, ${capacity.advice}.`);
+}
+
 function show(status) {
   const now_ms = performance.now();
   heard_at = now_ms;
@@ -62,6 +71,7 @@ function show(status) {
     showWatermarks(byId('watermarks'), byId('watermark-rows'), status);
     showChanges(byId('changes'), status);
   }
+  showCapacity(status.capacity);
   showServers(byId('servers'), status, rates);
   byId('redis').hidden = status.gateways.length === 0;
   showGateways(byId('gateways'), status, rates);

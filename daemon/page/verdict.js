@@ -98,8 +98,8 @@ function full({shard, server, live_ratio}) {
         server}. ${refuses ? 'New values are refused' :
                              `From ${percent(FULL)} on, new values are refused`
         }; reads and deletes work.`,
-    cure: 'Delete keys, or replace the server by one with a larger pool: ' +
-        `\`whale admin replace-server ${server} NEW\`.`,
+    cure: `Delete keys, or restart server ${server} with a larger ` +
+        '`--pool-bytes`. See "Capacity" for other ways.',
   };
 }
 

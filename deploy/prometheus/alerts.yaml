@@ -65,7 +65,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Live data fills more than 80 % of a pool
-          description: Puts are refused from 92 % on. Delete keys, or replace the server by one with a larger pool.
+          description: Puts are refused from 92 % on. Delete keys, or restart the server with a larger --pool-bytes. `whale status` names other ways.
       - alert: WhaleReplicationLag
         # Older servers export only microseconds.
         expr: max(whale_shard_lag_seconds or whale_shard_lag_microseconds / 1e6) > 5

@@ -151,7 +151,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: Live data fills more than 80 % of a pool
-              description: Puts are refused from 92 % on. Delete keys, or replace the server by one with a larger pool.
+              description: Puts are refused from 92 % on. Delete keys, or restart the server with a larger --pool-bytes. `whale status` names other ways.
   - name: a replica falls behind
     interval: 1m
     input_series:

@@ -78,6 +78,11 @@ TEST_F(Admin, ChangesTheClusterUnderLoad) {
   EXPECT_EQ(lost.exit_code, 0);
   EXPECT_THAT(lost.output, HasSubstr("shard 0 lacks no values"));
 
+  Refused({"drain", "1", "--dry-run"}, "keeps 3 replicas of each shard");
+  EXPECT_THAT(cluster_.Whale({"admin", "add-server", "4", "--dry-run"}).output,
+              HasSubstr(" afterwards: "));
+  Refused({"drain", "4"}, "server 4 is not in this cluster");
+
   ASSERT_EQ(cluster_.Whale({"admin", "add-server", "4"}).exit_code, 0);
   const auto fourth = cluster_.StartServer(4);
   Done({"add-server", "4"});

@@ -104,6 +104,7 @@ expect "three shards with their roles" \
 expect "a new key is counted" 'Keys 1 ' "$(text_of numbers)"
 "$whale" delete key --cluster "127.0.0.1:$port" >/dev/null || fail "cannot delete"
 expect "a deleted key is not counted" 'Keys 0 ' "$(text_of numbers)"
+expect "the capacity is shown" 'space for [0-9.]+ MiB more.*--pool-bytes' "$(text_of capacity)"
 expect "positions have a label" 'Server 1 log at byte [0-9]' "$(text_of chains)"
 expect "servers show the measure of the headline" 'Fullest replica: [0-9]+ % live data' \
   "$(text_of servers)"

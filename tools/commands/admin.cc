@@ -10,6 +10,7 @@
 #include "common/status_macros.h"
 #include "control/core/policy.h"
 #include "control/rpc/cluster_client.h"
+#include "tools/commands/forecast.h"
 #include "tools/commands/moves_text.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/formation_flags.h"
@@ -28,6 +29,7 @@ struct AdminFlags {
   SecurityFlags security;
   bool wait = false;
   uint64_t if_epoch = 0;
+  ForecastFlags forecast;
   std::vector<std::string> arguments;  // numbers, in order
 };
 
@@ -62,6 +64,8 @@ struct Simple {
   std::vector<const char*> arguments;
   Reply (*call)(control::ClusterClient&, const std::vector<uint32_t>&,
                 const AdminFlags&);
+  // Names the first argument in a forecast; null: the command has none.
+  void (proto::ForecastRequest::*forecast)(uint32_t) = nullptr;
 };
 
 template <Reply (control::ClusterClient::*method)(const proto::ServerRequest&,
@@ -104,15 +108,18 @@ const std::vector<Simple>& SimpleCommands() {
       {"add-server",
        "Lets a server join the cluster",
        {"SERVER"},
-       CallWithServer<&ClusterClient::AddServer>},
+       CallWithServer<&ClusterClient::AddServer>,
+       &proto::ForecastRequest::set_add_server},
       {"remove-server",
        "Takes a server out of the cluster",
        {"SERVER"},
-       CallWithServer<&ClusterClient::RemoveServer>},
+       CallWithServer<&ClusterClient::RemoveServer>,
+       &proto::ForecastRequest::set_remove_server},
       {"drain",
        "Moves everything off a server",
        {"SERVER"},
-       CallWithServer<&ClusterClient::Drain>},
+       CallWithServer<&ClusterClient::Drain>,
+       &proto::ForecastRequest::set_drain},
       {"replace-server",
        "Puts another server in a server's place",
        {"SERVER", "BY"},
@@ -141,6 +148,14 @@ int RunSimple(const Simple& simple, const AdminFlags& flags) {
   }
   const auto client = OpenCoordinators(flags.cluster, flags.security);
   if (!client.ok()) return PrintError(client.status());
+  if (simple.forecast != nullptr) {
+    proto::ForecastRequest request;
+    (request.*simple.forecast)(numbers[0]);
+    if (const auto exit_code =
+            PrintForecast(request, flags.forecast, flags.timeout, **client)) {
+      return *exit_code;
+    }
+  }
   return Finish(flags, **client, simple.call(**client, numbers, flags));
 }
 
@@ -167,6 +182,9 @@ void RegisterSimple(Program& program, const Simple& simple) {
   command.options.AddDuration("interval", &flags->interval,
                               "time between two polls of --wait");
   if (simple.call == CallMove) AddIfEpoch(&command.options, flags.get());
+  if (simple.forecast != nullptr) {
+    AddForecastFlags(&command.options, &flags->forecast);
+  }
   flags->arguments.resize(simple.arguments.size());
   for (size_t i = 0; i < simple.arguments.size(); ++i) {
     command.options.AddArgument(simple.arguments[i], &flags->arguments[i],

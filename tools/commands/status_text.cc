@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "common/unit_text.h"
+#include "control/core/capacity_text.h"
 #include "daemon/status_lookup.h"
 #include "tools/commands/moves_text.h"
 #include "tools/table.h"
@@ -46,6 +47,14 @@ std::string VersionText(const proto::ClusterStatus& status) {
                     "upgrade");
   }
   return text;
+}
+
+std::string CapacityLines(const proto::Capacity& capacity) {
+  const std::string assumption = control::AssumptionText(capacity);
+  return absl::StrCat("capacity: ", control::CapacityText(capacity),
+                      "\n  limit: ", capacity.limit(),
+                      assumption.empty() ? "" : "; ", assumption,
+                      "\n  for more: ", capacity.advice(), "\n");
 }
 
 std::string ServersText(const proto::ClusterStatus& status) {
@@ -212,6 +221,7 @@ std::string StatusText(const proto::ClusterStatus& status) {
     absl::StrAppend(&text, "policy: ", PolicyText(map.shards(0).policy()),
                     "\n");
   }
+  if (status.has_capacity()) text += CapacityLines(status.capacity());
   if (map.servers_size() > 0) {
     absl::StrAppend(&text, "\n", ServersText(status));
   }

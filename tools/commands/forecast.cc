@@ -1,0 +1,41 @@
+#include "tools/commands/forecast.h"
+
+#include "daemon/status_json.h"
+#include "tools/options/cluster_flags.h"
+#include "tools/output.h"
+#include "tools/program.h"
+
+namespace whale::tools {
+
+void AddForecastFlags(Options* options, ForecastFlags* flags) {
+  options->AddFlag("dry-run", &flags->dry_run,
+                   "only say what the capacity would be; change nothing");
+  options->AddFlag("json", &flags->json, "with --dry-run: print JSON");
+}
+
+std::optional<int> PrintForecast(const proto::ForecastRequest& request,
+                                 const ForecastFlags& flags,
+                                 absl::Duration timeout,
+                                 control::ClusterClient& client) {
+  const auto reply = client.Forecast(request, timeout);
+  if (!flags.dry_run) {
+    // The request would wait as long in vain.
+    if (absl::IsDeadlineExceeded(reply.status()) ||
+        absl::IsUnavailable(reply.status())) {
+      return PrintError(WithCure(reply.status()));
+    }
+    if (reply.ok()) Print(reply->message() + "\n");
+    return std::nullopt;
+  }
+  if (absl::IsUnimplemented(reply.status())) {
+    return PrintError(absl::FailedPreconditionError(
+        "the coordinator is of a release without --dry-run; upgrade it. "
+        "Nothing was changed"));
+  }
+  if (!reply.ok()) return PrintError(WithCure(reply.status()));
+  Print(flags.json ? daemon::ForecastJson(*reply)
+                   : reply->message() + "\ndry run: nothing was changed\n");
+  return kExitOk;
+}
+
+}  // namespace whale::tools
