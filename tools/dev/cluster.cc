@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -196,9 +195,11 @@ void DevCluster::LimitGrowth() {
 void DevCluster::ReportIgnoredFlags() const {
   for (uint32_t id = 1; id <= replicas(); ++id) {
     const Member& server = members_[id];
-    std::ifstream log(server.log_path);
-    log.seekg(static_cast<std::streamoff>(server.log_start));
-    for (std::string line; std::getline(log, line);) {
+    auto log = InputFile::Open(server.log_path);
+    if (!log.ok()) continue;
+    lseek(log->fd(), static_cast<off_t>(server.log_start), SEEK_SET);
+    LineReader lines(BytesOf(&*log));
+    for (std::string line; lines.Next(&line).value_or(false);) {
       const size_t flag = line.find("--");
       if (flag == std::string::npos ||
           !absl::StrContains(line, " is ignored: "))
