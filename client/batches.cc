@@ -7,6 +7,7 @@
 #include "client/batch_request.h"
 #include "client/core_impl.h"
 #include "common/hash.h"
+#include "common/status_macros.h"
 #include "common/version.h"
 
 namespace whale::client {
@@ -51,18 +52,27 @@ absl::Status Core::Impl::RequireVersion12(const char* feature) {
                    ": upgrade it, and run `whale admin raise-version`"));
 }
 
+absl::StatusOr<Shard*> Core::Impl::ShardOfKeys(
+    const PendingOperation& operation) {
+  std::string_view key = operation.key;
+  if (operation.type == wire::RequestType::kBatch) {
+    const std::string_view bytes =
+        operation.range == nullptr
+            ? operation.value
+            : std::string_view(
+                  reinterpret_cast<const char*>(buffer_.Data(*operation.range)),
+                  operation.value_bytes);
+    WHALE_RETURN_IF_ERROR(CheckKeysOfBatch(bytes, placement_, &key));
+  }
+  return shards_[placement_.ShardOf(key, HashKey(key)).value()].get();
+}
+
 void Core::Impl::RouteBatch(PendingOperation* operation) {
-  std::string_view key;
-  absl::Status status = RequireVersion12("transactions");
-  if (status.ok()) {
-    status = CheckKeysOfBatch(operation->value, placement_, &key);
-  }
-  if (!status.ok()) {
-    Finish(operation, std::move(status));
-    return;
-  }
-  operation->shard =
-      shards_[placement_.ShardOf(key, HashKey(key)).value()].get();
+  absl::Status version = RequireVersion12("transactions");
+  if (!version.ok()) return Finish(operation, std::move(version));
+  const absl::StatusOr<Shard*> shard = ShardOfKeys(*operation);
+  if (!shard.ok()) return Finish(operation, shard.status());
+  operation->shard = *shard;
   Place(operation);
 }
 

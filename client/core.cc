@@ -175,13 +175,14 @@ void Core::Impl::Submit(const Operation& operation, Done&& done) {
     if (!limits.ok()) return Finish(pending, std::move(limits));
   }
   FillIn(operation, pending);
-  if (has_map_ && (operation.typed || placement_.key_tags)) [[unlikely]] {
+  if (has_map_ && operation.typed) [[unlikely]] {
     ToShard(pending);
     return;
   }
   if (has_map_) {
     pending->shard =
-        shards_[ShardOfHash(pending->key_hash, shards_.size()).value()].get();
+        shards_[placement_.ShardOf(pending->key, pending->key_hash).value()]
+            .get();
   }
   Place(pending);
 }

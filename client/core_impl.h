@@ -68,6 +68,9 @@ struct Shard {
   uint16_t number = 0;
   uint64_t epoch = 0;
   bool active = false;
+  // It has given keys up that its child has not taken over yet. Readers of its
+  // log wait until the map says where the changes continue.
+  bool hands_over = false;
   std::string why_not;
   Link* primary = nullptr;
   std::vector<Link*> members;
@@ -186,6 +189,7 @@ class Core::Impl {
   bool IsUsable(const proto::ClusterMap& map, std::string* why_not) const;
   void UpdateLinks();
   void ToShard(PendingOperation* operation);
+  void RouteWaiting();
   bool UpdateShard(const proto::ShardEntry& entry, Shard* shard);
   void RerouteOperations(const std::vector<bool>& changed);
   Link* FindLink(uint32_t server) const;
@@ -259,6 +263,8 @@ class Core::Impl {
   // `feature`: a plural.
   absl::Status RequireVersion12(const char* feature);
   void RouteBatch(PendingOperation* operation);
+  // By the newest map. Errors: a batch has keys of several groups.
+  absl::StatusOr<Shard*> ShardOfKeys(const PendingOperation& operation);
 
   // replies.cc
   void OnReply(Link* link, const fabric::Event& event);
@@ -270,6 +276,7 @@ class Core::Impl {
   void OnOutcome(PendingOperation* operation, const wire::Reply& reply);
   void OnRoomNeeded(PendingOperation* operation, const wire::Reply& reply);
   void OnWrongEpoch(PendingOperation* operation);
+  void OnMoved(PendingOperation* operation);
   void OnResourceExhausted(PendingOperation* operation);
   void OnInvalid(PendingOperation* operation);
   void OnForbidden(PendingOperation* operation);

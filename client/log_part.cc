@@ -58,14 +58,25 @@ absl::Status ChangesAreGone() {
       "keys, and go on from the present");
 }
 
+const proto::Handover* NextHandover(const proto::ClusterMap& map,
+                                    uint32_t shard, uint64_t from) {
+  if (from == 0 || Planted(PlantedBug::kSplitChangesMissChild)) return nullptr;
+  for (const proto::Handover& handover : map.handovers()) {
+    if (handover.parent() == shard && from < handover.parent_lsn()) {
+      return &handover;
+    }
+  }
+  return nullptr;
+}
+
 LogPart::LogPart(uint64_t from, uint64_t committed)
     : next_(from == 0 ? committed : from), committed_(committed) {}
 
 absl::Status LogPart::Read(std::string_view bytes,
                            absl::FunctionRef<void(const RecordHeader&)> visit) {
-  if (bytes.empty()) next_ = std::max(next_, committed_);
-  for (bool is_first = true; bytes.size() >= sizeof(RecordHeader);
-       is_first = false) {
+  if (bytes.empty()) next_ = std::max(next_, std::min(committed_, end_));
+  for (bool is_first = true;
+       bytes.size() >= sizeof(RecordHeader) && next_ < end_; is_first = false) {
     // Records are aligned in the log, and the answer begins with one.
     const auto& header = *reinterpret_cast<const RecordHeader*>(bytes.data());
     const bool is_batch = header.type == RecordType::kBatch &&
@@ -73,6 +84,10 @@ absl::Status LogPart::Read(std::string_view bytes,
     const uint64_t record_bytes =
         is_batch ? logstore::RecordBytes(header) : logstore::OwnBytes(header);
     bool is_valid = Belongs(header, next_, is_first);
+    if (is_valid && header.lsn >= end_) {
+      next_ = end_;
+      break;
+    }
     if (is_valid &&
         (header.type == RecordType::kMissing ||
          header.type == RecordType::kLost || logstore::IsMarked(header))) {

@@ -11,6 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "logstore/record.h"
+#include "proto/control.pb.h"
 
 namespace whale::client {
 
@@ -20,11 +21,22 @@ inline constexpr uint64_t kLogPartBytes = 256 << 10;
 // The order of the changes is lost.
 absl::Status ChangesAreGone();
 
+// Returns the first split of `shard` that a reader at `from` has not passed, or
+// nullptr. A reader that begins at this moment (0) has passed all.
+const proto::Handover* NextHandover(const proto::ClusterMap& map,
+                                    uint32_t shard, uint64_t from);
+
 class LogPart {
  public:
   // `from`: the LSN that the client has asked for; 0: the commit watermark.
   // `committed`: the commit watermark that came with the answer.
   LogPart(uint64_t from, uint64_t committed);
+
+  // The part ends at this split, if it gets there. May be nullptr.
+  void EndAt(const proto::Handover* handover) {
+    if (handover != nullptr) end_ = handover->parent_lsn();
+  }
+  bool has_reached_handover() const { return next_ >= end_; }
 
   // Calls `visit` for each put and delete of the answer, in the order of their
   // versions, and for all members of a batch or none. Errors: kOutOfRange (a
@@ -43,6 +55,7 @@ class LogPart {
  private:
   uint64_t next_;
   const uint64_t committed_;
+  uint64_t end_ = UINT64_MAX;
   uint64_t needed_bytes_ = 0;
 };
 

@@ -61,6 +61,8 @@ std::string AnswerText(const Failure& failure) {
                           " before the write was acknowledged");
     case Result::kNotServing:
       return absl::StrCat(server, " does not serve the shard now");
+    case Result::kMoved:
+      return absl::StrCat(server, " says that a split has moved the key");
     case Result::kUnknownSession:
       return absl::StrCat(server, " has ended this client's session");
     case Result::kForbidden:

@@ -34,6 +34,8 @@ bool ResultFits(Result result, RequestType type) {
     case Result::kNotANumber:
     case Result::kOverflow:
       return type == RequestType::kIncrement;
+    case Result::kMoved:
+      return type == RequestType::kGet || wire::Is<wire::kWrites>(type);
     case Result::kBufferTooSmall:
       return type == RequestType::kGet;
     default:
@@ -206,6 +208,9 @@ void Core::Impl::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
     case Result::kUnknownSession:
       OnUnknownSession(operation);
       break;
+    case Result::kMoved:
+      OnMoved(operation);
+      break;
     case Result::kInvalid:
       OnInvalid(operation);
       break;
@@ -296,6 +301,20 @@ void Core::Impl::OnRoomNeeded(PendingOperation* operation,
 void Core::Impl::OnWrongEpoch(PendingOperation* operation) {
   WantMap();
   BackOff(operation);
+}
+
+// No attempt has had an effect in the old shard, so a write is in doubt no
+// more. It gets a new number in the session of its new shard.
+void Core::Impl::OnMoved(PendingOperation* operation) {
+  operation->in_doubt = false;
+  if (operation->number != 0) ReleaseNumber(operation);
+  const absl::StatusOr<Shard*> shard = ShardOfKeys(*operation);
+  if (!shard.ok()) return Finish(operation, shard.status());
+  if (*shard == operation->shard) return OnWrongEpoch(operation);
+  operation->shard = *shard;
+  operation->failures = 0;
+  operation->to_primary = false;
+  Place(operation);
 }
 
 // Replicas that are behind catch up soon. Only deletes make room in a pool that

@@ -109,7 +109,8 @@ void Core::Impl::CheckLinks() {
 void Core::Impl::AskCoordinator() {
   if (map_wanted_ && now_ns_ >= map_ask_at_ns_) {
     map_ask_at_ns_ = now_ns_ + kAskAgainNs;
-    maps_->RequestMap(has_map_ ? map_.version() : 0);
+    // Those that name an unknown shard need a reply even without news.
+    maps_->RequestMap(has_map_ && without_map_.empty() ? map_.version() : 0);
   }
   if (now_ns_ >= renew_at_ns_) ticket_wanted_ = true;
   if (ticket_wanted_ && now_ns_ >= ticket_ask_at_ns_) {

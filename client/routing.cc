@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
 #include "common/hash.h"
+#include "common/planted_bug.h"
+#include "proto/shard_counts.h"
 
 namespace whale::client {
 namespace {
@@ -23,10 +25,10 @@ bool IsFinal(const absl::Status& status) {
 }
 
 // A store that was rebuilt twice in a short time may repeat versions of maps.
-// Epochs never go back. REQUIRES: both have the same number of shards.
+// Epochs never go back.
 bool IsNewer(const proto::ClusterMap& map, const proto::ClusterMap& known) {
   if (map.version() > known.version()) return true;
-  for (int i = 0; i < map.shards_size(); ++i) {
+  for (int i = 0; i < std::min(map.shards_size(), known.shards_size()); ++i) {
     if (map.shards(i).epoch() > known.shards(i).epoch()) return true;
   }
   return false;
@@ -44,7 +46,10 @@ bool Core::Impl::IsUsable(const proto::ClusterMap& map,
   } else if (has_map_ && map.cluster_uuid() != map_.cluster_uuid()) {
     *why_not =
         "the coordinator now serves another cluster; connect a new client";
-  } else if (has_map_ && map.shards_size() != map_.shards_size()) {
+  } else if (!CountsOf(map).is_valid() ||
+             CountsOf(map).named != static_cast<uint32_t>(map.shards_size())) {
+    *why_not = "the coordinator's map contradicts itself about a split";
+  } else if (has_map_ && CountsOf(map).first != CountsOf(map_).first) {
     *why_not = absl::StrCat("the map's shard count changed from ",
                             map_.shards_size(), " to ", map.shards_size());
   }
@@ -60,18 +65,22 @@ void Core::Impl::OnMap(const proto::ClusterMap& map) {
     return;
   }
   coordinator_error_ = absl::OkStatus();
-  if (has_map_ && !IsNewer(map, map_)) return;
+  if (has_map_ && !IsNewer(map, map_)) return RouteWaiting();
   map_ = map;
   map_wanted_ = false;
   map_ask_at_ns_ = now_ns_;
-  if (!has_map_) {
-    for (int i = 0; i < map_.shards_size(); ++i) {
-      shards_.emplace_back(std::make_unique<Shard>())->number =
-          static_cast<uint16_t>(i);
-    }
+  while (shards_.size() < static_cast<size_t>(map_.shards_size())) {
+    const auto number = static_cast<uint16_t>(shards_.size());
+    shards_.emplace_back(std::make_unique<Shard>())->number = number;
   }
   has_map_ = true;
-  placement_ = {static_cast<uint32_t>(shards_.size()), map_.key_tags()};
+  placement_ = PlacementOf(map_);
+  // Session reads of a child must see what this client saw at its parent.
+  for (const proto::Handover& handover : map_.handovers()) {
+    if (handover.child() >= shards_.size()) continue;
+    uint64_t& seen_lsn = shards_[handover.child()]->seen_lsn;
+    seen_lsn = std::max(seen_lsn, handover.child_lsn());
+  }
   UpdateLinks();
   std::vector<bool> changed(shards_.size());
   for (const proto::ShardEntry& entry : map_.shards()) {
@@ -130,12 +139,19 @@ bool Core::Impl::UpdateShard(const proto::ShardEntry& entry, Shard* shard) {
   const bool primary_known =
       entry.members_size() > 0 && FindLink(entry.members(0)) != nullptr;
   Link* primary = primary_known ? members.front() : nullptr;
+  const ShardCounts counts = CountsOf(map_);
+  const bool hands_over = counts.routed > counts.kept &&
+                          entry.shard() == ParentOf(counts.kept, counts.first);
   const bool changed = shard->epoch != entry.epoch() ||
+                       shard->hands_over != hands_over ||
                        shard->active != entry.active() ||
                        shard->primary != primary || shard->members != members;
   shard->epoch = entry.epoch();
   shard->active = entry.active();
-  shard->why_not = entry.why_not();
+  shard->hands_over = hands_over;
+  shard->why_not = hands_over && entry.active()
+                       ? "its changes wait for the end of a split"
+                       : entry.why_not();
   shard->primary = primary;
   shard->members = std::move(members);
   return changed;
@@ -159,6 +175,13 @@ void Core::Impl::ToShard(PendingOperation* operation) {
               operation->type == wire::RequestType::kReadLog
           ? operation->key_hash
           : placement_.ShardOf(operation->key, operation->key_hash).value();
+  // A split may have made the shard. The first reply may be to an earlier
+  // request for the map.
+  if (number >= shards_.size() && number < kMaxSplitShards &&
+      map_.cluster_version() >= kVersion12 && operation->failures++ < 2) {
+    Place(operation);
+    return;
+  }
   if (number >= shards_.size()) {
     Finish(operation, absl::InvalidArgumentError(absl::StrCat(
                           "this cluster has ", shards_.size(),
@@ -170,11 +193,19 @@ void Core::Impl::ToShard(PendingOperation* operation) {
   Place(operation);
 }
 
-void Core::Impl::RerouteOperations(const std::vector<bool>& changed) {
-  while (PendingOperation* operation = without_map_.PopFront()) {
+void Core::Impl::RouteWaiting() {
+  OperationQueue waiting;
+  waiting.TakeAll(without_map_);
+  while (PendingOperation* operation = waiting.PopFront()) {
     operation->stage = Stage::kFree;
     ToShard(operation);
   }
+}
+
+// An operation stays with its shard until that says kMoved: only there can a
+// write that is in doubt be recognized.
+void Core::Impl::RerouteOperations(const std::vector<bool>& changed) {
+  RouteWaiting();
   for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
        operation = deadlines_.Next(operation)) {
     if (operation->shard == nullptr || operation->stage == Stage::kTurn ||
@@ -184,6 +215,12 @@ void Core::Impl::RerouteOperations(const std::vector<bool>& changed) {
     Unplace(operation);
     operation->to_primary = false;
     operation->failures = 0;
+    if (Planted(PlantedBug::kSplitDoubtRerouted) && operation->number != 0 &&
+        ShardOfKeys(*operation).value_or(operation->shard) !=
+            operation->shard) {
+      OnMoved(operation);
+      continue;
+    }
     Place(operation);
   }
 }
@@ -212,7 +249,9 @@ Link* Core::Impl::ChooseLink(PendingOperation* operation) {
   Link* link = shard.primary;
   if (operation->replica != 0) {
     link = FindLink(operation->replica);
-  } else if (!shard.active) {
+  } else if (!shard.active ||
+             (shard.hands_over &&
+              operation->type == wire::RequestType::kReadLog)) {
     operation->failure.obstacle = Obstacle::kShardInactive;
     return nullptr;
   } else if (operation->any_replica && !operation->to_primary) {

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "client/log_part.h"
 #include "client/sdk_impl.h"
@@ -40,12 +41,20 @@ uint64_t WaitMs(const ChangesOptions& options) {
 
 // Sets `needed_bytes` as LogPart does.
 absl::StatusOr<ChangesResult> ToChanges(const ChangesOptions& options,
+                                        const proto::ClusterMap& map,
                                         const OperationResult& result,
                                         uint64_t* needed_bytes) {
   if (absl::IsNotFound(result.status)) return client::ChangesAreGone();
   if (!result.status.ok()) return result.status;
   ChangesResult changes{.end = result.version + 1};
   client::LogPart part(options.from, changes.end);
+  const proto::Handover* handover =
+      client::NextHandover(map, options.shard, options.from);
+  // The store was recovered, and nobody knows where the child's changes begin.
+  if (handover != nullptr && handover->child_lsn() == 0) {
+    return client::ChangesAreGone();
+  }
+  part.EndAt(handover);
   uint64_t last_batch = 0;  // the head of the last change's batch
   WHALE_RETURN_IF_ERROR(
       part.Read(result.value, [&](const logstore::RecordHeader& record) {
@@ -60,6 +69,15 @@ absl::StatusOr<ChangesResult> ToChanges(const ChangesOptions& options,
       }));
   changes.next = part.next();
   *needed_bytes = part.needed_bytes();
+  if (handover == nullptr || !part.has_reached_handover()) return changes;
+  if (!options.follows_splits) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "shard ", options.shard,
+        " was split, and half of its keys are in shard ", handover->child(),
+        " now: set `follows_splits`, and read both"));
+  }
+  changes.child = handover->child();
+  changes.child_from = handover->child_lsn();
   return changes;
 }
 
@@ -71,7 +89,7 @@ void Client::Impl::StartReadChanges(const ChangesOptions& options,
                      const OperationResult& result) mutable {
     uint64_t needed_bytes = 0;
     absl::StatusOr<ChangesResult> changes =
-        ToChanges(options, result, &needed_bytes);
+        ToChanges(options, core_.map(), result, &needed_bytes);
     if (needed_bytes <= most_bytes) {
       done(std::move(changes));
     } else {
@@ -93,7 +111,7 @@ absl::StatusOr<ChangesResult> Client::ReadChanges(
     });
     uint64_t needed_bytes = 0;
     absl::StatusOr<ChangesResult> changes =
-        ToChanges(options, part, &needed_bytes);
+        ToChanges(options, impl_->core().map(), part, &needed_bytes);
     if (needed_bytes <= most_bytes) return changes;
     most_bytes = needed_bytes;
   }

@@ -194,11 +194,11 @@ enum class PlantedBug : uint8_t {
   kSplitFirstLsnLow,         // the child's log begins below the parent's end
   kSplitListEndsEarly,       // lists end at the pool's number of shards
   kSplitMovedListed,         // the parent lists keys that have moved
-  kSplitMovedServed,         // a restarted parent serves its old range
+  kSplitMovedServed,         // the parent still serves its old range
   kSplitChangesMissChild,    // a reader of changes is not told of the child
   kSplitMembersSkipped,      // the copy steps over the members of a batch
   kSplitTypeLost,            // the copy loses the type of a value
-  kSplitBatchNotMoved,       // only a batch's first key is checked for kMoved
+  kSplitBatchNotMoved,       // only a batch's first write can get kMoved
   kSplitBatchMovedEarly,     // a batch gets kMoved before the session is asked
   kSplitMissingSkipped,      // an expired missing value leaves no tombstone
   kSplitLostSkipped,         // lost records are not copied

@@ -10,6 +10,7 @@ whale_library(whale_node
           shard/change_steps.cc shard/clean_step.cc shard/durable_shard.cc shard/early_messages.cc shard/empty_step.cc
           shard/in_flight.cc shard/learn_steps.cc shard/missing_records.cc
           shard/recovery.cc shard/repair.cc shard/replica.cc shard/replica_report.cc
+          split/range_import.cc split/range_source.cc split/split_copy.cc
   DEPS whale_primary whale_chain whale_metadata_mcast whale_replica whale_logstore whale_pmem
        whale_fabric whale_tickets whale_proto whale_common absl::flat_hash_map
        absl::flat_hash_set absl::any_invocable absl::strings)

@@ -65,6 +65,13 @@ class ClientPort {
   void CloseEnded();
   // Refuses clients that speak an older version, also those that are connected.
   void RequireVersion(uint32_t oldest);
+  // Returns how many connected clients speak an older version.
+  uint32_t CountBelow(uint32_t version) const {
+    uint32_t count = 0;
+    for (const auto& entry : clients_)
+      count += entry.second.version < version ? 1 : 0;
+    return count;
+  }
   bool IsClient(fabric::ConnectionId connection) const {
     return Find(connection) != nullptr;
   }

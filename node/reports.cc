@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/planted_bug.h"
+#include "proto/shard_counts.h"
 
 namespace whale::node {
 namespace {
@@ -82,6 +83,8 @@ void Reports::Fill(const Replicas& replicas,
   report->set_free_segments(runtime_->pool->free_slots());
   report->set_shard_count(geometry.shard_count);
   report->set_key_tags(geometry.key_tags);
+  SetShardCounts(runtime_->pool->shard_counts(), report);
+  report->set_old_clients(old_clients_);
   report->set_workers(geometry.workers);
   report->set_stopping(stopping_);
   report->set_leaving(leaving_);

@@ -89,9 +89,8 @@ void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
   if (type == wire::RequestType::kList || type == wire::RequestType::kReadLog) {
     OnListOrLogRead(polled);
   } else if (!request.key.empty() &&
-             runtime_->pool->placement().ShardOf(request.key, polled.hash) !=
-                 polled.replica->shard()) {
-    Refuse(request, wire::Result::kInvalid);
+             !polled.replica->keys().Serves(request.key, polled.hash)) {
+    OnKeyNotServed(polled);
   } else if (type == wire::RequestType::kGet) {
     gets_.push_back(&polled);
   } else if (request.value.size() < request.header.value_bytes) {
@@ -114,9 +113,25 @@ void RequestRouter::OnStray(const Polled& polled) {
   Refuse(request, renewed ? wire::Result::kOk : wire::Result::kForbidden);
 }
 
+void RequestRouter::OnKeyNotServed(const Polled& polled) {
+  const ClientRequest& request = polled.request;
+  const replica::ShardKeys& keys = polled.replica->keys();
+  if (!keys.is_serving()) {
+    Refuse(request, wire::Result::kUnavailable, wire::Reason::kStarting);
+  } else if (!keys.HasGivenUp(request.key, polled.hash)) {
+    Refuse(request, wire::Result::kInvalid);
+  } else if (request.header.type == wire::RequestType::kGet) {
+    Refuse(request, wire::Result::kMoved);
+  } else {
+    polled.replica->AnswerMoved(request);
+  }
+}
+
 void RequestRouter::OnListOrLogRead(const Polled& polled) {
   const ClientRequest& request = polled.request;
-  if (request.header.type == wire::RequestType::kReadLog) {
+  if (!polled.replica->keys().is_serving()) {
+    Refuse(request, wire::Result::kUnavailable, wire::Reason::kStarting);
+  } else if (request.header.type == wire::RequestType::kReadLog) {
     polled.replica->Serve(LogReadOf(request));
   } else if (const wire::Result result = lists_.Add(request);
              result != wire::Result::kOk) {

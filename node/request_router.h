@@ -77,6 +77,7 @@ class RequestRouter {
   // Takes a request that is not permitted, or is for no replica.
   [[gnu::noinline]] void OnStray(const Polled& polled);
   [[gnu::noinline]] void OnListOrLogRead(const Polled& polled);
+  [[gnu::noinline]] void OnKeyNotServed(const Polled& polled);
   void CountQueued();
 
   Runtime* const runtime_;

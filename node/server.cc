@@ -23,9 +23,11 @@
 #include "node/scrubbing.h"
 #include "node/shard/replica.h"
 #include "node/slot_shares.h"
+#include "node/split/split_copy.h"
 #include "node/store_witness.h"
 #include "node/volatile_cells.h"
 #include "node/work_cookie.h"
+#include "proto/shard_counts.h"
 
 namespace whale::node {
 
@@ -60,9 +62,14 @@ class Server::Impl {
         clients_(&runtime_),
         callers_(&runtime_, &clients_, &peers_),
         reports_(&runtime_, &lease_, &links_),
-        slot_shares_(&runtime_) {}
+        slot_shares_(&runtime_),
+        split_(&runtime_, &peers_, &replicas_) {}
 
   void TakeDirective();
+  // Until there are so many. Errors: as Replica::Recover.
+  absl::Status AddReplicas(uint32_t shards);
+  bool TakeSplits();
+  void OnPeerConnectionClosed(fabric::ConnectionId connection);
   bool CheckCluster(const proto::Directive& directive);
   bool TakeVersion(uint32_t version);
   size_t EventsAtOnce();
@@ -90,6 +97,7 @@ class Server::Impl {
   Reports reports_;
   SlotShares slot_shares_;
   std::vector<std::unique_ptr<Replica>> replicas_;  // by shard
+  SplitCopy split_;
   std::optional<RequestRouter> requests_;
   std::optional<Scrubbing> scrubbing_;
 
@@ -133,7 +141,8 @@ absl::StatusOr<std::unique_ptr<Server::Impl>> Server::Impl::Create(
       VolatileCells::SaveWritesOf(pool->domain())) {
     WHALE_ASSIGN_OR_RETURN(
         impl->volatile_cells_,
-        VolatileCells::Create(fabric, pool->geometry().shard_count));
+        VolatileCells::Create(
+            fabric, std::max(pool->geometry().shard_count, kMaxSplitShards)));
     runtime.volatile_cells = impl->volatile_cells_.get();
   }
   WHALE_ASSIGN_OR_RETURN(
@@ -143,18 +152,23 @@ absl::StatusOr<std::unique_ptr<Server::Impl>> Server::Impl::Create(
           [impl = impl.get()](const auto& request, const auto& value) {
             impl->requests_->OrderPut(request, value);
           }));
-  for (uint32_t s = 0; s < pool->geometry().shard_count; ++s) {
-    WHALE_ASSIGN_OR_RETURN(
-        std::unique_ptr<Replica> replica,
-        Replica::Recover(&runtime, &impl->peers_, &impl->clients_,
-                         impl->values_.get(), &impl->lease_,
-                         ShardId(static_cast<uint16_t>(s))));
-    impl->replicas_.push_back(std::move(replica));
-  }
+  WHALE_RETURN_IF_ERROR(impl->AddReplicas(pool->shard_limit()));
   impl->requests_.emplace(&runtime, &impl->clients_, impl->values_.get(),
                           &impl->replicas_);
   impl->scrubbing_.emplace(&runtime);
   return impl;
+}
+
+absl::Status Server::Impl::AddReplicas(uint32_t shards) {
+  while (replicas_.size() < shards) {
+    WHALE_ASSIGN_OR_RETURN(
+        std::unique_ptr<Replica> replica,
+        Replica::Recover(&runtime_, &peers_, &clients_, values_.get(), &lease_,
+                         ShardId(static_cast<uint16_t>(replicas_.size()))));
+    replicas_.push_back(std::move(replica));
+    reports_.SendNow();
+  }
+  return absl::OkStatus();
 }
 
 Server::Impl::~Impl() {
@@ -226,6 +240,25 @@ void Server::Impl::TakeKeys(const proto::TicketKeys& keys) {
   reports_.SendNow();
 }
 
+// The counts are durable before any replica acts on them.
+bool Server::Impl::TakeSplits() {
+  logstore::Pool& pool = *runtime_.pool;
+  if (pool.version() < kVersion12) return true;
+  const ShardCounts counts = CountsOf(directive_.shard_counts());
+  const ShardCounts known = pool.shard_counts();
+  if (directive_.has_shard_counts() && counts.is_valid() &&
+      (!known.was_split() || counts.IsAheadOf(known))) {
+    pool.StoreShardCounts(counts);
+    reports_.SendNow();
+  }
+  const absl::Status added = AddReplicas(std::min(
+      static_cast<uint32_t>(directive_.shards_size()), kMaxSplitShards));
+  if (!added.ok()) why_over_ = std::string(added.message());
+  split_.OnDirective(directive_);
+  if (directive_.has_split()) slot_shares_.Hurry();
+  return added.ok();
+}
+
 void Server::Impl::TakeDirective() {
   if (!has_directive_) return;
   has_directive_ = false;
@@ -239,10 +272,11 @@ void Server::Impl::TakeDirective() {
     runtime_.pool->SetKeyTags();
     reports_.SendNow();
   }
+  if (!TakeSplits()) return;
   clients_.RequireVersion(directive_.oldest_client_version());
   TakeKeys(directive_.ticket_keys());
   for (const fabric::ConnectionId closed : peers_.Reconcile(directive_)) {
-    for (const auto& replica : replicas_) replica->OnConnectionLost(closed);
+    OnPeerConnectionClosed(closed);
   }
   links_.OnDirective(directive_);
   for (const proto::ShardDirective& shard : directive_.shards()) {
@@ -259,6 +293,7 @@ inline void Server::Impl::OnMessage(size_t index) {
   if (clients_.IsClient(event.connection)) {  // most are
     requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
+    if (split_.OnMessage(peer->id, {event.data, event.length_bytes})) return;
     uint16_t shard = 0;
     if (event.length_bytes >= 4) std::memcpy(&shard, event.data + 2, 2);
     if (Replica* replica = requests_->Find(shard)) {
@@ -270,7 +305,12 @@ inline void Server::Impl::OnMessage(size_t index) {
 void Server::Impl::OnConnectionLost(fabric::ConnectionId connection) {
   values_->OnConnectionLost(connection);
   requests_->OnConnectionLost(connection);
+  OnPeerConnectionClosed(connection);
+}
+
+void Server::Impl::OnPeerConnectionClosed(fabric::ConnectionId connection) {
   for (const auto& replica : replicas_) replica->OnConnectionLost(connection);
+  split_.OnConnectionLost(connection);
 }
 
 void Server::Impl::OnConnectionGone(const fabric::Event& event) {
@@ -285,6 +325,8 @@ void Server::Impl::OnCompletion(const fabric::Event& event) {
   if (cookie.kind == WorkKind::kProbe) return;
   if (cookie.kind == WorkKind::kClientValue) {
     values_->OnCompletion(event);
+  } else if (cookie.kind == WorkKind::kRangeCopy) {
+    split_.OnCompletion(event);
   } else if (Replica* replica = requests_->Find(cookie.shard.value())) {
     replica->OnCompletion(cookie, event);
   }
@@ -375,8 +417,9 @@ size_t Server::Impl::PollFabric() {
 
 void Server::Impl::Report() {
   for (const fabric::ConnectionId closed : links_.Check()) {
-    for (const auto& replica : replicas_) replica->OnConnectionLost(closed);
+    OnPeerConnectionClosed(closed);
   }
+  reports_.set_old_clients(clients_.CountBelow(kVersion12));
   reports_.Send(replicas_);
   CheckDisk();
 }
@@ -416,6 +459,7 @@ bool Server::Impl::Step() {
   }
   values_->Turn();
   peers_.Turn();
+  busy |= split_.Turn();
   busy |= TurnReplicas();
   // Keys of gets lie in receive buffers, which the next Poll frees.
   requests_->ServeReads();
@@ -438,6 +482,7 @@ bool Server::Impl::Step() {
 int64_t Server::Impl::NextDeadlineNs() const {
   int64_t deadline = std::min(reports_.next_ns(), scrubbing_->next_ns());
   deadline = std::min(deadline, runtime_.agenda.NextDeadlineNs());
+  deadline = std::min(deadline, split_.NextDeadlineNs());
   deadline = std::min(deadline, peers_.NextDeadlineNs());
   deadline = std::min(deadline, values_->NextDeadlineNs());
   if (clients_.has_backlog()) {

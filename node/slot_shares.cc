@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/rare_branch.h"
+#include "logstore/pool_shares.h"
 
 namespace whale::node {
 namespace {
@@ -30,37 +31,67 @@ void SlotShares::MakeRoomForLearners(
   }
 }
 
+void SlotShares::MakeAreas(
+    const std::vector<std::unique_ptr<Replica>>& replicas) {
+  logstore::Pool& pool = *runtime_->pool;
+  for (const auto& replica : replicas) {
+    if (!replica->WantsArea() || !pool.CheckCanAddArea(replica->shard()).ok()) {
+      continue;
+    }
+    ShardId donor;
+    uint32_t most_free = 0;
+    for (const auto& other : replicas) {
+      const uint32_t free = pool.free_slots(other->shard());
+      if (free <= most_free || !other->CanSpareSlot()) continue;
+      most_free = free;
+      donor = other->shard();
+    }
+    if (most_free == 0) return;
+    pool.AddArea(replica->shard(), donor);
+    replica->OnArea();
+  }
+}
+
 void SlotShares::Turn(const std::vector<std::unique_ptr<Replica>>& replicas) {
   logstore::Pool& pool = *runtime_->pool;
   if (runtime_->now_ns < next_ns_ || !pool.slots_can_move()) return;
   next_ns_ = runtime_->now_ns + kPauseNs;
   MakeRoomForLearners(replicas);
+  MakeAreas(replicas);
+  uint32_t all = 0;
+  std::vector<double> widths;
+  for (const auto& replica : replicas) {
+    if (!pool.CanHold(replica->shard())) continue;
+    all += pool.quota(replica->shard());
+    if (replica->is_absent()) continue;
+    widths.push_back(pool.shard_counts().Width(replica->shard().value()));
+  }
+  if (widths.empty()) return;
+  const std::vector<uint32_t> shares = logstore::ShareSlots(all, widths);
   const Replica* taker = nullptr;
   const Replica* giver = nullptr;
-  uint32_t least = UINT32_MAX;
-  uint32_t most = 0;
-  uint32_t all = 0;
-  uint32_t present = 0;
+  // Slots above the share.
+  int64_t least = INT64_MAX;
+  int64_t most = INT64_MIN;
+  auto share = shares.begin();
   for (const auto& replica : replicas) {
     if (!pool.CanHold(replica->shard())) continue;
     const uint32_t slots = pool.quota(replica->shard());
-    all += slots;
-    present += replica->is_absent() ? 0 : 1;
-    if (!replica->is_absent() && slots < least) {
-      least = slots;
-      taker = replica.get();
+    int64_t surplus = UINT32_MAX;  // nobody needs the slots of an absent shard
+    if (!replica->is_absent()) {
+      replica->set_share(*share);
+      surplus = int64_t{slots} - *share++;
+      if (surplus < least) {
+        least = surplus;
+        taker = replica.get();
+      }
     }
-    // Nobody needs the slots of an absent shard.
-    const uint32_t surplus = replica->is_absent() ? UINT32_MAX : slots;
     if (slots > 0 && surplus > most && replica->CanSpareSlot()) {
       most = surplus;
       giver = replica.get();
     }
   }
-  for (const auto& replica : replicas) {
-    if (!replica->is_absent()) replica->set_share(all / present);
-  }
-  if (taker == nullptr || giver == nullptr || most <= least + 1) return;
+  if (giver == nullptr || most <= least + 1) return;
   RareBranch<"pool: a shard gets a slot of another one">();
   pool.MoveSlot(giver->shard(), taker->shard());
   next_ns_ = 0;

@@ -1,5 +1,6 @@
 // Divides the pool among the shards that this server holds, however many the
-// cluster has: each gets equally many slots, as far as others can spare them.
+// cluster has: each gets slots by the width of its range, as far as others can
+// spare them.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_SLOT_SHARES_H_
@@ -21,8 +22,11 @@ class SlotShares {
 
   // Moves at most one slot. `replicas`: by shard.
   void Turn(const std::vector<std::unique_ptr<Replica>>& replicas);
+  // A split waits: the next Turn does not pause.
+  void Hurry() { next_ns_ = 0; }
 
  private:
+  void MakeAreas(const std::vector<std::unique_ptr<Replica>>& replicas);
   void MakeRoomForLearners(
       const std::vector<std::unique_ptr<Replica>>& replicas);
 

@@ -21,6 +21,7 @@ enum class WorkKind : uint8_t {
   kRefill = 11,      // the primary's READ of a value that it lacks
   kSettledCopy = 13,  // a learner's READ of settled records
   kDrain = 12,        // a READ behind the last WRITE; index: 1 behind progress
+  kRangeCopy = 15,    // a child's READ of its parent's records; no shard
   kProbe = 14,        // a WRITE of no bytes that tests a connection; no shard
 };
 

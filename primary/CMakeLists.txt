@@ -1,4 +1,4 @@
 whale_library(whale_primary
-  SOURCES committer.cc eviction.cc new_value.cc note_budget.cc ordering.cc ordering_batch.cc parsed_batch.cc
+  SOURCES committer.cc eviction.cc new_value.cc note_budget.cc ordering.cc ordering_batch.cc ordering_split.cc parsed_batch.cc
   DEPS whale_chain whale_metadata_mcast whale_replica whale_logstore whale_fabric whale_common)
 whale_test(primary_tests SOURCES committer_test.cc eviction_test.cc ordering_batch_test.cc ordering_test.cc plain_put_test.cc DEPS whale_primary)

@@ -6,6 +6,7 @@
 #include "common/prefetch.h"
 #include "common/rare_branch.h"
 #include "common/reserved_keys.h"
+#include "logstore/missing.h"
 #include "logstore/record.h"
 
 namespace whale::primary {
@@ -42,10 +43,12 @@ uint32_t Eviction::EvictFromNextPage(uint64_t wanted_bytes) {
   std::vector<logstore::Index::Walked> page = state_->index.NextPage(&cursor_);
   if (cursor_.at_end()) cursor_ = {};
   for (const auto& entry : page) Prefetch(entry.record);
-  std::erase_if(page, [](const auto& entry) {
+  std::erase_if(page, [this](const auto& entry) {
     // The coordinator may not have known of a volume that was just created.
     return logstore::IsTombstone(*entry.record) ||
-           IsVolumeKey(logstore::KeyOf(*entry.record));
+           IsVolumeKey(logstore::KeyOf(*entry.record)) ||
+           !state_->keys.Serves(logstore::KeyOf(*entry.record),
+                                logstore::KeyHashOf(*entry.record));
   });
   if (page.empty()) return 0;
   const auto oldest_end =

@@ -75,6 +75,17 @@ class Ordering {
   // REQUIRES: `record` is whole, key and value follow it.
   bool Relocate(const logstore::RecordHeader& record);
   bool DeclareLost(const replica::MissingValue& value);
+  // --- Splits (ordering_split.cc) ---
+  // Replies to a write of a key that the shard has given up: with its outcome
+  // if the request is known, else with kMoved.
+  void AnswerMoved(const Write& write);
+  // Appends a record of the parent under its version, unless the key has that
+  // one or a newer one. `must_fit`: the limit for puts applies.
+  enum class Imported : uint8_t { kDone, kLater, kNoSpace };
+  Imported Import(const logstore::RecordHeader& record, bool must_fit);
+  // Makes the ordered time reach the parent's. False: no room just now.
+  bool ImportTime(uint64_t time_ms);
+
   // Deletes the key of an applied record. Returns false if there is no room
   // just now, or if the record is not the key's newest one.
   bool Evict(const logstore::RecordHeader& record);

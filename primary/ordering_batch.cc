@@ -16,20 +16,28 @@ namespace whale::primary {
 
 bool Ordering::TryOrderBatch(const Write& request, wire::Reason* why) {
   // The client may have heard of the new version before this server.
-  if (state_->pool->version() < kVersion12 &&
-      !Planted(PlantedBug::kBatchAtOldVersion)) {
+  if ((state_->pool->version() < kVersion12 &&
+       !Planted(PlantedBug::kBatchAtOldVersion)) ||
+      !state_->keys.is_serving()) {
     effects_->Refuse(request, wire::Result::kUnavailable,
                      wire::Reason::kStarting);
     return true;
   }
   if (request.request != RequestNumber()) {
     if (!MakeRoomForNotes()) return false;
-    if (AnswerKnown(request)) return true;
+    const bool skips_session = Planted(PlantedBug::kSplitBatchMovedEarly) &&
+                               batch_.Parse(request, state_->keys) &&
+                               batch_.has_moved();
+    if (!skips_session && AnswerKnown(request)) return true;
   }
-  if (!batch_.Parse(request, state_->pool->placement(), state_->shard) ||
+  if (!batch_.Parse(request, state_->keys) ||
       batch_.record_bytes() + sizeof(logstore::RecordHeader) >
           state_->log.segment_bytes()) {
     effects_->Refuse(request, wire::Result::kInvalid, wire::Reason::kNone);
+    return true;
+  }
+  if (batch_.has_moved()) {
+    effects_->Refuse(request, wire::Result::kMoved, wire::Reason::kNone);
     return true;
   }
   Progress progress = DecideConditions(request);

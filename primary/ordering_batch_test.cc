@@ -212,8 +212,9 @@ TEST(ParsedBatchTest, RefusesAKeyOfAnotherShard) {
   const KeyPlacement placement{.shards = 64, .key_tags = true};
   const ShardId shard = placement.ShardOf("t", HashKey("t"));
   const auto parses = [&](const std::string& bytes) {
-    return ParsedBatch().Parse({.request = RequestNumber(1), .value = bytes},
-                               placement, shard);
+    return ParsedBatch().Parse(
+        {.request = RequestNumber(1), .value = bytes},
+        replica::ShardKeys(ShardCounts::Unsplit(64), true, shard));
   };
   EXPECT_TRUE(parses(Put("{t}a") + Put("b{t}{u}")));
   EXPECT_FALSE(parses(Put("{t}a") + Put("{u}b")));

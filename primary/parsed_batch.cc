@@ -10,8 +10,7 @@
 
 namespace whale::primary {
 
-bool ParsedBatch::Parse(const Write& request, const KeyPlacement& placement,
-                        ShardId shard) {
+bool ParsedBatch::Parse(const Write& request, const replica::ShardKeys& keys) {
   std::string_view bytes = request.value;
   // What is hashed and checked must be what is stored.
   if (request.value_owner == nullptr && !Planted(PlantedBug::kBatchNotCopied)) {
@@ -22,10 +21,16 @@ bool ParsedBatch::Parse(const Write& request, const KeyPlacement& placement,
   members_.clear();
   record_bytes_ = sizeof(logstore::RecordHeader);
   bool is_of_shard = true;
+  has_moved_ = false;
   const auto add = [&](const wire::BatchEntry& entry, std::string_view key,
                        std::string_view value) {
     const uint64_t hash = HashKey(key);
-    is_of_shard = is_of_shard && placement.ShardOf(key, hash) == shard;
+    if (!keys.Serves(key, hash)) {
+      is_of_shard = is_of_shard && keys.HasGivenUp(key, hash);
+      has_moved_ |= keys.HasGivenUp(key, hash) &&
+                    !(Planted(PlantedBug::kSplitBatchNotMoved) &&
+                      record_bytes_ > sizeof(logstore::RecordHeader));
+    }
     const bool is_condition = wire::IsCondition(entry.kind);
     Write& write = is_condition ? conditions_.emplace_back().read
                                 : members_.emplace_back().write;

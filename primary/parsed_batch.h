@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "common/ids.h"
-#include "common/placement.h"
 #include "primary/write.h"
+#include "replica/shard_keys.h"
 
 namespace whale::primary {
 
@@ -31,8 +31,9 @@ class ParsedBatch {
 
   // Returns false if the batch is malformed, has a key of another shard, writes
   // a key twice, or writes without a request number.
-  bool Parse(const Write& request, const KeyPlacement& placement,
-             ShardId shard);
+  bool Parse(const Write& request, const replica::ShardKeys& keys);
+  // Returns true if a split has taken one of its keys from the shard.
+  bool has_moved() const { return has_moved_; }
 
   std::span<const Condition> conditions() const { return conditions_; }
   std::span<Member> members() { return members_; }
@@ -47,6 +48,7 @@ class ParsedBatch {
   std::vector<Member> members_;
   std::vector<std::pair<uint64_t, std::string_view>> sorted_keys_;
   uint64_t record_bytes_ = 0;
+  bool has_moved_ = false;
 };
 
 }  // namespace whale::primary

@@ -143,7 +143,7 @@ struct WantRange {
   PeerHeader header;  // `count`: number of the request
   RangePosition from;
   uint32_t child;
-  uint32_t zero32;
+  uint32_t run_only;  // 1: no keys, because of the limit of copying
 };
 static_assert(sizeof(WantRange) == 56);
 

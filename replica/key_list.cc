@@ -29,9 +29,12 @@ void Append(const T& value, std::string* page) {
   page->append(reinterpret_cast<const char*>(&value), sizeof(value));
 }
 
-bool IsAskedFor(const KeyListOptions& options, std::string_view key) {
+bool IsAskedFor(const ReplicaState& state, const KeyListOptions& options,
+                std::string_view key) {
   return key.starts_with(options.prefix) &&
-         (options.with_reserved || !IsReservedKey(key));
+         (options.with_reserved || !IsReservedKey(key)) &&
+         (!state.keys.was_split() || state.keys.Serves(key, HashKey(key)) ||
+          Planted(PlantedBug::kSplitMovedListed));
 }
 
 // Returns true if the key exists at the shard's time.
@@ -47,7 +50,10 @@ bool IsThere(const ReplicaState& state, const RecordHeader& record) {
 
 // The first position behind this shard's keys.
 Index::Cursor ToNextShard(const ReplicaState& state, uint16_t* shard) {
-  if (*shard + 1u == state.pool->geometry().shard_count) {
+  const ShardCounts& counts = state.pool->shard_counts();
+  if (*shard + 1u >= (Planted(PlantedBug::kSplitListEndsEarly)
+                          ? counts.first
+                          : counts.named)) {
     return {.position = wire::kListEnd};
   }
   ++*shard;
@@ -82,7 +88,7 @@ Tally WalkAndCount(const ReplicaState& state, const KeyListOptions& options,
     for (const Index::Walked& entry : entries) {
       const RecordHeader& record = *entry.record;
       if (logstore::IsTombstone(record) ||
-          !IsAskedFor(options, logstore::KeyOf(record))) {
+          !IsAskedFor(state, options, logstore::KeyOf(record))) {
         continue;
       }
       if (logstore::HasExpired(record, state.time.committed_ms())) {
@@ -124,7 +130,8 @@ const RecordHeader* FillKeyCount(const ReplicaState& state,
   Index::Cursor cursor{.position = options.from.place,
                        .lsn = options.from.after};
   const bool is_first = cursor == Index::Cursor();
-  const bool is_of_all = is_first && options.prefix.empty();
+  const bool is_of_all =
+      is_first && options.prefix.empty() && !state.HasMovedKeys();
   const bool is_estimate =
       is_of_all && options.from.mode == wire::ListMode::kEstimate;
   const bool are_totals_exact =
@@ -175,7 +182,7 @@ const RecordHeader* FillKeyList(const ReplicaState& state,
     for (const Index::Walked& entry : entries) {
       const RecordHeader& record = *entry.record;
       const std::string_view key = logstore::KeyOf(record);
-      if (IsAskedFor(options, key) && IsThere(state, record)) {
+      if (IsAskedFor(state, options, key) && IsThere(state, record)) {
         if (logstore::HasExpired(record, options.now_ms)) return &record;
         is_full = header.keys == options.most_keys ||
                   page->size() + sizeof(wire::ListedKey) + key.size() >

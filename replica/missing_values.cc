@@ -68,6 +68,14 @@ void MissingValues::Expire(uint64_t time_ms) {
   }
 }
 
+void MissingValues::DismissOutside(const HashRange& kept) {
+  for (auto& [version, value] : values_) {
+    if (kept.Contains(value.hash)) continue;
+    Count(value, -1);
+    value.superseded = true;
+  }
+}
+
 bool MissingValues::Needs(const RecordHeader& record) const {
   const MissingValue* value = At(logstore::VersionOf(record));
   return value != nullptr &&

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "common/hash_range.h"
 #include "common/ids.h"
 #include "logstore/record.h"
 
@@ -56,6 +57,8 @@ class MissingValues {
 
   // The shard's time is `time_ms`. Cheap unless it has changed.
   void Expire(uint64_t time_ms);
+  // Values of keys that a split has moved do not count any more.
+  void DismissOutside(const HashRange& kept);
 
   // Returns the value that hides the newest known version of a key (0: there is
   // none), or nullptr.

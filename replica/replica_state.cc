@@ -31,7 +31,14 @@ ReplicaState::ReplicaState(logstore::Pool* pool, ShardId shard)
       settled(pool, shard),
       live(*pool),
       cleaner(this),
-      expired_keys(this) {}
+      expired_keys(this),
+      keys(pool->shard_counts(), pool->geometry().key_tags, shard),
+      drop(this) {}
+
+bool ReplicaState::HasMovedKeys() const {
+  return drop.is_due() ||
+         keys.served() != pool->shard_counts().Kept(shard.value());
+}
 
 void ReplicaState::Learn(Lsn lsn, const RecordHeader& header, uint64_t hash,
                          bool has_value) {

@@ -30,6 +30,8 @@
 #include "replica/expired_keys.h"
 #include "replica/missing_values.h"
 #include "replica/pending_table.h"
+#include "replica/range_drop.h"
+#include "replica/shard_keys.h"
 #include "replica/shard_time.h"
 
 namespace whale::replica {
@@ -70,6 +72,8 @@ struct ReplicaState {
   // At a learner whose log is empty: the run will begin at `begin`, and the
   // settled records are still to come.
   void BeginCopy(Lsn begin);
+  // Returns true if the index may have keys that the shard does not serve.
+  bool HasMovedKeys() const;
   // The cut: forgets all records at or above `start`, as if never announced.
   void Discard(Lsn start);
 
@@ -97,6 +101,8 @@ struct ReplicaState {
   logstore::LiveBytes live;
   Cleaner cleaner;
   ExpiredKeys expired_keys;
+  ShardKeys keys;  // of the epoch in which the replica was last active
+  RangeDrop drop;
 
  private:
   [[gnu::noinline]] void LearnAny(Lsn lsn, const logstore::RecordHeader& header,

@@ -8,6 +8,7 @@ whale_library(whale_control_core
           term.cc zone_status.cc zones.cc
           capacity.cc capacity_text.cc forecast.cc
           coordinator_recovery.cc lost_shard.cc rebuild.cc rebuild_shard.cc store_check.cc unique_numbers.cc volume_rules.cc ways_out.cc
+          split_child.cc split_machine.cc split_messages.cc split_plan.cc split_rebuild.cc split_space.cc
   DEPS whale_tickets whale_logstore whale_proto whale_common)
 
 if(WHALE_BUILD_TESTS)

@@ -7,9 +7,18 @@
 #include "control/core/server_list.h"
 #include "control/core/workers.h"
 #include "control/core/zones.h"
+#include "proto/shard_counts.h"
 
 namespace whale::control {
 namespace {
+
+int WeightOf(const proto::StoredState& state, const proto::StoredShard& shard) {
+  const ShardCounts counts = CountsOf(state);
+  // The newest shard is among the narrowest.
+  const auto newest = static_cast<uint32_t>(state.shards_size() - 1);
+  if (newest < counts.first) return 1;
+  return static_cast<int>(counts.Width(shard.shard()) / counts.Width(newest));
+}
 
 // The improvements by moving a replica, in order of importance.
 struct Gain {
@@ -51,7 +60,7 @@ void Evacuate(const Zones& zones, proto::StoredState* state,
           BestPlace(shard, server, WorkersOf(*state), zones, *loads);
       if (to == 0) continue;
       MoveReplica(server, to, &shard);
-      ++loads->at(to);
+      loads->at(to) += WeightOf(*state, shard);
     }
   }
 }
@@ -80,7 +89,8 @@ bool MoveOne(const Zones& zones, proto::StoredState* state,
       const uint32_t to =
           BestPlace(shard, from, WorkersOf(*state), zones, *loads);
       if (to == 0) continue;
-      const Gain gain = GainOf(shard, from, to, zones, *loads);
+      Gain gain = GainOf(shard, from, to, zones, *loads);
+      gain.load -= WeightOf(*state, shard) - 1;
       if (gain <= most) continue;
       most = gain;
       best = &shard;
@@ -90,8 +100,8 @@ bool MoveOne(const Zones& zones, proto::StoredState* state,
   }
   if (best == nullptr) return false;
   MoveReplica(best_from, best_to, best);
-  --loads->at(best_from);
-  ++loads->at(best_to);
+  loads->at(best_from) -= WeightOf(*state, *best);
+  loads->at(best_to) += WeightOf(*state, *best);
   return true;
 }
 
@@ -107,7 +117,7 @@ std::map<uint32_t, int> Loads(const proto::StoredState& state) {
   for (const proto::StoredShard& shard : state.shards()) {
     for (const uint32_t server : shard.placed()) {
       const auto it = loads.find(server);
-      if (it != loads.end()) ++it->second;
+      if (it != loads.end()) it->second += WeightOf(state, shard);
     }
   }
   return loads;
@@ -124,6 +134,10 @@ void Balance(proto::StoredState* state) {
   Evacuate(zones, state, &loads);
   while (MoveOne(zones, state, &loads)) {
   }
+}
+
+void BalanceIfPossible(proto::StoredState* state) {
+  if (state->replicas() < kMaxReplicas) Balance(state);
 }
 
 uint32_t BetterPlace(const proto::StoredState& state,

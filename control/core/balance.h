@@ -12,7 +12,8 @@
 
 namespace whale::control {
 
-// How many replicas the plan has on each server in service.
+// How much the plan has on each server in service. A replica counts by the
+// width of its range, the narrowest as 1.
 std::map<uint32_t, int> Loads(const proto::StoredState& state);
 
 void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
@@ -21,6 +22,8 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
 // is room elsewhere. Then no zone has two replicas of a shard more than another
 // zone that has a free server. Spreads replicas evenly within this rule.
 void Balance(proto::StoredState* state);
+// The same, unless shards have so many replicas that none can move.
+void BalanceIfPossible(proto::StoredState* state);
 
 // Returns a server that keeps the shard's replicas in more zones than `server`
 // does, in its place; 0: there is none.

@@ -9,6 +9,7 @@
 #include "control/core/hand_over.h"
 #include "control/core/links.h"
 #include "control/core/membership.h"
+#include "control/core/split_machine.h"
 
 namespace whale::control {
 namespace {
@@ -64,6 +65,7 @@ std::string WhyChange(const ShardView& view) {
   if (!cut_off.members.empty()) return std::move(cut_off.why);
   if (!state.dead_connection.empty()) return state.dead_connection;
   if (!serves || must_not_stop) return "";
+  if (std::string why = WhySplitChanges(view); !why.empty()) return why;
   if (state.damaged_since_ns != 0) return WhyReplaceDamaged(view);
   std::string why = WhyMembersChange(view);
   if (!why.empty() || state.wanted_primary == 0) return why;

@@ -12,6 +12,7 @@
 #include "control/core/membership.h"
 #include "control/core/shard_status.h"
 #include "control/core/zone_status.h"
+#include "proto/shard_counts.h"
 
 namespace whale::control {
 namespace {
@@ -132,7 +133,8 @@ void WarnOfOptions(const ClusterOptions& options,
   }
   const uint32_t shards =
       options.shard_count != 0 ? options.shard_count : stored.shard_count();
-  if (options.replicas == stored.replicas() && shards == stored.shard_count()) {
+  if (options.replicas == stored.replicas() && shards <= stored.shard_count() &&
+      shards >= CountsOf(stored).first) {
     return;
   }
   status->add_warnings(absl::StrCat(

@@ -121,7 +121,7 @@ absl::StatusOr<std::string> PlanVersion(
 
 std::string PlanOldClients(bool end_old_clients, proto::StoredState* state) {
   // No client of version 11 knows where such a cluster has its keys.
-  if (state->key_tags() && !end_old_clients) {
+  if ((state->key_tags() || state->has_shard_counts()) && !end_old_clients) {
     state->set_oldest_client_version(kVersion12);
     return "";
   }

@@ -15,6 +15,7 @@
 #include "control/core/plans.h"
 #include "control/core/policy.h"
 #include "control/core/shard_status.h"
+#include "control/core/split_messages.h"
 #include "control/core/ticket_keys.h"
 #include "control/core/unique_numbers.h"
 
@@ -23,7 +24,7 @@ namespace {
 
 std::vector<ShardMachine> MachinesFor(const proto::StoredState& state) {
   std::vector<ShardMachine> machines;
-  for (uint32_t s = 0; s < state.shard_count(); ++s) machines.emplace_back(s);
+  for (const auto& shard : state.shards()) machines.emplace_back(shard.shard());
   return machines;
 }
 
@@ -216,6 +217,7 @@ void CoordinatorCore::Settle(int64_t now_ns, uint32_t answer_to,
                              Effects* effects) {
   if (!resigned_.empty()) return;
   if (!state_.exists() && !state_.is_writing()) FormCluster(now_ns);
+  if (state_.exists() && !is_recovering_) FitMachines();
   if (leads()) {
     AdvanceShards(now_ns, effects);
     IssueTickets(now_ns, effects);
@@ -250,6 +252,15 @@ void CoordinatorCore::FormCluster(int64_t now_ns) {
   }
 }
 
+void CoordinatorCore::FitMachines() {
+  const auto count = static_cast<size_t>(
+      std::min(state_.stored().shards_size(), state_.wanted().shards_size()));
+  while (shards_.size() > count) shards_.pop_back();
+  while (shards_.size() < count) {
+    shards_.emplace_back(static_cast<uint32_t>(shards_.size()));
+  }
+}
+
 void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
   const ClusterView cluster = View(now_ns);
   TakeVersion();
@@ -261,7 +272,9 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
       [&](const ShardMachine& shard) { return shard.View(cluster).serves(); });
   if (all_serve) ForgetRemovedServers();
   registry_.Keep(state_.stored());
-  if (all_serve) SpreadPrimaries(cluster);
+  // A new primary would set the copy of a split back.
+  const bool copies = state_.stored().split().step() != proto::SPLIT_WAIT;
+  if (all_serve && !copies) SpreadPrimaries(cluster);
   for (uint32_t s = 0; s < shards_.size(); ++s) {
     const ShardView view = shards_[s].View(cluster);
     // The empty shard is on its way to the store.
@@ -284,6 +297,7 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
     }
     Append(std::move(decision.finished), &effects->changes);
   }
+  if (state_.wanted().has_split()) split_.Advance(cluster, &shards_, &state_);
 }
 
 // The store may be older than the pools, for example after it was restored.
@@ -403,6 +417,7 @@ void CoordinatorCore::UpdateMap(int64_t now_ns) {
   for (const ShardMachine& shard : shards_) {
     *next.add_shards() = EntryFor(shard.View(cluster));
   }
+  AddSplits(state_.stored(), &next);
   ReplaceMap(std::move(next), state_.stored().leader_term(), &map_);
 }
 

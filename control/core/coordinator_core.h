@@ -32,6 +32,7 @@
 #include "control/core/recent_changes.h"
 #include "control/core/registry.h"
 #include "control/core/shard_machine.h"
+#include "control/core/split_machine.h"
 #include "control/core/state_writer.h"
 #include "control/core/store_check.h"
 #include "control/core/ticket_issuer.h"
@@ -104,6 +105,9 @@ class CoordinatorCore {
       const proto::RaiseVersionRequest& request,
       const std::vector<proto::StoredCoordinator>& coordinators, int64_t now_ns,
       Effects* effects);
+  // Begins to split shards, or cancels that. Errors: as PlanSplit.
+  absl::StatusOr<std::string> Split(const proto::SplitRequest& request,
+                                    int64_t now_ns, Effects* effects);
   // Rebuilds a store that is lost or older than the pools; see rebuild.h.
   // Errors: kFailedPrecondition: it is neither, or consent is missing.
   absl::StatusOr<proto::RecoverReply> Recover(
@@ -156,6 +160,8 @@ class CoordinatorCore {
   // map.
   void Settle(int64_t now_ns, uint32_t answer_to, Effects* effects);
   void AdvanceShards(int64_t now_ns, Effects* effects);
+  // A child has a machine while it is both stored and wanted.
+  void FitMachines();
   void TakeVersion();
   void TakeFabric(const ClusterView& cluster);
   void TakeZones();
@@ -178,6 +184,7 @@ class CoordinatorCore {
 
   DeadConnections dead_connections_;
   PrimaryMover primary_mover_;
+  SplitMachine split_;
   TicketIssuer tickets_;
   Directives directives_;
   CopyProgress progress_;

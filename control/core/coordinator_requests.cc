@@ -16,6 +16,8 @@
 #include "control/core/missing.h"
 #include "control/core/policy.h"
 #include "control/core/shard_status.h"
+#include "control/core/split_messages.h"
+#include "control/core/split_plan.h"
 #include "control/core/ticket_keys.h"
 #include "control/core/volume_rules.h"
 #include "control/core/ways_out.h"
@@ -128,6 +130,15 @@ absl::StatusOr<std::string> CoordinatorCore::RaiseVersion(
       now_ns, effects);
 }
 
+absl::StatusOr<std::string> CoordinatorCore::Split(
+    const proto::SplitRequest& request, int64_t now_ns, Effects* effects) {
+  return Change(
+      [&](proto::StoredState* state) {
+        return PlanSplit(request, View(now_ns), state);
+      },
+      now_ns, effects);
+}
+
 absl::StatusOr<std::string> CoordinatorCore::RotateKey(int64_t now_ns,
                                                        Effects* effects) {
   WHALE_RETURN_IF_ERROR(CheckLeads(now_ns));
@@ -186,6 +197,7 @@ proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
             PredictCapacity(state_.stored(), state_.stored(), registry_)) {
       *status.mutable_capacity() = *std::move(capacity);
     }
+    AddSplitStatus(View(now_ns), split_.waits_for(), &status);
   }
   store_check_.AddWarnings(now_ns, &status);
   // Empty ranges only tell servers with old logs to copy everything.

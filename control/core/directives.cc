@@ -6,6 +6,7 @@
 #include "control/core/clocks.h"
 #include "control/core/hand_over.h"
 #include "control/core/shard_directive.h"
+#include "control/core/split_messages.h"
 
 namespace whale::control {
 namespace {
@@ -22,7 +23,7 @@ void AddPeers(const ClusterView& cluster, const Shards& shards,
                     [&, &peer = peer](const ShardMachine& shard) {
                       return MayConnect(shard.View(cluster), peer);
                     });
-    if (!may_connect) continue;
+    if (!may_connect || MayServeCanceledChild(cluster, id)) continue;
     proto::Peer* entry = directive->add_peers();
     entry->set_server_id(id);
     entry->set_incarnation(peer.incarnation());
@@ -61,6 +62,7 @@ proto::Directive DirectiveOfAll(const ClusterView& cluster,
   for (const ShardMachine& shard : shards) {
     *directive.add_shards() = DirectiveFor(shard.View(cluster), server);
   }
+  AddSplits(cluster.stored, &directive);
   AddPeers(cluster, shards, server, &directive);
   *directive.mutable_ticket_keys() = keys;
   directive.set_hand_over(HandOverStepFor(cluster, shards, server));

@@ -13,6 +13,7 @@
 #include "control/core/policy.h"
 #include "control/core/rebuild_shard.h"
 #include "control/core/refusals.h"
+#include "control/core/split_rebuild.h"
 #include "control/core/ticket_keys.h"
 #include "control/core/unique_numbers.h"
 #include "control/core/workers.h"
@@ -46,7 +47,9 @@ Remembered RememberedBy(const Reports& pools) {
 
 bool HaveOneFormat(const proto::ServerReport& a, const proto::ServerReport& b) {
   return a.segment_bytes() == b.segment_bytes() &&
-         a.ring_slots() == b.ring_slots() && a.shard_count() == b.shard_count();
+         a.ring_slots() == b.ring_slots() &&
+         (a.shard_count() == b.shard_count() || a.has_shard_counts() ||
+          b.has_shard_counts());
 }
 
 // The reports of servers that are there and belong to a cluster.
@@ -80,7 +83,7 @@ proto::StoredState RebuildCommon(const ClusterView& cluster,
   state.clear_servers();
   state.clear_shards();
   state.set_cluster_uuid(first.cluster_uuid());
-  state.set_shard_count(first.shard_count());
+  RebuildSplits(cluster.wanted, pools, &state);
   state.set_segment_bytes(first.segment_bytes());
   state.set_ring_slots(first.ring_slots());
   state.set_workers(WorkersOf(first));
@@ -280,6 +283,9 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
   for (uint32_t s = 0; s < state.shard_count(); ++s) {
     const RebuiltShard& shard =
         shards.emplace_back(RebuildOne(cluster, s, rebuilt));
+    AddLostHandovers(s, std::max(shard.longest_log, shard.known_committed),
+                     &state);
+    if (state.has_split() && s == state.split().child()) continue;  // restarts
     if (!shard.is_complete) {
       rebuilt.risks.push_back(
           absl::StrCat("shard ", s, " is complete in no pool"));

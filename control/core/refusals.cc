@@ -130,8 +130,11 @@ std::string WhyNotOfCluster(const proto::ServerReport& report,
                         " slots, the cluster ", stored.ring_slots(),
                         ": create the pool with the cluster's number");
   }
-  if (report.shard_count() != 0 &&
-      report.shard_count() != stored.shard_count()) {
+  // After a split, a pool makes areas for the shards beyond its own number.
+  const bool may_have_fewer = stored.has_shard_counts();
+  if (report.shard_count() > stored.shard_count() ||
+      (report.shard_count() != 0 && !may_have_fewer &&
+       report.shard_count() != stored.shard_count())) {
     return absl::StrCat("the pool of server ", report.server_id(),
                         " is formatted for ", report.shard_count(),
                         " shards, the cluster has ", stored.shard_count(),

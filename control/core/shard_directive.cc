@@ -119,6 +119,12 @@ bool MayConnect(const ShardView& view, const ServerState& server) {
                             report->phase() == proto::SHARD_RELEASED ||
                             report->phase() == proto::SHARD_ABSENT);
   if (outside && !IsConcerned(view, server.id())) return true;
+  // It has never had a part in a shard that a split has made.
+  if ((report == nullptr || (outside && ended == 0)) &&
+      view.shard >= server.report.shard_count() &&
+      server.report.shard_count() != 0) {
+    return true;
+  }
   const proto::StoredShard& stored = view.stored();
   if (view.is_reserved()) return ended >= stored.reserved_epoch();
   return ended >= stored.epoch() ||

@@ -9,6 +9,8 @@
 #include "control/core/damage.h"
 #include "control/core/membership.h"
 #include "control/core/missing.h"
+#include "control/core/split_child.h"
+#include "proto/shard_counts.h"
 
 namespace whale::control {
 namespace {
@@ -34,9 +36,16 @@ std::string TextOf(const ShardView& view, const Change& change) {
   return text;
 }
 
+// The log of a split's child begins far above the first LSN.
+uint64_t LogBegin(const ShardView& view) {
+  if (view.shard < CountsOf(view.cluster.stored).first) return view.first_lsn();
+  const uint64_t gap = kSplitGapSegments * view.cluster.stored.segment_bytes();
+  return view.stored().start() / gap * gap;
+}
+
 void AddComing(const ShardView& view, uint32_t server,
                const CopyProgress& progress, proto::ClusterStatus* status) {
-  const uint64_t first = view.first_lsn();
+  const uint64_t first = LogBegin(view);
   const proto::ShardReport* primary = view.ReportOf(view.stored().members(0));
   const uint64_t end =
       primary == nullptr ? first : std::max(primary->announced(), first);
@@ -69,8 +78,12 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
   const proto::ShardReport* own = view.ReportOf(server);
   const proto::ShardReport* primary = view.ReportOf(view.stored().members(0));
   if (!text.empty() || own == nullptr || primary == nullptr) return text;
-  text = absl::StrCat("server ", server, " has copied ", own->durable() >> 20,
-                      " of ", primary->announced() >> 20, " MiB");
+  const uint64_t begin = LogBegin(view);
+  const uint64_t gap = begin > view.first_lsn() ? begin : 0;
+  text =
+      absl::StrCat("server ", server, " has copied ",
+                   (std::max(own->durable(), gap) - gap) >> 20, " of ",
+                   (std::max(primary->announced(), gap) - gap) >> 20, " MiB");
   const auto add_pause = [&](const Pauses& pauses, const char* why) {
     if (!IsPaused(pauses, server, view.now_ns())) return;
     const int64_t left_ns = pauses.at(server).until_ns - view.now_ns();

@@ -6,6 +6,7 @@
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "control/core/refusals.h"
+#include "control/core/split_rebuild.h"
 
 namespace whale::control {
 namespace {
@@ -59,6 +60,7 @@ void StoreCheck::CompareEpochs(const proto::ServerReport& report,
                                int64_t now_ns) {
   if (!why_behind_.empty() || Planted(PlantedBug::kOldStoreBelieved)) return;
   std::string why = NewerEpoch(report, wanted);
+  if (why.empty()) why = NewerSplit(report, wanted);
   if (why.empty() && RemembersNewer(report) &&
       !WasEverAdded(report.server_id(), wanted)) {
     why = absl::StrCat("server ", report.server_id(), " was added since");

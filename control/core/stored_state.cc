@@ -11,6 +11,8 @@
 #include "control/core/options.h"
 #include "control/core/policy.h"
 #include "control/core/refusals.h"
+#include "control/core/split_rebuild.h"
+#include "proto/shard_counts.h"
 
 namespace whale::control {
 namespace {
@@ -82,9 +84,14 @@ absl::Status CheckStoredState(const proto::StoredState& state) {
   if (state.cluster_uuid().size() != kUuidBytes) {
     return Contradiction("no cluster uuid");
   }
+  const uint32_t shards =
+      state.shard_count() + (state.split().step() == proto::SPLIT_COPY ? 1 : 0);
   if (state.shard_count() == 0 || state.shard_count() > kMaxShards ||
-      state.shards().size() != static_cast<int>(state.shard_count())) {
+      state.shards().size() != static_cast<int>(shards)) {
     return Contradiction("the number of shards");
+  }
+  if (const std::string why = WhySplitsContradict(state); !why.empty()) {
+    return Contradiction(why);
   }
   if (state.segment_bytes() < kMinSegmentBytes) {
     return Contradiction("the size of segments");
@@ -96,7 +103,7 @@ absl::Status CheckStoredState(const proto::StoredState& state) {
       return Contradiction("a server is named twice");
     }
   }
-  for (uint32_t s = 0; s < state.shard_count(); ++s) {
+  for (uint32_t s = 0; s < shards; ++s) {
     WHALE_RETURN_IF_ERROR(
         CheckShard(state.shards(static_cast<int>(s)), s, servers));
   }
@@ -109,8 +116,8 @@ void CheckSuccessor(const proto::StoredState& stored,
   WHALE_CHECK(next.leader_term() >= stored.leader_term());
   WHALE_CHECK(next.next_client() >= stored.next_client());
   WHALE_CHECK(next.longest_lease_us() >= stored.longest_lease_us());
-  WHALE_CHECK(next.shards_size() == stored.shards_size());
-  for (int s = 0; s < stored.shards_size(); ++s) {
+  WHALE_CHECK(!CountsOf(stored).IsAheadOf(CountsOf(next)));
+  for (int s = 0; s < std::min(stored.shards_size(), next.shards_size()); ++s) {
     const proto::StoredShard& before = stored.shards(s);
     const proto::StoredShard& after = next.shards(s);
     WHALE_CHECK(after.epoch() >= before.epoch());

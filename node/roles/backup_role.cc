@@ -181,6 +181,8 @@ bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
     case wire::PeerMessageType::kSettled:
     case wire::PeerMessageType::kWantRecord:
     case wire::PeerMessageType::kRecordPart:
+    case wire::PeerMessageType::kWantRange:
+    case wire::PeerMessageType::kRange:
       return false;
   }
   return false;

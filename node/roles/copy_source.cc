@@ -36,6 +36,19 @@ CopySource::Learner* CopySource::PlaceOf(ServerId id) {
   return free;
 }
 
+std::optional<size_t> CopySource::HoldForChild(Lsn position, Lsn end) {
+  // No server has this id: the child's primary may be a learner, too.
+  Learner* child = PlaceOf(ServerId(UINT32_MAX));
+  if (child == nullptr) return std::nullopt;
+  const int64_t now_ns = parts_.runtime->now_ns;
+  if (position != child->position || position >= end) {
+    child->got_on_at_ns = now_ns;
+  }
+  child->position = position;
+  child->heard_at_ns = now_ns;
+  return static_cast<size_t>(child - learners_.data());
+}
+
 Lsn CopySource::NeededFrom(bool wait) const {
   const int64_t now_ns = parts_.runtime->now_ns;
   Lsn least = kMaxLsn;

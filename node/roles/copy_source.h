@@ -30,6 +30,11 @@ class CopySource {
   void OnWantSegments(ServerId from, const wire::SegmentGrantEntry& wanted);
   void OnWantSettled(ServerId from, const wire::WantSettled& message);
 
+  // The child of a split counts as a learner that needs the run from `position`
+  // on, and may copy up to `end`. Returns the number of its buffer; nothing if
+  // learners have all.
+  std::optional<size_t> HoldForChild(Lsn position, Lsn end);
+
   // Below it no learner needs the run; kMaxLsn if there is none. Learners count
   // that were heard of lately. If writes `wait` for them, their copies must get
   // on, too.

@@ -31,6 +31,7 @@
 #include "node/roles/refill.h"
 #include "node/roles/role.h"
 #include "node/roles/shard_parts.h"
+#include "node/roles/split_parts.h"
 #include "node/roles/stalled_backups.h"
 #include "pmem/domain.h"
 #include "primary/eviction.h"
@@ -49,6 +50,7 @@ class PrimaryRole final : public Role {
              const primary::ValueOwner* value_owner) {
     writes_.Take(request, hash, value_owner);
   }
+  void AnswerMoved(const ClientRequest& request) { writes_.TakeMoved(request); }
   void Serve(const Get& get) { reads_.Serve(get); }
   void Serve(ListKeys list) { lists_.Serve(std::move(list)); }
   void Serve(const LogRead& read) { log_reads_.Serve(read); }
@@ -56,6 +58,10 @@ class PrimaryRole final : public Role {
   bool has_unsent() const { return parts_.state->log.end() > sendable_; }
   // Commits and answers what the backups hold by now; Turn does, too.
   void Commit();
+
+  SplitParts ForSplit() {
+    return {&parts_, &configuration_, &writes_, &copy_source_};
+  }
 
   // --- Role ---
   bool OnMessage(ServerId from, std::span<const std::byte> message) override;

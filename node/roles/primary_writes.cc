@@ -124,6 +124,24 @@ void PrimaryWrites::Submit(const primary::Write& write) {
   window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
 }
 
+void PrimaryWrites::TakeMoved(const ClientRequest& request) {
+  const wire::Request& header = request.header;
+  const primary::Write write{
+      .connection = request.connection,
+      .tag = header.tag,
+      .type = header.type,
+      .full_durability = (header.flags & wire::kFullDurability) != 0,
+      .session = SessionId(header.session),
+      .request = RequestNumber(header.request),
+      .old_value_flags = static_cast<uint8_t>(header.flags & wire::kReturnOld)};
+  if (!is_open_) {
+    Refuse(write, wire::Result::kUnavailable, wire::Reason::kStarting);
+    return;
+  }
+  parts_.state->sessions.Touch(write.session, parts_.runtime->now_ns);
+  ordering_.AnswerMoved(write);
+}
+
 void PrimaryWrites::OpenSession(const primary::Write& request) {
   if (!is_open_) {
     Refuse(request, wire::Result::kUnavailable, wire::Reason::kStarting);

@@ -31,6 +31,9 @@ class PrimaryWrites final : private primary::OrderingEffects,
   void Take(const ClientRequest& request, uint64_t hash,
             const primary::ValueOwner* value_owner);
 
+  // Takes a write of a key that a split has moved. Its value is not needed.
+  void TakeMoved(const ClientRequest& request);
+
   // Begins the epoch with its first record, unless that was done. Returns true
   // if it was done just now. REQUIRES: all backups are ready.
   bool Begin();

@@ -24,6 +24,9 @@ struct ShardNews {
   uint64_t& generation;
   std::string damage;  // of the log; empty if there is none
   std::string note;    // why the wanted step cannot be taken; empty if it can
+  // Of the primary of a split's child; counts in that epoch only.
+  proto::SplitCopy split_copy = {};
+  Epoch split_epoch = {};
 
   void OnDamage(Runtime* runtime, Lsn lsn) {
     if (!damage.empty()) return;

@@ -135,6 +135,8 @@ bool Replica::Activate() {
     news_.note = PlaceMissingRecords(wanted_, &state_);
     if (!news_.note.empty()) return false;
   }
+  state_.keys = replica::ShardKeys(runtime_->pool->shard_counts(),
+                                   runtime_->pool->geometry().key_tags, shard_);
   answers_.set_epoch(epoch);
   lease_.OnActivated();
   if (*position == 0) {

@@ -80,7 +80,7 @@ bool Replica::Release() {
 
 bool Replica::IsOutOfRoom() const {
   const auto* learner = std::get_if<LearnerRole>(&role_);
-  return learner != nullptr && learner->IsOutOfRoom();
+  return WantsArea() || (learner != nullptr && learner->IsOutOfRoom());
 }
 
 // The log counts for no cut. A learner in its place could restart its copy,

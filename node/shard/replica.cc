@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "node/read_message.h"
@@ -62,6 +63,11 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Recover(
       Landing::Create(runtime->fabric, runtime->pool->geometry()));
   std::unique_ptr<Replica> replica(new Replica(
       runtime, peers, clients, values, lease, shard, std::move(landing)));
+  replica->has_area_ = runtime->pool->HasArea(shard);
+  if (!replica->has_area_) {
+    replica->phase_ = Phase::kAbsent;
+    return replica;
+  }
   WHALE_RETURN_IF_ERROR(replica->durable_.Load());
   if (replica->durable_.saved().incomplete) {
     // A copy that was not finished. The next one begins again.
@@ -75,9 +81,16 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Recover(
   return replica;
 }
 
+void Replica::OnArea() {
+  WHALE_CHECK(durable_.Load().ok());
+  has_area_ = true;
+  SetDue();
+}
+
 void Replica::ReadLog() {
   state_.history = durable_.saved().history;
   RecoveredLog recovered = RecoverLog(durable_.saved(), &state_);
+  state_.drop.DropAll();
   durable_.set_ring_is_complete(recovered.ring_is_complete);
   news_.damage = std::move(recovered.damage);
   runtime_->counters.damaged_records += recovered.damaged_places;
@@ -111,6 +124,7 @@ void Replica::SetPhase(Phase phase) {
 void Replica::OnDirective(const proto::ShardDirective& directive) {
   SetDue();
   wanted_ = directive;
+  state_.drop.Follow(Lsn(wanted_.handover_lsn()));
   std::vector<uint64_t> missed;
   for (const auto& value : wanted_.missing()) missed.push_back(value.lsn());
   state_.cleaner.OnOthersMiss(
@@ -151,6 +165,13 @@ void Replica::Reconcile() {
   unreached_.clear();
   const proto::ShardStep wanted = wanted_.step();
   if (!proto::ShardStep_IsValid(wanted)) return;
+  if (!has_area_) {
+    if (WantsArea()) {
+      news_.note = absl::StrCat("shard ", shard_.value(),
+                                " waits for a free slot in the pool");
+    }
+    return;
+  }
   const bool is_member =
       wanted != proto::STEP_LEARN && wanted != proto::STEP_RELEASE;
   if (is_member && !EndCopy()) return;
@@ -315,7 +336,11 @@ bool Replica::Turn() {
     if (phase_ == Phase::kSealed) repair_.Turn(wanted_);
     return false;
   }
-  const bool busy = role->Turn();
+  bool busy = role->Turn();
+  if (state_.drop.is_due()) [[unlikely]] {
+    busy |= state_.drop.Turn();
+    if (!state_.drop.is_due()) ++news_.generation;
+  }
   durable_.SaveFloors(state_, runtime_->now_ns);
   return CleanIfDue() || busy;
 }

@@ -71,6 +71,26 @@ class Replica final {
   // See replica::Cleaner.
   void set_share(uint32_t slots) { state_.cleaner.set_share(slots); }
 
+  // --- Splits ---
+  const replica::ShardKeys& keys() const { return state_.keys; }
+  // A shard that a split has made is absent until the pool has an area for it.
+  bool WantsArea() const {
+    return !has_area_ && wanted_.step() != proto::STEP_NONE &&
+           wanted_.step() != proto::STEP_RELEASE;
+  }
+  // The pool has made a blank area.
+  void OnArea();
+  // Returns nothing unless this is the active primary.
+  std::optional<SplitParts> ForSplit() {
+    if (phase_ != Phase::kActive || primary() == nullptr) return std::nullopt;
+    return primary()->ForSplit();
+  }
+  // REQUIRES: Admit(request), a write of a key that the shard has given up.
+  void AnswerMoved(const ClientRequest& request) {
+    SetDue();
+    primary()->AnswerMoved(request);
+  }
+
   // --- Scrubbing ---
   // Returns the LSN below which all records must be intact, or nothing if the
   // log is not to be checked now.
@@ -232,6 +252,7 @@ class Replica final {
   int64_t clean_at_ns_ = 0;
   Lsn cleaned_limit_;
 
+  bool has_area_ = false;
   Phase phase_ = Phase::kRecovered;
   Phase reported_while_stopping_ = Phase::kRecovered;
   std::variant<std::monostate, PrimaryRole, BackupRole, LearnerRole> role_;

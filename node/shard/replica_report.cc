@@ -104,6 +104,11 @@ void Replica::FillReport(proto::ShardReport* report) const {
                         state_.log.segment_bytes());
   report->set_has_lease(phase_ == Phase::kActive && lease_.WasValid());
   logstore::FillHistory(durable_.saved().history, report->mutable_history());
+  report->set_has_moved_keys(phase_ == Phase::kActive &&
+                             state_.keys.is_serving() && state_.HasMovedKeys());
+  if (phase_ == Phase::kActive && news_.split_epoch == durable_.epoch()) {
+    *report->mutable_split_copy() = news_.split_copy;
+  }
   ReportHoles(state_.backup_log, report);
   if (phase_ == Phase::kActive) ReportMissing(state_.missing, report);
   for (const ServerId peer : unreached_) report->add_unreached(peer.value());

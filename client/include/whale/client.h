@@ -327,6 +327,9 @@ struct ChangesOptions {
   // If the shard's log ends at `from`, the server waits up to this long for
   // more, at most 1 s. The result may still come earlier and without changes.
   absl::Duration wait = absl::ZeroDuration();
+  // The caller also follows the shard that ChangesResult::child names. Without
+  // this, ReadChanges fails with kFailedPrecondition when it reaches a split.
+  bool follows_splits = false;
 };
 
 // A key has got a value, or has been deleted.
@@ -346,6 +349,10 @@ struct ChangesResult {
   uint64_t next;
   // Where the changes ended when the shard answered.
   uint64_t end;
+  // Not 0: the result ends at a split. Later changes of half of the keys are in
+  // shard `child`; read them from `child_from` on.
+  uint32_t child = 0;
+  uint64_t child_from = 0;
 };
 
 // Memory of the program from which servers may read values.

@@ -1,0 +1,99 @@
+#include "node/split/range_source.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "common/crc32c.h"
+#include "common/planted_bug.h"
+#include "common/rare_branch.h"
+#include "node/grants.h"
+#include "replica/range_copy.h"
+
+namespace whale::node {
+namespace {
+
+// Requests are numbered, so keys and run take turns to go first.
+replica::RangeOrder::Keys KeysOf(const wire::WantRange& want) {
+  using Keys = replica::RangeOrder::Keys;
+  if (want.run_only != 0) return Keys::kNone;
+  return want.header.count % 2 == 0 ? Keys::kFirst : Keys::kLast;
+}
+
+Lsn CopyableEnd(const SplitParts& parent) {
+  const replica::ReplicaState& state = *parent.shard->state;
+  if (Planted(PlantedBug::kSplitCopiesUnreplicated)) return state.log.end();
+  return std::min(parent.writes->committer().replicated(), state.Applied());
+}
+
+}  // namespace
+
+Lsn RangeSource::EndOfChanges(const SplitParts& parent,
+                              const HashRange& range) {
+  const replica::ReplicaState& state = *parent.shard->state;
+  if (state.keys.served().Contains(range.first)) return {};
+  if (Planted(PlantedBug::kSplitEndsAtA)) {
+    return parent.configuration->committed_start;
+  }
+  if (end_epoch_ != parent.configuration->epoch || end_range_ != range) {
+    end_epoch_ = parent.configuration->epoch;
+    end_range_ = range;
+    end_ = state.Applied();
+  }
+  return end_;
+}
+
+ServedRange RangeSource::Serve(const SplitParts& parent,
+                               const wire::WantRange& want) {
+  const replica::ReplicaState& state = *parent.shard->state;
+  ServedRange served{.reply = {.header = want.header, .next = want.from}};
+  wire::Range& reply = served.reply;
+  reply.header.type = wire::PeerMessageType::kRange;
+  reply.result = wire::RangeResult::kBusy;
+  Lsn until = CopyableEnd(parent);
+  // Records from A to T commit later, and missing ones show when applied.
+  if (state.Applied() <= parent.configuration->start ||
+      until < state.log.begin()) {
+    return served;
+  }
+  const std::optional<size_t> place = parent.copy_source->HoldForChild(
+      want.from.below == 0 ? until : Lsn(want.from.run), until);
+  if (!place) return served;
+  if (state.missing.missing_count() > 0) {
+    RareBranch<"split: the copy waits for missing values">();
+    reply.result = wire::RangeResult::kMissing;
+    return served;
+  }
+  const auto buffer = parent.shard->landing->BufferForLearner(*place);
+  if (!buffer.ok()) {
+    parent.shard->runtime->Warn(std::string(buffer.status().message()));
+    return served;
+  }
+  const uint32_t first = state.pool->shard_counts().first;
+  const HashRange range = RangeOf(want.child, first, want.child + 1);
+  const Lsn end = EndOfChanges(parent, range);
+  if (Planted(PlantedBug::kSplitEndsAtA) && end != Lsn()) until = end;
+  const replica::FilledRange filled = replica::FillRange(
+      state, {.range = range, .until = until, .keys = KeysOf(want)},
+      &reply.next, *buffer);
+  if (filled.corrupt) {
+    parent.shard->news->OnDamage(parent.shard->runtime, *filled.corrupt);
+    return served;
+  }
+  reply.result =
+      filled.is_gone ? wire::RangeResult::kGone : wire::RangeResult::kOk;
+  served.records = buffer->first(filled.bytes);
+  reply.records =
+      ToWire(parent.shard->landing->GrantToLearner(*place, filled.bytes));
+  reply.checksum = ExtendCrc32c(0, served.records.data(), filled.bytes);
+  const Lsn next = state.log.After(Lsn(reply.next.run), 0);
+  reply.lag_bytes = until - std::min(until, next);
+  if (end != Lsn() && next >= end && reply.next.keys.part == wire::kCopyEnd) {
+    reply.end = end.value();
+    reply.time_ms = std::max(parent.shard->NowMs(), state.time.ordered_ms());
+    parent.copy_source->HoldForChild(kMaxLsn, until);
+  }
+  return served;
+}
+
+}  // namespace whale::node

@@ -1,0 +1,66 @@
+// What the primaries of a split order (docs/internals/splitting.md).
+#include <string_view>
+
+#include "common/hash.h"
+#include "common/planted_bug.h"
+#include "common/rare_branch.h"
+#include "logstore/missing.h"
+#include "logstore/record.h"
+#include "primary/ordering.h"
+
+namespace whale::primary {
+
+// This needs no lease: the log below T is complete here, and no later epoch
+// takes the key.
+void Ordering::AnswerMoved(const Write& write) {
+  if (!Planted(PlantedBug::kSplitMovedBeforeSession) && AnswerKnown(write)) {
+    RareBranch<"split: the parent knows a request for a key that has moved">();
+    return;
+  }
+  effects_->Refuse(write, wire::Result::kMoved, wire::Reason::kNone);
+}
+
+Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
+                                    bool must_fit) {
+  const auto result = [](bool is_done) {
+    return is_done ? Imported::kDone : Imported::kLater;
+  };
+  const uint64_t version = logstore::VersionOf(record);
+  if (record.type == logstore::RecordType::kLost) {
+    const logstore::LostValue lost = logstore::LostValueOf(record);
+    return result(state_->missing.At(version) != nullptr ||
+                  DeclareLost({.version = version,
+                               .hash = lost.hash,
+                               .key_bytes = lost.key_bytes,
+                               .type = lost.type}));
+  }
+  const std::string_view key = logstore::KeyOf(record);
+  const Write write{.hash = HashKey(key), .key = key};
+  const logstore::RecordHeader* newest =
+      replica::FindOrdered(*state_, write.hash, key);
+  const bool is_tombstone = logstore::IsTombstone(record);
+  if ((newest != nullptr && logstore::VersionOf(*newest) >= version) ||
+      (is_tombstone && Planted(PlantedBug::kSplitTombstoneSkipped))) {
+    return Imported::kDone;
+  }
+  const uint64_t bytes = logstore::RecordBytes(record);
+  wire::Reason why = wire::Reason::kNone;
+  if (must_fit && !is_tombstone && !HasRoom(bytes, &why) &&
+      !MayReplace(write, bytes, &why)) {
+    return bytes > room_.for_puts ? Imported::kNoSpace : Imported::kLater;
+  }
+  return result(Relocate(record));
+}
+
+bool Ordering::ImportTime(uint64_t time_ms) {
+  if (time_ms <= state_->time.ordered_ms() || time_ms > logstore::kMaxExpiry ||
+      Planted(PlantedBug::kSplitTimeLow)) {
+    return true;
+  }
+  if (Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) return false;
+  AppendControl(logstore::RecordType::kTime, SessionId(), 0, {},
+                RequestNumber(time_ms));
+  return true;
+}
+
+}  // namespace whale::primary
