@@ -24,6 +24,11 @@ std::string AccountKey(size_t account) {
 std::string TellerKey(size_t teller) {
   return absl::StrCat("{bank}teller", teller);
 }
+ShardId BankShard(uint32_t shards, uint32_t first_shards) {
+  const std::string key = AccountKey(0);
+  return KeyPlacement{shards, true, first_shards}.ShardOf(key, HashKey(key));
+}
+
 // A value is a number, a space and filling.
 int64_t NumberInValue(std::string_view value) {
   return ParseInteger(value.substr(0, value.find(' '))).value_or(0);
@@ -38,6 +43,7 @@ void Bank::Start() {
   transfers_.tellers.resize(kTellers);
   followed_.resize(kBankAccounts);
   followed_lsn_ = cluster_->setup().segment_bytes;  // logs begin at segment 1
+  followed_among_ = cluster_->setup().shards;
   working_ = kTellers;
   for (size_t teller = 0; teller < kTellers; ++teller) Transfer(teller);
   Audit(/*is_final=*/false);
@@ -176,9 +182,7 @@ void Bank::Audit(bool is_final) {
 // Ends when the log was cleaned past it.
 void Bank::Follow(uint64_t max_bytes) {
   if (stopped_) return;
-  const std::string key = AccountKey(0);
-  const ShardId shard =
-      KeyPlacement{cluster_->setup().shards, true}.ShardOf(key, HashKey(key));
+  const ShardId shard = BankShard(followed_among_, cluster_->setup().shards);
   const auto apply = [this](const logstore::RecordHeader& record) {
     for (size_t i = 0; i < kBankAccounts; ++i) {
       if (logstore::KeyOf(record) != AccountKey(i)) continue;
@@ -187,12 +191,23 @@ void Bank::Follow(uint64_t max_bytes) {
   };
   clients_.back()->core()->ReadLog(
       shard.value(), followed_lsn_, max_bytes, kSecond,
-      [this, apply, alive = alive_](const client::OperationResult& result) {
+      [this, apply, shard,
+       alive = alive_](const client::OperationResult& result) {
         if (!*alive || absl::IsNotFound(result.status)) return;
         client::LogPart part(followed_lsn_, result.version + 1);
         if (result.status.ok()) {
+          const proto::Handover* handover = client::NextHandover(
+              clients_.back()->core()->map(), shard.value(), followed_lsn_);
+          if (handover != nullptr && handover->child_lsn() == 0) return;
+          part.EndAt(handover);
           if (!part.Read(result.value, apply).ok()) return;
           followed_lsn_ = part.next();
+          if (handover != nullptr && part.has_reached_handover()) {
+            followed_among_ = handover->child() + 1;
+            if (BankShard(followed_among_, cluster_->setup().shards) != shard) {
+              followed_lsn_ = handover->child_lsn();
+            }
+          }
           transfers_.snapshots.push_back(
               {.from_changes = true, .accounts = followed_});
         }

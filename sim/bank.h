@@ -71,6 +71,7 @@ class Bank {
   checkers::Transfers transfers_;
   std::vector<int64_t> followed_;  // the balances below `followed_lsn_`
   uint64_t followed_lsn_ = 0;
+  uint32_t followed_among_ = 0;  // the bank's shard is its place among so many
   size_t working_ = 0;
   bool stopped_ = false;
   bool is_audited_ = false;

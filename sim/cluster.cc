@@ -64,6 +64,11 @@ checkers::ReplicaSays SaidOf(const proto::ServerReport& report,
                                 .replicated = shard.replicated(),
                                 .log_bytes = shard.log_bytes(),
                                 .time = shard.time_ms()};
+  // The time of a split's child begins again when its copy does.
+  if (shard.shard() >=
+      std::max(report.shard_counts().kept(),
+               report.has_shard_counts() ? 0 : report.shard_count()))
+    says.time = 0;
   // One slot may hold copies that the cleaner has made. A new member of a shard
   // without live data may hold no slot at all.
   const bool may_clean = shard.limit() > report.segment_bytes();
@@ -367,7 +372,10 @@ bool Cluster::AllServe(Predicate and_has) {
     }
     for (const uint32_t member : entry.members()) {
       const auto& server = servers_[member - 1];
-      if (!server->running()) return false;
+      if (!server->running() || server->server()->last_report().shards_size() <=
+                                    static_cast<int>(entry.shard())) {
+        return false;
+      }
       const proto::ShardReport& report = server->server()->last_report().shards(
           static_cast<int>(entry.shard()));
       if (report.epoch() != entry.epoch() ||

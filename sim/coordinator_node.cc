@@ -224,6 +224,17 @@ absl::Status CoordinatorNode::RaiseVersion(bool end_old_clients) {
   return status;
 }
 
+absl::Status CoordinatorNode::Split(const proto::SplitRequest& request) {
+  if (!running() || world_->now_ns() < paused_until_ns_) {
+    return absl::UnavailableError("the coordinator is away");
+  }
+  control::Effects effects;
+  absl::Status status =
+      core_->Split(request, clock_->NowNs(), &effects).status();
+  Apply(std::move(effects));
+  return status;
+}
+
 absl::Status CoordinatorNode::GetTicket(const proto::GetTicketRequest& request,
                                         TicketSink done) {
   if (!running() || world_->now_ns() < paused_until_ns_) {

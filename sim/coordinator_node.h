@@ -73,6 +73,7 @@ class CoordinatorNode {
   bool RotateKey();
   // Refused, if the cluster is not ready for it.
   absl::Status RaiseVersion(bool end_old_clients = false);
+  absl::Status Split(const proto::SplitRequest& request);
 
  private:
   using Input = absl::AnyInvocable<void(control::CoordinatorCore*, int64_t now,

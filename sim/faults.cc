@@ -32,6 +32,15 @@ Faults::Faults(Cluster* cluster, Workload* workload,
 
 void Faults::Start() { Plan(); }
 
+void Faults::InjectAny() {
+  std::vector<Fault> enabled;
+  for (size_t i = 0; i < kFaultKinds; ++i) {
+    if (options_.enabled[i]) enabled.push_back(static_cast<Fault>(i));
+  }
+  if (healed_ || enabled.empty()) return;
+  Inject(enabled[cluster_->world().random().Below(enabled.size())]);
+}
+
 void Faults::Plan() {
   World& world = cluster_->world();
   std::vector<Fault> enabled;

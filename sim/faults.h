@@ -68,6 +68,8 @@ class Faults {
   Faults(Cluster* cluster, Workload* workload, const FaultOptions& options);
 
   void Start();
+  // Injects one of the enabled faults now.
+  void InjectAny();
   // Nothing more goes wrong, and everything heals.
   void Heal();
   const std::array<uint64_t, kFaultKinds>& counts() const { return counts_; }

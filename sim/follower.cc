@@ -6,6 +6,7 @@
 
 #include "client/log_part.h"
 #include "common/hash.h"
+#include "common/placement.h"
 
 namespace whale::sim {
 namespace {
@@ -26,7 +27,11 @@ Follower::Follower(Cluster* cluster, Workload* workload,
       shards_(cluster->setup().shards),
       most_bytes_(kLeastBytes) {
   // Logs begin at segment 1.
-  for (Shard& shard : shards_) shard.at = cluster->setup().segment_bytes;
+  for (uint32_t s = 0; s < cluster->setup().shards; ++s) {
+    shards_[s] = {.number = s,
+                  .among = cluster->setup().shards,
+                  .at = cluster->setup().segment_bytes};
+  }
 }
 
 void Follower::ReadNext() {
@@ -35,8 +40,7 @@ void Follower::ReadNext() {
   }
   const size_t shard = random_.Below(shards_.size());
   client_->core()->ReadLog(
-      static_cast<uint32_t>(shard), shards_[shard].at, most_bytes_,
-      kChangesTimeoutNs,
+      shards_[shard].number, shards_[shard].at, most_bytes_, kChangesTimeoutNs,
       [this, shard, asked = workload_->Stamp(),
        alive = alive_](const client::OperationResult& result) {
         if (!*alive) return;
@@ -56,6 +60,11 @@ void Follower::Take(size_t number, int64_t asked,
   shard.is_over |= absl::IsNotFound(result.status);
   if (!result.status.ok() || shard.is_over) return;
   client::LogPart part(shard.at, result.version + 1);
+  const proto::Handover* handover =
+      client::NextHandover(client_->core()->map(), shard.number, shard.at);
+  shard.is_over = handover != nullptr && handover->child_lsn() == 0;
+  if (shard.is_over) return;
+  part.EndAt(handover);
   const absl::Status status =
       part.Read(result.value, [&shard](const logstore::RecordHeader& record) {
         shard.versions[std::string(KeyOf(record))] =
@@ -66,14 +75,26 @@ void Follower::Take(size_t number, int64_t asked,
   most_bytes_ = std::max(kLeastBytes, part.needed_bytes());
   shard.at = part.next();
   cluster_->world().Note(shard.at, number);
-  if (status.ok() && shard.at == result.version + 1) AddSnapshot(number, asked);
+  if (!status.ok()) return;
+  const bool is_current = shard.at == result.version + 1;
+  if (handover != nullptr && part.has_reached_handover()) {
+    shard.among = handover->child() + 1;
+    Shard child = shard;
+    child.number = handover->child();
+    child.at = handover->child_lsn();
+    shards_.push_back(std::move(child));
+  }
+  if (is_current) AddSnapshot(number, asked);
 }
 
 void Follower::AddSnapshot(size_t number, int64_t asked) {
   const Shard& shard = shards_[number];
+  const KeyPlacement placement{.shards = shard.among,
+                               .key_tags = cluster_->setup().key_tags,
+                               .first_shards = cluster_->setup().shards};
   checkers::Snapshot snapshot{.lsn = shard.at, .asked = asked};
   for (const std::string& key : workload_->keys()) {
-    if (ShardOfHash(HashKey(key), shards_.size()).value() != number) continue;
+    if (placement.ShardOf(key, HashKey(key)).value() != shard.number) continue;
     const auto found = shard.versions.find(key);
     snapshot.keys[NameOfKey(key)] =
         found == shard.versions.end() ? 0 : found->second;

@@ -33,7 +33,9 @@ class Follower {
 
  private:
   struct Shard {
-    uint64_t at = 0;  // all changes before it are known
+    uint32_t number = 0;
+    uint32_t among = 0;  // it has its range among so many shards
+    uint64_t at = 0;     // all changes before it are known
     std::map<std::string, uint64_t> versions;  // 0: deleted
     bool is_over = false;  // the servers have forgotten what comes next
   };

@@ -8,7 +8,7 @@
 # planted_bugs.txt says what found each bug last time: a seed of the simulator, or
 # a test. That runs first. If it finds nothing any more, the simulator runs SEEDS
 # seeds. Whatever fails must pass without the bug. Bugs named volume-* are looked for
-# in the scenarios of volumes, and those named batch-* in the scenarios with transfers.
+# in the scenarios of volumes, batch-* in those with transfers, split-* in those with splits.
 set -uo pipefail
 known=$(dirname "${BASH_SOURCE[0]}")/planted_bugs.txt
 export known
@@ -22,6 +22,7 @@ find_bug() { # name
   local output code=0 seed program filter run_sim=("$sim")
   [[ $1 != volume-* ]] || run_sim+=(--volumes)
   [[ $1 != batch-* ]] || run_sim+=(--transfers)
+  [[ $1 != split-* ]] || run_sim+=(--splits)
   read -r program filter < <(sed -n "s/^$1: test //p" "$known")
   if [[ -n $program ]]; then
     local run=("$build/$program" "--gtest_filter=$filter" --gtest_brief=1)

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
+#include "proto/shard_counts.h"
 #include "sim/bank.h"
 #include "sim/checkers/durability.h"
 #include "sim/checkers/exactly_once.h"
@@ -23,6 +24,7 @@
 #include "sim/lister.h"
 #include "sim/operator.h"
 #include "sim/scenario.h"
+#include "sim/splitter.h"
 #include "sim/stop_faults.h"
 #include "sim/store_faults.h"
 #include "sim/updater.h"
@@ -35,13 +37,15 @@ inline constexpr int64_t kFinalNs = 60 * kSecond;
 
 class Run {
  public:
-  Run(uint64_t seed, FILE* trace, bool with_bank) : world_(seed) {
+  Run(uint64_t seed, FILE* trace, bool with_bank, bool with_splits = false)
+      : world_(seed) {
     world_.set_trace(trace);
     options_ = DrawScenario(seed, world_.random());
     if (with_bank) {
       options_.cluster.server_versions = SpokenVersions();
       options_.cluster.key_tags = true;
     }
+    if (with_splits) MakeRoomForSplits(&options_.cluster);
     world_.Trace(Describe(options_));
     cluster_ = std::make_unique<Cluster>(&world_, options_.cluster);
     workload_ = std::make_unique<Workload>(cluster_.get(), options_.workload,
@@ -64,6 +68,10 @@ class Run {
         std::make_unique<Updater>(cluster_.get(), workload_.get(), seed,
                                   options_.updates, options_.long_answers);
     if (with_bank) bank_ = std::make_unique<Bank>(cluster_.get(), ~seed);
+    if (with_splits) {
+      splitter_ =
+          std::make_unique<Splitter>(cluster_.get(), faults_.get(), seed);
+    }
     finals_ =
         std::make_unique<FinalOperations>(&world_, workload_.get(), &history_);
   }
@@ -87,6 +95,7 @@ class Run {
   void FollowAdvice();
   bool FinishRecovery();
   bool FinishMoves();
+  bool FinishSplits();
   bool ZonesAreApart();
   bool PowerMayTakeValues() const;
   // Missing values come back, or are given up where they may be lost for good.
@@ -124,7 +133,8 @@ class Run {
   std::unique_ptr<Lister> lister_;
   std::unique_ptr<Follower> follower_;
   std::unique_ptr<Updater> updater_;
-  std::unique_ptr<Bank> bank_;  // may be null
+  std::unique_ptr<Bank> bank_;          // may be null
+  std::unique_ptr<Splitter> splitter_;  // may be null
   std::unique_ptr<FinalOperations> finals_;
   Report report_;
 };
@@ -245,6 +255,17 @@ bool Run::FinishMoves() {
                absl::StrCat("replicas do not reach their servers", State()));
 }
 
+bool Run::FinishSplits() {
+  if (splitter_ == nullptr) return true;
+  for (int64_t waited = 0; waited < kFinalNs; waited += 10 * kMillisecond) {
+    if (splitter_->Finish()) return FinishMoves() && ZonesAreApart();
+    world_.RunUntil(world_.now_ns() + 10 * kMillisecond);
+  }
+  return Fails(
+      Result::kLiveness,
+      absl::StrCat("a split does not end: ", splitter_->State(), State()));
+}
+
 bool Run::ZonesAreApart() {
   const checkers::Verdict verdict = cluster_->CompareZones();
   return verdict.ok() || Fails(Result::kSafety, verdict.problem);
@@ -275,8 +296,7 @@ bool Run::FinishMissing() {
 
 std::vector<uint32_t> Run::HoldersOf(const std::string& key) {
   const proto::ClusterMap* map = cluster_->coordinator().map();
-  const uint32_t shard =
-      ShardOfHash(HashKey(key), options_.cluster.shards).value();
+  const uint32_t shard = PlacementOf(*map).ShardOf(key, HashKey(key)).value();
   const auto& members = map->shards(static_cast<int>(shard)).members();
   return {members.begin(), members.end()};
 }
@@ -294,6 +314,7 @@ bool Run::Safety() {
   if (options_.with_follower) follower_->Start();
   if (options_.updates > 0) updater_->Start();
   if (bank_ != nullptr) bank_->Start();
+  if (splitter_ != nullptr) splitter_->Start();
   if (options_.faults.lose_values || PowerMayTakeValues()) {
     operator_->RecordLosses(workload_->keys(), &history_);
   }
@@ -313,6 +334,7 @@ bool Run::Heal() {
   workload_->Stop();
   updater_->Stop();
   if (bank_ != nullptr) bank_->Stop();
+  if (splitter_ != nullptr) splitter_->Stop();
   pool_faults_->Stop();
   link_faults_->Stop();
   clock_faults_->Stop();
@@ -404,12 +426,17 @@ std::vector<checkers::LostVersions> Run::LostOf(const std::string& name) {
   const auto key = std::find_if(keys.begin(), keys.end(), [&](const auto& k) {
     return NameOfKey(k) == name;
   });
-  const uint32_t shard = ShardOfHash(HashKey(key == keys.end() ? name : *key),
-                                     options_.cluster.shards)
-                             .value();
+  const std::string& text = key == keys.end() ? name : *key;
+  const uint64_t hash =
+      KeyPlacement{.key_tags = options_.cluster.key_tags}.PlacingHash(
+          text, HashKey(text));
+  const uint32_t first = options_.cluster.shards;
   std::vector<checkers::LostVersions> lost;
   for (const Cluster::PowerLoss& loss : cluster_->power_losses()) {
-    if (loss.shard == shard) lost.push_back(loss.lost);
+    // Any shard that has ever had the key.
+    if (RangeOf(loss.shard, first, first).Contains(hash)) {
+      lost.push_back(loss.lost);
+    }
   }
   return lost;
 }
@@ -469,9 +496,9 @@ bool Run::Check() {
 Report Run::Go() {
   const bool healthy = FormCluster() && Age() && Safety() && Heal() &&
                        FinishRecovery() && FinishMoves() && ZonesAreApart() &&
-                       FinishMissing() && MakeRoom() && FinalReads() &&
-                       FinalAudit() && FinalLists() && FinalWrites() &&
-                       LogsAreIdentical();
+                       FinishMissing() && FinishSplits() && MakeRoom() &&
+                       FinalReads() && FinalAudit() && FinalLists() &&
+                       FinalWrites() && LogsAreIdentical();
   // Clients' histories must be right also where liveness failed.
   if (healthy || report_.result == Result::kLiveness) Check();
   report_.trace_hash = world_.trace_hash();
@@ -486,6 +513,7 @@ Report Run::Go() {
   report_.snapshots = follower_->snapshots();
   report_.updates = updater_->answered();
   if (bank_ != nullptr) report_.transfers = bank_->acknowledged();
+  if (splitter_ != nullptr) report_.splits = splitter_->finished();
   report_.changes = cluster_->store().changes();
   report_.power_losses = cluster_->power_losses().size();
   return report_;
@@ -495,6 +523,11 @@ Report Run::Go() {
 
 Report RunScenario(uint64_t seed, FILE* trace) {
   return Run(seed, trace, /*with_bank=*/false).Go();
+}
+
+Report RunSplitScenario(uint64_t seed, FILE* trace) {
+  return Run(seed, trace, /*with_bank=*/seed % 2 == 1, /*with_splits=*/true)
+      .Go();
 }
 
 Report RunTransferScenario(uint64_t seed, FILE* trace) {

@@ -32,6 +32,7 @@ struct Report {
   uint64_t snapshots = 0;     // by all changes of a shard
   uint64_t updates = 0;       // with an answer
   uint64_t transfers = 0;     // acknowledged
+  uint64_t splits = 0;        // finished
   uint64_t power_losses = 0;  // at which shards lost writes
   SimConfigStore::Changes changes;
 };
@@ -40,6 +41,9 @@ struct Report {
 Report RunScenario(uint64_t seed, FILE* trace);
 // The same scenario in a cluster with key tags, and with a bank (sim/bank.h).
 Report RunTransferScenario(uint64_t seed, FILE* trace);
+// The same scenario with an operator who splits shards (sim/splitter.h). Odd
+// seeds have key tags and a bank.
+Report RunSplitScenario(uint64_t seed, FILE* trace);
 
 }  // namespace whale::sim
 

@@ -226,6 +226,17 @@ void ServerNode::CheckLanding(const std::byte* address) {
   }
   const auto slot = static_cast<uint32_t>((address - pool_->SlotBase(0)) /
                                           pool_->geometry().segment_bytes);
+  // The cells and rings of a split's child lie in a slot.
+  for (uint32_t s = pool_->geometry().shard_count; s < pool_->shard_limit();
+       ++s) {
+    const ShardId child(static_cast<uint16_t>(s));
+    if (!pool_->HasArea(child)) continue;
+    const std::byte* cells = pool_->Area(child).delivery_cells;
+    if (cells >= pool_->SlotBase(slot) &&
+        cells < pool_->SlotBase(slot) + pool_->geometry().segment_bytes) {
+      return;
+    }
+  }
   const std::optional<ShardId> shard = pool_->ShardWithSegmentIn(slot);
   const auto is_outside = [&](const proto::ShardReport& report) {
     return report.shard() == shard->value() &&

@@ -112,6 +112,7 @@ class SimConfigStore final : public control::ConfigStore {
     std::vector<uint32_t> changed;
     if (!state_.has_value()) return changed;
     for (const proto::StoredShard& shard : next.shards()) {
+      if (static_cast<int>(shard.shard()) >= state_->shards_size()) continue;
       const proto::StoredShard& old =
           state_->shards(static_cast<int>(shard.shard()));
       // No change has led to a rebuilt or emptied configuration.

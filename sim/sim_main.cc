@@ -37,6 +37,7 @@ struct Arguments {
   uint64_t seed = 0;
   bool volumes = false;
   bool transfers = false;
+  bool splits = false;
   bool trace = false;
   bool check_determinism = false;
   bool keep_going = false;
@@ -58,6 +59,7 @@ void OnCrash(int signal) {
 
 void NoteReplay(uint64_t seed, const Arguments& arguments) {
   const char* kind = arguments.transfers ? " --transfers" : "";
+  if (arguments.splits) kind = " --splits";
   if (arguments.volumes) kind = " --volumes";
   const char* const bug = std::getenv("WHALE_PLANTED_BUG");
   std::snprintf(
@@ -74,6 +76,7 @@ bool ParseRange(const std::string& text, uint64_t* first, uint64_t* last) {
 }
 
 struct Totals {
+  uint64_t splits = 0;
   uint64_t transfers = 0;
   uint64_t runs = 0, events = 0, operations = 0, answered = 0;
   int64_t virtual_ns = 0;
@@ -104,6 +107,7 @@ struct Totals {
     snapshots += report.snapshots;
     updates += report.updates;
     transfers += report.transfers;
+    splits += report.splits;
     power_losses += report.power_losses;
     hash = hash * 31 + report.trace_hash;
   }
@@ -123,9 +127,9 @@ struct Totals {
         ", primaries moved %" PRIu64 ", operators' requests %" PRIu64
         ", values given up %" PRIu64 ", lists of all keys %" PRIu64
         ", snapshots %" PRIu64 ", updates %" PRIu64 ", transfers %" PRIu64
-        ", shards that lost writes %" PRIu64 "\n",
+        ", shards that lost writes %" PRIu64 ", splits %" PRIu64 "\n",
         changes.stored, changes.left_out, changes.joined, changes.moved, plans,
-        given_up, lists, snapshots, updates, transfers, power_losses);
+        given_up, lists, snapshots, updates, transfers, power_losses, splits);
     std::printf("rare:");
     const char* separator = " ";
     whale::RareBranchMark::ForEach(
@@ -150,6 +154,7 @@ bool IsWanted(uint64_t seed, const Arguments& arguments) {
 int RunSeed(uint64_t seed, const Arguments& arguments, Totals* totals) {
   NoteReplay(seed, arguments);
   const auto run = arguments.volumes     ? whale::sim::RunVolumeScenario
+                   : arguments.splits    ? whale::sim::RunSplitScenario
                    : arguments.transfers ? whale::sim::RunTransferScenario
                                          : whale::sim::RunScenario;
   const Report report = run(seed, arguments.trace ? stdout : nullptr);
@@ -181,6 +186,8 @@ int main(int argc, char** argv) {
                "Run the scenarios of volumes instead");
   app.add_flag("--transfers", arguments.transfers,
                "Add clients that transfer amounts in batches");
+  app.add_flag("--splits", arguments.splits,
+               "Add an operator who splits shards");
   app.add_flag("--trace", arguments.trace, "Print what happens");
   app.add_flag("--check-determinism", arguments.check_determinism,
                "Run each seed twice and compare the traces");

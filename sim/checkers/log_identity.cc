@@ -172,6 +172,14 @@ std::string CheckKeys(Pool* first, Pool* other, ShardId shard, Lsn committed) {
   }
   Keys a = LiveKeys(std::move(in_first), time);
   Keys b = LiveKeys(std::move(in_other), time);
+  // Each replica forgets the keys that a split has moved in its own time.
+  const auto has_moved = [&](const auto& key) {
+    const ShardCounts& counts = first->shard_counts();
+    return counts.was_split() &&
+           first->placement().ShardOf(key.first, HashKey(key.first)) != shard;
+  };
+  std::erase_if(a, has_moved);
+  std::erase_if(b, has_moved);
   if (!problem.empty() || a == b) return problem;
   const auto [in_a, in_b] =
       std::mismatch(a.begin(), a.end(), b.begin(), b.end());

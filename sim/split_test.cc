@@ -1,0 +1,261 @@
+// Splits of shards, in cases that random runs rarely meet.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "client/batch_request.h"
+#include "client/key_list.h"
+#include "common/hash.h"
+#include "common/hash_range.h"
+#include "control/core/plans.h"
+#include "proto/shard_counts.h"
+#include "sim/cluster_fixture.h"
+
+namespace whale::sim::split_test {
+namespace {
+
+// Keys that the split of a single shard moves, or leaves.
+std::vector<std::string> Keys(size_t count, bool moving) {
+  std::vector<std::string> keys;
+  for (int i = 0; keys.size() < count; ++i) {
+    std::string key = absl::StrCat("k", i);
+    if ((HashKey(key) >> 63U != 0) == moving) keys.push_back(std::move(key));
+  }
+  return keys;
+}
+
+ClusterSetup SmallCluster(uint32_t shards = 1) {
+  return {.shards = shards,
+          .segment_bytes = 32 << 10,
+          .segment_slots = 256,
+          .ring_slots = 64};
+}
+
+class SplitTest : public ClusterTest {
+ protected:
+  void Begin(const ClusterSetup& setup) {
+    Form(1, setup);
+    ASSERT_TRUE(Await([this] { return cluster_->IsWhole(); }));
+  }
+
+  template <typename Predicate>
+  bool Await(Predicate is_done) {
+    const int64_t end_ns = world_->now_ns() + 30 * kSecond;
+    while (!is_done()) {
+      if (!world_->RunOne(end_ns)) return false;
+    }
+    return true;
+  }
+
+  const proto::StoredState& Stored() { return *cluster_->store().state(); }
+
+  absl::Status Split(uint32_t shards, bool consents = true) {
+    proto::SplitRequest request;
+    request.set_shards(shards);
+    request.set_cancel(shards == 0);
+    request.set_end_old_clients(consents);
+    request.set_end_atomicity(consents);
+    return cluster_->coordinator().Split(request);
+  }
+
+  bool AwaitShards(uint32_t shards) {
+    return Await([&] {
+      return CountsOf(Stored()).kept == shards && !Stored().has_split() &&
+             cluster_->IsWhole();
+    });
+  }
+
+  bool AwaitMoves() {
+    for (int i = 0; i < 600; ++i) {
+      Run(50 * kMillisecond);
+      if (cluster_->coordinator().Status()->moves().empty()) return true;
+    }
+    return false;
+  }
+
+  std::multiset<std::string> List() {
+    std::multiset<std::string> keys;
+    std::string cursor;
+    do {
+      const auto page = Do({.type = OperationType::kList, .value = cursor});
+      if (!page.status.ok()) return {};
+      client::ForEachKey(page.value,
+                         [&](const wire::ListedKey&, std::string_view key) {
+                           keys.emplace(key);
+                         });
+      cursor = client::CursorBehind(page.value);
+    } while (!cursor.empty());
+    return keys;
+  }
+
+  // Returns how many keys fit until the first is refused.
+  int Fill(int from) {
+    const std::string value(2000, 'v');
+    while (Put(absl::StrCat("f", from), value).ok()) ++from;
+    return from;
+  }
+};
+
+TEST_F(SplitTest, KeysKeepVersionsAndTypesAndTheParentForgetsThem) {
+  Begin(SmallCluster());
+  std::map<std::string, uint64_t> versions;
+  for (const bool moving : {false, true}) {
+    for (const std::string& key : Keys(20, moving)) {
+      versions[key] = Do({.type = OperationType::kPut,
+                          .key = key,
+                          .value = key,
+                          .typed = true})
+                          .version;
+    }
+  }
+  ASSERT_TRUE(Split(2).ok());
+  ASSERT_TRUE(AwaitShards(2));
+  for (const bool restarts : {false, true}) {
+    if (restarts) RestartAll();
+    for (const auto& [key, version] : versions) {
+      const auto got = Do(OperationType::kGet, key, "");
+      EXPECT_EQ(got.value, key);
+      EXPECT_EQ(got.version, version);
+      EXPECT_TRUE(got.typed);
+    }
+    EXPECT_EQ(List().size(), versions.size());
+    Run(kSecond);
+    for (const auto& shard :
+         cluster_->server(0).server()->last_report().shards()) {
+      EXPECT_EQ(shard.records(), 20U);
+    }
+  }
+  const std::string key = Keys(1, true)[0];
+  EXPECT_GT(Do(OperationType::kCompareAndPut, key, "", versions[key]).version,
+            versions[key]);
+}
+
+TEST_F(SplitTest, BatchOfAClientWithAnOldMapWritesNeitherHalf) {
+  Begin(SmallCluster());
+  const std::string stays = Keys(1, false)[0];
+  ASSERT_TRUE(Put(stays, "old").ok());
+  ASSERT_TRUE(Split(2).ok());
+  ASSERT_TRUE(AwaitShards(2));
+  ASSERT_EQ(client_->core()->map().shards_size(), 1);
+  client::BatchRequest batch;
+  for (const std::string& key : {stays, Keys(1, true)[0]}) {
+    batch.Write({.type = OperationType::kPut, .key = key, .value = "new"});
+  }
+  std::optional<absl::Status> status;
+  client_->core()->SubmitBatch(
+      batch, /*full_durability=*/false, kSecond,
+      [&](const client::OperationResult& result) { status = result.status; });
+  client_->Wake();
+  ASSERT_TRUE(Await([&] { return status.has_value(); }));
+  EXPECT_NE(status, absl::OkStatus());
+  EXPECT_EQ(Get(stays).value_or(""), "old");
+}
+
+TEST_F(SplitTest, RefusalsNameTheirCure) {
+  const auto says = [](const absl::Status& status, const char* cure) {
+    return !status.ok() && absl::StrContains(status.message(), cure);
+  };
+  ClusterSetup setup = SmallCluster();
+  setup.server_versions = kOnlyVersion11;
+  Begin(setup);
+  EXPECT_TRUE(says(Split(2), "raise-version"));
+  Begin(SmallCluster());
+  EXPECT_TRUE(says(Split(2, /*consents=*/false), "--end-old-clients"));
+  EXPECT_TRUE(says(Split(2, /*consents=*/false), "--end-atomicity"));
+  EXPECT_TRUE(says(Split(257), "at most 256"));
+  EXPECT_TRUE(says(Split(100), "server 1 has no free space"));
+  ASSERT_TRUE(Split(3).ok());
+  EXPECT_TRUE(Split(3).ok());
+  EXPECT_TRUE(says(Split(4), "--cancel"));
+  ASSERT_TRUE(AwaitShards(3));
+  EXPECT_TRUE(says(Split(2), "never merged"));
+}
+
+TEST_F(SplitTest, CanceledChildIsFreedAndOldClientsEndOnlyWithASplit) {
+  ClusterSetup setup = SmallCluster();
+  setup.copy_bytes_per_second = 64 << 10;
+  Begin(setup);
+  const auto fresh =
+      std::exchange(client_, cluster_->AddClient(kOnlyVersion11));
+  const std::vector<std::string> keys = Keys(100, true);
+  PutAll(keys, std::string(1000, 'v'));
+  ASSERT_TRUE(Split(2).ok());
+  Run(200 * kMillisecond);
+  ASSERT_EQ(Stored().split().step(), proto::SPLIT_COPY);
+  ASSERT_TRUE(Split(0).ok());
+  Run(2 * kSecond);
+  EXPECT_EQ(cluster_->server(0).pool()->quota(ShardId(1)), 0U);
+  EXPECT_TRUE(Do(OperationType::kDelete, keys[0], "").status.ok());
+  ASSERT_TRUE(Split(2).ok());
+  ASSERT_TRUE(AwaitShards(2));
+  EXPECT_FALSE(Get(keys[1]).ok());
+  client_ = fresh;
+  EXPECT_TRUE(Get(keys[1]).ok());
+  EXPECT_TRUE(absl::IsNotFound(Get(keys[0]).status()));
+}
+
+TEST_F(SplitTest, ChildTakesATimeThatIsAheadOfTheClock) {
+  Begin(SmallCluster());
+  const std::string key = Keys(1, true)[0];
+  for (const int64_t error_ms : {3'600'000, 0}) {
+    cluster_->coordinator().SetClockError(error_ms);
+    RestartAll();
+    PutAll({key}, "v", /*lifetime_ms=*/5000);
+  }
+  ASSERT_TRUE(Split(2).ok());
+  ASSERT_TRUE(AwaitShards(2));
+  EXPECT_TRUE(Get(key).ok());
+  Run(6 * kSecond);
+  EXPECT_TRUE(absl::IsNotFound(Get(key).status()));
+}
+
+TEST_F(SplitTest, ThreeMoreServersAndASplitHoldNearlyTwiceTheData) {
+  ClusterSetup setup = SmallCluster(3);
+  setup.servers = 6;
+  setup.replicas = 3;
+  Begin(setup);
+  const int before = Fill(0);
+  EXPECT_TRUE(absl::IsResourceExhausted(Split(6)));
+  for (uint32_t id = 4; id <= 6; ++id) {
+    proto::ServerRequest request;
+    request.set_server_id(id);
+    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+      return control::PlanAddServer(request, state);
+    }));
+  }
+  Run(100 * kMillisecond);
+  for (size_t i = 3; i < 6; ++i) cluster_->StartServer(i);
+  ASSERT_TRUE(AwaitMoves());
+  const absl::Status split = Split(6);
+  ASSERT_TRUE(split.ok()) << split;
+  ASSERT_TRUE(AwaitShards(6))
+      << cluster_->coordinator().Status()->split().DebugString();
+  ASSERT_TRUE(AwaitMoves());
+  Run(kSecond);
+  const int after = Fill(before);
+  std::string shares;
+  const auto status = cluster_->coordinator().Status();
+  for (const proto::ServerReport& server : status->reports()) {
+    for (const proto::ShardReport& shard : server.shards()) {
+      const auto* pool = cluster_->server(server.server_id() - 1).pool();
+      absl::StrAppend(
+          &shares, " ",
+          pool->quota(ShardId(static_cast<uint16_t>(shard.shard()))), "/",
+          shard.fullness());
+    }
+    shares += "\n";
+  }
+  EXPECT_GE(after, before * 18 / 10) << "slots/fullness:\n" << shares;
+  EXPECT_EQ(List().size(), static_cast<size_t>(after));
+}
+
+}  // namespace
+}  // namespace whale::sim::split_test
