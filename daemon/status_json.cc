@@ -2,8 +2,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/strip.h"
 #include "daemon/coordinator_metrics.h"
 #include "daemon/status_lookup.h"
 
@@ -161,6 +163,18 @@ Json MoveJson(const proto::ShardMove& move) {
           {"waits_for", move.waits_for()}};
 }
 
+Json SplitJson(const proto::SplitStatus& split) {
+  return {{"target_shards", split.target_shards()},
+          {"parent", split.parent()},
+          {"child", split.child()},
+          {"step", SplitStepName(split.step())},
+          {"copied_bytes", split.copied_bytes()},
+          {"total_bytes", split.total_bytes()},
+          {"waits_for", split.waits_for()},
+          {"restarts", split.restarts()},
+          {"why_restarted", split.why_restarted()}};
+}
+
 Json ChangeJson(const proto::RecentChange& change) {
   return {{"shards", change.shards()}, {"reason", change.reason()},
           {"joined", change.joined()}, {"excluded", change.excluded()},
@@ -203,6 +217,11 @@ std::string ForecastJson(const proto::ForecastReply& reply) {
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
+std::string SplitStepName(proto::SplitStep step) {
+  return absl::AsciiStrToLower(
+      absl::StripPrefix(proto::SplitStep_Name(step), "SPLIT_"));
+}
+
 std::string StatusJson(const proto::ClusterStatus& status) {
   const proto::ClusterMap& map = status.map();
   Json json = {{"cluster_uuid", absl::BytesToHexString(map.cluster_uuid())},
@@ -223,6 +242,7 @@ std::string StatusJson(const proto::ClusterStatus& status) {
                {"removing", status.removing()},
                {"drained", status.drained()},
                {"changes", Json::array()}};
+  json["split"] = status.has_split() ? SplitJson(status.split()) : Json();
   for (const proto::ShardMove& move : status.moves()) {
     json["moves"].push_back(MoveJson(move));
   }

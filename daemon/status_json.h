@@ -16,6 +16,9 @@ std::string StatusJson(const proto::ClusterStatus& status);
 // What `whale admin` prints with --dry-run --json.
 std::string ForecastJson(const proto::ForecastReply& reply);
 
+// As the JSON has it, such as "copy" or "give_up".
+std::string SplitStepName(proto::SplitStep step);
+
 }  // namespace whale::daemon
 
 #endif  // WHALE_DAEMON_STATUS_JSON_H_

@@ -79,6 +79,7 @@ int RunWhale(int argc, char** argv);
 void RegisterAdmin(Program& program);
 void RegisterDeclareLost(Program& program);
 void RegisterRecover(Program& program);
+void RegisterSplit(Program& program);
 void RegisterBenchMirror(Program& program);
 void RegisterBenchPersist(Program& program);
 void RegisterBenchYcsb(Program& program);

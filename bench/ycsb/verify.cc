@@ -11,6 +11,7 @@
 #include "bench/ycsb/values.h"
 #include "common/hash.h"
 #include "common/status_macros.h"
+#include "proto/shard_counts.h"
 
 namespace whale::bench::ycsb {
 namespace {
@@ -153,9 +154,10 @@ absl::StatusOr<uint64_t> CompareReads(const ClientOptions& options,
   WHALE_ASSIGN_OR_RETURN(const auto client, Client::Connect(options));
   ReadComparison comparison(client.get(), value_bytes);
   const uint64_t step = std::max<uint64_t>(records / samples, 1);
-  const auto shards = static_cast<uint32_t>(status.map().shards_size());
+  const KeyPlacement placement = PlacementOf(status.map());
   for (uint64_t number = 0; number < records; number += step) {
-    const ShardId shard = ShardOfHash(HashKey(KeyName(number)), shards);
+    const std::string key = KeyName(number);
+    const ShardId shard = placement.ShardOf(key, HashKey(key));
     WHALE_RETURN_IF_ERROR(comparison.Compare(
         number, status.map().shards(shard.value()).members()));
   }

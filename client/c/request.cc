@@ -349,13 +349,18 @@ absl::StatusOr<Request> Parse(const whale_batch* batch) {
 
 absl::StatusOr<ChangesOptions> ParseChanges(uint32_t shard, uint64_t from,
                                             uint32_t flags) {
+  const bool follows_splits = (flags & WHALE_FOLLOWS_SPLITS) != 0;
+  flags &= ~uint32_t{WHALE_FOLLOWS_SPLITS};
   if ((flags & ~kKnownFlags) != 0) return NewerProgram("a flag");
   if (flags != 0 && flags != WHALE_WITH_RESERVED) {
     return absl::InvalidArgumentError(
-        "the only flag for changes is WHALE_WITH_RESERVED");
+        "the flags for changes are WHALE_WITH_RESERVED and "
+        "WHALE_FOLLOWS_SPLITS");
   }
-  return ChangesOptions{
-      .shard = shard, .from = from, .with_reserved = flags != 0};
+  return ChangesOptions{.shard = shard,
+                        .from = from,
+                        .with_reserved = flags != 0,
+                        .follows_splits = follows_splits};
 }
 
 }  // namespace whale::c

@@ -97,7 +97,10 @@ void Result::SetValue(std::string text) {
 }
 
 Changes::Changes(ChangesResult read)
-    : whale_changes{.next = read.next, .end = read.end},
+    : whale_changes{.next = read.next,
+                    .end = read.end,
+                    .child = read.child,
+                    .child_from = read.child_from},
       read_(std::move(read.changes)) {
   entries_.reserve(read_.size());
   pointers_.reserve(read_.size());

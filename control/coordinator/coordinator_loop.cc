@@ -364,6 +364,15 @@ void CoordinatorLoop::RotateKey(Callback<proto::AdminReply> done) {
           std::move(done));
 }
 
+void CoordinatorLoop::Split(proto::SplitRequest request,
+                            Callback<proto::AdminReply> done) {
+  Request(
+      [this, request = std::move(request)](int64_t now_ns, Effects* effects) {
+        return core_.Split(request, now_ns, effects);
+      },
+      std::move(done));
+}
+
 void CoordinatorLoop::RaiseVersion(proto::RaiseVersionRequest request,
                                    Callback<proto::AdminReply> done) {
   Request(

@@ -90,6 +90,7 @@ class CoordinatorLoop {
                Callback<proto::RecoverReply> done);
   // Answers when the new key is stored.
   void RotateKey(Callback<proto::AdminReply> done);
+  void Split(proto::SplitRequest request, Callback<proto::AdminReply> done);
   // Answers when the cluster's new version is stored.
   void RaiseVersion(proto::RaiseVersionRequest request,
                     Callback<proto::AdminReply> done);

@@ -419,6 +419,15 @@ class AdminService final : public proto::Admin::CallbackService {
                             loop.RotateKey(AnswerTo(reactor, response));
                           });
   }
+  grpc::ServerUnaryReactor* Split(grpc::CallbackServerContext* context,
+                                  const proto::SplitRequest* request,
+                                  proto::AdminReply* response) override {
+    return front_->Handle(context, Role::kAdmin,
+                          [=](CoordinatorLoop& loop, auto* reactor) {
+                            loop.Split(*request, AnswerTo(reactor, response));
+                          });
+  }
+
   grpc::ServerUnaryReactor* RaiseVersion(
       grpc::CallbackServerContext* context,
       const proto::RaiseVersionRequest* request,

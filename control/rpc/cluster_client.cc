@@ -301,6 +301,12 @@ absl::StatusOr<proto::AdminReply> ClusterClient::RaiseVersion(
                                    absl::ZeroDuration(), timeout);
 }
 
+absl::StatusOr<proto::AdminReply> ClusterClient::Split(
+    const proto::SplitRequest& request, absl::Duration timeout) {
+  return impl_->Call<proto::Admin>(&proto::Admin::Stub::Split, request,
+                                   absl::ZeroDuration(), timeout);
+}
+
 absl::StatusOr<proto::AdminReply> ClusterClient::RotateKey(
     absl::Duration timeout) {
   return impl_->Call<proto::Admin>(&proto::Admin::Stub::RotateKey,

@@ -32,6 +32,18 @@ function copying(status) {
   };
 }
 
+function splitting(split) {
+  const copied = split.step !== 'copy' ? '' :
+      ` It has copied ${bytes(split.copied_bytes)} of about ${
+          bytes(split.total_bytes)}.`;
+  return {
+    level: 'wait',
+    title: `Splitting to ${plural(split.target_shards, 'shard')}`,
+    text: `Shard ${split.child} takes half of shard ${split.parent}.${copied}`,
+    cure: split.waits_for ? `The split waits: ${split.waits_for}.` : '',
+  };
+}
+
 function forming(status) {
   const come = status.servers.filter((s) => s.alive).map((s) => s.server);
   return {
@@ -137,6 +149,7 @@ export function judge(status) {
   const most = fullest(status);
   if (most.live_ratio >= FULL) return full(most);
   if (gone.length > 0) return away(status, gone);
+  if (status.split) return splitting(status.split);
   const copies = copying(status);
   if (copies.servers.length > 0) return catchingUp(copies);
   if (most.live_ratio >= NEARLY_FULL) return full(most);

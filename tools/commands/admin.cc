@@ -372,6 +372,7 @@ void RegisterSetPolicy(Program& program) {
 void RegisterAdmin(Program& program) {
   program.Group("admin", "Changes a running cluster");
   for (const Simple& simple : SimpleCommands()) RegisterSimple(program, simple);
+  RegisterSplit(program);
   RegisterSetPolicy(program);
   RegisterRotateKey(program);
   RegisterRaiseVersion(program);

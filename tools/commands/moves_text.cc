@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/unit_text.h"
+#include "daemon/status_json.h"
 #include "tools/table.h"
 
 namespace whale::tools {
@@ -67,6 +68,25 @@ std::string MovesLine(const proto::ClusterStatus& status) {
   return text;
 }
 
+std::string SplitLine(const proto::SplitStatus& split) {
+  std::string text =
+      absl::StrCat("split to ", split.target_shards(), " shards: shard ",
+                   split.child(), " from shard ", split.parent(), ", ",
+                   daemon::SplitStepName(split.step()));
+  if (split.step() == proto::SPLIT_COPY) {
+    absl::StrAppend(&text, ", ", HumanBytes(split.copied_bytes()), " of about ",
+                    HumanBytes(split.total_bytes()));
+  }
+  if (split.restarts() > 0) {
+    absl::StrAppend(&text, "; restarts: ", split.restarts(), " (",
+                    split.why_restarted(), ")");
+  }
+  if (!split.waits_for().empty()) {
+    absl::StrAppend(&text, "; waits: ", split.waits_for());
+  }
+  return text;
+}
+
 std::string MovesText(const proto::ClusterStatus& status) {
   std::string text;
   if (!status.moves().empty()) {
@@ -81,6 +101,8 @@ std::string MovesText(const proto::ClusterStatus& status) {
     }
     text = table.Text();
   }
+  if (status.has_split())
+    absl::StrAppend(&text, SplitLine(status.split()), "\n");
   if (!status.removing().empty()) {
     absl::StrAppend(&text, "being removed: server ",
                     absl::StrJoin(status.removing(), ", "), "\n");

@@ -27,6 +27,7 @@ MovesSummary Summarize(const proto::ClusterStatus& status);
 bool MovesDone(const proto::ClusterStatus& status);
 // One line.
 std::string MovesLine(const proto::ClusterStatus& status);
+std::string SplitLine(const proto::SplitStatus& split);
 // A table; empty: nothing moves.
 std::string MovesText(const proto::ClusterStatus& status);
 

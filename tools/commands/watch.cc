@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -127,7 +128,8 @@ class Watcher {
       feeds_.push_back({.next = {.shard = shard,
                                  .from = now->next,
                                  .with_reserved = flags_.database != 0,
-                                 .wait = wait}});
+                                 .wait = wait,
+                                 .follows_splits = true}});
     }
     return absl::OkStatus();
   }
@@ -146,7 +148,7 @@ class Watcher {
         });
   }
 
-  void Take(const ChangesResult& read, Feed* feed) const {
+  void Take(const ChangesResult& read, Feed* feed) {
     if (feed->is_unreachable) {
       PrintNote(absl::StrCat("watch: shard ", feed->next.shard,
                              " replies again; no change was missed"));
@@ -155,6 +157,15 @@ class Watcher {
     for (const Change& change : read.changes) Show(change, feed->next.shard);
     if (read.next != feed->next.from) feed->read_at = absl::InfinitePast();
     feed->next.from = read.next;
+    const auto is_child = [&read](const Feed& other) {
+      return other.next.shard == read.child;
+    };
+    if (read.child == 0 || std::ranges::any_of(feeds_, is_child)) return;
+    feeds_.push_back({.next = feed->next});
+    feeds_.back().next.shard = read.child;
+    feeds_.back().next.from = read.child_from;
+    if (feeds_.size() <= kMaxWaitingFeeds) return;
+    for (Feed& each : feeds_) each.next.wait = absl::ZeroDuration();
   }
 
   // Returns OK if a later read may succeed.
@@ -193,8 +204,8 @@ class Watcher {
   const WatchFlags& flags_;
   Client* const client_;
   const std::string prefix_;  // of the stored keys
-  std::vector<Feed> feeds_;
-  absl::Status status_;  // the first failure that ends the watch
+  std::deque<Feed> feeds_;    // reads in flight point to them
+  absl::Status status_;       // the first failure that ends the watch
 };
 
 int RunWatch(const WatchFlags& flags) {

@@ -8,6 +8,7 @@
 #include "common/unit_text.h"
 #include "control/rpc/cluster_client.h"
 #include "daemon/net.h"
+#include "proto/shard_counts.h"
 #include "tools/doctor/checks.h"
 #include "tools/options/cluster_flags.h"
 
@@ -32,19 +33,19 @@ Finding CheckCoordinator(const DoctorFlags& flags, const std::string& address) {
 }
 
 // A key of the shard, of which nobody else has anything.
-std::string KeyOfShard(uint32_t shard, uint32_t shard_count) {
+std::string KeyOfShard(uint32_t shard, const KeyPlacement& placement) {
   for (uint64_t i = 0;; ++i) {
     std::string key = absl::StrCat("whale.doctor.", i);
-    if (ShardOfHash(HashKey(key), shard_count).value() == shard) return key;
+    if (placement.ShardOf(key, HashKey(key)).value() == shard) return key;
   }
 }
 
 // Writes a byte, durably on all replicas, reads it at each member that `peers`
 // does not have yet, and deletes it.
 void CheckShard(Client* client, const proto::ShardEntry& shard,
-                uint32_t shard_count, std::set<uint32_t>* peers,
+                const KeyPlacement& placement, std::set<uint32_t>* peers,
                 Findings* findings) {
-  const std::string key = KeyOfShard(shard.shard(), shard_count);
+  const std::string key = KeyOfShard(shard.shard(), placement);
   const std::string what = absl::StrCat("write to shard ", shard.shard());
   BootClock clock;
   int64_t begun_ns = clock.NowNs();
@@ -103,8 +104,9 @@ void CheckPeers(const DoctorFlags& flags, Findings* findings) {
   }
   std::set<uint32_t> peers;
   for (const proto::ShardEntry& shard : status->map().shards()) {
-    CheckShard(client->get(), shard,
-               static_cast<uint32_t>(status->map().shards_size()), &peers,
+    // The child of a split has no keys before it takes over.
+    if (shard.shard() >= CountsOf(status->map()).kept) continue;
+    CheckShard(client->get(), shard, PlacementOf(status->map()), &peers,
                findings);
   }
   for (const proto::ServerEntry& server : status->map().servers()) {

@@ -176,7 +176,10 @@ enum whale_flags {
   // Only in a whale_mutation that puts: the value is typed, such as a hash of
   // the Redis gateway. Increments, appends, WHALE_IF_VALUE and WHALE_RETURN_OLD
   // refuse such a key. Needs cluster version 12.
-  WHALE_TYPED = 4096
+  WHALE_TYPED = 4096,
+  // Changes: the caller also follows the shard in whale_changes.child. Without
+  // it, a read that reaches a split gets WHALE_FAILED_PRECONDITION.
+  WHALE_FOLLOWS_SPLITS = 8192,
 };
 
 // Set `size` and `type`, and leave what you do not need 0:
@@ -436,12 +439,16 @@ typedef struct whale_changes {
   size_t count;
   uint64_t next;  // `from` of the next call
   uint64_t end;   // where the changes ended when the shard replied
+  // Not 0: the result ends at a split. Later changes of half of the keys are in
+  // shard `child`; read them from `child_from` on.
+  uint32_t child;
+  uint64_t child_from;
 } whale_changes;
 
 // Returns what has changed in a shard, also if nothing has. Shards count from
 // 0, and the first number that the cluster does not have gets
 // WHALE_INVALID_ARGUMENT. `from` is `next` of the call before, or 0 for this
-// moment. `flags` is 0 or WHALE_WITH_RESERVED.
+// moment. `flags` may have WHALE_WITH_RESERVED and WHALE_FOLLOWS_SPLITS.
 //
 // Each change comes once, also if servers fail in between. Expiry is not a
 // change. The call does not wait for changes; whale_wait_changes() does.

@@ -26,6 +26,8 @@ class Changes(NamedTuple):
     changes: List[Change]  # in the order in which they took effect
     next: int  # `position` of the next call
     end: int  # where the changes ended when the shard replied
+    child: int = 0  # not 0: a split has moved half of the keys to this shard
+    child_from: int = 0  # `position` of the first call for it
 
 
 def changes_of(struct: Any) -> Changes:
@@ -35,7 +37,7 @@ def changes_of(struct: Any) -> Changes:
                 string_at(entry.value, entry.value_bytes) if entry.value else None,
                 seconds_of(entry.expires_unix_ms), bool(entry.typed),
                 bool(entry.batch_continues)) for entry in entries],
-        struct.next, struct.end)
+        struct.next, struct.end, struct.child, struct.child_from)
 
 
 class Positions:
@@ -47,11 +49,16 @@ class Positions:
         self.pending: Deque[Change] = deque()
         self._prefix = prefix
         self._shard = 0
+        # Shards that splits have added. Their positions are the last ones.
+        self._children: List[int] = []
         self._idle_reads = 0
         self._pause_s = _MIN_PAUSE_S
 
     def question(self) -> Tuple[int, int]:
-        return self._shard, self.positions[self._shard]
+        first = len(self.positions) - len(self._children)
+        number = (self._shard if self._shard < first
+                  else self._children[self._shard - first])
+        return number, self.positions[self._shard]
 
     def take(self, reply: Changes) -> float:
         """Returns the seconds to pause before the next read."""
@@ -59,6 +66,9 @@ class Positions:
         self.pending.extend(change for change in reply.changes
                             if change.key.startswith(self._prefix))
         self.positions[self._shard] = reply.next
+        if reply.child >= len(self.positions) - len(self._children):
+            self._children.append(reply.child)
+            self.positions.append(reply.child_from)
         self._shard = (self._shard + 1) % len(self.positions)
         if has_moved:
             self._idle_reads, self._pause_s = 0, _MIN_PAUSE_S

@@ -200,8 +200,8 @@ class Client:
                 return total
 
     def read_changes(self, shard: int, position: int = 0, *,
-                     with_reserved: bool = False,
-                     wait: Optional[Time] = None) -> Changes:
+                     with_reserved: bool = False, wait: Optional[Time] = None,
+                     follows_splits: bool = False) -> Changes:
         """Returns what has changed in a shard, also if nothing has. Shards
         count from 0. `position` is `next` of the call before, or 0 for this
         moment. Each change comes once, also if servers fail in between. Expiry
@@ -211,16 +211,21 @@ class Client:
         Raises OutOfRange if the log was cleaned, or a value was lost. Then call
         it with position 0, list all keys, and continue from `next`.
 
+        A result that ends at a split names the shard to read as well, in
+        `child`. Without `follows_splits`, it raises FailedPrecondition instead.
+
         Signal handlers and Ctrl-C wait for this call, up to the timeout."""
         return self._call(
             lambda session: session.read_changes(shard, position, with_reserved,
-                                                 wait))
+                                                 wait, follows_splits))
 
     def watch(self, prefix: Data = b"") -> Watch:
         """Returns an endless iterator over the changes, from now on, of keys
         that begin with `prefix`. Those of one key come in order. It polls all
         shards by read_changes(), with pauses of up to 0.1 s."""
-        return Watch(self.read_changes, requests.to_bytes(prefix))
+        return Watch(
+            lambda shard, at: self.read_changes(shard, at, follows_splits=True),
+            requests.to_bytes(prefix))
 
     def cluster(self) -> ClusterInfo:
         """Describes the cluster without asking it. The result is at least as

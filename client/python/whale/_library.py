@@ -14,6 +14,7 @@ INCREMENT, APPEND, COUNT_KEYS, OBSERVE = 9, 10, 11, 12
 REPLICATED, KEEP_LIFETIME, ANY_REPLICA, SESSION, STALE = 1, 2, 4, 8, 16
 IF_ABSENT, IF_PRESENT, IF_VALUE, RETURN_OLD = 32, 64, 128, 256
 WITH_RESERVED, ESTIMATE, AT_REPLICA, TYPED = 512, 1024, 2048, 4096
+FOLLOWS_SPLITS = 8192
 
 
 class Operation(Structure):
@@ -77,7 +78,8 @@ class Change(Structure):
 
 class Changes(Structure):
     _fields_ = [("changes", POINTER(POINTER(Change))), ("count", c_size_t),
-                ("next", c_uint64), ("end", c_uint64)]
+                ("next", c_uint64), ("end", c_uint64), ("child", c_uint32),
+                ("child_from", c_uint64)]
 
 
 class ClusterInfo(Structure):

@@ -77,12 +77,13 @@ class Session:
             lib.free(result)
 
     def read_changes(self, shard: int, position: int, with_reserved: bool,
-                     wait: Optional[Time]) -> Changes:
+                     wait: Optional[Time], follows_splits: bool) -> Changes:
         changes = POINTER(lib.Changes)()
         status = lib.later("wait_changes")(
             self._handle, unsigned(shard, 32, "number of a shard"),
             unsigned(position, 64, "position in a change feed"),
-            lib.WITH_RESERVED if with_reserved else 0,
+            (lib.WITH_RESERVED if with_reserved else 0) |
+            (lib.FOLLOWS_SPLITS if follows_splits else 0),
             min(max(to_ms(wait), 0), 1000), byref(changes))
         if status:
             raise error_of(status, lib.message())

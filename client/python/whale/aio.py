@@ -148,15 +148,18 @@ class Client:
                 return total
 
     def read_changes(self, shard: int, position: int = 0, *,
-                     with_reserved: bool = False, wait: Optional[Time] = None
-                     ) -> "asyncio.Future[Changes]":
+                     with_reserved: bool = False, wait: Optional[Time] = None,
+                     follows_splits: bool = False) -> "asyncio.Future[Changes]":
         """Runs in the loop's executor, one call at a time, over a second
         connection that the first call opens."""
-        return self._changes.read(shard, position, with_reserved, wait)
+        return self._changes.read(shard, position, with_reserved, wait,
+                                  follows_splits)
 
     async def watch(self, prefix: Data = b"") -> AsyncWatch:
         """`async for change in await client.watch(): ...`"""
-        watch = AsyncWatch(self.read_changes, requests.to_bytes(prefix))
+        watch = AsyncWatch(
+            lambda shard, at: self.read_changes(shard, at, follows_splits=True),
+            requests.to_bytes(prefix))
         return await watch._begin()
 
     def cluster(self) -> ClusterInfo:

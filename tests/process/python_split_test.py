@@ -1,0 +1,49 @@
+#!/usr/bin/python3 -B
+"""Real servers split their shards while clients count and watch.
+
+  python_split_test.py WHALE [TEST...]
+"""
+import json
+import unittest
+
+import whale
+from counting_load import LoadTest
+
+
+class SplitTest(LoadTest):
+
+    def test_three_shards_become_six_under_load(self):
+        self.cluster.coordinator_flags += ["--lease", "20s"]
+        self.cluster.server_flags[-1] = "512MiB"
+        self.cluster.start()
+        self.cluster.tool("status", "--wait-whole")
+        client = self.enterContext(whale.connect(self.cluster.address, timeout=60))
+        keys = [b"kept/%d" % i for i in range(200)]
+        for key in keys:
+            client.put(key, b"before")
+        watch = client.watch("kept/")
+        position = client.read_changes(0).next
+        self.start_counters(timeout=60)
+
+        refused = self.cluster.tool("admin", "split", "--shards", 6, code=None)
+        self.assertIn(b"--end-old-clients", refused.stderr)
+        split = self.cluster.tool("admin", "split", "--shards", 6, "--end-old-clients",
+                                  "--wait", "--interval", "50ms", "--json")
+        self.assertEqual(json.loads(split.stdout.splitlines()[-1]),
+                         {"shards": 6, "split": None, "moves": 0})
+        self.wait_for_progress()
+        self.finish_counters()
+
+        self.assertEqual(set(client.get_many(keys)), {b"before"})
+        for key in keys:
+            client.put(key, b"after")
+        self.assertCountEqual([next(watch).key for _ in keys], keys)
+        with self.assertRaisesRegex(whale.FailedPrecondition, "follows_splits"):
+            for _ in range(10000):
+                position = client.read_changes(0, position).next
+        listed = self.cluster.tool("list", "--prefix", "kept/").stdout
+        self.assertEqual(listed.count(b"kept/"), len(keys))
+
+
+if __name__ == "__main__":
+    unittest.main()
