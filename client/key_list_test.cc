@@ -136,7 +136,7 @@ TEST_F(ListTest, BadArgumentsGetAClearAnswer) {
   Ready();
   auto cursor = List("tomorrow");
   auto prefix = List("", std::string(kMaxKeyBytes + 1, 'p'));
-  auto shard = List("7-0-0");
+  auto shard = List("300-0-0");
   Run();
   for (const auto& outcome : {cursor, prefix, shard}) {
     ASSERT_TRUE(outcome->has_value());

@@ -127,7 +127,8 @@ void RangeImport::FinishReply(const SplitParts& child) {
   position_ = reply_.next;
   const Lsn end = child.shard->state->log.end();
   if (!marks_.empty() && marks_.back().end == end) marks_.pop_back();
-  marks_.push_back({.end = end, .position = position_, .parent_end = reply_.end});
+  marks_.push_back(
+      {.end = end, .position = position_, .parent_end = reply_.end});
 
   ShardNews& news = *child.shard->news;
   const bool caught_up =
