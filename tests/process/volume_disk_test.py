@@ -8,12 +8,16 @@ WHALE_KILLS: how often the server is killed under fio (2).
 import json
 import os
 import random
+import select
+import shutil
 import signal
 import stat
 import unittest
 from pathlib import Path
+from unittest import mock
 
-from volume_users import PORT, WHALE, ClusterTest, read_line, skip_without, wait_for
+from volume_users import (DEADLINE_SECONDS, PORT, WHALE, ClusterTest, children_of, read_line,
+                          skip_without, wait_for)
 
 NBD_PORT = PORT + 40
 
@@ -113,6 +117,29 @@ class DiskTest(ClusterTest):
         self.assertFalse(os.path.exists("disk.sock"))
         self.serve()
         self.io("read -P 5 0 4k")
+
+    def test_signal_ends_nbdkit_while_a_flush_stalls(self):
+        self.expect(WHALE, "volume", "create", self.volume, "--size", "1MiB")
+        server = self.serve("--socket", "disk.sock", "--timeout", "1s")
+        self.addCleanup(self.signal_cluster, signal.SIGCONT)
+        self.signal_cluster(signal.SIGSTOP)
+        self.start("qemu-io", "-f", "raw", "-c", "write -f 0 4k", self.uri)
+        self.assertIn("waits", read_line(server.stderr))
+        os.kill(children_of(server.pid)[0], signal.SIGTERM)
+        self.finish(server, code=2, says="may be lost")
+
+    def test_nbdkit_that_the_kernel_spares_ends_with_its_parent(self):
+        Path("nbdkit").write_text(
+            f'#!/bin/sh\nexec setpriv --pdeathsig clear {shutil.which("nbdkit")} "$@"\n')
+        os.chmod("nbdkit", 0o755)
+        with mock.patch.dict(os.environ, PATH=f"{os.getcwd()}:{os.environ['PATH']}"):
+            server = self.serve()
+        nbdkit = os.pidfd_open(children_of(server.pid)[0])
+        self.addCleanup(os.close, nbdkit)
+        server.kill()
+        if not select.select([nbdkit], [], [], DEADLINE_SECONDS)[0]:
+            signal.pidfd_send_signal(nbdkit, signal.SIGKILL)
+            self.fail("nbdkit outlives its parent")
 
     def test_flush_waits_for_a_stalled_cluster(self):
         self.expect(WHALE, "volume", "create", self.volume, "--size", "1MiB")

@@ -1,6 +1,7 @@
 // The callbacks that nbdkit calls, over a Disk.
 #include "volume/nbd/plugin.h"
 
+#include <signal.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -28,6 +29,7 @@ constexpr absl::Duration kWatchInterval = absl::Milliseconds(200);
 // Both live until Exit.
 const Handover* handover = nullptr;
 Disk* disk = nullptr;
+pid_t parent = 0;
 
 // Tells each kind of error once in a row, however many requests it fails.
 void TellOnce(const absl::Status& status) {
@@ -67,8 +69,23 @@ int ReplyToWrite(const absl::Status& status, uint32_t flags) {
   _exit(status.ok() ? 0 : kPluginFailed);
 }
 
+// nbdkit's own handlers wait for all clients and their requests, which never
+// end while the cluster is unreachable.
+void StopOnSignals() {
+  struct sigaction action = {};
+  action.sa_handler = [](int) {
+    handover->shared<PluginState>().must_stop = true;
+  };
+  action.sa_flags = SA_RESTART;
+  for (const int signal : {SIGTERM, SIGINT, SIGQUIT, SIGHUP}) {
+    sigaction(signal, &action, nullptr);
+  }
+}
+
+// The kernel kills nbdkit with its parent, but forgets to if nbdkit's
+// credentials change.
 void Watch() {
-  while (!handover->shared<PluginState>().must_stop) {
+  while (!handover->shared<PluginState>().must_stop && getppid() == parent) {
     absl::SleepFor(kWatchInterval);
     disk->StartFlush();
   }
@@ -77,6 +94,7 @@ void Watch() {
 
 int Configure(const char* key, const char* value) {
   if (std::string_view(key) != "settings") return -1;
+  parent = getppid();
   auto opened = Handover::Open(value);
   if (opened.ok()) handover = opened->release();
   return Reply(opened.status());
@@ -91,6 +109,7 @@ absl::Status OpenDisk() {
   WHALE_ASSIGN_OR_RETURN(std::unique_ptr<Volume> volume,
                          Volume::Open(settings.client, settings.volume));
   disk = new Disk(std::move(volume));
+  StopOnSignals();
   std::thread(Watch).detach();
   handover->shared<PluginState>().size_bytes = disk->size();
   return absl::OkStatus();

@@ -18,8 +18,7 @@ inline constexpr int kPluginFailed = 2;
 struct PluginState {
   // Of the volume; 0 until it is open.
   std::atomic<uint64_t> size_bytes;
-  // Asks the plugin to flush and exit. SIGTERM would make nbdkit wait until all
-  // clients have disconnected.
+  // Asks the plugin to flush and exit, also if clients are connected.
   std::atomic<bool> must_stop;
 };
 
