@@ -45,10 +45,10 @@ class BackupTest : public testing::Test {
                                           .names_all_keys = names_all_keys,
                                           .file = file->summary()}}});
   }
-  absl::StatusOr<Keys> KeysOf(size_t number) {
+  absl::StatusOr<Keys> KeysOf(size_t number, size_t shard = 0) {
     auto folder = BackupFolder::Open(dir_, number);
     if (!folder.ok()) return folder.status();
-    auto state = ShardState::Read(*folder, number, 0);
+    auto state = ShardState::Read(*folder, number, shard);
     if (!state.ok()) return state.status();
     Keys keys;
     const absl::Status status = state->Visit([&keys](const Entry& entry) {
@@ -113,6 +113,40 @@ TEST_F(BackupTest, BackupFromAnotherCopyOfTheDirectoryIsNoticed) {
   ASSERT_TRUE(Add(true, {Put("c", 16, "c")}).ok());
   fs::rename(parent_ + "/other/000002", dir_ + "/000002");
   EXPECT_THAT(ErrorOf(2), HasSubstr("builds on another backup"));
+}
+
+TEST_F(BackupTest, ChildOfASplitIsRestoredOnlyFromBackupsThatHaveIt) {
+  ASSERT_TRUE(Add(true, {Put("low", 16, "l"), Put("high", 32, "old")}).ok());
+  {
+    const auto backup = *NewBackup::Begin(dir_, "c", 1);
+    Manifest manifest{.cluster = "c", .first_shards = 1};
+    for (const Entry& entry : {Put("low", 16, "l"), Put("high", 999, "new")}) {
+      auto file = EntryWriter::Create(backup->FileOf(manifest.shards.size()));
+      ASSERT_TRUE(file->Write(entry).ok() && file->Commit().ok());
+      manifest.shards.push_back(
+          {.lsn = 1000, .names_all_keys = true, .file = file->summary()});
+    }
+    ASSERT_TRUE(backup->Commit(manifest).ok());
+  }
+  EXPECT_EQ(*KeysOf(1), (Keys{{"low", "l"}, {"high", "old"}}));
+  EXPECT_EQ(*KeysOf(2), (Keys{{"low", "l"}}));
+  EXPECT_EQ(*KeysOf(2, /*shard=*/1), (Keys{{"high", "new"}}));
+  const auto folder = BackupFolder::Open(dir_);
+  Progress progress("verify", true);
+  EXPECT_EQ(*CheckBackup(*folder, 1, &progress), 2U);
+  EXPECT_EQ(*CheckBackup(*folder, 2, &progress), 2U);
+  EXPECT_FALSE(NewBackup::Begin(dir_, "c", 2).ok());
+}
+
+TEST(ManifestTest, OnlyShardsThatWereNotSplitBuildOnTheBackupBefore) {
+  const Manifest four{.shards = std::vector<ShardBackup>(4), .first_shards = 3};
+  EXPECT_THAT(ToText(four), HasSubstr("\"format\": 5"));
+  EXPECT_EQ(*ParseManifest(ToText(four)), four);
+  std::vector<bool> same;
+  for (const uint32_t shard : {0, 1, 2, 3, 4}) {
+    same.push_back(HasSameRange(four, shard, 5));
+  }
+  EXPECT_THAT(same, testing::ElementsAre(true, false, true, true, false));
 }
 
 TEST_F(BackupTest, RootOfANewVolumeIsEmpty) {

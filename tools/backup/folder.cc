@@ -80,7 +80,7 @@ absl::StatusOr<std::vector<Manifest>> ReadManifests(const std::string& path,
     auto manifest = ParseManifest(text);
     if (manifest.ok() && !manifests.empty() &&
         (manifest->cluster != manifests[0].cluster ||
-         manifest->shards.size() != manifests[0].shards.size())) {
+         FirstShardsOf(*manifest) != FirstShardsOf(manifests[0]))) {
       manifest = absl::DataLossError("is of another cluster than backup 1");
     }
     if (manifest.ok() && manifest->builds_on != 0 &&
@@ -126,7 +126,7 @@ absl::StatusOr<EntryReader> BackupFolder::OpenVolumeFile(size_t number,
 }
 
 absl::StatusOr<std::unique_ptr<NewBackup>> NewBackup::Begin(
-    const std::string& path, const std::string& cluster, size_t shard_count) {
+    const std::string& path, const std::string& cluster, size_t first_shards) {
   WHALE_ASSIGN_OR_RETURN(FolderNames contents, LookInto(path));
   if (contents.backups == 0 && contents.has_others) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -139,7 +139,7 @@ absl::StatusOr<std::unique_ptr<NewBackup>> NewBackup::Begin(
   WHALE_ASSIGN_OR_RETURN(std::vector<Manifest> earlier,
                          ReadManifests(path, contents.backups));
   if (!earlier.empty() && (earlier[0].cluster != cluster ||
-                           earlier[0].shards.size() != shard_count)) {
+                           FirstShardsOf(earlier[0]) != first_shards)) {
     return absl::FailedPreconditionError(absl::StrCat(
         path, " has backups of cluster ", earlier[0].cluster,
         ", and this is cluster ", cluster, "; name another folder"));

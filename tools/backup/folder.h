@@ -34,9 +34,11 @@ class BackupFolder {
                                            size_t most = SIZE_MAX);
 
   const std::string& path() const { return path_; }
-  // Backup N is at N - 1. All are of one cluster, with the same shards.
+  // Backup N is at N - 1. All are of one cluster. Splits add shards.
   const std::vector<Manifest>& backups() const { return backups_; }
-  size_t shard_count() const { return backups_.front().shards.size(); }
+  size_t ShardsOf(size_t number) const {
+    return backups_[number - 1].shards.size();
+  }
   // The file of a shard in backup `number`.
   absl::StatusOr<EntryReader> OpenFile(size_t number, size_t shard) const;
   // `index`: in Manifest::volumes.
@@ -57,8 +59,9 @@ class NewBackup {
   // what an interrupted backup has left. Errors: kFailedPrecondition (the
   // folder has other files, backups of another cluster, or another backup under
   // way), kDataLoss (an earlier backup is damaged), kUnavailable (errno).
+  // `first_shards`: as FirstShardsOf.
   static absl::StatusOr<std::unique_ptr<NewBackup>> Begin(
-      const std::string& path, const std::string& cluster, size_t shard_count);
+      const std::string& path, const std::string& cluster, size_t first_shards);
 
   // Removes the files, unless the backup is complete.
   ~NewBackup();

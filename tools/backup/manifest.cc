@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/crc32c.h"
+#include "common/hash_range.h"
 #include "common/printable.h"
 #include "common/units.h"
 
@@ -16,11 +17,13 @@ using Json = nlohmann::ordered_json;
 // Readers ignore members that they do not know. Format 2 differs only in that a
 // shard may be forked, which a reader of format 1 would restore wrongly. Format
 // 3 has volumes, which older readers would leave out. Format 4 has typed
-// values, which they would take for corruption.
+// values, which they would take for corruption. Format 5 is of a cluster that
+// was split, whose backups differ in their number of shards.
 constexpr int kPlainFormat = 1;
 constexpr int kForkedFormat = 2;
 constexpr int kVolumesFormat = 3;
 constexpr int kTypedFormat = 4;
+constexpr int kSplitFormat = 5;
 
 constexpr size_t kMaxManifestBytes = 4 * kMiB;
 constexpr size_t kMaxManifestDepth = 8;
@@ -87,6 +90,19 @@ std::optional<size_t> IndexOfVolume(const Manifest& manifest,
   return std::nullopt;
 }
 
+uint32_t FirstShardsOf(const Manifest& manifest) {
+  return manifest.first_shards != 0
+             ? manifest.first_shards
+             : static_cast<uint32_t>(manifest.shards.size());
+}
+
+bool HasSameRange(const Manifest& earlier, uint32_t shard, uint32_t shards) {
+  const uint32_t first = FirstShardsOf(earlier);
+  const auto had = static_cast<uint32_t>(earlier.shards.size());
+  return shard < had &&
+         RangeOf(shard, first, had) == RangeOf(shard, first, shards);
+}
+
 uint64_t IdentityOf(const Manifest& manifest) {
   std::string text = manifest.cluster + manifest.time;
   for (const ShardBackup& shard : manifest.shards) {
@@ -123,6 +139,10 @@ std::string ToText(const Manifest& manifest) {
     format = std::max(format, kVolumesFormat);
     backup["volumes"] = VolumesToJson(manifest.volumes);
   }
+  if (manifest.first_shards != 0) {
+    format = kSplitFormat;
+    backup["first_shards"] = manifest.first_shards;
+  }
   const Json all = {
       {"format", format}, {"backup", backup}, {"crc32c", ChecksumOf(backup)}};
   return all.dump(/*indent=*/1) + "\n";
@@ -137,18 +157,21 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
     const Json all = Json::parse(text);
     const Json& format = all.at("format");
     if (format != kPlainFormat && format != kForkedFormat &&
-        format != kVolumesFormat && format != kTypedFormat) {
+        format != kVolumesFormat && format != kTypedFormat &&
+        format != kSplitFormat) {
       return absl::DataLossError(absl::StrCat(
           "has format ", QuotedInput(format.dump()),
-          ", and this release reads 1 to 4; use the release that wrote it"));
+          ", and this release reads 1 to 5; use the release that wrote it"));
     }
     const Json& backup = all.at("backup");
     if (all.at("crc32c") != ChecksumOf(backup)) {
       return absl::DataLossError("is damaged: it does not have its checksum");
     }
-    Manifest manifest{.cluster = backup.at("cluster"),
-                      .time = backup.at("time"),
-                      .builds_on = backup.value("builds_on", uint64_t{0})};
+    Manifest manifest{
+        .cluster = backup.at("cluster"),
+        .time = backup.at("time"),
+        .builds_on = backup.value("builds_on", uint64_t{0}),
+        .first_shards = backup.value("first_shards", uint32_t{0})};
     for (const Json& shard : backup.at("shards")) {
       manifest.shards.push_back(
           {.lsn = shard.at("lsn"),
@@ -164,6 +187,9 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
                                   .bytes = volume.at("volume_bytes"),
                                   .has_all_pages = volume.at("has_all_pages"),
                                   .file = SummaryIn(volume)});
+    }
+    if (manifest.first_shards > manifest.shards.size()) {
+      return absl::DataLossError("is damaged: it has too few shards");
     }
     return manifest;
   } catch (const Json::exception&) {

@@ -51,8 +51,17 @@ struct Manifest {
   // IdentityOf the backup before; 0: there is none, or an old release wrote it.
   uint64_t builds_on = 0;
   std::vector<VolumeBackup> volumes;
+  // The shards that the cluster had before its first split; 0: there was none.
+  // With the number of `shards`, it gives their ranges (common/hash_range.h).
+  uint32_t first_shards = 0;
   bool operator==(const Manifest&) const = default;
 };
+
+// Returns the number of shards with which the cluster was formed.
+uint32_t FirstShardsOf(const Manifest& manifest);
+// Returns true if `earlier` has the shard, with the range that it has in a
+// cluster of `shards`. Only then can the next backup of it build on `earlier`.
+bool HasSameRange(const Manifest& earlier, uint32_t shard, uint32_t shards);
 
 std::optional<size_t> IndexOfVolume(const Manifest& manifest,
                                     const std::string& name);

@@ -42,6 +42,8 @@ absl::StatusOr<bool> LogContradicts(Client* client,
   const auto log = client->ReadChanges(
       {.shard = options.shard, .from = version, .with_reserved = true});
   if (absl::IsOutOfRange(log.status())) return false;  // it was cleaned
+  // The shard was split between that write and the backup before.
+  if (absl::IsFailedPrecondition(log.status())) return false;
   if (absl::IsDataLoss(log.status())) return true;
   if (!log.ok()) return log.status();
   if (log->changes.empty()) return log->next > version;

@@ -23,6 +23,7 @@ absl::Status ShardState::ReadKeys() {
   absl::flat_hash_map<std::string, Newest> newest;
   Entry entry;
   for (size_t number = number_; number > 0; --number) {
+    if (shard_ >= folder_.ShardsOf(number)) continue;  // before its split
     WHALE_ASSIGN_OR_RETURN(EntryReader file, folder_.OpenFile(number, shard_));
     while (true) {
       WHALE_ASSIGN_OR_RETURN(const bool more, file.Next(&entry));
@@ -48,6 +49,7 @@ absl::Status ShardState::Visit(
   Entry entry;
   // Newest first: after a fork, older files have other values for a version.
   for (size_t number = number_; number > 0; --number) {
+    if (shard_ >= folder_.ShardsOf(number)) continue;  // before its split
     WHALE_ASSIGN_OR_RETURN(EntryReader file, folder_.OpenFile(number, shard_));
     while (true) {
       WHALE_ASSIGN_OR_RETURN(const bool more, file.Next(&entry));
@@ -72,7 +74,7 @@ absl::Status ShardState::Visit(
 absl::StatusOr<uint64_t> CheckBackup(const BackupFolder& folder, size_t number,
                                      Progress* progress) {
   uint64_t keys = 0;
-  for (size_t shard = 0; shard < folder.shard_count(); ++shard) {
+  for (size_t shard = 0; shard < folder.ShardsOf(number); ++shard) {
     WHALE_ASSIGN_OR_RETURN(ShardState state,
                            ShardState::Read(folder, number, shard));
     WHALE_RETURN_IF_ERROR(state.Visit([&](const Entry&) {

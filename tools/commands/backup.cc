@@ -14,6 +14,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "common/status_macros.h"
+#include "proto/shard_counts.h"
 #include "tools/backup/folder.h"
 #include "tools/backup/shard_copy.h"
 #include "tools/backup/shard_state.h"
@@ -117,7 +118,9 @@ absl::StatusOr<ShardBackup> BackUpShard(
     Progress* progress, uint64_t* entries) {
   const uint32_t shard = options.shard;
   EarlierState state;
-  if (earlier) {
+  // After a split, parent and child are copied whole.
+  if (earlier && HasSameRange(earlier->backups().back(), shard,
+                              CountsOf(status.map()).named)) {
     WHALE_ASSIGN_OR_RETURN(state, EarlierState::Read(*earlier, shard));
     options.earlier = &state;
     options.trusts_versions =
@@ -137,30 +140,80 @@ absl::StatusOr<ShardBackup> BackUpShard(
   return copied;
 }
 
+// Returns a status from a moment at which no keys are between two shards.
+absl::StatusOr<proto::ClusterStatus> StatusBetweenSplits(
+    const ClusterFlags& flags) {
+  const absl::Time deadline = absl::Now() + flags.timeout;
+  while (true) {
+    WHALE_ASSIGN_OR_RETURN(proto::ClusterStatus status, StatusOf(flags));
+    const ShardCounts counts = CountsOf(status.map());
+    if (counts.named == counts.kept) return status;
+    if (absl::Now() > deadline) {
+      return absl::UnavailableError(absl::StrCat(
+          "shard ", counts.kept,
+          " is still taking over its keys in a split; see whale status, and "
+          "back up again when it serves"));
+    }
+    absl::SleepFor(absl::Milliseconds(20));
+  }
+}
+
+absl::StatusOr<std::vector<ShardBackup>> BackUpShards(
+    const ClusterFlags& flags, const proto::ClusterStatus& status,
+    const std::optional<BackupFolder>& earlier, const NewBackup& backup,
+    Progress* progress) {
+  // After the status, so that the client knows all its shards.
+  WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags));
+  std::vector<ShardBackup> shards;
+  uint64_t entries = 0;
+  for (uint32_t shard = 0; shard < CountsOf(status.map()).named; ++shard) {
+    WHALE_ASSIGN_OR_RETURN(
+        ShardBackup copied,
+        BackUpShard(client.get(), status, earlier,
+                    {.shard = shard, .file = backup.FileOf(shard)}, progress,
+                    &entries));
+    shards.push_back(std::move(copied));
+  }
+  return shards;
+}
+
+// Fills in the shards. Begins again whenever a shard was split meanwhile: keys
+// may then have left it for a child that was not copied.
+absl::Status BackUpAcrossSplits(const ClusterFlags& flags,
+                                proto::ClusterStatus status,
+                                const std::optional<BackupFolder>& earlier,
+                                const NewBackup& backup, Progress* progress,
+                                Manifest* manifest) {
+  while (true) {
+    const ShardCounts counts = CountsOf(status.map());
+    auto shards = BackUpShards(flags, status, earlier, backup, progress);
+    auto after = StatusBetweenSplits(flags);
+    if (after.ok() && CountsOf(after->map()) != counts) {
+      status = *std::move(after);
+      continue;
+    }
+    WHALE_ASSIGN_OR_RETURN(manifest->shards, std::move(shards));
+    manifest->first_shards = counts.was_split() ? counts.first : 0;
+    return after.status();
+  }
+}
+
 absl::Status MakeBackup(const BackupFlags& flags) {
   Progress progress("backup", flags.quiet || !NotesAreOnTerminal());
-  WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags.cluster));
+  WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the cure
   WHALE_ASSIGN_OR_RETURN(const proto::ClusterStatus status,
-                         StatusOf(flags.cluster));
+                         StatusBetweenSplits(flags.cluster));
   const proto::ClusterMap& map = status.map();
-  const auto shards = static_cast<size_t>(map.shards_size());
   Manifest manifest{.cluster = absl::BytesToHexString(map.cluster_uuid())};
   WHALE_ASSIGN_OR_RETURN(
       const auto backup,
-      NewBackup::Begin(flags.folder, manifest.cluster, shards));
+      NewBackup::Begin(flags.folder, manifest.cluster, CountsOf(map).first));
   std::optional<BackupFolder> earlier;
   if (backup->number() > 1) {
     WHALE_ASSIGN_OR_RETURN(earlier, BackupFolder::Open(flags.folder));
   }
-  uint64_t entries = 0;
-  for (uint32_t shard = 0; shard < shards; ++shard) {
-    WHALE_ASSIGN_OR_RETURN(
-        ShardBackup copied,
-        BackUpShard(client.get(), status, earlier,
-                    {.shard = shard, .file = backup->FileOf(shard)}, &progress,
-                    &entries));
-    manifest.shards.push_back(std::move(copied));
-  }
+  WHALE_RETURN_IF_ERROR(BackUpAcrossSplits(flags.cluster, status, earlier,
+                                           *backup, &progress, &manifest));
   WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
                          ClientOptionsOf(flags.cluster));
   WHALE_ASSIGN_OR_RETURN(manifest.volumes,

@@ -114,7 +114,8 @@ absl::Status DumpPools(const std::vector<std::string>& paths, bool salvage,
   views.reserve(pools.size());
   for (const auto& pool : pools) views.push_back(pool.get());
   const uint64_t now_ms = ClusterTimeNow();
-  for (uint32_t i = 0; i < pools[0]->geometry().shard_count; ++i) {
+  const uint32_t shards = NewestCounts(views).kept;
+  for (uint32_t i = 0; i < shards; ++i) {
     WHALE_RETURN_IF_ERROR(DumpShard(views, ShardId(static_cast<uint16_t>(i)),
                                     now_ms, salvage, output));
   }

@@ -100,12 +100,11 @@ absl::Status ForShards(const PoolView& view, const PoolLogFlags& flags,
                        Run run) {
   std::optional<uint64_t> only;
   if (flags.shard != "all") {
-    const auto shard =
-        ParseCount(flags.shard, 0, view.geometry().shard_count - 1);
+    const auto shard = ParseCount(flags.shard, 0, view.shard_limit() - 1);
     if (!shard.ok()) return shard.status();
     only = *shard;
   }
-  for (uint32_t i = 0; i < view.geometry().shard_count; ++i) {
+  for (uint32_t i = 0; i < view.shard_limit(); ++i) {
     if (only && *only != i) continue;
     const absl::Status status = run(ShardId(static_cast<uint16_t>(i)));
     if (!status.ok()) return status;

@@ -41,7 +41,7 @@ class Restorer {
       : client_(client), progress_("restore", is_quiet) {}
 
   absl::Status Restore(const BackupFolder& folder, size_t number) {
-    for (size_t shard = 0; shard < folder.shard_count(); ++shard) {
+    for (size_t shard = 0; shard < folder.ShardsOf(number); ++shard) {
       WHALE_ASSIGN_OR_RETURN(ShardState state,
                              ShardState::Read(folder, number, shard));
       WHALE_RETURN_IF_ERROR(

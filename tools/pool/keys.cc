@@ -34,7 +34,8 @@ absl::StatusOr<ShardKeys> ReadShardKeys(const PoolView& pool, ShardId shard,
     const bool is_hidden =
         missing.Hiding(hash, record.key_bytes, logstore::VersionOf(record)) !=
         nullptr;
-    if (is_hidden || logstore::IsTombstone(record) ||
+    if (is_hidden || !pool.Keeps(pool.shard_counts(), shard, record) ||
+        logstore::IsTombstone(record) ||
         logstore::HasExpired(record, time_ms)) {
       return;
     }

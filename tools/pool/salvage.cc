@@ -43,7 +43,7 @@ absl::StatusOr<PoolCopies> FindCopies(std::span<const PoolView* const> pools,
       absl::StrCat("shard ", shard.value(),
                    " is in none of these pools; give those of all servers"));
   for (const PoolView* pool : pools) {
-    if (shard.value() >= pool->geometry().shard_count) continue;
+    if (!pool->HasShard(shard)) continue;
     absl::StatusOr<ShardView> view =
         pool->Walk(shard, [](Lsn, const RecordHeader&) {});
     if (!view.ok()) error = view.status();
@@ -215,6 +215,19 @@ bool WasDeleted(const PoolCopies& copies, uint64_t hash,
 
 }  // namespace
 
+ShardCounts NewestCounts(std::span<const PoolView* const> pools) {
+  ShardCounts newest = pools.front()->shard_counts();
+  for (const PoolView* pool : pools) {
+    // A server that was added later may not have heard of any split yet.
+    const ShardCounts& counts = pool->shard_counts();
+    if (std::pair(counts.was_split(), counts.kept) >
+        std::pair(newest.was_split(), newest.kept)) {
+      newest = counts;
+    }
+  }
+  return newest;
+}
+
 absl::StatusOr<SalvagedShard> SalvageShard(
     std::span<const PoolView* const> pools, ShardId shard, uint64_t now_ms) {
   WHALE_ASSIGN_OR_RETURN(PoolCopies copies, FindCopies(pools, shard));
@@ -228,12 +241,14 @@ absl::StatusOr<SalvagedShard> SalvageShard(
     time_ms = std::max(time_ms, copy.view.time_ms);
     salvaged.has_corruption |= copy.view.damaged_places() > 0;
   }
+  const ShardCounts counts = NewestCounts(pools);
   for (const PoolCopy& copy : copies) {
     copy.newest->ForEach([&](const RecordHeader& record) {
       const uint64_t hash = logstore::KeyHashOf(record);
       if (!IsNewestOfAll(copies, copy, hash, record)) return;
       missing.OnKeyed(hash, record);
       const bool is_absent =
+          !copy.pool->Keeps(counts, shard, record) ||
           logstore::IsTombstone(record) ||
           logstore::HasExpired(record, time_ms) ||
           missing.Hiding(hash, record.key_bytes, logstore::VersionOf(record)) !=

@@ -41,6 +41,10 @@ struct SalvagedShard {
 absl::StatusOr<SalvagedShard> SalvageShard(
     std::span<const PoolView* const> pools, ShardId shard, uint64_t now_ms);
 
+// How far the cluster's splits were. Shards from `kept` on have no keys of
+// their own yet. REQUIRES: there is a pool.
+ShardCounts NewestCounts(std::span<const PoolView* const> pools);
+
 }  // namespace whale::tools
 
 #endif  // WHALE_TOOLS_POOL_SALVAGE_H_

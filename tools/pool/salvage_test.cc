@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "common/hash.h"
+#include "common/version.h"
 #include "logstore/log.h"
 #include "logstore/pool_mapping.h"
 #include "logstore/settled_log.h"
@@ -34,6 +36,7 @@ struct Replica {
   bool settled = false;
   std::vector<size_t> cleaned;  // records that are marked dead
   size_t known_committed = kWrites.size();
+  ShardCounts counts;
 };
 
 class SalvageTest : public testing::Test {
@@ -75,6 +78,9 @@ class SalvageTest : public testing::Test {
     }
     state.announced = state.durable = state.committed;
     pool->StoreState(kShard, state);
+    if (!replica.counts.was_split()) return;
+    pool->RaiseVersion(kVersion12);
+    pool->StoreShardCounts(replica.counts);
   }
 
   std::map<std::string, std::string> Salvage(
@@ -113,6 +119,20 @@ class SalvageTest : public testing::Test {
   std::vector<std::unique_ptr<PoolView>> views_;
   SalvagedShard salvaged_;
 };
+
+TEST_F(SalvageTest, ParentOfASplitHasOnlyTheKeysThatItKeeps) {
+  const auto all = Salvage({{}});
+  // Until the child has taken over, the parent has all keys.
+  EXPECT_EQ(Salvage({{.counts = {.named = 2, .routed = 2}}}), all);
+  // A pool that has missed the split brings no key back.
+  auto lower = all;
+  std::erase_if(lower, [](const auto& entry) {
+    return HashKey(entry.first) >= uint64_t{1} << 62U;
+  });
+  ASSERT_NE(lower, all);
+  EXPECT_EQ(Salvage({{}, {.counts = {.named = 4, .routed = 4, .kept = 4}}}),
+            lower);
+}
 
 TEST_F(SalvageTest, CorruptionInDifferentPlacesLosesNothing) {
   for (const bool settled : {false, true}) {

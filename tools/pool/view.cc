@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/placement.h"
 #include "common/remote_memory.h"
 #include "common/status_macros.h"
 #include "logstore/log.h"
@@ -61,6 +62,15 @@ Lsn PoolView::KnownCommitted(const logstore::ShardArea& area,
     committed = std::max(committed, Lsn(cell->committed));
   }
   return committed;
+}
+
+bool PoolView::Keeps(const ShardCounts& counts, ShardId shard,
+                     const logstore::RecordHeader& record) const {
+  const KeyPlacement placement{.key_tags = geometry().key_tags};
+  return !counts.was_split() ||
+         counts.Kept(shard.value())
+             .Contains(placement.PlacingHash(KeyOf(record),
+                                             logstore::KeyHashOf(record)));
 }
 
 absl::StatusOr<ShardView> PoolView::Walk(

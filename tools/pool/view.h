@@ -57,6 +57,10 @@ class PoolView {
   uint32_t shard_limit() const { return pool_->shard_limit(); }
   const ShardCounts& shard_counts() const { return pool_->shard_counts(); }
   bool HasShard(ShardId shard) const { return pool_->HasArea(shard); }
+  // Returns false if splits up to `counts` have moved the key out of the shard.
+  // Its records stay in the log until they are cleaned.
+  bool Keeps(const ShardCounts& counts, ShardId shard,
+             const logstore::RecordHeader& record) const;
   const std::byte* base() const { return pool_->mapping().base; }
 
   // Visits all whole records of a shard: the settled ones in any order, then
