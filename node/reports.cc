@@ -14,6 +14,15 @@ namespace {
 // stopping server that a coordinator is at work.
 constexpr int64_t kHandOverIntervalNs = 50'000'000;
 
+// With a long lease, a server would otherwise wait long to rejoin.
+constexpr int64_t kCatchUpIntervalNs = 100'000'000;
+
+bool IsCatchingUp(const proto::ShardReport& shard) {
+  return shard.phase() == proto::SHARD_LEARNING ||
+         (shard.phase() == proto::SHARD_ACTIVE && !shard.history().empty() &&
+          shard.durable() < shard.history().rbegin()->start());
+}
+
 std::string BytesOf(const logstore::Uuid& uuid) {
   if (uuid == logstore::Uuid{}) return "";
   return {reinterpret_cast<const char*>(uuid.data()), uuid.size()};
@@ -149,6 +158,9 @@ void Reports::Send(const Replicas& replicas) {
   last_.Clear();
   Fill(replicas, &last_);
   HoldShards(std::move(told));
+  if (std::any_of(last_.shards().begin(), last_.shards().end(), IsCatchingUp)) {
+    next_ns_ = std::min(next_ns_, runtime_->now_ns + kCatchUpIntervalNs);
+  }
   lease_->OnReportSent(sequence_, runtime_->clock->NowNs());
   runtime_->control->Send(last_);
 }
