@@ -3,13 +3,17 @@
 // prints the longest pause between two acknowledgements of one key.
 //
 //   whale_failover_gap --cluster HOST:PORT --kill PID [--orderly]
+//   whale_failover_gap --cluster HOST:PORT --during COMMAND
 //
-// See bench/failover.sh and bench/rolling_restart.sh, which start the cluster.
+// See failover.sh, rolling_restart.sh and split.sh, which start the cluster.
 #include <signal.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
+#include <cstdlib>
+#include <future>
 #include <memory>
 #include <string>
 #include <vector>
@@ -89,19 +93,43 @@ class Gaps {
   bool stopping_ = false;
 };
 
+// Returns the exit code.
+int MeasureDuring(const std::string& command, Gaps* gaps) {
+  const int64_t begin_ns = whale::bench::MonotonicNs();
+  auto result = std::async(std::launch::async,
+                           [&command] { return std::system(command.c_str()); });
+  while (result.wait_for(std::chrono::seconds(0)) !=
+         std::future_status::ready) {
+    gaps->RunFor(kSecond / 1000);
+  }
+  const int64_t took_ns = whale::bench::MonotonicNs() - begin_ns;
+  gaps->Stop();
+  gaps->Print();
+  std::printf("%.0f\n", static_cast<double>(took_ns) / 1e6);
+  return result.get() == 0 ? 0 : 2;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   std::string cluster = "127.0.0.1:7400";
   pid_t victim = 0;
   int keys = 24;
+  std::string command;
   bool is_orderly = false;
   CLI::App app("Kills a process and measures for how long puts stop.");
   app.add_option("--cluster", cluster, "HOST:PORT of the coordinator");
-  app.add_option("--kill", victim, "Process to kill")->required();
+  app.add_option("--kill", victim, "Process to kill");
+  app.add_option(
+      "--during", command,
+      "Instead, run this shell command; also prints its milliseconds");
   app.add_option("--keys", keys, "Keys, spread over the shards by their hash");
   app.add_flag("--orderly", is_orderly, "Send SIGTERM instead of SIGKILL");
   CLI11_PARSE(app, argc, argv);
+  if (command.empty() == (victim <= 0)) {
+    std::fprintf(stderr, "give either --kill PID or --during COMMAND\n");
+    return 2;
+  }
   auto client = whale::Client::Connect(
       {.coordinators = {cluster}, .timeout = absl::Seconds(60)});
   if (!client.ok()) {
@@ -113,6 +141,7 @@ int main(int argc, char** argv) {
   gaps.RunFor(kSecond);
   gaps.Forget();
   gaps.RunFor(kSecond / 2);
+  if (!command.empty()) return MeasureDuring(command, &gaps);
   if (kill(victim, is_orderly ? SIGTERM : SIGKILL) != 0) {
     std::perror("kill");
     return 2;
