@@ -160,6 +160,24 @@ TEST_F(FilledClusterTest, AddedServersBringWhatWasPredicted) {
   }
 }
 
+// Four shards have two widths, so replicas get different shares.
+TEST_F(FilledClusterTest, PoolsGrowAfterASplitAndFillAsPredicted) {
+  max_slots_ = 2 * kFirstSlots;
+  FormSmall(3, 3);
+  for (; keys_ < 300; ++keys_) ASSERT_TRUE(Put(Key(keys_), value_).ok());
+  proto::SplitRequest request;
+  request.set_shards(4);
+  request.set_end_old_clients(true);
+  ASSERT_EQ(cluster_->coordinator().Split(request), absl::OkStatus());
+  Run(10 * kSecond);
+  ASSERT_EQ(Status().map().shards_size(), 4);
+  ASSERT_FALSE(Status().has_split());
+  ExpectFillsTo(PredictedBytes());
+  ASSERT_NO_FATAL_FAILURE(GrowPools(3, max_slots_));
+  ExpectFillsTo(PredictedBytes());
+  ExpectKeys();
+}
+
 TEST_F(FilledClusterTest, FirstDrainThatIsAcceptedCompletes) {
   FormSmall(4, 4);
   AddSpareServers();

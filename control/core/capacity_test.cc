@@ -133,6 +133,27 @@ TEST_F(CapacityTest, ForecastChangesNothingAndComesTrue) {
   EXPECT_EQ(Status().capacity().free_bytes(), reply->after().free_bytes());
 }
 
+TEST_F(CapacityTest, ServerThatAddsNothingComesWithTheSplitThatHelps) {
+  ASSERT_NO_FATAL_FAILURE(Form(3, 3));
+  const auto reply = Forecast(&proto::ForecastRequest::set_add_server, 4);
+  ASSERT_TRUE(reply.ok()) << reply.status();
+  EXPECT_NEAR(FreePools(reply->after()), 1, 0.01);
+  EXPECT_NEAR(FreePools(reply->after_split()), 4.0 / 3, 0.02);
+  EXPECT_THAT(reply->message(),
+              HasSubstr("`whale admin split --shards 12 --end-old-clients`"));
+}
+
+TEST_F(CapacityTest, SplitDividesTheDataAndUsesIdleServers) {
+  ASSERT_NO_FATAL_FAILURE(Form(1, 6));
+  SetLive(0, 0.5);
+  const auto reply = Forecast(&proto::ForecastRequest::set_split_shards, 2);
+  ASSERT_TRUE(reply.ok()) << reply.status();
+  EXPECT_NEAR(FreePools(reply->after()), 1.5, 0.02);
+  EXPECT_EQ(reply->copied_replicas(), 3u);
+  EXPECT_FALSE(Status().has_split());
+  EXPECT_FALSE(Forecast(&proto::ForecastRequest::set_split_shards, 257).ok());
+}
+
 TEST_F(CapacityTest, DrainThatCannotFitIsRefused) {
   ASSERT_NO_FATAL_FAILURE(Form(4, 4));
   for (uint32_t shard = 0; shard < 4; ++shard) SetLive(shard, 0.3);

@@ -1,16 +1,21 @@
 #include "control/core/forecast.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "common/hash_range.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
+#include "common/version.h"
+#include "control/core/balance.h"
 #include "control/core/capacity.h"
 #include "control/core/capacity_text.h"
 #include "control/core/plans.h"
 #include "control/core/server_list.h"
+#include "control/core/split_plan.h"
 
 namespace whale::control {
 namespace {
@@ -34,6 +39,13 @@ absl::StatusOr<proto::StoredState> PlanOfForecast(
   } else if (request.has_remove_server()) {
     WHALE_RETURN_IF_ERROR(
         with_server(PlanRemoveServer, request.remove_server()));
+  } else if (request.has_split_shards()) {
+    proto::SplitRequest split;
+    split.set_shards(request.split_shards());
+    split.set_end_old_clients(true);
+    split.set_end_atomicity(true);
+    WHALE_RETURN_IF_ERROR(PlanSplit(split, cluster, &plan).status());
+    return StateAfterSplits(cluster.wanted, request.split_shards());
   } else {
     return absl::InvalidArgumentError(
         "the forecast names no request that this coordinator knows");
@@ -57,6 +69,61 @@ void CountCopies(const ClusterView& cluster, const proto::StoredState& plan,
     reply->set_copied_replicas(reply->copied_replicas() + 1);
     reply->set_copied_bytes(reply->copied_bytes() + replica.live_bytes);
   }
+}
+
+// Returns true if `capacity` is clearly more than `other`.
+bool IsGain(const proto::Capacity& capacity, const proto::Capacity& other) {
+  constexpr uint64_t kMinGainPart = 20;
+  return TotalBytes(capacity) >
+         TotalBytes(other) + TotalBytes(other) / kMinGainPart;
+}
+
+// Finds the number of shards with which the servers of `plan` hold the most.
+// Each doubling must pay for the slots that it reserves.
+void SuggestSplit(const ClusterView& cluster, const proto::StoredState& plan,
+                  proto::ForecastReply* reply) {
+  // With so many replicas on each server, loads are even.
+  constexpr uint32_t kEnoughReplicas = 8;
+  const uint32_t enough = std::min(
+      kMaxSplitShards, kEnoughReplicas * plan.servers_size() / plan.replicas());
+  for (uint32_t shards = plan.shard_count(); shards < enough;) {
+    shards = std::min(2 * shards, kMaxSplitShards);
+    const auto capacity = PredictCapacity(
+        cluster.wanted, StateAfterSplits(plan, shards), cluster.registry);
+    const proto::Capacity& best =
+        reply->has_after_split() ? reply->after_split() : reply->after();
+    if (!capacity || !IsGain(*capacity, best)) continue;
+    reply->set_suggested_shards(shards);
+    *reply->mutable_after_split() = *capacity;
+  }
+}
+
+// With the flags that the split needs.
+std::string SplitCommand(const proto::StoredState& state, uint32_t shards) {
+  return absl::StrCat(
+      state.cluster_version() < kVersion12 ? "`whale admin raise-version` and "
+                                           : "",
+      "`whale admin split --shards ", shards,
+      state.oldest_client_version() < kVersion12 ? " --end-old-clients" : "",
+      state.shard_count() == 1 && !state.key_tags() ? " --end-atomicity" : "",
+      "`");
+}
+
+std::string SuggestionText(const proto::StoredState& state,
+                           const proto::ForecastReply& reply) {
+  if (reply.suggested_shards() == 0) {
+    return "\nthe server adds little or no capacity, also with more shards; "
+           "restart the servers with a larger --pool-bytes instead";
+  }
+  return absl::StrCat(
+      "\nthe server adds little or no capacity without more shards: once it "
+      "runs, ",
+      SplitCommand(state, reply.suggested_shards()), " would give ",
+      HumanBytes(TotalBytes(reply.after_split())));
+}
+
+bool AddsServer(const proto::StoredState& now, const proto::StoredState& plan) {
+  return Loads(plan).size() > Loads(now).size();
 }
 
 std::string ForecastText(const proto::ForecastReply& reply) {
@@ -96,6 +163,13 @@ absl::StatusOr<proto::ForecastReply> ForecastOf(
   *reply.mutable_after() = *after;
   CountCopies(cluster, plan, &reply);
   reply.set_message(ForecastText(reply));
+  // Half of what one of so many servers could bring.
+  const uint64_t fair_bytes = TotalBytes(*before) / (2 * plan.servers_size());
+  if (AddsServer(now, plan) &&
+      TotalBytes(*after) <= TotalBytes(*before) + fair_bytes) {
+    SuggestSplit(cluster, plan, &reply);
+    reply.mutable_message()->append(SuggestionText(now, reply));
+  }
   return reply;
 }
 

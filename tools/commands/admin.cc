@@ -151,10 +151,10 @@ int RunSimple(const Simple& simple, const AdminFlags& flags) {
   if (simple.forecast != nullptr) {
     proto::ForecastRequest request;
     (request.*simple.forecast)(numbers[0]);
-    if (const auto exit_code =
-            PrintForecast(request, flags.forecast, flags.timeout, **client)) {
-      return *exit_code;
-    }
+    const absl::Status status =
+        PrintForecast(request, flags.forecast, flags.timeout, **client);
+    if (!status.ok()) return PrintError(WithCure(status));
+    if (flags.forecast.dry_run) return kExitOk;
   }
   return Finish(flags, **client, simple.call(**client, numbers, flags));
 }

@@ -11,6 +11,7 @@
 #include "common/status_macros.h"
 #include "control/rpc/cluster_client.h"
 #include "daemon/status_json.h"
+#include "tools/commands/forecast.h"
 #include "tools/commands/moves_text.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
@@ -30,6 +31,7 @@ struct SplitFlags {
   bool end_atomicity = false;
   bool wait = false;
   bool json = false;
+  bool dry_run = false;
 };
 
 std::string SplitProgress(const SplitFlags& flags,
@@ -76,6 +78,18 @@ absl::Status SplitShards(const SplitFlags& flags) {
   }
   WHALE_ASSIGN_OR_RETURN(const auto client,
                          OpenCoordinators(flags.cluster, flags.security));
+  if (flags.cancel && flags.dry_run) {
+    return absl::InvalidArgumentError(
+        "--dry-run is for --shards N; nothing was canceled");
+  }
+  if (!flags.cancel && (flags.dry_run || !flags.json)) {
+    proto::ForecastRequest forecast;
+    forecast.set_split_shards(flags.shards);
+    WHALE_RETURN_IF_ERROR(
+        PrintForecast(forecast, {.dry_run = flags.dry_run, .json = flags.json},
+                      flags.timeout, *client));
+    if (flags.dry_run) return absl::OkStatus();
+  }
   proto::SplitRequest request;
   request.set_shards(flags.shards);
   request.set_cancel(flags.cancel);
@@ -118,6 +132,8 @@ void RegisterSplit(Program& program) {
   options.AddFlag("end-atomicity", &flags->end_atomicity,
                   "accept that a cluster of one shard without key tags loses "
                   "atomic commands on several keys");
+  options.AddFlag("dry-run", &flags->dry_run,
+                  "only say what the capacity would be; change nothing");
   options.AddFlag("wait", &flags->wait,
                   "show the progress until the split is done");
   options.AddDuration("interval", &flags->interval,

@@ -1,7 +1,6 @@
 #include "tools/commands/forecast.h"
 
 #include "daemon/status_json.h"
-#include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
@@ -13,29 +12,28 @@ void AddForecastFlags(Options* options, ForecastFlags* flags) {
   options->AddFlag("json", &flags->json, "with --dry-run: print JSON");
 }
 
-std::optional<int> PrintForecast(const proto::ForecastRequest& request,
-                                 const ForecastFlags& flags,
-                                 absl::Duration timeout,
-                                 control::ClusterClient& client) {
+absl::Status PrintForecast(const proto::ForecastRequest& request,
+                           const ForecastFlags& flags, absl::Duration timeout,
+                           control::ClusterClient& client) {
   const auto reply = client.Forecast(request, timeout);
   if (!flags.dry_run) {
     // The request would wait as long in vain.
     if (absl::IsDeadlineExceeded(reply.status()) ||
         absl::IsUnavailable(reply.status())) {
-      return PrintError(WithCure(reply.status()));
+      return reply.status();
     }
     if (reply.ok()) Print(reply->message() + "\n");
-    return std::nullopt;
+    return absl::OkStatus();
   }
   if (absl::IsUnimplemented(reply.status())) {
-    return PrintError(absl::FailedPreconditionError(
+    return absl::FailedPreconditionError(
         "the coordinator is of a release without --dry-run; upgrade it. "
-        "Nothing was changed"));
+        "Nothing was changed");
   }
-  if (!reply.ok()) return PrintError(WithCure(reply.status()));
+  if (!reply.ok()) return reply.status();
   Print(flags.json ? daemon::ForecastJson(*reply)
                    : reply->message() + "\ndry run: nothing was changed\n");
-  return kExitOk;
+  return absl::OkStatus();
 }
 
 }  // namespace whale::tools

@@ -3,8 +3,7 @@
 #ifndef WHALE_TOOLS_COMMANDS_FORECAST_H_
 #define WHALE_TOOLS_COMMANDS_FORECAST_H_
 
-#include <optional>
-
+#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "control/rpc/cluster_client.h"
 #include "proto/control.pb.h"
@@ -19,13 +18,12 @@ struct ForecastFlags {
 
 void AddForecastFlags(Options* options, ForecastFlags* flags);
 
-// Prints the forecast. Returns the exit code if the command ends here, as a dry
-// run does. Otherwise a failed forecast is silent: the request itself reports
-// its errors, and older coordinators make no forecasts.
-std::optional<int> PrintForecast(const proto::ForecastRequest& request,
-                                 const ForecastFlags& flags,
-                                 absl::Duration timeout,
-                                 control::ClusterClient& client);
+// Errors: the coordinator is unreachable; in a dry run, all others, too.
+// Otherwise these are silent: the request itself reports its errors, and older
+// coordinators make no forecasts.
+absl::Status PrintForecast(const proto::ForecastRequest& request,
+                           const ForecastFlags& flags, absl::Duration timeout,
+                           control::ClusterClient& client);
 
 }  // namespace whale::tools
 

@@ -67,9 +67,10 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
   cluster->shard_count = shards;
   options->AddCount("replicas", &cluster->replicas,
                     "servers that hold each shard", 1, control::kMaxReplicas);
-  AddShardsFlag(options, &cluster->shard_count,
-                "shards of the cluster; fixed once it is formed. auto: as in "
-                "the servers' pools");
+  AddShardsFlag(
+      options, &cluster->shard_count,
+      "shards of a new cluster; whale admin split adds more. auto: as in "
+      "the servers' pools");
   options->AddFlag("key-tags", &cluster->key_tags,
                    "place keys with the same {tag} in one shard, so that a "
                    "transaction can have them all; only for a new cluster");
