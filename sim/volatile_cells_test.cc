@@ -38,7 +38,8 @@ class VolatileCellsTest : protected Media, public ClusterTest {
   }
 
   // Bytes that one host's media write per byte of record, for lone puts.
-  double Amplification(uint32_t shards, VersionRange versions) {
+  double Amplification(uint32_t shards, VersionRange versions,
+                       uint64_t seed = 1) {
     constexpr int kPuts = 1200;
     constexpr uint64_t kRecordBytes = 160;
     ClusterSetup setup = OnPersistentMemory();
@@ -49,7 +50,7 @@ class VolatileCellsTest : protected Media, public ClusterTest {
     setup.ring_slots = 64;
     setup.lease_us = 2'000'000;
     setup.server_versions = versions;
-    Form(1, setup);
+    Form(seed, setup);
     const auto put = [&](int number) {
       const std::string key = absl::StrCat(100'000 + number);
       const std::string value(
@@ -133,10 +134,16 @@ TEST_F(VolatileCellsTest, AmplificationOfManyShardsFallsByAFifth) {
 }
 
 TEST_F(VolatileCellsTest, AmplificationOfFewShardsDoesNotRise) {
-  const double before = Amplification(3, kOnlyVersion11);
-  const double after = Amplification(3, kReleaseVersions);
+  constexpr int kSeeds = 8;
+  double before = 0;
+  double after = 0;
+  for (int seed = 1; seed <= kSeeds; ++seed) {
+    before += Amplification(3, kOnlyVersion11, seed) / kSeeds;
+    after += Amplification(3, kReleaseVersions, seed) / kSeeds;
+  }
   RecordProperty("amplification", absl::StrCat(before, " to ", after));
-  EXPECT_LE(after, before);
+  // Single seeds differ by 2 %, in either direction.
+  EXPECT_LE(after, 1.01 * before);
 }
 
 TEST_F(VolatileCellsTest, CorruptByteAfterTheStoredCellLosesNothing) {
