@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/batch_request.h"
 #include "client/key_list.h"
+#include "client/log_part.h"
 #include "common/hash.h"
 #include "common/hash_range.h"
 #include "control/core/plans.h"
@@ -96,6 +97,46 @@ class SplitTest : public ClusterTest {
     return keys;
   }
 
+  void AddThreeServers() {
+    for (uint32_t id = 4; id <= 6; ++id) {
+      proto::ServerRequest request;
+      request.set_server_id(id);
+      ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+        return control::PlanAddServer(request, state);
+      }));
+    }
+    Run(100 * kMillisecond);
+    for (size_t i = 3; i < 6; ++i) cluster_->StartServer(i);
+    Run(500 * kMillisecond);
+  }
+
+  // The child is on servers 4 to 6, and has some of the keys that it returns.
+  std::vector<std::string> BeginSlowCopy(ClusterSetup setup) {
+    setup.servers = 6;
+    setup.replicas = 3;
+    setup.segment_slots = 24;
+    setup.copy_bytes_per_second = 64 << 10;
+    Begin(setup);
+    AddThreeServers();
+    std::vector<std::string> keys = Keys(150, true);
+    PutAll(keys, std::string(1000, 'v'));
+    Run(100 * kMillisecond);
+    EXPECT_TRUE(Split(2).ok());
+    Run(300 * kMillisecond);
+    EXPECT_EQ(Stored().split().step(), proto::SPLIT_COPY);
+    return keys;
+  }
+
+  // Sends a put whose reply nobody waits for.
+  void StartPut(const std::string& key, const std::string& value,
+                int64_t timeout_ns) {
+    client_->Submit({.type = OperationType::kPut,
+                     .key = key,
+                     .value = value,
+                     .timeout_ns = timeout_ns},
+                    [](const client::OperationResult&) {});
+  }
+
   // Returns how many keys fit until the first is refused.
   int Fill(int from) {
     const std::string value(2000, 'v');
@@ -127,6 +168,8 @@ TEST_F(SplitTest, KeysKeepVersionsAndTypesAndTheParentForgetsThem) {
       EXPECT_TRUE(got.typed);
     }
     EXPECT_EQ(List().size(), versions.size());
+    EXPECT_NE(client::NextHandover(client_->core()->map(), 0, /*from=*/1),
+              nullptr);
     Run(kSecond);
     for (const auto& shard :
          cluster_->server(0).server()->last_report().shards()) {
@@ -157,6 +200,33 @@ TEST_F(SplitTest, BatchOfAClientWithAnOldMapWritesNeitherHalf) {
   ASSERT_TRUE(Await([&] { return status.has_value(); }));
   EXPECT_NE(status, absl::OkStatus());
   EXPECT_EQ(Get(stays).value_or(""), "old");
+}
+
+TEST_F(SplitTest, BatchWhoseReplyIsLostBeforeTheSplitRunsOnce) {
+  Begin(SmallCluster());
+  const std::string key = Keys(1, true)[0];
+  ASSERT_TRUE(Put(key, "old").ok());
+  client::BatchRequest batch;
+  batch.Write({.type = OperationType::kPut, .key = key, .value = "batch"});
+  std::optional<absl::Status> status;
+  client_->core()->SubmitBatch(
+      batch, /*full_durability=*/false, 20 * kSecond,
+      [&](const client::OperationResult& result) { status = result.status; });
+  client_->Wake();
+  for (const uint32_t server : {1U, 2U, 3U}) {
+    cluster_->network().CutLink(server, client_->node());
+  }
+  const auto deaf = std::exchange(client_, cluster_->AddClient());
+  Run(10 * kMillisecond);
+  ASSERT_EQ(Get(key).value_or(""), "batch");
+  ASSERT_TRUE(Put(key, "later").ok());
+  ASSERT_TRUE(Split(2).ok());
+  ASSERT_TRUE(AwaitShards(2));
+  ASSERT_FALSE(status.has_value());
+  cluster_->network().HealAllLinks();
+  ASSERT_TRUE(Await([&] { return status.has_value(); }));
+  EXPECT_EQ(status, absl::OkStatus());
+  EXPECT_EQ(Get(key).value_or(""), "later");
 }
 
 TEST_F(SplitTest, RefusalsNameTheirCure) {
@@ -202,6 +272,64 @@ TEST_F(SplitTest, CanceledChildIsFreedAndOldClientsEndOnlyWithASplit) {
   EXPECT_TRUE(absl::IsNotFound(Get(keys[0]).status()));
 }
 
+TEST_F(SplitTest, KeysDeletedWhileTheChildIsDownStayDeleted) {
+  const std::vector<std::string> keys = BeginSlowCopy(SmallCluster());
+  for (size_t i = 3; i < 6; ++i) cluster_->CrashServer(i, /*power=*/false);
+  for (const std::string& key : keys) Do(OperationType::kDelete, key, "");
+  Run(2 * kSecond);
+  CycleThroughPools();
+  for (size_t i = 3; i < 6; ++i) cluster_->StartServer(i);
+  ASSERT_TRUE(Await([this] { return Stored().split().restarts() > 0; }));
+  ASSERT_TRUE(AwaitShards(2));
+  EXPECT_EQ(List(), std::multiset<std::string>{"hot"});
+}
+
+TEST_F(SplitTest, WriteThatIsCutNeverReachesTheChild) {
+  const std::string key = BeginSlowCopy(SmallCluster())[0];
+  for (const uint32_t backup : {2U, 3U}) cluster_->network().CutLink(1, backup);
+  StartPut(key, "cut", 20 * kMillisecond);
+  Run(15 * kMillisecond);
+  cluster_->CrashServer(0, /*power=*/false);
+  Run(2 * kSecond);
+  for (const uint32_t backup : {2U, 3U})
+    cluster_->network().HealLink(1, backup);
+  cluster_->StartServer(0);
+  ASSERT_TRUE(AwaitShards(2));
+  EXPECT_EQ(Get(key).value_or("").size(), 1000U);
+}
+
+TEST_F(SplitTest, NextPrimaryOfTheChildCopiesWhatWasNotReplicated) {
+  ClusterSetup setup = SmallCluster();
+  setup.network.retry_ns = 10 * kSecond;
+  const std::vector<std::string> keys = BeginSlowCopy(setup);
+  const uint32_t primary = Stored().shards(1).members(0);
+  for (uint32_t to = 4; to <= 6; ++to) cluster_->network().CutLink(primary, to);
+  Run(1500 * kMillisecond);
+  cluster_->CrashServer(primary - 1, /*power=*/false);
+  Run(2 * kSecond);
+  for (uint32_t to = 4; to <= 6; ++to)
+    cluster_->network().HealLink(primary, to);
+  cluster_->StartServer(primary - 1);
+  ASSERT_TRUE(AwaitShards(2));
+  EXPECT_EQ(List().size(), keys.size());
+}
+
+TEST_F(SplitTest, CopyRestartsWhenTheParentLosesWrites) {
+  ClusterSetup setup = SmallCluster();
+  setup.survives = pmem::Survives::kPower;
+  setup.network.flush_method = fabric::FlushMethod::kNativeFlush;
+  setup.mirrors = 2;
+  setup.disk_write_ns = 100 * kMicrosecond;
+  setup.disk_interval_ns = 20 * kMillisecond;
+  const std::vector<std::string> keys = BeginSlowCopy(setup);
+  for (size_t i = 0; i < 3; ++i) cluster_->CrashServer(i, /*power=*/true);
+  for (size_t i = 0; i < 3; ++i) cluster_->StartServer(i);
+  ASSERT_TRUE(Await([this] { return Stored().split().restarts() > 0; }));
+  EXPECT_EQ(Stored().split().why_restarted(), "the parent has lost writes");
+  ASSERT_TRUE(AwaitShards(2));
+  EXPECT_EQ(List().size(), keys.size());
+}
+
 TEST_F(SplitTest, ChildTakesATimeThatIsAheadOfTheClock) {
   Begin(SmallCluster());
   const std::string key = Keys(1, true)[0];
@@ -224,15 +352,7 @@ TEST_F(SplitTest, ThreeMoreServersAndASplitHoldNearlyTwiceTheData) {
   Begin(setup);
   const int before = Fill(0);
   EXPECT_TRUE(absl::IsResourceExhausted(Split(6)));
-  for (uint32_t id = 4; id <= 6; ++id) {
-    proto::ServerRequest request;
-    request.set_server_id(id);
-    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
-      return control::PlanAddServer(request, state);
-    }));
-  }
-  Run(100 * kMillisecond);
-  for (size_t i = 3; i < 6; ++i) cluster_->StartServer(i);
+  AddThreeServers();
   ASSERT_TRUE(AwaitMoves());
   const absl::Status split = Split(6);
   ASSERT_TRUE(split.ok()) << split;
