@@ -38,6 +38,7 @@ whale_test(sim_batches_test SOURCES batches_test.cc DEPS whale_sim_cluster)
 whale_test(sim_capacity_test SOURCES capacity_test.cc DEPS whale_sim_cluster)
 whale_test(sim_split_test SOURCES split_test.cc DEPS whale_sim_cluster)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
+whale_program(whale_scale SOURCES scale_main.cc DEPS whale_sim_cluster)
 set_target_properties(whale_sim_program PROPERTIES OUTPUT_NAME whale_sim)
 
 if(WHALE_BUILD_TESTS)
@@ -63,6 +64,8 @@ if(WHALE_BUILD_TESTS)
     # Two servers swap shards, and the released logs fill their pools.
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
+    add_test(NAME sim_scale COMMAND whale_scale 10 32)
+    set_tests_properties(sim_scale PROPERTIES TIMEOUT 900 LABELS sim)
     # Only in tests/full.sh.
     foreach(first 81 161 241 321)
       math(EXPR last "${first} + 79")

@@ -105,6 +105,10 @@ uint64_t CoordinatorNode::TimeOfDayMs() const {
 void CoordinatorNode::Apply(control::Effects effects) {
   for (control::SendDirective& directive : effects.directives) {
     directive.directive.set_time_ms(TimeOfDayMs());
+    if (work_) {
+      ++work_->directives;
+      work_->directive_bytes += directive.directive.ByteSizeLong();
+    }
     directives_(directive);
   }
   if (effects.store.has_value()) Store(*std::move(effects.store));
@@ -119,6 +123,10 @@ void CoordinatorNode::Apply(control::Effects effects) {
 
 void CoordinatorNode::Store(control::StoreState write) {
   ++writes_under_way_;
+  if (work_) {
+    ++work_->writes;
+    work_->written_bytes += write.state.ByteSizeLong();
+  }
   if (store_lost_) return;
   const int64_t there = world_->Between(kMicrosecond, 3 * kMillisecond);
   world_->After(there, [this, life = life_, write = std::move(write)] {
@@ -145,6 +153,10 @@ void CoordinatorNode::Store(control::StoreState write) {
 
 void CoordinatorNode::OnReport(const proto::ServerReport& report) {
   if (!running()) return;
+  if (work_) {
+    ++work_->reports;
+    work_->report_bytes += report.ByteSizeLong();
+  }
   Feed([report](control::CoordinatorCore* core, int64_t now,
                 control::Effects* effects) {
     core->OnReport(report, now, effects);

@@ -75,6 +75,18 @@ class CoordinatorNode {
   absl::Status RaiseVersion(bool end_old_clients = false);
   absl::Status Split(const proto::SplitRequest& request);
 
+  // What it has handled since CountWork.
+  struct Work {
+    uint64_t reports = 0;
+    uint64_t report_bytes = 0;
+    uint64_t directives = 0;
+    uint64_t directive_bytes = 0;
+    uint64_t writes = 0;  // to the store
+    uint64_t written_bytes = 0;
+  };
+  void CountWork() { work_ = Work(); }
+  const std::optional<Work>& work() const { return work_; }
+
  private:
   using Input = absl::AnyInvocable<void(control::CoordinatorCore*, int64_t now,
                                         control::Effects*)>;
@@ -99,6 +111,7 @@ class CoordinatorNode {
   int64_t clock_error_ms_ = 0;
   std::deque<Input> inputs_;
   uint64_t writes_under_way_ = 0;  // of this life
+  std::optional<Work> work_;
   uint64_t next_token_ = 1;
   std::map<uint64_t, TicketSink> tickets_;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "control/core/clocks.h"
 #include "control/core/hand_over.h"
 #include "control/core/shard_directive.h"
@@ -13,22 +14,24 @@ namespace {
 
 using Shards = std::vector<ShardMachine>;
 
-// Adds the servers that `server` may connect to.
-void AddPeers(const ClusterView& cluster, const Shards& shards,
-              const ServerState& server, proto::Directive* directive) {
+// Returns the servers that others may connect to.
+std::vector<proto::Peer> ConnectablePeers(const ClusterView& cluster,
+                                          const Shards& shards) {
+  std::vector<proto::Peer> peers;
   for (const auto& [id, peer] : cluster.registry.servers()) {
-    if (id == server.id() || !cluster.IsPresent(id)) continue;
+    if (!cluster.IsPresent(id)) continue;
     const bool may_connect =
         std::all_of(shards.begin(), shards.end(),
                     [&, &peer = peer](const ShardMachine& shard) {
                       return MayConnect(shard.View(cluster), peer);
                     });
     if (!may_connect || MayServeCanceledChild(cluster, id)) continue;
-    proto::Peer* entry = directive->add_peers();
-    entry->set_server_id(id);
-    entry->set_incarnation(peer.incarnation());
-    entry->set_fabric_address(peer.report.fabric_address());
+    proto::Peer& entry = peers.emplace_back();
+    entry.set_server_id(id);
+    entry.set_incarnation(peer.incarnation());
+    entry.set_fabric_address(peer.report.fabric_address());
   }
+  return peers;
 }
 
 proto::HandOverStep HandOverStepFor(const ClusterView& cluster,
@@ -51,6 +54,7 @@ proto::HandOverStep HandOverStepFor(const ClusterView& cluster,
 proto::Directive DirectiveOfAll(const ClusterView& cluster,
                                 const Shards& shards,
                                 const proto::TicketKeys& keys,
+                                const std::vector<proto::Peer>& peers,
                                 const ServerState& server) {
   proto::Directive directive;
   directive.set_version(cluster.stored.cluster_version());
@@ -63,10 +67,44 @@ proto::Directive DirectiveOfAll(const ClusterView& cluster,
     *directive.add_shards() = DirectiveFor(shard.View(cluster), server);
   }
   AddSplits(cluster.stored, &directive);
-  AddPeers(cluster, shards, server, &directive);
+  for (const proto::Peer& peer : peers) {
+    if (peer.server_id() != server.id()) *directive.add_peers() = peer;
+  }
   *directive.mutable_ticket_keys() = keys;
   directive.set_hand_over(HandOverStepFor(cluster, shards, server));
   return directive;
+}
+
+// Returns a text that changes whenever a directive does: that of a server which
+// holds nothing, and what each shard tells its own servers. Its cost does not
+// grow with the number of servers. Empty if that saves nothing, or while a
+// hand-over makes directives depend on more.
+std::string SummaryOfDirectives(const ClusterView& cluster,
+                                const Shards& shards,
+                                const proto::TicketKeys& keys,
+                                const std::vector<proto::Peer>& peers) {
+  if (cluster.registry.servers().size() <=
+          size_t{2} * cluster.stored.replicas() ||
+      AnyIsStopping(cluster)) {
+    return "";
+  }
+  std::string summary =
+      DirectiveOfAll(cluster, shards, keys, peers, ServerState())
+          .SerializeAsString();
+  for (const ShardMachine& shard : shards) {
+    const ShardView view = shard.View(cluster);
+    const auto add = [&](uint32_t id) {
+      const ServerState* server = cluster.registry.Find(id);
+      absl::StrAppend(&summary, " ", id, " ");
+      if (server != nullptr)
+        DirectiveFor(view, *server).AppendToString(&summary);
+    };
+    for (const uint32_t id : view.stored().members()) add(id);
+    for (const uint32_t id : view.stored().placed()) {
+      if (!view.IsMember(id)) add(id);
+    }
+  }
+  return summary;
 }
 
 // One lease covers all shards that the server may serve.
@@ -101,11 +139,20 @@ std::vector<SendDirective> Directives::Compose(
     const ClusterView& cluster, const std::vector<ShardMachine>& shards,
     const proto::TicketKeys& keys, uint32_t answer_to, Leases* leases) {
   std::vector<SendDirective> sends;
+  const std::vector<proto::Peer> peers = ConnectablePeers(cluster, shards);
+  std::string summary = SummaryOfDirectives(cluster, shards, keys, peers);
+  const bool has_news = summary.empty() || summary != summary_;
+  summary_ = std::move(summary);
   for (const auto& [id, server] : cluster.registry.servers()) {
     if (!server.attached) continue;
-    proto::Directive directive = DirectiveOfAll(cluster, shards, keys, server);
-    std::string text = directive.SerializeAsString();
     Sent& sent = sent_[id];
+    if (!has_news && id != answer_to &&
+        sent.incarnation == server.incarnation()) {
+      continue;
+    }
+    proto::Directive directive =
+        DirectiveOfAll(cluster, shards, keys, peers, server);
+    std::string text = directive.SerializeAsString();
     const bool known =
         sent.incarnation == server.incarnation() && sent.directive == text;
     if (known && id != answer_to) continue;

@@ -32,6 +32,7 @@ class Directives {
     std::string directive;  // without its lease
   };
   std::map<uint32_t, Sent> sent_;  // last, by server
+  std::string summary_;            // of all directives, at the last call
 };
 
 }  // namespace whale::control
