@@ -222,6 +222,7 @@ TEST_F(SplitTest, BatchWhoseReplyIsLostBeforeTheSplitRunsOnce) {
   ASSERT_TRUE(Put(key, "later").ok());
   ASSERT_TRUE(Split(2).ok());
   ASSERT_TRUE(AwaitShards(2));
+  RestartAll();  // or the network would still deliver the first reply
   ASSERT_FALSE(status.has_value());
   cluster_->network().HealAllLinks();
   ASSERT_TRUE(Await([&] { return status.has_value(); }));
