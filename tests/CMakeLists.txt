@@ -106,7 +106,8 @@ if(NOT WHALE_SANITIZE)
   add_library(process_test_other_grpc MODULE process/other_grpc.c)
   add_library(process_test_cpp_sdk MODULE process/cpp_sdk.cc)
   target_link_libraries(process_test_cpp_sdk PRIVATE whale_client)
-  set_tests_properties(python_test python_transactions_test python_restart_test python_split_test PROPERTIES ENVIRONMENT
+  set_tests_properties(python_test python_transactions_test python_restart_test python_split_test
+    python_split_data_test PROPERTIES ENVIRONMENT
     "LD_LIBRARY_PATH=$<TARGET_FILE_DIR:whale_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/client/python;PYTHONDONTWRITEBYTECODE=1")
 endif()
 

@@ -19,7 +19,7 @@
 #   failover   schedules of faults on real processes
 #   upgrade    a rolling upgrade from the last release under load, with its clients,
 #              and the raise of the version; builds that release from git, unless
-#              OLD_WHALE names its program
+#              OLD_WHALE names its program. Then splits, with kills in each step
 #   soak       random seeds of the simulator for an hour
 #   redis      the test suite of Redis, a comparison with redis-server, and other
 #              people's clients, against the gateway; needs Node.js
@@ -86,6 +86,8 @@ run_upgrade() {
   deploy/build.sh
   tests/releases/rolling_upgrade.py "${OLD_WHALE:-$source/build/tools/whale}" \
     build/release/tools/whale
+  OLD_WHALE=${OLD_WHALE:-$PWD/$source/build/tools/whale} WHALE_SPLIT_KILLS=all \
+    ctest --test-dir build/release --output-on-failure -R '^python_split_data_test$'
 }
 run_redis() {
   deploy/install_packages.sh --redis-clients
