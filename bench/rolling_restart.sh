@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The longest wait of a write while each server in turn is restarted in order.
+# The longest wait of a write while two servers in turn are restarted in order.
 #
 #   bench/rolling_restart.sh BUILD_DIRECTORY [RECORDS]
 #
@@ -17,7 +17,7 @@ start_dev --redis-port 0
 "$whale" bench ycsb --cluster "$cluster" --workload a \
   --records "$records" --operations 1 --threads 1 --pipeline 32 \
   --value-bytes 100 >"$work/load.log" 2>&1
-for server in 1 2 3; do
+for server in 1 2; do # without any server of its own, `whale dev` would end
   await_whole
   process=$(process_of "$server")
   mapfile -d '' -t command <"/proc/$process/cmdline"
