@@ -1,21 +1,29 @@
 #!/usr/bin/env bash
-# Instructions per put and per get, by role, counted by callgrind on a cluster
-# in one thread (whale_one_process): a figure that a busy machine does not
-# change. Compared with the budget in bench/instructions.txt: more than 5 % over
-# it fails.
+# Instructions per operation, counted by callgrind: a figure that a busy machine
+# does not change. Compared with the budget in bench/instructions.txt: more than
+# 5 % over it fails.
 #
-#   bench/instructions.sh [--program whale_one_process] [--record]
+#   bench/instructions.sh [--program whale_one_process] [--build DIRECTORY] [--record]
+#
+#   put_*, get_*   by role, on a cluster in one thread: 100-byte values, 32 in
+#                  flight, three shards with one primary
+#   lone_*         at the primary, with one in flight
+#   idle21_*       at the primary, beside 21 idle shards; at most 1.1 times as many
+#   batch10_all    a batch of 10 puts on one shard, all roles; at most puts10_all
+#   gateway_*      by bench/gateway_instructions.sh; these may be 10 % over
 #
 # --record writes the budget instead: after a change that is meant to cost, or
-# that saves. 100-byte values, 32 in flight; needs valgrind.
+# that saves. Needs valgrind.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-program=build/release/bench/whale_one_process
+build=build/release
+program=
 budget=bench/instructions.txt
 record=0
 while [[ $# -gt 0 ]]; do
   case $1 in
     --program) program=${2-} && shift 2 ;;
+    --build) build=${2-} && shift 2 ;;
     --record) record=1 && shift ;;
     *)
       sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0" >&2
@@ -23,6 +31,7 @@ while [[ $# -gt 0 ]]; do
       ;;
   esac
 done
+program=${program:-$build/bench/whale_one_process}
 for needed in valgrind callgrind_annotate "$program"; do
   command -v "$needed" >/dev/null || {
     echo "$0: $needed is missing; build it, or deploy/install_packages.sh --ci" >&2
@@ -30,30 +39,51 @@ for needed in valgrind callgrind_annotate "$program"; do
   }
 done
 
-readonly operations=20000 allowed_percent=5
+readonly allowed_percent=5
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-instructions.XXXXXX")
 trap 'rm -rf "$work"' EXIT
-valgrind -q --tool=callgrind --toggle-collect=measured \
-  --callgrind-out-file="$work/out" \
-  "$program" --operations "$operations" --records "$operations" \
-  2>"$work/log" || {
-  tail -5 "$work/log" >&2
-  exit 1
+
+count() { # name operations flags...: writes the counts by role to $work/name
+  valgrind -q --tool=callgrind --toggle-collect=measured \
+    --callgrind-out-file="$work/out" \
+    "$program" --operations "$2" --records 20000 "${@:3}" 2>"$work/log" || {
+    tail -5 "$work/log" >&2
+    exit 1
+  }
+  # Inclusive costs: "1,234 (56.7%)  file:put_primary [program]". A function is
+  # listed per file of inlined code; its largest entry is all of it.
+  callgrind_annotate --inclusive=yes --threshold=100 "$work/out" |
+    sed -nE 's/^ *([0-9,]+) .*:((put|get)_(submit|client|primary|backups))( .*)?$/\2 \1/p' |
+    tr -d , |
+    awk -v n="$2" '
+      $2 > most[$1] { most[$1] = $2 }
+      END { for (name in most) printf "%s %.0f\n", name, most[name] / n }' >"$work/$1"
+  [[ $(wc -l <"$work/$1") -eq 8 ]] || {
+    echo "$0: callgrind did not see the functions it should:" >&2
+    cat "$work/$1" >&2
+    exit 1
+  }
 }
-# Inclusive costs: "1,234 (56.7%)  file:put_primary [program]". A function is
-# listed per file of inlined code; its largest entry is all of it.
-callgrind_annotate --inclusive=yes --threshold=100 "$work/out" |
-  sed -nE 's/^ *([0-9,]+) .*:((put|get)_(submit|client|primary|backups))( .*)?$/\2 \1/p' |
-  tr -d , |
-  awk -v n="$operations" '
-    $2 > most[$1] { most[$1] = $2 }
-    END { for (name in most) printf "%s %.0f\n", name, most[name] / n }' |
-  sort >"$work/counts"
-[[ $(wc -l <"$work/counts") -eq 8 ]] || {
-  echo "$0: callgrind did not see the functions it should:" >&2
-  cat "$work/counts" >&2
-  exit 1
-}
+count plain 20000
+count lone 3000 --depth 1
+count idle 20000 --idle-shards 21
+count puts 20000 --shards 1 --depth 30
+count batch 2000 --shards 1 --depth 3 --batch 10
+{
+  cat "$work/plain"
+  sed -n '/_primary/s/^/lone_/p' "$work/lone"
+  sed -n '/put_primary/s/^/idle21_/p' "$work/idle"
+  awk '/^put/ { sum += $2 } END { print "puts10_all", 10 * sum }' "$work/puts"
+  awk '/^put/ { sum += $2 } END { print "batch10_all", sum }' "$work/batch"
+  bench/gateway_instructions.sh "$build"
+} | sort >"$work/counts"
+awk '
+  { n[$1] = $2 }
+  END {
+    if (n["idle21_put_primary"] > 1.1 * n["put_primary"]) why = "Idle shards cost a put over 10 %"
+    if (n["batch10_all"] > n["puts10_all"]) why = "A batch costs more than its puts"
+    if (why) { print why ": fix it"; exit 1 }
+  }' "$work/counts" || { cat "$work/counts" && exit 1; }
 if [[ $record -eq 1 ]]; then
   {
     echo "# Instructions per operation, by bench/instructions.sh --record"
@@ -64,11 +94,11 @@ if [[ $record -eq 1 ]]; then
 fi
 join <(grep -v '^#' "$budget" | sort) "$work/counts" |
   awk -v allowed="$allowed_percent" '
-    BEGIN { printf "%-12s %10s %10s %8s\n", "instructions", "budget", "now", "" }
+    BEGIN { printf "%-20s %10s %10s %8s\n", "instructions", "budget", "now", "" }
     {
       # A few instructions are no growth.
-      over = $3 > $2 * (1 + allowed / 100) + 5
-      printf "%-12s %10d %10d %+7.1f%%%s\n", $1, $2, $3,
+      over = $3 > $2 * (1 + ($1 ~ /^gateway/ ? 2 : 1) * allowed / 100) + 5
+      printf "%-20s %10d %10d %+7.1f%%%s\n", $1, $2, $3,
         ($3 / $2 - 1) * 100, over ? "  TOO MANY" : ""
       failed += over
       budget += $2

@@ -3,6 +3,7 @@
 // Under callgrind the functions below separate puts from gets and roles from
 // each other; bench/instructions.sh reads their inclusive costs.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <string>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "bench/one_process/cluster.h"
 #include "bench/ycsb/generators.h"
 #include "bench/ycsb/values.h"
+#include "client/batch_request.h"
 #include "common/hash.h"
 #include "common/prng.h"
 
@@ -21,15 +23,15 @@ constexpr uint64_t kTurnsPerBackupTurn = 16;
 // What an operation takes, by the cluster's clock: sets how often timers are
 // due, a backup's above all.
 constexpr int64_t kOperationNs = 600;
-constexpr uint32_t kBusyShards = 3;
 
 // Returns the numbers of `count` keys that are in the busy shards.
-std::vector<uint64_t> ChooseKeys(uint64_t count, uint32_t shards) {
+std::vector<uint64_t> ChooseKeys(uint64_t count, uint32_t busy_shards,
+                                 uint32_t shards) {
   std::vector<uint64_t> numbers;
   for (uint64_t number = 0; numbers.size() < count; ++number) {
     ycsb::KeyBuffer buffer;
     const uint64_t hash = HashKey(ycsb::KeyName(number, &buffer));
-    if (hash < UINT64_MAX / shards * kBusyShards) numbers.push_back(number);
+    if (hash < UINT64_MAX / shards * busy_shards) numbers.push_back(number);
   }
   return numbers;
 }
@@ -41,7 +43,9 @@ struct Flags {
   uint64_t operations = 20'000;
   uint64_t depth = 32;
   uint64_t value_bytes = 100;
+  uint32_t shards = 3;
   uint32_t idle_shards = 0;
+  uint64_t batch = 0;
 };
 
 class Driver {
@@ -49,7 +53,8 @@ class Driver {
   Driver(const Flags& flags, Cluster* cluster)
       : flags_(flags),
         cluster_(cluster),
-        keys_(ChooseKeys(flags.records, kBusyShards + flags.idle_shards)),
+        keys_(ChooseKeys(flags.records, flags.shards,
+                         flags.shards + flags.idle_shards)),
         values_(flags.value_bytes) {}
 
   void Put(uint64_t number) {
@@ -59,6 +64,20 @@ class Driver {
         {.type = client::OperationType::kPut,
          .key = key,
          .value = values_.Make(number, number)},
+        [this](const client::OperationResult& result) { Done(result); });
+  }
+  void PutOrBatch(uint64_t number) {
+    if (flags_.batch == 0) return Put(number);
+    client::BatchRequest batch;
+    for (uint64_t i = 0; i < flags_.batch; ++i) {
+      ycsb::KeyBuffer buffer;
+      const uint64_t member = (number + i) % flags_.records;
+      batch.Write({.type = client::OperationType::kPut,
+                   .key = ycsb::KeyName(keys_[member], &buffer),
+                   .value = values_.Make(member, member)});
+    }
+    cluster_->client().SubmitBatch(
+        batch, /*full_durability=*/false, client::Operation().timeout_ns,
         [this](const client::OperationResult& result) { Done(result); });
   }
   void Get(uint64_t number) {
@@ -105,7 +124,9 @@ class Driver {
 // alike.
 #define WHALE_COUNTED __attribute__((noinline, no_icf))
 extern "C" {
-WHALE_COUNTED void put_submit(Driver* driver) { driver->Put(driver->Any()); }
+WHALE_COUNTED void put_submit(Driver* driver) {
+  driver->PutOrBatch(driver->Any());
+}
 WHALE_COUNTED void put_client(Cluster* c) { c->TurnClient(); }
 WHALE_COUNTED void put_primary(Cluster* c) { c->TurnPrimary(); }
 WHALE_COUNTED void put_backups(Cluster* c) { c->TurnBackups(); }
@@ -126,13 +147,14 @@ WHALE_COUNTED void measured(Driver* driver, uint64_t operations) {
 namespace {
 
 int Run(const Flags& flags) {
-  const uint64_t writes = flags.records + flags.operations;
-  const uint32_t shards = kBusyShards + flags.idle_shards;
+  const uint64_t writes =
+      flags.records + flags.operations * std::max<uint64_t>(flags.batch, 1);
+  const uint32_t shards = flags.shards + flags.idle_shards;
   // Each busy shard has the same share, however many are idle.
   auto cluster =
       Cluster::Start({.shards = shards,
                       .log_bytes = writes * (flags.value_bytes + 160) * 2 *
-                                   shards / kBusyShards});
+                                   shards / flags.shards});
   if (!cluster.ok()) {
     std::fprintf(stderr, "whale_one_process: %s\n",
                  std::string(cluster.status().message()).c_str());
@@ -159,8 +181,11 @@ int Main(int argc, char** argv) {
       ->check(CLI::Range(1, 256));
   app.add_option("--value-bytes", flags.value_bytes);
   app.add_option("--idle-shards", flags.idle_shards,
-                 "beside the three that have keys")
+                 "beside those that have keys")
       ->check(CLI::Range(0, 253));
+  app.add_option("--shards", flags.shards)->check(CLI::Range(1, 3));
+  app.add_option("--batch", flags.batch,
+                 "each put is a batch of so many; needs --shards 1");
   CLI11_PARSE(app, argc, argv);
   return Run(flags);
 }
