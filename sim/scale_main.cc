@@ -14,6 +14,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "common/check.h"
 #include "control/core/server_list.h"
 #include "sim/cluster.h"
 
@@ -82,6 +83,7 @@ class LargeCluster {
     proto::StoredState state = FirstStateOf(cluster_.setup().shards);
     state.clear_servers();
     const uint32_t servers = cluster_.setup().servers;
+    WHALE_CHECK(servers > 0);
     for (uint32_t i = 0; i < servers; ++i) {
       cluster_.StartServer(i);
       const logstore::Uuid& pool =
