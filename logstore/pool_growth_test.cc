@@ -30,12 +30,16 @@ class GrowingPool {
 
   absl::Status Reopen() {
     auto opened = Pool::Open(memory.mapping());
-    if (opened.ok()) pool = *std::move(opened);
-    return opened.status();
+    if (!opened.ok()) return opened.status();
+    pool = *std::move(opened);
+    return absl::OkStatus();
+  }
+  uint16_t ShardLimit() const {
+    return static_cast<uint16_t>(pool->shard_limit());
   }
   // Takes half of each shard's free slots, and fills them with their number.
   void Use() {
-    for (uint16_t i = 0; i < pool->shard_limit(); ++i) {
+    for (uint16_t i = 0; i < ShardLimit(); ++i) {
       for (uint32_t n = (pool->free_slots(ShardId(i)) + 1) / 2; n > 0; --n) {
         const uint32_t slot = *pool->AllocateSegment(ShardId(i), ++number_);
         const uint64_t bytes = pool->geometry().segment_bytes;
@@ -47,7 +51,7 @@ class GrowingPool {
   // Returns the segments that still have their bytes, by slot.
   std::map<uint32_t, Segment> Segments() const {
     std::map<uint32_t, Segment> segments;
-    for (uint16_t i = 0; i < pool->shard_limit(); ++i) {
+    for (uint16_t i = 0; i < ShardLimit(); ++i) {
       for (const SegmentInfo& segment : pool->Segments(ShardId(i))) {
         const std::byte* const base = pool->SlotBase(segment.slot);
         const std::vector<uint8_t> bytes(pool->geometry().segment_bytes,
@@ -60,7 +64,7 @@ class GrowingPool {
   }
   std::vector<uint32_t> Quotas() const {
     std::vector<uint32_t> quotas(pool->shard_limit());
-    for (uint16_t i = 0; i < pool->shard_limit(); ++i) {
+    for (uint16_t i = 0; i < ShardLimit(); ++i) {
       quotas[i] = pool->quota(ShardId(i));
     }
     return quotas;

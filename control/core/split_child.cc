@@ -123,7 +123,7 @@ void RestartChild(const ShardView& parent, const ShardView& child,
       }
     }
   }
-  const uint64_t first_lsn = split->first_lsn();
+  [[maybe_unused]] const uint64_t first_lsn = split->first_lsn();
   EmptyChild(parent, child.NextEpoch(), HighestLsn(child), &next, split);
   if (Planted(PlantedBug::kSplitRestartKeeps) && first_lsn != 0) {
     next = child.wanted();
