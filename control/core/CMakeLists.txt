@@ -20,5 +20,5 @@ whale_test(control_core_tests
           formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
-          capacity_test.cc
+          capacity_test.cc membership_test.cc
   DEPS whale_control_testing)

@@ -1,0 +1,57 @@
+#include "node/roles/log_reads.h"
+
+#include <gtest/gtest.h>
+
+#include <cstring>
+
+#include "common/hash.h"
+#include "node/roles/primary_role.h"
+#include "node/roles/refill.h"
+#include "node/roles/test_role.h"
+
+namespace whale::node::log_reads_test {
+namespace {
+
+// The primary has no backups, so a turn commits all that was ordered.
+class LogReadsTest : public RoleTest {
+ protected:
+  static constexpr fabric::ConnectionId kClient{7};
+
+  wire::Reply ReadFrom(Lsn from) {
+    Receive(kClient, wire::RequestType::kGet, "key", 0,
+            [&](const ClientRequest& /*request*/) {
+              role_.Serve(LogRead{.connection = kClient, .from = from});
+            });
+    wire::Reply reply{};
+    std::memcpy(&reply, fabric_.sent.at(replies_++).message.data(),
+                sizeof(reply));
+    return reply;
+  }
+
+  Refill refill_{parts_};
+  PrimaryRole role_{parts_, &refill_,
+                    Configuration{.epoch = Epoch(1),
+                                  .members = {ServerId(1)},
+                                  .committed_start = state_.log.begin(),
+                                  .start = state_.log.begin(),
+                                  .window_bytes = kSegmentBytes}};
+  size_t replies_ = 0;
+};
+
+TEST_F(LogReadsTest, ReaderGetsARecordOnlyOnceItIsCommitted) {
+  Connect(kClient);
+  role_.Turn();
+  const Lsn lsn = state_.log.end();
+  const logstore::RecordHeader* record =
+      state_.log.TryAppend({.epoch = Epoch(1)}, "key", "value");
+  ASSERT_NE(record, nullptr);
+  state_.Learn(lsn, *record, HashKey("key"), /*has_value=*/true);
+  const wire::Reply early = ReadFrom(lsn);
+  EXPECT_EQ(early.value_bytes, 0U);
+  EXPECT_EQ(early.lsn, lsn.value());
+  role_.Turn();
+  EXPECT_EQ(ReadFrom(lsn).value_bytes, logstore::RecordBytes(*record));
+}
+
+}  // namespace
+}  // namespace whale::node::log_reads_test
