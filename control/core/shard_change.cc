@@ -67,8 +67,6 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
   if (change.hands_over && Planted(PlantedBug::kStopperNotSealed)) {
     for (const uint32_t server : change.leaving) {
       std::erase(change.survivors, server);
-      decision->returned_leases[server] =
-          view.cluster.registry.Find(server)->incarnation();
     }
   }
 
@@ -229,6 +227,12 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   NoteCut(view, change, *cut, &change.progress.record);
   // A process that has ended the old epoch uses no lease of it any more.
   decision->returned_leases = change.processes;
+  if (change.hands_over && Planted(PlantedBug::kStopperNotSealed)) {
+    for (const uint32_t server : change.leaving) {
+      decision->returned_leases[server] =
+          view.cluster.registry.Find(server)->incarnation();
+    }
+  }
   // That epoch served, so leases of epochs before it were over.
   decision->older_leases_are_over = change.hands_over;
   std::erase_if(change.processes, [&](const auto& process) {
