@@ -109,6 +109,19 @@ def expect_failure(result: "subprocess.CompletedProcess[bytes]",
         raise AssertionError(f"expected {words!r}: {result}")
 
 
+def raise_version(cluster: Cluster, new: str, gateway_port: int) -> None:
+    def has_databases() -> bool:
+        try:
+            return redis.Redis("127.0.0.1", gateway_port, db=1).get("k") is None
+        except redis.ResponseError:
+            return False
+
+    if has_databases():
+        raise AssertionError("a cluster of version 11 has database 1")
+    cluster.tool("admin", "raise-version", whale=new)
+    wait_for("the running gateway to notice the raise", has_databases)
+
+
 def end_old_clients(cluster: Cluster, old: str, new: str) -> None:
     cluster.tool("admin", "raise-version", "--end-old-clients", whale=new)
     expect_failure(cluster.tool("get", "old0", whale=old, code=None),
@@ -139,7 +152,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         counters += start_counters(stack, cluster, new, port + 2)
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
-                cluster.tool("admin", "raise-version", whale=new)
+                raise_version(cluster, new, gateway_port=port + 2)
             expect_version(cluster, 11 if step < raise_at else 12)
             cluster.stop(member)
             cluster.start(member, whale=whale)
