@@ -176,7 +176,8 @@ void Cluster::TurnControl(int64_t elapsed_ns) {
 
 // A store that always works, at once.
 void Cluster::Apply(control::Effects effects) {
-  for (const control::SendDirective& send : effects.directives) {
+  for (control::SendDirective& send : effects.directives) {
+    send.directive.set_time_ms(clock_.NowNs() / 1'000'000);  // batches need it
     servers_[send.server.value() - 1]->server->OnDirective(send.directive);
   }
   for (const control::TicketIssued& issued : effects.tickets) {

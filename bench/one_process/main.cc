@@ -99,7 +99,7 @@ class Driver {
            Backups backups) {
     done_ = 0;
     uint64_t sent = 0;
-    while (done_ < count) {
+    while (done_ < count && failed_ == 0) {
       while (sent < count && sent - done_ < flags_.depth) submit(sent++);
       client(cluster_);
       primary(cluster_);
