@@ -378,7 +378,7 @@ class Fabric {
     return 0;
   }
   // Senders may overwrite the slots before position `end`. A slot that was not
-  // taken yet stays, with all after it, until it is taken.
+  // taken yet stays, with all after it, until a call after it is taken.
   virtual void ReleaseSlots(StreamId /*stream*/, uint64_t /*end*/) {}
 
   // --- Waiting in an event loop of the caller's, instead of in Wait ---

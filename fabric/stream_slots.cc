@@ -53,11 +53,6 @@ void StreamSlots::ForEachPart(
   }
 }
 
-uint64_t StreamSlots::limit() const {
-  if (Planted(PlantedBug::kSlotReleasedEarly)) return released_ + length_bytes_;
-  return std::min(released_, taken_) + length_bytes_;
-}
-
 std::optional<uint64_t> StreamSlots::Claim(uint32_t bytes) {
   const uint64_t rest = length_bytes_ - claimed_ % length_bytes_;
   if (rest < bytes) {
@@ -98,7 +93,9 @@ void StreamSlots::MarkTaken(const Filled& slot) {
   }
 }
 
+// Taking a slot must not free it: the owner reads it only afterwards.
 void StreamSlots::Release(uint64_t end) {
+  if (!Planted(PlantedBug::kSlotReleasedEarly)) end = std::min(end, taken_);
   released_ = std::max(released_, end);
 }
 

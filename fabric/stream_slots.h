@@ -61,7 +61,7 @@ class StreamSlots {
       absl::FunctionRef<void(const std::byte*, size_t)> visit) const;
 
   // Senders may write up to this position.
-  uint64_t limit() const;
+  uint64_t limit() const { return released_ + length_bytes_; }
   // For providers whose owner places the appends. Returns the position of the
   // next slot of `bytes`, or nothing while the stream is full. Voids the rest
   // of the ring if the slot does not fit there.
@@ -71,7 +71,7 @@ class StreamSlots {
     Fill({.position = position, .slot_bytes = bytes});
   }
 
-  // As Fabric::TakeFilled and Fabric::ReleaseSlots. Both may raise limit().
+  // As Fabric::TakeFilled and Fabric::ReleaseSlots. Release may raise limit().
   size_t Take(std::span<Filled> slots);
   void Release(uint64_t end);
 
@@ -85,7 +85,7 @@ class StreamSlots {
   uint32_t slot_bytes_;
   uint64_t claimed_ = 0;
   uint64_t taken_ = 0;     // all slots before it are taken
-  uint64_t released_ = 0;  // as the owner asked
+  uint64_t released_ = 0;  // and before it, free
   RingQueue<Filled> filled_;
   std::map<uint64_t, uint64_t> taken_ahead_;  // runs after a gap: begin, end
 };

@@ -60,10 +60,7 @@ void SimFabric::AcceptSender(fabric::ConnectionId connection,
 size_t SimFabric::TakeFilled(fabric::StreamId stream,
                              std::span<fabric::Filled> slots) {
   const auto found = streams_.find(stream);
-  if (found == streams_.end()) return 0;
-  const size_t count = found->second->slots.Take(slots);
-  network_->ResumeSenders(*found->second);
-  return count;
+  return found == streams_.end() ? 0 : found->second->slots.Take(slots);
 }
 
 void SimFabric::ReleaseSlots(fabric::StreamId stream, uint64_t end) {

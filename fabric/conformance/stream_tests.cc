@@ -276,8 +276,11 @@ TEST_P(FabricConformance, StreamSlotsStayUntilTheyAreTaken) {
   PollMore();
   ASSERT_EQ(scene.TextAt(0, kSlotBytes), TextOf(link, 0, kSlotBytes));
   ASSERT_EQ(scene.Completed(link), kSlots);
-  // Taking them is enough now.
-  ASSERT_TRUE(PollUntil([&] { return scene.Take() > kStreamBytes; }));
+  // The owner reads a slot after it has taken it.
+  ASSERT_TRUE(PollUntil([&] { return scene.Take() >= kStreamBytes; }));
+  PollMore();
+  ASSERT_EQ(scene.TextAt(0, kSlotBytes), TextOf(link, 0, kSlotBytes));
+  ASSERT_TRUE(scene.Drain(link, kSlots + 1));
 }
 
 TEST_P(FabricConformance, StreamWrongAppendsEndOnlyTheirConnection) {

@@ -108,9 +108,7 @@ size_t ShmFabric::TakeFilled(StreamId stream, std::span<Filled> slots) {
   if (found == nullptr) return 0;
   if (fence_again_ns_ != 0) FenceStoppedSenders();
   found->Collect();
-  const size_t count = found->slots().Take(slots);
-  ResumeSenders(*found);
-  return count;
+  return found->slots().Take(slots);
 }
 
 void ShmFabric::ReleaseSlots(StreamId stream, uint64_t end) {

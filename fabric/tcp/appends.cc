@@ -49,10 +49,7 @@ void TcpFabric::AcceptSender(ConnectionId connection,
 
 size_t TcpFabric::TakeFilled(StreamId stream, std::span<Filled> slots) {
   AppendStream* const found = FindStream(stream);
-  if (found == nullptr) return 0;
-  const size_t count = found->slots.Take(slots);
-  ResumeSenders(*found);
-  return count;
+  return found == nullptr ? 0 : found->slots.Take(slots);
 }
 
 void TcpFabric::ReleaseSlots(StreamId stream, uint64_t end) {
