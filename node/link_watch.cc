@@ -27,11 +27,13 @@ constexpr size_t kMaxLoggedReasons = 4;
 }  // namespace
 
 void LinkWatch::OnDirective(const proto::Directive& directive) {
-  if (directive.shards().empty()) return;
   uint64_t lease_us = UINT64_MAX;
   for (const proto::ShardDirective& shard : directive.shards()) {
+    // The child of a canceled split has none.
+    if (!shard.has_policy()) continue;
     lease_us = std::min(lease_us, shard.policy().lease_us());
   }
+  if (lease_us == UINT64_MAX) return;
   lease_ns_ = static_cast<int64_t>(lease_us) * 1000;
   directive_at_ns_ = runtime_->now_ns;
   for (const proto::Peer& named : directive.peers()) {

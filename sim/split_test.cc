@@ -19,6 +19,7 @@
 #include "control/core/plans.h"
 #include "proto/shard_counts.h"
 #include "sim/cluster_fixture.h"
+#include "sim/link_faults.h"
 
 namespace whale::sim::split_test {
 namespace {
@@ -271,6 +272,22 @@ TEST_F(SplitTest, CanceledChildIsFreedAndOldClientsEndOnlyWithASplit) {
   client_ = fresh;
   EXPECT_TRUE(Get(keys[1]).ok());
   EXPECT_TRUE(absl::IsNotFound(Get(keys[0]).status()));
+}
+
+TEST_F(SplitTest, StalledLinksAreFoundAfterASplitIsCanceled) {
+  ClusterSetup setup = SmallCluster();
+  setup.copy_bytes_per_second = 64 << 10;
+  setup.probes_links = true;
+  Begin(setup);
+  PutAll(Keys(100, true), std::string(1000, 'v'));
+  ASSERT_TRUE(Split(2).ok());
+  Run(200 * kMillisecond);
+  ASSERT_TRUE(Split(0).ok());
+  Run(2 * kSecond);
+  ASSERT_NE(Stored().canceled_epoch(), 0U);
+  FailLinks(cluster_.get(), 3, {1, 2}, Direction::kBoth, LinkFault::kStall);
+  Run(kMaxPauseLeases * static_cast<int64_t>(setup.lease_us) * kMicrosecond);
+  EXPECT_EQ(Stored().shards(0).members_size(), 2);
 }
 
 TEST_F(SplitTest, KeysDeletedWhileTheChildIsDownStayDeleted) {
