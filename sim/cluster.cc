@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "node/grants.h"
+#include "proto/shard_counts.h"
 #include "sim/checkers/log_identity.h"
 #include "sim/checkers/spread.h"
 
@@ -131,6 +132,12 @@ Cluster::Cluster(World* world, const ClusterSetup& setup)
           ToServer(i, directive);
         });
   }
+  store_.set_on_state([this](const proto::StoredState& state) {
+    for (const proto::StoredShard& shard : state.shards()) {
+      if (shard.shard() < CountsOf(state).kept) continue;
+      watermarks_.BeginAnew(shard.shard(), shard.empty_epoch());
+    }
+  });
   store_.set_on_stored(
       [this](const proto::StoredShard& stored) { OnConfiguration(stored); });
   for (uint32_t id = 1; id <= setup.servers; ++id) {

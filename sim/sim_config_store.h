@@ -40,6 +40,7 @@ class SimConfigStore final : public control::ConfigStore {
     }
     const std::vector<uint32_t> changed = Count(next);
     state_ = next;
+    if (on_state_) on_state_(*state_);
     for (const uint32_t shard : changed) {
       if (on_stored_) {
         on_stored_(state_->shards(static_cast<int>(shard)));
@@ -75,6 +76,10 @@ class SimConfigStore final : public control::ConfigStore {
   // The same, before that.
   void set_on_stored(std::function<void(const proto::StoredShard&)> on_stored) {
     on_stored_ = std::move(on_stored);
+  }
+  // Called first, and for every state that is stored.
+  void set_on_state(std::function<void(const proto::StoredState&)> on_state) {
+    on_state_ = std::move(on_state);
   }
   // In the world's time: nobody else may lead before.
   int64_t led_until_ns() const { return led_until_ns_; }
@@ -130,6 +135,7 @@ class SimConfigStore final : public control::ConfigStore {
   Changes changes_;
   std::function<void(const proto::StoredShard&)> on_configuration_;
   std::function<void(const proto::StoredShard&)> on_stored_;
+  std::function<void(const proto::StoredState&)> on_state_;
   int64_t led_until_ns_ = 0;
   uint64_t calendar_s_ = 0;
   std::set<uint64_t> clients_;

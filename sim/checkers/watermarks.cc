@@ -20,15 +20,24 @@ void Watermarks::Observe(const ReplicaSays& now) {
   Shard& shard = shards_[now.shard];
   CheckAlone(now, &shard);
   CheckProgress(now);
-  CheckStarts(now, &shard);
-  CheckEpoch(now, &shard);
-  CheckTime(now, &shard);
+  if (now.epoch >= shard.first_epoch) {
+    CheckStarts(now, &shard);
+    CheckEpoch(now, &shard);
+    CheckTime(now, &shard);
+  }
   last_[{now.server, now.shard}] = now;
 }
 
 void Watermarks::ForgetBefore(uint32_t shard, uint64_t epoch) {
   auto& epochs = shards_[shard].epochs;
   epochs.erase(epochs.begin(), epochs.lower_bound(epoch));
+}
+
+void Watermarks::BeginAnew(uint32_t shard, uint64_t epoch) {
+  ForgetBefore(shard, epoch);
+  Shard& state = shards_[shard];
+  state.starts.erase(state.starts.begin(), state.starts.lower_bound(epoch));
+  state.first_epoch = std::max(state.first_epoch, epoch);
 }
 
 void Watermarks::CheckAlone(const ReplicaSays& now, Shard* shard) {

@@ -57,6 +57,9 @@ class Watermarks {
   void Observe(const ReplicaSays& now);
   // Writes of earlier epochs of the shard were lost: they bind nobody any more.
   void ForgetBefore(uint32_t shard, uint64_t epoch);
+  // The child of a split, which has served nothing yet, has an empty log from
+  // this epoch on. Replicas that are still in earlier ones are of another log.
+  void BeginAnew(uint32_t shard, uint64_t epoch);
   const Verdict& verdict() const { return verdict_; }
 
  private:
@@ -74,6 +77,7 @@ class Watermarks {
     std::map<uint64_t, Epoch> epochs;
     std::map<uint64_t, uint64_t> starts;  // of epochs
     uint64_t longest = 0;                 // of all logs, those cut off included
+    uint64_t first_epoch = 0;
   };
 
   void CheckAlone(const ReplicaSays& now, Shard* shard);

@@ -53,6 +53,18 @@ TEST_F(WatermarksTest, ReplicatedIsDurable) {
   Fails(state, "replicated 2016 is above durable 2000");
 }
 
+TEST_F(WatermarksTest, EmptiedChildIsBoundOnlyByItsNewLog) {
+  Fits(Active(1, 1, 3000));
+  watermarks_.BeginAnew(0, 5);
+  Fits(Active(1, 1, 4000));
+  ReplicaSays state = Active(2, 5, 2000);
+  state.starts = {{5, kSegment}};
+  Fits(state);
+  state.epoch = 6;
+  state.starts = {{5, kSegment}, {6, 1984}};
+  Fails(state, "epoch 6 starts at 1984, but epoch 5 had committed up to 2000");
+}
+
 TEST_F(WatermarksTest, AppliedIsAnnounced) {
   ReplicaSays state = Active(1, 1, 2000);
   state.applied = 2016;
