@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The coordinator's page in a real browser: it shows how the cluster forms, the
 # servers and roles of each shard, a Redis gateway, a server that dies and
-# returns, and that the coordinator is gone. Skipped without Debian's package
-# chromium-driver.
+# returns, a split, and that the coordinator is gone. Skipped without Debian's
+# package chromium-driver.
 #
 #   page_test.sh WHALE [FOLDER]     saves a picture of each state in FOLDER
 set -uo pipefail
@@ -46,7 +46,7 @@ start_coordinator() {
 }
 start_server() { # ID
   start "server-$1" "$whale" serve --id "$1" --dir "$work/server-$1" --shards 3 \
-    --pool-bytes 256MiB --domain shm --coordinator "127.0.0.1:$port" --zone "zone-$1" \
+    --pool-bytes 384MiB --domain shm --coordinator "127.0.0.1:$port" --zone "zone-$1" \
     --http-port $((port + 9 + $1))
 }
 
@@ -145,6 +145,17 @@ expect "shards continue with two servers" "primary mirror away" "$ROLES"
 expect "the change is listed" "server 2 left" 'document.getElementById("changes").innerText'
 start_server 2
 expect "the server returned" "All is well" "$TITLE"
+
+admin() { "$whale" admin "$@" --cluster "127.0.0.1:$port" >/dev/null || fail "admin $1 fails"; }
+"$whale" bench ycsb --phase load --records 20000 --quiet --cluster "127.0.0.1:$port" >/dev/null
+admin set-policy --copy-bytes-per-second 256KiB
+admin split --shards 4 --end-old-clients
+expect "a split shows its progress" \
+  'Splitting to 4 shards Shard 3 takes half of shard 0. It has copied [0-9.]+ [KM]iB of about' \
+  'document.body.innerText.replace(/\s+/g, " ")'
+admin set-policy --copy-bytes-per-second 256MiB
+expect "four shards" '^(primary mirror tail; ){3}primary mirror tail$' "$ROLES"
+expect "the split is done" "All is well" "$TITLE"
 # 503 is the documented reply of a coordinator that does not lead yet.
 errors=$(driver POST /se/log '{"type": "browser"}' |
   jq 'map(select(.message | test("/status.json - .* 503 ") | not))')

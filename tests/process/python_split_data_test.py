@@ -17,7 +17,7 @@ from pathlib import Path
 
 import redis
 import whale
-from counting_load import COORDINATOR, WHALE, LoadTest, wait_for
+from counting_load import COORDINATOR, SERVERS, WHALE, LoadTest, wait_for
 
 SAMPLE = Path(__file__).resolve().parent.parent / "releases" / "samples" / "format11.tar.xz"
 STEPS = ("copy", "name", "give_up", "finish", "take_over", "drop")
@@ -55,6 +55,13 @@ class SplitDataTest(LoadTest):
     def backup(self):
         return json.loads(
             self.cluster.tool("backup", "--json", self.directory / "backups").stdout)
+
+    def restore(self):
+        restored = self.new_cluster("restored", self.cluster.port, shards=1)
+        restored.start()
+        restored.tool("status", "--wait-whole")
+        restored.tool("restore", self.directory / "backups")
+        return restored
 
     def start_upgraded_sample(self):
         subprocess.run(["tar", "--no-same-owner", "-xSf", SAMPLE, "-C", self.directory],
@@ -105,12 +112,31 @@ class SplitDataTest(LoadTest):
         self.assertEqual(contents(dumped), expected)
         self.assertIn(b"shard 5: epoch", subprocess.check_output(
             [WHALE, "log", "verify", self.cluster.pools()[0]]))
+        self.assertEqual(self.dump(self.restore()), expected)
 
-        restored = self.new_cluster("restored", self.cluster.port, shards=1)
-        restored.start()
-        restored.tool("status", "--wait-whole")
-        restored.tool("restore", self.directory / "backups")
-        self.assertEqual(self.dump(restored), expected)
+    def test_backup_that_a_split_overtakes_begins_again(self):
+        self.cluster.coordinator_flags += ["--lease", "20s"]
+        self.start_cluster()
+        with whale.connect(self.cluster.address, timeout=60) as client:
+            for i in range(300):
+                client.put(b"key/%d" % i, b"value")
+        # The backup knows of three shards, and waits for the first.
+        servers = [self.cluster.processes[server] for server in SERVERS]
+        for server in servers:
+            server.send_signal(signal.SIGSTOP)
+        backup = self.start("backup", "--json", self.directory / "backups")
+        wait_for("the backup", (self.directory / "backups" / "unfinished-backup").exists)
+        backup.send_signal(signal.SIGSTOP)
+        for server in servers:
+            server.send_signal(signal.SIGCONT)
+        self.split(4, "--wait")
+        backup.send_signal(signal.SIGCONT)
+        self.assertEqual(json.loads(backup.communicate()[0])["shards"], 4)
+
+        expected = self.dump(self.cluster)
+        self.assertEqual(len(expected), 300)
+        self.cluster.stop_all()
+        self.assertEqual(self.dump(self.restore()), expected)
 
     def kill_in(self, step, victim):
         """Splits one shard. A step may take only milliseconds: the kill comes in the first

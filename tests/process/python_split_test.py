@@ -5,9 +5,10 @@
 """
 import json
 import unittest
+import urllib.request
 
 import whale
-from counting_load import LoadTest
+from counting_load import COORDINATOR, LoadTest, wait_for
 
 
 class SplitTest(LoadTest):
@@ -43,6 +44,17 @@ class SplitTest(LoadTest):
                 position = client.read_changes(0, position).next
         listed = self.cluster.tool("list", "--prefix", "kept/").stdout
         self.assertEqual(listed.count(b"kept/"), len(keys))
+        doctor = self.cluster.tool("doctor", "--pool-bytes", "1MiB", code=None).stdout
+        self.assertRegex(doctor, rb"ok +write to shard 5")
+        wait_for("the metrics of the capacity", self.metrics_match_capacity)
+
+    def metrics_match_capacity(self):
+        capacity = self.cluster.status()["capacity"]
+        url = f"http://127.0.0.1:{self.cluster.http_port(COORDINATOR)}/metrics"
+        with urllib.request.urlopen(url) as reply:
+            metrics = dict(line.rsplit(" ", 1) for line in reply.read().decode().splitlines())
+        return all(0 < capacity[name] == float(metrics[f"whale_coordinator_{name}"])
+                   for name in ("live_bytes", "free_bytes"))
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 
 WHALE_KILLS: how often the server is killed under fio (2).
 """
+import itertools
 import json
 import os
 import random
@@ -219,6 +220,29 @@ class DiskTest(ClusterTest):
         self.assertEqual(sorted(os.listdir()), ["disk.sock", "file"])
         self.assertEqual(Path("file").read_text(), "mine")
         self.io("write -f 0 4k")
+
+
+class SplitDiskTest(ClusterTest):
+    cluster_flags = ["--shards", "1", "--pool-bytes", "384MiB"]
+
+    def test_fio_verifies_writes_across_splits(self):
+        server = self.start(WHALE, "volume", "serve", self.volume, "--json",
+                            "--socket", "disk.sock", "--size", "4MiB")
+        uri = json.loads(read_line(server.stdout))["uri"]
+        job = ("fio", "--name=job", "--ioengine=nbd", f"--uri={uri}", "--rw=randwrite", "--bs=4k",
+               "--size=4M", "--fsync=8", "--verify=pattern", "--verify_state_save=0")
+        self.expect(*job, '--verify_pattern="before"%o')
+        split = self.start(WHALE, "admin", "split", "--shards", 4, "--end-old-clients",
+                           "--end-atomicity", "--wait")
+        for number in itertools.count():
+            pattern = f'--verify_pattern="round {number}"%o'
+            self.expect(*job, pattern)
+            if split.poll() is not None:
+                break
+        self.finish(split)
+        self.kill(server)
+        read_line(self.start(*server.args).stdout)
+        self.expect(*job, pattern, "--verify_only")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Three hosts with two servers each, from one command per host: who holds what, one
-# port for the metrics of a host, processors, the death of one server, the end and
-# the return of a host, and what is refused.
+# port for the metrics of a host, processors, the death of one server, a split, the end
+# and the return of a host, and what is refused.
 #
 #   workers_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
@@ -11,6 +11,7 @@ export WHALE_CLUSTER=127.0.0.1:$port WHALE_COORDINATOR=127.0.0.1:$port
 export WHALE_FABRIC=tcp port
 declare -A hosts
 coordinator=
+shards=6
 
 cleanup() {
   trap - EXIT
@@ -21,7 +22,7 @@ cleanup() {
   rm -rf "$work"
 }
 host() { # HOST ARGUMENTS...: the arguments of all its servers
-  echo --id "$1" --dir "$work/$1" --zone "host-$1" --pool-bytes 256MiB --domain shm \
+  echo --id "$1" --dir "$work/$1" --zone "host-$1" --pool-bytes 320MiB --domain shm \
     --http-port $((port + 9 + $1)) \
     --fabric-listen 127.0.0.1:$((port + 16 + 3 * $1)) "${@:2}"
 }
@@ -49,7 +50,7 @@ until_whole() {
   local end=$((SECONDS + 180))
   while ((SECONDS < end)); do
     "$whale" status --json 2>/dev/null | jq -e '[.shards[] |
-      select(.active and (.replicas | length) == 3)] | length == 6' >/dev/null &&
+      select(.active and (.replicas | length) == 3)] | length == '$shards >/dev/null &&
       return
     sleep 0.1
   done
@@ -100,19 +101,26 @@ expect "a second process for the host" 2 'another process with server id 10[12]'
   "$whale" serve --id 1 --dir "$work/other" --zone host-1 --workers 2 \
   --pool-bytes 256MiB --http-port $((port + 13)) --fabric-listen 127.0.0.1:0
 
+expect "keys for all shards" 0 . "$whale" bench ycsb --records 1000 --phase load --quiet
+shards=7
+expect "a split" 0 . "$whale" admin split --shards $shards --end-old-clients --wait --interval 50ms
+until_whole
+eventually "the child is on three hosts, too" 0 '^3$' "$whale status --json |
+  jq '.shards[6].replicas | map(.server / 100 | floor) | unique | length'"
+
 # The host stops in order, and returns with what it had.
 kill -TERM "${hosts[1]}"
 expect_sh "the host ends well" 0 '^0$' "tail --pid=${hosts[1]} -f /dev/null; echo 0"
 wait "${hosts[1]}"
 expect "its exit code" 0 '^0$' echo $?
 expect "no server is left" 1 '' kill -0 "$(process_of 101)"
-start 1 --workers 3 --pool-bytes 288MiB
+start 1 --workers 3 --pool-bytes 352MiB
 # The status is healthy as long as the leases of the stopped servers last.
 eventually "the host is ready again" 0 '^ok' "get 1 /readyz | tail -n 1"
 until_whole
 expect "another number of workers" 0 'workers 3 is ignored.*made with --workers 2' cat "$work/log-1"
 expect "both pools have grown" 0 '^2$' grep -c 'the pool has grown' "$work/log-1"
-expect "the replicas are the same" 0 . "$whale" bench ycsb --records 1000 \
+expect "the replicas are the same" 0 . "$whale" bench ycsb --records 1000 --phase run \
   --operations 5000 --pipeline 8 --quiet --verify
 expect "the value is there" 0 value "$whale" get key
 
