@@ -19,6 +19,7 @@ option(WHALE_BUILD_SERVER "Build the program whale. Off: only the clients, which
 option(WHALE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_BUILD_BENCH "Build the benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_UNITY "Compile each library as one file: the whole tree builds several times faster, one changed file slower" ON)
+option(WHALE_LTO "Optimize the program whale at link time, in a release build with GCC" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_PLANTED_BUGS "Compile in the mistakes that the simulator must find; never for use" OFF)
 option(WHALE_FUZZ "Build the fuzzers (tests/fuzz) and nothing else; needs clang" OFF)
 option(WHALE_COVERAGE "Count the lines that run (tests/coverage.sh)" OFF)

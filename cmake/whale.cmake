@@ -68,6 +68,10 @@ include_directories(${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND WHALE_BUILD_TESTS AND (WHALE_SANITIZE OR WHALE_PLANTED_BUGS))
   include(${CMAKE_CURRENT_LIST_DIR}/check_builds.cmake)
 endif()
+if(WHALE_LTO AND WHALE_BUILD_SERVER AND CMAKE_CXX_COMPILER_ID STREQUAL GNU
+    AND CMAKE_BUILD_TYPE STREQUAL Release AND NOT WHALE_SANITIZE AND NOT WHALE_COVERAGE)
+  include(${CMAKE_CURRENT_LIST_DIR}/link_time.cmake)
+endif()
 
 # Compiles the sources as one file unless WHALE_UNITY is off: most of the time
 # goes into headers, which are then read once. Generated sources (absolute

@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Processor minutes of a build without caches, measured on two cores.
 case "${1-}" in
-  "") targets=(whale) minutes=6 ;;
-  --all) targets=(all) minutes=14 ;;
+  "") targets=(whale) minutes=11 ;;
+  --all) targets=(all) minutes=30 ;;
   *)
     echo "usage: $0 [--all]" >&2
     exit 2
