@@ -138,9 +138,10 @@ class SplitTest : public ClusterTest {
                     [](const client::OperationResult&) {});
   }
 
-  // Returns how many keys fit until the first is refused.
+  // Returns how many keys fit until the first is refused. Fewer and longer ones
+  // would spread less evenly over the shards.
   int Fill(int from) {
-    const std::string value(2000, 'v');
+    const std::string value(1000, 'v');
     while (Put(absl::StrCat("f", from), value).ok()) ++from;
     return from;
   }
