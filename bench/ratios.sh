@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures Whale's rates relative to Redis, to other programs such as Valkey, and to
 # the floor, and prints them as Markdown. Each is the median of five alternating runs,
-# with 100-byte values. About four minutes for each program on two idle cores.
+# with 100-byte values. About five minutes for each program on two idle cores.
 #
 #   bench/ratios.sh PROGRAM[,..] [--write] [--percent N] BUILD_DIRECTORY
 #
@@ -29,7 +29,7 @@ for i in "${!peers[@]}"; do
   compare "tcp$i" redis 65000 500000 --fabric tcp --peer "${peers[i]}" --io-threads best
   "$root/bench/redis.sh" --whale "$build/tools/whale" --peer "${peers[i]}" --replicas 0 \
     --io-threads best --value-bytes 100 --rows '^[SG]ET -P 16 -r' \
-    --requests "$(scaled 250000)" --repetitions "$(scaled 5)" | tee "$work/gateway$i" >&2
+    --requests "$(scaled 1000000)" --repetitions "$(scaled 5)" | tee "$work/gateway$i" >&2
 done
 
 put_row() { # NAME TITLE, in which PEER stands for the other store
