@@ -127,6 +127,8 @@ void PoolFaults::PutBackOldCopy() {
     if (stopped_ || !cluster_->IsWhole()) return;
     cluster_->world().Trace(absl::StrCat(
         "fault: an old copy of the pool of server ", index + 1, " is back"));
+    left_out_before_copy_ =
+        std::min(left_out_before_copy_, cluster_->store().changes().left_out);
     CrashWithOthers(index);
     cluster_->server(index).memory()->Replace(copy);
   });

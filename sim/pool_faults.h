@@ -45,6 +45,11 @@ class PoolFaults {
 
   void Start();
   void Stop() { stopped_ = true; }
+  // An old copy of a primary's pool lacks values that only it had. If their
+  // mirror then misses a change, nobody can tell that they were not committed.
+  bool MayHaveTakenValues() const {
+    return cluster_->store().changes().left_out > left_out_before_copy_;
+  }
 
  private:
   void Inject();
@@ -65,6 +70,7 @@ class PoolFaults {
   const PoolFaultOptions options_;
   Prng random_;
   bool stopped_ = false;
+  uint64_t left_out_before_copy_ = UINT64_MAX;  // the first old copy
 };
 
 }  // namespace whale::sim

@@ -284,7 +284,8 @@ bool Run::FinishMissing() {
     return options_.faults.lose_values ? cluster_->IsWhole()
                                        : !cluster_->store().lacks_values();
   };
-  const bool may_be_lost = faults_->pools_lost() > 0 || PowerMayTakeValues();
+  const bool may_be_lost = faults_->pools_lost() > 0 || PowerMayTakeValues() ||
+                           pool_faults_->MayHaveTakenValues();
   if (RunUntil(may_be_lost ? 3 * kSecond : kFinalNs, none)) return true;
   for (int i = 0; i < 30 && may_be_lost; ++i) {
     operator_->GiveUp();
@@ -315,7 +316,8 @@ bool Run::Safety() {
   if (options_.updates > 0) updater_->Start();
   if (bank_ != nullptr) bank_->Start();
   if (splitter_ != nullptr) splitter_->Start();
-  if (options_.faults.lose_values || PowerMayTakeValues()) {
+  if (options_.faults.lose_values || PowerMayTakeValues() ||
+      options_.pool_faults.old_copy) {
     operator_->RecordLosses(workload_->keys(), &history_);
   }
   if (options_.faults.lose_values) operator_->StartGivingUp();
