@@ -142,6 +142,15 @@ void Reports::HoldShards(Shards told) {
   *last_.mutable_shards() = std::move(told);
 }
 
+void Reports::KeepWithinLeases(const proto::Directive& directive) {
+  for (const proto::ShardDirective& shard : directive.shards()) {
+    const auto half_ns = static_cast<int64_t>(shard.policy().lease_us()) * 500;
+    if (half_ns == 0 || half_ns >= interval_ns_) continue;
+    interval_ns_ = std::max(half_ns, kLeastIntervalNs);
+    next_ns_ = std::min(next_ns_, runtime_->now_ns + interval_ns_);
+  }
+}
+
 bool Reports::IsDue() const {
   return runtime_->now_ns >= next_ns_ || runtime_->generation != generations_ ||
          HasDurableShards();

@@ -43,6 +43,7 @@ class Reports {
   }
   void OnDirective(const proto::Directive& directive) {
     RememberStore(directive.witness(), &witness_);
+    KeepWithinLeases(directive);
     const bool is_awaited = directive.hand_over() == proto::HAND_OVER_WAIT;
     if (is_awaited && !is_awaited_) SendNow();
     is_awaited_ = is_awaited;
@@ -64,6 +65,8 @@ class Reports {
   const proto::ServerReport& last() const { return last_; }
 
  private:
+  // Silence for a lease makes a server suspect, also while it is granted none.
+  void KeepWithinLeases(const proto::Directive& directive);
   using Shards = google::protobuf::RepeatedPtrField<proto::ShardReport>;
   // Reports of the shards that wait until the pool's disk has what they say.
   struct Waiting {

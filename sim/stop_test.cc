@@ -226,5 +226,23 @@ TEST(HandOver, OldCoordinatorIsNotWaitedFor) {
   EXPECT_EQ(hand_over.StateAt(2), State::kNotOffered);
 }
 
+// With one survivor allowed, a false suspicion may exclude the longer log.
+TEST_F(StopTest, RestartedServerWithoutALeaseIsNeverSuspected) {
+  ClusterSetup setup = WithLongLease(1);
+  setup.lease_us = 100'000;
+  ASSERT_NO_FATAL_FAILURE(FormWhole(1, setup));
+  for (size_t i = 0; i < 3; ++i) cluster_->CrashServer(i, /*power=*/false);
+  Run(kSecond);
+  cluster_->StartServer(0);
+  Run(10 * kMillisecond);
+  const auto report_age_us = [this] {
+    return cluster_->coordinator().Status()->report_age_us(0);
+  };
+  for (int i = 0; i < 500; ++i) {
+    Run(kMillisecond);
+    ASSERT_LT(report_age_us(), setup.lease_us * 3 / 4);
+  }
+}
+
 }  // namespace
 }  // namespace whale::sim::stop_test
