@@ -66,7 +66,7 @@ gateway_row() { # TITLE NAME IN THE OUTPUT OF redis.sh
       END { exit NR != 1 }'
 }
 {
-  echo "From the same run, with 50 connections and $gateway_repetitions repetitions:"
+  echo "By \`bench/headline.sh\`, with 50 connections and $gateway_repetitions repetitions:"
   echo
   echo "| requests/s | Whale | $redis |"
   echo '|---|---|---|'

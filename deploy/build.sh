@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# Processor minutes of a build without caches, measured on two cores.
+# Rough processor minutes of a build without caches.
 case "${1-}" in
   "") targets=(whale) minutes=11 ;;
   --all) targets=(all) minutes=30 ;;
