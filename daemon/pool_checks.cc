@@ -120,7 +120,8 @@ void CleanUpMemory(const std::string& pool_path) {
         memory.is_removed
             ? "removed the memory of a pool that no longer exists"
             : "memory of an earlier pool at this path is still in use; unless "
-              "that pool was only moved, remove this file",
+              "that pool was only moved, or `whale dump --pool` is to save the "
+              "keys in it, remove this file",
         {{"memory", memory.path},
          {"bytes", absl::StrCat(memory.bytes)},
          {"pool", memory.pool_path}});

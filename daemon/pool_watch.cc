@@ -73,7 +73,9 @@ absl::Status PoolWatch::RescueIfDeleted() const {
     return absl::FailedPreconditionError(absl::StrCat(
         path,
         " was replaced while the server ran. The pool in use is saved as ",
-        *copy, "; move that back or remove it, and start the server again"));
+        *copy,
+        "; move that back, and start the server again. If the other file is "
+        "the right one, `whale dump --pool` reads the saved one"));
   }
   return absl::FailedPreconditionError(absl::StrCat(
       path,

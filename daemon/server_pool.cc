@@ -1,5 +1,6 @@
 #include "daemon/server_pool.h"
 
+#include <fcntl.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -8,18 +9,21 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "common/check.h"
+#include "common/file_descriptor.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "daemon/logging.h"
 #include "daemon/memory_room.h"
 #include "daemon/pool_checks.h"
 #include "daemon/pool_growth.h"
+#include "logstore/pool_layout.h"
 #include "logstore/pool_mapping.h"
 #include "pmem/allocate.h"
 #include "pmem/disk_image.h"
@@ -178,6 +182,21 @@ absl::StatusOr<OpenedPool> CreatePool(const std::string& path, ServerId server,
   return opened;
 }
 
+// A pool of a version that no server opens must be migrated, whatever else is
+// wrong with its file. Returns `failure` for other pools.
+absl::Status PreferMigration(const std::string& path,
+                             const absl::Status& failure) {
+  if (!absl::IsDataLoss(failure)) return failure;
+  const FileDescriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::vector<std::byte> head(2 * pmem::kPageBytes);
+  if (pread(file.get(), head.data(), head.size(), pmem::kGuardBytes) < 0) {
+    return failure;
+  }
+  const absl::Status version = logstore::ReadSuperblock(head).status();
+  if (!absl::IsFailedPrecondition(version)) return failure;
+  return {version.code(), absl::StrCat(path, ": ", version.message())};
+}
+
 }  // namespace
 
 uint64_t NewPoolBytes(ServerId server, const PoolOptions& options) {
@@ -222,7 +241,7 @@ absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
   if (absl::IsNotFound(file.status())) {
     return CreatePool(path, server, options);
   }
-  if (!file.ok()) return file.status();
+  if (!file.ok()) return PreferMigration(path, file.status());
   opened.file = *std::move(file);
   const logstore::Mapping mapping = logstore::MappingOf(*opened.file);
   auto pool = logstore::Pool::Open(mapping);

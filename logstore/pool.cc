@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/planted_bug.h"
+#include "common/pool_advice.h"
 #include "common/remote_memory.h"
 #include "common/status_macros.h"
 #include "common/version.h"
@@ -200,9 +201,7 @@ absl::Status Pool::LoadTable() {
   const PoolLayout layout = LayoutOf(geometry_);
   const auto damaged = [](uint32_t slot) {
     return absl::DataLossError(absl::StrCat(
-        "the segment table is damaged at slot ", slot,
-        "; remove the pool's file and let the server be refilled from the "
-        "others"));
+        "the segment table is damaged at slot ", slot, WHALE_REFILL_ADVICE));
   };
   // Areas first: only a shard that has one can own slots.
   for (uint32_t slot = geometry_.segment_slots; slot-- > 0;) {

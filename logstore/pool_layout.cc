@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/crc32c.h"
+#include "common/pool_advice.h"
 #include "common/remote_memory.h"
 #include "common/units.h"
 #include "common/version.h"
@@ -261,10 +262,9 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
     return absl::NotFoundError("no pool here yet: it must be formatted first");
   }
   if (head < 2 * kPageBytes) {
-    return absl::DataLossError(
-        absl::StrCat("the pool is cut off after ", memory.size(),
-                     " bytes; restore the file, or remove it and let the "
-                     "server be refilled from the others"));
+    return absl::DataLossError(absl::StrCat("the pool is cut off after ",
+                                            memory.size(),
+                                            " bytes" WHALE_REFILL_ADVICE));
   }
   SuperblockPage pages[2];
   std::memcpy(pages, memory.data(), sizeof(pages));
@@ -278,13 +278,11 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
   if (best == nullptr) {
     return absl::DataLossError(
         "neither copy of the superblock is whole: this is no pool, or it is "
-        "damaged; remove the file and let the server be refilled from the "
-        "others");
+        "damaged" WHALE_REFILL_ADVICE);
   }
   if (!SpokenVersions().Has(best->version)) {
     return absl::FailedPreconditionError(
-        absl::StrCat(WhyUnreadable("the pool", best->version),
-                     ", or start with a new pool"));
+        WhyUnreadable("the pool", best->version));
   }
   Superblock result{.geometry = GeometryOf(*best),
                     .counts = CountsOfPage(*best),
@@ -295,16 +293,14 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
   }
   if (!result.counts.is_valid()) {
     return absl::DataLossError(
-        "the superblock's numbers of shards make no sense; remove the file and "
-        "let the server be refilled from the others");
+        "the superblock's numbers of shards make no sense" WHALE_REFILL_ADVICE);
   }
   const uint64_t needed = LayoutOf(result.geometry).total_bytes;
   if (best->pool_bytes != needed || memory.size() < needed) {
     return absl::DataLossError(absl::StrCat(
         "the pool should have ", needed, " bytes, its superblock says ",
         best->pool_bytes, " and there are ", memory.size(),
-        ": the file was cut off; restore it, or remove it and let the server "
-        "be refilled from the others"));
+        ": the file was cut off" WHALE_REFILL_ADVICE));
   }
   for (int copy = 0; copy < 2; ++copy) {
     result.copy_whole[copy] =
@@ -350,10 +346,9 @@ absl::StatusOr<StoredShardState> ReadState(ShardId shard,
     if (best == nullptr || page.generation > best->generation) best = &page;
   }
   if (best == nullptr) {
-    return absl::DataLossError(absl::StrCat(
-        "neither copy of the state of shard ", shard.value(),
-        " is whole: the pool is damaged; remove the file and let the server "
-        "be refilled from the others"));
+    return absl::DataLossError(
+        absl::StrCat("neither copy of the state of shard ", shard.value(),
+                     " is whole: the pool is damaged" WHALE_REFILL_ADVICE));
   }
   StoredShardState result{.state = StateOf(*best),
                           .generation = best->generation};

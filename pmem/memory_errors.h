@@ -9,13 +9,13 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "common/pool_advice.h"
 
 namespace whale::pmem {
 
 // The end of a message that says where memory is damaged.
-inline constexpr char kDamageCure[] =
-    "; let the server be refilled from the others: remove the file (of a "
-    "device: ndctl clear-errors, then daxio -z -o DEVICE) and start again";
+inline constexpr char kDamageCure[] = WHALE_REFILL_ADVICE
+    ". A device is emptied by ndctl clear-errors, then daxio -z -o DEVICE";
 
 // kDataLoss: [offset, +bytes) of `path` is damaged, and what to do about it.
 absl::Status DamagedMemory(const std::string& path, uint64_t offset,

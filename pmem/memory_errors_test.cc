@@ -13,7 +13,7 @@ TEST(MemoryErrorsTest, StatusNamesFileOffsetAndCure) {
   const std::string message(status.message());
   EXPECT_NE(message.find("/mnt/pm/pool"), std::string::npos);
   EXPECT_NE(message.find("offset 8192"), std::string::npos);
-  EXPECT_NE(message.find("remove the file"), std::string::npos);
+  EXPECT_NE(message.find("whale dump --salvage"), std::string::npos);
 }
 
 }  // namespace

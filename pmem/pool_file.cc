@@ -16,6 +16,7 @@
 #include "common/check.h"
 #include "common/huge_pages.h"
 #include "common/mappable.h"
+#include "common/pool_advice.h"
 #include "common/remote_memory.h"
 #include "common/status_macros.h"
 #include "pmem/abandoned_memory.h"
@@ -127,8 +128,8 @@ absl::StatusOr<std::unique_ptr<PoolFile>> PoolFile::Create(
   if (IsDeviceDax(path)) return CreateOnDevice(path, bytes, domain, options);
   RemoveLeftovers(path);
   if (access(path.c_str(), F_OK) == 0) {
-    return absl::AlreadyExistsError(absl::StrCat(
-        path, " exists already; open it, or remove it if it is not needed"));
+    return absl::AlreadyExistsError(
+        absl::StrCat(path, " exists already; open it, or name another path"));
   }
   WHALE_ASSIGN_OR_RETURN(TemporaryFile temporary, CreateTemporary(path));
   PoolFileHeader header{.file_bytes = PoolFileBytes(bytes), .domain = domain};
@@ -177,11 +178,12 @@ absl::StatusOr<std::unique_ptr<PoolFile>> PoolFile::CreateOnDevice(
   WHALE_ASSIGN_OR_RETURN(const bool blank,
                          IsBlankDevice(device.get(), mappable));
   if (!blank) {
-    return absl::AlreadyExistsError(absl::StrCat(
-        path,
-        " holds something already; open it, or, if it is not needed, wipe it: "
-        "daxio -z -o ",
-        path));
+    return absl::AlreadyExistsError(
+        absl::StrCat(path,
+                     " holds something already. If that is a pool, `whale dump "
+                     "--pool` reads it; if it is not needed, wipe it: "
+                     "daxio -z -o ",
+                     path));
   }
   if (PoolFileBytes(bytes) > mappable.bytes) {
     return NoRoom(path, PoolFileBytes(bytes), mappable.bytes);
@@ -254,8 +256,7 @@ absl::Status PoolFile::Check(const std::string& path,
           "the pool ", path,
           " was in use when this machine stopped, and its "
           "memory survives a crash of the process only: what it holds cannot "
-          "be trusted; remove the file and let the server be refilled from "
-          "the others"));
+          "be trusted" WHALE_REFILL_ADVICE));
   }
   return absl::FailedPreconditionError(absl::StrCat(
       path, " names persistence domain ", static_cast<int>(header.domain),

@@ -13,6 +13,7 @@
 #include "common/crc32c.h"
 #include "common/file_descriptor.h"
 #include "common/mappable.h"
+#include "common/pool_advice.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "pmem/allocate.h"
@@ -147,11 +148,11 @@ absl::StatusOr<PoolFileHeader> ReadPoolFileHeader(int fd,
     if (best.has_value()) file_bytes = best->file_bytes;
   }
   if (!best.has_value()) {
-    return absl::DataLossError(absl::StrCat(
-        path, " (", file_bytes,
-        " bytes) does not end with a pool file's "
-        "header: it is no pool file, or was cut off or damaged; restore it, "
-        "or remove it and let the server be refilled from the others"));
+    return absl::DataLossError(
+        absl::StrCat(path, " (", file_bytes,
+                     " bytes) does not end with a pool file's "
+                     "header: it is no pool file, or was cut off or damaged, "
+                     "and a copy of it may be intact" WHALE_REFILL_ADVICE));
   }
   if (best->format_version != kPoolFileVersion) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -160,10 +161,9 @@ absl::StatusOr<PoolFileHeader> ReadPoolFileHeader(int fd,
         "; use the release that wrote it, or another file"));
   }
   if (best->file_bytes != file_bytes) {
-    return absl::DataLossError(absl::StrCat(
-        path, " has ", file_bytes, " bytes and should have ", best->file_bytes,
-        "; restore it, or remove it and let the server be "
-        "refilled from the others"));
+    return absl::DataLossError(
+        absl::StrCat(path, " has ", file_bytes, " bytes and should have ",
+                     best->file_bytes, WHALE_REFILL_ADVICE));
   }
   return *best;
 }

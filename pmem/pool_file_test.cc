@@ -178,7 +178,7 @@ TEST_F(PoolFileTest, UncleanPoolOfAnotherBootIsLost) {
   CreatePool({.boot_id = "monday"});
   const absl::Status status = OpenStatus({.boot_id = "tuesday"});
   EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("remove the file"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("whale dump --salvage"));
   EXPECT_TRUE(OpenStatus({.boot_id = "monday"}).ok());
 }
 

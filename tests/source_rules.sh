@@ -29,4 +29,6 @@ rule "replace files by common/replacement_file.h, which keeps the old one" \
   'ofstream|O_TRUNC' '^control/rpc/test_tls_files\.h:' tools daemon control client
 rule "read addresses by common/address.h, which knows IPv6" \
   "find\\(':'\\)" '^control/rpc/local_user\.cc:' tools daemon control client
+rule "a pool may be the last copy: advise by common/pool_advice.h" \
+  '".*(remove|delete) (it|the file|the pool)' '^daemon/pool_checks\.cc:' pmem logstore daemon tools/doctor
 exit "$broken"

@@ -55,8 +55,9 @@ std::string RegionText(const std::vector<pmem::DaxRegion>& regions) {
 
 Finding DamageFinding(const std::string& device, const std::string& ranges) {
   return {device, Verdict::kProblem, absl::StrCat("damaged at ", ranges),
-          "remove the pool that is there, so that its server copies it again; "
-          "ndctl clear-errors"};
+          "unless other replicas have its data, save the pool that is there by "
+          "whale dump --salvage --pool; then ndctl clear-errors, and let its "
+          "server copy it again"};
 }
 
 void CheckBlockDevice(const DoctorFlags& flags, const std::string& name,
