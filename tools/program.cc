@@ -80,18 +80,24 @@ int PrintOutcome(const absl::Status& status) {
 }
 
 Program::Program()
-    : app_(
+    : app_(std::make_unique<CLI::App>(
           "Replicated in-memory key-value store with linearizable reads and "
           "writes",
-          "whale") {
-  UseWrappedHelp(&app_);
-  app_.set_version_flag("--version", daemon::VersionText());
-  app_.require_subcommand(1);
-  app_.footer(kFooter);
+          "whale")) {
+  UseWrappedHelp(app_.get());
+  app_->set_version_flag("--version", daemon::VersionText());
+  app_->require_subcommand(1);
+  app_->footer(kFooter);
+}
+
+Program::~Program() = default;
+
+void Program::Group(const std::string& words, const std::string& summary) {
+  AppOf(words)->description(summary);
 }
 
 CLI::App* Program::AppOf(const std::string& words) {
-  if (words.empty()) return &app_;
+  if (words.empty()) return app_.get();
   CLI::App*& app = apps_[words];
   if (app == nullptr) {
     const size_t blank = words.rfind(' ');
@@ -150,7 +156,7 @@ std::string Program::NearestCommand(const std::string& word) const {
 
 std::string Program::Unexpected(const Command* command,
                                 const std::vector<std::string>& words) const {
-  for (const std::string& word : app_.remaining(/*recurse=*/true)) {
+  for (const std::string& word : app_->remaining(/*recurse=*/true)) {
     if (word == "--") continue;
     if (absl::StartsWith(word, "-")) {
       return command == nullptr ? "" : UnknownFlag(*command, word, words);
@@ -180,7 +186,7 @@ std::string Program::UnknownFlag(const Command& command,
     arguments.insert(option->results().begin(), option->results().end());
   }
   if (!lacks_one) return text;
-  for (const std::string& other : app_.remaining(/*recurse=*/true)) {
+  for (const std::string& other : app_->remaining(/*recurse=*/true)) {
     arguments.insert(other);
   }
   return absl::StrCat(text, "; if it is an argument, write: whale ",
@@ -212,7 +218,7 @@ int Program::Parse(int argc, const char* const* argv) {
                     : CommandLineOf(static_cast<int>(dashes - argv), argv);
   if (command_line != nullptr) argc = static_cast<int>(dashes - argv);
   try {
-    app_.parse(argc, argv);
+    app_->parse(argc, argv);
     if (command_line != nullptr) {
       command_line->insert(command_line->end(), dashes + 1, end);
     }
@@ -220,7 +226,7 @@ int Program::Parse(int argc, const char* const* argv) {
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) {  // help, version
       std::ostringstream text;
-      app_.exit(error, text, text);
+      app_->exit(error, text, text);
       Print(text.str());
       return kExitOk;
     }

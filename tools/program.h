@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -35,15 +36,14 @@ struct Command {
 class Program {
  public:
   Program();
+  ~Program();
 
   // `words`: "get", "bench ycsb". The reference stays valid.
   Command& Add(const std::string& words, const std::string& summary,
                const std::string& details = "");
 
   // Says what the commands that begin with `words` have in common.
-  void Group(const std::string& words, const std::string& summary) {
-    AppOf(words)->description(summary);
-  }
+  void Group(const std::string& words, const std::string& summary);
 
   // Returns the exit code: kExitError also if output could not be written.
   int Main(int argc, const char* const* argv, const Environment& environment);
@@ -67,7 +67,7 @@ class Program {
   std::string NearestCommand(const std::string& word) const;
   Command* Parsed();
 
-  CLI::App app_;
+  std::unique_ptr<CLI::App> app_;
   std::map<std::string, CLI::App*> apps_;  // by words; owned by app_
   std::deque<Command> commands_;
 };

@@ -75,8 +75,7 @@ bool Interrupted() {
 // --policy mirrors=1,by-value-max-bytes=4096,.. into the flags of a cluster.
 absl::Status ApplyPolicy(const std::string& text,
                          control::ClusterOptions* cluster) {
-  CLI::App app;
-  Options options(&app, "policy");
+  Options options("policy");
   AddFormationFlags(&options, cluster);
   std::string toml;
   for (const std::string& part : ParseList(text)) {

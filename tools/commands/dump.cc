@@ -147,7 +147,7 @@ void RegisterDump(Program& program) {
             "formula); auto: json for .json and .jsonl, else tsv");
   command.options.AddList("pool", &flags->pools, "pools of servers to read");
   // A second --pool must not hide the first.
-  command.app->get_option("--pool")->join(',');
+  command.options.JoinRepeated("pool");
   command.options.AddFlag("salvage", &flags->salvage,
                           "with --pool: write what the pools have, even if "
                           "some records are corrupt in all of them");

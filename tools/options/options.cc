@@ -1,5 +1,8 @@
 #include "tools/options/options.h"
 
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
 #include <cstdlib>
 
 #include "absl/strings/ascii.h"
@@ -60,6 +63,17 @@ Options::Section::~Section() { defaults_->group(outer_title_); }
 
 Options::Options(CLI::App* app, std::string command)
     : app_(app), command_(std::move(command)) {
+  AddConfigFlag();
+}
+
+Options::Options(std::string command)
+    : own_app_(std::make_shared<CLI::App>()),
+      app_(own_app_.get()),
+      command_(std::move(command)) {
+  AddConfigFlag();
+}
+
+void Options::AddConfigFlag() {
   app_->add_option("--config", config_path_,
                    "TOML file with values for flags (also WHALE_CONFIG)")
       ->type_name("FILE")
@@ -151,6 +165,10 @@ void Options::AddAddresses(const std::string& name,
 void Options::AddHost(const std::string& name, std::string* value,
                       const std::string& help) {
   Add(name, "HOST", *value, help, Store(value, ParseHost));
+}
+
+void Options::JoinRepeated(const std::string& name) {
+  app_->get_option("--" + name)->join(',');
 }
 
 void Options::AddArgument(const std::string& name, std::string* value,

@@ -12,12 +12,11 @@
 #ifndef WHALE_TOOLS_OPTIONS_OPTIONS_H_
 #define WHALE_TOOLS_OPTIONS_OPTIONS_H_
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <limits>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -28,6 +27,13 @@
 #include "absl/time/time.h"
 #include "tools/options/config_file.h"
 #include "tools/options/value_parse.h"
+
+// CLI11's headers take ten seconds to compile, so few files include them.
+namespace CLI {
+class App;
+class Option;
+class OptionDefaults;
+}  // namespace CLI
 
 namespace whale::tools {
 
@@ -56,6 +62,8 @@ class Options {
 
   // `command`: its words joined by '.', as the tables of the file.
   Options(CLI::App* app, std::string command);
+  // Without a command line: values come from a file or the environment.
+  explicit Options(std::string command);
 
   // Names are without "--". The default is what the variable holds now.
   void AddFlag(const std::string& name, bool* value, const std::string& help);
@@ -83,6 +91,9 @@ class Options {
   void Add(const std::string& name, const std::string& kind,
            const std::string& default_text, const std::string& help,
            Setter setter);
+
+  // If the list `name` is given several times, all of them count.
+  void JoinRepeated(const std::string& name);
 
   // An argument without a name; only on the command line.
   void AddArgument(const std::string& name, std::string* value,
@@ -120,10 +131,12 @@ class Options {
     bool given = false;
     Setter setter;
   };
+  void AddConfigFlag();
   Flag* NewFlag(const std::string& name, Setter setter);
   absl::Status ResolveFlag(Flag& flag, const ConfigFile& file,
                            const Environment& environment);
 
+  std::shared_ptr<CLI::App> own_app_;
   CLI::App* app_;
   std::string command_;
   std::deque<Flag> flags_;  // CLI11 keeps pointers into it
