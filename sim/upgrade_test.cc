@@ -79,7 +79,7 @@ TEST_F(UpgradeTest, NewMessagesAreSentOnceAllServersKnowThem) {
   EXPECT_TRUE(cluster_->coordinator().RaiseVersion().ok());
   Run(kSecond);
   for (size_t server = 0; server < 3; ++server) {
-    EXPECT_EQ(cluster_->server(server).pool()->version(), kVersion12);
+    EXPECT_EQ(cluster_->server(server).pool()->version(), kNew.newest);
   }
   ASSERT_NO_FATAL_FAILURE(Install(1, kNew));
   EXPECT_TRUE(StoresCells());

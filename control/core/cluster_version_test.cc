@@ -98,10 +98,10 @@ TEST_F(ClusterVersion, OldClientsAreRefusedOnlyWhileTheOperatorWantsIt) {
   EXPECT_EQ(cluster().directive(1).oldest_client_version(), 0u);
 }
 
-TEST(NewCluster, HasVersion12AndServesClientsOfVersion11) {
+TEST(NewCluster, HasVersion13AndServesClientsOfVersion11) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();
-  EXPECT_EQ(cluster.core().map().cluster_version(), 12u);
+  EXPECT_EQ(cluster.core().map().cluster_version(), 13u);
   EXPECT_EQ(cluster.core().map().oldest_version(), 11u);
 }
 

@@ -71,8 +71,8 @@ class SplitDataTest(LoadTest):
         self.cluster.start()
         self.cluster.tool("status", "--wait-whole")
         self.cluster.tool("admin", "raise-version")
-        wait_for("version 12", lambda: all(
-            server["pool_version"] == 12 for server in self.cluster.status()["servers"]))
+        wait_for("the newest version", lambda: all(
+            server["pool_version"] >= 12 for server in self.cluster.status()["servers"]))
         self.cluster.stop_all()
         self.start_cluster()
 

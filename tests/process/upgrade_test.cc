@@ -96,7 +96,7 @@ TEST_F(Upgrade, NothingStopsAndNewFormatsWaitForTheOperator) {
   EXPECT_EQ(raised.exit_code, 0) << raised.output;
   AwaitWhole();
   InstallAtServer(1, kNewWhale);
-  ExpectVersions(kVersion12, kVersion12);
+  ExpectVersions(kReleaseVersions.newest, kReleaseVersions.newest);
 
   EXPECT_EQ(cluster_.StopServer(0), 0);
   EXPECT_THAT(LastWordsOfOldServer(),

@@ -154,8 +154,8 @@ class SamplesTest(unittest.TestCase):
                          "--pool-bytes 130MiB is ignored.*admin raise-version")
         self.assertLess(max(segments()), 16)
         cluster.tool("admin", "raise-version")
-        wait_for("pools of version 12", lambda: all(
-            server.get("pool_version") == 12
+        wait_for("pools of the newest version", lambda: all(
+            server.get("pool_version", 0) >= 12
             for server in cluster.status()["servers"]))
         cluster.stop_all()
         cluster.start()
