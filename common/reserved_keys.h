@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <string_view>
 
+#include "absl/status/status.h"
+
 namespace whale {
 
 // No UTF-8 text begins like this, and no binary key does by chance.
@@ -31,6 +33,16 @@ constexpr bool IsReservedKey(std::string_view key) {
 constexpr bool IsVolumeKey(std::string_view key) {
   return IsReservedKey(key) &&
          key.substr(kReservedPrefix.size()).starts_with(kVolumeKeyTag);
+}
+
+// Refuses the keys that no command or gateway may write or delete by name:
+// those of volumes. Servers cannot refuse them, because released programs write
+// volumes by plain puts. Errors: kInvalidArgument.
+inline absl::Status CheckOrdinaryKey(std::string_view key) {
+  if (!IsVolumeKey(key)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "the key is reserved for a volume, which this write would corrupt; use "
+      "`whale volume`");
 }
 
 // There is one such key for each volume that exists.
