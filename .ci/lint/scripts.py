@@ -44,7 +44,7 @@ def mypy(files: list[str]) -> list[Finding]:
              "--cache-dir=build/mypy"],
             [file for file in files if Path(file).parent == directory],
             r" error: (?P<message>.*?)(  \[(?P<check>[\w-]+)\])?",
-            {"MYPYPATH": "client/python:tests/guest/vm"})]
+            {"MYPYPATH": "client/python:tests:tests/guest/vm"})]
 
 
 def eslint(files: list[str]) -> list[Finding]:

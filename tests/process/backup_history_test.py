@@ -9,8 +9,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "releases"))
-from cluster import Cluster, reserve_ports, run  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import Cluster, reserve_ports, run  # noqa: E402
 
 
 def check(found, expected):

@@ -10,8 +10,8 @@ from typing import Optional
 
 import whale
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "releases"))
-from cluster import COORDINATOR, SERVERS, Cluster, reserve_ports, wait_for  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import COORDINATOR, SERVERS, Cluster, reserve_ports, wait_for  # noqa: E402
 
 __all__ = ["COORDINATOR", "SERVERS", "WHALE", "LoadTest", "wait_for"]
 

@@ -17,45 +17,34 @@ import tempfile
 import threading
 import time
 import unittest
+from pathlib import Path
 
 import whale
 import whale.aio
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import DevCluster, reserve_ports  # noqa: E402
+
 program = os.path.abspath(sys.argv.pop(1))
-PORT = int(subprocess.check_output(
-    [os.path.dirname(os.path.abspath(__file__)) + "/../reserve_ports.py",
-     str(os.getpid())]))
+PORT = reserve_ports()
 ADDRESS = f"127.0.0.1:{PORT}"
 EVERY_BYTE = bytes(range(256))
 
 
-class Cluster:
-    """`whale dev`"""
+class Cluster(DevCluster):
 
     def __init__(self, port, *flags):
         self.folder = tempfile.TemporaryDirectory(prefix="whale-python-test.")
-        ready = self.folder.name + "/ready"
-        with open(self.folder.name + "/log", "w+b") as log:
-            self.dev = subprocess.Popen(
-                [program, "dev", "--port", str(port), "--redis-port", "0",
-                 "--pool-bytes", "256MiB", "--ready-file", ready, *flags],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        while not os.path.exists(ready):
-            if self.dev.poll() is not None:
-                raise AssertionError(open(log.name).read())
-            time.sleep(0.02)
+        super().__init__(program, Path(self.folder.name), port,
+                         "--pool-bytes", "256MiB", *flags)
 
-    def signal_servers(self, numbers, number):
-        """`numbers`: a regular expression."""
-        found = subprocess.run(
-            ["pgrep", "-P", str(self.dev.pid), "-f", f"serve --id {numbers} "],
-            capture_output=True, text=True, check=True).stdout.split()
-        for process in found:
-            os.kill(int(process), number)
+    def signal_servers(self, servers, number):
+        for server in servers:
+            if pid := self.server_pid(server):
+                os.kill(pid, number)
 
     def stop(self):
-        self.dev.send_signal(signal.SIGINT)
-        code = self.dev.wait(60)
+        code = super().stop()
         self.folder.cleanup()
         assert code == 0, code
 
@@ -557,19 +546,19 @@ class FailoverTest(unittest.TestCase):
             for number in range(2000):
                 client.put("failover", str(number))
                 if number == 500:
-                    cluster.signal_servers("1", signal.SIGKILL)
+                    cluster.signal_servers([1], signal.SIGKILL)
             self.assertEqual(client.get("failover"), b"1999")
             self.assertEqual([int(next(watch).value) for _ in range(2000)], list(range(2000)))
 
     def test_ctrl_c_ends_a_call_that_waits(self):
-        cluster.signal_servers("[123]", signal.SIGSTOP)
+        cluster.signal_servers([1, 2, 3], signal.SIGSTOP)
         try:
             output = run_python(
                 "signal.signal(signal.SIGALRM, signal.default_int_handler)\n"
                 "signal.setitimer(signal.ITIMER_REAL, 0.3)\n"
                 "client.get('k')\n")
         finally:
-            cluster.signal_servers("[123]", signal.SIGCONT)
+            cluster.signal_servers([1, 2, 3], signal.SIGCONT)
         self.assertIn("KeyboardInterrupt", output)
 
 

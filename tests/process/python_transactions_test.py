@@ -169,7 +169,7 @@ class TransactionsTest(unittest.TestCase):
         self.assertIn(b"CSV cannot hold", caught.exception.stderr)
 
     def pools(self):
-        with open(f"/proc/{cluster.dev.pid}/task/{cluster.dev.pid}/children") as children:
+        with open(f"/proc/{cluster.process.pid}/task/{cluster.process.pid}/children") as children:
             for child in children.read().split():
                 with open(f"/proc/{child}/cmdline") as line:
                     words = line.read().split("\0")

@@ -123,9 +123,7 @@ class GroupsTest(ClusterTest):
         self.expect(WHALE, "status", "--wait-whole")
         status = json.loads(self.expect(WHALE, "status", "--json"))
         primary = status["shards"][turn % len(status["shards"])]["replicas"][0]["server"]
-        os.kill(int(subprocess.check_output(
-            ["pgrep", "-P", str(self.dev.pid), "-f", f"serve --id {primary} "]).split()[0]),
-            signal.SIGKILL)
+        os.kill(self.cluster.server_pid(primary), signal.SIGKILL)
 
     def test_groups_are_atomic_while_primaries_and_gateways_are_killed(self):
         gateways = [self.start_gateway(port) for port in GATEWAY_PORTS]

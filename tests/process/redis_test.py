@@ -20,22 +20,20 @@ import threading
 import time
 import unittest
 import urllib.request
+from pathlib import Path
 
 import redis
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support import cluster as support  # noqa: E402
+
 whale = os.path.abspath(sys.argv.pop(1))
 check_histories = os.path.abspath(sys.argv.pop(1))
-BASE_PORT = int(subprocess.check_output(
-    [os.path.dirname(os.path.abspath(__file__)) + "/../reserve_ports.py",
-     str(os.getpid())]))
+BASE_PORT = support.reserve_ports()
 
 
-def wait_for(condition, what, seconds=60):
-    until = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > until:
-            raise AssertionError("in vain: " + what)
-        time.sleep(0.02)
+def wait_for(condition, what):
+    support.wait_for(what, condition)
 
 
 class Cluster:
@@ -45,7 +43,6 @@ class Cluster:
         self.folder = tempfile.TemporaryDirectory(prefix="whale-redis-test.")
         self.port = port
         self.redis_port = port + 5
-        self.log = open(self.folder.name + "/log", "w+b")
         self.uses_tls = tls
         self.start_dev("data")
         self.gateway = self.start_gateway(
@@ -55,47 +52,24 @@ class Cluster:
               if tls else []))
 
     def start_dev(self, directory):
-        ready = f"{self.folder.name}/ready-{time.monotonic_ns()}"
-        self.dev = self.start(
-            "dev", "--port", str(self.port), "--redis-port", "0",
+        self.dev = support.DevCluster(
+            whale, Path(self.folder.name), self.port,
             "--dir", f"{self.folder.name}/{directory}",
-            "--shards", "2", "--pool-bytes", "256MiB", "--ready-file", ready,
+            "--shards", "2", "--pool-bytes", "256MiB",
             *(["--tls"] if self.uses_tls else []))
-        wait_for(lambda: os.path.exists(ready) or self.has_ended(self.dev),
-                 "the cluster's start", 120)
 
     def restart_dev(self, directory):
         """The gateway keeps running."""
-        self.dev.send_signal(signal.SIGINT)
-        self.dev.wait(60)
+        self.dev.stop()
         self.start_dev(directory)
 
     def start_gateway(self, port, *arguments):
-        gateway = self.start("redis", "--port", str(port), "--cluster",
-                             f"localhost:{self.port}", "--stall-timeout", "1s",
-                             "--allow-flush", *arguments)
-        wait_for(lambda: self.answers(gateway, port), "the gateway's start")
-        return gateway
+        return self.dev.start_gateway(
+            port, "--cluster", f"localhost:{self.port}", "--stall-timeout", "1s",
+            "--allow-flush", *arguments)
 
     def tls(self, name):
         return f"{self.folder.name}/data/tls/{name}"
-
-    def start(self, *arguments):
-        return subprocess.Popen([whale, *arguments], stdin=subprocess.DEVNULL,
-                                stdout=self.log, stderr=self.log)
-
-    def has_ended(self, process):
-        if process.poll() is None:
-            return False
-        raise AssertionError(open(self.log.name).read())
-
-    def answers(self, gateway, port):
-        self.has_ended(gateway)
-        try:
-            socket.create_connection(("127.0.0.1", port), 30).close()
-            return True
-        except ConnectionRefusedError:
-            return False
 
     def connect(self, timeout=30):
         return socket.create_connection(("127.0.0.1", self.redis_port), timeout)
@@ -104,11 +78,7 @@ class Cluster:
         return redis.Redis(port=self.redis_port, **options)
 
     def server(self, number):
-        """The process of one server."""
-        found = subprocess.run(
-            ["pgrep", "-P", str(self.dev.pid), "-f", f"serve --id {number} "],
-            capture_output=True, text=True, check=False).stdout.split()
-        return int(found[0]) if found else None
+        return self.dev.server_pid(number)
 
     def is_whole(self):
         status = subprocess.run(
@@ -117,12 +87,8 @@ class Cluster:
         return status.returncode == 0 and "Problems" not in status.stdout
 
     def stop(self):
-        codes = []
-        for process, name in ((self.gateway, signal.SIGTERM),
-                              (self.dev, signal.SIGINT)):
-            process.send_signal(name)
-            codes.append(process.wait(60))
-        self.log.close()
+        self.gateway.terminate()
+        codes = [self.gateway.wait(60), self.dev.stop()]
         self.folder.cleanup()
         return codes
 
@@ -265,7 +231,7 @@ class RedisTest(unittest.TestCase):
     def test_lifetime(self):
         self.client.set("short", "value", px=2000)
         self.assertGreater(self.client.pttl("short"), 0)
-        wait_for(lambda: self.client.get("short") is None, "the key's end", 20)
+        wait_for(lambda: self.client.get("short") is None, "the key's end")
         self.assertEqual(self.client.wait(2, 5000), 2)
 
     def test_absolute_expiry_is_exact(self):
@@ -294,10 +260,10 @@ class RedisTest(unittest.TestCase):
         exporter = subprocess.Popen(
             ["prometheus-redis-exporter", f"-web.listen-address=127.0.0.1:{port}",
              f"-redis.addr=redis://127.0.0.1:{self.cluster.redis_port}"],
-            stderr=self.cluster.log)
+            stderr=subprocess.DEVNULL)
         self.addCleanup(exporter.wait)
         self.addCleanup(exporter.kill)
-        wait_for(lambda: self.cluster.answers(exporter, port), "the exporter")
+        wait_for(lambda: support.accepts(port), "the exporter")
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://127.0.0.1:{port}/metrics") as reply:
             metrics = dict(line.rsplit(" ", 1) for line in reply.read().decode().splitlines())
@@ -386,11 +352,11 @@ class RedisTest(unittest.TestCase):
             thread.start()
         for number in (1, 2, 3):
             wait_for(lambda: int(self.client.get("exact") or 0) > 0, "writes")
-            wait_for(self.cluster.is_whole, "all replicas", 120)
+            wait_for(self.cluster.is_whole, "all replicas")
             before = int(self.client.get("exact"))
             os.kill(self.cluster.server(number), signal.SIGKILL)
             wait_for(lambda: int(self.client.get("exact")) > before + 100,
-                     "progress after the kill", 60)
+                     "progress after the kill")
         stop.set()
         for thread in threads:
             thread.join()
@@ -485,7 +451,7 @@ class HistoriesTest(unittest.TestCase):
             visitor.start()
 
         def let_them_work():
-            wait_for(cluster.is_whole, "all replicas", 120)
+            wait_for(cluster.is_whole, "all replicas")
             enough = sum(visitor.done for visitor in visitors) + 1000
             wait_for(lambda: sum(visitor.done for visitor in visitors) > enough,
                      "operations")

@@ -12,8 +12,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "releases"))
-from cluster import Cluster, reserve_ports  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import Cluster, reserve_ports  # noqa: E402
 
 WHALE = sys.argv.pop(1)
 HOSTILE = "\x1b]0;title\x07\x9b2J"

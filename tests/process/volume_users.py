@@ -7,15 +7,18 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
-from typing import IO, Callable, Optional
+from typing import IO, Optional
 
-DEADLINE_SECONDS = 120
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import (DEADLINE_SECONDS, DevCluster, children_of, pause,  # noqa: E402
+                             reserve_ports, wait_for)
+
+__all__ = ["DEADLINE_SECONDS", "children_of", "wait_for"]
+
 WHALE = os.path.abspath(sys.argv.pop(1))
-PORT = int(subprocess.check_output(
-    [Path(__file__).resolve().parent.parent / "reserve_ports.py", str(os.getpid())]))
+PORT = reserve_ports()
 os.environ.update(WHALE_CLUSTER=f"127.0.0.1:{PORT}", WHALE_TIMEOUT="60s")
 
 
@@ -41,37 +44,17 @@ def read_line(pipe: Optional[IO[bytes]]) -> str:
     return line.decode()
 
 
-def wait_for(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain for {what}")
-        time.sleep(0.005)
-
-
-def children_of(pid: int) -> list[int]:
-    found = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, check=False)
-    return [int(word) for word in found.stdout.split()]
-
-
 class ClusterTest(unittest.TestCase):
     """The tests of a class share a cluster. Each has a directory of its own."""
     cluster_flags = ["--shards", "2", "--pool-bytes", "256MiB"]
     lease = "60s"
-    dev: "subprocess.Popen[bytes]"
+    cluster: DevCluster
 
     @classmethod
     def setUpClass(cls) -> None:
-        directory = tempfile.TemporaryDirectory(prefix="whale-volume-test.")
-        cls.addClassCleanup(directory.cleanup)
-        ready = Path(directory.name, "ready")
-        cls.dev = subprocess.Popen(
-            [WHALE, "dev", "--port", str(PORT), "--redis-port", "0", "--lease", cls.lease,
-             "--ready-file", str(ready), *cls.cluster_flags], stdout=subprocess.DEVNULL)
-        cls.addClassCleanup(cls.dev.wait, DEADLINE_SECONDS)
-        cls.addClassCleanup(cls.dev.terminate)
-        wait_for("the cluster", lambda: ready.exists() or cls.dev.poll() is not None)
-        assert cls.dev.poll() is None
+        directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="whale-volume-test."))
+        cls.cluster = cls.enterClassContext(DevCluster(
+            WHALE, Path(directory), PORT, "--lease", cls.lease, *cls.cluster_flags))
 
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory(prefix="whale-volume-test.")
@@ -106,9 +89,8 @@ class ClusterTest(unittest.TestCase):
         process.wait(DEADLINE_SECONDS)
 
     def signal_cluster(self, number: int) -> None:
-        for child in children_of(self.dev.pid):
-            os.kill(child, number)
+        for child in children_of(self.cluster.process.pid):
             if number == signal.SIGSTOP:
-                wait_for("a process to stop", lambda: all(
-                    ") T " in (thread / "stat").read_text()
-                    for thread in Path(f"/proc/{child}/task").iterdir()))
+                pause(child)
+            else:
+                os.kill(child, number)

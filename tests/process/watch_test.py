@@ -84,7 +84,7 @@ class FailoverTest(Watching):
 
     def test_each_change_comes_once_and_in_order(self):
         watch = self.watch()
-        servers = [pid for pid in children_of(self.dev.pid)
+        servers = [pid for pid in children_of(self.cluster.process.pid)
                    if b"\0serve\0" in Path(f"/proc/{pid}/cmdline").read_bytes()]
         seen = {f"k{key}": [] for key in range(30)}
         for value in range(3):

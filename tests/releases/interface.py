@@ -19,7 +19,8 @@ import urllib.request
 from pathlib import Path
 from typing import Iterator, Optional
 
-from cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for  # noqa: E402
 
 RELEASED = Path(__file__).resolve().parent / "released.txt"
 DESCRIPTION_COLUMN = 30

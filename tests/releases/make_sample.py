@@ -20,7 +20,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from cluster import Cluster, reserve_ports, run
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import Cluster, reserve_ports, run  # noqa: E402
 
 TTL_MS = 5 * 365 * 86_400_000
 # Small values go to all replicas at once, large ones along the chain.

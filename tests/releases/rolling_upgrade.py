@@ -19,8 +19,9 @@ from typing import Any, Optional
 
 import redis  # type: ignore
 
-from cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,
-                     reserve_ports, wait_for)
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,  # noqa: E402
+                             reserve_ports, wait_for)
 
 # A value above 4 KiB travels along the chain.
 PADDING_BYTES = (0, 20_000)

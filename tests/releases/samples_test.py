@@ -13,7 +13,8 @@ import time
 import unittest
 from pathlib import Path
 
-from cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 SAMPLES = Path(__file__).resolve().parent / "samples"

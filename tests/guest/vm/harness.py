@@ -5,57 +5,38 @@ import select
 import signal
 import socket
 import subprocess
-import time
+import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-# Far more than anything takes, for machines that are busy.
-PATIENCE_SECONDS = 120
+sys.path.insert(0, str(HERE.parents[1]))
+from support.cluster import DEADLINE_SECONDS, DevCluster, reserve_ports, wait_for  # noqa: E402
+
 QEMU = ["qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-display", "none"]
 Event = dict[str, Any]
 
 
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(what)
-        time.sleep(0.02)
-
-
-class Cluster:
-    """A cluster of `whale dev`, and the guests on it. They end with the `with` block."""
+class Cluster(DevCluster):
+    """A cluster, and the guests on it. They end with the `with` block."""
 
     def __init__(self, whale: str, directory: Path, *flags: str) -> None:
-        self.whale = whale
-        self.directory = directory
-        self.port = int(subprocess.check_output(
-            [HERE.parents[1] / "reserve_ports.py", str(os.getpid())]))
-        self.environment = dict(os.environ, WHALE_CLUSTER=f"127.0.0.1:{self.port}")
+        super().__init__(whale, directory, reserve_ports(), "--lease", "30s", *flags)
+        self.environment = dict(os.environ, WHALE_CLUSTER=self.address)
         self.runs: list[Run] = []
-        self.ready = directory / f"ready-{self.port}"
-        with open(directory / "cluster.log", "a") as log:
-            self.process = subprocess.Popen(
-                [whale, "dev", "--port", str(self.port), "--redis-port", "0", "--lease", "30s",
-                 "--ready-file", str(self.ready), *flags], stdout=log, stderr=log)
 
     def __enter__(self) -> "Cluster":
-        wait_until("the cluster", lambda: self.ready.exists() or self.process.poll() is not None)
-        if not self.ready.exists():
-            raise RuntimeError((self.directory / "cluster.log").read_text())
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, failure: object, *_: object) -> None:
         for run in self.runs:
             run.kill()
-        self.process.terminate()
-        self.process.wait()
+        super().__exit__(failure)
 
     def command(self, *words: str) -> "subprocess.CompletedProcess[str]":
         return subprocess.run([self.whale, *words], env=self.environment, capture_output=True,
-                              text=True, stdin=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+                              text=True, stdin=subprocess.DEVNULL, timeout=DEADLINE_SECONDS)
 
 
 class Run:
@@ -84,15 +65,15 @@ class Run:
         return int(self.events()[-1]["checkpoint"])
 
     def wait_until(self, what: str, condition: Callable[[], bool]) -> None:
-        wait_until(what, lambda: condition() or self.process.poll() is not None)
+        wait_for(what, lambda: condition() or self.process.poll() is not None)
         if not condition():
             raise RuntimeError(f"whale vm has ended before {what}: {self.errors.read_text()}")
 
     def wait(self) -> int:
         """Returns the exit code, once QEMU has ended too."""
-        code = self.process.wait(PATIENCE_SECONDS)
+        code = self.process.wait(DEADLINE_SECONDS)
         if self.qemu is not None:
-            if not select.select([self.qemu], [], [], PATIENCE_SECONDS)[0]:
+            if not select.select([self.qemu], [], [], DEADLINE_SECONDS)[0]:
                 raise TimeoutError("QEMU has outlived whale vm")
             os.close(self.qemu)
             self.qemu = None
@@ -113,7 +94,7 @@ class Counter:
     """A TCP client of counter.c."""
 
     def __init__(self, port: int) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), PATIENCE_SECONDS)
+        self.socket = socket.create_connection(("127.0.0.1", port), DEADLINE_SECONDS)
         self.replies = self.socket.makefile()
 
     def send(self, request: str) -> None:
