@@ -5,7 +5,7 @@ dumps, Redis commands and volumes, also if processes are killed.
   python_split_data_test.py WHALE [TEST...]
 
 WHALE_SPLIT_KILLS=all kills either primary and the coordinator in each step.
-OLD_WHALE names the program of a release with cluster version 11.
+OLD_WHALE names the program of an earlier release.
 """
 import json
 import os
@@ -225,13 +225,16 @@ class SplitDataTest(LoadTest):
         self.assertEqual((self.directory / "exported").read_bytes(), image.read_bytes())
 
     if "OLD_WHALE" in os.environ:
-        def test_old_client_is_told_to_upgrade(self):
+        def test_old_client_works_or_is_told_to_upgrade(self):
             old = os.environ["OLD_WHALE"]
             self.start_cluster()
             self.cluster.tool("put", "key", "value", whale=old)
             self.split(4, "--wait")
-            self.assertIn(b"upgrade this client",
-                          self.cluster.tool("get", "key", whale=old, code=2).stderr)
+            got = self.cluster.tool("get", "key", whale=old, code=None)
+            if b"speaks version 11," in subprocess.check_output([old, "--version"]):
+                self.assertIn(b"upgrade this client", got.stderr)
+            else:
+                self.assertEqual(got.stdout, b"value")
 
 
 if __name__ == "__main__":

@@ -31,7 +31,9 @@ CLUSTER_COMMANDS = (
     "get key", "list", "delete other", "load {0}/records.tsv", "status",
     "backup {0}/backup", "backup {0}/backup --list",
     "backup {0}/backup --verify", "restore {0}/backup --overwrite",
-    "admin declare-lost 0")
+    "admin declare-lost 0", "volume create disk --size 4096", "volume list",
+    "volume export disk {0}/image", "volume import copy {0}/image",
+    "volume delete disk")
 LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
                   "doctor --dir {0}")
 
@@ -121,7 +123,7 @@ def commands(cluster: Cluster, facts: set[str]) -> Iterator[str]:
     (cluster.directory / "records.tsv").write_text("loaded\tvalue\n")
     for template in CLUSTER_COMMANDS + LOCAL_COMMANDS:
         words = [w.format(cluster.directory) for w in template.split()]
-        is_group = words[0] in ("admin", "log")
+        is_group = words[0] in ("admin", "log", "volume")
         name = " ".join(words[:2 if is_group else 1])
         if f"flag whale {name} --json" not in facts:
             continue

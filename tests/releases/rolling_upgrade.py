@@ -9,6 +9,7 @@ gateway of their release. No acknowledged count may be lost or doubled. At each
 step, the commands of both releases must work. tests/full.sh builds OLD_WHALE.
 """
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -21,7 +22,7 @@ import redis  # type: ignore
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,  # noqa: E402
-                             reserve_ports, wait_for)
+                             reserve_ports, run, wait_for)
 
 # A value above 4 KiB travels along the chain.
 PADDING_BYTES = (0, 20_000)
@@ -95,6 +96,11 @@ def use_commands(cluster: Cluster, whale: str, key: str) -> None:
     tool("backup", cluster.directory / "backups", "--verify")
 
 
+def newest_version(whale: str) -> int:
+    said = run(whale, "--version").stdout.decode()
+    return int(re.findall(r"speaks versions? (?:\d+ to )?(\d+)", said)[0])
+
+
 def expect_version(cluster: Cluster, version: int) -> None:
     def is_there() -> bool:
         status = cluster.status()
@@ -117,8 +123,8 @@ def raise_version(cluster: Cluster, new: str, gateway_port: int) -> None:
         except redis.ResponseError:
             return False
 
-    if has_databases():
-        raise AssertionError("a cluster of version 11 has database 1")
+    if has_databases() != (cluster.status()["cluster_version"] > 11):
+        raise AssertionError("database 1 does not begin with version 12")
     cluster.tool("admin", "raise-version", whale=new)
     wait_for("the running gateway to notice the raise", has_databases)
 
@@ -154,7 +160,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
                 raise_version(cluster, new, gateway_port=port + 2)
-            expect_version(cluster, 11 if step < raise_at else 12)
+            expect_version(cluster, newest_version(old if step < raise_at else new))
             cluster.stop(member)
             cluster.start(member, whale=whale)
             cluster.wait_until_served_by(*SERVERS)
@@ -174,7 +180,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         cluster.stop(SERVERS[0])
         cluster.start(SERVERS[0], whale=old)
         if cluster.processes.pop(SERVERS[0]).wait(DEADLINE_SECONDS) == 0:
-            raise AssertionError("an old server has opened a pool of 12")
+            raise AssertionError("an old server has opened a new pool")
 
 
 def main(old: str, new: str) -> None:

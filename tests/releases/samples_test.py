@@ -4,6 +4,7 @@
   samples_test.py WHALE [TEST...]
 """
 import base64
+import hashlib
 import json
 import shlex
 import subprocess
@@ -22,7 +23,7 @@ PORT = reserve_ports()
 
 
 def records(lines, written_at=None):
-    """Returns {key: (value, has a TTL)}, without keys that have expired."""
+    """Returns {key: (value, has a TTL, is typed)}, without keys that have expired."""
     def field(record, name):
         if name in record:
             return record[name].encode()
@@ -34,7 +35,9 @@ def records(lines, written_at=None):
         ttl_ms = record.get("ttl_ms")
         if ttl_ms and written_at and written_at + ttl_ms / 1000 < time.time():
             continue
-        result[field(record, "key")] = (field(record, "value"), bool(ttl_ms))
+        is_typed = "typed_value_base64" in record
+        result[field(record, "key")] = (field(record, "typed_value" if is_typed else "value"),
+                                        bool(ttl_ms), is_typed)
     return result
 
 
@@ -173,14 +176,48 @@ class SamplesTest(unittest.TestCase):
             cluster.tool("restore", backups, "--overwrite", "--backup", number)
             self.assert_has(self.dump(cluster), "format11")
 
+    def assert_has_format12(self, cluster):
+        self.assert_has(self.dump(cluster), "format12")
+        volume = json.loads(cluster.tool("volume", "list", "--json").stdout)
+        image = self.work / "image"
+        image.unlink(missing_ok=True)
+        cluster.tool("volume", "export", volume["name"], image)
+        self.assertEqual(hashlib.sha256(image.read_bytes()).hexdigest(),
+                         (self.work / "format12.volume.sha256").read_text().split()[0])
+
+    def test_format12_is_served_raised_and_restored(self):
+        cluster = self.unpack("format12")
+        cluster.coordinator_flags = cluster.server_flags = []
+        run(WHALE, "dump", "--pool", ",".join(cluster.pools()), self.work / "pools.jsonl")
+        for raises in (True, False):
+            cluster.start()
+            cluster.wait_until_served_by(1, 2, 3)
+            self.assert_has_format12(cluster)
+            if raises:
+                cluster.tool("admin", "raise-version")
+                wait_for("the raise", lambda: all(
+                    server["pool_version"] > 12 for server in cluster.status()["servers"]))
+            cluster.stop_all()
+        for words in (("restore", self.work / "backup"), ("load", self.work / "pools.jsonl")):
+            with Cluster(WHALE, self.work / words[0], PORT) as new:
+                new.start()
+                new.wait_until_served_by(1, 2, 3)
+                new.tool(*words)
+                self.assert_has_format12(new)
+
     def test_format11_is_served_after_failovers_cleaning_and_a_crash(self):
-        backups = self.serve("format11-crash", shards=1)
+        self.serve_and_restore("format11-crash")
+
+    def test_format12_is_served_after_failovers_cleaning_and_a_crash(self):
+        self.serve_and_restore("format12-crash")
+
+    def serve_and_restore(self, sample):
+        backups = self.serve(sample, shards=1)
         cluster = self.empty_cluster()
         for number in (1, 2, 3, 4):
             cluster.tool("restore", backups, "--overwrite", "--backup", number)
             # A restore deletes nothing.
-            name = ("format11-crash" if number == 4
-                    else f"format11-crash-backup-{number}")
+            name = sample if number == 4 else f"{sample}-backup-{number}"
             wanted = records((self.work / f"{name}.jsonl").read_bytes())
             for key in set(records(self.dump(cluster).stdout)) - set(wanted):
                 self.assertGreater(number, 1)
