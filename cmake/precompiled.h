@@ -1,6 +1,6 @@
-// The system headers that take most of the time to compile. Builds for checks
-// precompile them (check_builds.cmake). The release does not, so it still finds
-// a missing include.
+// The system headers that take most of the time to compile. Builds precompile
+// them (release_build.cmake, check_builds.cmake). The linter and the preset
+// `dev` do not, so they find a missing include.
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -28,10 +28,13 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
-#include "gmock/gmock.h"
 #include "google/protobuf/extension_set.h"
 #include "google/protobuf/generated_enum_reflection.h"
 #include "google/protobuf/message.h"
 #include "grpcpp/grpcpp.h"
-#include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
+
+#ifdef GTEST_HAS_PTHREAD  // the flag of all tests
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#endif

@@ -2,6 +2,7 @@
 # Installs missing packages and builds the release.
 #
 #   deploy/build.sh          builds the program `whale`
+#   deploy/build.sh --tests  builds what the tests need
 #   deploy/build.sh --all    builds everything: also SDK, tests and benchmarks
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -9,9 +10,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Rough processor minutes of a build without caches.
 case "${1-}" in
   "") targets=(whale) minutes=11 ;;
+  --tests) targets=(tested) minutes=20 ;;
   --all) targets=(all) minutes=30 ;;
   *)
-    echo "usage: $0 [--all]" >&2
+    echo "usage: $0 [--tests | --all]" >&2
     exit 2
     ;;
 esac
