@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# Installs the Debian 12 packages that building and testing Whale needs.
+# Installs the Debian packages that building and testing Whale needs.
 #
-#   deploy/install_packages.sh          for the build and the tests
+#   deploy/install_packages.sh          for the build
 #   deploy/install_packages.sh --ci     also for .ci/run: checks, fuzzers, models, guest
 #   deploy/install_packages.sh --guest  only for tests/guest, without the build
 #   deploy/install_packages.sh --volumes  only for the tests of volumes, without the build
 #   deploy/install_packages.sh --bench  also for comparisons and plots
 #   deploy/install_packages.sh --browser  only for tests/process/page_test.sh, without the build
 #   deploy/install_packages.sh --redis-clients  only for `tests/full.sh redis`, without the build
+#   deploy/install_packages.sh --tests  also for tests/run.sh
+#   deploy/install_packages.sh --machine  only for tests/fresh_machine.sh
 #   deploy/install_packages.sh --list   prints the names and installs nothing
 #
 # Does nothing if all packages are installed. Downloads new package lists only if a
@@ -23,10 +25,11 @@ packages=(
   libmicrohttpd-dev libgnutls28-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev
   libhiredis-dev
   libgtest-dev libgmock-dev libbenchmark-dev
-  libssl-dev openssl etcd-server dpkg-dev jq redis-tools python3-redis
-  prometheus-redis-exporter
-  python3-yaml curl
+  libssl-dev openssl dpkg-dev redis-tools
 )
+# Programs that the tests run.
+test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf grpc-proto python3-yaml
+               prometheus-redis-exporter curl git iproute2 procps xz-utils)
 # For the QEMU guest with soft-RoCE and an emulated NVDIMM.
 guest_packages=(qemu-system-x86 busybox-static kmod cpio xz-utils iproute2
                 rdma-core ibverbs-providers ibverbs-utils ndctl e2fsprogs jq curl
@@ -36,12 +39,14 @@ volume_packages=(nbdkit nbdkit-plugin-dev qemu-utils fio libpmemobj-dev qemu-sys
 
 case "${1-}" in
   "") ;;
-  --ci) packages+=(git tcl clang-format clang-tidy clang lld libclang-rt-dev spin
+  --tests) packages+=("${test_packages[@]}" "${volume_packages[@]}") ;;
+  --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy clang lld libclang-rt-dev spin
                   valgrind gcovr mypy python3-pip python3-setuptools python3-wheel
                   shellcheck flake8 eslint "${guest_packages[@]}" "${volume_packages[@]}") ;;
   --guest) packages=("${guest_packages[@]}") ;;
   --volumes) packages=("${volume_packages[@]}") ;;
-  --bench) packages+=(redis-server etcd-client gnuplot-nox fio) ;;
+  --machine) packages=(debootstrap git) ;;
+  --bench) packages+=("${test_packages[@]}" redis-server etcd-client gnuplot-nox fio) ;;
   --browser) packages=(chromium-driver curl jq) ;;
   --redis-clients) packages=(gcc libhiredis-dev php-cli php-redis python3-django-redis
                              python3-limits redis-tools docker-registry) ;;
@@ -50,7 +55,7 @@ case "${1-}" in
     exit 0
     ;;
   *)
-    echo "usage: $0 [--ci | --guest | --volumes | --bench | --browser | --redis-clients | --list]" >&2
+    sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "$0" >&2
     exit 2
     ;;
 esac
@@ -79,7 +84,7 @@ needs_promtool=0
 [[ ${#missing[@]} -gt 0 || $needs_promtool -eq 1 ]] || exit 0
 
 if ! command -v apt-get >/dev/null; then
-  echo "$0: needs apt-get (Debian 12); elsewhere install by hand:" \
+  echo "$0: needs apt-get (Debian 12 or 13); elsewhere install by hand:" \
     "${missing[*]}" >&2
   exit 1
 fi

@@ -8,6 +8,7 @@
 #   tests      all tests of the release build, also those that take long
 #   busy       the process tests beside eight busy loops
 #   files      every file compiled by itself, as `cmake --preset dev` does
+#   fresh      the README's two commands on a minimal Debian 12 and 13; needs root
 #   browser    the coordinator's page in Chromium
 #   install    the clients by pip, FetchContent and add_subdirectory
 #   guest      all scenarios with emulated persistent memory and adapters
@@ -17,9 +18,9 @@
 #   models     all configurations of the protocol's models
 #   fuzzers    each fuzzer for ten minutes
 #   failover   schedules of faults on real processes
-#   upgrade    a rolling upgrade from the last release under load, with its clients,
-#              and the raise of the version; builds that release from git, unless
-#              OLD_WHALE names its program. Then splits, with kills in each step
+#   upgrade    a rolling upgrade from each release under load, with its clients,
+#              and the raise of the version; builds them from git, unless
+#              OLD_WHALE names the program of one. Then splits, with kills in each step
 #   soak       random seeds of the simulator for an hour
 #   redis      the test suite of Redis, a comparison with redis-server, and other
 #              people's clients, against the gateway; needs Node.js
@@ -27,8 +28,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 exec </dev/null
 
-readonly PARTS=(tests busy files browser install guest disks vm planted models fuzzers failover upgrade soak redis)
-readonly LAST_RELEASE=d7ee058
+readonly PARTS=(tests busy files fresh browser install guest disks vm planted models fuzzers failover upgrade soak redis)
+readonly LAST_RELEASE=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 
 run_tests() {
   tests/run.sh
@@ -47,6 +48,10 @@ run_busy() (
 run_files() {
   cmake --preset dev >/dev/null
   cmake --build --preset dev
+}
+run_fresh() {
+  tests/fresh_machine.sh bookworm
+  tests/fresh_machine.sh trixie
 }
 run_browser() {
   deploy/install_packages.sh --browser
@@ -74,20 +79,26 @@ run_planted() {
 run_models() { docs/spec/run.sh; }
 run_fuzzers() { tests/fuzz.sh --seconds 600; }
 run_failover() { tests/failover_soak.sh build/release 1..50; }
+# Prints the path of the program of a release.
+build_release() { # commit
+  local source=$PWD/build/release-$1
+  mkdir -p "$source"
+  git archive "$1" | tar -x -C "$source"
+  cmake -S "$source" -B "$source/build" -G Ninja -DCMAKE_BUILD_TYPE=Release \
+    -DWHALE_BUILD_TESTS=OFF -DWHALE_BUILD_BENCH=OFF >/dev/null
+  cmake --build "$source/build" --target whale >&2
+  echo "$source/build/tools/whale"
+}
 run_upgrade() {
-  local source=build/release-$LAST_RELEASE
-  if [[ -z ${OLD_WHALE-} ]]; then
-    mkdir -p "$source"
-    git archive "$LAST_RELEASE" | tar -x -C "$source"
-    cmake -S "$source" -B "$source/build" -G Ninja -DCMAKE_BUILD_TYPE=Release \
-      -DWHALE_BUILD_TESTS=OFF -DWHALE_BUILD_BENCH=OFF >/dev/null
-    cmake --build "$source/build" --target whale
-  fi
-  deploy/build.sh
-  tests/releases/rolling_upgrade.py "${OLD_WHALE:-$source/build/tools/whale}" \
-    build/release/tools/whale
-  OLD_WHALE=${OLD_WHALE:-$PWD/$source/build/tools/whale} WHALE_SPLIT_KILLS=all \
-    ctest --test-dir build/release --output-on-failure -R '^python_split_data_test$'
+  local commit old
+  deploy/build.sh --tests
+  for commit in "$LAST_RELEASE" "$RELEASE_OF_VERSION_11"; do
+    old=${OLD_WHALE:-$(build_release "$commit")}
+    tests/releases/rolling_upgrade.py "$old" build/release/tools/whale
+    OLD_WHALE=$old WHALE_SPLIT_KILLS=all \
+      ctest --test-dir build/release --output-on-failure -R '^python_split_data_test$'
+    [[ -z ${OLD_WHALE-} ]] || break
+  done
 }
 run_redis() {
   deploy/install_packages.sh --redis-clients

@@ -7,8 +7,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-deploy/install_packages.sh --volumes
-deploy/build.sh --all
+deploy/install_packages.sh --tests
+deploy/build.sh --tests
 # Tests of processes mostly wait.
 results=$PWD/build/release/results.xml
 rm -f "$results"
