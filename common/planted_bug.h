@@ -84,23 +84,27 @@ enum class PlantedBug : uint8_t {
   kZonesIgnored,       // replicas are placed by load only
   kListSkips,          // a list goes on too far behind a page that is full
   kDeletedListed,      // a list has deleted keys
-  kUncommittedTold,    // clients read the log beyond the commit watermark
-  kAnswerOfNow,        // an update is answered with what its key has now
-  kAnswersForgotten,   // answers go with the records that had them
-  kOwnDiskIgnored,     // the primary does not wait for its own disk
-  kMetadataBeforeDisk,  // metadata is sent before the disk has the value
-  kFlushBeforeDisk,     // a flush is answered before the disk has the bytes
-  kProgressBeforeDisk,  // a backup tells of values that its disk lacks
-  kReportBeforeDisk,    // a server reports an epoch's end that its disk lacks
-  kVersionIgnored,      // new messages are sent before all servers know them
-  kOnlyValueDropped,    // a log goes that has a value which others lack
-  kMarkIgnored,         // old records of another shard in a slot count
-  kOpenSlotIgnored,     // tombstones go though their puts were just copied
-  kReadersIgnored,      // a slot is used again under a WRITE to a client
-  kResentCounted,       // the limit passes values that the chain sends again
-  kMissingUncovered,    // a tombstone goes that hides a missing value
-  kAbsentIsCleaned,     // a restart passes over an absent segment of the run
-  kDeletesRefused,      // a full pool refuses deletes as it refuses puts
+  kScanBuildMissesPut,   // a put during the build of the sorted copy is missed
+  kScanExpiredStaysOut,  // a put over an expired key is not inserted
+  kScanReturnsEarly,     // a key is returned before all shards reach it
+  kScanRangeUnchecked,   // the merge does not check a page's hash range
+  kUncommittedTold,      // clients read the log beyond the commit watermark
+  kAnswerOfNow,          // an update is answered with what its key has now
+  kAnswersForgotten,     // answers go with the records that had them
+  kOwnDiskIgnored,       // the primary does not wait for its own disk
+  kMetadataBeforeDisk,   // metadata is sent before the disk has the value
+  kFlushBeforeDisk,      // a flush is answered before the disk has the bytes
+  kProgressBeforeDisk,   // a backup tells of values that its disk lacks
+  kReportBeforeDisk,     // a server reports an epoch's end that its disk lacks
+  kVersionIgnored,       // new messages are sent before all servers know them
+  kOnlyValueDropped,     // a log goes that has a value which others lack
+  kMarkIgnored,          // old records of another shard in a slot count
+  kOpenSlotIgnored,      // tombstones go though their puts were just copied
+  kReadersIgnored,       // a slot is used again under a WRITE to a client
+  kResentCounted,        // the limit passes values that the chain sends again
+  kMissingUncovered,     // a tombstone goes that hides a missing value
+  kAbsentIsCleaned,      // a restart passes over an absent segment of the run
+  kDeletesRefused,       // a full pool refuses deletes as it refuses puts
   // Logs that came back shorter:
   kShortLogCounts,  // a restarted member lowers the cut
   kClaimIgnored,    // a mirror's delivery cell is no reason to keep metadata
@@ -275,6 +279,10 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kZonesIgnored, "zones-ignored"},
     {PlantedBug::kListSkips, "list-skips"},
     {PlantedBug::kDeletedListed, "deleted-listed"},
+    {PlantedBug::kScanBuildMissesPut, "scan-build-misses-put"},
+    {PlantedBug::kScanExpiredStaysOut, "scan-expired-stays-out"},
+    {PlantedBug::kScanReturnsEarly, "scan-returns-early"},
+    {PlantedBug::kScanRangeUnchecked, "scan-range-unchecked"},
     {PlantedBug::kUncommittedTold, "uncommitted-told"},
     {PlantedBug::kAnswerOfNow, "answer-of-now"},
     {PlantedBug::kAnswersForgotten, "answers-forgotten"},
