@@ -136,6 +136,9 @@ enum class PlantedBug : uint8_t {
   kGrowthMovesOwners,     // owners of slots follow from the new number of slots
   kFileGrowsUnannounced,  // a file gets longer before its header says so
   kDrainUnchecked,        // a drain begins although its replicas do not fit
+  kPoolSizeIgnored,       // plans give a server more replicas than it can hold
+  kWriteSlotsTwice,       // a replica keeps free slots for segments that it has
+  kRunDroppedAtOnce,      // a floor rises to the newest segment
   // Append streams, and the methods of bench/replication:
   kSlotReleasedEarly,  // a slot is released before it was taken
   kStreamStopsAtGap,   // recovery of a stream stops at a void slot
@@ -325,6 +328,9 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kGrowthMovesOwners, "growth-moves-owners"},
     {PlantedBug::kFileGrowsUnannounced, "file-grows-unannounced"},
     {PlantedBug::kDrainUnchecked, "drain-unchecked"},
+    {PlantedBug::kPoolSizeIgnored, "pool-size-ignored"},
+    {PlantedBug::kWriteSlotsTwice, "write-slots-twice"},
+    {PlantedBug::kRunDroppedAtOnce, "run-dropped-at-once"},
     {PlantedBug::kSlotReleasedEarly, "slot-released-early"},
     {PlantedBug::kStreamStopsAtGap, "stream-stops-at-gap"},
     {PlantedBug::kAppendNotFlushed, "append-not-flushed"},
