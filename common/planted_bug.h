@@ -119,6 +119,11 @@ enum class PlantedBug : uint8_t {
   kSuccessorAtOnce,    // a successor does not wait for the term's end
   kNumbersFromStore,   // unique numbers depend on the store alone
   kOldStoreBelieved,   // a store that is older than the pools directs servers
+  kLossMarkForgotten,  // a recovery of the store forgets the loss mark
+  kLossInvented,       // each recovery without some pool counts as a loss
+  kOldCopyWins,        // one restarted member continues without consent
+  kPlanDropsReplica,   // a replica that is to move is not used once it has left
+  kPlanTakenForFact,   // a plan counts as done when nothing moves
   // Links, clocks and free space:
   kComplainerExcluded,  // a server that reports a bad link is excluded for it
   kStallUnnoticed,      // only the fabric judges a link
@@ -313,6 +318,11 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSuccessorAtOnce, "successor-at-once"},
     {PlantedBug::kNumbersFromStore, "numbers-from-store"},
     {PlantedBug::kOldStoreBelieved, "old-store-believed"},
+    {PlantedBug::kLossMarkForgotten, "loss-mark-forgotten"},
+    {PlantedBug::kLossInvented, "loss-invented"},
+    {PlantedBug::kOldCopyWins, "old-copy-wins"},
+    {PlantedBug::kPlanDropsReplica, "plan-drops-replica"},
+    {PlantedBug::kPlanTakenForFact, "plan-taken-for-fact"},
     {PlantedBug::kComplainerExcluded, "complainer-excluded"},
     {PlantedBug::kStallUnnoticed, "stall-unnoticed"},
     {PlantedBug::kStalledBackupKept, "stalled-backup-kept"},
