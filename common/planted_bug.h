@@ -192,6 +192,10 @@ enum class PlantedBug : uint8_t {
   kVolumeAcksUnordered,      // acknowledged before earlier records
   kVolumeZeroSkipped,        // a late page lands where zeros were not written
   kVolumeExportUnchecked,    // an export misses folded records
+  kVolumeRefusalFolded,      // the head passes a page that found no space
+  kVolumeLostPageIsHole,     // a listing is trusted although values are lost
+  kStandbyCountsOutage,      // a standby counts time in which writes failed
+  kStandbyTakesAnyWriter,    // also one that runs without --standby
   // Splits.
   kSplitDoubtRerouted,       // a write in doubt follows the new map
   kSplitMovedBeforeSession,  // kMoved is the reply before the session is asked
@@ -385,6 +389,10 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kVolumeAcksUnordered, "volume-acks-unordered"},
     {PlantedBug::kVolumeZeroSkipped, "volume-zero-skipped"},
     {PlantedBug::kVolumeExportUnchecked, "volume-export-unchecked"},
+    {PlantedBug::kVolumeRefusalFolded, "volume-refusal-folded"},
+    {PlantedBug::kVolumeLostPageIsHole, "volume-lost-page-is-hole"},
+    {PlantedBug::kStandbyCountsOutage, "standby-counts-outage"},
+    {PlantedBug::kStandbyTakesAnyWriter, "standby-takes-any-writer"},
     {PlantedBug::kSplitDoubtRerouted, "split-doubt-rerouted"},
     {PlantedBug::kSplitMovedBeforeSession, "split-moved-before-session"},
     {PlantedBug::kSplitCopiesUnreplicated, "split-copies-unreplicated"},
