@@ -35,6 +35,8 @@ class ReplacementFile {
   absl::Status Write(std::string_view bytes);
   // The file is durable under its name when this returns ok. Call it once.
   absl::Status Commit();
+  // For writes at offsets, in place of Write. It cannot be read.
+  int fd() const { return fd_.get(); }
 
  private:
   ReplacementFile(std::string path, FileDescriptor fd, bool direct)
