@@ -14,6 +14,8 @@ namespace whale::logstore {
 // Slots of each replica that hold no live data in a full pool: the cleaner's,
 // and those for new records.
 inline constexpr uint32_t kReservedSlots = 5;
+// With fewer slots, a replica has no space for data. It never gives these away.
+inline constexpr uint32_t kMinReplicaSlots = kReservedSlots + 1;
 // No share is smaller, as long as the pool has so many for each replica.
 inline constexpr uint32_t kMinShareSlots = 8;
 

@@ -52,35 +52,50 @@ void SlotShares::MakeAreas(
   }
 }
 
+// A replica that waits for its area counts, too: others must shrink for it.
+std::vector<uint32_t> SlotShares::SetShares(
+    const std::vector<std::unique_ptr<Replica>>& replicas) const {
+  const logstore::Pool& pool = *runtime_->pool;
+  uint32_t all = 0;
+  uint32_t areas = 0;
+  std::vector<Replica*> holders;
+  std::vector<double> widths;
+  for (const auto& replica : replicas) {
+    if (!pool.CanHold(replica->shard())) continue;
+    all += pool.quota(replica->shard());
+    if (replica->is_absent() && !replica->WantsArea()) continue;
+    areas += replica->WantsArea() ? 1 : 0;
+    holders.push_back(replica.get());
+    widths.push_back(pool.shard_counts().Width(replica->shard().value()));
+  }
+  const std::vector<uint32_t> shares =
+      logstore::ShareSlots(all - std::min(all, areas), widths);
+  std::vector<uint32_t> by_shard(replicas.size());
+  for (size_t i = 0; i < holders.size(); ++i) {
+    holders[i]->set_share(shares[i]);
+    by_shard[holders[i]->shard().value()] = shares[i];
+  }
+  return by_shard;
+}
+
 void SlotShares::Turn(const std::vector<std::unique_ptr<Replica>>& replicas) {
   logstore::Pool& pool = *runtime_->pool;
   if (runtime_->now_ns < next_ns_ || !pool.slots_can_move()) return;
   next_ns_ = runtime_->now_ns + kPauseNs;
   MakeRoomForLearners(replicas);
+  const std::vector<uint32_t> shares = SetShares(replicas);
   MakeAreas(replicas);
-  uint32_t all = 0;
-  std::vector<double> widths;
-  for (const auto& replica : replicas) {
-    if (!pool.CanHold(replica->shard())) continue;
-    all += pool.quota(replica->shard());
-    if (replica->is_absent()) continue;
-    widths.push_back(pool.shard_counts().Width(replica->shard().value()));
-  }
-  if (widths.empty()) return;
-  const std::vector<uint32_t> shares = logstore::ShareSlots(all, widths);
   const Replica* taker = nullptr;
   const Replica* giver = nullptr;
   // Slots above the share.
   int64_t least = INT64_MAX;
   int64_t most = INT64_MIN;
-  auto share = shares.begin();
   for (const auto& replica : replicas) {
     if (!pool.CanHold(replica->shard())) continue;
     const uint32_t slots = pool.quota(replica->shard());
     int64_t surplus = UINT32_MAX;  // nobody needs the slots of an absent shard
     if (!replica->is_absent()) {
-      replica->set_share(*share);
-      surplus = int64_t{slots} - *share++;
+      surplus = int64_t{slots} - shares[replica->shard().value()];
       if (surplus < least) {
         least = surplus;
         taker = replica.get();
@@ -91,7 +106,7 @@ void SlotShares::Turn(const std::vector<std::unique_ptr<Replica>>& replicas) {
       giver = replica.get();
     }
   }
-  if (giver == nullptr || most <= least + 1) return;
+  if (giver == nullptr || taker == nullptr || most <= least + 1) return;
   RareBranch<"pool: a shard gets a slot of another one">();
   pool.MoveSlot(giver->shard(), taker->shard());
   next_ns_ = 0;

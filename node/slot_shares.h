@@ -26,6 +26,9 @@ class SlotShares {
   void Hurry() { next_ns_ = 0; }
 
  private:
+  // Tells each replica its share. Returns the shares by shard.
+  std::vector<uint32_t> SetShares(
+      const std::vector<std::unique_ptr<Replica>>& replicas) const;
   void MakeAreas(const std::vector<std::unique_ptr<Replica>>& replicas);
   void MakeRoomForLearners(
       const std::vector<std::unique_ptr<Replica>>& replicas);

@@ -41,6 +41,8 @@ constexpr uint64_t kMarkedGroupBytes = 64 << 10;
 // Cleaning begins when only this part of the slots is free. Each slot that
 // stays free makes the others fuller, and fuller slots cost more to clean.
 constexpr uint32_t kLowWaterPart = 40;
+// The run keeps this part of the slots that live data does not need.
+constexpr uint64_t kKeptPart = 4;
 // Index lines are fetched for so many records ahead, and headers for twice as
 // many. Longer records count as kMostBytesAhead together: short ones may
 // follow.
@@ -112,9 +114,17 @@ bool Cleaner::IsShortOfRoom() const {
          (state_->live.total().expiring > 0 && fullness() >= kMostForPuts);
 }
 
+bool Cleaner::IsAboveShare() const {
+  return share_ != 0 && state_->pool->quota(state_->shard) > share_;
+}
+
+// A replica that works has taken its write slots already. In a small share, it
+// never has so many more that are free.
 bool Cleaner::CanSpareSlot() const {
+  const bool must_shrink =
+      IsAboveShare() && !Planted(PlantedBug::kWriteSlotsTwice);
   return state_->pool->free_slots(state_->shard) >=
-             kCleanerSlots + kWriteSlots &&
+             kCleanerSlots + (must_shrink ? 1 : kWriteSlots) &&
          state_->live.total().live <
              (capacity() - SlotCapacity()) / 1000 * kMostToSpare;
 }
@@ -532,20 +542,32 @@ bool Cleaner::HasRoomForNotes() const {
   return free > too_few_ && (free >= kCleanerSlots || gets_no_more);
 }
 
+// A stretch of the run stays for readers of changes, and for replicas that were
+// away for a moment. Its dead records take up room, so it is short where there
+// is little.
+uint64_t Cleaner::KeptSegments() const {
+  const uint64_t quota = state_->pool->quota(state_->shard);
+  const uint64_t live = state_->live.total().live;
+  if (!IsScarce()) {
+    return (quota - std::min(quota, live / SlotCapacity())) / kKeptPart;
+  }
+  if (Planted(PlantedBug::kRunDroppedAtOnce)) return 0;
+  // Small pools are scarce whenever they clean, however empty they are.
+  const uint64_t needed =
+      kCleanerSlots + kWriteSlots + live * 1000 / kMostToSpare / SlotCapacity();
+  const uint64_t unneeded = quota - std::min(quota, needed);
+  // A kept segment would take the place of the slot that another shard gets.
+  if (IsAboveShare() && unneeded <= 2) return 0;
+  return (unneeded + kKeptPart - 1) / kKeptPart;
+}
+
 std::optional<uint64_t> Cleaner::NextFloor() const {
   const logstore::Log& log = state_->log;
   const Lsn limit =
       Planted(PlantedBug::kFloorAboveLimit) ? kMaxLsn : state_->limit;
   const uint64_t highest = log.SegmentOf(std::min(limit, state_->Applied()));
-  // A stretch of the run stays for replicas that were away for a moment. Its
-  // dead records take up room, so it is short where there is little.
-  const uint64_t live_slots = state_->live.total().live / SlotCapacity();
-  const uint64_t spare =
-      state_->pool->quota(state_->shard) -
-      std::min<uint64_t>(state_->pool->quota(state_->shard), live_slots);
-  const uint64_t kept = IsScarce() ? 0 : spare / 4;
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
-  uint64_t floor = last - std::min(last, kept);
+  uint64_t floor = last - std::min(last, KeptSegments());
   if (RunHasManyTombstones()) floor = std::max(floor, log.floor() + 1);
   floor = std::min(floor, highest);
   if (floor <= log.floor()) return std::nullopt;

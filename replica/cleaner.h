@@ -161,6 +161,7 @@ class Cleaner {
 
   uint32_t FreeSlots() const;
   uint32_t LowWater() const;
+  bool IsAboveShare() const;
   uint64_t SlotCapacity() const;
   uint64_t CapacityOf(uint32_t slots) const;
   uint64_t PoolBytes() const;
@@ -212,6 +213,8 @@ class Cleaner {
   // Returns the notes for `floor`, or std::nullopt if there is no room.
   std::optional<Notes> WriteNotes(uint64_t floor);
   bool HasRoomForNotes() const;
+  // Full segments that the next floor leaves in the run.
+  uint64_t KeptSegments() const;
   std::optional<uint64_t> NextFloor() const;
   void Uncount(const Notes& notes);
 
