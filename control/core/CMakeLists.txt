@@ -6,7 +6,7 @@ whale_library(whale_control_core
           policy.cc recent_changes.cc refusals.cc registry.cc restored.cc shard_change.cc shard_directive.cc shard_machine.cc
           shard_status.cc short_logs.cc state_writer.cc stored_state.cc ticket_issuer.cc ticket_keys.cc
           term.cc zone_status.cc zones.cc
-          capacity.cc capacity_text.cc forecast.cc
+          capacity.cc capacity_text.cc forecast.cc pool_fit.cc
           coordinator_recovery.cc lost_shard.cc rebuild.cc rebuild_shard.cc store_check.cc unique_numbers.cc volume_rules.cc ways_out.cc
           split_child.cc split_machine.cc split_messages.cc split_plan.cc split_rebuild.cc split_space.cc
   DEPS whale_tickets whale_logstore whale_proto whale_common)

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <compare>
-#include <utility>
+#include <tuple>
 
+#include "control/core/pool_fit.h"
 #include "control/core/server_list.h"
 #include "control/core/workers.h"
 #include "control/core/zones.h"
@@ -20,29 +21,47 @@ int WeightOf(const proto::StoredState& state, const proto::StoredShard& shard) {
   return static_cast<int>(counts.Width(shard.shard()) / counts.Width(newest));
 }
 
+// What the plan has on each server, while replicas move.
+struct Servers {
+  explicit Servers(const proto::StoredState& state)
+      : workers(WorkersOf(state)),
+        zones(state),
+        loads(Loads(state)),
+        pools(state) {}
+
+  uint32_t workers;  // of each host
+  Zones zones;
+  std::map<uint32_t, int> loads;  // of those in service
+  PoolFit pools;
+};
+
 // The improvements by moving a replica, in order of importance.
 struct Gain {
+  int fits = 0;        // fewer replicas in pools that cannot hold them
   int zones = 0;       // fewer replicas of the shard in the replica's zone
+  int space = 0;       // fewer replicas in tight pools
   bool empty = false;  // the replica is only planned: no data moves
   int load = 0;        // difference of the servers' loads
 
   auto operator<=>(const Gain&) const = default;
 };
 
-// The server in service that should hold the replica on `from` instead: in the
-// zone with the fewest other replicas, and there the one with the least load.
-// 0: all that can hold the shard do. `workers`: of each host.
+// The server in service that should hold the replica on `from` instead: one
+// whose pool can hold it, in the zone with the fewest other replicas, and there
+// the one with the least load. 0: all that can hold the shard do.
 uint32_t BestPlace(const proto::StoredShard& shard, uint32_t from,
-                   uint32_t workers, const Zones& zones,
-                   const std::map<uint32_t, int>& loads) {
+                   const Servers& servers) {
   uint32_t best = 0;
-  std::pair<int, int> least;
-  for (const auto& [server, load] : loads) {
+  std::tuple<bool, bool, int, Fit, int> least;
+  for (const auto& [server, load] : servers.loads) {
     if (Contains(shard.placed(), server) ||
-        !CanHold(workers, server, shard.shard())) {
+        !CanHold(servers.workers, server, shard.shard())) {
       continue;
     }
-    const std::pair cost(zones.Neighbours(server, shard.placed(), from), load);
+    const Fit fit = servers.pools.Of(server, /*more=*/1);
+    const std::tuple cost(
+        !servers.pools.CanReceive(server, shard), fit == Fit::kNone,
+        servers.zones.Neighbours(server, shard.placed(), from), fit, load);
     if (best != 0 && cost >= least) continue;
     best = server;
     least = cost;
@@ -50,34 +69,43 @@ uint32_t BestPlace(const proto::StoredShard& shard, uint32_t from,
   return best;
 }
 
-void Evacuate(const Zones& zones, proto::StoredState* state,
-              std::map<uint32_t, int>* loads) {
+void PlanMove(uint32_t from, uint32_t to, int weight, proto::StoredShard* shard,
+              Servers* servers) {
+  MoveReplica(from, to, shard);
+  servers->pools.OnMove(*shard, from, to);
+  if (servers->loads.count(from) != 0) servers->loads.at(from) -= weight;
+  servers->loads.at(to) += weight;
+}
+
+void Evacuate(proto::StoredState* state, Servers* servers) {
   for (proto::StoredShard& shard : *state->mutable_shards()) {
     const ServerList placed = shard.placed();
     for (const uint32_t server : placed) {
-      if (loads->count(server) != 0) continue;
-      const uint32_t to =
-          BestPlace(shard, server, WorkersOf(*state), zones, *loads);
-      if (to == 0) continue;
-      MoveReplica(server, to, &shard);
-      loads->at(to) += WeightOf(*state, shard);
+      if (servers->loads.count(server) != 0) continue;
+      const uint32_t to = BestPlace(shard, server, *servers);
+      if (to != 0)
+        PlanMove(server, to, WeightOf(*state, shard), &shard, servers);
     }
   }
 }
 
 Gain GainOf(const proto::StoredShard& shard, uint32_t from, uint32_t to,
-            const Zones& zones, const std::map<uint32_t, int>& loads) {
+            const Servers& servers) {
+  const Fit before = servers.pools.Of(from);
+  const Fit after = servers.pools.Of(to, /*more=*/1);
   Gain gain;
-  gain.zones = zones.Neighbours(from, shard.placed()) -
-               zones.Neighbours(to, shard.placed(), from);
-  gain.empty = gain.zones > 0 && !Contains(shard.members(), from);
-  gain.load = loads.at(from) - loads.at(to);
+  gain.fits = (before == Fit::kNone ? 1 : 0) - (after == Fit::kNone ? 1 : 0);
+  gain.zones = servers.zones.Neighbours(from, shard.placed()) -
+               servers.zones.Neighbours(to, shard.placed(), from);
+  gain.space = static_cast<int>(before) - static_cast<int>(after);
+  gain.empty =
+      (gain.zones > 0 || gain.space > 0) && !Contains(shard.members(), from);
+  gain.load = servers.loads.at(from) - servers.loads.at(to);
   return gain;
 }
 
 // Moves the replica that gains most. Returns false if none gains anything.
-bool MoveOne(const Zones& zones, proto::StoredState* state,
-             std::map<uint32_t, int>* loads) {
+bool MoveOne(proto::StoredState* state, Servers* servers) {
   proto::StoredShard* best = nullptr;
   uint32_t best_from = 0;
   uint32_t best_to = 0;
@@ -85,11 +113,10 @@ bool MoveOne(const Zones& zones, proto::StoredState* state,
   Gain most = {.load = 1};
   for (proto::StoredShard& shard : *state->mutable_shards()) {
     for (const uint32_t from : shard.placed()) {
-      if (loads->count(from) == 0) continue;
-      const uint32_t to =
-          BestPlace(shard, from, WorkersOf(*state), zones, *loads);
-      if (to == 0) continue;
-      Gain gain = GainOf(shard, from, to, zones, *loads);
+      if (servers->loads.count(from) == 0) continue;
+      const uint32_t to = BestPlace(shard, from, *servers);
+      if (to == 0 || !servers->pools.CanReceive(to, shard)) continue;
+      Gain gain = GainOf(shard, from, to, *servers);
       gain.load -= WeightOf(*state, shard) - 1;
       if (gain <= most) continue;
       most = gain;
@@ -99,9 +126,7 @@ bool MoveOne(const Zones& zones, proto::StoredState* state,
     }
   }
   if (best == nullptr) return false;
-  MoveReplica(best_from, best_to, best);
-  loads->at(best_from) -= WeightOf(*state, *best);
-  loads->at(best_to) += WeightOf(*state, *best);
+  PlanMove(best_from, best_to, WeightOf(*state, *best), best, servers);
   return true;
 }
 
@@ -129,10 +154,9 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard) {
 }
 
 void Balance(proto::StoredState* state) {
-  const Zones zones(*state);
-  std::map<uint32_t, int> loads = Loads(*state);
-  Evacuate(zones, state, &loads);
-  while (MoveOne(zones, state, &loads)) {
+  Servers servers(*state);
+  Evacuate(state, &servers);
+  while (MoveOne(state, &servers)) {
   }
 }
 
@@ -145,10 +169,11 @@ uint32_t BetterPlace(const proto::StoredState& state,
   const Zones zones(state);
   const int neighbours = zones.Neighbours(server, shard.placed());
   if (neighbours == 0) return 0;
-  const uint32_t best =
-      BestPlace(shard, server, WorkersOf(state), zones, Loads(state));
+  const Servers servers(state);
+  const uint32_t best = BestPlace(shard, server, servers);
   const bool is_better =
-      best != 0 && zones.Neighbours(best, shard.placed(), server) < neighbours;
+      best != 0 && servers.pools.CanReceive(best, shard) &&
+      zones.Neighbours(best, shard.placed(), server) < neighbours;
   return is_better ? best : 0;
 }
 

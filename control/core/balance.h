@@ -20,7 +20,8 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
 
 // Moves all replicas away from servers that are not in service, as far as there
 // is room elsewhere. Then no zone has two replicas of a shard more than another
-// zone that has a free server. Spreads replicas evenly within this rule.
+// zone that has a free server. Spreads replicas evenly within this rule. A
+// server counts as free only if its pool can hold one more (pool_fit.h).
 void Balance(proto::StoredState* state);
 // The same, unless shards have so many replicas that none can move.
 void BalanceIfPossible(proto::StoredState* state);

@@ -8,8 +8,10 @@
 #include "absl/strings/str_cat.h"
 #include "common/hash_range.h"
 #include "common/planted_bug.h"
+#include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "control/core/capacity_text.h"
+#include "control/core/pool_fit.h"
 #include "control/core/server_list.h"
 #include "control/core/workers.h"
 #include "logstore/pool.h"
@@ -178,6 +180,33 @@ uint32_t ServerToEmpty(const proto::StoredState& now,
   return 0;
 }
 
+bool RemovesServer(const proto::StoredState& now,
+                   const proto::StoredState& plan) {
+  for (int i = 0; i < std::min(now.servers_size(), plan.servers_size()); ++i) {
+    if (now.servers(i).plan() != proto::SERVER_REMOVING &&
+        plan.servers(i).plan() == proto::SERVER_REMOVING) {
+      return true;
+    }
+  }
+  return false;
+}
+
+// Of the servers to which `plan` sends a replica.
+absl::Status CheckSlots(const proto::StoredState& now,
+                        const proto::StoredState& plan) {
+  const PoolFit pools(plan);
+  for (int i = 0; i < std::min(now.shards_size(), plan.shards_size()); ++i) {
+    for (const uint32_t server : plan.shards(i).placed()) {
+      if (Contains(now.shards(i).placed(), server) ||
+          Contains(now.shards(i).members(), server)) {
+        continue;
+      }
+      WHALE_RETURN_IF_ERROR(pools.Check(server));
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 uint64_t PlannedReplica::ClusterFreeBytes() const {
@@ -257,8 +286,10 @@ absl::Status CheckPlanFits(const proto::StoredState& now,
                            const proto::StoredState& plan,
                            const Registry& registry) {
   const uint32_t emptied = ServerToEmpty(now, plan, registry);
-  if (emptied == 0 || Planted(PlantedBug::kDrainUnchecked))
-    return absl::OkStatus();
+  if (Planted(PlantedBug::kDrainUnchecked)) return absl::OkStatus();
+  if (emptied == 0) {
+    return RemovesServer(now, plan) ? absl::OkStatus() : CheckSlots(now, plan);
+  }
   for (const PlannedReplica& replica : PredictReplicas(now, plan, registry)) {
     const proto::StoredShard& shard =
         now.shards(static_cast<int>(replica.shard));
@@ -275,7 +306,7 @@ absl::Status CheckPlanFits(const proto::StoredState& now,
         " of it. First add a server, restart server ", replica.server,
         " with a larger --pool-bytes, or delete keys"));
   }
-  return absl::OkStatus();
+  return CheckSlots(now, plan);
 }
 
 }  // namespace whale::control

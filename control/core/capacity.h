@@ -52,8 +52,8 @@ std::optional<proto::Capacity> PredictCapacity(const proto::StoredState& now,
                                                const Registry& registry);
 
 // Errors: kFailedPrecondition: `plan` drains or removes a server, and the
-// others have no space for its replicas. A server that is gone can always be
-// removed.
+// others have no space for its replicas; or it sends a replica to a pool that
+// cannot hold one more. A server that is gone can always be removed.
 absl::Status CheckPlanFits(const proto::StoredState& now,
                            const proto::StoredState& plan,
                            const Registry& registry);

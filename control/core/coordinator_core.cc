@@ -14,6 +14,7 @@
 #include "control/core/lost_shard.h"
 #include "control/core/plans.h"
 #include "control/core/policy.h"
+#include "control/core/pool_fit.h"
 #include "control/core/shard_status.h"
 #include "control/core/split_messages.h"
 #include "control/core/ticket_keys.h"
@@ -265,6 +266,7 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
   const ClusterView cluster = View(now_ns);
   TakeVersion();
   TakeFabric(cluster);
+  TakePoolSlots(registry_, &state_);
   TakeZones();
   TakeNewPools();
   const bool all_serve = std::all_of(
