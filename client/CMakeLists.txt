@@ -1,14 +1,14 @@
 # The core needs no gRPC and no particular fabric: the simulator runs it, too.
 whale_library(whale_client_core
   SOURCES batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
-          retries.cc routing.cc sessions.cc tickets.cc types.cc
+          readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cord absl::function_ref absl::statusor absl::time)
 target_include_directories(whale_client_core PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)
 
 whale_library(whale_client
-  SOURCES conversions.cc coordinator_link.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc
+  SOURCES conversions.cc coordinator_link.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
           sdk_writes.cc transaction.cc version_watch.cc
   DEPS whale_client_core whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
@@ -31,7 +31,7 @@ if(WHALE_BUILD_TESTS)
     DEPS whale_client_core GTest::gtest)
   whale_test(client_core_tests
     SOURCES buffers_test.cc core_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
-            tickets_test.cc
+            readers/scan_merge_test.cc scans_test.cc tickets_test.cc
     DEPS whale_client_testing whale_logstore)
   whale_test(client_sdk_test SOURCES sdk_test.cc DEPS whale_client)
   add_test(NAME client_languages_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/languages_test.py)

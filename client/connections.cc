@@ -159,6 +159,8 @@ void Core::Impl::ReleaseAttempts(Link* link) {
     ReleaseAttempt(attempt);
   }
   WHALE_CHECK(link->unanswered == 0);
+  link->lists = 0;
+  ResumeScans(link);
 }
 
 void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {

@@ -27,6 +27,11 @@
 #include "proto/control.pb.h"
 #include "proto/wire.h"
 
+namespace whale {
+struct ScanOptions;
+struct ScanResult;
+}  // namespace whale
+
 namespace whale::client {
 
 // Asks the coordinator. Answers arrive by Core::OnMap, OnMapError and OnTicket,
@@ -121,6 +126,7 @@ class Core {
  public:
   // It may take the result. What it leaves is the core's to use again.
   using Done = absl::AnyInvocable<void(OperationResult&&)>;
+  using ScanDone = absl::AnyInvocable<void(absl::StatusOr<ScanResult>&&)>;
 
   Core(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
        MapSource* maps);
@@ -146,6 +152,9 @@ class Core {
   // The server may wait for records for `wait_ms`, which adds to the timeout.
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                int64_t timeout_ns, Done&& done, uint64_t wait_ms = 0);
+  // As whale::Client::Scan; the timeout is that of all its requests together.
+  // `done`: as above.
+  void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
   // Sends, receives, retries, and ends operations whose deadline has passed.
   // Returns the number of callbacks that ran.
   size_t Step();

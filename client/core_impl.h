@@ -6,6 +6,7 @@
 //   requests.cc     sends operations as messages
 //   pieces.cc       puts values that stay in the program's memory
 //   batches.cc      sends batches
+//   scans.cc        runs ordered scans, and sends requests for pages of keys
 //   replies.cc      turns replies into results
 //   tickets.cc      gets, shows and renews the client's ticket
 //   sessions.cc     opens sessions and numbers requests
@@ -57,6 +58,8 @@ struct Link {
   std::string error;             // why the last connection was lost
   OperationQueue queue;
   AttemptList attempts;
+  uint32_t lists = 0;         // attempts of type kList
+  OperationQueue held_scans;  // wait until there are fewer of those
 };
 
 // One shard of the newest map, and this client's session in it.
@@ -151,6 +154,7 @@ class Core::Impl {
   }
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                int64_t timeout_ns, uint64_t wait_ms, Done&& done);
+  void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
   size_t Step();
   int64_t NextDeadlineNs() const;
   size_t in_flight() const { return in_flight_; }
@@ -265,6 +269,14 @@ class Core::Impl {
   void RouteBatch(PendingOperation* operation);
   // By the newest map. Errors: a batch has keys of several groups.
   absl::StatusOr<Shard*> ShardOfKeys(const PendingOperation& operation);
+
+  // scans.cc
+  class RunningScan;
+  SendResult SendList(Link* link, PendingOperation* operation);
+  // Returns false if the reply is malformed. May turn it into a refusal.
+  bool TakeListReply(const Attempt& attempt, const fabric::Event& event,
+                     wire::Reply* reply);
+  static void ResumeScans(Link* link);
 
   // replies.cc
   void OnReply(Link* link, const fabric::Event& event);

@@ -38,6 +38,10 @@ std::string_view ReasonText(Reason reason) {
       return "the key's lifetime is too long";
     case Reason::kAnswerLost:
       return "the answer was lost with a server";
+    case Reason::kScanMemory:
+      return "the sorted copy of its keys, which scans need, exceeds its "
+             "--scan-memory-bytes; restart it with more, or delete keys";
+    case Reason::kSorting:
     case Reason::kNone:
       break;
   }
@@ -49,6 +53,12 @@ std::string AnswerText(const Failure& failure) {
   const std::string_view reason = ReasonText(failure.reason);
   switch (failure.result) {
     case Result::kUnavailable:
+      if (wire::PercentSorted(failure.reason) <= 100) {
+        return absl::StrCat(server,
+                            " is sorting a shard's keys for scans, and ",
+                            wire::PercentSorted(failure.reason),
+                            " % are done; try again, or raise the timeout");
+      }
       return absl::StrCat(server, ": unavailable: ", std::string(reason));
     case Result::kResourceExhausted:
       return absl::StrCat(server, ": ", std::string(reason));

@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
-#include "client/key_list.h"
 #include "common/integer_text.h"
 #include "common/units.h"
 #include "proto/request_traits.h"
@@ -64,13 +63,6 @@ bool LengthsFit(const wire::Reply& reply, size_t message_bytes,
          (body == 0 && reply.value_bytes <= room_bytes);
 }
 
-bool IsAnswerToList(const wire::Reply& reply, const fabric::Event& message) {
-  const auto* page = reinterpret_cast<const char*>(message.data);
-  return reply.result != Result::kOk ||
-         IsKeyPage(
-             {page + sizeof(reply), message.length_bytes - sizeof(reply)});
-}
-
 // Increments and appends are answered with a number.
 bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
   return reply.result != Result::kOk ||
@@ -102,7 +94,8 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
       attempt->range == nullptr ? 0 : attempt->range->length_bytes;
   if (reply.type != attempt->type || !ResultFits(reply.result, reply.type) ||
       !LengthsFit(reply, event.length_bytes, room_bytes) ||
-      (reply.type == RequestType::kList && !IsAnswerToList(reply, event)) ||
+      (reply.type == RequestType::kList &&
+       !TakeListReply(*attempt, event, &reply)) ||
       (wire::Is<wire::kNumberReply>(reply.type) &&
        !IsAnswerToUpdate(reply, event))) {
     LoseLink(link, "it sent a malformed reply");
@@ -320,7 +313,9 @@ void Core::Impl::OnMoved(PendingOperation* operation) {
 // Replicas that are behind catch up soon. Only deletes make room in a pool that
 // is full of live data, so waiting for that is the caller's decision.
 void Core::Impl::OnResourceExhausted(PendingOperation* operation) {
-  if (operation->failure.reason != wire::Reason::kPoolFull ||
+  const wire::Reason reason = operation->failure.reason;
+  if ((reason != wire::Reason::kPoolFull &&
+       reason != wire::Reason::kScanMemory) ||
       operation->in_doubt) {
     BackOff(operation);
     return;

@@ -118,6 +118,9 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
     return SendResult::kLinkBlocked;
   }
   if (operation->pieces != nullptr) return SendPieces(link, operation);
+  if (operation->type == wire::RequestType::kList) [[unlikely]] {
+    return SendList(link, operation);
+  }
   BufferRange* range = nullptr;
   const SendResult prepared = PrepareBuffer(operation, &range);
   if (prepared != SendResult::kSent) return prepared;

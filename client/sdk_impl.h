@@ -4,6 +4,7 @@
 //   sdk.cc          connects, reads, and sends batches
 //   sdk_writes.cc   has Write and its short forms
 //   sdk_changes.cc  reads a shard's changes
+//   sdk_scans.cc    has ordered scans
 //   sdk_impl.cc     waits, and runs callbacks
 //
 // Thread-safety: as whale::Client.

@@ -40,6 +40,13 @@ void AddCounters(const node::Server::Counters& c, Families* families) {
   counter("read_bytes_total", "Bytes of values read by clients", c.bytes_read);
   counter("evicted_keys_total",
           "Old keys deleted to free space, with --when-full evict", c.evicted);
+  counter("scanned_keys_total", "Keys that ordered scans have visited",
+          c.scanned_keys);
+  Families::Add(
+      families->Family("scan_memory_bytes",
+                       "Memory of the sorted copies of keys, which scans build",
+                       MetricType::Gauge),
+      static_cast<double>(c.sorted_bytes));
   counter("commits_total", "Records committed", c.commits);
   counter("duplicates_total", "Retries recognised", c.duplicates);
   counter("forwarded_reads_total", "Reads whose value came from another server",

@@ -163,6 +163,7 @@ absl::Status ServerProcess::StartServer() {
   server.measure_stages = true;
   server.scrub_bytes_per_second = options_.scrub_bytes_per_second;
   server.value_buffer_bytes = options_.value_buffer_bytes;
+  server.scan_memory_bytes = options_.scan_memory_bytes;
   if (fabric_.flush_is_unsafe) {
     server.survives_at_most = pmem::Survives::kProcess;
   }

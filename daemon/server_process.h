@@ -41,6 +41,7 @@ struct ServerOptions {
   FabricOptions fabric;
   // For values on their way from clients.
   uint64_t value_buffer_bytes = 64 * kMiB;
+  uint64_t scan_memory_bytes = 0;  // as in node::ServerOptions
   uint64_t scrub_bytes_per_second = kMiB;
   // The longest that an idle worker looks for work before it sleeps. It must
   // cover the round trip of a batch over TCP with TLS, wake-ups included.

@@ -38,7 +38,9 @@ bool LengthsAreValid(const wire::Request& header) {
   }
   if (header.type == wire::RequestType::kList) {
     return header.key_bytes <= kMaxKeyBytes &&
-           header.value_bytes == sizeof(wire::ListPosition) &&
+           ((header.flags & wire::kOrdered) != 0
+                ? header.value_bytes <= wire::kMaxScanEndBytes
+                : header.value_bytes == sizeof(wire::ListPosition)) &&
            (header.flags & wire::kHasBuffer) == 0;
   }
   const bool key_fits =
@@ -142,7 +144,7 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
   answer.from_server = runtime_->options.id.value();
   answer.from_incarnation = runtime_->options.incarnation.value();
   answer.credits = runtime_->options.client_credits;
-  answer.features = wire::kTakesExpiresAt;
+  answer.features = wire::kTakesExpiresAt | wire::kServesScans;
   tickets::ProveAnswer(secret, hello, &answer);
   runtime_->fabric->Accept(event.connection,
                            std::as_bytes(std::span(&answer, 1)));

@@ -10,7 +10,9 @@ struct Counters {
   uint64_t turns = 0;
   uint64_t puts = 0, deletes = 0, compares = 0, gets = 0, lists = 0;
   uint64_t bytes_written = 0, bytes_read = 0;  // values of clients
-  uint64_t evicted = 0;  // keys, by shards that are caches
+  uint64_t evicted = 0;       // keys, by shards that are caches
+  uint64_t scanned_keys = 0;  // visited by ordered scans
+  uint64_t sorted_bytes = 0;  // of all sorted copies of keys, at present
   uint64_t commits = 0, duplicates = 0;
   uint64_t refused_window = 0, refused_pool = 0, refused_epoch = 0;
   uint64_t forwarded_reads = 0, commit_cell_reads = 0, epoch_cell_reads = 0;

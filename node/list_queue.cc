@@ -4,12 +4,21 @@
 #include <cstring>
 #include <utility>
 
+#include "proto/scan_page.h"
+
 namespace whale::node {
+namespace {
+
+// A request for a page of a scan costs as much as so many keys.
+constexpr uint64_t kScanRequestCost = 8;
+
+}  // namespace
 
 wire::Result ListQueue::Add(const ClientRequest& request) {
   // The client may change its memory: first copied, then checked.
-  wire::ListPosition from;
-  std::memcpy(&from, request.value.data(), sizeof(from));
+  const bool is_scan = (request.header.flags & wire::kOrdered) != 0;
+  wire::ListPosition from{.shard = request.header.shard};
+  if (!is_scan) std::memcpy(&from, request.value.data(), sizeof(from));
   if (from.place >= wire::kListEnd || from.shard != request.header.shard) {
     return wire::Result::kInvalid;
   }
@@ -23,17 +32,24 @@ wire::Result ListQueue::Add(const ClientRequest& request) {
   waiting_.push_back(
       {.connection = request.connection,
        .tag = request.header.tag,
-       .prefix = std::string(request.key),
+       .key = std::string(request.key),
        .from = from,
        .most_keys = request.header.argument,
-       .with_reserved = (request.header.flags & wire::kWithReserved) != 0});
+       .flags = request.header.flags,
+       .end = is_scan ? std::string(request.value) : std::string()});
   return wire::Result::kOk;
 }
 
-ListKeys ListQueue::Pop() {
-  ListKeys list = std::move(waiting_.front());
-  waiting_.pop_front();
-  return list;
+void ListQueue::ServeTurn(const uint64_t* scanned_keys,
+                          absl::FunctionRef<void(ListKeys)> serve) {
+  for (uint64_t cost = 0; !waiting_.empty() && cost < wire::kMaxScanVisits;) {
+    ListKeys list = std::move(waiting_.front());
+    waiting_.pop_front();
+    cost += list.Has(wire::kOrdered) ? kScanRequestCost : wire::kMaxScanVisits;
+    const uint64_t before = *scanned_keys;
+    serve(std::move(list));
+    cost += *scanned_keys - before;
+  }
 }
 
 void ListQueue::OnConnectionLost(fabric::ConnectionId connection) {

@@ -1,7 +1,8 @@
 // Requests for lists of keys, which wait for their turn.
 //
 // A page of a list takes longer than other requests. So a server makes one page
-// in each of its turns, however many clients list keys.
+// in each of its turns, however many clients list keys. Pages of scans are
+// mostly short, so a turn makes as many of them as cost about the same.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_LIST_QUEUE_H_
@@ -12,6 +13,7 @@
 #include <deque>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "common/ids.h"
 #include "fabric/fabric.h"
 #include "node/client_port.h"
@@ -23,27 +25,32 @@ namespace whale::node {
 struct ListKeys {
   fabric::ConnectionId connection;
   uint64_t tag = 0;
-  std::string prefix;
-  wire::ListPosition from{};
-  uint64_t most_keys = 0;  // 0: as many as fit
-  bool with_reserved = false;
+  std::string key;            // the prefix of a list, or the start of a scan
+  wire::ListPosition from{};  // a scan has only the shard
+  uint64_t most_keys = 0;     // 0: as many as fit
+  uint8_t flags = 0;          // of the request
+  std::string end;            // of a scan
   // The keys whose lifetime was over when the request came are absent by the
   // shard's time once the record at `time_record` is committed.
   bool has_time = false;
   Lsn time_record;
+
+  bool Has(uint8_t flag) const { return (flags & flag) != 0; }
 };
 
 class ListQueue {
  public:
   // Requests of one client that may wait at a time: they take up memory.
-  static constexpr size_t kMostPerClient = 8;
+  static constexpr size_t kMostPerClient = wire::kMaxListsPerClient;
 
   // Returns kInvalid if the position makes no sense, and kResourceExhausted if
   // the client has too many requests here. REQUIRES: it is a kList.
   wire::Result Add(const ClientRequest& request);
   bool empty() const { return waiting_.empty(); }
-  // REQUIRES: !empty().
-  ListKeys Pop();
+  // Calls `serve` for the requests of one turn. `*scanned_keys` grows by the
+  // keys that it visits for scans.
+  void ServeTurn(const uint64_t* scanned_keys,
+                 absl::FunctionRef<void(ListKeys)> serve);
   void OnConnectionLost(fabric::ConnectionId connection);
 
  private:

@@ -40,6 +40,8 @@ struct ServerOptions {
   // Answers that clients do not take, all together. Beyond that the client with
   // the most of them is disconnected.
   uint64_t untaken_answer_bytes = 64 << 20;
+  // For the sorted copies of keys, all together; 0: half the pool's size.
+  uint64_t scan_memory_bytes = 0;
   // Stored records are checked at this rate; 0: never.
   uint64_t scrub_bytes_per_second = 0;
   // Reported instead of what the pool's memory survives, if that is more: the

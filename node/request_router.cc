@@ -166,9 +166,10 @@ void RequestRouter::ServeReads() {
 
 bool RequestRouter::ServeList() {
   if (lists_.empty()) return false;
-  ListKeys list = lists_.Pop();
-  Replica* const replica = Find(list.from.shard);
-  replica->Serve(std::move(list));
+  lists_.ServeTurn(&runtime_->counters.scanned_keys, [this](ListKeys list) {
+    Replica* const replica = Find(list.from.shard);
+    replica->Serve(std::move(list));
+  });
   runtime_->urgent = true;
   return true;
 }

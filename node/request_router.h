@@ -56,7 +56,7 @@ class RequestRouter {
   // Serves the gets that came since the last call. To be called before the next
   // poll, which frees their keys.
   void ServeReads();
-  // Makes one page of a list of keys. Returns false if nobody waits for any.
+  // Makes pages of lists and scans. Returns false if nobody waits for any.
   bool ServeList();
   void OnConnectionLost(fabric::ConnectionId connection) {
     lists_.OnConnectionLost(connection);

@@ -82,6 +82,7 @@ static_assert(sizeof(Hello) == 112);
 inline constexpr uint32_t kTakesExpiresAt = 1;  // see kExpiresAt
 // In a client's hello. Other clients are refused typed values with kInvalid.
 inline constexpr uint32_t kKnowsTypes = 2;
+inline constexpr uint32_t kServesScans = 4;  // see kOrdered
 
 enum class RequestType : uint8_t {
   kGet = 1,
@@ -124,6 +125,15 @@ inline constexpr char kOldValueMark = '=';
 // kList: also keys with the reserved prefix (common/reserved_keys.h). Servers
 // that do not know that prefix ignore the flag, and list them anyway.
 inline constexpr uint8_t kWithReserved = 16;
+// kList: a page of an ordered scan, as proto/scan_page.h describes it. The
+// request's key is the start, and its value the exclusive end; empty: no bound.
+inline constexpr uint8_t kOrdered = 32;
+inline constexpr uint8_t kKeysOnly = 64;   // with kOrdered
+inline constexpr uint8_t kIfSorted = 128;  // with kOrdered: build nothing
+// Two keys of the max length do not fit into one request.
+inline constexpr size_t kMaxScanEndBytes = 1024;
+// Requests of type kList that one client may have unanswered at a server.
+inline constexpr size_t kMaxListsPerClient = 8;
 
 struct Request {
   RequestType type;
@@ -311,7 +321,18 @@ enum class Reason : uint32_t {
   kLifetime = 9,      // longer than kMaxLifetimeMs
   kAnswerLost = 10,   // kDataLoss: the write took effect, and the server that
                       // had its answer is lost
+  kScanMemory = 16,   // the sorted copy of the keys exceeds its limit
+  kSorting = 256,     // it is being built; plus the percentage that is done
 };
+
+constexpr Reason SortingAt(uint32_t percent) {
+  return static_cast<Reason>(static_cast<uint32_t>(Reason::kSorting) + percent);
+}
+// Returns a number above 100 for other reasons.
+constexpr uint32_t PercentSorted(Reason reason) {
+  return static_cast<uint32_t>(reason) -
+         static_cast<uint32_t>(Reason::kSorting);
+}
 
 // Requests of one session that may be unanswered at a time in one shard; as
 // many outcomes are kept per session and shard (protocol, section 9).

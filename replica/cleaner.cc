@@ -15,6 +15,7 @@
 #include "logstore/session_note.h"
 #include "replica/replica_state.h"
 #include "replica/request_answers.h"
+#include "replica/sorted_copy.h"
 
 namespace whale::replica {
 namespace {
@@ -371,6 +372,7 @@ bool Cleaner::GatherLive(const Entry& entry) {
   if (logstore::IsTombstone(record) && MayDrop(entry)) {
     state_->live.Remove(record);
     state_->index.Replace(entry.hash, &record, nullptr);
+    if (state_->sorted != nullptr) state_->sorted->OnDropped(record);
     ++counters_.dropped_tombstones;
     RareBranch<"clean: a tombstone is dropped">();
     return true;

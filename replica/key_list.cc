@@ -33,19 +33,7 @@ bool IsAskedFor(const ReplicaState& state, const KeyListOptions& options,
                 std::string_view key) {
   return key.starts_with(options.prefix) &&
          (options.with_reserved || !IsReservedKey(key)) &&
-         (!state.keys.was_split() || state.keys.Serves(key, HashKey(key)) ||
-          Planted(PlantedBug::kSplitMovedListed));
-}
-
-// Returns true if the key exists at the shard's time.
-bool IsThere(const ReplicaState& state, const RecordHeader& record) {
-  if (logstore::IsTombstone(record) && !Planted(PlantedBug::kDeletedListed)) {
-    return false;
-  }
-  if (logstore::HasExpired(record, state.time.committed_ms())) return false;
-  if (state.missing.empty()) return true;
-  const std::string_view key = logstore::KeyOf(record);
-  return FindHiding(state, HashKey(key), key, &record) == nullptr;
+         IsStillServed(state, key);
 }
 
 // The first position behind this shard's keys.
@@ -160,6 +148,21 @@ const RecordHeader* FillKeyCount(const ReplicaState& state,
 }
 
 }  // namespace
+
+bool IsThere(const ReplicaState& state, const RecordHeader& record) {
+  if (logstore::IsTombstone(record) && !Planted(PlantedBug::kDeletedListed)) {
+    return false;
+  }
+  if (logstore::HasExpired(record, state.time.committed_ms())) return false;
+  if (state.missing.empty()) return true;
+  const std::string_view key = logstore::KeyOf(record);
+  return FindHiding(state, HashKey(key), key, &record) == nullptr;
+}
+
+bool IsStillServed(const ReplicaState& state, std::string_view key) {
+  return !state.keys.was_split() || state.keys.Serves(key, HashKey(key)) ||
+         Planted(PlantedBug::kSplitMovedListed);
+}
 
 const RecordHeader* FillKeyList(const ReplicaState& state,
                                 const KeyListOptions& options,

@@ -30,6 +30,12 @@ struct KeyListOptions {
   bool with_reserved = false;  // see common/reserved_keys.h
 };
 
+// Returns true if the key of this entry of the index exists at the shard's
+// time.
+bool IsThere(const ReplicaState& state, const logstore::RecordHeader& record);
+// Returns false for a key of the index that a split has moved away.
+bool IsStillServed(const ReplicaState& state, std::string_view key);
+
 // Writes a wire::ListPage and its keys to `*page`. The work is limited, so a
 // page may have few keys or none before the end.
 //

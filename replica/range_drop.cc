@@ -9,6 +9,7 @@
 #include "common/prefetch.h"
 #include "common/rare_branch.h"
 #include "replica/replica_state.h"
+#include "replica/sorted_copy.h"
 
 namespace whale::replica {
 
@@ -59,6 +60,7 @@ void RangeDrop::DropPage() {
     RareBranch<"split: a key that has moved is dropped">();
     state_->live.Remove(*entry.record);
     state_->index.Replace(hash, entry.record, nullptr);
+    if (state_->sorted != nullptr) state_->sorted->OnDropped(*entry.record);
   }
   if (!cursor_.at_end()) return;
   // With tags, the hash of a missing value does not tell its shard.

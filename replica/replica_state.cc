@@ -9,6 +9,7 @@
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "logstore/missing.h"
+#include "replica/sorted_copy.h"
 
 namespace whale::replica {
 
@@ -34,6 +35,8 @@ ReplicaState::ReplicaState(logstore::Pool* pool, ShardId shard)
       expired_keys(this),
       keys(pool->shard_counts(), pool->geometry().key_tags, shard),
       drop(this) {}
+
+ReplicaState::~ReplicaState() = default;
 
 bool ReplicaState::HasMovedKeys() const {
   return drop.is_due() ||
@@ -144,6 +147,9 @@ void ReplicaState::ApplyRecord(uint64_t hash, const RecordHeader& header) {
   if (index.Apply(hash, &header, &replaced)) {
     live.Add(header);
     if (replaced != nullptr) live.Remove(*replaced);
+    if (sorted != nullptr) [[unlikely]] {
+      sorted->OnApplied(header, replaced);
+    }
   }
   if (missing.empty()) return;
   if (const RecordHeader* dead = missing.OnKeyed(hash, header)) {

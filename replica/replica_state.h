@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -36,8 +37,11 @@
 
 namespace whale::replica {
 
+class SortedCopy;
+
 struct ReplicaState {
   ReplicaState(logstore::Pool* pool, ShardId shard);
+  ~ReplicaState();
   ReplicaState(const ReplicaState&) = delete;
   ReplicaState& operator=(const ReplicaState&) = delete;
 
@@ -103,6 +107,7 @@ struct ReplicaState {
   ExpiredKeys expired_keys;
   ShardKeys keys;  // of the epoch in which the replica was last active
   RangeDrop drop;
+  std::unique_ptr<SortedCopy> sorted;  // null until the first ordered scan
 
  private:
   [[gnu::noinline]] void LearnAny(Lsn lsn, const logstore::RecordHeader& header,

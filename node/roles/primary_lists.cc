@@ -1,10 +1,13 @@
 #include "node/roles/primary_lists.h"
 
+#include <memory>
 #include <optional>
 #include <utility>
 
 #include "common/rare_branch.h"
 #include "replica/key_list.h"
+#include "replica/key_scan.h"
+#include "replica/sorted_copy.h"
 
 namespace whale::node {
 
@@ -30,15 +33,8 @@ void PrimaryLists::Answer(ListKeys list) {
     Refuse(list, wire::Result::kUnavailable, wire::Reason::kHole);
     return;
   }
-  const logstore::RecordHeader* expired = replica::FillKeyList(
-      state,
-      {.from = list.from,
-       .prefix = list.prefix,
-       .most_keys = list.most_keys == 0 ? SIZE_MAX : list.most_keys,
-       .most_bytes = fabric::kMaxMessageBytes - sizeof(wire::Reply),
-       .now_ms = list.has_time ? 0 : parts_.NowMs(),
-       .with_reserved = list.with_reserved},
-      &page_);
+  if (list.Has(wire::kOrdered) && !PrepareScan(list)) return;
+  const logstore::RecordHeader* expired = FillPage(list);
   if (expired == nullptr) {
     parts_.answers->Listed(list.connection, list.tag, page_, state.committed);
     return;
@@ -52,6 +48,63 @@ void PrimaryLists::Answer(ListKeys list) {
   list.has_time = true;
   list.time_record = *since;
   for_time_.push_back(std::move(list));
+}
+
+bool PrimaryLists::PrepareScan(const ListKeys& list) {
+  using Phase = replica::SortedCopy::Phase;
+  Runtime& runtime = *parts_.runtime;
+  replica::ReplicaState& state = *parts_.state;
+  if (list.Has(wire::kIfSorted)) {
+    if (state.sorted != nullptr && state.sorted->phase() == Phase::kReady) {
+      return true;
+    }
+    replica::FillNotSorted(state, &page_);
+    parts_.answers->Listed(list.connection, list.tag, page_, state.committed);
+    return false;
+  }
+  if (state.sorted == nullptr) {
+    const uint64_t max_bytes = runtime.options.scan_memory_bytes != 0
+                                   ? runtime.options.scan_memory_bytes
+                                   : runtime.pool->mapping().length_bytes / 2;
+    state.sorted = std::make_unique<replica::SortedCopy>(
+        &state, &runtime.counters.sorted_bytes, max_bytes);
+  }
+  state.sorted->OnScan(runtime.now_ns);
+  if (state.sorted->phase() == Phase::kReady) return true;
+  if (state.sorted->phase() == Phase::kTooLarge) {
+    Refuse(list, wire::Result::kResourceExhausted, wire::Reason::kScanMemory);
+  } else {
+    Refuse(list, wire::Result::kUnavailable,
+           wire::SortingAt(state.sorted->percent_built()));
+  }
+  return false;
+}
+
+const logstore::RecordHeader* PrimaryLists::FillPage(const ListKeys& list) {
+  const size_t max_keys = list.most_keys == 0 ? SIZE_MAX : list.most_keys;
+  const size_t max_bytes = fabric::kMaxMessageBytes - sizeof(wire::Reply);
+  const uint64_t now_ms = list.has_time ? 0 : parts_.NowMs();
+  const bool with_reserved = list.Has(wire::kWithReserved);
+  if (list.Has(wire::kOrdered)) {
+    return replica::FillScanPage(parts_.state,
+                                 {.start = list.key,
+                                  .end = list.end,
+                                  .max_entries = max_keys,
+                                  .max_bytes = max_bytes,
+                                  .now_ms = now_ms,
+                                  .keys_only = list.Has(wire::kKeysOnly),
+                                  .with_reserved = with_reserved},
+                                 &page_,
+                                 &parts_.runtime->counters.scanned_keys);
+  }
+  return replica::FillKeyList(*parts_.state,
+                              {.from = list.from,
+                               .prefix = list.key,
+                               .most_keys = max_keys,
+                               .most_bytes = max_bytes,
+                               .now_ms = now_ms,
+                               .with_reserved = with_reserved},
+                              &page_);
 }
 
 void PrimaryLists::ServeAfterTime() {
@@ -77,6 +130,13 @@ void PrimaryLists::Refuse(const ListKeys& list, wire::Result result,
                           wire::Reason reason) {
   parts_.answers->Refuse(list.connection, wire::RequestType::kList, list.tag,
                          result, reason);
+}
+
+bool TurnSortedCopy(const ShardParts& parts, bool may_be_primary) {
+  std::unique_ptr<replica::SortedCopy>& sorted = parts.state->sorted;
+  const bool has_more = sorted->Turn(parts.runtime->now_ns, may_be_primary);
+  if (sorted->phase() == replica::SortedCopy::Phase::kGone) sorted.reset();
+  return has_more;
 }
 
 }  // namespace whale::node

@@ -1,6 +1,6 @@
-// Lists keys at the primary (docs/internals/protocol.md, section 15): from the
-// index, which has all that is committed, while the lease is valid or once the
-// epoch is confirmed without one.
+// Lists and scans keys at the primary (docs/internals/protocol.md, section 15):
+// from the index, which has all that is committed, while the lease is valid or
+// once the epoch is confirmed without one.
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_ROLES_PRIMARY_LISTS_H_
@@ -32,6 +32,10 @@ class PrimaryLists {
 
  private:
   void Answer(ListKeys list);
+  // Returns true if the shard's sorted copy can be read, and else replies.
+  bool PrepareScan(const ListKeys& list);
+  // Fills `page_`. The result is that of replica::FillKeyList.
+  const logstore::RecordHeader* FillPage(const ListKeys& list);
   void ServeAfterTime();
   void Refuse(const ListKeys& list, wire::Result result,
               wire::Reason reason = wire::Reason::kNone);
@@ -42,6 +46,10 @@ class PrimaryLists {
   std::vector<ListKeys> for_time_;  // wait until a time record is committed
   std::string page_;                // of the list at hand
 };
+
+// Takes a step in building or freeing the shard's sorted copy. Returns true if
+// another should follow at once. REQUIRES: there is a copy.
+bool TurnSortedCopy(const ShardParts& parts, bool may_be_primary);
 
 }  // namespace whale::node
 

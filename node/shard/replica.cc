@@ -329,14 +329,19 @@ void Replica::Commit() {
 bool Replica::Turn() {
   Reconcile();
   if (primary() == nullptr) offers_.Turn(wanted_);
+  const bool sorts =
+      state_.sorted != nullptr &&
+      TurnSortedCopy(parts_, /*may_be_primary=*/
+                     backup() == nullptr && learner() == nullptr &&
+                         phase_ != Phase::kReleased);
   Role* role = this->role();
   const bool goes_on = phase_ == Phase::kActive || phase_ == Phase::kLearning ||
                        Planted(PlantedBug::kFencedServes);
   if (role == nullptr || !goes_on) {
     if (phase_ == Phase::kSealed) repair_.Turn(wanted_);
-    return false;
+    return sorts;
   }
-  bool busy = role->Turn();
+  bool busy = role->Turn() || sorts;
   if (state_.drop.is_due()) [[unlikely]] {
     busy |= state_.drop.Turn();
     if (!state_.drop.is_due()) ++news_.generation;

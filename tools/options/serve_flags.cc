@@ -21,6 +21,9 @@ void AddPoolFlags(Options* options, daemon::ServerOptions* server) {
   options->AddBytes("value-buffer-bytes", &server->value_buffer_bytes,
                     "memory for values above 4 KiB that clients are sending; "
                     "one client can use a quarter of it");
+  options->AddBytes("scan-memory-bytes", &server->scan_memory_bytes,
+                    "max memory for the sorted copies of keys that ordered "
+                    "scans need; 0: half the pool's size");
   options->AddBytes("scrub-bytes-per-second", &server->scrub_bytes_per_second,
                     "rate at which stored records are checked, in memory and "
                     "on the disk; 0: never");
@@ -85,6 +88,8 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
       absl::StrCat(server.pool.ring_slots),
       "--value-buffer-bytes",
       absl::StrCat(server.value_buffer_bytes),
+      "--scan-memory-bytes",
+      absl::StrCat(server.scan_memory_bytes),
       "--scrub-bytes-per-second",
       absl::StrCat(server.scrub_bytes_per_second),
       "--fabric",

@@ -83,6 +83,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "whale/scan.h"
 
 namespace whale {
 
@@ -379,6 +380,7 @@ class Client {
   using ReadDone = absl::AnyInvocable<void(absl::StatusOr<ReadResult>)>;
   using WaitDone = absl::AnyInvocable<void(absl::Status)>;
   using ListDone = absl::AnyInvocable<void(absl::StatusOr<ListResult>)>;
+  using ScanDone = absl::AnyInvocable<void(absl::StatusOr<ScanResult>)>;
   using ObserveDone = absl::AnyInvocable<void(absl::StatusOr<Observation>)>;
   using CommitDone = absl::AnyInvocable<void(absl::StatusOr<BatchResult>)>;
   using ChangesDone = absl::AnyInvocable<void(absl::StatusOr<ChangesResult>)>;
@@ -520,6 +522,10 @@ class Client {
   // kUnavailable also while a value is missing, because its key is not known.
   absl::StatusOr<ListResult> ListKeys(const ListOptions& options = {});
 
+  // Returns the first entries of a range of keys, in ascending order.
+  // whale/scan.h has the guarantees, the errors and an iterator.
+  absl::StatusOr<ScanResult> Scan(const ScanOptions& options = {});
+
   // Returns what has changed in a shard, also if nothing has. To follow a
   // shard, call it again and again with `from` set to `next`:
   //
@@ -581,6 +587,7 @@ class Client {
   void SetLifetimeAsync(std::string_view key, absl::Duration lifetime,
                         const WriteOptions& options, WriteDone done);
   void ListKeysAsync(const ListOptions& options, ListDone done);
+  void ScanAsync(const ScanOptions& options, ScanDone done);
   void ObserveAsync(std::string_view key, const ReadOptions& options,
                     ObserveDone done);
   void CommitAsync(const Batch& batch, CommitDone done);

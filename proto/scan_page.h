@@ -1,0 +1,50 @@
+// The reply to a request for a page of an ordered scan (wire::kOrdered).
+//
+//   ScanPage | for each entry: ScanEntry, key, value | dead key
+//
+// A page describes all keys of its hash range from the request's start up to
+// the last key that it has. That may be a dead one, so that a run of deleted
+// or expired keys is crossed in pages of bounded work. With kScanEnded, it
+// describes them up to the request's end.
+#ifndef WHALE_PROTO_SCAN_PAGE_H_
+#define WHALE_PROTO_SCAN_PAGE_H_
+
+#include <cstddef>
+#include <cstdint>
+
+namespace whale::wire {
+
+// ScanPage::flags
+inline constexpr uint16_t kScanEnded = 1;
+// To kIfSorted: the shard has no sorted copy, and the page describes nothing.
+inline constexpr uint16_t kScanNotSorted = 2;
+
+struct ScanPage {
+  uint64_t first_hash;  // the keys that the shard serves; both are included
+  uint64_t last_hash;
+  uint32_t entries;
+  uint16_t flags;
+  uint16_t dead_key_bytes;  // 0: there is none
+};
+static_assert(sizeof(ScanPage) == 24);
+
+// ScanEntry::flags
+inline constexpr uint16_t kEntryHasValue = 1;  // it follows the key
+inline constexpr uint16_t kEntryIsTyped = 2;
+
+struct ScanEntry {
+  uint64_t version;
+  uint32_t value_bytes;
+  uint16_t key_bytes;
+  uint16_t flags;
+};
+static_assert(sizeof(ScanEntry) == 16);
+
+// Longer values are left out, and the client gets them.
+inline constexpr size_t kMaxScanValueBytes = 2048;
+// Keys that a server visits for one page, and for all scans in one turn.
+inline constexpr size_t kMaxScanVisits = 400;
+
+}  // namespace whale::wire
+
+#endif  // WHALE_PROTO_SCAN_PAGE_H_

@@ -1,0 +1,165 @@
+#include "replica/key_scan.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <span>
+#include <vector>
+
+#include "common/hash.h"
+#include "common/key_order.h"
+#include "common/reserved_keys.h"
+#include "proto/scan_page.h"
+#include "replica/key_list.h"
+#include "replica/sorted_copy.h"
+
+namespace whale::replica {
+namespace {
+
+// So many keys wait for the index and the log together.
+constexpr size_t kScanGroupKeys = 16;
+
+wire::ScanPage EmptyScanPage(const ReplicaState& state) {
+  return {.first_hash = state.keys.served().first,
+          .last_hash = state.keys.served().last};
+}
+
+class PageScanner {
+ public:
+  PageScanner(const ReplicaState& state, const KeyScanOptions& options,
+              std::string* page)
+      : state_(state),
+        options_(options),
+        page_(page),
+        header_(EmptyScanPage(state)),
+        next_(state.sorted->keys().Seek(options.start)) {}
+
+  void Fill();
+
+  size_t visited() const { return visited_; }
+  // Has expired by the clock, and not yet by the shard's time.
+  const logstore::RecordHeader* undecided() const { return undecided_; }
+  const std::vector<std::string>& expired() const { return expired_; }
+
+ private:
+  struct Hashed {
+    std::string_view key;
+    uint64_t hash = 0;
+  };
+
+  // Returns true if `next_` is at a key that was asked for.
+  bool HasNext();
+  // These return false if the page ends before the key.
+  bool Visit(const Hashed& hashed);
+  bool AddEntry(std::string_view key, const logstore::RecordHeader& record);
+
+  bool Fits(size_t bytes) const {
+    return page_->size() + bytes <= options_.max_bytes;
+  }
+
+  const ReplicaState& state_;
+  const KeyScanOptions& options_;
+  std::string* const page_;
+  wire::ScanPage header_;
+  SortedKeys::Iterator next_;
+  size_t visited_ = 0;
+  std::string_view dead_key_;  // the last key visited, if it has no entry
+  const logstore::RecordHeader* undecided_ = nullptr;
+  std::vector<std::string> expired_;
+};
+
+void PageScanner::Fill() {
+  page_->assign(sizeof(header_), '\0');
+  bool is_full = false;
+  while (!is_full && HasNext()) {
+    const size_t wanted =
+        std::min({kScanGroupKeys, options_.max_entries - header_.entries,
+                  wire::kMaxScanVisits - visited_});
+    std::array<Hashed, kScanGroupKeys> keys;
+    size_t count = 0;
+    for (; count < wanted && HasNext(); ++count, next_.Next()) {
+      keys[count] = {next_.key(), HashKey(next_.key())};
+      state_.index.Prefetch(keys[count].hash);
+    }
+    const std::span<const Hashed> group(keys.data(), count);
+    for (const Hashed& key : group) state_.index.PrefetchRecord(key.hash);
+    is_full = group.empty() ||
+              !std::all_of(group.begin(), group.end(),
+                           [this](const Hashed& key) { return Visit(key); });
+  }
+  if (is_full) {
+    header_.dead_key_bytes = static_cast<uint16_t>(dead_key_.size());
+    page_->append(dead_key_);
+  } else {
+    header_.flags = wire::kScanEnded;
+  }
+  std::memcpy(page_->data(), &header_, sizeof(header_));
+}
+
+bool PageScanner::HasNext() {
+  if (!next_.at_end() && !options_.with_reserved &&
+      IsReservedKey(next_.key())) {
+    next_ = state_.sorted->keys().Seek(AfterPrefix(kReservedPrefix));
+  }
+  return !next_.at_end() && IsBeforeEnd(next_.key(), options_.end);
+}
+
+bool PageScanner::Visit(const Hashed& hashed) {
+  const std::string_view key = hashed.key;
+  const logstore::RecordHeader* record = state_.index.Find(hashed.hash, key);
+  if (record != nullptr && IsThere(state_, *record) &&
+      IsStillServed(state_, key)) {
+    if (logstore::HasExpired(*record, options_.now_ms)) undecided_ = record;
+    if (undecided_ != nullptr || !AddEntry(key, *record)) return false;
+    dead_key_ = {};
+  } else {
+    if (!Fits(key.size())) return false;
+    dead_key_ = key;
+    if (record == nullptr || state_.sorted->IsDead(*record)) {
+      expired_.emplace_back(key);
+    }
+  }
+  ++visited_;
+  return true;
+}
+
+bool PageScanner::AddEntry(std::string_view key,
+                           const logstore::RecordHeader& record) {
+  std::string_view value = logstore::ValueOf(record);
+  wire::ScanEntry entry{.version = logstore::VersionOf(record),
+                        .value_bytes = static_cast<uint32_t>(value.size()),
+                        .key_bytes = static_cast<uint16_t>(key.size())};
+  if (logstore::IsTyped(record)) entry.flags |= wire::kEntryIsTyped;
+  if (options_.keys_only || value.size() > wire::kMaxScanValueBytes) {
+    value = {};
+  } else {
+    entry.flags |= wire::kEntryHasValue;
+  }
+  if (!Fits(sizeof(entry) + key.size() + value.size())) return false;
+  page_->append(reinterpret_cast<const char*>(&entry), sizeof(entry))
+      .append(key)
+      .append(value);
+  ++header_.entries;
+  return true;
+}
+
+}  // namespace
+
+const logstore::RecordHeader* FillScanPage(ReplicaState* state,
+                                           const KeyScanOptions& options,
+                                           std::string* page,
+                                           uint64_t* visited) {
+  PageScanner scanner(*state, options, page);
+  scanner.Fill();
+  *visited += scanner.visited();
+  for (const std::string& key : scanner.expired()) state->sorted->Erase(key);
+  return scanner.undecided();
+}
+
+void FillNotSorted(const ReplicaState& state, std::string* page) {
+  wire::ScanPage header = EmptyScanPage(state);
+  header.flags = wire::kScanNotSorted;
+  page->assign(reinterpret_cast<const char*>(&header), sizeof(header));
+}
+
+}  // namespace whale::replica

@@ -1,0 +1,43 @@
+// One page of an ordered scan of a shard (proto/scan_page.h).
+//
+// The sorted copy gives the order. Whether a key exists is decided as for lists
+// (replica/key_list.h).
+//
+// Thread-safety: none.
+#ifndef WHALE_REPLICA_KEY_SCAN_H_
+#define WHALE_REPLICA_KEY_SCAN_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "logstore/record.h"
+#include "replica/replica_state.h"
+
+namespace whale::replica {
+
+struct KeyScanOptions {
+  std::string_view start = {};
+  std::string_view end = {};      // exclusive; empty: no bound
+  size_t max_entries = SIZE_MAX;  // at least 1
+  size_t max_bytes = 0;           // of the page; enough for the largest entry
+  uint64_t now_ms = 0;            // as in KeyListOptions
+  bool keys_only = false;
+  bool with_reserved = false;
+};
+
+// Writes the page, and adds the keys that it has visited to `*visited`. Erases
+// those of them from the sorted copy that have expired. The result is as that
+// of FillKeyList. REQUIRES: the state has a sorted copy that is ready.
+const logstore::RecordHeader* FillScanPage(ReplicaState* state,
+                                           const KeyScanOptions& options,
+                                           std::string* page,
+                                           uint64_t* visited);
+
+// Writes a page with wire::kScanNotSorted.
+void FillNotSorted(const ReplicaState& state, std::string* page);
+
+}  // namespace whale::replica
+
+#endif  // WHALE_REPLICA_KEY_SCAN_H_

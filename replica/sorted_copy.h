@@ -1,0 +1,91 @@
+// The sorted copy of a shard's keys, which a primary keeps from its first
+// ordered scan on (docs/internals/protocol.md, section 15).
+//
+// It has at least the live keys, and only their names: the index decides what
+// exists. So overwrites and the cleaner's moves cost nothing here. It is built
+// and freed in short steps, between which the server does its other work.
+//
+// Thread-safety: none. Pure but for the pool's memory.
+#ifndef WHALE_REPLICA_SORTED_COPY_H_
+#define WHALE_REPLICA_SORTED_COPY_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "logstore/index.h"
+#include "logstore/record.h"
+#include "replica/replica_state.h"
+#include "replica/sorted_keys.h"
+
+namespace whale::replica {
+
+class SortedCopy {
+ public:
+  enum class Phase : uint8_t {
+    kBuilding,
+    kReady,
+    kTooLarge,  // is freed, and keeps scans from building again at once
+    kUnused,    // is freed
+    kGone,      // the owner may destroy it
+  };
+
+  // A copy that no scan has used for so long is freed.
+  static constexpr int64_t kMaxIdleNs = int64_t{3600} * 1'000'000'000;
+  // One that was too large is tried again after this, or once a tenth of the
+  // keys are deleted.
+  static constexpr int64_t kRetryNs = int64_t{30} * 1'000'000'000;
+
+  // `*all_bytes` is the memory of all copies of the server. The copy that takes
+  // it above `max_bytes` is given up. Both pointers outlive this.
+  SortedCopy(const ReplicaState* state, uint64_t* all_bytes,
+             uint64_t max_bytes);
+  ~SortedCopy() { *all_bytes_ -= counted_bytes_; }
+  SortedCopy(const SortedCopy&) = delete;
+  SortedCopy& operator=(const SortedCopy&) = delete;
+
+  Phase phase() const { return phase_; }
+  uint32_t percent_built() const;
+  // REQUIRES: the phase is kReady.
+  const SortedKeys& keys() const { return keys_; }
+
+  // A scan wants the copy. The first one builds that of a small shard.
+  void OnScan(int64_t now_ns);
+  // Builds or frees a little. Returns true if more should follow at once.
+  bool Turn(int64_t now_ns, bool may_be_primary);
+
+  // `record` has become the index's entry, in place of `replaced` or nothing.
+  void OnApplied(const logstore::RecordHeader& record,
+                 const logstore::RecordHeader* replaced);
+  // `record` was the index's entry, and now there is none.
+  void OnDropped(const logstore::RecordHeader& record) {
+    Erase(logstore::KeyOf(record));
+  }
+  // REQUIRES: the key's entry is dead, or there is none.
+  void Erase(std::string_view key);
+  // Returns true if only a new record can bring the key back.
+  bool IsDead(const logstore::RecordHeader& record) const;
+
+ private:
+  bool has_keys() const {
+    return phase_ == Phase::kBuilding || phase_ == Phase::kReady;
+  }
+  uint64_t LiveKeys() const;
+  void BuildPage();
+  void Insert(std::string_view key);
+  // Brings `*all_bytes_` up to date. What is being freed does not count.
+  void Count();
+
+  const ReplicaState* const state_;
+  uint64_t* const all_bytes_;
+  const uint64_t max_bytes_;
+  uint64_t counted_bytes_ = 0;
+  Phase phase_ = Phase::kBuilding;
+  logstore::Index::Cursor built_;
+  SortedKeys keys_;
+  int64_t scanned_at_ns_ = 0;   // the last scan that was not refused for memory
+  uint64_t too_many_keys_ = 0;  // in kTooLarge
+};
+
+}  // namespace whale::replica
+
+#endif  // WHALE_REPLICA_SORTED_COPY_H_
