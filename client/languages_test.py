@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """C and Python have every call and option of the C++ client.
 
-The list comes from whale/client.h and transaction.h. A name has its usual spelling
+The list comes from whale/client.h, scan.h and transaction.h. A name has its usual spelling
 in the other languages (DeleteIf: WHALE_DELETE_IF or whale_delete_if, and delete_if), unless
 SPELLINGS has another, or MISSING gives the reason why there is none.
 """
@@ -12,7 +12,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 CPP_HEADER = "".join((HERE / "include/whale" / name).read_text()
-                     for name in ("client.h", "transaction.h"))
+                     for name in ("client.h", "scan.h", "transaction.h"))
 C_HEADER = (HERE / "include/whale/whale.h").read_text()
 PYTHON = {path.stem: path.read_text() for path in (HERE / "python/whale").glob("*.py")}
 
@@ -38,6 +38,9 @@ PLACES = {
     "ListedKey": ("whale_key", "ListedKey"),
     "KeyCount": ("whale_details", "KeyCount"),
     "ListResult": ("whale_result whale_operation_type", "Client KeyPage"),
+    "ScanOptions": ("whale_operation whale_flags", "scan_page"),
+    "ScanEntry": ("whale_key", "ScanEntry"),
+    "ScanResult": ("whale_result", "ScanPage"),
     "ClusterInfo": ("whale_cluster_info", "ClusterInfo"),
     "ChangesOptions": ("whale_wait_changes whale_flags", "read_changes"),
     "Change": ("whale_change", "Change"),
@@ -70,6 +73,10 @@ SPELLINGS = {
     "prefix": ("key", "prefix"),
     "cursor": ("value", "cursor"),
     "most_keys": ("most_keys", "max_keys"),
+    "start": ("value", "start"),
+    "limit": ("most_keys", "limit"),
+    "entries": ("keys", "entries"),
+    "ScanResult::next": ("value", "next"),
     "from": ("from", "position"),
     "wait": ("wait_ms", "wait"),
     "found": ("version", "found"),
@@ -109,7 +116,7 @@ def cpp_names(header):
     """Yields (type, member). An asynchronous call counts as the plain one."""
     for kind, name, body in re.findall(r"^(struct|class|enum class) (\w+) \{(.*?)^\};",
                                        without_comments(header), re.M | re.S):
-        if name == "OwnedMutation":
+        if name in ("OwnedMutation", "ScanRange"):
             continue  # a container, as other languages have their own
         if kind == "enum class":
             members = re.findall(r"(\w+),", body)
@@ -140,7 +147,7 @@ def c_names(header):
 def python_names(sources, client_module):
     """By class: its members. By function or method of the client: its arguments."""
     places = {}
-    for module in ("_changes", "_mutations", "_reads"):
+    for module in ("_changes", "_mutations", "_reads", "_scans"):
         for node in ast.parse(sources[module]).body:
             if isinstance(node, ast.ClassDef):
                 places[node.name] = {member.target.id for member in node.body
@@ -166,7 +173,8 @@ def absent(cpp_header, language, names):
     found = set()
     for owner, member in cpp_names(cpp_header):
         usual = re.sub(r"(?<=.)([A-Z])", r"_\1", re.sub(r"^k(?=[A-Z])", "", member)).lower()
-        spelling = SPELLINGS.get(member, (usual, usual))[column]
+        spelling = SPELLINGS.get(f"{owner}::{member}",
+                                 SPELLINGS.get(member, (usual, usual)))[column]
         places = PLACES.get(owner, ("", ""))[column].split()
         if not any(spelling in names[place] for place in places):
             found.add(f"{owner}::{member}")

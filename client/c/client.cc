@@ -40,6 +40,16 @@ ListOptions ListOptionsOf(const Request& request) {
           .with_reserved = request.with_reserved};
 }
 
+ScanOptions ScanOptionsOf(const Request& request) {
+  return {.start = std::string(request.value),
+          .end = std::string(request.end),
+          .prefix = std::string(request.key),
+          .limit = request.most_keys,
+          .keys_only = request.keys_only,
+          .with_reserved = request.with_reserved,
+          .if_sorted = request.if_sorted};
+}
+
 }  // namespace
 
 bool HasInheritedClients() {
@@ -78,6 +88,9 @@ void whale_client::Run(const whale::c::Request& request,
       [[fallthrough]];
     case WHALE_LIST_KEYS:
       return result->Set(sdk->ListKeys(whale::c::ListOptionsOf(request)));
+    case WHALE_SCAN:
+      if (request.keys_only) result->OmitValues();
+      return result->Set(sdk->Scan(whale::c::ScanOptionsOf(request)));
     case WHALE_WAIT_REPLICATED:
       return result->Set(sdk->WaitReplicated(TimeoutOf(request)));
     default:  // Parse refuses types that it does not know
@@ -101,6 +114,10 @@ void whale_client::Start(const whale::c::Request& request,
     case WHALE_LIST_KEYS:
       return sdk->ListKeysAsync(whale::c::ListOptionsOf(request),
                                 std::move(finish));
+    case WHALE_SCAN:
+      if (request.keys_only) finish.result->OmitValues();
+      return sdk->ScanAsync(whale::c::ScanOptionsOf(request),
+                            std::move(finish));
     case WHALE_WAIT_REPLICATED:
       return sdk->WaitReplicatedAsync(TimeoutOf(request), std::move(finish));
     default:

@@ -23,7 +23,7 @@ constexpr size_t kFirstBatchSize =
 // More than any version will need.
 constexpr size_t kMostSize = 4096;
 
-constexpr uint32_t kKnownFlags = 2 * WHALE_TYPED - 1;
+constexpr uint32_t kKnownFlags = 2 * WHALE_IF_SORTED - 1;
 constexpr uint32_t kMutationOnlyFlags = WHALE_IF_ABSENT | WHALE_IF_PRESENT |
                                         WHALE_IF_VALUE | WHALE_RETURN_OLD |
                                         WHALE_TYPED;
@@ -77,6 +77,9 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
       return Traits{.flags = WHALE_WITH_RESERVED};
     case WHALE_COUNT_KEYS:
       return Traits{.flags = WHALE_WITH_RESERVED | WHALE_ESTIMATE};
+    case WHALE_SCAN:
+      return Traits{.flags = WHALE_WITH_RESERVED | WHALE_KEYS_ONLY |
+                             WHALE_IF_SORTED};
     case WHALE_WAIT_REPLICATED:
       return Traits{};
     default:
@@ -151,6 +154,8 @@ absl::Status ParseFlags(uint32_t flags, const Traits& traits,
   if (has(WHALE_STALE)) request->read.consistency = Consistency::kStale;
   if (has(WHALE_ESTIMATE)) request->list_mode = ListMode::kEstimate;
   request->with_reserved = has(WHALE_WITH_RESERVED);
+  request->keys_only = has(WHALE_KEYS_ONLY);
+  request->if_sorted = has(WHALE_IF_SORTED);
   return absl::OkStatus();
 }
 
@@ -266,6 +271,13 @@ absl::StatusOr<Request> Parse(const whale_operation* operation) {
   }
   request.timeout = absl::Milliseconds(given.timeout_ms);
   request.most_keys = given.most_keys;
+  if (given.end_bytes != 0) {
+    if (given.type != WHALE_SCAN) {
+      return absl::InvalidArgumentError("only WHALE_SCAN has an `end`");
+    }
+    WHALE_ASSIGN_OR_RETURN(request.end,
+                           Bytes("end", given.end, given.end_bytes));
+  }
   return request;
 }
 

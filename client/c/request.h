@@ -33,6 +33,9 @@ struct Request {
   uint64_t most_keys = 0;
   ListMode list_mode = ListMode::kKeys;
   bool with_reserved = false;
+  std::string_view end;  // WHALE_SCAN, as the next two
+  bool keys_only = false;
+  bool if_sorted = false;
   Batch batch;
 };
 

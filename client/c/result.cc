@@ -90,6 +90,25 @@ void Result::Set(absl::StatusOr<ListResult> answer) {
   key_count = pointers_.size();
 }
 
+void Result::Set(absl::StatusOr<ScanResult> answer) {
+  if (!answer.ok()) return Set(std::move(answer).status());
+  SetValue(std::move(answer->next));
+  scanned_ = std::move(answer->entries);
+  keys_.reserve(scanned_.size());
+  pointers_.reserve(scanned_.size());
+  for (const ScanEntry& entry : scanned_) {
+    keys_.push_back({.key = entry.key.c_str(),
+                     .key_bytes = entry.key.size(),
+                     .version = entry.version,
+                     .value_bytes = entry.value_bytes,
+                     .value = omits_values_ ? nullptr : entry.value.c_str(),
+                     .typed = static_cast<int>(entry.typed)});
+    pointers_.push_back(&keys_.back());
+  }
+  keys = pointers_.data();
+  key_count = pointers_.size();
+}
+
 void Result::SetValue(std::string text) {
   value_text_ = std::move(text);
   value = value_text_.c_str();

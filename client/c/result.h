@@ -27,11 +27,14 @@ class Result : public whale_result {
   void Set(absl::StatusOr<WriteResult> answer);
   void Set(absl::StatusOr<ReadResult> answer);
   void Set(absl::StatusOr<ListResult> answer);
+  void Set(absl::StatusOr<ScanResult> answer);
   void Set(absl::StatusOr<Observation> answer);
   void Set(absl::StatusOr<BatchResult> answer);
 
   // Before Set: a page of keys is only to be counted.
   void CountListedKeys() { counts_keys_ = true; }
+  // Before Set: a scan has asked for keys only.
+  void OmitValues() { omits_values_ = true; }
   const whale_details& details() const { return details_; }
 
   whale_done* const done;
@@ -41,10 +44,12 @@ class Result : public whale_result {
 
   whale_details details_ = {};
   bool counts_keys_ = false;
+  bool omits_values_ = false;
   std::string message_text_;
   std::string value_text_;  // also the old value of a write
   std::vector<uint64_t> versions_;
   std::vector<ListedKey> listed_;
+  std::vector<ScanEntry> scanned_;
   std::vector<whale_key> keys_;
   std::vector<const whale_key*> pointers_;
 };

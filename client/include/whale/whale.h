@@ -142,7 +142,11 @@ enum whale_operation_type {
   WHALE_COUNT_KEYS = 11,
   // As WHALE_GET, but a key that does not exist is WHALE_OK with version 0, and
   // the details have the watermark for a whale_condition.
-  WHALE_OBSERVE = 12
+  WHALE_OBSERVE = 12,
+  // Returns keys and their values in ascending byte order (see whale_result):
+  // those that begin with `key`, from `value` on, and before `end`. Each of the
+  // three may be empty. <whale/scan.h> has the guarantees, costs and errors.
+  WHALE_SCAN = 13
 };
 
 enum whale_flags {
@@ -166,8 +170,8 @@ enum whale_flags {
   // than 1 KiB, nothing is written.
   WHALE_RETURN_OLD = 256,
 
-  // Lists, counts and changes: also the keys in which Whale keeps structures of
-  // its own, such as volumes. Programs must not change those.
+  // Lists, counts, scans and changes: also the keys in which Whale keeps
+  // structures of its own, such as volumes. Programs must not change those.
   WHALE_WITH_RESERVED = 512,
   // WHALE_COUNT_KEYS: a shard may estimate how many of its keys have expired.
   WHALE_ESTIMATE = 1024,
@@ -180,6 +184,11 @@ enum whale_flags {
   // Changes: the caller also follows the shard in whale_changes.child. Without
   // it, a read that reaches a split gets WHALE_FAILED_PRECONDITION.
   WHALE_FOLLOWS_SPLITS = 8192,
+  // WHALE_SCAN: return no values.
+  WHALE_KEYS_ONLY = 16384,
+  // WHALE_SCAN: get WHALE_FAILED_PRECONDITION instead of making a server sort
+  // its keys, which costs it memory.
+  WHALE_IF_SORTED = 32768,
 };
 
 // Set `size` and `type`, and leave what you do not need 0:
@@ -205,14 +214,21 @@ typedef struct whale_operation {
   // WHALE_WAIT_REPLICATED: the longest time to wait. 0: the client's timeout.
   int64_t timeout_ms;
   // WHALE_LIST_KEYS: most keys of the page. 0: as many as fit into 8 KiB.
+  // WHALE_SCAN: max keys. A call has at most 10,000, and stops after 16 MiB.
   uint64_t most_keys;
+  const void *end;  // WHALE_SCAN: the first key after the range
+  size_t end_bytes;
 } whale_operation;
 
+// The library makes it. Later versions may add members at the end.
 typedef struct whale_key {
   const char *key;  // a 0 byte follows
   size_t key_bytes;
   uint64_t version;
   uint64_t value_bytes;
+  // WHALE_SCAN without WHALE_KEYS_ONLY; else NULL. A 0 byte follows.
+  const char *value;
+  int typed;  // WHALE_SCAN: see WHALE_TYPED
 } whale_key;
 
 // The library makes all results. Later versions may add members at the end.
@@ -225,13 +241,13 @@ typedef struct whale_result {
   // Gets: time until the key disappears; 0: it stays. Can exceed the given
   // lifetime by the few milliseconds that the clocks of servers differ.
   int64_t lifetime_ms;
-  // Gets: the value. WHALE_LIST_KEYS: the cursor, from which the next page
-  // begins; empty: this was the last page. A 0 byte follows.
+  // Gets: the value. WHALE_LIST_KEYS, WHALE_SCAN: the cursor, from which the
+  // next page begins; empty: this was the last page. A 0 byte follows.
   const char *value;
   size_t value_bytes;
-  // WHALE_LIST_KEYS. May be empty although more keys follow. A key that exists
-  // from the first page to the last is listed at least once. Others may be
-  // listed or not, or twice.
+  // WHALE_LIST_KEYS, WHALE_SCAN. May be empty although more keys follow. A key
+  // that exists from the first page to the last is listed at least once. Others
+  // may be listed or not. Only WHALE_LIST_KEYS may have a key twice.
   const whale_key *const *keys;
   size_t key_count;
 } whale_result;

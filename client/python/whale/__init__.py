@@ -23,6 +23,7 @@ from ._mutations import (Append, Delete, Increment, Mutation, Put, SetTtl,
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, ListedKey,
                      Observation, ReadResult)
 from ._requests import Entry
+from ._scans import ScanEntry, ScanPage
 from ._transactions import BatchResult, Transaction
 from ._volume import Volume, VolumeInfo
 
@@ -34,7 +35,8 @@ __all__ = [
     "DeadlineExceeded", "Delete", "Entry", "Error", "FailedPrecondition",
     "Increment", "Internal", "InvalidArgument", "KeyCount", "KeyPage",
     "ListedKey", "Mutation", "NotFound", "Observation", "OutOfRange",
-    "PermissionDenied", "Put", "ReadResult", "ResourceExhausted", "SetTtl",
+    "PermissionDenied", "Put", "ReadResult", "ResourceExhausted",
+    "ScanEntry", "ScanPage", "SetTtl",
     "Transaction", "Unauthenticated", "Unavailable", "Unimplemented", "Volume",
     "VolumeInfo", "Watch", "WriteResult", "WrongType", "connect", "connect_with"
 ]

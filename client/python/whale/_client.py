@@ -7,6 +7,7 @@ from typing import (Any, Callable, Dict, Iterable, Iterator, List, Mapping,
 from . import _mutations as mutations
 from . import _reads as reads
 from . import _requests as requests
+from . import _scans as scans
 from . import _transactions as transactions
 from ._changes import Changes, Watch
 from ._errors import Error
@@ -14,6 +15,7 @@ from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
 from ._requests import Data, Entry, Request, Time
+from ._scans import ScanEntry, ScanPage
 from ._session import Session, options_of, outcome
 from ._transactions import BatchResult, Member, Transaction
 
@@ -171,13 +173,41 @@ class Client:
     def keys(self, prefix: Data = b"") -> Iterator[bytes]:
         """Yields all keys that begin with `prefix`, in no useful order. A key
         that is written or deleted meanwhile may be missing, or come twice."""
-        begin = requests.to_bytes(prefix)
-        cursor = b""
-        while True:
-            page, cursor = self._run(requests.keys(begin, cursor))
-            yield from page
-            if not cursor:
-                return
+        listing = scans.Listing(prefix)
+        while not listing.is_done:
+            try:
+                page = self._run(listing.request())
+            except listing.CANNOT_SCAN:
+                if not listing.is_scanning:
+                    raise
+                listing.is_scanning = False
+                continue
+            yield from listing.take(page)
+
+    def scan(self, start: Data = b"", end: Data = b"", *, prefix: Data = b"",
+             limit: Optional[int] = None, keys_only: bool = False,
+             with_reserved: bool = False) -> Iterator[ScanEntry]:
+        """Yields keys with their values in ascending byte order: from `start`
+        on, before `end`, and only those with `prefix`. An empty one is no bound.
+        A key that exists throughout comes exactly once. It is no snapshot.
+
+        The first scan makes each primary sort its keys. Raises Unavailable if
+        that takes longer than the timeout, and ResourceExhausted if it needs
+        more than a server's --scan-memory-bytes."""
+        calls = scans.Range(start, end, prefix, limit,
+                            scans.flags_of(keys_only, with_reserved))
+        while calls.left:
+            yield from calls.take(self._run(calls.request()))
+
+    def scan_page(self, start: Data = b"", end: Data = b"", *,
+                  prefix: Data = b"", limit: int = 0, keys_only: bool = False,
+                  with_reserved: bool = False, if_sorted: bool = False) -> ScanPage:
+        """The first entries of scan(), and the `start` of the next page. A page
+        has at most 10,000, and stops after 16 MiB. With `if_sorted`, it raises
+        FailedPrecondition instead of making a primary sort its keys."""
+        return self._run(scans.scan_page(
+            start, end, prefix, limit,
+            scans.flags_of(keys_only, with_reserved, if_sorted)))
 
     def list_keys(self, prefix: Data = b"", cursor: str = "", *,
                   max_keys: int = 0, with_reserved: bool = False) -> KeyPage:

@@ -9,12 +9,12 @@ from ._errors import Unimplemented
 
 GET, PUT, DELETE, COMPARE_AND_PUT, DELETE_IF = 1, 2, 3, 4, 5
 SET_LIFETIME, LIST_KEYS, WAIT_REPLICATED = 6, 7, 8
-INCREMENT, APPEND, COUNT_KEYS, OBSERVE = 9, 10, 11, 12
+INCREMENT, APPEND, COUNT_KEYS, OBSERVE, SCAN = 9, 10, 11, 12, 13
 
 REPLICATED, KEEP_LIFETIME, ANY_REPLICA, SESSION, STALE = 1, 2, 4, 8, 16
 IF_ABSENT, IF_PRESENT, IF_VALUE, RETURN_OLD = 32, 64, 128, 256
 WITH_RESERVED, ESTIMATE, AT_REPLICA, TYPED = 512, 1024, 2048, 4096
-FOLLOWS_SPLITS = 8192
+FOLLOWS_SPLITS, KEYS_ONLY, IF_SORTED = 8192, 16384, 32768
 
 
 class Operation(Structure):
@@ -22,12 +22,14 @@ class Operation(Structure):
                 ("key", c_char_p), ("key_bytes", c_size_t),
                 ("value", c_char_p), ("value_bytes", c_size_t),
                 ("version", c_uint64), ("lifetime_ms", c_int64),
-                ("timeout_ms", c_int64), ("most_keys", c_uint64)]
+                ("timeout_ms", c_int64), ("most_keys", c_uint64),
+                ("end", c_char_p), ("end_bytes", c_size_t)]
 
 
 class Key(Structure):
     _fields_ = [("key", c_void_p), ("key_bytes", c_size_t),
-                ("version", c_uint64), ("value_bytes", c_uint64)]
+                ("version", c_uint64), ("value_bytes", c_uint64),
+                ("value", c_void_p), ("typed", c_int)]
 
 
 class Result(Structure):

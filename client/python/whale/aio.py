@@ -23,6 +23,7 @@ from typing import (Any, AsyncIterator, Dict, Generator, Iterable, List, Mapping
 from . import _mutations as mutations
 from . import _reads as reads
 from . import _requests as requests
+from . import _scans as scans
 from . import _transactions as transactions
 from ._aio_changes import AsyncWatch, ChangeReader
 from ._changes import Changes
@@ -31,6 +32,7 @@ from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
 from ._requests import Data, Entry, Time
+from ._scans import ScanEntry, ScanPage
 from ._session import Session, options_of
 from ._transactions import AsyncTransaction, BatchResult, Member
 
@@ -122,14 +124,34 @@ class Client:
         return self._session.same_group(requests.to_bytes(a), requests.to_bytes(b))
 
     async def keys(self, prefix: Data = b"") -> AsyncIterator[bytes]:
-        begin = requests.to_bytes(prefix)
-        cursor = b""
-        while True:
-            page, cursor = await self._start(requests.keys(begin, cursor))
-            for key in page:
+        listing = scans.Listing(prefix)
+        while not listing.is_done:
+            try:
+                page = await self._start(listing.request())
+            except listing.CANNOT_SCAN:
+                if not listing.is_scanning:
+                    raise
+                listing.is_scanning = False
+                continue
+            for key in listing.take(page):
                 yield key
-            if not cursor:
-                return
+
+    async def scan(self, start: Data = b"", end: Data = b"", *, prefix: Data = b"",
+                   limit: Optional[int] = None, keys_only: bool = False,
+                   with_reserved: bool = False) -> AsyncIterator[ScanEntry]:
+        calls = scans.Range(start, end, prefix, limit,
+                            scans.flags_of(keys_only, with_reserved))
+        while calls.left:
+            for entry in calls.take(await self._start(calls.request())):
+                yield entry
+
+    def scan_page(self, start: Data = b"", end: Data = b"", *,
+                  prefix: Data = b"", limit: int = 0, keys_only: bool = False,
+                  with_reserved: bool = False,
+                  if_sorted: bool = False) -> "asyncio.Future[ScanPage]":
+        return self._start(scans.scan_page(
+            start, end, prefix, limit,
+            scans.flags_of(keys_only, with_reserved, if_sorted)))
 
     def list_keys(self, prefix: Data = b"", cursor: str = "", *,
                   max_keys: int = 0,

@@ -1,0 +1,97 @@
+"""Ordered scans, and the listing by prefix that uses them where it is free."""
+from ctypes import sizeof, string_at
+from typing import Any, List, NamedTuple, Optional, Tuple
+
+from . import _library as lib
+from . import _requests as requests
+from ._errors import FailedPrecondition, InvalidArgument, Unimplemented
+from ._requests import RAISES, Data, Request, to_bytes, unsigned
+
+_ENTRIES_PER_CALL = 1000
+
+
+class ScanEntry(NamedTuple):
+    key: bytes
+    value: bytes  # b"" with keys_only
+    version: int
+    value_bytes: int  # also with keys_only
+    typed: bool = False  # see Put
+
+
+class ScanPage(NamedTuple):
+    entries: List[ScanEntry]  # may be fewer than the limit although more follow
+    next: bytes  # `start` of the next call; b"": the range has no more keys
+
+
+def _scan_page(result: Any) -> ScanPage:
+    keys = (result.keys[i].contents for i in range(result.key_count))
+    return ScanPage(
+        [ScanEntry(string_at(key.key, key.key_bytes),
+                   string_at(key.value, key.value_bytes) if key.value else b"",
+                   key.version, key.value_bytes, bool(key.typed)) for key in keys],
+        string_at(result.value, result.value_bytes))
+
+
+def flags_of(keys_only: bool, with_reserved: bool, if_sorted: bool = False) -> int:
+    return ((lib.KEYS_ONLY if keys_only else 0) |
+            (lib.WITH_RESERVED if with_reserved else 0) |
+            (lib.IF_SORTED if if_sorted else 0))
+
+
+def scan_page(start: Data, end: Data, prefix: Data, limit: int,
+              flags: int) -> Request[ScanPage]:
+    start, end, prefix = to_bytes(start), to_bytes(end), to_bytes(prefix)
+    return _scan_page, RAISES, lib.Operation(
+        sizeof(lib.Operation), lib.SCAN, flags, prefix, len(prefix), start,
+        len(start), most_keys=unsigned(limit, 64, "number of keys"), end=end,
+        end_bytes=len(end))
+
+
+class Range:
+    """The calls of one scan. Does no I/O."""
+
+    def __init__(self, start: Data, end: Data, prefix: Data,
+                 limit: Optional[int], flags: int) -> None:
+        self.start = to_bytes(start)
+        self._bounds = to_bytes(end), to_bytes(prefix)
+        self._flags = flags
+        self.left = 1 << 64 if limit is None else unsigned(limit, 64, "number of keys")
+
+    def request(self) -> Request[ScanPage]:
+        return scan_page(self.start, *self._bounds,
+                         min(self.left, _ENTRIES_PER_CALL), self._flags)
+
+    def take(self, page: ScanPage) -> List[ScanEntry]:
+        self.start = page.next
+        self.left = self.left - len(page.entries) if page.next else 0
+        return page.entries
+
+
+class Listing:
+    """The calls of keys(). With a prefix it scans for as long as all shards
+    have sorted their keys anyway, and else walks. Does no I/O."""
+
+    # From a shard without a sorted copy, an old server or an old library. The
+    # walk has its own words for a prefix that is too long.
+    CANNOT_SCAN = (FailedPrecondition, Unimplemented, InvalidArgument)
+
+    def __init__(self, prefix: Data) -> None:
+        self._prefix = to_bytes(prefix)
+        self._range = Range(b"", b"", self._prefix, None, lib.KEYS_ONLY | lib.IF_SORTED)
+        self._cursor = b""
+        self.is_scanning = bool(self._prefix)
+        self.is_done = False
+
+    def request(self) -> Request[Any]:
+        if self.is_scanning:
+            return self._range.request()
+        return requests.keys(self._prefix, self._cursor)
+
+    def take(self, page: Any) -> List[bytes]:
+        if self.is_scanning:
+            self.is_done = not page.next
+            return [entry.key for entry in self._range.take(page)]
+        listed: Tuple[List[bytes], bytes] = page
+        keys, self._cursor = listed
+        self.is_done = not self._cursor
+        return [key for key in keys if key >= self._range.start]
