@@ -3,7 +3,7 @@
 whale_library(whale_checkers
   SOURCES checkers/durability.cc checkers/exactly_once.cc checkers/history.cc
           checkers/linearizability.cc checkers/listings.cc checkers/log_identity.cc checkers/lost_writes.cc
-          checkers/snapshots.cc checkers/spread.cc checkers/transfers.cc checkers/updates.cc checkers/watermarks.cc
+          checkers/scans.cc checkers/snapshots.cc checkers/spread.cc checkers/transfers.cc checkers/updates.cc checkers/watermarks.cc
   DEPS whale_logstore whale_common)
 
 # The simulated world: time, memory, network.
@@ -25,7 +25,7 @@ whale_test(sim_tests
 whale_library(whale_sim_cluster
   SOURCES bank.cc client_node.cc clock_faults.cc cluster.cc coordinator_node.cc faults.cc final_operations.cc follower.cc lister.cc
           link_faults.cc operator.cc pool_faults.cc run.cc scenario.cc server_node.cc updater.cc workload.cc
-          lying_leases.cc piece_puts.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
+          lying_leases.cc piece_puts.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
   DEPS whale_sim whale_checkers whale_node whale_control_core whale_client_core)
 whale_test(sim_cluster_tests
   SOURCES access_test.cc change_test.cc cleaning_test.cc holes_test.cc repair_test.cc room_test.cc server_access_test.cc
@@ -36,6 +36,7 @@ whale_test(sim_cluster_tests
 whale_test(sim_stop_test SOURCES stop_test.cc DEPS whale_sim_cluster)
 whale_test(sim_batches_test SOURCES batches_test.cc DEPS whale_sim_cluster)
 whale_test(sim_capacity_test SOURCES capacity_test.cc DEPS whale_sim_cluster)
+whale_test(sim_scans_test SOURCES scans_test.cc DEPS whale_sim_cluster)
 whale_test(sim_split_test SOURCES split_test.cc DEPS whale_sim_cluster)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
 whale_program(whale_scale SOURCES scale_main.cc DEPS whale_sim_cluster)
@@ -61,6 +62,7 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_transfers_81 81..96 sim --transfers)
     whale_sim_test(sim_stops 10000..10040 sim --with orderly-stop)
     whale_sim_test(sim_splits_1 1..16 sim --splits)
+    whale_sim_test(sim_scans_1 1..12 sim --scans)
     # Two servers swap shards, and the released logs fill their pools.
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
@@ -74,6 +76,7 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_stops_all 10041..10500 long --with orderly-stop)
     whale_sim_test(sim_transfers_1 1..80 long --transfers)
     whale_sim_test(sim_splits_17 17..96 long --splits)
+    whale_sim_test(sim_scans_13 13..96 long --scans)
     whale_sim_test(sim_determinism_all 1009..1040 long --check-determinism)
   endif()
 endif()

@@ -23,6 +23,7 @@
 #include "sim/link_faults.h"
 #include "sim/lister.h"
 #include "sim/operator.h"
+#include "sim/scanner.h"
 #include "sim/scenario.h"
 #include "sim/splitter.h"
 #include "sim/stop_faults.h"
@@ -76,6 +77,9 @@ class Run {
         std::make_unique<FinalOperations>(&world_, workload_.get(), &history_);
   }
 
+  void AddScanner(uint64_t seed) {
+    scanner_ = std::make_unique<Scanner>(cluster_.get(), workload_.get(), seed);
+  }
   Report Go();
 
  private:
@@ -110,6 +114,7 @@ class Run {
   bool FinalReads();
   bool FinalAudit();
   bool FinalLists();
+  bool FinalScans();
   void StartDeletes(uint64_t keep_one_in);
   bool MakeRoom();
   bool FinalWrites();
@@ -131,6 +136,7 @@ class Run {
   std::unique_ptr<StoreFaults> store_faults_;
   std::unique_ptr<StopFaults> stop_faults_;
   std::unique_ptr<Lister> lister_;
+  std::unique_ptr<Scanner> scanner_;  // may be null
   std::unique_ptr<Follower> follower_;
   std::unique_ptr<Updater> updater_;
   std::unique_ptr<Bank> bank_;          // may be null
@@ -312,6 +318,7 @@ bool Run::Safety() {
   if (options_.replaces_store) store_faults_->Start();
   if (options_.stops_servers) stop_faults_->Start();
   if (options_.with_lister) lister_->Start();
+  if (scanner_ != nullptr) scanner_->Start();
   if (options_.with_follower) follower_->Start();
   if (options_.updates > 0) updater_->Start();
   if (bank_ != nullptr) bank_->Start();
@@ -398,6 +405,17 @@ bool Run::FinalLists() {
                             lister_->refusal(), State()));
 }
 
+bool Run::FinalScans() {
+  if (scanner_ == nullptr) return true;
+  const uint64_t enough = scanner_->scanned() + 10;
+  const bool works =
+      RunUntil(kFinalNs, [&] { return scanner_->scanned() >= enough; });
+  scanner_->Stop();
+  return works || Fails(Result::kLiveness,
+                        absl::StrCat("scans fail after everything healed: ",
+                                     scanner_->refusal(), State()));
+}
+
 // Deletes must work in a full pool, and make room for puts.
 void Run::StartDeletes(uint64_t keep_one_in) {
   if (!options_.fills_pools) return;
@@ -458,6 +476,11 @@ bool Run::LogsAreIdentical() {
 }
 
 bool Run::Check() {
+  if (scanner_ != nullptr) {
+    report_.scans = scanner_->scanned();
+    const checkers::Verdict scans = scanner_->AddTo(&history_);
+    if (!scans.ok()) return Fails(Result::kSafety, scans.problem);
+  }
   // Without what was lost, the others must hold.
   checkers::History kept;
   const checkers::Verdict lost = checkers::RemoveLostWrites(
@@ -500,7 +523,7 @@ Report Run::Go() {
                        FinishRecovery() && FinishMoves() && ZonesAreApart() &&
                        FinishMissing() && FinishSplits() && MakeRoom() &&
                        FinalReads() && FinalAudit() && FinalLists() &&
-                       FinalWrites() && LogsAreIdentical();
+                       FinalScans() && FinalWrites() && LogsAreIdentical();
   // Clients' histories must be right also where liveness failed.
   if (healthy || report_.result == Result::kLiveness) Check();
   report_.trace_hash = world_.trace_hash();
@@ -530,6 +553,13 @@ Report RunScenario(uint64_t seed, FILE* trace) {
 Report RunSplitScenario(uint64_t seed, FILE* trace) {
   return Run(seed, trace, /*with_bank=*/seed % 2 == 1, /*with_splits=*/true)
       .Go();
+}
+
+Report RunScanScenario(uint64_t seed, FILE* trace) {
+  Run run(seed, trace, /*with_bank=*/seed % 4 >= 2,
+          /*with_splits=*/seed % 2 == 1);
+  run.AddScanner(seed);
+  return run.Go();
 }
 
 Report RunTransferScenario(uint64_t seed, FILE* trace) {

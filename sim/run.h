@@ -29,6 +29,7 @@ struct Report {
   uint64_t plans = 0;         // of operators, accepted
   uint64_t given_up = 0;      // values
   uint64_t lists = 0;         // of all keys, to the end
+  uint64_t scans = 0;         // calls that succeeded
   uint64_t snapshots = 0;     // by all changes of a shard
   uint64_t updates = 0;       // with an answer
   uint64_t transfers = 0;     // acknowledged
@@ -44,6 +45,9 @@ Report RunTransferScenario(uint64_t seed, FILE* trace);
 // The same scenario with an operator who splits shards (sim/splitter.h). Odd
 // seeds have key tags and a bank.
 Report RunSplitScenario(uint64_t seed, FILE* trace);
+// The same scenario with a client that scans (sim/scanner.h). Odd seeds have
+// splits, and half of all have key tags and a bank.
+Report RunScanScenario(uint64_t seed, FILE* trace);
 
 }  // namespace whale::sim
 

@@ -38,6 +38,7 @@ struct Arguments {
   bool volumes = false;
   bool transfers = false;
   bool splits = false;
+  bool scans = false;
   bool trace = false;
   bool check_determinism = false;
   bool keep_going = false;
@@ -60,6 +61,7 @@ void OnCrash(int signal) {
 void NoteReplay(uint64_t seed, const Arguments& arguments) {
   const char* kind = arguments.transfers ? " --transfers" : "";
   if (arguments.splits) kind = " --splits";
+  if (arguments.scans) kind = " --scans";
   if (arguments.volumes) kind = " --volumes";
   const char* const bug = std::getenv("WHALE_PLANTED_BUG");
   std::snprintf(
@@ -85,6 +87,7 @@ struct Totals {
   uint64_t plans = 0;
   uint64_t given_up = 0;
   uint64_t lists = 0;
+  uint64_t scans = 0;
   uint64_t snapshots = 0;
   uint64_t updates = 0;
   uint64_t power_losses = 0;
@@ -104,6 +107,7 @@ struct Totals {
     plans += report.plans;
     given_up += report.given_up;
     lists += report.lists;
+    scans += report.scans;
     snapshots += report.snapshots;
     updates += report.updates;
     transfers += report.transfers;
@@ -130,6 +134,7 @@ struct Totals {
         ", shards that lost writes %" PRIu64 ", splits %" PRIu64 "\n",
         changes.stored, changes.left_out, changes.joined, changes.moved, plans,
         given_up, lists, snapshots, updates, transfers, power_losses, splits);
+    if (scans > 0) std::printf("scans %" PRIu64 "\n", scans);
     std::printf("rare:");
     const char* separator = " ";
     whale::RareBranchMark::ForEach(
@@ -154,6 +159,7 @@ bool IsWanted(uint64_t seed, const Arguments& arguments) {
 int RunSeed(uint64_t seed, const Arguments& arguments, Totals* totals) {
   NoteReplay(seed, arguments);
   const auto run = arguments.volumes     ? whale::sim::RunVolumeScenario
+                   : arguments.scans     ? whale::sim::RunScanScenario
                    : arguments.splits    ? whale::sim::RunSplitScenario
                    : arguments.transfers ? whale::sim::RunTransferScenario
                                          : whale::sim::RunScenario;
@@ -188,6 +194,8 @@ int main(int argc, char** argv) {
                "Add clients that transfer amounts in batches");
   app.add_flag("--splits", arguments.splits,
                "Add an operator who splits shards");
+  app.add_flag("--scans", arguments.scans,
+               "Add a client that scans, and in odd seeds splits");
   app.add_flag("--trace", arguments.trace, "Print what happens");
   app.add_flag("--check-determinism", arguments.check_determinism,
                "Run each seed twice and compare the traces");

@@ -1,0 +1,159 @@
+// Ordered scans of whole clusters, in cases that random runs rarely meet.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "proto/shard_counts.h"
+#include "sim/cluster_fixture.h"
+#include "whale/scan.h"
+
+namespace whale::sim::scans_test {
+namespace {
+
+using Keys = std::vector<std::string>;
+
+class ScansTest : public ClusterTest {
+ protected:
+  void Begin(uint32_t shards) {
+    Form(1, {.shards = shards,
+             .segment_bytes = 32 << 10,
+             .segment_slots = 256,
+             .ring_slots = 64});
+    ASSERT_TRUE(Await([this] { return cluster_->IsWhole(); }));
+  }
+
+  template <typename Predicate>
+  bool Await(Predicate is_done) {
+    const int64_t end_ns = world_->now_ns() + 30 * kSecond;
+    while (!is_done()) {
+      if (!world_->RunOne(end_ns)) return false;
+    }
+    return true;
+  }
+
+  void Add(const std::string& prefix, int count, int64_t lifetime_ms = 0) {
+    Keys keys;
+    for (int i = 0; i < count; ++i) keys.push_back(absl::StrCat(prefix, i));
+    PutAll(keys, "value", lifetime_ms);
+    if (lifetime_ms == 0) stored_.insert(keys.begin(), keys.end());
+  }
+  Keys Stored() const { return {stored_.begin(), stored_.end()}; }
+
+  void StartScan(const ScanOptions& options) {
+    is_scanned_ = false;
+    client_->core()->Scan(options, 10 * kSecond,
+                          [this](absl::StatusOr<ScanResult>&& result) {
+                            scanned_ = std::move(result);
+                            is_scanned_ = true;
+                          });
+    client_->Wake();
+  }
+  Keys FinishScan() {
+    EXPECT_TRUE(Await([this] { return is_scanned_; }));
+    Keys keys;
+    if (!scanned_.ok()) return {scanned_.status().ToString()};
+    for (const ScanEntry& entry : scanned_->entries) keys.push_back(entry.key);
+    return keys;
+  }
+  Keys Scan(const ScanOptions& options = {}) {
+    StartScan(options);
+    return FinishScan();
+  }
+
+  uint64_t Sum(uint64_t node::Counters::*counter) {
+    uint64_t sum = 0;
+    for (size_t i = 0; i < cluster_->server_count(); ++i) {
+      ServerNode& server = cluster_->server(i);
+      if (server.running()) sum += server.server()->counters().*counter;
+    }
+    return sum;
+  }
+  uint64_t SortedBytes() { return Sum(&node::Counters::sorted_bytes); }
+
+  std::set<std::string> stored_;
+  bool is_scanned_ = false;
+  absl::StatusOr<ScanResult> scanned_;
+};
+
+TEST_F(ScansTest, PutsDuringTheBuildAreFound) {
+  Begin(1);
+  Add("old", 6000);
+  StartScan({.limit = 1});
+  Add("new", 300);
+  FinishScan();
+  EXPECT_EQ(Scan(), Stored());
+}
+
+TEST_F(ScansTest, PrefixVisitsItsKeysAndAPutBringsAnExpiredOneBack) {
+  Begin(3);
+  Add("a", 500);
+  Add("b", 100);
+  Add("b/expires", 1500, /*lifetime_ms=*/300);
+  Add("c", 500);
+  EXPECT_GT(Scan({.prefix = "b"}).size(), 100U);
+  Run(kSecond);
+  EXPECT_EQ(Scan({.prefix = "b"}).size(), 100U);
+  const uint64_t visited = Sum(&node::Counters::scanned_keys);
+  EXPECT_EQ(Scan({.prefix = "b"}).size(), 100U);
+  EXPECT_EQ(Sum(&node::Counters::scanned_keys) - visited, 100U);
+  Add("b/expires", 10);
+  EXPECT_EQ(Scan(), Stored());
+}
+
+TEST_F(ScansTest, OnlyAScanThatMayBuildCostsMemory) {
+  Begin(2);
+  Add("k", 100);
+  EXPECT_TRUE(Do({.type = OperationType::kList, .key = "k"}).status.ok());
+  Scan({.if_sorted = true});
+  EXPECT_TRUE(absl::IsFailedPrecondition(scanned_.status()));
+  EXPECT_EQ(SortedBytes(), 0U);
+  EXPECT_EQ(Scan(), Stored());
+  EXPECT_GT(SortedBytes(), 0U);
+  EXPECT_EQ(Scan({.if_sorted = true}), Stored());
+}
+
+TEST_F(ScansTest, ClientWithTheMapFromBeforeASplitGetsAllKeys) {
+  Begin(1);
+  Add("k", 200);
+  EXPECT_EQ(Scan(), Stored());
+  proto::SplitRequest request;
+  request.set_shards(3);
+  request.set_end_old_clients(true);
+  request.set_end_atomicity(true);
+  ASSERT_TRUE(cluster_->coordinator().Split(request).ok());
+  ASSERT_TRUE(Await([this] {
+    const proto::StoredState& state = *cluster_->store().state();
+    return CountsOf(state).kept == 3 && !state.has_split();
+  }));
+  ASSERT_EQ(CountsOf(client_->core()->map()).routed, 1U);
+  EXPECT_EQ(Scan(), Stored());
+}
+
+TEST_F(ScansTest, CallContinuesAtTheNextPrimaryAndTheLastKeepsItsCopy) {
+  Begin(1);
+  Add("k", 2000);
+  StartScan({});
+  ASSERT_TRUE(Await([this] { return Sum(&node::Counters::scanned_keys) > 0; }));
+  const auto member = [this](int position) {
+    return cluster_->coordinator().map()->shards(0).members(position) - 1;
+  };
+  const size_t first_primary = member(0);
+  cluster_->CrashServer(first_primary, /*power=*/false);
+  EXPECT_EQ(FinishScan(), Stored());
+  cluster_->StartServer(first_primary);
+  ASSERT_TRUE(Await([this] { return cluster_->IsWhole(); }));
+  Run(kSecond);
+  EXPECT_EQ(Scan(), Stored());
+  cluster_->CrashServer(member(2), /*power=*/false);
+  Run(2 * kSecond);
+  EXPECT_EQ(Scan({.if_sorted = true}), Stored());
+}
+
+}  // namespace
+}  // namespace whale::sim::scans_test
