@@ -55,6 +55,7 @@ whale_library(whale_commands
           commands/cas.cc commands/coordinator.cc commands/delete.cc commands/dev.cc commands/doctor.cc commands/dump.cc
           commands/volume.cc
           commands/dump_cluster.cc commands/dump_pools.cc commands/forecast.cc commands/get.cc commands/list.cc commands/log.cc
+          commands/scan.cc
           commands/put.cc commands/redis.cc commands/restore.cc commands/serve.cc commands/status.cc commands/ttl.cc
           commands/vm.cc commands/vm_report.cc
   DEPS whale_tools whale_bench_cluster whale_vm)

@@ -93,6 +93,7 @@ void RegisterBackup(Program& program);
 void RegisterRestore(Program& program);
 void RegisterGet(Program& program);
 void RegisterList(Program& program);
+void RegisterScan(Program& program);
 void RegisterLoad(Program& program);
 void RegisterLog(Program& program);
 void RegisterPut(Program& program);

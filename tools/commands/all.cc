@@ -15,6 +15,7 @@ int RunWhale(int argc, char** argv) {
   RegisterCas(program);
   RegisterTtl(program);
   RegisterList(program);
+  RegisterScan(program);
   RegisterWatch(program);
   RegisterStatus(program);
   RegisterAdmin(program);

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "common/status_macros.h"
 #include "gateway/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
@@ -21,39 +22,88 @@ struct ListFlags {
   bool json = false;
 };
 
-void PrintKey(const ListedKey& listed, bool is_first, bool json) {
-  if (json) {
-    nlohmann::ordered_json out = KeyJson(listed.key);
-    out["version"] = listed.version;
-    out["value_bytes"] = listed.value_bytes;
-    Print(out.dump() + "\n");
-    return;
+// Visits only the keys of a prefix while the shards have sorted copies anyway.
+class KeyPrinter {
+ public:
+  KeyPrinter(const ListFlags& flags, Client* client)
+      : flags_(flags),
+        client_(client),
+        prefix_(gateway::StoredKey(flags.database, flags.prefix)),
+        hidden_bytes_(gateway::DatabasePrefix(flags.database).size()) {}
+
+  absl::Status Run() {
+    if (!prefix_.empty()) {
+      absl::Status status = ScanIfSorted();
+      // The walk has its own words for a prefix that is too long.
+      if (!absl::IsFailedPrecondition(status) &&
+          !absl::IsUnimplemented(status) && !absl::IsInvalidArgument(status)) {
+        return status;
+      }
+    }
+    return Walk();
   }
-  if (is_first) Print(FileBeginning(RecordFormat::kTsv, listed.key));
-  Print(EscapeField(listed.key) + "\n");
-}
+
+ private:
+  absl::Status ScanIfSorted() {
+    for (const auto& entry :
+         ScanRange(*client_, {.prefix = prefix_,
+                             .limit = flags_.limit,
+                             .keys_only = true,
+                             .with_reserved = flags_.database != 0,
+                             .if_sorted = true})) {
+      if (!entry.ok()) return entry.status();
+      PrintKey({entry->key, entry->version, entry->value_bytes});
+      last_scanned_ = entry->key;
+      if (!OutputArrives()) break;
+    }
+    return absl::OkStatus();
+  }
+
+  // Prints the keys that the scan has not.
+  absl::Status Walk() {
+    ListOptions options{.prefix = prefix_,
+                        .with_reserved = flags_.database != 0};
+    do {
+      if (flags_.limit != 0) options.most_keys = flags_.limit - printed_;
+      WHALE_ASSIGN_OR_RETURN(const ListResult page, client_->ListKeys(options));
+      for (const ListedKey& listed : page.keys) {
+        if (listed.key > last_scanned_) PrintKey(listed);
+      }
+      options.cursor = page.cursor;
+      // A reader that has seen enough ends this.
+    } while (!options.cursor.empty() &&
+             (flags_.limit == 0 || printed_ < flags_.limit) &&
+             FlushOutput().ok());
+    return absl::OkStatus();
+  }
+
+  void PrintKey(const ListedKey& listed) {
+    const std::string key = listed.key.substr(hidden_bytes_);
+    const bool is_first = printed_++ == 0;
+    if (flags_.json) {
+      nlohmann::ordered_json out = KeyJson(key);
+      out["version"] = listed.version;
+      out["value_bytes"] = listed.value_bytes;
+      Print(out.dump() + "\n");
+      return;
+    }
+    if (is_first) Print(FileBeginning(RecordFormat::kTsv, key));
+    Print(EscapeField(key) + "\n");
+  }
+
+  const ListFlags& flags_;
+  Client* const client_;
+  const std::string prefix_;
+  const size_t hidden_bytes_;
+  uint64_t printed_ = 0;
+  std::string last_scanned_;
+};
 
 int RunList(const ListFlags& flags) {
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
-  const size_t hidden_bytes = gateway::DatabasePrefix(flags.database).size();
-  ListOptions options{
-      .prefix = gateway::StoredKey(flags.database, flags.prefix),
-      .with_reserved = flags.database != 0};
-  uint64_t printed = 0;
-  do {
-    if (flags.limit != 0) options.most_keys = flags.limit - printed;
-    auto page = (*client)->ListKeys(options);
-    if (!page.ok()) return PrintError(page.status());
-    for (ListedKey& listed : page->keys) {
-      listed.key.erase(0, hidden_bytes);
-      PrintKey(listed, printed++ == 0, flags.json);
-    }
-    options.cursor = page->cursor;
-    // A reader that has seen enough ends this.
-  } while (!options.cursor.empty() &&
-           (flags.limit == 0 || printed < flags.limit) && FlushOutput().ok());
-  return kExitOk;
+  const absl::Status status = KeyPrinter(flags, client->get()).Run();
+  return status.ok() ? kExitOk : PrintError(status);
 }
 
 }  // namespace
@@ -61,7 +111,7 @@ int RunList(const ListFlags& flags) {
 void RegisterList(Program& program) {
   Command& command = program.Add(
       "list", "Prints the keys of the cluster",
-      "One key per line, in no useful order: pipe them through sort. Tabs, "
+      "One key per line, in no useful order: whale scan sorts them. Tabs, "
       "newlines, carriage returns\nand backslashes in keys are escaped, as "
       "whale dump --keys reads them. A key that is written\nmeanwhile may come "
       "twice, and a new one may be missing.");

@@ -1,0 +1,118 @@
+// whale scan: prints a range of keys in order, with their values.
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "common/key_order.h"
+#include "gateway/database_keys.h"
+#include "tools/commands/operation.h"
+#include "tools/options/cluster_flags.h"
+#include "tools/output.h"
+#include "tools/program.h"
+#include "tools/records/records.h"
+
+namespace whale::tools {
+namespace {
+
+struct ScanFlags {
+  ClusterFlags cluster;
+  ScanOptions scan;
+  std::string after;
+  int database = 0;
+  bool json = false;
+};
+
+absl::StatusOr<ScanOptions> ScanOptionsOf(const ScanFlags& flags) {
+  if (!flags.after.empty() && !flags.scan.start.empty()) {
+    return absl::InvalidArgumentError("give --start or --after, not both");
+  }
+  ScanOptions options = flags.scan;
+  if (!flags.after.empty()) options.start = flags.after;
+  if (!options.end.empty() && options.end < options.start) {
+    return absl::InvalidArgumentError(
+        "--end is before the start of the range; scans only ascend, so swap "
+        "them");
+  }
+  for (std::string* bound : {&options.start, &options.end}) {
+    if (!bound->empty()) *bound = gateway::StoredKey(flags.database, *bound);
+  }
+  options.prefix = gateway::StoredKey(flags.database, options.prefix);
+  options.with_reserved = flags.database != 0;
+  if (flags.after.empty() || options.start.size() > kMaxKeyBytes)
+    return options;
+  std::string next = AfterKey(options.start);
+  if (next.empty() || !IsBeforeEnd(next, options.end)) {
+    options.end = options.start;  // no key is left
+  } else {
+    options.start = std::move(next);
+  }
+  return options;
+}
+
+void PrintEntry(const ScanEntry& entry, bool is_first, const ScanFlags& flags) {
+  if (flags.json) {
+    auto out =
+        flags.scan.keys_only
+            ? KeyJson(entry.key)
+            : nlohmann::ordered_json::parse(FormatRecord(
+                  RecordFormat::kJson, entry.key, entry.value, 0, entry.typed));
+    out["version"] = entry.version;
+    out["value_bytes"] = entry.value_bytes;
+    Print(out.dump() + "\n");
+    return;
+  }
+  if (is_first) Print(FileBeginning(RecordFormat::kTsv, entry.key));
+  Print(flags.scan.keys_only ? EscapeField(entry.key) + "\n"
+                             : FormatRecord(RecordFormat::kTsv, entry.key,
+                                            entry.value, 0, entry.typed));
+}
+
+int RunScan(const ScanFlags& flags) {
+  const absl::StatusOr<ScanOptions> options = ScanOptionsOf(flags);
+  if (!options.ok()) return PrintError(options.status());
+  const auto client = ConnectTo(flags.cluster);
+  if (!client.ok()) return PrintError(client.status());
+  const size_t hidden_bytes = gateway::DatabasePrefix(flags.database).size();
+  bool is_first = true;
+  for (absl::StatusOr<ScanEntry>& entry : ScanRange(**client, *options)) {
+    if (!entry.ok()) return PrintError(entry.status());
+    entry->key.erase(0, hidden_bytes);
+    PrintEntry(*entry, is_first, flags);
+    is_first = false;
+    if (!OutputArrives()) break;
+  }
+  return kExitOk;
+}
+
+}  // namespace
+
+void RegisterScan(Program& program) {
+  Command& command = program.Add(
+      "scan", "Prints a range of keys in order, with their values",
+      "One line for each key, in ascending byte order: the key, a tab and the "
+      "value, escaped as whale\ndump does, without TTLs. It is no snapshot. "
+      "The first scan makes each primary sort its keys,\nwhich takes a few "
+      "seconds for each million; raise --timeout if that is too long.");
+  auto flags = std::make_shared<ScanFlags>();
+  AddClusterFlags(&command.options, &flags->cluster);
+  command.options.AddString("start", &flags->scan.start, "the first key");
+  command.options.AddString("after", &flags->after,
+                            "begin after this key, such as the last one of an "
+                            "earlier scan");
+  command.options.AddString("end", &flags->scan.end, "stop before this key");
+  command.options.AddString("prefix", &flags->scan.prefix,
+                            "only keys that begin with this");
+  command.options.AddCount(
+      "database", &flags->database,
+      "database of the gateway; 0 has the keys of the SDKs", 0,
+      gateway::kDatabaseCount - 1);
+  command.options.AddCount("limit", &flags->scan.limit,
+                           "max keys to print; 0: all");
+  command.options.AddFlag("keys-only", &flags->scan.keys_only,
+                          "print no values");
+  command.options.AddFlag("json", &flags->json,
+                          "print JSON, with versions and sizes of the values");
+  command.run = [flags] { return RunScan(*flags); };
+}
+
+}  // namespace whale::tools
