@@ -84,8 +84,18 @@ class ScansTest : public ClusterTest {
 TEST_F(ScansTest, PutsDuringTheBuildAreFound) {
   Begin(1);
   Add("old", 6000);
-  StartScan({.limit = 1});
-  Add("new", 300);
+  // The build takes microseconds, so it begins amid a steady stream.
+  int acknowledged = 0;
+  for (int i = 0; i < 1000; ++i) {
+    const std::string& key = *stored_.insert(absl::StrCat("new", i)).first;
+    client_->Submit({.type = OperationType::kPut, .key = key},
+                    [&acknowledged](const client::OperationResult& result) {
+                      acknowledged += result.status.ok() ? 1 : 0;
+                    });
+    if (i == 500) StartScan({.limit = 1});
+    Run(2 * kMicrosecond);
+  }
+  ASSERT_TRUE(Await([&] { return acknowledged == 1000; }));
   FinishScan();
   EXPECT_EQ(Scan(), Stored());
 }

@@ -283,7 +283,7 @@ class Session {
     std::string position(body.substr(0, sizeof(wire::ListPosition)));
     position.resize(sizeof(wire::ListPosition));
     body.remove_prefix(std::min(body.size(), position.size()));
-    request.flags = 0;
+    request.flags &= wire::kOrdered | wire::kKeysOnly | wire::kIfSorted;
     request.key_bytes = body.size();
     request.value_bytes = position.size();
     client_.Send(Bytes(request) + std::string(body) + position);

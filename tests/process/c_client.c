@@ -477,6 +477,32 @@ static void KeysAreListed(whale_client *client) {
   for (int i = 0; i < kMany; ++i) CHECK(seen[i] >= 1);
 }
 
+static void KeysAreScannedInOrder(whale_client *client) {
+  CHECK(whale_put(client, "scan/c", 6, "3", 1, NULL) == WHALE_OK);
+  CHECK(whale_put(client, "scan/a", 6, "1", 1, NULL) == WHALE_OK);
+  CHECK(whale_put(client, "scan/b", 6, "", 0, NULL) == WHALE_OK);
+  whale_operation scan = Operation(WHALE_SCAN, "scan/", "");
+  scan.most_keys = 2;
+  whale_result *first = NULL;
+  CHECK(whale_run(client, &scan, &first) == WHALE_OK && first->key_count == 2);
+  CHECK(strcmp(first->keys[0]->key, "scan/a") == 0);
+  CHECK(strcmp(first->keys[0]->value, "1") == 0);
+  CHECK(strcmp(first->keys[1]->value, "") == 0);
+  scan.value = first->value;
+  scan.value_bytes = first->value_bytes;
+  scan.flags = WHALE_KEYS_ONLY;
+  whale_result *last = NULL;
+  CHECK(whale_run(client, &scan, &last) == WHALE_OK && last->key_count == 1);
+  CHECK(last->keys[0]->value == NULL && last->keys[0]->value_bytes == 1);
+  CHECK(last->value_bytes == 0);
+  scan.end = "scan/a";
+  scan.end_bytes = 6;
+  CHECK(whale_run(client, &scan, NULL) == WHALE_INVALID_ARGUMENT);
+  CHECK_SAYS("before its start");
+  whale_free(first);
+  whale_free(last);
+}
+
 static void KeysAreCounted(whale_client *client) {
   uint64_t keys = 0;
   char cursor[256] = "";
@@ -617,6 +643,7 @@ int main(int argc, char **argv) {
   ResultsAreTaken(client);
   KeysAreListed(client);
   KeysAreCounted(client);
+  KeysAreScannedInOrder(client);
   EventLoopsWork(client);
   whale_close(client);
   CallbackMayCloseTheClient();

@@ -131,7 +131,7 @@ for arguments in "get key" "get key --json" "put key v" "put key v --json" \
   "cas new-key 0 v" "delete new-key" "status" "status --json" \
   "status --stages" "status --watch" "load '$work/good.tsv'" \
   "load --json '$work/good.tsv'" "dump --keys '$work/keys' -" "dump -" \
-  "list" "list --json" \
+  "list" "list --json" "scan" \
   "admin set-policy --window-bytes 32MiB" "admin declare-lost 0" \
   "admin declare-lost 0 --json" "bench ycsb --quiet" \
   "bench ycsb --quiet --json -"; do
