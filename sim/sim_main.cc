@@ -19,6 +19,7 @@
 #include "absl/strings/match.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "sim/crossing/run.h"
 #include "sim/run.h"
 #include "sim/scenario.h"
 #include "sim/volumes/run.h"
@@ -39,6 +40,8 @@ struct Arguments {
   bool transfers = false;
   bool splits = false;
   bool scans = false;
+  bool crossing = false;
+  bool small_pools = false;
   bool trace = false;
   bool check_determinism = false;
   bool keep_going = false;
@@ -58,11 +61,26 @@ void OnCrash(int signal) {
   _exit(kCrashed);
 }
 
+struct Scenario {
+  const char* flag;
+  Report (*run)(uint64_t seed, FILE* trace);
+};
+
+Scenario ScenarioOf(const Arguments& arguments) {
+  namespace sim = whale::sim;
+  if (arguments.crossing) return {" --crossing", sim::RunCrossingScenario};
+  if (arguments.small_pools) {
+    return {" --small-pools", sim::RunSmallPoolsScenario};
+  }
+  if (arguments.volumes) return {" --volumes", sim::RunVolumeScenario};
+  if (arguments.scans) return {" --scans", sim::RunScanScenario};
+  if (arguments.splits) return {" --splits", sim::RunSplitScenario};
+  if (arguments.transfers) return {" --transfers", sim::RunTransferScenario};
+  return {"", sim::RunScenario};
+}
+
 void NoteReplay(uint64_t seed, const Arguments& arguments) {
-  const char* kind = arguments.transfers ? " --transfers" : "";
-  if (arguments.splits) kind = " --splits";
-  if (arguments.scans) kind = " --scans";
-  if (arguments.volumes) kind = " --volumes";
+  const char* const kind = ScenarioOf(arguments).flag;
   const char* const bug = std::getenv("WHALE_PLANTED_BUG");
   std::snprintf(
       replay, sizeof(replay), "%s%s%swhale_sim --seed %" PRIu64 "%s --trace",
@@ -149,7 +167,9 @@ struct Totals {
 
 bool IsWanted(uint64_t seed, const Arguments& arguments) {
   if (arguments.with.empty()) return true;
-  const std::string scenario = whale::sim::DescribeSeed(seed);
+  const std::string scenario = arguments.crossing
+                                   ? whale::sim::DescribeCrossing(seed)
+                                   : whale::sim::DescribeSeed(seed);
   return std::all_of(arguments.with.begin(), arguments.with.end(),
                      [&](const std::string& text) {
                        return absl::StrContains(scenario, text);
@@ -158,11 +178,7 @@ bool IsWanted(uint64_t seed, const Arguments& arguments) {
 
 int RunSeed(uint64_t seed, const Arguments& arguments, Totals* totals) {
   NoteReplay(seed, arguments);
-  const auto run = arguments.volumes     ? whale::sim::RunVolumeScenario
-                   : arguments.scans     ? whale::sim::RunScanScenario
-                   : arguments.splits    ? whale::sim::RunSplitScenario
-                   : arguments.transfers ? whale::sim::RunTransferScenario
-                                         : whale::sim::RunScenario;
+  const auto run = ScenarioOf(arguments).run;
   const Report report = run(seed, arguments.trace ? stdout : nullptr);
   totals->Add(report);
   if (arguments.check_determinism) {
@@ -196,6 +212,10 @@ int main(int argc, char** argv) {
                "Add an operator who splits shards");
   app.add_flag("--scans", arguments.scans,
                "Add a client that scans, and in odd seeds splits");
+  app.add_flag("--crossing", arguments.crossing,
+               "Cross all readers and writers with pairs of events instead");
+  app.add_flag("--small-pools", arguments.small_pools,
+               "Run plans on small pools with many shards instead");
   app.add_flag("--trace", arguments.trace, "Print what happens");
   app.add_flag("--check-determinism", arguments.check_determinism,
                "Run each seed twice and compare the traces");

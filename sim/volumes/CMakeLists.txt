@@ -9,3 +9,6 @@ if(WHALE_BUILD_TESTS AND NOT WHALE_PLANTED_BUGS)
   whale_sim_test(sim_volumes_determinism 101..104 sim --volumes --check-determinism)
   whale_sim_test(sim_volumes_all 1..2000 long --volumes)
 endif()
+
+# The crossing test uses the processes of volumes.
+add_subdirectory(../crossing ${CMAKE_CURRENT_BINARY_DIR}/../crossing)

@@ -41,6 +41,14 @@ void LateStore::Pause(volume::Done done) {
   After(20 * kMillisecond, std::move(done));
 }
 
+uint64_t LateStore::loss_mark() const {
+  uint64_t mark = 0;
+  for (const proto::ShardEntry& shard : node_->core()->map().shards()) {
+    mark += shard.lost_epoch();
+  }
+  return mark;
+}
+
 void LateStore::After(int64_t delay_ns, volume::Done action) {
   world_->After(delay_ns, [this, is_alive = is_alive_,
                            action = std::move(action)]() mutable {

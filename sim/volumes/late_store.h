@@ -36,7 +36,7 @@ class LateStore final : public volume::Store {
            std::string_view value, PutDone done) override;
   void Delete(std::string_view key, PutDone done) override;
   void Pause(volume::Done done) override;
-  uint64_t loss_mark() const override { return 0; }
+  uint64_t loss_mark() const override;
 
   // Runs `action` as a step of the process: not while it sleeps, and not once
   // it has died.

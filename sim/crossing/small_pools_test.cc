@@ -1,0 +1,124 @@
+// Pools with few slots for each replica, in cases that say what happens when.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <deque>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "control/core/server_list.h"
+#include "sim/crossing/events.h"
+
+namespace whale::sim::crossing::small_pools_test {
+namespace {
+
+class SmallPoolsTest : public ::testing::Test {
+ protected:
+  // One more server than replicas exists, and is not in the cluster yet.
+  void Form(uint32_t replicas, uint32_t shards, uint32_t slots) {
+    stage_.emplace(&world_, ClusterSetup{.servers = replicas + 1,
+                                         .replicas = replicas,
+                                         .shards = shards,
+                                         .segment_bytes = 32 << 10,
+                                         .segment_slots = slots,
+                                         .ring_slots = 64});
+    admin_.emplace(&*stage_);
+    for (uint32_t id = 1; id <= replicas; ++id) stage_->Start(id);
+    admin_->Heal();
+    client_ = stage_->cluster().AddClient();
+  }
+  void TearDown() override { EXPECT_EQ(stage_->judge().problem(), ""); }
+
+  template <typename Start>
+  client::OperationResult Call(Start start) {
+    std::optional<client::OperationResult> result;
+    start([&result](client::OperationResult reply) { result = reply; });
+    client_->Wake();
+    while (!result) world_.RunOne(INT64_MAX);
+    return *result;
+  }
+  // Returns the version.
+  uint64_t Put(const std::string& key) {
+    const std::string value(2000, 'v');
+    const client::OperationResult result = Call([&](auto done) {
+      client_->Submit(
+          {.type = client::OperationType::kPut, .key = key, .value = value},
+          done);
+    });
+    EXPECT_EQ(result.status, absl::OkStatus());
+    return result.version;
+  }
+  // Each shard cleans its log several times.
+  void CycleThroughPools() {
+    for (int i = 0; i < 900 && !HasFailure(); ++i) {
+      Put(absl::StrCat("key", i % 12));
+    }
+  }
+  int ReplicasOn(uint32_t id) const {
+    const auto& shards = admin_->stored()->shards();
+    return static_cast<int>(
+        std::count_if(shards.begin(), shards.end(), [id](const auto& shard) {
+          return control::Contains(shard.members(), id);
+        }));
+  }
+  // Moves one more replica from server 1. Returns false if that is refused.
+  bool MoveOneTo(uint32_t id) {
+    for (const proto::StoredShard& shard : admin_->stored()->shards()) {
+      if (control::Contains(shard.placed(), id)) continue;
+      return admin_->MoveShard(shard.shard(), 1, id);
+    }
+    return false;
+  }
+
+  World world_{1};
+  std::optional<Stage> stage_;
+  std::optional<Admin> admin_;
+  std::shared_ptr<ClientNode> client_;
+};
+
+TEST_F(SmallPoolsTest, ReplicasShrinkBelowTheMinShareForOneMore) {
+  Form(/*replicas=*/2, /*shards=*/3, /*slots=*/18);
+  AddNewServer(*stage_, *admin_, 3);
+  admin_->FinishPlans();
+  ASSERT_EQ(ReplicasOn(1), 2);
+  CycleThroughPools();
+  ASSERT_TRUE(admin_->Drain(3));
+  admin_->FinishPlans();
+  ASSERT_FALSE(stage_->judge().has_failed());
+  ASSERT_EQ(ReplicasOn(1), 3);
+  CycleThroughPools();
+}
+
+TEST_F(SmallPoolsTest, SmallServerGetsOnlyTheReplicasThatFit) {
+  Form(/*replicas=*/3, /*shards=*/8, /*slots=*/64);
+  stage_->FormatPool(4, /*slots=*/24);
+  AddNewServer(*stage_, *admin_, 4);
+  admin_->FinishPlans();
+  EXPECT_EQ(ReplicasOn(4), 3);
+  EXPECT_FALSE(admin_->Drain(1));
+  // An operator may choose a tight pool, but none that cannot work.
+  EXPECT_TRUE(MoveOneTo(4));
+  admin_->FinishPlans();
+  EXPECT_EQ(ReplicasOn(4), 4);
+  EXPECT_FALSE(MoveOneTo(4));
+}
+
+TEST_F(SmallPoolsTest, NearlyEmptyPoolKeepsChangesForAReaderThatLags) {
+  Form(/*replicas=*/2, /*shards=*/1, /*slots=*/8);
+  std::deque<uint64_t> versions;
+  for (int i = 0; i < 400; ++i) {
+    versions.push_back(Put("key"));
+    if (versions.size() <= 12) continue;  // three quarters of a segment
+    const client::OperationResult part = Call([&](auto done) {
+      client_->core()->ReadLog(0, versions.front(), 4096, kSecond, done);
+    });
+    ASSERT_EQ(part.status, absl::OkStatus()) << "after put " << i;
+    versions.pop_front();
+  }
+  // The pool was cleaned meanwhile.
+  EXPECT_GT(versions.back(), 2U * 8 * (32 << 10));
+}
+
+}  // namespace
+}  // namespace whale::sim::crossing::small_pools_test
