@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/file_descriptor.h"
+#include "common/guardian.h"
 
 namespace whale {
 namespace {
@@ -64,6 +65,17 @@ void PassSocket(int socket, char* pid_text) {
   _exit(127);
 }
 
+void AwaitExit(pid_t pid, absl::Duration timeout) {
+  const int timeout_ms = static_cast<int>(
+      std::min<int64_t>(absl::ToInt64Milliseconds(timeout), INT_MAX));
+  const FileDescriptor process(
+      static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
+  if (!process.valid() && errno == ESRCH) return;
+  pollfd event{process.get(), POLLIN, 0};
+  while (poll(&event, 1, timeout_ms) < 0 && errno == EINTR) {
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
@@ -89,9 +101,16 @@ absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
       options.program.empty() ? options.arguments[0] : options.program;
   const std::vector<char*> argv = Pointers(&arguments);
   const std::vector<char*> envp = Pointers(&environment);
-  const pid_t parent = getpid();
-  const pid_t pid = fork();
+  int ends[2] = {-1, -1};
+  const bool can_fork = !options.has_guardian || pipe2(ends, O_CLOEXEC) == 0;
+  const FileDescriptor from_guardian(ends[0]);
+  FileDescriptor to_parent(ends[1]);
+  pid_t parent = getpid();
+  const pid_t pid = can_fork ? fork() : -1;
   if (pid == 0) {
+    if (options.has_guardian) {
+      BecomeGuardian(std::exchange(parent, getpid()), to_parent.get());
+    }
     Exec(options, parent, output.get(), program.c_str(), argv.data(),
          envp.data(), pid_text);
   }
@@ -99,39 +118,47 @@ absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
     return absl::UnavailableError(
         absl::StrCat("cannot start a process: ", strerror(errno)));
   }
-  return ChildProcess(pid);
+  to_parent.Reset();
+  pid_t program_pid = pid;
+  while (options.has_guardian &&
+         read(from_guardian.get(), &program_pid, sizeof(program_pid)) < 0 &&
+         errno == EINTR) {
+  }
+  return ChildProcess(pid, program_pid);
 }
 
 ChildProcess::ChildProcess(ChildProcess&& other) noexcept
-    : pid_(std::exchange(other.pid_, -1)), wait_status_(other.wait_status_) {}
+    : pid_(std::exchange(other.pid_, -1)),
+      program_pid_(other.program_pid_),
+      wait_status_(other.wait_status_) {}
 
 ChildProcess& ChildProcess::operator=(ChildProcess&& other) noexcept {
   std::swap(pid_, other.pid_);
+  std::swap(program_pid_, other.program_pid_);
   std::swap(wait_status_, other.wait_status_);
   return *this;
 }
 
 ChildProcess::~ChildProcess() {
   if (pid_ < 0 || Ended()) return;
-  kill(pid_, SIGKILL);
+  kill(pid_, pid_ == program_pid_ ? SIGKILL : kGuardianKillSignal);
+  kill(pid_, SIGCONT);
   waitpid(pid_, nullptr, 0);
 }
 
 void ChildProcess::Signal(int signal) const {
-  if (!wait_status_) kill(pid_, signal);
+  if (!wait_status_) kill(program_pid_, signal);
 }
 
 bool ChildProcess::WaitFor(absl::Duration timeout) {
   if (wait_status_) return true;
-  const int timeout_ms = static_cast<int>(
-      std::min<int64_t>(absl::ToInt64Milliseconds(timeout), INT_MAX));
-  const FileDescriptor process(
-      static_cast<int>(syscall(SYS_pidfd_open, pid_, 0)));
-  pollfd event{process.get(), POLLIN, 0};
-  while (poll(&event, 1, timeout_ms) < 0 && errno == EINTR) {
-  }
+  AwaitExit(pid_, timeout);
   int wait_status = 0;
   if (waitpid(pid_, &wait_status, WNOHANG) == pid_) wait_status_ = wait_status;
+  // The program dies with a guardian that is killed, but a moment later.
+  if (wait_status_ && killed() && program_pid_ != pid_) {
+    AwaitExit(program_pid_, absl::Seconds(5));
+  }
   return wait_status_.has_value();
 }
 

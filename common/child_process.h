@@ -37,6 +37,9 @@ struct ChildOptions {
   std::vector<int> descriptors;
   // The child gets it as descriptor 3, as from systemd (sd_listen_fds(3)).
   int listening_socket = -1;
+  // No descendant of the child outlives it or the parent either. For that, a
+  // guardian stands between the two, which ends as the child has.
+  bool has_guardian = false;
 };
 
 class ChildProcess {
@@ -49,7 +52,8 @@ class ChildProcess {
   ChildProcess& operator=(ChildProcess&& other) noexcept;
   ~ChildProcess();
 
-  pid_t pid() const { return pid_; }
+  // Of the program, also if it has a guardian.
+  pid_t pid() const { return program_pid_; }
   void Signal(int signal) const;
   // Returns true once the process has ended, false at the end of the time.
   bool WaitFor(absl::Duration timeout);
@@ -62,9 +66,11 @@ class ChildProcess {
   std::string HowItEnded() const;
 
  private:
-  explicit ChildProcess(pid_t pid) : pid_(pid) {}
+  ChildProcess(pid_t pid, pid_t program_pid)
+      : pid_(pid), program_pid_(program_pid) {}
 
   pid_t pid_ = -1;
+  pid_t program_pid_ = -1;
   std::optional<int> wait_status_;
 };
 
