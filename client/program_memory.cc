@@ -54,8 +54,9 @@ absl::Status ProgramMemory::Register(const fabric::Memory& memory) {
   } else {
     shared.fd = -1;  // a plain file would count as a pool
   }
-  WHALE_ASSIGN_OR_RETURN(const fabric::RegionId id,
-                         fabric_->Register(shared, {.remote_read = true}));
+  WHALE_ASSIGN_OR_RETURN(
+      const fabric::RegionId id,
+      fabric_->Register(shared, {.remote_read = true, .is_read_only = true}));
   regions_[begin] = {.id = id, .length_bytes = memory.length_bytes};
   return absl::OkStatus();
 }

@@ -102,6 +102,9 @@ struct Access {
   // only for trusted peers. A flush of it proves visibility only, and must not
   // be a native one.
   bool is_volatile = false;
+  // Not even local requests write to it. So it may be mapped read-only, or from
+  // a file on a disk, which newer kernels do not pin for writing.
+  bool is_read_only = false;
 };
 
 // Memory to register. On shm only memory backed by a descriptor can be granted

@@ -199,7 +199,7 @@ absl::Status Adapter::Register(RegionId id, const Memory& memory,
 
 absl::Status Adapter::RegisterForServers(RegionId id, const Memory& memory,
                                          const Access& access) {
-  int flags = IBV_ACCESS_LOCAL_WRITE;
+  int flags = access.is_read_only ? 0 : IBV_ACCESS_LOCAL_WRITE;
   if (access.remote_read) flags |= IBV_ACCESS_REMOTE_READ;
   if (access.remote_write) flags |= IBV_ACCESS_REMOTE_WRITE;
   if (access.remote_atomic && config_.has_atomics) {

@@ -60,8 +60,11 @@ absl::Status Run(const ClientOptions& client) {
 
   const VolumeOptions options{.name = "in-place", .bytes = kBytes};
   WHALE_ASSIGN_OR_RETURN(auto volume, Volume::Open(client, options));
+  // The servers only read it, so it need not be writable when it is registered.
+  mprotect(data, kBytes, PROT_READ);
   WHALE_RETURN_IF_ERROR(
       volume->Register({data, kBytes, fd.get(), kMemoryHeaderBytes}));
+  mprotect(data, kBytes, PROT_READ | PROT_WRITE);
   if (!absl::IsInvalidArgument(volume->WriteInPlace(0, "not registered"))) {
     return absl::InternalError("unregistered memory was taken");
   }

@@ -1,6 +1,7 @@
 // The functions of libibverbs for devices, their events, and memory.
 #include <endian.h>
 #include <infiniband/verbs.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <cstring>
@@ -14,6 +15,14 @@
 
 namespace whale::fabric::verbs::mock {
 namespace {
+
+// Of the page at this address.
+bool IsReadOnly(void* address) {
+  char* const page =
+      static_cast<char*>(address) - reinterpret_cast<uintptr_t>(address) % 4096;
+  return madvise(page, 1, MADV_POPULATE_WRITE) != 0 &&
+         madvise(page, 1, MADV_POPULATE_READ) == 0;
+}
 
 // What ibv_get_device_list returns.
 struct DeviceList {
@@ -203,6 +212,9 @@ ibv_mr* ibv_reg_mr_iova2(ibv_pd* pd, void* addr, size_t length,
   if ((access & IBV_ACCESS_ON_DEMAND) != 0) return NoObject(EOPNOTSUPP);
   if ((access & kChanges) != 0 && (access & IBV_ACCESS_LOCAL_WRITE) == 0) {
     return NoObject(EINVAL);
+  }
+  if ((access & IBV_ACCESS_LOCAL_WRITE) != 0 && IsReadOnly(addr)) {
+    return NoObject(EFAULT);
   }
   if (PinnedBytes() + length > device.profile.max_pinned_bytes) {
     return NoObject(ENOMEM);
