@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Shows a virtual machine that is killed and continues: a Linux guest counts for a TCP
-# client, dies without warning, and is resumed from its volume.
+# Shows a virtual machine that is killed and continues by itself: a Linux guest counts for a
+# TCP client, dies without warning, and a standby resumes it from its volume.
 #
 #   deploy/vm_demo.sh [WHALE]
 #
@@ -13,10 +13,10 @@ port=${PORT:-17500}
 guest_port=$((port + 40))
 export WHALE_CLUSTER=127.0.0.1:$port
 work=$(mktemp -d)
-cluster='' vm=''
+cluster='' first='' second=''
 
 cleanup() {
-  for process in $vm $cluster; do
+  for process in $second $first $cluster; do
     if kill "$process" 2>/dev/null; then wait "$process" || true; fi
   done
   rm -rf "$work"
@@ -29,12 +29,9 @@ await() { # process log pattern
     sleep 0.1
   done
 }
-run_guest() {
-  rm -f "$work/vm.log"
-  "$whale" vm run --volume demo --disk "$work/disk.img" -- "${qemu[@]}" 2>"$work/vm.log" &
-  vm=$!
-  await "$vm" "$work/vm.log" 'booting\|resumed'
-  cat "$work/vm.log"
+start_host() { # name
+  "$whale" vm run --standby --volume demo --disk "$work/disk.img" -- "${qemu[@]}" \
+    2>"$work/$1.log" &
 }
 count() { # sets `number`
   exec 3<>"/dev/tcp/127.0.0.1/$guest_port"
@@ -53,18 +50,25 @@ mapfile -t qemu < <("$root/tests/guest/vm/qemu_command.sh" "$work" "$guest_port"
   --ready-file "$work/ready" >"$work/cluster.log" 2>&1 &
 cluster=$!
 await "$cluster" "$work/ready" .
-run_guest
-await "$vm" "$work/console" 'counter: ready'
+start_host first
+first=$!
+await "$first" "$work/console" 'counter: ready'
+cat "$work/first.log"
+
+echo "== The same command again, as on another host"
+start_host second
+second=$!
+await "$second" "$work/second.log" waiting
+cat "$work/second.log"
 count
 before=$number
 
 echo "== kill -9: QEMU and the guest's memory are gone, and so is the disk image"
-kill -9 "$vm"
-wait "$vm" 2>/dev/null || true
 rm "$work/disk.img"
-
-echo "== The same command again, as on another host"
-run_guest
+kill -9 "$first"
+wait "$first" 2>/dev/null || true
+await "$second" "$work/second.log" resumed
+tail -n +2 "$work/second.log"
 count
 [[ $number -eq $((before + 3)) && ! -s $work/console ]]
-echo "== The guest has continued without a boot"
+echo "== The guest has continued by itself, without a boot"

@@ -1,16 +1,20 @@
 # The core is pure, so the simulator runs it, too.
 whale_library(whale_volume_core
-  SOURCES core/access.cc core/exporter.cc core/extents.cc core/folder.cc core/head.cc core/journal.cc
-          core/layout.cc core/lookup.cc core/reader.cc core/record.cc core/takeover.cc
-  DEPS whale_common absl::any_invocable absl::btree absl::flat_hash_map absl::function_ref
+  SOURCES core/access.cc core/census.cc core/data_map.cc core/exporter.cc core/extents.cc core/folder.cc
+          core/head.cc core/journal.cc core/layout.cc core/lookup.cc core/reader.cc core/record.cc
+          core/standby.cc core/takeover.cc
+  DEPS whale_common absl::any_invocable absl::btree absl::flat_hash_map absl::flat_hash_set absl::function_ref
        absl::status absl::statusor absl::strings)
-whale_test(volume_core_tests SOURCES core/formats_test.cc core/protocol_test.cc DEPS whale_volume_core)
+whale_test(volume_core_tests
+  SOURCES core/formats_test.cc core/protocol_test.cc core/standby_test.cc core/thin_test.cc
+  DEPS whale_volume_core)
 
 whale_test(volume_loans_test SOURCES core/loans_test.cc DEPS whale_volume_core)
 
 # whale::volume, for whale/volume.h.
 whale_library(whale_volume
-  SOURCES catalog.cc export.cc import.cc old_pages.cc page_census.cc poller.cc sdk_store.cc session.cc volume.cc writer.cc
+  SOURCES catalog.cc export.cc import.cc old_pages.cc open_writer.cc poller.cc sdk_store.cc session.cc
+          turns.cc volume.cc writer.cc
   DEPS whale_volume_core whale_client Threads::Threads)
 target_include_directories(whale_volume PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)

@@ -3,7 +3,6 @@
 
 #include "common/status_macros.h"
 #include "volume/core/exporter.h"
-#include "volume/page_census.h"
 #include "volume/session.h"
 #include "whale/volume.h"
 
@@ -12,13 +11,10 @@ namespace {
 
 class ExportTarget final : public volume::Exporter::Target {
  public:
-  ExportTarget(const VolumeExport* to, volume::Session* session)
-      : to_(to),
-        census_(&session->store().client(), &session->access().layout()) {}
+  explicit ExportTarget(const VolumeExport* to) : to_(to) {}
 
   absl::Status Begin(const volume::Head& head) override {
     info_ = volume::InfoOf(to_->name, head);
-    census_.Start(head.contents->born);
     return to_->begin(info_);
   }
   absl::Status Write(const volume::Piece& piece) override {
@@ -26,15 +22,11 @@ class ExportTarget final : public volume::Exporter::Target {
                ? to_->zero(piece.offset, piece.bytes)
                : to_->write(piece.offset, {piece.data, piece.bytes});
   }
-  uint64_t SkipAbsent(uint64_t offset) const override {
-    return census_.SkipAbsent(offset);
-  }
 
   const VolumeInfo& info() const { return info_; }
 
  private:
   const VolumeExport* const to_;
-  volume::PageCensus census_;
   VolumeInfo info_;
 };
 
@@ -48,8 +40,8 @@ absl::StatusOr<VolumeInfo> Volume::Export(const ClientOptions& client,
   }
   WHALE_ASSIGN_OR_RETURN(const auto session,
                          volume::Session::Connect(client, to.name));
-  ExportTarget target(&to, session.get());
-  volume::Exporter exporter(&session->access(), &target);
+  ExportTarget target(&to);
+  volume::Exporter exporter(&session->access(), &target, to.from_offset);
   bool is_done = false;
   exporter.Run([&is_done] { is_done = true; });
   absl::Status reported;
@@ -60,7 +52,9 @@ absl::StatusOr<VolumeInfo> Volume::Export(const ClientOptions& client,
     return is_done || !reported.ok();
   }));
   WHALE_RETURN_IF_ERROR(reported);
-  return target.info();
+  VolumeInfo info = target.info();
+  info.position = exporter.position();
+  return info;
 }
 
 }  // namespace whale

@@ -55,7 +55,7 @@ absl::StatusOr<std::unique_ptr<volume::Session>> TakeName(
                      from.name, "` first"));
   };
   WHALE_RETURN_IF_ERROR(
-      session->TakeOver({.admit = admit, .discards = discards}));
+      session->TakeOver({.admit = admit, .discards = discards}, from.owner));
   return session;
 }
 
@@ -124,6 +124,7 @@ absl::StatusOr<VolumeInfo> Volume::Import(const ClientOptions& client,
     AbandonImport(client, from.name, generation);
     return imported;
   }
+  if (from.owner == 0) session->folder().Disown();
   WHALE_RETURN_IF_ERROR(session->Publish(from.bytes, id));
   if (replaces) WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(session.get()));
   return volume::InfoOf(from.name, session->folder().head());

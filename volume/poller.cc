@@ -50,7 +50,7 @@ Poller::~Poller() {
   {
     const Lock lock = Enter();
     is_stopping_ = true;
-    WakeWaiters();
+    WakeLeader();
     keeper_roused_.notify_one();
   }
   keeper_.join();
@@ -74,13 +74,30 @@ bool Poller::PollStore() {
 
 void Poller::Step() {
   PollStore();
+  WakeFollowers();
   // Also if nothing has ended: the poll has undone the leader's PrepareWait.
-  WakeWaiters();
+  WakeLeader();
   RouseKeeper();
 }
 
-void Poller::WakeWaiters() {
-  if (followers_ > 0) changed_.notify_all();
+void Poller::WakeFollowers() {
+  for (Follower* follower : followers_) {
+    if (follower->is_woken || !follower->is_done()) continue;
+    follower->is_woken = true;
+    follower->woken.notify_one();
+  }
+}
+
+void Poller::PassLead() {
+  if (has_leader_ || followers_.empty() ||
+      std::ranges::any_of(followers_, &Follower::is_woken)) {
+    return;
+  }
+  followers_.front()->is_woken = true;
+  followers_.front()->woken.notify_one();
+}
+
+void Poller::WakeLeader() {
   if (is_leader_asleep_ && !std::exchange(is_wake_set_, true)) {
     eventfd_write(wake_.get(), 1);
   }
@@ -96,19 +113,26 @@ void Poller::Wait(Lock& lock, absl::FunctionRef<bool()> is_done,
                   absl::Duration max_wait) {
   int64_t now_ns = clock_.NowNs();
   const int64_t until_ns = now_ns + absl::ToInt64Nanoseconds(max_wait);
-  while (has_leader_) {
-    if (is_done() || now_ns >= until_ns) return;
-    ++followers_;
-    changed_.wait_for(lock, std::chrono::nanoseconds(until_ns - now_ns));
-    --followers_;
+  while (has_leader_ && !is_done() && now_ns < until_ns) {
+    Follow(lock, is_done, until_ns - now_ns);
     now_ns = clock_.NowNs();
   }
-  if (is_done()) return;
-  has_leader_ = true;
-  Lead(lock, is_done, until_ns);
-  has_leader_ = false;
-  WakeWaiters();
-  RouseKeeper();
+  if (!has_leader_ && !is_done()) {
+    has_leader_ = true;
+    Lead(lock, is_done, until_ns);
+    has_leader_ = false;
+    RouseKeeper();
+  }
+  PassLead();
+}
+
+void Poller::Follow(Lock& lock, absl::FunctionRef<bool()> is_done,
+                    int64_t wait_ns) {
+  Follower follower{.is_done = is_done};
+  followers_.push_back(&follower);
+  follower.woken.wait_for(lock, std::chrono::nanoseconds(wait_ns),
+                          [&follower] { return follower.is_woken; });
+  std::erase(followers_, &follower);
 }
 
 void Poller::Lead(Lock& lock, absl::FunctionRef<bool()> is_done,
@@ -118,7 +142,7 @@ void Poller::Lead(Lock& lock, absl::FunctionRef<bool()> is_done,
     const int64_t now_ns = clock_.NowNs();
     if (has_worked) {
       spin_.OnWork(now_ns);
-      WakeWaiters();
+      WakeFollowers();
     }
     if (is_done() || now_ns >= until_ns) return;
     if (!LetOthersIn(lock, now_ns) && !is_done()) Sleep(lock, until_ns);
@@ -171,7 +195,7 @@ void Poller::Keep() {
     Wait(
         lock,
         [this] {
-          return !store_->has_work() || followers_ > 0 || is_stopping_;
+          return !store_->has_work() || !followers_.empty() || is_stopping_;
         },
         absl::Seconds(1));
     quiet_looks = 0;

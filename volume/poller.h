@@ -3,7 +3,8 @@
 // A thread that waits for a reply polls the client itself, because a hand-over
 // to another thread would cost more than the round trip. Only one thread polls
 // at a time, and it holds no lock while it sleeps. If requests are in flight
-// and nobody waits, a thread of the poller takes its place.
+// and nobody waits, a thread of the poller takes its place. The leader tests
+// the conditions of the others, and wakes only those that are met.
 //
 // Thread-safety: the store, its callbacks and all functions but Enter need the
 // lock. Ownership: the store outlives the poller.
@@ -16,6 +17,7 @@
 #include <functional>
 #include <mutex>
 #include <thread>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
@@ -43,17 +45,28 @@ class Poller {
   // Polls once. Call it after starting requests, and after a change for which
   // another thread may be waiting.
   void Step();
-  // Polls until `is_done`, but no longer than `max_wait`.
+  // Polls until `is_done`, but no longer than `max_wait`. Other threads call
+  // `is_done`, too.
   void Wait(Lock& lock, absl::FunctionRef<bool()> is_done,
             absl::Duration max_wait);
 
  private:
+  struct Follower {
+    absl::FunctionRef<bool()> is_done;
+    std::condition_variable woken;
+    bool is_woken = false;
+  };
+
+  void Follow(Lock& lock, absl::FunctionRef<bool()> is_done, int64_t wait_ns);
+  // Sees to it that some follower runs, if there is no leader.
+  void PassLead();
   bool PollStore();
   void Lead(Lock& lock, absl::FunctionRef<bool()> is_done, int64_t until_ns);
   // Returns true if the leader should poll again without sleeping.
   bool LetOthersIn(Lock& lock, int64_t now_ns);
   void Sleep(Lock& lock, int64_t until_ns);
-  void WakeWaiters();
+  void WakeFollowers();
+  void WakeLeader();
   void RouseKeeper();
   void Keep();
 
@@ -68,8 +81,7 @@ class Poller {
   bool is_leader_asleep_ = false;
   bool is_wake_set_ = false;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};  // the leader's
-  int followers_ = 0;
-  std::condition_variable changed_;
+  std::vector<Follower*> followers_;                   // the oldest first
 
   uint64_t polls_ = 0;
   bool is_keeper_idle_ = false;

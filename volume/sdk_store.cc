@@ -1,6 +1,7 @@
 #include "volume/sdk_store.h"
 
 #include <algorithm>
+#include <string>
 
 #include "absl/time/clock.h"
 
@@ -58,6 +59,22 @@ void SdkStore::PutParts(std::string_view key,
 
 void SdkStore::Delete(std::string_view key, PutDone done) {
   client_->DeleteAsync(key, {}, WithVersion(std::move(done)));
+}
+
+void SdkStore::List(std::string_view prefix, std::string_view cursor,
+                    ListDone done) {
+  client_->ListKeysAsync(
+      {.prefix = std::string(prefix),
+       .cursor = std::string(cursor),
+       .with_reserved = true},
+      [done = std::move(done)](absl::StatusOr<ListResult> result) mutable {
+        if (!result.ok()) return done(std::move(result).status());
+        Listing listing{.cursor = std::move(result->cursor)};
+        for (ListedKey& listed : result->keys) {
+          listing.keys.push_back({std::move(listed.key), listed.value_bytes});
+        }
+        done(std::move(listing));
+      });
 }
 
 void SdkStore::Pause(Done done) {

@@ -31,6 +31,8 @@ class SdkStore final : public Store {
   void PutParts(std::string_view key, std::optional<uint64_t> expected_version,
                 std::span<const std::string_view> parts, PutDone done) override;
   void Delete(std::string_view key, PutDone done) override;
+  void List(std::string_view prefix, std::string_view cursor,
+            ListDone done) override;
   void Pause(Done done) override;
   uint64_t loss_mark() const override { return client_->cluster().loss_mark; }
 

@@ -14,11 +14,6 @@
 namespace whale::volume {
 namespace {
 
-uint64_t RandomWord() {
-  std::random_device device;
-  return std::uniform_int_distribution<uint64_t>()(device);
-}
-
 VolumeId RandomId() {
   const uint64_t words[] = {RandomWord(), RandomWord()};
   VolumeId id;
@@ -27,6 +22,11 @@ VolumeId RandomId() {
 }
 
 }  // namespace
+
+uint64_t RandomWord() {
+  std::random_device device;
+  return std::uniform_int_distribution<uint64_t>()(device);
+}
 
 absl::StatusOr<std::unique_ptr<Session>> Session::Connect(
     const ClientOptions& options, std::string_view name) {
@@ -71,8 +71,9 @@ absl::StatusOr<Found> Session::LookUp() {
   return std::move(result).value_or(Found());
 }
 
-absl::Status Session::TakeOver(TakeoverOptions options) {
-  options.writer = RandomWord();
+absl::Status Session::TakeOver(TakeoverOptions options, uint64_t owner) {
+  if (owner == 0) owner = NewOwner(RandomWord(), /*is_standby=*/false);
+  options.writer = WriterOf(owner, RandomWord());
   takeover_ =
       std::make_unique<Takeover>(&access_, &folder_, std::move(options));
   return Await([this](Done done) { takeover_->Run(std::move(done)); });
@@ -106,7 +107,9 @@ absl::Status Session::RunUntil(absl::FunctionRef<bool()> is_done) {
 }
 
 VolumeInfo InfoOf(std::string_view name, const Head& head) {
-  VolumeInfo info{.name = std::string(name), .generation = head.generation};
+  VolumeInfo info{.name = std::string(name),
+                  .generation = head.generation,
+                  .owner = OwnerOf(head)};
   if (head.contents) {
     const VolumeId& id = head.contents->id;
     info.bytes = head.contents->bytes;

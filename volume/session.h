@@ -36,8 +36,9 @@ class Session {
   // kFailedPrecondition unless the cluster can keep volumes.
   absl::Status CheckCluster();
   absl::StatusOr<Found> LookUp();
-  // Fills in `options.writer`. REQUIRES: it is the first.
-  absl::Status TakeOver(TakeoverOptions options);
+  // Fills in `options.writer`. `owner`: 0 for a new one. REQUIRES: it is the
+  // first.
+  absl::Status TakeOver(TakeoverOptions options, uint64_t owner = 0);
   // Makes the pages of this session's generation a volume. `id`: none for a new
   // one. REQUIRES: TakeOver has succeeded.
   absl::Status Publish(uint64_t bytes, const std::optional<VolumeId>& id);
@@ -48,7 +49,7 @@ class Session {
   SdkStore& store() { return *store_; }
   Access& access() { return access_; }
   Folder& folder() { return folder_; }
-  const Takeover& takeover() const { return *takeover_; }
+  Takeover& takeover() { return *takeover_; }
 
  private:
   absl::Status Await(absl::FunctionRef<void(Done)> start);
@@ -60,6 +61,7 @@ class Session {
   std::unique_ptr<Takeover> takeover_;
 };
 
+uint64_t RandomWord();
 VolumeInfo InfoOf(std::string_view name, const Head& head);
 // kInvalidArgument unless a volume can have this size.
 absl::Status CheckSize(uint64_t bytes);

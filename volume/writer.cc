@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "volume/core/data_map.h"
 #include "volume/core/reader.h"
 #include "volume/patience.h"
 
@@ -27,9 +28,17 @@ Writer::Writer(std::unique_ptr<Session> session, std::unique_ptr<Client> client,
       store_(std::move(client)),
       access_(&store_, session_->access().layout()),
       journal_(&access_, session_->folder().head(),
-               session_->takeover().slot_versions()),
-      poller_(&store_, std::move(wake), [this] { NudgeFolder(); }),
-      fold_thread_(StartThreadWithoutSignals([this] { RunFolds(); })) {}
+               session_->takeover().slot_versions(),
+               session_->takeover().TakeUnfolded()),
+      poller_(&store_, std::move(wake), [this] { NudgeFolder(); }) {
+  if (born_ == info_.generation) {  // this writer has created the volume
+    journal_.census().StartEmpty();
+    session_->folder().census().StartEmpty();
+  } else {
+    info_.position = session_->takeover().position();
+  }
+  fold_thread_ = StartThreadWithoutSignals([this] { RunFolds(); });
+}
 
 Writer::~Writer() {
   {
@@ -66,10 +75,10 @@ absl::Status Writer::Write(const Piece& piece, bool in_place) {
         "Write, which copies them");
   }
   WHALE_RETURN_IF_ERROR(journal_.CheckWrite(piece));
-  if (journal_.is_full()) {
+  if (journal_.is_full_for(piece)) {
     ++stalls_;
     WHALE_RETURN_IF_ERROR(
-        AwaitJournal(lock, [this] { return !journal_.is_full(); }));
+        AwaitJournal(lock, [&] { return !journal_.is_full_for(piece); }));
     WHALE_RETURN_IF_ERROR(journal_.CheckWrite(piece));  // others have written
   }
   journal_.Write(
@@ -110,6 +119,47 @@ absl::Status Writer::Read(uint64_t offset, std::span<char> buffer) {
       [&] { return reader->pages_read(); });
   reader->Cancel();
   return reader->result().value_or(status);
+}
+
+absl::StatusOr<std::vector<VolumeRange>> Writer::Map(uint64_t offset,
+                                                     uint64_t bytes) {
+  Lock lock = poller_.Enter();
+  WHALE_RETURN_IF_ERROR(access_.status());
+  WHALE_RETURN_IF_ERROR(journal_.CheckRange(offset, bytes));
+  Census& census = journal_.census();
+  if (!census.is_started()) {
+    census.Start(born_);
+    poller_.Step();
+  }
+  WHALE_RETURN_IF_ERROR(Await(
+      lock, [&] { return !census.is_listing() && journal_.can_read(); },
+      [this] { return access_.completed(); }));
+  std::vector<VolumeRange> ranges;
+  for (const MappedRange& range : MapData(&journal_, offset, offset + bytes)) {
+    ranges.push_back({range.offset, range.bytes, range.is_hole});
+  }
+  return ranges;
+}
+
+bool Writer::has_blocked_zeros() {
+  const Lock lock = poller_.Enter();
+  return access_.status().ok() && journal_.has_blocked_zeros();
+}
+
+void Writer::RepeatZerosFirst(Writer* earlier) {
+  const Lock earlier_lock = earlier->poller_.Enter();
+  const Lock lock = poller_.Enter();
+  const Extents changes = earlier->journal_.Unacknowledged();
+  changes.ForEachIn(0, info_.bytes, [this](const Piece& piece) {
+    if (piece.data != nullptr) return;
+    journal_.Write(piece, [] {});
+    fold_goal_ = journal_.Commit();
+  });
+  changes.ForEachIn(0, info_.bytes, [this](const Piece& piece) {
+    if (piece.data != nullptr) journal_.Write(piece, [] {});
+  });
+  journal_.Commit();
+  poller_.Step();
 }
 
 absl::Status Writer::Fold() {
@@ -176,6 +226,7 @@ absl::Status Writer::AwaitJournal(Lock& lock,
 
 bool Writer::is_fold_due() const {
   return journal_.should_fold() ||
+         (journal_.can_fold() && absl::IsResourceExhausted(fold_.obstacle)) ||
          (journal_.folded() < fold_goal_ && journal_.foldable() >= fold_goal_);
 }
 

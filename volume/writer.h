@@ -31,6 +31,8 @@ namespace whale::volume {
 
 class Writer {
  public:
+  static absl::StatusOr<std::unique_ptr<Writer>> Open(
+      const ClientOptions& client, const VolumeOptions& options);
   // `session` has taken over a volume. `wake`: an eventfd.
   Writer(std::unique_ptr<Session> session, std::unique_ptr<Client> client,
          FileDescriptor wake, absl::Duration timeout);
@@ -41,7 +43,15 @@ class Writer {
   absl::StatusOr<uint64_t> Commit();
   absl::Status Wait(uint64_t number);
   absl::Status Read(uint64_t offset, std::span<char> buffer);
+  absl::StatusOr<std::vector<VolumeRange>> Map(uint64_t offset, uint64_t bytes);
   absl::Status Fold();
+
+  // As in Journal.
+  bool has_blocked_zeros();
+  // Commits what `earlier` has not acknowledged, and does not wait: first each
+  // range of zeros by itself, then the data. REQUIRES: this writer has fenced
+  // that one, which gets no more writes and has none in place.
+  void RepeatZerosFirst(Writer* earlier);
 
   const VolumeInfo& info() const { return info_; }
   uint64_t acknowledged();
@@ -73,7 +83,7 @@ class Writer {
   void TellFoldState();
 
   const std::unique_ptr<Session> session_;
-  const VolumeInfo info_;
+  VolumeInfo info_;  // const
   const uint64_t born_;
   const absl::Duration timeout_;
   SdkStore store_;

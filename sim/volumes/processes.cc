@@ -36,12 +36,13 @@ void ApplyPiece(const Piece& piece, std::string* image) {
 // A process that takes the volume over.
 class OwnerProcess : public VolumeProcess {
  public:
-  explicit OwnerProcess(const VolumeStage& stage)
+  OwnerProcess(const VolumeStage& stage, bool may_leave_records)
       : VolumeProcess(stage),
         takeover_(
             &access_, &folder_,
             {.writer = random().Next(),
-             .admit = [](const volume::Found& found) { return found.loss; }}) {}
+             .admit = [](const volume::Found& found) { return found.loss; },
+             .may_leave_records = may_leave_records}) {}
 
  protected:
   volume::Folder folder_{&access_};
@@ -50,10 +51,12 @@ class OwnerProcess : public VolumeProcess {
 
 class WriterProcess final : public OwnerProcess {
  public:
-  explicit WriterProcess(const VolumeStage& stage) : OwnerProcess(stage) {
+  explicit WriterProcess(const VolumeStage& stage)
+      : OwnerProcess(stage, /*may_leave_records=*/true) {
     store_.set_on_step([this] { Notice(); });
     takeover_.Run([this] {
-      journal_.emplace(&access_, folder_.head(), takeover_.slot_versions());
+      journal_.emplace(&access_, folder_.head(), takeover_.slot_versions(),
+                       takeover_.TakeUnfolded());
       StartRead(0, stage_.volume_bytes);
       Act();
     });
@@ -155,7 +158,8 @@ class WriterProcess final : public OwnerProcess {
 
 class ImportProcess final : public OwnerProcess {
  public:
-  explicit ImportProcess(const VolumeStage& stage) : OwnerProcess(stage) {
+  explicit ImportProcess(const VolumeStage& stage)
+      : OwnerProcess(stage, /*may_leave_records=*/false) {
     takeover_.Run([this] { WritePages(); });
   }
 

@@ -9,6 +9,7 @@ import ctypes
 import json
 import os
 import re
+import signal
 import socket
 import sys
 import tempfile
@@ -18,6 +19,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "guest" / "vm"))
 from harness import QEMU, Cluster, Run  # noqa: E402
+from support.cluster import wait_for  # noqa: E402
+from volume_standbys import KILLS, Standbys  # noqa: E402
 
 WHALE = sys.argv.pop(1)
 SMALL = [*QEMU, "-m", "16"]
@@ -35,6 +38,33 @@ def kernel_reports_dirty_pages():
     if userfaultfd >= 0:
         os.close(userfaultfd)
     return version >= (6, 7) and userfaultfd >= 0
+
+
+class Monitor:
+    """An operator's QMP connection."""
+
+    def __init__(self, path):
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(120)
+        self.socket.connect(str(path))
+        self.lines = self.socket.makefile()
+        self.call("qmp_capabilities")
+
+    def close(self):
+        self.lines.close()
+        self.socket.close()
+
+    def call(self, command, **arguments):
+        self.socket.sendall(json.dumps({"execute": command, "arguments": arguments}).encode())
+        while not {"return", "error"} & (reply := json.loads(self.lines.readline())).keys():
+            pass
+        return reply.get("return")
+
+    def human(self, line):
+        return self.call("human-monitor-command", **{"command-line": line})
+
+    def state(self):
+        return self.call("query-status")["status"]
 
 
 class VmTest(unittest.TestCase):
@@ -98,6 +128,95 @@ class VmTest(unittest.TestCase):
                 monitor.sendall(json.dumps({"execute": command}).encode())
             self.assertEqual(run.wait(), 0)
 
+    def start_with_monitor(self, *flags, qemu=()):
+        path = self.directory / "operator"
+        run = self.start(*flags, qemu=[*qemu, "-qmp", f"unix:{path},server=on,wait=off"])
+        monitor = Monitor(path)
+        self.addCleanup(monitor.close)
+        return run, monitor
+
+    def test_a_stop_during_a_checkpoint_holds_and_a_reset_is_survived(self):
+        # So nearly all time is spent in checkpoints.
+        run, monitor = self.start_with_monitor("--interval", "1ms", "--verify-memory")
+        for number in range(6):
+            self.await_checkpoints(run)
+            monitor.human("stop") if number % 2 else monitor.call("stop")
+            # Each reply takes a turn of QEMU's main loop, as each step of a checkpoint does.
+            wait_for("the pause", lambda: {monitor.state() for _ in range(200)} == {"paused"})
+            if number == 0:
+                monitor.call("system_reset")
+                wait_for("the reset", lambda: monitor.state() == "prelaunch")
+            monitor.call("cont")
+        for _ in range(20):
+            monitor.call("cont")
+            monitor.call("system_reset")
+        self.await_checkpoints(run)
+        self.assertGreater(run.stop()["clock_lag_seconds"], 0)
+        self.assertTrue(self.start().start["memory_verified"])
+
+    def test_a_guest_that_has_crashed_boots_from_its_disk(self):
+        panic = ["-device", "pvpanic"]
+        run, monitor = self.start_with_monitor(qemu=panic)
+        self.await_checkpoints(run)
+        monitor.socket.sendall(json.dumps({"execute": "human-monitor-command", "arguments": {
+            "command-line": "o /b 0x505 1"}}).encode())
+        self.assertEqual((run.wait(), run.events()[-1]["event"]), (2, "crashed"))
+
+        run, monitor = self.start_with_monitor(qemu=[*panic, "-action", "panic=pause"])
+        self.assertEqual(run.start["event"], "booted")
+        monitor.human("o /b 0x505 1")
+        run.wait_until("the warning", lambda: "has crashed" in run.errors.read_text())
+        monitor.call("system_reset")
+        monitor.call("cont")
+        self.await_checkpoints(run)
+        run.stop()
+        self.assertEqual(self.start("--boot").start["event"], "booted")
+
+    def test_a_large_thin_disk_is_created_zeroed_and_discarded(self):
+        image, copy = self.directory / "thin", self.directory / "thin-copy"
+        with open(image, "wb") as file:
+            for at in 1, 50, 99:
+                file.seek(at << 30)
+                file.write(b"data" * 1024)
+            file.truncate(100 << 30)
+        run, monitor = self.start_with_monitor("--disk", str(image), "--interval", "1h", qemu=[
+            "-device", "virtio-blk-pci,drive=whale-disk,share-rw=on"])
+        for command in "write -z 1G 1G", "discard 50G 1G":
+            self.assertEqual(monitor.human(f'qemu-io whale-disk "{command}"'), "")
+        run.stop()
+        self.cluster.command("volume", "export", self._testMethodName, str(copy)).check_returncode()
+        with open(copy, "rb") as file:
+            found = [os.pread(file.fileno(), 4, (at << 30) + (1 << 20)) for at in (1, 50, 99)]
+        self.assertEqual(found, [bytes(4), bytes(4), b"data"])
+
+    def test_a_resume_keeps_the_version_of_the_machine_type(self):
+        self.start(qemu=["-machine", "pc-i440fx-6.2"]).stop()
+        run, monitor = self.start_with_monitor()
+        self.assertEqual(run.start["event"], "resumed")
+        self.assertEqual(monitor.call("qom-get", path="/machine", property="type"),
+                         "pc-i440fx-6.2-machine")
+
+    def test_standbys_resume_the_guest(self):
+        group = self.enterContext(Standbys(self.directory, lambda _: (
+            WHALE, "vm", "run", "--volume", "standby", "--standby", "--json", "--verify-memory",
+            "--report-interval", "1ms", "--", *SMALL), self.cluster.environment))
+
+        def events(number):
+            return [json.loads(line) for line in group.log(number).split("\n")[:-1]
+                    if line.startswith("{")]
+
+        for how in [signal.SIGKILL] * KILLS + [signal.SIGTERM]:
+            old = group.writer
+            wait_for("checkpoints", lambda: len(events(old)) > 2)
+            self.assertEqual(group.end_writer(how), -9 if how == signal.SIGKILL else 0)
+            group.await_takeover()
+            wait_for("the resume", lambda: events(group.writer))
+            start = events(group.writer)[0]
+            self.assertEqual((start["event"], start["memory_verified"]), ("resumed", True))
+            self.assertIn(start["checkpoint"] - events(old)[-1]["checkpoint"], (0, 1))
+            group.fill()
+        self.assertEqual(sum(group.turns()), KILLS + 2)
+
     def test_mistakes_do_not_disturb_the_guest(self):
         run = self.start()
         self.refused("has 16.0 MiB of memory; give QEMU -m 16", qemu=[*QEMU, "-m", "32"])
@@ -106,10 +225,13 @@ class VmTest(unittest.TestCase):
         self.refused("apt install qemu-system-x86", qemu=["qemu-system-absent"])
         self.refused(r"not one of copy\|zero-copy", "--checkpoint", "none")
         self.await_checkpoints(run)
+        self.refused("QEMU has ended with exit code 1", qemu=[*SMALL, "-device", "absent"])
+        self.refused("QEMU has ended", "--standby", "--take-over",
+                     qemu=[*SMALL, "-device", "absent"])
+        self.refused("devices that the guest was started with", qemu=[*SMALL, "-machine", "q35"])
+        self.await_checkpoints(run)
 
         last = run.stop()
-        self.refused("QEMU has ended with exit code 1", qemu=[*SMALL, "-device", "absent"])
-        self.refused("devices that the guest was started with", qemu=[*SMALL, "-machine", "q35"])
         self.assertEqual(self.start().start["checkpoint"], last["checkpoint"])
 
     def test_other_data_is_not_overwritten(self):

@@ -3,7 +3,7 @@
 
   volume_disk_test.py WHALE [TEST...]
 
-WHALE_KILLS: how often the server is killed under fio (2).
+WHALE_KILLS: how often the server is killed under fio (2), and beside standbys (1).
 """
 import itertools
 import json
@@ -13,10 +13,13 @@ import select
 import shutil
 import signal
 import stat
+import time
 import unittest
+import urllib.request
 from pathlib import Path
 from unittest import mock
 
+from volume_standbys import KILLS, Standbys
 from volume_users import (DEADLINE_SECONDS, PORT, WHALE, ClusterTest, children_of, read_line,
                           skip_without, wait_for)
 
@@ -64,6 +67,109 @@ class DiskTest(ClusterTest):
         self.kill(server)
         self.serve()
         self.io(*reads)
+
+    def requests(self):
+        """Of all servers, so far."""
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        lines = [line for server in range(3) for line in opener.open(
+            f"http://127.0.0.1:{PORT + 10 + server}/metrics").read().decode().splitlines()]
+        return sum(float(line.split()[-1]) for line in lines
+                   if line.startswith("whale_requests_total"))
+
+    def data_ranges(self):
+        ranges = json.loads(self.expect("qemu-img", "map", "-f", "raw", "--output=json", self.uri))
+        return [(one["start"], one["length"]) for one in ranges if not one["zero"]]
+
+    def test_a_thin_disk_costs_its_data_and_not_its_size(self):
+        with open("image", "wb") as image:
+            image.seek(500 << 30)
+            image.write(b"d" * (1 << 20))
+            image.truncate(1 << 40)
+        self.expect(WHALE, "volume", "import", self.volume, "image")
+        server = self.serve("--socket", "disk.sock")
+        self.assertEqual(self.data_ranges(), [(500 << 30, 1 << 20)])
+        self.expect(WHALE, "volume", "export", self.volume, "exported")
+        self.assertLess(os.stat("exported").st_blocks * 512, 2 << 20)
+        before = self.requests()
+        self.io(*(f"discard {at}G 1G" for at in range(1024)), "write -P 1 7G 4k")
+        self.assertEqual(self.data_ranges(), [(7 << 30, 4096)])
+        self.kill(server)
+        self.serve("--socket", "disk.sock")
+        self.assertEqual(self.data_ranges(), [(7 << 30, 4096)])
+        self.io("read -P 0 500G 1M")
+        self.assertLess(self.requests() - before, 10_000)
+
+    def reconnecting_client(self):
+        return self.start("qemu-io", "--image-opts", "-t", "writeback", "driver=nbd,"
+                          "server.type=unix,server.path=disk.sock,reconnect-delay=120")
+
+    def test_without_a_cache_a_restart_loses_no_write(self):
+        flags = ("--socket", "disk.sock", "--size", "1MiB", "--cache", "none")
+        server = self.serve(*flags)
+        client = self.reconnecting_client()
+        for pattern in 1, 2:
+            self.assertIn("wrote", self.ask(client, f"write -P {pattern} 0 64k"))
+            self.kill(server)
+            server = self.serve(*flags)
+            self.assertIn("read 65536/", self.ask(client, f"read -P {pattern} 0 64k"))
+
+    def standbys(self, *flags, socket=lambda number: "disk.sock"):
+        return self.enterContext(Standbys(Path(), lambda number: (
+            WHALE, "volume", "serve", self.volume, "--size", "1MiB", "--standby",
+            "--socket", socket(number), *flags)))
+
+    def await_service(self, group):
+        wait_for("service", lambda: "serving" in group.log(group.writer))
+
+    def test_standbys_take_over_and_a_client_loses_no_write(self):
+        group = self.standbys()
+        self.await_service(group)
+        client = self.reconnecting_client()
+        for number, how in enumerate([signal.SIGKILL] * KILLS + [signal.SIGTERM]):
+            self.assertIn("wrote", self.ask(client, f"write -P {number + 1} {number * 4}k 4k"))
+            began = time.monotonic()
+            self.assertEqual(group.end_writer(how), -9 if how == signal.SIGKILL else 0)
+            group.await_takeover()
+            self.await_service(group)
+            print(f"service is back after {time.monotonic() - began:.2f} s")
+            for earlier in range(number + 1):
+                self.assertIn("read 4096/",
+                              self.ask(client, f"read -P {earlier + 1} {earlier * 4}k 4k"))
+            group.fill()
+        self.assertEqual(sum(group.turns()), KILLS + 2)
+        self.expect(WHALE, "volume", "list", says=self.volume)
+
+    def test_standbys_sit_out_an_outage_and_replace_a_stalled_writer(self):
+        group = self.standbys("--timeout", "3s", socket=lambda number: f"{number}.sock")
+        self.await_service(group)
+        self.uri = "nbd+unix:///?socket=0.sock"
+        self.addCleanup(self.signal_cluster, signal.SIGCONT)
+        self.signal_cluster(signal.SIGSTOP)
+        client = self.start("qemu-io", "-f", "raw", "-c", "write -P 4 0 4k", self.uri)
+        wait_for("a long outage", lambda: "waits" in group.log(0))
+        self.signal_cluster(signal.SIGCONT)
+        self.finish(client)
+        self.assertEqual(group.turns(), [1, 0, 0])
+
+        group.processes[0].send_signal(signal.SIGSTOP)
+        group.await_takeover()
+        self.await_service(group)
+        group.processes[0].send_signal(signal.SIGCONT)
+        wait_for("the old writer", lambda: "standby: waiting" in group.log(0))
+        self.assertFalse(os.path.exists("0.sock"))
+        self.uri = f"nbd+unix:///?socket={group.writer}.sock"
+        self.io("read -P 4 0 4k")
+
+    def test_standbys_wait_until_a_writer_without_the_flag_has_stopped(self):
+        group = self.standbys(socket=lambda number: f"{number}.sock")
+        self.await_service(group)
+        plain = self.serve("--socket", "plain.sock", "--takeover-after", "1s")
+        wait_for("the warnings", lambda: all(
+            "never taken over" in group.log(number) for number in range(3)))
+        self.io("write -f -P 4 0 4k")
+        plain.terminate()
+        self.finish(plain, says="--takeover-after has no effect")
+        wait_for("a takeover", lambda: sum(group.turns()) == 2)
 
     def test_qemu_img_copies_an_image_in_and_out(self):
         self.serve()
@@ -166,6 +272,15 @@ class DiskTest(ClusterTest):
             self.assertIsNone(server.poll())
         self.assertGreater(megabytes, 0)
         self.assertIn("read 1048576/", self.ask(client, f"read -P 7 {megabytes - 1}M 1M"))
+        # The discard passes the write that found no space.
+        self.assertIn("discard", self.ask(client, "discard 0 4M"))
+        wait_for("space", lambda: "wrote" in self.ask(client, "write -f -P 7 0 4k"))
+        while "wrote" in self.ask(client, f"write -f -P 7 {megabytes}M 1M"):
+            megabytes += 1
+        self.kill(server)
+        self.serve("--socket", "disk.sock")
+        self.io("read -P 0 1M 3M", f"read -P 7 4M {megabytes - 4}M", "discard 0 1G",
+                "write -f -P 8 900M 8M")
 
     def make_certificate(self, path, authority):
         key = f"{path}-key.pem"
@@ -211,6 +326,9 @@ class DiskTest(ClusterTest):
                 (("--socket", "disk.sock"), "another server has the socket"),
                 (("--socket", "no/directory"), "cannot listen"),
                 (("--socket", "x" * 200), "too long"),
+                (("--socket", "a", "--cache", "off"), "not one of"),
+                (("--socket", "file", "--standby", "--take-over"), "is no socket"),
+                (("--socket", "a", "--standby", "--size", "1MiB"), "give that --size"),
                 (("--socket", "a", "--size", "1MiB"), "size|MiB")):
             self.expect(WHALE, "volume", "serve", self.volume, *flags, code=2, says=says)
         self.expect(WHALE, "volume", "serve", "absent", "--socket", "a", code=2,

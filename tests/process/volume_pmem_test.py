@@ -4,18 +4,20 @@ the pool file stands for another host.
 
   volume_pmem_test.py WHALE PMEM_BANK [TEST...]
 
-WHALE_KILLS: how often the program is killed (5).
+WHALE_KILLS: how often the program is killed (5; beside standbys 1).
 """
 import json
 import os
 import random
+import select
 import signal
 import struct
 import sys
 import unittest
 from pathlib import Path
 
-from volume_users import WHALE, ClusterTest, read_line, wait_for
+from volume_standbys import KILLS, Standbys
+from volume_users import DEADLINE_SECONDS, WHALE, ClusterTest, read_line, wait_for
 
 if len(sys.argv) < 2:
     print("skipped: needs libpmemobj-dev: deploy/install_packages.sh --volumes")
@@ -113,6 +115,91 @@ class PmemTest(ClusterTest):
         found = self.recover("host2")
         self.finish(old, code=2, says="another writer")
         self.assert_has(found, acknowledged())
+
+    def script(self, pool, text):
+        """Runs a shell script, in which $0 is the bank."""
+        return self.start(WHALE, "volume", "run", "--volume", self.volume, "--pool", pool,
+                          "--quiet", "--", "sh", "-c", text, BANK)
+
+    def test_a_run_that_was_replaced_stays_replaced(self):
+        old = self.script("host1", '"$0" host1 1 1; echo; read _; "$0" host1 1 1; sleep 999')
+        self.counts(read_line(old.stdout))
+        read_line(old.stdout)
+        new = self.start_bank("host2")
+        old.stdin.write(b"\n")
+        self.assertEqual(self.finish(old, code=2, says="another writer"), "")
+        before = acknowledged()
+        wait_for("more transactions", lambda: new.poll() or min(acknowledged()) > max(before) + 2)
+        self.assertIsNone(new.poll())
+
+    def test_a_program_that_cannot_run_fences_nobody(self):
+        bank = self.start_bank("host1")
+        self.finish(self.script("host2", "exit 5"), code=5, says="nothing was mirrored")
+        self.finish(self.script("host2", '"$0" typo 1 1'), code=2, says="typo is not mirrored")
+        before = acknowledged()
+        wait_for("more transactions", lambda: bank.poll() or min(acknowledged()) > max(before) + 2)
+        self.assertIsNone(bank.poll())
+
+    def test_processes_of_a_run_take_turns(self):
+        self.recover("pool")
+        turns = 'for _ in 1 2 3; do until "$0" pool 1 1 2>/dev/null; do :; done; done'
+        self.finish(self.script("pool", f"({turns}) & ({turns}) & wait"))
+        self.assertEqual(self.recover("host2"), [6, 0, 0, 0])
+
+    def test_opens_that_are_not_mirrored_never_look_so(self):
+        self.expect(*self.command("pool", 1, 1))
+        self.finish(self.script("pool", 'PMEMOBJ_CONF=copy_on_write.at_open=1 "$0" pool 1 5'),
+                    code=2, says="not mirrored, because it is opened copy-on-write")
+        self.finish(self.script("pool", '"$0" pool 0 0; env -u LD_PRELOAD "$0" pool 1 1'),
+                    code=2, says="without mirroring")
+        self.assertEqual(self.recover("host2"), [1, 0, 0, 0])
+
+    def test_what_the_close_persists_is_mirrored(self):
+        self.finish(self.script("pool", 'PMEMOBJ_CONF=stats.enabled=both "$0" pool 1 9'))
+        self.expect(WHALE, "volume", "export", self.volume, "exported")
+        allocated = [struct.unpack_from("Q", Path(name).read_bytes(), 6184)[0]
+                     for name in ("pool", "exported")]
+        self.assertGreater(allocated[0], 0)
+        self.assertEqual(allocated[0], allocated[1])
+
+    def test_no_process_outlives_whale(self):
+        run = self.script("pool", "(setsid sleep 999 & echo $!); sleep 999 & echo $!; wait")
+        orphans = [os.pidfd_open(int(read_line(run.stdout))) for _ in range(2)]
+        run.kill()
+        for orphan in orphans:
+            self.addCleanup(os.close, orphan)
+            if not select.select([orphan], [], [], DEADLINE_SECONDS)[0]:
+                signal.pidfd_send_signal(orphan, signal.SIGKILL)
+                self.fail("a process outlives whale")
+
+    def test_standbys_take_over_and_nothing_acknowledged_is_lost(self):
+        group = self.enterContext(Standbys(Path(), lambda number: self.command(
+            f"host{number}", 4, FOREVER, f"acks{number}", flags=["--standby"])))
+
+        def acks_of(number):
+            path = Path(f"acks{number}")
+            acks = path.read_bytes() if path.exists() else b""
+            return struct.unpack("4Q", acks.ljust(32, b"\0"))
+
+        for _ in range(KILLS):
+            old = group.writer
+            wait_for("transactions", lambda: min(acks_of(old)) > 0)
+            group.end_writer()
+            group.await_takeover()
+            wait_for("the program", lambda: "\nok " in group.log(group.writer))
+            log = group.log(group.writer)
+            self.assert_has(self.counts(log[log.index("\nok ") + 1:]), acks_of(old))
+            group.fill()
+        self.assertEqual(sum(group.turns()), KILLS + 1)
+
+    def test_standbys_exit_when_the_program_succeeds(self):
+        script = 'until test -e go; do sleep 0.05; done; "$0" "$1" 1 3'
+        group = self.enterContext(Standbys(Path(), lambda number: (
+            WHALE, "volume", "run", "--volume", self.volume, "--pool", f"host{number}",
+            "--standby", "--", "sh", "-c", script, BANK, f"host{number}")))
+        Path("go").touch()
+        self.assertEqual([process.wait(DEADLINE_SECONDS) for process in group.processes], [0] * 3)
+        self.assertEqual(self.recover("other"), [3, 0, 0, 0])
 
     def test_program_waits_for_a_stalled_cluster(self):
         bank = self.start_bank("pool", flags=("--timeout", "2s", "--quiet"))

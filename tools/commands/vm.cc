@@ -12,7 +12,9 @@
 #include "tools/commands/vm_report.h"
 #include "tools/installed.h"
 #include "tools/options/cluster_flags.h"
+#include "tools/output.h"
 #include "tools/program.h"
+#include "tools/volume/turn_taking.h"
 #include "volume/vm/run.h"
 
 namespace whale::tools {
@@ -23,6 +25,7 @@ struct VmFlags {
   vm::RunOptions run;
   bool no_output_hold = false;
   VmReportFlags report;
+  StandbyFlags standby;
   std::vector<std::string> qemu;
 };
 
@@ -48,11 +51,63 @@ void AddVmMode(Options* options, const std::string& name, Mode* mode,
                });
 }
 
-absl::Status RunVm(VmFlags* flags) {
+void WarnOfIdleVmFlags(const VmFlags& flags) {
+  const Options& options = *flags.standby.options;
+  if (flags.run.checkpoint == vm::CheckpointMode::kZeroCopy) {
+    WarnIfGiven(options, "copy-slowdown", "with --checkpoint zero-copy");
+  }
+  if (flags.report.quiet)
+    WarnIfGiven(options, "report-interval", "with --quiet");
+  if (flags.run.qemu.network_ids.empty()) {
+    WarnIfGiven(options, "no-output-hold", "for a guest without a network");
+  }
+  if (flags.run.qemu.has_own_log) {
+    PrintNote(
+        "whale: warning: with QEMU's -d or -D, a `stop` on a monitor is lost "
+        "if "
+        "it arrives during a checkpoint");
+  }
+}
+
+absl::StatusOr<TurnEnd> RunVmTurn(const VmFlags& flags, const Turn& turn) {
+  vm::RunOptions run = flags.run;
+  run.owner = turn.owner;
+  run.replaces = turn.replaces;
+  run.tries_first = !flags.standby.is_on;  // a standby's turn harms nobody
+  VmReport report(flags.report, turn.is_replaced);
+  const absl::StatusOr<vm::Ending> ending = vm::RunGuest(run, &report);
+  if (flags.standby.is_on && report.ShouldStop() &&
+      (absl::IsAborted(ending.status()) || turn.is_replaced())) {
+    return TurnEnd{TurnEnd::kStopped, kExitOk};
+  }
+  if (!ending.ok()) {
+    if (!report.has_started()) return ending.status();
+    return absl::Status(
+        ending.status().code(),
+        absl::StrCat(ending.status().message(),
+                     ". The guest no longer runs here; whale vm run resumes "
+                     "it from its last checkpoint"));
+  }
+  report.OnEnd(*ending);
+  if (*ending == vm::Ending::kCrashed) {
+    return absl::InternalError(
+        "the guest has crashed; the next whale vm run boots it from its disk");
+  }
+  const bool is_off = *ending == vm::Ending::kPoweredOff;
+  return TurnEnd{is_off ? TurnEnd::kFinished : TurnEnd::kStopped, kExitOk};
+}
+
+// Returns the exit code.
+absl::StatusOr<int> RunVm(VmFlags* flags) {
   vm::RunOptions& run = flags->run;
   if (run.volume.empty()) {
     return absl::InvalidArgumentError(
         "name the volume of the guest with --volume");
+  }
+  if (run.boots && flags->standby.is_on) {
+    return absl::InvalidArgumentError(
+        "with --standby, --boot would drop the guest's memory at each "
+        "takeover; run once with --boot alone");
   }
   run.holds_output = !flags->no_output_hold;
   WHALE_ASSIGN_OR_RETURN(run.qemu, vm::CheckArguments(flags->qemu));
@@ -62,14 +117,25 @@ absl::Status RunVm(VmFlags* flags) {
   WHALE_ASSIGN_OR_RETURN(run.client, ClientOptionsOf(flags->cluster));
 
   daemon::BlockSignals();
-  VmReport report(flags->report);
-  const absl::StatusOr<vm::Ending> ending = vm::RunGuest(run, &report);
-  if (ending.ok()) report.OnEnd(*ending);
-  if (ending.ok() || !report.has_started()) return ending.status();
-  return {ending.status().code(),
-          absl::StrCat(ending.status().message(),
-                       ". The guest no longer runs here; whale vm run resumes "
-                       "it from its last checkpoint")};
+  WarnOfIdleVmFlags(*flags);
+  if (flags->standby.is_on) {
+    // QEMU's ports and files may be the writer's, if they share a host.
+    run.tries_first = flags->standby.takes_over;
+    VmReport report(flags->report, [] { return false; });
+    const absl::Status status = vm::CheckGuest(run, &report);
+    if (report.ShouldStop()) return kExitOk;
+    WHALE_RETURN_IF_ERROR(status);
+  }
+  return TakeTurns(
+      flags->standby,
+      {.client = run.client,
+       .volume = run.volume,
+       .is_quiet = flags->report.quiet,
+       .is_asked_to_stop =
+           [](absl::Duration wait) {
+             return daemon::AsksToStop(daemon::WaitForSignal(wait));
+           },
+       .run = [flags](const Turn& turn) { return RunVmTurn(*flags, turn); }});
 }
 
 }  // namespace
@@ -93,6 +159,10 @@ void RegisterVm(Program& program) {
   options.AddString("disk", &run.disk_image,
                     "raw image that a new guest's disk is copied from; it is "
                     "never written, and not read again");
+  options.AddFlag("boot", &run.boots,
+                  "boot from the guest's disk as after a loss of power, and "
+                  "drop its memory; for a checkpoint that hangs or crashes");
+  AddStandbyFlags(&options, &flags->standby);
   options.AddDuration("interval", &run.interval,
                       "time that the guest runs between checkpoints");
   AddVmMode(&options, "checkpoint", &run.checkpoint,
@@ -125,8 +195,8 @@ void RegisterVm(Program& program) {
   options.AddCommandLine("QEMU", &flags->qemu,
                          "after --: QEMU and its arguments");
   command.run = [flags] {
-    const absl::Status status = RunVm(flags.get());
-    return status.ok() ? kExitOk : PrintError(status);
+    const absl::StatusOr<int> code = RunVm(flags.get());
+    return code.ok() ? *code : PrintError(code.status());
   };
 }
 

@@ -17,6 +17,15 @@ bool VmReport::ShouldStop() {
   return should_stop_;
 }
 
+absl::Status VmReport::CheckTurn() {
+  if (!is_replaced_()) return absl::OkStatus();
+  return absl::AbortedError("another writer is taking the guest over");
+}
+
+void VmReport::OnWarning(const std::string& text) {
+  PrintNote("whale: warning: " + text);
+}
+
 void VmReport::OnRetry(const absl::Status& cause) {
   const int64_t now_s = absl::ToUnixSeconds(absl::Now());
   if (now_s - warned_at_s_ < 10) return;
@@ -85,6 +94,8 @@ void VmReport::PrintSums(const char* event, const std::string& title,
   const auto pauses = static_cast<int64_t>(std::max<uint64_t>(sums.pauses, 1));
   const double pause_ms = absl::ToDoubleMilliseconds(sums.pause / pauses);
   const double max_pause_ms = absl::ToDoubleMilliseconds(sums.max_pause);
+  // The guest's clocks stop in each pause.
+  const double lag_seconds = absl::ToDoubleSeconds(all_.pause);
   PrintEvent(
       {{"event", event},
        {"checkpoint", checkpoint_},
@@ -95,13 +106,14 @@ void VmReport::PrintSums(const char* event, const std::string& title,
        {"pause_max_ms", max_pause_ms},
        {"copy_mean_ms", absl::ToDoubleMilliseconds(sums.copy_time / pauses)},
        {"bytes", sums.bytes},
-       {"bytes_per_second", bytes_per_second}},
+       {"bytes_per_second", bytes_per_second},
+       {"clock_lag_seconds", lag_seconds}},
       absl::StrFormat(
           "%scheckpoint %d: %.1f per second, pause %.1f ms (max %.1f ms), %s "
-          "each, %s/s",
+          "each, %s/s; the guest's clock has lost %.1f s",
           title, checkpoint_, rate, pause_ms, max_pause_ms,
           HumanBytes(sums.bytes / std::max<uint64_t>(sums.checkpoints, 1)),
-          HumanBytes(static_cast<uint64_t>(bytes_per_second))));
+          HumanBytes(static_cast<uint64_t>(bytes_per_second)), lag_seconds));
 }
 
 void VmReport::OnCheckpoint(const vm::CheckpointReport& report) {
@@ -117,6 +129,8 @@ void VmReport::OnEnd(vm::Ending ending) {
   if (!has_started_) return;
   if (ending == vm::Ending::kPoweredOff) {
     PrintSums("powered_off", "powered off at ", all_);
+  } else if (ending == vm::Ending::kCrashed) {
+    PrintSums("crashed", "crashed at ", all_);
   } else {
     PrintSums("stopped", "stopped at ", all_);
   }

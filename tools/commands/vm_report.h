@@ -6,8 +6,10 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <utility>
 
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
@@ -23,9 +25,12 @@ struct VmReportFlags {
 
 class VmReport final : public vm::Observer {
  public:
-  explicit VmReport(const VmReportFlags& flags) : flags_(flags) {}
+  VmReport(const VmReportFlags& flags, std::function<bool()> is_replaced)
+      : flags_(flags), is_replaced_(std::move(is_replaced)) {}
 
   bool ShouldStop() override;
+  absl::Status CheckTurn() override;
+  void OnWarning(const std::string& text) override;
   void OnRetry(const absl::Status& cause) override;
   void OnProgress(const char* what, uint64_t done_bytes,
                   uint64_t total_bytes) override;
@@ -48,6 +53,7 @@ class VmReport final : public vm::Observer {
   void PrintEvent(const nlohmann::ordered_json& event, const std::string& text);
 
   const VmReportFlags flags_;
+  const std::function<bool()> is_replaced_;
   std::atomic<bool> should_stop_ = false;
   std::atomic<int64_t> warned_at_s_ = 0;
   absl::Time progress_at_ = absl::Now();

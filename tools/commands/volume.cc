@@ -125,6 +125,7 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
                     .bytes = file.volume_bytes(),
                     .read = read,
                     .replace = flags.replace};
+  from.skip_zeros = [&file](uint64_t offset) { return file.SkipZeros(offset); };
   from.progress = ByteProgress("import " + flags.name, flags.quiet);
   const absl::StatusOr<VolumeInfo> info = Volume::Import(client, from);
   if (absl::IsAlreadyExists(info.status())) {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -17,6 +18,7 @@
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/volume/turn_taking.h"
 #include "volume/handover/handover.h"
 #include "volume/nbd/listener.h"
 #include "volume/nbd/plugin.h"
@@ -29,7 +31,9 @@ struct NbdFlags {
   std::string socket;
   HostPort listen = {"127.0.0.1", 0};
   std::string tls_directory;
+  bool writes_through = false;
   bool json = false;
+  StandbyFlags standby;
   ClusterFlags cluster;
 };
 
@@ -64,7 +68,7 @@ absl::Status CheckNbdFlags(const NbdFlags& flags) {
 }
 
 absl::StatusOr<std::vector<std::string>> NbdkitCommandLine(
-    const NbdFlags& flags, const volume::Handover& handover) {
+    const NbdFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const std::string nbdkit,
                          FindProgram("nbdkit", "nbdkit"));
   WHALE_ASSIGN_OR_RETURN(const std::string plugin,
@@ -76,7 +80,7 @@ absl::StatusOr<std::vector<std::string>> NbdkitCommandLine(
     words.insert(words.end(), {"--tls=require", "--tls-verify-peer",
                                "--tls-certificates=" + flags.tls_directory});
   }
-  words.insert(words.end(), {plugin, "settings=" + handover.path()});
+  words.push_back(plugin);
   return words;
 }
 
@@ -93,45 +97,117 @@ void SayThatDiskIsServed(const NbdFlags& flags, uint64_t bytes,
   FlushOutput().IgnoreError();  // Program reports it at the end
 }
 
-// Returns the exit code.
-absl::StatusOr<int> ServeDisk(const NbdFlags& flags) {
-  WHALE_RETURN_IF_ERROR(CheckNbdFlags(flags));
-  WHALE_ASSIGN_OR_RETURN(const ClientOptions client,
-                         ClientOptionsOf(flags.cluster));
+absl::StatusOr<std::unique_ptr<volume::nbd::Listener>> ListenForDisk(
+    const NbdFlags& flags) {
+  return flags.socket.empty() ? volume::nbd::Listener::AtPort(
+                                    flags.listen, !flags.tls_directory.empty())
+                              : volume::nbd::Listener::AtPath(flags.socket);
+}
+
+absl::StatusOr<TurnEnd> EndOfNbdkit(const ChildProcess& nbdkit) {
+  switch (nbdkit.exit_code()) {
+    case 0:
+      return TurnEnd{TurnEnd::kStopped, kExitOk};
+    case volume::nbd::kPluginFailed:
+      return TurnEnd{TurnEnd::kFailed, kExitError};
+    case volume::nbd::kPluginReplaced:
+      return TurnEnd{TurnEnd::kReplaced, kExitError};
+    default:
+      return absl::UnavailableError(
+          absl::StrCat("nbdkit has ended with ", nbdkit.HowItEnded(),
+                       "; the volume has all flushed writes"));
+  }
+}
+
+absl::StatusOr<TurnEnd> ServeDiskTurn(const NbdFlags& flags,
+                                      volume::Settings settings,
+                                      ChildOptions options, const Turn& turn) {
+  settings.volume.owner = turn.owner;
+  settings.volume.replaces = turn.replaces;
   WHALE_ASSIGN_OR_RETURN(const auto handover,
-                         volume::Handover::Create({client, flags.volume}));
-  ChildOptions options = {.environment = OwnEnvironment()};
-  WHALE_ASSIGN_OR_RETURN(options.arguments,
-                         NbdkitCommandLine(flags, *handover));
-  daemon::BlockSignals();
+                         volume::Handover::Create(std::move(settings)));
+  auto& state = handover->shared<volume::nbd::PluginState>();
+  state.writes_through = flags.writes_through || flags.standby.is_on;
+  state.exits_when_fenced = flags.standby.is_on;
   // Before the volume is opened: a server that cannot serve fences nobody.
-  WHALE_ASSIGN_OR_RETURN(const auto listener,
-                         flags.socket.empty()
-                             ? volume::nbd::Listener::AtPort(
-                                   flags.listen, !flags.tls_directory.empty())
-                             : volume::nbd::Listener::AtPath(flags.socket));
-  WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the cure
+  WHALE_ASSIGN_OR_RETURN(const auto listener, ListenForDisk(flags));
+  options.arguments.push_back("settings=" + handover->path());
   options.listening_socket = listener->socket();
   WHALE_ASSIGN_OR_RETURN(ChildProcess nbdkit, ChildProcess::Start(options));
 
-  auto& state = handover->shared<volume::nbd::PluginState>();
   bool is_serving = false;
-  while (!nbdkit.Ended()) {
+  while (!nbdkit.Ended() && !turn.is_replaced()) {
     if (!is_serving && state.size_bytes != 0) {
       is_serving = true;
       SayThatDiskIsServed(flags, state.size_bytes, listener->uri());
     }
-    const int signal = daemon::WaitForSignal(
-        is_serving ? absl::InfiniteDuration() : absl::Milliseconds(10));
+    const int signal =
+        daemon::WaitForSignal(absl::Milliseconds(is_serving ? 100 : 10));
     if (!daemon::AsksToStop(signal)) continue;
-    if (state.size_bytes == 0) return kExitOk;  // nothing was written
+    // Nothing was written.
+    if (state.size_bytes == 0) return TurnEnd{TurnEnd::kStopped, kExitOk};
     state.must_stop = true;
   }
-  if (nbdkit.exit_code() == 0) return kExitOk;
-  if (nbdkit.exit_code() == volume::nbd::kPluginFailed) return kExitError;
-  return absl::UnavailableError(
-      absl::StrCat("nbdkit has ended with ", nbdkit.HowItEnded(),
-                   "; the volume has all flushed writes"));
+  TurnEnd end = {TurnEnd::kReplaced, kExitError};
+  if (nbdkit.Ended()) {
+    WHALE_ASSIGN_OR_RETURN(end, EndOfNbdkit(nbdkit));
+  }
+  // With --standby, each acknowledged write has committed.
+  if (state.must_stop && end.kind == TurnEnd::kReplaced) {
+    end = {TurnEnd::kStopped, kExitOk};
+  }
+  return end;
+}
+
+// A standby must not learn of its mistakes only when it is needed.
+absl::Status CheckDiskStandby(const NbdFlags& flags,
+                              const ClientOptions& client) {
+  // It may share this host, and so its address, with the writer.
+  if (flags.standby.takes_over) {
+    WHALE_RETURN_IF_ERROR(ListenForDisk(flags).status());
+  }
+  const VolumeOptions& volume = flags.volume;
+  const absl::StatusOr<VolumeInfo> info = Volume::Describe(client, volume.name);
+  if (absl::IsNotFound(info.status()) && volume.bytes != 0) {
+    return absl::OkStatus();
+  }
+  if (!info.ok() || volume.bytes == 0 || volume.bytes == info->bytes) {
+    return info.status();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("volume ", volume.name, " has ", ExactBytes(info->bytes),
+                   "; give that --size or none, or choose another name"));
+}
+
+// Returns the exit code.
+absl::StatusOr<int> ServeDisk(const NbdFlags& flags) {
+  WHALE_RETURN_IF_ERROR(CheckNbdFlags(flags));
+  const Options& given = *flags.standby.options;
+  if (!flags.socket.empty()) WarnIfGiven(given, "host", "with --socket");
+  if (flags.standby.is_on && !flags.writes_through) {
+    WarnIfGiven(given, "cache", "with --standby, which never caches");
+  }
+  WHALE_ASSIGN_OR_RETURN(const ClientOptions client,
+                         ClientOptionsOf(flags.cluster));
+  ChildOptions options = {.environment = OwnEnvironment()};
+  WHALE_ASSIGN_OR_RETURN(options.arguments, NbdkitCommandLine(flags));
+  daemon::BlockSignals();
+  WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the fix
+  if (flags.standby.is_on) {
+    WHALE_RETURN_IF_ERROR(CheckDiskStandby(flags, client));
+  }
+  return TakeTurns(
+      flags.standby,
+      {.client = client,
+       .volume = flags.volume.name,
+       .is_asked_to_stop =
+           [](absl::Duration wait) {
+             return daemon::AsksToStop(daemon::WaitForSignal(wait));
+           },
+       .run =
+           [&](const Turn& turn) {
+             return ServeDiskTurn(flags, {client, flags.volume}, options, turn);
+           }});
 }
 
 }  // namespace
@@ -140,10 +216,12 @@ void RegisterVolumeServe(Program& program) {
   Command& command = program.Add(
       "volume serve", "Serves a volume as a disk to NBD clients",
       "Runs nbdkit, and prints the disk's URI once it serves. A write is "
-      "durable after a flush or with FUA. Trim and zero free the volume's "
-      "pages.\nThis fences the volume's previous writer. If this server is "
-      "fenced itself, it replies with I/O errors.\nExample:\n"
-      "  whale volume serve disk --size 1GiB --socket disk.sock &\n"
+      "durable after a flush, with FUA, or with --cache none. Trim and zero "
+      "free the volume's pages.\nThis fences the volume's previous writer. If "
+      "this server is fenced itself, it replies with I/O errors; with "
+      "--standby it closes its connections and waits.\nExample:\n"
+      "  whale volume serve disk --size 1GiB --socket disk.sock --cache none "
+      "&\n"
       "  qemu-img info 'nbd+unix:///?socket=disk.sock'");
   auto flags = std::make_shared<NbdFlags>();
   Options& options = command.options;
@@ -159,6 +237,19 @@ void RegisterVolumeServe(Program& program) {
   options.AddString("nbd-tls-dir", &flags->tls_directory,
                     "directory with server-cert.pem, server-key.pem and "
                     "ca-cert.pem; clients need a certificate of this CA");
+  options.Add(
+      "cache", "writeback|none", "writeback",
+      "none acknowledges a write once it has committed, as clients "
+      "that reconnect by themselves need",
+      [flags = flags.get()](std::string_view text) {
+        flags->writes_through = text == "none";
+        if (text == "none" || text == "writeback") {
+          return absl::OkStatus();
+        }
+        return absl::InvalidArgumentError(absl::StrCat(
+            "\"", std::string(text), "\" is not one of writeback|none"));
+      });
+  AddStandbyFlags(&options, &flags->standby);
   options.AddFlag("json", &flags->json, "print JSON");
   AddClusterFlags(&options, &flags->cluster);
   command.run = [flags] {

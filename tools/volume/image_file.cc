@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -13,8 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/replacement_file.h"
-#include "common/status_macros.h"
-#include "common/units.h"
+#include "common/sparse_file.h"
 
 namespace whale::tools {
 
@@ -58,28 +56,11 @@ absl::Status ImageFile::Reset(uint64_t bytes) {
 }
 
 absl::Status ImageFile::Write(uint64_t offset, std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t count = pwrite(fd_.get(), bytes.data(), bytes.size(),
-                                 static_cast<off_t>(offset));
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return Error();
-    bytes.remove_prefix(count);
-    offset += count;
-  }
-  return absl::OkStatus();
+  return WriteAt(fd_.get(), offset, bytes) ? absl::OkStatus() : Error();
 }
 
 absl::Status ImageFile::Zero(uint64_t offset, uint64_t bytes) {
-  if (fallocate(fd_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                static_cast<off_t>(offset), static_cast<off_t>(bytes)) == 0) {
-    return absl::OkStatus();
-  }
-  const std::string zeros(std::min<uint64_t>(bytes, kMiB), '\0');
-  for (uint64_t done = 0; done < bytes; done += zeros.size()) {
-    WHALE_RETURN_IF_ERROR(
-        Write(offset + done, std::string_view(zeros).substr(0, bytes - done)));
-  }
-  return absl::OkStatus();
+  return ZeroAt(fd_.get(), offset, bytes) ? absl::OkStatus() : Error();
 }
 
 absl::Status ImageFile::Read(uint64_t offset, std::span<char> buffer) const {

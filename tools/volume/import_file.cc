@@ -7,6 +7,7 @@
 #include <cstddef>
 
 #include "absl/strings/str_cat.h"
+#include "common/sparse_file.h"
 #include "common/status_macros.h"
 
 namespace whale::tools {
@@ -38,11 +39,23 @@ absl::StatusOr<ImportFile> ImportFile::Open(const std::string& path,
         "; give the volume's size with --size"));
   }
   ImportFile file(std::move(input), file_bytes, volume_bytes);
+  if (file_bytes) file.start_ = lseek(file.file_.fd(), 0, SEEK_CUR);
   if (file_bytes.value_or(0) > volume_bytes) return file.TooLong();
   return file;
 }
 
+uint64_t ImportFile::SkipZeros(uint64_t offset) {
+  if (is_at_end_) return UINT64_MAX;
+  if (!file_bytes_) return offset;
+  // The last byte is read in any case, to notice a file that has changed.
+  const uint64_t last = std::max<uint64_t>(*file_bytes_, 1) - 1;
+  return std::min(SkipHole(file_.fd(), start_ + offset) - start_, last);
+}
+
 absl::Status ImportFile::Read(uint64_t offset, std::span<char> buffer) {
+  if (file_bytes_) {
+    lseek(file_.fd(), static_cast<off_t>(start_ + offset), SEEK_SET);
+  }
   while (!buffer.empty() && !is_at_end_) {
     WHALE_ASSIGN_OR_RETURN(const size_t count,
                            file_.Read(buffer.data(), buffer.size()));

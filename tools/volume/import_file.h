@@ -26,6 +26,8 @@ class ImportFile {
   // As VolumeImport::read. After the end of the file come zeros. Fails if the
   // file is longer than the volume, or has become shorter than it was.
   absl::Status Read(uint64_t offset, std::span<char> buffer);
+  // As VolumeImport::skip_zeros.
+  uint64_t SkipZeros(uint64_t offset);
   uint64_t volume_bytes() const { return volume_bytes_; }
 
  private:
@@ -40,6 +42,7 @@ class ImportFile {
   InputFile file_;
   std::optional<uint64_t> file_bytes_;  // none for a pipe
   uint64_t volume_bytes_;
+  uint64_t start_ = 0;  // in the file, of the volume's first byte
   bool is_at_end_ = false;
 };
 

@@ -5,6 +5,14 @@
 #include "volume/core/head.h"
 
 namespace whale::volume {
+namespace {
+
+bool IsWorthRepeating(const absl::Status& error) {
+  return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
+         absl::IsResourceExhausted(error);
+}
+
+}  // namespace
 
 void Access::Read(std::string key, ReadDone done) {
   Get(std::make_unique<Job>(
@@ -13,9 +21,24 @@ void Access::Read(std::string key, ReadDone done) {
 
 void Access::Update(std::string key, std::optional<uint64_t> known_version,
                     Decide decide, UpdateDone done) {
-  auto job = std::make_unique<Job>(Job{.key = std::move(key),
-                                       .decide = std::move(decide),
-                                       .update_done = std::move(done)});
+  StartUpdate({.key = std::move(key),
+               .decide = std::move(decide),
+               .update_done = std::move(done)},
+              known_version);
+}
+
+void Access::UpdateIfSpace(std::string key,
+                           std::optional<uint64_t> known_version, Decide decide,
+                           UpdateDone done) {
+  StartUpdate({.key = std::move(key),
+               .decide = std::move(decide),
+               .update_done = std::move(done),
+               .gives_up_if_full = true},
+              known_version);
+}
+
+void Access::StartUpdate(Job update, std::optional<uint64_t> known_version) {
+  auto job = std::make_unique<Job>(std::move(update));
   if (known_version) {
     Try(std::move(job), nullptr, *known_version);
   } else {
@@ -29,6 +52,26 @@ void Access::Overwrite(std::string key, std::optional<uint64_t> known_version,
       std::move(key), known_version,
       [value = std::move(value)](Stored*, Write write) { write(value); },
       std::move(done));
+}
+
+void Access::List(std::string prefix, std::string cursor,
+                  absl::AnyInvocable<void(std::optional<Listing>)> done) {
+  if (!status_.ok()) return;
+  store_->List(
+      prefix, cursor,
+      [this, prefix, cursor,
+       done = std::move(done)](absl::StatusOr<Listing> listing) mutable {
+        if (!MayContinue()) return;
+        if (listing.ok()) {
+          ++completed_;
+          return done(*std::move(listing));
+        }
+        if (!IsWorthRepeating(listing.status())) return done({});
+        ++retries_;
+        store_->Pause([this, prefix, cursor, done = std::move(done)]() mutable {
+          List(prefix, cursor, std::move(done));
+        });
+      });
 }
 
 void Access::Fail(absl::Status why) {
@@ -121,14 +164,19 @@ void Access::OnPut(JobPtr job, const absl::StatusOr<uint64_t>& version) {
   } else if (absl::IsFailedPrecondition(version.status()) ||
              absl::IsDataLoss(version.status())) {
     Get(std::move(job));
+  } else if (job->gives_up_if_full &&
+             absl::IsResourceExhausted(version.status())) {
+    ++retries_;
+    refusal_ = version.status();
+    EndHindrance(*job);
+    job->update_done(kRefused);
   } else {
     OnError(std::move(job), version.status());
   }
 }
 
 void Access::OnError(JobPtr job, const absl::Status& error) {
-  if (!absl::IsUnavailable(error) && !absl::IsDeadlineExceeded(error) &&
-      !absl::IsResourceExhausted(error)) {
+  if (!IsWorthRepeating(error)) {
     Fail(error);
     return;
   }
@@ -140,7 +188,11 @@ void Access::OnError(JobPtr job, const absl::Status& error) {
 }
 
 void Access::CountCompleted(const Job& job) {
-  ++completed_;
+  if (job.decide || refusal_.ok()) ++completed_;
+  EndHindrance(job);
+}
+
+void Access::EndHindrance(const Job& job) {
   if (job.is_hindered && --hindered_jobs_ == 0) obstacle_ = absl::OkStatus();
 }
 

@@ -39,6 +39,8 @@ class Access {
   using Decide = absl::AnyInvocable<void(Stored* old, Write write)>;
   using UpdateDone = absl::AnyInvocable<void(uint64_t version)>;
 
+  static constexpr uint64_t kRefused = UINT64_MAX;
+
   Access(Store* store, Layout layout)
       : store_(store), layout_(std::move(layout)) {}
 
@@ -53,6 +55,15 @@ class Access {
   // A value that is lost cannot be compared: to write over it is a plain put.
   void Update(std::string key, std::optional<uint64_t> known_version,
               Decide decide, UpdateDone done);
+  // As Update, but gives up if the pool is full: then `done` gets kRefused.
+  void UpdateIfSpace(std::string key, std::optional<uint64_t> known_version,
+                     Decide decide, UpdateDone done);
+  // `done` gets nothing if the store cannot list.
+  void List(std::string prefix, std::string cursor,
+            absl::AnyInvocable<void(std::optional<Listing>)> done);
+  // From a refusal until this call, obstacle() has the refusal, and reads do
+  // not count as completed.
+  void ForgetRefusal() { refusal_ = absl::OkStatus(); }
   // Writes `value`, whatever the key has from this or an earlier generation.
   void Overwrite(std::string key, std::optional<uint64_t> known_version,
                  std::string value, UpdateDone done);
@@ -66,7 +77,9 @@ class Access {
   // OK until the access has failed.
   const absl::Status& status() const { return status_; }
   // Why requests are being repeated; OK if none is.
-  const absl::Status& obstacle() const { return obstacle_; }
+  const absl::Status& obstacle() const {
+    return obstacle_.ok() ? refusal_ : obstacle_;
+  }
   uint64_t completed() const { return completed_; }
   uint64_t retries() const { return retries_; }
   uint64_t generation() const { return generation_; }
@@ -82,15 +95,18 @@ class Access {
     ReadDone read_done;
     UpdateDone update_done;
     bool is_hindered = false;
+    bool gives_up_if_full = false;
   };
   using JobPtr = std::unique_ptr<Job>;
 
+  void StartUpdate(Job job, std::optional<uint64_t> known_version);
   void Get(JobPtr job);
   void OnRead(JobPtr job, Stored stored);
   void Try(JobPtr job, Stored* old, uint64_t version);
   void OnPut(JobPtr job, const absl::StatusOr<uint64_t>& version);
   void OnError(JobPtr job, const absl::Status& error);
   void CountCompleted(const Job& job);
+  void EndHindrance(const Job& job);
   // Returns false if a reply must not be used.
   bool MayContinue();
 
@@ -100,6 +116,7 @@ class Access {
   uint64_t loss_mark_ = UINT64_MAX;
   absl::Status status_;
   absl::Status obstacle_;
+  absl::Status refusal_;
   uint64_t hindered_jobs_ = 0;
   uint64_t completed_ = 0;
   uint64_t retries_ = 0;

@@ -50,9 +50,16 @@ void Exporter::Begin(const Found& found) {
   min_generation_ = found.head.folded_generation;
   parts_.clear();
   ForgetUpTo(UINT64_MAX);
-  next_offset_ = 0;
+  next_offset_ = std::min(from_offset_, contents_.bytes);
+  unlisted_bytes_ = 0;
   to_read_again_.Clear();
   pages_read_again_ = 0;
+  const Layout& layout = access_->layout();
+  if (contents_.bytes / layout.page_bytes >= layout.min_listed_pages) {
+    census_.Start(contents_.born);
+  } else {
+    census_.Stop();
+  }
   ReadRecords();
 }
 
@@ -108,8 +115,10 @@ bool Exporter::TakeRecord(Stored stored) {
 // All earlier records are folded, too.
 void Exporter::TakeFolded(const Record& record) {
   const auto read_again = [this](const Piece& piece) {
-    to_read_again_.Assign(Clipped(
-        {.offset = piece.offset, .bytes = piece.bytes}, 0, contents_.bytes));
+    const Piece range = Clipped({.offset = piece.offset, .bytes = piece.bytes},
+                                from_offset_, contents_.bytes);
+    to_read_again_.Assign(range);
+    unlisted_bytes_ += range.bytes;
   };
   for (const RecordPtr& part : std::exchange(parts_, {})) {
     part->ForEachPiece(read_again);
@@ -162,12 +171,50 @@ void Exporter::ReadPages() {
     StartOver();
     return;
   }
+  if (!IsListingWorthIt()) return ReadSomePages();
+  unlisted_bytes_ = 0;
+  census_.Start(contents_.born, [this] {
+    ClearHoles();
+    ReadSomePages();
+  });
+}
+
+// The ranges of a shortened record may span large discards and gaps.
+bool Exporter::IsListingWorthIt() const {
+  // The writer may go round the ring during a listing, so it must save much.
+  constexpr uint64_t kFactor = 16;
+  const Layout& layout = access_->layout();
+  return next_offset_ == contents_.bytes &&
+         unlisted_bytes_ / layout.page_bytes >=
+             kFactor * layout.min_listed_pages;
+}
+
+void Exporter::ClearHoles() {
+  Extents holes;
+  to_read_again_.ForEachIn(0, UINT64_MAX, [&](const Piece& range) {
+    for (uint64_t at = census_.NextHole(range.offset, range.end());
+         at < range.end();) {
+      const uint64_t data = std::min(census_.NextData(at), range.end());
+      holes.Assign({.offset = at, .bytes = data - at});
+      at = census_.NextHole(data, range.end());
+    }
+  });
+  holes.ForEachIn(0, UINT64_MAX, [this](const Piece& hole) {
+    to_read_again_.Erase(hole.offset, hole.end());
+    Emit(hole);
+    unfolded_changes_.ForEachIn(hole.offset, hole.end(),
+                                [this](const Piece& piece) { Emit(piece); });
+  });
+}
+
+void Exporter::ReadSomePages() {
+  const Layout& layout = access_->layout();
   // Few enough that the writer does not go round the ring meanwhile.
   pipeline_.Run(
       [this, &layout, left = layout.slots / 16 + 1]() mutable {
         if (left-- == 0) return false;
         next_offset_ =
-            std::min(target_->SkipAbsent(next_offset_), contents_.bytes);
+            std::min(census_.NextData(next_offset_), contents_.bytes);
         const bool is_again = next_offset_ == contents_.bytes;
         const std::optional<uint64_t> offset =
             is_again ? to_read_again_.FirstFrom(0) : next_offset_;
@@ -214,7 +261,7 @@ void Exporter::OnPage(uint64_t page, bool is_again, const Stored& stored) {
 }
 
 void Exporter::Emit(const Piece& piece) {
-  const Piece within = Clipped(piece, 0, contents_.bytes);
+  const Piece within = Clipped(piece, from_offset_, contents_.bytes);
   if (within.bytes == 0 || !access_->status().ok()) return;
   if (absl::Status status = target_->Write(within); !status.ok()) {
     access_->Fail(std::move(status));

@@ -10,6 +10,9 @@
 // shortened, its pages are read again. If its slot was reused, the export
 // starts over.
 //
+// A census runs beside it, because that may take longer than a small export.
+// Once it is complete, the export skips the pages that have no data.
+//
 // Thread-safety: none. Ownership: access and target outlive it.
 #ifndef WHALE_VOLUME_CORE_EXPORTER_H_
 #define WHALE_VOLUME_CORE_EXPORTER_H_
@@ -21,6 +24,7 @@
 
 #include "absl/status/status.h"
 #include "volume/core/access.h"
+#include "volume/core/census.h"
 #include "volume/core/extents.h"
 #include "volume/core/head.h"
 #include "volume/core/lookup.h"
@@ -37,16 +41,18 @@ class Exporter {
     virtual ~Target() = default;
     virtual absl::Status Begin(const Head& head) = 0;
     virtual absl::Status Write(const Piece& piece) = 0;
-    // May skip pages that were absent at Begin: records tell of later ones.
-    virtual uint64_t SkipAbsent(uint64_t offset) const { return offset; }
   };
 
-  Exporter(Access* access, Target* target) : access_(access), target_(target) {}
+  // Leaves out the pages before `from_offset`.
+  Exporter(Access* access, Target* target, uint64_t from_offset = 0)
+      : access_(access), target_(target), from_offset_(from_offset) {}
 
   void Run(Done done);
 
   // Of the first pass over the pages.
   uint64_t done_bytes() const { return next_offset_; }
+  // The number of the last record that it has read.
+  uint64_t position() const { return next_ - 1; }
 
  private:
   void StartOver();
@@ -58,12 +64,18 @@ class Exporter {
   void CheckHead(bool is_at_gap);
   void ForgetUpTo(uint64_t folded);
   void ReadPages();
+  bool IsListingWorthIt() const;
+  // Does for all pages without data what reading them again would do.
+  void ClearHoles();
+  void ReadSomePages();
   void ReadPage(uint64_t page, bool is_again);
   void OnPage(uint64_t page, bool is_again, const Stored& stored);
   void Emit(const Piece& piece);
 
   Access* const access_;
   Target* const target_;
+  const uint64_t from_offset_;
+  Census census_{access_};
   Done done_;
   int tries_ = 0;
   Contents contents_;
@@ -82,6 +94,7 @@ class Exporter {
   uint64_t next_offset_ = 0;  // of the first pass
   Extents to_read_again_;
   uint64_t pages_read_again_ = 0;
+  uint64_t unlisted_bytes_ = 0;  // added to them since the last listing
   std::string page_;
 };
 

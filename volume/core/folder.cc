@@ -1,10 +1,12 @@
 #include "volume/core/folder.h"
 
+#include <algorithm>
 #include <span>
 #include <string_view>
 #include <utility>
 
 #include "common/planted_bug.h"
+#include "common/units.h"
 #include "volume/core/page.h"
 
 namespace whale::volume {
@@ -16,11 +18,13 @@ void Folder::Fold(std::vector<Slot> slots, FoldDone done) {
   // A writer whose volume was deleted would find no page that stops it, and
   // leave new ones behind.
   access_->Read(access_->layout().HeadKey(), [this](const Stored&) {
-    if (Planted(PlantedBug::kVolumeHeadFirst)) {
-      AdvanceHead([this] { WritePages([this] { ShortenSlots(); }); });
-    } else {
-      WritePages([this] { AdvanceHead([this] { ShortenSlots(); }); });
-    }
+    ListIfWorthIt([this] {
+      if (Planted(PlantedBug::kVolumeHeadFirst)) {
+        AdvanceHead([this] { WritePages([this] { ShortenSlots(); }); });
+      } else {
+        WritePages([this] { Finish(); });
+      }
+    });
   });
 }
 
@@ -31,14 +35,10 @@ void Folder::Publish(const Contents& contents, Done done) {
 }
 
 void Folder::MergeTransactions() {
-  const auto merge = [this](const Piece& piece) {
-    if (piece.data == nullptr) {
-      changes_.ForEachIn(piece.offset, piece.end(), [this](const Piece& old) {
-        if (old.data != nullptr) zeroed_data_.Assign(old);
-      });
-    }
-    changes_.Assign(piece);
-  };
+  changes_.Clear();
+  data_pages_.clear();
+  has_data_.clear();
+  ends_.clear();
   size_t first = 0;  // record of the transaction
   for (size_t i = 0; i < slots_.size(); ++i) {
     const RecordHeader& header = slots_[i].record->header;
@@ -48,22 +48,77 @@ void Folder::MergeTransactions() {
       first = i;
     }
     if (header.kind != RecordKind::kLast) continue;
-    for (; first <= i; ++first) slots_[first].record->ForEachPiece(merge);
+    for (; first <= i; ++first) {
+      slots_[first].record->ForEachPiece(
+          [&](const Piece& piece) { Merge(piece, header.number > merged_); });
+    }
+    ends_.push_back({.slots = i + 1, .data_pages = data_pages_.size()});
+  }
+  merged_ = slots_.back().record->header.number;
+}
+
+void Folder::Merge(const Piece& piece, bool is_new) {
+  changes_.Assign(piece);
+  const uint64_t page_bytes = access_->layout().page_bytes;
+  const uint64_t first = piece.offset / page_bytes;
+  if (is_new && is_short_of_space_) {
+    settled_.Erase(first * page_bytes, RoundUp(piece.end(), page_bytes));
+  }
+  if (piece.data == nullptr) return;
+  for (uint64_t page = first; page * page_bytes < piece.end(); ++page) {
+    if (has_data_.insert(page).second) data_pages_.push_back(page);
   }
 }
 
+void Folder::ListIfWorthIt(Done done) {
+  if (census_.is_started()) return done();
+  uint64_t zero_bytes = 0;
+  changes_.ForEachIn(0, UINT64_MAX, [&](const Piece& piece) {
+    if (piece.data == nullptr) zero_bytes += piece.bytes;
+  });
+  const Layout& layout = access_->layout();
+  if (zero_bytes / layout.page_bytes < layout.min_listed_pages) return done();
+  census_.Start(head_.contents->born, std::move(done));
+}
+
 void Folder::WritePages(Done done) {
-  pipeline_.Run(
-      [this, next = uint64_t{0}]() mutable {
-        const std::optional<uint64_t> offset = changes_.FirstFrom(next);
-        if (!offset) return false;
-        const uint64_t page_bytes = access_->layout().page_bytes;
-        const uint64_t page = *offset / page_bytes;
-        next = (page + 1) * page_bytes;
-        WritePage(page);
-        return true;
-      },
-      std::move(done));
+  next_zeros_ = 0;
+  next_data_page_ = 0;
+  data_pages_before_refusal_.reset();
+  pipeline_.Run([this] { return StartNextZeros() || StartNextData(); },
+                std::move(done));
+}
+
+// A lost page that the census misses stays lost, which its reads report.
+bool Folder::StartNextZeros() {
+  const uint64_t page_bytes = access_->layout().page_bytes;
+  while (const std::optional<uint64_t> offset =
+             changes_.FirstFrom(next_zeros_)) {
+    next_zeros_ = census_.NextListed(*offset);
+    if (next_zeros_ != *offset) continue;
+    const uint64_t page = *offset / page_bytes;
+    next_zeros_ = (page + 1) * page_bytes;
+    if (has_data_.contains(page) || IsSettled(page)) continue;
+    WritePage(page, std::nullopt);
+    return true;
+  }
+  next_zeros_ = UINT64_MAX;
+  return false;
+}
+
+bool Folder::StartNextData() {
+  while (next_data_page_ < data_pages_.size() && !data_pages_before_refusal_) {
+    const size_t index = next_data_page_++;
+    if (IsSettled(data_pages_[index])) continue;
+    WritePage(data_pages_[index], index);
+    return true;
+  }
+  return false;
+}
+
+bool Folder::IsSettled(uint64_t page) const {
+  const uint64_t offset = page * access_->layout().page_bytes;
+  return is_short_of_space_ && settled_.FirstFrom(offset) == offset;
 }
 
 Folder::PageChange Folder::ChangeOf(uint64_t page) const {
@@ -78,7 +133,7 @@ Folder::PageChange Folder::ChangeOf(uint64_t page) const {
   return {.is_complete = covered_bytes == page_bytes, .has_data = has_data};
 }
 
-void Folder::WritePage(uint64_t page) {
+void Folder::WritePage(uint64_t page, std::optional<size_t> index) {
   const Layout& layout = access_->layout();
   const PageChange change = ChangeOf(page);
   // Zeros need no key where there is none, so they ask first.
@@ -86,15 +141,37 @@ void Folder::WritePage(uint64_t page) {
   if (!change.is_complete || (!change.has_data && *version == 0)) {
     version.reset();
   }
-  access_->Update(
+  access_->UpdateIfSpace(
       layout.PageKey(head_.contents->born, page), version,
       [this, page](Stored* old, Access::Write write) {
         DecidePage(page, old, write);
       },
-      [this, page](uint64_t new_version) {
-        SetVersion(page, new_version);
+      [this, page, index](uint64_t new_version) {
+        if (new_version != Access::kRefused) {
+          OnPageWritten(page, new_version);
+        } else if (!index) {
+          ends_.clear();  // any transaction may have these zeros
+          data_pages_before_refusal_ = 0;
+        } else {
+          data_pages_before_refusal_ =
+              std::min(*index, data_pages_before_refusal_.value_or(SIZE_MAX));
+        }
         pipeline_.OnJobDone();
       });
+}
+
+void Folder::OnPageWritten(uint64_t page, uint64_t version) {
+  SetVersion(page, version);
+  const uint64_t page_bytes = access_->layout().page_bytes;
+  const Piece range = {.offset = page * page_bytes, .bytes = page_bytes};
+  if (is_short_of_space_) settled_.Assign(range);
+  if (!census_.is_started()) return;
+  const PageChange change = ChangeOf(page);
+  if (change.has_data) {
+    census_.Note({.offset = range.offset, .bytes = 1, .data = ""});
+  } else if (change.is_complete) {
+    census_.Note(range);
+  }
 }
 
 void Folder::DecidePage(uint64_t page, const Stored* old, Access::Write write) {
@@ -111,9 +188,8 @@ void Folder::DecidePage(uint64_t page, const Stored* old, Access::Write write) {
     }
     // An earlier writer's put of the data that was zeroed may still be on its
     // way. Only a write makes its compare fail.
-    const bool had_data = zeroed_data_.FirstFrom(begin).value_or(UINT64_MAX) <
-                              begin + page_bytes &&
-                          !Planted(PlantedBug::kVolumeZeroSkipped);
+    const bool had_data =
+        has_data_.contains(page) && !Planted(PlantedBug::kVolumeZeroSkipped);
     if (bytes.ok() && bytes->empty() && !change.has_data && !had_data) return;
     if (!change.is_complete) kept = *bytes;
   }
@@ -124,6 +200,31 @@ void Folder::DecidePage(uint64_t page, const Stored* old, Access::Write write) {
   }
   ++written_pages_;
   write(page_value_);
+}
+
+void Folder::DropUnwrittenTransactions() {
+  while (!ends_.empty() &&
+         ends_.back().data_pages > data_pages_before_refusal_.value_or(0)) {
+    ends_.pop_back();
+  }
+  slots_.resize(ends_.empty() ? 0 : ends_.back().slots);
+}
+
+void Folder::Finish() {
+  is_short_of_space_ = data_pages_before_refusal_.has_value();
+  if (!is_short_of_space_) {
+    settled_.Clear();
+    access_->ForgetRefusal();
+  } else if (!Planted(PlantedBug::kVolumeRefusalFolded)) {
+    DropUnwrittenTransactions();
+  }
+  if (slots_.empty()) {
+    access_->store()->Pause([this] {
+      if (access_->status().ok()) ShortenSlots();
+    });
+  } else {
+    AdvanceHead([this] { ShortenSlots(); });
+  }
 }
 
 void Folder::AdvanceHead(Done done) {
@@ -144,7 +245,6 @@ void Folder::WriteHead(Done done) {
 
 void Folder::ShortenSlots() {
   changes_.Clear();
-  zeroed_data_.Clear();
   pipeline_.Run(
       [this, next = size_t{0}]() mutable {
         while (next < slots_.size()) {

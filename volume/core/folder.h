@@ -4,6 +4,10 @@
 // A fold that ends halfway does no harm. The pages have only committed bytes,
 // and the next writer folds the same records again.
 //
+// In a full pool a fold does what it can. It writes the zeros of all records
+// first, because they make space. Then it writes data in the order of the
+// records, and folds the transactions before the first page that is refused.
+//
 // Thread-safety: none. Ownership: the access outlives it.
 #ifndef WHALE_VOLUME_CORE_FOLDER_H_
 #define WHALE_VOLUME_CORE_FOLDER_H_
@@ -17,7 +21,9 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "volume/core/access.h"
+#include "volume/core/census.h"
 #include "volume/core/extents.h"
 #include "volume/core/head.h"
 #include "volume/core/pipeline.h"
@@ -33,10 +39,11 @@ struct Slot {
 
 class Folder {
  public:
-  // Gets the slots back, with their new versions.
+  // Gets the folded slots back, with their new versions. In a full pool these
+  // are only the first ones, or none.
   using FoldDone = absl::AnyInvocable<void(std::vector<Slot>)>;
 
-  explicit Folder(Access* access) : access_(access) {}
+  explicit Folder(Access* access) : access_(access), census_(access) {}
 
   // The head that this writer has stored.
   void Begin(const Head& head, uint64_t version) {
@@ -44,12 +51,16 @@ class Folder {
     head_version_ = version;
   }
   // REQUIRES: no other call is unfinished; the records follow the folded one,
-  // and the last is a kLast.
+  // the last is a kLast, and they include all of the previous call that it did
+  // not fold.
   void Fold(std::vector<Slot> slots, FoldDone done);
   // Makes the pages that were written under `contents.born` the volume.
   // REQUIRES: no other call is unfinished, and all records are folded.
   void Publish(const Contents& contents, Done done);
+  // From the next write of the head on, the volume has no writer.
+  void Disown() { head_.writer = WriterOf(kNoOwner, 0); }
 
+  Census& census() { return census_; }
   const Head& head() const { return head_; }
   uint64_t written_pages() const { return written_pages_; }
 
@@ -62,10 +73,25 @@ class Folder {
     bool has_data = false;     // not only ranges of Zero
   };
 
+  struct TransactionEnd {
+    size_t slots = 0;       // up to here
+    size_t data_pages = 0;  // that these touch
+  };
+
   void MergeTransactions();
+  void Merge(const Piece& piece, bool is_new);
+  void ListIfWorthIt(Done done);
   PageChange ChangeOf(uint64_t page) const;
   void WritePages(Done done);
-  void WritePage(uint64_t page);
+  // Both return false if there is no further page.
+  bool StartNextZeros();
+  bool StartNextData();
+  // `index`: in `data_pages_`, if the page is there.
+  void WritePage(uint64_t page, std::optional<size_t> index);
+  void OnPageWritten(uint64_t page, uint64_t version);
+  bool IsSettled(uint64_t page) const;
+  void DropUnwrittenTransactions();
+  void Finish();
   void DecidePage(uint64_t page, const Stored* old, Access::Write write);
   void AdvanceHead(Done done);
   void WriteHead(Done done);
@@ -75,6 +101,7 @@ class Folder {
   void SetVersion(uint64_t page, uint64_t version);
 
   Access* const access_;
+  Census census_;
   Head head_;
   uint64_t head_version_ = 0;
   uint64_t written_pages_ = 0;
@@ -82,12 +109,24 @@ class Folder {
   // the size of the volume costs nothing. 0: absent or not known.
   absl::flat_hash_map<uint64_t, std::unique_ptr<VersionChunk>> page_versions_;
 
+  // After a fold that was refused, until one is complete: the pages that have
+  // all records up to `merged_`, which need not be written again.
+  bool is_short_of_space_ = false;
+  Extents settled_;
+  uint64_t merged_ = 0;
+
   // Of the fold that is running.
   std::vector<Slot> slots_;
   FoldDone done_;
   Extents changes_;
-  // Ranges that had data before later zeros replaced it in `changes_`.
-  Extents zeroed_data_;
+  // Pages for which a record has data, also if later zeros replace it. In the
+  // order of the records, and as a set.
+  std::vector<uint64_t> data_pages_;
+  absl::flat_hash_set<uint64_t> has_data_;
+  std::vector<TransactionEnd> ends_;
+  uint64_t next_zeros_ = 0;  // an offset
+  size_t next_data_page_ = 0;
+  std::optional<size_t> data_pages_before_refusal_;
   Pipeline pipeline_;
   std::string page_value_;
 };

@@ -10,6 +10,8 @@ namespace whale::volume {
 namespace {
 
 constexpr uint64_t kHeadFormat = 1;
+constexpr uint64_t kStandbyTag = 0x57b1;
+constexpr int kBitsAfterTag = kOwnerBits - 16;
 
 // Contents follow, if there are any.
 struct StoredHead {
@@ -22,6 +24,18 @@ struct StoredHead {
 static_assert(sizeof(StoredHead) + sizeof(Contents) == kLiveVolumeHeadBytes);
 
 }  // namespace
+
+uint64_t NewOwner(uint64_t random, bool is_standby) {
+  if (is_standby) {
+    return kStandbyTag << kBitsAfterTag | random >> (64 - kBitsAfterTag);
+  }
+  // The highest bit tells it from kNoOwner and from the tag.
+  return (random | uint64_t{1} << 63) >> (64 - kOwnerBits);
+}
+
+bool IsStandbyOwner(uint64_t owner) {
+  return owner >> kBitsAfterTag == kStandbyTag;
+}
 
 std::string EncodeHead(const Head& head) {
   const StoredHead stored{.generation = head.generation,

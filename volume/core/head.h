@@ -27,11 +27,28 @@ struct Contents {
 
 struct Head {
   uint64_t generation = 0;
-  uint64_t writer = 0;  // random; tells a writer its own head after a timeout
+  // Its owner, then random bits. Tells a writer its own head after a timeout.
+  uint64_t writer = 0;
   uint64_t folded = 0;  // the pages have all records up to this number
   uint64_t folded_generation = 0;    // no later record has a lower one
   std::optional<Contents> contents;  // none: the name has no volume
 };
+
+// An owner is one run of a command, which may open its volume many times.
+inline constexpr int kOwnerBits = 44;
+// Of a volume that nobody has opened since it was imported or created.
+inline constexpr uint64_t kNoOwner = 0;
+
+constexpr uint64_t OwnerOf(const Head& head) {
+  return head.writer >> (64 - kOwnerBits);
+}
+// These take their other bits from `random`.
+constexpr uint64_t WriterOf(uint64_t owner, uint64_t random) {
+  return owner << (64 - kOwnerBits) | random >> kOwnerBits;
+}
+uint64_t NewOwner(uint64_t random, bool is_standby);
+// Whether the owner runs with --standby. Such owners begin with a tag.
+bool IsStandbyOwner(uint64_t owner);
 
 std::string EncodeHead(const Head& head);
 // kDataLoss: these bytes are no head. kUnimplemented: a newer release wrote it.

@@ -28,7 +28,8 @@ uint64_t CostOf(const Piece& piece) {
 }  // namespace
 
 Journal::Journal(Access* access, const Head& head,
-                 std::vector<uint64_t> slot_versions)
+                 std::vector<uint64_t> slot_versions,
+                 const std::vector<Slot>& unfolded)
     : access_(access),
       volume_bytes_(head.contents->bytes),
       slot_versions_(std::move(slot_versions)),
@@ -36,15 +37,20 @@ Journal::Journal(Access* access, const Head& head,
       large_spares_(access->layout().record_bytes,
                     2 * access->layout().record_bytes),
       folded_(head.folded),
-      foldable_(folded_),
-      owned_(folded_),
-      asked_(folded_),
-      acknowledged_(folded_),
-      stored_(folded_),
-      sent_(folded_),
-      committed_(folded_),
+      foldable_(folded_ + unfolded.size()),
+      owned_(foldable_),
+      asked_(foldable_),
+      acknowledged_(foldable_),
+      stored_(foldable_),
+      sent_(foldable_),
+      committed_(foldable_),
       indexed_(folded_) {
   access_->Bind(head.generation, head.contents->loss_mark);
+  for (const Slot& slot : unfolded) {
+    entries_.push_back({.record = slot.record, .is_stored = true});
+    record_bytes_ += slot.record->bytes();
+  }
+  committed_bytes_ = record_bytes_;
 }
 
 absl::Status Journal::CheckRange(uint64_t offset, uint64_t bytes) const {
@@ -72,6 +78,15 @@ absl::Status Journal::CheckWrite(const Piece& piece) const {
 bool Journal::is_full() const {
   const Layout& layout = access_->layout();
   return committed_bytes_ >= layout.unfolded_bytes ||
+         committed_ - folded_ >= layout.slots;
+}
+
+bool Journal::is_full_for(const Piece& piece) const {
+  const Layout& layout = access_->layout();
+  if (piece.data != nullptr) {
+    return is_full() || committed_ - folded_ >= layout.slots / 16 * 15;
+  }
+  return committed_bytes_ >= 4 * layout.unfolded_bytes ||
          committed_ - folded_ >= layout.slots;
 }
 
@@ -221,6 +236,28 @@ Extents Journal::Unfolded(uint64_t begin, uint64_t end) {
   return unfolded;
 }
 
+Extents Journal::Unacknowledged() const {
+  Extents changes;
+  for (uint64_t i = acknowledged_ - folded_; i < entries_.size(); ++i) {
+    changes.Apply(*entries_[i].record);
+  }
+  open_.ForEachPiece([&changes](const Piece& piece) { changes.Assign(piece); });
+  return changes;
+}
+
+bool Journal::has_blocked_zeros() const {
+  if (!absl::IsResourceExhausted(access_->obstacle()) || stored_ == last() ||
+      entries_[stored_ - folded_].record->bytes() <= kMinSlotBytes) {
+    return false;
+  }
+  bool has_zeros = false;
+  Unacknowledged().ForEachIn(0, volume_bytes_, [&](const Piece& piece) {
+    has_zeros |=
+        piece.data == nullptr && piece.bytes >= access_->layout().page_bytes;
+  });
+  return has_zeros;
+}
+
 std::vector<Slot> Journal::SlotsToFold() const {
   std::vector<Slot> slots;
   slots.reserve(foldable_ - folded_);
@@ -233,7 +270,12 @@ std::vector<Slot> Journal::SlotsToFold() const {
 }
 
 void Journal::OnFolded(std::vector<Slot> slots) {
+  if (slots.empty()) return;
   for (const Slot& slot : slots) {
+    if (census_.is_started()) {
+      slot.record->ForEachPiece(
+          [this](const Piece& piece) { census_.Note(piece); });
+    }
     VersionOfSlot(++folded_) = slot.version;
     record_bytes_ -= slot.record->bytes();
     committed_bytes_ -= slot.record->bytes();

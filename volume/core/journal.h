@@ -22,6 +22,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "volume/core/access.h"
+#include "volume/core/census.h"
 #include "volume/core/extents.h"
 #include "volume/core/folder.h"
 #include "volume/core/head.h"
@@ -41,9 +42,9 @@ class Journal {
     uint64_t folds = 0;
   };
 
-  // `head` and `slot_versions`: as a takeover has left them.
-  Journal(Access* access, const Head& head,
-          std::vector<uint64_t> slot_versions);
+  // `head`, `slot_versions` and `unfolded`: as a takeover has left them.
+  Journal(Access* access, const Head& head, std::vector<uint64_t> slot_versions,
+          const std::vector<Slot>& unfolded = {});
 
   // kOutOfRange if the range ends after the volume.
   absl::Status CheckRange(uint64_t offset, uint64_t bytes) const;
@@ -51,6 +52,8 @@ class Journal {
   absl::Status CheckWrite(const Piece& piece) const;
   // Writers must wait for a fold.
   bool is_full() const;
+  // The same, but with a reserve for zeros, which end the fullness of a pool.
+  bool is_full_for(const Piece& piece) const;
 
   // Adds to the open transaction, and calls `on_record` whenever that has
   // filled a record. REQUIRES: CheckWrite(piece) is OK. Data `in_place` stays
@@ -65,6 +68,13 @@ class Journal {
   // What is not in the pages of [begin, end). Valid until the journal changes.
   // REQUIRES: can_read().
   Extents Unfolded(uint64_t begin, uint64_t end);
+
+  // The changes that are not acknowledged. Valid until the journal changes.
+  Extents Unacknowledged() const;
+  // A full pool refuses a record, and so holds up zeros that would make space.
+  bool has_blocked_zeros() const;
+  // Of the pages, without the unfolded records. Its user starts it.
+  Census& census() { return census_; }
 
   // False while acknowledged records are being fetched back.
   bool can_read() const { return foldable_ == acknowledged_; }
@@ -138,6 +148,7 @@ class Journal {
   // The records up to `indexed_`. Built by reads, so others do not pay for it.
   Extents index_;
   uint64_t indexed_;
+  Census census_{access_};
   Counters counters_;
 };
 

@@ -13,6 +13,7 @@ namespace {
 
 constexpr char kSlotTag = 's';
 constexpr char kPageTag = 'p';
+constexpr char kBeatTag = 'b';
 constexpr size_t kMaxNameBytes = 128;
 constexpr size_t kSlotNumberBytes = 2;
 constexpr size_t kBornBytes = 8;
@@ -43,6 +44,10 @@ uint64_t FromBigEndian(std::string_view bytes) {
 
 std::string Layout::HeadKey() const {
   return BeginKey(kVolumeHeadTag, name.size()) + name;
+}
+
+std::string Layout::BeatKey() const {
+  return BeginKey(kBeatTag, name.size()) + name;
 }
 
 std::string Layout::SlotKey(uint64_t number) const {

@@ -28,11 +28,15 @@ struct Layout {
   uint64_t record_bytes = 256 << 10;   // of the data and the table of a record
   uint64_t short_slot_bytes = 1024;    // longer slots are shortened when folded
   uint64_t unfolded_bytes = 32 << 20;  // from which writers wait
+  // From so many pages on, a listing is cheaper than a get of each.
+  uint64_t min_listed_pages = 1024;
   // Must fit into half of the slots, so that the ring always has a transaction
   // that can be folded before it is full.
   uint64_t transaction_bytes = uint64_t{500} << 20;
 
   std::string HeadKey() const;
+  // See standby.h.
+  std::string BeatKey() const;
   // Of the slot that record `number` uses.
   std::string SlotKey(uint64_t number) const;
   // `born`: see Contents.

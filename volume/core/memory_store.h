@@ -20,6 +20,7 @@ struct MemoryCluster {
   std::map<std::string, Stored> keys;
   uint64_t last_version = 0;
   uint64_t loss_mark = 0;
+  size_t max_listed_keys = 100;
   bool is_full = false;  // only puts that add nothing succeed
 };
 
@@ -48,6 +49,11 @@ class MemoryStore final : public Store {
       done(++cluster_->last_version);
     });
   }
+  void List(std::string_view prefix, std::string_view cursor,
+            ListDone done) override {
+    Add([this, prefix = std::string(prefix), cursor = std::string(cursor),
+         done = std::move(done)]() mutable { done(ListFrom(prefix, cursor)); });
+  }
   void Pause(Done done) override { paused_.push_back(std::move(done)); }
   uint64_t loss_mark() const override { return cluster_->loss_mark; }
 
@@ -71,6 +77,19 @@ class MemoryStore final : public Store {
   void Add(Done request) {
     ++requests_;
     queue_.push_back(std::move(request));
+  }
+  Listing ListFrom(const std::string& prefix, const std::string& cursor) const {
+    Listing listing;
+    auto it = cluster_->keys.lower_bound(cursor.empty() ? prefix : cursor);
+    for (; it != cluster_->keys.end() && it->first.starts_with(prefix); ++it) {
+      if (listing.keys.size() == cluster_->max_listed_keys) {
+        listing.cursor = it->first;
+        break;
+      }
+      listing.keys.push_back(
+          {it->second.is_lost ? prefix : it->first, it->second.value.size()});
+    }
+    return listing;
   }
   absl::StatusOr<uint64_t> Apply(const std::string& key,
                                  std::optional<uint64_t> expected_version,

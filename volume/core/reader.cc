@@ -1,5 +1,6 @@
 #include "volume/core/reader.h"
 
+#include <algorithm>
 #include <cstring>
 #include <string_view>
 
@@ -18,10 +19,24 @@ std::shared_ptr<Reader> Reader::Start(Access* access, Journal* journal,
   unfolded.ForEachIn(offset, end, [&](const Piece& piece) {
     reader->missing_.Erase(piece.offset, piece.end());
   });
+  reader->SkipHoles(journal->census());
   Reader* const self = reader.get();
   reader->pipeline_.Run([self] { return self->ReadNextPage(); },
                         [self] { self->Finish(); });
   return reader;
+}
+
+void Reader::SkipHoles(const Census& census) {
+  const uint64_t end = offset_ + buffer_.size();
+  for (uint64_t at = census.NextHole(offset_, end); at < end;) {
+    const uint64_t data = std::min(census.NextData(at), end);
+    missing_.ForEachIn(at, data, [this](const Piece& range) {
+      has_absent_page_ = true;
+      std::memset(buffer_.data() + (range.offset - offset_), 0, range.bytes);
+    });
+    missing_.Erase(at, data);
+    at = census.NextHole(data, end);
+  }
 }
 
 bool Reader::ReadNextPage() {

@@ -36,6 +36,7 @@ class Reader : public std::enable_shared_from_this<Reader> {
   uint64_t pages_read() const { return pages_read_; }
 
  private:
+  void SkipHoles(const Census& census);
   bool ReadNextPage();
   void OnPage(uint64_t page, const Stored& stored);
   void Finish();

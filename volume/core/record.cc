@@ -141,18 +141,21 @@ RecordPtr DecodeRecord(std::string value) {
   return record;
 }
 
-std::string BlankSlot(uint64_t generation) {
+std::string BlankSlot(uint64_t generation, bool is_padded) {
   std::string value;
-  AppendStruct(
-      RecordHeader{.generation = generation, .kind = RecordKind::kFolded},
-      &value);
+  AppendStruct(RecordHeader{.generation = generation,
+                            .kind = RecordKind::kFolded,
+                            .pieces = is_padded ? 1U : 0U},
+               &value);
+  if (is_padded) AppendStruct(PieceEntry{.has_no_data = 1}, &value);
   return value;
 }
 
 std::string FoldedSlot(const Record& record, uint64_t generation,
                        uint64_t max_bytes) {
-  const std::vector<Piece> ranges =
+  std::vector<Piece> ranges =
       RangesOf(record, (max_bytes - sizeof(RecordHeader)) / sizeof(PieceEntry));
+  if (ranges.empty()) ranges.emplace_back();  // see kMinSlotBytes
   std::string value;
   AppendStruct(RecordHeader{.generation = generation,
                             .origin = record.header.origin,

@@ -75,8 +75,13 @@ using RecordPtr = std::shared_ptr<const Record>;
 // Returns null if `value` is no record.
 RecordPtr DecodeRecord(std::string value);
 
-// The value of a slot that has no record.
-std::string BlankSlot(uint64_t generation);
+// A full pool takes only values that do not grow. So slots have at least this
+// size where they can, and a record with one range of zeros always fits.
+inline constexpr uint64_t kMinSlotBytes =
+    sizeof(RecordHeader) + sizeof(PieceEntry);
+
+// The value of a slot that has no record. `is_padded`: to kMinSlotBytes.
+std::string BlankSlot(uint64_t generation, bool is_padded = false);
 // What `record` is shortened to: a kFolded of at most `max_bytes`. Its ranges
 // tell an export that has missed the record which pages to read again.
 // REQUIRES: `max_bytes` holds a header and one entry.

@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -30,11 +31,22 @@ struct Stored {
   bool exists() const { return version != 0; }
 };
 
+// A page of Client::ListKeys.
+struct Listing {
+  struct Key {
+    std::string key;
+    uint64_t value_bytes = 0;
+  };
+  std::vector<Key> keys;
+  std::string cursor;  // empty: it is the last page
+};
+
 class Store {
  public:
   using GetDone = absl::AnyInvocable<void(absl::StatusOr<Stored>)>;
   // Gets the key's new version.
   using PutDone = absl::AnyInvocable<void(absl::StatusOr<uint64_t>)>;
+  using ListDone = absl::AnyInvocable<void(absl::StatusOr<Listing>)>;
 
   virtual ~Store() = default;
 
@@ -53,6 +65,13 @@ class Store {
     Put(key, expected_version, value, std::move(done));
   }
   virtual void Delete(std::string_view key, PutDone done) = 0;
+  // Volumes also work without listings, but then ask for each page.
+  virtual void List(std::string_view /*prefix*/, std::string_view /*cursor*/,
+                    ListDone done) {
+    Pause([done = std::move(done)]() mutable {
+      done(absl::UnimplementedError("this store lists no keys"));
+    });
+  }
   // Runs `done` after a pause, so that retries do not flood the cluster.
   virtual void Pause(Done done) = 0;
   // As ClusterInfo::loss_mark.

@@ -1,7 +1,7 @@
 #include "volume/core/takeover.h"
 
 #include <algorithm>
-#include <iterator>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -26,14 +26,15 @@ void Takeover::Raise() {
 
 void Takeover::OnFound(Found found) {
   if (found.version != 0 && found.head.writer == options_.writer) {
-    OnRaised(found.head, found.version);
-    return;
+    if (has_tried_) return OnRaised(found.head, found.version);
+    options_.writer ^= 1;  // an earlier open of this owner has drawn the same
   }
   if (absl::Status refusal = options_.admit(found); !refusal.ok()) {
     access_->Fail(std::move(refusal));
     return;
   }
   found_ = std::move(found);
+  has_tried_ = true;
   Head head = found_.head;
   ++head.generation;
   head.writer = options_.writer;
@@ -84,6 +85,7 @@ void Takeover::ReadOn() {
 }
 
 void Takeover::DecideSlot(Stored* old, Access::Write write) {
+  const bool is_padded = old->value.size() >= kMinSlotBytes;
   const RecordPtr record = DecodeRecord(std::move(old->value));
   if (record == nullptr && !Planted(PlantedBug::kVolumeSlotsDeleted)) {
     access_->Fail(access_->LossError("a record is lost"));
@@ -99,20 +101,44 @@ void Takeover::DecideSlot(Stored* old, Access::Write write) {
     taken_ = record;
     return;
   }
-  taken_ =
-      RecordBuilder().Finish(access_->generation(), next_, RecordKind::kLast);
+  RecordBuilder seal;
+  if (is_padded) seal.Add({});
+  taken_ = seal.Finish(access_->generation(), next_, RecordKind::kLast);
   write(taken_->value);
 }
 
 void Takeover::OnSlot(uint64_t version) {
   unfolded_.push_back({.record = taken_, .version = version});
+  slot_versions_[next_ % slot_versions_.size()] = version;
   min_generation_ = taken_->header.origin;
   ++next_;
   if (min_generation_ != access_->generation()) {
     ReadOn();
     return;
   }
-  SweepSlots([this] { FoldTransactions(std::move(done_)); });
+  SweepSlots([this] { FoldUpToSeal(); });
+}
+
+void Takeover::FoldUpToSeal() {
+  FoldTransactions([this] {
+    if (!unfolded_.empty() && !options_.may_leave_records) {
+      return FoldUpToSeal();
+    }
+    std::exchange(done_, nullptr)();
+  });
+}
+
+std::vector<Slot> Takeover::TakeUnfolded() {
+  uint64_t origin_of_end = 0;  // of the next kLast
+  for (auto slot = unfolded_.rbegin(); slot != unfolded_.rend(); ++slot) {
+    const RecordHeader header = slot->record->header;
+    if (header.kind == RecordKind::kLast) origin_of_end = header.origin;
+    if (header.origin == origin_of_end) continue;
+    auto without_pieces = std::make_shared<Record>(*slot->record);
+    without_pieces->header.pieces = 0;
+    slot->record = std::move(without_pieces);
+  }
+  return std::exchange(unfolded_, {});
 }
 
 void Takeover::FoldTransactions(Done done) {
@@ -124,15 +150,14 @@ void Takeover::FoldTransactions(Done done) {
     access_->Fail(access_->LossError("its records are corrupt"));
     return;
   }
-  std::vector<Slot> slots(std::make_move_iterator(unfolded_.begin()),
-                          std::make_move_iterator(end));
-  unfolded_.erase(unfolded_.begin(), end);
+  std::vector<Slot> slots(unfolded_.begin(), end);
   folder_->Fold(std::move(slots), [this, done = std::move(done)](
                                       const std::vector<Slot>& folded) mutable {
     for (const Slot& slot : folded) {
       slot_versions_[slot.record->header.number % slot_versions_.size()] =
           slot.version;
     }
+    unfolded_.erase(unfolded_.begin(), unfolded_.begin() + std::ssize(folded));
     done();
   });
 }
@@ -140,24 +165,49 @@ void Takeover::FoldTransactions(Done done) {
 void Takeover::SweepSlots(Done done) {
   const Layout& layout = access_->layout();
   const uint64_t end = next_ + layout.slots - unfolded_.size();
-  std::optional<uint64_t> known_version;
-  if (found_.is_new()) known_version = 0;
   pipeline_.Run(
-      [this, &layout, end, known_version, number = next_]() mutable {
+      [this, &layout, end, number = next_]() mutable {
         if (number == end) return false;
-        const uint64_t index = number++ % layout.slots;
-        access_->Update(
-            layout.SlotKey(index), known_version,
-            [this](Stored* old, Access::Write write) {
-              DecideSweep(old, write);
-            },
-            [this, index](uint64_t version) {
-              slot_versions_[index] = version;
-              pipeline_.OnJobDone();
-            });
+        SweepSlot(number++ % layout.slots);
         return true;
       },
       std::move(done));
+}
+
+void Takeover::SweepSlot(uint64_t index) {
+  std::optional<uint64_t> known_version;
+  if (found_.is_new()) known_version = 0;
+  const auto is_short = std::make_shared<bool>(false);
+  access_->Update(
+      access_->layout().SlotKey(index), known_version,
+      [this, is_short](Stored* old, Access::Write write) {
+        *is_short = old != nullptr && old->exists() &&
+                    old->value.size() < kMinSlotBytes;
+        DecideSweep(old, write);
+      },
+      [this, index, is_short](uint64_t version) {
+        slot_versions_[index] = version;
+        if (*is_short && may_pad_ && !options_.discards) return PadSlot(index);
+        pipeline_.OnJobDone();
+      });
+}
+
+// Version 12 has left slots without padding.
+void Takeover::PadSlot(uint64_t index) {
+  access_->UpdateIfSpace(
+      access_->layout().SlotKey(index), slot_versions_[index],
+      [this](Stored*, Access::Write write) {
+        write(BlankSlot(access_->generation(), /*is_padded=*/true));
+      },
+      [this, index](uint64_t version) {
+        if (version == Access::kRefused) {
+          may_pad_ = false;
+          access_->ForgetRefusal();
+        } else {
+          slot_versions_[index] = version;
+        }
+        pipeline_.OnJobDone();
+      });
 }
 
 void Takeover::DecideSweep(const Stored* old, Access::Write write) {
@@ -169,7 +219,9 @@ void Takeover::DecideSweep(const Stored* old, Access::Write write) {
     // A long one was left by a fold that ended halfway, or came after the gap.
     if (old->value.size() <= access_->layout().short_slot_bytes) return;
   }
-  write(BlankSlot(access_->generation()));
+  write(BlankSlot(
+      access_->generation(),
+      old == nullptr || !old->exists() || old->value.size() >= kMinSlotBytes));
 }
 
 }  // namespace whale::volume

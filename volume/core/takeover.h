@@ -33,17 +33,24 @@ struct TakeoverOptions {
   absl::AnyInvocable<absl::Status(const Found&)> admit;
   // Also a volume that is intact is discarded.
   bool discards = false;
+  // In a full pool, leaves records to the journal instead of waiting for space.
+  bool may_leave_records = false;
 };
 
 class Takeover {
  public:
   Takeover(Access* access, Folder* folder, TakeoverOptions options);
 
-  // When `done` runs, the folder has the head, and all records are folded.
+  // When `done` runs, the folder has the head, and all records but
+  // those of TakeUnfolded are folded.
   void Run(Done done);
 
   // What the name stood for before.
   const Found& found() const { return found_; }
+  // Records of unfinished transactions have no pieces here.
+  std::vector<Slot> TakeUnfolded();
+  // The number of the last record of earlier writers.
+  uint64_t position() const { return next_ - 2; }
   // By the index of the slot.
   const std::vector<uint64_t>& slot_versions() const { return slot_versions_; }
 
@@ -56,15 +63,20 @@ class Takeover {
   void DecideSlot(Stored* old, Access::Write write);
   void OnSlot(uint64_t version);
   void FoldTransactions(Done done);
+  void FoldUpToSeal();
   // Visits the slots that have no record to fold.
   void SweepSlots(Done done);
+  void SweepSlot(uint64_t index);
   void DecideSweep(const Stored* old, Access::Write write);
+  void PadSlot(uint64_t index);
 
   Access* const access_;
   Folder* const folder_;
   TakeoverOptions options_;
   Done done_;
   Found found_;
+  bool has_tried_ = false;  // to raise the generation
+  bool may_pad_ = true;
   std::vector<uint64_t> slot_versions_;
 
   std::vector<Slot> unfolded_;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <cstring>
 #include <filesystem>
+#include <optional>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -32,7 +33,7 @@ auto TextSettings(Settings& settings) {
                     &client.tls_ca_file,   &client.tls_certificate_file,
                     &client.tls_key_file,  &client.token};
 }
-constexpr size_t kOtherSettings = 4;
+constexpr size_t kOtherSettings = 6;
 
 std::string SettingsText(Settings& settings) {
   std::vector<std::string> fields;
@@ -43,6 +44,9 @@ std::string SettingsText(Settings& settings) {
   fields.push_back(absl::FormatDuration(settings.client.timeout));
   fields.emplace_back(settings.client.allow_plaintext ? "true" : "false");
   fields.push_back(absl::StrCat(settings.volume.bytes));
+  fields.push_back(absl::StrCat(settings.volume.owner));
+  const std::optional<uint64_t>& replaces = settings.volume.replaces;
+  fields.push_back(replaces ? absl::StrCat(*replaces) : "");
   return absl::StrJoin(fields, std::string(1, '\0'));
 }
 
@@ -53,7 +57,11 @@ bool ParseSettings(const std::string& text, Settings* settings) {
   auto field = fields.begin();
   for (std::string* setting : texts) *setting = *field++;
   settings->client.coordinators = absl::StrSplit(field[0], ',');
-  return absl::ParseDuration(field[1], &settings->client.timeout) &&
+  if (uint64_t replaces = 0; absl::SimpleAtoi(field[5], &replaces)) {
+    settings->volume.replaces = replaces;
+  }
+  return absl::SimpleAtoi(field[4], &settings->volume.owner) &&
+         absl::ParseDuration(field[1], &settings->client.timeout) &&
          absl::SimpleAtob(field[2], &settings->client.allow_plaintext) &&
          absl::SimpleAtoi(field[3], &settings->volume.bytes);
 }

@@ -8,12 +8,22 @@
 
 #include <cstdint>
 
+// nbdkit provides these.
+extern "C" {
+struct nbdkit_extents;
+int nbdkit_add_extent(nbdkit_extents* extents, uint64_t offset, uint64_t length,
+                      uint32_t type);
+// Fails if the connection of the calling thread is closed.
+int nbdkit_nanosleep(unsigned sec, unsigned nsec);
+}
+
 namespace whale::volume::nbdkit {
 
 inline constexpr int kApiVersion = 2;
 inline constexpr int kThreadModelParallel = 3;
 inline constexpr uint32_t kFlagFua = 2;
 inline constexpr int kFuaNative = 2;
+inline constexpr uint32_t kExtentHoleOfZeros = 3;
 
 // Callbacks that fail return -1.
 struct Plugin {
@@ -44,7 +54,10 @@ struct Plugin {
   int (*zero)(void* handle, uint32_t bytes, uint64_t offset, uint32_t flags);
   const char* magic_config_key;
   int (*can_multi_conn)(void* handle);
-  void* unused_4[5];
+  void* can_extents;
+  int (*extents)(void* handle, uint32_t bytes, uint64_t offset, uint32_t flags,
+                 nbdkit_extents* extents);
+  void* unused_4[3];
   int (*can_fast_zero)(void* handle);
   void* unused_5[2];
   int (*after_fork)();

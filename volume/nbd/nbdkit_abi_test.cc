@@ -24,6 +24,8 @@ TEST(NbdkitAbi, IsThatOfTheHeader) {
   EXPECT_EQ(kApiVersion, NBDKIT_API_VERSION);
   EXPECT_EQ(kThreadModelParallel, NBDKIT_THREAD_MODEL_PARALLEL);
   EXPECT_EQ(kFlagFua, uint32_t{NBDKIT_FLAG_FUA});
+  EXPECT_EQ(kExtentHoleOfZeros,
+            uint32_t{NBDKIT_EXTENT_HOLE | NBDKIT_EXTENT_ZERO});
   EXPECT_EQ(kFuaNative, NBDKIT_FUA_NATIVE);
   EXPECT_SAME_MEMBER(size_bytes, _struct_size);
   EXPECT_SAME_MEMBER(api_version, _api_version);
@@ -43,6 +45,7 @@ TEST(NbdkitAbi, IsThatOfTheHeader) {
   EXPECT_MEMBER(trim);
   EXPECT_MEMBER(zero);
   EXPECT_MEMBER(can_multi_conn);
+  EXPECT_MEMBER(extents);
   EXPECT_MEMBER(can_fast_zero);
   EXPECT_MEMBER(after_fork);
 #else

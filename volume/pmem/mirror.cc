@@ -1,6 +1,8 @@
 #include "volume/pmem/mirror.h"
 
+#include <fcntl.h>
 #include <pthread.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,10 +10,12 @@
 #include <fstream>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <sstream>
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -31,14 +35,22 @@ constexpr uint64_t kMaxFlushedBytes = 4 * kMiB;
 
 // The volume's threads do not exist in the child of a fork.
 bool is_forked = false;
+RunState* run_state = nullptr;
 
 [[noreturn]] void Fail(const std::string& why) {
   Tell(why);
+  if (run_state != nullptr) run_state->has_failed = true;
   _exit(kMirrorFailed);
 }
 
 void Check(const absl::Status& status) {
-  if (!status.ok()) Fail(std::string(status.message()));
+  if (status.ok()) return;
+  if (!absl::IsAborted(status) || run_state == nullptr) {
+    Fail(std::string(status.message()));
+  }
+  Tell(std::string(status.message()));
+  run_state->is_replaced = true;
+  _exit(kMirrorFailed);
 }
 
 // Returns where the file that is mapped at `address` begins in memory.
@@ -57,38 +69,36 @@ uintptr_t FileStartOf(uintptr_t address) {
 
 class PoolMirror final : public Mirror {
  public:
-  explicit PoolMirror(std::unique_ptr<Handover> handover)
+  PoolMirror(std::unique_ptr<Handover> handover, std::string handover_path)
       : handover_(std::move(handover)),
-        retrier_(settings().volume.name, /*waits_for_space=*/true) {}
+        handover_path_(std::move(handover_path)),
+        retrier_(settings().volume.name, /*waits_for_space=*/true) {
+    run_state = &state();
+  }
 
-  bool BeforeOpen(const char* path, bool creates) override {
+  Opening BeforeOpen(const OpenRequest& request) override {
+    if (!IsToBeMirrored(request)) return Opening::kUnmirrored;
+    if (!TakeTurn()) return Opening::kBusy;
     std::error_code error;
-    if (std::filesystem::weakly_canonical(
-            std::filesystem::absolute(path, error), error) != pool_path()) {
-      return false;
-    }
     const bool exists = std::filesystem::exists(pool_path(), error);
-    if (creates && !exists && state().volume_has_pool) {
+    if (request.creates && !exists && state().volume_has_pool) {
       Fail(absl::StrCat("the program creates ", pool_path(),
                         " again, but volume ", settings().volume.name,
                         " has a pool; to start over, run whale volume delete ",
                         settings().volume.name));
     }
-    open_mutex_.lock();
-    // libpmemobj refuses the pool then, and its user must not be fenced.
-    if (PoolIsInUse(pool_path())) {
-      open_mutex_.unlock();
-      return false;
-    }
     if (base_ != 0) {
       Fail(absl::StrCat(pool_path(), " was replaced while its pool is open"));
     }
-    if (!creates && Attach()) Check(MarkPool(pool_path(), volume_->info(), 1));
-    return true;
+    // An open that libpmemobj is going to refuse must fence nobody.
+    if (!request.creates && !HasOtherLayout(pool_path(), request.layout) &&
+        Attach()) {
+      Check(MarkPool(pool_path(), volume_->info(), 1));
+    }
+    return Opening::kMirrored;
   }
 
   void AfterOpen(void* pool) override {
-    const std::lock_guard lock(open_mutex_, std::adopt_lock);
     if (pool == nullptr) {
       if (volume_ != nullptr) Check(MarkPool(pool_path(), volume_->info(), 0));
       return Detach();
@@ -108,18 +118,28 @@ class PoolMirror final : public Mirror {
     Drain(/*ends_transaction=*/false);
   }
 
-  void BeforeClose(void* pool) override {
-    if (!Contains(pool) || is_forked) return;
-    const std::lock_guard lock(open_mutex_);
+  bool BeforeClose(void* pool) override {
+    if (!Contains(pool) || is_forked) return false;
     Drain(/*ends_transaction=*/false);
+    closer_ = std::this_thread::get_id();
+    return true;
+  }
+
+  void AfterClose() override {
+    state().equal_inode = InodeOf(pool_path());
+    state().equal_position = KnownEqual::kAnyPosition;
     state().equal_generation = volume_->info().generation;
     Detach();
   }
 
   bool Contains(const void* address) const override {
+    // During a close, another thread may get the pool's addresses.
+    const std::thread::id closer = closer_;
     const uintptr_t base = base_;
     return base != 0 &&
-           reinterpret_cast<uintptr_t>(address) - base < pool_bytes_;
+           reinterpret_cast<uintptr_t>(address) - base < pool_bytes_ &&
+           (closer == std::thread::id() ||
+            closer == std::this_thread::get_id());
   }
 
   bool Flush(const void* address, size_t bytes, bool is_opening) override {
@@ -150,7 +170,7 @@ class PoolMirror final : public Mirror {
     std::unique_lock lock(lines_mutex_);
     if (lines_.max_bytes() > 0) {
       Commit();
-      ++state().round_trips;
+      if (closer_.load() == std::thread::id()) ++state().round_trips;
     }
     // Another thread may have committed this one's lines.
     const uint64_t number = last_number_;
@@ -173,10 +193,42 @@ class PoolMirror final : public Mirror {
         "mirror it; open the pool after fork()");
   }
 
+  bool IsToBeMirrored(const OpenRequest& request) {
+    std::error_code error;
+    const std::string path = std::filesystem::weakly_canonical(
+        std::filesystem::absolute(request.path, error), error);
+    if (path == pool_path() && !request.is_copy_on_write) return true;
+    const std::lock_guard lock(lines_mutex_);
+    if (told_paths_.insert(path).second) {
+      Tell(absl::StrCat("warning: the pool ", path,
+                        " is not mirrored, because ",
+                        path == pool_path() ? "it is opened copy-on-write"
+                                            : "--pool names " + pool_path()));
+    }
+    return false;
+  }
+
+  // The processes of a run take turns, from before an open until after its
+  // close. The lock of libpmemobj covers too little: the file may be replaced.
+  bool TakeTurn() {
+    FileDescriptor turn(open(handover_path_.c_str(), O_RDONLY | O_CLOEXEC));
+    if (!turn.valid())
+      Fail("whale volume run has ended, so nothing is mirrored");
+    if (flock(turn.get(), LOCK_EX | LOCK_NB) != 0 || PoolIsInUse(pool_path())) {
+      return false;
+    }
+    const std::lock_guard lock(lines_mutex_);
+    turn_ = std::move(turn);
+    return true;
+  }
+
   // Returns false if there is no pool yet.
   bool Attach() {
-    absl::StatusOr<AttachedPool> pool =
-        AttachPool(settings(), state().equal_generation.exchange(0), nullptr);
+    const KnownEqual equal = {
+        .generation = state().equal_generation.exchange(0),
+        .position = state().equal_position,
+        .inode = state().equal_inode};
+    absl::StatusOr<AttachedPool> pool = AttachPool(settings(), equal, nullptr);
     Check(pool.status());
     if (pool->volume == nullptr) return false;
     state().volume_has_pool = true;
@@ -193,6 +245,9 @@ class PoolMirror final : public Mirror {
     volume_.reset();
     lines_ = {};
     last_number_ = 0;
+    closer_ = std::thread::id();
+    flock(turn_.get(), LOCK_UN);  // also for children that have inherited it
+    turn_.Reset();
   }
 
   // REQUIRES: lines_mutex_ is held. So no thread passes a flush while the lines
@@ -212,13 +267,16 @@ class PoolMirror final : public Mirror {
   }
 
   const std::unique_ptr<Handover> handover_;
+  const std::string handover_path_;
   Retrier retrier_;
-  std::mutex open_mutex_;  // held from BeforeOpen to AfterOpen, and in a close
+  std::atomic<std::thread::id> closer_;
   std::atomic<uintptr_t> base_ = 0;  // of the pool; 0: it is not open
   std::atomic<uint64_t> pool_bytes_ = 0;
 
   std::mutex lines_mutex_;
-  std::shared_ptr<Volume> volume_;  // changes only under both mutexes
+  std::shared_ptr<Volume> volume_;  // changes only during a turn
+  FileDescriptor turn_;
+  std::set<std::string> told_paths_;
   FlushedLines lines_;
   uint64_t last_number_ = 0;
 };
@@ -233,5 +291,5 @@ extern "C" [[gnu::visibility("default")]] pmem::Mirror* whale_pmem_mirror(
   auto handover = whale::volume::Handover::Open(handover_path);
   pmem::Check(handover.status());
   pthread_atfork(nullptr, nullptr, [] { pmem::is_forked = true; });
-  return new pmem::PoolMirror(*std::move(handover));
+  return new pmem::PoolMirror(*std::move(handover), handover_path);
 }

@@ -31,22 +31,40 @@ inline constexpr int kMirrorFailed = 2;
 struct RunState {
   // File and volume were equal when this generation ended. 0: not known.
   std::atomic<uint64_t> equal_generation;
+  std::atomic<uint64_t> equal_position;  // see KnownEqual
+  std::atomic<uint64_t> equal_inode;
   std::atomic<bool> volume_has_pool;
+  std::atomic<bool> has_failed;   // a process has ended with kMirrorFailed
+  std::atomic<bool> is_replaced;  // because another run has the volume
   std::atomic<uint64_t> opens;
   std::atomic<uint64_t> transactions;  // of libpmemobj, that changed something
-  std::atomic<uint64_t> round_trips;   // commits for which threads have waited
+  // Commits for which threads have waited while the pool was in use.
+  std::atomic<uint64_t> round_trips;
   std::atomic<uint64_t> bytes;
+};
+
+struct OpenRequest {
+  const char* path = nullptr;
+  const char* layout = nullptr;
+  bool creates = false;
+  bool is_copy_on_write = false;  // libpmemobj will not change the file
+};
+
+enum class Opening : uint8_t {
+  kMirrored,  // the same thread calls libpmemobj, and AfterOpen with its result
+  kUnmirrored,
+  kBusy,  // somebody has the pool open; the call must fail
 };
 
 // Thread-safety: any threads.
 class Mirror {
  public:
-  // Returns true if `path` is the mirrored pool. Then the same thread calls
-  // libpmemobj, and AfterOpen with its result.
-  virtual bool BeforeOpen(const char* path, bool creates) = 0;
+  virtual Opening BeforeOpen(const OpenRequest& request) = 0;
   virtual void AfterOpen(void* pool) = 0;
-  // Does nothing for other pools.
-  virtual void BeforeClose(void* pool) = 0;
+  // Returns true for the mirrored pool. Then the same thread calls libpmemobj,
+  // with a Drain after each Flush, and AfterClose.
+  virtual bool BeforeClose(void* pool) = 0;
+  virtual void AfterClose() = 0;
 
   virtual bool Contains(const void* address) const = 0;
   // Notes a flush. Returns true if it is within the pool. `is_opening`: the

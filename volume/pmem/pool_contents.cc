@@ -1,11 +1,13 @@
 #include "volume/pmem/pool_contents.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
 #include "common/input_file.h"
-#include "common/replacement_file.h"
+#include "common/sparse_file.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 
@@ -82,8 +84,12 @@ absl::StatusOr<std::optional<PoolHeader>> ReadPoolHeader(Volume* volume) {
           : HasOnlyZeros(bytes) || bytes.starts_with(kUploading)) {
     return header;
   }
+  return NoCompletePool(volume->info().name);
+}
+
+absl::Status NoCompletePool(const std::string& name) {
   return absl::FailedPreconditionError(
-      absl::StrCat("volume ", volume->info().name,
+      absl::StrCat("volume ", name,
                    " has no complete libpmemobj pool of PMDK 1.7 or later; "
                    "name another with --volume"));
 }
@@ -99,6 +105,9 @@ absl::Status UploadPool(const std::string& path, uint64_t pool_bytes,
   if (buffer == kUploading) WHALE_RETURN_IF_ERROR(volume->Zero(0, pool_bytes));
   WHALE_RETURN_IF_ERROR(volume->Write(0, kUploading));
   for (uint64_t at = header.size(); at < pool_bytes; at += buffer.size()) {
+    at = SkipHole(file.fd(), at) / Volume::kPageBytes * Volume::kPageBytes;
+    if (at >= pool_bytes) break;
+    lseek(file.fd(), static_cast<off_t>(at), SEEK_SET);
     if (progress) WHALE_RETURN_IF_ERROR(progress(at, pool_bytes));
     buffer.resize(std::min(kCopyBytes, pool_bytes - at));
     WHALE_RETURN_IF_ERROR(ReadExactly(file, &buffer));
@@ -107,22 +116,6 @@ absl::Status UploadPool(const std::string& path, uint64_t pool_bytes,
   WHALE_RETURN_IF_ERROR(volume->Write(0, header));
   WHALE_ASSIGN_OR_RETURN(const uint64_t number, volume->Commit());
   return volume->Wait(number);
-}
-
-absl::Status DownloadPool(Volume* volume, uint64_t pool_bytes,
-                          const std::string& path,
-                          const VolumeProgress& progress) {
-  WHALE_ASSIGN_OR_RETURN(ReplacementFile file,
-                         ReplacementFile::Create(path, 0600));
-  std::string buffer;
-  for (uint64_t at = 0; at < pool_bytes; at += buffer.size()) {
-    if (progress) WHALE_RETURN_IF_ERROR(progress(at, pool_bytes));
-    buffer.resize(std::min(kCopyBytes, pool_bytes - at));
-    WHALE_RETURN_IF_ERROR(volume->Read(at, buffer));
-    if (at == 0) EraseShutdownState(buffer);  // an imported file has one
-    WHALE_RETURN_IF_ERROR(file.Write(buffer));
-  }
-  return file.Commit();
 }
 
 }  // namespace whale::volume::pmem

@@ -1,4 +1,4 @@
-// Copies a whole pool between a file and a volume.
+// Looks at the pool in a volume, and copies one into it.
 //
 // The volume has the bytes of the file, so `whale volume export` gives a pool
 // file, and `import` takes one.
@@ -28,16 +28,14 @@ enum class Contents : uint8_t {
 // Looks at a volume without disturbing its writer.
 absl::StatusOr<Contents> PeekContents(const ClientOptions& client,
                                       const std::string& name);
+// kFailedPrecondition, for a volume with other bytes.
+absl::Status NoCompletePool(const std::string& name);
 // Returns nothing if the volume has no pool.
 absl::StatusOr<std::optional<PoolHeader>> ReadPoolHeader(Volume* volume);
 
 // The volume has a pool only once it has all of it. REQUIRES: it has kNothing.
 absl::Status UploadPool(const std::string& path, uint64_t pool_bytes,
                         Volume* volume, const VolumeProgress& progress);
-// Replaces or creates the file, completely or not at all.
-absl::Status DownloadPool(Volume* volume, uint64_t pool_bytes,
-                          const std::string& path,
-                          const VolumeProgress& progress);
 
 }  // namespace whale::volume::pmem
 

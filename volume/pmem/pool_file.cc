@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 
 #include <cerrno>
 #include <filesystem>
@@ -16,6 +17,7 @@
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "volume/pmem/pool_contents.h"
+#include "volume/pmem/pool_download.h"
 #include "volume/pmem/pool_header.h"
 #include "volume/pmem/pool_mark.h"
 
@@ -32,6 +34,11 @@ struct LocalPool {
 template <typename... Parts>
 absl::Status RefusePool(const Parts&... parts) {
   return absl::FailedPreconditionError(absl::StrCat(parts...));
+}
+
+absl::Status InUse(const std::string& path) {
+  return RefusePool("another process has the pool ", path,
+                    " open; stop it first");
 }
 
 absl::StatusOr<LocalPool> ReadLocalPool(const std::string& path) {
@@ -95,9 +102,18 @@ absl::Status CheckReplaceable(const LocalPool& local, const std::string& name) {
   return absl::OkStatus();
 }
 
-// Returns the size for Volume::Open, or nothing if there is no pool yet.
-absl::StatusOr<std::optional<uint64_t>> CheckBeforeFencing(
-    const Settings& settings, const LocalPool& local) {
+enum class Direction : uint8_t {
+  kNone,
+  kRestore,
+  kToEmptyVolume,
+  kToNewVolume
+};
+
+absl::StatusOr<Direction> CheckBeforeFencing(const Settings& settings,
+                                             const LocalPool& local) {
+  // Only a try, so that a wrong directory fences nobody.
+  WHALE_RETURN_IF_ERROR(
+      ReplacementFile::Create(MarkPathOf(local.path)).status());
   const std::string& name = settings.volume.name;
   const absl::StatusOr<VolumeInfo> info =
       Volume::Describe(settings.client, name);
@@ -113,16 +129,16 @@ absl::StatusOr<std::optional<uint64_t>> CheckBeforeFencing(
   }
   if (contents == Contents::kPool) {
     WHALE_RETURN_IF_ERROR(CheckReplaceable(local, name));
-    return std::optional<uint64_t>(0);
+    return Direction::kRestore;
   }
-  if (!local.header) return std::optional<uint64_t>();
+  if (!local.header) return Direction::kNone;
   const uint64_t bytes = local.header->pool_bytes;
   if (info.ok() && info->bytes < bytes) {
     return RefusePool("volume ", name, " has ", ExactBytes(info->bytes),
                       ", and the pool ", local.path, " needs ",
                       ExactBytes(bytes), "; use a larger volume");
   }
-  return std::optional<uint64_t>(info.ok() ? 0 : bytes);
+  return info.ok() ? Direction::kToEmptyVolume : Direction::kToNewVolume;
 }
 
 absl::Status WriteMarkOf(const std::string& path, const VolumeInfo& volume,
@@ -131,10 +147,10 @@ absl::Status WriteMarkOf(const std::string& path, const VolumeInfo& volume,
                           header.run_id + further_opens * kRunIdStep});
 }
 
-absl::Status RestorePool(Volume* volume, const PoolHeader& stored,
-                         const LocalPool& local,
-                         const VolumeProgress& progress) {
-  const VolumeInfo& info = volume->info();
+absl::Status ReplaceLocalPool(const LocalPool& local, const PoolHeader& stored,
+                              PoolDownload* download) {
+  const VolumeInfo& info = download->info;
+  WHALE_RETURN_IF_ERROR(CheckOwner(local, info.name, &info));
   WHALE_RETURN_IF_ERROR(CheckReplaceable(local, info.name));
   // One open may have been killed before the volume had it.
   if (local.header && (local.header->uuid != stored.uuid ||
@@ -143,9 +159,45 @@ absl::Status RestorePool(Volume* volume, const PoolHeader& stored,
                       " is missing, which was perhaps restored from a backup; "
                       "move the file away to continue from the volume");
   }
+  if (PoolIsInUse(local.path)) return InUse(local.path);
   // First the mark, and one that fits the old file and the new one.
   WHALE_RETURN_IF_ERROR(WriteMarkOf(local.path, info, stored, 1));
-  return DownloadPool(volume, stored.pool_bytes, local.path, progress);
+  WHALE_RETURN_IF_ERROR(download->file.Commit());
+  return MarkPool(local.path, info, 0);
+}
+
+// REQUIRES: this process is the volume's writer.
+absl::Status RestorePool(const Settings& settings, const LocalPool& local,
+                         const VolumeProgress& progress) {
+  WHALE_ASSIGN_OR_RETURN(PoolDownload download,
+                         DownloadPool(settings, progress));
+  const std::optional<PoolHeader> header = download.header;
+  if (header && download.is_exact) {
+    return ReplaceLocalPool(local, *header, &download);
+  }
+  return absl::AbortedError(
+      absl::StrCat("another writer has opened volume ", settings.volume.name));
+}
+
+bool IsStillEqual(const KnownEqual& equal, const VolumeInfo& info,
+                  const LocalPool& local, const PoolHeader& stored) {
+  return equal.generation != 0 && info.generation == equal.generation + 1 &&
+         (equal.position == KnownEqual::kAnyPosition ||
+          equal.position == info.position) &&
+         equal.inode == InodeOf(local.path) && local.mark && local.header &&
+         local.header->run_id == stored.run_id;
+}
+
+absl::StatusOr<PreparedPool> PrepareAsWriter(const Settings& settings,
+                                             PreparedPool::Kind kind,
+                                             const VolumeProgress& progress) {
+  WHALE_ASSIGN_OR_RETURN(const AttachedPool pool,
+                         AttachPool(settings, {}, progress));
+  if (pool.volume == nullptr) return PreparedPool();
+  return PreparedPool{.kind = kind,
+                      .pool_bytes = pool.pool_bytes,
+                      .equal = {.generation = pool.volume->info().generation,
+                                .inode = InodeOf(settings.pool_path)}};
 }
 
 }  // namespace
@@ -158,33 +210,81 @@ bool PoolIsInUse(const std::string& path) {
          errno == EWOULDBLOCK;
 }
 
+bool HasOtherLayout(const std::string& path, const char* layout) {
+  const absl::StatusOr<LocalPool> local = ReadLocalPool(path);
+  return layout != nullptr && local.ok() &&
+         local->header.value_or(PoolHeader{.layout = layout}).layout != layout;
+}
+
+bool WasOpenedUnmirrored(const std::string& path) {
+  const LocalPool local = ReadLocalPool(path).value_or(LocalPool());
+  return local.mark && local.header &&
+         local.header->run_id > local.mark->max_run_id;
+}
+
+uint64_t InodeOf(const std::string& path) {
+  struct stat file = {};
+  return stat(path.c_str(), &file) == 0 ? file.st_ino : 0;
+}
+
+absl::Status CheckPool(const Settings& settings) {
+  WHALE_ASSIGN_OR_RETURN(const LocalPool local,
+                         ReadLocalPool(settings.pool_path));
+  return CheckBeforeFencing(settings, local).status();
+}
+
+absl::StatusOr<PreparedPool> PreparePool(const Settings& settings,
+                                         const VolumeProgress& progress) {
+  using Kind = PreparedPool::Kind;
+  const std::string& path = settings.pool_path;
+  if (PoolIsInUse(path)) return InUse(path);
+  WHALE_ASSIGN_OR_RETURN(const LocalPool local, ReadLocalPool(path));
+  WHALE_ASSIGN_OR_RETURN(const Direction direction,
+                         CheckBeforeFencing(settings, local));
+  if (direction == Direction::kToNewVolume) {
+    return PrepareAsWriter(settings, Kind::kCopied, progress);
+  }
+  if (direction != Direction::kRestore) return PreparedPool();
+  WHALE_ASSIGN_OR_RETURN(PoolDownload download,
+                         DownloadPool(settings, progress));
+  if (!download.is_exact && local.exists) return PreparedPool{Kind::kStale};
+  const std::optional<PoolHeader> header = download.header;
+  if (!header) return PrepareAsWriter(settings, Kind::kRestored, progress);
+  WHALE_RETURN_IF_ERROR(ReplaceLocalPool(local, *header, &download));
+  if (!download.is_exact) return PreparedPool{Kind::kStale};
+  return PreparedPool{.kind = Kind::kRestored,
+                      .pool_bytes = header->pool_bytes,
+                      .equal = {.generation = download.info.generation,
+                                .position = download.info.position,
+                                .inode = InodeOf(path)}};
+}
+
 absl::StatusOr<AttachedPool> AttachPool(const Settings& settings,
-                                        uint64_t equal_generation,
+                                        const KnownEqual& equal,
                                         const VolumeProgress& progress) {
   WHALE_ASSIGN_OR_RETURN(const LocalPool local,
                          ReadLocalPool(settings.pool_path));
-  WHALE_ASSIGN_OR_RETURN(const std::optional<uint64_t> bytes,
-                         CheckBeforeFencing(settings, local));
+  Direction direction = Direction::kRestore;
+  if (equal.generation != 0 && local.mark) {  // the volume has been checked
+    WHALE_RETURN_IF_ERROR(CheckReplaceable(local, settings.volume.name));
+  } else {
+    WHALE_ASSIGN_OR_RETURN(direction, CheckBeforeFencing(settings, local));
+  }
   AttachedPool pool;
-  if (!bytes.has_value()) return pool;
-  // Only a try, so that a wrong directory fences nobody.
-  WHALE_RETURN_IF_ERROR(
-      ReplacementFile::Create(MarkPathOf(local.path)).status());
-  WHALE_ASSIGN_OR_RETURN(
-      pool.volume, Volume::Open(settings.client, {.name = settings.volume.name,
-                                                  .bytes = *bytes}));
+  if (direction == Direction::kNone) return pool;
+  VolumeOptions options = settings.volume;
+  if (direction == Direction::kToNewVolume && local.header) {
+    options.bytes = local.header->pool_bytes;
+  }
+  WHALE_ASSIGN_OR_RETURN(pool.volume, Volume::Open(settings.client, options));
   const VolumeInfo& info = pool.volume->info();
   WHALE_RETURN_IF_ERROR(CheckOwner(local, info.name, &info));
   WHALE_ASSIGN_OR_RETURN(const std::optional<PoolHeader> stored,
                          ReadPoolHeader(pool.volume.get()));
   if (stored.has_value()) {
     pool.pool_bytes = stored->pool_bytes;
-    pool.was_restored =
-        equal_generation == 0 || info.generation != equal_generation + 1 ||
-        !local.mark || !local.header || local.header->run_id != stored->run_id;
-    if (pool.was_restored) {
-      WHALE_RETURN_IF_ERROR(
-          RestorePool(pool.volume.get(), *stored, local, progress));
+    if (!IsStillEqual(equal, info, local, *stored)) {
+      WHALE_RETURN_IF_ERROR(RestorePool(settings, local, progress));
     }
   } else if (local.header.has_value()) {
     pool.pool_bytes = local.header->pool_bytes;
@@ -194,7 +294,6 @@ absl::StatusOr<AttachedPool> AttachPool(const Settings& settings,
   } else {
     return AttachedPool();  // another writer has emptied the volume meanwhile
   }
-  WHALE_RETURN_IF_ERROR(MarkPool(local.path, info, 0));
   return pool;
 }
 

@@ -14,6 +14,8 @@ constexpr size_t kUuidOffset = 24;
 constexpr size_t kUuidBytes = 16;
 constexpr size_t kShutdownStateOffset = 4024;
 constexpr size_t kShutdownStateBytes = 64;
+constexpr size_t kLayoutOffset = 4096;
+constexpr size_t kLayoutBytes = 1024;
 constexpr size_t kHeapOffsetOffset = 5136;
 constexpr size_t kRunIdOffset = 6152;
 constexpr size_t kHeapSizeOffset = 6176;
@@ -34,10 +36,12 @@ std::optional<PoolHeader> ParsePoolHeader(std::string_view bytes) {
   const uint64_t heap_bytes = word(kHeapSizeOffset);
   const uint64_t pool_bytes = word(kHeapOffsetOffset) + heap_bytes;
   if (heap_bytes == 0 || pool_bytes < kPoolHeaderBytes) return std::nullopt;
+  const std::string_view layout = bytes.substr(kLayoutOffset, kLayoutBytes);
   return PoolHeader{
       .uuid = absl::BytesToHexString({&bytes[kUuidOffset], kUuidBytes}),
       .run_id = word(kRunIdOffset),
-      .pool_bytes = pool_bytes};
+      .pool_bytes = pool_bytes,
+      .layout = std::string(layout.substr(0, layout.find('\0')))};
 }
 
 void EraseShutdownState(std::span<char> header) {

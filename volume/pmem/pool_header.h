@@ -23,6 +23,7 @@ struct PoolHeader {
   std::string uuid;  // hexadecimal
   uint64_t run_id = 0;
   uint64_t pool_bytes = 0;
+  std::string layout;
 };
 
 // Returns nothing unless `bytes` begin with the header of such a pool.

@@ -32,6 +32,7 @@ using StageCallback = void (*)(void* pool, int stage, void* argument);
 
 struct ThreadState {
   bool is_opening = false;
+  bool is_closing = false;
   bool is_in_transaction = false;    // on the mirrored pool
   bool has_flushed = false;          // since the last Drain
   StageCallback callback = nullptr;  // the program's, of the open transaction
@@ -82,12 +83,23 @@ Mirror* LoadMirror() {
   return loaded_mirror;
 }
 
+bool OpensCopyOnWrite() {
+  static auto* const get = reinterpret_cast<int (*)(void*, const char*, void*)>(
+      FindNext("pmemobj_ctl_get"));
+  int is_on = 0;
+  return get(nullptr, "copy_on_write.at_open", &is_on) == 0 && is_on != 0;
+}
+
 template <typename OpenPool>
-void* Open(const char* path, bool creates, const OpenPool& open_pool) {
+void* Open(OpenRequest request, const OpenPool& open_pool) {
   static Mirror* const mirror = LoadMirror();
-  if (mirror == nullptr || path == nullptr ||
-      !mirror->BeforeOpen(path, creates)) {
-    return open_pool();
+  if (mirror == nullptr || request.path == nullptr) return open_pool();
+  request.is_copy_on_write = !request.creates && OpensCopyOnWrite();
+  const Opening opening = mirror->BeforeOpen(request);
+  if (opening == Opening::kUnmirrored) return open_pool();
+  if (opening == Opening::kBusy) {
+    errno = request.creates ? EEXIST : EWOULDBLOCK;  // as libpmemobj would
+    return nullptr;
   }
   this_thread.is_opening = true;
   void* const pool = open_pool();
@@ -109,7 +121,9 @@ void OnFlush(const void* address, size_t bytes) {
   if (mirror == nullptr) return;
   const int error = errno;
   if (mirror->Flush(address, bytes, this_thread.is_opening)) {
-    this_thread.has_flushed = true;
+    this_thread.has_flushed = !this_thread.is_closing;
+    // The pool may be unmapped before a drain comes.
+    if (this_thread.is_closing) mirror->Drain(/*ends_transaction=*/false);
   }
   errno = error;
 }
@@ -161,21 +175,24 @@ int pmemobj_tx_stage();
 int pmemobj_tx_lock(int type, void* lock);
 
 void* pmemobj_open(const char* path, const char* layout) {
-  return pmem::Open(path, /*creates=*/false,
+  return pmem::Open({.path = path, .layout = layout},
                     [=] { return WHALE_NEXT(pmemobj_open)(path, layout); });
 }
 
 void* pmemobj_create(const char* path, const char* layout, size_t bytes,
                      mode_t mode) {
-  return pmem::Open(path, /*creates=*/true, [=] {
+  return pmem::Open({.path = path, .creates = true}, [=] {
     return WHALE_NEXT(pmemobj_create)(path, layout, bytes, mode);
   });
 }
 
 void pmemobj_close(void* pool) {
   pmem::Mirror* const mirror = pmem::loaded_mirror;
-  if (mirror != nullptr) mirror->BeforeClose(pool);
+  const bool is_mirrored = mirror != nullptr && mirror->BeforeClose(pool);
+  pmem::this_thread.is_closing = is_mirrored;
   WHALE_NEXT(pmemobj_close)(pool);
+  pmem::this_thread.is_closing = false;
+  if (is_mirrored) mirror->AfterClose();
 }
 
 // A transaction has one callback. OnStage takes its place, and calls it.

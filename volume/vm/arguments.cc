@@ -168,6 +168,11 @@ std::string_view Fault(std::string_view option, std::string_view value) {
   const Properties properties(value, option == "device"   ? "driver"
                                      : option == "object" ? "qom-type"
                                                           : "type");
+  // They clear the signal by which QEMU dies with its parent.
+  if (option == "run-with" &&
+      (properties.Has("user") || properties.Has("chroot"))) {
+    return kOwnJob;
+  }
   if (option == "device") return DeviceFault(properties);
   if (IsAnyOf(option, {"nic", "netdev"})) return NetworkFault(properties);
   if (IsAnyOf(option, {"drive", "blockdev"}) && !properties.IsOn("readonly") &&
@@ -211,6 +216,32 @@ void NameNetwork(std::string* value, QemuArguments* arguments) {
   arguments->network_ids.push_back(std::move(id));
 }
 
+void NoteBehaviour(const std::string& option, const std::string& value,
+                   QemuArguments* arguments) {
+  arguments->uses_terminal |= option == "nographic" || value == "curses" ||
+                              absl::StrContains(value, "stdio");
+  arguments->has_own_log |= option == "d" || option == "D";
+  const Properties properties(value, "type");
+  arguments->pauses_at_panic |=
+      option == "no-shutdown" ||
+      (option == "action" && (properties.Get("panic") == "pause" ||
+                              properties.Get("shutdown") == "pause"));
+  if (IsAnyOf(option, {"machine", "M"}) && properties.Has("type")) {
+    arguments->machine = properties.Get("type");
+  }
+  if (IsAnyOf(option, {"qmp", "monitor", "mon", "chardev", "name", "pidfile",
+                       "display", "vnc", "netdev", "d", "D"})) {
+    return;
+  }
+  std::string part = value;
+  if (IsAnyOf(option, {"serial", "parallel", "debugcon"})) {
+    part = value == "none" ? value : "";
+  } else if (option == "nic") {
+    part = value == "none" ? value : properties.Get("model");
+  }
+  absl::StrAppend(&arguments->hardware, option, " ", part, "\n");
+}
+
 absl::Status Refusal(std::string_view argument, std::string_view why) {
   return absl::InvalidArgumentError(
       absl::StrCat("QEMU's argument '", std::string(argument),
@@ -242,8 +273,7 @@ absl::StatusOr<QemuArguments> CheckArguments(
     const std::string_view fault = Fault(option, value);
     if (!fault.empty()) return Refusal(both, fault);
 
-    arguments.uses_terminal |= option == "nographic" || value == "curses" ||
-                               absl::StrContains(value, "stdio");
+    NoteBehaviour(option, value, &arguments);
     if (IsAnyOf(option, {"nodefaults", "net", "nic", "netdev"})) {
       has_default_network = false;
     }
@@ -265,6 +295,24 @@ absl::StatusOr<QemuArguments> CheckArguments(
     NameNetwork(&arguments.words.back(), &arguments);
   }
   return arguments;
+}
+
+std::string MachineForResume(const QemuArguments& arguments,
+                             std::string_view devices) {
+  // QEMU's stream begins with its magic, its version, the tag of the
+  // configuration, and the length of the type in four bytes.
+  constexpr std::string_view kStart("QEVM\0\0\0\3\7\0\0\0", 12);
+  if (!devices.starts_with(kStart) || devices.size() == kStart.size())
+    return "";
+  const std::string stored(devices.substr(
+      kStart.size() + 1, static_cast<uint8_t>(devices[kStart.size()])));
+  const std::string& given = arguments.machine;
+  const std::string family = given == "pc"    ? "pc-i440fx-"
+                             : given == "q35" ? "pc-q35-"
+                                              : given + "-";
+  const bool is_plain = stored.find(',') == std::string::npos;
+  return is_plain && (given.empty() || stored.starts_with(family)) ? stored
+                                                                   : "";
 }
 
 }  // namespace whale::vm

@@ -26,12 +26,22 @@ struct QemuArguments {
   std::vector<std::string> network_ids;
   bool attaches_disk = false;  // a -device names kDiskNode
   bool uses_terminal = false;  // for a console or a monitor
+  bool has_own_log = false;    // -d or -D
+  bool pauses_at_panic = false;
+  std::string machine;  // its type; empty: QEMU's default
+  // The arguments, without the values of those that only concern the host.
+  std::string hardware;
 };
 
 // `words` begins with the program. Errors: kInvalidArgument, which names the
 // argument and what to use in its place.
 absl::StatusOr<QemuArguments> CheckArguments(
     const std::vector<std::string>& words);
+
+// The machine type with which `devices` were saved, if the arguments leave its
+// version open; else empty. The default version differs between QEMUs.
+std::string MachineForResume(const QemuArguments& arguments,
+                             std::string_view devices);
 
 }  // namespace whale::vm
 

@@ -95,5 +95,25 @@ TEST(QemuArguments, NoticesADiskDeviceAndATerminal) {
   EXPECT_FALSE(Check("-serial file:log")->uses_terminal);
 }
 
+TEST(Arguments, AnotherUserOrRootIsRefusedInBothSpellings) {
+  for (const char* value : {"user=nobody", "async-teardown=on,chroot=/srv"}) {
+    EXPECT_FALSE(CheckArguments({"qemu", "-run-with", value}).ok()) << value;
+  }
+  EXPECT_TRUE(CheckArguments({"qemu", "-run-with", "async-teardown=on"}).ok());
+}
+
+TEST(Arguments, AResumeGetsTheVersionOfItsMachineType) {
+  const std::string devices =
+      std::string("QEVM\0\0\0\3\7\0\0\0\15", 13) + "pc-i440fx-7.2\1more";
+  const auto machine = [&](const std::string& given) {
+    return MachineForResume(CheckArguments({"qemu", "-M", given}).value(),
+                            devices);
+  };
+  EXPECT_EQ(machine("accel=tcg"), "pc-i440fx-7.2");
+  EXPECT_EQ(machine("pc,accel=tcg"), "pc-i440fx-7.2");
+  EXPECT_EQ(machine("q35"), "");
+  EXPECT_EQ(machine("pc-i440fx-7.1"), "");
+}
+
 }  // namespace
 }  // namespace whale::vm::arguments_test

@@ -1,4 +1,4 @@
-// Serves the guest's disk to QEMU by NBD, with reads and writes only.
+// Serves the guest's disk to QEMU by NBD, with reads, writes, trim and zero.
 //
 // nbdkit cannot do this: it would be a second process, and the disk must be in
 // the transactions of this one.
@@ -7,6 +7,7 @@
 #ifndef WHALE_VOLUME_VM_DISK_SERVER_H_
 #define WHALE_VOLUME_VM_DISK_SERVER_H_
 
+#include <cstdint>
 #include <string>
 #include <thread>
 
@@ -24,6 +25,8 @@ class DiskServer {
   void Serve();
   // Returns false when the connection is to end.
   bool ServeRequest();
+  // Returns NBD's error number.
+  uint32_t Execute(uint16_t type, uint64_t offset, uint32_t length);
 
   Disk* const disk_;
   const Channel channel_;

@@ -20,12 +20,15 @@ TEST(Disk, ReadsAllWritesButStoresOnlyTheSealedOnes) {
   FakeStore store;
   Disk disk(&store, kBytes);
   std::string now(kBytes, '\0'), at_seal;
-  const DiskPages* sealed = nullptr;
+  const DiskChanges* sealed = nullptr;
   for (int step = 0; step < 2000; ++step) {
     const uint64_t offset = random() % kBytes;
     std::string bytes(1 + random() % (kBytes - offset),
                       static_cast<char>(step));
-    if (random() % 3 == 0) {
+    if (random() % 6 == 0) {
+      ASSERT_TRUE(disk.Zero(offset, bytes.size()).ok());
+      now.replace(offset, bytes.size(), bytes.size(), '\0');
+    } else if (random() % 3 == 0) {
       ASSERT_TRUE(disk.Write(offset, bytes).ok());
       now.replace(offset, bytes.size(), bytes);
     } else {
@@ -38,12 +41,12 @@ TEST(Disk, ReadsAllWritesButStoresOnlyTheSealedOnes) {
       at_seal = now;
       continue;
     }
-    for (const auto& [number, page] : *sealed) {
-      ASSERT_TRUE(store
-                      .Write(Layout::kDisk + number * kPageBytes,
-                             {page.data(), page.size()})
-                      .ok());
+    if (random() % 4 == 0) {
+      disk.Withdraw();
+      sealed = nullptr;
+      continue;
     }
+    ASSERT_TRUE(sealed->WriteTo(&store).ok());
     ASSERT_TRUE(store.Commit().ok());
     disk.Unseal();
     sealed = nullptr;
@@ -72,6 +75,17 @@ TEST(Disk, AFullDiskWaitsOnlyForACommit) {
   is_committed = true;
   disk.Unseal();
   guest.join();
+}
+
+TEST(Disk, RefusesMoreThanATransactionTakesUntilTheCheckpoint) {
+  FakeStore store;
+  Disk disk(&store, kGiB, kPageBytes);
+  ASSERT_TRUE(disk.Zero(0, kGiB).ok());
+  EXPECT_FALSE(disk.IsFull());
+  ASSERT_TRUE(disk.Write(0, std::string(10 * kPageBytes, 'p')).ok());
+  EXPECT_TRUE(absl::IsResourceExhausted(disk.Write(kMiB, "q")));
+  EXPECT_EQ(disk.Seal().value()->pages.size(), 10U);
+  EXPECT_TRUE(disk.Write(kMiB, "q").ok());
 }
 
 TEST(Disk, NoCheckpointHasAGuestThatSawAnError) {

@@ -32,6 +32,9 @@ class FakeStore final : public Store {
     in_place_bytes += bytes.size();
     return Write(offset, bytes);
   }
+  absl::Status Zero(uint64_t offset, uint64_t bytes) override {
+    return Write(offset, std::string(bytes, '\0'));
+  }
   absl::Status Commit() override {
     WHALE_RETURN_IF_ERROR(Step());
     uint64_t sum = 0;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/input_file.h"
+#include "common/sparse_file.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "volume/vm/layout.h"
@@ -25,11 +26,23 @@ absl::Status HoldsOtherData(const RunOptions& options) {
       "To use the data as a disk, export it and give the file to --disk"));
 }
 
-// Returns nothing for a volume of zeros. An export, because Open would fence
-// the writer; it ends as soon as the first page has come.
-absl::StatusOr<std::optional<GuestHeader>> PeekHeader(const RunOptions& options,
-                                                      Observer* observer) {
-  std::optional<GuestHeader> header;
+void TakeHeader(std::string_view bytes, FoundGuest* found) {
+  found->has_guest = true;
+  std::memcpy(&found->header, bytes.data(), sizeof(GuestHeader));
+  bytes.remove_prefix(sizeof(GuestHeader));
+  GuestSetup setup;
+  if (bytes.size() < sizeof setup) return;
+  std::memcpy(&setup, bytes.data(), sizeof setup);
+  if (setup.checkpoint == found->header.checkpoint) {
+    found->fingerprint = setup.fingerprint;
+  }
+}
+
+// An export, because Open would fence the writer. It ends as soon as the first
+// page has come.
+absl::StatusOr<FoundGuest> PeekHeader(const RunOptions& options,
+                                      Observer* observer) {
+  FoundGuest found = {.has_volume = true};
   bool has_data = false;
   const auto look = [&](uint64_t offset, std::string_view bytes) {
     if (bytes.empty() || IsZero(bytes.data(), bytes.size())) {
@@ -39,7 +52,7 @@ absl::StatusOr<std::optional<GuestHeader>> PeekHeader(const RunOptions& options,
     if (offset != 0 || bytes.size() < sizeof(GuestHeader)) {
       return absl::OkStatus();
     }
-    std::memcpy(&header.emplace(), bytes.data(), sizeof(GuestHeader));
+    TakeHeader(bytes, &found);
     return absl::CancelledError("found");
   };
   const auto exported = Volume::Export(
@@ -52,10 +65,12 @@ absl::StatusOr<std::optional<GuestHeader>> PeekHeader(const RunOptions& options,
            [&](uint64_t done, uint64_t total) {
              return observer->Progress("reading", done, total);
            }});
-  if (header && header->magic == GuestHeader::kMagic) return header;
-  if (!header) WHALE_RETURN_IF_ERROR(exported.status());
+  if (found.has_guest && found.header.magic == GuestHeader::kMagic)
+    return found;
+  if (absl::IsNotFound(exported.status())) return FoundGuest();
+  if (!found.has_guest) WHALE_RETURN_IF_ERROR(exported.status());
   if (has_data) return HoldsOtherData(options);
-  return header;
+  return found;
 }
 
 absl::Status CheckFit(const RunOptions& options, const GuestHeader& header) {
@@ -117,13 +132,38 @@ absl::Status ReadNewGuest(const GuestHeader& header, int image, uint64_t offset,
   return absl::OkStatus();
 }
 
-absl::Status CreateGuest(const RunOptions& options, bool replaces,
+uint64_t SkipZerosOfNewGuest(const GuestHeader& header, int image,
+                             uint64_t offset) {
+  if (offset == 0) return 0;
+  const uint64_t in_disk = std::max(offset, Layout::kDisk) - Layout::kDisk;
+  if (in_disk >= header.disk_bytes) return UINT64_MAX;
+  return Layout::kDisk + SkipHole(image, in_disk);
+}
+
+}  // namespace
+
+absl::StatusOr<FoundGuest> FindGuest(const RunOptions& options,
+                                     Observer* observer) {
+  WHALE_ASSIGN_OR_RETURN(FoundGuest found, PeekHeader(options, observer));
+  if (found.has_guest) {
+    WHALE_RETURN_IF_ERROR(CheckFit(options, found.header));
+    return found;
+  }
+  found.header = {.memory_bytes = options.qemu.memory_bytes};
+  if (!options.disk_image.empty()) {
+    WHALE_ASSIGN_OR_RETURN(const InputFile image,
+                           InputFile::Open(options.disk_image));
+    WHALE_ASSIGN_OR_RETURN(found.header.disk_bytes, CheckDiskImage(image));
+  }
+  return found;
+}
+
+absl::Status CreateGuest(const RunOptions& options, const FoundGuest& found,
                          Observer* observer) {
-  GuestHeader header{.memory_bytes = options.qemu.memory_bytes};
+  const GuestHeader& header = found.header;
   std::optional<InputFile> image;
   if (!options.disk_image.empty()) {
     WHALE_ASSIGN_OR_RETURN(image, InputFile::Open(options.disk_image));
-    WHALE_ASSIGN_OR_RETURN(header.disk_bytes, CheckDiskImage(*image));
   }
   const int image_fd = image ? image->fd() : -1;
   return Volume::Import(
@@ -134,25 +174,24 @@ absl::Status CreateGuest(const RunOptions& options, bool replaces,
                   [&](uint64_t offset, std::span<char> buffer) {
                     return ReadNewGuest(header, image_fd, offset, buffer);
                   },
-              .replace = replaces,
+              .replace = found.has_volume,
               .progress =
                   [&](uint64_t done, uint64_t total) {
                     return observer->Progress("creating", done, total);
-                  }})
+                  },
+              .skip_zeros =
+                  [&](uint64_t offset) {
+                    return SkipZerosOfNewGuest(header, image_fd, offset);
+                  },
+              .owner = options.owner})
       .status();
 }
 
-}  // namespace
-
-absl::Status PrepareVolume(const RunOptions& options, Observer* observer) {
-  const auto header = PeekHeader(options, observer);
-  if (absl::IsNotFound(header.status())) {
-    return CreateGuest(options, /*replaces=*/false, observer);
-  }
-  WHALE_RETURN_IF_ERROR(header.status());
-  const std::optional<GuestHeader>& guest = *header;
-  return guest ? CheckFit(options, *guest)
-               : CreateGuest(options, /*replaces=*/true, observer);
+Memory MemoryOf(const GuestMemory& memory) {
+  return {.data = memory.page(0),
+          .bytes = memory.bytes(),
+          .fd = memory.fd(),
+          .fd_offset = memory.offset()};
 }
 
 absl::Status GuestVolume::Persist(absl::FunctionRef<absl::Status()> call) {
@@ -162,16 +201,14 @@ absl::Status GuestVolume::Persist(absl::FunctionRef<absl::Status()> call) {
                           absl::IsDeadlineExceeded(status) ||
                           absl::IsResourceExhausted(status);
     if (!may_pass || is_abandoned_ || observer_->ShouldStop()) return status;
+    WHALE_RETURN_IF_ERROR(observer_->CheckTurn());
     observer_->OnRetry(status);
     absl::SleepFor(absl::Milliseconds(100));
   }
 }
 
 absl::Status GuestVolume::Register(const GuestMemory& memory) {
-  return volume_->Register({.data = memory.page(0),
-                            .bytes = memory.bytes(),
-                            .fd = memory.fd(),
-                            .fd_offset = memory.offset()});
+  return volume_->Register(MemoryOf(memory));
 }
 
 absl::Status GuestVolume::Read(uint64_t offset, std::span<char> buffer) {
@@ -185,6 +222,10 @@ absl::Status GuestVolume::Write(uint64_t offset, std::string_view bytes) {
 absl::Status GuestVolume::WriteInPlace(uint64_t offset,
                                        std::string_view bytes) {
   return Persist([&] { return volume_->WriteInPlace(offset, bytes); });
+}
+
+absl::Status GuestVolume::Zero(uint64_t offset, uint64_t bytes) {
+  return Persist([&] { return volume_->Zero(offset, bytes); });
 }
 
 absl::Status GuestVolume::Commit() {

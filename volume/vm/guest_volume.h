@@ -7,34 +7,48 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "volume/vm/guest_memory.h"
+#include "volume/vm/layout.h"
 #include "volume/vm/options.h"
 #include "volume/vm/store.h"
 #include "whale/volume.h"
 
 namespace whale::vm {
 
-// Creates the volume with a guest that is off, unless it has a guest. Errors:
-// kFailedPrecondition if it holds other data or a guest of another size; its
-// writer is not disturbed.
-absl::Status PrepareVolume(const RunOptions& options, Observer* observer);
+struct FoundGuest {
+  bool has_volume = false;
+  bool has_guest = false;    // else the volume has only zeros
+  GuestHeader header;        // that it has, or would get
+  uint64_t fingerprint = 0;  // see GuestSetup
+};
+
+// Disturbs no writer. Errors: kFailedPrecondition if the volume holds other
+// data or a guest of another size; kInvalidArgument for the disk image of a new
+// one.
+absl::StatusOr<FoundGuest> FindGuest(const RunOptions& options,
+                                     Observer* observer);
+// Gives the volume a guest that is off. REQUIRES: it has none.
+absl::Status CreateGuest(const RunOptions& options, const FoundGuest& found,
+                         Observer* observer);
+// For Client::Register.
+Memory MemoryOf(const GuestMemory& memory);
 
 class GuestVolume final : public Store {
  public:
   GuestVolume(std::unique_ptr<Volume> volume, Observer* observer)
       : volume_(std::move(volume)), observer_(observer) {}
 
-  // For WriteInPlace. The memory must outlive this.
-  absl::Status Register(const GuestMemory& memory);
-  void Abandon() { is_abandoned_ = true; }
-
+  absl::Status Register(const GuestMemory& memory) override;
+  void Abandon() override { is_abandoned_ = true; }
   absl::Status Read(uint64_t offset, std::span<char> buffer) override;
   absl::Status Write(uint64_t offset, std::string_view bytes) override;
   absl::Status WriteInPlace(uint64_t offset, std::string_view bytes) override;
+  absl::Status Zero(uint64_t offset, uint64_t bytes) override;
   absl::Status Commit() override;
 
  private:

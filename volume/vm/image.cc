@@ -153,15 +153,20 @@ absl::StatusOr<uint64_t> Image::Commit(Checkpoint checkpoint) {
     WHALE_RETURN_IF_ERROR(WriteTable());
     WHALE_RETURN_IF_ERROR(WriteDevices(checkpoint.devices));
   }
-  for (const auto& [number, page] : *checkpoint.disk) {
-    WHALE_RETURN_IF_ERROR(
-        Write(Layout::kDisk + number * kPageBytes, {page.data(), page.size()}));
+  if (checkpoint.disk != nullptr) {
+    WHALE_RETURN_IF_ERROR(checkpoint.disk->WriteTo(store_));
+    written_bytes_ += checkpoint.disk->pages.size() * kPageBytes;
   }
   GuestHeader header = header_;
   ++header.checkpoint;
   header.device_bytes = checkpoint.devices.size();
   header.memory_checksum = checkpoint.memory_checksum;
   WHALE_RETURN_IF_ERROR(Write(0, header.bytes()));
+  if (checkpoint.fingerprint != 0) {
+    const GuestSetup setup = {header.checkpoint, checkpoint.fingerprint};
+    WHALE_RETURN_IF_ERROR(Write(
+        sizeof header, {reinterpret_cast<const char*>(&setup), sizeof setup}));
+  }
   WHALE_RETURN_IF_ERROR(store_->Commit());
   header_ = header;
   devices_ = std::move(checkpoint.devices);

@@ -35,7 +35,8 @@ struct Checkpoint {
   bool is_in_place = false;       // the pages are in registered memory
   uint64_t memory_checksum = 0;
   std::string devices;  // all of them; empty: the guest has powered off
-  const DiskPages* disk = nullptr;
+  const DiskChanges* disk = nullptr;  // null: none
+  uint64_t fingerprint = 0;           // see GuestSetup
 };
 
 class Image {

@@ -50,13 +50,13 @@ State Resume(FakeStore* store) {
 }
 
 // Lets the guest run, and returns what it has changed.
-Checkpoint Change(std::mt19937& random, State* state, DiskPages* disk) {
+Checkpoint Change(std::mt19937& random, State* state, DiskChanges* disk) {
   Checkpoint checkpoint{.disk = disk};
   const auto byte = [&] { return static_cast<char>(random() % 4); };
   const uint64_t disk_page = random() % kDiskPages;
-  (*disk)[disk_page].fill(byte());
+  disk->pages[disk_page].fill(byte());
   state->disk.replace(disk_page * kPageBytes, kPageBytes,
-                      (*disk)[disk_page].data(), kPageBytes);
+                      disk->pages[disk_page].data(), kPageBytes);
   if (random() % 10 == 0) {  // it powers off
     *state = {.disk = state->disk};
     return checkpoint;
@@ -85,7 +85,7 @@ TEST(Image, ResumesWithAllOfACheckpointOrNothingOfIt) {
     store.FailAfter(random() % 60);
     State next = acknowledged;
     for (;; acknowledged = next) {
-      DiskPages disk;
+      DiskChanges disk;
       if (!image.Commit(Change(random, &next, &disk)).ok()) break;
     }
     store.Reopen();
@@ -104,7 +104,7 @@ TEST(Image, WritesNeitherZerosNorDevicesThatAreUnchanged) {
   FakeStore store;
   Format(&store);
   Image image = OpenImage(&store);
-  const DiskPages disk;
+  const DiskChanges disk;
   const std::string devices(10 * kPageBytes, 'd');
   const std::string zeros(kPageBytes, '\0'), ones(kPageBytes, '\1');
   ASSERT_TRUE(

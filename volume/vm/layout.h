@@ -1,6 +1,6 @@
 // The format of a volume that holds a guest.
 //
-//   header   a GuestHeader, at 0
+//   header   a GuestHeader, at 0, and perhaps a GuestSetup after it
 //   disk     the raw image, at 1 MiB
 //   table    a Slot for each page of memory
 //   devices  QEMU's migration stream, without the memory
@@ -38,6 +38,13 @@ struct GuestHeader {
   std::string_view bytes() const {
     return {reinterpret_cast<const char*>(this), sizeof *this};
   }
+};
+
+// Valid only if it has the header's checkpoint, because version 12 leaves it as
+// it is.
+struct GuestSetup {
+  uint64_t checkpoint = 0;
+  uint64_t fingerprint = 0;  // of the QEMU that has taken it; 0: not known
 };
 
 enum class Slot : char { kZeros = 0, kA = 1, kB = 2 };

@@ -3,6 +3,7 @@
 #define WHALE_VOLUME_VM_OPTIONS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -21,6 +22,8 @@ enum class DirtyPagesMode { kAuto, kScan, kHash };
 struct RunOptions {
   ClientOptions client;
   std::string volume;
+  uint64_t owner = 0;  // these two as in VolumeOptions
+  std::optional<uint64_t> replaces;
   QemuArguments qemu;
   std::string preload;     // path of the library for QEMU
   std::string disk_image;  // read only when the volume is created
@@ -28,6 +31,8 @@ struct RunOptions {
   absl::Duration interval = absl::Milliseconds(50);
   CheckpointMode checkpoint = CheckpointMode::kCopy;
   DirtyPagesMode dirty_pages = DirtyPagesMode::kAuto;
+  bool boots = false;       // from the disk, even if there is a checkpoint
+  bool tries_first = true;  // see trial.h
   bool holds_output = true;
   bool verifies_memory = false;
   // Emulates memory with slow writes: the copy takes this many times as long.
@@ -51,15 +56,18 @@ struct CheckpointReport {
   absl::Duration copy_time;  // part of the pause
 };
 
-enum class Ending { kStopped, kPoweredOff };
+enum class Ending { kStopped, kPoweredOff, kCrashed };
 
 class Observer {
  public:
   virtual ~Observer() = default;
-  // These two are called from any thread. ShouldStop stays true once it is.
+  // These three are called from any thread. ShouldStop stays true once it is.
   virtual bool ShouldStop() = 0;
+  // kAborted if another host is taking the guest over.
+  virtual absl::Status CheckTurn() = 0;
   virtual void OnRetry(const absl::Status& cause) = 0;
 
+  virtual void OnWarning(const std::string& text) = 0;
   // `what`: "creating", "reading" or "loading".
   virtual void OnProgress(const char* what, uint64_t done_bytes,
                           uint64_t total_bytes) = 0;
@@ -70,7 +78,7 @@ class Observer {
   // For long operations: reports, and returns kCancelled if they should stop.
   absl::Status Progress(const char* what, uint64_t done, uint64_t total) {
     OnProgress(what, done, total);
-    return ShouldStop() ? absl::CancelledError("stopped") : absl::OkStatus();
+    return ShouldStop() ? absl::CancelledError("stopped") : CheckTurn();
   }
 };
 

@@ -1,11 +1,14 @@
 #include "volume/vm/qemu.h"
 
+#include <fcntl.h>
 #include <poll.h>
-#include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -43,11 +46,12 @@ class CommandLine {
   ChildOptions* const child_;
 };
 
-ChildOptions ChildOf(const QemuOptions& options,
-                     const FileDescriptor& control) {
+ChildOptions ChildOf(const QemuOptions& options, const FileDescriptor& control,
+                     const FileDescriptor& log) {
   ChildOptions child{.arguments = options.arguments.words,
                      .environment = OwnEnvironment(),
-                     .in_foreground = options.arguments.uses_terminal};
+                     .in_foreground = options.arguments.uses_terminal,
+                     .has_guardian = true};
   CommandLine line(&child);
   const uint64_t bytes = options.memory->bytes();
   line.Add("-m", bytes / kMiB);
@@ -56,6 +60,12 @@ ChildOptions ChildOf(const QemuOptions& options,
            ",mem-path=/proc/self/fd/", line.Pass(options.memory->fd()));
   // The description of the stream is for tools, and slow to make.
   line.Add("-machine", "memory-backend=whale-memory,suppress-vmdesc=on");
+  if (!options.machine.empty()) line.Add("-machine", "type=", options.machine);
+  if (!options.arguments.has_own_log) {
+    line.Add("-D", "/proc/self/fd/", line.Pass(log.get()));
+    for (const char* event : MonitorLog::kTraceEvents)
+      line.Add("-trace", event);
+  }
   line.AddSocket("whale-control", control);
   line.Add("-mon", "chardev=whale-control,mode=control");
   line.Add("-S");
@@ -63,7 +73,7 @@ ChildOptions ChildOf(const QemuOptions& options,
   if (options.resumes) line.Add("-incoming", "defer");
   if (options.disk.valid()) {
     const std::string node(kDiskNode);
-    line.Add("-blockdev", "driver=nbd,node-name=", node,
+    line.Add("-blockdev", "driver=nbd,discard=unmap,node-name=", node,
              ",server.type=fd,server.str=", line.Pass(options.disk.get()));
     if (!options.arguments.attaches_disk) {
       line.Add("-device", "virtio-blk-pci,drive=", node);
@@ -80,25 +90,42 @@ ChildOptions ChildOf(const QemuOptions& options,
   return child;
 }
 
-absl::StatusOr<FileDescriptor> FileForDevices() {
-  FileDescriptor file(memfd_create("whale-devices", MFD_CLOEXEC));
-  if (file.valid()) return file;
-  return absl::ErrnoToStatus(errno, "cannot make a file for QEMU's devices");
+std::string ReceiveAll(const Channel& channel) {
+  constexpr size_t kPieceBytes = 256 * kKiB;
+  std::string bytes;
+  for (size_t size = 0;;) {
+    if (bytes.size() - size < kPieceBytes) bytes.resize(2 * size + kPieceBytes);
+    const ssize_t got = read(channel.fd(), &bytes[size], bytes.size() - size);
+    if (got < 0 && errno == EINTR) continue;
+    if (got <= 0) {
+      bytes.resize(size);
+      return bytes;
+    }
+    size += got;
+  }
 }
 
 }  // namespace
 
-Qemu::Qemu(ChildProcess process, Channel control)
+Qemu::Qemu(ChildProcess process, Channel control, FileDescriptor log)
     : process_(std::move(process)),
       qmp_(std::move(control),
            [this](const std::string& name, const Qmp::Json& data) {
              OnEvent(name, data);
-           }) {}
+           }),
+      log_pipe_(std::move(log)) {}
 
 absl::StatusOr<std::unique_ptr<Qemu>> Qemu::Start(QemuOptions options) {
   FileDescriptor control_end;
   WHALE_ASSIGN_OR_RETURN(Channel control, Channel::Open(&control_end));
-  ChildOptions child = ChildOf(options, control_end);
+  std::array<int, 2> ends{};
+  if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
+    return absl::ErrnoToStatus(errno, "cannot make a pipe for QEMU");
+  }
+  FileDescriptor log(ends[0]);
+  const FileDescriptor log_end(ends[1]);
+  fcntl(log.get(), F_SETPIPE_SZ, static_cast<int>(kMiB));
+  ChildOptions child = ChildOf(options, control_end, log_end);
   if (!options.preload.empty()) {
     WHALE_RETURN_IF_ERROR(Preload(&child.environment, options.preload));
     SetVariable(&child.environment, kMemoryFdVariable,
@@ -111,7 +138,8 @@ absl::StatusOr<std::unique_ptr<Qemu>> Qemu::Start(QemuOptions options) {
   WHALE_RETURN_IF_ERROR(process.status());
   control_end.Reset();  // or QEMU's end would not be noticed
 
-  std::unique_ptr<Qemu> qemu(new Qemu(*std::move(process), std::move(control)));
+  std::unique_ptr<Qemu> qemu(
+      new Qemu(*std::move(process), std::move(control), std::move(log)));
   WHALE_RETURN_IF_ERROR(qemu->Prepare());
   if (options.memory->offset() != 0 &&
       !options.memory->AddressIn(qemu->pid()).ok()) {
@@ -123,6 +151,7 @@ absl::StatusOr<std::unique_ptr<Qemu>> Qemu::Start(QemuOptions options) {
 }
 
 Qemu::~Qemu() {
+  ReadLog();
   qmp_.Send("quit");  // lets it restore the terminal
   process_.WaitFor(kExitTime);
 }
@@ -143,6 +172,29 @@ absl::Status Qemu::Prepare() {
 void Qemu::OnEvent(const std::string& name, const Qmp::Json& data) {
   if (name == "MIGRATION") migration_status_ = data.value("status", "");
   if (name == "SHUTDOWN" && data.value("guest", false)) has_powered_off_ = true;
+  if (name == "GUEST_PANICKED" && data.value("action", "") != "run") {
+    has_crashed_ = true;
+  }
+  if (name == "RESET" || name == "RESUME") ++changes_;
+}
+
+void Qemu::ReadLog() {
+  std::array<char, 4096> text{};
+  for (ssize_t got = 0;
+       (got = read(log_pipe_.get(), text.data(), text.size())) > 0;) {
+    WriteAll(STDERR_FILENO, log_.Take({text.data(), static_cast<size_t>(got)}));
+  }
+}
+
+absl::Status Qemu::Continue() {
+  // Also a guest that is to stay paused: only so it leaves the migration.
+  for (bool runs = true;; runs = !runs) {
+    const absl::Status status = Call(runs ? "cont" : "stop").status();
+    if (has_powered_off_ || has_crashed_) return absl::OkStatus();
+    WHALE_RETURN_IF_ERROR(status);
+    ReadLog();
+    if (runs != log_.wants_pause()) return absl::OkStatus();
+  }
 }
 
 absl::Status Qemu::Explain(const absl::Status& status) {
@@ -164,11 +216,18 @@ absl::StatusOr<Qmp::Json> Qemu::Call(const std::string& command,
 }
 
 absl::StatusOr<std::string> Qemu::State() {
+  ReadLog();
   WHALE_ASSIGN_OR_RETURN(const Qmp::Json reply, Call("query-status"));
-  return reply.value("status", "");
+  std::string state = reply.value("status", "");
+  if (state == "running") log_.Forget();
+  has_powered_off_ |= state == "shutdown";  // as by a reset with -no-reboot
+  has_crashed_ |= state == "internal-error" && !has_told_of_error_;
+  has_told_of_error_ = state == "internal-error";
+  return state;
 }
 
 absl::Status Qemu::Watch(absl::Duration time) {
+  ReadLog();
   pollfd event{qmp_.fd(), POLLIN, 0};
   const timespec timeout = absl::ToTimespec(time);
   if (!qmp_.has_input() && ppoll(&event, 1, &timeout, nullptr) <= 0) {
@@ -177,9 +236,11 @@ absl::Status Qemu::Watch(absl::Duration time) {
   return Explain(qmp_.AwaitEvent());
 }
 
-absl::Status Qemu::Migrate(const std::string& command, int file) {
+absl::Status Qemu::Migrate(const std::string& command, FileDescriptor socket) {
   migration_status_.clear();
-  WHALE_RETURN_IF_ERROR(Call("getfd", {{"fdname", "devices"}}, file).status());
+  WHALE_RETURN_IF_ERROR(
+      Call("getfd", {{"fdname", "devices"}}, socket.get()).status());
+  socket.Reset();
   WHALE_RETURN_IF_ERROR(Call(command, {{"uri", "fd:devices"}}).status());
   while (migration_status_ != "completed") {
     if (migration_status_ == "failed" || migration_status_ == "cancelled") {
@@ -193,31 +254,37 @@ absl::Status Qemu::Migrate(const std::string& command, int file) {
 }
 
 absl::StatusOr<std::string> Qemu::SaveDevices() {
-  WHALE_ASSIGN_OR_RETURN(const FileDescriptor file, FileForDevices());
-  WHALE_RETURN_IF_ERROR(Migrate("migrate", file.get()));
+  // Newer QEMUs take only sockets and pipes, not files.
+  FileDescriptor other_end;
+  WHALE_ASSIGN_OR_RETURN(const Channel channel, Channel::Open(&other_end));
+  std::string devices;
+  std::thread receiver([&] { devices = ReceiveAll(channel); });
+  const absl::Status status = Migrate("migrate", std::move(other_end));
+  shutdown(channel.fd(), SHUT_RD);  // what has arrived can still be read
+  receiver.join();
+  WHALE_RETURN_IF_ERROR(status);
   // The event comes before the state changes, and "cont" is refused until then.
   for (;;) {
     WHALE_ASSIGN_OR_RETURN(const std::string state, State());
     if (state != "finish-migrate") break;
     absl::SleepFor(absl::Microseconds(100));
   }
-  struct stat info {};
-  fstat(file.get(), &info);
-  std::string devices(static_cast<size_t>(info.st_size), '\0');
-  if (devices.empty() ||
-      pread(file.get(), devices.data(), devices.size(), 0) != info.st_size) {
+  if (devices.empty()) {
     return absl::InternalError("cannot read the state of QEMU's devices");
   }
   return devices;
 }
 
 absl::Status Qemu::LoadDevices(std::string_view devices) {
-  WHALE_ASSIGN_OR_RETURN(const FileDescriptor file, FileForDevices());
-  if (const int error = WriteAll(file.get(), devices); error != 0) {
-    return absl::ErrnoToStatus(error, "cannot hand QEMU its devices");
-  }
-  lseek(file.get(), 0, SEEK_SET);
-  const absl::Status status = Migrate("migrate-incoming", file.get());
+  FileDescriptor other_end;
+  WHALE_ASSIGN_OR_RETURN(const Channel channel, Channel::Open(&other_end));
+  std::thread sender([&] {
+    channel.Send(devices);
+    shutdown(channel.fd(), SHUT_WR);
+  });
+  const absl::Status status = Migrate("migrate-incoming", std::move(other_end));
+  channel.Shutdown();
+  sender.join();
   if (status.ok() || absl::IsCancelled(status)) return status;
   return absl::FailedPreconditionError(absl::StrCat(
       "the checkpoint's devices cannot be loaded (", status.message(),

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "volume/vm/monitor_log.h"
 
 namespace whale::vm {
 
@@ -34,7 +35,9 @@ absl::Status Qmp::AwaitEvent() { return Receive().status(); }
 
 void Qmp::Send(const std::string& command, const Json& arguments,
                int attached_fd) {
-  const Json request = {{"execute", command}, {"arguments", arguments}};
+  const Json request = {{"execute", command},
+                        {"arguments", arguments},
+                        {"id", std::string(kOwnCommandId)}};
   channel_.Send(request.dump(), attached_fd);  // Receive notices a failure
 }
 

@@ -14,9 +14,12 @@
 
 namespace whale::vm {
 
+// What RunGuest checks before it fences anybody.
+absl::Status CheckGuest(const RunOptions& options, Observer* observer);
 // Boots the guest or resumes it, which fences any other host that runs it.
-// Returns when the guest powers off, QEMU is told to quit, or the observer asks
-// to stop. After any error the volume has an intact checkpoint.
+// Returns when the guest powers off or crashes, QEMU is told to quit, or the
+// observer asks to stop.
+// After any error the volume has an intact checkpoint.
 absl::StatusOr<Ending> RunGuest(const RunOptions& options, Observer* observer);
 
 }  // namespace whale::vm

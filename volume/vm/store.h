@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "volume/vm/guest_memory.h"
 
 namespace whale::vm {
 
@@ -20,6 +21,11 @@ class Store {
   virtual absl::Status Write(uint64_t offset, std::string_view bytes) = 0;
   virtual absl::Status WriteInPlace(uint64_t offset,
                                     std::string_view bytes) = 0;
+  virtual absl::Status Zero(uint64_t offset, uint64_t bytes) = 0;
+  // For WriteInPlace. The memory must outlive this.
+  virtual absl::Status Register(const GuestMemory&) { return absl::OkStatus(); }
+  // From now on, calls do not wait for an unreachable cluster.
+  virtual void Abandon() {}
   // Ends the transaction, and waits until it is durable.
   virtual absl::Status Commit() = 0;
 };

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# An ext4 of the guest on a volume. Guest and `whale volume serve` are killed while
-# files are written. After the next boot, on a new server, the file system is
-# clean and has every file that was synced.
+# An ext4 of the guest on a thin volume of 100 GiB. It gets a source tree. Then guest and
+# `whale volume serve` are killed while files are written. After the next boot, on a new
+# server, the file system has every file that was synced, and is clean after fstrim.
 #
 # Works in the current folder. Run by tests/guest/run.sh.
 set -euo pipefail
 scenarios=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 guest=$scenarios/..
 whale=$WHALE_BUILD/tools/whale
-readonly scenarios guest whale
+tree=$guest/../../volume
+readonly scenarios guest whale tree
 # shellcheck source=tests/guest/inside.sh
 source "$guest/inside.sh"
 export WHALE_TIMEOUT=60s
@@ -26,6 +27,8 @@ mount_disk() {
 write_files() {
   local i
   mount_disk new
+  cp -r "$tree" /mnt/disk/tree
+  sync
   for ((i = 1; ; ++i)); do
     contents $i | tee "/mnt/disk/$i" >"/mnt/disk/scratch-$i"
     rm -f "/mnt/disk/scratch-$((i - 1))"
@@ -40,7 +43,8 @@ check_files() {
   while read -r i; do
     contents "$i" | cmp - "/mnt/disk/$i"
   done <out/synced
-  fstrim /mnt/disk
+  diff -r "$tree" /mnt/disk/tree
+  fstrim -v /mnt/disk
   umount /mnt/disk
   e2fsck -fn /dev/vda
   echo "RESULT: ext4 is clean, and has all $(wc -l <out/synced) synced files"
@@ -55,7 +59,7 @@ case ${1-} in
 esac
 
 serve() { # socket
-  "$whale" volume serve disk --size 128MiB --socket "$1" >"$1.log" 2>&1 &
+  "$whale" volume serve disk --size 100GiB --cache none --socket "$1" >"$1.log" 2>&1 &
   server=$!
   wait_until 120 grep -q serving "$1.log"
 }

@@ -53,6 +53,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -70,6 +71,12 @@ struct VolumeOptions {
   // 0: the volume must exist. Otherwise the volume is created with this size if
   // it does not exist, and must have this size if it does.
   uint64_t bytes = 0;
+  // Stands for a program that opens the volume more than once: the `owner` of
+  // its first VolumeInfo. 0: a new owner.
+  uint64_t owner = 0;
+  // If set, Open fences only this owner or `owner` itself. Otherwise it fails
+  // with kAborted. So a program that was replaced stays replaced.
+  std::optional<uint64_t> replaces;
 };
 
 struct VolumeInfo {
@@ -82,6 +89,17 @@ struct VolumeInfo {
   uint64_t generation = 0;
   // List only: the volume replies kDataLoss. Size and id may be unknown.
   bool is_lost = false;
+  // Of the last writer; see VolumeOptions. 0: there has been none.
+  uint64_t owner = 0;
+  // Open and Export only: grows with each transaction. If an Open has the next
+  // generation and the same position, it finds what the Export has copied.
+  uint64_t position = 0;
+};
+
+struct VolumeRange {
+  uint64_t offset = 0;
+  uint64_t bytes = 0;
+  bool is_hole = false;  // it reads as zeros; else it may have data, or is lost
 };
 
 // Counted since Open.
@@ -117,6 +135,8 @@ struct VolumeImport {
   // Optional, for sparse sources: returns how far there are only zeros from
   // `offset` on, as an offset. Without it, `read` is asked for all bytes.
   std::function<uint64_t(uint64_t offset)> skip_zeros;
+  // As in VolumeOptions, for a program that opens the volume next. 0: none.
+  uint64_t owner = 0;
 };
 
 // The target of an export: something like a file, which has only zeros at
@@ -129,6 +149,8 @@ struct VolumeExport {
   std::function<absl::Status(uint64_t offset, std::string_view bytes)> write;
   std::function<absl::Status(uint64_t offset, uint64_t bytes)> zero;
   VolumeProgress progress;  // optional
+  // Bytes before it are left out. A multiple of Volume::kPageBytes.
+  uint64_t from_offset = 0;
 };
 
 class Volume {
@@ -198,7 +220,8 @@ class Volume {
   // kInvalidArgument also if the bytes are not in registered memory.
   absl::Status WriteInPlace(uint64_t offset, std::string_view bytes);
   // As a Write of zeros, for a range of any length. Whole pages give their
-  // space back, so this is also what a disk calls trim or discard.
+  // space back, so this is also what a disk calls trim or discard. The cost
+  // follows the pages that exist.
   absl::Status Zero(uint64_t offset, uint64_t bytes);
   // Ends the open transaction, starts to store it, and returns its number.
   // Numbers grow, but not by one. If nothing was written, returns the number of
@@ -211,6 +234,10 @@ class Volume {
   // Fills the buffer from `offset` on. Sees every earlier Write and Zero, also
   // of the open transaction. kOutOfRange as in Write.
   absl::Status Read(uint64_t offset, std::span<char> buffer);
+  // Tells data from holes, as Read would find them. Returns adjacent ranges
+  // from `offset` on; if there are very many, only the first. The first call
+  // lists the volume's keys. From then on, Read asks the cluster for no holes.
+  absl::StatusOr<std::vector<VolumeRange>> Map(uint64_t offset, uint64_t bytes);
   // Waits until all committed transactions are folded. Durability does not need
   // this; it makes the next Open quick.
   absl::Status Fold();

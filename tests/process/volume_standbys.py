@@ -1,0 +1,75 @@
+"""Three commands with --standby on one volume, for the tests of its three uses."""
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import DEADLINE_SECONDS, wait_for  # noqa: E402
+
+KILLS = int(os.environ.get("WHALE_KILLS", 1))
+
+
+class Standbys:
+    """`command` gets the number of a start, and returns its words."""
+
+    def __init__(self, directory: Path, command: Callable[[int], Sequence[object]],
+                 environment: dict[str, str] | None = None) -> None:
+        self.directory, self.command, self.environment = directory, command, environment
+        self.processes: list[subprocess.Popen[bytes]] = []
+        self.writer = -1
+        self.takeovers = 0
+
+    def __enter__(self) -> "Standbys":
+        self.start()
+        self.await_takeover()
+        self.fill()
+        return self
+
+    def __exit__(self, failure: object, *_: object) -> None:
+        for number, process in enumerate(self.processes):
+            process.kill()
+            process.wait()
+            if failure is not None:
+                print(number, self.log(number)[-1000:])
+
+    def log(self, number: int) -> str:
+        return (self.directory / f"standby-{number}.log").read_text()
+
+    def start(self) -> int:
+        number = len(self.processes)
+        with open(self.directory / f"standby-{number}.log", "w") as log:
+            self.processes.append(subprocess.Popen(
+                [str(word) for word in self.command(number)], stdin=subprocess.DEVNULL,
+                stdout=log, stderr=log, env=self.environment))
+        return number
+
+    def running(self) -> list[int]:
+        return [number for number, process in enumerate(self.processes) if process.poll() is None]
+
+    def fill(self) -> None:
+        """Returns when there are two standbys again."""
+        while len(self.running()) < 3:
+            number = self.start()
+            wait_for("a standby", lambda: self.log(number).count("\n") > 0)
+            assert "standby: waiting" in self.log(number), self.log(number)
+
+    def turns(self) -> list[int]:
+        return [self.log(number).count("standby: taking over")
+                for number in range(len(self.processes))]
+
+    def await_takeover(self) -> None:
+        """Fails unless there has been exactly one since the last call."""
+        self.takeovers += 1
+        wait_for("a takeover", lambda: sum(self.turns()) >= self.takeovers)
+        assert sum(self.turns()) == self.takeovers, self.turns()
+        self.writer = next(
+            number for number in self.running() if number != self.writer
+            and self.log(number).rpartition("standby: ")[2].startswith("taking over"))
+
+    def end_writer(self, how: int = signal.SIGKILL) -> int:
+        """Returns its exit code."""
+        self.processes[self.writer].send_signal(how)
+        return self.processes[self.writer].wait(DEADLINE_SECONDS)
