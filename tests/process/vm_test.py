@@ -181,7 +181,7 @@ class VmTest(unittest.TestCase):
             file.truncate(100 << 30)
         run, monitor = self.start_with_monitor("--disk", str(image), "--interval", "1h", qemu=[
             "-device", "virtio-blk-pci,drive=whale-disk,share-rw=on"])
-        for command in "write -z 1G 1G", "discard 50G 1G":
+        for command in "write -q -z 1G 1G", "discard -q 50G 1G":
             self.assertEqual(monitor.human(f'qemu-io whale-disk "{command}"'), "")
         run.stop()
         self.cluster.command("volume", "export", self._testMethodName, str(copy)).check_returncode()
