@@ -10,6 +10,7 @@
 #include <string>
 
 #include "common/prng.h"
+#include "replica/lost_pages.h"
 #include "replica/test_store.h"
 
 namespace whale::replica::key_list_test {
@@ -25,7 +26,7 @@ class KeyListTest : public testing::Test, protected TestStore {
     KeyListOptions with_place = options;
     with_place.from = at_;
     std::string page;
-    EXPECT_EQ(FillKeyList(*state_, with_place, &page), nullptr);
+    EXPECT_EQ(FillKeyListWithLosses(*state_, with_place, &page), nullptr);
     EXPECT_LE(page.size(), options.most_bytes);
     wire::ListPage header;
     std::memcpy(&header, page.data(), sizeof(header));
@@ -207,6 +208,28 @@ TEST_F(LargeKeyListTest, CountWalksOnlyIfAKeyMayHaveExpired) {
   ASSERT_TRUE(PassTime(101));
   EXPECT_EQ(Count(wire::ListMode::kCount, 101).keys, 7499u);
   EXPECT_GT(seen_, 1u);
+}
+
+TEST_F(KeyListTest, ALostPageOfAVolumeIsToldByItsPrefix) {
+  const std::string prefix = std::string(kReservedPrefix) + "vpdisk/";
+  const std::string key = prefix + "123456789012";
+  ASSERT_TRUE(Put(key, "page"));
+  const KeyListOptions options = {
+      .prefix = prefix, .most_bytes = 4096, .with_reserved = true};
+  ListAll(options);
+  ASSERT_EQ(keys_.size(), 1u);
+
+  const logstore::LostValue lost{.hash = HashKey(key),
+                                 .key_bytes = static_cast<uint16_t>(key.size()),
+                                 .type = logstore::RecordType::kPut};
+  const Lsn lsn = state_->log.Reserve(0, sizeof(lost));
+  state_->log.Write(lsn,
+                    {.type = logstore::RecordType::kLost,
+                     .session = SessionId(keys_.at(key))},
+                    "", {reinterpret_cast<const char*>(&lost), sizeof(lost)});
+  state_->missing.OnLost(state_->log.HeaderAt(lsn));
+  ListAll(options);
+  EXPECT_EQ(keys_, (decltype(keys_){{prefix, 0}}));
 }
 
 }  // namespace

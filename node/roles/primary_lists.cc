@@ -7,6 +7,7 @@
 #include "common/rare_branch.h"
 #include "replica/key_list.h"
 #include "replica/key_scan.h"
+#include "replica/lost_pages.h"
 #include "replica/sorted_copy.h"
 
 namespace whale::node {
@@ -97,14 +98,14 @@ const logstore::RecordHeader* PrimaryLists::FillPage(const ListKeys& list) {
                                  &page_,
                                  &parts_.runtime->counters.scanned_keys);
   }
-  return replica::FillKeyList(*parts_.state,
-                              {.from = list.from,
-                               .prefix = list.key,
-                               .most_keys = max_keys,
-                               .most_bytes = max_bytes,
-                               .now_ms = now_ms,
-                               .with_reserved = with_reserved},
-                              &page_);
+  return replica::FillKeyListWithLosses(*parts_.state,
+                                        {.from = list.from,
+                                         .prefix = list.key,
+                                         .most_keys = max_keys,
+                                         .most_bytes = max_bytes,
+                                         .now_ms = now_ms,
+                                         .with_reserved = with_reserved},
+                                        &page_);
 }
 
 void PrimaryLists::ServeAfterTime() {
