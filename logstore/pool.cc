@@ -110,6 +110,7 @@ absl::StatusOr<std::unique_ptr<Pool>> Pool::Open(const Mapping& mapping) {
   pool->PersistFound();
   pool->generation_ = superblock.generation;
   pool->counts_ = superblock.counts;
+  pool->loss_mark_ = superblock.loss_mark;
   if (!superblock.copy_whole[0] || !superblock.copy_whole[1]) {
     pool->WriteSuperblock();
   }
@@ -138,7 +139,8 @@ void Pool::PersistFound() {
 
 void Pool::WriteSuperblock() {
   SuperblockPage page;
-  FillSuperblock(geometry_, version_, ++generation_, &page, counts_);
+  FillSuperblock(geometry_, version_, ++generation_, &page, counts_,
+                 loss_mark_);
   WriteBothCopies(domain(), page, mapping_.base, mapping_.base + kPageBytes);
 }
 
@@ -146,6 +148,12 @@ void Pool::RaiseVersion(uint32_t version) {
   WHALE_CHECK(version > version_);
   version_ = version;
   WriteSuperblock();
+}
+
+void Pool::RaiseLossMark(uint64_t mark) {
+  if (mark <= loss_mark_) return;
+  loss_mark_ = mark;
+  if (version_ >= kVersion13) WriteSuperblock();
 }
 
 void Pool::StoreShardCounts(const ShardCounts& counts) {

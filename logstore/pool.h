@@ -168,6 +168,10 @@ class Pool {
   uint32_t version() const { return version_; }
   // Durable. REQUIRES: `version` is larger than version().
   void RaiseVersion(uint32_t version);
+  // The cluster's (control/core/recovery/loss_mark.h).
+  uint64_t loss_mark() const { return loss_mark_; }
+  // Ignores a lower one. Durable from version 13 on, and with the raise to it.
+  void RaiseLossMark(uint64_t mark);
   // A new pool learns its cluster when it first joins one. Durable.
   // REQUIRES: it has none yet.
   void SetClusterUuid(const Uuid& cluster_uuid);
@@ -292,6 +296,7 @@ class Pool {
   Geometry geometry_;
   uint32_t version_;
   ShardCounts counts_;
+  uint64_t loss_mark_ = 0;
   std::byte* segments_;
   uint64_t ring_bytes_;
   uint32_t shard_limit_;

@@ -227,7 +227,8 @@ uint32_t SlotsAfterGrowth(const Geometry& geometry, uint64_t bytes) {
 
 void FillSuperblock(const Geometry& geometry, uint32_t version,
                     uint64_t generation, SuperblockPage* page,
-                    const std::optional<ShardCounts>& counts) {
+                    const std::optional<ShardCounts>& counts,
+                    uint64_t loss_mark) {
   *page = SuperblockPage{};
   page->magic = kPoolMagic;
   page->version = version;
@@ -249,6 +250,7 @@ void FillSuperblock(const Geometry& geometry, uint32_t version,
     page->routed_shards = counts->routed;
     page->kept_shards = counts->kept;
   }
+  if (version >= kVersion13) page->loss_mark = loss_mark;
   page->checksum = PageChecksum(page);
 }
 
@@ -286,6 +288,7 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
   }
   Superblock result{.geometry = GeometryOf(*best),
                     .counts = CountsOfPage(*best),
+                    .loss_mark = best->loss_mark,
                     .version = best->version,
                     .generation = best->generation};
   if (absl::Status status = CheckGeometry(result.geometry); !status.ok()) {

@@ -59,7 +59,9 @@ struct SuperblockPage {
   uint32_t named_shards;
   uint32_t routed_shards;
   uint32_t kept_shards;
-  uint8_t zero[kPageBytes - 116];
+  uint32_t zero116;
+  uint64_t loss_mark;  // from version 13 on
+  uint8_t zero[kPageBytes - 128];
 };
 static_assert(sizeof(SuperblockPage) == kPageBytes);
 
@@ -152,6 +154,7 @@ Geometry GrownGeometry(Geometry geometry, uint32_t segment_slots);
 struct Superblock {
   Geometry geometry;
   ShardCounts counts;
+  uint64_t loss_mark = 0;
   uint32_t version = 0;
   uint64_t generation = 0;
   bool copy_whole[2] = {};  // which copies hold just this
@@ -166,7 +169,8 @@ std::optional<TableEntry> ReadTable(std::span<const std::byte> memory,
                                     const Geometry& geometry, uint32_t slot);
 void FillSuperblock(const Geometry& geometry, uint32_t version,
                     uint64_t generation, SuperblockPage* page,
-                    const std::optional<ShardCounts>& counts = std::nullopt);
+                    const std::optional<ShardCounts>& counts = std::nullopt,
+                    uint64_t loss_mark = 0);
 
 struct StoredShardState {
   ShardState state;

@@ -92,6 +92,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_free_segments(runtime_->pool->free_slots());
   report->set_shard_count(geometry.shard_count);
   report->set_key_tags(geometry.key_tags);
+  report->set_loss_mark(runtime_->pool->loss_mark());
   SetShardCounts(runtime_->pool->shard_counts(), report);
   report->set_old_clients(old_clients_);
   report->set_workers(geometry.workers);

@@ -267,7 +267,10 @@ void Server::Impl::TakeDirective() {
         absl::StrCat("refused by the coordinator: ", directive_.refused());
     return;
   }
-  if (!CheckCluster(directive_) || !TakeVersion(directive_.version())) return;
+  if (!CheckCluster(directive_)) return;
+  // Durable before any replica takes part in an epoch after the loss.
+  runtime_.pool->RaiseLossMark(directive_.witness().loss_mark());
+  if (!TakeVersion(directive_.version())) return;
   if (directive_.key_tags() && !runtime_.pool->geometry().key_tags) {
     runtime_.pool->SetKeyTags();
     reports_.SendNow();

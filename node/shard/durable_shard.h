@@ -35,6 +35,9 @@ class DurableShard {
     return saved_.epoch == Epoch() && saved_.ended_epoch == Epoch();
   }
 
+  // Returns true if this process has adopted a configuration.
+  bool has_adopted() const { return has_adopted_; }
+
   // Takes part in no epoch below `ended` any more.
   void EndEpochs(Epoch ended);
   // Tells those who READ the epoch cell that the shard is active in its epoch.
@@ -80,6 +83,7 @@ class DurableShard {
   int64_t floors_saved_at_ns_ = 0;
   pmem::Ticket floors_ticket_ = 0;  // of the last periodic save
   bool ring_is_complete_ = true;
+  bool has_adopted_ = false;
 };
 
 }  // namespace whale::node
