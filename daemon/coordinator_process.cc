@@ -52,6 +52,22 @@ void LogChange(const control::ChangeRecord& record) {
        {"steps_us", steps}});
 }
 
+void WarnOfUnusedFlags(const CoordinatorOptions& options) {
+  const auto warn = [&](const std::string& flag, bool is_unused,
+                        const std::string& why) {
+    if (!is_unused || !options.given_flags.contains(flag)) return;
+    Log(LogLevel::kWarning, absl::StrCat("--", flag, " ", why));
+  };
+  const control::ClusterOptions& cluster = options.cluster;
+  warn("http-host", options.http.port == 0,
+       "has no effect without --http-port");
+  warn("advertise", options.store.starts_with("file:"),
+       "has no effect with a store that has only one coordinator");
+  warn("mirrors", cluster.mirrors >= cluster.replicas,
+       absl::StrCat("counts as ", cluster.replicas - 1,
+                    ", because --replicas is ", cluster.replicas));
+}
+
 HttpResponse Metrics(control::CoordinatorServer& server,
                      const CoordinatorMetrics& metrics,
                      const CertificateWatch& certificates) {
@@ -100,6 +116,7 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartHttp(
 
 absl::Status RunCoordinator(const CoordinatorOptions& options) {
   WHALE_RETURN_IF_ERROR(StartLogging(options.log, "coordinator"));
+  WarnOfUnusedFlags(options);
   WHALE_RETURN_IF_ERROR(CheckPortIsFree(options.listen));
   BlockSignals();
   RaiseOpenFileLimit();
@@ -116,6 +133,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .security = options.security,
            .store_tls = options.security.tls,
            .cluster = options.cluster,
+           .given_flags = options.given_flags,
            .key_life = options.key_life,
            .version = Version(),
            .on_change =

@@ -3,6 +3,7 @@
 #ifndef WHALE_DAEMON_COORDINATOR_PROCESS_H_
 #define WHALE_DAEMON_COORDINATOR_PROCESS_H_
 
+#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -23,6 +24,7 @@ struct CoordinatorOptions {
   std::string advertise;
   control::ServerSecurity security;
   control::ClusterOptions cluster;
+  std::set<std::string> given_flags;
   absl::Duration key_life = absl::Hours(1);
   HostPort http = {"127.0.0.1", 0};  // port 0: no HTTP
   LogOptions log;

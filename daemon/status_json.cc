@@ -241,6 +241,7 @@ std::string StatusJson(const proto::ClusterStatus& status) {
                {"moves", Json::array()},
                {"removing", status.removing()},
                {"drained", status.drained()},
+               {"draining", status.draining()},
                {"changes", Json::array()}};
   json["split"] = status.has_split() ? SplitJson(status.split()) : Json();
   for (const proto::ShardMove& move : status.moves()) {

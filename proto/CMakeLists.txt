@@ -20,3 +20,16 @@ whale_library(whale_proto_grpc
           ${gen}/setup.pb.cc ${gen}/setup.pb.h ${gen}/setup.grpc.pb.h
           ${gen}/etcd.pb.cc ${gen}/etcd.pb.h ${gen}/etcd.grpc.pb.h
   DEPS whale_proto PkgConfig::GRPCPP)
+
+# The messages of gRPC's standard services. Only coordinators link them: a
+# program with the SDK may have its own.
+add_custom_command(
+  OUTPUT ${gen}/health.pb.cc ${gen}/health.pb.h ${gen}/reflection.pb.cc ${gen}/reflection.pb.h
+  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR}
+          ${PROJECT_SOURCE_DIR}/proto/health.proto ${PROJECT_SOURCE_DIR}/proto/reflection.proto
+  DEPENDS health.proto reflection.proto VERBATIM)
+whale_library(whale_proto_standard
+  SOURCES ${gen}/health.pb.cc ${gen}/health.pb.h ${gen}/reflection.pb.cc ${gen}/reflection.pb.h
+  DEPS whale_proto)
+
+install(FILES control.proto DESTINATION share/whale/proto)

@@ -124,6 +124,27 @@ void Operator::AllowOneSurvivor() {
   }
 }
 
+void Operator::ConsentToLoneSources() {
+  const proto::ClusterMap* map = cluster_->coordinator().map();
+  if (map == nullptr) return;
+  proto::SetPolicyRequest request;
+  request.add_fields("min_replicas");
+  request.mutable_policy()->set_min_replicas(1);
+  for (const proto::ShardEntry& shard : map->shards()) {
+    // Otherwise the consent would weaken the policy, too.
+    if (shard.policy().min_replicas() == 1 &&
+        absl::StrContains(shard.why_not(), "is no old copy")) {
+      request.add_shards(shard.shard());
+    }
+  }
+  if (request.shards().empty()) return;
+  cluster_->coordinator().Ask([&request](proto::StoredState* state) {
+    return control::PlanPolicy(request, state);
+  });
+  cluster_->world().Trace(
+      absl::StrCat("operator: consents: ", request.ShortDebugString()));
+}
+
 bool Operator::Done() {
   const auto status = cluster_->coordinator().Status();
   // A coordinator that has just started knows of nothing yet.

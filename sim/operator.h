@@ -33,6 +33,9 @@ class Operator {
   // Sets min_replicas to 1 for shards that wait because each survivor lacks a
   // value that another has. Their status gives this advice.
   void AllowOneSurvivor();
+  // Lets shards continue that wait because their only survivor has restarted,
+  // as their status advises. REQUIRES: its pool is no old copy.
+  void ConsentToLoneSources();
   // All that was asked for is done.
   bool Done();
   // Records in `history` the values of `keys` that are given up from now on.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sim/cluster_fixture.h"
+#include "sim/operator.h"
 #include "sim/pool_faults.h"
 
 namespace whale::sim::repair_test {
@@ -100,32 +101,50 @@ TEST_F(RepairTest, ScrubberFindsCorruptMemoryAndTheReplicaIsReplaced) {
   ExpectAllKeysEverywhere();
 }
 
-// The only survivor has an old pool, which nobody can notice at that time.
-TEST_F(ClusterTest, ReturningReplicaGivesUpCommittedRecordsThatWereCut) {
-  ClusterSetup setup;
-  setup.shards = 1;
-  setup.servers = 2;
-  setup.min_replicas = 1;
-  Form(1, setup);
-  ASSERT_TRUE(Put("key", "kept").ok());
-  SimMemory& memory = *cluster_->server(0).memory();
-  const std::vector<std::byte> old(memory.base(),
-                                   memory.base() + memory.length_bytes());
-  ASSERT_TRUE(Put("key", "lost").ok());
-  Run(2 * kSecond);
-  cluster_->coordinator().Crash();
-  for (size_t i = 0; i < 2; ++i) cluster_->CrashServer(i, /*power=*/false);
-  memory.Replace(old);
-  cluster_->coordinator().Start();
-  cluster_->StartServer(0);
-  Run(5 * kSecond);
-  ASSERT_TRUE(Put("else", std::string(500, 'x')).ok());
-  cluster_->StartServer(1);
-  Run(5 * kSecond);
-  ASSERT_TRUE(cluster_->IsWhole()) << cluster_->coordinator().Warnings();
-  for (uint32_t server = 1; server <= 2; ++server) {
-    EXPECT_EQ(Get("key", server).value_or(""), "kept");
+// Of two replicas, only one with an old pool has returned.
+class OldPoolTest : public ClusterTest {
+ protected:
+  void SetUp() override {
+    ClusterSetup setup;
+    setup.shards = 1;
+    setup.servers = 2;
+    setup.min_replicas = 1;
+    Form(1, setup);
+    ASSERT_TRUE(Put("key", "old").ok());
+    SimMemory& memory = *cluster_->server(0).memory();
+    const std::vector<std::byte> old(memory.base(),
+                                     memory.base() + memory.length_bytes());
+    ASSERT_TRUE(Put("key", "new").ok());
+    Run(2 * kSecond);
+    cluster_->coordinator().Crash();
+    for (size_t i = 0; i < 2; ++i) cluster_->CrashServer(i, /*power=*/false);
+    memory.Replace(old);
+    cluster_->coordinator().Start();
+    cluster_->StartServer(0);
+    Run(5 * kSecond);
   }
+  void ExpectOnceBothAreBack(const std::string& value, bool has_lost) {
+    cluster_->StartServer(1);
+    Run(5 * kSecond);
+    ASSERT_TRUE(cluster_->IsWhole()) << cluster_->coordinator().Warnings();
+    for (uint32_t server = 1; server <= 2; ++server) {
+      EXPECT_EQ(Get("key", server).value_or(""), value);
+    }
+    EXPECT_EQ(cluster_->coordinator().map()->shards(0).lost_epoch() != 0,
+              has_lost);
+  }
+};
+
+TEST_F(OldPoolTest, WaitsForTheOtherReplica) {
+  EXPECT_FALSE(Get("key").ok());
+  ExpectOnceBothAreBack("new", /*has_lost=*/false);
+}
+
+TEST_F(OldPoolTest, ReturningReplicaGivesUpCommittedRecordsThatWereCut) {
+  Operator(cluster_.get(), /*seed=*/1).ConsentToLoneSources();
+  Run(kSecond);
+  ASSERT_TRUE(Put("else", std::string(500, 'x')).ok());
+  ExpectOnceBothAreBack("old", /*has_lost=*/true);
 }
 
 }  // namespace

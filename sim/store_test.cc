@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "common/version.h"
 #include "gmock/gmock.h"
 #include "sim/cluster_fixture.h"
 
@@ -104,6 +105,47 @@ TEST_F(StoreTest, LostShardServesAgainWithHigherVersions) {
   AwaitWhole();
   ExpectEverywhere("key", "new");
   EXPECT_EQ(cluster_->Failure(), "");
+}
+
+// The mark is from before the cluster had version 13.
+TEST_F(StoreTest, LossMarkReachesThePoolsWithAnUpgrade) {
+  Form(1,
+       {.shards = 1, .server_versions = {kReleaseVersions.oldest, kVersion12}});
+  ASSERT_TRUE(Put("key", "old").ok());
+  for (size_t i = 0; i < 3; ++i) Restart(i, /*without_pool=*/true);
+  Run(kSecond);
+  proto::DeclareLostRequest lose;
+  lose.set_whole_shard(true);
+  ASSERT_TRUE(cluster_->coordinator().DeclareLost(lose));
+  AwaitWhole();
+  const auto mark = [this] {
+    return cluster_->coordinator().map()->shards(0).lost_epoch();
+  };
+  const uint64_t before = mark();
+  ASSERT_GT(before, 0U);
+
+  for (size_t i = 0; i < 3; ++i) {
+    cluster_->CrashServer(i, /*power=*/false);
+    cluster_->server(i).Install(SpokenVersions());
+    cluster_->StartServer(i);
+    Run(kSecond);
+    AwaitWhole();
+  }
+  ASSERT_EQ(cluster_->coordinator().RaiseVersion(), absl::OkStatus());
+  Run(kSecond);
+  EXPECT_EQ(mark(), before);
+
+  cluster_->coordinator().Crash();
+  cluster_->store().PutBack(std::nullopt);
+  for (size_t i = 0; i < 3; ++i) Restart(i, /*without_pool=*/i == 0);
+  cluster_->coordinator().Start();
+  Run(65 * kSecond);  // nobody remembers the lease
+  proto::RecoverRequest recover;
+  recover.set_confirm(true);
+  recover.set_accept_loss(true);
+  ASSERT_TRUE(cluster_->coordinator().Recover(recover).value().stored());
+  AwaitWhole();
+  EXPECT_EQ(mark(), before);
 }
 
 TEST_F(StoreTest, DiscardedRemainsDoNotComeBack) {

@@ -52,6 +52,7 @@ CoordinatorLoop::CoordinatorLoop(const CoreOptions& options,
                                  Clock* clock)
     : clock_(clock),
       store_(std::move(store)),
+      loaded_policy_(stored ? std::optional(stored->policy()) : std::nullopt),
       core_(options, std::move(stored), clock->NowNs()) {}
 
 CoordinatorLoop::~CoordinatorLoop() { Stop(); }
@@ -205,21 +206,28 @@ bool CoordinatorLoop::AnswerPlan(PlanWait& wait, bool stopping) {
 }
 
 bool CoordinatorLoop::AnswerPolicy(PolicyWait& wait, bool stopping) {
-  const std::string pending = core_.PolicyPending();
+  const int64_t now_ns = clock_->NowNs();
+  const auto progress = core_.CheckPlan(wait.check, now_ns);
   proto::AdminReply reply;
-  if (pending.empty()) {
+  if (!progress.ok()) {
+    wait.done(progress.status());
+  } else if (progress->state() == proto::PLAN_DONE) {
     reply.set_message("the policy is in force");
     wait.done(std::move(reply));
-  } else if (!core_.resigned().empty()) {
-    wait.done(absl::UnavailableError(core_.resigned()));
+  } else if (progress->state() == proto::PLAN_FAILED) {
+    wait.done(absl::AbortedError(progress->reason()));
   } else if (stopping) {
     wait.done(Stopping());
-  } else if (clock_->NowNs() >= wait.until_ns) {
-    reply.set_message(absl::StrCat(
-        "the policy is accepted and not in force everywhere yet: ", pending));
-    wait.done(std::move(reply));
-  } else {
+  } else if (now_ns < wait.until_ns) {
     return false;
+  } else if (!core_.StorePending().empty()) {
+    wait.done(absl::UnavailableError(core_.StorePending()));
+  } else {
+    reply.set_message(
+        absl::StrCat("the policy is accepted and not in force everywhere yet: ",
+                     progress->reason()));
+    reply.set_policy_is_pending(true);
+    wait.done(std::move(reply));
   }
   return true;
 }
@@ -296,6 +304,17 @@ void CoordinatorLoop::Forecast(proto::ForecastRequest request,
   if (!taken) (*shared)(Stopping());
 }
 
+void CoordinatorLoop::CheckPlan(proto::CheckPlanRequest request,
+                                Callback<proto::PlanProgress> done) {
+  auto shared =
+      std::make_shared<Callback<proto::PlanProgress>>(std::move(done));
+  const bool taken = Post(
+      [this, request = std::move(request), shared](int64_t now_ns, Effects*) {
+        (*shared)(core_.CheckPlan(request, now_ns));
+      });
+  if (!taken) (*shared)(Stopping());
+}
+
 void CoordinatorLoop::ReportGateway(proto::GatewayReport report,
                                     Callback<proto::GatewayReply> done) {
   auto shared =
@@ -329,6 +348,15 @@ void CoordinatorLoop::Change(Plan plan, Callback<proto::AdminReply> done) {
         return core_.Change(
             [&](proto::StoredState* state) { return plan(state); }, now_ns,
             effects);
+      },
+      std::move(done));
+}
+
+void CoordinatorLoop::MoveShard(proto::MoveShardRequest request,
+                                Callback<proto::AdminReply> done) {
+  Request(
+      [this, request = std::move(request)](int64_t now_ns, Effects* effects) {
+        return core_.MoveShard(request, now_ns, effects);
       },
       std::move(done));
 }
@@ -385,16 +413,21 @@ void CoordinatorLoop::RaiseVersion(proto::RaiseVersionRequest request,
 }
 
 void CoordinatorLoop::SetPolicy(proto::SetPolicyRequest request,
-                                Callback<proto::AdminReply> done) {
+                                Callback<proto::AdminReply> done,
+                                int64_t wait_ns) {
   auto shared = std::make_shared<Callback<proto::AdminReply>>(std::move(done));
-  const bool taken = Post([this, request = std::move(request), shared](
+  const bool taken = Post([this, request = std::move(request), shared, wait_ns](
                               int64_t now_ns, Effects* effects) {
     const absl::Status status = core_.SetPolicy(request, now_ns, effects);
     if (!status.ok()) {
       (*shared)(status);
       return;
     }
-    policy_waits_.push_back({now_ns + kMaxWaitNs, std::move(*shared)});
+    proto::CheckPlanRequest check;
+    *check.mutable_policy() = request;
+    policy_waits_.push_back({std::move(check),
+                             now_ns + std::min(wait_ns, kMaxWaitNs),
+                             std::move(*shared)});
   });
   if (!taken) (*shared)(Stopping());
 }

@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -53,6 +54,10 @@ class CoordinatorLoop {
   bool Leads() const {
     return leads_ && clock_->NowNs() < store_->LeadershipEndNs();
   }
+  // Of the cluster that the store had at the start; none: it was empty.
+  const std::optional<proto::Policy>& loaded_policy() const {
+    return loaded_policy_;
+  }
   // See CoordinatorCore::Trouble.
   std::string Trouble() const;
   // Answers everybody who waits with kUnavailable, and from now on at once.
@@ -72,10 +77,14 @@ class CoordinatorLoop {
   void GetStatus(Callback<proto::ClusterStatus> done);
   void ReportGateway(proto::GatewayReport report,
                      Callback<proto::GatewayReply> done);
-  // Answers when the policy is in force, or after at most 10 s with what it
-  // waits for; it is stored in both cases.
+  // Answers when the policy is in force, or after `wait_ns` (at most 10 s) with
+  // what it waits for; it is stored in both cases.
   void SetPolicy(proto::SetPolicyRequest request,
+                 Callback<proto::AdminReply> done, int64_t wait_ns = INT64_MAX);
+  void MoveShard(proto::MoveShardRequest request,
                  Callback<proto::AdminReply> done);
+  void CheckPlan(proto::CheckPlanRequest request,
+                 Callback<proto::PlanProgress> done);
   // A change of plans.h; answers when it is stored.
   using Plan =
       absl::AnyInvocable<absl::StatusOr<std::string>(proto::StoredState*)>;
@@ -108,6 +117,7 @@ class CoordinatorLoop {
     Callback<proto::AdminReply> done;
   };
   struct PolicyWait {
+    proto::CheckPlanRequest check;
     int64_t until_ns;
     Callback<proto::AdminReply> done;
   };
@@ -132,6 +142,7 @@ class CoordinatorLoop {
   // Constant after construction.
   Clock* const clock_;
   const std::shared_ptr<ConfigStore> store_;
+  const std::optional<proto::Policy> loaded_policy_;
 
   // Owned by the loop's thread.
   CoordinatorCore core_;

@@ -88,6 +88,12 @@ absl::StatusOr<std::unique_ptr<CoordinatorServer>> CoordinatorServer::Start(
 absl::Status CoordinatorServer::Lead() {
   WHALE_ASSIGN_OR_RETURN(std::shared_ptr<CoordinatorLoop> loop,
                          CoordinatorLoop::Create(core_, store_, &clock_));
+  if (loop->loaded_policy() && options_.on_warning) {
+    for (const std::string& warning : IgnoredPolicyFlags(
+             options_.cluster, options_.given_flags, *loop->loaded_policy())) {
+      options_.on_warning(warning);
+    }
+  }
   loop->AmendStatus([tls = tls_](proto::ClusterStatus* status) {
     const auto own = tls == nullptr ? nullptr : tls->Current();
     AddExpiryWarnings(own.get(), absl::Now(), status);

@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <thread>
 
@@ -40,6 +41,9 @@ struct CoordinatorServerOptions {
   ServerSecurity security;
   TlsFiles store_tls;      // for https to etcd
   ClusterOptions cluster;  // for a cluster that is to be formed
+  // Flags that were given. Those of the policy are named in a warning if the
+  // stored cluster has other values.
+  std::set<std::string> given_flags;
   absl::Duration key_life = absl::Hours(1);  // see CoreOptions::key_life_ns
   std::string version;                       // of this program, for status
   // Told of every change that is over, on a thread of the coordinator's; must

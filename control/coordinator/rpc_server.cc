@@ -2,6 +2,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <mutex>
@@ -9,7 +10,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
 #include "common/status_macros.h"
+#include "control/coordinator/standard_services.h"
+#include "control/core/plan/unused_input.h"
 #include "control/core/plans.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
@@ -262,6 +267,29 @@ CoordinatorLoop::Callback<T> AnswerTo(grpc::ServerUnaryReactor* reactor,
   };
 }
 
+// The same for an operator's request, with warnings about its unused parts.
+CoordinatorLoop::Callback<proto::AdminReply> AnswerTo(
+    grpc::ServerUnaryReactor* reactor, const google::protobuf::Message& request,
+    proto::AdminReply* response) {
+  return
+      [answer = AnswerTo(reactor, response), unused = UnusedInputOf(request)](
+          absl::StatusOr<proto::AdminReply> reply) mutable {
+        if (reply.ok()) {
+          for (const std::string& warning : unused)
+            reply->add_warnings(warning);
+        }
+        answer(std::move(reply));
+      };
+}
+
+// How long a call may wait, so that its reply arrives before the deadline.
+int64_t PatienceNs(const grpc::CallbackServerContext& context) {
+  const absl::Duration left =
+      absl::FromChrono(context.deadline()) - absl::Now();
+  return absl::ToInt64Nanoseconds(
+      std::min(left - std::min(left / 4, absl::Seconds(1)), absl::Hours(1)));
+}
+
 class ControlService final : public proto::Control::CallbackService {
  public:
   ControlService(const Front* front, std::shared_ptr<Streams> streams)
@@ -347,7 +375,8 @@ class AdminService final : public proto::Admin::CallbackService {
                                       proto::AdminReply* response) override {
     return front_->Handle(
         context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
-          loop.SetPolicy(*request, AnswerTo(reactor, response));
+          loop.SetPolicy(*request, AnswerTo(reactor, *request, response),
+                         PatienceNs(*context));
         });
   }
   grpc::ServerUnaryReactor* UpdatePolicy(grpc::CallbackServerContext* context,
@@ -379,7 +408,18 @@ class AdminService final : public proto::Admin::CallbackService {
   grpc::ServerUnaryReactor* MoveShard(grpc::CallbackServerContext* context,
                                       const proto::MoveShardRequest* request,
                                       proto::AdminReply* response) override {
-    return Change(context, PlanMoveShard, request, response);
+    return front_->Handle(
+        context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
+          loop.MoveShard(*request, AnswerTo(reactor, *request, response));
+        });
+  }
+  grpc::ServerUnaryReactor* CheckPlan(grpc::CallbackServerContext* context,
+                                      const proto::CheckPlanRequest* request,
+                                      proto::PlanProgress* response) override {
+    return front_->Handle(
+        context, Role::kReadOnly, [=](CoordinatorLoop& loop, auto* reactor) {
+          loop.CheckPlan(*request, AnswerTo(reactor, response));
+        });
   }
   grpc::ServerUnaryReactor* Balance(grpc::CallbackServerContext* context,
                                     const proto::BalanceRequest* request,
@@ -400,7 +440,7 @@ class AdminService final : public proto::Admin::CallbackService {
       proto::AdminReply* response) override {
     return front_->Handle(
         context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
-          loop.DeclareLost(*request, AnswerTo(reactor, response));
+          loop.DeclareLost(*request, AnswerTo(reactor, *request, response));
         });
   }
   grpc::ServerUnaryReactor* Recover(grpc::CallbackServerContext* context,
@@ -422,10 +462,10 @@ class AdminService final : public proto::Admin::CallbackService {
   grpc::ServerUnaryReactor* Split(grpc::CallbackServerContext* context,
                                   const proto::SplitRequest* request,
                                   proto::AdminReply* response) override {
-    return front_->Handle(context, Role::kAdmin,
-                          [=](CoordinatorLoop& loop, auto* reactor) {
-                            loop.Split(*request, AnswerTo(reactor, response));
-                          });
+    return front_->Handle(
+        context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
+          loop.Split(*request, AnswerTo(reactor, *request, response));
+        });
   }
 
   grpc::ServerUnaryReactor* RaiseVersion(
@@ -434,7 +474,7 @@ class AdminService final : public proto::Admin::CallbackService {
       proto::AdminReply* response) override {
     return front_->Handle(
         context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
-          loop.RaiseVersion(*request, AnswerTo(reactor, response));
+          loop.RaiseVersion(*request, AnswerTo(reactor, *request, response));
         });
   }
 
@@ -450,7 +490,7 @@ class AdminService final : public proto::Admin::CallbackService {
               [plan, request = *request](proto::StoredState* state) {
                 return plan(request, state);
               },
-              AnswerTo(reactor, response));
+              AnswerTo(reactor, *request, response));
         });
   }
 
@@ -466,7 +506,8 @@ class RpcServer::Impl {
         streams_(std::make_shared<Streams>()),
         control_(&front_, streams_),
         cluster_(&front_),
-        admin_(&front_) {}
+        admin_(&front_),
+        standard_(&front_.guard) {}
 
   absl::Status Listen(const std::string& address) {
     QuietLog();
@@ -481,6 +522,7 @@ class RpcServer::Impl {
     builder.RegisterService(&control_);
     builder.RegisterService(&cluster_);
     builder.RegisterService(&admin_);
+    builder.RegisterCallbackGenericService(&standard_);
     server_ = builder.BuildAndStart();
     if (server_ != nullptr && port_ != 0) {
       if (address.ends_with(":0")) front_.guard.SetPort(port_);
@@ -495,7 +537,9 @@ class RpcServer::Impl {
 
   void Serve(std::shared_ptr<CoordinatorLoop> loop, std::string leader,
              std::string trouble) {
+    const bool leads = loop != nullptr;
     front_.desk.Set(std::move(loop), std::move(leader), std::move(trouble));
+    standard_.SetServing(leads);
   }
 
   void Send(const SendDirective& directive) {
@@ -518,6 +562,7 @@ class RpcServer::Impl {
   ControlService control_;
   ClusterService cluster_;
   AdminService admin_;
+  StandardServices standard_;
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
 };

@@ -10,6 +10,9 @@
 #include "control/core/clocks.h"
 #include "control/core/links.h"
 #include "control/core/membership.h"
+#include "control/core/plan/misfits.h"
+#include "control/core/plan/stand_ins.h"
+#include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_status.h"
 #include "control/core/zone_status.h"
 #include "proto/shard_counts.h"
@@ -245,6 +248,7 @@ void AddShards(const ClusterView& cluster,
     AddMissing(view, status);
     if (!IsWhole(view)) status->add_not_whole(view.shard);
     for (const proto::LostWrites& writes : view.stored().lost()) {
+      if (!IsLoss(writes)) continue;
       proto::ShardLost* lost = status->add_lost();
       lost->set_shard(view.shard);
       *lost->mutable_writes() = writes;
@@ -253,10 +257,15 @@ void AddShards(const ClusterView& cluster,
   for (const proto::StoredServer& server : cluster.stored.servers()) {
     if (server.plan() == proto::SERVER_REMOVING) {
       status->add_removing(server.server_id());
-    } else if (server.plan() == proto::SERVER_DRAINED) {
+    } else if (server.plan() != proto::SERVER_DRAINED) {
+      continue;
+    } else if (IsNeeded(cluster.stored, server.server_id())) {
+      status->add_draining(server.server_id());
+    } else {
       status->add_drained(server.server_id());
     }
   }
+  WarnOfMisfits(cluster.stored, cluster.registry, status);
   WarnOfMissing(status);
 }
 

@@ -122,8 +122,9 @@ absl::StatusOr<std::string> PlanVersion(
 std::string PlanOldClients(bool end_old_clients, proto::StoredState* state) {
   // No client of version 11 knows where such a cluster has its keys.
   if ((state->key_tags() || state->has_shard_counts()) && !end_old_clients) {
+    const bool were_refused = state->oldest_client_version() > kVersion12;
     state->set_oldest_client_version(kVersion12);
-    return "";
+    return were_refused ? "; clients of version 12 are served again" : "";
   }
   const bool were_refused = state->oldest_client_version() != 0;
   state->set_oldest_client_version(end_old_clients ? state->cluster_version()

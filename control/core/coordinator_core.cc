@@ -11,10 +11,12 @@
 #include "control/core/cluster_version.h"
 #include "control/core/formation.h"
 #include "control/core/hand_over.h"
+#include "control/core/health/lone_source.h"
 #include "control/core/lost_shard.h"
 #include "control/core/plans.h"
 #include "control/core/policy.h"
 #include "control/core/pool_fit.h"
+#include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_status.h"
 #include "control/core/split_messages.h"
 #include "control/core/ticket_keys.h"
@@ -131,6 +133,7 @@ void CoordinatorCore::OnReport(const proto::ServerReport& report,
     effects->directives.push_back(Warning(report, std::move(why)));
   } else if (state_.exists()) {
     SkipUsedNumbers(report);
+    NoteLosses(report, &state_);
   }
   progress_.Note(report, now_ns);
   if (leads()) NoteDeadConnections(*registry_.Find(report.server_id()), now_ns);
@@ -285,6 +288,9 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
         reached != view.wanted().reached()) {
       state_.Edit()->mutable_shards(static_cast<int>(s))->set_reached(reached);
     }
+    if (HasStaleConsent(view)) {
+      state_.Edit()->mutable_shards(static_cast<int>(s))->clear_consent_epoch();
+    }
     ShardDecision decision = shards_[s].Advance(cluster);
     if (decision.store) {
       *state_.Edit()->mutable_shards(static_cast<int>(s)) =
@@ -299,7 +305,8 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
     }
     Append(std::move(decision.finished), &effects->changes);
   }
-  if (state_.wanted().has_split()) split_.Advance(cluster, &shards_, &state_);
+  split_.Advance(cluster, &shards_, &state_);
+  FitMachines();  // a split that is canceled takes its child with it
 }
 
 // The store may be older than the pools, for example after it was restored.
@@ -420,6 +427,7 @@ void CoordinatorCore::UpdateMap(int64_t now_ns) {
     *next.add_shards() = EntryFor(shard.View(cluster));
   }
   AddSplits(state_.stored(), &next);
+  AddLossMark(state_.stored(), &next);
   ReplaceMap(std::move(next), state_.stored().leader_term(), &map_);
 }
 

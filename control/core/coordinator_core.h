@@ -87,11 +87,17 @@ class CoordinatorCore {
       absl::FunctionRef<absl::StatusOr<std::string>(proto::StoredState* state)>;
   absl::StatusOr<std::string> Change(Plan plan, int64_t now_ns,
                                      Effects* effects);
+  // Errors: as PlanMoveShard; kFailedPrecondition: the replica does not fit.
+  absl::StatusOr<std::string> MoveShard(const proto::MoveShardRequest& request,
+                                        int64_t now_ns, Effects* effects);
+  // Says whether the cluster is as a request has asked; see ProgressOf.
+  absl::StatusOr<proto::PlanProgress> CheckPlan(
+      const proto::CheckPlanRequest& request, int64_t now_ns) const;
   // Says what a request would bring, and changes nothing; see ForecastOf.
   absl::StatusOr<proto::ForecastReply> Forecast(
       const proto::ForecastRequest& request, int64_t now_ns) const;
   // Each shard named changes at once, and has the policy from then on; see
-  // PolicyPending. Errors: as PlanPolicy.
+  // CheckPlan. Errors: as PlanPolicy.
   absl::Status SetPolicy(const proto::SetPolicyRequest& request, int64_t now_ns,
                          Effects* effects);
   // Gives up values that no member of the shard has, or all its data. Errors:
@@ -119,9 +125,6 @@ class CoordinatorCore {
   std::string StorePending() const;
   // What is wrong with the store, and the cure; empty: nothing is.
   std::string Trouble(int64_t now_ns) const;
-  // Shards that do not serve under the policy set last, and why; empty: all
-  // do.
-  std::string PolicyPending() const;
 
   // Changes its version whenever it says something else; versions grow, also
   // from one coordinator to the next.

@@ -22,6 +22,8 @@ proto::RecoverReply ReplyFor(const Rebuilt& rebuilt) {
   reply.set_cluster_uuid(rebuilt.state.cluster_uuid());
   reply.mutable_servers()->Add(rebuilt.servers.begin(), rebuilt.servers.end());
   for (const std::string& risk : rebuilt.risks) reply.add_risks(risk);
+  reply.mutable_lossy_shards()->Add(rebuilt.lossy_shards.begin(),
+                                    rebuilt.lossy_shards.end());
   for (const proto::StoredShard& shard : rebuilt.state.shards()) {
     proto::ShardEntry* entry = reply.add_shards();
     entry->set_shard(shard.shard());

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "common/status_macros.h"
 #include "control/core/capacity.h"
 #include "control/core/cluster_status.h"
@@ -14,6 +13,10 @@
 #include "control/core/forecast.h"
 #include "control/core/formation.h"
 #include "control/core/missing.h"
+#include "control/core/plan/misfits.h"
+#include "control/core/plan/progress.h"
+#include "control/core/plan/stand_ins.h"
+#include "control/core/plans.h"
 #include "control/core/policy.h"
 #include "control/core/shard_status.h"
 #include "control/core/split_messages.h"
@@ -65,10 +68,41 @@ absl::StatusOr<std::string> CoordinatorCore::Change(Plan plan, int64_t now_ns,
   WHALE_RETURN_IF_ERROR(
       CheckPlanWithVolumes(state_.wanted(), planned, registry_));
   WHALE_RETURN_IF_ERROR(CheckPlanFits(state_.wanted(), planned, registry_));
+  const proto::StoredState& before = state_.wanted();
+  for (int s = 0; s < std::min(before.shards_size(), planned.shards_size());
+       ++s) {
+    UpdateOutgoing(before.shards(s), planned.mutable_shards(s));
+  }
   leases_.NoteConfigured(planned.longest_lease_us());
   *state_.Edit() = std::move(planned);
   Settle(now_ns, 0, effects);
   return answer;
+}
+
+absl::StatusOr<std::string> CoordinatorCore::MoveShard(
+    const proto::MoveShardRequest& request, int64_t now_ns, Effects* effects) {
+  return Change(
+      [&](proto::StoredState* state) -> absl::StatusOr<std::string> {
+        WHALE_ASSIGN_OR_RETURN(std::string answer,
+                               PlanMoveShard(request, state));
+        for (const Misfit& misfit : Misfits(*state, registry_)) {
+          if (misfit.shard == request.shard() &&
+              misfit.server == request.to_server_id()) {
+            return absl::FailedPreconditionError(misfit.why);
+          }
+        }
+        return answer;
+      },
+      now_ns, effects);
+}
+
+absl::StatusOr<proto::PlanProgress> CoordinatorCore::CheckPlan(
+    const proto::CheckPlanRequest& request, int64_t now_ns) const {
+  WHALE_RETURN_IF_ERROR(CheckLeads(now_ns));
+  if (state_.is_settled()) return ProgressOf(request, View(now_ns), shards_);
+  proto::PlanProgress storing;
+  storing.set_reason(StorePending());
+  return storing;
 }
 
 absl::StatusOr<proto::ForecastReply> CoordinatorCore::Forecast(
@@ -166,18 +200,6 @@ std::string CoordinatorCore::Trouble(int64_t now_ns) const {
   return to_recover.empty() ? store_check_.old_copy() : to_recover;
 }
 
-std::string CoordinatorCore::PolicyPending() const {
-  std::string storing = StorePending();
-  if (!storing.empty()) return storing;
-  std::vector<std::string> pending;
-  for (const proto::ShardEntry& shard : map_.shards()) {
-    if (shard.active()) continue;
-    pending.push_back(
-        absl::StrCat("shard ", shard.shard(), ": ", shard.why_not()));
-  }
-  return absl::StrJoin(pending, "; ");
-}
-
 proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
   proto::ClusterStatus status;
   *status.mutable_map() = map_;
@@ -200,14 +222,6 @@ proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
     AddSplitStatus(View(now_ns), split_.waits_for(), &status);
   }
   store_check_.AddWarnings(now_ns, &status);
-  // Empty ranges only tell servers with old logs to copy everything.
-  auto& lost = *status.mutable_lost();
-  lost.erase(std::remove_if(lost.begin(), lost.end(),
-                            [](const proto::ShardLost& range) {
-                              return range.writes().begin() ==
-                                     range.writes().end();
-                            }),
-             lost.end());
   recent_changes_.AddTo(now_ns, &status);
   return status;
 }

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/clocks.h"
 #include "control/core/hand_over.h"
+#include "control/core/plan/stand_ins.h"
 #include "control/core/shard_directive.h"
 #include "control/core/split_messages.h"
 
@@ -100,9 +101,7 @@ std::string SummaryOfDirectives(const ClusterView& cluster,
         DirectiveFor(view, *server).AppendToString(&summary);
     };
     for (const uint32_t id : view.stored().members()) add(id);
-    for (const uint32_t id : view.stored().placed()) {
-      if (!view.IsMember(id)) add(id);
-    }
+    for (const uint32_t id : Learners(view)) add(id);
   }
   return summary;
 }

@@ -206,6 +206,9 @@ void FakeCluster::CheckStore(const proto::StoredState& next) {
     configuration.clear_reserved_members();
     configuration.clear_next_policy();
     configuration.clear_placed();
+    configuration.clear_outgoing();
+    configuration.clear_consent_epoch();
+    configuration.clear_proven_loss_epoch();
     configuration.clear_reached();
     configuration.clear_lacks_values();
     configuration.clear_missing_at();

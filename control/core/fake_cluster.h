@@ -56,6 +56,18 @@ class FakeCluster {
   void Say(uint32_t id);  // the server sends its report
   void Advance(int64_t ns);
 
+  // An operator's request, until it is stored and nothing more happens.
+  template <typename Planner, typename Request>
+  absl::StatusOr<std::string> Ask(Planner plan, const Request& request) {
+    Effects effects;
+    auto answer = core_->Change(
+        [&](proto::StoredState* state) { return plan(request, state); }, now_ns,
+        &effects);
+    Execute(std::move(effects));
+    Settle();
+    return answer;
+  }
+
   // ---- messages
   // Moves one message; false: there is none.
   bool Step();
@@ -72,6 +84,7 @@ class FakeCluster {
   }
   bool formed() const { return store_.has_value(); }
   bool AllActive() const;
+  proto::ClusterStatus Status() const { return core_->Status(now_ns); }
   const proto::ShardEntry& entry(int s) const { return core_->map().shards(s); }
   // The newest directive that was sent to the server, and about a shard.
   const proto::Directive& directive(uint32_t id) { return sent_[id]; }

@@ -38,6 +38,7 @@ void FakeServer::Restart(uint64_t incarnation) {
     shard.set_phase(proto::SHARD_RECOVERED);
     shard.set_ended_epoch(0);
     shard.clear_policy();
+    shard.clear_has_adopted();
   }
 }
 
@@ -72,6 +73,10 @@ bool FakeServer::Obey(const proto::Directive& directive) {
     return false;
   }
   *base.mutable_witness() = directive.witness();
+  if (base.pool_version() >= kVersion13) {
+    base.set_loss_mark(
+        std::max(base.loss_mark(), directive.witness().loss_mark()));
+  }
   const bool fresh = base.cluster_uuid().empty();
   base.set_cluster_uuid(directive.cluster_uuid());
   base.set_shard_count(directive.shard_count());
@@ -167,6 +172,7 @@ void FakeServer::Adopt(const proto::ShardDirective& directive,
         " epoch ", directive.epoch(), " after a restart"));
   }
   own->set_phase(proto::SHARD_ADOPTED);
+  own->set_has_adopted(true);
   own->set_epoch(directive.epoch());
   // The primary fetches what is missing, and delivers it again.
   own->set_announced(directive.start());

@@ -5,6 +5,7 @@
 
 #include "common/rare_branch.h"
 #include "control/core/membership.h"
+#include "control/core/plan/stand_ins.h"
 #include "control/core/server_list.h"
 
 namespace whale::control {
@@ -60,8 +61,8 @@ bool CanLeaveSoon(const ShardView& view, const ServerState& member) {
   for (const uint32_t server : view.stored().members()) {
     remain += StaysFit(view, server) ? 1 : 0;
   }
-  for (const uint32_t server : view.stored().placed()) {
-    remain += !view.IsMember(server) && StaysFit(view, server) ? 1 : 0;
+  for (const uint32_t server : Learners(view)) {
+    remain += StaysFit(view, server) ? 1 : 0;
   }
   return remain >= MinReplicasOf(view.stored());
 }
@@ -131,7 +132,7 @@ bool NeedsStopping(const ShardView& view, const ServerState& server) {
 }
 
 bool TakesOver(const ShardView& view, uint32_t server) {
-  if (!view.IsMember(server) && !view.IsPlaced(server)) return false;
+  if (!view.IsMember(server) && !IsLearner(view, server)) return false;
   const auto has_stopping = [&](const ServerList& servers) {
     return std::any_of(servers.begin(), servers.end(), [&](uint32_t other) {
       return IsStopping(view.cluster, other);

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
 #include "control/core/activation.h"
+#include "control/core/health/lone_source.h"
 #include "control/core/membership.h"
 
 namespace whale::control {
@@ -165,7 +166,11 @@ CutOff CutOffMembers(const ShardView& view) {
   if (fit.size() - cut_off.members.size() - suspects < LeastSurvivors(view)) {
     return {};
   }
-  return cut_off;
+  // A change needs no links. The one after it may exclude the server.
+  std::vector<uint32_t> rest = fit;
+  std::erase_if(rest,
+                [&](uint32_t id) { return Contains(cut_off.members, id); });
+  return CheckNotLoneSource(view, rest).ok() ? cut_off : CutOff{};
 }
 
 bool ShouldRestartForLinks(const ShardView& view, const Change& change) {

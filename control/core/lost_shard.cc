@@ -10,9 +10,6 @@
 namespace whale::control {
 namespace {
 
-// More than a shard can have written that no coordinator has heard of: 16 TiB
-// in segments of 8 MiB. A pool's table has room for 65,536 such gaps.
-constexpr uint64_t kSegmentsSkipped = uint64_t{1} << 21;
 // The store is told whenever the log has grown by so many.
 constexpr uint64_t kSegmentsPerMark = kSegmentsSkipped / 16;
 

@@ -15,6 +15,10 @@
 
 namespace whale::control {
 
+// More than a shard can have written that no coordinator has heard of: 16 TiB
+// in segments of 8 MiB. A pool's table has room for 65,536 such gaps.
+inline constexpr uint64_t kSegmentsSkipped = uint64_t{1} << 21;
+
 // Returns true if the members are still to begin their empty logs.
 inline bool IsBeingEmptied(const proto::StoredShard& shard) {
   return shard.empty_epoch() == shard.epoch();

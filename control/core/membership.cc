@@ -10,6 +10,7 @@
 #include "control/core/activation.h"
 #include "control/core/hand_over.h"
 #include "control/core/links.h"
+#include "control/core/plan/stand_ins.h"
 #include "logstore/history_message.h"
 
 namespace whale::control {
@@ -66,6 +67,12 @@ std::string WhyUnfit(const ShardView& view, uint32_t server) {
   if (!IsIdle(view, state)) return "";
   return absl::StrCat("server ", server,
                       " reports but does not do what it is told");
+}
+
+bool HasNewPool(const ShardView& view, uint32_t server) {
+  const ServerState* state = view.cluster.registry.Find(server);
+  return state != nullptr &&
+         state->report.pool_uuid() != StoredPool(view.cluster.stored, server);
 }
 
 bool LeaseIsOver(const ShardView& view, uint32_t server) {
@@ -160,9 +167,8 @@ bool HasCaughtUp(const ShardView& view, uint32_t server) {
 
 std::vector<uint32_t> Joining(const ShardView& view) {
   std::vector<uint32_t> joining;
-  for (const uint32_t server : view.stored().placed()) {
-    if (view.IsMember(server) || !WhyUnfit(view, server).empty() ||
-        IsStopping(view.cluster, server)) {
+  for (const uint32_t server : Learners(view)) {
+    if (!WhyUnfit(view, server).empty() || IsStopping(view.cluster, server)) {
       continue;
     }
     if (IsPaused(view.state.pauses, server, view.now_ns()) ||

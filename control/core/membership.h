@@ -16,6 +16,10 @@ namespace whale::control {
 // Why a server cannot take part in the next configuration; empty: it can.
 std::string WhyUnfit(const ShardView& view, uint32_t server);
 
+// Returns true if the server runs on another pool than the cluster knew: then
+// what it had is gone for good.
+bool HasNewPool(const ShardView& view, uint32_t server);
+
 // Returns true if the server has no lease for the shard any more. A server that
 // has not reported to this coordinator yet gets some time to do so.
 bool LeaseIsOver(const ShardView& view, uint32_t server);

@@ -9,7 +9,9 @@
 #include "common/status_macros.h"
 #include "control/core/damage.h"
 #include "control/core/hand_over.h"
+#include "control/core/health/lone_source.h"
 #include "control/core/membership.h"
+#include "control/core/plan/stand_ins.h"
 #include "control/core/restored.h"
 #include "logstore/history_message.h"
 
@@ -28,7 +30,7 @@ uint64_t WholeAtAll(const ShardView& view, const Cut& cut,
         WholeBelow(*view.ReportOf(server), view.stored(), view.first_lsn()));
   };
   for (const uint32_t member : next.members()) include(member);
-  for (const uint32_t server : next.placed()) {
+  for (const uint32_t server : Learners(view)) {
     if (HasCaughtUp(view, server)) include(server);
   }
   return whole_below;
@@ -62,6 +64,7 @@ void NoteMissing(const ShardView& view, const Cut& cut,
 
 absl::StatusOr<Cut> CutOf(const ShardView& view, const Change& change) {
   WHALE_ASSIGN_OR_RETURN(const Counted counted, CountedMembers(view, change));
+  WHALE_RETURN_IF_ERROR(CheckNotLoneSource(view, change.survivors));
   CutRules rules{
       .first_lsn = view.first_lsn(),
       .least_survivors = LeastWhole(view, change.joining.size()),
@@ -119,6 +122,8 @@ proto::StoredShard NextConfiguration(const ShardView& view,
   for (const uint32_t member : cut.rejoining) next.add_members(member);
   for (const uint32_t learner : change.joining) next.add_members(learner);
   if (cut.lost) *next.add_lost() = *cut.lost;
+  next.clear_consent_epoch();
+  UpdateOutgoing(view.wanted(), &next);
   NoteMissing(view, cut, &next);
   AppendHistory(view, cut, &next);
   if (next.has_next_policy()) {

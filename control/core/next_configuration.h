@@ -13,7 +13,7 @@ namespace whale::control {
 
 // REQUIRES of both: all processes of the change have ended the old epoch.
 
-// Errors: as ComputeCut.
+// Errors: as ComputeCut and CheckNotLoneSource.
 absl::StatusOr<Cut> CutOf(const ShardView& view, const Change& change);
 
 // The shard as it is to be stored.

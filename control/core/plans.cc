@@ -9,6 +9,7 @@
 #include "common/status_macros.h"
 #include "control/core/balance.h"
 #include "control/core/options.h"
+#include "control/core/plan/stand_ins.h"
 #include "control/core/server_list.h"
 #include "control/core/workers.h"
 #include "control/core/zones.h"
@@ -91,19 +92,13 @@ absl::StatusOr<std::string> TakeOutOfService(uint32_t id,
 using ServerPlanner = absl::StatusOr<std::string> (*)(uint32_t id,
                                                       proto::StoredState*);
 
-bool IsHost(const proto::StoredState& state, uint32_t id) {
-  return WorkersOf(state) > 1 && id >= 1 && id <= kMaxWorkerHosts;
-}
-
-// Where hosts run several servers, the id of a host stands for all of them.
 absl::StatusOr<std::string> PlanEach(uint32_t id, ServerPlanner plan,
                                      proto::StoredState* state) {
   if (!IsHost(*state, id)) return plan(id, state);
   proto::StoredState next = *state;
   std::vector<std::string> answers;
-  for (uint32_t worker = 1; worker <= WorkersOf(*state); ++worker) {
-    WHALE_ASSIGN_OR_RETURN(answers.emplace_back(),
-                           plan(WorkerServer(id, worker), &next));
+  for (const uint32_t server : ServersNamed(*state, id)) {
+    WHALE_ASSIGN_OR_RETURN(answers.emplace_back(), plan(server, &next));
   }
   *state = std::move(next);
   return absl::StrJoin(answers, "\n");
@@ -138,7 +133,10 @@ absl::StatusOr<std::string> AddServer(uint32_t id, proto::StoredState* state) {
   WHALE_RETURN_IF_ERROR(CheckId(*state, id));
   proto::StoredServer* server = FindServer(state, id);
   if (server != nullptr && server->plan() == proto::SERVER_IN_SERVICE) {
-    return absl::StrCat("server ", id, " is in the cluster");
+    return absl::StrCat("server ", id,
+                        server->pool_uuid().empty()
+                            ? " may join, and has not started yet"
+                            : " is in the cluster");
   }
   if (server == nullptr) {
     server = state->add_servers();
@@ -146,7 +144,10 @@ absl::StatusOr<std::string> AddServer(uint32_t id, proto::StoredState* state) {
     Erase(id, state->mutable_removed_servers());
   }
   server->set_plan(proto::SERVER_IN_SERVICE);
-  if (CheckRoomToMove(*state).ok()) Balance(state);
+  if (const absl::Status room = CheckRoomToMove(*state); !room.ok()) {
+    return absl::StrCat("server ", id, " may join, but ", room.message());
+  }
+  Balance(state);
   return absl::StrCat("server ", id,
                       " may join and takes its share of the shards");
 }
@@ -160,7 +161,9 @@ absl::StatusOr<std::string> Drain(uint32_t id, proto::StoredState* state) {
                      " is being removed; add-server keeps it, drain it then"));
   }
   if (server->plan() == proto::SERVER_DRAINED) {
-    return absl::StrCat("server ", id, " is drained");
+    return absl::StrCat(
+        "server ", id,
+        IsNeeded(*state, id) ? " is being drained" : " is drained");
   }
   return TakeOutOfService(id, proto::SERVER_DRAINED, state);
 }
@@ -177,6 +180,27 @@ absl::StatusOr<std::string> RemoveServer(uint32_t id,
   return TakeOutOfService(id, proto::SERVER_REMOVING, state);
 }
 
+// Errors: kFailedPrecondition: an earlier request has given the replicas of
+// `server` to others than `by`.
+absl::Status CheckNotReplacedYet(const proto::StoredState& state,
+                                 const proto::StoredServer& server,
+                                 uint32_t by) {
+  if (server.plan() == proto::SERVER_IN_SERVICE) return absl::OkStatus();
+  uint32_t successor = 0;
+  for (const proto::StoredShard& shard : state.shards()) {
+    if (!Contains(shard.outgoing(), server.server_id())) continue;
+    if (Contains(shard.placed(), by)) return absl::OkStatus();
+    for (const uint32_t placed : shard.placed()) {
+      if (!Contains(shard.members(), placed)) successor = placed;
+    }
+  }
+  if (successor == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the replicas of server ", server.server_id(), " move to server ",
+      successor, " already: use `whale admin replace-server ", successor, " ",
+      by, "`"));
+}
+
 absl::StatusOr<std::string> ReplaceServer(uint32_t id, uint32_t by,
                                           proto::StoredState* state) {
   if (id == by) {
@@ -189,7 +213,9 @@ absl::StatusOr<std::string> ReplaceServer(uint32_t id, uint32_t by,
       FindServer(state, by) != nullptr) {
     return absl::StrCat("server ", id, " has been removed");
   }
-  WHALE_RETURN_IF_ERROR(KnownServer(state, id).status());
+  WHALE_ASSIGN_OR_RETURN(const proto::StoredServer* const server,
+                         KnownServer(state, id));
+  WHALE_RETURN_IF_ERROR(CheckNotReplacedYet(*state, *server, by));
   WHALE_RETURN_IF_ERROR(CheckRoomToMove(*state));
   const proto::StoredServer* const other = FindServer(state, by);
   if (other != nullptr && other->plan() != proto::SERVER_IN_SERVICE) {
@@ -282,7 +308,10 @@ absl::StatusOr<std::string> PlanMoveShard(
   const bool on_target = Contains(shard->placed(), to);
   if (!Contains(shard->placed(), from)) {
     if (on_target) {
-      return absl::StrCat("shard ", request.shard(), " is placed on server ",
+      return absl::StrCat("shard ", request.shard(),
+                          Contains(shard->members(), to)
+                              ? " is placed on server "
+                              : " is on its way to server ",
                           to);
     }
     return absl::FailedPreconditionError(absl::StrCat(
@@ -310,7 +339,9 @@ absl::StatusOr<std::string> PlanBalance(const proto::BalanceRequest&,
                                         proto::StoredState* state) {
   WHALE_RETURN_IF_ERROR(CheckRoomToMove(*state));
   Balance(state);
-  return "replicas are spread over all zones and servers";
+  return std::ranges::any_of(state->shards(), AwaitsPlaced)
+             ? "replicas are being spread over all zones and servers"
+             : "replicas are spread over all zones and servers";
 }
 
 void PlanNewServer(uint32_t server, proto::StoredState* state) {
@@ -329,15 +360,7 @@ std::vector<uint32_t> ServersThatLeft(const proto::StoredState& state) {
   for (const proto::StoredServer& server : state.servers()) {
     if (server.plan() != proto::SERVER_REMOVING) continue;
     const uint32_t id = server.server_id();
-    const bool holds =
-        std::any_of(state.shards().begin(), state.shards().end(),
-                    [id](const proto::StoredShard& shard) {
-                      return Contains(shard.members(), id) ||
-                             Contains(shard.reserved_members(), id) ||
-                             Contains(shard.placed(), id) ||
-                             Contains(shard.missing_at(), id);
-                    });
-    if (!holds) left.push_back(id);
+    if (!IsNeeded(state, id)) left.push_back(id);
   }
   return left;
 }
@@ -352,6 +375,9 @@ void ForgetServers(const std::vector<uint32_t>& servers,
                                 }),
                  known->end());
     state->add_removed_servers(id);
+    for (proto::StoredShard& shard : *state->mutable_shards()) {
+      Erase(id, shard.mutable_outgoing());
+    }
   }
 }
 

@@ -51,8 +51,7 @@ absl::StatusOr<std::string> PlanBalance(const proto::BalanceRequest& request,
 // know its zone, so shards are spread again if others are there.
 void PlanNewServer(uint32_t server, proto::StoredState* state);
 
-// Servers that leave the cluster and are in no configuration any more, not even
-// because they may have values that others lack.
+// Servers that leave the cluster, and that no shard needs any more.
 std::vector<uint32_t> ServersThatLeft(const proto::StoredState& state);
 void ForgetServers(const std::vector<uint32_t>& servers,
                    proto::StoredState* state);

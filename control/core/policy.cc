@@ -122,14 +122,42 @@ absl::StatusOr<proto::Policy> WithFieldsOf(
   google::protobuf::FieldMask mask;
   for (const std::string& field : request.fields()) {
     if (proto::Policy::descriptor()->FindFieldByName(field) == nullptr) {
-      return absl::InvalidArgumentError(
-          "the request names a field that this coordinator's policies do not "
-          "have; upgrade the coordinators first");
+      return absl::InvalidArgumentError(absl::StrCat(
+          "this coordinator's policies have no field \"", field.substr(0, 64),
+          "\"; check the name, or upgrade the coordinators first"));
     }
     mask.add_paths(field);
   }
   FieldMaskUtil::MergeMessageTo(request.policy(), mask, {}, &policy);
   return policy;
+}
+
+std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
+                                            const std::set<std::string>& given,
+                                            const proto::Policy& stored) {
+  const proto::Policy asked = PolicyOf(options, "");
+  const std::pair<const char*, bool> differences[] = {
+      {"mirrors", asked.mirrors() != stored.mirrors()},
+      {"by-value-max-bytes",
+       options.by_value_max_bytes &&
+           asked.by_value_max_bytes() != stored.by_value_max_bytes()},
+      {"window-bytes", asked.window_bytes() != stored.window_bytes()},
+      {"lease", asked.lease_us() != stored.lease_us()},
+      {"session-lease", asked.session_lease_us() != stored.session_lease_us()},
+      {"copy-bytes-per-second",
+       asked.copy_bytes_per_second() != stored.copy_bytes_per_second()},
+      {"min-replicas", asked.min_replicas() != stored.min_replicas()},
+      {"when-full", asked.evicts() != stored.evicts()}};
+  std::vector<std::string> warnings;
+  for (const auto& [flag, differs] : differences) {
+    if (!differs || !given.contains(flag)) continue;
+    warnings.push_back(absl::StrCat(
+        "--", flag,
+        " has no effect: the stored cluster has another value; change that "
+        "with `whale admin set-policy --",
+        flag, "`"));
+  }
+  return warnings;
 }
 
 namespace {
@@ -138,16 +166,40 @@ namespace {
 absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
                                         const proto::Policy& current,
                                         const proto::StoredState& state) {
-  proto::Policy policy = request.policy();
+  proto::Policy policy = Completed(request.policy(), state.policy());
   if (!request.fields().empty()) {
-    WHALE_ASSIGN_OR_RETURN(policy, WithFieldsOf(request, current));
+    WHALE_ASSIGN_OR_RETURN(
+        policy, WithFieldsOf(request, Completed(current, state.policy())));
   }
-  policy = Completed(policy, state.policy());
   WHALE_RETURN_IF_ERROR(CheckPolicy(policy, state.replicas()));
   return policy;
 }
 
+const proto::Policy& PlannedPolicy(const proto::StoredShard& shard) {
+  return shard.has_next_policy() ? shard.next_policy() : shard.policy();
+}
+
+bool AsksForOneReplica(const proto::SetPolicyRequest& request) {
+  return request.policy().min_replicas() == 1 &&
+         (request.fields().empty() ||
+          std::ranges::count(request.fields(), "min_replicas") != 0);
+}
+
 }  // namespace
+
+bool NamesShard(const proto::SetPolicyRequest& request, uint32_t shard) {
+  return request.shards().empty() || Contains(request.shards(), shard);
+}
+
+absl::StatusOr<bool> IsPlanned(const proto::SetPolicyRequest& request,
+                               const proto::StoredShard& shard,
+                               const proto::StoredState& state) {
+  const proto::Policy& planned = PlannedPolicy(shard);
+  WHALE_ASSIGN_OR_RETURN(const proto::Policy asked,
+                         Requested(request, planned, state));
+  return SamePolicy(asked, planned) &&
+         asked.copy_bytes_per_second() == planned.copy_bytes_per_second();
+}
 
 absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
                                        proto::StoredState* state) {
@@ -157,8 +209,6 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
                                                      "; the shards are 0 to ",
                                                      state->shards_size() - 1));
     }
-    WHALE_RETURN_IF_ERROR(
-        CheckEpoch(state->shards(static_cast<int>(s)), request.if_epoch()));
   }
   proto::StoredState next = *state;
   if (request.shards().empty() || request.fields().empty()) {
@@ -167,15 +217,11 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
     if (request.shards().empty()) *next.mutable_policy() = policy;
   }
   for (proto::StoredShard& shard : *next.mutable_shards()) {
-    const bool named =
-        request.shards().empty() || Contains(request.shards(), shard.shard());
-    if (!named) continue;
-    WHALE_ASSIGN_OR_RETURN(
-        const proto::Policy policy,
-        Requested(
-            request,
-            shard.has_next_policy() ? shard.next_policy() : shard.policy(),
-            *state));
+    if (!NamesShard(request, shard.shard())) continue;
+    WHALE_RETURN_IF_ERROR(CheckEpoch(shard, request.if_epoch()));
+    WHALE_ASSIGN_OR_RETURN(const proto::Policy policy,
+                           Requested(request, PlannedPolicy(shard), *state));
+    if (AsksForOneReplica(request)) shard.set_consent_epoch(shard.epoch());
     next.set_longest_lease_us(
         std::max(next.longest_lease_us(), policy.lease_us()));
     // This takes effect without a new configuration.

@@ -6,8 +6,10 @@
 #define WHALE_CONTROL_CORE_POLICY_H_
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -39,10 +41,25 @@ bool SamePolicy(const proto::Policy& a, const proto::Policy& b);
 absl::StatusOr<proto::Policy> WithFieldsOf(
     const proto::SetPolicyRequest& request, proto::Policy policy);
 
+// Returns a warning for each flag in `given` that asks for another policy than
+// the stored cluster has.
+std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
+                                            const std::set<std::string>& given,
+                                            const proto::Policy& stored);
+
+bool NamesShard(const proto::SetPolicyRequest& request, uint32_t shard);
+
+// Returns true if the shard has the policy of `request`, or is to get it.
+// Errors: kInvalidArgument.
+absl::StatusOr<bool> IsPlanned(const proto::SetPolicyRequest& request,
+                               const proto::StoredShard& shard,
+                               const proto::StoredState& state);
+
 // An operator's request: the next configuration of each shard that it names has
 // the policy, or the named fields of it. Without shards, all shards and new
-// ones have it. Returns the answer for the operator. Errors, after which
-// `state` is as before: kInvalidArgument, kFailedPrecondition.
+// ones have it. A `min_replicas` of 1 is also the consent of
+// health/lone_source.h. Returns the answer for the operator. Errors, after
+// which `state` is as before: kInvalidArgument, kFailedPrecondition.
 absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
                                        proto::StoredState* state);
 

@@ -21,6 +21,13 @@ std::string Told(Change change) {
   return std::string(CheckOptions(options).message());
 }
 
+std::string Pending(FakeCluster& cluster,
+                    const proto::SetPolicyRequest& request) {
+  proto::CheckPlanRequest check;
+  *check.mutable_policy() = request;
+  return cluster.core().CheckPlan(check, cluster.now_ns).value().reason();
+}
+
 TEST(CheckOptions, EachBoundIsNamed) {
   EXPECT_EQ(Told([](auto&) {}), "");
   EXPECT_THAT(Told([](auto& o) { o.replicas = 0; }),
@@ -115,9 +122,9 @@ TEST(SetPolicy, NewPolicyIsANewConfigurationWithTheSameMembers) {
   Effects effects;
   ASSERT_TRUE(cluster.core().SetPolicy(request, cluster.now_ns, &effects).ok());
   cluster.Execute(std::move(effects));
-  EXPECT_THAT(cluster.core().PolicyPending(), Not(IsEmpty()));
+  EXPECT_THAT(Pending(cluster, request), Not(IsEmpty()));
   cluster.Settle();
-  EXPECT_THAT(cluster.core().PolicyPending(), IsEmpty());
+  EXPECT_THAT(Pending(cluster, request), IsEmpty());
   EXPECT_TRUE(cluster.AllActive());
   EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
   EXPECT_EQ(cluster.stored_shard(1).epoch(), 2u);
@@ -158,12 +165,69 @@ TEST(SetPolicy, NewPolicySurvivesTheCoordinator) {
   ASSERT_TRUE(cluster.core().SetPolicy(request, cluster.now_ns, &effects).ok());
   cluster.Execute(std::move(effects));
   cluster.Settle();
-  EXPECT_THAT(cluster.core().PolicyPending(), HasSubstr("server 2 is away"));
+  EXPECT_THAT(Pending(cluster, request), HasSubstr("server 2 is away"));
   cluster.RestartCoordinator();
   cluster.Start(2);
   cluster.Settle();
   EXPECT_TRUE(cluster.AllActive());
   EXPECT_EQ(cluster.stored_shard(0).policy().mirrors(), 0u);
+}
+
+TEST(SetPolicy, OnlyTheNamedShardsAreWaitedFor) {
+  FakeCluster cluster(WithShards(2));
+  cluster.Form();
+  proto::SetPolicyRequest all_three;
+  all_three.add_shards(0);
+  all_three.add_fields("min_replicas");
+  all_three.mutable_policy()->set_min_replicas(3);
+  ASSERT_TRUE(cluster.Ask(PlanPolicy, all_three).ok());
+  cluster.Kill(3);
+  cluster.Rounds(10);
+  proto::SetPolicyRequest request;
+  request.add_shards(1);
+  request.add_fields("mirrors");
+  ASSERT_TRUE(cluster.Ask(PlanPolicy, request).ok());
+  EXPECT_EQ(Pending(cluster, request), "");
+  EXPECT_THAT(Pending(cluster, all_three), HasSubstr("shard 0: server 3"));
+  request.mutable_policy()->set_mirrors(2);
+  EXPECT_THAT(Pending(cluster, request), HasSubstr("another policy"));
+}
+
+TEST(SetPolicy, EpochIsCheckedAlsoWithoutShards) {
+  FakeCluster cluster(WithShards(2));
+  cluster.Form();
+  proto::SetPolicyRequest request;
+  request.add_fields("mirrors");
+  request.set_if_epoch(2);
+  EXPECT_TRUE(
+      absl::IsFailedPrecondition(cluster.Ask(PlanPolicy, request).status()));
+  EXPECT_EQ(cluster.stored().policy().mirrors(), 1U);
+  request.set_if_epoch(1);
+  EXPECT_TRUE(cluster.Ask(PlanPolicy, request).ok());
+  EXPECT_EQ(cluster.entry(1).policy().mirrors(), 0U);
+}
+
+TEST(SetPolicy, NamedFieldOfZeroIsRefusedWhereZeroMakesNoSense) {
+  FakeCluster cluster(WithShards(1));
+  cluster.Form();
+  for (const char* field : {"window_bytes", "lease_us", "session_lease_us",
+                            "copy_bytes_per_second", "min_replicas"}) {
+    proto::SetPolicyRequest request;
+    request.add_fields(field);
+    EXPECT_TRUE(
+        absl::IsInvalidArgument(cluster.Ask(PlanPolicy, request).status()))
+        << field;
+  }
+}
+
+TEST(Policy, GivenFlagsThatTheStoreOverridesAreNamed) {
+  ClusterOptions options;
+  const proto::Policy stored = PolicyOf(options, "verbs");
+  options.lease_us *= 2;
+  options.evicts = true;
+  EXPECT_THAT(IgnoredPolicyFlags(
+                  options, {"lease", "mirrors", "by-value-max-bytes"}, stored),
+              ElementsAre(HasSubstr("--lease has no effect")));
 }
 
 TEST(SetPolicy, NonsenseIsRefusedAndChangesNothing) {

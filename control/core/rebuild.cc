@@ -6,12 +6,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "common/version.h"
 #include "control/core/balance.h"
 #include "control/core/formation.h"
 #include "control/core/policy.h"
 #include "control/core/rebuild_shard.h"
+#include "control/core/recovery/loss_mark.h"
 #include "control/core/refusals.h"
 #include "control/core/split_rebuild.h"
 #include "control/core/ticket_keys.h"
@@ -20,9 +22,6 @@
 
 namespace whale::control {
 namespace {
-
-// Absent servers may know more epochs than those that are there.
-constexpr uint64_t kEpochsSkipped = 1'000'000;
 
 using Reports = std::vector<const proto::ServerReport*>;
 
@@ -223,9 +222,35 @@ void AddLost(uint64_t epoch, uint64_t begin, uint64_t end,
   lost->set_end(end);
 }
 
+// Each acknowledged write is known to `min_replicas` pools. So some pool that
+// is there knows it, unless that many are missing.
+bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
+                       const Remembered& remembered, const Rebuilt& rebuilt) {
+  const proto::StoredState& state = rebuilt.state;
+  const uint32_t number = shard.shard.shard();
+  auto missing = static_cast<size_t>(
+      std::ranges::count_if(state.servers(), [&](const auto& server) {
+        return !Contains(rebuilt.servers, server.server_id()) &&
+               CanHold(state, server.server_id(), number);
+      }));
+  if (remembered.servers.empty() && shard.holders.size() < state.replicas()) {
+    missing = std::max(missing, state.replicas() - shard.holders.size());
+  }
+  uint32_t min_replicas = shard.shard.policy().min_replicas();
+  if (number < cluster.wanted.shard_count()) {
+    const auto& old = cluster.wanted.shards(static_cast<int>(number));
+    if (old.has_next_policy()) {
+      min_replicas = std::min(min_replicas, old.next_policy().min_replicas());
+    }
+  }
+  return !shard.is_complete || missing >= min_replicas ||
+         (Planted(PlantedBug::kLossInvented) && !rebuilt.risks.empty());
+}
+
 // Absent servers may have later writes. The versions that these can have are
 // skipped, as after a loss of power.
-void AllowForLoss(uint64_t segment_bytes, RebuiltShard* rebuilt) {
+void AllowForLoss(uint64_t segment_bytes, bool is_lossy,
+                  RebuiltShard* rebuilt) {
   proto::StoredShard& shard = rebuilt->shard;
   shard.set_reserved_epoch(shard.reserved_epoch() + kEpochsSkipped);
   AddLost(shard.reserved_epoch(), rebuilt->known_committed,
@@ -233,6 +258,27 @@ void AllowForLoss(uint64_t segment_bytes, RebuiltShard* rebuilt) {
               {rebuilt->longest_log, rebuilt->known_committed, shard.start()}) +
               shard.policy().window_bytes() + 2 * segment_bytes,
           &shard);
+  shard.mutable_lost()->rbegin()->set_only_skipped(!is_lossy);
+}
+
+// REQUIRES: `state` has no shards yet, and `shards` no new losses.
+void KeepLossMark(const RecoveredMark& before,
+                  const std::vector<RebuiltShard>& shards,
+                  proto::StoredState* state) {
+  for (const RebuiltShard& shard : shards) *state->add_shards() = shard.shard;
+  RaiseLossMark(before.mark, state);
+  state->clear_shards();
+}
+
+// Volumes may have stored a mark that no pool shows. It is not above the sum of
+// all epochs, so the next loss must be.
+void SkipPossibleMarks(const std::vector<RebuiltShard>& shards,
+                       proto::StoredState* state) {
+  uint64_t sum = 0;
+  for (const RebuiltShard& shard : shards) sum += shard.shard.epoch();
+  for (proto::StoredShard& shard : *state->mutable_shards()) {
+    shard.set_reserved_epoch(std::max(shard.reserved_epoch(), sum + 1));
+  }
 }
 
 absl::Status Finish(const ClusterView& cluster, bool disks_lag,
@@ -253,7 +299,10 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
   }
   if (stored.members().empty()) AwaitAPool(first_lsn, &stored);
   const bool has_risks = !rebuilt->risks.empty();
-  if (has_risks) AllowForLoss(first_lsn, &shard);
+  if (has_risks) {
+    AllowForLoss(first_lsn, Contains(rebuilt->lossy_shards, stored.shard()),
+                 &shard);
+  }
   // Older logs may have writes that were lost, in ranges that nobody knows any
   // more. An empty range at the beginning makes them copy everything.
   if (shard.is_complete && (has_risks || disks_lag)) {
@@ -295,14 +344,19 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
           "shard ", s, " is in ", shard.holders.size(), " of ",
           state.replicas(), " pools, and no server remembers the others"));
     }
+    if (MayHaveLostWrites(cluster, shard, remembered, rebuilt)) {
+      rebuilt.lossy_shards.push_back(s);
+    }
   }
+  const RecoveredMark mark = RecoverMark(cluster.wanted, pools);
+  KeepLossMark(mark, shards, &state);
   const bool disks_lag = std::any_of(
       pools.begin(), pools.end(),
       [](const auto* report) { return report->survives() == "interval"; });
-  for (RebuiltShard& shard : shards) {
-    WHALE_RETURN_IF_ERROR(
-        Finish(cluster, disks_lag, std::move(shard), &rebuilt));
+  for (const RebuiltShard& shard : shards) {
+    WHALE_RETURN_IF_ERROR(Finish(cluster, disks_lag, shard, &rebuilt));
   }
+  if (!mark.is_exact) SkipPossibleMarks(shards, &state);
   // The coordinator judges silence by the lease of the default policy.
   if (cluster.wanted.shards().empty()) {
     *state.mutable_policy() = state.shards(0).policy();

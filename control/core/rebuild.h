@@ -21,6 +21,8 @@ struct Rebuilt {
   // Why acknowledged writes may be lost. Storing the state needs the operator's
   // consent unless this is empty.
   std::vector<std::string> risks;
+  // Those that may really have lost some. They raise the loss mark.
+  std::vector<uint32_t> lossy_shards;
   // No lease that the lost store knew of is longer.
   uint64_t old_lease_us = 0;
 };

@@ -113,6 +113,7 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   *shard.mutable_history() = old.history();
   *shard.mutable_policy() = old.policy();
   *shard.mutable_lost() = old.lost();
+  shard.set_proven_loss_epoch(old.proven_loss_epoch());
   TakeNewestEpoch(reports, first_lsn, &rebuilt);
 
   const std::vector<SealedMember> best = BestFirst(reports);

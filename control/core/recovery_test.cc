@@ -188,7 +188,8 @@ TEST_F(Recovery, AbsentServerNeedsConsentAndTheEndOfAnyLease) {
   ASSERT_TRUE(Recover(/*accept_loss=*/true).value().stored());
   EXPECT_TRUE(cluster_.AllActive());
   EXPECT_GT(cluster_.stored_shard(0).epoch(), 1'000'000u);
-  EXPECT_EQ(cluster_.core().Status(cluster_.now_ns).lost_size(), 2);
+  EXPECT_TRUE(cluster_.stored_shard(0).lost(0).only_skipped());
+  EXPECT_THAT(cluster_.Status().lost(), IsEmpty());
   cluster_.Start(3);
   cluster_.Rounds(10);
   EXPECT_THAT(cluster_.entry(0).members(), UnorderedElementsAre(1, 2, 3));

@@ -27,18 +27,6 @@ uint64_t MostUnwritten(const ShardView& view) {
          kSegmentsBeyondWindow * view.cluster.stored.segment_bytes();
 }
 
-// Returns true if the server runs on another pool than the cluster knew: then
-// its memory is gone for good.
-bool HasNewPool(const ShardView& view, uint32_t server) {
-  const ServerState* state = view.cluster.registry.Find(server);
-  const auto& servers = view.cluster.stored.servers();
-  const auto stored = std::find_if(
-      servers.begin(), servers.end(),
-      [server](const auto& known) { return known.server_id() == server; });
-  return state != nullptr && stored != servers.end() &&
-         state->report.pool_uuid() != stored->pool_uuid();
-}
-
 absl::Status CheckNobodyIsAway(const ShardView& view, const Change& change) {
   for (const uint32_t member : view.stored().members()) {
     if (Contains(change.survivors, member) || HasNewPool(view, member) ||

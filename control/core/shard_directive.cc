@@ -3,6 +3,7 @@
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
 #include "control/core/missing.h"
+#include "control/core/plan/stand_ins.h"
 
 namespace whale::control {
 namespace {
@@ -41,7 +42,8 @@ proto::ShardStep StepFor(const ShardView& view, const ServerState& server) {
   if (!view.IsMember(server.id())) {
     // To learn, it would break connections that its other shards still use.
     if (server.report.stopping()) return proto::STEP_NONE;
-    return view.IsPlaced(server.id()) ? proto::STEP_LEARN : proto::STEP_RELEASE;
+    return IsLearner(view, server.id()) ? proto::STEP_LEARN
+                                        : proto::STEP_RELEASE;
   }
   if (!view.TakesPart(server)) return proto::STEP_NONE;
   return view.state.activation.may_serve ? proto::STEP_ACTIVATE

@@ -9,6 +9,7 @@
 #include "control/core/damage.h"
 #include "control/core/membership.h"
 #include "control/core/missing.h"
+#include "control/core/plan/stand_ins.h"
 #include "control/core/split_child.h"
 #include "proto/shard_counts.h"
 
@@ -116,9 +117,6 @@ proto::ShardEntry EntryFor(const ShardView& view) {
   *entry.mutable_members() = stored.members();
   *entry.mutable_policy() = stored.policy();
   *entry.mutable_placed() = stored.placed();
-  for (const proto::LostWrites& lost : stored.lost()) {
-    if (lost.begin() != lost.end()) entry.set_lost_epoch(lost.epoch());
-  }
   entry.set_active(view.serves());
   if (!entry.active()) entry.set_why_not(WhyNotServing(view));
   return entry;
@@ -129,8 +127,7 @@ std::string WhyFewerReplicas(const ShardView& view) {
   const uint32_t wanted = view.cluster.stored.replicas();
   if (has >= wanted) return "";
   std::vector<std::string> others;
-  for (const uint32_t server : view.stored().placed()) {
-    if (view.IsMember(server)) continue;
+  for (const uint32_t server : Learners(view)) {
     std::string text = TextOfLearner(view, server);
     if (!text.empty()) others.push_back(std::move(text));
   }

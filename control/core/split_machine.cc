@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
@@ -30,6 +31,10 @@ namespace {
 
 constexpr int64_t kStorePositionNs = 1'000'000'000;
 constexpr int64_t kPlaceAgainNs = 100'000'000;
+// Other replicas give a child their slots one by one, as they clean them.
+constexpr int64_t kAwaitSpaceNs = 10'000'000'000;
+// How the primaries of all releases begin SplitCopy.waits_for in that case.
+constexpr char kCopyNeedsSpace[] = "free space";
 
 // The view says "serves" until the machine has seen what is being stored.
 std::string WhyNotSettled(const ShardView& view) {
@@ -100,6 +105,25 @@ std::string WhyRestart(const proto::StoredSplit& split, const ShardView& parent,
   return copy->why_restart();
 }
 
+// Grows when the child gets space, or uses it.
+uint64_t SpaceProgressOf(const ShardView& child) {
+  uint64_t progress = 0;
+  for (const uint32_t member : child.stored().members()) {
+    const proto::ShardReport* report = child.ReportOf(member);
+    if (report != nullptr) progress += report->slots() + report->live_bytes();
+  }
+  return progress;
+}
+
+// Replicas that leave give their space back.
+bool AnyReplicaLeaves(const proto::StoredState& state) {
+  return std::ranges::any_of(state.shards(), [](const auto& shard) {
+    return std::ranges::any_of(shard.members(), [&](uint32_t member) {
+      return !Contains(shard.placed(), member);
+    });
+  });
+}
+
 template <typename Edit>
 void EditCounts(proto::StoredState* state, Edit edit) {
   ShardCounts counts = CountsOf(*state);
@@ -140,6 +164,10 @@ void TakeOver(const ShardView& parent, const ShardView& child,
 void SplitMachine::Advance(const ClusterView& cluster,
                            std::vector<ShardMachine>* shards,
                            StateWriter* state) {
+  if (!cluster.wanted.has_split()) {
+    no_space_.reset();
+    return;
+  }
   const proto::StoredSplit& split = cluster.wanted.split();
   const uint32_t child = split.child();
   const ShardView parent =
@@ -187,12 +215,31 @@ void SplitMachine::Begin(const ClusterView& cluster, const ShardView& parent,
   waits_for_ = WhyNotHealthy(parent);
   if (!waits_for_.empty()) return;
   const absl::StatusOr<ServerList> servers = PlaceChild(cluster);
+  const bool has_no_space = absl::IsResourceExhausted(servers.status()) &&
+                            !AnyReplicaLeaves(cluster.wanted);
+  if (!has_no_space) no_space_.reset();
   if (servers.ok()) {
     AddChild(parent, *servers, state->Edit());
-  } else {
-    waits_for_ = std::string(servers.status().message());
-    place_at_ns_ = cluster.now_ns + kPlaceAgainNs;
+    return;
   }
+  waits_for_ = std::string(servers.status().message());
+  place_at_ns_ = cluster.now_ns + kPlaceAgainNs;
+  if (has_no_space) NoteNoSpace(waits_for_, 0, cluster.now_ns, state);
+}
+
+void SplitMachine::NoteNoSpace(const std::string& why, uint64_t progress,
+                               int64_t now_ns, StateWriter* state) {
+  if (!no_space_ || progress > no_space_->progress) {
+    no_space_ = NoSpace{.since_ns = now_ns, .progress = progress};
+  }
+  if (now_ns - no_space_->since_ns < kAwaitSpaceNs) return;
+  no_space_.reset();
+  proto::StoredState* next = state->Edit();
+  std::string failure =
+      absl::StrCat("the split to ", next->split().target_shards(),
+                   " shards has failed at ", next->shard_count(), ": ", why);
+  CancelSplit(next);
+  next->set_split_failure(std::move(failure));
 }
 
 void SplitMachine::Continue(const Pair& pair, const ShardView& last,
@@ -200,6 +247,20 @@ void SplitMachine::Continue(const Pair& pair, const ShardView& last,
   const proto::SplitStep step = pair.split().step();
   const proto::SplitCopy* copy = CopyOf(pair.child);
   if (copy != nullptr) StorePosition(copy->position(), pair, state);
+  if (step == proto::SPLIT_COPY && copy != nullptr &&
+      absl::StartsWith(copy->waits_for(), kCopyNeedsSpace) &&
+      !AnyReplicaLeaves(pair.child.cluster.wanted)) {
+    waits_for_ = copy->waits_for();
+    NoteNoSpace(
+        absl::StrCat("the servers have no space for the keys that shard ",
+                     pair.child.shard, " would take from shard ",
+                     pair.parent.shard,
+                     ". Add servers, restart them with a larger --pool-bytes, "
+                     "or delete keys; keys of one tag cannot be split"),
+        SpaceProgressOf(pair.child), pair.child.now_ns(), state);
+    return;
+  }
+  no_space_.reset();
   const auto waits = [this](std::string why) {
     waits_for_ = std::move(why);
     return !waits_for_.empty();

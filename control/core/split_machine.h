@@ -10,6 +10,7 @@
 #define WHALE_CONTROL_CORE_SPLIT_MACHINE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,8 +21,8 @@ namespace whale::control {
 
 class SplitMachine {
  public:
-  // Goes as far as it can. `cluster` refers to `state`. REQUIRES:
-  // cluster.wanted.has_split().
+  // Goes as far as it can, and cancels a split that finds no space. `cluster`
+  // refers to `state`.
   void Advance(const ClusterView& cluster, std::vector<ShardMachine>* shards,
                StateWriter* state);
 
@@ -37,8 +38,17 @@ class SplitMachine {
   void StorePosition(const proto::SplitPosition& position, const Pair& pair,
                      StateWriter* state);
   void Drop(const Pair& pair, StateWriter* state);
+  // The split has no space, and the child has got as far as `progress`. Cancels
+  // it if that has lasted too long.
+  void NoteNoSpace(const std::string& why, uint64_t progress, int64_t now_ns,
+                   StateWriter* state);
 
   std::string waits_for_;
+  struct NoSpace {
+    int64_t since_ns = 0;
+    uint64_t progress = 0;
+  };
+  std::optional<NoSpace> no_space_;
   int64_t store_at_ns_ = 0;  // the next position
   int64_t place_at_ns_ = 0;  // the next try to find servers for a child
 };

@@ -55,6 +55,11 @@ void AddSplits(const proto::StoredState& stored, proto::ClusterMap* map) {
 void AddSplitStatus(const ClusterView& cluster, const std::string& waits_for,
                     proto::ClusterStatus* status) {
   const proto::StoredState& stored = cluster.stored;
+  if (!stored.split_failure().empty()) {
+    status->add_warnings(
+        absl::StrCat(stored.split_failure(),
+                     ". `whale admin split --cancel` clears this warning"));
+  }
   if (!stored.has_split()) return;
   const proto::StoredSplit& split = stored.split();
   const uint32_t parent = ParentOf(split.child(), CountsOf(stored).first);

@@ -168,7 +168,10 @@ absl::Status CheckConsent(const proto::SplitRequest& request,
                         : absl::FailedPreconditionError(needed);
 }
 
-std::string Cancel(proto::StoredState* state) {
+}  // namespace
+
+std::string CancelSplit(proto::StoredState* state) {
+  state->clear_split_failure();
   if (!state->has_split()) return "no split is under way";
   const proto::StoredSplit split = state->split();
   if (split.step() > proto::SPLIT_COPY) {
@@ -189,14 +192,12 @@ std::string Cancel(proto::StoredState* state) {
                       state->shard_count(), " shards");
 }
 
-}  // namespace
-
 absl::StatusOr<std::string> PlanSplit(const proto::SplitRequest& request,
                                       const ClusterView& cluster,
                                       proto::StoredState* state) {
   const uint32_t shards = request.shards();
   if (request.cancel()) {
-    if (shards == 0) return Cancel(state);
+    if (shards == 0) return CancelSplit(state);
     return absl::InvalidArgumentError(
         "a request either names a number of shards or cancels");
   }
@@ -222,6 +223,7 @@ absl::StatusOr<std::string> PlanSplit(const proto::SplitRequest& request,
   }
   WHALE_RETURN_IF_ERROR(space);
   WHALE_RETURN_IF_ERROR(CheckConsent(request, cluster));
+  state->clear_split_failure();
   state->mutable_split()->set_target_shards(shards);
   state->mutable_split()->set_child(state->shard_count());
   return absl::StrCat("the cluster splits from ", state->shard_count(), " to ",

@@ -23,6 +23,9 @@ absl::StatusOr<std::string> PlanSplit(const proto::SplitRequest& request,
                                       const ClusterView& cluster,
                                       proto::StoredState* state);
 
+// Ends the split, as far as it can be undone. Returns the reply.
+std::string CancelSplit(proto::StoredState* state);
+
 // Returns the servers for the child of the next split, the primary first: in as
 // many zones as possible, and there the emptiest that are reachable and have
 // space. Errors, with the cure: kResourceExhausted, kUnavailable.

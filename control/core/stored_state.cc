@@ -10,6 +10,7 @@
 #include "common/version.h"
 #include "control/core/options.h"
 #include "control/core/policy.h"
+#include "control/core/recovery/loss_mark.h"
 #include "control/core/refusals.h"
 #include "control/core/split_rebuild.h"
 #include "proto/shard_counts.h"
@@ -117,6 +118,7 @@ void CheckSuccessor(const proto::StoredState& stored,
   WHALE_CHECK(next.next_client() >= stored.next_client());
   WHALE_CHECK(next.longest_lease_us() >= stored.longest_lease_us());
   WHALE_CHECK(!CountsOf(stored).IsAheadOf(CountsOf(next)));
+  WHALE_CHECK(LossMarkOf(next) >= LossMarkOf(stored));
   for (int s = 0; s < std::min(stored.shards_size(), next.shards_size()); ++s) {
     const proto::StoredShard& before = stored.shards(s);
     const proto::StoredShard& after = next.shards(s);

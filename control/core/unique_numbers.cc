@@ -4,6 +4,7 @@
 
 #include "common/planted_bug.h"
 #include "control/core/options.h"
+#include "control/core/recovery/loss_mark.h"
 #include "proto/wire.h"
 
 namespace whale::control {
@@ -51,6 +52,7 @@ proto::StoreWitness WitnessOf(const proto::StoredState& stored,
                            kClientBlock);
   witness.set_longest_lease_us(stored.longest_lease_us());
   witness.set_replicas(stored.replicas());
+  witness.set_loss_mark(LossMarkOf(stored));
   for (const proto::StoredServer& server : stored.servers()) {
     if (!server.pool_uuid().empty()) witness.add_servers(server.server_id());
   }

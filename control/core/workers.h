@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <vector>
 
 #include "common/workers.h"
 #include "proto/control.pb.h"
@@ -30,6 +31,21 @@ inline bool CanHold(const proto::StoredState& state, uint32_t server,
 // Returns true if both servers can hold the same shards.
 inline bool SharePart(const proto::StoredState& state, uint32_t a, uint32_t b) {
   return WorkersOf(state) == 1 || NumberOfWorker(a) == NumberOfWorker(b);
+}
+
+// Where hosts run several servers, the id of a host stands for all of them.
+inline bool IsHost(const proto::StoredState& state, uint32_t id) {
+  return WorkersOf(state) > 1 && id >= 1 && id <= kMaxWorkerHosts;
+}
+
+inline std::vector<uint32_t> ServersNamed(const proto::StoredState& state,
+                                          uint32_t id) {
+  if (!IsHost(state, id)) return {id};
+  std::vector<uint32_t> servers;
+  for (uint32_t worker = 1; worker <= WorkersOf(state); ++worker) {
+    servers.push_back(WorkerServer(id, worker));
+  }
+  return servers;
 }
 
 }  // namespace whale::control

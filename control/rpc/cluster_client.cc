@@ -240,6 +240,12 @@ absl::StatusOr<proto::AdminReply> ClusterClient::SetPolicy(
                                    request, absl::Seconds(10), timeout);
 }
 
+absl::StatusOr<proto::PlanProgress> ClusterClient::CheckPlan(
+    const proto::CheckPlanRequest& request, absl::Duration timeout) {
+  return impl_->Call<proto::Admin>(&proto::Admin::Stub::CheckPlan, request,
+                                   absl::ZeroDuration(), timeout);
+}
+
 absl::StatusOr<proto::ForecastReply> ClusterClient::Forecast(
     const proto::ForecastRequest& request, absl::Duration timeout) {
   return impl_->Call<proto::Admin>(&proto::Admin::Stub::Forecast, request,

@@ -60,6 +60,9 @@ class ClusterClient {
   absl::StatusOr<proto::AdminReply> MoveShard(
       const proto::MoveShardRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Balance(absl::Duration timeout);
+  // kUnimplemented: the coordinator is too old.
+  absl::StatusOr<proto::PlanProgress> CheckPlan(
+      const proto::CheckPlanRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::ForecastReply> Forecast(
       const proto::ForecastRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> DeclareLost(

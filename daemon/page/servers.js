@@ -62,6 +62,7 @@ export function showServers(list, status, rates) {
       rates,
       plan: status.removing.includes(server.server) ? 'leaving' :
           status.drained.includes(server.server)    ? 'drained' :
+          status.draining.includes(server.server)   ? 'draining' :
                                                       '',
     };
   }), (item) => item.server.server, createServer);

@@ -260,8 +260,15 @@ def collect(whale: str, source: Path, library: Optional[str]) -> set[str]:
     return facts
 
 
+# The help showed these defaults, but a flag that was left out changed nothing.
+MISPRINTS = {f"default whale admin set-policy --{flag}" for flag in (
+    "by-value-max-bytes = 0", "copy-bytes-per-second = 0", "lease = 0",
+    "min-replicas = 0", "mirrors = 0", "session-lease = 0",
+    "when-full = refuse", "window-bytes = 0")}
+
+
 def released() -> set[str]:
-    return set(RELEASED.read_text().splitlines())
+    return set(RELEASED.read_text().splitlines()) - MISPRINTS
 
 
 def record(facts: set[str]) -> None:

@@ -1,5 +1,6 @@
 // whale admin declare-lost: gives up values that no member of a shard has, or
 // all data of a shard whose pools are lost.
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -25,6 +26,8 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
+constexpr absl::Duration kChangeTime = absl::Seconds(10);
+
 struct LostFlags {
   std::vector<std::string> cluster = {"127.0.0.1:7400"};
   absl::Duration timeout = absl::Seconds(30);
@@ -45,16 +48,29 @@ absl::Status CheckShard(const proto::ClusterStatus& status, uint32_t shard) {
       absl::StrCat("there is no shard ", shard, "; the cluster has ", shards));
 }
 
+// Only a shard that serves knows that nothing is missing. A change of its
+// configuration is waited for.
 absl::StatusOr<proto::ShardMissing> MissingOf(control::ClusterClient& client,
                                               uint32_t shard,
                                               absl::Duration timeout) {
-  WHALE_ASSIGN_OR_RETURN(const proto::ClusterStatus status,
-                         client.GetStatus(timeout));
-  WHALE_RETURN_IF_ERROR(CheckShard(status, shard));
-  for (const proto::ShardMissing& missing : status.missing()) {
-    if (missing.shard() == shard) return missing;
+  const absl::Time until = absl::Now() + std::min(timeout, kChangeTime);
+  while (true) {
+    WHALE_ASSIGN_OR_RETURN(const proto::ClusterStatus status,
+                           client.GetStatus(timeout));
+    WHALE_RETURN_IF_ERROR(CheckShard(status, shard));
+    proto::ShardMissing missing;
+    for (const proto::ShardMissing& one : status.missing()) {
+      if (one.shard() == shard) missing = one;
+    }
+    const auto& entry = status.map().shards(static_cast<int>(shard));
+    if (entry.active() || missing.values() != 0) return missing;
+    if (absl::Now() > until) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("shard ", shard, " does not serve: ", entry.why_not(),
+                       "; what is missing is known once it does"));
+    }
+    absl::SleepFor(absl::Milliseconds(50));
   }
-  return proto::ShardMissing();
 }
 
 // Until nothing is missing any more; `given_up` has what was given up.

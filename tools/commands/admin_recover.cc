@@ -13,6 +13,7 @@
 #include "common/unit_text.h"
 #include "control/core/refusals.h"
 #include "control/rpc/cluster_client.h"
+#include "tools/commands/admin_common.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
@@ -37,6 +38,7 @@ std::string RecoveryJson(const proto::RecoverReply& reply) {
       {"servers", reply.servers()},
       {"risks",
        std::vector<std::string>(reply.risks().begin(), reply.risks().end())},
+      {"lossy_shards", reply.lossy_shards()},
       {"shards", nlohmann::ordered_json::array()}};
   for (const proto::ShardEntry& shard : reply.shards()) {
     json["shards"].push_back({{"shard", shard.shard()},
@@ -63,6 +65,11 @@ std::string RecoveryText(const proto::RecoverReply& reply) {
       "\n\n", table.Text(), "\n");
   for (const std::string& risk : reply.risks()) {
     absl::StrAppend(&text, "writes may be lost: ", risk, "\n");
+  }
+  if (!reply.lossy_shards().empty()) {
+    absl::StrAppend(&text, "too many pools of shard ",
+                    absl::StrJoin(reply.lossy_shards(), ", "),
+                    " are missing, so all volumes report data loss\n");
   }
   if (reply.stored()) {
     return text +
@@ -97,6 +104,8 @@ absl::StatusOr<proto::RecoverReply> RecoverStore(const RecoverFlags& flags) {
 }
 
 int RunRecover(const RecoverFlags& flags) {
+  WarnIfUnused(flags.accept_loss && !flags.confirm, "accept-loss",
+               "without --confirm");
   const absl::StatusOr<proto::RecoverReply> reply = RecoverStore(flags);
   if (absl::IsUnimplemented(reply.status())) {
     return PrintError(absl::UnimplementedError(

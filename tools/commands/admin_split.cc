@@ -3,73 +3,43 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
-#include <utility>
-#include <vector>
 
-#include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "common/status_macros.h"
 #include "control/rpc/cluster_client.h"
 #include "daemon/status_json.h"
+#include "tools/commands/admin_common.h"
 #include "tools/commands/forecast.h"
-#include "tools/commands/moves_text.h"
-#include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
 namespace whale::tools {
 namespace {
 
-struct SplitFlags {
-  std::vector<std::string> cluster = {"127.0.0.1:7400"};
-  absl::Duration timeout = absl::Seconds(30);
-  absl::Duration interval = absl::Seconds(1);
-  SecurityFlags security;
+struct SplitFlags : AdminFlags {
   uint32_t shards = 0;
   bool cancel = false;
   bool end_old_clients = false;
   bool end_atomicity = false;
-  bool wait = false;
   bool json = false;
   bool dry_run = false;
 };
 
-std::string SplitProgress(const SplitFlags& flags,
-                          const proto::ClusterStatus& status) {
-  if (!flags.json) {
-    return status.has_split() ? SplitLine(status.split()) : MovesLine(status);
-  }
+std::string SplitProgressJson(const proto::ClusterStatus& status,
+                              const proto::PlanProgress& progress) {
   const auto all = nlohmann::ordered_json::parse(daemon::StatusJson(status));
   return nlohmann::ordered_json{{"shards", status.map().shards_size()},
                                 {"split", all.at("split")},
-                                {"moves", status.moves_size()}}
+                                {"moves", status.moves_size()},
+                                {"done", progress.state() == proto::PLAN_DONE}}
       .dump();
 }
 
-// Replicas are balanced after the last split, which is waited for, too.
-absl::Status WaitForSplit(const SplitFlags& flags,
-                          control::ClusterClient& client) {
-  std::string said;
-  while (true) {
-    WHALE_ASSIGN_OR_RETURN(const proto::ClusterStatus status,
-                           client.GetStatus(flags.timeout));
-    // A coordinator that has just begun to lead knows no shards yet.
-    const auto shards = static_cast<uint32_t>(status.map().shards_size());
-    if (shards != 0 && !status.has_split() && shards < flags.shards) {
-      return absl::AbortedError(absl::StrCat(
-          "the split was canceled at ", shards, " shards; ask for it again"));
-    }
-    std::string line = shards == 0 ? said : SplitProgress(flags, status);
-    if (line != said) {
-      Print(line + "\n");
-      WHALE_RETURN_IF_ERROR(FlushOutput());
-      said = std::move(line);
-    }
-    if (shards != 0 && !status.has_split() && MovesDone(status)) {
-      return absl::OkStatus();
-    }
-    absl::SleepFor(flags.interval);
-  }
+void WarnOfUnusedSplitFlags(const SplitFlags& flags) {
+  WarnOfUnusedWaitFlags(flags, flags.dry_run);
+  const bool splits = !flags.cancel && !flags.dry_run;
+  const std::string when = flags.cancel ? "with --cancel" : "with --dry-run";
+  WarnIfUnused(flags.end_old_clients && !splits, "end-old-clients", when);
+  WarnIfUnused(flags.end_atomicity && !splits, "end-atomicity", when);
 }
 
 absl::Status SplitShards(const SplitFlags& flags) {
@@ -82,6 +52,7 @@ absl::Status SplitShards(const SplitFlags& flags) {
     return absl::InvalidArgumentError(
         "--dry-run is for --shards N; nothing was canceled");
   }
+  WarnOfUnusedSplitFlags(flags);
   if (!flags.cancel && (flags.dry_run || !flags.json)) {
     proto::ForecastRequest forecast;
     forecast.set_split_shards(flags.shards);
@@ -90,11 +61,12 @@ absl::Status SplitShards(const SplitFlags& flags) {
                       flags.timeout, *client));
     if (flags.dry_run) return absl::OkStatus();
   }
-  proto::SplitRequest request;
+  proto::CheckPlanRequest plan;
+  proto::SplitRequest& request = *plan.mutable_split();
   request.set_shards(flags.shards);
   request.set_cancel(flags.cancel);
-  request.set_end_old_clients(flags.end_old_clients);
-  request.set_end_atomicity(flags.end_atomicity);
+  request.set_end_old_clients(flags.end_old_clients && !flags.cancel);
+  request.set_end_atomicity(flags.end_atomicity && !flags.cancel);
   const auto reply = client->Split(request, flags.timeout);
   if (absl::IsUnimplemented(reply.status())) {
     return absl::UnimplementedError(
@@ -102,10 +74,13 @@ absl::Status SplitShards(const SplitFlags& flags) {
         "and run `whale admin raise-version`");
   }
   WHALE_RETURN_IF_ERROR(reply.status());
+  PrintWarnings(*reply);
   Print((flags.json ? nlohmann::json{{"message", reply->message()}}.dump()
                     : reply->message()) +
         "\n");
-  return flags.wait ? WaitForSplit(flags, *client) : absl::OkStatus();
+  if (!flags.wait) return absl::OkStatus();
+  return WaitForPlan(plan, flags, *client,
+                     flags.json ? &SplitProgressJson : &ProgressLine);
 }
 
 }  // namespace
@@ -119,10 +94,7 @@ void RegisterSplit(Program& program) {
       "The coordinator continues the split if this command ends.");
   auto flags = std::make_shared<SplitFlags>();
   Options& options = command.options;
-  AddCoordinatorsFlag(&options, &flags->cluster);
-  options.AddDuration("timeout", &flags->timeout,
-                      "time to wait for each reply");
-  AddSecurityFlags(&options, &flags->security);
+  AddAdminFlags(&options, flags.get());
   options.AddCount("shards", &flags->shards,
                    "shards that the cluster is to have, at most 256");
   options.AddFlag("cancel", &flags->cancel,
@@ -134,10 +106,7 @@ void RegisterSplit(Program& program) {
                   "atomic commands on several keys");
   options.AddFlag("dry-run", &flags->dry_run,
                   "only say what the capacity would be; change nothing");
-  options.AddFlag("wait", &flags->wait,
-                  "show the progress until the split is done");
-  options.AddDuration("interval", &flags->interval,
-                      "time between two polls of --wait");
+  AddWaitFlags(&options, flags.get());
   options.AddFlag("json", &flags->json, "print JSON, one object a line");
   command.run = [flags] {
     const absl::Status status = SplitShards(*flags);

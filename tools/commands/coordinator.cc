@@ -28,8 +28,8 @@ void RegisterCoordinator(Program& program) {
       "Forms a cluster once servers 1 to --replicas have registered with empty "
       "pools, or all servers of\nhosts 1 to --replicas if each host runs "
       "several. From then on the configuration store defines\nthe cluster, and "
-      "the flags under \"New cluster\" are ignored: use whale admin "
-      "set-policy.");
+      "the flags under \"New cluster\" but --primaries-on are ignored: use "
+      "whale admin set-policy.");
   auto flags = std::make_shared<daemon::CoordinatorOptions>();
   command.options.AddString("store", &flags->store,
                             "configuration store: file:DIR, or "
@@ -52,7 +52,12 @@ void RegisterCoordinator(Program& program) {
                            "/metrics, /healthz, /readyz; 0: none");
   AddFormationFlags(&command.options, &flags->cluster, /*shards=*/0);
   AddLogFlags(&command.options, &flags->log);
-  command.run = [flags] { return RunCoordinatorCommand(*flags); };
+  command.run = [flags, &options = command.options] {
+    for (const std::string& name : options.names()) {
+      if (options.Given(name)) flags->given_flags.insert(name);
+    }
+    return RunCoordinatorCommand(*flags);
+  };
 }
 
 }  // namespace whale::tools

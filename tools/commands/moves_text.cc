@@ -107,6 +107,10 @@ std::string MovesText(const proto::ClusterStatus& status) {
     absl::StrAppend(&text, "being removed: server ",
                     absl::StrJoin(status.removing(), ", "), "\n");
   }
+  if (!status.draining().empty()) {
+    absl::StrAppend(&text, "being emptied: server ",
+                    absl::StrJoin(status.draining(), ", "), "\n");
+  }
   if (!status.drained().empty()) {
     absl::StrAppend(&text, "drained: server ",
                     absl::StrJoin(status.drained(), ", "), "\n");

@@ -23,7 +23,7 @@ struct MovesSummary {
 };
 MovesSummary Summarize(const proto::ClusterStatus& status);
 
-// Everything that operators asked for is done.
+// No replica moves. That does not mean that a plan is done: see CheckPlan.
 bool MovesDone(const proto::ClusterStatus& status);
 // One line.
 std::string MovesLine(const proto::ClusterStatus& status);

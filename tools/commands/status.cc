@@ -8,6 +8,7 @@
 #include "common/printable.h"
 #include "control/rpc/cluster_client.h"
 #include "daemon/status_json.h"
+#include "tools/commands/admin_common.h"
 #include "tools/commands/gateways_text.h"
 #include "tools/commands/status_text.h"
 #include "tools/options/cluster_flags.h"
@@ -63,6 +64,14 @@ int WaitUntilWhole(control::ClusterClient& client, const StatusFlags& flags) {
   }
 }
 
+void WarnOfUnusedStatusFlags(const StatusFlags& flags, bool has_interval) {
+  WarnIfUnused(flags.wait_whole && flags.watch, "watch", "with --wait-whole");
+  WarnIfUnused(flags.wait_whole && flags.json, "json", "with --wait-whole");
+  WarnIfUnused(flags.wait_whole && flags.stages, "stages", "with --wait-whole");
+  WarnIfUnused(has_interval && !flags.wait_whole && !flags.watch, "interval",
+               "without --watch or --wait-whole");
+}
+
 int RunStatus(const StatusFlags& flags) {
   const auto client = OpenCoordinators(flags.cluster, flags.security);
   if (!client.ok()) return PrintError(client.status());
@@ -105,7 +114,10 @@ void RegisterStatus(Program& program) {
                           "show instead how long the stages of puts and gets "
                           "take at each server (--json always has them)");
   command.options.AddFlag("json", &flags->json, "print JSON");
-  command.run = [flags] { return RunStatus(*flags); };
+  command.run = [flags, &options = command.options] {
+    WarnOfUnusedStatusFlags(*flags, options.Given("interval"));
+    return RunStatus(*flags);
+  };
 }
 
 }  // namespace whale::tools

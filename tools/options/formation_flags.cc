@@ -47,9 +47,10 @@ void AddShardsFlag(Options* options, uint32_t* shards,
       });
 }
 
-void AddWhenFull(Options* options, bool* evicts) {
+void AddWhenFull(Options* options, bool* evicts, const char* shown) {
+  if (shown == nullptr) shown = *evicts ? "evict" : "refuse";
   options->Add(
-      "when-full", "refuse|evict", *evicts ? "evict" : "refuse",
+      "when-full", "refuse|evict", shown,
       "what happens before live data fills a pool: puts are refused, "
       "or the keys written longest ago are deleted",
       [evicts](std::string_view text) -> absl::Status {

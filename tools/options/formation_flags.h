@@ -27,8 +27,9 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
 std::vector<std::string> FormationArguments(
     const control::ClusterOptions& cluster);
 
-// Adds the flag that says whether shards are caches.
-void AddWhenFull(Options* options, bool* evicts);
+// Adds the flag that says whether shards are caches. `shown`: its default in
+// the help; null: what the variable holds now.
+void AddWhenFull(Options* options, bool* evicts, const char* shown = nullptr);
 
 // Adds a flag for a size that may also be "auto" (nullopt).
 void AddAutoBytes(Options* options, const std::string& name,
