@@ -1,0 +1,161 @@
+#!/usr/bin/python3 -B
+"""The admin API with a stock gRPC client, TLS and tokens: the example of
+docs/admin.md, reflection and the health service. No client code is Whale's.
+
+  admin_api_test.py WHALE [TEST...]
+"""
+import importlib
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import grpc
+from google.protobuf import descriptor_pb2
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import COORDINATOR, ROOT, Cluster, reserve_ports, run, wait_for  # noqa: E402
+
+WHALE = str(Path(sys.argv.pop(1)).resolve())
+PORT = reserve_ports()
+PAGE = (ROOT / "docs/admin.md").read_text()
+STANDARD = Path("/usr/share/grpc-proto/grpc")  # Debian's grpc-proto
+
+
+def setUpModule():
+    """Generates the code of all services in WORK."""
+    global WORK, ACCESS, pb, services, health, reflection
+    WORK = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    ACCESS = WORK / "access"
+    run(ROOT / "deploy/make_access.sh", ACCESS, "localhost")
+    protoc = re.search(r"^protoc .*?control.proto$", PAGE, re.M | re.S)[0]
+    subprocess.run(protoc.replace("/usr/share/whale/proto", str(ROOT / "proto")),
+                   shell=True, cwd=WORK, check=True)
+    for file in (STANDARD / "health/v1/health.proto",
+                 STANDARD / "reflection/v1alpha/reflection.proto"):
+        run("protoc", "-I", file.parent, f"--python_out={WORK}", file.name)
+    sys.path.insert(0, str(WORK))
+    pb, services, health, reflection = map(importlib.import_module, (
+        "control_pb2", "control_pb2_grpc", "health_pb2", "reflection_pb2"))
+
+
+def bearer(role):
+    token = (ACCESS / f"{role}.token").read_text().strip()
+    return [("authorization", "Bearer " + token)]
+
+
+class AdminApiTest(unittest.TestCase):
+
+    def setUp(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        self.tls = ["--tls-ca", ACCESS / "ca.pem", "--tls-cert", ACCESS / "cert.pem",
+                    "--tls-key", ACCESS / "key.pem"]
+        self.cluster.coordinator_flags += [*self.tls, "--tokens", ACCESS / "tokens"]
+        self.cluster.server_flags += [*self.tls, "--token-file", ACCESS / "server.token"]
+        self.cluster.start(COORDINATOR)
+        credentials = grpc.ssl_channel_credentials(*(
+            (ACCESS / name).read_bytes() for name in ("ca.pem", "key.pem", "cert.pem")))
+        self.address = f"localhost:{PORT}"
+        self.channel = self.enterContext(grpc.secure_channel(
+            self.address, credentials, [("grpc.max_reconnect_backoff_ms", 100),
+                                        ("grpc.initial_reconnect_backoff_ms", 100)]))
+        grpc.channel_ready_future(self.channel).result(120)
+
+    def refusal(self, call):
+        with self.assertRaises(grpc.RpcError) as raised:
+            call()
+        return raised.exception.code().name
+
+    def shards(self):
+        return services.ClusterStub(self.channel).GetMap(
+            pb.GetMapRequest(), metadata=bearer("read-only")).shards
+
+    def test_example_replaces_a_member(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        client = [*self.tls, "--token-file", ACCESS / "read-write.token"]
+        self.cluster.tool("put", "key", "value", *client)
+        (WORK / "replace.py").write_text(re.search(r"```python\n(.*?)```", PAGE, re.S)[1])
+        with subprocess.Popen([sys.executable, "replace.py", self.address, "3", "4"],
+                              cwd=WORK, stdout=subprocess.PIPE, text=True) as example:
+            try:
+                self.assertIn("server 4 takes the place of server 3", example.stdout.readline())
+                self.assertEqual(example.stdout.readline(), "server 4 has not registered yet\n")
+                self.cluster.start(4)
+                self.assertTrue(example.communicate(timeout=120)[0].endswith("done\n"))
+            finally:
+                example.kill()
+        self.assertEqual(example.returncode, 0)
+        self.assertEqual(sorted(self.shards()[0].members), [1, 2, 4])
+        self.assertEqual(self.cluster.tool("get", "key", *client).stdout, b"value")
+
+        admin = services.AdminStub(self.channel)
+        drain = pb.ServerRequest(server_id=1)
+        self.assertEqual(self.refusal(lambda: admin.Drain(drain, metadata=bearer("read-write"))),
+                         "PERMISSION_DENIED")
+        self.assertEqual(admin.CheckPlan(pb.CheckPlanRequest(drain=drain),
+                                         metadata=bearer("read-only")).state, pb.PLAN_FAILED)
+        reply = admin.UpdatePolicy(
+            pb.SetPolicyRequest(policy=pb.Policy(mirrors=2, evicts=True), fields=["mirrors"]),
+            metadata=bearer("admin"))
+        self.assertEqual(list(reply.warnings),
+                         ["policy.evicts has no effect: `fields` does not name it"])
+
+    def test_page_names_every_call(self):
+        for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
+            self.assertIn(f"| `{method.name}` |", PAGE)
+
+    def test_reflection_describes_the_calls_to_callers_with_a_token(self):
+        request = reflection.ServerReflectionRequest
+        for version in ("v1", "v1alpha"):
+            call = self.channel.stream_stream(
+                f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo",
+                request.SerializeToString, reflection.ServerReflectionResponse.FromString)
+            listed, described, unknown = call(iter([
+                request(list_services=""),
+                request(file_containing_symbol="whale.proto.Admin.CheckPlan"),
+                request(file_by_filename="proto/etcd.proto")]), metadata=bearer("read-only"))
+            self.assertLessEqual(
+                {"whale.proto.Admin", "whale.proto.Cluster", "grpc.health.v1.Health"},
+                {service.name for service in listed.list_services_response.service})
+            file = descriptor_pb2.FileDescriptorProto.FromString(
+                *described.file_descriptor_response.file_descriptor_proto)
+            self.assertEqual({message.name for message in file.message_type},
+                             set(pb.DESCRIPTOR.message_types_by_name))
+            self.assertEqual(unknown.error_response.error_code, grpc.StatusCode.NOT_FOUND.value[0])
+            self.assertEqual(self.refusal(lambda: list(call(iter([request(list_services="")])))),
+                             "UNAUTHENTICATED")
+
+    def test_health_for_callers_with_a_token(self):
+        request, response = health.HealthCheckRequest, health.HealthCheckResponse
+        codecs = request.SerializeToString, response.FromString
+        check = self.channel.unary_unary("/grpc.health.v1.Health/Check", *codecs)
+        watch = self.channel.unary_stream("/grpc.health.v1.Health/Watch", *codecs)
+        token = bearer("read-only")
+        wait_for("a leader", lambda: check(request(), metadata=token).status == response.SERVING)
+        self.assertEqual(check(request(service="whale.proto.Admin"), metadata=token).status,
+                         response.SERVING)
+        self.assertEqual(self.refusal(lambda: check(request(service="x"), metadata=token)),
+                         "NOT_FOUND")
+        self.assertEqual(self.refusal(lambda: check(request())), "UNAUTHENTICATED")
+        unknown = self.channel.unary_unary("/whale.proto.Admin/Later")
+        self.assertEqual(self.refusal(lambda: unknown(b"")), "UNIMPLEMENTED")
+        canceled = watch(request(service="x"), metadata=token)
+        self.assertEqual(next(canceled).status, response.SERVICE_UNKNOWN)
+        canceled.cancel()
+
+        # An open watch does not hold the coordinator's shutdown up.
+        statuses = watch(request(), metadata=token)
+        self.assertEqual(next(statuses).status, response.SERVING)
+        coordinator = self.cluster.processes[COORDINATOR]
+        self.cluster.stop(COORDINATOR)
+        self.assertEqual(coordinator.returncode, 0)
+
+
+if __name__ == "__main__":
+    os.environ["no_grpc_proxy"] = "localhost"
+    unittest.main()

@@ -1,0 +1,98 @@
+#!/usr/bin/python3 -B
+"""Volumes across recoveries of the configuration store: lost data stays an error,
+and intact data stays readable.
+
+  loss_mark_test.py WHALE [TEST...]
+
+With WHALE_LAST_RELEASE, the path of the last release's `whale`, that release
+suffers the loss, and the cluster is upgraded afterwards.
+"""
+import os
+import random
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import COORDINATOR, SERVERS, Cluster, reserve_ports, wait_for  # noqa: E402
+
+WHALE = str(Path(sys.argv.pop(1)).resolve())
+PORT = reserve_ports()
+FIRST = os.environ.pop("WHALE_LAST_RELEASE", WHALE)
+IMAGE = random.Random(1).randbytes(64 << 10)
+
+
+class LossMarkTest(unittest.TestCase):
+
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT, shards=2))
+        self.cluster.start(whale=FIRST)
+        self.cluster.wait_until_served_by(*SERVERS)
+
+    def create(self, name):
+        (self.directory / "image").write_bytes(IMAGE)
+        self.cluster.tool("volume", "import", name, self.directory / "image", whale=FIRST)
+
+    def exported(self, name, whale):
+        """Returns the bytes, or the error's text."""
+        path = self.directory / "export"
+        path.unlink(missing_ok=True)
+        result = self.cluster.tool("volume", "export", name, path, code=None, whale=whale)
+        return path.read_bytes() if result.returncode == 0 else result.stderr.decode()
+
+    def lose_shard_1(self):
+        """It waits for server 3, and the operator gives it up."""
+        self.cluster.tool("admin", "set-policy", "--min-replicas", 3, "--shards", 1)
+        self.cluster.kill(3)
+        wait_for("the loss", lambda: self.cluster.tool(
+            "admin", "declare-lost", 1, "--discard-remains", "--confirm",
+            code=None).returncode == 0)
+        self.cluster.start(3, whale=FIRST)
+        self.cluster.tool("admin", "set-policy", "--min-replicas", 2)
+        self.cluster.wait_until_served_by(*SERVERS)
+
+    def restart(self, member, whale=WHALE):
+        self.cluster.stop(member)
+        self.cluster.start(member, whale=whale)
+        self.cluster.wait_until_served_by(*SERVERS)
+
+    def recover(self, restarted=(), wiped=()):
+        members = (COORDINATOR, *restarted, *wiped)
+        self.cluster.kill(*members)
+        for member in (COORDINATOR, *wiped):
+            self.cluster.wipe(member)
+        self.cluster.start(*members)
+        wait_for("all servers", lambda: len(self.cluster.status().get("servers", [])) == 3)
+        self.cluster.tool("admin", "recover", "--confirm", "--accept-loss")
+        self.cluster.wait_until_served_by(*SERVERS)
+
+    def test_mark_stays_as_it_was(self):
+        names = [f"before{i}" for i in range(6)]
+        for name in names:
+            self.create(name)
+        self.lose_shard_1()
+        self.create("after")
+
+        def check():
+            for whale in {FIRST, WHALE}:
+                self.assertEqual(self.exported("after", whale), IMAGE)
+                for name in names:
+                    self.assertIsInstance(self.exported(name, whale), str)
+
+        if FIRST != WHALE:
+            for member in (COORDINATOR, *SERVERS):
+                self.restart(member)
+                check()
+        self.recover(wiped=[1])
+        check()
+        self.cluster.tool("admin", "raise-version")
+        wait_for("the pools", lambda: all(
+            server["pool_version"] >= 13 for server in self.cluster.status()["servers"]))
+        self.recover(restarted=SERVERS)
+        check()
+
+
+if __name__ == "__main__":
+    unittest.main()
