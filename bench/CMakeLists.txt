@@ -5,12 +5,13 @@ find_package(nlohmann_json REQUIRED)
 # The harness proper knows no cluster: stores are behind ycsb/store.h.
 whale_library(whale_bench_ycsb
   SOURCES histogram.cc ycsb/generators.cc ycsb/report.cc ycsb/result_text.cc ycsb/runner.cc ycsb/team.cc ycsb/values.cc ycsb/worker.cc ycsb/workload.cc
+          ycsb/core_workload.cc ycsb/lengths.cc ycsb/properties.cc ycsb/property_reader.cc
   DEPS whale_common nlohmann_json::nlohmann_json Threads::Threads absl::any_invocable absl::status absl::statusor
        absl::str_format absl::strings)
 
 whale_test(bench_tests
   SOURCES histogram_test.cc ycsb/generators_test.cc ycsb/report_test.cc ycsb/result_text_test.cc ycsb/runner_test.cc
-          ycsb/team_test.cc ycsb/values_test.cc ycsb/workload_test.cc
+          ycsb/core_workload_test.cc ycsb/team_test.cc ycsb/values_test.cc ycsb/workload_test.cc
   DEPS whale_bench_ycsb)
 
 add_subdirectory(replication)

@@ -14,7 +14,7 @@ whale_library(whale_tools_records
 
 # Flags and output: no cluster.
 whale_library(whale_tools_options
-  SOURCES output.cc progress.cc options/config_file.cc options/help.cc options/nearest.cc options/options.cc options/value_parse.cc
+  SOURCES output.cc progress.cc options/config_file.cc options/help.cc options/nearest.cc options/options.cc options/repeated_flag.cc options/value_parse.cc
           records/record_writer.cc
   DEPS whale_tools_records whale_common CLI11::CLI11 nlohmann_json::nlohmann_json absl::status absl::statusor absl::strings absl::time)
 
@@ -55,7 +55,7 @@ whale_library(whale_commands
           commands/cas.cc commands/coordinator.cc commands/delete.cc commands/dev.cc commands/doctor.cc commands/dump.cc
           commands/volume.cc
           commands/dump_cluster.cc commands/dump_pools.cc commands/forecast.cc commands/get.cc commands/list.cc commands/log.cc
-          commands/scan.cc
+          commands/scan.cc commands/ycsb_workload.cc
           commands/put.cc commands/redis.cc commands/restore.cc commands/serve.cc commands/status.cc commands/ttl.cc
           commands/vm.cc commands/vm_report.cc
   DEPS whale_tools whale_bench_cluster whale_vm)

@@ -54,7 +54,12 @@ uint64_t Case::LogBytesOfPrimary() const {
 
 absl::Status CheckCase(const Case& config) {
   WHALE_RETURN_IF_ERROR(FindMethod(config.method).status());
-  WHALE_RETURN_IF_ERROR(ycsb::WorkloadByName(config.workload).status());
+  const auto workload = ycsb::WorkloadByName(config.workload);
+  if (!workload.ok() || workload->scans > 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("no workload without scans is called \"", config.workload,
+                     "\"; use a, b, c, d, f or w"));
+  }
   if (config.on != "sim" && config.on != "shm" && config.on != "tcp" &&
       config.on != "verbs") {
     return absl::InvalidArgumentError(

@@ -33,6 +33,30 @@ void ClientStore::Write(std::string_view key, std::string_view value,
                     });
 }
 
+void ClientStore::Scan(std::string_view start, uint64_t count, ScanDone done) {
+  ScanMore(std::string(start), count, {}, std::move(done));
+}
+
+void ClientStore::ScanMore(std::string start, uint64_t count,
+                           std::vector<Record> records, ScanDone done) {
+  const ScanOptions options{.start = std::move(start),
+                            .limit = count - records.size()};
+  client_->ScanAsync(options, [this, count, records = std::move(records),
+                               done = std::move(done)](
+                                  absl::StatusOr<ScanResult> result) mutable {
+    if (!result.ok()) return done(result.status());
+    records.reserve(records.size() + result->entries.size());
+    for (ScanEntry& entry : result->entries) {
+      records.push_back({std::move(entry.key), std::move(entry.value)});
+    }
+    if (records.size() == count || result->next.empty()) {
+      return done(std::move(records));
+    }
+    ScanMore(std::move(result->next), count, std::move(records),
+             std::move(done));
+  });
+}
+
 size_t ClientStore::Poll(int64_t wait_ns) {
   return client_->Poll(absl::Nanoseconds(wait_ns));
 }

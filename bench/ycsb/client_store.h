@@ -28,6 +28,7 @@ class ClientStore final : public Store {
   void Read(std::string_view key, ReadDone done) override;
   void Write(std::string_view key, std::string_view value,
              WriteDone done) override;
+  void Scan(std::string_view start, uint64_t count, ScanDone done) override;
   size_t Poll(int64_t wait_ns) override;
 
  private:
@@ -55,6 +56,10 @@ class ClientStore final : public Store {
     std::vector<Done> all_;
     std::vector<size_t> free_;
   };
+
+  // One call of the SDK may return fewer than were asked for.
+  void ScanMore(std::string start, uint64_t count, std::vector<Record> records,
+                ScanDone done);
 
   ClientStore(const ClientStoreOptions& options, std::unique_ptr<Client> client)
       : options_(options), client_(std::move(client)) {}

@@ -23,6 +23,16 @@ double ZetaTerms(uint64_t first, uint64_t last, double theta) {
   return sum;
 }
 
+constexpr std::string_view kKeyPrefix = "user";
+
+std::string_view KeyWithDigits(uint64_t digits, KeyBuffer* buffer) {
+  kKeyPrefix.copy(buffer->data(), kKeyPrefix.size());
+  const std::to_chars_result end =
+      std::to_chars(buffer->data() + kKeyPrefix.size(),
+                    buffer->data() + buffer->size(), digits);
+  return {buffer->data(), static_cast<size_t>(end.ptr - buffer->data())};
+}
+
 }  // namespace
 
 uint64_t FnvHash64(uint64_t value) {
@@ -36,12 +46,16 @@ uint64_t FnvHash64(uint64_t value) {
 }
 
 std::string_view KeyName(uint64_t number, KeyBuffer* buffer) {
-  constexpr std::string_view kPrefix = "user";
-  kPrefix.copy(buffer->data(), kPrefix.size());
-  char* const digits = buffer->data() + kPrefix.size();
-  const std::to_chars_result end =
-      std::to_chars(digits, buffer->data() + buffer->size(), FnvHash64(number));
-  return {buffer->data(), static_cast<size_t>(end.ptr - buffer->data())};
+  return KeyWithDigits(FnvHash64(number), buffer);
+}
+
+std::string_view KeyNames::Of(uint64_t number) {
+  const std::string_view key =
+      KeyWithDigits(format_.is_ordered ? number : FnvHash64(number), &buffer_);
+  const size_t digits = key.size() - kKeyPrefix.size();
+  if (digits >= format_.min_digits) return key;
+  return padded_.assign(key).insert(kKeyPrefix.size(),
+                                    format_.min_digits - digits, '0');
 }
 
 std::string KeyName(uint64_t number) {

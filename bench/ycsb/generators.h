@@ -33,6 +33,25 @@ std::string KeyName(uint64_t number);
 using KeyBuffer = std::array<char, 24>;
 std::string_view KeyName(uint64_t number, KeyBuffer* buffer);
 
+// YCSB's insertorder and zeropadding.
+struct KeyFormat {
+  bool is_ordered = false;  // the number itself, not its hash
+  uint32_t min_digits = 1;
+};
+
+// KeyName for any format.
+class KeyNames {
+ public:
+  explicit KeyNames(const KeyFormat& format) : format_(format) {}
+  // Valid until the next call.
+  std::string_view Of(uint64_t number);
+
+ private:
+  KeyFormat format_;
+  KeyBuffer buffer_ = {};
+  std::string padded_;
+};
+
 // Values 0 .. items - 1, the smaller the likelier.
 class Zipfian {
  public:

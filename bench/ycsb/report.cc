@@ -33,12 +33,9 @@ bool Used(const OperationStats& stats) {
   return stats.ok + stats.not_found + stats.failed > 0;
 }
 
-void AppendOperation(std::string* out, std::string_view name,
-                     const OperationStats& stats) {
-  const std::string head = absl::StrCat("[", std::string(name), "], ");
-  const Histogram& latency = stats.latency_ns;
-  absl::StrAppend(out, head, "Operations, ",
-                  stats.ok + stats.not_found + stats.failed, "\n");
+void AppendLatencies(std::string* out, const std::string& head,
+                     const Histogram& latency) {
+  absl::StrAppend(out, head, "Operations, ", latency.count(), "\n");
   const auto line = [&](const char* what, double ns) {
     absl::StrAppendFormat(out, "%s%s, %.2f\n", head, what, Us(ns));
   };
@@ -49,6 +46,13 @@ void AppendOperation(std::string* out, std::string_view name,
     line(point.text_name,
          static_cast<double>(latency.Percentile(point.percent)));
   }
+}
+
+// As in YCSB, all that did not succeed have a section of their own.
+void AppendOperation(std::string* out, const std::string& name,
+                     const OperationStats& stats) {
+  const std::string head = absl::StrCat("[", name, "], ");
+  AppendLatencies(out, head, stats.latency_ns);
   absl::StrAppend(out, head, "Return=OK, ", stats.ok, "\n");
   const auto others = [&](const char* what, uint64_t count) {
     if (count > 0) absl::StrAppend(out, head, what, count, "\n");
@@ -56,10 +60,16 @@ void AppendOperation(std::string* out, std::string_view name,
   others("Return=NOT_FOUND, ", stats.not_found);
   others("Return=ERROR, ", stats.failed);
   others("Return=UNEXPECTED_STATE, ", stats.wrong_value);
+  Histogram missed;
+  stats.AddMissed(Miss::kNotFound, &missed);
+  stats.AddMissed(Miss::kFailed, &missed);
+  if (missed.count() == 0) return;
+  AppendLatencies(out, absl::StrCat("[", name, "-FAILED], "), missed);
 }
 
 Json OperationJson(const OperationStats& stats) {
-  const Histogram& latency = stats.latency_ns;
+  Histogram latency = stats.latency_ns;
+  stats.AddMissed(Miss::kNotFound, &latency);
   Json json = {{"ok", stats.ok},
                {"not_found", stats.not_found},
                {"failed", stats.failed},
@@ -124,11 +134,12 @@ std::string ProgressLine(const Progress& progress) {
                           ? 0
                           : static_cast<double>(progress.recent_operations) *
                                 1e9 / static_cast<double>(progress.recent_ns);
+  const bool has_total = progress.total != kNoOperationLimit;
   std::string line = absl::StrFormat(
-      "%s: %d s, %d of %d operations, %.0f operations/s",
-      PhaseName(progress.phase), progress.elapsed_ns / 1'000'000'000,
-      progress.operations, progress.total, rate);
-  if (rate >= 1) {
+      "%s: %d s, %d%s operations, %.0f operations/s", PhaseName(progress.phase),
+      progress.elapsed_ns / 1'000'000'000, progress.operations,
+      has_total ? absl::StrCat(" of ", progress.total) : "", rate);
+  if (rate >= 1 && has_total) {
     const double left = static_cast<double>(progress.total) -
                         static_cast<double>(progress.operations);
     absl::StrAppendFormat(&line, ", %.0f s to go", left / rate);
@@ -149,7 +160,8 @@ std::string TextSummary(const PhaseResult& result) {
       result.throughput());
   for (int i = 0; i < kOperationKinds; ++i) {
     if (!Used(result.kinds[i])) continue;
-    AppendOperation(&out, OperationName(static_cast<OperationKind>(i)),
+    AppendOperation(&out,
+                    std::string(OperationName(static_cast<OperationKind>(i))),
                     result.kinds[i]);
   }
   return out;
@@ -160,11 +172,21 @@ std::string JsonReport(const RunOptions& options,
                        const Circumstances& circumstances) {
   Json json;
   json["benchmark"] = "ycsb";
-  json["workload"] = std::string(1, options.workload.letter);
+  const Workload& workload = options.workload;
+  json["workload"] = options.workload_files.empty()
+                         ? std::string(1, workload.letter)
+                         : options.workload_files;
+  json["proportions"] = {{"READ", workload.reads},
+                         {"UPDATE", workload.updates},
+                         {"INSERT", workload.inserts},
+                         {"READ-MODIFY-WRITE", workload.read_modify_writes},
+                         {"SCAN", workload.scans}};
   json["distribution"] =
       std::string(DistributionName(options.workload.distribution));
   json["records"] = options.records;
-  json["operations"] = options.operations;
+  json["operations"] =
+      options.operations == kNoOperationLimit ? 0 : options.operations;
+  json["max_time_ms"] = static_cast<double>(options.max_time_ns) / 1e6;
   json["processes"] = options.processes;
   json["threads"] = options.threads;
   json["pipeline"] = options.pipeline;

@@ -17,7 +17,9 @@ PhaseResult Sample() {
   result.elapsed_ns = 2'000'000'000;
   result.operations = 101;
   OperationStats& reads = result.kinds[static_cast<int>(OperationKind::kRead)];
-  for (int i = 1; i <= 100; ++i) reads.latency_ns.Record(1000);
+  for (int i = 1; i <= 99; ++i) reads.latency_ns.Record(1000);
+  reads.missed_latency_ns[Miss::kNotFound].Record(1000);
+  reads.missed_latency_ns[Miss::kFailed].Record(7000);
   reads.ok = 99;
   reads.not_found = 1;
   reads.failed = 1;
@@ -30,7 +32,9 @@ TEST(Report, TextIsYcsbs) {
   const std::string text = TextSummary(Sample());
   EXPECT_THAT(text, HasSubstr("[OVERALL], RunTime(ms), 2000\n"));
   EXPECT_THAT(text, HasSubstr("[OVERALL], Throughput(ops/sec), 50.50\n"));
-  EXPECT_THAT(text, HasSubstr("[READ], Operations, 101\n"));
+  EXPECT_THAT(text, HasSubstr("[READ], Operations, 99\n"));
+  EXPECT_THAT(text, HasSubstr("[READ-FAILED], Operations, 2\n"));
+  EXPECT_THAT(text, HasSubstr("[READ-FAILED], MaxLatency(us), 7.00\n"));
   EXPECT_THAT(text, HasSubstr("[READ], 99thPercentileLatency(us), 1.00\n"));
   EXPECT_THAT(text, HasSubstr("[READ], Return=OK, 99\n"));
   EXPECT_THAT(text, HasSubstr("[READ], Return=NOT_FOUND, 1\n"));

@@ -22,8 +22,12 @@ Histogram HistogramFrom(const TextJson& json) {
 }
 
 TextJson ToJson(const OperationStats& stats) {
+  TextJson missed = TextJson::array();
+  for (const auto& [miss, histogram] : stats.missed_latency_ns) {
+    missed.push_back({static_cast<int>(miss), ToJson(histogram)});
+  }
   return {ToJson(stats.latency_ns), stats.ok, stats.not_found, stats.failed,
-          stats.wrong_value};
+          stats.wrong_value,        missed};
 }
 
 OperationStats StatsFrom(const TextJson& json) {
@@ -33,6 +37,10 @@ OperationStats StatsFrom(const TextJson& json) {
   json.at(2).get_to(stats.not_found);
   json.at(3).get_to(stats.failed);
   json.at(4).get_to(stats.wrong_value);
+  for (const TextJson& one : json.at(5)) {
+    stats.missed_latency_ns.emplace(static_cast<Miss>(one.at(0).get<int>()),
+                                    HistogramFrom(one.at(1)));
+  }
   return stats;
 }
 

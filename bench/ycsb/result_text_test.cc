@@ -19,6 +19,7 @@ TEST(ResultText, ComesBackAsItWas) {
   for (const uint64_t ns : {100u, 2000u, 3'000'000u}) {
     reads.latency_ns.Record(ns);
   }
+  reads.missed_latency_ns[Miss::kFailed].Record(55);
   result.series[1].Record(77);
 
   const std::string text = ResultToText(result);
@@ -39,6 +40,7 @@ TEST(ResultText, ComesBackAsItWas) {
   EXPECT_EQ(got.latency_ns.max(), 3'000'000u);
   EXPECT_EQ(got.latency_ns.Percentile(50), reads.latency_ns.Percentile(50));
   EXPECT_DOUBLE_EQ(got.latency_ns.Mean(), reads.latency_ns.Mean());
+  EXPECT_EQ(got.missed_latency_ns.at(Miss::kFailed).max(), 55u);
   EXPECT_EQ(back->series.size(), 1u);
   EXPECT_EQ(back->series.at(1).max(), 77u);
 }

@@ -41,7 +41,7 @@ class Crew {
         options_(options),
         open_(open),
         sequence_(sequence),
-        total_(phase == Phase::kLoad ? options.records : options.operations),
+        total_(options.OperationsOf(phase)),
         workers_(options.threads) {}
 
   absl::StatusOr<PhaseResult> Run(
@@ -166,10 +166,18 @@ class Crew {
 
 void OperationStats::Merge(const OperationStats& other) {
   latency_ns.Merge(other.latency_ns);
+  for (const auto& [miss, histogram] : other.missed_latency_ns) {
+    missed_latency_ns[miss].Merge(histogram);
+  }
   ok += other.ok;
   not_found += other.not_found;
   failed += other.failed;
   wrong_value += other.wrong_value;
+}
+
+void OperationStats::AddMissed(Miss miss, Histogram* histogram) const {
+  const auto found = missed_latency_ns.find(miss);
+  if (found != missed_latency_ns.end()) histogram->Merge(found->second);
 }
 
 void PhaseResult::Merge(const PhaseResult& other) {

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "bench/histogram.h"
 #include "bench/monotonic.h"
 #include "bench/ycsb/store.h"
+#include "bench/ycsb/values.h"
 #include "bench/ycsb/workload.h"
 
 namespace whale::bench::ycsb {
@@ -48,16 +50,33 @@ struct RunOptions {
   // A process gives the phase up when no operation has succeeded for so long;
   // INT64_MAX: never.
   int64_t give_up_ns = 30'000'000'000;
+  // No operation starts after so much measured time; 0: no limit.
+  int64_t max_time_ns = 0;
+  bool limits_load = false;  // `rate` and `max_time_ns` apply to the load, too
+  RecordRange range = {};
+  KeyFormat keys = {};
+  std::optional<Fields> fields = std::nullopt;  // as in Values
+  std::string workload_files = {};              // for the report
+
+  uint64_t OperationsOf(Phase phase) const {
+    return phase == Phase::kLoad ? range.CountAmong(records) : operations;
+  }
 };
 
+enum class Miss : uint8_t { kNotFound, kFailed };
+
 struct OperationStats {
-  Histogram latency_ns;  // of those that succeeded or were not found
+  Histogram latency_ns;  // of those that succeeded
+  // Of the others. A histogram is large, and mostly there is none.
+  std::map<Miss, Histogram> missed_latency_ns;
   uint64_t ok = 0;
   uint64_t not_found = 0;
   uint64_t failed = 0;
   uint64_t wrong_value = 0;  // reads whose bytes are no value of that record
 
   void Merge(const OperationStats& other);
+  // Adds the latencies of such operations to `histogram`.
+  void AddMissed(Miss miss, Histogram* histogram) const;
 };
 
 struct PhaseResult {
@@ -79,6 +98,11 @@ struct PhaseResult {
     return kinds[static_cast<int>(kind)];
   }
   uint64_t failures() const;
+  // Reads and scans whose record was absent.
+  uint64_t not_found() const {
+    return of(OperationKind::kRead).not_found +
+           of(OperationKind::kScan).not_found;
+  }
   double throughput() const;
 };
 

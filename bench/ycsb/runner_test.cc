@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <mutex>
+#include <set>
 #include <utility>
 
 namespace whale::bench::ycsb::runner_test {
@@ -15,6 +16,7 @@ namespace {
 struct Shared {
   std::mutex mutex;
   std::map<std::string, std::string, std::less<>> map;
+  std::set<uint64_t> scan_lengths;
   size_t most_in_flight = 0;
   bool fail_writes = false;
   bool corrupt_reads = false;
@@ -46,6 +48,19 @@ class MapStore final : public Store {
       }
     }
     Add([done = std::move(done), status]() mutable { done(status); });
+  }
+  void Scan(std::string_view start, uint64_t count, ScanDone done) override {
+    std::vector<Record> records;
+    {
+      const std::lock_guard<std::mutex> lock(shared_->mutex);
+      for (auto it = shared_->map.lower_bound(start);
+           it != shared_->map.end() && records.size() < count; ++it) {
+        records.push_back({it->first, it->second});
+      }
+      shared_->scan_lengths.insert(count);
+      if (shared_->corrupt_reads) records.push_back(records.back());
+    }
+    Add([done = std::move(done), records]() mutable { done(records); });
   }
   size_t Poll(int64_t) override {
     if (pending_.empty()) return 0;
@@ -123,6 +138,36 @@ TEST_F(RunnerTest, InsertsOfWorkloadDAreReadBack) {
   EXPECT_EQ(shared_.map.size(), 500 + inserted);
   EXPECT_EQ(sequence_.stored(), 500 + inserted);
   EXPECT_EQ(result->of(OperationKind::kRead).not_found, 0u);
+}
+
+TEST_F(RunnerTest, ScansOfWorkloadEAreChecked) {
+  options_.workload = *WorkloadByName("e");
+  options_.operations = 2000;
+  EXPECT_GT(Run(Phase::kRun)->not_found(), 0u);  // nothing was loaded
+  ASSERT_TRUE(Run(Phase::kLoad).ok());
+  const auto result = Run(Phase::kRun);
+  EXPECT_NEAR(result->of(OperationKind::kScan).ok, 1900, 50);
+  EXPECT_EQ(result->failures() + result->not_found(), 0u);
+  EXPECT_EQ(shared_.scan_lengths.size(), 100u);
+  shared_.corrupt_reads = true;
+  const auto wrong = Run(Phase::kRun);
+  EXPECT_EQ(wrong->failures(), wrong->of(OperationKind::kScan).ok);
+}
+
+TEST_F(RunnerTest, LoadOfARangeWritesOnlyThatAndKeepsToItsRate) {
+  options_.range = {.first = 100, .count = 21};
+  options_.keys.is_ordered = true;
+  options_.rate = 1000;
+  options_.limits_load = true;
+  EXPECT_GE(Run(Phase::kLoad)->elapsed_ns, 20'000'000);
+  EXPECT_EQ(shared_.map.size(), 21u);
+  EXPECT_EQ(shared_.map.begin()->first, "user100");
+}
+
+TEST_F(RunnerTest, TimeEndsARunWithoutACount) {
+  options_.operations = kNoOperationLimit;
+  options_.max_time_ns = 20'000'000;
+  EXPECT_GE(Run(Phase::kRun)->elapsed_ns, options_.max_time_ns);
 }
 
 TEST_F(RunnerTest, ReadModifyWriteCountsAsAllThree) {
@@ -295,7 +340,8 @@ TEST(OpenLoop, AStallIsChargedToAllThatWasDueMeanwhile) {
   ASSERT_TRUE(result.ok());
   // The first one stalls for as long as 100 more become due. A closed loop
   // would see a single slow operation.
-  const Histogram& latency = result->of(OperationKind::kRead).latency_ns;
+  const Histogram& latency =
+      result->of(OperationKind::kRead).missed_latency_ns.at(Miss::kNotFound);
   EXPECT_GE(latency.max(), StallingStore::kStallNs);
   EXPECT_GE(latency.Percentile(75), StallingStore::kStallNs / 4);
   EXPECT_GE(result->elapsed_ns, 199'000'000);

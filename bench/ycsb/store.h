@@ -15,6 +15,8 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -22,10 +24,17 @@
 
 namespace whale::bench::ycsb {
 
+struct Record {
+  std::string key;
+  std::string value;
+};
+
 class Store {
  public:
   using ReadDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
   using WriteDone = absl::AnyInvocable<void(absl::Status)>;
+  using ScanDone =
+      absl::AnyInvocable<void(absl::StatusOr<std::vector<Record>>)>;
 
   virtual ~Store() = default;
   // kNotFound is an answer; other errors are failures of the store.
@@ -33,6 +42,16 @@ class Store {
   // `key` and `value` need not outlive the call.
   virtual void Write(std::string_view key, std::string_view value,
                      WriteDone done) = 0;
+  // The write of a new record, which a store may have to add to an index.
+  virtual void Insert(std::string_view key, std::string_view value,
+                      WriteDone done) {
+    Write(key, value, std::move(done));
+  }
+  // The first `count` records from `start` on, in ascending order.
+  virtual void Scan(std::string_view /*start*/, uint64_t /*count*/,
+                    ScanDone done) {
+    done(absl::UnimplementedError("this store has no scans"));
+  }
   // Runs the callbacks of what has finished; may give the processor away for
   // up to `wait_ns` when nothing has. Returns how many ran.
   virtual size_t Poll(int64_t wait_ns) = 0;

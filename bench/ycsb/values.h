@@ -12,14 +12,25 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "bench/ycsb/lengths.h"
+
 namespace whale::bench::ycsb {
+
+// The fields of a value whose length varies. The stamp decides their lengths.
+struct Fields {
+  uint64_t count = 0;
+  Lengths lengths;
+};
 
 class Values {
  public:
-  explicit Values(uint64_t value_bytes);
+  // With `fields`, `value_bytes` is the max length.
+  explicit Values(uint64_t value_bytes,
+                  std::optional<Fields> fields = std::nullopt);
 
   uint64_t value_bytes() const { return value_bytes_; }
   // Valid until the next call. Different stamps give different values.
@@ -28,9 +39,11 @@ class Values {
   bool Matches(uint64_t number, std::string_view value) const;
 
  private:
-  std::string_view Body(uint64_t stamp) const;
+  uint64_t LengthOf(uint64_t stamp) const;
+  std::string_view Body(uint64_t stamp, uint64_t length) const;
 
   uint64_t value_bytes_;
+  std::optional<Fields> fields_;
   std::string value_;
   std::shared_ptr<const std::string> noise_;
 };

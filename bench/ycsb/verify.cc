@@ -82,13 +82,14 @@ std::string WhoIsBehind(const proto::ClusterStatus& status) {
 // Keeps reads of one record at all its replicas in step.
 class ReadComparison {
  public:
-  ReadComparison(Client* client, uint64_t value_bytes)
-      : client_(client), values_(value_bytes) {}
+  ReadComparison(Client* client, const RunOptions& run, bool may_be_absent)
+      : client_(client),
+        values_(run.value_bytes, run.fields),
+        may_be_absent_(may_be_absent) {}
 
   absl::Status Compare(
-      uint64_t number,
+      uint64_t number, const std::string& key,
       const google::protobuf::RepeatedField<uint32_t>& servers) {
-    const std::string key = KeyName(number);
     std::optional<absl::StatusOr<ReadResult>> first;
     for (const uint32_t server : servers) {
       ReadOptions options;
@@ -100,6 +101,11 @@ class ReadComparison {
                                          ": ", result.status().message()));
       }
       ++reads_;
+      if (!result.ok() && !may_be_absent_) {
+        return absl::DataLossError(
+            absl::StrCat("server ", server, " has no record ", key,
+                         "; was it loaded, with the same --records?"));
+      }
       if (result.ok() && !values_.Matches(number, result->value)) {
         return absl::DataLossError(absl::StrCat(
             "server ", server, " has bytes under ", key,
@@ -122,6 +128,7 @@ class ReadComparison {
  private:
   Client* client_;
   Values values_;
+  const bool may_be_absent_;
   uint64_t reads_ = 0;
 };
 
@@ -149,17 +156,22 @@ absl::StatusOr<proto::ClusterStatus> WaitUntilReplicated(
 
 absl::StatusOr<uint64_t> CompareReads(const ClientOptions& options,
                                       const proto::ClusterStatus& status,
-                                      uint64_t records, uint64_t samples,
-                                      uint64_t value_bytes) {
+                                      const RunOptions& run, uint64_t stored,
+                                      uint64_t samples, bool may_be_absent) {
   WHALE_ASSIGN_OR_RETURN(const auto client, Client::Connect(options));
-  ReadComparison comparison(client.get(), value_bytes);
+  ReadComparison comparison(client.get(), run, may_be_absent);
+  const uint64_t loaded = run.OperationsOf(Phase::kLoad);
+  const uint64_t records = loaded + (stored - run.records);
   const uint64_t step = std::max<uint64_t>(records / samples, 1);
   const KeyPlacement placement = PlacementOf(status.map());
-  for (uint64_t number = 0; number < records; number += step) {
-    const std::string key = KeyName(number);
+  KeyNames keys(run.keys);
+  for (uint64_t i = 0; i < records; i += step) {
+    const uint64_t number =
+        i < loaded ? run.range.first + i : run.records + (i - loaded);
+    const std::string key(keys.Of(number));
     const ShardId shard = placement.ShardOf(key, HashKey(key));
     WHALE_RETURN_IF_ERROR(comparison.Compare(
-        number, status.map().shards(shard.value()).members()));
+        number, key, status.map().shards(shard.value()).members()));
   }
   return comparison.reads();
 }

@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "bench/ycsb/runner.h"
 #include "control/rpc/cluster_client.h"
 #include "proto/control.pb.h"
 #include "whale/client.h"
@@ -23,13 +24,15 @@ namespace whale::bench::ycsb {
 absl::StatusOr<proto::ClusterStatus> WaitUntilReplicated(
     control::ClusterClient* coordinators, absl::Duration timeout);
 
-// Reads `samples` of records 0 .. records - 1 at every server of `status` that
-// holds them. Returns how many reads were compared. Errors: kDataLoss (two
-// replicas differ, or a value is not one of the workload's), what a read said.
+// Reads `samples` of the run's records at every server of `status` that holds
+// them. `stored`: as InsertSequence has it. Returns how many reads were
+// compared. Errors: kDataLoss (two replicas differ, a value is not one of the
+// workload's, or a record is absent and `may_be_absent` is false), what a read
+// said.
 absl::StatusOr<uint64_t> CompareReads(const ClientOptions& options,
                                       const proto::ClusterStatus& status,
-                                      uint64_t records, uint64_t samples,
-                                      uint64_t value_bytes);
+                                      const RunOptions& run, uint64_t stored,
+                                      uint64_t samples, bool may_be_absent);
 
 }  // namespace whale::bench::ycsb
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "bench/monotonic.h"
 
@@ -29,14 +30,17 @@ Worker::Worker(Phase phase, const RunOptions& options, const Share& share,
       store_(store),
       cancel_(cancel),
       share_(share),
-      open_loop_(phase == Phase::kRun && options.rate > 0),
+      is_limited_(phase == Phase::kRun || options.limits_load),
+      open_loop_(is_limited_ && options.rate > 0),
       stamps_(
           StreamSeed(options.seed, share.first, phase == Phase::kLoad ? 1 : 2)),
-      values_(options.value_bytes),
+      keys_(options.keys),
+      values_(options.value_bytes, options.fields),
       slots_(options.pipeline) {
   if (phase == Phase::kRun) {
     chooser_.emplace(options.workload, sequence,
-                     StreamSeed(options.seed, share.first, 3));
+                     StreamSeed(options.seed, share.first, 3), options.range,
+                     options.operations);
   }
   for (uint32_t i = options.pipeline; i > 0; --i) free_.push_back(i - 1);
 }
@@ -44,19 +48,22 @@ Worker::Worker(Phase phase, const RunOptions& options, const Share& share,
 void Worker::Run(int64_t start_ns) {
   SleepUntil(start_ns);
   if (phase_ == Phase::kRun && options_.warmup_ns > 0) {
-    Stage(start_ns, start_ns + options_.warmup_ns);
+    Stage(start_ns, start_ns + options_.warmup_ns, kNoOperationLimit);
     if (cancel_->load(std::memory_order_relaxed)) return;
     result_ = PhaseResult{};
     done_.store(0, std::memory_order_relaxed);
     start_ns += options_.warmup_ns;
   }
-  Stage(start_ns, INT64_MAX);
+  const bool has_end = is_limited_ && options_.max_time_ns > 0;
+  Stage(start_ns, has_end ? start_ns + options_.max_time_ns : INT64_MAX,
+        share_.total);
   result_.elapsed_ns = MonotonicNs() - start_ns;
   result_.operations = done();
 }
 
-void Worker::Stage(int64_t start_ns, int64_t end_ns) {
+void Worker::Stage(int64_t start_ns, int64_t end_ns, uint64_t total) {
   next_ = share_.first;
+  stage_total_ = total;
   stage_start_ns_ = start_ns;
   stage_end_ns_ = end_ns;
   while (More() || free_.size() < slots_.size()) {
@@ -67,8 +74,8 @@ void Worker::Stage(int64_t start_ns, int64_t end_ns) {
 
 bool Worker::More() const {
   if (cancel_->load(std::memory_order_relaxed)) return false;
-  if (stage_end_ns_ == INT64_MAX) return next_ < share_.total;
-  return MonotonicNs() < stage_end_ns_;
+  return next_ < stage_total_ &&
+         (stage_end_ns_ == INT64_MAX || MonotonicNs() < stage_end_ns_);
 }
 
 int64_t Worker::DueNs() const {
@@ -112,7 +119,7 @@ void Worker::Start(uint32_t slot, int64_t start_ns) {
   s.kind =
       phase_ == Phase::kLoad ? OperationKind::kInsert : chooser_->NextKind();
   if (phase_ == Phase::kLoad) {
-    s.number = next_;
+    s.number = options_.range.first + next_;
   } else if (s.kind == OperationKind::kInsert) {
     s.record = sequence_->Next();
     s.number = sequence_->NumberOf(s.record);
@@ -123,33 +130,76 @@ void Worker::Start(uint32_t slot, int64_t start_ns) {
   if (s.kind == OperationKind::kRead ||
       s.kind == OperationKind::kReadModifyWrite) {
     StartRead(slot);
+  } else if (s.kind == OperationKind::kScan) {
+    StartScan(slot);
   } else {
     StartWrite(slot);
   }
 }
 
 void Worker::StartRead(uint32_t slot) {
-  KeyBuffer key;
   store_->Read(
-      KeyName(slots_[slot].number, &key),
+      keys_.Of(slots_[slot].number),
       [this, slot](absl::StatusOr<std::string> value) { OnRead(slot, value); });
 }
 
 void Worker::StartWrite(uint32_t slot) {
   const uint64_t number = slots_[slot].number;
-  KeyBuffer key;
-  store_->Write(KeyName(number, &key), values_.Make(number, stamps_.Next()),
-                [this, slot](absl::Status status) { OnWritten(slot, status); });
+  const std::string_view value = values_.Make(number, stamps_.Next());
+  const auto done = [this, slot](absl::Status status) {
+    OnWritten(slot, status);
+  };
+  if (slots_[slot].kind == OperationKind::kInsert) {
+    store_->Insert(keys_.Of(number), value, done);
+  } else {
+    store_->Write(keys_.Of(number), value, done);
+  }
+}
+
+void Worker::StartScan(uint32_t slot) {
+  const auto count = static_cast<uint32_t>(chooser_->NextScanLength());
+  store_->Scan(keys_.Of(slots_[slot].number), count,
+               [this, slot, count](
+                   const absl::StatusOr<std::vector<ycsb::Record>>& records) {
+                 OnScanned(slot, count, records);
+               });
+}
+
+// Only of the first record is the number known, and so the value.
+void Worker::OnScanned(
+    uint32_t slot, uint64_t count,
+    const absl::StatusOr<std::vector<ycsb::Record>>& records) {
+  const Slot& s = slots_[slot];
+  const std::string_view start = keys_.Of(s.number);
+  absl::Status status = records.status();
+  if (status.ok() && (records->empty() || records->front().key > start)) {
+    status = absl::NotFoundError("the first record is absent");
+  }
+  if (Count(s.kind, status, s.start_ns) &&
+      (records->size() > count || records->front().key != start ||
+       !values_.Matches(s.number, records->front().value) ||
+       std::adjacent_find(records->begin(), records->end(),
+                          [](const auto& a, const auto& b) {
+                            return a.key >= b.key;
+                          }) != records->end())) {
+    CountWrongValue(s.kind, "the scan from " + std::string(start) +
+                                " has a wrong value, order or length");
+  }
+  Finish(slot);
+}
+
+void Worker::CountWrongValue(OperationKind kind, std::string what) {
+  ++result_.kinds[static_cast<int>(kind)].wrong_value;
+  result_.errors.try_emplace("WRONG_VALUE", std::move(what));
 }
 
 void Worker::OnRead(uint32_t slot, const absl::StatusOr<std::string>& value) {
   Slot& s = slots_[slot];
   const bool ok = Count(OperationKind::kRead, value.status(), s.start_ns);
   if (ok && !values_.Matches(s.number, *value)) {
-    ++result_.kinds[static_cast<int>(OperationKind::kRead)].wrong_value;
-    result_.errors.try_emplace("WRONG_VALUE",
-                               "the bytes read under " + KeyName(s.number) +
-                                   " were never written under that key");
+    CountWrongValue(OperationKind::kRead,
+                    "the bytes read under " + std::string(keys_.Of(s.number)) +
+                        " were never written under that key");
   }
   if (s.kind == OperationKind::kRead) {
     Finish(slot);
@@ -181,11 +231,13 @@ bool Worker::Count(OperationKind kind, const absl::Status& status,
   finished_ns_ = MonotonicNs();
   if (status.ok() || absl::IsNotFound(status)) {
     status.ok() ? ++stats.ok : ++stats.not_found;
-    stats.latency_ns.Record(finished_ns_ - start_ns);
+    (status.ok() ? stats.latency_ns : stats.missed_latency_ns[Miss::kNotFound])
+        .Record(finished_ns_ - start_ns);
     succeeded_ns_.store(finished_ns_, std::memory_order_relaxed);
     return status.ok();
   }
   ++stats.failed;
+  stats.missed_latency_ns[Miss::kFailed].Record(finished_ns_ - start_ns);
   const std::string text(status.message());
   result_.errors.try_emplace(absl::StatusCodeToString(status.code()), text);
   failed_.store(failed() + 1, std::memory_order_relaxed);

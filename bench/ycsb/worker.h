@@ -59,7 +59,7 @@ class Worker {
     int64_t half_ns;   // of a read-modify-write's write
   };
 
-  void Stage(int64_t start_ns, int64_t end_ns);
+  void Stage(int64_t start_ns, int64_t end_ns, uint64_t total);
   bool More() const;
   int64_t DueNs() const;
   void StartDue();
@@ -67,6 +67,10 @@ class Worker {
   void Start(uint32_t slot, int64_t start_ns);
   void StartRead(uint32_t slot);
   void StartWrite(uint32_t slot);
+  void StartScan(uint32_t slot);
+  void OnScanned(uint32_t slot, uint64_t count,
+                 const absl::StatusOr<std::vector<ycsb::Record>>& records);
+  void CountWrongValue(OperationKind kind, std::string what);
   void OnRead(uint32_t slot, const absl::StatusOr<std::string>& value);
   void OnWritten(uint32_t slot, const absl::Status& status);
   // Counts one outcome under `kind`; returns whether it succeeded.
@@ -81,12 +85,15 @@ class Worker {
   const std::atomic<bool>* const cancel_;
 
   const Share share_;
+  const bool is_limited_;  // by the options' rate and time
   const bool open_loop_;
   uint64_t next_ = 0;
   int64_t stage_start_ns_ = 0;
-  int64_t stage_end_ns_ = 0;  // of the warm-up; INT64_MAX: by operations
+  int64_t stage_end_ns_ = 0;  // INT64_MAX: only its operations end it
+  uint64_t stage_total_ = 0;
   std::optional<Chooser> chooser_;
   Prng stamps_;
+  KeyNames keys_;
   Values values_;
   std::vector<Slot> slots_;
   std::vector<uint32_t> free_;

@@ -1,6 +1,8 @@
 #include "bench/ycsb/workload.h"
 
+#include <algorithm>
 #include <array>
+#include <cmath>
 #include <string>
 
 #include "absl/strings/ascii.h"
@@ -10,7 +12,7 @@
 namespace whale::bench::ycsb {
 namespace {
 
-constexpr std::array<Workload, 6> kWorkloads = {{
+constexpr std::array<Workload, 7> kWorkloads = {{
     {.letter = 'a', .reads = 0.5, .updates = 0.5},
     {.letter = 'b', .reads = 0.95, .updates = 0.05},
     {.letter = 'c', .reads = 1},
@@ -18,9 +20,13 @@ constexpr std::array<Workload, 6> kWorkloads = {{
      .reads = 0.95,
      .inserts = 0.05,
      .distribution = Distribution::kLatest},
+    {.letter = 'e', .inserts = 0.05, .scans = 0.95},
     {.letter = 'f', .reads = 0.5, .read_modify_writes = 0.5},
     {.letter = 'w', .updates = 1},
 }};
+
+// A draw that finds no stored record is repeated so often.
+constexpr int kMaxRedraws = 100;
 
 }  // namespace
 
@@ -34,6 +40,8 @@ std::string_view OperationName(OperationKind kind) {
       return "INSERT";
     case OperationKind::kReadModifyWrite:
       return "READ-MODIFY-WRITE";
+    case OperationKind::kScan:
+      return "SCAN";
   }
   WHALE_CHECK(false);
 }
@@ -46,33 +54,38 @@ std::string_view DistributionName(Distribution distribution) {
       return "latest";
     case Distribution::kUniform:
       return "uniform";
+    case Distribution::kHotspot:
+      return "hotspot";
+    case Distribution::kSequential:
+      return "sequential";
+    case Distribution::kExponential:
+      return "exponential";
   }
   WHALE_CHECK(false);
 }
 
 absl::StatusOr<Distribution> ParseDistribution(std::string_view name) {
-  for (const Distribution d : {Distribution::kZipfian, Distribution::kLatest,
-                               Distribution::kUniform}) {
+  for (const Distribution d :
+       {Distribution::kZipfian, Distribution::kLatest, Distribution::kUniform,
+        Distribution::kHotspot, Distribution::kSequential,
+        Distribution::kExponential}) {
     if (name == DistributionName(d)) return d;
   }
   return absl::InvalidArgumentError(
       absl::StrCat("no distribution is called \"", std::string(name),
-                   "\"; there are zipfian, latest and uniform"));
+                   "\"; there are zipfian, latest, uniform, hotspot, "
+                   "sequential and exponential"));
 }
 
 absl::StatusOr<Workload> WorkloadByName(std::string_view name) {
   const std::string lower =
       absl::AsciiStrToLower(absl::string_view(name.data(), name.size()));
-  if (lower == "e") {
-    return absl::UnimplementedError(
-        "workload E consists of scans, which are not supported: keys are "
-        "hashed to shards and have no order; use a, b, c, d, f or w");
-  }
   for (const Workload& workload : kWorkloads) {
     if (lower.size() == 1 && lower[0] == workload.letter) return workload;
   }
-  return absl::InvalidArgumentError(absl::StrCat(
-      "no workload is called \"", lower, "\"; use a, b, c, d, f or w"));
+  return absl::InvalidArgumentError(
+      absl::StrCat("no workload is called \"", std::string(name),
+                   "\"; use a to f or w, or give a workload file with -P"));
 }
 
 void InsertSequence::Stored(uint64_t record) {
@@ -91,13 +104,30 @@ void InsertSequence::Stored(uint64_t record) {
 }
 
 Chooser::Chooser(const Workload& workload, InsertSequence* sequence,
-                 uint64_t seed)
-    : workload_(workload), sequence_(sequence), prng_(seed) {
-  const uint64_t records = sequence->stored();
-  WHALE_CHECK(records > 0);
-  if (workload.distribution == Distribution::kZipfian)
-    zipfian_.emplace(records);
-  if (workload.distribution == Distribution::kLatest) latest_.emplace(records);
+                 uint64_t seed, const RecordRange& range, uint64_t operations)
+    : workload_(workload),
+      sequence_(sequence),
+      prng_(seed),
+      first_(range.first),
+      count_(range.CountAmong(sequence->loaded())),
+      scan_lengths_(
+          workload.has_skewed_scans
+              ? Lengths::Skewed(workload.min_scan_length,
+                                workload.max_scan_length)
+              : Lengths(workload.min_scan_length, workload.max_scan_length)) {
+  WHALE_CHECK(count_ > 0);
+  if (workload.distribution == Distribution::kLatest) {
+    latest_.emplace(sequence->stored());
+  }
+  if (workload.distribution != Distribution::kZipfian) return;
+  // As in YCSB, there is room for twice the expected inserts. So the popular
+  // records stay the same while new ones come.
+  const bool has_room =
+      operations != kNoOperationLimit && first_ + count_ == sequence->loaded();
+  const double inserts = has_room ? static_cast<double>(operations) *
+                                        workload.inserts / sequence->processes()
+                                  : 0;
+  zipfian_.emplace(count_ + static_cast<uint64_t>(std::min(2 * inserts, 1e18)));
 }
 
 OperationKind Chooser::NextKind() {
@@ -108,14 +138,56 @@ OperationKind Chooser::NextKind() {
   if ((u -= workload_.read_modify_writes) < 0) {
     return OperationKind::kReadModifyWrite;
   }
+  if ((u -= workload_.scans) < 0) return OperationKind::kScan;
   return OperationKind::kRead;  // the shares' sum, rounded below 1
 }
 
 uint64_t Chooser::NextRecord() {
-  if (zipfian_) return zipfian_->Next(prng_);
-  const uint64_t records = sequence_->stored();
-  return sequence_->NumberOf(latest_ ? latest_->Next(prng_, records)
-                                     : prng_.Below(records));
+  switch (workload_.distribution) {
+    case Distribution::kZipfian:
+      return sequence_->NumberOf(NextZipfian());
+    case Distribution::kLatest:
+      return sequence_->NumberOf(latest_->Next(prng_, sequence_->stored()));
+    case Distribution::kUniform:
+      return first_ + prng_.Below(count_);
+    case Distribution::kHotspot:
+      return first_ + NextOfHotspot();
+    case Distribution::kSequential:
+      return first_ + sequence_->NextInOrder() % count_;
+    case Distribution::kExponential:
+      return sequence_->NumberOf(NextExponential());
+  }
+  WHALE_CHECK(false);
+}
+
+uint64_t Chooser::NextZipfian() {
+  const uint64_t stored = sequence_->stored() - first_;
+  uint64_t drawn = zipfian_->Next(prng_);
+  for (int i = 0; drawn >= stored && i < kMaxRedraws; ++i) {
+    drawn = zipfian_->Next(prng_);
+  }
+  return first_ + (drawn < stored ? drawn : drawn % stored);
+}
+
+uint64_t Chooser::NextOfHotspot() {
+  const auto hot = static_cast<uint64_t>(static_cast<double>(count_) *
+                                         workload_.hot_records);
+  if (hot == 0 || hot >= count_) return prng_.Below(count_);
+  return prng_.Chance(workload_.hot_operations)
+             ? prng_.Below(hot)
+             : hot + prng_.Below(count_ - hot);
+}
+
+// By the inverse of the distribution of ages, cut off at the oldest record.
+uint64_t Chooser::NextExponential() {
+  const uint64_t stored = sequence_->stored();
+  const double rate =
+      -std::log1p(-workload_.recent_percent / 100) /
+      (static_cast<double>(sequence_->loaded()) * workload_.recent_records);
+  const double within = -std::expm1(-rate * static_cast<double>(stored));
+  const auto age =
+      static_cast<uint64_t>(-std::log1p(-prng_.NextDouble() * within) / rate);
+  return stored - 1 - std::min(age, stored - 1);
 }
 
 }  // namespace whale::bench::ycsb

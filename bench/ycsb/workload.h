@@ -2,8 +2,7 @@
 // record.
 //
 // A record is one key and one value; an update writes the whole value (YCSB's
-// writeallfields=true). E needs scans, which this store does not have; W, all
-// updates, is not YCSB's.
+// writeallfields=true). W, all updates, is not YCSB's.
 //
 // Thread-safety: InsertSequence is safe from any thread; a Chooser belongs to
 // one.
@@ -19,6 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "bench/ycsb/generators.h"
+#include "bench/ycsb/lengths.h"
 #include "common/prng.h"
 
 namespace whale::bench::ycsb {
@@ -28,13 +28,21 @@ enum class OperationKind : uint8_t {
   kUpdate,
   kInsert,
   kReadModifyWrite,
+  kScan,
 };
-inline constexpr int kOperationKinds = 4;
-// As YCSB prints it: "READ", "UPDATE", "INSERT", "READ-MODIFY-WRITE".
+inline constexpr int kOperationKinds = 5;
+// As YCSB prints it: "READ", "UPDATE", "INSERT", "READ-MODIFY-WRITE", "SCAN".
 std::string_view OperationName(OperationKind kind);
 
-enum class Distribution : uint8_t { kZipfian, kLatest, kUniform };
-// "zipfian", "latest", "uniform".
+enum class Distribution : uint8_t {
+  kZipfian,
+  kLatest,
+  kUniform,
+  kHotspot,
+  kSequential,
+  kExponential
+};
+// As YCSB names it: "zipfian" and so on.
 std::string_view DistributionName(Distribution distribution);
 // Errors: kInvalidArgument.
 absl::StatusOr<Distribution> ParseDistribution(std::string_view name);
@@ -45,10 +53,34 @@ struct Workload {
   double updates = 0;
   double inserts = 0;
   double read_modify_writes = 0;
+  double scans = 0;
   Distribution distribution = Distribution::kZipfian;
+  // kHotspot: this share of the operations is on this share of the records.
+  double hot_operations = 0.8;
+  double hot_records = 0.2;
+  // kExponential: this percentage is on this share of the newest records.
+  double recent_percent = 95;
+  double recent_records = 0.8571428571;
+  uint64_t min_scan_length = 1;
+  uint64_t max_scan_length = 100;
+  bool has_skewed_scans = false;  // their lengths are zipfian, not uniform
 };
 
-// Errors: kUnimplemented (E), kInvalidArgument (no such workload).
+// The records that one of several machines loads and chooses from: YCSB's
+// insertstart and insertcount.
+struct RecordRange {
+  uint64_t CountAmong(uint64_t records) const {
+    return count != 0 ? count : records - first;
+  }
+
+  uint64_t first = 0;
+  uint64_t count = 0;  // 0: all from `first` on
+};
+
+// As a number of operations: only a time ends the run.
+inline constexpr uint64_t kNoOperationLimit = UINT64_MAX;
+
+// Errors: kInvalidArgument (no such workload).
 absl::StatusOr<Workload> WorkloadByName(std::string_view name);
 
 // Hands out new records, and knows up to where all are stored, so that nobody
@@ -69,6 +101,13 @@ class InsertSequence {
         stored_(records) {}
   uint64_t Next() { return next_.fetch_add(1, std::memory_order_relaxed); }
   void Stored(uint64_t record);
+  // Counts from 0 for Distribution::kSequential, together with other processes.
+  uint64_t NextInOrder() {
+    return in_order_.fetch_add(1, std::memory_order_relaxed) * processes_ +
+           process_;
+  }
+  uint64_t loaded() const { return records_; }
+  uint32_t processes() const { return processes_; }
   // All records below this one are stored.
   uint64_t stored() const { return stored_.load(std::memory_order_acquire); }
   // The number by which everybody knows a record.
@@ -83,6 +122,7 @@ class InsertSequence {
   const uint32_t process_, processes_;
   std::atomic<uint64_t> next_;
   std::atomic<uint64_t> stored_;
+  std::atomic<uint64_t> in_order_{0};
   std::mutex mutex_;
   std::set<uint64_t> early_;  // stored, but something below is not; by mutex_
 };
@@ -92,15 +132,25 @@ class InsertSequence {
 class Chooser {
  public:
   // `sequence` outlives the chooser; at least one record is stored.
-  Chooser(const Workload& workload, InsertSequence* sequence, uint64_t seed);
+  // `operations`: of the whole run, to foresee its inserts.
+  Chooser(const Workload& workload, InsertSequence* sequence, uint64_t seed,
+          const RecordRange& range = {}, uint64_t operations = 0);
   OperationKind NextKind();
   // The number of an existing record.
   uint64_t NextRecord();
+  uint64_t NextScanLength() { return scan_lengths_.Next(prng_); }
 
  private:
+  uint64_t NextZipfian();
+  uint64_t NextOfHotspot();
+  uint64_t NextExponential();
+
   Workload workload_;
   InsertSequence* sequence_;
   Prng prng_;
+  uint64_t first_;
+  uint64_t count_;
+  Lengths scan_lengths_;
   std::optional<ScrambledZipfian> zipfian_;
   std::optional<Latest> latest_;
 };

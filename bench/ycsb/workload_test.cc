@@ -43,11 +43,10 @@ TEST(Workload, MixesAreYcsbs) {
   EXPECT_EQ(WorkloadByName("f")->distribution, Distribution::kZipfian);
 }
 
-TEST(Workload, ScansAreRefusedWithTheReason) {
-  const auto workload = WorkloadByName("e");
-  EXPECT_EQ(workload.status().code(), absl::StatusCode::kUnimplemented);
-  EXPECT_THAT(std::string(workload.status().message()),
-              testing::HasSubstr("scans"));
+TEST(Workload, EScansAndInserts) {
+  const auto shares = Shares(*WorkloadByName("e"));
+  EXPECT_NEAR(shares[static_cast<int>(OperationKind::kScan)], 0.95, 0.01);
+  EXPECT_NEAR(shares[static_cast<int>(OperationKind::kInsert)], 0.05, 0.01);
 }
 
 TEST(Workload, UnknownNamesAreRefused) {

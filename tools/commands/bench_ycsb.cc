@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,10 +28,12 @@
 #include "daemon/signals.h"
 #include "daemon/version.h"
 #include "logstore/record.h"
+#include "tools/commands/ycsb_workload.h"
 #include "tools/dev/cluster.h"
 #include "tools/options/choice.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/formation_flags.h"
+#include "tools/options/repeated_flag.h"
 #include "tools/options/serve_flags.h"
 #include "tools/output.h"
 #include "tools/pool/compare.h"
@@ -46,16 +49,14 @@ struct YcsbFlags {
   ReadOptions read;
   WriteOptions write;
   RunOptions run;
-  std::string workload = "a";
-  std::string distribution;
+  YcsbWorkloadFlags workload;
   std::string phase = "both";
-  uint64_t value_bytes = 0;  // 0: field count times field length
-  uint64_t field_count = 10;
-  uint64_t field_length = 100;
   std::vector<std::string> pin_cpus;
   std::string policy;
   std::string json_file;
+  bool json_only = false;
   bool verify = false;
+  bool checks_integrity = false;  // a record that is absent is a failure
   uint64_t verify_samples = 1000;
   absl::Duration verify_timeout = absl::Seconds(120);
   bool quiet = false;
@@ -65,6 +66,7 @@ struct YcsbFlags {
   // The cluster of --dev.
   bool dev = false;
   DevOptions dev_options;
+  std::set<std::string> dev_flags;  // the names of those that only it uses
   Options* options = nullptr;
 };
 
@@ -98,11 +100,24 @@ absl::Status ApplyPolicy(const std::string& text,
 }
 
 absl::Status ResolveRun(YcsbFlags* flags) {
+  WHALE_ASSIGN_OR_RETURN(
+      const CoreWorkload core,
+      ResolveYcsbWorkload(flags->workload, *flags->options, flags->run));
+  for (const std::string& warning : core.warnings) {
+    PrintNote("whale: " + warning);
+  }
   RunOptions& run = flags->run;
-  WHALE_ASSIGN_OR_RETURN(run.workload, WorkloadByName(flags->workload));
-  if (!flags->distribution.empty()) {
-    WHALE_ASSIGN_OR_RETURN(run.workload.distribution,
-                           ParseDistribution(flags->distribution));
+  run = core.run;
+  flags->checks_integrity = core.checks_integrity || flags->verify;
+  if (core.only_phase && !flags->options->Given("phase")) {
+    flags->phase = *core.only_phase == Phase::kLoad ? "load" : "run";
+  }
+  run.limits_load = flags->phase == "load";
+  if (run.operations == kNoOperationLimit && run.max_time_ns == 0 &&
+      !run.limits_load) {
+    return absl::InvalidArgumentError(
+        "operationcount is 0, so the run would never end; give "
+        "maxexecutiontime, or another count");
   }
   run.warmup_ns = absl::ToInt64Nanoseconds(flags->warmup);
   run.interval_ns = absl::ToInt64Nanoseconds(flags->interval);
@@ -112,15 +127,6 @@ absl::Status ResolveRun(YcsbFlags* flags) {
   if (run.interval_ns < 1'000'000) {
     return absl::InvalidArgumentError(
         "--interval must be at least a millisecond");
-  }
-  run.value_bytes = flags->value_bytes != 0
-                        ? flags->value_bytes
-                        : flags->field_count * flags->field_length;
-  if (run.value_bytes > kMaxValueBytes) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("values of ", run.value_bytes,
-                     " bytes are larger than a value may be (", kMaxValueBytes,
-                     "); lower --value-bytes or --field-count"));
   }
   const auto cpus = static_cast<uint64_t>(sysconf(_SC_NPROCESSORS_CONF));
   for (const std::string& text : flags->pin_cpus) {
@@ -134,15 +140,48 @@ absl::Status ResolveRun(YcsbFlags* flags) {
       "--phase: \"", flags->phase, "\" is none of load, run and both"));
 }
 
+void WarnOfIgnoredFlags(const YcsbFlags& flags) {
+  const auto warn = [&flags](const std::string& name, const char* when) {
+    if (!flags.options->Given(name)) return;
+    PrintNote(absl::StrCat("whale: --", name, " has no effect ", when));
+  };
+  if (flags.dev) {
+    warn("cluster", "with --dev, which starts a cluster of its own");
+  } else {
+    for (const std::string& name : flags.dev_flags) {
+      warn(name, "without --dev: it is for a new cluster");
+    }
+    if (!flags.verify) warn("dir", "without --dev or --verify");
+  }
+  for (const char* name : {"verify-samples", "verify-timeout"}) {
+    if (!flags.verify) warn(name, "without --verify");
+  }
+  for (const char* name : {"field-count", "field-length"}) {
+    if (flags.workload.value_bytes != 0) warn(name, "with --value-bytes");
+  }
+  for (const char* name : {"any-replica", "consistency", "replica"}) {
+    if (flags.run.workload.scans > 0)
+      warn(name, "on scans: primaries serve them");
+  }
+  if (flags.phase == "load") warn("warmup", "on the load");
+  if (flags.json_file.empty() && !flags.json_only) {
+    warn("interval", "without --json or --json-only");
+  }
+}
+
 // Bytes that all this writes into the log of each replica.
 uint64_t LogBytes(const RunOptions& run) {
   const Workload& w = run.workload;
-  const double writes = static_cast<double>(run.records) +
-                        static_cast<double>(run.operations) *
-                            (w.updates + w.inserts + w.read_modify_writes);
-  constexpr uint64_t kKeyBytes = 23;
-  return static_cast<uint64_t>(writes) *
-         logstore::RecordBytes(kKeyBytes, run.value_bytes);
+  const uint64_t key_bytes = 4 + std::max<uint64_t>(run.keys.min_digits, 19);
+  const auto record_bytes =
+      static_cast<double>(logstore::RecordBytes(key_bytes, run.value_bytes));
+  double written = static_cast<double>(run.operations) * record_bytes *
+                   (w.updates + w.inserts + w.read_modify_writes);
+  // Nobody knows how much a run with a time limit writes.
+  if (run.max_time_ns > 0) written = std::min<double>(written, 512 * kMiB);
+  return static_cast<uint64_t>(
+      written +
+      static_cast<double>(run.OperationsOf(Phase::kLoad)) * record_bytes);
 }
 
 // A pool that holds the run without cleaning, unevenly spread over shards.
@@ -214,7 +253,8 @@ std::map<uint32_t, std::string> PoolPaths(const std::string& dir,
 // Returns the result of the checks in words. Errors: a difference, or a check
 // that was not possible.
 absl::StatusOr<std::string> Verify(const YcsbFlags& flags,
-                                   const std::string& dir, uint64_t records) {
+                                   const std::string& dir, uint64_t stored,
+                                   bool may_be_absent) {
   WHALE_ASSIGN_OR_RETURN(
       const auto coordinators,
       OpenCoordinators(flags.cluster.cluster, flags.cluster.security));
@@ -223,10 +263,9 @@ absl::StatusOr<std::string> Verify(const YcsbFlags& flags,
       WaitUntilReplicated(coordinators.get(), flags.verify_timeout));
   WHALE_ASSIGN_OR_RETURN(const ClientOptions client,
                          ClientOptionsOf(flags.cluster));
-  WHALE_ASSIGN_OR_RETURN(
-      const uint64_t reads,
-      CompareReads(client, status, records, flags.verify_samples,
-                   flags.run.value_bytes));
+  WHALE_ASSIGN_OR_RETURN(const uint64_t reads,
+                         CompareReads(client, status, flags.run, stored,
+                                      flags.verify_samples, may_be_absent));
   std::string text =
       absl::StrCat(reads, " reads at all replicas agree and are whole");
   if (dir.empty()) {
@@ -297,6 +336,9 @@ class Benchmark {
     const auto status = client->GetStatus(flags_.cluster.timeout);
     if (!status.ok()) return WithCure(status.status());
     circumstances_ = CircumstancesOf(flags_, *status);
+    for (const proto::ShardEntry& shard : status->map().shards()) {
+      may_be_absent_ |= shard.policy().evicts();
+    }
     if (flags_.phase != "run") WHALE_RETURN_IF_ERROR(RunOne(Phase::kLoad));
     // A load that stored nothing leaves nothing worth measuring.
     const bool loaded = results_.empty() || (!results_.back().gave_up &&
@@ -307,18 +349,37 @@ class Benchmark {
     }
     absl::Status verified;
     if (flags_.verify && loaded) {
-      const auto text = Verify(flags_, dir, sequence_.stored());
+      auto text = Verify(flags_, dir, sequence_.stored(), may_be_absent_);
+      if (text.ok() && !Absences().ok()) text = Absences();
       verified = text.status();
       circumstances_.verified =
           text.ok() ? *text : absl::StrCat("FAILED: ", text.status().message());
-      Print(absl::StrCat("[VERIFY], ", circumstances_.verified, "\n"));
+      PrintText(absl::StrCat("[VERIFY], ", circumstances_.verified, "\n"));
     }
     WHALE_RETURN_IF_ERROR(WriteJson());
     WHALE_RETURN_IF_ERROR(verified);
-    return Failures();
+    WHALE_RETURN_IF_ERROR(Failures());
+    const absl::Status absences = Absences();
+    if (absences.ok() || flags_.checks_integrity) return absences;
+    PrintNote(absl::StrCat("whale: ", absences.message()));
+    return absl::OkStatus();
   }
 
  private:
+  void PrintText(const std::string& text) const {
+    if (!flags_.json_only) Print(text);
+  }
+
+  // No workload deletes.
+  absl::Status Absences() const {
+    const uint64_t count = results_.back().not_found();
+    if (count == 0 || may_be_absent_) return absl::OkStatus();
+    return absl::DataLossError(
+        absl::StrCat(count,
+                     " operations found no record; were the records "
+                     "loaded, with the same --records and keys?"));
+  }
+
   absl::Status RunOne(Phase phase) {
     const auto report = [this](const bench::ycsb::Progress& progress) {
       if (!flags_.quiet) {
@@ -327,24 +388,29 @@ class Benchmark {
       return !Interrupted();
     };
     const std::string target = absl::StrJoin(flags_.cluster.cluster, ",");
-    const uint64_t total =
-        phase == Phase::kLoad ? flags_.run.records : flags_.run.operations;
+    const uint64_t total = flags_.run.OperationsOf(phase);
     WHALE_ASSIGN_OR_RETURN(PhaseResult result,
                            team_ == nullptr
                                ? RunHere(flags_, flags_.run, phase, target,
                                          &sequence_, report, bench::MonotonicNs)
                                : team_->Run(phase, target, total, report));
-    Print(TextSummary(result));
+    PrintText(TextSummary(result));
+    if (phase == Phase::kLoad && result.operations < total && !result.gave_up) {
+      may_be_absent_ = true;
+      PrintNote(
+          absl::StrCat("whale: maxexecutiontime has ended the load after ",
+                       result.operations, " of ", total, " records"));
+    }
     (void)FlushOutput();  // Program reports what is wrong with it
     results_.push_back(std::move(result));
     return absl::OkStatus();
   }
 
   absl::Status WriteJson() const {
-    if (flags_.json_file.empty()) return absl::OkStatus();
+    if (flags_.json_file.empty() && !flags_.json_only) return absl::OkStatus();
     const std::string text = JsonReport(flags_.run, results_, circumstances_);
-    if (flags_.json_file == "-") {
-      Print(text);
+    if (flags_.json_only || flags_.json_file == "-") Print(text);
+    if (flags_.json_file.empty() || flags_.json_file == "-") {
       return absl::OkStatus();
     }
     return ReplaceFile(flags_.json_file, text);
@@ -372,6 +438,7 @@ class Benchmark {
   InsertSequence sequence_;
   Circumstances circumstances_;
   std::vector<PhaseResult> results_;
+  bool may_be_absent_ = false;  // records: by eviction, or a load that was cut
 };
 
 absl::Status Bench(YcsbFlags* flags) {
@@ -381,6 +448,7 @@ absl::Status Bench(YcsbFlags* flags) {
         "--policy is for a cluster that --dev starts; change a running one "
         "with whale admin set-policy");
   }
+  WarnOfIgnoredFlags(*flags);
   if (!flags->json_file.empty() && flags->json_file != "-") {
     // Now, not after a long run.
     WHALE_RETURN_IF_ERROR(ReplacementFile::Create(flags->json_file).status());
@@ -406,14 +474,22 @@ int RunYcsb(YcsbFlags* flags) {
   return status.ok() ? kExitOk : PrintError(status);
 }
 
-void AddWorkloadFlags(Options* options, YcsbFlags* flags) {
+void AddWorkloadFlags(Command* command, YcsbFlags* flags) {
+  Options* const options = &command->options;
   const Options::Section section(options, "Workload");
   flags->run.records = 1000;
   flags->run.operations = 1000;
-  options->AddString("workload", &flags->workload,
+  options->AddString("workload", &flags->workload.workload,
                      "a: half updates; b: 5 % updates; c: reads; d: reads of "
-                     "the latest, 5 % inserts; f: half read-modify-write; w: "
-                     "updates (not YCSB's)");
+                     "the latest, 5 % inserts; e: scans, 5 % inserts; f: half "
+                     "read-modify-write; w: updates (not YCSB's)");
+  AddRepeatedFlag(command->app, "-P,--workload-file", "FILE",
+                  &flags->workload.files,
+                  "a workload file of YCSB; of several, later ones override");
+  AddRepeatedFlag(command->app, "-p,--property", "SETTING",
+                  &flags->workload.properties,
+                  "a property of YCSB as NAME=VALUE; may be repeated. It "
+                  "overrides files, and flags override both");
   options->AddCount("records", &flags->run.records, "records to load", 1);
   options->AddCount("operations", &flags->run.operations, "operations to run");
   options->AddCount("processes", &flags->run.processes,
@@ -422,19 +498,22 @@ void AddWorkloadFlags(Options* options, YcsbFlags* flags) {
                     "threads per process, each with its own client", 1, 1024);
   options->AddCount("pipeline", &flags->run.pipeline,
                     "operations in flight per thread", 1, 65536);
-  options->AddBytes("value-bytes", &flags->value_bytes,
+  options->AddBytes("value-bytes", &flags->workload.value_bytes,
                     "size of a value; 0: field-count times field-length");
-  options->AddCount("field-count", &flags->field_count, "fields of a record");
-  options->AddCount("field-length", &flags->field_length, "bytes of a field");
-  AddChoice(options, "distribution", &flags->distribution,
-            "distribution of keys: zipfian, latest or uniform; "
-            "default: the workload's");
+  options->AddCount("field-count", &flags->workload.field_count,
+                    "fields of a record");
+  options->AddCount("field-length", &flags->workload.field_length,
+                    "bytes of a field");
+  AddChoice(options, "distribution", &flags->workload.distribution,
+            "distribution of keys: zipfian, latest, uniform, hotspot, "
+            "sequential or exponential; default: the workload's");
   AddChoice(options, "phase", &flags->phase,
             "phases to run: load, run or both");
   options->AddCount("seed", &flags->run.seed, "seed of the random numbers");
   options->Add("rate", "N", "0",
                "operations per second in total; latency counts from the time "
-               "an operation was due; 0: as fast as possible",
+               "an operation was due; 0: as fast as possible. Limits the load "
+               "only with --phase load",
                [flags](std::string_view text) {
                  WHALE_ASSIGN_OR_RETURN(const uint64_t rate,
                                         ParseCount(text, 0, 1'000'000'000));
@@ -458,19 +537,22 @@ void RegisterBenchYcsb(Program& program) {
   Command& command = program.Add(
       "bench ycsb", "Runs a YCSB core workload",
       "Loads the records, runs the operations, prints YCSB's summary. A record "
-      "is one key and one\nvalue; an update writes the whole value. Workload e "
-      "(scans) is not supported.");
+      "is one key and one\nvalue; an update writes the whole value. A property "
+      "without effect is named in a warning.");
   auto flags = std::make_shared<YcsbFlags>();
   Options& options = command.options;
   flags->options = &options;
   AddClusterFlags(&options, &flags->cluster);
   AddReadFlags(&options, &flags->read);
   AddDurabilityFlag(&options, &flags->write);
-  AddWorkloadFlags(&options, flags.get());
+  AddWorkloadFlags(&command, flags.get());
   options.AddString("json", &flags->json_file,
                     "file for the results as JSON; - prints them");
+  options.AddFlag("json-only", &flags->json_only,
+                  "print the results as JSON, and nothing else");
   options.AddFlag("verify", &flags->verify,
-                  "check afterwards that all replicas are identical");
+                  "check afterwards that the records exist, and that all "
+                  "replicas are identical");
   options.AddCount("verify-samples", &flags->verify_samples,
                    "records read at every replica", 1);
   options.AddDuration("verify-timeout", &flags->verify_timeout,
@@ -481,6 +563,7 @@ void RegisterBenchYcsb(Program& program) {
   options.AddString("dir", &flags->dev_options.dir,
                     "directory of the cluster's data; without --dev, --verify "
                     "compares the logs there");
+  const std::set<std::string> other_flags = options.names();
   options.AddCount("port", &flags->dev_options.port,
                    "port of the cluster of --dev; default: a free one", 1);
   options.AddString(
@@ -489,6 +572,8 @@ void RegisterBenchYcsb(Program& program) {
   AddFormationFlags(&options, &flags->dev_options.cluster);
   // --fabric and --verbs are the clients' and, with --dev, the servers'.
   AddPoolFlags(&options, &flags->dev_options.server);
+  flags->dev_flags = options.names();
+  for (const std::string& name : other_flags) flags->dev_flags.erase(name);
   command.run = [flags] { return RunYcsb(flags.get()); };
 }
 

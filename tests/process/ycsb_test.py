@@ -1,0 +1,88 @@
+#!/usr/bin/python3
+"""whale bench ycsb: workloads, workload files, and what it says of failures."""
+import json
+import re
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import SERVERS, Cluster, reserve_ports, run  # noqa: E402
+
+WHALE = str(Path(sys.argv.pop(1)).resolve())
+PORT = reserve_ports()
+
+# As an editor on Windows saves it.
+WORKLOAD = ("\ufeff# scans of ordered keys\r\n"
+            "workload=site.ycsb.workloads.\\\r\n    CoreWorkload\r\n"
+            "recordcount : 300\r\noperationcount 400\r\nthreadcount=2 \r\n"
+            "readproportion=1\r\nupdateproportion=0\r\nscanproportion=1\r\n"
+            "insertorder=ordered\r\nzeropadding=4\r\nmaxscanlength=20\r\n"
+            "fieldcount=2\r\nfieldlengthdistribution=uniform\r\ntable=users\r\n")
+
+
+class YcsbTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT, shards=2))
+        self.cluster.start()
+        self.cluster.wait_until_served_by(*SERVERS)
+
+    def ycsb(self, *flags, code=0):
+        return self.cluster.tool("bench", "ycsb", "--quiet", *flags, code=code)
+
+    def report(self, *flags):
+        return json.loads(self.ycsb("--json-only", *flags).stdout)
+
+    def test_all_workloads_run(self):
+        self.ycsb("--phase", "load", "--pipeline", 16)
+        for letter, kinds in (("a", "READ UPDATE"), ("b", "READ UPDATE"), ("c", "READ"),
+                              ("d", "INSERT READ"), ("e", "INSERT SCAN"),
+                              ("f", "READ READ-MODIFY-WRITE UPDATE")):
+            (phase,) = self.report("--phase", "run", "--workload", letter, "--operations", 300,
+                                   "--pipeline", 16, "-p", "dataintegrity=true")["phases"]
+            self.assertEqual((sorted(phase["kinds"]), phase["operations"]), (kinds.split(), 300))
+
+    def test_properties_take_effect_or_are_named(self):
+        file = self.directory / "workload"
+        file.write_bytes(WORKLOAD.encode())
+        loaded = self.ycsb("-P", file, "-p", "insertstart=100", "-p", "dotransactions=false",
+                           "--mirrors", 2)
+        self.assertRegex(loaded.stderr, b"line 15: table .* no effect")
+        self.assertIn(b"--mirrors has no effect", loaded.stderr)
+        rows = [json.loads(line) for line in
+                self.cluster.tool("scan", "--keys-only", "--json").stdout.splitlines()]
+        self.assertEqual([row["key"] for row in rows], [f"user{i:04}" for i in range(100, 300)])
+        self.assertGreater(len({row["value_bytes"] for row in rows}), 50)
+
+        report = self.report("-P", file, "-p", "operationcount=9", "--operations", 200,
+                             "--processes", 2, "--verify")
+        self.assertEqual([phase["operations"] for phase in report["phases"]], [300, 200])
+        self.assertEqual((report["threads"], report["proportions"]["SCAN"]), (2, 0.5))
+        (timed,) = self.report("-P", file, "--phase", "run", "-p", "operationcount=0",
+                               "-p", "maxexecutiontime=1", "-p", "target=50")["phases"]
+        self.assertLessEqual(timed["operations"], 51)
+        self.assertGreaterEqual(timed["elapsed_ms"], 1000)
+
+        file.write_bytes(WORKLOAD.replace("300", "3OO").encode())
+        self.assertIn(b'workload, line 4: recordcount is "3OO"',
+                      self.ycsb("-P", file, code=2).stderr)
+
+    def test_absent_records_and_failures_are_reported(self):
+        reads = ("--phase", "run", "--workload", "c", "--operations", 10)
+        done = self.ycsb(*reads)
+        self.assertIn(b"[READ-FAILED], Operations, 10\n", done.stdout)
+        self.assertIn(b"10 operations found no record", done.stderr)
+        self.ycsb(*reads, "-p", "dataintegrity=true", code=2)
+        self.assertIn(b"has no record",
+                      self.ycsb("--phase", "run", "--operations", 0, "--verify", code=2).stderr)
+        self.cluster.kill(*SERVERS)
+        done = run(WHALE, "bench", "ycsb", "--cluster", self.cluster.address, "--phase", "load",
+                   "--records", 5, "--pipeline", 5, "--timeout", "2s", code=2)
+        self.assertEqual(re.findall(rb"\[(.*)\], Operations, (.*)", done.stdout),
+                         [(b"INSERT", b"0"), (b"INSERT-FAILED", b"5")])
+
+
+if __name__ == "__main__":
+    unittest.main()
