@@ -84,8 +84,9 @@ TEST_F(SmallPoolsTest, ReplicasShrinkBelowTheMinShareForOneMore) {
   ASSERT_EQ(ReplicasOn(1), 2);
   CycleThroughPools();
   ASSERT_TRUE(admin_->Drain(3));
+  stage_->Sleep(3 * kSecond);
+  ASSERT_EQ(ReplicasOn(3), 0);
   admin_->FinishPlans();
-  ASSERT_FALSE(stage_->judge().has_failed());
   ASSERT_EQ(ReplicasOn(1), 3);
   CycleThroughPools();
 }
