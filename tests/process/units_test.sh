@@ -11,6 +11,10 @@ command -v etcd >/dev/null || { echo "skipped: needs etcd"; exit 77; }
 names=(- host1 host2 host3)
 # shellcheck source=tests/process/hosts_lib.sh
 source "$(dirname "$0")/hosts_lib.sh"
+for line in "server:After=.*whale-coordinator" "coordinator:After=.*etcd" \
+  {server,coordinator,redis}:StartLimitIntervalSec=0; do
+  grep -q "^${line#*:}" "$deploy/systemd/whale-${line%%:*}.service" || fail "no $line"
+done
 "$deploy/make_access.sh" "$work/access" host1 host2 host3 || fail "no certificates"
 # Smaller than in the examples.
 export WHALE_SHARDS=$SHARDS WHALE_SOCKET_GROUP=
