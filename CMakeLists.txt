@@ -1,6 +1,13 @@
 cmake_minimum_required(VERSION 3.25)
 project(whale VERSION 0.1.0 LANGUAGES CXX DESCRIPTION "Chain-replicated, log-structured key-value store for RDMA and persistent memory")
 
+# What peers may see of each other's memory is reasoned from x86's order of stores
+# (docs/internals/memory_model.md).
+if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux OR NOT CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64|AMD64)$")
+  message(FATAL_ERROR "Whale and its clients need Linux on x86-64, not ${CMAKE_SYSTEM_NAME} on "
+    "${CMAKE_SYSTEM_PROCESSOR}. Elsewhere, use a Redis client and the gateway (docs/redis.md).")
+endif()
+
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
