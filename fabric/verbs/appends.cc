@@ -39,6 +39,12 @@ absl::StatusOr<StreamId> VerbsFabricImpl::OpenStream(RegionId region,
       FlushMethod::kReceiverFlush) {
     return absl::FailedPreconditionError(std::string(kNeedsNoMessages));
   }
+  // After a page fault, mlx5 posts that slot again, after all others.
+  if (adapter_->RegionsFor(/*is_client=*/false).has_on_demand()) {
+    return absl::FailedPreconditionError(
+        "verbs: with on-demand paging (fs-dax), a stream's slots would be "
+        "filled out of order; use device-dax or ordinary memory");
+  }
   uint32_t key = 0;
   if (!adapter_->RegionsFor(/*is_client=*/false)
            .FindLocalKey(slots.At(0), length_bytes, &key)) {

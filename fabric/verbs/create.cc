@@ -8,6 +8,7 @@
 
 #include "common/status_macros.h"
 #include "fabric/verbs/fabric_impl.h"
+#include "fabric/verbs/self_pair.h"
 
 namespace whale::fabric::verbs {
 
@@ -58,6 +59,10 @@ absl::Status VerbsFabricImpl::Init() {
 absl::Status VerbsFabricImpl::OpenAdapter() {
   WHALE_ASSIGN_OR_RETURN(std::unique_ptr<Adapter> adapter,
                          Adapter::Open(&options_));
+  if (options_.serves_clients && !options_.separate_client_domain) {
+    WHALE_RETURN_IF_ERROR(CheckThatRightsHold(
+        adapter->context(), adapter->ConfigFor(/*is_client=*/true), options_));
+  }
   // Its queue pairs are of the old adapter.
   connector_.emplace([this] { WakeForSetup(); });
   streams_.clear();

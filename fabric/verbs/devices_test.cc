@@ -287,6 +287,21 @@ TEST_F(MockDevices, SharedDomainPinsThePoolOnceAndGivesClientsNoRights) {
             Outcome::kRemoteAccess);
 }
 
+TEST_F(MockDevices, SharedDomainIsRefusedIfTheNicIgnoresRights) {
+  VerbsOptions options = ParseVerbsOptions("client-domain=shared").value();
+  options.serves_clients = true;
+  mock::UseProfile(Named("norights"));
+  EXPECT_THAT(std::string(CreateVerbsFabric(options, hub_.Listen("refused"))
+                              .status()
+                              .message()),
+              HasSubstr("queue pairs without rights"));
+  // The clients' own domain protects the pool there, too.
+  Host& server = Add(Named("norights"), {.serves_clients = true});
+  Host& client = Add({});
+  EXPECT_EQ(Do(client, Connect(client, server), Opcode::kRead, server.grant()),
+            Outcome::kRemoteAccess);
+}
+
 TEST_F(MockDevices, LimitOnPinnedMemoryNamesTheSharedDomain) {
   const SharedMemory pool = SharedMemory::CreatePrivate(kBytes).value();
   Host& server =

@@ -53,7 +53,7 @@ absl::StatusOr<MemoryHandle> Regions::RegisterPiece(void* base,
                                                     bool is_volatile) {
   MemoryHandle handle = RegisterWith(base, length_bytes, access, is_volatile);
   if (handle != nullptr) return handle;
-  int error = errno;
+  const int error = errno;
   const std::string what =
       absl::StrCat("register ", Mib(length_bytes), " MiB of memory");
   if (error != EOPNOTSUPP) return VerbsError(what, error);
@@ -65,9 +65,9 @@ absl::StatusOr<MemoryHandle> Regions::RegisterPiece(void* base,
   }
   handle = RegisterWith(base, length_bytes, access | IBV_ACCESS_ON_DEMAND,
                         is_volatile);
-  error = errno;
-  if (handle != nullptr) return handle;
-  return VerbsError(what, error);
+  if (handle == nullptr) return VerbsError(what, errno);
+  has_on_demand_ = true;
+  return handle;
 }
 
 absl::Status Regions::Register(RegionId id, const Memory& memory, int access,

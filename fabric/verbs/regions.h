@@ -52,6 +52,8 @@ class Regions {
   void Deregister(RegionId id);
   // Whether memory that peers may write had to do without `flush_access`.
   bool flush_refused() const { return flush_refused_; }
+  // Whether some memory could not be pinned, and is paged in on demand.
+  bool has_on_demand() const { return has_on_demand_; }
   // Key 0, which no adapter accepts: no piece covers all of it.
   Grant MakeGrant(RegionId id, uint64_t offset_bytes,
                   uint64_t length_bytes) const;
@@ -80,6 +82,7 @@ class Regions {
 
   const RegionsConfig config_;
   std::atomic<bool> flush_refused_{false};
+  std::atomic<bool> has_on_demand_{false};
   std::once_flag on_demand_tried_;
   absl::Status on_demand_;  // once tried
   std::vector<Piece> pieces_;

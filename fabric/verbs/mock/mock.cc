@@ -41,6 +41,8 @@ bool AddTrait(std::string_view name, Profile* profile) {
     profile->has_srq = false;
   } else if (name == "noatomic") {
     profile->has_atomics = false;
+  } else if (name == "norights") {
+    profile->ignores_rights = true;
   } else if (name == "late-flush") {
     profile->flushes_late = true;
   } else if (name == "slow-rtr") {

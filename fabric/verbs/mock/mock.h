@@ -42,6 +42,8 @@ struct Profile {
   // Receives of a broken queue pair are flushed some polls later. They are lost
   // if it is destroyed before.
   bool flushes_late = false;
+  // Queue pairs serve WRITEs and READs, whatever rights they were given.
+  bool ignores_rights = false;
   // The port also lists a GID of another network namespace.
   bool has_foreign_gid = false;
   // Its address is not resolved: a peer's step to RTR blocks, then times out.
@@ -55,7 +57,8 @@ struct Profile {
 
 // Names with commas between them: infiniband, grh (implies infiniband), pkeys
 // (infiniband; a limited member at index 0, a full one at 1), nosrq, noatomic,
-// late-flush, slow-rtr, unreachable, iwarp. Returns nothing for another name.
+// late-flush, slow-rtr, unreachable, iwarp, norights. Returns nothing for
+// another name.
 std::optional<Profile> ParseProfile(std::string_view text);
 
 // Sets the profile of the devices that this process opens from now on.

@@ -161,6 +161,9 @@ void TakeStep(Pair& pair, const ibv_qp_attr& next, int mask) {
   if (Has(mask, IBV_QP_PKEY_INDEX)) now.pkey_index = next.pkey_index;
   if (Has(mask, IBV_QP_ACCESS_FLAGS)) {
     now.qp_access_flags = next.qp_access_flags;
+    if (TheNetwork().devices[pair.device].profile.ignores_rights) {
+      now.qp_access_flags |= IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_WRITE;
+    }
   }
   if (Has(mask, IBV_QP_AV)) now.ah_attr = next.ah_attr;
   if (Has(mask, IBV_QP_DEST_QPN)) now.dest_qp_num = next.dest_qp_num;
