@@ -43,7 +43,7 @@ whale_library(whale_volume_use_commands
 
 # The commands that move streams of keys in and out.
 whale_library(whale_stream_commands
-  SOURCES commands/load.cc commands/load_redis.cc commands/watch.cc
+  SOURCES commands/load.cc commands/load_redis.cc commands/watch.cc load/field_ttls.cc load/retention.cc load/volume_keys.cc
           load/loader.cc load/redis_connection.cc load/redis_scan.cc load/redis_url.cc load/skipped_keys.cc load/source_stream.cc
   DEPS whale_tools whale_collection ${HIREDIS_LIBRARY} OpenSSL::SSL)
 

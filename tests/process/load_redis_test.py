@@ -270,7 +270,7 @@ class LoadRedisTest(ClusterTest):
                     "redis://:s3cr@127.0.0.1:1/zero", "redis://127.0.0.1:1/0?password=s3cr",
                     "REDIS://:s3cr%@127.0.0.1:1"):
             self.load(url, code=2, says="the URL ")
-        self.load("valkey://me:s3cr@127.0.0.1:1", code=2, says=r"valkey://\*\*\*@127")
+        self.load("other://me:s3cr@127.0.0.1:1", code=2, says=r"other://\*\*\*@127")
         self.load("file", "redis://me:s3cr@127.0.0.1:1", code=2, says="too many arguments")
         self.load("redis://127.0.0.1:1", "--source-ca", "ca.pem", code=2, says="write rediss://")
         self.load("redis://127.0.0.1:1", "--format", "csv", code=2, says="only for a file")
@@ -316,6 +316,63 @@ class LoadRedisTest(ClusterTest):
     def test_a_replica_without_its_primary_gets_a_warning(self):
         url, _ = self.start_redis("--replicaof", "127.0.0.1", str(next(ports)))
         self.load(url, says="no link to its primary")
+
+    def test_a_user_without_info_gets_the_same_warnings(self):
+        rights = ("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read", "+@connection")
+        url, source = self.start_redis()
+        source.execute_command(*rights)
+        source.set("elsewhere", "v")
+        source.move("elsewhere", 2)
+        self.load(url.replace("//", "//reader:pw@"),
+                  says="end the URL with /2\n.*this database has no keys")
+        url, replica = self.start_redis("--replicaof", "127.0.0.1", str(next(ports)))
+        replica.execute_command(*rights)
+        self.load(url.replace("//", "//reader:pw@"), says="warning: .*this is a replica")
+
+    def test_urls_of_valkey(self):
+        url, source = self.start_redis()
+        source.set("valkey/key", "v")
+        self.load(url.replace("redis:", "valkey:"), says="loaded 1 records")
+        self.load(url.replace("redis:", "valkeys:"), "--source-timeout", "1s", code=2, says="TLS")
+
+    def test_fields_with_ttls_are_not_kept_for_ever(self):
+        """Debian's Redis has no such TTLs, so a proxy adds HPTTL to it."""
+        url, source = self.start_redis()
+        source.hset("ft/timed", mapping={"stays": 1, "expires": 2})
+        source.hset("ft/paged", mapping={**dict.fromkeys(range(2500), 1), "expires": 2})
+        source.hset("ft/plain", mapping={"stays": 1, "gone": 2})
+        heard = []
+
+        def script(words):
+            heard.append(words)
+            if words == [b"HPTTL"]:
+                return ["EVAL", "return {err='ERR wrong number of arguments'}", 0]
+            if words[0] != b"HPTTL":
+                return words
+            ttls = [{b"expires": 900, b"gone": -2}.get(field, -1) for field in words[4:]]
+            return ["EVAL", "return {%s}" % ",".join(map(str, ttls)), 0]
+
+        def relay(loader):
+            address = ("127.0.0.1", int(url.rsplit(":")[-1]))
+            with socket.create_connection(address) as to, loader.makefile("rb") as commands:
+                def copy_replies():
+                    with contextlib.suppress(OSError):
+                        while data := to.recv(MIB):
+                            loader.sendall(data)
+
+                threading.Thread(target=copy_replies, daemon=True).start()
+                while count := commands.readline()[1:]:
+                    words = [commands.read(int(commands.readline()[1:]) + 2)[:-2]
+                             for _ in range(int(count))]
+                    to.sendall(b"".join(redis.Connection().pack_command(*script(words))))
+
+        summary = json.loads(self.load(self.serve(relay), "--json", code=2))
+        skipped = summary["skipped_by_reason"]["field_ttl"]["first"]
+        self.assertEqual({key["key"] for key in skipped}, {"ft/timed", "ft/paged"})
+        self.assertEqual(subprocess.check_output([WHALE, "list", "--prefix", "ft/"]), b"ft/plain\n")
+        self.assertNotIn(b"gone", base64.b64decode(json.loads(subprocess.check_output(
+            [WHALE, "get", "--json", "ft/plain"]))["typed_value_base64"]))
+        self.assertIn([b"CLIENT", b"NO-TOUCH", b"ON"], heard)
 
     def test_peers_that_are_not_redis_never_get_the_password(self):
         for greeting in (b"HTTP/1.1 400 Bad Request\r\n\r\n", b"+OK POP3 ready\r\n",

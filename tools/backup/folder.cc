@@ -10,6 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
+#include "tools/output.h"
 
 namespace whale::tools {
 namespace {
@@ -182,6 +183,12 @@ absl::Status NewBackup::Commit(Manifest manifest) {
         absl::StrCat("cannot rename ", unfinished, ": ", error.message()));
   }
   return SyncDirectoryOf(complete);
+}
+
+void WarnOfGaps(const Manifest& manifest) {
+  for (const std::string& gap : GapsOf(manifest)) {
+    PrintNote("whale: warning: " + gap);
+  }
 }
 
 }  // namespace whale::tools

@@ -52,6 +52,9 @@ class BackupFolder {
   std::vector<Manifest> backups_;
 };
 
+// Prints a warning for each of GapsOf.
+void WarnOfGaps(const Manifest& manifest);
+
 // The backup that is being made.
 class NewBackup {
  public:

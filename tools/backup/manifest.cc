@@ -103,6 +103,20 @@ bool HasSameRange(const Manifest& earlier, uint32_t shard, uint32_t shards) {
          RangeOf(shard, first, had) == RangeOf(shard, first, shards);
 }
 
+std::vector<std::string> GapsOf(const Manifest& manifest) {
+  std::vector<std::string> gaps;
+  for (const std::string& name : manifest.lost_volumes) {
+    gaps.push_back(absl::StrCat("the backup does not have volume ", name,
+                                ", which had lost data"));
+  }
+  if (manifest.lost_values != 0) {
+    gaps.push_back(absl::StrCat("the backup does not have the keys of ",
+                                manifest.lost_values,
+                                " values that were declared lost"));
+  }
+  return gaps;
+}
+
 uint64_t IdentityOf(const Manifest& manifest) {
   std::string text = manifest.cluster + manifest.time;
   for (const ShardBackup& shard : manifest.shards) {
@@ -143,6 +157,9 @@ std::string ToText(const Manifest& manifest) {
     format = kSplitFormat;
     backup["first_shards"] = manifest.first_shards;
   }
+  if (!manifest.lost_volumes.empty())
+    backup["lost_volumes"] = manifest.lost_volumes;
+  if (manifest.lost_values != 0) backup["lost_values"] = manifest.lost_values;
   const Json all = {
       {"format", format}, {"backup", backup}, {"crc32c", ChecksumOf(backup)}};
   return all.dump(/*indent=*/1) + "\n";
@@ -167,11 +184,13 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
     if (all.at("crc32c") != ChecksumOf(backup)) {
       return absl::DataLossError("is damaged: it does not have its checksum");
     }
-    Manifest manifest{
-        .cluster = backup.at("cluster"),
-        .time = backup.at("time"),
-        .builds_on = backup.value("builds_on", uint64_t{0}),
-        .first_shards = backup.value("first_shards", uint32_t{0})};
+    Manifest manifest{.cluster = backup.at("cluster"),
+                      .time = backup.at("time"),
+                      .builds_on = backup.value("builds_on", uint64_t{0}),
+                      .first_shards = backup.value("first_shards", uint32_t{0}),
+                      .lost_volumes = backup.value("lost_volumes",
+                                                   std::vector<std::string>()),
+                      .lost_values = backup.value("lost_values", uint64_t{0})};
     for (const Json& shard : backup.at("shards")) {
       manifest.shards.push_back(
           {.lsn = shard.at("lsn"),

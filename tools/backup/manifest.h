@@ -54,6 +54,10 @@ struct Manifest {
   // The shards that the cluster had before its first split; 0: there was none.
   // With the number of `shards`, it gives their ranges (common/hash_range.h).
   uint32_t first_shards = 0;
+  // What the cluster had lost, and the backup therefore does not have: volumes,
+  // and values that were declared lost, whose keys are not known.
+  std::vector<std::string> lost_volumes;
+  uint64_t lost_values = 0;
   bool operator==(const Manifest&) const = default;
 };
 
@@ -65,6 +69,9 @@ bool HasSameRange(const Manifest& earlier, uint32_t shard, uint32_t shards);
 
 std::optional<size_t> IndexOfVolume(const Manifest& manifest,
                                     const std::string& name);
+
+// A sentence on each part that the backup does not have.
+std::vector<std::string> GapsOf(const Manifest& manifest);
 
 // Tells a backup from others with its number. Never 0.
 uint64_t IdentityOf(const Manifest& manifest);

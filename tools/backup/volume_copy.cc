@@ -58,14 +58,18 @@ absl::Status WriteChangedPages(const ImageFile& image, uint64_t bytes,
   return base->Finish();
 }
 
+// `*is_lost` tells the volume's kDataLoss from that of an earlier backup.
 absl::StatusOr<VolumeBackup> BackUpVolume(
     const ClientOptions& client, const std::string& name,
     const std::optional<BackupFolder>& earlier, const std::string& file,
-    bool is_quiet) {
+    bool is_quiet, bool* is_lost) {
   WHALE_ASSIGN_OR_RETURN(const auto image, ImageFile::Create(file));
   VolumeExport to = image->ExportOf(name);
   to.progress = ByteProgress("backup of volume " + name, is_quiet);
-  WHALE_ASSIGN_OR_RETURN(const VolumeInfo info, Volume::Export(client, to));
+  const absl::StatusOr<VolumeInfo> exported = Volume::Export(client, to);
+  *is_lost = absl::IsDataLoss(exported.status());
+  WHALE_RETURN_IF_ERROR(exported.status());
+  const VolumeInfo& info = *exported;
   WHALE_ASSIGN_OR_RETURN(VolumeImage base, BaseImage(earlier, info));
   WHALE_ASSIGN_OR_RETURN(EntryWriter output, EntryWriter::Create(file));
   WHALE_RETURN_IF_ERROR(WriteChangedPages(*image, info.bytes, &base, &output));
@@ -79,20 +83,25 @@ absl::StatusOr<VolumeBackup> BackUpVolume(
 
 }  // namespace
 
-absl::StatusOr<std::vector<VolumeBackup>> BackUpVolumes(
-    const ClientOptions& client, const std::optional<BackupFolder>& earlier,
-    const NewBackup& backup, bool is_quiet) {
+absl::Status BackUpVolumes(const ClientOptions& client,
+                           const std::optional<BackupFolder>& earlier,
+                           const NewBackup& backup, bool is_quiet,
+                           Manifest* manifest) {
   WHALE_ASSIGN_OR_RETURN(const auto volumes, Volume::List(client));
-  std::vector<VolumeBackup> copies;
   for (const VolumeInfo& volume : volumes) {
-    absl::StatusOr<VolumeBackup> copy =
-        BackUpVolume(client, volume.name, earlier,
-                     backup.VolumeFileOf(copies.size()), is_quiet);
-    if (absl::IsNotFound(copy.status())) continue;  // it was deleted meanwhile
-    if (!copy.ok()) return copy.status();
-    copies.push_back(*std::move(copy));
+    bool is_lost = volume.is_lost;
+    if (!is_lost) {
+      absl::StatusOr<VolumeBackup> copy = BackUpVolume(
+          client, volume.name, earlier,
+          backup.VolumeFileOf(manifest->volumes.size()), is_quiet, &is_lost);
+      if (copy.ok()) manifest->volumes.push_back(*std::move(copy));
+      // It may have been deleted meanwhile.
+      else if (!is_lost && !absl::IsNotFound(copy.status()))
+        return copy.status();
+    }
+    if (is_lost) manifest->lost_volumes.push_back(volume.name);
   }
-  return copies;
+  return absl::OkStatus();
 }
 
 absl::Status RestoreVolumes(const ClientOptions& client,

@@ -18,11 +18,12 @@
 
 namespace whale::tools {
 
-// `earlier`: the backups so far, if there are any. Errors: those of
-// Volume::Export and of the files.
-absl::StatusOr<std::vector<VolumeBackup>> BackUpVolumes(
-    const ClientOptions& client, const std::optional<BackupFolder>& earlier,
-    const NewBackup& backup, bool is_quiet);
+// Fills in the manifest's volumes and lost volumes. `earlier`: the backups so
+// far, if there are any. Errors: those of Volume::Export and of the files.
+absl::Status BackUpVolumes(const ClientOptions& client,
+                           const std::optional<BackupFolder>& earlier,
+                           const NewBackup& backup, bool is_quiet,
+                           Manifest* manifest);
 
 // Each volume is replaced at once, and its writer is fenced. Errors: those of
 // Volume::Import and of the files.

@@ -72,6 +72,8 @@ nlohmann::ordered_json ToJson(size_t number, const Manifest& manifest) {
           {"listed_shards", sums.listed_shards},
           {"forked_shards", sums.forked_shards},
           {"volumes", manifest.volumes.size()},
+          {"lost_volumes", manifest.lost_volumes},
+          {"lost_values", manifest.lost_values},
           {"entries", sums.entries},
           {"bytes", sums.bytes}};
 }
@@ -194,8 +196,30 @@ absl::Status BackUpAcrossSplits(const ClusterFlags& flags,
     }
     WHALE_ASSIGN_OR_RETURN(manifest->shards, std::move(shards));
     manifest->first_shards = counts.was_split() ? counts.first : 0;
-    return after.status();
+    WHALE_RETURN_IF_ERROR(after.status());
+    for (const proto::ShardMissing& missing : after->missing()) {
+      manifest->lost_values += missing.lost_values();
+    }
+    return absl::OkStatus();
   }
+}
+
+// A lost volume can be replaced. Lost values may stay so for good, so only the
+// first backup without them fails.
+absl::Status ReportGaps(const Manifest& manifest,
+                        const std::optional<BackupFolder>& earlier) {
+  FlushOutput().IgnoreError();  // Program reports it
+  WarnOfGaps(manifest);
+  const uint64_t known = earlier ? earlier->backups().back().lost_values : 0;
+  if (manifest.lost_volumes.empty() && manifest.lost_values <= known) {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError(absl::StrCat(
+      "the cluster has lost data, and the backup has all the rest; keep the "
+      "earlier backups",
+      manifest.lost_volumes.empty()
+          ? ""
+          : ", and restore or delete the volumes that are named above"));
 }
 
 absl::Status MakeBackup(const BackupFlags& flags) {
@@ -216,8 +240,8 @@ absl::Status MakeBackup(const BackupFlags& flags) {
                                            *backup, &progress, &manifest));
   WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
                          ClientOptionsOf(flags.cluster));
-  WHALE_ASSIGN_OR_RETURN(manifest.volumes,
-                         BackUpVolumes(options, earlier, *backup, flags.quiet));
+  WHALE_RETURN_IF_ERROR(
+      BackUpVolumes(options, earlier, *backup, flags.quiet, &manifest));
   manifest.time = Now();
   WHALE_RETURN_IF_ERROR(backup->Commit(manifest));
   if (flags.json) {
@@ -234,7 +258,7 @@ absl::Status MakeBackup(const BackupFlags& flags) {
                             volume.name, volume.file.entries));
     }
   }
-  return absl::OkStatus();
+  return ReportGaps(manifest, earlier);
 }
 
 absl::Status ListBackups(const BackupFlags& flags) {
@@ -260,6 +284,7 @@ absl::Status VerifyBackups(const BackupFlags& flags) {
   Progress progress("verify", flags.quiet || !NotesAreOnTerminal());
   WHALE_ASSIGN_OR_RETURN(const uint64_t keys,
                          CheckBackup(folder, newest, &progress));
+  WarnOfGaps(folder.backups().back());
   if (flags.json) {
     nlohmann::ordered_json out = ToJson(newest, folder.backups().back());
     out["keys"] = keys;
@@ -294,7 +319,9 @@ void RegisterBackup(Program& program) {
       "writes to its keys before, and none after. It has each volume as it was "
       "after one transaction.\nwhale restore reads the "
       "directory.\n\nAn interrupted backup is ignored, and the next one "
-      "removes its files.");
+      "removes its files. If the cluster has lost a volume or values, the "
+      "backup "
+      "has all the rest, names what is missing, and the exit code is 2.");
   auto flags = std::make_shared<BackupFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
   command.options.AddFlag("list", &flags->list,
@@ -306,6 +333,9 @@ void RegisterBackup(Program& program) {
   command.options.AddArgument(
       "DIR", &flags->folder,
       "directory of the backups; created if it is missing");
+  command.options.IgnoredIf({"Connection", "Security"},
+                            "--list and --verify read only the directory",
+                            [flags] { return flags->list || flags->verify; });
   command.run = [flags] { return RunBackup(*flags); };
 }
 

@@ -292,6 +292,10 @@ void RegisterBenchMirror(Program& program) {
   options.AddFlag("json", &flags->json, "print JSON");
   options.AddFlag("quiet", &flags->quiet, "no progress lines");
   AddClusterFlags(&options, &flags->cluster);
+  options.IgnoredIf(
+      {"methods", "epochs", "stores", "transactions", "json", "cluster"},
+      "with --listen, this is the end that does not measure",
+      [flags] { return !flags->listen.empty(); });
   command.run = [flags] {
     const absl::Status status = RunMirrorBenchmark(*flags);
     return status.ok() ? kExitOk : PrintError(status);

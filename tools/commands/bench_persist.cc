@@ -289,6 +289,9 @@ void RegisterBenchPersist(Program& program) {
                    "this many senders; give it to both ends",
                    0, kMaxPersistSenders);
   options.AddFlag("json", &flags->json, "print JSON");
+  options.IgnoredIf({"connect", "operations", "json"},
+                    "with --listen, this is the end that does not measure",
+                    [flags] { return !flags->listen.empty(); });
   command.run = [flags] { return RunPersist(*flags); };
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "common/reserved_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/value_parse.h"
@@ -21,6 +22,8 @@ struct CasFlags {
 };
 
 int RunCas(const CasFlags& flags) {
+  const absl::Status ordinary = CheckOrdinaryKey(flags.key);
+  if (!ordinary.ok()) return PrintError(ordinary);
   const auto version =
       ParseCount(flags.version, 0, std::numeric_limits<uint64_t>::max());
   if (!version.ok()) return PrintError(version.status());

@@ -2,6 +2,7 @@
 #include <memory>
 #include <string>
 
+#include "common/reserved_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/program.h"
@@ -18,6 +19,8 @@ struct DeleteFlags {
 };
 
 int RunDelete(const DeleteFlags& flags) {
+  const absl::Status ordinary = CheckOrdinaryKey(flags.key);
+  if (!ordinary.ok()) return PrintError(ordinary);
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
   return PrintWrite(

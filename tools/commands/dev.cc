@@ -156,6 +156,25 @@ void RegisterDev(Program& program) {
   AddKeyLifeFlag(&options, &flags->dev.key_life);
   AddFormationFlags(&options, &flags->dev.cluster);
   AddServeFlags(&options, &flags->dev.server);
+  options.IgnoredIf({"fabric-advertise", "fabric-advertise-clients"},
+                    "the cluster is only for this machine",
+                    [] { return true; });
+  options.IgnoredIf({"dir"}, "it is empty, so the data is deleted at the end",
+                    [flags] { return flags->dev.dir.empty(); });
+  options.IgnoredIf({"fabric-listen"}, "the fabric is shm", [flags] {
+    return flags->dev.server.fabric.name == "auto" ||
+           flags->dev.server.fabric.name == "shm";
+  });
+  options.IgnoredIf(
+      {"fabric-listen-clients"}, "it is for --fabric shm+tcp and verbs+tcp",
+      [flags] { return !flags->dev.server.fabric.name.ends_with("+tcp"); });
+  options.IgnoredIf({"verbs"}, "the fabric is not verbs", [flags] {
+    return !flags->dev.server.fabric.name.starts_with("verbs");
+  });
+  options.IgnoredIf({"allow-non-dax"}, "it is for the domain pmem", [flags] {
+    return flags->dev.server.pool.domain == "shm" ||
+           flags->dev.server.pool.domain == "disk";
+  });
   command.run = [flags] { return RunDev(*flags); };
 }
 

@@ -97,6 +97,8 @@ void RegisterDoctor(Program& program) {
   options.AddString("verbs", &flags->doctor.verbs,
                     "settings as for whale serve: device=..,gid-index=..");
   options.AddFlag("json", &flags->json, "print JSON");
+  options.IgnoredIf({"timeout", "Security"}, "it is for --cluster",
+                    [flags] { return flags->doctor.cluster.empty(); });
   command.run = [flags] { return RunDoctor(flags->doctor, flags->json); };
 }
 

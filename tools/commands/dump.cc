@@ -148,14 +148,25 @@ void RegisterDump(Program& program) {
   command.options.AddList("pool", &flags->pools, "pools of servers to read");
   // A second --pool must not hide the first.
   command.options.JoinRepeated("pool");
-  command.options.AddFlag("salvage", &flags->salvage,
-                          "with --pool: write what the pools have, even if "
-                          "some records are corrupt in all of them");
+  command.options.AddFlag(
+      "salvage", &flags->salvage,
+      "with --pool: write what the pools have, even if "
+      "some records are corrupt in all of them, or a pool does not open");
   command.options.AddString("keys", &flags->keys,
                             "file with the keys to read, one per line");
   command.options.AddFlag("quiet", &flags->quiet, "no progress, no summary");
   command.options.AddArgument("FILE", &flags->file,
                               "file to write, or - for standard output");
+  command.options.IgnoredIf(
+      {"Connection", "Security", "consistency", "any-replica", "replica"},
+      "--pool reads files, not the cluster",
+      [flags] { return !flags->pools.empty(); });
+  command.options.IgnoredIf({"salvage"}, "it is for --pool",
+                            [flags] { return flags->pools.empty(); });
+  command.options.IgnoredIf({"pool"}, "it is empty, so the cluster is read",
+                            [flags] { return flags->pools.empty(); });
+  command.options.IgnoredIf({"keys"}, "it is empty, so all keys are read",
+                            [flags] { return flags->keys.empty(); });
   command.run = [flags] { return RunDump(*flags); };
 }
 

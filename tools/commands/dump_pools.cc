@@ -9,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "common/cluster_clock.h"
+#include "common/pool_advice.h"
 #include "common/status_macros.h"
 #include "tools/commands/dump_format3.h"
 #include "tools/output.h"
@@ -99,8 +100,17 @@ absl::Status DumpPools(const std::vector<std::string>& paths, bool salvage,
   std::vector<std::unique_ptr<PoolView>> pools;
   const PoolView* first_member = nullptr;
   for (const std::string& path : paths) {
-    WHALE_ASSIGN_OR_RETURN(auto pool, PoolView::Open(path));
-    pools.push_back(std::move(pool));
+    auto pool = PoolView::Open(path);
+    const bool is_last_chance = pools.empty() && &path == &paths.back();
+    if (salvage && absl::IsDataLoss(pool.status()) && !is_last_chance) {
+      const auto text = pool.status().message();
+      PrintNote(absl::StrCat(
+          "warning: ", text.substr(0, text.find(WHALE_REFILL_ADVICE)),
+          "; this pool is left out"));
+      continue;
+    }
+    WHALE_RETURN_IF_ERROR(pool.status());
+    pools.push_back(*std::move(pool));
     const logstore::Uuid& cluster = pools.back()->geometry().cluster_uuid;
     if (cluster == logstore::Uuid{}) continue;  // it never joined one
     if (first_member == nullptr) first_member = pools.back().get();

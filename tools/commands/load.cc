@@ -11,10 +11,12 @@
 #include "absl/time/time.h"
 #include "common/input_file.h"
 #include "common/printable.h"
+#include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "tools/commands/load_redis.h"
 #include "tools/load/loader.h"
 #include "tools/load/redis_url.h"
+#include "tools/load/volume_keys.h"
 #include "tools/options/choice.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
@@ -42,15 +44,19 @@ void BeforeRead(const InputFile& input, Loader* loader) {
   }
 }
 
-absl::Status PutAll(RecordReader* reader, WriteOptions write, Loader* loader) {
+absl::Status PutAll(RecordReader* reader, WriteOptions write, Client* client,
+                    Loader* loader) {
+  VolumeKeyLoader volumes(client, loader);
   while (true) {
     WHALE_ASSIGN_OR_RETURN(const auto record, reader->Next());
-    if (!record) return absl::OkStatus();
+    if (!record) return volumes.Finish();
     write.lifetime = record->lifetime_ms != 0
                          ? absl::Milliseconds(record->lifetime_ms)
                          : absl::InfiniteDuration();
     write.typed = record->typed;
-    WHALE_RETURN_IF_ERROR(loader->Put(record->key, record->value, write));
+    WHALE_RETURN_IF_ERROR(CheckOrdinaryKey(record->key).ok()
+                              ? loader->Put(record->key, record->value, write)
+                              : volumes.Put(record->key, record->value, write));
   }
 }
 
@@ -88,17 +94,20 @@ int LoadFile(const LoadCommandFlags& flags) {
   if (!client.ok()) return PrintError(client.status());
   Loader& writer = loader.emplace(flags, client->get());
   const absl::Status status =
-      writer.Finish(input->name(), PutAll(reader->get(), flags.write, &writer));
+      writer.Finish(input->name(),
+                    PutAll(reader->get(), flags.write, client->get(), &writer));
   if (!status.ok()) return PrintError(status);
   Print(flags.json ? writer.SummaryJson().dump() + "\n" : writer.SummaryText());
   return kExitOk;
 }
 
+// redis://host/0 is also a valid path.
+bool NamesFile(const LoadCommandFlags& flags) {
+  return !IsRedisUrl(flags.file) || access(flags.file.c_str(), F_OK) == 0;
+}
+
 int RunLoad(const LoadCommandFlags& flags) {
-  // redis://host/0 is also a valid path.
-  if (!IsRedisUrl(flags.file) || access(flags.file.c_str(), F_OK) == 0) {
-    return LoadFile(flags);
-  }
+  if (NamesFile(flags)) return LoadFile(flags);
   if (flags.format != "auto" || flags.csv != CsvOptions()) {
     return PrintError(absl::InvalidArgumentError(
         "--format and the flags for CSV are only for a file, not for Redis"));
@@ -158,7 +167,8 @@ void RegisterLoad(Program& program) {
       "  dpkg  a dpkg status file, each paragraph under its package's name\n"
       "A third field \\@MS of tsv, and ttl_ms of csv and json, are TTLs in\n"
       "milliseconds from now. Where a key occurs twice, the last one wins.\n\n"
-      "redis://[USER:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS, copies "
+      "redis://[USER:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS (also "
+      "valkey://, valkeys://), copies "
       "the strings,\nhashes and sets of that database with their TTLs, and "
       "replaces keys of the same names. Redis may\nbe in use, but later writes "
       "may be missed. Keys of other types and those beyond Whale's limits\nare "
@@ -178,6 +188,8 @@ void RegisterLoad(Program& program) {
   command.options.AddArgument(
       "FILE", &flags->file,
       "file to load, - for standard input, or the URL of a Redis database");
+  command.options.IgnoredIf({"Redis as the source"}, "FILE is no URL of Redis",
+                            [flags] { return NamesFile(*flags); });
   command.run = [flags] { return RunLoad(*flags); };
 }
 

@@ -138,6 +138,8 @@ void AddLoadRedisFlags(Options* options, LoadRedisFlags* flags) {
   options->AddString("source-password", &flags->password,
                      "the password; other users can see a command line, so "
                      "set WHALE_SOURCE_PASSWORD instead");
+  options->IgnoredIf({"source-password"}, "--source-password-file is given",
+                     [flags] { return !flags->password_file.empty(); });
   options->AddString("source-ca", &flags->source.ca_file,
                      "rediss://: certificate (PEM) of the CA that signed that "
                      "of Redis. By default the system's CAs");

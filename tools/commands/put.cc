@@ -2,6 +2,7 @@
 #include <memory>
 #include <string>
 
+#include "common/reserved_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/program.h"
@@ -18,6 +19,8 @@ struct PutFlags {
 };
 
 int RunPut(const PutFlags& flags) {
+  const absl::Status ordinary = CheckOrdinaryKey(flags.key);
+  if (!ordinary.ok()) return PrintError(ordinary);
   const auto value = ValueOf(flags.value);
   if (!value.ok()) return PrintError(value.status());
   const auto client = ConnectTo(flags.cluster);

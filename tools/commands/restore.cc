@@ -14,6 +14,7 @@
 #include "tools/backup/folder.h"
 #include "tools/backup/shard_state.h"
 #include "tools/backup/volume_copy.h"
+#include "tools/load/loader.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
@@ -22,8 +23,6 @@
 
 namespace whale::tools {
 namespace {
-
-constexpr size_t kMostWrites = 256;
 
 struct RestoreFlags {
   ClusterFlags cluster;
@@ -34,29 +33,37 @@ struct RestoreFlags {
   std::string folder;
 };
 
-// Writes keys, many at a time.
+// Writes the keys of a backup.
 class Restorer {
  public:
   Restorer(Client* client, bool is_quiet)
-      : client_(client), progress_("restore", is_quiet) {}
+      : loader_({.command = "restore", .quiet = is_quiet}, client) {}
 
   absl::Status Restore(const BackupFolder& folder, size_t number) {
+    const absl::Status reading = WriteShards(folder, number);
+    WHALE_RETURN_IF_ERROR(loader_.Drain());
+    WHALE_RETURN_IF_ERROR(reading);
+    return loader_.CheckRetention();
+  }
+
+  uint64_t keys() const { return loader_.records(); }
+  uint64_t expired() const { return expired_; }
+  double seconds() const { return loader_.seconds(); }
+
+ private:
+  absl::Status WriteShards(const BackupFolder& folder, size_t number) {
     for (size_t shard = 0; shard < folder.ShardsOf(number); ++shard) {
       WHALE_ASSIGN_OR_RETURN(ShardState state,
                              ShardState::Read(folder, number, shard));
       WHALE_RETURN_IF_ERROR(
           state.Visit([this](const Entry& entry) { return Write(entry); }));
     }
-    while (client_->in_flight() > 0) Turn();
-    return status_;
+    return absl::OkStatus();
   }
 
-  uint64_t keys() const { return keys_; }
-  uint64_t expired() const { return expired_; }
-  double seconds() const { return progress_.seconds(); }
-
- private:
   absl::Status Write(const Entry& entry) {
+    // A release that knew no volumes may have backed up some of their changes.
+    if (!CheckOrdinaryKey(entry.key).ok()) return absl::OkStatus();
     WriteOptions write{.typed = entry.typed};
     if (entry.expires_ms != 0) {
       write.lifetime = absl::FromUnixMillis(entry.expires_ms) - absl::Now();
@@ -65,33 +72,10 @@ class Restorer {
         return absl::OkStatus();
       }
     }
-    while (client_->in_flight() >= kMostWrites) Turn();
-    client_->PutAsync(entry.key, entry.value, write,
-                      [this, key = entry.key](absl::StatusOr<WriteResult> put) {
-                        Done(key, put.status());
-                      });
-    return status_;
+    return loader_.Put(entry.key, entry.value, write);
   }
 
-  void Done(const std::string& key, const absl::Status& status) {
-    if (status.ok()) {
-      ++keys_;
-    } else if (status_.ok()) {
-      status_ = absl::Status(status.code(),
-                             absl::StrCat("writing key ", QuotedInput(key),
-                                          " failed: ", status.message()));
-    }
-  }
-
-  void Turn() {
-    client_->Poll(absl::Milliseconds(100));
-    progress_.Turn(keys_);
-  }
-
-  Client* const client_;
-  Progress progress_;
-  absl::Status status_;  // the first failure
-  uint64_t keys_ = 0;
+  Loader loader_;
   uint64_t expired_ = 0;
 };
 
@@ -153,6 +137,7 @@ absl::Status Restore(const RestoreFlags& flags) {
         absl::StrCat(status.message(), " (", restorer.keys(),
                      " keys were written; run it again with --overwrite)"));
   }
+  WarnOfGaps(folder.backups().back());
   const std::vector<VolumeBackup>& volumes = folder.backups().back().volumes;
   if (flags.json) {
     const nlohmann::ordered_json out = {

@@ -8,6 +8,7 @@
 #include "daemon/host_process.h"
 #include "daemon/logging.h"
 #include "daemon/processors.h"
+#include "daemon/server_fabric.h"
 #include "daemon/server_process.h"
 #include "daemon/worker_options.h"
 #include "tools/options/formation_flags.h"
@@ -65,6 +66,11 @@ absl::Status Run(ServeFlags* flags) {
       daemon::OptionsOfWorker(server, flags->workers, flags->worker,
                               daemon::AllowedProcessors()));
   return daemon::RunServer(worker);
+}
+
+std::string FabricOf(const ServeFlags& flags) {
+  return daemon::FabricNamed(flags.server.fabric.name,
+                             flags.server.coordinators);
 }
 
 int RunServe(ServeFlags* flags) {
@@ -130,6 +136,21 @@ void RegisterServe(Program& program) {
                 "each of --workers");
   AddSecurityFlags(&options, &flags->security);
   AddServeFlags(&options, &server);
+  options.IgnoredIf({"worker"}, "it is for several --workers", [flags] {
+    return flags->workers == 1 && flags->worker > 1;
+  });
+  options.IgnoredIf({"fabric-listen"}, "the fabric is shm",
+                    [flags] { return FabricOf(*flags) == "shm"; });
+  options.IgnoredIf({"fabric-advertise"}, "it is for the fabric tcp",
+                    [flags] { return FabricOf(*flags) != "tcp"; });
+  options.IgnoredIf({"verbs"}, "the fabric is not verbs", [flags] {
+    return !flags->server.fabric.verbs.empty() &&
+           !FabricOf(*flags).starts_with("verbs");
+  });
+  options.IgnoredIf({"allow-non-dax"}, "it is for the domain pmem", [flags] {
+    return flags->server.pool.domain == "shm" ||
+           flags->server.pool.domain == "disk";
+  });
   command.run = [flags, &options] {
     for (const std::string& name : options.names()) {
       if (options.Given(name)) flags->server.pool.given.insert(name);

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "common/reserved_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/value_parse.h"
@@ -38,16 +39,20 @@ int PrintLifetime(const std::string& key,
   return kExitOk;
 }
 
-int RunTtl(const TtlFlags& flags) {
+int RunTtl(const TtlFlags& flags, bool sets) {
+  if (sets) {
+    const absl::Status ordinary = CheckOrdinaryKey(flags.key);
+    if (!ordinary.ok()) return PrintError(ordinary);
+  }
   absl::Duration lifetime = absl::InfiniteDuration();
-  if (!flags.lifetime.empty() && flags.lifetime != "none") {
+  if (sets && flags.lifetime != "none") {
     const auto parsed = ParseDuration(flags.lifetime);
     if (!parsed.ok()) return PrintError(parsed.status());
     lifetime = *parsed;
   }
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
-  if (flags.lifetime.empty()) {
+  if (!sets) {
     return PrintLifetime(flags.key, (*client)->Get(flags.key), flags.json);
   }
   return PrintWrite(flags.key,
@@ -71,7 +76,11 @@ void RegisterTtl(Program& program) {
       "TTL", &flags->lifetime,
       "the new time, such as 250ms, 10s or 24h; none: the key stays",
       /*required=*/false);
-  command.run = [flags] { return RunTtl(*flags); };
+  command.options.IgnoredIf({"durability"}, "without a TTL, nothing is written",
+                            [flags] { return flags->lifetime.empty(); });
+  command.run = [flags, &command] {
+    return RunTtl(*flags, command.options.HasArgument("TTL"));
+  };
 }
 
 }  // namespace whale::tools

@@ -27,7 +27,9 @@ absl::Status Loader::Put(const std::string& key, std::string_view value,
   const auto position = keys_.insert(key).first;
   const uint64_t size = key.size() + value.size();
   bytes_in_flight_ += size;
-  client_->PutAsync(key_prefix_ + key, value, options,
+  const std::string stored_key = key_prefix_ + key;
+  retention_.Add(stored_key, options);
+  client_->PutAsync(stored_key, value, options,
                     [this, position, size](absl::StatusOr<WriteResult> put) {
                       Done(position, size, put.status());
                     });
@@ -39,10 +41,21 @@ void Loader::Turn(absl::Duration max_wait) {
   progress_.Turn(records_);
 }
 
+void Loader::Count(std::string_view key, std::string_view value) {
+  ++records_;
+  bytes_ += key.size() + value.size();
+}
+
+absl::Status Loader::Drain() {
+  while (!keys_.empty()) Turn(kLoaderWait);
+  return status_;
+}
+
 absl::Status Loader::Finish(const std::string& source,
                             const absl::Status& reading) {
-  while (!keys_.empty()) Turn(kLoaderWait);
-  const absl::Status& status = status_.ok() ? reading : status_;
+  absl::Status status = Drain();
+  status.Update(reading);
+  if (status.ok()) status = CheckRetention();
   if (status.ok()) return status;
   return absl::Status(
       status.code(),

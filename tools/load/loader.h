@@ -1,4 +1,5 @@
-// Keeps the writes of `whale load` in flight, and counts them.
+// Keeps the writes of `whale load` and `whale restore` in flight, and counts
+// them.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_LOAD_LOADER_H_
@@ -13,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "tools/load/retention.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/progress.h"
 #include "whale/client.h"
@@ -23,6 +25,7 @@ namespace whale::tools {
 struct LoadFlags {
   ClusterFlags cluster;
   WriteOptions write;
+  std::string command = "load";  // for progress lines
   uint32_t in_flight = 256;
   bool quiet = false;
   bool json = false;
@@ -36,7 +39,8 @@ class Loader {
       : max_in_flight_(flags.in_flight),
         client_(client),
         key_prefix_(std::move(key_prefix)),
-        progress_("load", flags.quiet) {}
+        progress_(flags.command, flags.quiet),
+        retention_(client) {}
 
   // Starts a write, after waiting for capacity. Of two writes of one key, the
   // later one wins. Returns the first failure of any earlier write.
@@ -46,10 +50,19 @@ class Loader {
   // is slow, or they time out.
   void Turn(absl::Duration max_wait);
   bool has_writes_in_flight() const { return !keys_.empty(); }
+  // Counts a record that the cluster has without a Put.
+  void Count(std::string_view key, std::string_view value);
   // Waits for all writes, so that the counts are true. Returns their first
-  // failure or else `reading`, with the source's name and the count.
+  // failure.
+  absl::Status Drain();
+  // REQUIRES: all writes have succeeded. See Retention::Check.
+  absl::Status CheckRetention() { return retention_.Check(); }
+  // Returns the first failure of Drain, `reading` and CheckRetention, with the
+  // source's name and the count.
   absl::Status Finish(const std::string& source, const absl::Status& reading);
 
+  uint64_t records() const { return records_; }
+  double seconds() const { return progress_.seconds(); }
   std::string SummaryText() const;
   nlohmann::ordered_json SummaryJson() const;
 
@@ -66,6 +79,7 @@ class Loader {
   uint64_t records_ = 0;
   uint64_t bytes_ = 0;
   Progress progress_;
+  Retention retention_;
 };
 
 }  // namespace whale::tools

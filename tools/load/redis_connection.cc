@@ -22,6 +22,10 @@ constexpr uint64_t kMaxGreetingBytes = 64 * kKiB;
 // hiredis allocates an array as soon as it has read its length.
 constexpr uint64_t kMaxReplyElements = 1 << 20;
 
+// Without INFO, so many databases are looked at.
+constexpr uint32_t kMaxProbedDatabases = 256;
+constexpr char kLinkIsUnknown[] = "master_link_status:unknown";
+
 absl::Status NotRedis() {
   return absl::InvalidArgumentError(
       "the peer does not reply as Redis does; check host and port, and write "
@@ -53,6 +57,12 @@ std::vector<std::string> WarningsOf(const std::string& info,
       warnings.emplace_back(
           "this replica has no link to its primary, so its keys may be old or "
           "missing");
+    }
+    if (line == kLinkIsUnknown) {
+      warnings.emplace_back(
+          "this is a replica, and without the right to INFO it cannot be told "
+          "whether its keys are old or missing; add +info, or load from the "
+          "primary");
     }
     const size_t end = line.find(":keys=");
     if (absl::StartsWith(line, "db") && end != absl::string_view::npos &&
@@ -112,6 +122,14 @@ absl::StatusOr<std::vector<std::string>> RedisConnection::Open(
   WHALE_ASSIGN_OR_RETURN(const RedisReply info, Call({"INFO"}));
   if (IsRedisError(*info, "NOAUTH")) return UnexpectedReply("INFO", *info);
   WHALE_RETURN_IF_ERROR(CheckIsStandalone(TextOf(*info)));
+  const bool has_info = info->type != REDIS_REPLY_ERROR;
+  std::string lines(TextOf(*info));
+  if (!has_info) {
+    WHALE_ASSIGN_OR_RETURN(lines, InfoByOtherCommands());
+  }
+  // So that reads do not make the keys of a cache look used. It fails before
+  // Redis 7.2.
+  WHALE_RETURN_IF_ERROR(Call({"CLIENT", "NO-TOUCH", "ON"}).status());
   if (url.database != 0) {
     WHALE_ASSIGN_OR_RETURN(const RedisReply selected,
                            Call({"SELECT", absl::StrCat(url.database)}));
@@ -119,7 +137,28 @@ absl::StatusOr<std::vector<std::string>> RedisConnection::Open(
       return UnexpectedReply("SELECT", *selected);
     }
   }
-  return WarningsOf(std::string(TextOf(*info)), url.database);
+  return WarningsOf(lines, url.database);
+}
+
+absl::StatusOr<std::string> RedisConnection::InfoByOtherCommands() {
+  std::string lines;
+  WHALE_ASSIGN_OR_RETURN(const RedisReply hello, Call({"HELLO", "2"}));
+  for (size_t i = 0; i + 1 < hello->elements; i += 2) {
+    if (TextOf(*hello->element[i]) == "role" &&
+        TextOf(*hello->element[i + 1]) != "master") {
+      absl::StrAppend(&lines, kLinkIsUnknown, "\r\n");
+    }
+  }
+  for (uint32_t database = 0; database < kMaxProbedDatabases; ++database) {
+    WHALE_ASSIGN_OR_RETURN(const RedisReply selected,
+                           Call({"SELECT", absl::StrCat(database)}));
+    if (selected->type != REDIS_REPLY_STATUS) break;
+    WHALE_ASSIGN_OR_RETURN(const RedisReply keys, Call({"DBSIZE"}));
+    if (keys->type != REDIS_REPLY_INTEGER || keys->integer == 0) continue;
+    absl::StrAppend(&lines, "db", database, ":keys=", keys->integer, "\r\n");
+  }
+  WHALE_RETURN_IF_ERROR(Call({"SELECT", "0"}).status());
+  return lines;
 }
 
 // So that the password goes only to a peer that speaks the protocol.
@@ -185,7 +224,7 @@ absl::Status RedisConnection::CheckIsStandalone(std::string_view info) {
       "redis-server without cluster mode on it, and load from there");
 }
 
-void RedisConnection::Send(std::initializer_list<std::string_view> words) {
+void RedisConnection::SendWords(std::span<const std::string_view> words) {
   absl::StrAppend(&commands_, "*", words.size(), "\r\n");
   for (const std::string_view word : words) {
     absl::StrAppend(&commands_, "$", word.size(), "\r\n");

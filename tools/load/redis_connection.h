@@ -9,6 +9,7 @@
 
 #include <initializer_list>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,7 +44,8 @@ class RedisConnection {
   absl::StatusOr<std::vector<std::string>> Open(const RedisUrl& url);
 
   // Adds a command to those that the next Receive sends.
-  void Send(std::initializer_list<std::string_view> words);
+  void Send(std::initializer_list<std::string_view> words) { SendWords(words); }
+  void SendWords(std::span<const std::string_view> words);
   // Returns the next reply, which may be an error of Redis.
   absl::StatusOr<RedisReply> Receive();
   // Sends a command and returns its reply. REQUIRES: no other reply is due.
@@ -55,6 +57,8 @@ class RedisConnection {
   absl::Status Greet(const RedisUrl& url);
   absl::Status LogIn(const RedisUrl& url);
   absl::Status CheckIsStandalone(std::string_view info);
+  // Finds out what INFO would have said, as lines of INFO.
+  absl::StatusOr<std::string> InfoByOtherCommands();
 
   SourceStream stream_;
   std::string commands_;  // not sent yet

@@ -14,6 +14,7 @@
 #include "common/units.h"
 #include "gateway/collection.h"
 #include "proto/wire.h"
+#include "tools/load/field_ttls.h"
 
 namespace whale::tools {
 namespace {
@@ -68,6 +69,13 @@ struct Fetched {
   std::vector<const redisReply*> replies;
 };
 
+// A hash or set that was read. It views the replies.
+struct ReadCollection {
+  const SourceKey* key;
+  Collection elements;
+  const redisReply* ttl;
+};
+
 class Scan {
  public:
   Scan(RedisConnection* redis, const ScanOptions& options, SkippedKeys* skipped)
@@ -75,6 +83,7 @@ class Scan {
 
   absl::Status Run() {
     std::string cursor = "0";
+    bool is_empty = true;
     do {
       WHALE_ASSIGN_OR_RETURN(
           const RedisReply page,
@@ -84,8 +93,10 @@ class Scan {
         return UnexpectedReply("SCAN", *page);
       }
       cursor = TextOf(*page->element[0]);
+      is_empty &= page->element[1]->elements == 0;
       WHALE_RETURN_IF_ERROR(CopyPage(*page->element[1]));
     } while (cursor != "0");
+    if (is_empty) options_.warn("this database has no keys");
     return absl::OkStatus();
   }
 
@@ -230,7 +241,8 @@ class Scan {
     } while (cursor != "0" && bytes <= kMaxValueBytes);
     WHALE_ASSIGN_OR_RETURN(const RedisReply ttl,
                            redis_->Call({"PTTL", key.name}));
-    return TakeCollection(key, collection, *ttl, absl::Now());
+    read_.push_back({&key, std::move(collection), ttl.get()});
+    return TakeCollections(absl::Now());
   }
 
   absl::Status Copy(std::span<const SourceKey> keys) {
@@ -245,6 +257,7 @@ class Scan {
       WHALE_RETURN_IF_ERROR(Take(keys[i], *fetched.replies[2 * i],
                                  *fetched.replies[2 * i + 1], now));
     }
+    WHALE_RETURN_IF_ERROR(TakeCollections(now));
     if (was_refused) {
       options_.warn(
           "Redis refused MULTI, because its memory is full or the user has no "
@@ -290,7 +303,8 @@ class Scan {
       if (!AddElements(value, &collection)) {
         return UnexpectedReply(IsHash(key) ? "HGETALL" : "SMEMBERS", value);
       }
-      return TakeCollection(key, collection, ttl, now);
+      read_.push_back({&key, std::move(collection), &ttl});
+      return absl::OkStatus();
     }
     if (value.type != REDIS_REPLY_STRING) {
       return UnexpectedReply("GETRANGE", value);
@@ -302,6 +316,34 @@ class Scan {
       return absl::OkStatus();
     }
     return Visit(key, bytes, ttl, now);
+  }
+
+  // Takes those of `read_`, whose TTLs are from `now`.
+  absl::Status TakeCollections(absl::Time now) {
+    std::vector<ReadCollection> all = std::exchange(read_, {});
+    const auto is_hash = [](const auto& read) { return IsHash(*read.key); };
+    if (!has_field_ttls_ && std::any_of(all.begin(), all.end(), is_hash)) {
+      WHALE_ASSIGN_OR_RETURN(has_field_ttls_, HasFieldTtls(redis_));
+    }
+    const bool asks = has_field_ttls_.value_or(false);
+    for (const ReadCollection& read : all) {
+      if (!asks || !is_hash(read)) continue;
+      AskForFieldTtls(redis_, read.key->name, read.elements);
+    }
+    for (ReadCollection& read : all) {
+      bool has_ttl = false;
+      if (asks && is_hash(read)) {
+        WHALE_ASSIGN_OR_RETURN(has_ttl,
+                               ReceiveFieldTtls(redis_, &read.elements));
+      }
+      if (has_ttl) {
+        skipped_->Add(kFieldHasTtl, read.key->name);
+      } else {
+        WHALE_RETURN_IF_ERROR(
+            TakeCollection(*read.key, read.elements, *read.ttl, now));
+      }
+    }
+    return absl::OkStatus();
   }
 
   absl::Status TakeCollection(const SourceKey& key,
@@ -334,6 +376,8 @@ class Scan {
   const ScanOptions& options_;
   SkippedKeys* const skipped_;
   bool uses_multi_ = true;
+  std::optional<bool> has_field_ttls_;  // asked at the first hash
+  std::vector<ReadCollection> read_;    // and not taken yet
   std::vector<SourceKey> collections_;  // that Inspect has found
   // Keys of this page that have changed since they were inspected.
   std::vector<std::string_view> changed_;

@@ -20,6 +20,10 @@ std::string SchemeOf(std::string_view text) {
   return absl::AsciiStrToLower(std::string(text.substr(0, end)));
 }
 
+bool HasTls(const std::string& scheme) {
+  return scheme == "rediss" || scheme == "valkeys";
+}
+
 absl::Status BadUrl(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat(
       "the URL ", what, "; write redis://[USER:PASSWORD@]HOST[:PORT][/DB]"));
@@ -77,14 +81,13 @@ std::string RedisUrl::Text() const {
 
 bool IsRedisUrl(std::string_view text) {
   const std::string scheme = SchemeOf(text);
-  return scheme == "redis" || scheme == "rediss";
+  return scheme == "redis" || scheme == "valkey" || HasTls(scheme);
 }
 
 absl::StatusOr<RedisUrl> ParseRedisUrl(
     std::string_view text, const std::optional<std::string>& other_password) {
   if (!IsRedisUrl(text)) return BadUrl("is not one of Redis");
-  RedisUrl url{.has_tls = SchemeOf(text) == "rediss",
-               .password = other_password};
+  RedisUrl url{.has_tls = HasTls(SchemeOf(text)), .password = other_password};
   text.remove_prefix(text.find("://") + 3);
   // The last @, so a password works even if its @ and / are not encoded.
   if (const size_t at = text.rfind('@'); at != std::string_view::npos) {

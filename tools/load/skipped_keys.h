@@ -21,6 +21,7 @@ inline constexpr std::string_view kKeyIsTooLong = "key_too_long";
 inline constexpr std::string_view kKeyIsReserved = "key_reserved";
 inline constexpr std::string_view kValueIsTooLarge = "value_too_large";
 inline constexpr std::string_view kTtlIsTooLong = "ttl_too_long";
+inline constexpr std::string_view kFieldHasTtl = "field_ttl";
 
 class SkippedKeys {
  public:

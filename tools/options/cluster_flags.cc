@@ -56,6 +56,9 @@ void AddClusterFlags(Options* options, ClusterFlags* flags) {
   options->AddString("verbs", &flags->verbs,
                      "RDMA settings that override the automatic choice, e.g. "
                      "device=mlx5_0,gid-index=3");
+  options->IgnoredIf({"verbs"}, "--fabric names another network", [flags] {
+    return flags->fabric == "shm" || flags->fabric == "tcp";
+  });
   AddSecurityFlags(options, &flags->security);
 }
 
@@ -132,6 +135,8 @@ void AddReadFlags(Options* options, ReadOptions* read) {
                    "spread reads over the replicas");
   options->AddCount("replica", &read->replica,
                     "read at this server only; 0: at any server that serves");
+  options->IgnoredIf({"any-replica"}, "--replica names one",
+                     [read] { return read->replica != 0; });
 }
 
 }  // namespace whale::tools

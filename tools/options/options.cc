@@ -5,6 +5,7 @@
 #include <CLI/Formatter.hpp>
 #include <cstdlib>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -120,6 +121,7 @@ void Options::AddList(const std::string& name, std::vector<std::string>* value,
         *value = ParseList(text);
         return absl::OkStatus();
       });
+  flags_.back().is_list = true;
 }
 
 void Options::AddBytes(const std::string& name, uint64_t* value,
@@ -160,6 +162,7 @@ void Options::AddAddresses(const std::string& name,
         return absl::InvalidArgumentError(
             "no address is given; write HOST:PORT");
       });
+  flags_.back().is_list = true;
 }
 
 void Options::AddHost(const std::string& name, std::string* value,
@@ -168,7 +171,35 @@ void Options::AddHost(const std::string& name, std::string* value,
 }
 
 void Options::JoinRepeated(const std::string& name) {
-  app_->get_option("--" + name)->join(',');
+  for (Flag& flag : flags_) {
+    if (flag.name != name) continue;
+    flag.option->join(',');
+    flag.is_list = false;
+  }
+}
+
+void Options::IgnoredIf(std::vector<std::string> names, std::string why,
+                        std::function<bool()> condition) {
+  ignorings_.push_back(
+      {std::move(names), std::move(why), std::move(condition)});
+}
+
+void Options::WarnIfIgnored(const Flag& flag) {
+  if (flag.option->count() == 0) return;
+  const std::vector<std::string>& values = flag.option->results();
+  if (flag.is_list && std::set(values.begin(), values.end()).size() > 1) {
+    warnings_.push_back(absl::StrCat("warning: only the last --", flag.name,
+                                     " counts; for several, use commas"));
+  }
+  for (const Ignoring& ignoring : ignorings_) {
+    if ((absl::c_linear_search(ignoring.names, flag.name) ||
+         absl::c_linear_search(ignoring.names, flag.option->get_group())) &&
+        ignoring.condition()) {
+      warnings_.push_back(absl::StrCat("warning: --", flag.name,
+                                       " is ignored: ", ignoring.why));
+      return;
+    }
+  }
 }
 
 void Options::AddArgument(const std::string& name, std::string* value,
@@ -228,7 +259,12 @@ absl::Status Options::Resolve(const ConfigFile& file,
     const absl::Status status = ResolveFlag(flag, file, environment);
     if (!status.ok()) return status;
   }
+  for (const Flag& flag : flags_) WarnIfIgnored(flag);
   return absl::OkStatus();
+}
+
+bool Options::HasArgument(const std::string& name) const {
+  return app_->get_option(name)->count() > 0;
 }
 
 std::string Options::ConfigPath(const Environment& environment) const {

@@ -95,6 +95,12 @@ class Options {
   // If the list `name` is given several times, all of them count.
   void JoinRepeated(const std::string& name);
 
+  // Resolve warns of those of `names` that are on the command line, if
+  // `condition` then holds. A name is that of a flag, or the title of a
+  // section. Files and variables serve many commands, so they get no warning.
+  void IgnoredIf(std::vector<std::string> names, std::string why,
+                 std::function<bool()> condition);
+
   // An argument without a name; only on the command line.
   void AddArgument(const std::string& name, std::string* value,
                    const std::string& help, bool required = true);
@@ -114,6 +120,8 @@ class Options {
   const std::vector<std::string>& warnings() const { return warnings_; }
   // Whether a value came from any of the three places.
   bool Given(const std::string& name) const;
+  // Whether the command line has this argument, be it empty.
+  bool HasArgument(const std::string& name) const;
 
   const std::string& command() const { return command_; }
   std::set<std::string> names() const;
@@ -128,9 +136,16 @@ class Options {
     std::string raw;  // from the command line
     bool raw_flag = false;
     bool is_flag = false;
+    bool is_list = false;  // of which only the last one counts
     bool given = false;
     Setter setter;
   };
+  struct Ignoring {
+    std::vector<std::string> names;
+    std::string why;
+    std::function<bool()> condition;
+  };
+  void WarnIfIgnored(const Flag& flag);
   void AddConfigFlag();
   Flag* NewFlag(const std::string& name, Setter setter);
   absl::Status ResolveFlag(Flag& flag, const ConfigFile& file,
@@ -140,6 +155,7 @@ class Options {
   CLI::App* app_;
   std::string command_;
   std::deque<Flag> flags_;  // CLI11 keeps pointers into it
+  std::vector<Ignoring> ignorings_;
   std::string config_path_;
   std::vector<std::string>* command_line_ = nullptr;
   std::vector<std::string> warnings_;
