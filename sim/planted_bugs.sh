@@ -10,7 +10,7 @@
 # seeds. Whatever fails must pass without the bug. Bugs named volume-* are looked for
 # in the scenarios of volumes, batch-* in those with transfers, split-* in those with splits.
 set -uo pipefail
-known=$(cat "$(dirname "${BASH_SOURCE[0]}")"/{.,crossing}/planted_bugs.txt)
+known=$(dirname "${BASH_SOURCE[0]}")/planted_bugs.txt
 export known
 export build=$1
 export sim=$build/sim/whale_sim
@@ -23,7 +23,7 @@ find_bug() { # name
   [[ $1 != volume-* ]] || run_sim+=(--volumes)
   [[ $1 != batch-* ]] || run_sim+=(--transfers)
   [[ $1 != split-* ]] || run_sim+=(--splits)
-  read -r program filter < <(sed -n "s/^$1: test //p" <<<"$known")
+  read -r program filter < <(sed -n "s/^$1: test //p" "$known")
   if [[ -n $program ]]; then
     local run=("$build/$program" "--gtest_filter=$filter" --gtest_brief=1)
     if ! "${run[@]}" >/dev/null 2>&1; then
@@ -35,7 +35,7 @@ find_bug() { # name
       return 0
     fi
   fi
-  seed=$(sed -n "s/^$1: seed \([0-9]*\).*/\1/p" <<<"$known")
+  seed=$(sed -n "s/^$1: seed \([0-9]*\).*/\1/p" "$known")
   if [[ -n $seed ]]; then
     output=$(WHALE_PLANTED_BUG=$1 "${run_sim[@]}" --seeds "$seed..$seed" 2>&1)
     code=$?

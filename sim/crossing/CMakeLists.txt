@@ -6,9 +6,7 @@ whale_library(whale_sim_crossing
 target_link_libraries(whale_sim_program PRIVATE whale_sim_crossing)
 whale_test(sim_crossing_tests SOURCES ledger_test.cc small_pools_test.cc DEPS whale_sim_crossing)
 
-if(WHALE_BUILD_TESTS AND WHALE_PLANTED_BUGS)
-  add_dependencies(planted_bugs sim_crossing_tests)
-elseif(WHALE_BUILD_TESTS)
+if(WHALE_BUILD_TESTS AND NOT WHALE_PLANTED_BUGS)
   whale_sim_test(sim_crossing 0..527 sim --crossing --with "failover + drain")
   whale_sim_test(sim_small_pools 1..8 sim --small-pools)
   whale_sim_test(sim_crossing_determinism 132..133 sim --crossing --check-determinism)
