@@ -134,9 +134,10 @@ void Standby::Decide(const std::optional<Beat>& beat, const Writer& writer) {
         absl::StrCat("volume ", layout_.name,
                      " was deleted or lost; see `whale volume list`"));
     role_ = Role::kFailed;
-  } else if (options_.takes_over_now) {
-    return Claim(writer);
-  } else if (is_foreign) {
+    return EndLook(/*was_prompt=*/true);
+  }
+  if (options_.takes_over_now) return Claim(writer);
+  if (is_foreign) {
     role_ = Role::kIgnoring;
     probed_since_ns_.reset();
   } else if (beat && beat->state == BeatState::kRunning) {
