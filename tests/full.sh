@@ -95,6 +95,9 @@ run_upgrade() {
   for commit in "$LAST_RELEASE" "$RELEASE_OF_VERSION_11"; do
     old=${OLD_WHALE:-$(build_release "$commit")}
     tests/releases/rolling_upgrade.py "$old" build/release/tools/whale
+    if [[ $commit == "$LAST_RELEASE" && $("$old" --version) == *" to 12"* ]]; then
+      WHALE_LAST_RELEASE=$old tests/process/loss_mark_test.py build/release/tools/whale
+    fi
     OLD_WHALE=$old WHALE_SPLIT_KILLS=all \
       ctest --test-dir build/release --output-on-failure -R '^python_split_data_test$'
     [[ -z ${OLD_WHALE-} ]] || break
