@@ -554,6 +554,8 @@ uint64_t Cleaner::KeptSegments() const {
     return (quota - std::min(quota, live / SlotCapacity())) / kKeptPart;
   }
   if (Planted(PlantedBug::kRunDroppedAtOnce)) return 0;
+  // A learner copies the run with its dead records, and must fit into a share.
+  if (2 * live > capacity()) return 0;
   // Small pools are scarce whenever they clean, however empty they are.
   const uint64_t needed =
       kCleanerSlots + kWriteSlots + live * 1000 / kMostToSpare / SlotCapacity();
