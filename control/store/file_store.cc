@@ -172,6 +172,10 @@ absl::StatusOr<proto::StoredState> DecodeStateFile(std::string_view bytes) {
                             static_cast<int>(bytes.size() - kHeaderBytes))) {
     return Damaged("its content cannot be read");
   }
+  // The checksum does not cover the header.
+  if (state.cluster_version() != version) {
+    return Damaged("its header has another version than its content");
+  }
   return state;
 }
 
