@@ -94,8 +94,6 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
       absl::StrCat(server.scrub_bytes_per_second),
       "--fabric",
       server.fabric.name,
-      "--fabric-listen",
-      server.fabric.listen.empty() ? "127.0.0.1:0" : server.fabric.listen,
       "--verbs",
       server.fabric.verbs,
       "--domain",
@@ -110,6 +108,12 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
       server.log.level,
       "--log-format",
       server.log.format};
+  if (server.fabric.name != "auto" && server.fabric.name != "shm") {
+    arguments.insert(
+        arguments.end(),
+        {"--fabric-listen",
+         server.fabric.listen.empty() ? "127.0.0.1:0" : server.fabric.listen});
+  }
   if (fabric::ForClients(server.fabric.name) != server.fabric.name) {
     arguments.insert(arguments.end(), {"--fabric-listen-clients",
                                        server.fabric.listen_clients.empty()
