@@ -9,6 +9,7 @@
 #include "control/core/server_list.h"
 #include "control/core/workers.h"
 #include "logstore/pool_shares.h"
+#include "logstore/record.h"
 #include "proto/shard_counts.h"
 
 namespace whale::control {
