@@ -31,7 +31,7 @@ class SplitTest(LoadTest):
         split = self.cluster.tool("admin", "split", "--shards", 6, "--end-old-clients",
                                   "--wait", "--interval", "50ms", "--json")
         self.assertEqual(json.loads(split.stdout.splitlines()[-1]),
-                         {"shards": 6, "split": None, "moves": 0})
+                         {"shards": 6, "split": None, "moves": 0, "done": True})
         self.wait_for_progress()
         self.finish_counters()
 
