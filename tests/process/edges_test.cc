@@ -267,7 +267,9 @@ TEST(EdgesTest, ValuesAndKeysOverTheLimitsAreRefusedAndNothingElse) {
 
 // Everything goes along the chain, through a window that few values fill.
 TEST(EdgesTest, AWindowAtItsBoundSlowsWritersAndLosesNothing) {
-  constexpr uint64_t kWindowBytes = 256 << 10;
+  // A primary may order four such values per turn, and the backups may catch up
+  // between two turns.
+  constexpr uint64_t kWindowBytes = 100 << 10;
   constexpr size_t kValueBytes = 60'000;
   Cluster cluster({"--shards", "1", "--mirrors", "0", "--by-value-max-bytes",
                    "0", "--window-bytes", absl::StrCat(kWindowBytes)});
