@@ -52,9 +52,10 @@ int CountBelow(const std::map<uint64_t, int>& counts, uint64_t end) {
 
 TEST(PropertiesTest, AllWaysToSaveAFileGiveTheSame) {
   const std::string mark = "\xEF\xBB\xBF";
+  const std::string joined = mark + "a=1\r\n" + mark + "b=2\r\n\x1a";
   for (const std::string& bytes : std::initializer_list<std::string>{
-           "a=1\nb=2", mark + "a=1\r\n" + mark + "b=2\r\n\x1a", "a=1\rb=2\r",
-           " a : 1 \n\tb\t2\t\n", "#x=\\\na = 1\n  ! b=3\n\nb=9\nb:2\n",
+           "a=1\nb=2", joined, "a=1\rb=2\r", " a : 1 \n\tb\t2\t\n",
+           "#x=\\\na = 1\n  ! b=3\n\nb=9\nb:2\n",
            "a=\\\r\n   1\n\\\n\nb\\\n =2\\", "\\u0061=\\1\nb=\\u0032",
            std::string("\xFF\xFE"
                        "a\0=\0"

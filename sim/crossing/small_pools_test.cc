@@ -33,7 +33,9 @@ class SmallPoolsTest : public ::testing::Test {
   template <typename Start>
   client::OperationResult Call(Start start) {
     std::optional<client::OperationResult> result;
-    start([&result](client::OperationResult reply) { result = reply; });
+    start([&result](client::OperationResult reply) {
+      result = std::move(reply);
+    });
     client_->Wake();
     while (!result) world_.RunOne(INT64_MAX);
     return *result;

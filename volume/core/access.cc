@@ -54,7 +54,7 @@ void Access::Overwrite(std::string key, std::optional<uint64_t> known_version,
       std::move(done));
 }
 
-void Access::List(std::string prefix, std::string cursor,
+void Access::List(const std::string& prefix, const std::string& cursor,
                   absl::AnyInvocable<void(std::optional<Listing>)> done) {
   if (!status_.ok()) return;
   store_->List(

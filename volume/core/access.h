@@ -59,7 +59,7 @@ class Access {
   void UpdateIfSpace(std::string key, std::optional<uint64_t> known_version,
                      Decide decide, UpdateDone done);
   // `done` gets nothing if the store cannot list.
-  void List(std::string prefix, std::string cursor,
+  void List(const std::string& prefix, const std::string& cursor,
             absl::AnyInvocable<void(std::optional<Listing>)> done);
   // From a refusal until this call, obstacle() has the refusal, and reads do
   // not count as completed.

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/check.h"
 #include "common/planted_bug.h"
 
 namespace whale::volume {
@@ -212,6 +213,7 @@ void Takeover::PadSlot(uint64_t index) {
 
 void Takeover::DecideSweep(const Stored* old, Access::Write write) {
   if (folder_->head().contents) {
+    WHALE_CHECK(old != nullptr);  // the slots of a volume are always read
     if (!old->exists() && !Planted(PlantedBug::kVolumeSlotsDeleted)) {
       access_->Fail(access_->LossError("a slot is lost"));
       return;
