@@ -212,6 +212,7 @@ enum class PlantedBug : uint8_t {
   kSplitMovedListed,         // the parent lists keys that have moved
   kSplitMovedServed,         // the parent still serves its old range
   kSplitChangesMissChild,    // a reader of changes is not told of the child
+  kReaderOldMap,             // readers keep to the map that they began with
   kSplitMembersSkipped,      // the copy steps over the members of a batch
   kSplitTypeLost,            // the copy loses the type of a value
   kSplitBatchNotMoved,       // only a batch's first write can get kMoved
@@ -408,6 +409,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSplitMovedListed, "split-moved-listed"},
     {PlantedBug::kSplitMovedServed, "split-moved-served"},
     {PlantedBug::kSplitChangesMissChild, "split-changes-miss-child"},
+    {PlantedBug::kReaderOldMap, "reader-old-map"},
     {PlantedBug::kSplitMembersSkipped, "split-members-skipped"},
     {PlantedBug::kSplitTypeLost, "split-type-lost"},
     {PlantedBug::kSplitBatchNotMoved, "split-batch-not-moved"},
