@@ -6,6 +6,7 @@
 #include "absl/strings/cord.h"
 #include "absl/time/clock.h"
 #include "client/key_list.h"
+#include "client/readers/list_walk.h"
 #include "common/integer_text.h"
 #include "common/status_macros.h"
 #include "proto/wire.h"
@@ -206,10 +207,13 @@ absl::StatusOr<ReadResult> ToReadResult(OperationResult&& result) {
   return read;
 }
 
-absl::StatusOr<ListResult> ToListResult(const OperationResult& listed_page) {
+absl::StatusOr<ListResult> ToListResult(const OperationResult& listed_page,
+                                        std::string_view cursor,
+                                        const ShardCounts& counts) {
   if (!listed_page.status.ok()) return listed_page.status;
   const std::string_view page = listed_page.value;
-  ListResult result{.cursor = CursorBehind(page)};
+  ListResult result{.cursor =
+                        CursorAfterPage(cursor, HeaderOf(page).next, counts)};
   if (const auto count = CountIn(page)) {
     result.count = {.keys = count->keys,
                     .expiring_keys = count->expiring_keys,

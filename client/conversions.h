@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "client/batch_request.h"
 #include "client/core.h"
+#include "common/hash_range.h"
 #include "whale/client.h"
 
 namespace whale::client {
@@ -29,7 +30,10 @@ BatchRequest MakeBatch(const Batch& batch);
 
 absl::StatusOr<WriteResult> ToWriteResult(OperationResult&& result);
 absl::StatusOr<ReadResult> ToReadResult(OperationResult&& result);
-absl::StatusOr<ListResult> ToListResult(const OperationResult& listed_page);
+// `cursor` and `counts`: as in CursorAfterPage.
+absl::StatusOr<ListResult> ToListResult(const OperationResult& listed_page,
+                                        std::string_view cursor,
+                                        const ShardCounts& counts);
 absl::StatusOr<Observation> ToObservation(std::string key,
                                           OperationResult&& result);
 // `offsets`: those of the BatchRequest.

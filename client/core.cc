@@ -421,6 +421,12 @@ void Core::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                    int64_t timeout_ns, Done&& done, uint64_t wait_ms) {
   impl_->ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, std::move(done));
 }
+void Core::Sleep(int64_t duration_ns, Done&& done) {
+  impl_->Sleep(duration_ns, std::move(done));
+}
+int64_t Core::NowNs() const { return impl_->NowNs(); }
+uint64_t Core::SourceOf(uint32_t shard) const { return impl_->SourceOf(shard); }
+bool Core::is_cluster_replaced() const { return impl_->is_cluster_replaced(); }
 size_t Core::Step() { return impl_->Step(); }
 int64_t Core::NextDeadlineNs() const { return impl_->NextDeadlineNs(); }
 size_t Core::in_flight() const { return impl_->in_flight(); }

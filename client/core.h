@@ -155,6 +155,9 @@ class Core {
   // As whale::Client::Scan; the timeout is that of all its requests together.
   // `done`: as above.
   void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
+  // Runs `done` after this time, as that of an operation.
+  void Sleep(int64_t duration_ns, Done&& done);
+  int64_t NowNs() const;
   // Sends, receives, retries, and ends operations whose deadline has passed.
   // Returns the number of callbacks that ran.
   size_t Step();
@@ -164,12 +167,17 @@ class Core {
   size_t in_flight() const;
 
   // The answer to RequestMap. A map that is not newer than the known one only
-  // ends the request.
+  // ends the request, unless the coordinator keeps to it for seconds.
   void OnMap(const proto::ClusterMap& map);
   // The request for a map or a ticket failed.
   void OnMapError(const absl::Status& status);
   void OnTicket(const proto::TicketReply& reply);
   const proto::ClusterMap& map() const;
+  // The coordinator's last map was that of another cluster, which serves.
+  bool is_cluster_replaced() const;
+  // Returns a number that changes with the shard's epoch, and with the
+  // connection to its primary.
+  uint64_t SourceOf(uint32_t shard) const;
 
  private:
   class Impl;

@@ -155,6 +155,8 @@ class Core::Impl {
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                int64_t timeout_ns, uint64_t wait_ms, Done&& done);
   void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
+  void Sleep(int64_t duration_ns, Done&& done);
+  int64_t NowNs() const { return clock_->NowNs(); }
   size_t Step();
   int64_t NextDeadlineNs() const;
   size_t in_flight() const { return in_flight_; }
@@ -162,6 +164,8 @@ class Core::Impl {
   void OnMapError(const absl::Status& status);
   void OnTicket(const proto::TicketReply& reply);
   const proto::ClusterMap& map() const { return map_; }
+  bool is_cluster_replaced() const { return is_cluster_replaced_; }
+  uint64_t SourceOf(uint32_t number) const;
 
  private:
   // core.cc
@@ -191,6 +195,8 @@ class Core::Impl {
 
   // routing.cc
   bool IsUsable(const proto::ClusterMap& map, std::string* why_not) const;
+  // Returns true if `map` is to take the place of the known one.
+  bool Replaces(const proto::ClusterMap& map);
   void UpdateLinks();
   void ToShard(PendingOperation* operation);
   void RouteWaiting();
@@ -362,6 +368,8 @@ class Core::Impl {
   bool map_wanted_ = true;
   int64_t map_ask_at_ns_ = 0;
   absl::Status coordinator_error_;
+  int64_t older_since_ns_ = INT64_MAX;  // the coordinator has older maps
+  bool is_cluster_replaced_ = false;
   std::vector<std::unique_ptr<Link>> links_;  // in order of first appearance
   absl::flat_hash_map<uint32_t, Link*> links_by_server_;
   absl::flat_hash_map<uint64_t, Link*> links_by_connection_;

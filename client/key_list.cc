@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <cstdint>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -23,13 +24,42 @@ std::optional<uint64_t> TakeNumber(std::string_view* text, uint64_t most,
   return number;
 }
 
+bool TakeDot(std::string_view* text) {
+  if (!text->starts_with('.')) return false;
+  text->remove_prefix(1);
+  return true;
+}
+
+bool ParseCoverage(std::string_view text, Coverage* coverage) {
+  if (!TakeDot(&text)) return false;
+  coverage->routed = TakeNumber(&text, UINT16_MAX + 1, 0).value_or(0);
+  while (TakeDot(&text)) {
+    const auto child = TakeNumber(&text, UINT16_MAX, '-');
+    const auto place = TakeNumber(&text, wire::kListEnd, 0);
+    if (!child || !place) return false;
+    coverage->starts[*child] = *place;
+  }
+  return coverage->routed != 0 && text.empty();
+}
+
+}  // namespace
+
 wire::ListPage HeaderOf(std::string_view page) {
   wire::ListPage header;
   std::memcpy(&header, page.data(), sizeof(header));
   return header;
 }
 
-}  // namespace
+std::string CursorTo(const wire::ListPosition& position,
+                     const Coverage& coverage) {
+  std::string cursor = CursorTo(position);
+  if (cursor.empty()) return cursor;
+  absl::StrAppend(&cursor, ".", absl::Hex(coverage.routed));
+  for (const auto& [child, place] : coverage.starts) {
+    absl::StrAppend(&cursor, ".", absl::Hex(child), "-", absl::Hex(place));
+  }
+  return cursor;
+}
 
 std::string CursorTo(const wire::ListPosition& position) {
   if (position.place >= wire::kListEnd) return "";
@@ -37,14 +67,20 @@ std::string CursorTo(const wire::ListPosition& position) {
                       "-", absl::Hex(position.after));
 }
 
-std::optional<wire::ListPosition> ParseCursor(std::string_view cursor) {
+std::optional<wire::ListPosition> ParseCursor(std::string_view cursor,
+                                              Coverage* coverage) {
   if (cursor.empty()) return wire::ListPosition{};
   const auto shard = TakeNumber(&cursor, UINT16_MAX, '-');
   if (!shard) return std::nullopt;
   const auto place = TakeNumber(&cursor, wire::kListEnd - 1, '-');
   if (!place) return std::nullopt;
   const auto after = TakeNumber(&cursor, UINT64_MAX, 0);
-  if (!after || !cursor.empty()) return std::nullopt;
+  if (!after) return std::nullopt;
+  if (!cursor.empty()) {
+    Coverage parsed;
+    if (!ParseCoverage(cursor, &parsed)) return std::nullopt;
+    if (coverage != nullptr) *coverage = std::move(parsed);
+  }
   return wire::ListPosition{.after = *after,
                             .place = static_cast<uint32_t>(*place),
                             .shard = static_cast<uint16_t>(*shard)};

@@ -5,7 +5,9 @@
 #define WHALE_CLIENT_KEY_LIST_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <cstring>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,11 +20,25 @@ namespace whale::client {
 // "SHARD-PLACE-LSN" in hexadecimal. Empty: the beginning, or as a result the
 // end.
 std::string CursorTo(const wire::ListPosition& position);
+
+// What a listing knows of splits (readers/list_walk.h). In a cursor, it follows
+// the position: ".ROUTED", and ".CHILD-PLACE" for each start.
+struct Coverage {
+  uint32_t routed = 0;  // keys were placed on so many shards; 0: not known
+  // By child: the keys before this place were listed at an ancestor.
+  std::map<uint32_t, uint32_t> starts;
+};
+std::string CursorTo(const wire::ListPosition& position,
+                     const Coverage& coverage);
+
 // Returns nullopt if CursorTo cannot have made the text.
-std::optional<wire::ListPosition> ParseCursor(std::string_view cursor);
+std::optional<wire::ListPosition> ParseCursor(std::string_view cursor,
+                                              Coverage* coverage = nullptr);
 
 // Returns true if the page has as many keys as it says, and nothing else.
 bool IsKeyPage(std::string_view page);
+// REQUIRES: IsKeyPage(page).
+wire::ListPage HeaderOf(std::string_view page);
 // Returns nullopt if the page lists its keys. REQUIRES: IsKeyPage(page).
 std::optional<wire::KeyCount> CountIn(std::string_view page);
 // The cursor behind the page. REQUIRES: IsKeyPage(page).

@@ -55,7 +55,8 @@ TEST(CursorTest, IsTextThatLeadsBackToItsPosition) {
 TEST(CursorTest, OtherTextIsRefused) {
   for (const char* text :
        {"x", "0", "0-1", "0-1-", "0-1-2-", "0-1-2x", " 0-1-2", "0--1-2",
-        "10000-0-0", "0-10000000-0", "0-1-10000000000000000", "+0-1-2"}) {
+        "10000-0-0", "0-10000000-0", "0-1-10000000000000000", "+0-1-2",
+        "0-1-2.", "0-1-2.0", "0-1-2.1.", "0-1-2.1.2", "0-1-2.1.2-3x"}) {
     EXPECT_FALSE(ParseCursor(text).has_value()) << text;
   }
 }

@@ -125,7 +125,7 @@ def cpp_names(header):
         else:
             public = re.sub(r"using [^;]*;", "", body.split("private:")[0])
             members = [call.removesuffix("Async") for call in re.findall(r"(\w+)\(", public)
-                       if call not in (name, "client_")]
+                       if call not in (name, "client_", "shared_")]
         yield from ((name, member) for member in members)
 
 

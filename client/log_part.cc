@@ -29,6 +29,12 @@ bool HasItsChecksum(const RecordHeader& header) {
   return ExtendCrc32c(0, bytes + begin, end - begin) == header.checksum;
 }
 
+absl::Status NoRecordAt(uint64_t position) {
+  return absl::InvalidArgumentError(absl::StrCat(
+      "no change of this shard begins at position ", position,
+      "; use `next` of an earlier result of this shard, or 0 for this moment"));
+}
+
 enum class Members : uint8_t { kIntact, kMarked, kCorrupt };
 
 // REQUIRES: as many bytes follow the head as it says.
@@ -74,6 +80,11 @@ LogPart::LogPart(uint64_t from, uint64_t committed)
 
 absl::Status LogPart::Read(std::string_view bytes,
                            absl::FunctionRef<void(const RecordHeader&)> visit) {
+  // A server sends less than a header only from inside a record.
+  if (next_ % logstore::kRecordAlignment != 0 ||
+      (!bytes.empty() && bytes.size() < sizeof(RecordHeader))) {
+    return NoRecordAt(next_);
+  }
   if (bytes.empty()) next_ = std::max(next_, std::min(committed_, end_));
   for (bool is_first = true;
        bytes.size() >= sizeof(RecordHeader) && next_ < end_; is_first = false) {
@@ -84,6 +95,7 @@ absl::Status LogPart::Read(std::string_view bytes,
     const uint64_t record_bytes =
         is_batch ? logstore::RecordBytes(header) : logstore::OwnBytes(header);
     bool is_valid = Belongs(header, next_, is_first);
+    if (!is_valid && is_first) return NoRecordAt(next_);
     if (is_valid && header.lsn >= end_) {
       next_ = end_;
       break;
@@ -117,6 +129,7 @@ absl::Status LogPart::Read(std::string_view bytes,
       visit(header);
     }
     if (is_batch) logstore::ForEachMember(header, visit);
+    last_ = header;
     next_ = header.lsn + record_bytes;
     bytes.remove_prefix(std::min<uint64_t>(record_bytes, bytes.size()));
   }

@@ -6,6 +6,7 @@
 #define WHALE_CLIENT_LOG_PART_H_
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
@@ -40,8 +41,8 @@ class LogPart {
 
   // Calls `visit` for each put and delete of the answer, in the order of their
   // versions, and for all members of a batch or none. Errors: kOutOfRange (a
-  // value there is missing, lost or cleaned), kDataLoss (the bytes are
-  // damaged).
+  // value there is missing, lost or cleaned), kInvalidArgument (no record
+  // begins at `from`), kDataLoss (the bytes are damaged).
   absl::Status Read(
       std::string_view bytes,
       absl::FunctionRef<void(const logstore::RecordHeader&)> visit);
@@ -51,8 +52,11 @@ class LogPart {
   // How many bytes the first record has, if the answer has no whole one; else
   // 0. Then ask for so many.
   uint64_t needed_bytes() const { return needed_bytes_; }
+  // The header of the last record that was passed.
+  const std::optional<logstore::RecordHeader>& last() const { return last_; }
 
  private:
+  std::optional<logstore::RecordHeader> last_;
   uint64_t next_;
   const uint64_t committed_;
   uint64_t end_ = UINT64_MAX;

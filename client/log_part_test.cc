@@ -139,8 +139,18 @@ TEST_F(LogPartTest, EachDamagedByteIsFound) {
     EXPECT_EQ(keys_, Keys()) << at;
   }
   log_ = whole;
-  LogPart other(kBegin + 4096, kBegin + 8192);
-  EXPECT_TRUE(absl::IsDataLoss(other.Read(log_, [](const RecordHeader&) {})));
+  log_[sizeof(RecordHeader)] = 'x';
+  EXPECT_TRUE(absl::IsDataLoss(Read(kBegin)));
+}
+
+TEST_F(LogPartTest, PositionInsideARecordIsNoCorruption) {
+  Add(RecordType::kPut, "a", std::string(100, 'v'));
+  const uint64_t second = kBegin + log_.size();
+  Add(RecordType::kPut, "b", std::string(100, 'v'));
+  for (uint64_t from = kBegin + 1; from < kBegin + log_.size(); ++from) {
+    if (from == second) continue;
+    EXPECT_TRUE(absl::IsInvalidArgument(Read(from))) << from - kBegin;
+  }
 }
 
 }  // namespace

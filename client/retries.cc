@@ -1,5 +1,6 @@
 // Time: back-off, deadlines, and what is asked again when nothing comes.
 #include <algorithm>
+#include <utility>
 
 #include "client/core_impl.h"
 #include "common/rare_branch.h"
@@ -71,6 +72,13 @@ void Core::Impl::ResumeBackedOff() {
   }
 }
 
+void Core::Impl::Sleep(int64_t duration_ns, Done&& done) {
+  PendingOperation* pending = NewOperation();
+  pending->done = std::move(done);
+  ++in_flight_;
+  StartDeadline(pending, DeadlineAfter(duration_ns));
+}
+
 void Core::Impl::ExpireOperations() {
   while (PendingOperation* operation = deadlines_.front()) {
     if (operation->deadline_ns > now_ns_) return;
@@ -81,6 +89,10 @@ void Core::Impl::ExpireOperations() {
 void Core::Impl::Expire(PendingOperation* operation) {
   if (operation->is_internal) {
     ExpireInternal(operation);
+    return;
+  }
+  if (operation->stage == Stage::kFree) {  // of Sleep
+    Finish(operation, absl::OkStatus());
     return;
   }
   if (operation->number != 0 && operation->attempt != nullptr) {

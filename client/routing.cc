@@ -15,6 +15,10 @@ namespace {
 // Between two questions for a map, when the last was answered or is not yet.
 constexpr int64_t kMapPauseNs = 20'000'000;
 
+// A coordinator that has lost the lead may reply with an older map, but not for
+// so long.
+constexpr int64_t kOlderMapNs = 2'000'000'000;
+
 constexpr int kMaxShards = 65536;
 
 // Returns true if asking the coordinator again is of no use: token, role or
@@ -34,7 +38,45 @@ bool IsNewer(const proto::ClusterMap& map, const proto::ClusterMap& known) {
   return false;
 }
 
+// A coordinator that has lost its store has no active shard.
+bool HasActiveShard(const proto::ClusterMap& map) {
+  return std::ranges::any_of(map.shards(), &proto::ShardEntry::active);
+}
+
 }  // namespace
+
+// A cluster that was put back to a snapshot may have older maps from then on.
+bool Core::Impl::Replaces(const proto::ClusterMap& map) {
+  if (!IsNewer(map, map_)) {
+    const bool is_older = HasActiveShard(map) &&
+                          map.SerializeAsString() != map_.SerializeAsString() &&
+                          !Planted(PlantedBug::kReaderOldMap);
+    older_since_ns_ = is_older ? std::min(older_since_ns_, now_ns_) : INT64_MAX;
+    if (older_since_ns_ > now_ns_ - kOlderMapNs) return false;
+    ticket_wanted_ = true;
+  }
+  older_since_ns_ = INT64_MAX;
+  for (const auto& shard : shards_) {
+    if (shard->number >= map.shards_size()) {
+      shard->active = false;
+      shard->why_not = "the cluster was put back to a state without it";
+    } else if (const proto::ShardEntry& entry = map.shards(shard->number);
+               !entry.active() || entry.epoch() >= shard->epoch) {
+      continue;
+    }
+    // No server has these LSNs any more.
+    shard->seen_lsn = shard->written_lsn = shard->replicated_lsn = 0;
+  }
+  return true;
+}
+
+uint64_t Core::Impl::SourceOf(uint32_t number) const {
+  if (number >= shards_.size()) return 0;
+  const Shard& shard = *shards_[number];
+  // Each connection has a nonce of its own.
+  return shard.epoch << 32 ^
+         (shard.primary == nullptr ? 0 : shard.primary->asked.nonce);
+}
 
 bool Core::Impl::IsUsable(const proto::ClusterMap& map,
                           std::string* why_not) const {
@@ -59,13 +101,15 @@ bool Core::Impl::IsUsable(const proto::ClusterMap& map,
 void Core::Impl::OnMap(const proto::ClusterMap& map) {
   now_ns_ = clock_->NowNs();
   map_ask_at_ns_ = now_ns_ + kMapPauseNs;
+  is_cluster_replaced_ = has_map_ && HasActiveShard(map) &&
+                         map.cluster_uuid() != map_.cluster_uuid();
   std::string why_not;
   if (!IsUsable(map, &why_not)) {
     coordinator_error_ = absl::FailedPreconditionError(why_not);
     return;
   }
   coordinator_error_ = absl::OkStatus();
-  if (has_map_ && !IsNewer(map, map_)) return RouteWaiting();
+  if (has_map_ && !Replaces(map)) return RouteWaiting();
   map_ = map;
   map_wanted_ = false;
   map_ask_at_ns_ = now_ns_;

@@ -11,6 +11,7 @@
 #include "common/placement.h"
 #include "common/status_macros.h"
 #include "common/version.h"
+#include "proto/shard_counts.h"
 #include "whale/client.h"
 
 namespace whale {
@@ -101,15 +102,26 @@ void Client::CommitAsync(const Batch& batch, CommitDone done) {
 }
 
 absl::StatusOr<ListResult> Client::ListKeys(const ListOptions& options) {
-  return client::ToListResult(impl_->Run(client::MakeList(options)));
+  // The map changes only before a step, so it is still that of the reply.
+  const OperationResult page = impl_->Run(client::MakeList(options));
+  return client::ToListResult(page, options.cursor,
+                              CountsOf(impl_->core().map()));
 }
 
 void Client::ListKeysAsync(const ListOptions& options, ListDone done) {
+  // The map may be a newer one when `done` runs.
+  auto counts = std::make_shared<ShardCounts>();
+  Impl::Done later =
+      impl_->Later([counts, cursor = options.cursor, done = std::move(done)](
+                       const OperationResult& page) mutable {
+        done(client::ToListResult(page, cursor, *counts));
+      });
   impl_->Submit(client::MakeList(options),
-                impl_->Later([done = std::move(done)](
-                                 const OperationResult& page) mutable {
-                  done(client::ToListResult(page));
-                }));
+                [impl = impl_.get(), counts,
+                 later = std::move(later)](OperationResult&& page) mutable {
+                  *counts = CountsOf(impl->core().map());
+                  later(std::move(page));
+                });
 }
 
 absl::Status Client::WaitReplicated(absl::Duration timeout) {

@@ -4,11 +4,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "client/log_part.h"
+#include "client/readers/changes.h"
 #include "client/sdk_impl.h"
-#include "common/cluster_clock.h"
-#include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "logstore/record.h"
 #include "proto/wire.h"
@@ -18,18 +16,8 @@ namespace {
 
 using client::OperationResult;
 
-Change ToChange(const logstore::RecordHeader& record, uint64_t shard_ms) {
-  Change change{.key = std::string(logstore::KeyOf(record)),
-                .version = logstore::VersionOf(record)};
-  if (logstore::IsTombstone(record)) return change;
-  change.value = std::string(logstore::ValueOf(record));
-  change.typed = logstore::IsTyped(record);
-  if (const uint64_t expiry = logstore::ExpiryOf(record); expiry != 0) {
-    change.expires = absl::FromUnixMillis(
-        ExpiryAsUnixMs(expiry, shard_ms, absl::ToUnixMillis(absl::Now())));
-  }
-  return change;
-}
+// So many reads that wait may each hold a part of the client's buffer.
+constexpr size_t kMaxBufferedWaits = 8;
 
 uint64_t WaitMs(const ChangesOptions& options) {
   const absl::Duration wait =
@@ -55,18 +43,12 @@ absl::StatusOr<ChangesResult> ToChanges(const ChangesOptions& options,
     return client::ChangesAreGone();
   }
   part.EndAt(handover);
-  uint64_t last_batch = 0;  // the head of the last change's batch
-  WHALE_RETURN_IF_ERROR(
-      part.Read(result.value, [&](const logstore::RecordHeader& record) {
-        if (!options.with_reserved && IsReservedKey(logstore::KeyOf(record))) {
-          return;
-        }
-        const uint64_t batch = logstore::IsMember(record) ? record.request : 0;
-        if (std::exchange(last_batch, batch) == batch && batch != 0) {
-          changes.changes.back().batch_continues = true;
-        }
-        changes.changes.push_back(ToChange(record, result.lifetime_ms));
-      }));
+  client::ChangeCollector collector{.with_reserved = options.with_reserved,
+                                    .shard_ms = result.lifetime_ms};
+  WHALE_RETURN_IF_ERROR(part.Read(
+      result.value,
+      [&](const logstore::RecordHeader& record) { collector.Add(record); }));
+  changes.changes = std::move(collector.changes);
   changes.next = part.next();
   *needed_bytes = part.needed_bytes();
   if (handover == nullptr || !part.has_reached_handover()) return changes;
@@ -85,19 +67,24 @@ absl::StatusOr<ChangesResult> ToChanges(const ChangesOptions& options,
 
 void Client::Impl::StartReadChanges(const ChangesOptions& options,
                                     uint64_t most_bytes, ChangesDone done) {
-  auto convert = [this, options, most_bytes, done = std::move(done)](
+  const bool waits = WaitMs(options) != 0 && log_waits_.Begin();
+  if (waits && log_waits_.count() > kMaxBufferedWaits) most_bytes = 0;
+  auto convert = [this, options, most_bytes, waits, done = std::move(done)](
                      const OperationResult& result) mutable {
+    if (waits) log_waits_.End();
     uint64_t needed_bytes = 0;
     absl::StatusOr<ChangesResult> changes =
         ToChanges(options, core_.map(), result, &needed_bytes);
     if (needed_bytes <= most_bytes) {
       done(std::move(changes));
     } else {
-      StartReadChanges(options, needed_bytes, std::move(done));
+      ChangesOptions at_once = options;
+      at_once.wait = absl::ZeroDuration();
+      StartReadChanges(at_once, needed_bytes, std::move(done));
     }
   };
   core_.ReadLog(options.shard, options.from, most_bytes, timeout_ns_,
-                Later(std::move(convert)), WaitMs(options));
+                Later(std::move(convert)), waits ? WaitMs(options) : 0);
 }
 
 absl::StatusOr<ChangesResult> Client::ReadChanges(

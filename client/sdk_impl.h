@@ -5,6 +5,7 @@
 //   sdk_writes.cc   has Write and its short forms
 //   sdk_changes.cc  reads a shard's changes
 //   sdk_scans.cc    has ordered scans
+//   sdk_watch.cc    follows the changes of all shards
 //   sdk_impl.cc     waits, and runs callbacks
 //
 // Thread-safety: as whale::Client.
@@ -24,6 +25,7 @@
 #include "client/coordinator_link.h"
 #include "client/core.h"
 #include "client/intrusive_list.h"
+#include "client/readers/log_waits.h"
 #include "client/sdk_connect.h"
 #include "common/adaptive_spin.h"
 #include "common/clock.h"
@@ -46,6 +48,7 @@ class Client::Impl {
   }
   client::Core& core() { return core_; }
   int64_t timeout_ns() const { return timeout_ns_; }
+  client::LogWaits& log_waits() { return log_waits_; }
 
   // These start an operation with the client's timeout.
   void Submit(client::Operation&& operation, Done&& done) {
@@ -137,6 +140,7 @@ class Client::Impl {
   client::IntrusiveList<Call, Call> finished_;
   size_t finished_count_ = 0;
   size_t in_flight_ = 0;
+  client::LogWaits log_waits_;
   std::atomic<bool> is_woken_ = false;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
   client::Core core_;  // last: its callbacks know the rest

@@ -2,7 +2,28 @@
 
 #include <utility>
 
+#include "common/status_macros.h"
+#include "whale/shared_client.h"
+
 namespace whale {
+namespace {
+
+bool HasWrittenNothing(const absl::Status& status) {
+  switch (status.code()) {
+    case absl::StatusCode::kFailedPrecondition:
+    case absl::StatusCode::kInvalidArgument:
+    case absl::StatusCode::kPermissionDenied:
+    case absl::StatusCode::kResourceExhausted:
+    case absl::StatusCode::kUnauthenticated:
+    case absl::StatusCode::kUnavailable:
+    case absl::StatusCode::kUnimplemented:
+      return true;
+    default:
+      return false;
+  }
+}
+
+}  // namespace
 
 std::optional<absl::StatusOr<ReadResult>> Transaction::Known(
     std::string_view key) const {
@@ -34,10 +55,15 @@ absl::StatusOr<ReadResult> Transaction::Remember(
 
 absl::StatusOr<ReadResult> Transaction::Get(std::string_view key) {
   if (auto known = Known(key)) return *std::move(known);
-  return Remember(client_->Observe(key));
+  return Remember(shared_ != nullptr ? shared_->Observe(key)
+                                     : client_->Observe(key));
 }
 
 void Transaction::GetAsync(std::string_view key, Client::ReadDone done) {
+  if (shared_ != nullptr) {
+    done(Get(key));
+    return;
+  }
   if (auto known = Known(key)) {
     done(*std::move(known));
     return;
@@ -86,29 +112,58 @@ void Transaction::Write(const Mutation& mutation) {
   }
 }
 
-absl::StatusOr<Batch> Transaction::Take(Durability durability) {
-  Batch batch = std::exchange(batch_, {});
-  batch.durability = durability;
-  reads_.clear();
-  writes_.clear();
-  if (!misuse_.ok()) return std::exchange(misuse_, absl::OkStatus());
-  return batch;
+absl::StatusOr<std::shared_ptr<Transaction::Attempt>> Transaction::BeginAttempt(
+    Durability durability) {
+  const bool is_used = !reads_.empty() || !writes_.empty();
+  if (is_used || last_ == nullptr || last_->status.ok()) {
+    last_ = std::make_shared<Attempt>();
+    last_->batch = std::exchange(batch_, {});
+    last_->status = std::exchange(misuse_, absl::OkStatus());
+    last_->may_repeat = last_->status.ok();
+    reads_.clear();
+    writes_.clear();
+  }
+  if (!last_->may_repeat) return last_->status;
+  last_->batch.durability = durability;
+  last_->may_repeat = false;
+  last_->status = absl::DeadlineExceededError(
+      "outcome unknown: an earlier commit of this transaction has not ended");
+  return last_;
+}
+
+void Transaction::EndAttempt(const absl::Status& status, Attempt* attempt) {
+  attempt->status = status;
+  attempt->may_repeat = HasWrittenNothing(status);
+  if (!attempt->may_repeat) attempt->batch = {};
 }
 
 absl::StatusOr<BatchResult> Transaction::Commit(Durability durability) {
-  const absl::StatusOr<Batch> batch = Take(durability);
-  if (!batch.ok()) return batch.status();
-  return client_->Commit(*batch);
+  WHALE_ASSIGN_OR_RETURN(const std::shared_ptr<Attempt> attempt,
+                         BeginAttempt(durability));
+  absl::StatusOr<BatchResult> result = shared_ != nullptr
+                                           ? shared_->Commit(attempt->batch)
+                                           : client_->Commit(attempt->batch);
+  EndAttempt(result.status(), attempt.get());
+  return result;
 }
 
 void Transaction::CommitAsync(Durability durability, Client::CommitDone done) {
-  const absl::StatusOr<Batch> batch = Take(durability);
-  if (batch.ok()) {
-    client_->CommitAsync(*batch, std::move(done));
+  if (shared_ != nullptr) {
+    done(Commit(durability));
+    return;
+  }
+  const auto attempt = BeginAttempt(durability);
+  if (attempt.ok()) {
+    client_->CommitAsync((*attempt)->batch,
+                         [attempt = *attempt, done = std::move(done)](
+                             absl::StatusOr<BatchResult> result) mutable {
+                           EndAttempt(result.status(), attempt.get());
+                           done(std::move(result));
+                         });
     return;
   }
   // An empty batch is not sent, but its callback runs inside Poll.
-  client_->CommitAsync({}, [status = batch.status(), done = std::move(done)](
+  client_->CommitAsync({}, [status = attempt.status(), done = std::move(done)](
                                const absl::StatusOr<BatchResult>&) mutable {
     done(std::move(status));
   });

@@ -4,7 +4,6 @@
 #include <string_view>
 #include <utility>
 
-#include "client/log_part.h"
 #include "common/hash.h"
 #include "common/placement.h"
 
@@ -24,23 +23,19 @@ Follower::Follower(Cluster* cluster, Workload* workload,
       workload_(workload),
       history_(history),
       random_(seed),
-      shards_(cluster->setup().shards),
-      most_bytes_(kLeastBytes) {
-  // Logs begin at segment 1.
-  for (uint32_t s = 0; s < cluster->setup().shards; ++s) {
-    shards_[s] = {.number = s,
-                  .among = cluster->setup().shards,
-                  .at = cluster->setup().segment_bytes};
-  }
-}
+      // Logs begin at segment 1.
+      feeds_(cluster->setup().shards, cluster->setup().segment_bytes),
+      shards_(cluster->setup().shards, {.among = cluster->setup().shards}),
+      most_bytes_(kLeastBytes) {}
 
 void Follower::ReadNext() {
   if (client_ == nullptr || random_.Chance(0.02)) {
     client_ = cluster_->AddClient();
   }
   const size_t shard = random_.Below(shards_.size());
+  const client::FeedFollower::Read read = feeds_.NextRead(shard);
   client_->core()->ReadLog(
-      shards_[shard].number, shards_[shard].at, most_bytes_, kChangesTimeoutNs,
+      read.shard, read.from, most_bytes_, kChangesTimeoutNs,
       [this, shard, asked = workload_->Stamp(),
        alive = alive_](const client::OperationResult& result) {
         if (!*alive) return;
@@ -57,34 +52,31 @@ void Follower::ReadNext() {
 void Follower::Take(size_t number, int64_t asked,
                     const client::OperationResult& result) {
   Shard& shard = shards_[number];
-  shard.is_over |= absl::IsNotFound(result.status);
-  if (!result.status.ok() || shard.is_over) return;
-  client::LogPart part(shard.at, result.version + 1);
-  const proto::Handover* handover =
-      client::NextHandover(client_->core()->map(), shard.number, shard.at);
-  shard.is_over = handover != nullptr && handover->child_lsn() == 0;
-  if (shard.is_over) return;
-  part.EndAt(handover);
-  const absl::Status status =
-      part.Read(result.value, [&shard](const logstore::RecordHeader& record) {
+  if (shard.is_over ||
+      (!result.status.ok() && !absl::IsNotFound(result.status)))
+    return;
+  // One source: these clusters are never put back to an earlier state.
+  const auto progress = feeds_.Take(
+      number, {.result = result, .map = client_->core()->map()},
+      [&shard](const logstore::RecordHeader& record) {
         shard.versions[std::string(KeyOf(record))] =
             logstore::IsTombstone(record) ? 0 : logstore::VersionOf(record);
       });
-  shard.is_over |= absl::IsOutOfRange(status);
-  if (absl::IsDataLoss(status)) problem_ = std::string(status.message());
-  most_bytes_ = std::max(kLeastBytes, part.needed_bytes());
-  shard.at = part.next();
-  cluster_->world().Note(shard.at, number);
-  if (!status.ok()) return;
-  const bool is_current = shard.at == result.version + 1;
-  if (handover != nullptr && part.has_reached_handover()) {
-    shard.among = handover->child() + 1;
-    Shard child = shard;
-    child.number = handover->child();
-    child.at = handover->child_lsn();
-    shards_.push_back(std::move(child));
+  const absl::Status& status = progress.status();
+  shard.is_over = absl::IsOutOfRange(status);
+  if (absl::IsDataLoss(status) || client::FeedFollower::IsUndone(status)) {
+    problem_ = std::string(status.message());
   }
-  if (is_current) AddSnapshot(number, asked);
+  if (!result.status.ok()) return;
+  most_bytes_ =
+      std::max(kLeastBytes, progress.ok() ? progress->needed_bytes : 0);
+  cluster_->world().Note(feeds_.position(number), number);
+  if (!progress.ok()) return;
+  if (feeds_.size() > shards_.size()) {
+    shard.among = feeds_.shard(shards_.size()) + 1;
+    shards_.push_back(Shard(shard));
+  }
+  if (progress->is_current) AddSnapshot(number, asked);
 }
 
 void Follower::AddSnapshot(size_t number, int64_t asked) {
@@ -92,9 +84,10 @@ void Follower::AddSnapshot(size_t number, int64_t asked) {
   const KeyPlacement placement{.shards = shard.among,
                                .key_tags = cluster_->setup().key_tags,
                                .first_shards = cluster_->setup().shards};
-  checkers::Snapshot snapshot{.lsn = shard.at, .asked = asked};
+  checkers::Snapshot snapshot{.lsn = feeds_.position(number), .asked = asked};
   for (const std::string& key : workload_->keys()) {
-    if (placement.ShardOf(key, HashKey(key)).value() != shard.number) continue;
+    if (placement.ShardOf(key, HashKey(key)).value() != feeds_.shard(number))
+      continue;
     const auto found = shard.versions.find(key);
     snapshot.keys[NameOfKey(key)] =
         found == shard.versions.end() ? 0 : found->second;

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "client/readers/feed_follower.h"
 #include "sim/checkers/history.h"
 #include "sim/cluster.h"
 #include "sim/workload.h"
@@ -33,9 +34,7 @@ class Follower {
 
  private:
   struct Shard {
-    uint32_t number = 0;
     uint32_t among = 0;  // it has its range among so many shards
-    uint64_t at = 0;     // all changes before it are known
     std::map<std::string, uint64_t> versions;  // 0: deleted
     bool is_over = false;  // the servers have forgotten what comes next
   };
@@ -50,7 +49,8 @@ class Follower {
   Prng random_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::shared_ptr<ClientNode> client_;
-  std::vector<Shard> shards_;
+  client::FeedFollower feeds_;
+  std::vector<Shard> shards_;  // by feed
   uint64_t most_bytes_;
   uint64_t snapshots_ = 0;
   std::string problem_;

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -14,6 +15,8 @@
 #include "client/batch_request.h"
 #include "client/key_list.h"
 #include "client/log_part.h"
+#include "client/readers/list_walk.h"
+#include "client/readers/watcher.h"
 #include "common/hash.h"
 #include "common/hash_range.h"
 #include "control/core/plans.h"
@@ -181,6 +184,76 @@ TEST_F(SplitTest, KeysKeepVersionsAndTypesAndTheParentForgetsThem) {
   const std::string key = Keys(1, true)[0];
   EXPECT_GT(Do(OperationType::kCompareAndPut, key, "", versions[key]).version,
             versions[key]);
+}
+
+TEST_F(SplitTest, WatchOfAClientWithAnOldMapGetsEachChangeOnceAndInOrder) {
+  Begin(SmallCluster());
+  const std::shared_ptr<ClientNode> reader = cluster_->AddClient();
+  ASSERT_TRUE(Await([&] { return reader->core()->map().shards_size() == 1; }));
+  ASSERT_TRUE(Split(2).ok());
+  ASSERT_TRUE(AwaitShards(2));
+  ASSERT_EQ(reader->core()->map().shards_size(), 1);
+  client::LogWaits waits;
+  const auto watcher = std::make_shared<client::Watcher>(
+      reader->core(), &waits, WatchOptions(), 10 * kSecond);
+  std::optional<absl::Status> status;
+  const auto keep = [&](const absl::Status& result) { status = result; };
+  const auto ends_well = [&] {
+    reader->Wake();
+    return Await([&] { return status.has_value(); }) &&
+           std::exchange(status, std::nullopt) == absl::OkStatus();
+  };
+  watcher->Begin(keep);
+  ASSERT_TRUE(ends_well());
+
+  std::map<std::string, std::string> expected, seen;
+  for (const std::string value : {"1", "2", "3", "4"}) {
+    if (value == "2" || value == "4") {
+      ASSERT_TRUE(Split(value == "2" ? 5 : 6).ok());
+      ASSERT_TRUE(AwaitShards(value == "2" ? 5 : 6));
+    }
+    if (value == "3") RestartAll();
+    for (int i = 0; i < 50; ++i) {
+      ASSERT_TRUE(Put(absl::StrCat("k", i), value).ok());
+      expected[absl::StrCat("k", i)] += value;
+    }
+    if (value == "1") continue;  // it meets three splits at once
+    for (int i = 0; i < 100 && seen != expected; ++i) {
+      watcher->Wait(100 * kMillisecond, keep);
+      ASSERT_TRUE(ends_well());
+      const absl::StatusOr<WatchResult> result = watcher->Pop();
+      ASSERT_TRUE(result.ok()) << result.status();
+      for (const Change& change : result->changes) {
+        seen[change.key] += change.value.value_or("deleted");
+      }
+    }
+    ASSERT_EQ(seen, expected);
+  }
+}
+
+TEST_F(SplitTest, ListThatSplitsInterruptHasEachKeyOnce) {
+  Begin(SmallCluster());
+  std::vector<std::string> keys = Keys(100, false);
+  for (const std::string& key : Keys(100, true)) keys.push_back(key);
+  PutAll(keys, "v");
+  std::multiset<std::string> listed;
+  std::string cursor;
+  uint32_t shards = 1;
+  do {
+    const auto page =
+        Do({.type = OperationType::kList, .value = cursor, .most_keys = 15});
+    ASSERT_TRUE(page.status.ok()) << page.status;
+    client::ForEachKey(page.value,
+                       [&](const wire::ListedKey&, std::string_view key) {
+                         listed.emplace(key);
+                       });
+    cursor = client::CursorAfterPage(cursor, client::HeaderOf(page.value).next,
+                                     CountsOf(client_->core()->map()));
+    if (shards == 6) continue;
+    ASSERT_TRUE(Split(++shards).ok());
+    ASSERT_TRUE(AwaitShards(shards));
+  } while (!cursor.empty());
+  EXPECT_EQ(listed, std::multiset<std::string>(keys.begin(), keys.end()));
 }
 
 TEST_F(SplitTest, BatchOfAClientWithAnOldMapWritesNeitherHalf) {

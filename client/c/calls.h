@@ -60,6 +60,23 @@ struct TransactionCalls {
 };
 extern const TransactionCalls kTransactionCalls;  // in the module
 
+// As Calls, for the functions of watches.
+struct WatchCalls {
+  whale_status (*open)(whale_client* client, const void* prefix,
+                       size_t prefix_bytes, uint32_t flags, whale_watch** watch,
+                       Message* why);
+  whale_status (*start)(whale_client* client, const void* prefix,
+                        size_t prefix_bytes, uint32_t flags,
+                        whale_watch** watch, whale_done* done, void* context,
+                        Message* why);
+  whale_status (*start_wait)(whale_watch* watch, uint32_t wait_ms,
+                             whale_done* done, void* context, Message* why);
+  whale_status (*next)(whale_watch* watch, uint32_t wait_ms,
+                       whale_changes** changes, Message* why);
+  void (*close)(whale_watch* watch);
+};
+extern const WatchCalls kWatchCalls;  // in the module
+
 // Functions of whale/whale.h with the same names. Clients are never null. No
 // function throws, and each that returns a failure fills in `why`.
 struct Calls {
@@ -103,6 +120,8 @@ struct Calls {
   whale_status (*start_commit)(whale_client* client, const whale_batch* batch,
                                whale_done* done, void* context, Message* why);
   const TransactionCalls* transactions;
+  const WatchCalls* watches;
+  whale_status (*shutdown)(whale_client* client, Message* why);
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module

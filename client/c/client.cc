@@ -1,36 +1,60 @@
 #include "client/c/client.h"
 
-#include <pthread.h>
-
-#include <atomic>
 #include <string>
 #include <utility>
 
 namespace whale::c {
 namespace {
 
-std::atomic<int> open_clients = 0;
-std::atomic<bool> has_inherited_clients = false;
-
-void AfterFork() {
-  if (open_clients > 0) has_inherited_clients = true;
-}
-
 // The callback for any answer of the SDK.
 struct Finish {
   template <typename Answer>
   void operator()(Answer answer) {
     result->Set(std::move(answer));
-    if (client->is_closed) return;
-    if (result->done == nullptr) {
-      client->finished.push_back(std::move(result));
-    } else {
-      result->done(result->context, result.get());
-    }
+    if (!client->is_closed) client->results.Deliver(std::move(result));
   }
   whale_client* client;
   std::unique_ptr<Result> result;
 };
+
+// The same for a blocking call of a shared client.
+template <typename Done>
+struct FinishWaiting {
+  template <typename Answer>
+  void operator()(Answer answer) {
+    result->Set(std::move(answer));
+    done(absl::OkStatus());
+  }
+  Result* result;
+  Done done;
+};
+
+// A request with copies of its bytes, for a task that runs after the call.
+class OwnedRequest {
+ public:
+  explicit OwnedRequest(const Request& request) : request_(request) {
+    Keep(&request_.key, &key_);
+    Keep(&request_.value, &value_);
+    Keep(&request_.end, &end_);
+    if (request_.write.if_value) Keep(&*request_.write.if_value, &if_value_);
+  }
+  OwnedRequest(const OwnedRequest&) = delete;
+  OwnedRequest& operator=(const OwnedRequest&) = delete;
+
+  const Request& request() const { return request_; }
+
+ private:
+  static void Keep(std::string_view* view, std::string* copy) {
+    *view = copy->assign(*view);
+  }
+
+  Request request_;
+  std::string key_, value_, end_, if_value_;
+};
+
+absl::Duration TimeoutOf(const Request& request, absl::Duration usual) {
+  return request.timeout == absl::ZeroDuration() ? usual : request.timeout;
+}
 
 ListOptions ListOptionsOf(const Request& request) {
   return {.prefix = std::string(request.key),
@@ -50,32 +74,64 @@ ScanOptions ScanOptionsOf(const Request& request) {
           .if_sorted = request.if_sorted};
 }
 
+template <typename AnyFinish>
+void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
+             AnyFinish finish) {
+  switch (request.type) {
+    case WHALE_GET:
+      return sdk->GetAsync(request.key, request.read, std::move(finish));
+    case WHALE_OBSERVE:
+      return sdk->ObserveAsync(request.key, request.read, std::move(finish));
+    case kCommitType:
+      return sdk->CommitAsync(request.batch, std::move(finish));
+    case WHALE_COUNT_KEYS:
+      finish.result->CountListedKeys();
+      [[fallthrough]];
+    case WHALE_LIST_KEYS:
+      return sdk->ListKeysAsync(ListOptionsOf(request), std::move(finish));
+    case WHALE_SCAN:
+      if (request.keys_only) finish.result->OmitValues();
+      return sdk->ScanAsync(ScanOptionsOf(request), std::move(finish));
+    case WHALE_WAIT_REPLICATED:
+      return sdk->WaitReplicatedAsync(TimeoutOf(request, timeout),
+                                      std::move(finish));
+    default:
+      return sdk->WriteAsync(request.mutation(), std::move(finish));
+  }
+}
+
 }  // namespace
-
-bool HasInheritedClients() {
-  return has_inherited_clients.load(std::memory_order_relaxed);
-}
-
-OpenClient::OpenClient() {
-  static const int once = pthread_atfork(nullptr, nullptr, AfterFork);
-  static_cast<void>(once);
-  ++open_clients;
-}
-
-OpenClient::~OpenClient() { --open_clients; }
-
 }  // namespace whale::c
 
 whale_client::~whale_client() {
-  sdk = nullptr;  // drops callbacks, which use the other members
+  // These drop callbacks, which use the other members.
+  sdk = nullptr;
+  sharing = nullptr;
 }
 
-absl::Duration whale_client::TimeoutOf(const whale::c::Request& request) const {
-  return request.timeout == absl::ZeroDuration() ? timeout : request.timeout;
+void whale_client::Use(std::unique_ptr<whale::Client> connected,
+                       bool is_shared) {
+  driven = connected.get();
+  if (!is_shared) {
+    sdk = std::move(connected);
+    return;
+  }
+  sharing = std::make_unique<whale::client::Sharing>(std::move(connected));
+  lanes.emplace(&sharing->combiner());
+  open.reset();  // it counts until it is shut down
 }
 
 void whale_client::Run(const whale::c::Request& request,
                        whale::c::Result* result) {
+  if (sharing != nullptr) {
+    const auto waited = sharing->Await<absl::Status>([&](whale::Client* client,
+                                                         auto done) {
+      whale::c::StartOn(client, request, timeout,
+                        whale::c::FinishWaiting<decltype(done)>{result, done});
+    });
+    if (!waited.ok()) result->Set(waited);
+    return;
+  }
   switch (request.type) {
     case WHALE_GET:
       return result->Set(sdk->Get(request.key, request.read));
@@ -92,7 +148,8 @@ void whale_client::Run(const whale::c::Request& request,
       if (request.keys_only) result->OmitValues();
       return result->Set(sdk->Scan(whale::c::ScanOptionsOf(request)));
     case WHALE_WAIT_REPLICATED:
-      return result->Set(sdk->WaitReplicated(TimeoutOf(request)));
+      return result->Set(
+          sdk->WaitReplicated(whale::c::TimeoutOf(request, timeout)));
     default:  // Parse refuses types that it does not know
       return result->Set(sdk->Write(request.mutation()));
   }
@@ -100,27 +157,39 @@ void whale_client::Run(const whale::c::Request& request,
 
 void whale_client::Start(const whale::c::Request& request,
                          std::unique_ptr<whale::c::Result> result) {
-  whale::c::Finish finish{this, std::move(result)};
-  switch (request.type) {
-    case WHALE_GET:
-      return sdk->GetAsync(request.key, request.read, std::move(finish));
-    case WHALE_OBSERVE:
-      return sdk->ObserveAsync(request.key, request.read, std::move(finish));
-    case whale::c::kCommitType:
-      return sdk->CommitAsync(request.batch, std::move(finish));
-    case WHALE_COUNT_KEYS:
-      finish.result->CountListedKeys();
-      [[fallthrough]];
-    case WHALE_LIST_KEYS:
-      return sdk->ListKeysAsync(whale::c::ListOptionsOf(request),
-                                std::move(finish));
-    case WHALE_SCAN:
-      if (request.keys_only) finish.result->OmitValues();
-      return sdk->ScanAsync(whale::c::ScanOptionsOf(request),
-                            std::move(finish));
-    case WHALE_WAIT_REPLICATED:
-      return sdk->WaitReplicatedAsync(TimeoutOf(request), std::move(finish));
-    default:
-      return sdk->WriteAsync(request.mutation(), std::move(finish));
+  if (sharing == nullptr) {
+    whale::c::StartOn(driven, request, timeout,
+                      whale::c::Finish{this, std::move(result)});
+    return;
   }
+  whale::c::Lane::Finish finish =
+      lanes->OfThisThread()->Expect(std::move(result));
+  if (!request.pieces.empty()) {
+    // Only the client knows which pieces to copy. A failure is in the result.
+    const auto start = [&](whale::Client* client) {
+      whale::c::StartOn(client, request, timeout, std::move(finish));
+      return absl::OkStatus();
+    };
+    sharing->Call<absl::Status>(start).IgnoreError();
+    return;
+  }
+  sharing->combiner().Post(
+      [this, owned = std::make_unique<whale::c::OwnedRequest>(request),
+       finish = std::move(finish)]() mutable {
+        whale::c::StartOn(driven, owned->request(), timeout, std::move(finish));
+      });
+}
+
+void whale_client::Start(
+    absl::AnyInvocable<void(whale::Client::WaitDone)> start,
+    std::unique_ptr<whale::c::Result> result) {
+  if (sharing == nullptr) {
+    start(whale::c::Finish{this, std::move(result)});
+    return;
+  }
+  sharing->combiner().Post(
+      [start = std::move(start),
+       finish = lanes->OfThisThread()->Expect(std::move(result))]() mutable {
+        start(std::move(finish));
+      });
 }

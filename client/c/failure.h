@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "client/c/calls.h"
+#include "client/shared/forks.h"
 
 namespace whale::c {
 
@@ -27,10 +28,7 @@ inline whale_status Explain(const absl::Status& status, Message* why) {
 }
 
 inline whale_status Forked(Message* why) {
-  return Explain(WHALE_UNAVAILABLE,
-                 "this process was forked while a client was open; close all "
-                 "clients before a fork, and open new ones after it",
-                 why);
+  return Explain(WHALE_UNAVAILABLE, client::kForkedMessage, why);
 }
 
 // Runs the function. An exception, such as for lack of memory, becomes a

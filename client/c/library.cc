@@ -111,6 +111,11 @@ void whale_close(whale_client* client) {
   if (client != nullptr) Module().close(client);
 }
 
+whale_status whale_shutdown(whale_client* client) {
+  if (client == nullptr) return NoClient();
+  return Module().shutdown(client, &last_message);
+}
+
 const char* whale_message(void) { return last_message.text; }
 
 const char* whale_version(void) { return WHALE_VERSION; }
@@ -219,6 +224,46 @@ whale_status whale_wait_changes(whale_client* client, uint32_t shard,
   if (client == nullptr) return NoClient();
   return Module().read_changes(client, shard, from, flags, wait_ms, changes,
                                &last_message);
+}
+
+whale_status whale_watch_open(whale_client* client, const void* prefix,
+                              size_t prefix_bytes, uint32_t flags,
+                              whale_watch** watch) {
+  if (watch == nullptr) return IsNull("watch");
+  *watch = nullptr;
+  if (client == nullptr) return NoClient();
+  return Module().watches->open(client, prefix, prefix_bytes, flags, watch,
+                                &last_message);
+}
+
+whale_status whale_watch_next(whale_watch* watch, uint32_t wait_ms,
+                              whale_changes** changes) {
+  if (changes == nullptr) return IsNull("changes");
+  *changes = nullptr;
+  if (watch == nullptr) return IsNull("watch");
+  return Module().watches->next(watch, wait_ms, changes, &last_message);
+}
+
+void whale_watch_close(whale_watch* watch) {
+  if (watch != nullptr) Module().watches->close(watch);
+}
+
+whale_status whale_start_watch(whale_client* client, const void* prefix,
+                               size_t prefix_bytes, uint32_t flags,
+                               whale_watch** watch, whale_done* done,
+                               void* context) {
+  if (watch == nullptr) return IsNull("watch");
+  *watch = nullptr;
+  if (client == nullptr) return NoClient();
+  return Module().watches->start(client, prefix, prefix_bytes, flags, watch,
+                                 done, context, &last_message);
+}
+
+whale_status whale_start_watch_wait(whale_watch* watch, uint32_t wait_ms,
+                                    whale_done* done, void* context) {
+  if (watch == nullptr) return IsNull("watch");
+  return Module().watches->start_wait(watch, wait_ms, done, context,
+                                      &last_message);
 }
 
 int whale_same_group(whale_client* client, const void* a, size_t a_bytes,

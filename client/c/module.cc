@@ -29,14 +29,14 @@ whale_status Connect(const char* const* options, whale_client** client,
                      Message* why) {
   if (HasInheritedClients()) return Forked(why);
   return Guarded(why, [&] {
-    const absl::StatusOr<ClientOptions> parsed = ParseOptions(options);
+    const absl::StatusOr<Options> parsed = ParseOptions(options);
     if (!parsed.ok()) return Explain(parsed.status(), why);
     auto made = std::make_unique<whale_client>();
     absl::StatusOr<std::unique_ptr<Client>> connected =
         Client::Connect(*parsed);
     if (!connected.ok()) return Explain(connected.status(), why);
     made->timeout = parsed->timeout;
-    made->sdk = *std::move(connected);
+    made->Use(*std::move(connected), parsed->is_shared);
     *client = made.release();
     return WHALE_OK;
   });
@@ -127,13 +127,18 @@ whale_status CallSdk(Message* why, Call call) {
 whale_status Register(whale_client* client, const void* data, size_t bytes,
                       int fd, uint64_t fd_offset, Message* why) {
   return CallSdk(why, [&] {
-    return client->sdk->Register(
-        {.data = data, .bytes = bytes, .fd = fd, .fd_offset = fd_offset});
+    return client->Call<absl::Status>([&](Client* sdk) {
+      return sdk->Register(
+          {.data = data, .bytes = bytes, .fd = fd, .fd_offset = fd_offset});
+    });
   });
 }
 
 whale_status Unregister(whale_client* client, const void* data, Message* why) {
-  return CallSdk(why, [&] { return client->sdk->Unregister(data); });
+  return CallSdk(why, [&] {
+    return client->Call<absl::Status>(
+        [&](Client* sdk) { return sdk->Unregister(data); });
+  });
 }
 
 whale_status ReadChanges(whale_client* client, uint32_t shard, uint64_t from,
@@ -143,8 +148,13 @@ whale_status ReadChanges(whale_client* client, uint32_t shard, uint64_t from,
     WHALE_ASSIGN_OR_RETURN(ChangesOptions options,
                            ParseChanges(shard, from, flags));
     options.wait = absl::Milliseconds(wait_ms);
-    WHALE_ASSIGN_OR_RETURN(ChangesResult read,
-                           client->sdk->ReadChanges(options));
+    WHALE_ASSIGN_OR_RETURN(
+        ChangesResult read,
+        client->Await<absl::StatusOr<ChangesResult>>(
+            [&](Client* sdk) { return sdk->ReadChanges(options); },
+            [&](Client* sdk, auto done) {
+              sdk->ReadChangesAsync(options, done);
+            }));
     *changes = new Changes(std::move(read));
     return absl::OkStatus();
   });
@@ -154,28 +164,66 @@ void FreeChanges(whale_changes* changes) {
   delete static_cast<Changes*>(changes);
 }
 
-const whale_cluster_info* Cluster(whale_client* client) {
-  const ClusterInfo info = client->sdk->cluster();
-  client->cluster = {.version = info.version,
-                     .evicts = info.evicts,
-                     .disks_may_lag = info.disks_may_lag,
-                     .loss_mark = info.loss_mark,
-                     .shards = info.shards,
-                     .has_batches = info.has_batches,
-                     .key_tags = info.key_tags};
-  return &client->cluster;
+whale_status Shutdown(whale_client* client, Message* why) {
+  return CallSdk(why, [&] {
+    if (client->sharing == nullptr) {
+      return absl::InvalidArgumentError(
+          "only a shared client can be shut down; use whale_close()");
+    }
+    client->sharing->combiner().Close();
+    return absl::OkStatus();
+  });
 }
 
-size_t PollOnce(whale_client* client, int64_t wait_us) {
+// Returns null if the client is not shared, or memory has run out.
+std::shared_ptr<Lane> LaneOf(const whale_client* client) {
+  std::shared_ptr<Lane> lane;
+  Message ignored;
+  Guarded(&ignored, [&] {
+    if (client->lanes.has_value()) lane = client->lanes->OfThisThread();
+    return WHALE_OK;
+  });
+  return lane;
+}
+
+const whale_cluster_info* Cluster(whale_client* client) {
+  const std::shared_ptr<Lane> lane = LaneOf(client);
+  whale_cluster_info* const out =
+      lane != nullptr ? &lane->cluster : &client->cluster;
+  const auto info = client->Call<absl::StatusOr<ClusterInfo>>(
+      [](Client* sdk) { return sdk->cluster(); });
+  if (!info.ok()) return nullptr;
+  *out = {.version = info->version,
+          .evicts = info->evicts,
+          .disks_may_lag = info->disks_may_lag,
+          .loss_mark = info->loss_mark,
+          .shards = info->shards,
+          .has_batches = info->has_batches,
+          .key_tags = info->key_tags};
+  return out;
+}
+
+absl::Duration WaitOf(int64_t wait_us) {
+  return absl::Microseconds(std::clamp<int64_t>(wait_us, 0, kMostWaitUs));
+}
+
+// `function` returns a number, which is 0 after an exception.
+template <typename Function>
+size_t CountOf(Function function) {
   size_t count = 0;
   Message ignored;
   Guarded(&ignored, [&] {
-    const absl::Duration wait =
-        absl::Microseconds(std::clamp<int64_t>(wait_us, 0, kMostWaitUs));
-    count = wait_us > 0 ? client->sdk->Poll(wait) : client->sdk->Poll();
+    count = function();
     return WHALE_OK;
   });
   return count;
+}
+
+size_t PollOnce(whale_client* client, int64_t wait_us) {
+  return CountOf([&] {
+    return wait_us > 0 ? client->sdk->Poll(WaitOf(wait_us))
+                       : client->sdk->Poll();
+  });
 }
 
 // Ends a poll. Returns false if a callback has closed the client.
@@ -187,6 +235,10 @@ bool EndPoll(whale_client* client) {
 
 size_t Poll(whale_client* client, int64_t wait_us) {
   if (HasInheritedClients()) return 0;
+  if (client->lanes.has_value()) {
+    return CountOf(
+        [&] { return client->lanes->OfThisThread()->Poll(WaitOf(wait_us)); });
+  }
   ++client->polls;
   const size_t count = PollOnce(client, wait_us);
   EndPoll(client);
@@ -196,35 +248,39 @@ size_t Poll(whale_client* client, int64_t wait_us) {
 size_t Take(whale_client* client, int64_t wait_us, const whale_result** results,
             size_t most) {
   if (HasInheritedClients()) return 0;
+  if (client->lanes.has_value()) {
+    return CountOf([&] {
+      const std::shared_ptr<Lane> lane = client->lanes->OfThisThread();
+      lane->Poll(WaitOf(lane->results.finished.empty() ? wait_us : 0));
+      return lane->is_orphan() ? 0 : lane->results.Take(results, most);
+    });
+  }
   ++client->polls;
-  PollOnce(client, client->finished.empty() ? wait_us : 0);
-  size_t count = 0;
-  Message ignored;
-  Guarded(&ignored, [&] {
-    client->taken.clear();
-    client->taken.reserve(std::min(most, client->finished.size()));
-    while (count < most && !client->finished.empty()) {
-      client->taken.push_back(std::move(client->finished.front()));
-      client->finished.pop_front();
-      results[count++] = client->taken.back().get();
-    }
-    return WHALE_OK;
-  });
+  PollOnce(client, client->results.finished.empty() ? wait_us : 0);
+  const size_t count =
+      CountOf([&] { return client->results.Take(results, most); });
   return EndPoll(client) ? count : 0;
 }
 
 size_t InFlight(const whale_client* client) {
   if (HasInheritedClients()) return 0;
-  return client->sdk->in_flight() + client->finished.size();
+  if (client->lanes.has_value()) {
+    return CountOf([&] { return client->lanes->OfThisThread()->in_flight(); });
+  }
+  return client->sdk->in_flight() + client->results.finished.size();
 }
 
-void Wake(whale_client* client) { client->sdk->Wake(); }
+void Wake(whale_client* client) {
+  if (client->sdk != nullptr) client->sdk->Wake();
+}
 
-int Descriptor(const whale_client* client) { return client->sdk->descriptor(); }
+int Descriptor(const whale_client* client) {
+  return client->sdk != nullptr ? client->sdk->descriptor() : -1;
+}
 
 int64_t PrepareWait(whale_client* client) {
   if (HasInheritedClients()) return kMostWaitUs;
-  if (!client->finished.empty()) return 0;
+  if (client->sdk == nullptr || !client->results.finished.empty()) return 0;
   int64_t most_us = 0;
   Message ignored;
   Guarded(&ignored, [&] {
@@ -258,7 +314,9 @@ constexpr Calls kCalls = {.run = Run,
                           .cluster = Cluster,
                           .commit = Commit,
                           .start_commit = Start<whale_batch>,
-                          .transactions = &kTransactionCalls};
+                          .transactions = &kTransactionCalls,
+                          .watches = &kWatchCalls,
+                          .shutdown = Shutdown};
 
 }  // namespace
 }  // namespace whale::c

@@ -31,7 +31,7 @@ absl::Status Wrong(const std::string& name, const std::string& value,
 }
 
 absl::Status Set(const std::string& name, const std::string& value,
-                 ClientOptions* options) {
+                 Options* options) {
   for (const TextOption& option : kTextOptions) {
     if (option.name != name) continue;
     options->*option.member = value;
@@ -43,11 +43,12 @@ absl::Status Set(const std::string& name, const std::string& value,
     if (!absl::ParseDuration(value, &options->timeout)) {
       return Wrong(name, value, "a time with its unit, such as 250ms or 5s");
     }
-  } else if (name == "allow-plaintext") {
+  } else if (name == "allow-plaintext" || name == "shared") {
     if (value != "true" && value != "false") {
       return Wrong(name, value, "true or false");
     }
-    options->allow_plaintext = value == "true";
+    (name == "shared" ? options->is_shared : options->allow_plaintext) =
+        value == "true";
   } else if (name == "buffer-bytes") {
     if (!absl::SimpleAtoi(value, &options->buffer_bytes)) {
       return Wrong(name, value, "a number of bytes");
@@ -56,15 +57,15 @@ absl::Status Set(const std::string& name, const std::string& value,
     return absl::InvalidArgumentError(absl::StrCat(
         "there is no option \"", name,
         "\"; options are allow-plaintext, buffer-bytes, cluster, fabric, "
-        "timeout, tls-ca, tls-cert, tls-key, token and verbs"));
+        "shared, timeout, tls-ca, tls-cert, tls-key, token and verbs"));
   }
   return absl::OkStatus();
 }
 
 }  // namespace
 
-absl::StatusOr<ClientOptions> ParseOptions(const char* const* options) {
-  ClientOptions parsed;
+absl::StatusOr<Options> ParseOptions(const char* const* options) {
+  Options parsed;
   if (options == nullptr) return parsed;
   for (; options[0] != nullptr; options += 2) {
     if (options[1] == nullptr) {

@@ -7,9 +7,13 @@
 
 namespace whale::c {
 
+struct Options : ClientOptions {
+  bool is_shared = false;
+};
+
 // `options` are names and values in turn, and end with null. Null: the
 // defaults. kInvalidArgument names the option that is wrong.
-absl::StatusOr<ClientOptions> ParseOptions(const char* const* options);
+absl::StatusOr<Options> ParseOptions(const char* const* options);
 
 }  // namespace whale::c
 

@@ -1,5 +1,6 @@
 #include "client/c/result.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -113,6 +114,25 @@ void Result::SetValue(std::string text) {
   value_text_ = std::move(text);
   value = value_text_.c_str();
   value_bytes = value_text_.size();
+}
+
+void Results::Deliver(std::unique_ptr<Result> result) {
+  if (result->done == nullptr) {
+    finished.push_back(std::move(result));
+  } else {
+    result->done(result->context, result.get());
+  }
+}
+
+size_t Results::Take(const whale_result** out, size_t most) {
+  taken.clear();
+  taken.reserve(std::min(most, finished.size()));
+  while (taken.size() < most && !finished.empty()) {
+    out[taken.size()] = finished.front().get();
+    taken.push_back(std::move(finished.front()));
+    finished.pop_front();
+  }
+  return taken.size();
 }
 
 Changes::Changes(ChangesResult read)

@@ -2,6 +2,8 @@
 #ifndef WHALE_CLIENT_C_RESULT_H_
 #define WHALE_CLIENT_C_RESULT_H_
 
+#include <deque>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -52,6 +54,16 @@ class Result : public whale_result {
   std::vector<ScanEntry> scanned_;
   std::vector<whale_key> keys_;
   std::vector<const whale_key*> pointers_;
+};
+
+// The results that wait for whale_take(), and those that it last returned.
+struct Results {
+  // Runs the result's callback, or keeps it.
+  void Deliver(std::unique_ptr<Result> result);
+  size_t Take(const whale_result** out, size_t most);
+
+  std::deque<std::unique_ptr<Result>> finished;
+  std::vector<std::unique_ptr<Result>> taken;
 };
 
 // Never moves, because its members point to each other.

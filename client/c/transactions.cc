@@ -11,6 +11,7 @@
 #include "whale/transaction.h"
 
 struct whale_transaction {
+  whale_client* client;
   whale::Transaction sdk;
 };
 
@@ -33,11 +34,16 @@ whale_status Deliver(Reply reply, whale_result** result, Message* why) {
 
 bool SameGroup(whale_client* client, const char* a, size_t a_bytes,
                const char* b, size_t b_bytes) {
-  return client->sdk->SameGroup({a, a_bytes}, {b, b_bytes});
+  return client
+      ->Call<absl::StatusOr<bool>>([&](Client* sdk) {
+        return sdk->SameGroup({a, a_bytes}, {b, b_bytes});
+      })
+      .value_or(false);
 }
 
 whale_transaction* Begin(whale_client* client) {
-  return new (std::nothrow) whale_transaction{Transaction(client->sdk.get())};
+  return new (std::nothrow)
+      whale_transaction{client, Transaction(client->driven)};
 }
 
 whale_status GetInTransaction(whale_transaction* transaction, const void* key,
@@ -51,7 +57,12 @@ whale_status GetInTransaction(whale_transaction* transaction, const void* key,
                                  .key_bytes = key_bytes};
     const absl::StatusOr<Request> request = Parse(&get);
     if (!request.ok()) return Explain(request.status(), why);
-    return Deliver(transaction->sdk.Get(request->key), result, why);
+    Transaction& sdk = transaction->sdk;
+    return Deliver(
+        transaction->client->Await<absl::StatusOr<ReadResult>>(
+            [&](Client*) { return sdk.Get(request->key); },
+            [&](Client*, auto done) { sdk.GetAsync(request->key, done); }),
+        result, why);
   });
 }
 
@@ -75,7 +86,12 @@ whale_status CommitTransaction(whale_transaction* transaction, uint32_t flags,
   return Guarded(why, [&] {
     const absl::StatusOr<Durability> durability = ParseDurability(flags);
     if (!durability.ok()) return Explain(durability.status(), why);
-    return Deliver(transaction->sdk.Commit(*durability), result, why);
+    Transaction& sdk = transaction->sdk;
+    return Deliver(
+        transaction->client->Await<absl::StatusOr<BatchResult>>(
+            [&](Client*) { return sdk.Commit(*durability); },
+            [&](Client*, auto done) { sdk.CommitAsync(*durability, done); }),
+        result, why);
   });
 }
 

@@ -1,4 +1,5 @@
-// First steps with the C library: put, get, compare-and-put, many puts at once.
+// First steps with the C library: put, get, compare-and-put, puts from many
+// threads.
 //
 //   cc -std=c11 main.c $(pkg-config --cflags --libs whale) -o whale_example
 //   ./whale_example [HOST:PORT]
@@ -6,6 +7,7 @@
 // Prints what it did; exit code 0 when everything came out as it should.
 #include <inttypes.h>
 #include <stdio.h>
+#include <threads.h>
 #include <whale/whale.h>
 
 static int Fail(const char *what) {
@@ -13,26 +15,43 @@ static int Fail(const char *what) {
   return 1;
 }
 
-static void CountSuccess(void *context, const whale_result *result) {
-  if (result->status == WHALE_OK) ++*(int *)context;
-}
+enum { kThreads = 20, kPutsPerThread = 50 };
 
-// Many operations on their way from one thread.
-static int PutMany(whale_client *client, int count) {
-  int succeeded = 0;
-  for (int i = 0; i < count; ++i) {
+struct Work {
+  whale_client *client;
+  int first;
+};
+
+static int PutSome(void *argument) {
+  const struct Work *work = argument;
+  for (int i = work->first; i < work->first + kPutsPerThread; ++i) {
     char key[32];
     const int key_bytes = snprintf(key, sizeof(key), "example/many/%d", i);
-    const whale_operation put = {.size = sizeof(put),
-                                 .type = WHALE_PUT,
-                                 .key = key,
-                                 .key_bytes = (size_t)key_bytes,
-                                 .value = "value",
-                                 .value_bytes = 5};
-    if (whale_start(client, &put, CountSuccess, &succeeded) != WHALE_OK) break;
+    if (whale_put(work->client, key, (size_t)key_bytes, "value", 5, NULL) !=
+        WHALE_OK) {
+      return Fail("put many");
+    }
   }
-  while (whale_in_flight(client) > 0) whale_poll(client, 100000);
-  return succeeded;
+  return 0;
+}
+
+// Threads share the client. Calls that wait together travel together.
+static int PutMany(whale_client *client) {
+  thrd_t threads[kThreads];
+  struct Work work[kThreads];
+  int started = 0;
+  for (; started < kThreads; ++started) {
+    work[started] = (struct Work){client, started * kPutsPerThread};
+    if (thrd_create(&threads[started], PutSome, &work[started]) != thrd_success)
+      break;
+  }
+  int failed = started < kThreads;
+  for (int i = 0; i < started; ++i) {
+    int code = 1;
+    thrd_join(threads[i], &code);
+    failed |= code;
+  }
+  return failed;
 }
 
 static int Run(whale_client *client) {
@@ -62,14 +81,14 @@ static int Run(whale_client *client) {
   printf("get: %s\n", got->value);
   whale_free(got);
 
-  if (PutMany(client, 1000) != 1000) return Fail("put many");
+  if (PutMany(client) != 0) return 1;
   printf("1000 puts are done\n");
   return 0;
 }
 
 int main(int argc, char **argv) {
   const char *options[] = {"cluster", argc > 1 ? argv[1] : "127.0.0.1:7400",
-                           NULL};
+                           "shared", "true", NULL};
   whale_client *client = NULL;
   if (whale_connect(options, &client) != WHALE_OK) return Fail("connect");
   const int code = Run(client);

@@ -1,16 +1,17 @@
-// First steps with the SDK: put, get, compare-and-put, many puts at once.
+// First steps with the SDK: put, get, compare-and-put, puts from many threads.
 //
 //   whale_example [--cluster HOST:PORT[,HOST:PORT...]]
 //
 // Prints what it did; exit code 0 when everything came out as it should.
 #include <cstdio>
+#include <future>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "whale/client.h"
+#include "whale/shared_client.h"
 
 namespace {
 
@@ -22,7 +23,8 @@ int Fail(std::string_view what, const absl::Status& status) {
 
 // A counter that several clients may raise at the same time: read it, write it
 // back only if nobody else did in between, else read it again.
-absl::StatusOr<int> Increment(whale::Client& client, std::string_view key) {
+absl::StatusOr<int> Increment(whale::SharedClient& client,
+                              std::string_view key) {
   while (true) {
     const absl::StatusOr<whale::ReadResult> now = client.Get(key);
     if (!now.ok() && !absl::IsNotFound(now.status())) return now.status();
@@ -35,21 +37,27 @@ absl::StatusOr<int> Increment(whale::Client& client, std::string_view key) {
   }
 }
 
-// Many operations on their way from one thread.
-absl::Status PutMany(whale::Client& client, int count) {
-  absl::Status first_error;
-  for (int i = 0; i < count; ++i) {
-    client.PutAsync("example/many/" + std::to_string(i),
-                    "value " + std::to_string(i), {},
-                    [&first_error](absl::StatusOr<whale::WriteResult> put) {
-                      first_error.Update(put.status());
-                    });
+// Threads share the client. Calls that wait together travel together.
+absl::Status PutMany(whale::SharedClient& client, int count) {
+  constexpr int kThreads = 32;
+  const auto put_from = [&client, count](int first) {
+    absl::Status status;
+    for (int i = first; i < count && status.ok(); i += kThreads) {
+      const std::string number = std::to_string(i);
+      status = client.Put("example/many/" + number, "value " + number).status();
+    }
+    return status;
+  };
+  std::vector<std::future<absl::Status>> threads(kThreads);
+  for (int i = 0; i < kThreads; ++i) {
+    threads[i] = std::async(std::launch::async, put_from, i);
   }
-  while (client.in_flight() > 0) client.Poll(absl::Milliseconds(100));
+  absl::Status first_error;
+  for (auto& thread : threads) first_error.Update(thread.get());
   return first_error;
 }
 
-int Run(whale::Client& client) {
+int Run(whale::SharedClient& client) {
   const absl::StatusOr<whale::WriteResult> put =
       client.Put("example/greeting", "hello, whale");
   if (!put.ok()) return Fail("put", put.status());
@@ -97,8 +105,8 @@ int main(int argc, char** argv) {
       return 2;
     }
   }
-  const absl::StatusOr<std::unique_ptr<whale::Client>> client =
-      whale::Client::Connect(options);
+  const absl::StatusOr<std::unique_ptr<whale::SharedClient>> client =
+      whale::SharedClient::Connect(options);
   if (!client.ok()) return Fail("connect", client.status());
   return Run(**client);
 }

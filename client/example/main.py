@@ -5,6 +5,7 @@
 """
 import asyncio
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import whale
 import whale.aio
@@ -21,6 +22,7 @@ async def put_many(count):
 with whale.connect(cluster) as client:
     client.put("example/greeting", "hello, whale", ttl=3600)
     print("get:", client.get("example/greeting").decode())
-    print("counter:", client.increment("example/counter"))
+    with ThreadPoolExecutor(8) as threads:  # they share the client
+        print("counter:", max(threads.map(client.increment, ["example/counter"] * 8)))
     asyncio.run(put_many(1000))
     print("1000 puts are done:", sum(1 for _ in client.keys("example/many/")))

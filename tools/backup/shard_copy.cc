@@ -31,6 +31,10 @@ int64_t ExpiresMs(absl::Time expires) {
 // Two readings of one expiry time differ by the time that the reads took.
 constexpr int64_t kExpiryToleranceMs = 1000;
 
+bool HasNoRecordThere(const absl::Status& status) {
+  return absl::IsInvalidArgument(status) || absl::IsDataLoss(status);
+}
+
 absl::Status Forked() { return absl::AbortedError("the history has forked"); }
 
 // A snapshot of a machine's memory brings back its server process too. Returns
@@ -44,7 +48,7 @@ absl::StatusOr<bool> LogContradicts(Client* client,
   if (absl::IsOutOfRange(log.status())) return false;  // it was cleaned
   // The shard was split between that write and the backup before.
   if (absl::IsFailedPrecondition(log.status())) return false;
-  if (absl::IsDataLoss(log.status())) return true;
+  if (HasNoRecordThere(log.status())) return true;
   if (!log.ok()) return log.status();
   if (log->changes.empty()) return log->next > version;
   const Change& first = log->changes.front();
@@ -82,7 +86,7 @@ absl::StatusOr<ShardBackup> CopyShard(Client* client, ShardCopyOptions options,
     if (absl::IsAborted(status) && options.earlier != nullptr) {
       is_forked = true;
       options.earlier = nullptr;
-    } else if (absl::IsDataLoss(status) && !names_all_keys) {
+    } else if (HasNoRecordThere(status) && !names_all_keys) {
       options.trusts_versions = false;  // no record begins at the earlier LSN
     } else if (!absl::IsOutOfRange(status)) {
       return status;

@@ -32,7 +32,7 @@
 // conditions hold. whale/transaction.h has the convenient form.
 //
 // Thread-safety: none, except Wake(). Use a client from one thread at a time,
-// and open one client per thread.
+// and open one client per thread. Or share one: whale/shared_client.h.
 //
 // Ownership: each call copies its arguments before it returns, except for the
 // pieces of a value that lie in registered memory (see Register).
@@ -517,7 +517,8 @@ class Client {
   //
   // A key that exists from the first call to the last is listed at least once.
   // A key that is written or deleted meanwhile may be listed or not, or twice.
-  // This also holds if servers fail in between. A cursor is printable, fits
+  // This also holds if servers fail or shards are split in between, and for
+  // counts. A cursor is printable, fits
   // every server of the cluster, and never expires; keep the prefix with it.
   // kUnavailable also while a value is missing, because its key is not known.
   absl::StatusOr<ListResult> ListKeys(const ListOptions& options = {});
@@ -543,6 +544,10 @@ class Client {
   // kOutOfRange: the changes from there on are not known any more, because the
   // log was cleaned or a value was lost. Then list all keys: call ReadChanges
   // with `from` 0, list the keys, and go on from `next`.
+  // kInvalidArgument: no change begins at `from`; a version is no position.
+  //
+  // whale/watch.h follows all shards, and also notices a cluster that was put
+  // back to an earlier state.
   absl::StatusOr<ChangesResult> ReadChanges(const ChangesOptions& options);
 
   // Describes the cluster without asking it. The result is at least as new as
@@ -621,6 +626,7 @@ class Client {
   size_t in_flight() const;
 
  private:
+  friend class Watch;
   class Impl;
   explicit Client(std::unique_ptr<Impl> impl);
 

@@ -12,7 +12,9 @@
 // one batch. Transactions that commit are strictly serializable. Before that,
 // two gets need not be of one moment.
 //
-// Thread-safety: as the client. Ownership: the client outlives the transaction,
+// Thread-safety: one thread at a time; with a Client, that is the client's
+// thread. With a SharedClient, the asynchronous calls block, and then run
+// `done`. Ownership: the client outlives the transaction,
 // and the transaction outlives its unfinished GetAsync calls.
 #ifndef WHALE_CLIENT_INCLUDE_WHALE_TRANSACTION_H_
 #define WHALE_CLIENT_INCLUDE_WHALE_TRANSACTION_H_
@@ -20,6 +22,7 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,9 +33,12 @@
 
 namespace whale {
 
+class SharedClient;
+
 class Transaction {
  public:
   explicit Transaction(Client* client) : client_(client) {}
+  explicit Transaction(SharedClient* client) : shared_(client) {}
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
@@ -51,18 +57,33 @@ class Transaction {
   // As Client::Commit. Conditions are in the order of the first gets, and
   // versions in that of the first writes. Afterwards the transaction is empty,
   // and can be used again.
+  //
+  // If it fails and the transaction is not used again, the next Commit sends
+  // the same batch. But if the batch may have taken effect, as after
+  // kDeadlineExceeded, the next Commit only returns that error again.
   absl::StatusOr<BatchResult> Commit(
       Durability durability = Durability::kCommitted);
   void CommitAsync(Durability durability, Client::CommitDone done);
 
  private:
+  // A commit, and how it has ended.
+  struct Attempt {
+    Batch batch;
+    absl::Status status;
+    bool may_repeat = true;
+  };
+
   // Returns nothing if the cluster must be asked.
   std::optional<absl::StatusOr<ReadResult>> Known(std::string_view key) const;
   absl::StatusOr<ReadResult> Remember(absl::StatusOr<Observation> observed);
   void Write(const Mutation& mutation);
-  absl::StatusOr<Batch> Take(Durability durability);
+  // Errors: the batch is not to be sent.
+  absl::StatusOr<std::shared_ptr<Attempt>> BeginAttempt(Durability durability);
+  static void EndAttempt(const absl::Status& status, Attempt* attempt);
 
-  Client* const client_;
+  Client* const client_ = nullptr;  // one of these two
+  SharedClient* const shared_ = nullptr;
+  std::shared_ptr<Attempt> last_;  // its callback may outlive the transaction
   Batch batch_;
   absl::Status misuse_;
   std::map<std::string, std::optional<ReadResult>, std::less<>> reads_;

@@ -19,8 +19,9 @@
 // Sizes: keys have 1 B to 4 KiB, values have 0 B to 4 MiB. Both may contain any
 // bytes.
 //
-// Thread-safety: none, except whale_wake(). Use a client from one thread at a
-// time, and open one client per thread.
+// Thread-safety: with the option "shared", any threads may use a client at the
+// same time, and calls that wait together travel together. Without it, use a
+// client from one thread at a time, except for whale_wake().
 //
 // fork(): close all clients before, and open new ones in each process. If a
 // client is open, all calls of the child fail.
@@ -68,6 +69,9 @@ typedef enum whale_status {
   // or delete the key to use it again.
   WHALE_DATA_LOSS = 15,
   WHALE_INTERNAL = 13,  // a bug in Whale
+  // The shared client was shut down or closed. A write that was under way may
+  // have taken effect.
+  WHALE_CANCELLED = 1,
 
   // Only from volumes.
   WHALE_ALREADY_EXISTS = 6,
@@ -88,6 +92,8 @@ typedef struct whale_client whale_client;
 //                    (127.0.0.1:7400)
 //   timeout          longest time of an operation, retries included, such as
 //                    "250ms" (5s). Applies to whale_connect(), too
+//   shared           "true": threads share the client. Each call has its own
+//                    timeout, and waits for no other call
 //   token            proves what this client may do
 //   tls-ca, tls-cert, tls-key
 //                    PEM files for TLS: the cluster's authority, this client's
@@ -103,7 +109,13 @@ whale_status whale_connect(const char *const *options, whale_client **client);
 // Closes the client and drops unfinished operations: their callbacks do not
 // run, and the outcome of unfinished writes is unknown. Accepts NULL. Also ends
 // the life of everything that whale_take() returned.
+// Calls of other threads that wait on a shared client get WHALE_CANCELLED, but
+// no call may begin meanwhile or afterwards.
 void whale_close(whale_client *client);
+
+// For a shared client: closes its connections. Calls that wait and all later
+// ones get WHALE_CANCELLED. Call whale_close() once no thread uses it.
+whale_status whale_shutdown(whale_client *client);
 
 // Why the last call in this thread failed: one sentence with cause and cure.
 // Valid until the thread's next call. "" if no call has failed.
@@ -417,7 +429,7 @@ whale_status whale_commit(whale_client *client, const whale_batch *batch,
 //   } while (status == WHALE_FAILED_PRECONDITION);
 //   whale_transaction_free(transaction);
 //
-// Use it only while its client is open.
+// Use it only while its client is open, and from one thread at a time.
 typedef struct whale_transaction whale_transaction;
 
 // NULL for NULL, or if there is no memory.
@@ -430,6 +442,10 @@ whale_status whale_transaction_get(whale_transaction *transaction,
 whale_status whale_transaction_write(whale_transaction *transaction,
                                      const whale_mutation *mutation);
 // As whale_commit(). Afterwards the transaction is empty.
+//
+// If it fails and the transaction is not used again, the next commit sends the
+// same batch. But if the batch may have taken effect, as after
+// WHALE_DEADLINE_EXCEEDED, the next commit only returns that error again.
 whale_status whale_transaction_commit(whale_transaction *transaction,
                                       uint32_t flags, whale_result **result);
 // Drops what was not committed. Accepts NULL.
@@ -485,6 +501,29 @@ whale_status whale_wait_changes(whale_client *client, uint32_t shard,
 // Accepts NULL.
 void whale_free_changes(whale_changes *changes);
 
+// Follows the changes of all shards, across failovers and splits. Each change
+// comes once, and those of one key come in order. Use it only while its client
+// is open, and from one thread at a time.
+typedef struct whale_watch whale_watch;
+
+// Begins at this moment, with the keys that begin with `prefix`. `flags` may
+// have WHALE_WITH_RESERVED. `*watch` is NULL after a failure.
+whale_status whale_watch_open(whale_client *client, const void *prefix,
+                              size_t prefix_bytes, uint32_t flags,
+                              whale_watch **watch);
+// Returns the next changes, and waits up to `wait_ms` for some. There may be
+// none. `*changes` has no positions, and is as in whale_read_changes().
+//
+// After WHALE_UNAVAILABLE and WHALE_DEADLINE_EXCEEDED, call it again: a shard
+// has not replied in time, the changes of the others still come, and none is
+// missed. WHALE_OUT_OF_RANGE (changes were missed, or are undone because the
+// cluster was put back to an earlier state) and WHALE_FAILED_PRECONDITION (this
+// is another cluster) end the watch. Then open a new one, and read all keys.
+whale_status whale_watch_next(whale_watch *watch, uint32_t wait_ms,
+                              whale_changes **changes);
+// Accepts NULL, and a watch whose client is closed.
+void whale_watch_close(whale_watch *watch);
+
 // What decides whether a cluster keeps all that it has acknowledged. The
 // library makes it. Later versions may add members at the end.
 typedef struct whale_cluster_info {
@@ -500,10 +539,15 @@ typedef struct whale_cluster_info {
 
 // Describes the cluster without asking it. The result is at least as new as
 // each reply that this client has had. It belongs to the client, and changes
-// with the next call of this function. NULL for NULL.
+// with this thread's next call of this function. NULL for NULL, and after
+// whale_shutdown().
 const whale_cluster_info *whale_cluster(whale_client *client);
 
 // --- Many operations at a time ---
+//
+// On a shared client, each thread polls, takes and counts the operations that
+// it has started. Such a client has no descriptor (-1), and ignores
+// whale_wake().
 
 // Runs once, inside whale_poll() or whale_take(). The result lives until it
 // returns. May call the client.
@@ -525,6 +569,16 @@ whale_status whale_start_write(whale_client *client,
 // The same for a whale_batch.
 whale_status whale_start_commit(whale_client *client, const whale_batch *batch,
                                 whale_done *done, void *context);
+
+// As whale_watch_open(). `*watch` is set at once, and must be closed whatever
+// the result is. The watch has begun when the result is WHALE_OK.
+whale_status whale_start_watch(whale_client *client, const void *prefix,
+                               size_t prefix_bytes, uint32_t flags,
+                               whale_watch **watch, whale_done *done,
+                               void *context);
+// Finishes when whale_watch_next() need not wait, or after `wait_ms`.
+whale_status whale_start_watch_wait(whale_watch *watch, uint32_t wait_ms,
+                                    whale_done *done, void *context);
 
 // Sends and receives, then runs the callbacks of finished operations. If there
 // are none, it first waits up to `wait_us` microseconds for one, or until

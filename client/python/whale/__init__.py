@@ -10,7 +10,7 @@ A key that does not exist is an answer, not an error. Failures raise a subclass
 of whale.Error. whale.aio has the same client for asyncio. whale.Volume is a
 range of bytes that one writer changes by transactions.
 """
-from ._changes import Change, Changes, Watch
+from ._changes import Change, Changes
 from ._client import Client, connect, connect_with
 from ._errors import (Aborted, AlreadyExists, Conflict, DataLoss,
                       DeadlineExceeded, Error,
@@ -26,6 +26,7 @@ from ._requests import Entry
 from ._scans import ScanEntry, ScanPage
 from ._transactions import BatchResult, Transaction
 from ._volume import Volume, VolumeInfo
+from ._watch import Watch
 
 __version__: str = _version().decode()
 

@@ -1,17 +1,20 @@
 """The change feed for asyncio."""
 import asyncio
 import threading
-from typing import Awaitable, Callable, Dict, Optional
+from typing import Dict, Optional
 
-from ._changes import Change, Changes, Positions
-from ._errors import Error, InvalidArgument
+from ._changes import Change, Changes
+from ._driver import Driver
+from ._errors import Error
 from ._requests import Time
 from ._session import Session
+from ._watch import Feed
 
 
 class ChangeReader:
-    """The library reads changes only by a call that blocks. So a second
-    session, which the first read opens, does it in the loop's executor."""
+    """The library reads the changes of one shard only by a call that blocks.
+    So a second session, which the first read opens, does it in the loop's
+    executor."""
 
     def __init__(self, options: Dict[str, str]) -> None:
         self._options = options
@@ -53,20 +56,14 @@ class ChangeReader:
 class AsyncWatch:
     """As whale.Watch, for `async for` in one task at a time."""
 
-    def __init__(self, read: Callable[[int, int], Awaitable[Changes]],
-                 prefix: bytes) -> None:
-        self._read = read
-        self._state = Positions(prefix)
+    def __init__(self, owner: object, driver: Driver, prefix: bytes) -> None:
+        self._owner = owner  # a client that is dropped closes itself
+        self._driver = driver
+        self._feed = Feed(prefix)
         self._is_reading = False
 
     async def _begin(self) -> "AsyncWatch":
-        positions = self._state.positions
-        try:
-            while True:
-                positions.append((await self._read(len(positions), 0)).next)
-        except InvalidArgument:  # there is no such shard
-            if not positions:
-                raise
+        await self._driver.start(self._feed.open_request())
         return self
 
     def __aiter__(self) -> "AsyncWatch":
@@ -76,12 +73,12 @@ class AsyncWatch:
         if self._is_reading:
             raise RuntimeError("another task waits for the next change; call "
                                "watch() in each task")
-        state = self._state
+        feed = self._feed
         try:
             self._is_reading = True
-            while not state.pending:
-                await asyncio.sleep(
-                    state.take(await self._read(*state.question())))
+            while not feed.pending:
+                await self._driver.start(feed.wait_request())
+                self._driver.call(lambda session: feed.fetch(session, wait_ms=0))
         finally:
             self._is_reading = False
-        return state.pending.popleft()
+        return feed.pending.popleft()

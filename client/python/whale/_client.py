@@ -1,15 +1,18 @@
 """The synchronous client."""
+import contextlib
+import itertools
 import threading
 from types import TracebackType
 from typing import (Any, Callable, Dict, Iterable, Iterator, List, Mapping,
-                    Optional, Sequence, Type, TypeVar, Union)
+                    Optional, Sequence, Set, Type, TypeVar, Union)
 
+from . import _library as lib
 from . import _mutations as mutations
 from . import _reads as reads
 from . import _requests as requests
 from . import _scans as scans
 from . import _transactions as transactions
-from ._changes import Changes, Watch
+from ._changes import Changes
 from ._errors import Error
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
@@ -18,6 +21,7 @@ from ._requests import Data, Entry, Request, Time
 from ._scans import ScanEntry, ScanPage
 from ._session import Session, options_of, outcome
 from ._transactions import BatchResult, Member, Transaction
+from ._watch import Watch
 
 T = TypeVar("T")
 
@@ -33,9 +37,9 @@ class Client:
     Keys have 1 B to 4 KiB and values up to 4 MiB. Text is stored as UTF-8, and
     values are returned as bytes.
 
-    Threads may share a client, and then take turns. For more speed, open one
-    client per thread. Close clients before a fork, and open new ones in each
-    process.
+    Threads may share a client. Calls that wait together travel together, and
+    each has its own timeout. Close clients before a fork, and open new ones in
+    each process.
 
     A signal handler may use or close the client, also during another call. The
     interrupted call continues when the handler returns. Its operation and those
@@ -53,12 +57,14 @@ class Client:
     """
 
     def __init__(self, options: Dict[str, str]) -> None:
-        self._session = Session(options)
-        # A signal handler runs on a thread that may hold the lock.
-        self._lock = threading.RLock()
-        self._is_in_call = False
+        self._session = Session({**options, "shared": "true"} if lib.CAN_SHARE else options)
+        # With an older library, threads take turns. A signal handler runs on a
+        # thread that may hold a lock.
+        self._turn: Any = contextlib.nullcontext() if lib.CAN_SHARE else threading.RLock()
+        self._closing = threading.RLock()
+        self._callers: Set[int] = set()  # threads that are in a call
         self._is_closed = False
-        self._number = 0
+        self._numbers = itertools.count(1)
 
     def put(self, key: Data, value: Data, *, ttl: Optional[Time] = None,
             keep_ttl: bool = False, replicated: bool = False) -> int:
@@ -251,11 +257,9 @@ class Client:
 
     def watch(self, prefix: Data = b"") -> Watch:
         """Returns an endless iterator over the changes, from now on, of keys
-        that begin with `prefix`. Those of one key come in order. It polls all
-        shards by read_changes(), with pauses of up to 0.1 s."""
-        return Watch(
-            lambda shard, at: self.read_changes(shard, at, follows_splits=True),
-            requests.to_bytes(prefix))
+        that begin with `prefix`. Those of one key come in order. It follows all
+        shards, across failovers and splits."""
+        return Watch(self._call, requests.to_bytes(prefix))
 
     def cluster(self) -> ClusterInfo:
         """Describes the cluster without asking it. The result is at least as
@@ -267,10 +271,12 @@ class Client:
         self._run(requests.wait_replicated(timeout))
 
     def close(self) -> None:
-        with self._lock:
-            self._is_closed = True
-            if not self._is_in_call:  # else that call does it at its end
-                self._session.close()
+        """Calls of other threads that wait raise an Error. The outcome of their
+        writes is unknown."""
+        self._is_closed = True
+        if threading.get_ident() not in self._callers:  # else at that call's end
+            with self._turn:
+                self._release()
 
     def __enter__(self) -> "Client":
         return self
@@ -280,79 +286,64 @@ class Client:
                  traceback: Optional[TracebackType]) -> None:
         self.close()
 
-    def _run(self, request: "Request[T]") -> T:
-        with self._lock:
-            if self._is_in_call:
-                return self._run_within_call(request)
-            session = self._session
-            try:
-                self._is_in_call = True
-                if self._is_closed:
-                    raise Error(_CLOSED)
-                self._number = number = self._number + 1
-                session.start(request, number)
-                while True:
-                    count, results = session.take(_SLICE_US)
-                    # Others belong to calls that Ctrl-C has ended.
-                    for i in range(count):
-                        result = results[i].contents
-                        if result.context == number:
-                            return outcome(request, result)
-            finally:
-                self._is_in_call = False
-                if self._is_closed:
-                    session.close()
+    def _release(self) -> None:
+        """The last thread to leave frees the session."""
+        with self._closing:
+            if self._callers:
+                self._session.shutdown()
+            else:
+                self._session.close()
 
     def _call(self, function: Callable[[Session], T]) -> T:
-        """For calls that leave the results of other calls alone."""
-        with self._lock:
-            was_in_call = self._is_in_call
+        thread = threading.get_ident()
+        with self._turn:
+            is_outermost = thread not in self._callers
             try:
-                self._is_in_call = True
+                self._callers.add(thread)
                 if self._is_closed:
                     raise Error(_CLOSED)
                 return function(self._session)
             finally:
-                self._is_in_call = was_in_call
-                if self._is_closed and not was_in_call:
-                    self._session.close()
+                if is_outermost:
+                    self._callers.discard(thread)
+                    if self._is_closed:
+                        self._release()
 
-    def _run_within_call(self, request: "Request[T]") -> T:
-        """For signal handlers and finalizers that interrupt another call."""
-        if self._is_closed:
-            raise Error(_CLOSED)
-        return self._session.run(request)
+    def _run(self, request: "Request[T]") -> T:
+        # A signal handler or finalizer that interrupts another call must leave
+        # that call's results alone.
+        if threading.get_ident() in self._callers:
+            return self._call(lambda session: session.run(request))
+        return self._call(lambda session: self._exchange(session, request))
 
     def _run_all(self, all_requests: "List[Request[T]]") -> List[T]:
-        with self._lock:
-            if self._is_in_call:
-                return [self._run_within_call(each) for each in all_requests]
-            try:
-                self._is_in_call = True
-                if self._is_closed:
-                    raise Error(_CLOSED)
-                return self._gather(all_requests)
-            finally:
-                self._is_in_call = False
-                if self._is_closed:
-                    self._session.close()
+        if threading.get_ident() in self._callers:
+            return [self._run(each) for each in all_requests]
+        return self._call(lambda session: self._gather(session, all_requests))
 
-    def _gather(self, all_requests: "List[Request[T]]") -> List[T]:
-        session = self._session
-        first = self._number + 1
-        self._number += len(all_requests)
-        for i, request in enumerate(all_requests):
-            session.start(request, first + i)
+    def _exchange(self, session: Session, request: "Request[T]") -> T:
+        number = next(self._numbers)
+        session.start(request, number)
+        while True:
+            count, results = session.take(_SLICE_US)
+            # Others belong to calls that Ctrl-C has ended.
+            for i in range(count):
+                result = results[i].contents
+                if result.context == number:
+                    return outcome(request, result)
+
+    def _gather(self, session: Session, all_requests: "List[Request[T]]") -> List[T]:
+        places = {next(self._numbers): place for place in range(len(all_requests))}
+        for number, place in places.items():
+            session.start(all_requests[place], number)
         values: List[Any] = [None] * len(all_requests)
-        left = len(all_requests)
         error = None
-        while left:
+        while places:
             count, results = session.take(_SLICE_US)
             for result in (results[i].contents for i in range(count)):
-                place = result.context - first
-                if place < 0:
+                if result.context not in places:
                     continue
-                left -= 1
+                place = places.pop(result.context)
                 try:
                     values[place] = outcome(all_requests[place], result)
                 except Exception as failure:  # raised once all have ended

@@ -1,7 +1,7 @@
 """Runs a session's operations in an event loop of asyncio."""
 import asyncio
 from threading import get_ident
-from typing import Any, Dict, Optional, Tuple, TypeVar
+from typing import Any, Callable, Dict, Optional, Tuple, TypeVar
 
 from ._errors import Error
 from ._requests import Request
@@ -70,10 +70,18 @@ class Driver:
             self._is_starting = False
         future: "asyncio.Future[T]" = loop.create_future()
         self._waiting[number] = (request, future)
+        self._turn_soon()
+        return future
+
+    def call(self, function: Callable[[Session], None]) -> None:
+        """For a call that does not wait, but may receive results."""
+        self._turn_soon()
+        function(self._session)
+
+    def _turn_soon(self) -> None:
         if not self._turn_is_due:
             self._turn_is_due = True
-            loop.call_soon(self._turn)
-        return future
+            self._loop.call_soon(self._turn)
 
     def _turn(self) -> None:
         """Sends what was started since the last turn, and passes on the
@@ -96,9 +104,7 @@ class Driver:
             return
         wait_us = 0 if count == MOST_RESULTS else self._session.prepare_wait()
         if wait_us == 0:
-            if not self._turn_is_due:
-                self._turn_is_due = True
-                self._loop.call_soon(self._turn)
+            self._turn_soon()
             return
         # A timer that is due earlier also serves: its turn sets the next one.
         due = self._loop.time() + wait_us / 1e6

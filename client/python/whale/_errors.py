@@ -76,7 +76,7 @@ class Aborted(Error):
 class OutOfRange(Error, IndexError):
     """A sum, an appended value or an old value is too large, or the bytes end
     after the volume: nothing was written. Or the changes are not in the log any
-    more."""
+    more, or are undone."""
 
 
 _CLASSES: Dict[int, Type[Error]] = {

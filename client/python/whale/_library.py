@@ -144,11 +144,19 @@ _LATER = {
     "details_of": (_brief, POINTER(Details), POINTER(Result)),
     "commit": (_waits, c_int, c_void_p, POINTER(Batch), POINTER(POINTER(Result))),
     "start_commit": (_brief, c_int, c_void_p, POINTER(Batch), c_void_p, c_void_p),
-    "same_group": (_brief, c_int, c_void_p, c_char_p, c_size_t, c_char_p, c_size_t),
+    "same_group": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_char_p, c_size_t),
     "wait_changes": (_waits, c_int, c_void_p, c_uint32, c_uint64, c_uint32,
                      c_uint32, POINTER(POINTER(Changes))),
     "free_changes": (_brief, None, POINTER(Changes)),
-    "cluster": (_brief, POINTER(ClusterInfo), c_void_p),
+    "cluster": (_waits, POINTER(ClusterInfo), c_void_p),
+    "shutdown": (_waits, c_int, c_void_p),
+    "watch_open": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
+                   POINTER(c_void_p)),
+    "watch_next": (_waits, c_int, c_void_p, c_uint32, POINTER(POINTER(Changes))),
+    "watch_close": (_brief, None, c_void_p),
+    "start_watch": (_brief, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
+                    POINTER(c_void_p), c_void_p, c_void_p),
+    "start_watch_wait": (_brief, c_int, c_void_p, c_uint32, c_void_p, c_void_p),
 }
 
 
@@ -169,3 +177,4 @@ def details_of(result: Result) -> Any:
 
 # Servers give an older library no typed values.
 KNOWS_TYPES = hasattr(_brief, "whale_details_of")
+CAN_SHARE = hasattr(_brief, "whale_shutdown")

@@ -19,10 +19,13 @@ Time = Union[float, timedelta]
 # Type, flags, key, value, version, lifetime and timeout of an operation. The
 # common calls use it, because a tuple is cheaper to make than a struct.
 Fields = Tuple[int, int, bytes, bytes, int, int, int]
+# Starts an operation on a client, with a number, and returns the status. Only
+# for whale.aio.
+Start = Callable[[Any, int], int]
 # How to read the result; what is returned if the key is absent or a condition
 # is not met; what is asked for.
 Request = Tuple[Callable[[Any], T], T,
-                Union[Fields, lib.Operation, lib.Mutation, lib.Batch]]
+                Union[Fields, lib.Operation, lib.Mutation, lib.Batch, Start]]
 # As the second member of a request: those two are errors.
 RAISES: Any = object()
 

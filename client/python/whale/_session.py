@@ -1,4 +1,5 @@
 """One client of the C library, which both clients of this package use."""
+import threading
 from ctypes import POINTER, byref, c_char_p, c_void_p, sizeof
 from typing import Any, Dict, Optional, Sequence, Tuple, TypeVar, Union
 
@@ -17,9 +18,17 @@ _FAILED_PRECONDITION = 9
 MOST_RESULTS = 256
 
 
+class _Buffers(threading.local):
+
+    def __init__(self) -> None:
+        self.operation = lib.Operation(size=sizeof(lib.Operation))
+        self.results = (POINTER(lib.Result) * MOST_RESULTS)()
+
+
 class Session:
-    """Not safe for threads. Operations have a number above 0, which comes back
-    with the result. A session that is dropped closes itself."""
+    """Safe for threads only with the option "shared"; then each thread takes
+    its own results. Operations have a number above 0, which comes back with the
+    result. A session that is dropped closes itself."""
 
     def __init__(self, options: Dict[str, str]) -> None:
         self._handle: Any = None
@@ -31,28 +40,32 @@ class Session:
         if status:
             raise error_of(status, lib.message())
         self._handle = handle
-        self._operation = lib.Operation(size=sizeof(lib.Operation))
-        self._operation_pointer = byref(self._operation)
-        self._results = (POINTER(lib.Result) * MOST_RESULTS)()
+        self._buffers = _Buffers()
+
+    def handle(self) -> Any:
+        if self._handle is None:
+            raise Error("the client is closed")
+        return self._handle
 
     def start(self, request: "Request[Any]", number: int) -> None:
         asked = request[2]
         if isinstance(asked, tuple):
-            operation = self._operation
+            operation = self._buffers.operation
             (operation.type, operation.flags, key, value, operation.version,
              operation.lifetime_ms, operation.timeout_ms) = asked
             operation.key = key
             operation.key_bytes = len(key)
             operation.value = value
             operation.value_bytes = len(value)
-            status = lib.start(self._handle, self._operation_pointer, None,
-                               number)
+            status = lib.start(self._handle, operation, None, number)
         elif isinstance(asked, lib.Mutation):
             status = lib.later("start_write")(self._handle, asked, None, number)
         elif isinstance(asked, lib.Batch):
             status = lib.later("start_commit")(self._handle, asked, None, number)
-        else:
+        elif isinstance(asked, lib.Operation):
             status = lib.start(self._handle, asked, None, number)
+        else:
+            status = asked(self._handle, number)
         if status:
             raise error_of(status, lib.message())
 
@@ -102,14 +115,12 @@ class Session:
                            bool(info[0].key_tags))
 
     def same_group(self, a: bytes, b: bytes) -> bool:
-        if self._handle is None:
-            raise Error("the client is closed")
-        return bool(lib.later("same_group")(self._handle, a, len(a), b, len(b)))
+        return bool(lib.later("same_group")(self.handle(), a, len(a), b, len(b)))
 
     def take(self, wait_us: int) -> Tuple[int, Any]:
         """The number of results, and an array that has as many pointers. They
         are valid until the next call."""
-        results = self._results
+        results = self._buffers.results
         return lib.take(self._handle, wait_us, results, MOST_RESULTS), results
 
     def prepare_wait(self) -> int:
@@ -117,6 +128,10 @@ class Session:
 
     def descriptor(self) -> int:
         return lib.descriptor(self._handle)  # type: ignore[no-any-return]
+
+    def shutdown(self) -> None:
+        """Ends the calls of all threads."""
+        lib.later("shutdown")(self._handle)
 
     def close(self) -> None:
         handle, self._handle = self._handle, None

@@ -1,10 +1,12 @@
 """Atomic writes of several keys of one group."""
+import contextlib
 import dataclasses
 from ctypes import sizeof
 from types import TracebackType
-from typing import (TYPE_CHECKING, Any, Dict, Iterable, List, NamedTuple,
-                    Optional, Tuple, Type, Union)
+from typing import (TYPE_CHECKING, Any, Dict, Iterable, Iterator, List,
+                    NamedTuple, Optional, Type, Union)
 
+from . import _errors as errors
 from . import _library as lib
 from ._mutations import Delete, Moment, Put, struct_of
 from ._reads import Condition, Observation
@@ -44,12 +46,27 @@ def commit(mutations: Iterable[Member], conditions: Iterable[Condition],
         (lib.Mutation * len(writes))(*writes), len(writes))
 
 
+# After these, a commit has written nothing.
+_HARMLESS = (errors.FailedPrecondition, errors.ResourceExhausted, errors.Unavailable,
+             errors.Unimplemented, PermissionError, TypeError, ValueError)
+
+
+@dataclasses.dataclass
+class _Attempt:
+    """A commit that has not succeeded."""
+    mutations: List[Member]
+    conditions: List[Condition]
+    may_repeat: bool = True
+
+
 class _Collector:
     """What a transaction has read and written. Does no I/O."""
 
     def __init__(self) -> None:
         self._reads: Dict[bytes, Observation] = {}
         self._writes: Dict[bytes, Member] = {}
+        self._failed: Optional[_Attempt] = None
+        self._has_committed = False  # or tried to, in the open `with` block
 
     def put(self, key: Data, value: Data, *, ttl: Optional[Time] = None,
             expires: Optional[Moment] = None, keep_ttl: bool = False,
@@ -82,10 +99,39 @@ class _Collector:
             raise typed_value_error()
         return to_bytes(found.value)
 
-    def _take(self) -> Tuple[List[Member], List[Condition]]:
-        reads, writes = self._reads, self._writes
-        self._reads, self._writes = {}, {}
-        return list(writes.values()), [read.unchanged for read in reads.values()]
+    def _drop(self) -> None:
+        if self._reads or self._writes:
+            self._reads, self._writes, self._failed = {}, {}, None
+
+    @contextlib.contextmanager
+    def _attempt(self) -> Iterator[_Attempt]:
+        """Surrounds a commit. Yields what to send: the last batch again, if
+        that failed and the transaction was not used since."""
+        self._has_committed = True
+        attempt = self._failed
+        if self._reads or self._writes or attempt is None:
+            attempt = _Attempt(list(self._writes.values()),
+                               [read.unchanged for read in self._reads.values()])
+            self._failed, self._reads, self._writes = attempt, {}, {}
+        if not attempt.may_repeat:
+            raise errors.DeadlineExceeded(
+                "outcome unknown: an earlier commit of this transaction may have "
+                "taken effect; read its keys to learn it")
+        attempt.may_repeat = False
+        try:
+            yield attempt
+        except _HARMLESS:
+            attempt.may_repeat = True
+            raise
+        if self._failed is attempt:
+            self._failed = None
+
+    def _commits_at_exit(self, kind: Optional[Type[BaseException]]) -> bool:
+        """A commit whose failure the block has handled is not repeated."""
+        if kind is not None:
+            self._drop()
+            return False
+        return bool(self._reads or self._writes) or not self._has_committed
 
 
 class Transaction(_Collector):
@@ -104,19 +150,24 @@ class Transaction(_Collector):
         return self._value(name)
 
     def commit(self, *, replicated: bool = False) -> BatchResult:
-        """As Client.commit(). Afterwards the transaction is empty."""
-        return self._client.commit(*self._take(), replicated=replicated)
+        """As Client.commit(). Afterwards the transaction is empty.
+
+        If it fails and the transaction is not used again, the next commit()
+        sends the same batch. But if the batch may have taken effect, as after
+        DeadlineExceeded or Ctrl-C, the next one raises DeadlineExceeded."""
+        with self._attempt() as attempt:
+            return self._client.commit(attempt.mutations, attempt.conditions,
+                                       replicated=replicated)
 
     def __enter__(self) -> "Transaction":
+        self._has_committed = False
         return self
 
     def __exit__(self, kind: Optional[Type[BaseException]],
                  error: Optional[BaseException],
                  traceback: Optional[TracebackType]) -> None:
-        if kind is None:
+        if self._commits_at_exit(kind):
             self.commit()
-        else:
-            self._take()
 
 
 class AsyncTransaction(_Collector):
@@ -135,15 +186,16 @@ class AsyncTransaction(_Collector):
         return self._value(name)
 
     async def commit(self, *, replicated: bool = False) -> BatchResult:
-        return await self._client.commit(*self._take(), replicated=replicated)
+        with self._attempt() as attempt:
+            return await self._client.commit(attempt.mutations, attempt.conditions,
+                                             replicated=replicated)
 
     async def __aenter__(self) -> "AsyncTransaction":
+        self._has_committed = False
         return self
 
     async def __aexit__(self, kind: Optional[Type[BaseException]],
                         error: Optional[BaseException],
                         traceback: Optional[TracebackType]) -> None:
-        if kind is None:
+        if self._commits_at_exit(kind):
             await self.commit()
-        else:
-            self._take()

@@ -179,10 +179,7 @@ class Client:
 
     async def watch(self, prefix: Data = b"") -> AsyncWatch:
         """`async for change in await client.watch(): ...`"""
-        watch = AsyncWatch(
-            lambda shard, at: self.read_changes(shard, at, follows_splits=True),
-            requests.to_bytes(prefix))
-        return await watch._begin()
+        return await AsyncWatch(self, self._driver, requests.to_bytes(prefix))._begin()
 
     def cluster(self) -> ClusterInfo:
         """Asks nobody, so there is nothing to await."""

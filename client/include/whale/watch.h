@@ -1,0 +1,90 @@
+// Follows the changes of all keys, across failovers and splits.
+//
+//   whale::Watch watch(&client, {.prefix = "user/"});
+//   if (absl::Status started = watch.Start(); !started.ok()) return started;
+//   while (true) {
+//     const auto result = watch.Next(absl::Seconds(1));
+//     if (!result.ok()) return result.status();
+//     for (const whale::Change& change : result->changes) Use(change);
+//   }
+//
+// Each change that commits after Start comes once, and those of one key come in
+// order. Expiry is not a change. A shard that does not reply delays only its
+// own changes.
+//
+// An error of Next ends the watch. Then start a new one, and read all keys.
+//   kOutOfRange          changes were missed, because the log was cleaned or a
+//                        value was lost. Or some are undone: the cluster was
+//                        put back to an earlier state, or has lost writes
+//   kFailedPrecondition  the coordinator serves another cluster now
+//
+// Thread-safety: use a watch from one thread at a time. With a Client, that is
+// the client's thread. Ownership: the client outlives all calls of the watch.
+#ifndef WHALE_CLIENT_INCLUDE_WHALE_WATCH_H_
+#define WHALE_CLIENT_INCLUDE_WHALE_WATCH_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "whale/client.h"
+
+namespace whale {
+
+class SharedClient;
+
+struct WatchOptions {
+  std::string prefix = {};     // only keys that begin with this
+  bool with_reserved = false;  // as in ListOptions
+};
+
+// News of one shard. It is empty if the wait has ended without any.
+struct WatchResult {
+  uint32_t shard = 0;
+  // In the order in which they took effect. It never ends inside a batch.
+  std::vector<Change> changes = {};
+  // Not OK: the shard has not replied within the client's timeout. The watch
+  // keeps trying, and misses nothing.
+  absl::Status stalled = {};
+  bool resumed = false;  // the shard was stalled, and replies again
+};
+
+class Watch {
+ public:
+  using NextDone = absl::AnyInvocable<void(absl::StatusOr<WatchResult>)>;
+
+  explicit Watch(Client* client, WatchOptions options = {});
+  explicit Watch(SharedClient* client, WatchOptions options = {});
+  Watch(const Watch&) = delete;
+  Watch& operator=(const Watch&) = delete;
+
+  // Begins at this moment. Fails if a shard does not reply, and may be repeated
+  // then.
+  absl::Status Start();
+  // Returns the next news, and waits up to `wait` for some.
+  absl::StatusOr<WatchResult> Next(absl::Duration wait);
+
+  // As the asynchronous calls of Client; the watch may be destroyed before
+  // `done` runs. With a SharedClient they block, and then run `done`.
+  void StartAsync(Client::WaitDone done);
+  void NextAsync(absl::Duration wait, NextDone done);
+  // As NextAsync, but leaves the news for Next. So none is lost if the caller
+  // stops waiting.
+  void WaitAsync(absl::Duration wait, Client::WaitDone done);
+
+ private:
+  class State;
+
+  Client* const client_ = nullptr;  // one of these two
+  SharedClient* const shared_ = nullptr;
+  const std::shared_ptr<State> state_;
+};
+
+}  // namespace whale
+
+#endif  // WHALE_CLIENT_INCLUDE_WHALE_WATCH_H_

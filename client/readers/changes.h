@@ -1,0 +1,29 @@
+// Turns records of a log into the changes that programs get.
+//
+// Thread-safety: none.
+#ifndef WHALE_CLIENT_READERS_CHANGES_H_
+#define WHALE_CLIENT_READERS_CHANGES_H_
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "logstore/record.h"
+#include "whale/client.h"
+
+namespace whale::client {
+
+struct ChangeCollector {
+  // Ignores a record that is not asked for.
+  void Add(const logstore::RecordHeader& record);
+
+  std::string_view prefix = {};
+  bool with_reserved = false;
+  uint64_t shard_ms = 0;  // the shard's clock at the reply
+  std::vector<Change> changes = {};
+  uint64_t last_batch = 0;  // the head of the last change's batch
+};
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_READERS_CHANGES_H_

@@ -1,0 +1,61 @@
+#include "client/readers/list_walk.h"
+
+#include <cstdint>
+
+#include "client/key_list.h"
+#include "common/planted_bug.h"
+
+namespace whale::client {
+namespace {
+
+uint32_t StartOf(const Coverage& coverage, uint32_t shard) {
+  const auto start = coverage.starts.find(shard);
+  return start == coverage.starts.end() ? 0 : start->second;
+}
+
+// The shards from `coverage->routed` on have got their keys after the last page
+// of each earlier shard, and before the page at `from` if that is their parent.
+void AddChildren(const wire::ListPosition& from, const ShardCounts& counts,
+                 Coverage* coverage) {
+  for (; coverage->routed < counts.routed; ++coverage->routed) {
+    const uint32_t child = coverage->routed;
+    if (child < counts.first) continue;  // a cursor of another cluster
+    const uint32_t parent = ParentOf(child, counts.first);
+    uint32_t start = StartOf(*coverage, parent);
+    if (parent < from.shard) start = wire::kListEnd;
+    if (parent == from.shard) start = from.place;
+    if (start != 0) coverage->starts[child] = start;
+  }
+}
+
+// The first position in `shard` or after it that is not covered yet.
+wire::ListPosition FirstFrom(uint32_t shard, const Coverage& coverage) {
+  for (; shard < coverage.routed; ++shard) {
+    const uint32_t start = StartOf(coverage, shard);
+    if (start != wire::kListEnd) {
+      return {.place = start, .shard = static_cast<uint16_t>(shard)};
+    }
+  }
+  return {.place = wire::kListEnd};
+}
+
+}  // namespace
+
+std::string CursorAfterPage(std::string_view cursor, wire::ListPosition next,
+                            const ShardCounts& counts) {
+  Coverage coverage{.routed = cursor.empty() ? counts.routed : 0, .starts = {}};
+  const wire::ListPosition from =
+      ParseCursor(cursor, &coverage).value_or(wire::ListPosition{});
+  if (coverage.routed == 0 || Planted(PlantedBug::kReaderOldMap)) {
+    return CursorTo(next);
+  }
+  AddChildren(from, counts, &coverage);
+  if (next.shard != from.shard || next.place >= wire::kListEnd) {
+    next = FirstFrom(from.shard + 1U, coverage);
+  }
+  coverage.starts.erase(coverage.starts.begin(),
+                        coverage.starts.upper_bound(next.shard));
+  return CursorTo(next, coverage);
+}
+
+}  // namespace whale::client

@@ -1,0 +1,161 @@
+#include "client/readers/watcher.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/readers/changes.h"
+#include "proto/wire.h"
+
+namespace whale::client {
+namespace {
+
+// From a read that brought nothing to the next one: not every read can wait at
+// its server.
+constexpr int64_t kReadPauseNs = 100'000'000;
+// If nobody waits for so long, the client may not have run.
+constexpr int64_t kAbsenceNs = 200'000'000;
+constexpr int64_t kMaxAlarmNs = 1'000'000'000;
+constexpr int64_t kMaxWatchWaitNs = int64_t{365} * 86'400 * 1'000'000'000;
+
+bool IsPassing(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+         absl::IsResourceExhausted(status);
+}
+
+}  // namespace
+
+Watcher::Watcher(Core* core, LogWaits* waits, WatchOptions options,
+                 int64_t timeout_ns)
+    : core_(core),
+      waits_(waits),
+      options_(std::move(options)),
+      timeout_ns_(timeout_ns),
+      follower_(core->map()) {}
+
+void Watcher::Begin(Done done) {
+  on_begun_ = std::move(done);
+  Advance();
+}
+
+void Watcher::Wait(int64_t wait_ns, Done done) {
+  const int64_t now_ns = core_->NowNs();
+  if (waiters_.empty() && now_ns - waited_ns_ > kAbsenceNs) {
+    returned_ns_ = now_ns;
+  }
+  waiters_.push_back({now_ns + std::clamp<int64_t>(wait_ns, 0, kMaxWatchWaitNs),
+                      std::move(done)});
+  Advance();
+}
+
+absl::StatusOr<WatchResult> Watcher::Pop() {
+  if (results_.empty() && !end_.ok()) return end_;
+  if (results_.empty()) return WatchResult{};
+  WatchResult result = std::move(results_.front());
+  results_.pop_front();
+  return result;
+}
+
+void Watcher::Advance() {
+  readers_.resize(follower_.size());
+  const bool is_wanted = !waiters_.empty() && results_.empty();
+  for (size_t feed = 0; feed < readers_.size() && end_.ok(); ++feed) {
+    const bool is_needed =
+        on_begun_ != nullptr ? !follower_.has_begun(feed) : is_wanted;
+    if (is_needed && readers_[feed].read_at_ns <= core_->NowNs()) {
+      StartRead(feed);
+    }
+  }
+  EndWaits();
+  SetAlarm();
+}
+
+void Watcher::StartRead(size_t feed) {
+  readers_[feed].read_at_ns = INT64_MAX;
+  const FeedFollower::Read read = follower_.NextRead(feed);
+  const bool waits = read.may_wait && waits_->Begin();
+  core_->ReadLog(
+      read.shard, read.from, read.max_bytes, timeout_ns_,
+      [self = shared_from_this(), feed, waits,
+       sent_ns = core_->NowNs()](const OperationResult& result) {
+        if (waits) self->waits_->End();
+        if (self->end_.ok()) self->OnReply(feed, sent_ns, result);
+        self->Advance();
+      },
+      waits ? wire::kMaxLogWaitMs : 0);
+}
+
+void Watcher::OnReply(size_t feed, int64_t sent_ns,
+                      const OperationResult& result) {
+  const uint32_t shard = follower_.shard(feed);
+  ChangeCollector collector{.prefix = options_.prefix,
+                            .with_reserved = options_.with_reserved,
+                            .shard_ms = result.lifetime_ms};
+  const absl::StatusOr<FeedFollower::Progress> progress = follower_.Take(
+      feed,
+      {.result = result,
+       .map = core_->map(),
+       .source = core_->SourceOf(shard),
+       .now_ns = core_->NowNs()},
+      [&](const logstore::RecordHeader& record) { collector.Add(record); });
+  Reader& reader = readers_[feed];
+  reader.read_at_ns =
+      progress.ok() && progress->has_moved ? 0 : sent_ns + kReadPauseNs;
+  const bool resumed = progress.ok() && std::exchange(reader.is_stalled, false);
+  if (resumed || !collector.changes.empty()) {
+    results_.push_back({.shard = shard,
+                        .changes = std::move(collector.changes),
+                        .resumed = resumed});
+  }
+  if (!progress.ok()) OnFailure(feed, sent_ns, progress.status());
+}
+
+void Watcher::OnFailure(size_t feed, int64_t sent_ns,
+                        const absl::Status& status) {
+  if (core_->is_cluster_replaced()) {
+    end_ = absl::FailedPreconditionError(
+        "the coordinator now serves another cluster; connect a new client, "
+        "start a new watch, and read all keys again");
+  } else if (on_begun_ != nullptr || !IsPassing(status)) {
+    end_ = status;
+  } else if (sent_ns >= returned_ns_) {  // else the caller used up the timeout
+    readers_[feed].is_stalled = true;
+    results_.push_back({.shard = follower_.shard(feed), .stalled = status});
+  }
+}
+
+// Callbacks may call the watcher.
+void Watcher::EndWaits() {
+  if (on_begun_ != nullptr && (!end_.ok() || follower_.has_begun())) {
+    std::exchange(on_begun_, nullptr)(end_);
+  }
+  if (waiters_.empty()) return;
+  waited_ns_ = core_->NowNs();
+  for (Waiter& waiter : std::exchange(waiters_, {})) {
+    if (results_.empty() && end_.ok() && waiter.until_ns > waited_ns_) {
+      waiters_.push_back(std::move(waiter));
+    } else {
+      waiter.done(absl::OkStatus());
+    }
+  }
+}
+
+// An alarm cannot be canceled, so none is far away.
+void Watcher::SetAlarm() {
+  if (waiters_.empty() || on_begun_ != nullptr) return;
+  const int64_t now_ns = core_->NowNs();
+  int64_t at_ns = now_ns + kMaxAlarmNs;
+  for (const Waiter& waiter : waiters_)
+    at_ns = std::min(at_ns, waiter.until_ns);
+  for (const Reader& reader : readers_) {
+    at_ns = std::min(at_ns, reader.read_at_ns);
+  }
+  if (at_ns >= alarm_ns_) return;
+  alarm_ns_ = at_ns;
+  core_->Sleep(at_ns - now_ns,
+               [self = shared_from_this(), at_ns](const OperationResult&) {
+                 if (self->alarm_ns_ == at_ns) self->alarm_ns_ = INT64_MAX;
+                 self->Advance();
+               });
+}
+
+}  // namespace whale::client

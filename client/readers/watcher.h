@@ -1,0 +1,83 @@
+// Runs a FeedFollower on the client's core: one read in flight for each shard,
+// so that a shard which does not reply holds no other up.
+//
+// Reads begin only while somebody waits, so the results that pile up are at
+// most one for each shard. whale/watch.h says what is promised.
+//
+// Thread-safety: as the core. Ownership: make it by std::make_shared; its reads
+// keep it alive. It may outlive the core, but is of no use then.
+#ifndef WHALE_CLIENT_READERS_WATCHER_H_
+#define WHALE_CLIENT_READERS_WATCHER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/core.h"
+#include "client/readers/feed_follower.h"
+#include "client/readers/log_waits.h"
+#include "whale/watch.h"
+
+namespace whale::client {
+
+class Watcher : public std::enable_shared_from_this<Watcher> {
+ public:
+  using Done = absl::AnyInvocable<void(const absl::Status&)>;
+
+  // `timeout_ns`: of each read. `waits`: of the core; it lives as long.
+  Watcher(Core* core, LogWaits* waits, WatchOptions options,
+          int64_t timeout_ns);
+
+  // `done` of these two runs once, inside the call or inside Core::Step.
+  //
+  // Ends when all changes that commit afterwards will come, or with the first
+  // failure.
+  void Begin(Done done);
+  // Ends when Pop has something, or after `wait_ns`.
+  void Wait(int64_t wait_ns, Done done);
+
+  // Returns the oldest result, or an empty one.
+  absl::StatusOr<WatchResult> Pop();
+  // Returns false once it has failed.
+  bool is_running() const { return end_.ok(); }
+
+ private:
+  struct Reader {
+    int64_t read_at_ns = 0;  // INT64_MAX: a read is in flight
+    bool is_stalled = false;
+  };
+  struct Waiter {
+    int64_t until_ns = 0;
+    Done done;
+  };
+
+  void Advance();
+  void StartRead(size_t feed);
+  void OnReply(size_t feed, int64_t sent_ns, const OperationResult& result);
+  void OnFailure(size_t feed, int64_t sent_ns, const absl::Status& status);
+  void EndWaits();
+  void SetAlarm();
+
+  Core* const core_;
+  LogWaits* const waits_;
+  const WatchOptions options_;
+  const int64_t timeout_ns_;
+  FeedFollower follower_;
+  std::vector<Reader> readers_;  // by feed
+  Done on_begun_;
+  std::vector<Waiter> waiters_;
+  std::deque<WatchResult> results_;
+  absl::Status end_;  // comes after `results_`, and stays
+  int64_t alarm_ns_ = INT64_MAX;
+  int64_t waited_ns_ = 0;    // when somebody last waited
+  int64_t returned_ns_ = 0;  // when somebody came back after a long time
+};
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_READERS_WATCHER_H_
