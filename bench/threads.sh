@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# Measures puts of 100 bytes by threads that each wait for theirs: on one shared client
+# of Whale, against Redis or Valkey with two replicas and WAIT 2. Prints rows of
+# bench/ratios.sh, each the median of five alternating runs. About four minutes.
+#
+#   bench/threads.sh PROGRAM [--percent N] BUILD_DIRECTORY
+#
+#   PROGRAM      such as valkey-server; its best number of I/O threads counts
+#   --percent N  only this share of the puts and repetitions, to try the script
+set -euo pipefail
+peer=
+[[ ${1--} == -* ]] || { peer=$1 && shift; }
+# shellcheck source=bench/tables.sh
+source "$(dirname "${BASH_SOURCE[0]}")/tables.sh"
+# shellcheck source=bench/peers/redis_server.sh
+source "$root/bench/peers/redis_server.sh"
+command -v "$peer" >/dev/null || { usage >&2 && exit 2; }
+port=${PORT:-17400}
+pids=()
+data=$(mktemp -d -p /dev/shm whale-test.XXXXXX)
+
+stop() {
+  [[ ${#pids[@]} -eq 0 ]] || { kill -INT "${pids[@]}" && wait "${pids[@]}"; } || true
+  pids=()
+}
+trap 'stop; rm -rf "$work" "$data"' EXIT
+
+start_whale() { # flags of whale dev...
+  rm -rf "${data:?}/cluster" "$work/ready"
+  "$build/tools/whale" dev --port "$port" --redis-port 0 --dir "$data/cluster" \
+    --ready-file "$work/ready" "$@" >"$work/dev.log" 2>&1 &
+  pids+=($!)
+  until [[ -e $work/ready ]]; do
+    kill -0 "${pids[-1]}" || { cat "$work/dev.log" >&2 && exit 2; }
+    sleep 0.1
+  done
+}
+
+# Adds a rate to the file NAME.THREADS for each number of threads, and stops the servers.
+measure() { # NAME STORE PUTS THREADS...
+  local threads
+  for threads in "${@:4}"; do
+    "$build/bench/whale_blocking_threads" --store "$2" --port "$port" --threads "$threads" \
+      --puts "$(scaled $((threads == 1 ? $3 / 5 : $3)))" | cut -d' ' -f1 >>"$work/$1.$threads"
+  done
+  stop
+}
+
+for ((run = 0; run < $(scaled 5); ++run)); do
+  for io in $(redis_thread_choices best); do
+    start_redis_servers "$peer" "$work" "$port" 2 "$io"
+    measure "peer$io" redis 50000 1 32 256
+  done
+  for fabric in tcp shm; do
+    start_whale --fabric "$fabric"
+    measure "$fabric" shared 200000 1 32 256
+    start_whale --fabric "$fabric" --primaries-on 1
+    measure "$fabric-one" shared 200000 1 32 256
+  done
+done
+
+median() { sort -g | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'; }
+ratio() { # NAME THREADS
+  local file
+  for file in "$work"/peer*."$2"; do
+    paste "$work/$1.$2" "$file" | awk '{ printf "%.2f\n", $1 / $2 }' | median
+  done | sort -g | sed -n 1p
+}
+for fabric in tcp shm; do
+  way="over TCP"
+  [[ $fabric == tcp ]] || way="on shared memory"
+  for threads in 1 32 256; do
+    echo "| puts $way from blocking threads ($threads), to $(redis_title "$peer"), with" \
+      "\`WAIT 2\` | $(ratio "$fabric" "$threads") | $(ratio "$fabric-one" "$threads") |"
+  done
+done
