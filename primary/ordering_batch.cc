@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "common/any_version.h"
 #include "common/invariant.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
@@ -73,6 +74,7 @@ bool Ordering::Holds(const ParsedBatch::Condition& condition,
       return true;
     }
   }
+  if (condition.read.argument == kAnyVersion) return seen.state.version != 0;
   if (seen.state.version != condition.read.argument) return false;
   if (condition.absent_since == Lsn()) return true;
   return (seen.written < condition.absent_since ||

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/any_version.h"
 #include "common/hash.h"
 #include "common/version.h"
 #include "logstore/recovery.h"
@@ -139,6 +140,14 @@ TEST_F(BatchTest, AbsentSinceNoticesAKeyThatCameAndWent) {
   const uint64_t below_floor = state_.log.begin().value() - 16;
   EXPECT_EQ(Submit(Entry(EntryKind::kIfAbsentSince, "b", below_floor)).result,
             Result::kCompareFailed);
+}
+
+TEST_F(BatchTest, AnyVersionHoldsWhileTheKeyExists) {
+  const std::string present = Entry(EntryKind::kIfVersion, "a", kAnyVersion);
+  Submit(Put("a"));
+  EXPECT_EQ(Submit(present).result, Result::kOk);
+  Submit(Entry(EntryKind::kDelete, "a"));
+  EXPECT_EQ(Submit(present).result, Result::kCompareFailed);
 }
 
 TEST_F(BatchTest, PutKeepsATtlUnlessItIsOver) {
