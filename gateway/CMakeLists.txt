@@ -3,13 +3,13 @@
 find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 pkg_check_modules(LUA REQUIRED IMPORTED_TARGET GLOBAL lua5.1-cjson lua5.1-bitop lua5.1)
 # The encoding of hashes and sets, which `whale load` also writes.
-whale_library(whale_collection SOURCES collection.cc DEPS absl::flat_hash_map)
+whale_library(whale_collection SOURCES collection.cc DEPS whale_common absl::flat_hash_map)
 whale_library(whale_gateway_commands
-  SOURCES arguments.cc atomic_work.cc call.cc database.cc draft.cc glob.cc group_commands.cc key_plan.cc
-          key_by_key.cc key_lists.cc
-          lifetime_arguments.cc mutation.cc numbers.cc reply.cc snapshot.cc
-          request_parser.cc scan_cursor.cc script_cache.cc session.cc stats.cc transaction.cc
-          updates.cc words.cc
+  SOURCES arguments.cc call.cc database.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
+          mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
+          script_cache.cc session.cc stats.cc transaction.cc words.cc
+          exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
+          exec/key_lists.cc exec/key_queues.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc
           lua/redis_library.cc lua/sandbox.cc
           commands/bitmaps.cc commands/connection.cc commands/copies.cc commands/counters.cc commands/fanout.cc

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "common/reserved_keys.h"
 #include "common/units.h"
 #include "gateway/database_keys.h"
 #include "gateway/numbers.h"
@@ -29,22 +30,47 @@ int LastKeyOf(const Call& call) {
              : first + static_cast<int>(count) - 1;
 }
 
-std::string WhyOverLimits(const Call& call, int database) {
+std::string WhyNotStorable(const Call& call, int database) {
   std::string error;
   const auto could_be_key = [database](std::string_view argument) {
     return !argument.empty() && argument.size() <= MaxKeyBytesIn(database);
   };
-  if (std::ranges::all_of(call.arguments(), could_be_key)) return error;
+  if (std::ranges::all_of(call.arguments(), [&](std::string_view argument) {
+        return could_be_key(argument) && argument[0] != kReservedPrefix[0];
+      })) {
+    return error;
+  }
+  const uint32_t flags = call.command().flags;
+  const auto check_written = [&error](int in, std::string_view key) {
+    const absl::Status status = CheckOrdinaryKey(StoredKey(in, key));
+    if (!status.ok()) error = absl::StrCat("ERR ", status.message());
+  };
+  if ((flags & kNamesDatabase) != 0 && call.size() > 2) {
+    check_written(TargetDatabaseOf(call, database), call[2]);
+  }
   ForEachKeyOf(call, [&](std::string_view key) {
-    if (could_be_key(key)) return;
-    error = absl::StrCat("ERR the key has ", key.size(),
-                         " bytes; keys have 1 to ", MaxKeyBytesIn(database));
+    if (!could_be_key(key)) {
+      error = absl::StrCat("ERR the key has ", key.size(),
+                           " bytes; keys have 1 to ", MaxKeyBytesIn(database));
+    } else if ((flags & (kWrites | kScript | kNamesDatabase)) == kWrites &&
+               IsReservedKey(key)) {
+      check_written(database, key);  // a script's commands come here, too
+    }
   });
-  if ((call.command().flags & kWrites) == 0) return error;
+  if ((flags & kWrites) == 0) return error;
   for (size_t i = 1; i < call.size() && error.empty(); ++i) {
     if (call[i].size() > kMaxValueBytes) error = kValueTooLong;
   }
   return error;
+}
+
+int TargetDatabaseOf(const Call& call, int database) {
+  for (size_t i = 3; i + 1 < call.size(); ++i) {
+    if (call.Is(i, "db")) {
+      database = ParseDatabase(call[i + 1]).value_or(database);
+    }
+  }
+  return database;
 }
 
 std::optional<int> ParseDatabase(std::string_view text) {

@@ -5,7 +5,6 @@
 #define WHALE_GATEWAY_ARGUMENTS_H_
 
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -31,10 +30,12 @@ void ForEachKeyOf(const Call& call, Visitor visit) {
   }
 }
 
-// The error if a key or value is too long; else empty. The store would refuse
-// these, too, but only after other keys of the command or other commands of the
-// transaction were written.
-std::string WhyOverLimits(const Call& call, int database);
+// The error if a key or value is too long, or the command would write a key of
+// a volume; else empty. It comes before the first write of the command, and of
+// its transaction.
+std::string WhyNotStorable(const Call& call, int database);
+// The database of the second key of a kNamesDatabase command.
+int TargetDatabaseOf(const Call& call, int database);
 
 // Returns nullopt if the text is not the number of a database.
 std::optional<int> ParseDatabase(std::string_view text);

@@ -2,11 +2,11 @@
 
 #include <utility>
 
+#include "absl/random/random.h"
 #include "absl/strings/match.h"
 #include "gateway/arguments.h"
-#include "gateway/atomic_work.h"
 #include "gateway/command.h"
-#include "gateway/draft.h"
+#include "gateway/exec/draft.h"
 #include "gateway/numbers.h"
 #include "gateway/session.h"
 
@@ -24,9 +24,7 @@ Call::Call(Session* session, Draft* draft, const Command& command,
            std::span<const std::string_view> arguments, int database)
     : session_(session),
       draft_(draft),
-      command_(&command),
-      database_(database),
-      arguments_(arguments.begin(), arguments.end()),
+      state_{&command, database, {arguments.begin(), arguments.end()}},
       has_kept_(true) {}
 
 Call::~Call() = default;
@@ -34,7 +32,7 @@ Call::~Call() = default;
 void Call::KeepArguments() {
   if (has_kept_) return;
   has_kept_ = true;
-  Keep(arguments_);
+  Keep(state_.arguments);
 }
 
 void Call::KeepMutation() {
@@ -59,16 +57,22 @@ void Call::Keep(std::span<std::string_view> views) {
 
 bool Call::Is(size_t i, std::string_view word) const {
   return absl::EqualsIgnoreCase(
-      absl::string_view(arguments_[i].data(), arguments_[i].size()),
+      absl::string_view((*this)[i].data(), (*this)[i].size()),
       absl::string_view(word.data(), word.size()));
 }
 
-KeyStore& Call::store() {
-  if (draft_ != nullptr) return *draft_;
-  return cluster();
+Facts& Call::facts() const { return session_->facts(); }
+
+Prng& Call::random() {
+  thread_local Prng of_thread(absl::Uniform<uint64_t>(absl::BitGen()));
+  return draft_ != nullptr ? draft_->random() : of_thread;
 }
 
-Store& Call::cluster() { return session_->database()->store(database_); }
+Store& Call::store() { return session_->database()->store(database()); }
+
+std::string_view Call::first_key() const {
+  return (*this)[command().first_key];
+}
 
 void Call::CountLookup(std::string_view key, bool is_hit) {
   if (draft_ != nullptr) {
@@ -80,45 +84,29 @@ void Call::CountLookup(std::string_view key, bool is_hit) {
 }
 
 void Call::OnKeyFound(std::string_view key) {
-  if (draft_ == nullptr) session_->transaction().OnKeyFound(database_, key);
+  session_->transaction().OnKeyFound(database(), key);
 }
 
 void Call::Finish() {
-  if (draft_ != nullptr) {
-    is_finished_ = true;
-    return;
-  }
-  if (work_ != nullptr) {
-    if (!work_->OnDone()) return;
-    work_.reset();
-  }
+  if (draft_ != nullptr) return;
+  step_.reset();
   session_->OnFinished(*this);
 }
 
-bool Call::Hold(size_t bytes) {
-  return draft_ != nullptr || session_->Hold(*this, bytes);
-}
+bool Call::Hold(size_t bytes) { return session_->replies().Hold(*this, bytes); }
 
 void Call::Defer() { session_->Defer(*this); }
 
-bool Call::RunAlone() {
-  is_exclusive_ = session_->runs_exclusively_ = true;
-  if (session_->running_ == 1) return true;
-  KeepArguments();
-  Defer();
-  return false;
-}
-
 std::optional<int> Call::DatabaseAt(size_t argument) {
-  const std::optional<int> number = ParseDatabase(arguments_[argument]);
+  const std::optional<int> number = ParseDatabase((*this)[argument]);
   if (!number) {
-    FinishWithError(ParseInteger(arguments_[argument])
+    FinishWithError(ParseInteger((*this)[argument])
                         ? "ERR DB index is out of range"
-                        : "ERR value is not an integer or out of range");
+                        : kNotAnInteger);
     return std::nullopt;
   }
   if (*number == 0 ||
-      (draft_ != nullptr ? draft_->options().has_numbered_databases
+      (draft_ != nullptr ? draft_->has_batches()
                          : session_->database()->has_numbered())) {
     return number;
   }
@@ -134,52 +122,54 @@ void Call::FinishWithError(std::string_view text) {
 }
 
 void Call::FinishWithError(const absl::Status& status) {
-  reply_.Error(status, (command_->flags & kWrites) != 0 || work_ != nullptr);
-  work_.reset();  // its draft does not count
+  reply_.Error(status, (command().flags & kWrites) != 0 || step_ != nullptr);
   Finish();
+}
+
+void Call::FinishWithWrongSize() {
+  FinishWithError("ERR wrong number of arguments for '" +
+                  std::string(command().name) + "' command");
 }
 
 void Call::Read(Answer answer) {
   if (draft_ != nullptr) {
-    const Entry& entry = draft_->entry(database_, arguments_[1]);
+    const Entry& entry = draft_->entry(database(), first_key());
     if (TakesTypeOf(entry)) answer(*this, entry);
-    CountLookup(arguments_[1], entry.exists());
-    return Finish();
+    return CountLookup(first_key(), entry.exists());
   }
   KeepArguments();
-  store().Get(
-      arguments_[1], [this, answer](absl::StatusOr<ReadResult>&& result) {
-        const bool is_hit = result.ok();
-        if (!is_hit && !absl::IsNotFound(result.status())) {
-          return FinishWithError(AsReadFailure(result.status()));
-        }
-        const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
-        if (TakesTypeOf(entry)) answer(*this, entry);
-        if (!Hold(reply_.text().size())) return Defer();
-        CountLookup(arguments_[1], is_hit);
-        Finish();
-      });
+  store().Get(first_key(), [this, answer](absl::StatusOr<ReadResult>&& result) {
+    const bool is_hit = result.ok();
+    if (!is_hit && !absl::IsNotFound(result.status())) {
+      return FinishWithError(AsReadFailure(result.status()));
+    }
+    const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
+    if (TakesTypeOf(entry)) answer(*this, entry);
+    if (!Hold(reply_.text().size())) return Defer();
+    CountLookup(first_key(), is_hit);
+    Finish();
+  });
 }
 
 void Call::Write(const Mutation& mutation, ReplyForm form) {
   reply_form_ = form;
+  const std::string_view key = (*this)[1];
   if (draft_ != nullptr) {
-    ReplyTo(ApplyMutation(
+    return ReplyTo(ApplyMutation(
         mutation,
-        draft_->mutable_entry(database_, arguments_[1], Overwrites(mutation))));
-    return Finish();
+        draft_->mutable_entry(database(), key, Overwrites(mutation))));
   }
-  const std::string_view key = arguments_[1];
   mutation_ = mutation;
   // The store's reply would not tell WATCH whether the key was there.
-  const bool needs_read = session_->transaction().WatchesAbsent(database_, key);
-  Updates& updates = session_->database()->updates(database_);
-  if (!needs_read && updates.TryOverwriteNow(this, key)) return;
+  const bool needs_read =
+      session_->transaction().WatchesAbsent(database(), key);
+  Executor& executor = session_->database()->executor();
+  if (!needs_read && executor.TryOverwrite(this, key)) return;
   KeepMutation();
   if (needs_read || !SuitsStore(mutation) || mutation.options.return_old) {
-    CountAsLargeWrite();
+    session_->replies().CountAsLargeWrite(*this);
   }
-  updates.AddMutation(this, key, needs_read);
+  executor.Write(this, key, needs_read);
 }
 
 void Call::ReplyTo(const Outcome& outcome) {
@@ -187,49 +177,43 @@ void Call::ReplyTo(const Outcome& outcome) {
   reply_form_(outcome, &reply_);
 }
 
-void Call::Update(Change change) {
-  if (draft_ != nullptr) {
-    Entry& entry = draft_->mutable_entry(database_, arguments_[1]);
-    if (TakesTypeOf(entry)) change(*this, entry);
-    return Finish();
-  }
+Entry* Call::Update() {
+  Entry& entry = draft_->mutable_entry(database(), first_key());
+  return TakesTypeOf(entry) ? &entry : nullptr;
+}
+
+void Call::Adopt(std::unique_ptr<Step> step) {
   KeepArguments();
-  CountAsLargeWrite();
-  session_->database()->updates(database_).Add(this, arguments_[1], change);
+  session_->replies().CountAsLargeWrite(*this);
+  step_ = std::move(step);
 }
 
-void Call::Adopt(std::unique_ptr<AtomicWork> work) {
-  KeepArguments();
-  CountAsLargeWrite();
-  work_ = std::move(work);
+void Call::set_step(std::unique_ptr<Step> step) { step_ = std::move(step); }
+
+void Call::DropStep() {
+  step_.reset();
+  reply_.Clear();
 }
 
-void Call::DropWork() {
-  work_.reset();
-  reply_.Start(reply_.protocol_version());
-}
-
-bool Call::TakesTypedValue() {
-  if ((command_->flags & kOnString) == 0) return true;
+bool Call::TakesTypeOf(const Entry& entry) {
+  if (!entry.is_typed() || (command().flags & kOnString) == 0) return true;
   reply_.Error(kWrongType);
   return false;
 }
 
-void Call::CountAsLargeWrite() {
-  if (!std::exchange(is_large_write_, true)) ++session_->large_writes_;
-}
-
 void Call::Recycle() {
-  command_ = nullptr;
-  arguments_.clear();
-  if (arguments_.capacity() > kKeptArguments) arguments_.shrink_to_fit();
+  state_.command = nullptr;
+  state_.arguments.clear();
+  if (state_.arguments.capacity() > kKeptArguments) {
+    state_.arguments.shrink_to_fit();
+  }
   has_kept_ = false;
   if (kept_.size() > kKeptArgumentBytes) std::string().swap(kept_);
   reply_.Start(2);
-  key_hashes_.clear();
-  is_exclusive_ = is_queued_ = has_run_ = is_large_write_ = is_finished_ =
-      false;
-  timed_for_ = 0;
+  state_.key_hashes.clear();
+  state_.is_exclusive = state_.is_queued = state_.has_run = state_.is_admitted =
+      state_.is_large_write = state_.is_finished = false;
+  state_.timed_for = 0;
 }
 
 }  // namespace whale::gateway

@@ -2,7 +2,8 @@
 //
 // A command's function gets the call, starts what it needs at the store, and
 // returns. Some time later, perhaps at once, the call is finished with its
-// reply.
+// reply. On a draft a command only writes its reply, and has ended when its
+// function returns.
 //
 // Thread-safety: none. Ownership: the session owns its calls. A call lives
 // until it is finished, also if its client is gone.
@@ -19,6 +20,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
+#include "common/prng.h"
 #include "gateway/entry.h"
 #include "gateway/mutation.h"
 #include "gateway/reply.h"
@@ -26,19 +28,34 @@
 
 namespace whale::gateway {
 
-class AtomicWork;
 class Draft;
 class Session;
 struct Command;
+struct Facts;
+struct Step;
 
 class Call {
  public:
   // Writes the reply from what a key has. Does not finish the call.
   using Answer = void (*)(Call& call, const Entry& entry);
-  // Changes an entry as the command's arguments say, and writes the reply. May
-  // run again on another entry, if somebody has changed the key meanwhile. Does
-  // not finish the call.
-  using Change = void (*)(Call& call, Entry& entry);
+  // What the session and its reply queue note about the call.
+  struct State {
+    const Command* command = nullptr;
+    int database = 0;
+    std::vector<std::string_view> arguments;
+    absl::InlinedVector<uint64_t, 1> key_hashes;
+    bool is_exclusive = false;  // runs while no other call of the session does
+    bool is_queued = false;     // by MULTI
+    bool has_run = false;       // its command's function
+    bool is_admitted = false;   // as a command across groups
+    bool is_large_write = false;
+    bool is_finished = false;
+    bool is_deferred = false;
+    uint32_t timed_for = 0;  // calls that its time stands for; 0: not timed
+    int64_t started_ns = 0;
+    size_t argument_bytes = 0;
+    size_t held_bytes = 0;  // by Hold
+  };
 
   explicit Call(Session* session);
   // A command of a transaction or script. The arguments outlive the call.
@@ -48,27 +65,28 @@ class Call {
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
 
-  const Command& command() const { return *command_; }
-  size_t size() const { return arguments_.size(); }
+  const Command& command() const { return *state_.command; }
+  size_t size() const { return state_.arguments.size(); }
   // 0: the command's name. Valid while the command's function runs, and after
   // KeepArguments until the call is finished.
-  std::string_view operator[](size_t i) const { return arguments_[i]; }
-  std::span<const std::string_view> arguments() const { return arguments_; }
+  std::string_view operator[](size_t i) const { return state_.arguments[i]; }
+  std::span<const std::string_view> arguments() const {
+    return state_.arguments;
+  }
   void KeepArguments();
   // Returns true if argument `i` is this word, in any case.
   bool Is(size_t i, std::string_view word) const;
 
   Session& session() { return *session_; }
+  Facts& facts() const;
+  // On a draft, each run of the step gets the same numbers.
+  Prng& random();
   // The database that was selected when the call started.
-  int database() const { return database_; }
-  // It was queued by MULTI.
-  bool is_queued() const { return is_queued_; }
+  int database() const { return state_.database; }
   // Null unless the call runs on a draft. It must change nothing else then.
   Draft* draft() const { return draft_; }
-  // The keys of the call's database, or its draft.
-  KeyStore& store();
-  // The same for what never happens on a draft.
-  Store& cluster();
+  // The keys of the call's database. Not on a draft.
+  Store& store();
   // A read has looked up this key.
   void CountLookup(std::string_view key, bool is_hit);
   // The command has seen that the key exists. WATCH needs to know.
@@ -77,53 +95,51 @@ class Call {
   Reply& reply() { return reply_; }
   // The reply is complete. The call must not be used after these.
   void Finish();
-  bool is_finished() const { return is_finished_; }
   void FinishWithError(std::string_view text);
   void FinishWithError(const absl::Status& status);
   void FinishWithSyntaxError() { FinishWithError("ERR syntax error"); }
+  void FinishWithWrongSize();
   // For reads, before they keep `bytes` more for their reply. Returns false if
   // the client has too much to read first; then the call must be deferred.
   bool Hold(size_t bytes);
   // Drops the reply. The command's function runs again when there is space.
   // REQUIRES: the call has kept its arguments and has written nothing.
   void Defer();
-  // Lets the call run while no other one of its client does. Returns false if
-  // earlier ones still run; then the command's function runs again later.
-  bool RunAlone();
-  bool runs_alone() const { return is_exclusive_; }
+  // No other call of its client runs or starts meanwhile.
+  bool runs_alone() const { return state_.is_exclusive; }
   // Returns the database that an argument names; or nullopt, with the call
   // finished.
   std::optional<int> DatabaseAt(size_t argument);
 
-  // These use the key that is argument 1, and finish the call.
+  // These use the command's first key, and finish the call.
   void Read(Answer answer);
   // For what a mutation can say; see mutation.h. It needs no key, and refers
   // only to arguments.
   void Write(const Mutation& mutation, ReplyForm form);
-  // For all other changes; see updates.h.
-  void Update(Change change);
-  // That of Write, without its key, while it is among the updates.
+  // For all other changes, on a draft. Null: the reply is WRONGTYPE.
+  Entry* Update();
+  // That of Write, without its key, while the executor has it.
   const Mutation& mutation() const { return mutation_; }
   // Writes the reply to Write.
   void ReplyTo(const Outcome& outcome);
-  // Returns false, with WRONGTYPE as the reply, if the command is for strings
-  // and the entry is none.
-  bool TakesTypeOf(const Entry& entry) {
-    return !entry.is_typed() || TakesTypedValue();
-  }
 
-  // See atomic_work.h.
-  void Adopt(std::unique_ptr<AtomicWork> work);
-  // Also drops the reply.
-  void DropWork();
-  AtomicWork* work() const { return work_.get(); }
+  // The call has the step until it is finished. Adopt keeps the arguments, and
+  // DropStep drops the reply.
+  void Adopt(std::unique_ptr<Step> step);
+  void set_step(std::unique_ptr<Step> step);
+  void DropStep();
+  Step* step() const { return step_.get(); }
 
- private:
-  friend class Session;
+  State& state() { return state_; }
+  const State& state() const { return state_; }
   // Makes the call as good as new.
   void Recycle();
-  void CountAsLargeWrite();
-  bool TakesTypedValue();
+
+ private:
+  // Returns false, with WRONGTYPE as the reply, if the command is for strings
+  // and the entry is none.
+  bool TakesTypeOf(const Entry& entry);
+  std::string_view first_key() const;
   // Copies the bytes of the views, and makes them refer to the copies.
   void Keep(std::span<std::string_view> views);
   // As KeepArguments, for those that the mutation refers to.
@@ -131,27 +147,19 @@ class Call {
 
   Session* const session_;
   Draft* const draft_ = nullptr;
-  std::unique_ptr<AtomicWork> work_;
-  const Command* command_ = nullptr;
-  int database_ = 0;
-  std::vector<std::string_view> arguments_;
+  State state_;
+  std::unique_ptr<Step> step_;
   std::string kept_;  // begins with the bytes of Keep
   bool has_kept_ = false;
-  size_t bytes_ = 0;  // of all arguments
   Mutation mutation_;
   ReplyForm reply_form_ = nullptr;
   Reply reply_;
-  absl::InlinedVector<uint64_t, 1> key_hashes_;
-  bool is_exclusive_ = false;  // runs while no other call of the session does
-  bool is_queued_ = false;     // by MULTI
-  bool has_run_ = false;       // its command's function
-  bool is_deferred_ = false;
-  bool is_large_write_ = false;  // may fetch a value, and cannot be deferred
-  bool is_finished_ = false;
-  size_t held_bytes_ = 0;  // by Hold
-  int64_t started_ns_ = 0;
-  uint32_t timed_for_ = 0;  // calls that its time stands for; 0: not timed
 };
+
+// The answer of GET.
+inline void ReplyValue(Call& call, const Entry& entry) {
+  entry.exists() ? call.reply().Bulk(entry.value()) : call.reply().Null();
+}
 
 }  // namespace whale::gateway
 

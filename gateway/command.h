@@ -23,8 +23,8 @@ enum CommandFlag : uint32_t {
   kExclusive = 1 << 3,
   // Is not queued by MULTI.
   kAtOnce = 1 << 4,
-  // Writes by Call::Write or Call::Update only. Such commands need not wait for
-  // each other, because updates of one key keep their order.
+  // Writes one key through the executor. Such commands need not wait for each
+  // other, because that keeps their order.
   kUpdating = 1 << 5 | kWrites,
   // Runs a script.
   kScript = 1 << 6,
@@ -38,8 +38,13 @@ enum CommandFlag : uint32_t {
   kNamesDatabase = 1 << 10,
   // May use keys that its arguments do not name.
   kFindsKeys = 1 << 11,
+  // Its function only runs on drafts. See dispatch.h.
+  kAtomic = 1 << 12,
+  kRewrites = kUpdating | kAtomic,
 };
 
+inline constexpr std::string_view kNotAnInteger =
+    "ERR value is not an integer or out of range";
 inline constexpr std::string_view kWrongType =
     "WRONGTYPE Operation against a key holding the wrong kind of value";
 
@@ -65,6 +70,8 @@ struct Command {
   int first_key, last_key, key_step;
   std::string_view group, summary;  // for COMMAND DOCS
   void (*run)(Call& call);
+  // The form of a kAtomic command for keys of several groups.
+  void (*across)(Call& call) = nullptr;
 };
 
 std::span<const Command> BitmapCommands();

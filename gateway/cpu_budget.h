@@ -21,7 +21,8 @@ class CpuBudget {
  public:
   explicit CpuBudget(absl::Duration limit)
       : limit_ns_(absl::ToInt64Nanoseconds(std::min(limit, absl::Hours(24)))),
-        check_at_ns_(NowNs(CLOCK_MONOTONIC) + std::min(limit_ns_, kFreeNs)) {}
+        started_ns_(NowNs(CLOCK_MONOTONIC)),
+        check_at_ns_(started_ns_ + std::min(limit_ns_, kFreeNs)) {}
 
   bool IsSpent() {
     const int64_t now_ns = NowNs(CLOCK_MONOTONIC);
@@ -30,6 +31,14 @@ class CpuBudget {
     if (end_cpu_ns_ == 0) end_cpu_ns_ = cpu_ns + limit_ns_;
     check_at_ns_ = now_ns + (end_cpu_ns_ - cpu_ns);
     return cpu_ns >= end_cpu_ns_;
+  }
+
+  absl::Duration Spent() const {
+    const int64_t free_ns =
+        std::min(NowNs(CLOCK_MONOTONIC) - started_ns_, kFreeNs);
+    if (end_cpu_ns_ == 0) return absl::Nanoseconds(free_ns);
+    return absl::Nanoseconds(free_ns + NowNs(CLOCK_THREAD_CPUTIME_ID) -
+                             (end_cpu_ns_ - limit_ns_));
   }
 
  private:
@@ -42,6 +51,7 @@ class CpuBudget {
   }
 
   int64_t limit_ns_;
+  int64_t started_ns_;
   int64_t check_at_ns_;     // the budget cannot be spent before this
   int64_t end_cpu_ns_ = 0;  // 0: the CPU clock has not been read yet
 };

@@ -1,6 +1,5 @@
 #include "gateway/database.h"
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -40,9 +39,6 @@ class NumberedStore final : public Store {
       done(std::move(page));
     });
   }
-  void WaitReplicated(absl::Duration timeout, Client::WaitDone done) override {
-    store_.WaitReplicated(timeout, std::move(done));
-  }
 
  private:
   std::string Stored(std::string_view key) const {
@@ -68,13 +64,10 @@ bool Database::has_groups() const {
   return groups.shards == 1 || groups.key_tags;
 }
 
-Database::Numbered& Database::Open(int number) {
-  Numbered& numbered = numbered_[number - 1];
-  if (numbered.store == nullptr) {
-    numbered.store = std::make_unique<NumberedStore>(store_, number);
-    numbered.updates = std::make_unique<Updates>(numbered.store.get());
-  }
-  return numbered;
+Store& Database::Open(int number) {
+  std::unique_ptr<Store>& store = numbered_[number - 1];
+  if (store == nullptr) store = std::make_unique<NumberedStore>(store_, number);
+  return *store;
 }
 
 }  // namespace whale::gateway

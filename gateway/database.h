@@ -9,45 +9,34 @@
 
 #include "common/placement.h"
 #include "gateway/database_keys.h"
+#include "gateway/exec/executor.h"
 #include "gateway/store.h"
-#include "gateway/turns.h"
-#include "gateway/updates.h"
 
 namespace whale::gateway {
 
 class Database {
  public:
-  explicit Database(ClusterStore* store) : store_(store), updates_(store) {}
+  explicit Database(ClusterStore* store) : store_(store), executor_(store) {}
 
   // The keys of one database, under the names that its clients use.
-  Store& store(int number) {
-    return number == 0 ? *store_ : *Open(number).store;
-  }
-  Updates& updates(int number) {
-    return number == 0 ? updates_ : *Open(number).updates;
-  }
+  Store& store(int number) { return number == 0 ? *store_ : Open(number); }
   // Servers before cluster version 12 would list the keys of the other
   // databases as those of database 0.
   bool has_numbered() const;
 
   ClusterStore& cluster() { return *store_; }
-  Turns& turns() { return turns_; }
+  Executor& executor() { return executor_; }
   // Which stored keys one step can change. Without batches, each is by itself.
   KeyPlacement placement() const;
   // Returns true if a group can have more than one key.
   bool has_groups() const;
 
  private:
-  struct Numbered {
-    std::unique_ptr<Store> store;
-    std::unique_ptr<Updates> updates;
-  };
-  Numbered& Open(int number);
+  Store& Open(int number);
 
   ClusterStore* const store_;
-  Turns turns_;
-  Updates updates_;
-  std::array<Numbered, kDatabaseCount - 1> numbered_;
+  Executor executor_;
+  std::array<std::unique_ptr<Store>, kDatabaseCount - 1> numbered_;
 };
 
 }  // namespace whale::gateway

@@ -58,6 +58,8 @@ struct Facts {
   // CPU time of a script, and of a draft on a worker's own thread.
   absl::Duration script_timeout = absl::Seconds(1);
   absl::Duration quick_time = absl::Milliseconds(2);
+  // A step gives up when others have changed its keys for so long.
+  absl::Duration max_losing_time = absl::Seconds(5);
   // TTLs are told by this machine's clock if the cluster's is so little behind.
   absl::Duration max_clock_lag = absl::Milliseconds(10);
   Logger log = [](Severity, std::string_view, const std::string&) {};

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -20,6 +20,10 @@ using ::testing::StartsWith;
 class GroupsTest : public SessionTest {
  protected:
   GroupsTest() { store_.groups = {.shards = 1}; }
+
+  std::string Eval(const std::string& script) {
+    return Do({"eval", script, "0"});
+  }
 };
 
 TEST_F(GroupsTest, WritesThatReadNothingTakeOneRequest) {
@@ -87,18 +91,87 @@ TEST_F(GroupsTest, ScriptDoesNotReplyAnErrorFromReadsOfTwoMoments) {
   EXPECT_EQ(Receive(), ":1\r\n");
 }
 
-TEST_F(GroupsTest, ClientsThatCompeteForAKeyTakeTurns) {
-  constexpr int kClients = 50;
-  std::vector<std::unique_ptr<Session>> clients(kClients);
-  for (int i = 0; i < kClients; ++i) {
-    clients[i] =
-        Other(absl::StrCat("MULTI\r\nINCR own", i, "\r\nINCR all\r\nEXEC\r\n"),
-              &database_);
+TEST_F(GroupsTest, ScriptsOnTheSameKeysShareABatchAndFailAlone) {
+  for (const char* declared : {"0", "2"}) {
+    Say("mset a 0 b 0");
+    store_.batches = 0;
+    const auto add = [declared](const std::string& then) {
+      return Encode(
+          {"eval", "redis.call('incr', 'a') " + then, declared, "a", "b"});
+    };
+    std::vector<std::string> scripts(16, add("redis.call('incr', 'b')"));
+    Together(scripts);
+    EXPECT_EQ(store_.batches, 1);
+    scripts[7] = add("redis.call('flushall')");
+    EXPECT_THAT(Together(scripts), HasSubstr("-CROSSSLOT"));
+    EXPECT_EQ(Say("mget a b"), "*2\r\n$2\r\n31\r\n$2\r\n31\r\n");
   }
-  while (store_.RunFirst()) {
+}
+
+TEST_F(GroupsTest, FullPoolRefusesOnlyTheStepsThatNeedSpace) {
+  Say("mset a 1 b 1");
+  store_.is_full = true;
+  EXPECT_EQ(Together({"DEL a b\r\n", "HSET a f v\r\n"}), ":2\r\n-OOM full\r\n");
+}
+
+TEST_F(GroupsTest, CommandsOnManyKeysEndBesideAKeyThatNeverRests) {
+  for (const auto& [line, reply] : {std::pair{"mget a b", "*2\r\n"},
+                                    {"exists a b", ":2\r\n"},
+                                    {"del a b", ":2\r\n"}}) {
+    Say("mset a 1 b 1");
+    Send(absl::StrCat(line, "\r\n"));
+    for (int i = 0; i < 20 && store_.RunFirst(); ++i) {
+      store_.values["a"].version = ++store_.last_version;
+    }
+    EXPECT_THAT(session_->output(), StartsWith(reply)) << line;
+    Receive();
   }
-  EXPECT_EQ(store_.values["all"].value, "50");
-  EXPECT_LT(store_.batches, 2 * kClients);
+}
+
+TEST_F(GroupsTest, ScriptRepeatsItsRandomChoicesAndTimes) {
+  Eval(
+      "for i = 1, 999 do redis.call('sadd', 's', i) redis.call('set', i, 1) "
+      "end");
+  store_.gets = 0;
+  EXPECT_EQ(
+      Eval("redis.call('get', math.random(1e9) .. redis.call('time')[2]) "
+           "return redis.call('del', unpack(redis.call('spop', 's', 9)))"),
+      ":9\r\n");
+  EXPECT_LE(store_.gets, 12);
+}
+
+TEST_F(GroupsTest, AllRunsOfAScriptShareItsTime) {
+  Eval("for i = 1, 2000 do redis.call('set', i, i + 1) end");
+  facts_.script_timeout = absl::Milliseconds(20);
+  store_.gets = 0;
+  // Each run is well within the limit, and finds one more key.
+  EXPECT_THAT(Eval("for i = 1, 1e5 do end local key = 1 "
+                   "while key do key = redis.call('get', key) end"),
+              HasSubstr("time limit"));
+  EXPECT_LT(store_.gets, 500);
+}
+
+// It would reach its time limit if each command decoded or copied the value.
+TEST_F(GroupsTest, LoopsOverOneValueAreLinear) {
+  facts_.script_timeout = absl::Seconds(10);
+  EXPECT_EQ(Eval("local c = redis.call for i = 1, 4e4 do c('hset', 'h', i, i) "
+                 "c('sadd', 's', i) end for i = 1, 39999 do c('hdel', 'h', i) "
+                 "c('smove', 's', 't', i) c('spop', 't') end "
+                 "return c('hlen', 'h') + c('scard', 's')"),
+            ":2\r\n");
+}
+
+TEST_F(GroupsTest, SplitDuringABatchPartsItsKeys) {
+  for (const auto& [request, reply] :
+       {std::pair{"MSET a 1 b 2\r\n", "+OK\r\n"},
+        {"MULTI\r\nINCR a\r\nINCR b\r\nEXEC\r\n", "*2\r\n:2\r\n:3\r\n"},
+        {"EVAL return(1) 2 a b\r\n", "-CROSSSLOT"}}) {
+    store_.groups = {.shards = 1};
+    Send(request);
+    store_.groups = {.shards = 2};
+    EXPECT_THAT(Receive(), HasSubstr(reply));
+  }
+  EXPECT_EQ(facts_.cross_group_commands, 2U);
 }
 
 TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {

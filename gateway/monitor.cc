@@ -137,10 +137,15 @@ bool Monitor::CheckToken(Caller* caller) {
   if (cluster_uuid_.empty()) cluster_uuid_ = map->cluster_uuid();
   // A coordinator that has lost its store has no active shard, and the servers
   // still serve this gateway.
-  if (cluster_uuid_ != map->cluster_uuid() &&
-      std::any_of(map->shards().begin(), map->shards().end(),
-                  [](const auto& shard) { return shard.active(); })) {
-    is_cluster_replaced_ = true;
+  const bool is_other = cluster_uuid_ != map->cluster_uuid() ||
+                        map->shards_size() < std::ssize(epochs_);
+  epochs_.resize(std::max<size_t>(epochs_.size(), map->shards_size()));
+  for (int i = 0; i < map->shards_size(); ++i) {
+    if (!map->shards(i).active()) continue;
+    const uint64_t epoch = map->shards(i).epoch();
+    // Only a rollback lowers an epoch, or the number of shards.
+    if (is_other || epoch < epochs_[i]) is_cluster_replaced_ = true;
+    epochs_[i] = epoch;
   }
   return true;
 }

@@ -37,7 +37,8 @@ class Monitor {
   // Returns false if the coordinator must be asked about the token.
   bool IsValid(const std::string& token) const;
   // Another cluster serves at the coordinators' address, for example after a
-  // restore. Clients of the store cannot follow it.
+  // restore, or this one was put back to a snapshot. Clients of the store
+  // cannot follow it.
   bool is_cluster_replaced() const { return is_cluster_replaced_; }
 
  private:
@@ -55,6 +56,7 @@ class Monitor {
   std::atomic<bool> is_cluster_replaced_ = false;
   // Owned by the thread.
   std::string cluster_uuid_;
+  std::vector<uint64_t> epochs_;  // of each shard, when it was last active
   std::optional<std::string> report_token_;  // of the last report
   ReportSender sender_;
 

@@ -1,7 +1,5 @@
 #include "gateway/mutation.h"
 
-#include <utility>
-
 #include "common/integer_text.h"
 #include "common/units.h"
 #include "gateway/command.h"
@@ -32,7 +30,7 @@ bool IsMet(const Mutation& mutation, const Entry& entry) {
 Outcome AddToEntry(int64_t amount, Entry& entry) {
   const std::optional<int64_t> value =
       entry.exists() ? ParseInteger(entry.value()) : 0;
-  if (!value) return {.error = "ERR value is not an integer or out of range"};
+  if (!value) return {.error = kNotAnInteger};
   int64_t sum = 0;
   if (__builtin_add_overflow(*value, amount, &sum)) {
     return {.error = "ERR increment or decrement would overflow"};
@@ -44,10 +42,7 @@ Outcome AddToEntry(int64_t amount, Entry& entry) {
 Outcome AppendToEntry(std::string_view suffix, Entry& entry) {
   const size_t size = entry.value().size() + suffix.size();
   if (size > kMaxValueBytes) return {.error = kValueTooLong};
-  std::string value;
-  value.reserve(size);
-  value.append(entry.value()).append(suffix);
-  entry.SetValue(std::move(value));
+  entry.MutableString().append(suffix);
   return {.is_done = true, .number = static_cast<int64_t>(size)};
 }
 

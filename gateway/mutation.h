@@ -2,8 +2,7 @@
 //
 // Such a command states its conditions once, in the mutation. If the store
 // carries it out, it takes one request, and many gateways can change the key
-// without disturbing each other. On a draft, and among other updates of the key
-// (updates.h), ApplyMutation does the same to an entry.
+// without disturbing each other. On a draft, ApplyMutation does the same.
 //
 // Thread-safety: functions without state.
 #ifndef WHALE_GATEWAY_MUTATION_H_
@@ -48,6 +47,10 @@ inline bool SuitsStore(const Mutation& mutation) {
 // TTL.
 Outcome ApplyMutation(const Mutation& mutation, Entry& entry);
 
+inline bool DependsOnKey(const absl::Status& status) {
+  return absl::IsNotFound(status) || absl::IsFailedPrecondition(status) ||
+         absl::IsOutOfRange(status);
+}
 // Returns the outcome of a mutation that the store has not carried out because
 // of what the key has. Returns nullopt if only a read of the key can tell it.
 std::optional<Outcome> OutcomeOfRefusal(const Mutation& mutation,

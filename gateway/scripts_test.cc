@@ -91,6 +91,12 @@ TEST_F(ScriptsTest, ResultsBecomeReplies) {
       {"return (('a b'):gsub('(%w) (%w)', '%2%1'))", "$2\r\nba"},
       {"local t = {3, 1} table.insert(t, 1, 2) table.sort(t) return t",
        "*3\r\n:1\r\n:2\r\n:3"},
+      {"redis.set_repl(redis.REPL_ALL) return next(bit) ~= nil", ":1"},
+      {"for _, f in pairs(math) do if f == math.abs then return 1 end end",
+       ":1"},
+      {"return type(rawget(_G, 'cjson'))", "$5\r\ntable"},
+      {"cjson.encode_sparse_array(true, 0) return #cjson.encode({[20] = 2})",
+       ":98"},
       {"return {xpcall(function() error('e', 0) end, string.upper)}",
        "*2\r\n$-1\r\n$1\r\nE"},
   });
@@ -214,6 +220,7 @@ TEST_F(ScriptsTest, TransactionWithAScriptThatListsKeysIsNotAtomic) {
 
 TEST_F(ScriptsTest, ScriptThatListsKeysLosesNoUpdateOfOthers) {
   Say("mset a 1 b 1");
+  facts_.max_losing_time = absl::ZeroDuration();
   store_.before_write = [this](const std::string& key) {
     if (key == "a") store_.values[key] = {"7", ++store_.last_version};
   };
@@ -244,12 +251,9 @@ TEST_F(ScriptsTest, FiftyClientsShareAReadAndAWrite) {
               "local n = (redis.call('get', KEYS[1]) or 0) + 1 "
               "redis.call('set', KEYS[1], n) return n",
               "1", "n"});
-  std::vector<std::unique_ptr<Session>> clients(50);
-  for (auto& client : clients) client = Other(count, &database_);
-  Receive();
-  for (size_t i = 0; i < clients.size(); ++i) {
-    EXPECT_EQ(clients[i]->output(), absl::StrCat(":", i + 1, "\r\n"));
-  }
+  std::string expected;
+  for (int i = 1; i <= 50; ++i) absl::StrAppend(&expected, ":", i, "\r\n");
+  EXPECT_EQ(Together(std::vector(50, count)), expected);
   EXPECT_EQ(store_.gets + store_.writes, 2);
 }
 
@@ -294,7 +298,6 @@ TEST_F(ScriptsTest, NoFilesProcessesModulesOrBytecode) {
                 {"cjson.new()", "attempt to call"},
                 {"unpack({}, -2^31, 2^31 - 1)", "too many results"},
                 {"cjson.encode_max_depth(1e6)", "expected 1 to 1000"},
-                {"cjson.encode_sparse_array(false, 0)", "expected 1 to 100"},
                 {"local t = {} t[1] = t cjson.encode(t)", "excessive nesting"},
                 {"cjson.decode(('['):rep(5000))", "too many nested"}});
 }
@@ -304,7 +307,8 @@ TEST_F(ScriptsTest, NothingPassesToTheNextScript) {
        {"x = 1", "redis.call = nil", "rawset(_G, 'x', 1)",
         "rawset(string, 'x', 1)", "table.insert(math, 1)",
         "setmetatable(_G, nil)", "getmetatable('').__index = {}",
-        "getmetatable(_G).x = 1", "rawset(getmetatable(redis), 'x', 1)"}) {
+        "getmetatable(_G).x = 1", "select(2, pairs(math)).x = 1",
+        "rawget(_G, 'bit').x = 1", "rawset(getmetatable(redis), 'x', 1)"}) {
     ExpectErrors({{script, "readonly table"}});
   }
   ExpectReplies({{"KEYS[2] = 1 cjson.encode_number_precision(2) return "
@@ -347,6 +351,7 @@ TEST_F(ScriptsTest, MemoryAndRecursionAreLimited) {
       {"local s = 'x' while true do s = s .. s end", "string.rep('x', 2^40)",
        "string.gsub(('x'):rep(1e4), '()', ('%1'):rep(1e4))",
        "table.insert({}, -2^31, 1)",
+       "cjson.encode_sparse_array(true, 0) cjson.encode({[2^30] = 1})",
        Filled("('x'):rep(1e6)", 99) + "table.concat(t)",
        Filled("('\\0'):rep(1e6)", 99) + "cjson.encode(t)",
        "cjson.decode('[' .. ('[],'):rep(1e6) .. '[]]')"});

@@ -4,9 +4,6 @@
 // once waits for the store once. Replies leave in the order of the commands.
 // Commands of the same key, of which one writes, run one after the other.
 //
-// The size of a reply is not known before the store has answered. A read whose
-// value does not fit beside the unread replies drops it and runs again later.
-//
 // Thread-safety: none. Ownership: the host outlives the session. A session must
 // live until it is idle, also if its client is gone, unless the store will not
 // call back any more.
@@ -14,13 +11,11 @@
 #define WHALE_GATEWAY_SESSION_H_
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
@@ -28,6 +23,7 @@
 #include "gateway/call.h"
 #include "gateway/database.h"
 #include "gateway/facts.h"
+#include "gateway/reply_queue.h"
 #include "gateway/request_parser.h"
 #include "gateway/stats.h"
 #include "gateway/store.h"
@@ -69,24 +65,27 @@ class Session {
   // Bytes of the client go into the parser, but only while it wants them.
   RequestParser& parser() { return parser_; }
   bool wants_input() const {
-    return next_ == nullptr && !is_over_ && HasRoom();
+    return next_ == nullptr && !is_over_ && replies_.HasRoom();
   }
   // Starts all commands that may start. Call it when bytes have come, and when
   // output has left.
   void Run();
   // Replies to be sent. The caller takes away what it has sent.
-  std::string& output() { return output_; }
+  std::string& output() { return replies_.output(); }
   // Once the output is sent, the connection must be closed.
-  bool is_over() const { return is_over_ && calls_.empty(); }
+  bool is_over() const { return is_over_ && replies_.calls().empty(); }
   // The client is gone, and replies are dropped. Nothing more starts but the
   // rest of an EXEC that has begun.
   void Abandon();
   // No call is running.
-  bool is_idle() const { return running_ == 0; }
+  bool is_idle() const { return replies_.running() == 0; }
   // All commands that have come are answered.
-  bool is_done() const { return calls_.empty() && next_ == nullptr; }
+  bool is_done() const { return replies_.calls().empty() && next_ == nullptr; }
   // Memory for bytes that came or are to be sent.
-  size_t held_bytes() const;
+  size_t held_bytes() const {
+    return parser_.buffer_bytes() + replies_.held_bytes() +
+           transaction_.held_bytes();
+  }
 
   // --- For commands ---
   Facts& facts() { return *facts_; }
@@ -113,26 +112,22 @@ class Session {
                 absl::AnyInvocable<void()> done) {
     host_->RunAside(std::move(job), std::move(done));
   }
-  // As Facts::AdmitCrossGroup, but an EXEC and its commands count once.
-  bool AdmitCrossGroup(const Call& call);
+  // As Facts::AdmitCrossGroup, but a call counts once, and so does an EXEC.
+  bool AdmitCrossGroup(Call& call);
+  // Lets the call run while no other one does. Returns false if earlier ones
+  // still run; then the command's function runs again later.
+  bool RunAlone(Call& call);
   Transaction& transaction() { return transaction_; }
 
- private:
-  friend class Call;
-
-  bool HasRoom() const;
-  // Replies that the client must read before more are made.
-  size_t UnreadBytes() const;
-  // The same with the replies that are not in the output yet.
-  size_t ReplyBytes() const;
-  bool Hold(Call& call, size_t bytes);
+  // --- For calls ---
+  ReplyQueue& replies() { return replies_; }
   void Defer(Call& call);
-  // Runs the first deferred call again. Returns false if it must wait.
-  bool Resume();
+  void OnFinished(Call& call);
+
+ private:
   bool IsReplaying() const;
   // Makes the next call, if its command has come.
   bool TakeNext();
-  std::unique_ptr<Call> NewCall();
   void FindKeys(Call& call) const;
   const Command* CommandNamed(std::string_view command_name);
   bool MayStart(const Call& call);
@@ -144,9 +139,7 @@ class Session {
   // The error for a command that must not run or be queued; else empty.
   std::string WhyRefused(const Call& call) const;
   void Queue(Call& call);
-  void OnFinished(Call& call);
-  void OnError(const Call& call);
-  void SendReplies();
+  void OnError(Call& call);
 
   Host* const host_;
   Facts* const facts_;
@@ -158,17 +151,12 @@ class Session {
 
   RequestParser parser_;
   std::unique_ptr<Call> next_;  // waits until it may start
-  Transaction transaction_;     // before the calls, whose work uses it
-  std::deque<std::unique_ptr<Call>> calls_;  // not answered yet, in order
-  std::vector<std::unique_ptr<Call>> spare_;
-  size_t running_ = 0;  // deferred calls included
-  size_t deferred_ = 0;
-  size_t large_writes_ = 0;   // running ones
-  size_t running_bytes_ = 0;  // of the arguments of running calls
+  Transaction transaction_;     // before the calls, whose steps use it
+  ReplyQueue replies_{facts_, &transaction_};
   bool runs_exclusively_ = false;
   // Calls of one mode share a key, but for those that write.
   enum class KeyMode : uint8_t { kRead, kUpdate, kWrite };
-  struct KeyUse {
+  struct KeyUsers {
     KeyMode mode = KeyMode::kRead;
     uint32_t calls = 0;
   };
@@ -176,18 +164,13 @@ class Session {
   // The mode of all running calls that have keys, as long as they cannot
   // conflict. Otherwise `keys_` has their keys, by hash.
   std::optional<KeyMode> common_mode_;
-  absl::flat_hash_map<uint64_t, KeyUse> keys_;
+  absl::flat_hash_map<uint64_t, KeyUsers> keys_;
   // Clients repeat their commands. The name is as they have sent it.
   std::string last_name_;
   const Command* last_command_ = nullptr;
 
-  std::string output_;
-  size_t finished_bytes_ = 0;  // of replies that wait for earlier ones
-  size_t gathered_bytes_ = 0;  // that running calls hold for their replies
-  size_t expected_bytes_ = 0;  // of each reply to come, by the last ones
-  bool is_running_ = false;    // Run is on the stack
+  bool is_running_ = false;  // Run is on the stack
   bool is_over_ = false;
-  bool is_abandoned_ = false;
 
   int selected_ = 0;
   bool is_select_refused_ = false;

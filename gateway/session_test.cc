@@ -254,20 +254,8 @@ TEST_F(UpdatesTest, ManyIncrementsNeedFewWrites) {
     absl::StrAppend(&expected, ":", i, "\r\n");
   }
   // From several clients: one client's wait for each other.
-  std::vector<std::unique_ptr<Session>> clients;
-  for (int i = 0; i < 50; ++i) {
-    clients.push_back(
-        std::make_unique<Session>(this, i, "127.0.0.1:1", &database_));
-    clients.back()->parser().Append("INCR n\r\n");
-    clients.back()->Run();
-  }
-  while (store_.RunOne()) {
-  }
-  EXPECT_EQ(store_.values["n"].value, "50");
+  EXPECT_EQ(Together(std::vector<std::string>(500, "INCR n\r\n")), expected);
   EXPECT_LE(store_.writes, 2);
-  for (int i = 0; i < 50; ++i) {
-    EXPECT_EQ(clients[i]->output(), absl::StrCat(":", i + 1, "\r\n"));
-  }
   store_.values.clear();
   Send(pipeline);
   EXPECT_EQ(Receive(), expected);

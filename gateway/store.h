@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -17,6 +18,9 @@
 #include "whale/client.h"
 
 namespace whale::gateway {
+
+// Further requests of a command wait. Each takes memory, and its timeout runs.
+inline constexpr size_t kMaxKeysInFlight = 256;
 
 // A read that times out leaves nothing uncertain, even if its command writes.
 inline absl::Status AsReadFailure(const absl::Status& status) {
@@ -30,22 +34,27 @@ inline Mutation DeleteOf(std::string_view key,
   return {.type = MutationType::kDelete, .key = key, .if_version = if_version};
 }
 
-// The calls that also work on a draft.
-class KeyStore {
+// The keys of one database.
+class Store {
  public:
-  virtual ~KeyStore() = default;
+  virtual ~Store() = default;
 
   virtual void Get(std::string_view key, Client::ReadDone&& done) = 0;
   virtual void Write(const Mutation& mutation, Client::WriteDone&& done) = 0;
   virtual void ListKeys(const ListOptions& options, Client::ListDone done) = 0;
 };
 
-// The keys of one database.
-class Store : public KeyStore {
- public:
-  virtual void WaitReplicated(absl::Duration timeout,
-                              Client::WaitDone done) = 0;
-};
+// Gives `take` one page after the other, as long as it returns true. After the
+// last page, that starts again.
+inline void WalkKeys(
+    Store& store, ListOptions options,
+    absl::AnyInvocable<bool(absl::StatusOr<ListResult>&)> take) {
+  store.ListKeys(options, [&store, options, take = std::move(take)](
+                              absl::StatusOr<ListResult> page) mutable {
+    if (page.ok()) options.cursor = page->cursor;
+    if (take(page)) WalkKeys(store, std::move(options), std::move(take));
+  });
+}
 
 // All keys under their stored names, which is also database 0.
 class ClusterStore : public Store {
@@ -54,6 +63,8 @@ class ClusterStore : public Store {
   using CommitDone = absl::AnyInvocable<void(const absl::Status& status,
                                              std::optional<size_t> failed)>;
 
+  virtual void WaitReplicated(absl::Duration timeout,
+                              Client::WaitDone done) = 0;
   virtual void Observe(std::string_view key, Client::ObserveDone done) = 0;
   virtual void Commit(const Batch& batch, CommitDone done) = 0;
   virtual uint32_t cluster_version() const = 0;

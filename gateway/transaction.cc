@@ -27,6 +27,7 @@ void Transaction::Discard() {
 }
 
 void Transaction::Watch(Condition unchanged) {
+  if (watched_.size() > kMaxBatchEntries) return;
   if (!watched_keys_.insert(unchanged.key).second) return;
   watched_bytes_ += 2 * unchanged.key.size();
   watched_.push_back(std::move(unchanged));
@@ -36,7 +37,6 @@ void Transaction::Unwatch() {
   watched_.clear();
   watched_keys_.clear();
   watched_bytes_ = 0;
-  watch_error_ = {};
   is_watch_refused_ = watches_absent_ = has_appeared_ = false;
 }
 
@@ -52,13 +52,12 @@ std::string_view Transaction::WhyAborted() const {
     return "EXECABORT Transaction discarded because WATCH was refused on this "
            "connection.";
   }
-  return watch_error_;
+  return {};
 }
 
 void Transaction::Execute(bool is_admitted) {
-  is_admitted_ = is_admitted;
+  for (const auto& call : queue_) call->state().is_admitted = is_admitted;
   replay_.swap(queue_);
-  is_queuing_ = false;
   skip_error_ = {};
   writes_left_ = std::ranges::count_if(replay_, [](const auto& call) {
     return (call->command().flags & kWrites) != 0;

@@ -10,7 +10,6 @@
 #define WHALE_GATEWAY_TRANSACTION_H_
 
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <memory>
 #include <string>
@@ -36,12 +35,8 @@ class Transaction {
 
   // Conditions on stored keys, in the order of WATCH.
   const std::vector<Condition>& watched() const { return watched_; }
-  bool Watches(const std::string& key) const {
-    return watched_keys_.contains(key);
-  }
+  // Keeps one more than a batch can check, so that EXEC is refused.
   void Watch(Condition unchanged);
-  // EXEC will reply this error, which lives for ever.
-  void SpoilWatch(std::string_view error) { watch_error_ = error; }
   void Unwatch();
 
   // Without batches, nothing tells that an absent key came and went. But the
@@ -65,10 +60,6 @@ class Transaction {
   // Starts the replay. REQUIRES: no call of an earlier replay is running.
   // `is_admitted`: EXEC has counted as a command across groups.
   void Execute(bool is_admitted);
-  // Returns true if the call is of such an EXEC.
-  bool AdmitsQueued(const Call& call) const {
-    return call.is_queued() && is_admitted_;
-  }
   bool has_next() const { return !replay_.empty(); }
   std::unique_ptr<Call> TakeNext();
   bool has_writes_left() const { return writes_left_ > 0; }
@@ -83,11 +74,9 @@ class Transaction {
   bool is_queuing_ = false;
   bool is_command_refused_ = false;
   bool is_watch_refused_ = false;
-  bool is_admitted_ = false;
   std::vector<Condition> watched_;
   absl::flat_hash_set<std::string> watched_keys_;
   size_t watched_bytes_ = 0;
-  std::string_view watch_error_;
   bool watches_absent_ = false;
   bool has_appeared_ = false;
   size_t bytes_ = 0;

@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "common/units.h"
 #include "gateway/command.h"
@@ -36,30 +35,26 @@ void RunGetBit(Call& call) {
   call.Read(&ReplyBit);
 }
 
-void ChangeBySetBit(Call& call, Entry& entry) {
+void RunSetBit(Call& call) {
+  if (!HasBit(call)) return;
+  if (call[3] != "0" && call[3] != "1") {
+    return call.FinishWithError("ERR bit is not an integer or out of range");
+  }
+  Entry* const entry = call.Update();
+  if (entry == nullptr) return;
   const auto bit = static_cast<size_t>(*ParseInteger(call[2]));
-  call.reply().Integer(BitOf(entry.value(), bit));
-  std::string value = entry.value();
+  call.reply().Integer(BitOf(entry->value(), bit));
+  std::string& value = entry->MutableString();
   value.resize(std::max(value.size(), bit / 8 + 1));
   const int mask = 1 << (7 - bit % 8);
   const int others = value[bit / 8] & ~mask;
   value[bit / 8] = static_cast<char>(call[3] == "1" ? others | mask : others);
-  entry.SetValue(std::move(value));
-}
-
-void RunSetBit(Call& call) {
-  if (!HasBit(call)) return;
-  if (call[3] == "0" || call[3] == "1") {
-    call.Update(&ChangeBySetBit);
-  } else {
-    call.FinishWithError("ERR bit is not an integer or out of range");
-  }
 }
 
 constexpr Command kBitmaps[] = {
     {"getbit", 3, kReads | kOnString, 1, 1, 1, "bitmap",
      "Returns one bit of a value", &RunGetBit},
-    {"setbit", 4, kUpdating | kOnString, 1, 1, 1, "bitmap",
+    {"setbit", 4, kRewrites | kOnString, 1, 1, 1, "bitmap",
      "Sets one bit of a value", &RunSetBit},
 };
 

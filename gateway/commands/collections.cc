@@ -5,8 +5,7 @@
 #include <span>
 #include <utility>
 
-#include "absl/random/random.h"
-#include "common/units.h"
+#include "absl/container/flat_hash_set.h"
 #include "gateway/command.h"
 #include "gateway/glob.h"
 #include "gateway/numbers.h"
@@ -19,11 +18,6 @@ constexpr size_t kMaxSortedIntegers = 512;
 // A negative count repeats elements, so the value does not bound the reply.
 constexpr size_t kMaxSampleBytes = 64 << 20;
 constexpr size_t kMinBulkBytes = 6;
-
-size_t RandomBelow(size_t bound) {
-  thread_local absl::InsecureBitGen random;
-  return absl::Uniform<size_t>(random, 0, bound);
-}
 
 std::vector<Collection::Element> InReplyOrder(const Collection& collection) {
   std::vector<Collection::Element> elements(collection.elements().begin(),
@@ -52,7 +46,7 @@ std::optional<std::string_view> ScanPatternOf(Call& call) {
     if (has_next && call.Is(i, "match")) {
       pattern = call[i + 1];
     } else if (has_next && call.Is(i, "count") && !ParseInteger(call[i + 1])) {
-      error = kArgumentIsNoInteger;
+      error = kNotAnInteger;
     } else if (!has_next || !call.Is(i, "count") ||
                ParseInteger(call[i + 1]) < 1) {
       error = "ERR syntax error";
@@ -73,16 +67,18 @@ void ReplySampled(const Collection::Element& element, bool with_value,
 
 }  // namespace
 
-std::optional<Collection> OpenCollection(const Entry& entry,
-                                         CollectionType type, Reply* reply) {
-  if (!entry.exists()) return Collection(type);
-  if (!entry.is_typed() ||
-      !entry.value().starts_with(static_cast<char>(type))) {
+const Collection* OpenCollection(const Entry& entry, CollectionType type,
+                                 Reply* reply) {
+  // A search changes even an empty one.
+  thread_local const Collection no_hash(CollectionType::kHash);
+  thread_local const Collection no_set(CollectionType::kSet);
+  if (!entry.exists()) return type == CollectionType::kSet ? &no_set : &no_hash;
+  if (entry.type_name() != TypeNameOf(type)) {
     reply->Error(kWrongType);
-    return std::nullopt;
+    return nullptr;
   }
-  std::optional<Collection> collection = Collection::Decode(entry.value());
-  if (!collection) {
+  const Collection* const collection = entry.collection();
+  if (collection == nullptr) {
     reply->Error(
         "ERR the key's typed value is not a valid hash or set; another "
         "program has written it, and DEL removes it");
@@ -90,20 +86,11 @@ std::optional<Collection> OpenCollection(const Entry& entry,
   return collection;
 }
 
-bool SaveCollection(const Collection& collection, Entry* entry, Reply* reply) {
-  if (collection.empty()) {
-    entry->Delete();
-    return true;
-  }
-  std::string bytes = collection.Encode();
-  if (bytes.size() > kMaxValueBytes) {
-    reply->Error(
-        "ERR a hash or set has at most 4 MiB, and this one would have more; "
-        "nothing was written");
-    return false;
-  }
-  entry->SetValue(std::move(bytes), /*is_typed=*/true);
-  return true;
+std::optional<size_t> PutElements(Call& call, Entry& entry, CollectionType type,
+                                  std::vector<Collection::Element> elements) {
+  const auto added = entry.PutElements(type, std::move(elements));
+  if (!added) call.reply().Error(kCollectionTooLong);
+  return added;
 }
 
 void ReplySize(Call& call, const Collection& collection) {
@@ -114,10 +101,17 @@ void ReplyWhetherFound(Call& call, const Collection& collection) {
   call.reply().Integer(collection.Find(call[2]) != nullptr ? 1 : 0);
 }
 
-bool RemoveNamed(Call& call, Collection& collection, std::string*) {
-  const size_t removed = collection.Remove(call.arguments().subspan(2));
+Entry* UpdateCollection(Call& call, CollectionType type) {
+  Entry* const entry = call.Update();
+  return OpenCollection(*entry, type, &call.reply()) != nullptr ? entry
+                                                                : nullptr;
+}
+
+void RemoveNamed(Call& call, CollectionType type) {
+  Entry* const entry = UpdateCollection(call, type);
+  if (entry == nullptr) return;
+  const size_t removed = entry->RemoveElements(call.arguments().subspan(2));
   call.reply().Integer(static_cast<int64_t>(removed));
-  return removed > 0;
 }
 
 void ReplyMembers(const Collection& set, Reply* reply) {
@@ -154,14 +148,14 @@ void ReplyScanned(Call& call, const Collection& collection) {
 }
 
 std::vector<Collection::Element> SampleOf(const Collection& collection,
-                                          uint64_t count) {
+                                          uint64_t count, Prng& random) {
   if (count >= collection.size()) return InReplyOrder(collection);
-  std::vector<Collection::Element> sample(collection.elements().begin(),
-                                          collection.elements().end());
-  for (size_t i = 0; i < count; ++i) {
-    std::swap(sample[i], sample[i + RandomBelow(sample.size() - i)]);
+  std::vector<Collection::Element> sample;
+  absl::flat_hash_set<const Collection::Element*> chosen;
+  while (sample.size() < count) {
+    const Collection::Element& element = collection.Any(random);
+    if (chosen.insert(&element).second) sample.push_back(element);
   }
-  sample.resize(count);
   return sample;
 }
 
@@ -175,7 +169,7 @@ bool HasSampleArguments(Call& call, bool may_have_values) {
   if (call.size() > 3 && !with_values) {
     call.FinishWithSyntaxError();
   } else if (!count) {
-    call.FinishWithError(kArgumentIsNoInteger);
+    call.FinishWithError(kNotAnInteger);
   } else if (*count < -max_count || *count > max_count) {
     call.FinishWithError("ERR value is out of range");
   } else {
@@ -186,9 +180,7 @@ bool HasSampleArguments(Call& call, bool may_have_values) {
 
 void ReplySample(Call& call, const Collection& collection) {
   Reply& reply = call.reply();
-  const auto any = [&collection] {
-    return collection.elements()[RandomBelow(collection.size())];
-  };
+  const auto any = [&] { return collection.Any(call.random()); };
   if (call.size() == 2) {
     return collection.empty() ? reply.Null() : reply.Bulk(any().name);
   }
@@ -196,7 +188,8 @@ void ReplySample(Call& call, const Collection& collection) {
   const bool with_values = call.size() == 4;
   const size_t width = with_values && reply.protocol_version() < 3 ? 2 : 1;
   if (count >= 0 || collection.empty()) {
-    const auto sample = SampleOf(collection, static_cast<uint64_t>(count));
+    const auto sample =
+        SampleOf(collection, static_cast<uint64_t>(count), call.random());
     reply.Array(sample.size() * width);
     for (const auto& element : sample) {
       ReplySampled(element, with_values, &reply);

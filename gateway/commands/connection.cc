@@ -7,7 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "gateway/command.h"
-#include "gateway/draft.h"
+#include "gateway/exec/draft.h"
 #include "gateway/numbers.h"
 #include "gateway/session.h"
 
@@ -80,7 +80,8 @@ void SayHello(Call& call) {
 void RunHello(Call& call) {
   Session& session = call.session();
   int version = session.protocol_version;
-  std::string token, name = session.name;
+  std::optional<std::string> token;
+  std::string name = session.name;
   if (call.size() > 1) {
     const std::optional<int64_t> asked = ParseInteger(call[1]);
     if (!asked) {
@@ -110,8 +111,8 @@ void RunHello(Call& call) {
     call.session().name = name;
     SayHello(call);
   };
-  if (!token.empty()) {
-    session.Authenticate(token, done);
+  if (token) {
+    session.Authenticate(*token, done);
   } else if (session.database() == nullptr) {
     call.FinishWithError(
         "NOAUTH HELLO must be called with the client already authenticated, "
@@ -167,10 +168,7 @@ void RunClient(Call& call) {
 // ------------------------------------------------------------------ The others
 
 void RunPing(Call& call) {
-  if (call.size() > 2) {
-    return call.FinishWithError(
-        "ERR wrong number of arguments for 'ping' command");
-  }
+  if (call.size() > 2) return call.FinishWithWrongSize();
   if (call.size() == 2) {
     call.reply().Bulk(call[1]);
   } else {

@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
-#include <string>
 
 #include "gateway/command.h"
 #include "gateway/numbers.h"
@@ -11,8 +10,6 @@
 namespace whale::gateway {
 namespace {
 
-constexpr std::string_view kNoInteger =
-    "ERR value is not an integer or out of range";
 constexpr std::string_view kNoFloat = "ERR value is not a valid float";
 
 void AddToCounter(Call& call, int64_t amount) {
@@ -22,16 +19,13 @@ void AddToCounter(Call& call, int64_t amount) {
 
 void RunIncrBy(Call& call) {
   const std::optional<int64_t> by = ParseInteger(call[2]);
-  if (!by) return call.FinishWithError(kNoInteger);
+  if (!by) return call.FinishWithError(kNotAnInteger);
   AddToCounter(call, *by);
 }
 
 void RunDecrBy(Call& call) {
   const std::optional<int64_t> by = ParseInteger(call[2]);
-  if (!by) {
-    call.FinishWithError(kNoInteger);
-    return;
-  }
+  if (!by) return call.FinishWithError(kNotAnInteger);
   if (*by == std::numeric_limits<int64_t>::min()) {
     call.FinishWithError("ERR decrement would overflow");
     return;
@@ -39,21 +33,19 @@ void RunDecrBy(Call& call) {
   AddToCounter(call, -*by);
 }
 
-void ChangeByFloat(Call& call, Entry& entry) {
+void RunIncrByFloat(Call& call) {
+  Entry* const entry = call.Update();
+  if (entry == nullptr) return;
   const std::optional<long double> value =
-      entry.exists() ? ParseFloat(entry.value()) : 0;
+      entry->exists() ? ParseFloat(entry->value()) : 0;
   const std::optional<long double> by = ParseFloat(call[2]);
-  if (!value || !by) {
-    call.reply().Error(kNoFloat);
-    return;
-  }
+  if (!value || !by) return call.reply().Error(kNoFloat);
   const long double sum = *value + *by;
   if (!std::isfinite(sum)) {
-    call.reply().Error("ERR increment would produce NaN or Infinity");
-    return;
+    return call.reply().Error("ERR increment would produce NaN or Infinity");
   }
-  entry.SetValue(FormatFloat(sum));
-  call.reply().Bulk(entry.value());
+  entry->SetValue(FormatFloat(sum));
+  call.reply().Bulk(entry->value());
 }
 
 constexpr Command kCounters[] = {
@@ -65,9 +57,8 @@ constexpr Command kCounters[] = {
      &RunIncrBy},
     {"decrby", 3, kUpdating | kOnString, 1, 1, 1, "string",
      "Subtracts from a number", &RunDecrBy},
-    {"incrbyfloat", 3, kUpdating | kOnString, 1, 1, 1, "string",
-     "Adds to a number with decimals",
-     [](Call& call) { call.Update(&ChangeByFloat); }},
+    {"incrbyfloat", 3, kRewrites | kOnString, 1, 1, 1, "string",
+     "Adds to a number with decimals", &RunIncrByFloat},
 };
 
 }  // namespace

@@ -4,12 +4,6 @@
 #include "gateway/store.h"
 
 namespace whale::gateway {
-namespace {
-
-// Further requests of a command wait. Each takes memory, and its timeout runs.
-constexpr size_t kMaxKeysInFlight = 256;
-
-}  // namespace
 
 void Fanout::ForEach(size_t count, std::function<void(size_t)> request,
                      std::function<void()> then) {

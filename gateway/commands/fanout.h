@@ -1,9 +1,9 @@
 // The base of commands that send one request to the store for each of their
 // keys.
 //
-// Unless it runs on a draft, a command can fail after a part of its writes.
-// Its error is UNCERTAIN then, because every other error promises that
-// nothing was written. No further request starts after a failure.
+// Such a command can fail after a part of its writes. Its error is UNCERTAIN
+// then, because every other error promises that nothing was written. No further
+// request starts after a failure.
 //
 // Thread-safety: none. Ownership: create it with std::make_shared. It lives as
 // long as the store answers it.
@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
-#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"

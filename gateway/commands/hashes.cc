@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "gateway/command.h"
 #include "gateway/commands/collections.h"
 #include "gateway/numbers.h"
@@ -14,11 +15,6 @@ namespace {
 template <void (*kAnswer)(Call&, const Collection&)>
 void ReadHash(Call& call) {
   ReadCollection<CollectionType::kHash, kAnswer>(call);
-}
-
-template <bool (*kChange)(Call&, Collection&, std::string*)>
-void UpdateHash(Call& call) {
-  UpdateCollection<CollectionType::kHash, kChange>(call);
 }
 
 // ----------------------------------------------------------------------- reads
@@ -74,73 +70,60 @@ void RunHRandField(Call& call) {
 
 // ---------------------------------------------------------------------- writes
 
-bool SetFields(Call& call, Collection& hash, std::string*) {
-  int64_t added = 0;
-  for (size_t i = 2; i < call.size(); i += 2) {
-    if (hash.Put(call[i], call[i + 1])) ++added;
-  }
-  if (call.command().name == "hmset") {
-    call.reply().Ok();
-  } else {
-    call.reply().Integer(added);
-  }
-  return true;
-}
+constexpr CollectionType kHashType = CollectionType::kHash;
 
 void RunHSet(Call& call) {
-  if (call.size() % 2 == 0) return UpdateHash<&SetFields>(call);
-  call.FinishWithError("ERR wrong number of arguments for '" +
-                       std::string(call.command().name) + "' command");
+  if (call.size() % 2 == 1) return call.FinishWithWrongSize();
+  Entry* const hash = UpdateCollection(call, kHashType);
+  if (hash == nullptr) return;
+  std::vector<Collection::Element> fields;
+  for (size_t i = 2; i < call.size(); i += 2) {
+    fields.push_back({call[i], call[i + 1]});
+  }
+  const auto added = PutElements(call, *hash, kHashType, std::move(fields));
+  if (!added) return;
+  if (call.command().name == "hmset") return call.reply().Ok();
+  call.reply().Integer(static_cast<int64_t>(*added));
 }
 
-bool SetNewField(Call& call, Collection& hash, std::string*) {
-  const bool is_new =
-      hash.Find(call[2]) == nullptr && hash.Put(call[2], call[3]);
-  call.reply().Integer(is_new ? 1 : 0);
-  return is_new;
+// Sets the field of argument 2 to what `change` makes of it, or of null. That
+// writes the reply, and returns nullopt to leave the field alone.
+void ChangeField(
+    Call& call,
+    absl::FunctionRef<std::optional<std::string>(const Collection::Element*)>
+        change) {
+  Entry* const hash = UpdateCollection(call, kHashType);
+  if (hash == nullptr) return;
+  const std::optional<std::string> value =
+      change(hash->exists() ? hash->collection()->Find(call[2]) : nullptr);
+  if (value) PutElements(call, *hash, kHashType, {{call[2], *value}});
 }
 
-bool AddToField(Call& call, Collection& hash, std::string* buffer) {
-  const Collection::Element* const field = hash.Find(call[2]);
-  const std::optional<int64_t> value =
-      field == nullptr ? 0 : ParseInteger(field->value);
-  int64_t sum = 0;
-  if (!value) {
-    call.reply().Error("ERR hash value is not an integer");
-    return false;
-  }
-  if (__builtin_add_overflow(*value, ParseInteger(call[3]).value_or(0), &sum)) {
-    call.reply().Error("ERR increment or decrement would overflow");
-    return false;
-  }
-  *buffer = std::to_string(sum);
-  hash.Put(call[2], *buffer);
-  call.reply().Integer(sum);
-  return true;
+std::nullopt_t Refuse(Call& call, std::string_view error) {
+  call.reply().Error(error);
+  return std::nullopt;
+}
+
+void RunHSetNx(Call& call) {
+  ChangeField(call, [&call](const auto* field) -> std::optional<std::string> {
+    call.reply().Integer(field == nullptr ? 1 : 0);
+    if (field != nullptr) return std::nullopt;
+    return std::string(call[3]);
+  });
 }
 
 void RunHIncrBy(Call& call) {
-  if (!ParseInteger(call[3])) return call.FinishWithError(kArgumentIsNoInteger);
-  UpdateHash<&AddToField>(call);
-}
-
-bool AddFloatToField(Call& call, Collection& hash, std::string* buffer) {
-  const Collection::Element* const field = hash.Find(call[2]);
-  const std::optional<long double> value =
-      field == nullptr ? 0 : ParseFloat(field->value);
-  if (!value) {
-    call.reply().Error("ERR hash value is not a float");
-    return false;
-  }
-  const long double sum = *value + ParseFloat(call[3]).value_or(0);
-  if (!std::isfinite(sum)) {
-    call.reply().Error("ERR increment would produce NaN or Infinity");
-    return false;
-  }
-  *buffer = FormatFloat(sum);
-  hash.Put(call[2], *buffer);
-  call.reply().Bulk(*buffer);
-  return true;
+  const std::optional<int64_t> by = ParseInteger(call[3]);
+  if (!by) return call.FinishWithError(kNotAnInteger);
+  ChangeField(call, [&](const auto* field) -> std::optional<std::string> {
+    std::optional<int64_t> sum = field ? ParseInteger(field->value) : 0;
+    if (!sum) return Refuse(call, "ERR hash value is not an integer");
+    if (__builtin_add_overflow(*sum, *by, &*sum)) {
+      return Refuse(call, "ERR increment or decrement would overflow");
+    }
+    call.reply().Integer(*sum);
+    return std::to_string(*sum);
+  });
 }
 
 void RunHIncrByFloat(Call& call) {
@@ -149,7 +132,15 @@ void RunHIncrByFloat(Call& call) {
   if (!std::isfinite(*by)) {
     return call.FinishWithError("ERR value is NaN or Infinity");
   }
-  UpdateHash<&AddFloatToField>(call);
+  ChangeField(call, [&](const auto* field) -> std::optional<std::string> {
+    const std::optional<long double> old = field ? ParseFloat(field->value) : 0;
+    if (!old) return Refuse(call, "ERR hash value is not a float");
+    if (!std::isfinite(*old + *by)) {
+      return Refuse(call, "ERR increment would produce NaN or Infinity");
+    }
+    call.reply().Bulk(FormatFloat(*old + *by));
+    return FormatFloat(*old + *by);
+  });
 }
 
 constexpr Command kHashes[] = {
@@ -173,17 +164,16 @@ constexpr Command kHashes[] = {
      "Returns the fields that match a pattern", &RunHScan},
     {"hrandfield", -2, kReads, 1, 1, 1, "hash", "Returns fields at random",
      &RunHRandField},
-    {"hset", -4, kUpdating, 1, 1, 1, "hash", "Sets the values of fields",
+    {"hset", -4, kRewrites, 1, 1, 1, "hash", "Sets the values of fields",
      &RunHSet},
-    {"hmset", -4, kUpdating, 1, 1, 1, "hash", "The old form of HSET", &RunHSet},
-    {"hsetnx", 4, kUpdating, 1, 1, 1, "hash",
-     "Sets the value of a field that does not exist",
-     &UpdateHash<&SetNewField>},
-    {"hdel", -3, kUpdating, 1, 1, 1, "hash", "Deletes fields",
-     &UpdateHash<&RemoveNamed>},
-    {"hincrby", 4, kUpdating, 1, 1, 1, "hash", "Adds to the number in a field",
+    {"hmset", -4, kRewrites, 1, 1, 1, "hash", "The old form of HSET", &RunHSet},
+    {"hsetnx", 4, kRewrites, 1, 1, 1, "hash",
+     "Sets the value of a field that does not exist", &RunHSetNx},
+    {"hdel", -3, kRewrites, 1, 1, 1, "hash", "Deletes fields",
+     [](Call& call) { RemoveNamed(call, kHashType); }},
+    {"hincrby", 4, kRewrites, 1, 1, 1, "hash", "Adds to the number in a field",
      &RunHIncrBy},
-    {"hincrbyfloat", 4, kUpdating, 1, 1, 1, "hash",
+    {"hincrbyfloat", 4, kRewrites, 1, 1, 1, "hash",
      "Adds to a number with decimals in a field", &RunHIncrByFloat},
 };
 

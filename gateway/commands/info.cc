@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -187,26 +186,6 @@ void FinishInfo(Call& call, std::optional<KeyCount> count) {
   call.Finish();
 }
 
-// Adds the shard at `cursor` to `sum`, and then all later ones.
-void CountShards(Call& call, std::string cursor, KeyCount sum) {
-  call.session().database()->store(0).ListKeys(
-      {.cursor = std::move(cursor), .mode = ListMode::kEstimate},
-      [&call, sum](absl::StatusOr<ListResult> page) mutable {
-        if (absl::IsUnavailable(AsReadFailure(page.status()))) {
-          call.session().facts().count_pauses_until_s =
-              absl::ToUnixSeconds(absl::Now()) + kCountPauseSeconds;
-        }
-        // A server of an older release would have to list all its keys.
-        if (!page.ok() || !page->count) return FinishInfo(call, std::nullopt);
-        sum.keys += page->count->keys;
-        sum.expiring_keys += page->count->expiring_keys;
-        sum.live_bytes += page->count->live_bytes;
-        sum.capacity_bytes += page->count->capacity_bytes;
-        if (page->cursor.empty()) return FinishInfo(call, sum);
-        CountShards(call, std::move(page->cursor), sum);
-      });
-}
-
 void RunInfo(Call& call) {
   const bool needs_count =
       WantsSection(call, "Memory") || WantsSection(call, "Keyspace");
@@ -215,7 +194,24 @@ void RunInfo(Call& call) {
     return FinishInfo(call, std::nullopt);
   }
   call.KeepArguments();
-  CountShards(call, "", {});
+  WalkKeys(call.session().database()->cluster(), {.mode = ListMode::kEstimate},
+           [&call, sum = KeyCount()](const auto& page) mutable {
+             if (absl::IsUnavailable(AsReadFailure(page.status()))) {
+               call.facts().count_pauses_until_s =
+                   absl::ToUnixSeconds(absl::Now()) + kCountPauseSeconds;
+             }
+             // A server of an older release would have to list all its keys.
+             const bool has_count = page.ok() && page->count;
+             if (has_count) {
+               sum.keys += page->count->keys;
+               sum.expiring_keys += page->count->expiring_keys;
+               sum.live_bytes += page->count->live_bytes;
+               sum.capacity_bytes += page->count->capacity_bytes;
+               if (!page->cursor.empty()) return true;
+             }
+             FinishInfo(call, has_count ? std::optional(sum) : std::nullopt);
+             return false;
+           });
 }
 
 constexpr Command kInfo[] = {

@@ -8,6 +8,7 @@
 
 #include "absl/time/clock.h"
 #include "gateway/command.h"
+#include "gateway/exec/draft.h"
 #include "gateway/glob.h"
 
 namespace whale::gateway {
@@ -103,25 +104,27 @@ void RunCommand(Call& call) {
     const std::vector<const Command*> named = NamedCommands(call);
     reply.Array(named.size());
     for (const Command* command : named) ReplyCommand(reply, command);
-  } else if (call.Is(1, "count")) {
+  } else if (call.Is(1, "count") && call.size() == 2) {
     reply.Integer(static_cast<int64_t>(Commands().size()));
   } else if (call.Is(1, "docs")) {
     std::vector<const Command*> named = NamedCommands(call);
     std::erase(named, nullptr);
     reply.Map(named.size());
     for (const Command* command : named) ReplyDocumentation(reply, *command);
-  } else if (call.Is(1, "list")) {
+  } else if (call.Is(1, "list") && call.size() == 2) {
     reply.Array(Commands().size());
     for (const Command* command : Commands()) reply.Bulk(command->name);
   } else {
     return call.FinishWithError(
-        "ERR only COMMAND INFO, COUNT, DOCS and LIST exist here");
+        "ERR only COMMAND INFO, COUNT, DOCS and LIST without a filter exist "
+        "here");
   }
   call.Finish();
 }
 
 void RunTime(Call& call) {
-  const int64_t now_us = absl::ToUnixMicros(absl::Now());
+  const int64_t now_us = absl::ToUnixMicros(
+      call.draft() != nullptr ? call.draft()->Now() : absl::Now());
   call.reply().Array(2);
   call.reply().Bulk(std::to_string(now_us / 1'000'000));
   call.reply().Bulk(std::to_string(now_us % 1'000'000));

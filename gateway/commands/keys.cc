@@ -6,6 +6,7 @@
 #include "absl/time/time.h"
 #include "gateway/command.h"
 #include "gateway/numbers.h"
+#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -34,23 +35,18 @@ void RunDelEx(Call& call) {
 // MEMORY USAGE KEY [SAMPLES N]. The key is argument 2.
 void RunMemory(Call& call) {
   if (!call.Is(1, "usage") || call.size() < 3) {
-    call.FinishWithError("ERR only MEMORY USAGE KEY exists here");
-    return;
+    return call.FinishWithError("ERR only MEMORY USAGE KEY exists here");
   }
-  const auto key_bytes = static_cast<int64_t>(call[2].size());
-  call.store().Get(
-      call[2], [&call, key_bytes](const absl::StatusOr<ReadResult>& result) {
-        if (absl::IsNotFound(result.status())) {
-          call.reply().Null();
-        } else if (!result.ok()) {
-          call.FinishWithError(result.status());
-          return;
-        } else {
-          call.reply().Integer(kRecordOverheadBytes + key_bytes +
-                               static_cast<int64_t>(result->value.size()));
-        }
-        call.Finish();
-      });
+  // The size is exact, so any number of samples will do.
+  if (call.size() != 3 && (call.size() != 5 || !call.Is(3, "samples") ||
+                           ParseInteger(call[4]) < 0)) {
+    return call.FinishWithSyntaxError();
+  }
+  call.Read([](Call& read, const Entry& entry) {
+    if (!entry.exists()) return read.reply().Null();
+    read.reply().Integer(kRecordOverheadBytes + std::ssize(read[2]) +
+                         static_cast<int64_t>(entry.value_bytes()));
+  });
 }
 
 // WAIT REPLICAS MILLISECONDS: until all replicas have all that was written.
@@ -58,13 +54,12 @@ void RunWait(Call& call) {
   const std::optional<int64_t> replicas = ParseInteger(call[1]);
   const std::optional<int64_t> timeout_ms = ParseInteger(call[2]);
   if (!replicas || !timeout_ms || *timeout_ms < 0) {
-    call.FinishWithError("ERR value is not an integer or out of range");
-    return;
+    return call.FinishWithError(kNotAnInteger);
   }
   // 0 stands for no limit.
   const int64_t wait_ms =
       *timeout_ms == 0 ? kLongestWaitMs : std::min(*timeout_ms, kLongestWaitMs);
-  call.cluster().WaitReplicated(
+  call.session().database()->cluster().WaitReplicated(
       absl::Milliseconds(wait_ms),
       [&call, wanted = *replicas](const absl::Status& status) {
         // Redis answers a timeout with a number, too.

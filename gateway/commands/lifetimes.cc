@@ -8,8 +8,9 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "gateway/command.h"
+#include "gateway/dispatch.h"
+#include "gateway/facts.h"
 #include "gateway/lifetime_arguments.h"
-#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -52,9 +53,8 @@ TimeKind ExpireKind(const Call& call) {
           .may_be_past = true};
 }
 
-void ChangeByExpire(Call& call, Entry& entry) {
-  const int conditions = *ConditionsOf(call);
-  const Expiry expiry = *LifetimeOf(call, 2, ExpireKind(call));
+void ExpireIf(Call& call, int conditions, const Expiry& expiry) {
+  Entry& entry = *call.Update();
   const bool stays = entry.expiry().stays();
   const bool is_met =
       entry.exists() && !((conditions & kNx) != 0 && !stays) &&
@@ -74,26 +74,19 @@ void RunExpire(Call& call) {
     return;
   }
   if (*conditions != 0) {
-    call.Update(&ChangeByExpire);
-    return;
+    return call.draft() != nullptr ? ExpireIf(call, *conditions, *expiry)
+                                   : RunAtomically(call);
   }
-  auto done = [&call](const absl::StatusOr<WriteResult>& result) {
-    if (!result.ok() && !absl::IsNotFound(result.status())) {
-      call.FinishWithError(result.status());
-      return;
-    }
-    call.reply().Integer(result.ok() ? 1 : 0);
-    call.Finish();
-  };
-  Mutation write = DeleteOf(call[1]);
+  Mutation write{.type = MutationType::kDelete};
   if (!expiry->is_over()) {
     write.type = MutationType::kSetLifetime;
     write.options = expiry->In({});
   }
-  call.store().Write(write, done);
+  call.Write(write, &ReplyWhetherDone);
 }
 
-void ChangeByPersist(Call& call, Entry& entry) {
+void RunPersist(Call& call) {
+  Entry& entry = *call.Update();
   const bool stays = entry.expiry().stays();
   call.reply().Integer(stays ? 0 : 1);
   if (!stays) entry.SetExpiry({});
@@ -112,20 +105,12 @@ absl::StatusOr<std::optional<Expiry>> GetExLifetimeOf(const Call& call) {
   return LifetimeOf(call, 3, *kind);
 }
 
-void ReplyValueOf(Call& call, const Entry& entry) {
-  if (entry.exists()) {
-    call.reply().Bulk(entry.value());
-  } else {
-    call.reply().Null();
-  }
-}
-
 void RunGetEx(Call& call) {
   const auto lifetime = GetExLifetimeOf(call);
   if (!lifetime.ok()) {
     call.FinishWithError(std::string(lifetime.status().message()));
   } else if (!lifetime->has_value()) {
-    call.Read(&ReplyValueOf);
+    call.Read(&ReplyValue);
   } else {
     call.Write({.type = MutationType::kSetLifetime,
                 .options = (*lifetime)->In({.return_old = true})},
@@ -140,9 +125,8 @@ void RunGetEx(Call& call) {
 absl::Duration LifetimeByOwnClock(Call& call, const Expiry& expiry) {
   const absl::Duration own =
       absl::Ceil(expiry.Moment() - absl::Now(), absl::Milliseconds(1));
-  const bool is_close =
-      own > absl::ZeroDuration() &&
-      expiry.lifetime - own <= call.session().facts().max_clock_lag;
+  const bool is_close = own > absl::ZeroDuration() &&
+                        expiry.lifetime - own <= call.facts().max_clock_lag;
   return is_close ? std::min(own, expiry.lifetime) : expiry.lifetime;
 }
 
@@ -172,9 +156,8 @@ constexpr Command kLifetimes[] = {
      "Lets a key disappear at a time in seconds since 1970", &RunExpire},
     {"pexpireat", -3, kWrites, 1, 1, 1, "generic",
      "Lets a key disappear at a time in milliseconds since 1970", &RunExpire},
-    {"persist", 2, kUpdating, 1, 1, 1, "generic",
-     "Lets a key stay that would have disappeared",
-     [](Call& call) { call.Update(&ChangeByPersist); }},
+    {"persist", 2, kRewrites, 1, 1, 1, "generic",
+     "Lets a key stay that would have disappeared", &RunPersist},
     {"getex", -2, kWrites | kOnString, 1, 1, 1, "string",
      "Returns the value of a key and changes when it disappears", &RunGetEx},
     {"ttl", 2, kReads, 1, 1, 1, "generic",

@@ -8,13 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "absl/random/random.h"
 #include "absl/strings/ascii.h"
-#include "common/prng.h"
 #include "common/units.h"
 #include "gateway/command.h"
 #include "gateway/commands/fanout.h"
-#include "gateway/draft.h"
+#include "gateway/exec/draft.h"
 #include "gateway/glob.h"
 #include "gateway/numbers.h"
 #include "gateway/scan_cursor.h"
@@ -28,35 +26,27 @@ constexpr size_t kMostKeyBytes = 64 << 20;
 // RANDOMKEY chooses among the keys of so many pages.
 constexpr int kRandomPages = 16;
 
-// A walk over keys for one call. It lives as long as the store answers it.
-class Listing : public std::enable_shared_from_this<Listing> {
- public:
-  Listing(Call* call, ListOptions options)
-      : call_(*call), options_(std::move(options)) {}
-  virtual ~Listing() = default;
+// Gets each page, and returns true for the next one. Else it finishes the call.
+using PageTaker = absl::AnyInvocable<bool(ListResult& page)>;
 
-  void Start() {
-    call_.KeepArguments();
-    Next();
+// On a draft, one page has all keys.
+void Walk(Call& call, int database, ListOptions options, PageTaker take) {
+  if (call.draft() != nullptr) {
+    ListResult page;
+    for (std::string& key : call.draft()->List(options.prefix)) {
+      page.keys.push_back({.key = std::move(key)});
+    }
+    while (take(page)) page = {};
+    return;
   }
-
- protected:
-  void Next() {
-    call_.store().ListKeys(
-        options_, [self = shared_from_this()](absl::StatusOr<ListResult> page) {
-          if (!page.ok()) return self->call_.FinishWithError(page.status());
-          self->options_.cursor = page->cursor;
-          self->OnPage(std::move(*page));
-        });
-  }
-  // Calls Next, or finishes the call.
-  virtual void OnPage(ListResult page) = 0;
-
-  bool is_at_end() const { return options_.cursor.empty(); }
-
-  Call& call_;
-  ListOptions options_;
-};
+  call.KeepArguments();
+  WalkKeys(call.session().database()->store(database), std::move(options),
+           [&call, take = std::move(take)](auto& page) mutable {
+             if (page.ok()) return take(*page);
+             call.FinishWithError(page.status());
+             return false;
+           });
+}
 
 // The bytes with which every key of a pattern begins.
 std::string PrefixOf(std::string_view pattern) {
@@ -113,49 +103,43 @@ struct SearchOptions {
   std::optional<std::string> type;  // in lower case
 };
 
-class Search final : public Listing {
- public:
-  Search(Call* call, ListOptions options, const SearchOptions& search)
-      : Listing(call, std::move(options)),
-        pattern_(search.pattern),
-        is_scan_(search.is_scan),
-        type_(search.type) {}
-
- private:
-  void OnPage(ListResult page) override {
-    for (ListedKey& listed : page.keys) {
-      if (!pattern_.Matches(listed.key)) continue;
-      bytes_ += listed.key.size();
-      keys_.push_back(std::move(listed.key));
-    }
-    if (bytes_ > kMostKeyBytes) {
-      call_.FinishWithError(
-          "ERR the keys have more than 64 MiB together; use SCAN");
-      return;
-    }
-    const std::optional<uint64_t> cursor =
-        is_at_end() ? 0 : ScanCursorTo(options_.cursor);
-    if (!is_at_end() && (!is_scan_ || !cursor)) return Next();
-    if (type_) {
-      return std::make_shared<TypeFilter>(&call_)->Start(
-          std::move(keys_), *type_, cursor.value_or(0));
-    }
-    FinishWithKeys(call_, is_scan_ ? cursor : std::nullopt, keys_);
+void FinishSearch(Call& call, const SearchOptions& search, uint64_t cursor,
+                  std::vector<std::string> keys) {
+  if (search.type && call.draft() == nullptr) {
+    return std::make_shared<TypeFilter>(&call)->Start(std::move(keys),
+                                                      *search.type, cursor);
   }
-
-  const Glob pattern_;
-  const bool is_scan_;
-  const std::optional<std::string> type_;
-  std::vector<std::string> keys_;
-  size_t bytes_ = 0;
-};
+  std::erase_if(keys, [&](const std::string& key) {
+    return search.type &&
+           call.draft()->entry(call.database(), key).type_name() != search.type;
+  });
+  FinishWithKeys(call, search.is_scan ? std::optional(cursor) : std::nullopt,
+                 keys);
+}
 
 void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
   if (search.pattern.size() > kMaxPatternBytes) {
     return call.FinishWithError(kPatternTooLong);
   }
   options.prefix = PrefixOf(search.pattern);
-  std::make_shared<Search>(&call, std::move(options), search)->Start();
+  Walk(call, call.database(), std::move(options),
+       [&call, search, pattern = Glob(search.pattern), bytes = size_t{0},
+        keys = std::vector<std::string>()](ListResult& page) mutable {
+         for (ListedKey& listed : page.keys) {
+           if (!pattern.Matches(listed.key)) continue;
+           bytes += keys.emplace_back(std::move(listed.key)).size();
+         }
+         if (bytes > kMostKeyBytes) {
+           call.FinishWithError(
+               "ERR the keys have more than 64 MiB together; use SCAN");
+           return false;
+         }
+         const std::optional<uint64_t> cursor =
+             page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
+         if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
+         FinishSearch(call, search, cursor.value_or(0), std::move(keys));
+         return false;
+       });
 }
 
 // SCAN CURSOR [MATCH PATTERN] [COUNT N] [TYPE TYPE]
@@ -174,10 +158,7 @@ void RunScan(Call& call) {
       search.pattern = call[i + 1];
     } else if (call.Is(i, "count")) {
       const std::optional<int64_t> count = ParseInteger(call[i + 1]);
-      if (!count) {
-        call.FinishWithError("ERR value is not an integer or out of range");
-        return;
-      }
+      if (!count) return call.FinishWithError(kNotAnInteger);
       if (*count < 1) return call.FinishWithSyntaxError();
       options.most_keys = static_cast<uint64_t>(*count);
     } else if (call.Is(i, "type")) {
@@ -193,63 +174,58 @@ void RunKeys(Call& call) { StartSearch(call, {}, {.pattern = call[1]}); }
 
 // ---------------------------------------------------------- DBSIZE, RANDOMKEY
 
-class Count final : public Listing {
- public:
-  explicit Count(Call* call) : Listing(call, {.mode = ListMode::kCount}) {}
+void RunDbSize(Call& call) {
+  Walk(call, call.database(), {.mode = ListMode::kCount},
+       [&call, count = uint64_t{0}](const ListResult& page) mutable {
+         count += page.count ? page.count->keys : page.keys.size();
+         if (!page.cursor.empty()) return true;
+         call.reply().Integer(static_cast<int64_t>(count));
+         call.Finish();
+         return false;
+       });
+}
 
- private:
-  void OnPage(ListResult page) override {
-    count_ +=
-        static_cast<int64_t>(page.count ? page.count->keys : page.keys.size());
-    if (!is_at_end()) return Next();
-    call_.reply().Integer(count_);
-    call_.Finish();
-  }
+// Begins anywhere in the shard, and takes any of the next keys.
+void ChooseKeyFrom(Call& call, uint64_t shard) {
+  const uint64_t place = call.random().Below(kScanCursorsPerShard);
+  Walk(call, call.database(),
+       {.cursor = ListCursorAt(shard * kScanCursorsPerShard + place)},
+       [&call, chosen = std::string(), seen = uint64_t{0}, pages = 0,
+        has_wrapped = false](ListResult& page) mutable {
+         for (ListedKey& listed : page.keys) {
+           if (call.random().Below(++seen) == 0) chosen = std::move(listed.key);
+         }
+         // After the last key comes the first one, but only once.
+         if (page.cursor.empty() ? !std::exchange(has_wrapped, true)
+                                 : ++pages < kRandomPages || seen == 0) {
+           return true;
+         }
+         seen == 0 ? call.reply().Null() : call.reply().Bulk(chosen);
+         call.Finish();
+         return false;
+       });
+}
 
-  int64_t count_ = 0;
-};
-
-void RunDbSize(Call& call) { std::make_shared<Count>(&call)->Start(); }
-
-// Begins anywhere, and takes any of the next keys.
-class Choice final : public Listing {
- public:
-  explicit Choice(Call* call)
-      : Listing(call, {}),
-        random_(call->draft() != nullptr
-                    ? call->draft()->NextSeed()
-                    : absl::Uniform<uint64_t>(absl::BitGen())) {
-    options_.cursor = ListCursorAt(random_.Below(kScanCursorsPerShard));
-  }
-
- private:
-  void OnPage(ListResult page) override {
-    for (ListedKey& listed : page.keys) {
-      ++seen_;
-      if (random_.Below(seen_) == 0) {
-        chosen_ = std::move(listed.key);
-      }
-    }
-    ++pages_;
-    // After the last key comes the first one, but only once.
-    if (is_at_end() && !std::exchange(has_wrapped_, true)) return Next();
-    if (!is_at_end() && (pages_ < kRandomPages || !chosen_)) return Next();
-    if (chosen_) {
-      call_.reply().Bulk(*chosen_);
-    } else {
-      call_.reply().Null();
-    }
-    call_.Finish();
-  }
-
-  Prng random_;
-  std::optional<std::string> chosen_;
-  uint64_t seen_ = 0;
-  int pages_ = 0;
-  bool has_wrapped_ = false;
-};
-
-void RunRandomKey(Call& call) { std::make_shared<Choice>(&call)->Start(); }
+// A shard's chance is its share of the keys. Only database 0 has cheap counts,
+// and only from servers of cluster version 12 on. Otherwise all have the same.
+void RunRandomKey(Call& call) {
+  if (call.draft() != nullptr) return ChooseKeyFrom(call, 0);
+  Walk(call, 0, {.mode = ListMode::kEstimate},
+       [&call, shard = uint64_t{0}, chosen = uint64_t{0},
+        sum = uint64_t{0}](const ListResult& page) mutable {
+         const uint64_t weight =
+             page.count && call.database() == 0 ? page.count->keys : 1;
+         sum += weight;
+         if (weight > 0 && call.random().Below(sum) < weight) chosen = shard;
+         shard = ScanCursorTo(page.cursor).value_or(0) / kScanCursorsPerShard;
+         if (page.count && !page.cursor.empty()) return true;
+         ClusterStore& cluster = call.session().database()->cluster();
+         if (!page.count)
+           chosen = call.random().Below(cluster.placement().shards);
+         ChooseKeyFrom(call, chosen);
+         return false;
+       });
+}
 
 // --------------------------------------------------------- FLUSHDB, FLUSHALL
 
@@ -264,12 +240,6 @@ class Flush final : public Fanout {
         has_more_databases_(of_all &&
                             call->session().database()->has_numbered()) {}
 
-  void Start() {
-    call_.KeepArguments();
-    Next();
-  }
-
- private:
   void Next() {
     options_.cursor = page_.cursor;
     store_.ListKeys(options_, [this, self = shared_from_this()](
@@ -280,6 +250,7 @@ class Flush final : public Fanout {
     });
   }
 
+ private:
   void DeletePage() {
     ForEach(
         page_.keys.size(),
@@ -315,7 +286,7 @@ void RunFlush(Call& call) {
         "--allow-flush to permit it");
     return;
   }
-  std::make_shared<Flush>(&call, call.command().name == "flushall")->Start();
+  std::make_shared<Flush>(&call, call.command().name == "flushall")->Next();
 }
 
 constexpr uint32_t kReadsAll = kReads | kAllKeys;

@@ -2,12 +2,9 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/str_cat.h"
-#include "gateway/atomic_work.h"
 #include "gateway/command.h"
 #include "gateway/lua/interpreter.h"
 #include "gateway/numbers.h"
@@ -24,9 +21,7 @@ constexpr int kFirstScriptKey = 3;
 // The gateway forgets such a script.
 bool Compiles(Call& call, const Script& script, Draft& draft) {
   if (lua::Compile(script, draft, &call.reply())) return true;
-  if (draft.stop() != Draft::Stop::kTooLarge) {
-    call.session().facts().scripts.Remove(script.sha);
-  }
+  if (!draft.has_stopped()) call.facts().scripts.Remove(script.sha);
   return false;
 }
 
@@ -45,44 +40,39 @@ void Evaluate(Call& call, const Script& script, Draft& draft) {
   draft.effects().database = database;
 }
 
-void Load(Call& call, const Script& script, Draft& draft) {
-  if (Compiles(call, script, draft)) call.reply().Bulk(script.sha);
-}
+// EVAL and its relatives, and SCRIPT LOAD.
+struct ScriptStep final : Step {
+  ScriptStep(Call* owner, std::shared_ptr<const Script> to_run)
+      : Step(owner), script(std::move(to_run)) {}
 
-class ScriptWork final : public AtomicWork {
- public:
-  using Step = void (*)(Call& call, const Script& script, Draft& draft);
-
-  ScriptWork(Call* call, KeyPlan plan, std::shared_ptr<const Script> script,
-             Step step)
-      : AtomicWork(call, std::move(plan)),
-        script_(std::move(script)),
-        step_(step) {}
-
- private:
-  void Run(Draft& draft) override { step_(call_, *script_, draft); }
-
-  bool Conclude(Draft::Stop stop, const DraftEffects&) override {
-    // Other commands of the pipeline may have overtaken a call that is not
-    // alone.
-    if (stop != Draft::Stop::kListsKeys || !call_.runs_alone()) return true;
-    if (!call_.session().AdmitCrossGroup(call_)) {
-      call_.reply().Error(kCrossGroupRefused);
-      return true;
-    }
-    RunAcrossGroups();
-    return false;
+  void Run(Draft& draft) override {
+    if (call.command().name != "script") return Evaluate(call, *script, draft);
+    if (Compiles(call, *script, draft)) call.reply().Bulk(script->sha);
   }
 
-  const std::shared_ptr<const Script> script_;
-  const Step step_;
+  void Conclude() override {
+    // Other commands of the pipeline may have overtaken a call that is not
+    // alone.
+    if (effects.stop == Stop::kListsKeys && call.runs_alone()) {
+      if (!call.session().AdmitCrossGroup(call)) {
+        return call.FinishWithError(kCrossGroupRefused);
+      }
+      lists = std::make_unique<KeyLists>();
+      spans_groups = true;
+      return call.session().database()->executor().Submit(*this);
+    }
+    Record();
+    call.Finish();
+  }
+
+  std::shared_ptr<const Script> script;
 };
 
 // Returns false, with the call finished, if NUMKEYS is wrong.
 bool HasKeyCount(Call& call) {
   const std::optional<int64_t> count = ParseInteger(call[2]);
   if (!count) {
-    call.FinishWithError("ERR value is not an integer or out of range");
+    call.FinishWithError(kNotAnInteger);
   } else if (*count < 0) {
     call.FinishWithError("ERR Number of keys can't be negative");
   } else if (static_cast<uint64_t>(*count) > call.size() - kFirstScriptKey) {
@@ -95,19 +85,10 @@ bool HasKeyCount(Call& call) {
 }
 
 void StartScript(Call& call, std::shared_ptr<const Script> script) {
-  if (Draft* const draft = call.draft()) {
-    Evaluate(call, *script, *draft);
-    return call.Finish();
-  }
-  if (script->may_list_keys && !call.RunAlone()) return;
-  const Database& database = *call.session().database();
-  KeyPlan plan(database.placement());
-  plan.AddKeysOf(call, call.database());
-  if (!plan.is_one_group()) {
-    return call.FinishWithError(SecondGroupError(database.has_numbered()));
-  }
-  AtomicWork::Start(std::make_unique<ScriptWork>(&call, std::move(plan),
-                                                 std::move(script), &Evaluate));
+  if (call.draft() != nullptr) return Evaluate(call, *script, *call.draft());
+  if (script->may_list_keys && !call.session().RunAlone(call)) return;
+  call.session().database()->executor().Start(
+      std::make_unique<ScriptStep>(&call, std::move(script)));
 }
 
 // Returns null, with the call finished, if the text cannot be a script.
@@ -123,13 +104,13 @@ void RunEval(Call& call) {
   std::shared_ptr<const Script> script = ScriptOf(call, call[1]);
   if (script == nullptr) return;
   // EVALSHA may follow in the pipeline. If there is no space, EVAL still works.
-  call.session().facts().scripts.Add(script, /*is_loaded=*/false);
+  call.facts().scripts.Add(script, /*is_loaded=*/false);
   StartScript(call, std::move(script));
 }
 
 void RunEvalSha(Call& call) {
   if (!HasKeyCount(call)) return;
-  auto script = call.session().facts().scripts.Find(call[1]);
+  auto script = call.facts().scripts.Find(call[1]);
   if (script == nullptr) {
     return call.FinishWithError(
         "NOSCRIPT No matching script. Please use EVAL.");
@@ -140,27 +121,29 @@ void RunEvalSha(Call& call) {
 void RunScriptLoad(Call& call) {
   std::shared_ptr<const Script> script = ScriptOf(call, call[2]);
   if (script == nullptr) return;
-  if (!call.session().facts().scripts.Add(script, /*is_loaded=*/true)) {
+  if (!call.facts().scripts.Add(script, /*is_loaded=*/true)) {
     return call.FinishWithError(
         "ERR the gateway holds 10000 scripts or 64 MiB of them already; pass "
         "values as arguments, and use SCRIPT FLUSH");
   }
-  AtomicWork::Start(std::make_unique<ScriptWork>(&call, KeyPlan(KeyPlacement()),
-                                                 std::move(script), &Load));
+  StartScript(call, std::move(script));
+}
+
+bool IsFlush(const Call& call) {
+  return call.Is(1, "flush") &&
+         (call.size() == 2 ||
+          (call.size() == 3 && (call.Is(2, "sync") || call.Is(2, "async"))));
 }
 
 void RunScriptCommand(Call& call) {
-  ScriptCache& scripts = call.session().facts().scripts;
+  ScriptCache& scripts = call.facts().scripts;
   if (call.Is(1, "load") && call.size() == 3) return RunScriptLoad(call);
   if (call.Is(1, "exists") && call.size() > 2) {
     call.reply().Array(call.size() - 2);
     for (size_t i = 2; i < call.size(); ++i) {
       call.reply().Integer(scripts.Find(call[i]) != nullptr ? 1 : 0);
     }
-  } else if (call.Is(1, "flush") &&
-             (call.size() == 2 ||
-              (call.size() == 3 &&
-               (call.Is(2, "sync") || call.Is(2, "async"))))) {
+  } else if (IsFlush(call)) {
     scripts.Clear();
     call.reply().Ok();
   } else if (call.Is(1, "kill") && call.size() == 2) {
@@ -176,7 +159,7 @@ void RunScriptCommand(Call& call) {
 
 // There are no functions, so they can be deleted and listed.
 void RunFunction(Call& call) {
-  if (call.Is(1, "flush")) {
+  if (IsFlush(call)) {
     call.reply().Ok();
   } else if (call.Is(1, "list")) {
     call.reply().Array(0);

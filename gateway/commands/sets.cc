@@ -1,6 +1,5 @@
 // Commands on one set.
 #include <cstdint>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -14,11 +13,6 @@ namespace {
 template <void (*kAnswer)(Call&, const Collection&)>
 void ReadSet(Call& call) {
   ReadCollection<CollectionType::kSet, kAnswer>(call);
-}
-
-template <bool (*kChange)(Call&, Collection&, std::string*)>
-void UpdateSet(Call& call) {
-  UpdateCollection<CollectionType::kSet, kChange>(call);
 }
 
 void ReplyAllMembers(Call& call, const Collection& set) {
@@ -42,38 +36,34 @@ void RunSRandMember(Call& call) {
   }
 }
 
-bool AddMembers(Call& call, Collection& set, std::string*) {
-  int64_t added = 0;
-  for (const std::string_view name : call.arguments().subspan(2)) {
-    if (set.Put(name)) ++added;
-  }
-  call.reply().Integer(added);
-  return added > 0;
-}
-
-bool PopMembers(Call& call, Collection& set, std::string*) {
-  const bool has_count = call.size() == 3;
-  const auto sample =
-      SampleOf(set, has_count ? ParseInteger(call[2]).value_or(0) : 1);
-  if (has_count) {
-    call.reply().Set(sample.size());
-  } else if (sample.empty()) {
-    call.reply().Null();
-  }
-  std::vector<std::string_view> names;
-  for (const Collection::Element& member : sample) {
-    call.reply().Bulk(member.name);
-    names.push_back(member.name);
-  }
-  return set.Remove(names) > 0;
+void RunSAdd(Call& call) {
+  Entry* const set = UpdateCollection(call, CollectionType::kSet);
+  if (set == nullptr) return;
+  std::vector<Collection::Element> members;
+  for (size_t i = 2; i < call.size(); ++i) members.push_back({call[i]});
+  const std::optional<size_t> added =
+      PutElements(call, *set, CollectionType::kSet, std::move(members));
+  if (added) call.reply().Integer(static_cast<int64_t>(*added));
 }
 
 void RunSPop(Call& call) {
   if (call.size() > 3) return call.FinishWithSyntaxError();
-  if (call.size() == 3 && ParseInteger(call[2]).value_or(-1) < 0) {
+  const bool has_count = call.size() == 3;
+  const int64_t count = has_count ? ParseInteger(call[2]).value_or(-1) : 1;
+  if (count < 0) {
     return call.FinishWithError("ERR value is out of range, must be positive");
   }
-  UpdateSet<&PopMembers>(call);
+  Entry* const set = UpdateCollection(call, CollectionType::kSet);
+  if (set == nullptr) return;
+  if (!set->exists())
+    return has_count ? call.reply().Set(0) : call.reply().Null();
+  const auto sample = SampleOf(*set->collection(), count, call.random());
+  if (has_count) call.reply().Set(sample.size());
+  std::vector<std::string_view> names;
+  for (const Collection::Element& member : sample) {
+    call.reply().Bulk(names.emplace_back(member.name));
+  }
+  set->RemoveElements(names);
 }
 
 constexpr Command kSets[] = {
@@ -89,11 +79,10 @@ constexpr Command kSets[] = {
      "Returns the members that match a pattern", &RunSScan},
     {"srandmember", -2, kReads, 1, 1, 1, "set", "Returns members at random",
      &RunSRandMember},
-    {"sadd", -3, kUpdating, 1, 1, 1, "set", "Adds members",
-     &UpdateSet<&AddMembers>},
-    {"srem", -3, kUpdating, 1, 1, 1, "set", "Removes members",
-     &UpdateSet<&RemoveNamed>},
-    {"spop", -2, kUpdating, 1, 1, 1, "set",
+    {"sadd", -3, kRewrites, 1, 1, 1, "set", "Adds members", &RunSAdd},
+    {"srem", -3, kRewrites, 1, 1, 1, "set", "Removes members",
+     [](Call& call) { RemoveNamed(call, CollectionType::kSet); }},
+    {"spop", -2, kRewrites, 1, 1, 1, "set",
      "Removes members at random, and returns them", &RunSPop},
 };
 

@@ -12,12 +12,66 @@
 #include "absl/container/flat_hash_set.h"
 #include "gateway/command.h"
 #include "gateway/commands/fanout.h"
+#include "gateway/exec/draft.h"
 
 namespace whale::gateway {
 namespace {
 
 // That one MGET may return.
 constexpr size_t kMostValueBytes = 64 << 20;
+constexpr char kValuesTooLong[] =
+    "the values have more than 64 MiB together; get fewer at a time";
+
+// DEL and EXISTS.
+void RunOnExisting(Call& call) {
+  Draft& draft = *call.draft();
+  int64_t found = 0;
+  for (const std::string_view key : call.arguments().subspan(1)) {
+    const bool exists = draft.Exists(call.database(), key);
+    if (exists) ++found;
+    if ((call.command().flags & kWrites) == 0) {
+      call.CountLookup(key, exists);
+    } else if (exists) {
+      draft.mutable_entry(call.database(), key, /*overwrites=*/true).Delete();
+    }
+  }
+  call.reply().Integer(found);
+}
+
+void RunMGet(Call& call) {
+  Reply& reply = call.reply();
+  reply.Array(call.size() - 1);
+  size_t bytes = 0;
+  for (const std::string_view key : call.arguments().subspan(1)) {
+    const Entry& entry = call.draft()->entry(call.database(), key);
+    call.CountLookup(key, entry.exists());
+    if (!entry.exists() || entry.is_typed()) {
+      reply.Null();
+    } else if ((bytes += entry.value().size()) <= kMostValueBytes) {
+      reply.Bulk(entry.value());
+    } else {
+      return reply.Error(std::string("ERR ") + kValuesTooLong);
+    }
+  }
+}
+
+// MSET and MSETNX.
+void RunMSet(Call& call) {
+  if (call.size() % 2 == 0) return call.FinishWithWrongSize();
+  Draft& draft = *call.draft();
+  const bool if_absent = call.command().name == "msetnx";
+  bool is_met = true;
+  for (size_t i = 1; if_absent && i < call.size(); i += 2) {
+    is_met &= !draft.Exists(call.database(), call[i]);
+  }
+  for (size_t i = 1; is_met && i < call.size(); i += 2) {
+    ApplyMutation({.value = call[i + 1]},
+                  draft.mutable_entry(call.database(), call[i], true));
+  }
+  if_absent ? call.reply().Integer(is_met ? 1 : 0) : call.reply().Ok();
+}
+
+// --------------------------------------------------------------- across groups
 
 // The arguments that are keys, without those that are named again later.
 std::vector<size_t> DistinctKeys(const Call& call) {
@@ -33,71 +87,65 @@ std::vector<size_t> DistinctKeys(const Call& call) {
   return keys;
 }
 
-class DeleteKeys final : public Fanout {
+// DEL and MSET.
+class WriteKeys final : public Fanout {
  public:
   using Fanout::Fanout;
 
   void Start() {
-    call_.KeepArguments();
+    if (deletes_) call_.KeepArguments();
     ForEach(
-        keys_.size(),
-        [this](size_t i) {
-          call_.store().Write(DeleteOf(call_[keys_[i]]),
-                              OnWritten([this, i](const auto& deleted) {
-                                if (!deleted.ok()) return;
-                                ++deleted_;
-                                call_.OnKeyFound(call_[keys_[i]]);
-                              }));
-        },
+        keys_.size(), [this](size_t i) { Send(keys_[i]); },
         [this] {
-          call_.reply().Integer(deleted_);
+          deletes_ ? call_.reply().Integer(deleted_) : call_.reply().Ok();
           call_.Finish();
         });
   }
 
  private:
+  void Send(size_t key) {
+    call_.store().Write(
+        deletes_ ? DeleteOf(call_[key])
+                 : Mutation{.key = call_[key], .value = call_[key + 1]},
+        OnWritten([this, key](const auto& written) {
+          if (!deletes_ || !written.ok()) return;
+          ++deleted_;
+          call_.OnKeyFound(call_[key]);
+        }));
+  }
+
   const std::vector<size_t> keys_ = DistinctKeys(call_);
+  const bool deletes_ = call_.command().key_step == 1;
   int64_t deleted_ = 0;
 };
 
 // EXISTS and MGET.
 class ReadKeys final : public Fanout {
  public:
-  ReadKeys(Call* call, bool returns_values)
-      : Fanout(call), values_(returns_values ? call->size() - 1 : 0) {}
+  using Fanout::Fanout;
 
   void Start() {
     call_.KeepArguments();
-    // One key is read once, however often it is named.
-    const auto keys = call_.arguments().subspan(1);
-    const bool is_one_key =
-        std::ranges::count(keys, keys[0]) == std::ssize(keys);
+    if (call_.command().name == "mget") values_.resize(is_hit_.size());
     ForEach(
-        is_one_key ? 1 : keys.size(),
-        [this, repeats = is_one_key ? keys.size() : 1](size_t i) {
-          call_.store().Get(call_[i + 1],
-                            OnRead([this, i, repeats](auto& read) {
-                              if (!read.ok()) return;
-                              for (size_t j = 1; j < repeats; ++j) {
-                                Take(j, read->value, read->typed);
-                              }
-                              Take(i, std::move(read->value), read->typed);
+        is_hit_.size(),
+        [this](size_t i) {
+          call_.store().Get(call_[i + 1], OnRead([this, i](auto& read) {
+                              if (read.ok()) Take(i, *read);
                             }));
         },
         [this] { Finish(); });
   }
 
  private:
-  template <typename Value>
-  void Take(size_t i, Value&& value, bool is_typed) {
+  void Take(size_t i, ReadResult& read) {
     is_hit_[i] = true;
-    if (values_.empty() || is_typed || is_deferred_) return;
-    bytes_ += value.size();
+    if (values_.empty() || read.typed || is_deferred_) return;
+    bytes_ += read.value.size();
     if (bytes_ > kMostValueBytes) {
-      Fail(absl::InvalidArgumentError(
-          "the values have more than 64 MiB together; get fewer at a time"));
-    } else if (call_.Hold(value.size())) {
-      values_[i] = std::forward<Value>(value);
+      Fail(absl::InvalidArgumentError(kValuesTooLong));
+    } else if (call_.Hold(read.value.size())) {
+      values_[i] = std::move(read.value);
     } else {
       is_deferred_ = true;
       Stop();
@@ -130,28 +178,6 @@ class ReadKeys final : public Fanout {
   size_t bytes_ = 0;
   std::vector<bool> is_hit_ = std::vector<bool>(call_.size() - 1);
   bool is_deferred_ = false;
-};
-
-class SetKeys final : public Fanout {
- public:
-  using Fanout::Fanout;
-
-  void Start() {
-    ForEach(
-        keys_.size(),
-        [this](size_t i) {
-          call_.store().Write(
-              {.key = call_[keys_[i]], .value = call_[keys_[i] + 1]},
-              OnWritten([](const auto&) {}));
-        },
-        [this] {
-          call_.reply().Ok();
-          call_.Finish();
-        });
-  }
-
- private:
-  const std::vector<size_t> keys_ = DistinctKeys(call_);
 };
 
 // MSETNX: looks whether all keys are absent, writes them on that condition, and
@@ -224,40 +250,30 @@ class SetAllOrNone final : public Fanout {
   bool is_taken_back_ = true;
 };
 
-void RunDel(Call& call) { std::make_shared<DeleteKeys>(&call)->Start(); }
-
-void RunExists(Call& call) {
-  std::make_shared<ReadKeys>(&call, /*returns_values=*/false)->Start();
-}
-
-void RunMGet(Call& call) {
-  std::make_shared<ReadKeys>(&call, /*returns_values=*/true)->Start();
-}
-
-template <typename Setter>
-void RunWithPairs(Call& call) {
-  if (call.size() % 2 == 0) {
-    call.FinishWithError("ERR wrong number of arguments for '" +
-                         std::string(call.command().name) + "' command");
-    return;
+template <typename Form>
+void FanOut(Call& call) {
+  if (call.command().key_step == 2 && call.size() % 2 == 0) {
+    return call.FinishWithWrongSize();
   }
-  std::make_shared<Setter>(&call)->Start();
+  std::make_shared<Form>(&call)->Start();
 }
 
 constexpr Command kSeveralKeys[] = {
-    {"del", -2, kWrites, 1, -1, 1, "generic", "Deletes keys", &RunDel},
-    {"unlink", -2, kWrites, 1, -1, 1, "generic", "Deletes keys", &RunDel},
-    {"exists", -2, kReads, 1, -1, 1, "generic",
-     "Counts those of the keys that exist", &RunExists},
-    {"touch", -2, kReads, 1, -1, 1, "generic",
-     "Counts those of the keys that exist", &RunExists},
-    {"mget", -2, kReads, 1, -1, 1, "string", "Returns the values of keys",
-     &RunMGet},
-    {"mset", -3, kWrites, 1, -1, 2, "string", "Sets the values of keys",
-     &RunWithPairs<SetKeys>},
-    {"msetnx", -3, kWrites, 1, -1, 2, "string",
-     "Sets the values of keys if none of them exists",
-     &RunWithPairs<SetAllOrNone>},
+    {"del", -2, kWrites | kAtomic, 1, -1, 1, "generic", "Deletes keys",
+     &RunOnExisting, &FanOut<WriteKeys>},
+    {"unlink", -2, kWrites | kAtomic, 1, -1, 1, "generic", "Deletes keys",
+     &RunOnExisting, &FanOut<WriteKeys>},
+    {"exists", -2, kReads | kAtomic, 1, -1, 1, "generic",
+     "Counts those of the keys that exist", &RunOnExisting, &FanOut<ReadKeys>},
+    {"touch", -2, kReads | kAtomic, 1, -1, 1, "generic",
+     "Counts those of the keys that exist", &RunOnExisting, &FanOut<ReadKeys>},
+    {"mget", -2, kReads | kAtomic, 1, -1, 1, "string",
+     "Returns the values of keys", &RunMGet, &FanOut<ReadKeys>},
+    {"mset", -3, kWrites | kAtomic, 1, -1, 2, "string",
+     "Sets the values of keys", &RunMSet, &FanOut<WriteKeys>},
+    {"msetnx", -3, kWrites | kAtomic, 1, -1, 2, "string",
+     "Sets the values of keys if none of them exists", &RunMSet,
+     &FanOut<SetAllOrNone>},
 };
 
 }  // namespace

@@ -2,20 +2,16 @@
 // is read, so it always runs on a draft, as a script does.
 #include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
-#include <utility>
 #include <vector>
 
-#include "gateway/atomic_work.h"
 #include "gateway/command.h"
 #include "gateway/commands/collections.h"
 #include "gateway/database_keys.h"
 #include "gateway/numbers.h"
-#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -40,7 +36,7 @@ std::string_view ParseSortOptions(const Call& call, SortOptions* options) {
     } else if (call.Is(i, "limit") && left >= 2) {
       const std::optional<int64_t> offset = ParseInteger(call[++i]);
       const std::optional<int64_t> count = ParseInteger(call[++i]);
-      if (!offset || !count) return kArgumentIsNoInteger;
+      if (!offset || !count) return kNotAnInteger;
       options->offset = std::max<int64_t>(*offset, 0);
       options->count = *count;
     } else if (call.Is(i, "by") && left >= 1) {
@@ -80,8 +76,8 @@ std::optional<std::string_view> LookUpByPattern(Call& call,
       call.database(), std::string(name).replace(star, 1, member));
   if (!entry.exists() || entry.is_typed() != has_field) return std::nullopt;
   if (!has_field) return entry.value();
-  const std::optional<Collection> hash = Collection::Decode(entry.value());
-  if (!hash || hash->type() != CollectionType::kHash) return std::nullopt;
+  const Collection* const hash = entry.collection();
+  if (hash == nullptr || entry.type_name() != "hash") return std::nullopt;
   const auto* const field = hash->Find(pattern.substr(arrow + 2));
   return field == nullptr ? std::nullopt : std::optional(field->value);
 }
@@ -125,24 +121,17 @@ void RunSort(Call& call) {
   SortOptions options;
   const std::string_view error = ParseSortOptions(call, &options);
   if (!error.empty()) return call.FinishWithError(error);
-  if (call.draft() == nullptr) {
-    KeyPlan plan(call.session().database()->placement());
-    plan.AddKeysOf(call, call.database());
-    return AtomicWork::Start(
-        std::make_unique<CommandWork>(&call, std::move(plan)));
-  }
-  const std::optional<Collection> set =
+  const Collection* const set =
       OpenCollection(call.draft()->entry(call.database(), call[1]),
                      CollectionType::kSet, &call.reply());
-  if (set) ReplySorted(call, *set, options);
-  call.Finish();
+  if (set != nullptr) ReplySorted(call, *set, options);
 }
 
 constexpr Command kSorts[] = {
-    {"sort", -2, kReads | kFindsKeys, 1, 1, 1, "generic",
+    {"sort", -2, kReads | kFindsKeys | kAtomic, 1, 1, 1, "generic",
      "Returns the members of a set in order", &RunSort},
-    {"sort_ro", -2, kReads | kFindsKeys, 1, 1, 1, "generic", "The same as SORT",
-     &RunSort},
+    {"sort_ro", -2, kReads | kFindsKeys | kAtomic, 1, 1, 1, "generic",
+     "The same as SORT", &RunSort},
 };
 
 }  // namespace

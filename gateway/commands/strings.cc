@@ -14,17 +14,6 @@
 namespace whale::gateway {
 namespace {
 
-constexpr std::string_view kBadInteger =
-    "ERR value is not an integer or out of range";
-
-void ReplyValue(Call& call, const Entry& entry) {
-  if (entry.exists()) {
-    call.reply().Bulk(entry.value());
-  } else {
-    call.reply().Null();
-  }
-}
-
 // ------------------------------------------------------------------------ SET
 
 // Errors: the message is that for the client.
@@ -116,36 +105,28 @@ void ReplyRange(Call& call, const Entry& entry) {
 
 void RunGetRange(Call& call) {
   if (!ParseInteger(call[2]) || !ParseInteger(call[3])) {
-    call.FinishWithError(kBadInteger);
-    return;
+    return call.FinishWithError(kNotAnInteger);
   }
   call.Read(&ReplyRange);
-}
-
-void ChangeBySetRange(Call& call, Entry& entry) {
-  const auto offset = static_cast<size_t>(*ParseInteger(call[2]));
-  const std::string_view part = call[3];
-  if (!part.empty()) {
-    std::string value = entry.value();
-    value.resize(std::max(value.size(), offset + part.size()));
-    value.replace(offset, part.size(), part);
-    entry.SetValue(std::move(value));
-  }
-  call.reply().Integer(static_cast<int64_t>(entry.value().size()));
 }
 
 void RunSetRange(Call& call) {
   const std::optional<int64_t> offset = ParseInteger(call[2]);
   if (!offset) {
-    call.FinishWithError(kBadInteger);
+    call.FinishWithError(kNotAnInteger);
   } else if (*offset < 0) {
     call.FinishWithError("ERR offset is out of range");
   } else if (!call[3].empty() &&
              (static_cast<uint64_t>(*offset) > kMaxValueBytes ||
               *offset + call[3].size() > kMaxValueBytes)) {
     call.FinishWithError(kValueTooLong);
-  } else {
-    call.Update(&ChangeBySetRange);
+  } else if (Entry* const entry = call.Update()) {
+    if (!call[3].empty()) {
+      std::string& value = entry->MutableString();
+      value.resize(std::max(value.size(), *offset + call[3].size()));
+      value.replace(*offset, call[3].size(), call[3]);
+    }
+    call.reply().Integer(std::ssize(entry->value()));
   }
 }
 
@@ -177,7 +158,7 @@ constexpr Command kStrings[] = {
      "Returns a part of a value", &RunGetRange},
     {"substr", 4, kReads | kOnString, 1, 1, 1, "string",
      "The old name of GETRANGE", &RunGetRange},
-    {"setrange", 4, kUpdating | kOnString, 1, 1, 1, "string",
+    {"setrange", 4, kRewrites | kOnString, 1, 1, 1, "string",
      "Overwrites a part of a value", &RunSetRange},
 };
 

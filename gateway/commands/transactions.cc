@@ -1,7 +1,6 @@
 // MULTI queues commands, and EXEC runs them. Within a group of keys they take
 // effect in one step. Otherwise they run one after the other, and other clients
 // may see what the first ones did before the last one is done.
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,12 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/atomic_work.h"
 #include "gateway/command.h"
 #include "gateway/database_keys.h"
-#include "gateway/key_plan.h"
+#include "gateway/exec/draft.h"
+#include "gateway/exec/key_by_key.h"
 #include "gateway/session.h"
-#include "gateway/snapshot.h"
 
 namespace whale::gateway {
 namespace {
@@ -44,26 +42,6 @@ bool NeedsReplay(Call& exec, const Call& queued, int* database) {
          (*database != 0 && !exec.session().database()->has_numbered());
 }
 
-// Sets `why_spoilt` to the error of a watched transaction that is not atomic.
-KeyPlan PlanOf(Call& exec, std::string_view* why_spoilt) {
-  const Transaction& transaction = exec.session().transaction();
-  const Database& cluster = *exec.session().database();
-  KeyPlan plan(cluster.placement());
-  *why_spoilt = SecondGroupError(cluster.has_numbered());
-  int database = exec.database();
-  for (const auto& queued : transaction.queue()) {
-    if (NeedsReplay(exec, *queued, &database)) {
-      plan.Spoil();
-      *why_spoilt = kAllKeysInDraft;
-    }
-    plan.AddKeysOf(*queued, database);
-  }
-  for (const Condition& watched : transaction.watched()) {
-    plan.Add(watched.key, /*needs_value=*/false);
-  }
-  return plan;
-}
-
 // The replies of the commands follow, and complete that of EXEC.
 void StartReplay(Call& exec, bool is_admitted) {
   Transaction& transaction = exec.session().transaction();
@@ -72,23 +50,32 @@ void StartReplay(Call& exec, bool is_admitted) {
   transaction.Execute(is_admitted);
 }
 
-class AtomicExec final : public AtomicWork {
- public:
-  AtomicExec(Call* call, KeyPlan plan)
-      : AtomicWork(call, std::move(plan),
-                   call->session().transaction().watched()),
-        transaction_(call->session().transaction()) {}
-  ~AtomicExec() override { transaction_.Discard(); }
+struct ExecStep final : Step {
+  explicit ExecStep(Call* exec)
+      : Step(exec), transaction(exec->session().transaction()) {
+    int database = call.database();
+    for (const auto& queued : transaction.queue()) {
+      needs_replay |= NeedsReplay(call, *queued, &database);
+      plan.AddKeysOf(*queued, database);
+    }
+    watched = transaction.watched();
+    for (const Condition& condition : watched) plan.Add(condition.key, false);
+    // With its one key read, it can join the other steps of that key.
+    if (watched.size() == 1 && plan.keys.size() == 1) {
+      plan.keys.begin()->second = true;
+    }
+    plan.is_one_group &= !needs_replay;
+  }
+  ~ExecStep() override { transaction.Discard(); }
 
- private:
   void Run(Draft& draft) override {
-    Reply& reply = call_.reply();
-    if (transaction_.has_appeared()) return reply.NullArray();
-    reply.Array(transaction_.queue().size());
+    Reply& reply = call.reply();
+    if (transaction.has_appeared()) return reply.NullArray();
+    reply.Array(transaction.queue().size());
     Reply element;
-    for (const auto& queued : transaction_.queue()) {
+    for (const auto& queued : transaction.queue()) {
       // On the side thread, only scripts have a time limit.
-      if (draft.options().is_quick && !draft.CheckTime()) return;
+      if (draft.is_quick() && !draft.CheckTime()) return;
       element.Start(reply.protocol_version());
       draft.Run(queued->command(), queued->arguments(), &element);
       reply.Append(element);
@@ -96,50 +83,44 @@ class AtomicExec final : public AtomicWork {
     }
   }
 
-  bool Conclude(Draft::Stop stop, const DraftEffects& effects) override {
-    Session& session = call_.session();
-    if (stop == Draft::Stop::kNone && effects.database != call_.database()) {
-      session.Select(effects.database);
+  void Conclude() override {
+    Record();
+    if (effects.stop == Stop::kNone) {
+      if (effects.database != call.database()) {
+        call.session().Select(effects.database);
+      }
+    } else if (effects.stop == Stop::kError || !watched.empty()) {
+      if (needs_replay) call.reply().Error(kAllKeysInDraft);
+    } else if (call.facts().AdmitCrossGroup("exec")) {
+      StartReplay(call, /*is_admitted=*/true);
+    } else {
+      call.reply().Error(kCrossGroupRefused);
     }
-    if ((stop == Draft::Stop::kNotAtomic || stop == Draft::Stop::kListsKeys) &&
-        transaction_.watched().empty() &&
-        session.facts().AdmitCrossGroup("exec")) {
-      StartReplay(call_, /*is_admitted=*/true);
-    }
-    return true;
+    call.Finish();
   }
 
-  Transaction& transaction_;
+  Transaction& transaction;
+  bool needs_replay = false;
 };
 
 void RunExec(Call& call) {
   Transaction& transaction = call.session().transaction();
   if (!transaction.is_queuing()) {
-    call.FinishWithError("ERR EXEC without MULTI");
-    return;
+    return call.FinishWithError("ERR EXEC without MULTI");
   }
-  std::string_view why_spoilt;
-  KeyPlan plan = PlanOf(call, &why_spoilt);
-  const bool is_watched = !transaction.watched().empty();
-  std::string_view error = transaction.WhyAborted();
-  if (error.empty() && !plan.is_one_group()) {
-    if (is_watched) {
-      error = why_spoilt;
-    } else if (!call.session().facts().AdmitCrossGroup("exec")) {
-      error = kCrossGroupRefused;
-    }
-  }
-  if (!error.empty()) {
+  if (const std::string_view error = transaction.WhyAborted(); !error.empty()) {
     transaction.Discard();
     return call.FinishWithError(error);
   }
-  // A single command is atomic by itself, and often needs no read.
-  if (plan.is_one_group() && (is_watched || transaction.queue().size() > 1)) {
-    transaction.EndQueuing();
-    return AtomicWork::Start(
-        std::make_unique<AtomicExec>(&call, std::move(plan)));
+  transaction.EndQueuing();
+  auto step = std::make_unique<ExecStep>(&call);
+  if (!step->plan.is_one_group || !step->watched.empty() ||
+      transaction.queue().size() > 1) {
+    return call.session().database()->executor().Start(std::move(step));
   }
-  StartReplay(call, /*is_admitted=*/!plan.is_one_group());
+  // A single command is atomic by itself, and often needs no read.
+  StartReplay(call, /*is_admitted=*/false);
+  step.reset();
   call.Finish();
 }
 
@@ -156,43 +137,24 @@ void RunDiscard(Call& call) {
 
 // ----------------------------------------------------------------------- WATCH
 
-// Returns the stored keys that are not watched yet, as far as EXEC can run.
-std::vector<std::string> NewWatchedKeys(Call& call) {
-  Transaction& transaction = call.session().transaction();
-  const Database& cluster = *call.session().database();
-  const KeyPlacement placement = cluster.placement();
-  const std::vector<Condition>& watched = transaction.watched();
-  const std::string group =
-      watched.empty() ? StoredKey(call.database(), call[1]) : watched[0].key;
-  std::vector<std::string> keys;
-  for (const std::string_view name : call.arguments().subspan(1)) {
-    std::string key = StoredKey(call.database(), name);
-    if (transaction.Watches(key)) continue;
-    if (!placement.SameGroup(group, key)) {
-      transaction.SpoilWatch(SecondGroupError(cluster.has_numbered()));
-    } else if (watched.size() + keys.size() == kMaxBatchEntries) {
-      transaction.SpoilWatch(kOverBatchLimits);
-    } else {
-      keys.push_back(std::move(key));
-    }
-  }
-  return keys;
-}
-
 void RunWatch(Call& call) {
   Transaction& transaction = call.session().transaction();
   if (transaction.is_queuing()) {
     return call.FinishWithError("ERR WATCH inside MULTI is not allowed");
   }
   Database& database = *call.session().database();
+  std::vector<std::string> keys;
+  for (const std::string_view name : call.arguments().subspan(1)) {
+    keys.push_back(StoredKey(call.database(), name));
+  }
   ObserveKeys(
-      &database.cluster(), NewWatchedKeys(call),
+      &database.cluster(), std::move(keys),
       [&transaction, &database](Observation observation) {
         transaction.Watch(std::move(observation.unchanged));
         if (!observation.found && !database.has_numbered()) {
           transaction.WatchForAppearance();
         }
-        return true;
+        return transaction.watched().size() <= kMaxBatchEntries;
       },
       [&call](const absl::Status& status) {
         if (!status.ok()) return call.FinishWithError(status);

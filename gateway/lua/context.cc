@@ -32,7 +32,7 @@ void CheckFreeBytes(lua_State* state, double bytes) {
     return static_cast<double>(context.used_bytes) + bytes <=
            static_cast<double>(context.max_bytes);
   };
-  if (!fits() && !context.draft->options().is_quick) {
+  if (!fits() && !context.draft->is_quick()) {
     lua_gc(state, LUA_GCCOLLECT, 0);
   }
   if (!fits()) FailForMemory(context.draft);

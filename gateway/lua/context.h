@@ -18,7 +18,7 @@
 
 #include "common/prng.h"
 #include "gateway/cpu_budget.h"
-#include "gateway/draft.h"
+#include "gateway/exec/draft.h"
 #include "gateway/lua/interpreter.h"
 #include "gateway/reply.h"
 
@@ -35,6 +35,9 @@ struct Context {
   std::optional<Prng> random;  // seeded at its first use
   // The run has left a trace, so the state must not be used again.
   bool is_tainted = false;
+  // cjson writes the gaps of an array if it is at most so many times as long
+  // as it has elements.
+  double max_sparseness = 10;
 
   size_t used_bytes = 0;
   uint32_t blocks = 0;  // small ones that were allocated

@@ -73,9 +73,8 @@ class State {
     context_.protocol_version = 2;
     context_.error_line = 0;
     context_.random.reset();
-    context_.max_bytes =
-        context_.used_bytes +
-        (draft.options().is_quick ? kMaxQuickLuaBytes : kMaxLuaBytes);
+    context_.max_bytes = context_.used_bytes +
+                         (draft.is_quick() ? kMaxQuickLuaBytes : kMaxLuaBytes);
     PlanCollection(context_);
     const bool is_ok = lua_cpcall(state_, main, nullptr) == 0;
     context_.draft = nullptr;

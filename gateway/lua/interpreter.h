@@ -11,7 +11,7 @@
 #include <span>
 #include <string_view>
 
-#include "gateway/draft.h"
+#include "gateway/exec/draft.h"
 #include "gateway/reply.h"
 #include "gateway/script_cache.h"
 

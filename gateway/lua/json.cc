@@ -1,10 +1,9 @@
 // The library cjson with its checks. It allocates its buffers outside Lua, so
 // their size is estimated before it runs.
 #include <algorithm>
-#include <string_view>
+#include <climits>
 
 #include "gateway/lua/libraries.h"
-#include "gateway/session.h"
 
 extern "C" {
 #include <lua-cjson.h>
@@ -15,9 +14,6 @@ namespace {
 
 // cjson's default. It recurses on the C stack.
 constexpr int kMaxJsonDepth = 1000;
-// Max of the ratio and of the safe length of sparse arrays, whose gaps are
-// written as null.
-constexpr int kMaxSparseness = 100;
 // A longer buffer is not kept for later scripts.
 constexpr double kKeptJsonBytes = 64 << 10;
 
@@ -26,8 +22,7 @@ int CallJson(lua_State* state) {
   Context& context = ContextOf(state);
   lua_pushvalue(state, lua_upvalueindex(1));
   lua_insert(state, 1);
-  context.json_budget.emplace(
-      context.draft->options().session->facts().script_timeout);
+  context.json_budget.emplace(context.draft->facts().script_timeout);
   const int error = lua_pcall(state, lua_gettop(state) - 1, LUA_MULTRET, 0);
   context.json_budget.reset();
   CheckFreeBytes(state, 0);
@@ -61,7 +56,8 @@ void AddEncodedBytes(lua_State* state, int depth, double* bytes) {
       AddEncodedBytes(state, depth + 1, bytes);
     }
   }
-  const double length = std::min(max_index, count * kMaxSparseness);
+  const double length =
+      std::min(max_index, count * ContextOf(state).max_sparseness);
   *bytes += std::max(length - count, 0.0) * kScalarBytes;
   CheckFreeBytes(state, *bytes);
 }
@@ -89,21 +85,19 @@ int Configure(lua_State* state) {
   return CallJson(state);
 }
 
-void CheckSetting(lua_State* state, int argument, int min, int max) {
-  const lua_Number value = luaL_optnumber(state, argument, min);
-  if (value >= min && value <= max) return;
-  luaL_argerror(state, argument,
-                lua_pushfstring(state, "expected %d to %d", min, max));
-}
-
 int ConfigureDepth(lua_State* state) {
-  CheckSetting(state, 1, 1, kMaxJsonDepth);
+  const lua_Number depth = luaL_optnumber(state, 1, 1);
+  luaL_argcheck(state, depth >= 1 && depth <= kMaxJsonDepth, 1,
+                "expected 1 to 1000");
   return Configure(state);
 }
 
+// CONVERT, RATIO, SAFE. With a ratio of 0, no array is too sparse.
 int ConfigureSparseArrays(lua_State* state) {
-  CheckSetting(state, 2, 1, kMaxSparseness);
-  CheckSetting(state, 3, 0, kMaxSparseness);
+  const int ratio = luaL_optint(state, 2, 1);
+  double& max = ContextOf(state).max_sparseness;
+  max = std::max<double>(
+      max, std::max(ratio == 0 ? INT_MAX : ratio, luaL_optint(state, 3, 0)));
   return Configure(state);
 }
 

@@ -7,7 +7,6 @@
 #include <optional>
 #include <string_view>
 
-#include "absl/random/random.h"
 #include "gateway/lua/pattern_trial.h"
 
 extern "C" {
@@ -135,10 +134,7 @@ int GuardedSort(lua_State* state) {
 // The originals share the generator of the process.
 int Random(lua_State* state) {
   std::optional<Prng>& random = ContextOf(state).random;
-  if (!random) {
-    thread_local absl::InsecureBitGen seeds;
-    random.emplace(absl::Uniform<uint64_t>(seeds));
-  }
+  if (!random) random.emplace(ContextOf(state).draft->random().Next());
   const int arguments = lua_gettop(state);
   if (arguments > 2) return luaL_error(state, "wrong number of arguments");
   lua_Number number = random->NextDouble();
@@ -182,6 +178,7 @@ void PushStringLibrary(lua_State* state) {
 
 void PushTableLibrary(lua_State* state) {
   OpenLibrary(state, &luaopen_table);
+  Wrap(state, "foreach", &GuardedRead);
   Wrap(state, "insert", &GuardedInsert);
   Wrap(state, "remove", &GuardedRemove);
   Wrap(state, "sort", &GuardedSort);

@@ -20,6 +20,9 @@ void PushTableLibrary(lua_State* state);
 void OpenSandbox(lua_State* state);
 // Raises an error if the argument is one of the sandbox's read-only tables.
 void CheckWritable(lua_State* state, int argument);
+// Wraps a function that reads the table in argument 1 without metamethods, and
+// does not return it. It then sees the contents of a read-only table.
+int GuardedRead(lua_State* state);
 // Pushes the result of a function such as luaopen_math.
 void OpenLibrary(lua_State* state, lua_CFunction open);
 

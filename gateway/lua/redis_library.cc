@@ -190,6 +190,23 @@ int ReplicateCommands(lua_State* state) {
   return 1;
 }
 
+// Replicas never differ here, so all writes are replicated whatever it says.
+int SetReplication(lua_State* state) {
+  if (lua_gettop(state) != 1) {
+    return Raise(state, "ERR redis.set_repl() requires one argument.");
+  }
+  if ((lua_tointeger(state, 1) & ~3) == 0) return 0;
+  return Raise(state,
+               "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, "
+               "REPL_ALL or REPL_NONE.");
+}
+
+// Outside Redis's debugger, redis.breakpoint and redis.debug do nothing.
+int IgnoreDebugging(lua_State* state) {
+  lua_pushboolean(state, 0);
+  return 1;
+}
+
 }  // namespace
 
 void PushRedisLibrary(lua_State* state) {
@@ -201,13 +218,16 @@ void PushRedisLibrary(lua_State* state) {
                                      {"log", &WriteLog},
                                      {"setresp", &SetProtocol},
                                      {"replicate_commands", &ReplicateCommands},
+                                     {"set_repl", &SetReplication},
+                                     {"breakpoint", &IgnoreDebugging},
+                                     {"debug", [](lua_State*) { return 0; }},
                                      {nullptr, nullptr}};
   constexpr std::pair<const char*, int> kNumbers[] = {
-      {"LOG_DEBUG", 0},
-      {"LOG_VERBOSE", 1},
-      {"LOG_NOTICE", 2},
-      {"LOG_WARNING", 3},
-      {"REDIS_VERSION_NUM", 0x07000f}};
+      {"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
+      {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
+      {"REPL_NONE", 0},  {"REPL_AOF", 1},
+      {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
+      {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x07000f}};
   lua_newtable(state);
   luaL_register(state, nullptr, kFunctions);
   for (const auto& [name, number] : kNumbers) {

@@ -12,9 +12,9 @@ namespace {
 // Of Lua's base library. The others reach files, bytecode, environments of
 // other functions, finalizers or coroutines.
 constexpr const char* kBaseNames[] = {
-    "_VERSION", "assert",   "error",  "getmetatable", "ipairs", "next",
-    "pairs",    "rawequal", "rawget", "rawset",       "select", "setmetatable",
-    "tonumber", "tostring", "type",   "unpack"};
+    "_VERSION",     "assert",   "error",    "getmetatable", "ipairs",
+    "next",         "rawequal", "rawget",   "rawset",       "select",
+    "setmetatable", "tonumber", "tostring", "type",         "unpack"};
 
 int RefuseWrite(lua_State* state) {
   return luaL_error(state, "Attempt to modify a readonly table");
@@ -41,9 +41,25 @@ void MakeReadOnly(lua_State* state, int mask) {
   lua_replace(state, -2);
 }
 
+bool IsReadOnly(lua_State* state, int argument) {
+  if (luaL_getmetafield(state, argument, "__newindex") == 0) return false;
+  const bool refuses = lua_tocfunction(state, -1) == &RefuseWrite;
+  lua_pop(state, 1);
+  return refuses;
+}
+
 int GuardedWrite(lua_State* state) {
   CheckWritable(state, 1);
   return CallOriginal(state);
+}
+
+// Its upvalue is the guarded next.
+int Pairs(lua_State* state) {
+  luaL_checktype(state, 1, LUA_TTABLE);
+  lua_pushvalue(state, lua_upvalueindex(1));
+  lua_pushvalue(state, 1);
+  lua_pushnil(state);
+  return 3;
 }
 
 // The original overflows for a large range.
@@ -118,6 +134,11 @@ void PushBaseLibrary(lua_State* state) {
     lua_getglobal(state, name);
     lua_setfield(state, -2, name);
   }
+  Wrap(state, "rawget", &GuardedRead);
+  Wrap(state, "next", &GuardedRead);
+  lua_getfield(state, -1, "next");
+  lua_pushcclosure(state, &Pairs, 1);
+  lua_setfield(state, -2, "pairs");
   Wrap(state, "rawset", &GuardedWrite);
   Wrap(state, "setmetatable", &GuardedWrite);
   Wrap(state, "unpack", &GuardedUnpack);
@@ -149,9 +170,15 @@ void OpenLibrary(lua_State* state, lua_CFunction open) {
 }
 
 void CheckWritable(lua_State* state, int argument) {
-  if (luaL_getmetafield(state, argument, "__newindex") == 0) return;
-  if (lua_tocfunction(state, -1) == &RefuseWrite) RefuseWrite(state);
-  lua_pop(state, 1);
+  if (IsReadOnly(state, argument)) RefuseWrite(state);
+}
+
+int GuardedRead(lua_State* state) {
+  if (IsReadOnly(state, 1)) {
+    luaL_getmetafield(state, 1, "__index");
+    lua_replace(state, 1);
+  }
+  return CallOriginal(state);
 }
 
 void OpenSandbox(lua_State* state) {

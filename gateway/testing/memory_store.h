@@ -20,6 +20,7 @@
 #include "absl/time/clock.h"
 #include "client/core.h"
 #include "client/key_list.h"
+#include "common/any_version.h"
 #include "common/hash.h"
 #include "common/integer_text.h"
 #include "common/reserved_keys.h"
@@ -69,8 +70,10 @@ class MemoryStore final : public ClusterStore {
       if (!IsValid(batch)) {
         return done(absl::InvalidArgumentError("bad batch"), std::nullopt);
       }
-      for (const OwnedMutation& owned : batch.mutations)
+      for (const OwnedMutation& owned : batch.mutations) {
         BeginWrite(std::string(owned.view().key));
+        if (HasNoSpaceFor(owned.view())) return done(Full(), std::nullopt);
+      }
       for (size_t i = 0; i < batch.conditions.size(); ++i) {
         if (Holds(batch.conditions[i]) || i >= max_conditions) continue;
         return done(absl::FailedPreconditionError("a condition is not met"), i);
@@ -133,11 +136,12 @@ class MemoryStore final : public ClusterStore {
 
   std::map<std::string, Value> values;
   uint64_t last_version = 0;
-  uint32_t version = kVersion12;
+  uint32_t version = kVersion13;
   KeyPlacement groups{.shards = 3};
   int batches = 0;
   size_t max_conditions = SIZE_MAX;  // a planted bug: later ones are ignored
   bool can_count = true;             // false: as the servers of older releases
+  bool is_full = false;
   int gets = 0;
   int writes = 0;  // tried
   // Runs before each write takes effect: somebody else may be faster.
@@ -154,6 +158,7 @@ class MemoryStore final : public ClusterStore {
   absl::StatusOr<WriteResult> Perform(const Mutation& mutation) {
     const std::string key(mutation.key);
     BeginWrite(key);
+    if (HasNoSpaceFor(mutation)) return Full();
     Value value = ValueUnder(key);
     WHALE_RETURN_IF_ERROR(Check(mutation, value));
     WriteResult result{.version = 0, .copies = 3};
@@ -233,6 +238,10 @@ class MemoryStore final : public ClusterStore {
     return {value.value, value.version, value.lifetime, value.expires,
             value.typed};
   }
+  bool HasNoSpaceFor(const Mutation& mutation) const {
+    return is_full && mutation.type != MutationType::kDelete;
+  }
+  static absl::Status Full() { return absl::ResourceExhaustedError("full"); }
   static absl::Status NeedsVersion12() {
     return absl::UnimplementedError("run `whale admin raise-version`");
   }
@@ -257,6 +266,9 @@ class MemoryStore final : public ClusterStore {
            });
   }
   bool Holds(const Condition& condition) {
+    if (condition.version == kAnyVersion && version >= kVersion13) {
+      return values.contains(condition.key);
+    }
     return ValueUnder(condition.key).version == condition.version &&
            (condition.absent_since == 0 ||
             tombstones_[condition.key] < condition.absent_since);

@@ -75,6 +75,18 @@ class SessionTest : public ::testing::Test, public Session::Host {
     other->Run();
     return other;
   }
+  // Each request is sent by a client of its own. Returns their replies.
+  std::string Together(const std::vector<std::string>& requests) {
+    std::vector<std::unique_ptr<Session>> clients(requests.size());
+    for (size_t i = 0; i < requests.size(); ++i) {
+      clients[i] = Other(requests[i], &database_);
+    }
+    while (store_.RunFirst()) {
+    }
+    std::string replies;
+    for (const auto& client : clients) replies += client->output();
+    return replies;
+  }
   // A client of another gateway says a line.
   void OtherSays(const std::string& line) {
     Database database(&store_);

@@ -5,12 +5,10 @@
 // check a list, so such a script is not atomic.
 //
 // Thread-safety: none. Find may be called on the side thread.
-#ifndef WHALE_GATEWAY_KEY_LISTS_H_
-#define WHALE_GATEWAY_KEY_LISTS_H_
+#ifndef WHALE_GATEWAY_EXEC_KEY_LISTS_H_
+#define WHALE_GATEWAY_EXEC_KEY_LISTS_H_
 
 #include <cstddef>
-#include <cstdint>
-#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -34,9 +32,7 @@ inline constexpr std::string_view kOverLimitsAcrossGroups =
 
 class KeyLists {
  public:
-  using Keys = std::set<std::string, std::less<>>;
-
-  KeyLists();
+  using Keys = std::set<std::string>;
 
   // Returns null, and wants the list, if it has not been read.
   const Keys* Find(int database, const std::string& prefix);
@@ -45,23 +41,15 @@ class KeyLists {
   // destroy this. kInvalidArgument: the lists are too many or too long.
   void ReadWanted(Database* cluster,
                   absl::AnyInvocable<void(const absl::Status&)> done);
-  // The same in each run of a script, so that RANDOMKEY repeats its choice.
-  uint64_t seed() const { return seed_; }
 
  private:
   using Name = std::pair<int, std::string>;  // database and prefix
 
-  void ReadPage(std::string cursor);
-  void End(const absl::Status& status);
-
-  const uint64_t seed_;
   std::map<Name, Keys> lists_;
-  std::set<Name> wanted_;  // the first one is being read
+  std::set<Name> wanted_;
   size_t bytes_ = 0;
-  Database* cluster_ = nullptr;
-  absl::AnyInvocable<void(const absl::Status&)> done_;
 };
 
 }  // namespace whale::gateway
 
-#endif  // WHALE_GATEWAY_KEY_LISTS_H_
+#endif  // WHALE_GATEWAY_EXEC_KEY_LISTS_H_

@@ -1,0 +1,298 @@
+#include "gateway/exec/attempt.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "common/version.h"
+#include "gateway/exec/key_by_key.h"
+#include "gateway/session.h"
+
+namespace whale::gateway {
+namespace {
+
+// After so many losses, a step only joins others that lose at the same key.
+constexpr int kMaxSharedLosses = 3;
+// One run of all steps holds up its thread for so many times `quick_time`.
+constexpr int kQuickTimesPerRun = 4;
+
+bool FitsInBatch(const Batch& batch) {
+  constexpr size_t kEntryBytes = 64;  // see kMaxBatchBytes
+  const size_t entries = batch.conditions.size() + batch.mutations.size();
+  size_t bytes = (entries + 1) * kEntryBytes;
+  for (const Condition& condition : batch.conditions) {
+    bytes += condition.key.size();
+  }
+  for (const OwnedMutation& owned : batch.mutations) {
+    bytes += owned.view().key.size() + owned.view().value.size();
+  }
+  return entries <= kMaxBatchEntries && bytes <= kMaxBatchBytes;
+}
+
+// Returns false if the step has lost for too long.
+bool NoteLoss(Step& step, const std::string& key) {
+  std::erase(step.contended, key);
+  step.contended.push_back(key);
+  if (step.losses++ == 0) step.first_lost = absl::Now();
+  return absl::Now() - step.first_lost < step.call.facts().max_losing_time;
+}
+
+}  // namespace
+
+void Attempt::Start(Executor* executor, Step& first) {
+  const auto attempt =
+      std::make_shared<Attempt>(executor, first.call.session().database());
+  attempt->Take(first);
+  attempt->TakeWaiting();
+  attempt->early_steps_ = attempt->steps_.size();
+  attempt->Read();
+}
+
+void Attempt::Take(Step& step) {
+  steps_.push_back(&step);
+  planned_keys_ += step.plan.keys.size();
+  for (KeyQueue* const queue : step.queues) {
+    ++queue->taken;
+    if (std::exchange(queue->attempt, this) != this) queues_.push_back(queue);
+  }
+  WantKeysOf(step);
+}
+
+// After a loss it reads what the last run has used, and the contended keys
+// last, so that others have the least time to change them.
+void Attempt::WantKeysOf(const Step& step) {
+  if (step.is_watch_broken) return;
+  const auto want = [&](const std::string& key) {
+    if (std::ranges::count(step.contended, key) == 0) draft_.keys.Want(key);
+  };
+  for (const auto& [key, needs_value] : step.plan.keys) {
+    if (needs_value) want(key);
+  }
+  if (step.losses == 0) return;
+  for (const auto& [key, exists] : step.effects.seen) want(key);
+  for (const std::string& key : step.contended) draft_.keys.Want(key);
+}
+
+void Attempt::TakeWaiting() {
+  for (size_t before = 0; before < steps_.size();) {
+    before = steps_.size();
+    for (size_t i = 0; i < queues_.size(); ++i) {  // NOLINT: Take adds queues
+      KeyQueue* const queue = queues_[i];
+      while (queue->taken < std::ssize(queue->waiters)) {
+        Step& next =
+            Executor::StepOf(*queue->waiters[queue->taken].call, queue);
+        if (!MayTake(next)) break;
+        Take(next);
+      }
+    }
+  }
+}
+
+bool Attempt::MayTake(const Step& step) const {
+  return !first().runs_alone && !first().is_slow && !step.runs_alone &&
+         !step.is_slow && std::ssize(steps_) < kMaxCallsTogether &&
+         planned_keys_ + step.plan.keys.size() <= kMaxBatchEntries / 2 &&
+         (step.losses < kMaxSharedLosses ||
+          (first().losses > 0 &&
+           first().contended.back() == step.contended.back())) &&
+         KeyQueues::IsNext(step, this);
+}
+
+void Attempt::KeepFirst(size_t count) {
+  for (; steps_.size() > count; steps_.pop_back()) {
+    for (KeyQueue* const queue : steps_.back()->queues) --queue->taken;
+  }
+}
+
+void Attempt::Release(bool are_done) {
+  for (KeyQueue* const queue : queues_) {
+    if (are_done) queue->DropTaken();
+    queue->taken = 0;
+    queue->attempt = nullptr;
+    executor_.queues().MarkDue(queue);
+  }
+}
+
+void Attempt::Read() {
+  if (draft_.keys.has_read_more_than(MaxKeysOf(first()))) return OnTooLarge();
+  ObserveKeys(
+      &database_.cluster(), draft_.keys.TakeWanted(),
+      [this](Observation observation) {
+        draft_.keys.Add(std::move(observation));
+        return !draft_.keys.has_read_more_than(SIZE_MAX);
+      },
+      [self = shared_from_this()](const absl::Status& status) {
+        if (status.ok()) return self->OnRead();
+        self->OnError(status, absl::IsDataLoss(status));
+      });
+}
+
+void Attempt::OnRead() {
+  if (draft_.keys.has_read_more_than(SIZE_MAX)) return OnTooLarge();
+  if (fetches_++ == 0) TakeWaiting();
+  if (draft_.keys.has_wanted()) return Read();
+  if (first().lists == nullptr) return Run();
+  if (fetches_ > kMaxRunsAcrossGroups) return OnTooLarge();
+  first().lists->ReadWanted(
+      &database_, [self = shared_from_this()](const absl::Status& status) {
+        status.ok() ? self->Run() : self->OnError(status, false);
+      });
+}
+
+void Attempt::Run() {
+  draft_.placement = database_.placement();
+  draft_.has_batches = database_.has_numbered();
+  if (first().is_slow) {
+    return first().call.session().RunAside(
+        [this] { RunSteps(); }, [self = shared_from_this()] { self->OnRun(); });
+  }
+  RunSteps();
+  OnRun();
+}
+
+void Attempt::RunSteps() {
+  draft_.keys.BeginRun();
+  draft_.next_time = draft_.written_bytes = steps_run_ = 0;
+  absl::Duration left = kQuickTimesPerRun * first().call.facts().quick_time;
+  for (Step* const step : steps_) {
+    left -= Draft::RunStep(step, &draft_);
+    ++steps_run_;
+    if (step->effects.stop != Stop::kNone || left < absl::ZeroDuration()) break;
+  }
+}
+
+void Attempt::OnRun() {
+  Step& last = *steps_[steps_run_ - 1];
+  if (draft_.keys.has_wanted() && last.plan.keys.empty() && queues_.empty() &&
+      !last.runs_alone) {
+    // A script without declared keys has shown where it must wait.
+    for (std::string& key : draft_.keys.TakeWanted()) {
+      last.plan.Add(std::move(key), /*needs_value=*/true);
+    }
+    return executor_.Submit(last);
+  }
+  if (draft_.keys.has_wanted() || (last.lists && last.lists->has_wanted())) {
+    return Read();
+  }
+  const Stop stop = last.effects.stop;
+  last.is_slow |= stop == Stop::kTooSlow;
+  const bool leaves = stop != Stop::kNone && steps_run_ > 1;
+  KeepFirst(leaves ? steps_run_ - 1 : steps_run_);
+  if (leaves || stop == Stop::kTooSlow) return Run();
+  // Also an error waits for the check: it may come from reads of two moments.
+  batch_ = draft_.keys.ToBatch(
+      /*writes=*/stop == Stop::kNone,
+      /*has_any_version=*/first().spans_groups ||
+          database_.cluster().cluster_version() >= kVersion13);
+  if (!batch_.mutations.empty() || steps_.size() <= early_steps_) {
+    return Commit();
+  }
+  KeepFirst(early_steps_);
+  Run();
+}
+
+void Attempt::Commit() {
+  const bool writes_one = batch_.mutations.size() == 1;
+  if (first().spans_groups && writes_one) {
+    std::erase_if(batch_.conditions, [this](const Condition& condition) {
+      return condition.key != batch_.mutations.front().view().key;
+    });
+  } else if (first().spans_groups && !batch_.mutations.empty()) {
+    first().Record();
+    WriteKeyByKey(first().call, std::move(batch_));
+    Release(/*are_done=*/true);
+    return executor_.Continue();
+  }
+  if (batch_.mutations.empty() &&
+      (batch_.conditions.empty() || first().spans_groups)) {
+    return Conclude();
+  }
+  auto done = [self = shared_from_this()](const absl::Status& status,
+                                          std::optional<size_t> failed) {
+    self->OnCommitted(status, failed);
+  };
+  if (IsOneWrite(batch_)) {
+    return CommitAsWrite(&database_.cluster(), batch_, std::move(done));
+  }
+  if (!FitsInBatch(batch_)) return OnTooLarge();
+  database_.cluster().Commit(batch_, std::move(done));
+}
+
+void Attempt::OnCommitted(const absl::Status& status,
+                          std::optional<size_t> failed) {
+  if (status.ok()) return Conclude();
+  if (!failed) {
+    return OnError(batch_.mutations.empty() ? AsReadFailure(status) : status,
+                   absl::IsResourceExhausted(status) ||
+                       absl::IsUnimplemented(status) ||
+                       absl::IsInvalidArgument(status));
+  }
+  Step* const watcher = draft_.keys.WatcherAt(*failed);
+  if (watcher != nullptr) watcher->is_watch_broken = true;
+  OnLost(batch_.conditions[*failed].key);
+}
+
+// Meanwhile the queues stay taken, so the clients' next calls wait together.
+void Attempt::Conclude() {
+  for (Step* const step : steps_) step->Conclude();
+  Release(/*are_done=*/true);
+  executor_.Continue();
+}
+
+void Attempt::OnTooLarge() {
+  if (steps_.size() == 1) {
+    first().effects.stop = Stop::kNotAtomic;
+    first().call.reply().Error(SizeErrorOf(first()));
+    return Conclude();
+  }
+  KeepFirst(steps_.size() / 2);
+  draft_.keys = {};
+  for (const Step* const step : steps_) WantKeysOf(*step);
+  Read();
+}
+
+// A step that has used the key goes to the end of its queues, and of that
+// key's. Unless later calls of its client wait after it: then it stays first.
+void Attempt::OnLost(const std::string& key) {
+  Release(/*are_done=*/false);
+  std::vector<Step*> given_up;
+  for (Step* const step : steps_) {
+    if (std::ranges::none_of(step->effects.seen, [&key](const auto& seen) {
+          return seen.first == key;
+        })) {
+      continue;
+    }
+    if (!NoteLoss(*step, key) && !step->is_watch_broken) {
+      executor_.queues().Leave(*step);
+      given_up.push_back(step);
+    } else if (step->call.runs_alone() || step->plan.keys.size() > 1 ||
+               step->queues.empty()) {
+      executor_.queues().Leave(*step);
+      executor_.queues().Join(*step);
+    }
+  }
+  for (Step* const step : given_up) {
+    step->Fail(absl::UnavailableError(
+        absl::StrCat("nothing was written: others have changed the keys ",
+                     step->losses, " times meanwhile")));
+  }
+  executor_.Continue();
+}
+
+void Attempt::OnError(const absl::Status& status, bool may_be_of_one) {
+  // An idle client learns of a split from the refusal of its batch.
+  const bool was_split =
+      absl::IsInvalidArgument(status) && may_be_of_one &&
+      database_.placement().shards != draft_.placement.shards;
+  const bool tries_again = was_split || (may_be_of_one && steps_.size() > 1);
+  for (Step* const step : steps_) {
+    step->runs_alone = true;
+    if (!tries_again) step->Fail(status);
+  }
+  Release(/*are_done=*/!tries_again);
+  if (tries_again && queues_.empty()) return executor_.Submit(first());
+  executor_.Continue();
+}
+
+}  // namespace whale::gateway

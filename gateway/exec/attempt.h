@@ -1,0 +1,78 @@
+// One try to commit a step together with those that wait for its keys.
+//
+// It reads the keys, runs the steps one after the other on the same draft keys,
+// reads what they missed, runs them again, and ends with one conditional write.
+// All replies wait for that. If another writer was faster, the steps return to
+// their queues. That writer's chance is the pause in which they read again.
+//
+// A step that stops leaves with all later ones, and the others run again
+// without it. So a failure undoes only its own writes.
+//
+// Thread-safety: none. Ownership: it lives as long as the store or the side
+// thread has a callback of it.
+#ifndef WHALE_GATEWAY_EXEC_ATTEMPT_H_
+#define WHALE_GATEWAY_EXEC_ATTEMPT_H_
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gateway/database.h"
+#include "gateway/exec/draft.h"
+#include "gateway/exec/executor.h"
+
+namespace whale::gateway {
+
+class Attempt : public std::enable_shared_from_this<Attempt> {
+ public:
+  // REQUIRES: the step is first in all its queues.
+  static void Start(Executor* executor, Step& first);
+  Attempt(Executor* executor, Database* database)
+      : executor_(*executor), database_(*database) {}
+
+ private:
+  Step& first() const { return *steps_.front(); }
+
+  // Which steps it has.
+  void Take(Step& step);
+  void TakeWaiting();
+  bool MayTake(const Step& step) const;
+  void KeepFirst(size_t count);
+  void WantKeysOf(const Step& step);
+  // `are_done`: the steps leave their queues. Else they are first again.
+  void Release(bool are_done);
+
+  void Read();
+  void OnRead();
+  void Run();
+  void RunSteps();
+  void OnRun();
+  void Commit();
+  void OnCommitted(const absl::Status& status, std::optional<size_t> failed);
+
+  // The ends.
+  void Conclude();
+  void OnTooLarge();
+  void OnLost(const std::string& key);
+  // `may_be_of_one`: nothing was written, perhaps because of a single step.
+  void OnError(const absl::Status& status, bool may_be_of_one);
+
+  Executor& executor_;
+  Database& database_;
+  std::vector<Step*> steps_;
+  std::vector<KeyQueue*> queues_;
+  size_t planned_keys_ = 0;
+  // So many steps had come before the first read. Only they may get replies
+  // from the reads alone: others may have written, and got replies, since then.
+  size_t early_steps_ = 0;
+  int fetches_ = 0;
+  size_t steps_run_ = 0;  // by the last run
+  Draft::Shared draft_;
+  Batch batch_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_EXEC_ATTEMPT_H_

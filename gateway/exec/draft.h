@@ -1,0 +1,110 @@
+// One run of one step: a store in memory on which commands run to their end at
+// once, with the limits of that run.
+//
+// It sees the keys as they were read, with the writes of the earlier steps of
+// its batch. It has no effect on anything else, so it can be repeated.
+//
+// Thread-safety: none. It may be used on another thread than the session's.
+#ifndef WHALE_GATEWAY_EXEC_DRAFT_H_
+#define WHALE_GATEWAY_EXEC_DRAFT_H_
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/inlined_vector.h"
+#include "absl/time/time.h"
+#include "common/placement.h"
+#include "common/prng.h"
+#include "gateway/arguments.h"
+#include "gateway/cpu_budget.h"
+#include "gateway/exec/draft_keys.h"
+#include "gateway/exec/step.h"
+
+namespace whale::gateway {
+
+inline constexpr std::string_view kAllKeysInDraft =
+    "CROSSSLOT a command on all keys, or on the gateway, cannot be part of an "
+    "atomic step; nothing was written";
+inline constexpr std::string_view kOverBatchLimits =
+    "ERR an atomic step on several keys has at most 4096 reads and writes, "
+    "writes at most 4 MiB and reads at most 64 MiB; nothing was written";
+
+std::string_view SecondGroupError(bool has_batches);
+// How many keys a step may use, and its error for more keys or bytes.
+size_t MaxKeysOf(const Step& step);
+std::string_view SizeErrorOf(const Step& step);
+
+class Draft {
+ public:
+  // What the steps of one batch have in common.
+  struct Shared {
+    DraftKeys keys;
+    KeyPlacement placement;
+    bool has_batches = false;  // and numbered databases
+    // What TIME has replied. The next run gets the same, in the same order.
+    std::vector<absl::Time> times;
+    size_t next_time = 0;
+    size_t written_bytes = 0;
+  };
+
+  // Returns the CPU time that it took.
+  static absl::Duration RunStep(Step* step, Shared* shared);
+
+  // Runs a command, whose reply replaces `reply` in the same protocol version.
+  // REQUIRES: it has the right number of arguments, and is not kExclusive
+  // unless it only lists keys.
+  void Run(const Command& command, std::span<const std::string_view> arguments,
+           Reply* reply);
+
+  // These stop the run if the key is outside its group. `overwrites`: the
+  // caller sets value and TTL or deletes the key, and looks at nothing.
+  const Entry& entry(int database, std::string_view key) {
+    return SlotOf(database, key, KeyUse::kValue).entry();
+  }
+  bool Exists(int database, std::string_view key) {
+    return SlotOf(database, key, KeyUse::kPresence).entry().exists();
+  }
+  Entry& mutable_entry(int database, std::string_view key,
+                       bool overwrites = false);
+  // All keys of the selected database with this prefix, also the step's own.
+  std::vector<std::string> List(const std::string& prefix);
+  absl::Time Now();
+  Prng& random() { return random_; }
+
+  Effects& effects() { return step_.effects; }
+  Facts& facts() const { return step_.call.facts(); }
+  bool has_batches() const { return shared_.has_batches; }
+  // It runs between other clients' commands, and has small limits.
+  bool is_quick() const { return !step_.is_slow; }
+
+  // The first reason counts.
+  void Fail(std::string_view error, Stop stop = Stop::kError);
+  // As Fail, but a quick run is repeated with the full limits.
+  void FailAtLimit(std::string_view error);
+  // Both return false if the run has stopped, for this or another reason.
+  bool CheckTime();
+  bool CheckReply(const Reply& reply);
+  bool has_stopped() const { return step_.effects.stop != Stop::kNone; }
+
+ private:
+  Draft(Step* step, Shared* shared);
+  bool WatchHolds();
+  DraftKeys::Slot& SlotOf(int database, std::string_view key, KeyUse use);
+  void CountWrittenBytes();
+
+  Step& step_;
+  Shared& shared_;
+  std::string group_;          // one of its stored keys; empty: none yet
+  DraftKeys::Slot void_slot_;  // for commands that continue after a stop
+  absl::InlinedVector<DraftKeys::Slot*, 2> uncounted_;
+  Prng random_;
+  CpuBudget budget_;
+  std::string error_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_EXEC_DRAFT_H_

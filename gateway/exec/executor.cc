@@ -1,0 +1,189 @@
+#include "gateway/exec/executor.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "common/units.h"
+#include "gateway/exec/attempt.h"
+#include "gateway/session.h"
+
+namespace whale::gateway {
+namespace {
+
+struct MutationStep final : Step {
+  using Step::Step;
+
+  void Run(Draft& draft) override {
+    const auto [database, key] = SplitStoredKey(plan.keys.begin()->first);
+    const Mutation& mutation = call.mutation();
+    call.ReplyTo(ApplyMutation(
+        mutation, draft.mutable_entry(database, key, Overwrites(mutation))));
+  }
+};
+
+// How much an increment or append adds to the number in its result.
+int64_t AmountOf(const Mutation& mutation) {
+  return mutation.type == MutationType::kAppend ? std::ssize(mutation.value)
+                                                : mutation.amount;
+}
+
+// With one sign, each number in between is valid if the last one is.
+bool Merges(const Mutation& first, const Mutation& next, int64_t* sum) {
+  if (Overwrites(first)) return Overwrites(next);
+  const bool appends = first.type == MutationType::kAppend;
+  return (appends || first.type == MutationType::kIncrement) &&
+         next.type == first.type &&
+         (AmountOf(next) >= 0) == (AmountOf(first) >= 0) &&
+         !__builtin_add_overflow(*sum, AmountOf(next), sum) &&
+         (!appends || std::cmp_less_equal(*sum, kMaxValueBytes));
+}
+
+}  // namespace
+
+void Executor::Start(std::unique_ptr<Step> step) {
+  Step& started = *step;
+  started.call.Adopt(std::move(step));
+  if (started.plan.is_one_group) return Submit(started);
+  started.effects.stop = Stop::kNotAtomic;
+  started.call.reply().Error(
+      SecondGroupError(started.call.session().database()->has_numbered()));
+  started.Conclude();
+}
+
+void Executor::Submit(Step& step) {
+  // A read must not share the errors of writes, such as OOM.
+  step.runs_alone |= step.spans_groups || !step.plan.may_write;
+  queues_.Join(step);
+  if (step.queues.empty()) return Attempt::Start(this, step);
+  Continue();
+}
+
+void Executor::Continue() {
+  if (std::exchange(is_continuing_, true)) return;
+  while (KeyQueue* const queue = queues_.TakeDue()) Advance(queue);
+  is_continuing_ = false;
+}
+
+void Executor::Advance(KeyQueue* queue) {
+  if (queue->waiters.empty()) return queues_.Close(queue);
+  if (queue->taken > 0) return;
+  if (const ptrdiff_t count = CountDirect(*queue); count > 0) {
+    return SendDirect(queue, count);
+  }
+  Step& step = StepOf(*queue->waiters.front().call, queue);
+  if (KeyQueues::IsNext(step, nullptr)) Attempt::Start(this, step);
+}
+
+Step& Executor::StepOf(Call& call, KeyQueue* queue) {
+  if (call.step() == nullptr) {
+    KeyPlan plan{.may_write = true};
+    plan.Add(queue->key, !Overwrites(call.mutation()));
+    call.set_step(std::make_unique<MutationStep>(&call, std::move(plan)));
+    call.step()->queues = {queue};
+  }
+  return *call.step();
+}
+
+// ------------------------------------------------------- decided by the store
+
+bool Executor::TryOverwrite(Call* call, std::string_view key) {
+  if (!Overwrites(call->mutation()) || !SuitsStore(call->mutation())) {
+    return false;
+  }
+  const auto [queue, is_new] = queues_.Open(call->database(), key);
+  if (!is_new) return false;
+  queue->waiters.push_back({call});
+  queue->taken = 1;
+  Mutation put = call->mutation();
+  put.key = queue->key;
+  store_->Write(put, [this, of = queue](absl::StatusOr<WriteResult>&& result) {
+    of->waiters.front().call->ReplyTo({.is_done = true});
+    FinishDirect(of, result.status());
+  });
+  return true;
+}
+
+void Executor::Write(Call* call, std::string_view key, bool needs_read) {
+  const auto [queue, is_new] = queues_.Open(call->database(), key);
+  const bool is_direct = !needs_read && SuitsStore(call->mutation());
+  queue->waiters.push_back({call, is_direct});
+  if (!is_new) return;
+  if (is_direct) return SendDirect(queue, 1);
+  queues_.MarkDue(queue);
+  Continue();
+}
+
+// If others wait after them, a draft does all with two requests. But those that
+// have been in a draft without success cannot lose here.
+ptrdiff_t Executor::CountDirect(const KeyQueue& queue) {
+  const KeyQueue::Waiter& first = queue.waiters.front();
+  if (!first.is_direct) return 0;
+  const Mutation& mutation = first.call->mutation();
+  const ptrdiff_t max = std::min(std::ssize(queue.waiters), kMaxCallsTogether);
+  int64_t sum = AmountOf(mutation);
+  ptrdiff_t count = 1;
+  while (count < max && queue.waiters[count].is_direct &&
+         Merges(mutation, queue.waiters[count].call->mutation(), &sum)) {
+    ++count;
+  }
+  return count == max || first.call->step() != nullptr ? count : 0;
+}
+
+void Executor::SendDirect(KeyQueue* queue, ptrdiff_t count) {
+  queue->taken = count;
+  Mutation sum = queue->waiters[count - 1].call->mutation();
+  sum.key = queue->key;
+  std::string suffix;
+  if (count > 1 && sum.type != MutationType::kPut) {
+    sum.amount = 0;
+    for (const auto& waiter : std::span(queue->waiters).first(count)) {
+      sum.amount += waiter.call->mutation().amount;
+      suffix.append(waiter.call->mutation().value);
+    }
+    sum.value = suffix;
+  }
+  store_->Write(sum, [this, queue](absl::StatusOr<WriteResult>&& result) {
+    OnDirect(queue, std::move(result));
+  });
+}
+
+void Executor::OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result) {
+  const auto sent = std::span(queue->waiters).first(queue->taken);
+  std::optional<Outcome> outcome;
+  if (result.ok()) {
+    outcome = {true, result->number, std::move(result->old_value)};
+  } else if (!DependsOnKey(result.status())) {
+    return FinishDirect(queue, result.status());
+  } else {
+    outcome = OutcomeOfRefusal(sent.front().call->mutation(), result.status());
+  }
+  if (!outcome) {
+    for (KeyQueue::Waiter& waiter : sent) waiter.is_direct = false;
+    queue->taken = 0;
+    queues_.MarkDue(queue);
+    return Continue();
+  }
+  for (size_t i = sent.size(); i-- > 0;) {
+    Call& call = *sent[i].call;
+    call.reply().Clear();  // it may have that of a draft
+    call.ReplyTo(*outcome);
+    if (i > 0) outcome->number -= AmountOf(call.mutation());
+  }
+  FinishDirect(queue, absl::OkStatus());
+}
+
+// A client whose call is finished may add its next one, which waits.
+void Executor::FinishDirect(KeyQueue* queue, const absl::Status& status) {
+  for (ptrdiff_t i = 0; i < queue->taken; ++i) {
+    Call& call = *queue->waiters[i].call;
+    status.ok() ? call.Finish() : call.FinishWithError(status);
+  }
+  queue->DropTaken();
+  if (queue->waiters.empty()) return queues_.Close(queue);
+  queues_.MarkDue(queue);
+  Continue();
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,64 @@
+// Runs the writes and atomic steps of one token on one thread.
+//
+// A mutation that the store can decide (mutation.h) is sent directly, and
+// waiting ones of one kind share a request. All else runs on drafts, in an
+// attempt (attempt.h). Calls on one key take effect in the order of arrival.
+//
+// Thread-safety: none. Ownership: the database owns it. Failure: nothing is
+// repeated after a write whose outcome is unknown.
+#ifndef WHALE_GATEWAY_EXEC_EXECUTOR_H_
+#define WHALE_GATEWAY_EXEC_EXECUTOR_H_
+
+#include <cstddef>
+#include <memory>
+#include <string_view>
+
+#include "gateway/call.h"
+#include "gateway/exec/key_queues.h"
+#include "gateway/store.h"
+
+namespace whale::gateway {
+
+// Calls that one request to the store carries.
+inline constexpr ptrdiff_t kMaxCallsTogether = 1024;
+
+// All functions finish their call once it has taken effect or has failed.
+class Executor {
+ public:
+  explicit Executor(ClusterStore* store) : store_(store) {}
+
+  // Sends the call's mutation at once if it overwrites a key for which nobody
+  // waits. It is never repeated, so the call need keep no bytes. Otherwise
+  // returns false and does nothing.
+  bool TryOverwrite(Call* call, std::string_view key);
+  // For the call's mutation, whose bytes it has kept. `needs_read`: also if the
+  // store could decide it.
+  void Write(Call* call, std::string_view key, bool needs_read);
+  // The call takes the step. One of several groups is concluded at once.
+  void Start(std::unique_ptr<Step> step);
+  // For a step that its call has, and that waits in no queue.
+  void Submit(Step& step);
+
+  // --- For attempts ---
+  KeyQueues& queues() { return queues_; }
+  // Starts what is due.
+  void Continue();
+  // The step of a call in this queue. A mutation gets one when it needs it.
+  static Step& StepOf(Call& call, KeyQueue* queue);
+
+ private:
+  void Advance(KeyQueue* queue);
+  // How many of the first calls one mutation can do; 0 if they need a draft.
+  static ptrdiff_t CountDirect(const KeyQueue& queue);
+  void SendDirect(KeyQueue* queue, ptrdiff_t count);
+  void OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result);
+  void FinishDirect(KeyQueue* queue, const absl::Status& status);
+
+  ClusterStore* const store_;
+  KeyQueues queues_;
+  bool is_continuing_ = false;  // Continue is on the stack
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_EXEC_EXECUTOR_H_

@@ -1,0 +1,117 @@
+#include "gateway/exec/key_by_key.h"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "common/any_version.h"
+#include "gateway/commands/fanout.h"
+#include "gateway/session.h"
+
+namespace whale::gateway {
+namespace {
+
+struct Observer {
+  ClusterStore* store;
+  std::vector<std::string> keys;
+  absl::AnyInvocable<bool(Observation)> take;
+  absl::AnyInvocable<void(absl::Status)> done;
+  size_t next = 0;
+  size_t in_flight = 0;
+  absl::Status status = {};
+};
+
+void ObserveMore(const std::shared_ptr<Observer>& of) {
+  for (; of->next < of->keys.size() && of->in_flight < kMaxKeysInFlight;
+       ++of->in_flight) {
+    of->store->Observe(of->keys[of->next++],
+                       [of](absl::StatusOr<Observation> read) {
+                         --of->in_flight;
+                         of->status.Update(AsReadFailure(read.status()));
+                         if (!read.ok() || !of->take(*std::move(read)))
+                           of->next = of->keys.size();
+                         ObserveMore(of);
+                       });
+  }
+  if (of->in_flight == 0) of->done(of->status);
+}
+
+// A delete fails by itself if its key is absent.
+void RequireVersion(uint64_t version, Mutation* mutation) {
+  if (version != kAnyVersion) {
+    mutation->if_version = version;
+  } else if (mutation->type == MutationType::kPut) {
+    mutation->options.if_present = true;
+  }
+}
+
+class KeyByKey final : public Fanout {
+ public:
+  KeyByKey(Call* call, Batch batch) : Fanout(call), batch_(std::move(batch)) {}
+
+  void Start() {
+    ForEach(
+        batch_.mutations.size(), [this](size_t i) { Send(i); },
+        [this] { call_.Finish(); });
+  }
+
+ private:
+  void Send(size_t i) {
+    Mutation mutation = batch_.mutations[i].view();
+    const auto read = std::ranges::lower_bound(batch_.conditions, mutation.key,
+                                               std::less<std::string_view>(),
+                                               &Condition::key);
+    if (mutation.type == MutationType::kPut &&
+        read != batch_.conditions.end() && read->key == mutation.key) {
+      RequireVersion(read->version, &mutation);
+    }
+    call_.session().database()->cluster().Write(
+        mutation, OnWritten([this](const auto& written) {
+          if (!absl::IsFailedPrecondition(written.status())) return;
+          Fail(absl::UnavailableError(
+              "another client has changed a key that the script updates"));
+        }));
+  }
+
+  const Batch batch_;  // its conditions are sorted by key
+};
+
+}  // namespace
+
+void ObserveKeys(ClusterStore* store, std::vector<std::string> keys,
+                 absl::AnyInvocable<bool(Observation)> take,
+                 absl::AnyInvocable<void(absl::Status)> done) {
+  ObserveMore(std::make_shared<Observer>(
+      Observer{store, std::move(keys), std::move(take), std::move(done)}));
+}
+
+bool IsOneWrite(const Batch& batch) {
+  if (batch.mutations.size() != 1) return false;
+  return batch.conditions.empty() ||
+         (batch.conditions.size() == 1 &&
+          batch.conditions[0].absent_since == 0 &&
+          batch.conditions[0].key == batch.mutations[0].view().key);
+}
+
+void CommitAsWrite(ClusterStore* store, const Batch& batch,
+                   ClusterStore::CommitDone done) {
+  Mutation write = batch.mutations[0].view();
+  const bool has_condition = !batch.conditions.empty();
+  if (has_condition) RequireVersion(batch.conditions[0].version, &write);
+  store->Write(write, [has_condition, done = std::move(done)](
+                          const absl::StatusOr<WriteResult>& result) mutable {
+    const absl::Status& status = result.status();
+    const bool is_absent = absl::IsNotFound(status);
+    if (has_condition && (is_absent || absl::IsFailedPrecondition(status))) {
+      return done(status, /*failed=*/0);
+    }
+    done(is_absent ? absl::OkStatus() : status, std::nullopt);
+  });
+}
+
+void WriteKeyByKey(Call& call, Batch batch) {
+  std::make_shared<KeyByKey>(&call, std::move(batch))->Start();
+}
+
+}  // namespace whale::gateway

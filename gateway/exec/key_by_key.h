@@ -1,0 +1,37 @@
+// Reads and writes of drafts that take one request for each key.
+//
+// Thread-safety: as the store.
+#ifndef WHALE_GATEWAY_EXEC_KEY_BY_KEY_H_
+#define WHALE_GATEWAY_EXEC_KEY_BY_KEY_H_
+
+#include <string>
+#include <vector>
+
+#include "gateway/call.h"
+#include "gateway/store.h"
+
+namespace whale::gateway {
+
+// Reads stored keys in their order, a bounded number at a time. `take` returns
+// false to stop early. `done` runs when no read is in flight; at once if there
+// is no key.
+void ObserveKeys(ClusterStore* store, std::vector<std::string> keys,
+                 absl::AnyInvocable<bool(Observation)> take,
+                 absl::AnyInvocable<void(absl::Status)> done);
+
+// Returns true if a plain write can do all that the batch does. That needs no
+// cluster version 12, and has space for the largest value.
+bool IsOneWrite(const Batch& batch);
+void CommitAsWrite(ClusterStore* store, const Batch& batch,
+                   ClusterStore::CommitDone done);
+
+// Sends each mutation by itself, in any order, and then finishes the call.
+//
+// A put keeps the batch's condition on its own key, so it loses no update of
+// another client. If that fails, the reply is UNCERTAIN, or TRYAGAIN if nothing
+// was written. A delete needs no condition: it could as well have come later.
+void WriteKeyByKey(Call& call, Batch batch);
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_EXEC_KEY_BY_KEY_H_

@@ -1,0 +1,81 @@
+// For each key, the calls that want to change it, in the order of their
+// arrival.
+//
+// A step joins the queues of all its keys at once, and runs when it is first in
+// each. So steps of one thread neither spoil each other nor wait in a circle.
+// The queues only keep order: isolation comes from the store's conditions.
+//
+// Thread-safety: none.
+#ifndef WHALE_GATEWAY_EXEC_KEY_QUEUES_H_
+#define WHALE_GATEWAY_EXEC_KEY_QUEUES_H_
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "gateway/call.h"
+
+namespace whale::gateway {
+
+class Attempt;
+
+struct KeyQueue {
+  struct Waiter {
+    Call* call;
+    bool is_direct = false;  // the store can decide the call's mutation
+  };
+  // Removes the calls that are at work. They may be gone already.
+  void DropTaken() {
+    waiters.erase(waiters.begin(), waiters.begin() + std::exchange(taken, 0));
+  }
+
+  std::string key;  // stored
+  size_t hash = 0;
+  std::vector<Waiter> waiters;
+  ptrdiff_t taken = 0;               // so many of the first ones are at work
+  const Attempt* attempt = nullptr;  // that has taken them, unless direct
+  bool is_due = false;
+};
+
+class KeyQueues {
+ public:
+  // Returns the key's queue, and whether it is new.
+  std::pair<KeyQueue*, bool> Open(int database, std::string_view key);
+  // REQUIRES: it is empty, and not due.
+  void Close(KeyQueue* queue);
+
+  // Puts the step at the end of its queues. It may have none.
+  void Join(Step& step);
+  // REQUIRES: the step is not at work.
+  void Leave(Step& step);
+  // Returns true if only calls that `attempt` has taken are before the step.
+  static bool IsNext(const Step& step, const Attempt* attempt);
+
+  // Queues whose first call may be able to start. TakeDue returns null at last.
+  void MarkDue(KeyQueue* queue);
+  KeyQueue* TakeDue();
+
+ private:
+  struct HashOfKey {
+    size_t operator()(const KeyQueue* queue) const { return queue->hash; }
+  };
+  struct SameKey {
+    bool operator()(const KeyQueue* a, const KeyQueue* b) const {
+      return a == b || a->key == b->key;
+    }
+  };
+
+  absl::flat_hash_map<const KeyQueue*, std::unique_ptr<KeyQueue>, HashOfKey,
+                      SameKey>
+      queues_;
+  std::vector<std::unique_ptr<KeyQueue>> spare_;  // with their memory
+  std::vector<KeyQueue*> due_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_EXEC_KEY_QUEUES_H_

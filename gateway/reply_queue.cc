@@ -1,0 +1,106 @@
+#include "gateway/reply_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace whale::gateway {
+namespace {
+
+// Commands of one client that are running, or wait for the reply to an earlier
+// one. Further ones stay at the client.
+constexpr size_t kMaxCalls = 1024;
+constexpr size_t kMaxRunning = 128;
+constexpr size_t kMaxRunningBytes = 1 << 20;
+// Running writes that may each fetch a value of 4 MiB.
+constexpr size_t kMaxLargeWrites = 16;
+constexpr size_t kSpareCalls = 16;
+
+}  // namespace
+
+std::unique_ptr<Call> ReplyQueue::NewCall(Session* session) {
+  if (spare_.empty()) return std::make_unique<Call>(session);
+  std::unique_ptr<Call> call = std::move(spare_.back());
+  spare_.pop_back();
+  return call;
+}
+
+bool ReplyQueue::HasRoom() const {
+  return calls_.size() < kMaxCalls && running_ < kMaxRunning &&
+         running_bytes_ < kMaxRunningBytes && deferred_ == 0 &&
+         large_writes_ < kMaxLargeWrites &&
+         ReplyBytes() + running_ * expected_bytes_ < facts_->max_reply_bytes;
+}
+
+Call& ReplyQueue::Add(std::unique_ptr<Call> call) {
+  size_t bytes = 0;
+  for (const std::string_view word : call->arguments()) bytes += word.size();
+  call->state().argument_bytes = bytes;
+  running_bytes_ += bytes;
+  ++running_;
+  return *calls_.emplace_back(std::move(call));
+}
+
+void ReplyQueue::CountAsLargeWrite(Call& call) {
+  if (!std::exchange(call.state().is_large_write, true)) ++large_writes_;
+}
+
+bool ReplyQueue::Hold(Call& call, size_t bytes) {
+  call.state().held_bytes += bytes;
+  gathered_bytes_ += bytes;
+  const size_t max_bytes = facts_->max_reply_bytes;
+  if (call.state().held_bytes <= max_bytes / kMaxRunning) return true;
+  if (is_abandoned_) return false;
+  return ReplyBytes() <= 2 * max_bytes ||
+         (&call == calls_.front().get() && UnreadBytes() < max_bytes);
+}
+
+void ReplyQueue::Defer(Call& call) {
+  call.reply().Clear();
+  call.state().is_deferred = true;
+  ++deferred_;
+  expected_bytes_ = std::max(expected_bytes_, call.state().held_bytes);
+  gathered_bytes_ -= std::exchange(call.state().held_bytes, 0);
+}
+
+Call* ReplyQueue::Resume() {
+  if (deferred_ == 0) return nullptr;
+  Call& call = **std::ranges::find_if(
+      calls_, [](const auto& other) { return other->state().is_deferred; });
+  if (call.runs_alone() && running_ > 1) return nullptr;
+  const size_t needed_bytes =
+      &call == calls_.front().get()
+          ? UnreadBytes()
+          : ReplyBytes() + (running_ - deferred_ + 1) * expected_bytes_;
+  if (!is_abandoned_ && needed_bytes >= facts_->max_reply_bytes) return nullptr;
+  call.state().is_deferred = false;
+  --deferred_;
+  return &call;
+}
+
+void ReplyQueue::OnFinished(Call& call) {
+  Call::State& state = call.state();
+  if (is_abandoned_) call.reply().Clear();
+  state.is_finished = true;
+  --running_;
+  running_bytes_ -= state.argument_bytes;
+  gathered_bytes_ -= std::exchange(state.held_bytes, 0);
+  if (state.is_large_write) --large_writes_;
+  finished_bytes_ += call.reply().text().size();
+  expected_bytes_ = std::max(call.reply().text().size(), expected_bytes_ / 2);
+  while (!calls_.empty() && calls_.front()->state().is_finished) {
+    std::unique_ptr<Call> first = std::move(calls_.front());
+    calls_.pop_front();
+    finished_bytes_ -= first->reply().text().size();
+    if (!is_abandoned_) first->reply().MoveTo(&output_);
+    if (spare_.size() == kSpareCalls) continue;
+    first->Recycle();
+    spare_.push_back(std::move(first));
+  }
+}
+
+void ReplyQueue::Abandon() {
+  is_abandoned_ = true;
+  std::string().swap(output_);
+}
+
+}  // namespace whale::gateway

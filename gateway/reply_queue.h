@@ -1,0 +1,80 @@
+// The calls of one client from their start until their replies have left, in
+// order, and the memory that they hold.
+//
+// The size of a reply is not known before the store has replied. A read whose
+// value does not fit beside the unread replies drops it and runs again later.
+//
+// Thread-safety: none. Ownership: it owns the calls, and keeps some for reuse.
+#ifndef WHALE_GATEWAY_REPLY_QUEUE_H_
+#define WHALE_GATEWAY_REPLY_QUEUE_H_
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gateway/call.h"
+#include "gateway/facts.h"
+#include "gateway/transaction.h"
+
+namespace whale::gateway {
+
+class ReplyQueue {
+ public:
+  ReplyQueue(const Facts* facts, const Transaction* transaction)
+      : facts_(facts), transaction_(transaction) {}
+
+  std::unique_ptr<Call> NewCall(Session* session);
+  // Returns true if another call may start.
+  bool HasRoom() const;
+  Call& Add(std::unique_ptr<Call> call);
+  // The call may fetch a value, and cannot be deferred.
+  void CountAsLargeWrite(Call& call);
+  // As in Call.
+  bool Hold(Call& call, size_t bytes);
+  void Defer(Call& call);
+  // Returns the first deferred call if it may run again; else null.
+  Call* Resume();
+  // The call may be reused after this.
+  void OnFinished(Call& call);
+  // Drops all replies from now on.
+  void Abandon();
+
+  std::string& output() { return output_; }
+  const std::deque<std::unique_ptr<Call>>& calls() const { return calls_; }
+  size_t running() const { return running_; }  // deferred calls included
+  bool has_deferred() const { return deferred_ > 0; }
+  bool is_abandoned() const { return is_abandoned_; }
+  size_t held_bytes() const {
+    return running_bytes_ + output_.size() + finished_bytes_ + gathered_bytes_;
+  }
+
+ private:
+  // Replies that the client must read before more are made. The writes of an
+  // EXEC do not wait for it.
+  size_t UnreadBytes() const {
+    return transaction_->has_writes_left() ? 0 : output_.size();
+  }
+  size_t ReplyBytes() const {
+    return UnreadBytes() + finished_bytes_ + gathered_bytes_;
+  }
+
+  const Facts* const facts_;
+  const Transaction* const transaction_;
+  std::deque<std::unique_ptr<Call>> calls_;
+  std::vector<std::unique_ptr<Call>> spare_;
+  std::string output_;
+  size_t running_ = 0;
+  size_t deferred_ = 0;
+  size_t large_writes_ = 0;    // running ones
+  size_t running_bytes_ = 0;   // of the arguments of running calls
+  size_t finished_bytes_ = 0;  // of replies that wait for earlier ones
+  size_t gathered_bytes_ = 0;  // that running calls hold for their replies
+  size_t expected_bytes_ = 0;  // of each reply to come, by the last ones
+  bool is_abandoned_ = false;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_REPLY_QUEUE_H_
