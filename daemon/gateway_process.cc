@@ -103,7 +103,9 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
       return absl::OkStatus();
     }
     Log(LogLevel::kWarning, "restarting",
-        {{"why", "the coordinator now serves another cluster"}});
+        {{"why",
+          "the coordinator now serves another cluster, or an earlier state of "
+          "this one"}});
   }
 }
 

@@ -20,10 +20,29 @@ struct RedisFlags {
   daemon::LogOptions log;
 };
 
-int RunRedis(RedisFlags* flags) {
+void WarnOfIdleFlags(const RedisFlags& flags, const Options& options) {
+  const auto warn = [](const std::string& text) {
+    PrintNote("whale: warning: " + text);
+  };
+  if (options.Given("metrics-host") && flags.metrics.port == 0) {
+    warn("--metrics-host has no effect without --metrics-port");
+  }
+  const ClientOptions& cluster = flags.gateway.cluster;
+  if (options.Given("socket-group") && cluster.allow_plaintext &&
+      cluster.token.empty()) {
+    warn("--socket-group has no effect with --allow-plaintext and no token");
+  }
+  if (flags.gateway.script_timeout == absl::ZeroDuration()) {
+    warn(
+        "--script-timeout 0 ends every script at once; it is not \"no limit\"");
+  }
+}
+
+int RunRedis(RedisFlags* flags, const Options& options) {
   auto cluster = ClientOptionsOf(flags->cluster);
   if (!cluster.ok()) return PrintError(cluster.status());
   flags->gateway.cluster = *std::move(cluster);
+  WarnOfIdleFlags(*flags, options);
   const absl::Status status =
       daemon::RunGateway(flags->gateway, flags->metrics, flags->log);
   return status.ok() ? kExitOk : PrintError(status);
@@ -84,7 +103,7 @@ void RegisterRedis(Program& program) {
   AddSocketGroupFlag(&options, &gateway.socket_group);
   AddClusterFlags(&options, &flags->cluster);
   AddLogFlags(&options, &flags->log);
-  command.run = [flags] { return RunRedis(flags.get()); };
+  command.run = [flags, &options] { return RunRedis(flags.get(), options); };
 }
 
 }  // namespace whale::tools
