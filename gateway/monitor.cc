@@ -15,7 +15,7 @@
 namespace whale::gateway {
 namespace {
 
-constexpr std::chrono::seconds kMonitorInterval{1};
+constexpr std::chrono::milliseconds kMonitorInterval{1000};
 constexpr absl::Duration kMonitorTimeout = absl::Seconds(2);
 constexpr absl::Duration kReportTimeout = absl::Milliseconds(500);
 // The oldest token after the gateway's own makes way. Its next AUTH asks again.
@@ -43,6 +43,18 @@ void AddRefusals(const ErrorCounts& errors, proto::GatewayReport* report) {
     refusal->set_error(error->first.second);
     refusal->set_count(error->second);
   }
+}
+
+// A store that was rebuilt may repeat versions of maps, but not epochs.
+bool Follows(const proto::ClusterMap& map, const proto::ClusterMap& known) {
+  if (map.cluster_uuid() != known.cluster_uuid() ||
+      map.shards_size() < known.shards_size())
+    return false;
+  bool follows = map.version() >= known.version();
+  for (int i = 0; i < known.shards_size(); ++i) {
+    follows |= map.shards(i).epoch() > known.shards(i).epoch();
+  }
+  return follows;
 }
 
 control::ClientSecurity SecurityWith(ClientOptions cluster,
@@ -114,14 +126,17 @@ void Monitor::Run() {
     const std::vector<std::shared_ptr<Caller>> callers = callers_;
     lock.unlock();
     bool has_reported = false;
+    bool is_reachable = true;
     for (const auto& caller : callers) {
-      if (!CheckToken(caller.get())) break;
+      is_reachable = CheckToken(caller.get());
+      if (!is_reachable) break;
       if (caller->is_refused || std::exchange(has_reported, true)) continue;
       report_token_ = caller->token;
       Report(/*is_leaving=*/false);
     }
     lock.lock();
-    changed_.wait_for(lock, kMonitorInterval,
+    changed_.wait_for(lock,
+                      is_reachable ? kMonitorInterval : kMonitorInterval / 10,
                       [this] { return is_due_ || is_stopping_; });
   }
 }
@@ -134,18 +149,13 @@ bool Monitor::CheckToken(Caller* caller) {
   if (!map.ok() && !is_refused) return false;
   caller->is_refused = is_refused;
   if (is_refused) return true;
-  if (cluster_uuid_.empty()) cluster_uuid_ = map->cluster_uuid();
+  if (known_.cluster_uuid().empty() || Follows(*map, known_)) known_ = *map;
   // A coordinator that has lost its store has no active shard, and the servers
   // still serve this gateway.
-  const bool is_other = cluster_uuid_ != map->cluster_uuid() ||
-                        map->shards_size() < std::ssize(epochs_);
-  epochs_.resize(std::max<size_t>(epochs_.size(), map->shards_size()));
-  for (int i = 0; i < map->shards_size(); ++i) {
-    if (!map->shards(i).active()) continue;
-    const uint64_t epoch = map->shards(i).epoch();
-    // Only a rollback lowers an epoch, or the number of shards.
-    if (is_other || epoch < epochs_[i]) is_cluster_replaced_ = true;
-    epochs_[i] = epoch;
+  if (!Follows(*map, known_) &&
+      std::any_of(map->shards().begin(), map->shards().end(),
+                  [](const auto& shard) { return shard.active(); })) {
+    is_cluster_replaced_ = true;
   }
   return true;
 }

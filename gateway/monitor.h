@@ -55,8 +55,7 @@ class Monitor {
   const uint64_t id_;
   std::atomic<bool> is_cluster_replaced_ = false;
   // Owned by the thread.
-  std::string cluster_uuid_;
-  std::vector<uint64_t> epochs_;  // of each shard, when it was last active
+  proto::ClusterMap known_;                  // the newest map
   std::optional<std::string> report_token_;  // of the last report
   ReportSender sender_;
 

@@ -27,8 +27,7 @@ void RunDecrBy(Call& call) {
   const std::optional<int64_t> by = ParseInteger(call[2]);
   if (!by) return call.FinishWithError(kNotAnInteger);
   if (*by == std::numeric_limits<int64_t>::min()) {
-    call.FinishWithError("ERR decrement would overflow");
-    return;
+    return call.FinishWithError("ERR decrement would overflow");
   }
   AddToCounter(call, -*by);
 }

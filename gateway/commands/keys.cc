@@ -24,8 +24,7 @@ void RunType(Call& call) {
 // DELEX KEY [IFEQ VALUE]
 void RunDelEx(Call& call) {
   if (call.size() != 2 && !(call.size() == 4 && call.Is(2, "ifeq"))) {
-    call.FinishWithSyntaxError();
-    return;
+    return call.FinishWithSyntaxError();
   }
   Mutation remove{.type = MutationType::kDelete};
   if (call.size() > 2) remove.options.if_value = call[3];

@@ -69,9 +69,8 @@ void RunExpire(Call& call) {
   const absl::StatusOr<Expiry> expiry = LifetimeOf(call, 2, ExpireKind(call));
   const absl::StatusOr<int> conditions = ConditionsOf(call);
   if (!expiry.ok() || !conditions.ok()) {
-    call.FinishWithError(std::string(
+    return call.FinishWithError(std::string(
         (expiry.ok() ? conditions.status() : expiry.status()).message()));
-    return;
   }
   if (*conditions != 0) {
     return call.draft() != nullptr ? ExpireIf(call, *conditions, *expiry)

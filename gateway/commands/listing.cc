@@ -1,6 +1,7 @@
 // Commands on all keys. They go through the store's list page by page.
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,7 +28,7 @@ constexpr size_t kMostKeyBytes = 64 << 20;
 constexpr int kRandomPages = 16;
 
 // Gets each page, and returns true for the next one. Else it finishes the call.
-using PageTaker = absl::AnyInvocable<bool(ListResult& page)>;
+using PageTaker = std::function<bool(ListResult& page)>;
 
 // On a draft, one page has all keys.
 void Walk(Call& call, int database, ListOptions options, PageTaker take) {
@@ -46,6 +47,30 @@ void Walk(Call& call, int database, ListOptions options, PageTaker take) {
              call.FinishWithError(page.status());
              return false;
            });
+}
+
+uint64_t ShardAt(const std::string& cursor) {
+  return ScanCursorTo(cursor).value_or(0) / kScanCursorsPerShard;
+}
+
+// Meets no key twice. A list waits at a shard until its split has ended. So
+// this begins after the last shard has replied, and again if there is another.
+void WalkOnce(Call& call, const ListOptions& options, const PageTaker& take,
+              uint64_t shards = 1) {
+  if (call.draft() != nullptr) return Walk(call, 0, options, take);
+  const ClusterStore& cluster = call.session().database()->cluster();
+  shards = std::max<uint64_t>(shards, cluster.placement().shards);
+  const auto walk = [&call, options, take, shards](const ListResult&) {
+    Walk(call, call.database(), options,
+         [&call, options, take, shards, own = take](ListResult& page) {
+           if (ShardAt(page.cursor) < shards) return own(page);
+           WalkOnce(call, options, take, ShardAt(page.cursor) + 1);
+           return false;
+         });
+    return false;
+  };
+  Walk(call, 0, {.cursor = ListCursorAt(shards * kScanCursorsPerShard - 1)},
+       walk);
 }
 
 // The bytes with which every key of a pattern begins.
@@ -122,33 +147,32 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
     return call.FinishWithError(kPatternTooLong);
   }
   options.prefix = PrefixOf(search.pattern);
-  Walk(call, call.database(), std::move(options),
-       [&call, search, pattern = Glob(search.pattern), bytes = size_t{0},
-        keys = std::vector<std::string>()](ListResult& page) mutable {
-         for (ListedKey& listed : page.keys) {
-           if (!pattern.Matches(listed.key)) continue;
-           bytes += keys.emplace_back(std::move(listed.key)).size();
-         }
-         if (bytes > kMostKeyBytes) {
-           call.FinishWithError(
-               "ERR the keys have more than 64 MiB together; use SCAN");
-           return false;
-         }
-         const std::optional<uint64_t> cursor =
-             page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
-         if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
-         FinishSearch(call, search, cursor.value_or(0), std::move(keys));
-         return false;
-       });
+  const PageTaker take =
+      [&call, search, pattern = Glob(search.pattern), bytes = size_t{0},
+       keys = std::vector<std::string>()](ListResult& page) mutable {
+        for (ListedKey& listed : page.keys) {
+          if (!pattern.Matches(listed.key)) continue;
+          bytes += keys.emplace_back(std::move(listed.key)).size();
+        }
+        if (bytes > kMostKeyBytes) {
+          call.FinishWithError(
+              "ERR the keys have more than 64 MiB together; use SCAN");
+          return false;
+        }
+        const std::optional<uint64_t> cursor =
+            page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
+        if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
+        FinishSearch(call, search, cursor.value_or(0), std::move(keys));
+        return false;
+      };
+  if (!search.is_scan) return WalkOnce(call, options, take);
+  Walk(call, call.database(), std::move(options), take);
 }
 
 // SCAN CURSOR [MATCH PATTERN] [COUNT N] [TYPE TYPE]
 void RunScan(Call& call) {
   const std::optional<int64_t> cursor = ParseInteger(call[1]);
-  if (!cursor || *cursor < 0) {
-    call.FinishWithError("ERR invalid cursor");
-    return;
-  }
+  if (!cursor || *cursor < 0) return call.FinishWithError("ERR invalid cursor");
   ListOptions options{.cursor = ListCursorAt(static_cast<uint64_t>(*cursor)),
                       .most_keys = 10};
   SearchOptions search{.is_scan = true};
@@ -175,14 +199,14 @@ void RunKeys(Call& call) { StartSearch(call, {}, {.pattern = call[1]}); }
 // ---------------------------------------------------------- DBSIZE, RANDOMKEY
 
 void RunDbSize(Call& call) {
-  Walk(call, call.database(), {.mode = ListMode::kCount},
-       [&call, count = uint64_t{0}](const ListResult& page) mutable {
-         count += page.count ? page.count->keys : page.keys.size();
-         if (!page.cursor.empty()) return true;
-         call.reply().Integer(static_cast<int64_t>(count));
-         call.Finish();
-         return false;
-       });
+  WalkOnce(call, {.mode = ListMode::kCount},
+           [&call, count = uint64_t{0}](const ListResult& page) mutable {
+             count += page.count ? page.count->keys : page.keys.size();
+             if (!page.cursor.empty()) return true;
+             call.reply().Integer(static_cast<int64_t>(count));
+             call.Finish();
+             return false;
+           });
 }
 
 // Begins anywhere in the shard, and takes any of the next keys.
@@ -217,7 +241,7 @@ void RunRandomKey(Call& call) {
              page.count && call.database() == 0 ? page.count->keys : 1;
          sum += weight;
          if (weight > 0 && call.random().Below(sum) < weight) chosen = shard;
-         shard = ScanCursorTo(page.cursor).value_or(0) / kScanCursorsPerShard;
+         shard = ShardAt(page.cursor);
          if (page.count && !page.cursor.empty()) return true;
          ClusterStore& cluster = call.session().database()->cluster();
          if (!page.count)
@@ -281,10 +305,9 @@ void RunFlush(Call& call) {
     return call.FinishWithSyntaxError();
   }
   if (!call.session().facts().may_flush) {
-    call.FinishWithError(
+    return call.FinishWithError(
         "NOPERM this deletes all keys of the cluster; start the gateway with "
         "--allow-flush to permit it");
-    return;
   }
   std::make_shared<Flush>(&call, call.command().name == "flushall")->Next();
 }

@@ -20,8 +20,7 @@ namespace {
 void RunMulti(Call& call) {
   Transaction& transaction = call.session().transaction();
   if (transaction.is_queuing()) {
-    call.FinishWithError("ERR MULTI calls can not be nested");
-    return;
+    return call.FinishWithError("ERR MULTI calls can not be nested");
   }
   transaction.Begin();
   call.reply().Ok();
@@ -127,8 +126,7 @@ void RunExec(Call& call) {
 void RunDiscard(Call& call) {
   Transaction& transaction = call.session().transaction();
   if (!transaction.is_queuing()) {
-    call.FinishWithError("ERR DISCARD without MULTI");
-    return;
+    return call.FinishWithError("ERR DISCARD without MULTI");
   }
   transaction.Discard();
   call.reply().Ok();

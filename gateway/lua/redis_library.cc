@@ -201,27 +201,19 @@ int SetReplication(lua_State* state) {
                "REPL_ALL or REPL_NONE.");
 }
 
-// Outside Redis's debugger, redis.breakpoint and redis.debug do nothing.
-int IgnoreDebugging(lua_State* state) {
-  lua_pushboolean(state, 0);
-  return 1;
-}
+// redis.breakpoint and redis.debug, which do nothing outside a debugger.
+int IgnoreDebugging(lua_State*) { return 0; }
 
 }  // namespace
 
 void PushRedisLibrary(lua_State* state) {
-  constexpr luaL_Reg kFunctions[] = {{"call", &CallCommand},
-                                     {"pcall", &TryCommand},
-                                     {"error_reply", &ErrorReply},
-                                     {"status_reply", &StatusReply},
-                                     {"sha1hex", &HashText},
-                                     {"log", &WriteLog},
-                                     {"setresp", &SetProtocol},
-                                     {"replicate_commands", &ReplicateCommands},
-                                     {"set_repl", &SetReplication},
-                                     {"breakpoint", &IgnoreDebugging},
-                                     {"debug", [](lua_State*) { return 0; }},
-                                     {nullptr, nullptr}};
+  constexpr luaL_Reg kFunctions[] = {
+      {"call", &CallCommand},        {"pcall", &TryCommand},
+      {"error_reply", &ErrorReply},  {"status_reply", &StatusReply},
+      {"sha1hex", &HashText},        {"log", &WriteLog},
+      {"setresp", &SetProtocol},     {"replicate_commands", &ReplicateCommands},
+      {"set_repl", &SetReplication}, {"breakpoint", &IgnoreDebugging},
+      {"debug", &IgnoreDebugging},   {nullptr, nullptr}};
   constexpr std::pair<const char*, int> kNumbers[] = {
       {"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
       {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
