@@ -111,5 +111,6 @@ if(NOT WHALE_SANITIZE)
     "LD_LIBRARY_PATH=$<TARGET_FILE_DIR:whale_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/client/python;PYTHONDONTWRITEBYTECODE=1")
 endif()
 
+add_subdirectory(crossing)
 add_subdirectory(releases)
 add_subdirectory(volumes)

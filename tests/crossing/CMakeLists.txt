@@ -1,0 +1,1 @@
+# All readers and writers against all events, on real processes.
