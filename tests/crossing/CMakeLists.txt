@@ -1,1 +1,7 @@
-# All readers and writers against all events, on real processes.
+# All readers and writers against all events, on real processes. A program with a
+# sanitizer does not load the library of the Python package.
+if(NOT WHALE_SANITIZE)
+  add_test(NAME crossing_test
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/crossing_test.py $<TARGET_FILE:whale> failover+drain graceful-restart)
+  set_tests_properties(crossing_test PROPERTIES LABELS process TIMEOUT 1200 COST 60)
+endif()
