@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "proto/etcd.grpc.pb.h"
@@ -44,6 +45,15 @@ class EtcdStore final : public ycsb::Store {
     request.set_key(std::string(key));
     request.set_value(std::string(value));
     call->reader = kv_->AsyncPut(&call->context, request, &queue_);
+    call->reader->Finish(&call->response, &call->status, call);
+  }
+  void Scan(std::string_view start, uint64_t count, ScanDone done) override {
+    auto* call = new Range(std::move(done));
+    etcdserverpb::RangeRequest request;
+    request.set_key(std::string(start));
+    request.set_range_end(std::string(1, '\0'));  // no end
+    request.set_limit(static_cast<int64_t>(count));
+    call->reader = kv_->AsyncRange(&call->context, request, &queue_);
     call->reader->Finish(&call->response, &call->status, call);
   }
 
@@ -94,6 +104,24 @@ class EtcdStore final : public ycsb::Store {
       }
     }
     ReadDone done;
+    etcdserverpb::RangeResponse response;
+    std::unique_ptr<
+        grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>>
+        reader;
+  };
+  struct Range final : Call {
+    explicit Range(ScanDone d) : done(std::move(d)) {}
+    void Done() override {
+      if (!status.ok()) return done(FromGrpc("Range", status));
+      std::vector<ycsb::Record> records;
+      records.reserve(response.kvs_size());
+      for (etcdserverpb::KeyValue& kv : *response.mutable_kvs()) {
+        records.push_back(
+            {std::move(*kv.mutable_key()), std::move(*kv.mutable_value())});
+      }
+      done(std::move(records));
+    }
+    ScanDone done;
     etcdserverpb::RangeResponse response;
     std::unique_ptr<
         grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>>

@@ -1,5 +1,5 @@
-// The workload's store on etcd: puts and linearizable gets by gRPC, as many in
-// flight as are handed over, on one connection to one member.
+// The workload's store on etcd: puts, and linearizable gets and ranges by gRPC,
+// as many in flight as are handed over, on one connection to one member.
 //
 // Thread-safety: none; one per thread.
 #ifndef WHALE_BENCH_PEERS_ETCD_STORE_H_

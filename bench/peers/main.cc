@@ -62,6 +62,10 @@ int Run(Flags flags) {
   } else {
     std::ofstream(flags.json_file) << json;
   }
+  if (result->not_found() > 0 && flags.store != "none") {
+    return Fail(absl::DataLossError(
+        "records are absent; load them first, and for scans with --index"));
+  }
   if (result->failures() == 0) return 0;
   return Fail(absl::UnavailableError(result->errors.begin()->second));
 }
@@ -80,6 +84,8 @@ int Main(int argc, char** argv) {
                  "replicas that must have a write before it counts");
   app.add_flag("--gather", flags.redis.gather,
                "one connection, one WAIT per batch of --pipeline writes");
+  app.add_flag("--index", flags.redis.index,
+               "Redis: keep the sorted set that scans need; for both phases");
   app.add_option("--phase", flags.phase)->check(CLI::IsMember({"load", "run"}));
   app.add_option("--workload", flags.workload, "as whale bench ycsb's");
   app.add_option("--distribution", flags.distribution);

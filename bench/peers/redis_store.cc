@@ -8,7 +8,9 @@
 
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +21,8 @@ namespace whale::bench::peers {
 namespace {
 
 constexpr std::string_view kSetAnswer = "+OK\r\n";
+constexpr size_t kZaddAnswerBytes = 4;  // ":0\r\n" or ":1\r\n"
+constexpr std::string_view kIndexKey = "index";
 constexpr int kTimeoutMs = 10'000;
 
 void AppendBulk(std::string* out, std::string_view text) {
@@ -27,12 +31,45 @@ void AppendBulk(std::string* out, std::string_view text) {
   out->append("\r\n");
 }
 
+void AppendCommand(std::string* out,
+                   std::initializer_list<std::string_view> words) {
+  absl::StrAppend(out, "*", words.size(), "\r\n");
+  for (const std::string_view word : words) AppendBulk(out, word);
+}
+
 std::string WaitCommand(uint32_t replicas) {
-  std::string out = "*3\r\n";
-  AppendBulk(&out, "WAIT");
-  AppendBulk(&out, std::to_string(replicas));
-  AppendBulk(&out, std::to_string(kTimeoutMs));
+  std::string out;
+  AppendCommand(&out,
+                {"WAIT", std::to_string(replicas), std::to_string(kTimeoutMs)});
   return out;
+}
+
+// Takes a line such as "$5\r\n". Returns nullopt if it is not complete.
+std::optional<size_t> TakeLength(std::string_view* in) {
+  const size_t end = in->find("\r\n");
+  if (end == std::string_view::npos || end == 0) return std::nullopt;
+  size_t length = SIZE_MAX;  // stays for nil
+  std::from_chars(in->data() + 1, in->data() + end, length);
+  in->remove_prefix(end + 2);
+  return length;
+}
+
+// Returns nullopt until the array of strings is complete. Nil counts as empty.
+std::optional<std::vector<std::string_view>> ParseStrings(std::string_view in) {
+  const std::optional<size_t> count = TakeLength(&in);
+  if (!count) return std::nullopt;
+  std::vector<std::string_view> strings;
+  while (strings.size() < *count) {
+    const std::optional<size_t> length = TakeLength(&in);
+    if (length == SIZE_MAX) {
+      strings.emplace_back();
+      continue;
+    }
+    if (!length || in.size() < *length + 2) return std::nullopt;
+    strings.push_back(in.substr(0, *length));
+    in.remove_prefix(*length + 2);
+  }
+  return strings;
 }
 
 absl::Status Errno(const char* what) {
@@ -120,6 +157,53 @@ void RedisStore::Write(std::string_view key, std::string_view value,
   Submit(&c, true);
 }
 
+void RedisStore::Insert(std::string_view key, std::string_view value,
+                        WriteDone done) {
+  if (!options_.index) return Write(key, value, std::move(done));
+  Connection& c = Claim();
+  // Equal scores order the keys by their bytes.
+  AppendCommand(&c.out, {"SET", key, value});
+  AppendCommand(&c.out, {"ZADD", kIndexKey, "0", key});
+  c.expected += kSetAnswer.size() + kZaddAnswerBytes;
+  c.due.push_back({nullptr, std::move(done), /*is_indexed=*/true});
+  Submit(&c, true);
+}
+
+void RedisStore::Scan(std::string_view start, uint64_t count, ScanDone done) {
+  if (options_.gather) {
+    return done(absl::UnimplementedError("scans cannot be gathered"));
+  }
+  Connection& c = Claim();
+  AppendCommand(&c.out, {"ZRANGEBYLEX", kIndexKey, "[" + std::string(start),
+                         "+", "LIMIT", "0", std::to_string(count)});
+  c.scan = std::move(done);
+  Submit(&c, false);
+}
+
+size_t RedisStore::ContinueScan(Connection* connection) {
+  const auto strings = ParseStrings(connection->in);
+  if (!strings) return 0;
+  std::vector<ycsb::Record>& records = connection->scanned;
+  if (records.empty() && !strings->empty()) {
+    absl::StrAppend(&connection->out, "*", strings->size() + 1, "\r\n");
+    AppendBulk(&connection->out, "MGET");
+    for (const std::string_view key : *strings) {
+      AppendBulk(&connection->out, key);
+      records.push_back({.key = std::string(key)});
+    }
+    connection->in.clear();
+    Send(connection);
+    return 0;
+  }
+  if (strings->size() != records.size()) return Fail("MGET has another length");
+  for (size_t i = 0; i < records.size(); ++i) records[i].value = (*strings)[i];
+  connection->in.clear();
+  --in_flight_;
+  idle_.push_back(static_cast<uint32_t>(connection - connections_.data()));
+  std::exchange(connection->scan, nullptr)(std::exchange(records, {}));
+  return 1;
+}
+
 void RedisStore::Submit(Connection* connection, bool write) {
   ++in_flight_;
   connection->out_writes |= write;
@@ -171,6 +255,7 @@ size_t RedisStore::Receive(Connection* connection) {
   if (n <= 0) return Fail("no answer from Redis in time, or it has gone");
   connection->in.append(bytes.data(), n);
   const std::string& in = connection->in;
+  if (connection->scan && in[0] == '*') return ContinueScan(connection);
   if (in[0] == '-' || in.size() > connection->expected) {
     return Fail("Redis answered " + in.substr(0, 200));
   }
@@ -199,8 +284,12 @@ size_t RedisStore::Answer(Connection* connection) {
   std::string_view left = in;
   for (Due& one : due) {
     if (one.write) {
-      const bool ok = left.starts_with(kSetAnswer);
+      bool ok = left.starts_with(kSetAnswer);
       left.remove_prefix(kSetAnswer.size());
+      if (one.is_indexed) {
+        ok &= left.starts_with(':');
+        left.remove_prefix(kZaddAnswerBytes);
+      }
       one.write(ok ? waited : absl::UnavailableError("SET: " + in));
     } else if (left.starts_with(value_head_)) {
       left.remove_prefix(value_head_.size());
@@ -222,6 +311,11 @@ size_t RedisStore::Fail(const std::string& what) {
     std::deque<Due> due = std::exchange(connections_[i].due, {});
     in_flight_ -= due.size();
     idle_.push_back(i);
+    if (ScanDone scan = std::exchange(connections_[i].scan, nullptr)) {
+      --in_flight_;
+      scan(broken_);
+      ++ran;
+    }
     for (Due& one : due) {
       one.write ? one.write(broken_) : one.read(broken_);
       ++ran;

@@ -7,10 +7,15 @@
 // go out on the first connection as one pipeline with a single WAIT: what an
 // application can do that needs no answers one by one.
 //
+// Scans need `index`: a sorted set of all keys, as in YCSB's binding for Redis.
+// A scan is ZRANGEBYLEX and then one MGET, where that binding sends a request
+// for each record.
+//
 // Requests and answers are composed and checked by hand, without a client
 // library: the driver shares the processors with Redis, so whatever it saves
-// is Redis's. Answers are of known length. One send and one receive per
-// operation (or gathered batch); with one connection no epoll either.
+// is Redis's. Answers are of known length, except those of scans. One send and
+// one receive per operation (or gathered batch); with one connection no epoll
+// either.
 //
 // Source: Redis protocol specification, RESP2.
 // Thread-safety: none; one per thread.
@@ -29,9 +34,10 @@
 namespace whale::bench::peers {
 
 struct RedisOptions {
-  uint16_t port = 6379;      // on 127.0.0.1
-  uint32_t connections = 1;  // no fewer than operations in flight, or gather
-  bool gather = false;
+  uint16_t port = 6379;        // on 127.0.0.1
+  uint32_t connections = 1;    // no fewer than operations in flight, or gather
+  bool gather = false;         // no scans then
+  bool index = false;          // an insert also adds its key to a sorted set
   uint32_t wait_replicas = 2;  // 0: SET alone
   uint64_t value_bytes = 100;  // of every value read
 };
@@ -48,6 +54,9 @@ class RedisStore final : public ycsb::Store {
   void Read(std::string_view key, ReadDone done) override;
   void Write(std::string_view key, std::string_view value,
              WriteDone done) override;
+  void Insert(std::string_view key, std::string_view value,
+              WriteDone done) override;
+  void Scan(std::string_view start, uint64_t count, ScanDone done) override;
   // Waits for at least one answer if any is due, whatever `wait_ns`: for closed
   // loops only. After an answer that is not the expected one, all that is in
   // flight fails, and all later operations.
@@ -58,6 +67,7 @@ class RedisStore final : public ycsb::Store {
   struct Due {
     ReadDone read;
     WriteDone write;
+    bool is_indexed = false;  // the answer of a ZADD follows
   };
   struct Connection {
     int fd = -1;
@@ -67,6 +77,8 @@ class RedisStore final : public ycsb::Store {
     size_t expected = 0;      // bytes of answers due
     bool waits = false;       // the last of them is WAIT's
     std::deque<Due> due;
+    ScanDone scan;                      // if set, nothing else is due
+    std::vector<ycsb::Record> scanned;  // their keys, while MGET is due
   };
 
   explicit RedisStore(const RedisOptions& options);
@@ -76,6 +88,7 @@ class RedisStore final : public ycsb::Store {
   void Send(Connection* connection);
   size_t WaitForAny();
   size_t Receive(Connection* connection);
+  size_t ContinueScan(Connection* connection);
   absl::Status CheckWait(const Connection& connection) const;
   size_t Answer(Connection* connection);
   size_t Fail(const std::string& what);

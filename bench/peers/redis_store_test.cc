@@ -117,6 +117,29 @@ TEST_F(RedisStoreTest, GatheredWritesShareOneWait) {
   EXPECT_TRUE(written_[0].ok() && written_[1].ok());
 }
 
+TEST_F(RedisStoreTest, ScanAsksTheIndexAndThenGetsTheValues) {
+  options_.index = true;
+  Open();
+  store_->Insert("k", "abc", [this](absl::Status s) { written_.push_back(s); });
+  EXPECT_THAT(Received(), testing::HasSubstr("ZADD"));
+  Answer("+OK\r\n:1\r\n:2\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  EXPECT_TRUE(written_.at(0).ok());
+  std::vector<ycsb::Record> records;
+  store_->Scan("k", 2, [&](auto scanned) { records = scanned.value(); });
+  EXPECT_THAT(Received(), testing::HasSubstr("ZRANGEBYLEX"));
+  Answer("*2\r\n$1\r\nk\r\n$1\r\nl\r\n");
+  EXPECT_EQ(store_->Poll(0), 0u);
+  EXPECT_EQ(Received(), "*3\r\n$4\r\nMGET\r\n$1\r\nk\r\n$1\r\nl\r\n");
+  Answer("*2\r\n$3\r\nabc\r\n$3\r\nx\r\n");
+  EXPECT_EQ(store_->Poll(0), 0u);
+  Answer("\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  ASSERT_EQ(records.size(), 2u);
+  EXPECT_EQ(records[1].key, "l");
+  EXPECT_EQ(records[1].value, "x\r\n");
+}
+
 TEST_F(RedisStoreTest, ReadGivesTheValue) {
   Open();
   std::string value;
