@@ -7,6 +7,7 @@
 #include "common/planted_bug.h"
 #include "common/prefetch.h"
 #include "common/reserved_keys.h"
+#include "replica/sorted_copy.h"
 
 namespace whale::replica {
 namespace {
@@ -34,6 +35,57 @@ bool IsAskedFor(const ReplicaState& state, const KeyListOptions& options,
   return key.starts_with(options.prefix) &&
          (options.with_reserved || !IsReservedKey(key)) &&
          IsStillServed(state, key);
+}
+
+// Returns false if the page has no space for the record's key.
+bool AddListedKey(const KeyListOptions& options, const RecordHeader& record,
+                  wire::ListPage* header, std::string* page) {
+  const std::string_view key = logstore::KeyOf(record);
+  if (header->keys == options.most_keys ||
+      page->size() + sizeof(wire::ListedKey) + key.size() >
+          options.most_bytes) {
+    return false;
+  }
+  Append(wire::ListedKey{.version = logstore::VersionOf(record),
+                         .value_bytes = static_cast<uint32_t>(
+                             logstore::ValueOf(record).size()),
+                         .key_bytes = record.key_bytes},
+         page);
+  page->append(key);
+  ++header->keys;
+  return true;
+}
+
+// Lists all the shard's keys with the prefix from its sorted copy. Returns
+// false and adds nothing unless there is one, and they fit into this one page.
+bool AddAllFromSorted(const ReplicaState& state, const KeyListOptions& options,
+                      wire::ListPage* header, std::string* page) {
+  const std::string_view prefix = options.prefix;
+  // The copy does not have all keys of volumes.
+  const bool may_have_volumes =
+      options.with_reserved && (prefix.size() > kReservedPrefix.size()
+                                    ? IsVolumeKey(prefix)
+                                    : kReservedPrefix.starts_with(prefix));
+  if (prefix.empty() || may_have_volumes || state.sorted == nullptr ||
+      state.sorted->phase() != SortedCopy::Phase::kReady) {
+    return false;
+  }
+  size_t seen = 0;
+  for (auto at = state.sorted->keys().Seek(prefix);
+       !at.at_end() && at.key().starts_with(prefix); at.Next()) {
+    const RecordHeader* record = state.index.Find(HashKey(at.key()), at.key());
+    const bool is_listed = record != nullptr &&
+                           IsAskedFor(state, options, at.key()) &&
+                           IsThere(state, *record);
+    if (++seen > kMostListed ||
+        (is_listed && (logstore::HasExpired(*record, options.now_ms) ||
+                       !AddListedKey(options, *record, header, page)))) {
+      header->keys = 0;
+      page->resize(sizeof(*header));
+      return false;
+    }
+  }
+  return true;
 }
 
 // The first position behind this shard's keys.
@@ -174,6 +226,10 @@ const RecordHeader* FillKeyList(const ReplicaState& state,
   page->assign(sizeof(header), '\0');
   Index::Cursor cursor{.position = options.from.place,
                        .lsn = options.from.after};
+  if (cursor == Index::Cursor() &&
+      AddAllFromSorted(state, options, &header, page)) {
+    cursor = {.position = wire::kListEnd};
+  }
   bool is_full = false;
   for (size_t seen = 0; !is_full && !cursor.at_end() && seen < kMostListed;) {
     Index::Cursor next = cursor;
@@ -187,9 +243,7 @@ const RecordHeader* FillKeyList(const ReplicaState& state,
       const std::string_view key = logstore::KeyOf(record);
       if (IsAskedFor(state, options, key) && IsThere(state, record)) {
         if (logstore::HasExpired(record, options.now_ms)) return &record;
-        is_full = header.keys == options.most_keys ||
-                  page->size() + sizeof(wire::ListedKey) + key.size() >
-                      options.most_bytes;
+        is_full = !AddListedKey(options, record, &header, page);
         if (is_full) {
           // All keys of earlier places were passed, so no LSN is needed.
           if (entry.position != cursor.position) {
@@ -197,13 +251,6 @@ const RecordHeader* FillKeyList(const ReplicaState& state,
           }
           break;
         }
-        Append(wire::ListedKey{.version = logstore::VersionOf(record),
-                               .value_bytes = static_cast<uint32_t>(
-                                   logstore::ValueOf(record).size()),
-                               .key_bytes = record.key_bytes},
-               page);
-        page->append(key);
-        ++header.keys;
       }
       cursor = entry.After();
     }

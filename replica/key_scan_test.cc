@@ -11,6 +11,7 @@
 #include "common/key_order.h"
 #include "common/reserved_keys.h"
 #include "proto/scan_page.h"
+#include "replica/key_list.h"
 #include "replica/sorted_copy.h"
 #include "replica/test_store.h"
 
@@ -156,6 +157,40 @@ TEST_F(KeyScanTest, ReservedKeysAreSkippedAndPagesOfVolumesAreNotKept) {
   EXPECT_EQ(Scan({}), (Keys{"a0", "\xff\xff" + std::to_string(0)}));
   EXPECT_EQ(visited_, 2U);
   EXPECT_EQ(Scan({.with_reserved = true}).size(), 503U);
+}
+
+TEST_F(KeyScanTest, ListOfAPrefixTakesOnePageIfItsKeysFit) {
+  const std::string pages = std::string(kReservedPrefix) + "vp";
+  PutMany("a", 3000);
+  PutMany("b", 100);
+  PutMany("b/expires", 10, /*expiry=*/50);
+  PutMany(pages, 5);
+  ASSERT_TRUE(PassTime(50));
+  // Returns the number of keys.
+  const auto list = [this](std::string_view prefix) {
+    uint32_t keys = 0;
+    wire::ListPage header{};
+    for (pages_ = 0; header.next.place < wire::kListEnd; ++pages_) {
+      std::string page;
+      FillKeyList(*state_,
+                  {.from = header.next,
+                   .prefix = prefix,
+                   .most_bytes = 8000,
+                   .with_reserved = true},
+                  &page);
+      std::memcpy(&header, page.data(), sizeof(header));
+      keys += header.keys;
+    }
+    return keys;
+  };
+  EXPECT_EQ(list("b"), 100U);
+  EXPECT_GT(pages_, 1);
+  Build();
+  EXPECT_EQ(list("b"), 100U);
+  EXPECT_EQ(pages_, 1);
+  EXPECT_EQ(list("a"), 3000U);
+  EXPECT_EQ(list(pages), 5U);
+  EXPECT_EQ(list("\xff"), 5U);
 }
 
 TEST_F(KeyScanTest, CleanerErasesExpiredKeysThatNoScanVisits) {
