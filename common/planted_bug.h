@@ -102,6 +102,16 @@ enum class PlantedBug : uint8_t {
   kOpenSlotIgnored,      // tombstones go though their puts were just copied
   kReadersIgnored,       // a slot is used again under a WRITE to a client
   kResentCounted,        // the limit passes values that the chain sends again
+  kRelayedNotAwaited,    // relayed records commit at the mirrors
+  kRelayedNotPersisted,  // a backup acknowledges them in memory
+  kRelayedPassesGap,     // announced before what precedes them
+  kRelayEndsEarly,       // deliveries resume before the chain is done
+  kWaitingWriteKept,     // a waiting write outlives its connection
+  kWritesNotPaced,       // all writes are ordered at once
+  kSourceUncommitted,    // a backup lets learners copy all it has
+  kSourceUnapplied,      // it hands over keys that it has not applied
+  kSourceKept,           // a learner waits for a silent source
+  kReorderKept,          // an order that gains nothing stays
   kMissingUncovered,     // a tombstone goes that hides a missing value
   kAbsentIsCleaned,      // a restart passes over an absent segment of the run
   kDeletesRefused,       // a full pool refuses deletes as it refuses puts
@@ -310,6 +320,16 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kOpenSlotIgnored, "open-slot-ignored"},
     {PlantedBug::kReadersIgnored, "readers-ignored"},
     {PlantedBug::kResentCounted, "resent-counted"},
+    {PlantedBug::kRelayedNotAwaited, "relayed-not-awaited"},
+    {PlantedBug::kRelayedNotPersisted, "relayed-not-persisted"},
+    {PlantedBug::kRelayedPassesGap, "relayed-passes-gap"},
+    {PlantedBug::kRelayEndsEarly, "relay-ends-early"},
+    {PlantedBug::kWaitingWriteKept, "waiting-write-kept"},
+    {PlantedBug::kWritesNotPaced, "writes-not-paced"},
+    {PlantedBug::kSourceUncommitted, "source-uncommitted"},
+    {PlantedBug::kSourceUnapplied, "source-unapplied"},
+    {PlantedBug::kSourceKept, "source-kept"},
+    {PlantedBug::kReorderKept, "reorder-kept"},
     {PlantedBug::kMissingUncovered, "missing-uncovered"},
     {PlantedBug::kAbsentIsCleaned, "absent-is-cleaned"},
     {PlantedBug::kDeletesRefused, "deletes-refused"},
