@@ -13,6 +13,9 @@ using fabric::Opcode;
 using fabric::WorkRequest;
 using logstore::RecordHeader;
 
+// Batches in flight for `max_bytes`. All shards share the send queue.
+constexpr size_t kBatchesForBytes = 32;
+
 }  // namespace
 
 // A batch while it is planned.
@@ -37,25 +40,38 @@ size_t Forwarder::Plan(const logstore::Log& log, Lsn end, WorkRequest* out,
   // Every replica has what lies below a floor (protocol, section 10).
   if (sent_ < log.begin()) PassOver(log.begin());
   if (sent_ >= end || capacity < kMinCapacity) return 0;
-  Batch batch{.out = out,
-              .room = in_flight_ < config_.max_in_flight ? capacity - 1 : 0};
+  // A cell speaks of relayed records, or of what follows them.
+  if (RelaysBelow(end)) end = std::min(end, relayed_.end);
+  Batch batch{.out = out, .room = HasRoom() ? capacity - 1 : 0};
   Lsn lsn = metadata_mcast::SkipImplicitPad(log, sent_, end);
   while (lsn < end) {
-    if (lsn >= by_value_from_) {
-      lsn = end;
-      break;
+    if (lsn >= by_value_from_ && !IsRelayed(lsn)) {
+      lsn = lsn < relayed_.begin && relayed_.begin < end
+                ? metadata_mcast::SkipImplicitPad(log, relayed_.begin, end)
+                : end;
+      continue;
     }
     const RecordHeader& header = log.HeaderAt(lsn);
-    if (Wanted(header) && !PlanRecord(log, lsn, header, batch)) break;
+    if (Wanted(lsn, header) && !PlanRecord(log, lsn, header, batch)) break;
     lsn = std::min(log.After(lsn, logstore::RecordBytes(header)), end);
   }
   if (batch.count > 0) return Finish(lsn, cookie, wake, batch);
+  // Only an implicit pad was relayed. The successor must hear of it, too.
+  if (RelaysBelow(lsn)) return HasRoom() ? Finish(lsn, cookie, wake, batch) : 0;
   PassOver(lsn);
   return 0;
 }
 
-bool Forwarder::Wanted(const RecordHeader& header) const {
-  return !metadata_mcast::GoesByValue(header, config_.by_value_max_bytes);
+bool Forwarder::HasRoom() const {
+  return in_flight_ < config_.max_in_flight ||
+         (in_flight_ < kBatchesForBytes + config_.max_in_flight &&
+          in_flight_ < kMaxInFlight &&
+          counters_.bytes - acked_bytes_ < max_bytes_);
+}
+
+bool Forwarder::Wanted(Lsn lsn, const RecordHeader& header) const {
+  return IsRelayed(lsn) ||
+         !metadata_mcast::GoesByValue(header, config_.by_value_max_bytes);
 }
 
 bool Forwarder::PlanRecord(const logstore::Log& log, Lsn lsn,
@@ -67,7 +83,9 @@ bool Forwarder::PlanRecord(const logstore::Log& log, Lsn lsn,
     return false;
   }
   const uint64_t length = logstore::TransferBytes(header);
-  if (batch.bytes > 0 && batch.bytes + length > kBatchBytes) return false;
+  const uint64_t max_batch_bytes =
+      std::clamp(max_bytes_ / kBatchesForBytes, kBatchBytes, 4 * kMiB);
+  if (batch.bytes > 0 && batch.bytes + length > max_batch_bytes) return false;
   const uint64_t address = segment->address + (lsn - log.SegmentStart(number));
   WorkRequest* run = batch.count > 0 ? &batch.out[batch.count - 1] : nullptr;
   if (run == nullptr || run->remote_key != segment->key ||
@@ -100,7 +118,9 @@ void Forwarder::PassOver(Lsn to) {
 }
 
 size_t Forwarder::Finish(Lsn upto, uint64_t cookie, bool wake, Batch& batch) {
-  WorkRequest cell = cells_.Write({.sent_upto = upto.value()});
+  WorkRequest cell = cells_.Write(
+      {.sent_upto = upto.value(),
+       .relayed_from = RelaysBelow(upto) ? relayed_.begin.value() : 0});
   if (wake) {
     cell.opcode = Opcode::kWriteWithImm;
     cell.immediate = config_.immediate;
@@ -113,7 +133,9 @@ size_t Forwarder::Finish(Lsn upto, uint64_t cookie, bool wake, Batch& batch) {
   batch.out[batch.count - 1].cookie = cookie;
 
   sent_ = upto;
-  batch_ends_[(oldest_batch_ + in_flight_++) % kMaxInFlight] = upto;
+  const size_t place = (oldest_batch_ + in_flight_++) % kMaxInFlight;
+  batch_ends_[place] = upto;
+  batch_bytes_[place] = batch.bytes;
   ++counters_.batches;
   return batch.count;
 }
@@ -121,6 +143,7 @@ size_t Forwarder::Finish(Lsn upto, uint64_t cookie, bool wake, Batch& batch) {
 void Forwarder::OnCompletion() {
   WHALE_CHECK(in_flight_ > 0);
   acked_ = batch_ends_[oldest_batch_];
+  acked_bytes_ += batch_bytes_[oldest_batch_];
   oldest_batch_ = (oldest_batch_ + 1) % kMaxInFlight;
   --in_flight_;
 }

@@ -5,7 +5,7 @@
 // kBatchBytes together (a record larger than that goes alone), then the chain
 // cell. The successor checks every value and persists it itself, so there is no
 // remote flush (protocol, section 5). Values go in LSN order and may travel
-// before they are committed.
+// before they are committed. Of a relayed range it sends all records.
 //
 // Thread-safety: none. Ownership: requests point into the log and (inline) the
 // forwarder itself. Failure: as DeliverySender: thrown away with its epoch.
@@ -13,6 +13,7 @@
 #ifndef WHALE_CHAIN_FORWARDER_H_
 #define WHALE_CHAIN_FORWARDER_H_
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -24,10 +25,14 @@
 #include "logstore/log.h"
 #include "metadata_mcast/delivery_rule.h"
 #include "metadata_mcast/segment_grants.h"
+#include "replica/backup_log.h"
 #include "replica/cell_writer.h"
 #include "replica/cells.h"
 
 namespace whale::chain {
+
+// So many batches may be in flight, whatever their bytes.
+inline constexpr size_t kFreeBatches = 8;
 
 struct ForwarderConfig {
   Epoch epoch;
@@ -36,8 +41,9 @@ struct ForwarderConfig {
   // again; metadata_mcast::kAllByValue for a mirror: nothing is forwarded.
   uint64_t by_value_max_bytes = 0;
   fabric::Grant chain_cells;
-  uint32_t immediate = 0;    // of the WRITE_WITH_IMM that wakes the successor
-  size_t max_in_flight = 8;  // batches; at most Forwarder::kMaxInFlight
+  uint32_t immediate = 0;  // of the WRITE_WITH_IMM that wakes the successor
+  size_t max_in_flight =
+      kFreeBatches;  // batches; at most Forwarder::kMaxInFlight
 };
 
 class Forwarder {
@@ -58,6 +64,12 @@ class Forwarder {
   // The primary has sent all records from `lsn` on by value, so Plan need not
   // read them.
   void set_by_value_from(Lsn lsn) { by_value_from_ = lsn; }
+  // The primary sends the successor nothing of these records. REQUIRES: an
+  // earlier range has been sent.
+  void set_relayed(replica::LsnRange range) { relayed_ = range; }
+  // More than `max_in_flight` batches may be in flight while they have fewer
+  // bytes than this. Batches grow with it.
+  void set_max_bytes(uint64_t bytes) { max_bytes_ = bytes; }
 
   // Plans one batch from [sent(), end). Returns the number of requests written
   // to `out`: WRITEs, and last the cell, the only signaled one, with `cookie`;
@@ -77,6 +89,8 @@ class Forwarder {
   const fabric::Grant& chain_cells() const { return config_.chain_cells; }
   Lsn acked() const { return acked_; }
   size_t in_flight() const { return in_flight_; }
+  // The part of Counters::bytes whose batches have completed.
+  uint64_t acked_bytes() const { return acked_bytes_; }
   // The segment that the successor has not granted, if the last Plan stopped
   // for it.
   std::optional<uint64_t> blocked_on_segment() const {
@@ -94,7 +108,15 @@ class Forwarder {
   struct Batch;
 
   // Whether the primary leaves this record to the chain.
-  bool Wanted(const logstore::RecordHeader& header) const;
+  bool Wanted(Lsn lsn, const logstore::RecordHeader& header) const;
+  bool IsRelayed(Lsn lsn) const {
+    return relayed_.begin <= lsn && lsn < relayed_.end;
+  }
+  // Returns true if [sent(), upto) has a part of the relayed range.
+  bool RelaysBelow(Lsn upto) const {
+    return std::max(sent_, relayed_.begin) < std::min(upto, relayed_.end);
+  }
+  bool HasRoom() const;
   bool PlanRecord(const logstore::Log& log, Lsn lsn,
                   const logstore::RecordHeader& header, Batch& batch);
   void PassOver(Lsn to);
@@ -106,7 +128,11 @@ class Forwarder {
   Lsn sent_;
   Lsn acked_;
   Lsn by_value_from_ = kMaxLsn;
+  replica::LsnRange relayed_;
+  uint64_t max_bytes_ = 0;
+  uint64_t acked_bytes_ = 0;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO
+  std::array<uint64_t, kMaxInFlight> batch_bytes_{};
   size_t oldest_batch_ = 0;
   size_t in_flight_ = 0;
   std::optional<uint64_t> blocked_on_segment_;

@@ -60,6 +60,25 @@ TEST_F(ForwarderTest, PassesOverWhatIsKnownToGoByValue) {
   EXPECT_EQ(forwarder.sent(), log().end());
 }
 
+TEST_F(ForwarderTest, SendsAllOfARelayedRangeAndSaysSo) {
+  Forwarder forwarder = MakeForwarder(Config());
+  forwarder.set_by_value_from(log().end());
+  Append(10);
+  const Lsn begin = Append(10);
+  Append(10);
+  const Lsn end = log().end();
+  Append(10);
+  forwarder.set_relayed({begin, end});
+  const auto batch = Plan(forwarder);
+  ASSERT_EQ(batch.size(), 2U);
+  EXPECT_EQ(batch[0].local, log().At(begin));
+  EXPECT_EQ(batch[0].length_bytes, end - begin);
+  const auto& cell = *static_cast<const replica::ChainCell*>(batch[1].local);
+  EXPECT_EQ(Lsn(cell.relayed_from), begin);
+  EXPECT_EQ(Lsn(cell.sent_upto), end);
+  EXPECT_TRUE(Plan(forwarder).empty());
+}
+
 TEST_F(ForwarderTest, SendsOnlyWhatDidNotGoByValue) {
   Forwarder forwarder = MakeForwarder(Config());
   Append(10);

@@ -111,7 +111,6 @@ enum class PlantedBug : uint8_t {
   kSourceUncommitted,    // a backup lets learners copy all it has
   kSourceUnapplied,      // it hands over keys that it has not applied
   kSourceKept,           // a learner waits for a silent source
-  kReorderKept,          // an order that gains nothing stays
   kMissingUncovered,     // a tombstone goes that hides a missing value
   kAbsentIsCleaned,      // a restart passes over an absent segment of the run
   kDeletesRefused,       // a full pool refuses deletes as it refuses puts
@@ -329,7 +328,6 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSourceUncommitted, "source-uncommitted"},
     {PlantedBug::kSourceUnapplied, "source-unapplied"},
     {PlantedBug::kSourceKept, "source-kept"},
-    {PlantedBug::kReorderKept, "reorder-kept"},
     {PlantedBug::kMissingUncovered, "missing-uncovered"},
     {PlantedBug::kAbsentIsCleaned, "absent-is-cleaned"},
     {PlantedBug::kDeletesRefused, "deletes-refused"},

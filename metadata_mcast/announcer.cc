@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/check.h"
+#include "common/planted_bug.h"
 #include "common/remote_memory.h"
 #include "logstore/missing.h"
 #include "metadata_mcast/log_walk.h"
@@ -24,17 +25,18 @@ Announcer::Announcer(const AnnouncerConfig& config)
               (config.ring_slots & (config.ring_slots - 1)) == 0);
 }
 
-void Announcer::ReadCell() {
-  // Cells land in the order of their sequence, so the first one newer than the
-  // last read changes the slot after it.
+// Cells land in the order of their sequence, so the first one newer than the
+// last read changes the slot after it.
+bool Announcer::HasNewCell() const {
   const std::byte* const next =
       config_.delivery_cells +
       replica::CellOffset<replica::DeliveryCell>(cell_sequence_ + 1);
-  if (LoadRemoteWord(next + offsetof(replica::DeliveryCell, sequence)) <=
-          cell_sequence_ &&
-      cell_sequence_ > 0) {
-    return;
-  }
+  return LoadRemoteWord(next + offsetof(replica::DeliveryCell, sequence)) >
+         cell_sequence_;
+}
+
+void Announcer::ReadCell() {
+  if (!HasNewCell() && cell_sequence_ > 0) return;
   const std::optional<replica::DeliveryCell> cell =
       replica::NewestWhole<replica::DeliveryCell>(config_.delivery_cells,
                                                   config_.epoch);
@@ -44,6 +46,20 @@ void Announcer::ReadCell() {
   ring_end_ = std::max(ring_end_, cell->ring_position);
   known_committed_ = std::max(known_committed_, Lsn(cell->committed));
   known_limit_ = std::max(known_limit_, Lsn(cell->limit));
+  if (const Lsn from(cell->relayed_from); from != Lsn()) {
+    relayed_ = {from, std::max(from, delivered_)};
+  }
+}
+
+void Announcer::OnRelayed(replica::LsnRange range) {
+  if (range.end <= delivered_) return;
+  ReadCell();
+  // The chain may be faster than the last deliveries before the range.
+  if (delivered_ < range.begin && !Planted(PlantedBug::kRelayedPassesGap)) {
+    return;
+  }
+  delivered_ = std::max(delivered_, range.end);
+  relayed_ = range;
 }
 
 // REQUIRES: all records of the newest cell are announced.

@@ -26,6 +26,7 @@
 #include "logstore/log.h"
 #include "logstore/metadata_record.h"
 #include "logstore/plain_puts.h"
+#include "replica/backup_log.h"
 #include "replica/cells.h"
 
 namespace whale::metadata_mcast {
@@ -61,6 +62,14 @@ class Announcer {
                   Visitor&& visit,
                   size_t most = std::numeric_limits<size_t>::max(),
                   uint64_t most_bytes = std::numeric_limits<uint64_t>::max());
+
+  // The predecessor has written all records of `range` (protocol, section 5).
+  // They count as delivered once all before them is; call it again until then.
+  void OnRelayed(replica::LsnRange range);
+  // The newest relayed range, as far as it is delivered here.
+  replica::LsnRange relayed() const { return relayed_; }
+  // Returns true if the primary has begun to write a cell that was not read.
+  bool HasNewCell() const;
 
   // Exclusive, contiguous; implicit pads are passed over.
   Lsn announced() const { return announced_; }
@@ -120,6 +129,7 @@ class Announcer {
   Lsn delivered_;  // by the newest cell
   Lsn known_committed_;
   Lsn known_limit_;
+  replica::LsnRange relayed_;
   uint64_t cell_sequence_ = 0;
   uint64_t ring_end_ = 0;  // by the newest cell
   uint64_t ring_read_ = 0;

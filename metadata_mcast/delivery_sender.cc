@@ -140,6 +140,8 @@ size_t DeliverySender::Plan(const logstore::Log& log, Lsn end, Lsn committed,
   blocked_on_ring_ = false;
   if (posted_ >= end || !HasRoom(capacity)) return 0;
   Batch batch(out, capacity, staging, Flushes(config_.flush), cells_per_batch_);
+  if (relayed_from_ != Lsn()) [[unlikely]]
+    end = RelayedBatchEnd(log, end);
   const Lsn lsn = PlanRecords(log, end, batch);
   if (lsn == posted_) return 0;
   return Finish(lsn, committed, cookie, batch);
@@ -151,6 +153,16 @@ size_t DeliverySender::PlanCommit(Lsn committed, WorkRequest* out,
   Batch batch(out, capacity, MetadataStaging{}, Flushes(config_.flush),
               cells_per_batch_);
   return Finish(posted_, committed, cookie, batch);
+}
+
+// The last batch that may be in flight takes all that is left.
+Lsn DeliverySender::RelayedBatchEnd(const logstore::Log& log, Lsn end) const {
+  if (in_flight_ + 1 == max_in_flight_) return end;
+  Lsn lsn = SkipImplicitPad(log, posted_, end);
+  while (lsn < end && lsn - posted_ <= relayed_batch_bytes_) {
+    lsn = log.After(lsn, logstore::RecordBytes(log.HeaderAt(lsn)));
+  }
+  return std::min(lsn, end);
 }
 
 // A segment must have been granted for metadata too: what is delivered has its
@@ -258,7 +270,8 @@ size_t DeliverySender::Finish(Lsn delivered, Lsn committed, uint64_t cookie,
   const replica::DeliveryCell cell{.delivered = delivered.value(),
                                    .committed = sent_committed_.value(),
                                    .ring_position = ring_position_,
-                                   .limit = limit_.value()};
+                                   .limit = limit_.value(),
+                                   .relayed_from = relayed_from_.value()};
   if (!has_volatile_cells() || batch.needs_claim) {
     batch.out[batch.count++] = cells_.Write(cell);
   }
@@ -280,7 +293,7 @@ size_t DeliverySender::Finish(Lsn delivered, Lsn committed, uint64_t cookie,
 
 void DeliverySender::OnCompletion() {
   WHALE_CHECK(in_flight_ > 0);
-  acked_ = batch_ends_[oldest_batch_];
+  acked_ = std::max(acked_, batch_ends_[oldest_batch_]);
   oldest_batch_ = (oldest_batch_ + 1) % kMaxInFlight;
   --in_flight_;
 }

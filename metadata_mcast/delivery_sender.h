@@ -80,6 +80,17 @@ class DeliverySender {
   // All records from `lsn` on go by value to every backup, so Plan need not
   // read them.
   void set_by_value_from(Lsn lsn) { by_value_from_ = lsn; }
+  // For a mirror: cells say that the records from `lsn` on are relayed; 0: none
+  // is. Batches end after about `batch_bytes`, so that hops work in parallel.
+  void set_relayed_from(Lsn lsn, uint64_t batch_bytes) {
+    relayed_from_ = lsn;
+    relayed_batch_bytes_ = batch_bytes;
+  }
+  // For a chain backup: it has acknowledged the relayed records from `begin` up
+  // to `end`. They count as delivered once all before them is.
+  void OnRelayed(Lsn begin, Lsn end) {
+    if (acked_ >= begin && end > posted_) posted_ = acked_ = end;
+  }
   // The primary enters a segment only when every backup has granted it.
   bool HasSegment(uint64_t number) const { return segments_.Has(number); }
 
@@ -146,6 +157,8 @@ class DeliverySender {
 
   // Returns the position up to which records were added to the batch.
   Lsn PlanRecords(const logstore::Log& log, Lsn end, Batch& batch);
+  // Where a batch of relayed records ends, at most at `end`.
+  Lsn RelayedBatchEnd(const logstore::Log& log, Lsn end) const;
   // Returns nullptr if the backup has not granted the segment of `lsn`.
   const fabric::Grant* SegmentOf(const logstore::Log& log, Lsn lsn);
   bool PlanBytes(const logstore::Log& log, Lsn lsn, uint64_t length,
@@ -175,6 +188,8 @@ class DeliverySender {
   Lsn last_metadata_end_;
   Lsn metadata_held_from_{UINT64_MAX};
   Lsn by_value_from_ = kMaxLsn;
+  Lsn relayed_from_;
+  uint64_t relayed_batch_bytes_ = 0;
   uint64_t ring_position_ = 0;
   uint64_t ring_released_ = 0;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO

@@ -5,7 +5,7 @@ whale_library(whale_node
           roles/backup_segments.cc roles/chain_sender.cc roles/copy_source.cc
           roles/epoch_confirm.cc roles/stalled_backups.cc
           roles/landing.cc roles/learner_role.cc roles/log_reads.cc roles/primary_lists.cc roles/primary_reads.cc
-          roles/primary_role.cc roles/primary_segments.cc roles/primary_writes.cc
+          roles/primary_role.cc roles/primary_route.cc roles/primary_segments.cc roles/primary_writes.cc
           roles/progress_sender.cc roles/refill.cc roles/settled_copier.cc roles/value_offers.cc
           shard/change_steps.cc shard/clean_step.cc shard/durable_shard.cc shard/early_messages.cc shard/empty_step.cc
           shard/in_flight.cc shard/learn_steps.cc shard/missing_records.cc
@@ -15,7 +15,7 @@ whale_library(whale_node
        whale_fabric whale_tickets whale_proto whale_common absl::flat_hash_map
        absl::flat_hash_set absl::any_invocable absl::strings)
 whale_test(node_tests
-  SOURCES agenda_test.cc answers_test.cc client_values_test.cc roles/backup_reads_test.cc roles/backup_role_test.cc roles/chain_sender_test.cc roles/log_reads_test.cc roles/settled_copier_test.cc shard/durable_shard_test.cc shard/early_messages_test.cc
+  SOURCES agenda_test.cc answers_test.cc client_values_test.cc roles/backup_reads_test.cc roles/backup_role_test.cc roles/chain_sender_test.cc roles/copy_source_test.cc roles/log_reads_test.cc roles/settled_copier_test.cc shard/durable_shard_test.cc shard/early_messages_test.cc
           shard/recovery_test.cc split/range_source_test.cc
           value_buffers_test.cc
   DEPS whale_node)

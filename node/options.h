@@ -52,6 +52,12 @@ struct ServerOptions {
   // Without probes, only the fabric can find that a connection has failed. Off
   // only in simulations whose links never stall.
   bool probes_links = true;
+  // Paces writes, relays records, sizes the chain's pipeline and copies from
+  // backups. Off only in simulations whose links have no rate.
+  bool adapts_to_links = true;
+  // For simulations: primaries change their route this often, whatever the
+  // load and the policy. 0: they choose it.
+  int64_t route_period_ns = 0;
   // Times stages by the processor's cycle counter, which a simulation has not.
   bool measure_stages = false;
 };

@@ -16,6 +16,7 @@
 #include "node/agenda.h"
 #include "node/counters.h"
 #include "node/options.h"
+#include "primary/route_choice.h"
 #include "tickets/keys.h"
 
 namespace whale::node {
@@ -42,6 +43,10 @@ struct Runtime {
   Agenda agenda;
   uint64_t generation = 1;  // see ShardNews
   Counters counters;
+  // All shards share the server's link.
+  primary::LinkTotals link_totals;
+  primary::RouteChoice route;
+  size_t paced_shards = 0;     // in which writes wait for the link
   int64_t copy_at_ns = 0;      // when learners may copy on, by their limit
   uint64_t fetched_bytes = 0;  // of values that clients put
   uint64_t copied_before = 0;  // see CopiedBytes

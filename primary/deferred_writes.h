@@ -17,6 +17,33 @@
 
 namespace whale::primary {
 
+// A write that outlives its message.
+class OwnedWrite {
+ public:
+  explicit OwnedWrite(const Write& write) : write_(write), key_(write.key) {
+    write_.key = key_;
+    if (write.value_owner != nullptr) {
+      value_owner_ = *write.value_owner;
+      write_.value_owner = &value_owner_;
+      return;
+    }
+    value_ = write.value;
+    write_.value = value_;
+    expected_ = write.expected;
+    write_.expected = expected_;
+  }
+  OwnedWrite(const OwnedWrite&) = delete;
+  OwnedWrite& operator=(const OwnedWrite&) = delete;
+
+  const Write& write() const { return write_; }
+
+ private:
+  Write write_;
+  std::string key_;
+  std::string value_, expected_;
+  ValueOwner value_owner_;  // or this
+};
+
 class DeferredWrites {
  public:
   explicit DeferredWrites(size_t max_writes) : max_writes_(max_writes) {}
@@ -27,34 +54,16 @@ class DeferredWrites {
   // False: full.
   bool Push(const Write& write) {
     if (queue_.size() >= max_writes_) return false;
-    Owned& owned = queue_.emplace_back();
-    owned.write = write;
-    owned.key = write.key;
-    owned.write.key = owned.key;
-    if (write.value_owner != nullptr) {
-      owned.value_owner = *write.value_owner;
-      owned.write.value_owner = &owned.value_owner;
-    } else {
-      owned.value = write.value;
-      owned.write.value = owned.value;
-      owned.expected = write.expected;
-      owned.write.expected = owned.expected;
-    }
+    queue_.emplace_back(write);
     return true;
   }
   // Valid until Pop.
-  const Write& front() const { return queue_.front().write; }
+  const Write& front() const { return queue_.front().write(); }
   void Pop() { queue_.pop_front(); }
 
  private:
-  struct Owned {
-    Write write;
-    std::string key;
-    std::string value, expected;
-    ValueOwner value_owner;  // or this
-  };
   const size_t max_writes_;
-  std::deque<Owned> queue_;  // never moves its elements
+  std::deque<OwnedWrite> queue_;  // never moves its elements
 };
 
 }  // namespace whale::primary

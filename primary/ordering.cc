@@ -76,7 +76,10 @@ inline void Ordering::OnAppended(Lsn lsn, const logstore::RecordHeader& record,
   // Nothing that is ordered now is committed yet.
   WHALE_INVARIANT(lsn >= state_->committed);
   const Lsn end = state_->log.end();
-  if (end - lsn > options_.by_value_max_bytes) by_value_from_ = end;
+  if (end - lsn > options_.by_value_max_bytes) {
+    by_value_from_ = end;
+    large_bytes_ += end - lsn;
+  }
   state_->Learn(lsn, record, hash, true);
 }
 

@@ -125,6 +125,8 @@ class Ordering {
   // All records from here on go by value to every backup, and all but pads are
   // sent whole.
   Lsn by_value_from() const { return by_value_from_; }
+  // Bytes of the records so far that are too large for that.
+  uint64_t large_bytes() const { return large_bytes_; }
   uint64_t WindowBytes() const { return state_->log.end() - replicated_; }
 
  private:
@@ -219,6 +221,7 @@ class Ordering {
   Room room_;
   Lsn replicated_;
   Lsn by_value_from_;
+  uint64_t large_bytes_ = 0;
   Lsn end_limit_ = kMaxLsn;
   bool time_is_awaited_ = false;  // a time record found no room
 };

@@ -5,10 +5,10 @@
 //    0-7    epoch          epoch      ended epoch   epoch      epoch
 //    8-15   delivered      committed  active epoch  sent upto  announced
 //   16-23   committed      sequence   sequence      sequence   durable
-//   24-31   ring position  0          0             0          applied
+//   24-31   ring position  0          0             relayed    applied
 //   32-39   sequence       0          0             0          ring released
 //   40-47   limit          0          0             0          sequence
-//   48-55   0              0          0             0          fullness
+//   48-55   relayed        0          0             0          fullness
 //   56-59   0              0          0             0          0
 //   60-63   CRC-32C of bytes 0 to 59
 // clang-format on
@@ -46,7 +46,7 @@ struct DeliveryCell {
   uint64_t ring_position;  // metadata records written so far in this epoch
   uint64_t sequence;       // from 1 in each epoch
   uint64_t limit;          // LSN: no replica's floor may pass it
-  uint64_t reserved[1];
+  uint64_t relayed_from;  // LSN, to mirrors: as in ChainCell, up to `delivered`
   uint32_t zero;
   uint32_t crc;
 };
@@ -77,7 +77,9 @@ struct ChainCell {
   uint64_t sent_upto;  // LSN: every value below it was written before, unless
                        // it goes by value to this successor anyway
   uint64_t sequence;   // from 1 in each epoch
-  uint64_t reserved[4];
+  // LSN: all records from here up to `sent_upto` are relayed. 0: none is.
+  uint64_t relayed_from;
+  uint64_t reserved[3];
   uint32_t zero;
   uint32_t crc;
 };

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "control/core/policy.h"
 #include "node/grants.h"
 #include "proto/shard_counts.h"
 #include "sim/checkers/log_identity.h"
@@ -24,7 +25,10 @@ control::CoreOptions CoordinatorOptions(const ClusterSetup& setup) {
   options.cluster.min_segment_bytes = 4096;
   options.cluster.mirrors = setup.mirrors;
   options.cluster.min_replicas = setup.min_replicas;
-  options.cluster.by_value_max_bytes = setup.by_value_max_bytes;
+  // Only the default permits relaying.
+  if (setup.by_value_max_bytes != control::DefaultByValueMaxBytes("sim")) {
+    options.cluster.by_value_max_bytes = setup.by_value_max_bytes;
+  }
   options.cluster.window_bytes = setup.window_bytes;
   options.cluster.lease_us = setup.lease_us;
   options.cluster.copy_bytes_per_second = setup.copy_bytes_per_second;

@@ -467,6 +467,20 @@ void AddStops(uint64_t seed, ScenarioOptions* options) {
   if (random.Chance(0.3)) options->faults.enabled = {};
 }
 
+// Links have a rate, and most primaries change their route all the time. Only
+// seeds of their own have that, because it changes the timing of everything.
+void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
+  constexpr uint64_t kFirstSeedWithRates = 2'000'000;
+  if (seed < kFirstSeedWithRates || seed >= kFirstSeedWithRates + 1'000'000) {
+    return;
+  }
+  Prng random(seed ^ 0x72656c6179);
+  LinkOptions& links = options->cluster.network.links;
+  links.bytes_per_second = Pick<int64_t>(random, {2, 8, 100}) * 1'000'000;
+  links.route_period_ns =
+      Pick<int64_t>(random, {0, 13, 47, 47, 300}) * kMillisecond;
+}
+
 }  // namespace
 
 ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
@@ -499,6 +513,7 @@ ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
   AddOldStores(seed, &options);
   AddVersion(seed, &options);
   AddStops(seed, &options);
+  AddFullLinks(seed, &options);
   return options;
 }
 

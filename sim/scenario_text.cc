@@ -52,6 +52,10 @@ std::string Describe(const ScenarioOptions& options) {
     }
   }
   absl::StrAppend(&text, options.pool_faults.Names());
+  if (const LinkOptions& links = c.network.links; links.has_rate()) {
+    absl::StrAppend(&text, " full-links (", links.bytes_per_second, " B/s)",
+                    links.route_period_ns > 0 ? " change-routes" : "");
+  }
   if (options.fails_links) text += " fail-links";
   if (options.checks_progress) text += " (writes must go on)";
   if (options.stops_servers) text += " orderly-stop";

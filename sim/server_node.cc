@@ -63,6 +63,8 @@ absl::Status ServerNode::Start() {
   options.untaken_answer_bytes = options_.untaken_answer_bytes;
   options.scrub_bytes_per_second = options_.scrub_bytes_per_second;
   options.probes_links = options_.probes_links;
+  options.adapts_to_links = network_->options().links.has_rate();
+  options.route_period_ns = network_->options().links.route_period_ns;
   options.warn = [this](std::string_view text) {
     if (text.starts_with(node::kWithoutCoordinator)) {
       store_warning_ = text;

@@ -31,7 +31,7 @@ int64_t SimNetwork::Delay(uint32_t from, uint32_t to) {
     auto it = slowness_.find(node);
     if (it != slowness_.end()) factor = std::max(factor, it->second);
   }
-  return delay * factor;
+  return delay * factor + links_.DelayNs(from, to);
 }
 
 void SimNetwork::FailLink(uint32_t from, uint32_t to, LinkFault fault) {
@@ -300,12 +300,12 @@ void SimNetwork::FenceOff(const HalfPtr& half) {
 void SimNetwork::Send(const HalfPtr& half, std::shared_ptr<Work> work) {
   HalfPtr peer = half->peer.lock();
   const uint32_t to = peer == nullptr ? half->node : peer->node;
-  int64_t left_ns = world_->now_ns();
+  const size_t bytes = work->is_message ? work->data.size()
+                       : CarriesBytes(work->request.opcode)
+                           ? work->request.length_bytes
+                           : 0;
+  int64_t left_ns = links_.Transmit(half->node, world_->now_ns(), bytes);
   if (Cpu* const cpu = CpuOf(*half)) {
-    const size_t bytes = work->is_message ? work->data.size()
-                         : CarriesBytes(work->request.opcode)
-                             ? work->request.length_bytes
-                             : 0;
     left_ns = cpu->host().Transmit(cpu->free_at_ns(), bytes);
   }
   work->ready_ns = left_ns + Delay(half->node, to);
@@ -417,8 +417,13 @@ void SimNetwork::Answer(const HalfPtr& from, const HalfPtr& to,
       cpu != nullptr && work->request.opcode == Opcode::kRead) {
     not_before_ns = cpu->host().Transmit(world_->now_ns(), work->data.size());
   }
-  const int64_t at =
-      std::max(world_->now_ns(), not_before_ns) + Delay(to->node, from->node);
+  int64_t at = std::max(world_->now_ns(), not_before_ns);
+  if (work->request.opcode == Opcode::kRead) {
+    at = links_.Transmit(to->node, at, work->data.size());
+  } else if (work->request.signaled) {
+    at = links_.Transmit(to->node, at, 0);
+  }
+  at += Delay(to->node, from->node);
   const uint32_t node = to->node;
   world_->At(at, [this, from, work, outcome, node] {
     Finish(from, work, outcome, node, world_->now_ns());

@@ -26,6 +26,7 @@
 
 #include "fabric/fabric.h"
 #include "fabric/stream_slots.h"
+#include "sim/links/link_queues.h"
 #include "sim/sim_memory.h"
 #include "sim/world.h"
 
@@ -59,6 +60,7 @@ struct NetworkOptions {
   int64_t news_delay_ns = 100 * kMicrosecond;
   fabric::FlushMethod flush_method = fabric::FlushMethod::kNone;
   bool packs_appends = true;  // false: whole slots, as on verbs
+  LinkOptions links;
 };
 
 inline bool CarriesBytes(fabric::Opcode opcode) {
@@ -167,10 +169,11 @@ using HalfPtr = std::shared_ptr<Half>;
 class SimNetwork {
  public:
   SimNetwork(World* world, const NetworkOptions& options)
-      : world_(world), options_(options) {}
+      : world_(world), options_(options), links_(options.links) {}
 
   World& world() { return *world_; }
   const NetworkOptions& options() const { return options_; }
+  LinkQueues& links() { return links_; }
 
   // Called when a node has something to look at (a completion, a message).
   void set_waker(std::function<void(uint32_t node)> waker) {
@@ -282,6 +285,7 @@ class SimNetwork {
 
   World* const world_;
   NetworkOptions options_;
+  LinkQueues links_;
   std::function<void(uint32_t)> waker_;
   std::map<std::string, SimFabric*> fabrics_;
   std::map<uint64_t, std::shared_ptr<Region>> regions_;

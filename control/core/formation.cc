@@ -113,6 +113,8 @@ proto::StoredState FirstState(const CoreOptions& options,
   state.set_fabric(first->report.fabric());
   state.set_next_client(1);
   *state.mutable_policy() = PolicyOf(wanted, first->report.fabric());
+  state.mutable_policy()->set_by_value_is_chosen(
+      wanted.by_value_max_bytes.has_value());
   state.set_longest_lease_us(state.policy().lease_us());
   state.set_leader_term(1);
   for (const uint32_t id : servers) {

@@ -56,12 +56,21 @@ class BackupChannel {
   // Metadata is sent only of records below `own_durable`. `by_value_from`: see
   // primary::Ordering.
   bool Deliver(Lsn end, Lsn own_durable, Lsn by_value_from);
+  // See DeliverySender.
+  void set_relayed_from(Lsn lsn, uint64_t batch_bytes) {
+    sender_->set_relayed_from(lsn, batch_bytes);
+  }
+  void OnRelayed(Lsn begin, Lsn end) { sender_->OnRelayed(begin, end); }
   // Sends the commit watermark alone, if no delivery has carried it.
   void TellCommitted();
   // Returns true if the commit watermark has not been sent and could be.
+  // A batch in flight may take long on a full link, and its completion brings a
+  // turn.
   bool owes_commit() const {
     return sender_ && link_.usable() &&
-           !sender_->has_told(parts_.state->committed);
+           !sender_->has_told(parts_.state->committed) &&
+           (sender_->in_flight() == 0 ||
+            !parts_.runtime->options.adapts_to_links);
   }
   // A batch has completed. Returns false if none was in flight.
   bool OnCompletion();

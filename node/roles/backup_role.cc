@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 #include <vector>
 
 #include "common/check.h"
@@ -25,6 +26,10 @@ constexpr uint64_t kCheckedPerTurn = 256 << 10;
 constexpr uint64_t kForwardedPerTurn = 512 << 10;
 // After a wake-up the successor is woken too, for so long.
 constexpr int64_t kWakeLastsNs = 5'000'000;
+// After relayed records a backup hurries for so long. Deliveries wake nobody,
+// so the mirror that feeds the chain looks for them this often.
+constexpr int64_t kRelayLastsNs = 50'000'000;
+constexpr int64_t kRelayLookNs = 200'000;
 // Which connection was drained, in the cookie.
 constexpr uint8_t kChainDrain = 0;
 constexpr uint8_t kProgressDrain = 1;
@@ -70,6 +75,8 @@ BackupRole::BackupRole(const ShardParts& parts,
     : Role(configuration.epoch),
       parts_(parts),
       configuration_(configuration),
+      is_mirror_(configuration.IsMirror(
+          *configuration.PositionOf(parts.runtime->options.id))),
       ring_(ring),
       area_(parts.state->pool->Area(parts.state->shard)),
       volatile_cells_(VolatileCellsInUse(*parts.runtime)),
@@ -93,8 +100,10 @@ BackupRole::BackupRole(const ShardParts& parts,
              *configuration_.PositionOf(parts.runtime->options.id)),
       segments_(parts, &configuration_),
       reads_(parts, this),
+      copy_source_(parts, configuration.epoch),
       by_value_from_(ring_complete_at_),
       interval_ns_(busy_ns_),
+      counted_(ring_complete_at_),
       lag_since_ns_(parts.runtime->now_ns) {
   parts.state->committed =
       std::max(parts.state->committed, configuration.committed_start);
@@ -168,11 +177,17 @@ bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
       OnWake();
       return true;
     case wire::PeerMessageType::kWantSegments:
-      // Asked again and again, so one that was meant for a primary does no
-      // harm.
-      return ReadGrants(message, &entries);
+      if (!ReadGrants(message, &entries)) return false;
+      if (parts_.news->damage.empty()) {
+        copy_source_.OnWantSegments(from, entries.front());
+      }
+      return true;
     case wire::PeerMessageType::kWantSettled:
-      return ReadMessage(message, &want_settled);
+      if (!ReadMessage(message, &want_settled)) return false;
+      if (parts_.news->damage.empty()) {
+        copy_source_.OnWantSettled(from, want_settled);
+      }
+      return true;
     case wire::PeerMessageType::kOfferValues:
     case wire::PeerMessageType::kWantTime:
       return true;
@@ -244,8 +259,14 @@ void BackupRole::OnCompletion(const WorkCookie& cookie,
     return;
   }
   if (event.outcome != fabric::Outcome::kOk) return;  // kDisconnected follows
-  if (cookie.kind == WorkKind::kChain) chain_.OnCompletion();
-  if (cookie.kind == WorkKind::kProgress) progress_.OnCompletion();
+  if (cookie.kind == WorkKind::kChain) {
+    chain_.OnCompletion();
+    if (chain_.is_backlogged()) next_turn_ns_ = 0;
+  }
+  if (cookie.kind == WorkKind::kProgress) {
+    progress_.OnCompletion();
+    if (IsRelaying() && !is_mirror_) next_turn_ns_ = 0;
+  }
   if (cookie.kind != WorkKind::kDrain) return;
   if (cookie.index == kChainDrain) chain_.OnDrained();
   if (cookie.index == kProgressDrain) progress_.OnDrained();
@@ -262,6 +283,7 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
   replica::ReplicaState& state = *parts_.state;
   pmem::PersistenceDomain& domain = state.pool->domain();
   const bool lags = domain.lags() && !Planted(PlantedBug::kNotGivenToDisk);
+  const Lsn begin = announcer_.announced();
   const size_t count = announcer_.Announce(
       state.log, state.history,
       [&](const metadata_mcast::Announced& record) {
@@ -280,6 +302,8 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
     domain.WriteBack(area_.delivery_cells,
                      logstore::kDeliveryCells * logstore::kCellBytes);
   }
+  if (begin < announcer_.relayed().end) [[unlikely]]
+    PersistRelayed(begin);
   state.PrefetchNewest(count);
   if (announcer_.announced() > state.backup_log.announced()) {
     state.backup_log.OnAnnouncedUpTo(announcer_.announced());
@@ -297,17 +321,36 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
   return count;
 }
 
-bool BackupRole::TakeChain() {
+// The chain has no remote flush. A disk that lags has got them by GiveToDisk.
+void BackupRole::PersistRelayed(Lsn begin) {
+  if (is_mirror_ || parts_.state->pool->domain().lags() ||
+      Planted(PlantedBug::kRelayedNotPersisted)) {
+    return;
+  }
+  begin = std::max(begin, announcer_.relayed().begin);
+  const Lsn end = std::min(announcer_.announced(), announcer_.relayed().end);
+  if (begin < end) parts_.state->log.Persist(begin, end);
+}
+
+void BackupRole::ReadChainCell() {
   const auto cell =
       replica::NewestWhole<replica::ChainCell>(area_.chain_cells, epoch());
-  if (!cell) return false;
+  chain_cell_ = cell ? Lsn(cell->sent_upto) : Lsn();
+  if (cell && cell->relayed_from != 0) {
+    announcer_.OnRelayed({Lsn(cell->relayed_from), chain_cell_});
+  }
+}
+
+bool BackupRole::TakeChain() {
+  if (chain_cell_ == Lsn()) return false;
   // Holes of earlier epochs may be such as the primary fills in this one: they
   // are there once it has been announced again.
-  chain_sent_ = std::min(Lsn(cell->sent_upto), announcer_.announced());
+  chain_sent_ = std::min(chain_cell_, announcer_.announced());
   return parts_.state->TakeChain(chain_sent_);
 }
 
 void BackupRole::AnnounceFinally() {
+  ReadChainCell();
   Announce();
   while (TakeChain()) {
   }
@@ -348,8 +391,10 @@ void BackupRole::TimedApply() {
 
 bool BackupRole::Forward() {
   const bool wake = parts_.runtime->now_ns - woken_at_ns_ < kWakeLastsNs;
-  return chain_.Forward(parts_.state->backup_log.durable(), wake,
-                        Cookie(WorkKind::kChain), by_value_from_);
+  chain_.set_relayed(announcer_.relayed());
+  return chain_.Forward(parts_.state->backup_log.durable(),
+                        wake || IsRelaying(), Cookie(WorkKind::kChain),
+                        by_value_from_);
 }
 
 // Peers do not ask for a flush where the disk may lag.
@@ -394,13 +439,19 @@ void BackupRole::TellProgress() {
     progress_.Tell(untold_->cell, Cookie(WorkKind::kProgress));
     untold_.reset();
   }
-  if (untold_) return;
   pmem::PersistenceDomain& domain = parts_.state->pool->domain();
-  const pmem::Ticket ticket = domain.newest();
-  if (ticket <= domain.durable() || Planted(PlantedBug::kProgressBeforeDisk)) {
-    progress_.Tell(cell, Cookie(WorkKind::kProgress));
-  } else {
+  if (!untold_) {
+    const pmem::Ticket ticket = domain.newest();
+    if (ticket <= domain.durable() ||
+        Planted(PlantedBug::kProgressBeforeDisk)) {
+      progress_.Tell(cell, Cookie(WorkKind::kProgress));
+      return;
+    }
     untold_ = {ticket, cell};
+  }
+  // Commits do not wait for a disk that lags, on either route.
+  if (!is_mirror_ && !announcer_.relayed().empty() && domain.lags()) {
+    progress_.TellAnnounced(cell.announced, Cookie(WorkKind::kProgress));
   }
 }
 
@@ -416,16 +467,29 @@ bool BackupRole::Turn() {
 
 bool BackupRole::TurnIfDue() {
   const int64_t now_ns = parts_.runtime->now_ns;
-  if (now_ns < next_turn_ns_ && !HasDurableProgress()) return false;
+  if (now_ns < next_turn_ns_ && !HasDurableProgress() &&
+      !(IsRelaying() && is_mirror_ && announcer_.HasNewCell())) {
+    return false;
+  }
   const replica::BackupLog& log = parts_.state->backup_log;
   const Lsn announced = log.announced();
   const Lsn applied = parts_.state->Applied();
+  ReadChainCell();
   const bool more = TimedAnnounce();
+  if (relayed_end_ != announcer_.relayed().end) [[unlikely]] {
+    relayed_end_ = announcer_.relayed().end;
+    relays_until_ns_ = now_ns + kRelayLastsNs;
+  }
   bool busy = TakeChain();
   const bool more_values = busy && log.durable() < chain_sent_;
   TimedApply();
-  if (more && now_ns - whole_turn_at_ns_ < busy_ns_) return true;
+  if (more && now_ns - whole_turn_at_ns_ < busy_ns_) {
+    next_turn_ns_ = std::min(next_turn_ns_, now_ns);
+    return true;
+  }
   whole_turn_at_ns_ = now_ns;
+  parts_.runtime->link_totals.backup_bytes +=
+      log.announced() - std::exchange(counted_, log.announced());
   parts_.FollowTime();
   if (announced != log.announced()) {
     parts_.runtime->batched = announcer_.batched();
@@ -435,7 +499,12 @@ bool BackupRole::TurnIfDue() {
   busy |= sent_bytes != chain_.sent_bytes();
   busy |= announced != log.announced() || applied != parts_.state->Applied();
   segments_.Turn();
-  TellProgress();
+  // No commit waits for a mirror's progress.
+  if (!is_mirror_ || !IsRelaying() || now_ns - told_at_ns_ >= busy_ns_ ||
+      HasDurableProgress()) {
+    told_at_ns_ = now_ns;
+    TellProgress();
+  }
   if (volatile_cells_ != nullptr && stored_cell_.StoreIfDue(announcer_)) {
     ++parts_.runtime->counters.stored_cells;
   }
@@ -443,11 +512,18 @@ bool BackupRole::TurnIfDue() {
   const bool waits = busy || announcer_.behind() || progress_.in_flight() ||
                      untold_ || log.hole_count() > 0 ||
                      chain_sent_ < resent_end_;
-  interval_ns_ = waits ? busy_ns_ : std::min(interval_ns_ * 2, most_idle_ns_);
-  next_turn_ns_ = more || more_values || more_to_send
-                      ? now_ns
-                      : NextTick(now_ns, interval_ns_);
+  const int64_t next_ns = NextTurnNs(waits);
+  next_turn_ns_ = more || more_values || more_to_send ? now_ns : next_ns;
   return busy;
+}
+
+int64_t BackupRole::NextTurnNs(bool waits) {
+  const int64_t now_ns = parts_.runtime->now_ns;
+  interval_ns_ = waits || IsRelaying()
+                     ? busy_ns_
+                     : std::min(interval_ns_ * 2, most_idle_ns_);
+  return NextTick(now_ns,
+                  IsRelaying() && is_mirror_ ? kRelayLookNs : interval_ns_);
 }
 
 // Without a lease the primary may be in a later epoch. Then its adapter reads

@@ -5,6 +5,7 @@
 // sent, apply what is committed, forward to the successor, tell the primary.
 // None of it is on a commit's path, so it runs by a slow timer and when woken,
 // and a few records at a time: others that share the processor may be on one.
+// Only relayed records wait for it, so it hurries while they come.
 //
 // Thread-safety: none. Lives from activation until the epoch is sealed.
 #ifndef WHALE_NODE_ROLES_BACKUP_ROLE_H_
@@ -23,6 +24,7 @@
 #include "node/roles/backup_reads.h"
 #include "node/roles/backup_segments.h"
 #include "node/roles/chain_sender.h"
+#include "node/roles/copy_source.h"
 #include "node/roles/progress_sender.h"
 #include "node/roles/role.h"
 #include "node/roles/shard_parts.h"
@@ -51,7 +53,9 @@ class BackupRole final : public Role {
   void OnWake() override;
   bool Turn() override;
   int64_t NextDeadlineNs() const override { return next_turn_ns_; }
-  int64_t NextLookNs() const override { return untold_ ? 0 : INT64_MAX; }
+  int64_t NextLookNs() const override {
+    return untold_ || IsRelaying() ? 0 : INT64_MAX;
+  }
   void Stop() override { reads_.Stop(); }
   void DrainSent() override;
   bool MayLandAt(ServerId peer) const override;
@@ -91,7 +95,12 @@ class BackupRole final : public Role {
 
   bool TurnIfDue();
   void ReportDamage();
+  bool IsRelaying() const { return parts_.runtime->now_ns < relays_until_ns_; }
+  void ReadChainCell();
   bool TakeChain();
+  // `begin`: of the records that were announced just now.
+  [[gnu::noinline]] void PersistRelayed(Lsn begin);
+  int64_t NextTurnNs(bool waits);
   // Returns how many records were announced.
   size_t AnnounceUpTo(size_t most, uint64_t most_bytes);
   // Does its part of a turn. Returns true if more is left, as ForwardSome does.
@@ -109,6 +118,7 @@ class BackupRole final : public Role {
 
   const ShardParts parts_;
   const Configuration configuration_;
+  const bool is_mirror_;
   const uint32_t ring_;
   const logstore::ShardArea area_;
   const VolatileCells* const
@@ -128,6 +138,7 @@ class BackupRole final : public Role {
   ChainSender chain_;
   BackupSegments segments_;
   BackupReads reads_;
+  CopySource copy_source_;
 
   // Waits until the disk has what it says.
   struct Untold {
@@ -136,6 +147,7 @@ class BackupRole final : public Role {
   };
   std::optional<Untold> untold_;
 
+  Lsn chain_cell_;  // what the newest one says is sent; 0: there is none
   Lsn chain_sent_;  // values below it came along the chain, by its last cell
   // Behind the last record that was announced before this epoch, and that the
   // chain brings in this one.
@@ -145,6 +157,10 @@ class BackupRole final : public Role {
   int64_t interval_ns_;
   int64_t whole_turn_at_ns_ = 0;
   int64_t woken_at_ns_ = 0;
+  Lsn relayed_end_;  // at the last turn
+  int64_t relays_until_ns_ = 0;
+  int64_t told_at_ns_ = 0;
+  Lsn counted_;           // announced, and in Runtime::link_totals
   int64_t lag_since_ns_;  // all values were here until then
 };
 

@@ -89,6 +89,25 @@ class BackupRoleTest : public BackupTest {
   uint64_t forwarded_ = 0;
 };
 
+TEST_F(BackupRoleTest, RelayedRecordWaitsForTheDeliveriesBeforeIt) {
+  const Lsn large = Append("large", "its metadata is late");
+  const Lsn relayed = Append("small", "value");
+  const Lsn end = primary_log_.end();
+  std::memcpy(state_.log.At(large), primary_log_.At(large), end - large);
+  replica::StoreOwnCell(pool_.pool->Area(kShard).chain_cells,
+                        replica::ChainCell{.epoch = kEpoch.value(),
+                                           .sent_upto = end.value(),
+                                           .sequence = 1,
+                                           .relayed_from = relayed.value()});
+  Turn();
+  EXPECT_EQ(state_.backup_log.announced(), large);
+  StoreMetadata(large);
+  StoreDeliveryCellUpTo(relayed);
+  const auto told = Turn();
+  EXPECT_EQ(told ? Lsn(told->announced) : Lsn(), end);
+  EXPECT_EQ(state_.pending.size(), 2U);
+}
+
 // Other shards and the cleaner need the slots.
 TEST_F(BackupRoleTest, TakesNoMoreSegmentsThanItNeedsSoon) {
   const uint64_t current = state_.log.SegmentOf(state_.log.begin());

@@ -54,18 +54,40 @@ bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie,
                           Lsn by_value_from) {
   if (!forwarder_ || forwarder_->sent() >= end) return false;
   forwarder_->set_by_value_from(by_value_from);
+  forwarder_->set_relayed(relayed_);
   const StageTimer timer(&runtime_->stages, Stage::kForward);
-  return link_.Post([&](fabric::WorkRequest* out, size_t capacity) {
-    const uint64_t before = sent_bytes();
-    const size_t count =
-        forwarder_->Plan(*log_, end, out, capacity, cookie.Encode(), wake);
-    runtime_->counters.chain_bytes += sent_bytes() - before;
-    return count;
+  const uint64_t before = sent_bytes();
+  const bool posted = link_.Post([&](fabric::WorkRequest* out,
+                                     size_t capacity) {
+    return forwarder_->Plan(*log_, end, out, capacity, cookie.Encode(), wake);
   });
+  runtime_->counters.chain_bytes += sent_bytes() - before;
+  if (!runtime_->options.adapts_to_links) return posted;
+  is_backlogged_ = forwarder_->sent() < end;
+  if (posted) TimeBatch(before);
+  return posted;
+}
+
+void ChainSender::TimeBatch(uint64_t before) {
+  const uint64_t acked = forwarder_->acked_bytes();
+  // A pipeline that empties in each round trip has a lone batch each time. If
+  // all were timed, a full pipeline never would be.
+  const bool is_lone = before == acked;
+  const int64_t now_ns = runtime_->now_ns;
+  if (!bound_.IsDue(now_ns) ||
+      (is_lone && now_ns - bound_.lone_at_ns() < 8 * bound_.lone_ns()) ||
+      (!is_lone && forwarder_->in_flight() < chain::kFreeBatches)) {
+    return;
+  }
+  bound_.Time(sent_bytes(), sent_bytes() - acked, is_lone, now_ns);
 }
 
 void ChainSender::OnCompletion() {
-  if (forwarder_ && forwarder_->in_flight() > 0) forwarder_->OnCompletion();
+  if (!forwarder_ || forwarder_->in_flight() == 0) return;
+  forwarder_->OnCompletion();
+  if (bound_.OnDone(forwarder_->acked_bytes(), runtime_->now_ns)) {
+    forwarder_->set_max_bytes(bound_.bytes());
+  }
 }
 
 void ChainSender::DrainSent(std::byte* scratch, const WorkCookie& cookie) {

@@ -12,6 +12,7 @@
 #include <span>
 #include <vector>
 
+#include "chain/flight_bound.h"
 #include "chain/forwarder.h"
 #include "common/ids.h"
 #include "logstore/log.h"
@@ -47,6 +48,11 @@ class ChainSender {
   // `by_value_from`: no record from there on needs the chain.
   bool Forward(Lsn end, bool wake, const WorkCookie& cookie,
                Lsn by_value_from = kMaxLsn);
+  // See chain::Forwarder.
+  void set_relayed(replica::LsnRange range) { relayed_ = range; }
+  // Returns true if the last Forward has left something for a completion, which
+  // should then bring the next one.
+  bool is_backlogged() const { return is_backlogged_; }
   // Counts all batches so far.
   uint64_t sent_bytes() const {
     return forwarder_ ? forwarder_->counters().bytes : 0;
@@ -67,6 +73,9 @@ class ChainSender {
   bool MayLandAt(ServerId peer) const;
 
  private:
+  // `before`: sent_bytes() before the batch that was just posted.
+  void TimeBatch(uint64_t before);
+
   Runtime* const runtime_;
   Peers* const peers_;
   const logstore::Log* const log_;
@@ -77,6 +86,9 @@ class ChainSender {
   Drain drain_;
   std::optional<chain::Forwarder> forwarder_;  // once the successor is ready
   std::vector<wire::SegmentGrantEntry> early_grants_;
+  chain::FlightBound bound_{/*first_bytes=*/0, {.gain = 3}};
+  replica::LsnRange relayed_;
+  bool is_backlogged_ = false;
 };
 
 }  // namespace whale::node

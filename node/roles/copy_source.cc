@@ -127,18 +127,21 @@ void CopySource::OnWantSegments(ServerId from,
     learner->heard_at_ns = parts_.runtime->now_ns;
     if (gets_on) learner->got_on_at_ns = parts_.runtime->now_ns;
   }
+  // A backup may have records that a cut removes, and lack committed values.
+  const Lsn end = Planted(PlantedBug::kSourceUncommitted)
+                      ? state.backup_log.durable()
+                      : std::min(state.committed, state.backup_log.durable());
   const uint64_t begin = std::max(first, log.floor());
-  SendSegmentGrants(parts_.runtime, parts_.peers, log, from, state.shard,
-                    epoch_, begin,
-                    std::min(log.SegmentOf(state.committed),
-                             begin + wire::kMaxGrantsPerMessage - 1));
+  SendSegmentGrants(
+      parts_.runtime, parts_.peers, log, from, state.shard, epoch_, begin,
+      std::min(log.SegmentOf(end), begin + wire::kMaxGrantsPerMessage - 1));
   wire::CopyLimit limit{};
   limit.header = {.type = wire::PeerMessageType::kCopyLimit,
                   .shard = state.shard.value(),
                   .count = static_cast<uint32_t>(1 + state.live.total().live /
                                                          log.segment_bytes()),
                   .epoch = epoch_.value()};
-  limit.committed = state.committed.value();
+  limit.committed = end.value();
   limit.begin = log.begin().value();
   limit.limit = std::max(state.limit, log.begin()).value();
   parts_.peers->Send(from, std::as_bytes(std::span(&limit, 1)));
@@ -147,6 +150,11 @@ void CopySource::OnWantSegments(ServerId from,
 void CopySource::OnWantSettled(ServerId from,
                                const wire::WantSettled& message) {
   const replica::ReplicaState& state = *parts_.state;
+  // The index of a backup may still have older records than those below that.
+  if (state.Applied() < Lsn(message.below) &&
+      !Planted(PlantedBug::kSourceUnapplied)) {
+    return;
+  }
   const Learner* learner = PlaceOf(from);
   if (learner == nullptr) {
     RareBranch<"learn: the primary has no buffer for one more learner">();

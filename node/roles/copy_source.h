@@ -1,11 +1,11 @@
-// Serves learners, which copy the primary's log (protocol, section 10): tells
+// Serves learners, which copy a member's log (protocol, section 10): tells
 // where the run lies, and hands over settled records.
 //
-// The limit of the floors stays behind the learners that get on, so that their
-// copies do not lose the run. Writers are slowed down for a learner whose disk
-// sets its pace, or it would never catch up.
+// All learners ask the primary, too. There, the limit of the floors stays
+// behind those that get on, so that their copies do not lose the run. Writers
+// are slowed down for a learner that would never catch up otherwise.
 //
-// Thread-safety: none. Lives as long as the primary's role.
+// Thread-safety: none. Lives as long as the member's role.
 #ifndef WHALE_NODE_ROLES_COPY_SOURCE_H_
 #define WHALE_NODE_ROLES_COPY_SOURCE_H_
 

@@ -21,6 +21,31 @@ constexpr int64_t kAskNs = 5'000'000;
 constexpr int64_t kAskAgainNs = 100'000'000;
 // The cleaner and other shards make room meanwhile.
 constexpr int64_t kRestartNs = 1'000'000'000;
+// Writers that wait for the copy get more with each request.
+constexpr int64_t kAskForWritersNs = 20'000'000;
+// A copy that has got on within this time is not stalled. It is longer than the
+// wait for a silent source.
+constexpr int64_t kGetsOnNs = 700'000'000;
+// After so many requests for settled records, a backup is replaced.
+constexpr uint32_t kMaxSettledFailures = 10;
+// A learner joins when it is missing this part of the window.
+constexpr uint64_t kJoinWindowPart = 16;
+
+using From = chain::CopySources::From;
+
+// While values are missing, only the primary's log is known to have all that
+// the members have.
+std::vector<ServerId> BackupsToCopyFrom(const ShardParts& parts) {
+  std::vector<ServerId> backups;
+  const proto::ShardDirective& wanted = *parts.wanted;
+  if (!parts.runtime->options.adapts_to_links || wanted.lacks_values()) {
+    return backups;
+  }
+  for (int i = 1; i < wanted.members_size(); ++i) {
+    backups.emplace_back(wanted.members(i));
+  }
+  return backups;
+}
 
 }  // namespace
 
@@ -30,6 +55,8 @@ LearnerRole::LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch)
       source_(source),
       settled_(parts, source, epoch),
       disk_(&parts.state->pool->domain()),
+      sources_(BackupsToCopyFrom(parts)),
+      got_on_at_ns_(parts.runtime->now_ns),
       read_bytes_(kReadBytes),
       had_room_at_ns_(parts.runtime->now_ns) {}
 
@@ -38,6 +65,14 @@ void LearnerRole::Ask(Lsn damaged) {
   ask_at_ns_ = parts_.runtime->now_ns + kAskAgainNs;
   asked_at_ns_ = parts_.runtime->now_ns;
   asked_segment_ = parts_.state->log.SegmentOf(at());
+  AskOne(source_, damaged);
+  if (const std::optional<ServerId> backup = sources_.backup()) {
+    AskOne(*backup, Lsn());
+    sources_.OnAsked(asked_at_ns_);
+  }
+}
+
+void LearnerRole::AskOne(ServerId member, Lsn damaged) {
   struct {
     wire::PeerHeader header;
     wire::SegmentGrantEntry entry;
@@ -51,34 +86,46 @@ void LearnerRole::Ask(Lsn damaged) {
       .key = PaceToTell(),
       .address = damaged.value(),
       .length_bytes = parts_.state->cleaner.share_capacity()};
-  parts_.peers->SendRepeated(source_, std::as_bytes(std::span(&message, 1)));
+  parts_.peers->SendRepeated(member, std::as_bytes(std::span(&message, 1)));
 }
 
 uint64_t LearnerRole::PaceToTell() const {
-  if (!disk_.sets_pace()) return 0;
   const bool copies_new = limit_ != Lsn() && at() >= new_from_;
-  return disk_.on_disk().value() + (copies_new ? 1 : 0);
+  if (disk_.sets_pace()) return disk_.on_disk().value() + (copies_new ? 1 : 0);
+  // A slow link may take long for a segment, which is all that the primary sees
+  // otherwise.
+  const bool gets_on = parts_.runtime->options.adapts_to_links &&
+                       parts_.runtime->now_ns - got_on_at_ns_ < kGetsOnNs;
+  return gets_on ? at().value() + (race_.is_lost() ? 1 : 0) : 0;
 }
 
-// Only the primary has anything to tell. It does so again when asked again, so
-// a message that makes no sense does not end anything.
+// Only members that were asked have anything to tell. They do so again when
+// asked again, so a message that makes no sense does not end anything.
 bool LearnerRole::OnMessage(ServerId from, std::span<const std::byte> message) {
-  if (from != source_) return true;
+  const bool is_primary = from == source_;
+  if (!is_primary && from != sources_.backup()) return true;
   const wire::PeerMessageType type = HeaderOf(message).type;
   wire::CopyLimit limit;
   wire::Settled settled;
   std::vector<wire::SegmentGrantEntry> grants;
   if (type == wire::PeerMessageType::kCopyLimit &&
       ReadMessage(message, &limit)) {
-    OnCopyLimit(limit);
+    if (is_primary) {
+      OnCopyLimit(limit);
+    } else {
+      sources_.OnReply(Lsn(limit.begin), Lsn(limit.committed));
+      backup_segments_.ForgetBelow(parts_.state->log.SegmentOf(at()));
+    }
   } else if (type == wire::PeerMessageType::kSettled &&
              ReadMessage(message, &settled)) {
-    if (!stopped_) CountRead(settled_.OnSettled(settled), /*limited=*/true);
+    if (stopped_ || from != settled_.source()) return true;
+    CountRead(settled_.OnSettled(settled), /*limited=*/true);
   } else if (type == wire::PeerMessageType::kSegmentGrants &&
              ReadGrants(message, &grants) &&
              CoverSegments(grants, parts_.state->log)) {
     for (const wire::SegmentGrantEntry& entry : grants) {
-      segments_.Set(entry.number, ToGrant(entry.grant));
+      (is_primary ? segments_ : backup_segments_)
+          .Set(entry.number, ToGrant(entry.grant));
     }
   } else {
     ++parts_.runtime->counters.bad_messages;
@@ -116,7 +163,12 @@ bool LearnerRole::ShouldRestart(uint32_t live_segments) const {
 bool LearnerRole::Turn() {
   const bool busy = Copy();
   parts_.runtime->urgent |= busy;
-  if (parts_.news->note.empty()) parts_.news->note = note_;
+  std::string& note = parts_.news->note;
+  if (note.empty()) note = note_;
+  if (note.empty() && race_.is_lost()) {
+    note = "writes to shard " + std::to_string(parts_.state->shard.value()) +
+           " are slowed down until this server's copy has caught up";
+  }
   return busy;
 }
 
@@ -126,10 +178,34 @@ bool LearnerRole::IsOutOfRoom() const {
          had_room_at_ns_ + kRestartNs / 2 <= parts_.runtime->now_ns;
 }
 
+void LearnerRole::ReplaceBackup() {
+  sources_.Fail(parts_.runtime->now_ns);
+  backup_segments_ = {};
+  ask_at_ns_ = asked_at_ns_ = 0;
+}
+
+void LearnerRole::ChooseSource() {
+  const int64_t now_ns = parts_.runtime->now_ns;
+  if (sources_.Turn(now_ns)) {
+    backup_segments_ = {};
+    ask_at_ns_ = asked_at_ns_ = 0;
+  } else if (settled_.source() == sources_.backup() &&
+             settled_.failures() >= kMaxSettledFailures) {
+    ReplaceBackup();
+  }
+  settled_.SetSource(sources_.backup().value_or(source_));
+  const uint64_t near =
+      parts_.wanted->policy().window_bytes() / kJoinWindowPart;
+  const bool races = parts_.runtime->options.adapts_to_links &&
+                     at() >= new_from_ && at() + near < limit_ && note_.empty();
+  race_.Turn(races ? limit_ - at() : 0, now_ns);
+}
+
 bool LearnerRole::Copy() {
   if (stopped_ || must_restart_at_) return false;
   const int64_t now_ns = parts_.runtime->now_ns;
   const auto& filling = parts_.state->filling;
+  ChooseSource();
   disk_.Turn(at(), now_ns);
   if (disk_.must_wait()) {
     RareBranch<"learn: waits for the disk">();
@@ -145,7 +221,8 @@ bool LearnerRole::Copy() {
     had_room_at_ns_ = now_ns;
   }
   // The primary keeps its run for learners that get on.
-  if (now_ns - asked_at_ns_ >= kAskAgainNs ||
+  if (now_ns - asked_at_ns_ >=
+          (race_.is_lost() ? kAskForWritersNs : kAskAgainNs) ||
       parts_.state->log.SegmentOf(at()) != asked_segment_) {
     Ask();
   }
@@ -156,8 +233,10 @@ bool LearnerRole::Copy() {
   if (done && !caught_up_) ++parts_.news->generation;
   caught_up_ = done;
   // Where to read may be known before how far.
-  if (has_run || limit_ == Lsn() ||
-      !segments_.Has(parts_.state->log.SegmentOf(at()))) {
+  const From from = sources_.ForRunAt(at());
+  const auto& segments = from == From::kBackup ? backup_segments_ : segments_;
+  if (has_run || limit_ == Lsn() || from == From::kNobodyYet ||
+      !segments.Has(parts_.state->log.SegmentOf(at()))) {
     Ask();
     return busy;
   }
@@ -165,7 +244,7 @@ bool LearnerRole::Copy() {
   const bool lacks_sessions =
       filling && filling->at.part == wire::kCopySessions;
   if (lacks_sessions || now_ns < NextRunReadNs()) return busy;
-  StartRead();
+  StartRead(from == From::kBackup);
   return busy || reading_;
 }
 
@@ -200,7 +279,7 @@ void LearnerRole::CountRead(uint64_t bytes, bool limited) {
       static_cast<int64_t>(static_cast<double>(bytes) * 1e9 / per_second);
 }
 
-void LearnerRole::StartRead() {
+void LearnerRole::StartRead(bool from_backup) {
   note_.clear();
   const uint64_t number = parts_.state->log.SegmentOf(at());
   lacks_segment_ = !parts_.state->log.AddSegment(number);
@@ -209,13 +288,17 @@ void LearnerRole::StartRead() {
     read_at_ns_ = parts_.runtime->now_ns + kSegmentsRetryNs;
     return;
   }
-  const Peer* peer = parts_.peers->Find(source_);
-  const fabric::Grant* segment = segments_.Find(number);
+  read_from_ = from_backup ? sources_.backup().value_or(source_) : source_;
+  read_limit_ = from_backup ? std::min(limit_, sources_.end()) : limit_;
+  const Peer* peer = parts_.peers->Find(read_from_);
+  const fabric::Grant* segment =
+      (from_backup ? backup_segments_ : segments_).Find(number);
   const uint64_t offset = at() - parts_.state->log.SegmentStart(number);
-  read_end_ = std::min({limit_, at() + read_bytes_,
+  read_end_ = std::min({read_limit_, at() + read_bytes_,
                         metadata_mcast::SegmentEnd(parts_.state->log, at())});
   if (peer == nullptr || !peer->up() ||
       segment->length_bytes < parts_.state->log.segment_bytes()) {
+    if (from_backup) return ReplaceBackup();
     note_ = "no data connection to the primary, server " +
             std::to_string(source_.value());
     read_at_ns_ = parts_.runtime->now_ns + kAskNs;
@@ -240,9 +323,11 @@ void LearnerRole::StartRead() {
   if (reading_) CountRead(read_end_ - at(), at() < new_from_);
 }
 
-// The primary is gone, or has a new connection: where its segments lie is asked
+// The source is gone, or has a new connection: where segments lie is asked
 // again.
 void LearnerRole::AskAnew() {
+  if (read_from_ == sources_.backup()) return ReplaceBackup();
+  if (read_from_ != source_) return;
   RareBranch<"learn: primary is gone in the middle of a copy">();
   segments_ = {};
   ask_at_ns_ = parts_.runtime->now_ns + kAskNs;
@@ -267,16 +352,27 @@ void LearnerRole::OnCompletion(const WorkCookie& cookie,
   if (event.outcome != fabric::Outcome::kOk) return AskAnew();
   if (LearnUpTo(read_end_)) {
     read_bytes_ = kReadBytes;
-  } else if (read_end_ < limit_ &&
+    got_on_at_ns_ = parts_.runtime->now_ns;
+  } else if (read_end_ < read_limit_ &&
              read_end_ < metadata_mcast::SegmentEnd(parts_.state->log, at())) {
     RareBranch<"learn: record larger than a READ">();
     read_bytes_ *= 2;
   } else {
-    note_ = "the primary's record at LSN " + std::to_string(at().value()) +
-            " is not whole";
-    read_at_ns_ = parts_.runtime->now_ns + kAskAgainNs;
-    Ask(at());
+    OnNotWhole();
   }
+}
+
+// The source checks its record, and reports it if it is corrupt.
+void LearnerRole::OnNotWhole() {
+  if (read_from_ != source_) {
+    AskOne(read_from_, at());
+    AskAnew();
+    return;
+  }
+  note_ = "the primary's record at LSN " + std::to_string(at().value()) +
+          " is not whole";
+  read_at_ns_ = parts_.runtime->now_ns + kAskAgainNs;
+  Ask(at());
 }
 
 bool LearnerRole::LearnUpTo(Lsn end) {

@@ -1,13 +1,13 @@
 // A server that is no member of a shard's configuration copies its log
 // (protocol, section 8, "Join, replace, return").
 //
-// It READs the primary's segments into its own log, at the same LSNs, from its
-// own durable watermark up to the commit watermark that the primary tells, and
-// learns each record once it has checked it. The primary's CPU only answers
-// where segments are; nobody writes to a learner. The copy survives a restart,
-// and copying goes on from there.
+// It READs a member's segments into its own log, at the same LSNs, from its own
+// durable watermark up to the commit watermark that the primary tells, and
+// learns each record once it has checked it. chain::CopySources chooses the
+// member. Its CPU only answers where segments are; nobody writes to a learner.
+// The copy survives a restart, and copying goes on from there.
 //
-// Thread-safety: none. Lives for one source in one epoch.
+// Thread-safety: none. Lives for one primary in one epoch.
 #ifndef WHALE_NODE_ROLES_LEARNER_ROLE_H_
 #define WHALE_NODE_ROLES_LEARNER_ROLE_H_
 
@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 
+#include "chain/copy_sources.h"
 #include "common/ids.h"
 #include "metadata_mcast/segment_grants.h"
 #include "node/link.h"
@@ -64,13 +65,19 @@ class LearnerRole final : public Role {
   int64_t NextRunReadNs() const;
   // `limited`: the bytes count for the speed of copying.
   void CountRead(uint64_t bytes, bool limited);
-  // Asks the primary where to read. `damaged`: its record there is; 0: none.
+  // Asks the primary and the backup where to read. `damaged`: the primary's
+  // record there is; 0: none.
   void Ask(Lsn damaged = Lsn());
-  // What the primary is told of the disk; see kWantSegments.
+  void AskOne(ServerId member, Lsn damaged);
+  // What the primary is told of the copy's pace; see kWantSegments.
   uint64_t PaceToTell() const;
   // Returns true if there was anything to do.
   bool Copy();
-  void StartRead();
+  void StartRead(bool from_backup);
+  // The READ has brought no whole record.
+  void OnNotWhole();
+  void ChooseSource();
+  void ReplaceBackup();
   void AskAnew();
   void OnCopyLimit(const wire::CopyLimit& message);
   // Returns true if the copy has lacked room for long, and one that begins now
@@ -87,6 +94,9 @@ class LearnerRole final : public Role {
   DiskPace disk_;
   std::optional<Lsn> must_restart_at_;
   metadata_mcast::SegmentGrants segments_;
+  chain::CopySources sources_;
+  metadata_mcast::SegmentGrants backup_segments_;
+  chain::CopyRace race_;
   Lsn limit_;  // the commit watermark that the primary told; 0: none yet
   // Records from here on were written since the copy began. They do not count
   // for its speed: a copy that is slower than the writes would never end.
@@ -96,7 +106,10 @@ class LearnerRole final : public Role {
   bool reading_ = false;
   bool stopped_ = false;
   bool caught_up_ = false;  // has all below limit_
+  ServerId read_from_;
   Lsn read_end_;
+  Lsn read_limit_;  // the source had all records below it
+  int64_t got_on_at_ns_ = 0;
   uint64_t read_bytes_;
   int64_t ask_at_ns_ = 0;
   int64_t asked_at_ns_ = 0;

@@ -18,6 +18,8 @@ constexpr int64_t kReadIdleNs = 1'000'000;
 // nobody does.
 constexpr int64_t kAwaitedNs = 200'000;
 constexpr int64_t kUnawaitedNs = 1'000'000;
+// An idle primary must notice that it need not relay any more.
+constexpr int64_t kIdleRelayNs = 20'000'000;
 // From this fullness on, even puts that add no live data are refused. The
 // cleaner needs the rest, and deletes need the cleaner.
 constexpr uint32_t kMaxForReplacements = 960;
@@ -166,6 +168,7 @@ void PrimaryRole::OnConnectionLost(fabric::ConnectionId connection) {
   }
   chain_.OnConnectionLost(connection);
   log_reads_.OnConnectionLost(connection);
+  writes_.gate().OnConnectionLost(connection);
 }
 
 void PrimaryRole::OnCompletion(const WorkCookie& cookie,
@@ -192,17 +195,22 @@ bool PrimaryRole::Turn() {
   segments_.Turn();
   bool busy = Begin();
   busy |= ReadProgress();
+  if (relayed_.exists()) [[unlikely]]
+    TakeRelayed();
   const Lsn replicated = writes_.committer().replicated();
   writes_.ordering().set_replicated(replicated);
   RaiseLimit();
   UpdateRoom();
   if (replicated >= sendable_) lag_since_ns_ = parts_.runtime->now_ns;
-  writes_.Turn();
+  busy |= writes_.Turn();
   busy |= PersistOwn();
-  busy |= Deliver();
+  busy |= relayed_.exists() ? DeliverRelayed() : Deliver();
   busy |= Forward();
   WakeWhereNeeded();
+  const Lsn committed = parts_.state->committed;
   Commit();
+  // No completion follows a commit that a progress cell or a disk has brought.
+  busy |= writes_.gate().has_waiting() && parts_.state->committed > committed;
   log_reads_.Turn();
   busy |= refill_->Turn(&writes_);
   parts_.runtime->urgent |= busy;
@@ -287,19 +295,25 @@ void PrimaryRole::UpdateRoom() {
   parts_.runtime->counters.evicted += eviction_.Turn(room_above(fullness));
 }
 
-// Also keeps the shard's clock up to date, and paces writers for learners.
+// Also keeps the shard's clock up to date, paces writers for learners, and
+// chooses the route.
 void PrimaryRole::CheckBackups() {
   const primary::Committer& committer = writes_.committer();
+  // Relayed records wait for the backups before they commit.
+  const Lsn awaited = relayed_.exists() ? std::min(sendable_, relayed_.end())
+                                        : parts_.state->committed;
   const bool writers_wait =
+      awaited > parts_.state->committed ||
       writes_.ordering().WindowBytes() >= configuration_.window_bytes ||
       committer.awaits_replication() ||
       std::any_of(backups_.begin(), backups_.end(), [](const auto& backup) {
         return backup.is_ready() && backup.sender().blocked_on_ring();
       });
-  stalled_.Check(committer.progress(), parts_.state->committed, writers_wait,
+  stalled_.Check(committer.progress(), awaited, writers_wait,
                  parts_.runtime->now_ns);
   parts_.FollowTime();
   PaceWriters();
+  ChooseRoute();
 }
 
 void PrimaryRole::PaceWriters() {
@@ -317,6 +331,7 @@ bool PrimaryRole::PersistOwn() {
   if (!Planted(PlantedBug::kOwnNotDurable)) {
     ticket = state.log.Persist(sendable_, end);
   }
+  writes_.gate().OnRound(sendable_, parts_.runtime->now_ns);
   sendable_ = end;
   if (state.backup_log.announced() < end) state.backup_log.OnAnnouncedUpTo(end);
   if (ticket == 0 || Planted(PlantedBug::kOwnDiskIgnored)) {
@@ -359,9 +374,10 @@ bool PrimaryRole::Deliver() {
 }
 
 bool PrimaryRole::Forward() {
-  return chain_.Forward(sendable_, writes_.committer().awaits_replication(),
-                        Cookie(WorkKind::kChain),
-                        writes_.ordering().by_value_from());
+  return chain_.Forward(
+      std::min(sendable_, relayed_.end()),
+      writes_.committer().awaits_replication() || relayed_.exists(),
+      Cookie(WorkKind::kChain), writes_.ordering().by_value_from());
 }
 
 void PrimaryRole::WakeWhereNeeded() {
@@ -383,7 +399,11 @@ void PrimaryRole::Commit() {
     return;
   }
   const StageTimer timer(&parts_.runtime->stages, Stage::kCommit);
+  primary::LinkTotals& totals = parts_.runtime->link_totals;
+  totals.committed_bytes += committer.committed() - parts_.state->committed;
+  ++totals.commits;
   committer.Advance();
+  writes_.gate().OnCommitted(parts_.runtime->now_ns);
   reads_.OnCommitted();
   lists_.OnCommitted();
   log_reads_.Turn();
@@ -400,7 +420,9 @@ int64_t PrimaryRole::NextDeadlineNs() const {
     deadline = std::min(deadline, last_delivery_ns_ + idle_commit_ns_);
   }
   const primary::Committer& committer = writes_.committer();
-  if (writes_.ordering().has_deferred() || committer.awaits_replication()) {
+  if (relayed_.exists()) deadline = std::min(deadline, now_ns + kIdleRelayNs);
+  if (writes_.ordering().has_deferred() || committer.awaits_replication() ||
+      (relayed_.exists() && parts_.state->committed < sendable_)) {
     deadline = std::min(deadline, now_ns + kAwaitedNs);
   } else if (committer.replicated() < sendable_) {
     deadline = std::min(deadline, now_ns + kUnawaitedNs);
@@ -455,6 +477,7 @@ void PrimaryRole::ReportStall(proto::ShardReport* report) const {
 
 void PrimaryRole::FillReport(proto::ShardReport* report) const {
   ReportStall(report);
+  report->set_relays(relayed_.is_open());
   report->set_clock_ahead_ms(parts_.ClockAheadMs());
   const Lsn replicated = writes_.committer().replicated();
   report->set_replicated(replicated.value());

@@ -35,6 +35,7 @@
 #include "node/roles/stalled_backups.h"
 #include "pmem/domain.h"
 #include "primary/eviction.h"
+#include "primary/relayed_range.h"
 
 namespace whale::node {
 
@@ -95,6 +96,16 @@ class PrimaryRole final : public Role {
   bool Deliver();
   bool Forward();
   void WakeWhereNeeded();
+
+  // primary_route.cc
+  // Measures the load, and opens or closes the relayed range.
+  void ChooseRoute();
+  bool WantsRelay();
+  bool ChainKeepsUp() const;
+  int RelayHops() const;
+  // These REQUIRE: relayed_.exists().
+  void TakeRelayed();
+  bool DeliverRelayed();
   WorkCookie Cookie(WorkKind kind) const;
 
   const ShardParts parts_;
@@ -111,6 +122,8 @@ class PrimaryRole final : public Role {
   CopySource copy_source_;
   primary::Eviction eviction_;
   StalledBackups stalled_;
+  primary::RelayedRange relayed_;
+  uint64_t counted_large_bytes_ = 0;  // in Runtime::link_totals
 
   // A commit watermark that no delivery carries is sent after this long.
   const int64_t idle_commit_ns_;

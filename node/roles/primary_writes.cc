@@ -11,6 +11,10 @@ constexpr int64_t kKeepTimeNs = 100'000'000;
 // From this lead over the coordinator's clock on, the time is kept in the log.
 constexpr int64_t kFarAheadMs = 2000;
 
+bool WaitsForDisk(pmem::PersistenceDomain& domain) {
+  return domain.newest() != 0 && !domain.lags();
+}
+
 }  // namespace
 
 PrimaryWrites::PrimaryWrites(const ShardParts& parts,
@@ -36,7 +40,11 @@ PrimaryWrites::PrimaryWrites(const ShardParts& parts,
                  .window_bytes = configuration.window_bytes,
                  .max_deferred = parts.runtime->options.max_deferred_writes,
                  .by_value_max_bytes = configuration.by_value_max_bytes},
-                &committer_, this) {
+                &committer_, this),
+      gate_(parts.state, &ordering_,
+            {.paces = parts.runtime->options.adapts_to_links,
+             .commits_wait_for_disk = WaitsForDisk(parts.state->pool->domain()),
+             .max_waiting = parts.runtime->options.max_deferred_writes}) {
   // Clients may only just learn that this is the primary now.
   parts.state->sessions.TouchAll(parts.runtime->now_ns);
 }
@@ -120,7 +128,7 @@ void PrimaryWrites::Submit(const primary::Write& write) {
     return;
   }
   parts_.state->sessions.Touch(write.session, parts_.runtime->now_ns);
-  ordering_.Submit(write);
+  gate_.Submit(write);
   window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
 }
 
@@ -173,10 +181,26 @@ void PrimaryWrites::WaitReplicated(const primary::Write& request, Lsn lsn) {
                              .after = after});
 }
 
-void PrimaryWrites::Turn() {
+bool PrimaryWrites::Turn() {
   if (ordering_.has_deferred()) ordering_.RetryDeferred();
+  const bool admitted = (gate_.has_waiting() || is_paced_) && AdmitWaiting();
   ExpireSessions();
   KeepTime();
+  return admitted;
+}
+
+bool PrimaryWrites::AdmitWaiting() {
+  SetPaced(true);
+  const bool admitted = gate_.Admit(parts_.runtime->paced_shards);
+  SetPaced(gate_.has_waiting());
+  window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
+  return admitted;
+}
+
+void PrimaryWrites::SetPaced(bool is_paced) {
+  if (is_paced && !is_paced_) ++parts_.runtime->paced_shards;
+  if (!is_paced && is_paced_) --parts_.runtime->paced_shards;
+  is_paced_ = is_paced;
 }
 
 // While slots are running out, keys have to expire that nobody reads. A clock
@@ -206,6 +230,10 @@ void PrimaryWrites::ExpireSessions() {
 
 void PrimaryWrites::Stop() {
   ordering_.RefuseDeferred(wire::Result::kWrongEpoch, wire::Reason::kNone);
+  gate_.Abandon([this](const primary::Write& write) {
+    Refuse(write, wire::Result::kWrongEpoch, wire::Reason::kNone);
+  });
+  SetPaced(false);
   // Whether these took effect is unknown; the same request, asked again in the
   // next epoch, finds out.
   committer_.Abandon([this](const primary::WaitingReply& reply) {

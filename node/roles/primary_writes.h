@@ -17,6 +17,7 @@
 #include "node/roles/shard_parts.h"
 #include "primary/committer.h"
 #include "primary/ordering.h"
+#include "primary/write_gate.h"
 
 namespace whale::node {
 
@@ -40,8 +41,9 @@ class PrimaryWrites final : private primary::OrderingEffects,
   // Returns true if writes are taken: the epoch has its first record.
   bool is_open() const { return is_open_; }
 
-  // Takes up deferred writes, and ends sessions whose lease is over.
-  void Turn();
+  // Takes up waiting writes, and ends sessions whose lease is over. Returns
+  // true if writes have passed the gate.
+  bool Turn();
   int64_t next_session_scan_ns() const { return session_scan_at_ns_; }
   // Tells all that wait to ask again.
   void Stop();
@@ -50,6 +52,7 @@ class PrimaryWrites final : private primary::OrderingEffects,
   const primary::Committer& committer() const { return committer_; }
   primary::Ordering& ordering() { return ordering_; }
   const primary::Ordering& ordering() const { return ordering_; }
+  primary::WriteGate& gate() { return gate_; }
   // The most bytes that were committed and not replicated, in this epoch.
   uint64_t window_high_water_bytes() const { return window_high_water_; }
 
@@ -58,6 +61,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   void OpenSession(const primary::Write& request);
   void KeepAlive(const primary::Write& request);
   void WaitReplicated(const primary::Write& request, Lsn lsn);
+  [[gnu::noinline]] bool AdmitWaiting();
+  void SetPaced(bool is_paced);
   void ExpireSessions();
   void KeepTime();
   // Replies with the answer that is stored with the record.
@@ -85,6 +90,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
 
   primary::Committer committer_;
   primary::Ordering ordering_;
+  primary::WriteGate gate_;
+  bool is_paced_ = false;  // counted in Runtime::paced_shards
   bool is_open_ = false;
   int64_t session_scan_at_ns_ = 0;
   int64_t time_at_ns_ = 0;

@@ -30,6 +30,12 @@ class ProgressSender {
 
   // Sends `cell` if it says something new and no other is in flight.
   void Tell(const replica::ProgressCell& cell, const WorkCookie& cookie);
+  // Repeats the last cell with a newer announced watermark.
+  void TellAnnounced(uint64_t announced, const WorkCookie& cookie) {
+    replica::ProgressCell cell = told_;
+    cell.announced = announced;
+    Tell(cell, cookie);
+  }
   void OnCompletion() { in_flight_ = false; }
   bool in_flight() const { return in_flight_; }
 

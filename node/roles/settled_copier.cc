@@ -15,6 +15,15 @@ constexpr int64_t kLacksRoomNs = 1'000'000;
 
 }  // namespace
 
+void SettledCopier::SetSource(ServerId source) {
+  if (source == source_) return;
+  source_ = source;
+  requests_ = 0;
+  if (step_ != Step::kWaits) return;
+  step_ = Step::kAsks;
+  due_at_ns_ = 0;
+}
+
 bool SettledCopier::Turn() {
   if (!parts_.state->filling || step_ == Step::kReads ||
       parts_.runtime->now_ns < due_at_ns_) {
@@ -35,6 +44,7 @@ bool SettledCopier::Turn() {
       .from = parts_.state->filling->at};
   parts_.peers->SendRepeated(source_, std::as_bytes(std::span(&message, 1)));
   step_ = Step::kWaits;
+  ++requests_;
   due_at_ns_ = parts_.runtime->now_ns + kAnswerNs;
   return true;
 }
@@ -102,6 +112,7 @@ void SettledCopier::Take() {
   switch (replica::TakeCopy(std::span(parts_.landing->hole(0), bytes_),
                             parts_.state)) {
     case replica::CopyResult::kTaken:
+      requests_ = 0;
       parts_.state->filling->at = next_;
       if (next_.part == wire::kCopyEnd) parts_.state->filling.reset();
       return;

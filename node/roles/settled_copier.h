@@ -1,13 +1,14 @@
-// Copies the primary's settled records to a learner (replica/settled_copy.h), a
+// Copies a member's settled records to a learner (replica/settled_copy.h), a
 // buffer at a time: asks for it, READs it, takes it.
 //
 // How far the copy is stands in ReplicaState::filling, so that it goes on at
-// the next primary.
+// the next source.
 //
 // Thread-safety: none. Lives as long as the learner.
 #ifndef WHALE_NODE_ROLES_SETTLED_COPIER_H_
 #define WHALE_NODE_ROLES_SETTLED_COPIER_H_
 
+#include <algorithm>
 #include <cstdint>
 
 #include "common/ids.h"
@@ -22,6 +23,12 @@ class SettledCopier {
  public:
   SettledCopier(const ShardParts& parts, ServerId source, Epoch epoch)
       : parts_(parts), source_(source), epoch_(epoch) {}
+
+  ServerId source() const { return source_; }
+  // Asks this member from now on.
+  void SetSource(ServerId source);
+  // Requests in a row that have brought nothing.
+  uint32_t failures() const { return requests_ - std::min(requests_, 1U); }
 
   // Asks for the next records, unless that is not due yet. Returns true if it
   // did.
@@ -43,11 +50,12 @@ class SettledCopier {
   void Take();
 
   const ShardParts parts_;
-  const ServerId source_;
+  ServerId source_;
   const Epoch epoch_;
 
   Step step_ = Step::kAsks;
-  uint32_t request_ = 0;  // number of the last one
+  uint32_t request_ = 0;   // number of the last one
+  uint32_t requests_ = 0;  // since records were last taken
   int64_t due_at_ns_ = 0;
   Link link_;
   wire::CopyPosition next_{};  // once what is being READ was taken
