@@ -38,9 +38,9 @@ void Census::Stop() {
   words_.clear();
 }
 
-void Census::ListFrom(uint64_t born, std::string cursor) {
+void Census::ListFrom(uint64_t born, const std::string& cursor) {
   access_->List(
-      access_->layout().PagesPrefix(), std::move(cursor),
+      access_->layout().PagesPrefix(), cursor,
       [this, born, start = starts_](const std::optional<Listing>& listing) {
         if (start != starts_) return;
         if (!listing) return Finish(State::kFailed);

@@ -48,7 +48,7 @@ class Census {
   enum class State : uint8_t { kIdle, kListing, kComplete, kFailed };
   static constexpr uint64_t kPagesPerWord = 64;
 
-  void ListFrom(uint64_t born, std::string cursor);
+  void ListFrom(uint64_t born, const std::string& cursor);
   void Take(uint64_t born, const Listing& listing);
   void Finish(State state);
   void Add(uint64_t page);
