@@ -358,9 +358,9 @@ struct ChangesResult {
 
 // Memory of the program from which servers may read values.
 //
-// The fabric "tcp" takes any memory, and "verbs" any that is mapped writable,
-// which it pins. The fabric "shm" takes at most 1 GiB of a memfd that is sealed
-// with F_SEAL_SHRINK and has no huge pages. The first kMemoryHeaderBytes of the
+// The fabrics "tcp" and "verbs" take any memory, also read-only, and "verbs"
+// pins it. The fabric "shm" takes at most 1 GiB of a memfd that is sealed with
+// F_SEAL_SHRINK and has no huge pages. The first kMemoryHeaderBytes of the
 // memfd belong to the fabric and must be zero at first. Only one client at a
 // time can register it.
 struct Memory {

@@ -1,7 +1,7 @@
 // A client that any number of threads use at the same time.
 //
-//   auto client = whale::SharedClient::Connect({.coordinators =
-//   {"10.0.0.1:7400"}}); if (!client.ok()) return client.status();
+//   auto client = whale::SharedClient::Connect(options);
+//   if (!client.ok()) return client.status();
 //   // In any thread:
 //   auto put = (*client)->Put("key", "value");
 //

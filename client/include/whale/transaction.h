@@ -14,8 +14,8 @@
 //
 // Thread-safety: one thread at a time; with a Client, that is the client's
 // thread. With a SharedClient, the asynchronous calls block, and then run
-// `done`. Ownership: the client outlives the transaction,
-// and the transaction outlives its unfinished GetAsync calls.
+// `done`. Ownership: the client outlives the transaction, and the transaction
+// outlives its unfinished GetAsync calls.
 #ifndef WHALE_CLIENT_INCLUDE_WHALE_TRANSACTION_H_
 #define WHALE_CLIENT_INCLUDE_WHALE_TRANSACTION_H_
 
