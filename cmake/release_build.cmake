@@ -49,7 +49,7 @@ function(whale_tune_release)
 endfunction()
 
 whale_let_ccache_use_precompiled_headers()
-whale_precompile(cold -O1 -fPIC)
+whale_precompile(cold -O1 -fPIC -DNOMINMAX)
 if(WHALE_BUILD_TESTS)
   whale_precompile(tests -O0 -fPIC -DNOMINMAX -DGTEST_HAS_PTHREAD=1)
 endif()
