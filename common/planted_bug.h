@@ -16,7 +16,7 @@
 
 namespace whale {
 
-enum class PlantedBug : uint8_t {
+enum class PlantedBug : uint16_t {
   kNone,
   kDirtyBit,                // a boolean instead of versions in pending
   kClearForwarded,          // a forwarded read clears the pending mark
