@@ -146,7 +146,7 @@ void AddVerbs(const Snapshot& snapshot, Families* families) {
       {"probe", c.probes},
       {"write_with_imm", c.writes_with_imm},
       {"read", c.reads},
-      {"compare_swap", c.compare_swaps},
+      {"compare_swap", 0},  // none is posted, but the label is released
       {"flush", c.flushes},
       {"message", c.messages},
       {"notice", c.credit_messages}};

@@ -30,22 +30,6 @@ std::string_view FlushMethodName(FlushMethod method) {
   return "unknown";
 }
 
-std::string_view OutcomeName(Outcome outcome) {
-  switch (outcome) {
-    case Outcome::kOk:
-      return "ok";
-    case Outcome::kCanceled:
-      return "canceled";
-    case Outcome::kRemoteAccess:
-      return "remote access refused";
-    case Outcome::kRemoteError:
-      return "remote error";
-    case Outcome::kLocalError:
-      return "local error";
-  }
-  return "unknown";
-}
-
 std::string_view OpcodeName(Opcode opcode) {
   switch (opcode) {
     case Opcode::kWrite:
@@ -54,8 +38,6 @@ std::string_view OpcodeName(Opcode opcode) {
       return "WRITE_WITH_IMM";
     case Opcode::kRead:
       return "READ";
-    case Opcode::kCompareSwap:
-      return "CAS";
     case Opcode::kRemoteFlush:
       return "FLUSH";
     case Opcode::kAppend:

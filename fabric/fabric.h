@@ -15,7 +15,7 @@
 //     kRemoteFlush behind it proves both.
 //   * Order holds only within one connection and direction. WRITEs, SENDs and
 //     FLUSHes take effect in the order posted, but a later request may pass an
-//     earlier READ, CAS or FLUSH.
+//     earlier READ or FLUSH.
 //   * No write is atomic beyond an aligned 8-byte word.
 //   * Completions of one connection arrive in the order posted. Unsignaled
 //     work completes silently when it succeeds; its send-queue slot is free
@@ -96,7 +96,6 @@ enum class ClientUse : uint8_t {
 struct Access {
   bool remote_read = false;
   bool remote_write = false;
-  bool remote_atomic = false;
   ClientUse clients = ClientUse::kNone;
   // Ordinary memory that a server keeps beside its pool. Like the pool, it is
   // only for trusted peers. A flush of it proves visibility only, and must not
@@ -158,7 +157,6 @@ enum class Opcode : uint8_t {
   kWrite,         // local -> remote
   kWriteWithImm,  // as kWrite, then a kReceivedImm event at the peer
   kRead,          // remote -> local
-  kCompareSwap,   // 8 bytes, aligned; old value -> local
   kRemoteFlush,   // makes all earlier WRITEs of this connection to the range
                   // [remote_address, +length) visible and durable there, by
                   // the connection's flush method (section 7)
@@ -175,9 +173,7 @@ struct WorkRequest {
   uint32_t length_bytes = 0;
   uint64_t remote_key = 0;      // Grant::key
   uint64_t remote_address = 0;  // within the grant
-  uint64_t compare = 0;
-  uint64_t swap = 0;
-  uint64_t cookie = 0;  // comes back in the completion
+  uint64_t cookie = 0;          // comes back in the completion
 };
 
 enum class Outcome : uint8_t {
@@ -188,7 +184,6 @@ enum class Outcome : uint8_t {
   kRemoteError,   // the peer or the path is gone
   kLocalError,    // length, registration or queue rules broken
 };
-std::string_view OutcomeName(Outcome outcome);
 
 enum class EventKind : uint8_t {
   kCompleted,       // `cookie`, `outcome`
@@ -352,7 +347,8 @@ class Fabric {
   //   * An append of another length, or on a connection without a stream, fails
   //     and ends its connection. The request's key and address are ignored.
   //   * Completion proves what that of a WRITE does. A kRemoteFlush of the
-  //     whole stream makes the connection's earlier appends durable.
+  //     whole stream makes the connection's earlier appends durable. On verbs,
+  //     that holds only for appends of more than 64 bytes.
   //   * Slots may be filled out of order, and a sender that dies may leave one
   //     void. So contents cannot tell where the stream ends.
   // Errors: kInvalidArgument (no such range, rights, sizes), kUnimplemented

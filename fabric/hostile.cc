@@ -16,8 +16,7 @@ constexpr size_t kMaxWaitingMessages = 64;
 constexpr size_t kMaxHeldEvents = 1024;
 
 bool MayBeOvertaken(Opcode opcode) {
-  return opcode == Opcode::kRead || opcode == Opcode::kCompareSwap ||
-         opcode == Opcode::kRemoteFlush;
+  return opcode == Opcode::kRead || opcode == Opcode::kRemoteFlush;
 }
 
 bool IsLast(EventKind kind) {

@@ -66,10 +66,6 @@ class SettledLog {
 
   // Slots with records; the one that is being filled is not among them.
   const std::vector<Slot>& slots() const { return slots_; }
-  std::optional<uint32_t> open_slot() const {
-    if (!open_) return std::nullopt;
-    return open_->slot;
-  }
   Slot* Find(uint32_t slot);
   // The least `clean_since` of all slots but `except`; kMaxLsn if there is
   // none.

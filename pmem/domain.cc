@@ -6,8 +6,6 @@ std::string_view SurvivesName(Survives survives) {
   switch (survives) {
     case Survives::kProcess:
       return "process";
-    case Survives::kOs:
-      return "os";
     case Survives::kInterval:
       return "interval";
     case Survives::kPower:

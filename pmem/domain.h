@@ -31,11 +31,10 @@ namespace whale::pmem {
 // its members'.
 enum class Survives : uint8_t {
   kProcess,
-  kOs,
   kInterval,  // power, but for what was written in the last moment
   kPower
 };
-// "process", "os", "interval", "power".
+// "process", "interval", "power".
 std::string_view SurvivesName(Survives survives);
 
 // Grows with each moment at which something was persisted.

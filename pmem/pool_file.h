@@ -94,7 +94,6 @@ class PoolFile {
   // Of base() in fd().
   uint64_t fd_offset() const { return kGuardBytes; }
   PersistenceDomain& domain() const { return *domain_; }
-  DomainKind domain_kind() const { return header_.domain; }
   const std::string& path() const { return path_; }
   // Returns true if the memory came from an image that may have been behind.
   bool is_restored() const { return is_restored_; }

@@ -447,8 +447,7 @@ void SimNetwork::Finish(const HalfPtr& from, const std::shared_ptr<Work>& work,
     });
     return;
   }
-  const bool fetches = work->request.opcode == Opcode::kRead ||
-                       work->request.opcode == Opcode::kCompareSwap;
+  const bool fetches = work->request.opcode == Opcode::kRead;
   if (outcome == Outcome::kOk && fetches && !work->data.empty()) {
     std::memcpy(work->request.local, work->data.data(), work->data.size());
   }

@@ -46,7 +46,6 @@ bool SimNetwork::Receive(const HalfPtr& from,
     case Opcode::kAppend:
       return ReceiveAppend(from, to, work);
     case Opcode::kRead:
-    case Opcode::kCompareSwap:
     case Opcode::kRemoteFlush:
       ReceiveFetch(from, to, work);
       break;
@@ -77,11 +76,6 @@ std::shared_ptr<Region> SimNetwork::Check(const HalfPtr& from,
   switch (request.opcode) {
     case Opcode::kRead:
       return region->access.remote_read ? region : nullptr;
-    case Opcode::kCompareSwap:
-      return region->access.remote_atomic && *offset % 8 == 0 &&
-                     request.length_bytes == 8
-                 ? region
-                 : nullptr;
     default:
       return region->access.remote_write ? region : nullptr;
   }
@@ -232,11 +226,6 @@ void SimNetwork::Execute(const HalfPtr& from, const HalfPtr& to,
       }
       return;
     }
-  } else if (request.opcode == Opcode::kCompareSwap) {
-    work->data.assign(remote, remote + 8);
-    uint64_t value;
-    std::memcpy(&value, remote, 8);
-    if (value == request.compare) std::memcpy(remote, &request.swap, 8);
   } else {
     // The second half of what is read may be newer than the first.
     const size_t half =

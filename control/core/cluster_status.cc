@@ -20,8 +20,8 @@
 namespace whale::control {
 namespace {
 
-constexpr std::array<std::string_view, 4> kSurvives = {"process", "os",
-                                                       "interval", "power"};
+constexpr std::array<std::string_view, 3> kSurvives = {"process", "interval",
+                                                       "power"};
 
 // Live data in 1/1000 of what a replica can hold, from which to warn.
 constexpr uint32_t kNearlyFull = 800;

@@ -75,7 +75,6 @@ TEST_P(FabricConformance, AccessBeyondTheRegionIsRefused) {
       {"far away", Opcode::kRead, uint64_t{1} << 40, 8},
       {"before the start", Opcode::kWrite, ~uint64_t{7}, 8},
       {"around", Opcode::kWrite, ~uint64_t{7}, 4096},
-      {"swap past the end", Opcode::kCompareSwap, kMemoryBytes, 8},
   };
   for (const Case& test : cases) {
     SCOPED_TRACE(test.what);
@@ -124,9 +123,7 @@ TEST_P(FabricConformance, AccessRightsAreKept) {
     Opcode allowed;
   } cases[] = {
       {{.remote_read = true}, Opcode::kWrite, Opcode::kRead},
-      {{.remote_read = true}, Opcode::kCompareSwap, Opcode::kRead},
       {{.remote_write = true}, Opcode::kRead, Opcode::kWrite},
-      {{.remote_write = true}, Opcode::kCompareSwap, Opcode::kWrite},
   };
   for (const auto& test : cases) {
     const Memory memory = fixture_->MakeMemory(1, 8192);
@@ -146,8 +143,6 @@ TEST_P(FabricConformance, AccessRightsAreKept) {
         PumpUntil([&] { return LoadRemoteWord(memory.base + 128) == before; }));
     std::memset(ends_[0].at(64), 0x11, 8);
     request.opcode = test.forbidden;
-    request.compare = before;
-    request.swap = 99;
     request.cookie = 2;
     EXPECT_EQ(Do(0, link.near, request), Outcome::kRemoteAccess);
     EXPECT_EQ(LoadRemoteWord(memory.base + 128), before);
@@ -189,8 +184,7 @@ TEST_P(FabricConformance, DeregisteredMemoryIsOutOfReach) {
 
 TEST_P(FabricConformance, LocalMemoryMustBeRegistered) {
   std::vector<std::byte> foreign(4096);
-  const Opcode opcodes[] = {Opcode::kWrite, Opcode::kRead,
-                            Opcode::kCompareSwap};
+  const Opcode opcodes[] = {Opcode::kWrite, Opcode::kRead};
   for (const Opcode opcode : opcodes) {
     const Link link = ConnectEnds();
     std::vector<WorkRequest> requests = {Write(ends_[0], 0, ends_[1], 0, 8, 1),
@@ -247,16 +241,6 @@ TEST_P(FabricConformance, TooMuchInlineDataIsAnError) {
   WorkRequest request = Write(ends_[0], 0, ends_[1], 0, kMaxInlineBytes + 1, 1);
   request.inline_data = true;
   EXPECT_EQ(Do(0, link.near, request), Outcome::kLocalError);
-}
-
-TEST_P(FabricConformance, AMisalignedSwapIsAnError) {
-  const Link link = ConnectEnds();
-  WorkRequest request = Write(ends_[0], 0, ends_[1], 4, 8, 1);
-  request.opcode = Opcode::kCompareSwap;
-  EXPECT_NE(Do(0, link.near, request), Outcome::kOk);
-  ASSERT_TRUE(PollUntil([&] {
-    return ends_[0].Count(EventKind::kDisconnected, link.near) == 1;
-  }));
 }
 
 // --- Pools ---

@@ -46,8 +46,7 @@ void FabricConformance::SetUp() {
     end.fabric = &fixture_->fabric(i);
     end.memory = fixture_->MakeMemory(i, kMemoryBytes);
     auto region = end.fabric->Register(
-        end.memory,
-        {.remote_read = true, .remote_write = true, .remote_atomic = true});
+        end.memory, {.remote_read = true, .remote_write = true});
     ASSERT_TRUE(region.ok()) << region.status();
     end.region = *region;
     end.grant = end.fabric->MakeGrant(end.region, 0, kMemoryBytes);

@@ -1,5 +1,5 @@
-// One-sided work: WRITE, READ, compare-and-swap, immediates, flush; order,
-// slots and completions.
+// One-sided work: WRITE, READ, immediates, flush; order, slots and
+// completions.
 #include <cstring>
 #include <string>
 #include <vector>
@@ -95,53 +95,6 @@ TEST_P(FabricConformance, InlineDataIsCopiedAtPost) {
       std::memcmp(ends_[0].at(0), std::string(kMaxInlineBytes, 'x').data(),
                   kMaxInlineBytes),
       0);
-}
-
-TEST_P(FabricConformance, CompareSwap) {
-  const Link link = ConnectEnds();
-  const uint64_t initial = 5;
-  std::memcpy(ends_[0].at(0), &initial, 8);
-  ASSERT_EQ(Do(0, link.near, Write(ends_[0], 0, ends_[1], 64, 8, 1)),
-            Outcome::kOk);
-  const auto swap = [&](uint64_t compare, uint64_t value, uint64_t cookie) {
-    WorkRequest request = Write(ends_[0], 8, ends_[1], 64, 8, cookie);
-    request.opcode = Opcode::kCompareSwap;
-    request.compare = compare;
-    request.swap = value;
-    EXPECT_EQ(Do(0, link.near, request), Outcome::kOk);
-    uint64_t old;
-    std::memcpy(&old, ends_[0].at(8), 8);
-    return old;
-  };
-  EXPECT_EQ(swap(5, 6, 2), 5u);
-  EXPECT_EQ(swap(5, 7, 3), 6u) << "a failed swap gives the present value";
-  EXPECT_EQ(swap(6, 8, 4), 6u);
-  EXPECT_EQ(LoadRemoteWord(ends_[1].at(64)), 8u);
-}
-
-// Two connections count one word up; no step gets lost.
-TEST_P(FabricConformance, CompareSwapIsAtomicBetweenConnections) {
-  const Link links[] = {ConnectEnds(0, 1), ConnectEnds(2, 1)};
-  uint64_t known[2] = {0, 0};
-  uint64_t done[2] = {0, 0};
-  uint64_t cookie = 1;
-  constexpr uint64_t kSteps = 200;
-  while (done[0] < kSteps || done[1] < kSteps) {
-    for (int i = 0; i < 2; ++i) {
-      if (done[i] == kSteps) continue;
-      const size_t end = links[i].from;
-      WorkRequest request = Write(ends_[end], 0, ends_[1], 0, 8, cookie++);
-      request.opcode = Opcode::kCompareSwap;
-      request.compare = known[i];
-      request.swap = known[i] + 1;
-      ASSERT_EQ(Do(end, links[i].near, request), Outcome::kOk);
-      uint64_t old;
-      std::memcpy(&old, ends_[end].at(0), 8);
-      if (old == known[i]) ++done[i];
-      known[i] = old == known[i] ? old + 1 : old;
-    }
-  }
-  EXPECT_EQ(LoadRemoteWord(ends_[1].at(0)), 2 * kSteps);
 }
 
 TEST_P(FabricConformance, WriteWithImmediateTellsThePeer) {

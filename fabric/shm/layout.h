@@ -130,7 +130,7 @@ struct RegionReplyBody {
   uint8_t granted;  // 0: refused, text follows
   uint8_t readable;
   uint8_t writable;
-  uint8_t atomic;
+  uint8_t reserved = 0;
 };
 static_assert(sizeof(RegionReplyBody) == 40);
 inline constexpr size_t kMaxPacketBytes = 1024;

@@ -44,8 +44,7 @@ absl::StatusOr<FileDescriptor> Duplicate(int fd, bool writable) {
 
 absl::StatusOr<RegionId> Regions::Register(const Memory& memory,
                                            const Access& access) {
-  const bool shared =
-      access.remote_read || access.remote_write || access.remote_atomic;
+  const bool shared = access.remote_read || access.remote_write;
   WHALE_RETURN_IF_ERROR(CheckMemory(memory, shared));
   Region region;
   region.id = RegionId{next_id_};
@@ -190,8 +189,7 @@ absl::StatusOr<Regions::Handover> Regions::HandOver(uint64_t key,
                       .slot = slot,
                       .granted = 1,
                       .readable = region.access.remote_read,
-                      .writable = region.access.remote_write,
-                      .atomic = region.access.remote_atomic};
+                      .writable = region.access.remote_write};
     handover.descriptor = region.fd.get();
     return handover;
   }

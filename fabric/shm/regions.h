@@ -77,9 +77,7 @@ class Regions {
     FileDescriptor fd;
     bool is_pool = false;  // a plain file, or volatile memory beside it
     Descriptor* descriptor = nullptr;
-    bool writable() const {
-      return access.remote_write || access.remote_atomic;
-    }
+    bool writable() const { return access.remote_write; }
   };
   struct Range {
     const std::byte* begin;

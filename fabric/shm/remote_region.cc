@@ -27,9 +27,8 @@ absl::StatusOr<std::unique_ptr<RemoteRegion>> RemoteRegion::Open(
   }
   WHALE_RETURN_IF_ERROR(CheckMappable(descriptor, end, trusted));
   WHALE_ASSIGN_OR_RETURN(
-      Mapping memory,
-      Mapping::MapOfPeer(descriptor, end, reply.writable || reply.atomic,
-                         trusted && end <= kPopulateMaxBytes));
+      Mapping memory, Mapping::MapOfPeer(descriptor, end, reply.writable != 0,
+                                         trusted && end <= kPopulateMaxBytes));
   return std::unique_ptr<RemoteRegion>(
       new RemoteRegion(std::move(memory), reply));
 }
@@ -41,12 +40,10 @@ RemoteRegion::RemoteRegion(Mapping memory, const RegionReplyBody& reply)
       length_bytes_(reply.length_bytes),
       may_read_(reply.readable != 0),
       may_write_(reply.writable != 0),
-      may_swap_(reply.atomic != 0),
-      writable_(may_write_ || may_swap_),
       slot_(memory_.base(), reply.slot, reply.incarnation) {}
 
 RemoteRegion::~RemoteRegion() {
-  if (writable_) slot_.Quit();
+  if (may_write_) slot_.Quit();
 }
 
 }  // namespace whale::fabric::shm

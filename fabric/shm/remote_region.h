@@ -35,9 +35,9 @@ class RemoteRegion {
            AllowsKind(request.opcode);
   }
   // Brackets everything that is done to the memory. False: revoked.
-  bool Enter() { return writable_ ? slot_.Enter() : slot_.Valid(); }
+  bool Enter() { return may_write_ ? slot_.Enter() : slot_.Valid(); }
   bool Leave() {
-    if (writable_) return slot_.Leave();
+    if (may_write_) return slot_.Leave();
     std::atomic_thread_fence(std::memory_order_acquire);  // after the copy
     return slot_.Valid();
   }
@@ -53,8 +53,6 @@ class RemoteRegion {
         return may_write_;
       case Opcode::kRead:
         return may_read_;
-      case Opcode::kCompareSwap:
-        return may_swap_;
       case Opcode::kRemoteFlush:
         return true;
     }
@@ -65,8 +63,7 @@ class RemoteRegion {
   const uint64_t key_;
   std::byte* const base_;
   const uint64_t length_bytes_;
-  const bool may_read_, may_write_, may_swap_;
-  const bool writable_;
+  const bool may_read_, may_write_;
   WriterSlot slot_;
 };
 

@@ -103,9 +103,8 @@ Party::Party(std::unique_ptr<Fabric> fabric) : fabric_(std::move(fabric)) {
   auto memory = SharedMemory::Create(kMemoryBytes, "party");
   WHALE_CHECK(memory.ok());
   memory_ = *std::move(memory);
-  auto region = fabric_->Register(
-      memory_.memory(),
-      {.remote_read = true, .remote_write = true, .remote_atomic = true});
+  auto region = fabric_->Register(memory_.memory(),
+                                  {.remote_read = true, .remote_write = true});
   WHALE_CHECK_MSG(region.ok(), region.status().ToString().c_str());
   grant_ = fabric_->MakeGrant(*region, 0, kMemoryBytes);
 }

@@ -174,11 +174,6 @@ ShmFabric::Check ShmFabric::CheckRequest(Connection& c,
   *region = FindRegion(c, request.remote_key);
   if (*region == nullptr) return Check::kWait;
   if (!(*region)->Allows(request)) return fails(Check::kRefused);
-  if (request.opcode == Opcode::kCompareSwap &&
-      reinterpret_cast<uintptr_t>((*region)->At(request.remote_address)) % 8 !=
-          0) {
-    return fails(Check::kWrong);
-  }
   return Check::kReady;
 }
 
@@ -193,9 +188,6 @@ bool ShmFabric::LocalMemoryIsFine(const WorkRequest& request) const {
       return !request.inline_data &&
              (request.length_bytes == 0 ||
               regions_.Covers(request.local, request.length_bytes));
-    case Opcode::kCompareSwap:
-      return !request.inline_data && request.length_bytes == 8 &&
-             regions_.Covers(request.local, 8);
     case Opcode::kRemoteFlush:
       return true;
     case Opcode::kAppend:
@@ -234,14 +226,6 @@ void ShmFabric::Carry(const WorkRequest& request, RemoteRegion& region) {
     case Opcode::kRead:
       CopyOut(request.local, remote, request.length_bytes);
       return;
-    case Opcode::kCompareSwap: {
-      uint64_t old = request.compare;
-      __atomic_compare_exchange_n(reinterpret_cast<uint64_t*>(remote), &old,
-                                  request.swap, false, __ATOMIC_SEQ_CST,
-                                  __ATOMIC_SEQ_CST);
-      std::memcpy(request.local, &old, sizeof(old));
-      return;
-    }
     case Opcode::kRemoteFlush:
       return;  // its record asks the owner, if there is anything to do
     case Opcode::kAppend:

@@ -108,16 +108,6 @@ bool TcpFabric::TakeAnswer(Connection& c) {
   switch (c.frame.kind) {
     case FrameKind::kData:
       return TakeData(c);
-    case FrameKind::kSwapped: {
-      if (!CompleteUpTo(c, c.frame.number - 1)) return false;
-      if (c.sent.empty() || c.sent.front().opcode != Opcode::kCompareSwap ||
-          c.sent.front().number != c.frame.number) {
-        return Break(c, "answered what was not asked");
-      }
-      std::memcpy(c.sent.front().local, &c.frame.address, 8);
-      c.sent.front().length_bytes = 0;
-      return CompleteUpTo(c, c.frame.number);
-    }
     case FrameKind::kRefused:
       if (!CompleteUpTo(c, c.frame.number - 1)) return false;
       Die(c, Outcome::kRemoteAccess,

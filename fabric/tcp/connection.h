@@ -40,7 +40,7 @@ inline bool IsConnecting(State state) {
 // A request of this end that is not done.
 struct SentRequest {
   uint64_t cookie = 0;
-  std::byte* local = nullptr;  // of kRead and kCompareSwap
+  std::byte* local = nullptr;  // of kRead
   uint32_t length_bytes = 0;   // still to come from the peer
   // Of the frame whose answer completes it.
   uint32_t number = 0;
@@ -56,7 +56,7 @@ struct Answer {
   uint32_t number = 0;
   uint32_t length_bytes = 0;  // kData: still to be sent
   uint64_t key = 0;
-  uint64_t address = 0;     // kSwapped: the old value
+  uint64_t address = 0;
   bool both_trust = false;  // the peer trusted this end when it asked
   uint64_t ticket = 0;      // kDone: must be durable first
 };

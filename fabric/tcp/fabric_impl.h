@@ -167,7 +167,6 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   bool TakeFrame(Connection& c);
   bool TakeWrite(Connection& c);
   bool TakeRead(Connection& c);
-  bool TakeSwap(Connection& c);
   bool TakeFlush(Connection& c);
   bool TakeMessage(Connection& c);
   bool CopyPayload(Connection& c, std::byte* to);

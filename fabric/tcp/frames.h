@@ -20,21 +20,20 @@ enum class FrameKind : uint8_t {
   kHello = 1,
   kAccept = 2,
   kReject = 3,
-  // Requests, which are counted. kWrite* have a payload, kCompareSwap has Swap.
+  // Requests, which are counted. kWrite* have a payload.
   kWrite = 4,
   kWriteWithImm = 5,
   kRead = 6,
-  kCompareSwap = 7,
   kFlush = 8,
   // A message, not counted.
   kMessage = 9,
   // Answers to request `number`.
   kDone = 10,
   kData = 11,     // the next bytes that a READ asked for
-  kSwapped = 12,  // `address` is the old value
   kRefused = 13,  // for lack of rights; the connection ends
   // A request with a payload, to a peer that has accepted a sender.
   kAppend = 14,
+  // 7 and 12 are reserved: older releases read them as a compare-and-swap.
 };
 
 // The peer waits for an answer to this request.
@@ -53,11 +52,6 @@ struct FrameHeader {
   uint64_t address = 0;
 };
 static_assert(sizeof(FrameHeader) == 32);
-
-struct Swap {
-  uint64_t compare = 0;
-  uint64_t swap = 0;
-};
 
 // "whaletcp" and the version of these frames.
 inline constexpr uint64_t kSetupMagic = 0x7063'7465'6c61'6877;

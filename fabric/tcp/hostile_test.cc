@@ -178,10 +178,6 @@ TEST(TcpHostileTest, RequestsWithoutARightAreAnsweredWithARefusal) {
        .length_bytes = UINT32_MAX,
        .key = key,
        .address = UINT64_MAX - 4096},
-      {.kind = FrameKind::kCompareSwap,
-       .length_bytes = 8,
-       .key = key,
-       .address = 4},
       {.kind = FrameKind::kFlush,
        .length_bytes = 8,
        .key = key,
@@ -208,7 +204,6 @@ TEST(TcpHostileTest, AnswersThatNobodyAskedForEndTheConnection) {
   const FrameHeader cases[] = {
       {.kind = FrameKind::kDone, .number = 1},
       {.kind = FrameKind::kData, .length_bytes = 8, .number = 1},
-      {.kind = FrameKind::kSwapped, .number = 0},
       {.kind = FrameKind::kRefused, .number = 7}};
   for (const FrameHeader& header : cases) {
     SCOPED_TRACE(static_cast<int>(header.kind));
@@ -226,7 +221,6 @@ TEST(TcpHostileTest, AReadWithoutItsBytesDoesNotComplete) {
   Party server(OpenServer());
   const FrameHeader cases[] = {
       {.kind = FrameKind::kDone, .number = 1},
-      {.kind = FrameKind::kSwapped, .number = 1},
       {.kind = FrameKind::kData, .length_bytes = 65, .number = 1}};
   for (const FrameHeader& header : cases) {
     server.seen().clear();

@@ -30,7 +30,7 @@ absl::StatusOr<RegionId> Regions::Register(const Memory& memory,
                 .base = memory.base,
                 .length_bytes = memory.length_bytes,
                 .access = access};
-  if (access.remote_read || access.remote_write || access.remote_atomic) {
+  if (access.remote_read || access.remote_write) {
     region.key = MakeRegionKey();
     region.is_pool = access.is_volatile ||
                      (memory.fd >= 0 && !shm::IsSealedMemory(memory.fd));

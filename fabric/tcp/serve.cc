@@ -64,8 +64,6 @@ bool TcpFabric::TakeFrame(Connection& c) {
       return TakeWrite(c);
     case FrameKind::kRead:
       return TakeRead(c);
-    case FrameKind::kCompareSwap:
-      return TakeSwap(c);
     case FrameKind::kFlush:
       return TakeFlush(c);
     case FrameKind::kAppend:
@@ -74,7 +72,6 @@ bool TcpFabric::TakeFrame(Connection& c) {
       return TakeMessage(c);
     case FrameKind::kDone:
     case FrameKind::kData:
-    case FrameKind::kSwapped:
     case FrameKind::kRefused:
       return TakeAnswer(c);
     case FrameKind::kHello:
@@ -138,26 +135,6 @@ bool TcpFabric::TakeRead(Connection& c) {
                       .key = c.frame.key,
                       .address = c.frame.address,
                       .both_trust = (c.frame.flags & kSenderTrusts) != 0});
-}
-
-bool TcpFabric::TakeSwap(Connection& c) {
-  if (c.frame.length_bytes != 8) {
-    return Break(c, "sent a compare-and-swap of another length than 8");
-  }
-  if (c.input.size() < sizeof(Swap)) return false;
-  Swap swap;
-  std::memcpy(&swap, c.input.data(), sizeof(swap));
-  c.input.Take(sizeof(swap));
-  std::byte* const target = FindTarget(c, &Access::remote_atomic);
-  if (target == nullptr || reinterpret_cast<uintptr_t>(target) % 8 != 0) {
-    return RefuseRequest(c);
-  }
-  uint64_t old = swap.compare;
-  __atomic_compare_exchange_n(reinterpret_cast<uint64_t*>(target), &old,
-                              swap.swap, false, __ATOMIC_SEQ_CST,
-                              __ATOMIC_SEQ_CST);
-  return Answered(
-      c, {.kind = FrameKind::kSwapped, .number = ++c.taken, .address = old});
 }
 
 bool TcpFabric::TakeFlush(Connection& c) {

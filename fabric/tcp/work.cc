@@ -26,8 +26,6 @@ FrameKind KindOf(Opcode opcode) {
       return FrameKind::kWriteWithImm;
     case Opcode::kRead:
       return FrameKind::kRead;
-    case Opcode::kCompareSwap:
-      return FrameKind::kCompareSwap;
     case Opcode::kAppend:
       return FrameKind::kAppend;
     case Opcode::kRemoteFlush:
@@ -82,10 +80,6 @@ bool TcpFabric::LocalMemoryIsFine(const WorkRequest& request) const {
     case Opcode::kRead:
       return !request.inline_data &&
              (length == 0 || regions_.Covers(request.local, length));
-    case Opcode::kCompareSwap:
-      return !request.inline_data && length == 8 &&
-             request.remote_address % 8 == 0 &&
-             regions_.Covers(request.local, 8);
     case Opcode::kRemoteFlush:
       return true;
   }
@@ -95,8 +89,7 @@ bool TcpFabric::LocalMemoryIsFine(const WorkRequest& request) const {
 void TcpFabric::Append(Connection& c, const WorkRequest& request,
                        bool needs_frame, bool asks_for_answer) {
   const bool is_wrong = !LocalMemoryIsFine(request);
-  const bool brings_bytes =
-      request.opcode == Opcode::kRead || request.opcode == Opcode::kCompareSwap;
+  const bool brings_bytes = request.opcode == Opcode::kRead;
   const bool is_sent = needs_frame && !c.has_wrong;
   if (is_sent) ++c.posted;
   c.sent.push_back(
@@ -123,10 +116,7 @@ void TcpFabric::Append(Connection& c, const WorkRequest& request,
       .immediate = request.immediate,
       .key = request.remote_key,
       .address = request.remote_address};
-  if (request.opcode == Opcode::kCompareSwap) {
-    const Swap swap{.compare = request.compare, .swap = request.swap};
-    AppendFrame(c, header, std::as_bytes(std::span(&swap, 1)));
-  } else if (!IsWrite(request)) {
+  if (!IsWrite(request)) {
     AppendFrame(c, header, {});
   } else if (request.inline_data ||
              (request.length_bytes <= kMostCopiedBytes &&

@@ -140,7 +140,6 @@ absl::Status Adapter::MakeQueues() {
       {kReadDepthWanted, static_cast<uint32_t>(device.max_qp_rd_atom),
        static_cast<uint32_t>(device.max_qp_init_rd_atom)});
   config_.native_flush = flush_.native;
-  config_.has_atomics = device.atomic_cap != IBV_ATOMIC_NONE;
   config_.peer_rights = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ;
   if (flush_.native) {
     config_.peer_rights |= static_cast<unsigned>(FlushAccessFlags(true));
@@ -202,10 +201,6 @@ absl::Status Adapter::RegisterForServers(RegionId id, const Memory& memory,
   int flags = access.is_read_only ? 0 : IBV_ACCESS_LOCAL_WRITE;
   if (access.remote_read) flags |= IBV_ACCESS_REMOTE_READ;
   if (access.remote_write) flags |= IBV_ACCESS_REMOTE_WRITE;
-  if (access.remote_atomic && config_.has_atomics) {
-    flags |= IBV_ACCESS_REMOTE_ATOMIC;
-    config_.peer_rights |= IBV_ACCESS_REMOTE_ATOMIC;
-  }
   WHALE_RETURN_IF_ERROR(
       servers_.regions->Register(id, memory, flags, access.is_volatile));
   // What cannot be flushed natively must not be promised so: connections that

@@ -221,8 +221,7 @@ TEST_F(MockDevices, ClientCannotUseThePoolWithAnyKey) {
   for (const mock::RegionInfo& region : mock::Regions()) {
     if (region.address != server.grant().address) continue;
     ++keys;
-    for (const Opcode opcode :
-         {Opcode::kWrite, Opcode::kRead, Opcode::kCompareSwap}) {
+    for (const Opcode opcode : {Opcode::kWrite, Opcode::kRead}) {
       EXPECT_EQ(Do(client, Connect(client, server), opcode,
                    {.key = region.key, .address = region.address}),
                 Outcome::kRemoteAccess);
@@ -321,11 +320,9 @@ TEST_F(MockDevices, GrhIsUsedIfEitherPortNeedsIt) {
   ExpectWorks(plain, needs);
 }
 
-TEST_F(MockDevices, DevicesWithoutSrqOrAtomicsConnect) {
-  Host& a = Add(Named("nosrq,noatomic"));
-  Host& b = Add(Named("nosrq,noatomic"));
-  ASSERT_TRUE(
-      b.fabric->Register(b.memory.memory(), {.remote_atomic = true}).ok());
+TEST_F(MockDevices, DevicesWithoutSrqConnect) {
+  Host& a = Add(Named("nosrq"));
+  Host& b = Add(Named("nosrq"));
   ExpectWorks(a, b);
 }
 
@@ -361,7 +358,7 @@ TEST_F(MockDevices, LateFlushesLoseNoReceiveBuffer) {
 }
 
 TEST_F(MockDevices, ProbeSaysWhatWillNotWork) {
-  mock::UseProfile(Named("grh,nosrq,noatomic"));
+  mock::UseProfile(Named("grh,nosrq"));
   const auto abilities = verbs::ProbeDevice({});
   ASSERT_TRUE(abilities.ok()) << abilities.status();
   EXPECT_EQ(abilities->max_connections, 127u);

@@ -17,10 +17,6 @@ void Begin(ibv_qp_ex* pair, const ibv_send_wr& wr) {
     case IBV_WR_RDMA_READ:
       ibv_wr_rdma_read(pair, wr.wr.rdma.rkey, wr.wr.rdma.remote_addr);
       return;
-    case IBV_WR_ATOMIC_CMP_AND_SWP:
-      ibv_wr_atomic_cmp_swp(pair, wr.wr.atomic.rkey, wr.wr.atomic.remote_addr,
-                            wr.wr.atomic.compare_add, wr.wr.atomic.swap);
-      return;
     case IBV_WR_SEND:
       ibv_wr_send(pair);
       return;
@@ -50,8 +46,7 @@ uint64_t FlushAccessFlags(bool persistent) {
 }
 
 ibv_qp* CreateFlushingQueuePair(ibv_pd* domain,
-                                const ibv_qp_init_attr& attributes,
-                                bool with_atomics) {
+                                const ibv_qp_init_attr& attributes) {
   ibv_qp_init_attr_ex extended = {};
   extended.send_cq = attributes.send_cq;
   extended.recv_cq = attributes.recv_cq;
@@ -64,9 +59,6 @@ ibv_qp* CreateFlushingQueuePair(ibv_pd* domain,
                             IBV_QP_EX_WITH_RDMA_WRITE_WITH_IMM |
                             IBV_QP_EX_WITH_RDMA_READ | IBV_QP_EX_WITH_SEND |
                             IBV_QP_EX_WITH_SEND_WITH_IMM | IBV_QP_EX_WITH_FLUSH;
-  if (with_atomics) {
-    extended.send_ops_flags |= IBV_QP_EX_WITH_ATOMIC_CMP_AND_SWP;
-  }
   return ibv_create_qp_ex(domain->context, &extended);
 }
 
@@ -109,7 +101,7 @@ bool CanFlush(ibv_context*) { return false; }
 
 uint64_t FlushAccessFlags(bool) { return 0; }
 
-ibv_qp* CreateFlushingQueuePair(ibv_pd*, const ibv_qp_init_attr&, bool) {
+ibv_qp* CreateFlushingQueuePair(ibv_pd*, const ibv_qp_init_attr&) {
   errno = EOPNOTSUPP;
   return nullptr;
 }

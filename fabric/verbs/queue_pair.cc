@@ -127,8 +127,7 @@ absl::StatusOr<QueuePairHandle> MakeQueuePair(const QueuePairConfig& config) {
   attributes.cap.max_inline_data = config.inline_bytes;
   attributes.qp_type = IBV_QPT_RC;
   QueuePairHandle pair(config.native_flush
-                           ? CreateFlushingQueuePair(config.domain, attributes,
-                                                     config.has_atomics)
+                           ? CreateFlushingQueuePair(config.domain, attributes)
                            : ibv_create_qp(config.domain, &attributes));
   if (pair == nullptr) return VerbsError("create a queue pair", errno);
   ibv_qp_attr state = {};

@@ -30,11 +30,10 @@ struct QueuePairConfig {
   uint32_t send_requests = 0;  // that may be posted at once
   uint32_t receive_requests = 0;
   uint32_t inline_bytes = 0;
-  uint32_t read_depth = 0;  // READs and CASs in flight, each direction
+  uint32_t read_depth = 0;  // READs in flight, each direction
   uint32_t mtu_bytes = 0;
   unsigned peer_rights = 0;  // IBV_ACCESS_REMOTE_*
   bool native_flush = false;
-  bool has_atomics = false;  // the device
 };
 
 // In the state INIT: it can be told to the peer.

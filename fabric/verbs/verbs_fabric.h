@@ -7,9 +7,6 @@
 // hosts, the numbers and their cost; docs/internals/memory_model.md says what
 // each completion proves.
 //
-// Peers may use compare-and-swap only if the device has atomics, and only on
-// connections made after memory was registered with that right.
-//
 // Thread-safety: as Fabric. Ownership: everything of the adapter belongs to
 // the fabric and goes with it.
 #ifndef WHALE_FABRIC_VERBS_VERBS_FABRIC_H_
@@ -103,7 +100,6 @@ class VerbsFabric : public Fabric {
     uint64_t probes = 0;  // WRITEs of no bytes; not among `writes`
     uint64_t writes_with_imm = 0;
     uint64_t reads = 0;
-    uint64_t compare_swaps = 0;
     uint64_t flushes = 0;  // by whatever method
     uint64_t messages = 0;
     uint64_t credit_messages = 0;

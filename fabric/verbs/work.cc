@@ -10,18 +10,12 @@
 namespace whale::fabric::verbs {
 namespace {
 
-bool IsSwapWellFormed(const WorkRequest& request) {
-  return request.length_bytes == 8 && request.remote_address % 8 == 0;
-}
-
 ibv_wr_opcode OpcodeOf(Opcode opcode) {
   switch (opcode) {
     case Opcode::kWriteWithImm:
       return IBV_WR_RDMA_WRITE_WITH_IMM;
     case Opcode::kRead:
       return IBV_WR_RDMA_READ;
-    case Opcode::kCompareSwap:
-      return IBV_WR_ATOMIC_CMP_AND_SWP;
     case Opcode::kWrite:
     case Opcode::kRemoteFlush:
     case Opcode::kAppend:
@@ -117,15 +111,13 @@ void VerbsFabricImpl::PlanRefused(Connection& c, const WorkRequest& request) {
 
 void VerbsFabricImpl::Plan(Connection& c, const WorkRequest& request) {
   uint32_t key = 0;
-  const bool inlined = request.inline_data && request.opcode != Opcode::kRead &&
-                       request.opcode != Opcode::kCompareSwap;
+  const bool inlined = request.inline_data && request.opcode != Opcode::kRead;
   const bool local_is_fine =
       request.length_bytes == 0 ||
       (inlined ? request.length_bytes <= kMaxInlineBytes
                : c.regions->FindLocalKey(request.local, request.length_bytes,
                                          &key));
-  if (!local_is_fine || request.remote_key > UINT32_MAX ||
-      (request.opcode == Opcode::kCompareSwap && !IsSwapWellFormed(request))) {
+  if (!local_is_fine || request.remote_key > UINT32_MAX) {
     PlanRefused(c, request);
     return;
   }
@@ -145,13 +137,6 @@ void VerbsFabricImpl::Plan(Connection& c, const WorkRequest& request) {
   }
   const auto remote_key = static_cast<uint32_t>(request.remote_key);
   switch (request.opcode) {
-    case Opcode::kCompareSwap:
-      wr.wr.atomic.remote_addr = request.remote_address;
-      wr.wr.atomic.rkey = remote_key;
-      wr.wr.atomic.compare_add = request.compare;
-      wr.wr.atomic.swap = request.swap;
-      ++counters_.compare_swaps;
-      break;
     case Opcode::kWriteWithImm:
       wr.imm_data = htobe32(request.immediate);
       --c.credits;

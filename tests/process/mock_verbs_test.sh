@@ -18,7 +18,7 @@ export MOCK_VERBS_DIR=$work
 on_mock=(env "LD_PRELOAD=$2")
 older=${WHALE_OLDER:-$whale}
 # Older releases do not work on most of these.
-[[ -n ${WHALE_OLDER-} ]] || export MOCK_VERBS=grh,pkeys,nosrq,noatomic,late-flush
+[[ -n ${WHALE_OLDER-} ]] || export MOCK_VERBS=grh,pkeys,nosrq,late-flush
 declare -A pids
 
 cleanup() {
@@ -100,7 +100,7 @@ doctor() { # PROFILE
   MOCK_VERBS=$1 env -u WHALE_CLUSTER "${on_mock[@]}" "$whale" doctor --fabric verbs --pool-bytes 1MiB \
     --dir "$work" 2>&1 | grep 'mock0'
 }
-expect "doctor tries the device" 0 'ok .*SEND, WRITE and READ work' echo "$(doctor grh,nosrq,noatomic)"
+expect "doctor tries the device" 0 'ok .*SEND, WRITE and READ work' echo "$(doctor grh,nosrq)"
 expect "doctor names iWARP" 0 'PROBLEM .*iWARP' echo "$(doctor iwarp)"
 expect "doctor finds an address that is not resolved" 0 'PROBLEM .*cannot connect to itself' \
   echo "$(doctor unreachable)"

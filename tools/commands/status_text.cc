@@ -197,7 +197,6 @@ std::string_view SurvivesText(std::string_view survives) {
   if (survives == "process") {
     return "a crash of its processes, not of the machine";
   }
-  if (survives == "os") return "a crash of the operating system, not of power";
   if (survives == "interval") {
     return "loss of power, but for the last moment if all replicas lose it";
   }

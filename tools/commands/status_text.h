@@ -9,7 +9,8 @@
 
 namespace whale::tools {
 
-// Says which failures data survives; `survives` is "process", "os" or "power".
+// Says which failures data survives; `survives` is "process", "interval" or
+// "power".
 std::string_view SurvivesText(std::string_view survives);
 
 // Tables of servers and of shards with their replicas; warnings first.

@@ -109,8 +109,7 @@ int ibv_query_device(ibv_context* context, ibv_device_attr* device_attr) {
   device_attr->max_cqe = kMaxCompletions;
   device_attr->max_srq_wr = device.profile.has_srq ? kMaxSharedReceives : 0;
   device_attr->max_qp_rd_atom = device_attr->max_qp_init_rd_atom = 16;
-  device_attr->atomic_cap =
-      device.profile.has_atomics ? IBV_ATOMIC_HCA : IBV_ATOMIC_NONE;
+  device_attr->atomic_cap = IBV_ATOMIC_NONE;
   return 0;
 }
 

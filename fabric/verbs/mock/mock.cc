@@ -39,8 +39,6 @@ bool AddTrait(std::string_view name, Profile* profile) {
     profile->partition_keys = {0x7fff, 0x8001};
   } else if (name == "nosrq") {
     profile->has_srq = false;
-  } else if (name == "noatomic") {
-    profile->has_atomics = false;
   } else if (name == "norights") {
     profile->ignores_rights = true;
   } else if (name == "late-flush") {

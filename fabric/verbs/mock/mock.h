@@ -38,7 +38,6 @@ struct Profile {
   bool is_active = true;
   bool needs_grh = false;
   bool has_srq = true;
-  bool has_atomics = true;
   // Receives of a broken queue pair are flushed some polls later. They are lost
   // if it is destroyed before.
   bool flushes_late = false;
@@ -56,7 +55,7 @@ struct Profile {
 };
 
 // Names with commas between them: infiniband, grh (implies infiniband), pkeys
-// (infiniband; a limited member at index 0, a full one at 1), nosrq, noatomic,
+// (infiniband; a limited member at index 0, a full one at 1), nosrq,
 // late-flush, slow-rtr, unreachable, iwarp, norights. Returns nothing for
 // another name.
 std::optional<Profile> ParseProfile(std::string_view text);

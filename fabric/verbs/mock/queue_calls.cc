@@ -133,8 +133,7 @@ int CheckStep(const Pair& pair, const ibv_qp_attr& next, int mask) {
           Has(mask, IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
       break;
     case IBV_QPS_RTR:
-      if ((now.qp_access_flags & IBV_ACCESS_REMOTE_ATOMIC) != 0 &&
-          !profile.has_atomics) {
+      if ((now.qp_access_flags & IBV_ACCESS_REMOTE_ATOMIC) != 0) {
         return EOPNOTSUPP;
       }
       is_valid = now.qp_state == IBV_QPS_INIT &&

@@ -106,8 +106,6 @@ class Transfer {
         return Write();
       case IBV_WR_RDMA_READ:
         return Read();
-      case IBV_WR_ATOMIC_CMP_AND_SWP:
-        return Swap();
       case IBV_WR_SEND:
       case IBV_WR_SEND_WITH_IMM:
         return Message();
@@ -135,25 +133,6 @@ class Transfer {
       return Refuse(IBV_WC_REM_ACCESS_ERR);
     }
     return CopyFromPeer(from) ? IBV_WC_SUCCESS : IBV_WC_RETRY_EXC_ERR;
-  }
-
-  Result Swap() {
-    const auto& atomic = request_.wr.atomic;
-    if (atomic.remote_addr % 8 != 0 || send_.piece.length != 8) {
-      return Refuse(IBV_WC_REM_INV_REQ_ERR);
-    }
-    if (!MayUse(atomic.remote_addr, atomic.rkey, IBV_ACCESS_REMOTE_ATOMIC)) {
-      return Refuse(IBV_WC_REM_ACCESS_ERR);
-    }
-    uint64_t old = 0;
-    const bool is_done =
-        CopyFromPeer(atomic.remote_addr) &&
-        CopyBytes(getpid(), reinterpret_cast<uint64_t>(&old), peer_.process,
-                  atomic.remote_addr, 8) &&
-        (old != atomic.compare_add ||
-         CopyBytes(peer_.process, atomic.remote_addr, getpid(),
-                   reinterpret_cast<uint64_t>(&atomic.swap), 8));
-    return is_done ? IBV_WC_SUCCESS : IBV_WC_RETRY_EXC_ERR;
   }
 
   Result Message() {
@@ -231,8 +210,7 @@ class Transfer {
 
 Result Execute(Pair& pair, const Send& send) {
   const ibv_wr_opcode opcode = send.request.opcode;
-  const bool lands_here =
-      opcode == IBV_WR_RDMA_READ || opcode == IBV_WR_ATOMIC_CMP_AND_SWP;
+  const bool lands_here = opcode == IBV_WR_RDMA_READ;
   if ((lands_here || (send.request.send_flags & IBV_SEND_INLINE) == 0) &&
       !Permits(pair.domain, send.piece,
                lands_here ? IBV_ACCESS_LOCAL_WRITE : 0)) {
