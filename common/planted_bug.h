@@ -138,6 +138,14 @@ enum class PlantedBug : uint16_t {
   kOldCopyWins,        // one restarted member continues without consent
   kPlanDropsReplica,   // a replica that is to move is not used once it has left
   kPlanTakenForFact,   // a plan counts as done when nothing moves
+  // Suspicion:
+  kLoneAccuserBelieved,  // the evidence of one member excludes another
+  kRollCallSkipped,      // a host that replies to the coordinator is lost
+  kFalseAlarmUndamped,   // a host that returns gets no more patience
+  kHungDiskKept,         // a member whose disk hangs stays
+  kSharedDiskExcludes,   // the other members' disks are not checked
+  kFarZoneIsSlow,        // a server is not compared with its own best
+  kSlowRejoinsAtOnce,    // the wait of a slow server does not grow
   // Links, clocks and free space:
   kComplainerExcluded,  // a server that reports a bad link is excluded for it
   kStallUnnoticed,      // only the fabric judges a link
@@ -356,6 +364,13 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kOldCopyWins, "old-copy-wins"},
     {PlantedBug::kPlanDropsReplica, "plan-drops-replica"},
     {PlantedBug::kPlanTakenForFact, "plan-taken-for-fact"},
+    {PlantedBug::kLoneAccuserBelieved, "lone-accuser-believed"},
+    {PlantedBug::kRollCallSkipped, "roll-call-skipped"},
+    {PlantedBug::kFalseAlarmUndamped, "false-alarm-undamped"},
+    {PlantedBug::kHungDiskKept, "hung-disk-kept"},
+    {PlantedBug::kSharedDiskExcludes, "shared-disk-excludes"},
+    {PlantedBug::kFarZoneIsSlow, "far-zone-is-slow"},
+    {PlantedBug::kSlowRejoinsAtOnce, "slow-rejoins-at-once"},
     {PlantedBug::kComplainerExcluded, "complainer-excluded"},
     {PlantedBug::kStallUnnoticed, "stall-unnoticed"},
     {PlantedBug::kStalledBackupKept, "stalled-backup-kept"},

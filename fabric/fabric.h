@@ -304,6 +304,12 @@ class Fabric {
   // further events.
   virtual Revocation Revoke(ConnectionId connection) = 0;
   virtual FlushMethod flush_method(ConnectionId connection) const = 0;
+  // Returns for how long, beyond two round trips, the peer's kernel or NIC has
+  // acknowledged nothing although data waits for that. It may count from before
+  // the data was posted, so callers bound it by their last call that returned
+  // 0. A stopped or slow process, a closed window and a full link give 0, and
+  // so do shared memory and dead connections. May make a system call.
+  virtual int64_t UnacknowledgedNs(ConnectionId /*connection*/) { return 0; }
 
   // --- Work ---
   // Requests that Post would take now, with at most one kWriteWithImm and one

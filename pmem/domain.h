@@ -82,6 +82,14 @@ class PersistenceDomain {
     uint64_t page_bytes = 0;  // of the 4 KiB pages that each group touched
   };
   virtual Written written() const { return {}; }
+  // How long the disk takes for one group of writes.
+  struct Syncs {
+    uint64_t finished = 0;  // since the domain was opened
+    int64_t last_ns = 0;    // of the last finished one
+    uint64_t last_bytes = 0;
+    int64_t running_ns = 0;  // of the one under way; 0: none is
+  };
+  virtual Syncs syncs() const { return {}; }
   // So much waits for the disk that work in the background should wait, too.
   virtual bool is_behind() const { return false; }
   // The error after which nothing becomes durable any more.
