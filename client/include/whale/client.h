@@ -626,6 +626,7 @@ class Client {
   size_t in_flight() const;
 
  private:
+  friend class ClientInternals;  // for Whale's own libraries
   friend class Watch;
   class Impl;
   explicit Client(std::unique_ptr<Impl> impl);
