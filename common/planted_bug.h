@@ -128,6 +128,18 @@ enum class PlantedBug : uint16_t {
   kClaimNotStored,         // no cell in the pool covers a large record
   // Values in pieces:
   kPiecesNotFenced,  // a server may read pieces after their put has ended
+  // Peer leases:
+  kPeerWaitSkipped,          // a change does not wait for peer leases
+  kPeerLeaseFromCompletion,  // not from when its READ was posted
+  kWaitFromFirstEnd,         // not from the last survivor's end
+  kPeerQuorumTooSmall,       // one fresh cell too few is enough
+  kPeerQuorumWithoutLease,   // some cells do without the coordinator
+  kForcedChangeSkips,        // too few survivors skip the lease wait
+  kRaiseSkipsWait,           // so does an epoch without peer leases
+  kWaitNotInherited,         // an epoch that never served ends a wait
+  kSuccessorSkipsPeerLease,  // a new leader activates at once
+  kSuccessorSkipsTerm,       // it forgets its predecessor's term
+  kDeposedWithoutComplaint,  // a standby trusts its own pings alone
   // The configuration store:
   kKeepAliveBelieved,  // a keep-alive prolongs the term without the quorum
   kSuccessorAtOnce,    // a successor does not wait for the term's end
@@ -358,6 +370,17 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kStoredCellUncommitted, "stored-cell-uncommitted"},
     {PlantedBug::kClaimNotStored, "claim-not-stored"},
     {PlantedBug::kPiecesNotFenced, "pieces-not-fenced"},
+    {PlantedBug::kPeerWaitSkipped, "peer-wait-skipped"},
+    {PlantedBug::kPeerLeaseFromCompletion, "peer-lease-from-completion"},
+    {PlantedBug::kWaitFromFirstEnd, "wait-from-first-end"},
+    {PlantedBug::kPeerQuorumTooSmall, "peer-quorum-too-small"},
+    {PlantedBug::kPeerQuorumWithoutLease, "peer-quorum-without-lease"},
+    {PlantedBug::kForcedChangeSkips, "forced-change-skips"},
+    {PlantedBug::kRaiseSkipsWait, "raise-skips-wait"},
+    {PlantedBug::kWaitNotInherited, "wait-not-inherited"},
+    {PlantedBug::kSuccessorSkipsPeerLease, "successor-skips-peer-lease"},
+    {PlantedBug::kSuccessorSkipsTerm, "successor-skips-term"},
+    {PlantedBug::kDeposedWithoutComplaint, "deposed-without-complaint"},
     {PlantedBug::kKeepAliveBelieved, "keep-alive-believed"},
     {PlantedBug::kSuccessorAtOnce, "successor-at-once"},
     {PlantedBug::kNumbersFromStore, "numbers-from-store"},

@@ -81,7 +81,9 @@ Json ShardJson(const proto::ClusterStatus& status,
                  {"session_lease_us", policy.session_lease_us()},
                  {"copy_bytes_per_second", policy.copy_bytes_per_second()},
                  {"min_replicas", policy.min_replicas()},
+                 {"failover", policy.waits_for_lease() ? "lease" : "fast"},
                  {"evicts", policy.evicts()}}},
+               {"peer_lease_us", shard.peer_lease_us()},
                {"placed", shard.placed()},
                {"replicas", Json::array()}};
   json["missing_values"] = 0;

@@ -33,6 +33,7 @@ control::CoreOptions CoordinatorOptions(const ClusterSetup& setup) {
   options.cluster.lease_us = setup.lease_us;
   options.cluster.copy_bytes_per_second = setup.copy_bytes_per_second;
   options.cluster.evicts = setup.evicts;
+  options.cluster.waits_for_lease = !setup.fast_failover;
   options.cluster.key_tags = setup.key_tags;
   options.new_cluster_uuid = "sim-cluster-uuid";  // 16 bytes
   options.cluster.session_lease_us = setup.session_lease_ns / 1000;

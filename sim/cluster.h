@@ -56,7 +56,8 @@ struct ClusterSetup {
   uint64_t copy_bytes_per_second = 256 << 20;
   uint64_t scrub_bytes_per_second = 0;
   bool key_tags = false;
-  bool evicts = false;  // old keys, when pools are nearly full
+  bool fast_failover = false;  // from cluster version 13 on
+  bool evicts = false;         // old keys, when pools are nearly full
   int64_t session_lease_ns = 60 * kSecond;
   int64_t key_life_ns = 2 * kSecond;  // of tickets
   int64_t max_drift_ppm = 0;

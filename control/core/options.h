@@ -37,6 +37,7 @@ struct ClusterOptions {
   uint64_t copy_bytes_per_second = 256 << 20;
   bool evicts = false;                   // old keys, instead of refusing puts
   std::optional<uint32_t> min_replicas;  // none: 2 when replicas >= 3, else 1
+  bool waits_for_lease = false;          // --failover lease
   bool key_tags = false;                 // see common/placement.h
 };
 

@@ -26,6 +26,7 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
   policy.set_session_lease_us(options.session_lease_us);
   policy.set_copy_bytes_per_second(options.copy_bytes_per_second);
   policy.set_evicts(options.evicts);
+  if (options.waits_for_lease) policy.set_waits_for_lease(true);
   policy.set_min_replicas(
       options.min_replicas.value_or(options.replicas >= 3 ? 2 : 1));
   return policy;
@@ -105,6 +106,9 @@ proto::Policy Completed(const proto::Policy& wanted,
   if (policy.min_replicas() == 0) {
     policy.set_min_replicas(current.min_replicas());
   }
+  if (!policy.has_waits_for_lease() && current.waits_for_lease()) {
+    policy.set_waits_for_lease(true);
+  }
   return policy;
 }
 
@@ -113,7 +117,8 @@ bool SamePolicy(const proto::Policy& a, const proto::Policy& b) {
          a.by_value_max_bytes() == b.by_value_max_bytes() &&
          a.window_bytes() == b.window_bytes() && a.lease_us() == b.lease_us() &&
          a.session_lease_us() == b.session_lease_us() &&
-         a.min_replicas() == b.min_replicas() && a.evicts() == b.evicts();
+         a.min_replicas() == b.min_replicas() && a.evicts() == b.evicts() &&
+         a.waits_for_lease() == b.waits_for_lease();
 }
 
 absl::StatusOr<proto::Policy> WithFieldsOf(
@@ -147,6 +152,7 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
       {"copy-bytes-per-second",
        asked.copy_bytes_per_second() != stored.copy_bytes_per_second()},
       {"min-replicas", asked.min_replicas() != stored.min_replicas()},
+      {"failover", asked.waits_for_lease() != stored.waits_for_lease()},
       {"when-full", asked.evicts() != stored.evicts()}};
   std::vector<std::string> warnings;
   for (const auto& [flag, differs] : differences) {
@@ -168,8 +174,9 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
                                         const proto::StoredState& state) {
   proto::Policy policy = Completed(request.policy(), state.policy());
   if (!request.fields().empty()) {
-    WHALE_ASSIGN_OR_RETURN(
-        policy, WithFieldsOf(request, Completed(current, state.policy())));
+    proto::Policy kept = Completed(current, state.policy());
+    kept.set_waits_for_lease(current.waits_for_lease());
+    WHALE_ASSIGN_OR_RETURN(policy, WithFieldsOf(request, std::move(kept)));
   }
   WHALE_RETURN_IF_ERROR(CheckPolicy(policy, state.replicas()));
   return policy;

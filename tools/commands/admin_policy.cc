@@ -27,6 +27,7 @@ struct PolicyFlags {
   proto::SetPolicyRequest request;  // with the fields of the numeric flags
   uint64_t if_epoch = 0;
   bool evicts = false;
+  bool waits_for_lease = false;
 };
 
 using NumberParser = absl::StatusOr<uint64_t> (*)(std::string_view text);
@@ -175,6 +176,10 @@ int RunSetPolicy(const PolicyFlags& flags) {
     request.mutable_policy()->set_evicts(flags.evicts);
     request.add_fields("evicts");
   }
+  if (flags.common.options->Given("failover")) {
+    request.mutable_policy()->set_waits_for_lease(flags.waits_for_lease);
+    request.add_fields("waits_for_lease");
+  }
   if (request.fields().empty()) {
     Print("no flag names a change; the policy stays as it is\n");
     return kExitOk;
@@ -203,6 +208,7 @@ void RegisterSetPolicy(Program& program) {
                 });
   }
   AddWhenFull(&options, &flags->evicts, kUnchanged);
+  AddFailover(&options, &flags->waits_for_lease, kUnchanged);
   options.Add(
       "shards", "A[,B..]", "", "shards to change; default: all",
       [request](std::string_view text) { return SetShards(text, request); });

@@ -30,7 +30,8 @@ std::string PolicyText(const proto::Policy& policy) {
       HumanBytes(policy.by_value_max_bytes()), ", window ",
       HumanBytes(policy.window_bytes()), ", lease ",
       HumanTime(policy.lease_us()), ", at least ", policy.min_replicas(),
-      " replicas", policy.evicts() ? ", old keys are deleted when full" : "");
+      " replicas", policy.waits_for_lease() ? ", failover after the lease" : "",
+      policy.evicts() ? ", old keys are deleted when full" : "");
 }
 
 std::string FirstWord(const std::string& text) {

@@ -62,6 +62,21 @@ void AddWhenFull(Options* options, bool* evicts, const char* shown) {
       });
 }
 
+void AddFailover(Options* options, bool* waits_for_lease, const char* shown) {
+  if (shown == nullptr) shown = *waits_for_lease ? "lease" : "fast";
+  options->Add(
+      "failover", "fast|lease", shown,
+      "when a failed server is excluded: as soon as the others agree "
+      "that it has failed, or only after --lease",
+      [waits_for_lease](std::string_view text) -> absl::Status {
+        if (text != "fast" && text != "lease") {
+          return absl::InvalidArgumentError("it must be `fast` or `lease`");
+        }
+        *waits_for_lease = text == "lease";
+        return absl::OkStatus();
+      });
+}
+
 void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                        uint32_t shards) {
   const Options::Section section(options, "New cluster");
@@ -86,6 +101,7 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                     "max acknowledged bytes that are not yet on every replica");
   AddMicroseconds(options, "lease", "2s", &cluster->lease_us,
                   "a server that is silent for this time is excluded");
+  AddFailover(options, &cluster->waits_for_lease);
   AddMicroseconds(options, "session-lease", "60s", &cluster->session_lease_us,
                   "a client's session that is silent for this time ends");
   options->AddBytes("copy-bytes-per-second", &cluster->copy_bytes_per_second,
@@ -140,6 +156,9 @@ std::vector<std::string> FormationArguments(
       "--primaries-on",
       number(cluster.primaries_on)};
   if (cluster.key_tags) arguments.emplace_back("--key-tags");
+  if (cluster.waits_for_lease) {
+    arguments.insert(arguments.end(), {"--failover", "lease"});
+  }
   return arguments;
 }
 

@@ -31,6 +31,10 @@ std::vector<std::string> FormationArguments(
 // the help; null: what the variable holds now.
 void AddWhenFull(Options* options, bool* evicts, const char* shown = nullptr);
 
+// Adds the flag --failover. `shown`: as above.
+void AddFailover(Options* options, bool* waits_for_lease,
+                 const char* shown = nullptr);
+
 // Adds a flag for a size that may also be "auto" (nullopt).
 void AddAutoBytes(Options* options, const std::string& name,
                   std::optional<uint64_t>* value, const std::string& help);
