@@ -35,6 +35,8 @@ if(WHALE_BUILD_BENCH)
   whale_test(bench_peers_redis_store_test SOURCES peers/redis_store_test.cc
              DEPS whale_bench_peers)
   whale_program(whale_bench_peer SOURCES peers/main.cc DEPS whale_bench_peers CLI11::CLI11)
+  whale_program(whale_blocking_threads SOURCES threads/main.cc
+                DEPS whale_bench_peers whale_client CLI11::CLI11)
 
   # What shared memory and TCP allow.
   pkg_check_modules(LIBPMEM REQUIRED IMPORTED_TARGET libpmem)
