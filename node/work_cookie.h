@@ -17,6 +17,7 @@ enum class WorkKind : uint8_t {
   kEpochCell = 5,    // a primary's READ of a backup's epoch cell; index: backup
   kClientValue = 6,  // a value from or to a client's memory; no shard
   kProgress = 7,     // a backup's progress cell
+  kPeerLease = 8,    // a READ of a member's epoch cell; index: landing slot
   kCopy = 10,        // a learner's READ of the primary's log
   kRefill = 11,      // the primary's READ of a value that it lacks
   kSettledCopy = 13,  // a learner's READ of settled records

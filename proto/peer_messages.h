@@ -41,6 +41,8 @@ enum class PeerMessageType : uint8_t {
   // Between the primaries of a split. Shard and epoch are the parent's.
   kWantRange = 15,  // child -> parent
   kRange = 16,      // parent -> child: records, to read
+  // From cluster version 13 on, in an epoch with peer leases.
+  kEpochCells = 17,  // each member -> each other member
 };
 
 struct PeerHeader {
@@ -83,6 +85,12 @@ struct PrimaryReady {
   BufferGrant progress_cells;  // of the backup that this is sent to
 };
 static_assert(sizeof(PrimaryReady) == 64);
+
+struct EpochCells {
+  PeerHeader header;
+  BufferGrant cells;  // the sender's, to read
+};
+static_assert(sizeof(EpochCells) == 40);
 
 struct SuccessorReady {
   PeerHeader header;

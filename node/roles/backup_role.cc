@@ -198,6 +198,7 @@ bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
     case wire::PeerMessageType::kRecordPart:
     case wire::PeerMessageType::kWantRange:
     case wire::PeerMessageType::kRange:
+    case wire::PeerMessageType::kEpochCells:
       return false;
   }
   return false;

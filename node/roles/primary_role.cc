@@ -123,6 +123,7 @@ bool PrimaryRole::OnMessage(ServerId from, std::span<const std::byte> message) {
     case wire::PeerMessageType::kRecordPart:
     case wire::PeerMessageType::kWantRange:
     case wire::PeerMessageType::kRange:
+    case wire::PeerMessageType::kEpochCells:
       return false;
   }
   return false;
