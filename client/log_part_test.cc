@@ -87,9 +87,9 @@ TEST_F(LogPartTest, NoBytesMeanThatNothingComesBeforeTheWatermark) {
   LogPart later(8176, 8192);
   EXPECT_TRUE(later.Read("", [](const RecordHeader&) {}).ok());
   EXPECT_EQ(later.next(), 8192u);
-  LogPart ahead(9000, 8192);
+  LogPart ahead(9008, 8192);
   EXPECT_TRUE(ahead.Read("", [](const RecordHeader&) {}).ok());
-  EXPECT_EQ(ahead.next(), 9000u);
+  EXPECT_EQ(ahead.next(), 9008u);
 }
 
 TEST_F(LogPartTest, PadsArePassedWithoutTheirBodies) {

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 #include <whale/whale.h>
@@ -575,6 +576,67 @@ static void MessagesBelongToTheirThread(void) {
   whale_close(client);
 }
 
+enum { kThreads = 32, kIncrements = 20 };
+
+static void *IncrementAndStart(void *client) {
+  int64_t last = 0;
+  for (int i = 0; i < kIncrements; ++i) {
+    int64_t number = 0;
+    CHECK(whale_increment(client, "shared", 6, 1, &number) == WHALE_OK);
+    CHECK(number > last);
+    last = number;
+  }
+  int ran = 0;
+  for (int i = 0; i < 5; ++i) StartPut(client, i, Count, &ran);
+  CHECK(whale_in_flight(client) == 5);  // those of this thread
+  while (ran < 5) whale_poll(client, 1000000);
+  return NULL;
+}
+
+static void *WatchUntilShutdown(void *watch) {
+  whale_changes *changes = NULL;
+  whale_status status;
+  while ((status = whale_watch_next(watch, 3600000, &changes)) == WHALE_OK) {
+    CHECK(changes->count == 0);
+    whale_free_changes(changes);
+  }
+  CHECK(status == WHALE_CANCELLED);
+  return NULL;
+}
+
+static void ThreadsShareAClient(void) {
+  const char *options[] = {"cluster", cluster, "timeout", "60s",
+                           "shared",  "true",  NULL};
+  whale_client *client = NULL;
+  whale_watch *watch = NULL;
+  pthread_t watcher;
+  pthread_t threads[kThreads];
+  CHECK(whale_connect(options, &client) == WHALE_OK);
+  CHECK(whale_watch_open(client, "never", 5, 0, &watch) == WHALE_OK);
+  CHECK(pthread_create(&watcher, NULL, WatchUntilShutdown, watch) == 0);
+  for (int i = 0; i < kThreads; ++i) {
+    CHECK(pthread_create(&threads[i], NULL, IncrementAndStart, client) == 0);
+  }
+  const pid_t child = fork();
+  if (child == 0) {
+    _exit(whale_put(client, "child", 5, "", 0, NULL) != WHALE_UNAVAILABLE);
+  }
+  int code = 1;
+  CHECK(waitpid(child, &code, 0) == child && code == 0);
+  for (int i = 0; i < kThreads; ++i) pthread_join(threads[i], NULL);
+  int64_t sum = 0;
+  CHECK(whale_increment(client, "shared", 6, 0, &sum) == WHALE_OK);
+  CHECK(sum == (int64_t)kThreads * kIncrements);
+  CHECK(whale_delete(client, "shared", 6) == WHALE_OK);
+
+  CHECK(whale_shutdown(client) == WHALE_OK);
+  pthread_join(watcher, NULL);
+  CHECK(whale_put(client, "late", 4, "", 0, NULL) == WHALE_CANCELLED);
+  CHECK_SAYS("closed");
+  whale_watch_close(watch);
+  whale_close(client);
+}
+
 static void CountVolume(void *count, const whale_volume_info *info) {
   *(int *)count += strcmp(info->name, "c") == 0 && info->bytes == 100;
 }
@@ -648,6 +710,7 @@ int main(int argc, char **argv) {
   whale_close(client);
   CallbackMayCloseTheClient();
   MessagesBelongToTheirThread();
+  ThreadsShareAClient();
   VolumesWork();
   puts("all passed");
   return 0;

@@ -170,7 +170,8 @@ class RollbackTest(ClusterTest):
         self.stop_all()
         for name in ("coordinator", *(f"server-{i}" for i in SERVERS)):
             shutil.rmtree(target / name, ignore_errors=True)
-            shutil.copytree(source / name, target / name)
+            shutil.copytree(source / name, target / name,
+                            ignore=shutil.ignore_patterns("*.sock"))
         self.start()
 
     def test_watches_end_and_clients_continue(self):
