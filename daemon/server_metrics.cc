@@ -55,6 +55,9 @@ void AddCounters(const node::Server::Counters& c, Families* families) {
           c.commit_cell_reads);
   counter("epoch_cell_reads_total", "One-sided reads of epoch cells",
           c.epoch_cell_reads);
+  counter("lease_waits_total",
+          "Gets that waited for the other members to confirm the epoch",
+          c.lease_waits);
   counter("delivered_bytes_total", "Bytes delivered by value",
           c.delivered_bytes);
   counter("delivered_metadata_total", "Metadata records delivered",

@@ -3,7 +3,7 @@ whale_library(whale_node
           reports.cc request_router.cc scrubbing.cc server.cc slot_shares.cc value_buffers.cc volatile_cells.cc
           roles/backup_channel.cc roles/backup_reads.cc roles/backup_role.cc
           roles/backup_segments.cc roles/chain_sender.cc roles/copy_source.cc
-          roles/epoch_confirm.cc roles/stalled_backups.cc
+          roles/epoch_confirm.cc roles/read_gate.cc roles/leases/peer_leases.cc roles/stalled_backups.cc
           roles/landing.cc roles/learner_role.cc roles/log_reads.cc roles/primary_lists.cc roles/primary_reads.cc
           roles/primary_role.cc roles/primary_route.cc roles/primary_segments.cc roles/primary_writes.cc
           roles/progress_sender.cc roles/refill.cc roles/settled_copier.cc roles/value_offers.cc
@@ -16,6 +16,6 @@ whale_library(whale_node
        absl::flat_hash_set absl::any_invocable absl::strings)
 whale_test(node_tests
   SOURCES agenda_test.cc answers_test.cc client_values_test.cc roles/backup_reads_test.cc roles/backup_role_test.cc roles/chain_sender_test.cc roles/copy_source_test.cc roles/log_reads_test.cc roles/settled_copier_test.cc shard/durable_shard_test.cc shard/early_messages_test.cc
-          shard/recovery_test.cc split/range_source_test.cc
+          roles/read_gate_test.cc shard/recovery_test.cc split/range_source_test.cc
           value_buffers_test.cc
   DEPS whale_node)

@@ -24,7 +24,9 @@ struct Configuration {
   uint64_t by_value_max_bytes = 0;
   uint64_t window_bytes = 0;
   int64_t session_lease_ns = 0;
-  bool evicts = false;  // old keys, instead of refusing puts
+  uint32_t min_replicas = 0;
+  int64_t peer_lease_ns = 0;  // 0: the epoch has no peer leases
+  bool evicts = false;        // old keys, instead of refusing puts
 
   ServerId primary() const { return members.front(); }
   size_t backups() const { return members.size() - 1; }
@@ -72,6 +74,9 @@ inline Configuration ConfigurationOf(const proto::ShardDirective& directive) {
   configuration.window_bytes = directive.policy().window_bytes();
   configuration.session_lease_ns =
       static_cast<int64_t>(directive.policy().session_lease_us()) * 1000;
+  configuration.min_replicas = directive.policy().min_replicas();
+  configuration.peer_lease_ns =
+      static_cast<int64_t>(directive.peer_lease_us()) * 1000;
   configuration.evicts = directive.policy().evicts();
   return configuration;
 }

@@ -25,6 +25,7 @@ whale_test(sim_tests
 whale_library(whale_sim_cluster
   SOURCES bank.cc client_node.cc clock_faults.cc cluster.cc coordinator_node.cc faults.cc final_operations.cc follower.cc lister.cc
           link_faults.cc operator.cc pool_faults.cc run.cc scenario.cc server_node.cc updater.cc workload.cc
+          failover/false_alarms.cc
           lying_leases.cc piece_puts.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
   DEPS whale_sim whale_checkers whale_node whale_control_core whale_client_core)
 whale_test(sim_cluster_tests
@@ -63,6 +64,7 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_stops 10000..10040 sim --with orderly-stop)
     whale_sim_test(sim_splits_1 1..16 sim --splits)
     whale_sim_test(sim_full_links 2000000..2000015 sim --transfers)
+    whale_sim_test(sim_fast_failover 3000000..3000019 sim)
     whale_sim_test(sim_scans_1 1..12 sim --scans)
     # Two servers swap shards, and the released logs fill their pools.
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
@@ -76,6 +78,7 @@ if(WHALE_BUILD_TESTS)
     endforeach()
     whale_sim_test(sim_stops_all 10041..10500 long --with orderly-stop)
     whale_sim_test(sim_full_links_all 2000016..2000300 long)
+    whale_sim_test(sim_fast_failover_all 3000020..3000400 long)
     whale_sim_test(sim_transfers_1 1..80 long --transfers)
     whale_sim_test(sim_splits_17 17..96 long --splits)
     whale_sim_test(sim_scans_13 13..96 long --scans)
@@ -83,5 +86,6 @@ if(WHALE_BUILD_TESTS)
   endif()
 endif()
 
+add_subdirectory(failover)
 add_subdirectory(links)
 add_subdirectory(volumes)

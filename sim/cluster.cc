@@ -472,8 +472,9 @@ void Cluster::ToCoordinator(ServerNode* server,
   const int64_t at =
       Arrival(node, to, &reports_until_[{node, report.incarnation()}]);
   if (at < 0) return;
-  world_->At(at, [this, node, to, report] {
-    if (CoordinatorNodeOf(node) == to) CoordinatorOf(node).OnReport(report);
+  world_->At(at, [this, node, to, sent = report]() mutable {
+    if (report_filter_) report_filter_(&sent);
+    if (CoordinatorNodeOf(node) == to) CoordinatorOf(node).OnReport(sent);
   });
 }
 

@@ -127,6 +127,10 @@ class Cluster {
   void DelayDirectives(uint32_t node, int64_t delay_ns) {
     directive_delay_ns_[node] = delay_ns;
   }
+  // Changes each report on its way to the coordinator; null: none.
+  void set_report_filter(std::function<void(proto::ServerReport*)> filter) {
+    report_filter_ = std::move(filter);
+  }
   // The coordinator that leads loses the store and all servers but this one,
   // which hears nothing of the next leader until EndFormer. False: there is no
   // leader, or another server is with a former one already.
@@ -178,6 +182,7 @@ class Cluster {
   std::map<std::pair<uint32_t, uint64_t>, int64_t> reports_until_;
   std::map<std::pair<uint32_t, uint64_t>, int64_t> directives_until_;
   std::map<uint32_t, int64_t> directive_delay_ns_;
+  std::function<void(proto::ServerReport*)> report_filter_;
   // Per node and shard: what the trace said last.
   std::map<std::pair<uint32_t, uint32_t>, std::string> printed_;
   uint32_t next_client_node_ = kFirstClientNode;

@@ -68,6 +68,16 @@ void CoordinatorNode::Tick() {
   });
 }
 
+void CoordinatorNode::TickWhenDue() {
+  const int64_t due_ns = core_->NextTickNs(clock_->NowNs());
+  if (due_ns == INT64_MAX || std::exchange(due_ns_, due_ns) == due_ns) return;
+  world_->At(clock_->WorldTime(due_ns) + kMicrosecond, [this, life = life_] {
+    if (life != life_) return;
+    Feed([](control::CoordinatorCore* core, int64_t now,
+            control::Effects* effects) { core->OnTick(now, effects); });
+  });
+}
+
 void CoordinatorNode::PauseUntil(int64_t time_ns) {
   paused_until_ns_ = time_ns;
   world_->At(time_ns, [this, life = life_] {
@@ -112,6 +122,7 @@ void CoordinatorNode::Apply(control::Effects effects) {
     directives_(directive);
   }
   if (effects.store.has_value()) Store(*std::move(effects.store));
+  TickWhenDue();
   for (const control::TicketIssued& issued : effects.tickets) {
     auto it = tickets_.find(issued.token);
     if (it == tickets_.end()) continue;

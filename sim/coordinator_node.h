@@ -97,6 +97,7 @@ class CoordinatorNode {
   void Apply(control::Effects effects);
   void Store(control::StoreState write);
   void Tick();
+  void TickWhenDue();
 
   World* const world_;
   SimClock* const clock_;
@@ -108,6 +109,7 @@ class CoordinatorNode {
   uint64_t life_ = 0;  // events of earlier lives are dropped
   bool store_lost_ = false;
   int64_t paused_until_ns_ = 0;
+  int64_t due_ns_ = 0;  // of the last tick that the core has asked for
   int64_t clock_error_ms_ = 0;
   std::deque<Input> inputs_;
   uint64_t writes_under_way_ = 0;  // of this life

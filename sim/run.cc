@@ -18,6 +18,7 @@
 #include "sim/checkers/transfers.h"
 #include "sim/checkers/updates.h"
 #include "sim/clock_faults.h"
+#include "sim/failover/false_alarms.h"
 #include "sim/final_operations.h"
 #include "sim/follower.h"
 #include "sim/link_faults.h"
@@ -61,6 +62,8 @@ class Run {
     store_faults_ = std::make_unique<StoreFaults>(cluster_.get(), seed);
     stop_faults_ =
         std::make_unique<StopFaults>(cluster_.get(), workload_.get(), seed);
+    false_alarms_ =
+        std::make_unique<FalseAlarms>(cluster_.get(), workload_.get(), seed);
     lister_ = std::make_unique<Lister>(cluster_.get(), workload_.get(),
                                        &history_, seed);
     follower_ = std::make_unique<Follower>(cluster_.get(), workload_.get(),
@@ -135,6 +138,7 @@ class Run {
   std::unique_ptr<Operator> operator_;
   std::unique_ptr<StoreFaults> store_faults_;
   std::unique_ptr<StopFaults> stop_faults_;
+  std::unique_ptr<FalseAlarms> false_alarms_;
   std::unique_ptr<Lister> lister_;
   std::unique_ptr<Scanner> scanner_;  // may be null
   std::unique_ptr<Follower> follower_;
@@ -317,6 +321,7 @@ bool Run::Safety() {
   if (options_.with_operator) operator_->Start();
   if (options_.replaces_store) store_faults_->Start();
   if (options_.stops_servers) stop_faults_->Start();
+  if (options_.false_alarms) false_alarms_->Start();
   if (options_.with_lister) lister_->Start();
   if (scanner_ != nullptr) scanner_->Start();
   if (options_.with_follower) follower_->Start();
@@ -348,6 +353,7 @@ bool Run::Heal() {
   link_faults_->Stop();
   clock_faults_->Stop();
   stop_faults_->Stop();
+  false_alarms_->Stop();
   faults_->Heal();
   operator_->Stop();
   store_faults_->Stop();

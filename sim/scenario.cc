@@ -481,6 +481,22 @@ void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
       Pick<int64_t>(random, {0, 13, 47, 47, 300}) * kMillisecond;
 }
 
+// The cluster fails over fast, and healthy servers are excluded. Only seeds of
+// their own have that, as above.
+void AddFastFailover(uint64_t seed, ScenarioOptions* options) {
+  constexpr uint64_t kFirstFastSeed = 3'000'000;
+  if (seed < kFirstFastSeed || seed >= kFirstFastSeed + 1'000'000) return;
+  Prng random(seed ^ 0x66617374);
+  options->cluster.fast_failover = true;
+  options->cluster.server_versions = SpokenVersions();
+  options->false_alarms = options->cluster.servers > 1 &&
+                          !options->checks_progress && !options->jumps_clocks &&
+                          !options->replaces_store && random.Chance(0.7);
+  if (!options->false_alarms) return;
+  if (OneMaySurvive(options->cluster)) options->pool_faults = {};
+  if (random.Chance(0.3)) options->faults.enabled = {};
+}
+
 }  // namespace
 
 ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
@@ -514,6 +530,7 @@ ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
   AddVersion(seed, &options);
   AddStops(seed, &options);
   AddFullLinks(seed, &options);
+  AddFastFailover(seed, &options);
   return options;
 }
 

@@ -32,6 +32,7 @@ struct ScenarioOptions {
   bool fails_links = false;      // see link_faults.h
   bool checks_progress = false;  // of writes, while a link has failed
   bool jumps_clocks = false;     // see clock_faults.h
+  bool false_alarms = false;     // see failover/false_alarms.h
   bool stops_servers = false;    // see stop_faults.h
 };
 

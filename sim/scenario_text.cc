@@ -58,6 +58,8 @@ std::string Describe(const ScenarioOptions& options) {
   }
   if (options.fails_links) text += " fail-links";
   if (options.checks_progress) text += " (writes must go on)";
+  if (c.fast_failover) text += " fast-failover";
+  if (options.false_alarms) text += " false-alarms";
   if (options.stops_servers) text += " orderly-stop";
   if (options.jumps_clocks) text += " jump-clock";
   if (options.faults.leases_lie) text += " lying-leases";

@@ -16,7 +16,7 @@
 namespace whale::control {
 namespace {
 
-constexpr std::chrono::milliseconds kTick{50};
+constexpr int64_t kTickNs = 50'000'000;
 constexpr int64_t kMaxWaitNs = 10'000'000'000;
 
 // Keys expire by this. 0, which no server takes for a time, while this
@@ -96,21 +96,27 @@ void CoordinatorLoop::Run() {
     core_.Start(now_ns, effects);
   };
   RunEvent(start);
+  int64_t due_ns = INT64_MAX;
   for (bool stopping = false; !stopping;) {
     std::deque<Event<>> events;
+    const std::chrono::nanoseconds pause(
+        std::min(kTickNs, due_ns - clock_->NowNs()));
     {
       std::unique_lock lock(mutex_);
-      posted_.wait_for(lock, kTick,
+      posted_.wait_for(lock, pause,
                        [this] { return stopped_ || !events_.empty(); });
       events.swap(events_);
       stopping = stopped_;
       trouble_ = core_.Trouble(clock_->NowNs());
     }
     for (Event<>& event : events) RunEvent(event);
-    Event<> tick = [this](int64_t now_ns, Effects* effects) {
+    int64_t ticked_ns = 0;
+    Event<> tick = [this, &ticked_ns](int64_t now_ns, Effects* effects) {
       core_.OnTick(now_ns, effects);
+      ticked_ns = now_ns;
     };
     RunEvent(tick);
+    due_ns = core_.NextTickNs(ticked_ns);
     if (!core_.resigned().empty()) leads_ = false;
     AnswerWaiting(stopping);
   }

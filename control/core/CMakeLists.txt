@@ -9,6 +9,7 @@ whale_library(whale_control_core
           capacity.cc capacity_text.cc forecast.cc pool_fit.cc
           coordinator_recovery.cc lost_shard.cc rebuild.cc rebuild_shard.cc store_check.cc unique_numbers.cc volume_rules.cc ways_out.cc
           health/lone_source.cc plan/misfits.cc plan/progress.cc plan/stand_ins.cc plan/unused_input.cc recovery/loss_mark.cc
+          failover/peer_leases.cc
           split_child.cc split_machine.cc split_messages.cc split_plan.cc split_rebuild.cc split_space.cc
   DEPS whale_tickets whale_logstore whale_proto whale_common)
 
@@ -22,5 +23,6 @@ whale_test(control_core_tests
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
           health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
+          failover/peer_leases_test.cc
           capacity_test.cc membership_test.cc
   DEPS whale_control_testing)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/membership.h"
 
 namespace whale::control {
@@ -52,6 +53,8 @@ std::vector<uint32_t> HoldingUp(const ShardView& view) {
 
 bool OldLeasesAreOver(const ShardView& view) {
   if (view.stored().epoch() == 1) return true;  // there is no older one
+  if (view.now_ns() < PeerLeasesEndNs(view)) return false;
+  if (view.stored().skips_lease_wait()) return true;
   std::vector<uint32_t> excluded;
   for (const proto::StoredServer& server : view.cluster.stored.servers()) {
     if (!view.IsMember(server.server_id())) {
@@ -59,6 +62,16 @@ bool OldLeasesAreOver(const ShardView& view) {
     }
   }
   return view.now_ns() >= view.cluster.leases.FreeAtNs(view.shard, excluded);
+}
+
+int64_t ActivationDueNs(const ShardView& view) {
+  const Activation& activation = view.state.activation;
+  if (view.change() != nullptr || activation.may_serve ||
+      activation.told_since_ns == 0) {
+    return INT64_MAX;
+  }
+  const int64_t end_ns = PeerLeasesEndNs(view);
+  return end_ns > view.now_ns() ? end_ns : INT64_MAX;
 }
 
 bool TookTooLong(const ShardView& view, int64_t since_ns) {

@@ -25,9 +25,11 @@ bool HasDoneItsPart(const ShardView& view, uint32_t member);
 // for a connection are judged in links.h.
 std::vector<uint32_t> HoldingUp(const ShardView& view);
 
-// Returns true if no excluded server can have a lease of an older
-// configuration.
+// Returns true if no server can serve reads in an older configuration any more.
 bool OldLeasesAreOver(const ShardView& view);
+// When the peer leases end that the activation waits for; INT64_MAX if it waits
+// for none. They are too short to leave that to the next tick.
+int64_t ActivationDueNs(const ShardView& view);
 
 // Returns true if members had time enough for what they were told at
 // `since_ns`.

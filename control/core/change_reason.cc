@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/activation.h"
 #include "control/core/damage.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
 #include "control/core/links.h"
 #include "control/core/membership.h"
@@ -38,7 +39,7 @@ std::string WhyMembersChange(const ShardView& view) {
     return absl::StrCat("server ", stopping.front(), " is stopping");
   }
   const std::vector<uint32_t> leaving = Leaving(view);
-  if (leaving.empty()) return "";
+  if (leaving.empty()) return WhyOtherPeerLeases(view);
   return absl::StrCat("server ", leaving.front(),
                       " is being removed from this shard");
 }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/planted_bug.h"
+#include "control/core/activation.h"
 #include "control/core/cluster_map.h"
 #include "control/core/cluster_version.h"
 #include "control/core/formation.h"
@@ -167,6 +168,16 @@ void CoordinatorCore::OnServerGone(ServerId server, Incarnation incarnation,
 void CoordinatorCore::OnTick(int64_t now_ns, Effects* effects) {
   if (resigned_.empty()) effects->store = state_.Retry();
   Settle(now_ns, 0, effects);
+}
+
+int64_t CoordinatorCore::NextTickNs(int64_t now_ns) const {
+  int64_t next_ns = INT64_MAX;
+  if (!leads() || !resigned_.empty()) return next_ns;
+  const ClusterView cluster = View(now_ns);
+  for (const ShardMachine& shard : shards_) {
+    next_ns = std::min(next_ns, ActivationDueNs(shard.View(cluster)));
+  }
+  return next_ns;
 }
 
 void CoordinatorCore::OnStored(uint64_t revision, int64_t now_ns,

@@ -60,6 +60,8 @@ class CoordinatorCore {
                     Effects* effects);
   // At least every 100 ms.
   void OnTick(int64_t now_ns, Effects* effects);
+  // When a tick is needed at the latest, besides those; INT64_MAX: none is.
+  int64_t NextTickNs(int64_t now_ns) const;
   // The store's leadership ends then, if it is not prolonged. INT64_MAX, the
   // default: it does not end.
   void OnLeadership(int64_t until_ns) { leases_.SetLeadershipEnd(until_ns); }

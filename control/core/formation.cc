@@ -4,6 +4,7 @@
 #include "common/check.h"
 #include "common/version.h"
 #include "control/core/cluster_version.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/policy.h"
 #include "control/core/workers.h"
 
@@ -138,6 +139,7 @@ proto::StoredState FirstState(const CoreOptions& options,
     entry->set_epoch(1);
     entry->set_start(shard->start());
     *shard->mutable_policy() = state.policy();
+    SetFirstPeerLeases(state, shard);
   }
   return state;
 }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/membership.h"
 
 namespace whale::control {
@@ -79,6 +80,7 @@ absl::StatusOr<proto::StoredShard> EmptyShard(const ShardView& view,
   WHALE_RETURN_IF_ERROR(CheckMayBeEmptied(view, discard_remains));
   proto::StoredShard next;
   next.set_shard(view.shard);
+  InheritPeerLeases(view.wanted(), &next);
   *next.mutable_placed() = view.wanted().placed();
   *next.mutable_policy() = view.wanted().has_next_policy()
                                ? view.wanted().next_policy()

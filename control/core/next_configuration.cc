@@ -8,6 +8,7 @@
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "control/core/damage.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
 #include "control/core/health/lone_source.h"
 #include "control/core/membership.h"
@@ -131,6 +132,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
     next.clear_next_policy();
   }
   MirrorAllIfPrimaryStays(view, change, &next);
+  SetNextPeerLeases(view, change, &next);
   return next;
 }
 

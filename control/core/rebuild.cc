@@ -10,6 +10,8 @@
 #include "common/status_macros.h"
 #include "common/version.h"
 #include "control/core/balance.h"
+#include "control/core/failover/mode.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/formation.h"
 #include "control/core/policy.h"
 #include "control/core/rebuild_shard.h"
@@ -311,6 +313,9 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
   }
   *stored.mutable_reserved_members() = stored.members();
   stored.mutable_policy()->set_evicts(false);
+  // Pools do not say which leases their epoch had.
+  stored.set_older_peer_lease_us(
+      FailsOverFast(state, stored.policy()) ? kMaxPeerLeaseUs : 0);
   state.set_longest_lease_us(
       std::max(state.longest_lease_us(), stored.policy().lease_us()));
   *state.add_shards() = std::move(stored);

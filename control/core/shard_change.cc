@@ -9,6 +9,7 @@
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
 #include "control/core/damage.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
 #include "control/core/membership.h"
 #include "control/core/next_configuration.h"
@@ -143,6 +144,9 @@ void ShardMachine::AdvanceChange(const ShardView& view,
       view.stored().reserved_epoch() == change.epoch()) {
     EnterStep(view, Change::Stopping{.since_ns = view.now_ns()});
   }
+  if (!change.ended_ns && SurvivorsHaveEnded(view, change)) {
+    std::get<Change>(state_.phase).ended_ns = view.now_ns();
+  }
   if (change.In<Change::Stopping>()) AdvanceStop(view);
   if (change.In<Change::Sealing>()) {
     AdvanceSeal(view, decision);
@@ -152,6 +156,7 @@ void ShardMachine::AdvanceChange(const ShardView& view,
     Change stored = std::get<Change>(std::move(state_.phase));
     stored.progress.Count(ChangeStep::kStore, view.now_ns());
     Bind(std::move(stored.processes));
+    state_.activation.ended_ns = stored.ended_ns;
     state_.activation.progress = std::move(stored.progress);
     state_.phase = Starting{};
   }

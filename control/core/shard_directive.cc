@@ -92,6 +92,7 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   *directive.mutable_history() = stored.history();
   *directive.mutable_lost() = stored.lost();
   *directive.mutable_policy() = stored.policy();
+  directive.set_peer_lease_us(stored.peer_lease_us());
   directive.set_free(directive.step() == proto::STEP_RELEASE &&
                      MayFreeLogs(view));
   FillMissing(view, &directive);

@@ -79,6 +79,9 @@ ShardDecision ShardMachine::Advance(const ClusterView& cluster) {
 
   state_.phase = Starting{};
   BindReported(view);
+  if (state_.activation.may_serve && !view.is_reserved()) {
+    state_.activation.served_epoch = view.stored().epoch();
+  }
   if (DamagedMember(view) == 0) {
     state_.damaged_since_ns = 0;
   } else if (state_.damaged_since_ns == 0) {

@@ -76,6 +76,8 @@ struct Change {
   // The processes of survivors and joining servers. While the cut is being
   // stored, only those of its members are left.
   Processes processes;
+  // When all survivors were known to have ended the old epoch.
+  std::optional<int64_t> ended_ns;
   ChangeProgress progress;
   std::variant<Reserving, Stopping, Sealing, Storing> step;
 
@@ -92,6 +94,11 @@ struct Activation {
   Processes processes;  // that take part in it, and no others
   // All members have adopted it, and no lease of an older one is left.
   bool may_serve = false;
+  // Its epoch, if `may_serve` was true while no later epoch was reserved. A
+  // rebuilt configuration has a reservation, and may not list all members.
+  uint64_t served_epoch = 0;
+  // As in the change that led to it; none: that was another leader's.
+  std::optional<int64_t> ended_ns;
   // Since when the members know what to do next; 0: they do not yet.
   int64_t told_since_ns = 0;
   // The change that led to it, until all members serve.

@@ -116,6 +116,7 @@ proto::ShardEntry EntryFor(const ShardView& view) {
   entry.set_epoch(stored.epoch());
   *entry.mutable_members() = stored.members();
   *entry.mutable_policy() = stored.policy();
+  entry.set_peer_lease_us(stored.peer_lease_us());
   *entry.mutable_placed() = stored.placed();
   entry.set_active(view.serves());
   if (!entry.active()) entry.set_why_not(WhyNotServing(view));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/planted_bug.h"
+#include "control/core/failover/peer_leases.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
 
@@ -111,6 +112,7 @@ void RestartChild(const ShardView& parent, const ShardView& child,
   proto::StoredSplit* split = state->mutable_split();
   proto::StoredShard next;
   next.set_shard(child.shard);
+  InheritPeerLeases(child.wanted(), &next);
   *next.mutable_placed() = child.wanted().placed();
   *next.mutable_policy() = NewestPolicy(child.wanted());
   // All stay members, so that the change fences those that are unreachable.

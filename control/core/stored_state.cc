@@ -67,7 +67,8 @@ bool SameConfiguration(const proto::StoredShard& a,
   return a.committed() == b.committed() && a.start() == b.start() &&
          std::equal(a.members().begin(), a.members().end(), b.members().begin(),
                     b.members().end()) &&
-         SameHistory(a, b) && SamePolicy(a.policy(), b.policy());
+         a.peer_lease_us() == b.peer_lease_us() && SameHistory(a, b) &&
+         SamePolicy(a.policy(), b.policy());
 }
 
 uint64_t HighestEpoch(const proto::StoredShard& shard) {

@@ -44,6 +44,24 @@ bool BackupReads::NeedsLease(const Waiting& waiting) const {
           parts_.state->committed < waiting.get.least_seen);
 }
 
+inline bool BackupReads::Passes(const Waiting& waiting) {
+  if (!NeedsLease(waiting) || parts_.gate->IsOpen() || waiting.has_passed) {
+    return true;
+  }
+  AwaitGate(waiting);
+  return false;
+}
+
+void BackupReads::AwaitGate(Waiting waiting) {
+  RareBranch<"read: lease is over when the value is known">();
+  const ReadGate::Refusal refusal{waiting.get.connection,
+                                  wire::RequestType::kGet, waiting.get.tag};
+  waiting.has_passed = true;
+  parts_.gate->Await(refusal, [this, waiting = std::move(waiting)]() mutable {
+    Look(std::move(waiting));
+  });
+}
+
 replica::Visible BackupReads::Find(const Waiting& waiting) const {
   return FindVisible(*parts_.state, waiting.get.hash, waiting.key,
                      parts_.state->committed, waiting.read_cell,
@@ -90,11 +108,7 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
     AnswerAbsent(waiting);
     return;
   }
-  if (NeedsLease(waiting) && !parts_.lease->IsValid()) {
-    RareBranch<"read: lease is over when the value is known">();
-    Refuse(waiting, wire::Result::kNotServing);
-    return;
-  }
+  if (!Passes(waiting)) return;
   if (logstore::ExpiryOf(record) != 0 && AwaitsTime(record)) {
     if (waiting.get.level == ReadLevel::kStale) {
       AnswerAbsent(waiting);
@@ -151,18 +165,14 @@ void BackupReads::AnswerForwarded(Waiting waiting,
 }
 
 void BackupReads::AnswerAbsent(const Waiting& waiting) {
-  if (NeedsLease(waiting) && !parts_.lease->IsValid()) {
-    Refuse(waiting, wire::Result::kNotServing);
-    return;
-  }
+  if (!Passes(waiting)) return;
   parts_.answers->NotFound(waiting.get.connection, waiting.get.tag,
                            parts_.state->committed);
 }
 
 void BackupReads::AnswerLost(const Waiting& waiting) {
-  const bool may = !NeedsLease(waiting) || parts_.lease->IsValid();
-  Refuse(waiting, may ? wire::Result::kDataLoss : wire::Result::kNotServing,
-         may ? wire::Reason::kHole : wire::Reason::kNone);
+  if (!Passes(waiting)) return;
+  Refuse(waiting, wire::Result::kDataLoss, wire::Reason::kHole);
 }
 
 void BackupReads::Refuse(const Waiting& waiting, wire::Result result,

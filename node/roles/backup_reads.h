@@ -6,7 +6,8 @@
 // not below it the primary's commit cell is READ: no CPU there.
 //
 // Reads that wait for the cell share one READ, but only one that began after
-// they came. The lease is checked last, by the clock read then.
+// they came. The read gate is asked last. A read that has to wait there is
+// looked up again.
 //
 // Thread-safety: none. Lives as long as the backup role.
 #ifndef WHALE_NODE_ROLES_BACKUP_READS_H_
@@ -44,8 +45,9 @@ class BackupReads {
   struct Waiting {
     Get get;
     std::string key;
-    Lsn not_this;            // a hole that proved to be another key's
-    bool read_cell = false;  // the commit cell was READ after the request came
+    Lsn not_this;             // a hole that proved to be another key's
+    bool read_cell = false;   // the commit cell was READ after the request came
+    bool has_passed = false;  // it has waited at the read gate
     uint32_t tries = 0;
   };
 
@@ -64,6 +66,9 @@ class BackupReads {
   void AnswerLost(const Waiting& waiting);
   void Refuse(const Waiting& waiting, wire::Result result,
               wire::Reason reason = wire::Reason::kNone);
+  // Returns true if the get may be answered now. Else it waits, or is refused.
+  bool Passes(const Waiting& waiting);
+  [[gnu::noinline]] void AwaitGate(Waiting waiting);
   bool NeedsLease(const Waiting& waiting) const;
 
   void StartCommitCellRead();

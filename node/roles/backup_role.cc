@@ -533,8 +533,16 @@ void BackupRole::ReportDamage() {
   const std::optional<Lsn> lsn = announcer_.damage()
                                      ? announcer_.damage()
                                      : parts_.state->backup_log.damage();
-  if (lsn && parts_.lease->IsValid()) {
+  if (!lsn || awaits_gate_ || !parts_.news->damage.empty()) return;
+  if (parts_.gate->IsOpen()) {
     parts_.news->OnDamage(parts_.runtime, *lsn);
+  } else if (parts_.runtime->now_ns >= ask_gate_at_ns_) {
+    awaits_gate_ = true;
+    ask_gate_at_ns_ = parts_.runtime->now_ns + kMostIdleNs;
+    parts_.gate->Await([this, at = *lsn](bool is_confirmed) {
+      awaits_gate_ = false;
+      if (is_confirmed) parts_.news->OnDamage(parts_.runtime, at);
+    });
   }
 }
 

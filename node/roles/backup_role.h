@@ -160,6 +160,9 @@ class BackupRole final : public Role {
   Lsn relayed_end_;  // at the last turn
   int64_t relays_until_ns_ = 0;
   int64_t told_at_ns_ = 0;
+  // To report corruption, an idle backup must ask for a lease.
+  bool awaits_gate_ = false;
+  int64_t ask_gate_at_ns_ = 0;
   Lsn counted_;           // announced, and in Runtime::link_totals
   int64_t lag_since_ns_;  // all values were here until then
 };

@@ -1,5 +1,6 @@
-// A primary without a lease confirms its epoch by READs of every backup's epoch
-// cell, begun after the request arrived (protocol, section 6).
+// In an epoch without peer leases, a primary without a lease confirms its epoch
+// by READs of every backup's epoch cell, begun after the request arrived
+// (protocol, section 6).
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_ROLES_EPOCH_CONFIRM_H_

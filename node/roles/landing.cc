@@ -13,9 +13,9 @@ namespace whale::node {
 namespace {
 
 constexpr size_t kPairBytes = 2 * logstore::kCellBytes;
-// Pairs of cells: the commit cells, and the epoch cells of every backup.
+// Pairs of cells: the commit cells, epoch cells, and the scratch.
 constexpr size_t kCellsBytes = 4096;
-static_assert((1 + logstore::kMaxBackups + 1) * kPairBytes <= kCellsBytes);
+static_assert((1 + Landing::kEpochSlots + 1) * kPairBytes <= kCellsBytes);
 // Pinning takes milliseconds for each shard. A turn that is this long pins no
 // more, so that the server renews its lease in between.
 constexpr int64_t kMaxPinningTurnNs = 50'000'000;
@@ -97,8 +97,8 @@ fabric::Grant Landing::GrantToLearner(size_t learner,
                             length_bytes);
 }
 
-std::byte* Landing::epoch_cells(size_t backup) const {
-  return base_ + (1 + backup) * kPairBytes;
+std::byte* Landing::epoch_cells(size_t slot) const {
+  return base_ + (1 + slot) * kPairBytes;
 }
 
 std::byte* Landing::scratch() const { return base_ + kCellsBytes - kPairBytes; }

@@ -42,9 +42,12 @@ class Landing {
   // call it again. REQUIRES: the shard has no role.
   void Unpin();
 
+  // READs of epoch cells that can be in flight: two for each other member.
+  static constexpr size_t kEpochSlots = 2 * logstore::kMaxBackups;
+
   // A pair of cells each.
   std::byte* commit_cells() const { return base_; }
-  std::byte* epoch_cells(size_t backup) const;
+  std::byte* epoch_cells(size_t slot) const;
   // For READs whose answer nobody looks at: one cell.
   std::byte* scratch() const;
   // Room for one record, hole_bytes().

@@ -60,18 +60,12 @@ void LogReads::Stop() {
 }
 
 void LogReads::ServeNow(const LogRead& read) {
-  if (parts_.lease->IsValid()) {
+  if (parts_.gate->IsOpen()) {
     Answer(read);
     return;
   }
-  reads_->ConfirmEpoch([this, read](bool confirmed) {
-    if (confirmed) {
-      Answer(read);
-    } else {
-      parts_.answers->Refuse(read.connection, wire::RequestType::kReadLog,
-                             read.tag, wire::Result::kNotServing);
-    }
-  });
+  parts_.gate->Await({read.connection, wire::RequestType::kReadLog, read.tag},
+                     [this, read] { Answer(read); });
 }
 
 void LogReads::Answer(const LogRead& read) {

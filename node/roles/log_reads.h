@@ -15,7 +15,6 @@
 
 #include "common/ids.h"
 #include "node/client_port.h"
-#include "node/roles/primary_reads.h"
 #include "node/roles/shard_parts.h"
 #include "proto/wire.h"
 
@@ -40,9 +39,7 @@ inline LogRead LogReadOf(const ClientRequest& request) {
 
 class LogReads {
  public:
-  // `reads` outlives it.
-  LogReads(const ShardParts& parts, PrimaryReads* reads)
-      : parts_(parts), reads_(reads) {}
+  explicit LogReads(const ShardParts& parts) : parts_(parts) {}
 
   void Serve(const LogRead& read);
   // Answers the waiting reads that have records now, or whose time is over.
@@ -65,7 +62,6 @@ class LogReads {
   void Answer(const LogRead& read);
 
   const ShardParts parts_;
-  PrimaryReads* const reads_;
   std::vector<Waiting> waiting_;  // bounded by the clients' credits
 };
 

@@ -13,16 +13,14 @@
 namespace whale::node {
 
 void PrimaryLists::Serve(ListKeys list) {
-  if (parts_.lease->IsValid()) {
+  if (parts_.gate->IsOpen()) {
     Answer(std::move(list));
     return;
   }
-  reads_->ConfirmEpoch([this, list = std::move(list)](bool confirmed) mutable {
-    if (confirmed) {
-      Answer(std::move(list));
-    } else {
-      Refuse(list, wire::Result::kNotServing);
-    }
+  const ReadGate::Refusal refusal{list.connection, wire::RequestType::kList,
+                                  list.tag};
+  parts_.gate->Await(refusal, [this, list = std::move(list)]() mutable {
+    Answer(std::move(list));
   });
 }
 

@@ -1,6 +1,5 @@
 // Lists and scans keys at the primary (docs/internals/protocol.md, section 15):
-// from the index, which has all that is committed, while the lease is valid or
-// once the epoch is confirmed without one.
+// from the index, which has all that is committed, once the read gate is open.
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_ROLES_PRIMARY_LISTS_H_
@@ -10,7 +9,6 @@
 #include <vector>
 
 #include "node/list_queue.h"
-#include "node/roles/primary_reads.h"
 #include "node/roles/shard_parts.h"
 #include "primary/ordering.h"
 
@@ -18,10 +16,9 @@ namespace whale::node {
 
 class PrimaryLists {
  public:
-  // `reads` and `ordering` outlive it.
-  PrimaryLists(const ShardParts& parts, PrimaryReads* reads,
-               primary::Ordering* ordering)
-      : parts_(parts), reads_(reads), ordering_(ordering) {}
+  // `ordering` outlives it.
+  PrimaryLists(const ShardParts& parts, primary::Ordering* ordering)
+      : parts_(parts), ordering_(ordering) {}
 
   void Serve(ListKeys list);
   // The commit watermark has moved.
@@ -41,7 +38,6 @@ class PrimaryLists {
               wire::Reason reason = wire::Reason::kNone);
 
   const ShardParts parts_;
-  PrimaryReads* const reads_;
   primary::Ordering* const ordering_;
   std::vector<ListKeys> for_time_;  // wait until a time record is committed
   std::string page_;                // of the list at hand

@@ -11,7 +11,7 @@
 namespace whale::node {
 
 void PrimaryReads::Serve(const Get& get) {
-  if (get.level == ReadLevel::kStale || parts_.lease->IsValid()) {
+  if (get.level == ReadLevel::kStale || parts_.gate->IsOpen()) {
     Answer(get);
   } else {
     AnswerOnceConfirmed(get);
@@ -20,16 +20,12 @@ void PrimaryReads::Serve(const Get& get) {
 
 void PrimaryReads::AnswerOnceConfirmed(const Get& get) {
   // By then the message with the key is gone, and the record may have moved.
-  confirm_.Add([this, again = Get(get),
-                key = std::string(get.key)](bool confirmed) mutable {
-    if (confirmed) {
-      again.key = key;
-      Answer(again);
-    } else {
-      parts_.answers->Refuse(again.connection, wire::RequestType::kGet,
-                             again.tag, wire::Result::kNotServing);
-    }
-  });
+  parts_.gate->Await(
+      {get.connection, wire::RequestType::kGet, get.tag},
+      [this, again = Get(get), key = std::string(get.key)]() mutable {
+        again.key = key;
+        Answer(again);
+      });
 }
 
 void PrimaryReads::Answer(const Get& get) {
@@ -88,7 +84,6 @@ void PrimaryReads::ServeAfterTime() {
 }
 
 void PrimaryReads::Stop() {
-  confirm_.Stop();
   for (const ForTime& read : for_time_) {
     parts_.answers->Refuse(read.get.connection, wire::RequestType::kGet,
                            read.get.tag, wire::Result::kWrongEpoch);
@@ -97,18 +92,13 @@ void PrimaryReads::Stop() {
 }
 
 void PrimaryReads::AnswerNoEffect(const primary::WaitingReply& reply) {
-  if (parts_.lease->IsValid()) {
+  if (parts_.gate->IsOpen()) {
     parts_.answers->Written(reply, 0);
     return;
   }
-  confirm_.Add([answers = parts_.answers, reply](bool confirmed) {
-    if (confirmed) {
-      answers->Written(reply, 0);
-    } else {
-      answers->Refuse(reply.connection, reply.type, reply.tag,
-                      wire::Result::kWrongEpoch);
-    }
-  });
+  parts_.gate->Await(
+      {reply.connection, reply.type, reply.tag, wire::Result::kWrongEpoch},
+      [answers = parts_.answers, reply] { answers->Written(reply, 0); });
 }
 
 }  // namespace whale::node

@@ -1,6 +1,5 @@
 // Reads at the primary: from the index, which has all that is committed. They
-// are answered while the lease is valid, or once the epoch is confirmed without
-// one (protocol, section 6).
+// pass the read gate first (protocol, section 6).
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_ROLES_PRIMARY_READS_H_
@@ -11,8 +10,6 @@
 #include <vector>
 
 #include "node/get.h"
-#include "node/roles/backup_channel.h"
-#include "node/roles/epoch_confirm.h"
 #include "node/roles/shard_parts.h"
 #include "primary/ordering.h"
 #include "primary/reply_queue.h"
@@ -21,11 +18,7 @@ namespace whale::node {
 
 class PrimaryReads {
  public:
-  PrimaryReads(const ShardParts& parts, Epoch epoch,
-               std::vector<BackupChannel>* backups)
-      : parts_(parts),
-        confirm_(parts.runtime, parts.state->shard, epoch, parts.landing,
-                 backups) {}
+  explicit PrimaryReads(const ShardParts& parts) : parts_(parts) {}
 
   // Orders time records for gets of keys that have expired. Outlives it.
   void set_ordering(primary::Ordering* ordering) { ordering_ = ordering; }
@@ -38,13 +31,6 @@ class PrimaryReads {
   // Answers a write that had no effect. The record that it observed is
   // committed.
   void AnswerNoEffect(const primary::WaitingReply& reply);
-  // Finds out without a lease whether the epoch goes on, as EpochConfirm::Add.
-  void ConfirmEpoch(EpochConfirm::Done done) { confirm_.Add(std::move(done)); }
-
-  // A READ of an epoch cell has completed.
-  void OnCompletion(const WorkCookie& cookie, const fabric::Event& event) {
-    confirm_.OnCompletion(cookie, event);
-  }
   void Stop();
 
  private:
@@ -65,7 +51,6 @@ class PrimaryReads {
   const ShardParts parts_;
   primary::Ordering* ordering_ = nullptr;
   std::vector<ForTime> for_time_;
-  EpochConfirm confirm_;
 };
 
 }  // namespace whale::node

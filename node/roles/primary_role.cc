@@ -46,10 +46,12 @@ PrimaryRole::PrimaryRole(const ShardParts& parts, Refill* refill,
       refill_(refill),
       configuration_(configuration),
       backups_(ChannelsTo(parts, configuration_)),
-      reads_(parts, configuration.epoch, &backups_),
+      confirm_(parts.runtime, parts.state->shard, configuration.epoch,
+               parts.landing, &backups_),
+      reads_(parts),
       writes_(parts, configuration_, &backups_, &reads_),
-      lists_(parts, &reads_, &writes_.ordering()),
-      log_reads_(parts, &reads_),
+      lists_(parts, &writes_.ordering()),
+      log_reads_(parts),
       segments_(parts, configuration.epoch, &backups_, &writes_.ordering()),
       chain_(parts.runtime, parts.peers, &parts.state->log, &configuration_,
              /*position=*/0),
@@ -60,6 +62,7 @@ PrimaryRole::PrimaryRole(const ShardParts& parts, Refill* refill,
       sendable_(parts.state->log.end()),
       lag_since_ns_(parts.runtime->now_ns) {
   parts.FollowTime();
+  parts.gate->set_confirm(&confirm_);
   reads_.set_ordering(&writes_.ordering());
   writes_.committer().OnOwnDurable(sendable_);
   for (const BackupChannel& backup : backups_) backup.AnnounceSelf();
@@ -175,7 +178,7 @@ void PrimaryRole::OnConnectionLost(fabric::ConnectionId connection) {
 void PrimaryRole::OnCompletion(const WorkCookie& cookie,
                                const fabric::Event& event) {
   if (cookie.kind == WorkKind::kEpochCell) {
-    reads_.OnCompletion(cookie, event);
+    confirm_.OnCompletion(cookie, event);
     return;
   }
   if (event.outcome != fabric::Outcome::kOk) return;  // kDisconnected follows
@@ -448,6 +451,7 @@ void PrimaryRole::Stop() {
   writes_.Stop();
   lists_.Stop();
   log_reads_.Stop();
+  confirm_.Stop();
   reads_.Stop();
 }
 

@@ -23,6 +23,7 @@
 #include "node/roles/backup_channel.h"
 #include "node/roles/chain_sender.h"
 #include "node/roles/copy_source.h"
+#include "node/roles/epoch_confirm.h"
 #include "node/roles/log_reads.h"
 #include "node/roles/primary_lists.h"
 #include "node/roles/primary_reads.h"
@@ -113,6 +114,7 @@ class PrimaryRole final : public Role {
   const Configuration configuration_;
 
   std::vector<BackupChannel> backups_;
+  EpochConfirm confirm_;
   PrimaryReads reads_;
   PrimaryWrites writes_;
   PrimaryLists lists_;

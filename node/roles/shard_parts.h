@@ -10,7 +10,7 @@
 #include "node/answers.h"
 #include "node/peers.h"
 #include "node/roles/landing.h"
-#include "node/roles/shard_lease.h"
+#include "node/roles/read_gate.h"
 #include "node/runtime.h"
 #include "proto/control.pb.h"
 #include "replica/replica_state.h"
@@ -43,7 +43,7 @@ struct ShardParts {
   Answers* answers;
   replica::ReplicaState* state;
   Landing* landing;
-  const ShardLease* lease;
+  ReadGate* gate;
   ShardNews* news;
   const proto::ShardDirective* wanted;  // the newest
 

@@ -8,7 +8,7 @@
 #include "node/answers.h"
 #include "node/peers.h"
 #include "node/roles/landing.h"
-#include "node/roles/shard_lease.h"
+#include "node/roles/read_gate.h"
 #include "node/roles/shard_parts.h"
 #include "node/test_clients.h"
 
@@ -27,7 +27,8 @@ class RoleTest : public ClientsTest {
       *Landing::Create(&fabric_, pool_.pool->geometry());
   BootClock clock_;
   Lease lease_;
-  ShardLease shard_lease_{&runtime_, &lease_};
+  PeerLeases peer_leases_{&runtime_, &peers_, landing_.get(), kShard};
+  ReadGate gate_{&runtime_, &lease_, &peer_leases_, &answers_};
   ShardNews news_{.generation = runtime_.generation};
   proto::ShardDirective wanted_;
   const ShardParts parts_{.runtime = &runtime_,
@@ -35,7 +36,7 @@ class RoleTest : public ClientsTest {
                           .answers = &answers_,
                           .state = &state_,
                           .landing = landing_.get(),
-                          .lease = &shard_lease_,
+                          .gate = &gate_,
                           .news = &news_,
                           .wanted = &wanted_};
 };

@@ -19,7 +19,10 @@ namespace whale::node {
 // revoked them. So it stops again.
 void Replica::EndEpochs(Epoch ended) {
   Role* role = this->role();
-  if (role != nullptr && !Planted(PlantedBug::kFencedServes)) role->Stop();
+  if (role != nullptr && !Planted(PlantedBug::kFencedServes)) {
+    role->Stop();
+    gate_.Stop();
+  }
   // The coordinator must not take the earlier stop for this one.
   if (phase_ == Phase::kStopped || phase_ == Phase::kSealed) {
     SetPhase(Phase::kAdopted);
@@ -73,6 +76,7 @@ bool Replica::Seal() {
 }
 
 void Replica::EndRole() {
+  gate_.Stop();
   in_flight_.OnRoleEnds(role());
   if (const BackupRole* backup = this->backup()) {
     durable_.set_ring_is_complete(backup->ring_is_complete());
@@ -138,13 +142,14 @@ bool Replica::Activate() {
   state_.keys = replica::ShardKeys(runtime_->pool->shard_counts(),
                                    runtime_->pool->geometry().key_tags, shard_);
   answers_.set_epoch(epoch);
-  lease_.OnActivated();
+  gate_.OnActivated();
   if (*position == 0) {
     role_.emplace<PrimaryRole>(parts_, &refill_, configuration);
   } else {
     role_.emplace<BackupRole>(parts_, configuration, durable_.saved().ring);
   }
   durable_.BeginServing();
+  peer_leases_.Begin(configuration);
   SetPhase(Phase::kActive);
   TakeEarlyMessages();
   return true;

@@ -39,14 +39,15 @@ Replica::Replica(Runtime* runtime, Peers* peers, ClientPort* clients,
       answers_(runtime, clients, values, shard, &state_.time),
       durable_(runtime->pool, shard),
       in_flight_(peers, runtime->options.id),
-      lease_(runtime, lease),
+      peer_leases_(runtime, peers, landing_.get(), shard),
+      gate_(runtime, lease, &peer_leases_, &answers_),
       news_{.generation = runtime->generation},
       parts_{.runtime = runtime,
              .peers = peers,
              .answers = &answers_,
              .state = &state_,
              .landing = landing_.get(),
-             .lease = &lease_,
+             .gate = &gate_,
              .news = &news_,
              .wanted = &wanted_},
       offers_(runtime, peers, &state_),
@@ -131,7 +132,7 @@ void Replica::OnDirective(const proto::ShardDirective& directive) {
       missed, wanted_.missing_is_complete() || !wanted_.lacks_values());
   if (phase_ == Phase::kActive && wanted_epoch() > role()->epoch() &&
       !Planted(PlantedBug::kFencedServes)) {
-    lease_.OnNewerEpoch();
+    gate_.OnNewerEpoch();
   }
 }
 
@@ -271,7 +272,10 @@ void Replica::OnPeerMessage(ServerId from, std::span<const std::byte> message) {
   }
   const uint64_t epoch = RoleWorks() ? role()->epoch().value() : 0;
   if (header.epoch == epoch && epoch != 0) {
-    if (role()->OnMessage(from, message)) return;
+    const bool is_understood = header.type == wire::PeerMessageType::kEpochCells
+                                   ? peer_leases_.OnMessage(from, message)
+                                   : role()->OnMessage(from, message);
+    if (is_understood) return;
     BreakWith(from, absl::StrCat("sent message ", static_cast<int>(header.type),
                                  " that makes no sense here"));
   } else if (header.epoch > epoch && !IsRepeated(header.type)) {
@@ -302,6 +306,8 @@ void Replica::OnCompletion(const WorkCookie& cookie,
   SetDue();
   if (cookie.kind == WorkKind::kRefill) {
     refill_.OnCompletion(event);
+  } else if (cookie.kind == WorkKind::kPeerLease) {
+    peer_leases_.OnCompletion(cookie, event);
   } else if (RoleWorks() && cookie.epoch_low == static_cast<uint32_t>(
                                                     role()->epoch().value())) {
     role()->OnCompletion(cookie, event);
@@ -313,6 +319,7 @@ void Replica::OnConnectionLost(fabric::ConnectionId connection) {
   if (in_flight_.OnConnectionLost(connection)) ++news_.generation;
   if (Role* role = this->role()) role->OnConnectionLost(connection);
   refill_.OnConnectionLost(connection);
+  peer_leases_.OnConnectionLost(connection);
 }
 
 void Replica::CollectBroken(std::vector<ServerId>* broken) const {
@@ -341,6 +348,7 @@ bool Replica::Turn() {
     if (phase_ == Phase::kSealed) repair_.Turn(wanted_);
     return sorts;
   }
+  gate_.Turn();
   bool busy = role->Turn() || sorts;
   if (state_.drop.is_due()) [[unlikely]] {
     busy |= state_.drop.Turn();
@@ -355,7 +363,8 @@ Agenda::Next Replica::NextTurn() const {
   const Role* role = this->role();
   if (role != nullptr &&
       (phase_ == Phase::kActive || phase_ == Phase::kLearning)) {
-    deadline_ns = std::min(deadline_ns, role->NextDeadlineNs());
+    deadline_ns =
+        std::min({deadline_ns, role->NextDeadlineNs(), gate_.NextDeadlineNs()});
     return {std::min(deadline_ns, role->NextLookNs()), deadline_ns};
   }
   if (phase_ == Phase::kSealed) {

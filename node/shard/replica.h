@@ -30,8 +30,8 @@
 #include "node/roles/landing.h"
 #include "node/roles/learner_role.h"
 #include "node/roles/primary_role.h"
+#include "node/roles/read_gate.h"
 #include "node/roles/refill.h"
-#include "node/roles/shard_lease.h"
 #include "node/roles/shard_parts.h"
 #include "node/roles/value_offers.h"
 #include "node/runtime.h"
@@ -237,7 +237,8 @@ class Replica final {
   DurableShard durable_;
   InFlight in_flight_;
   EarlyMessages early_;
-  ShardLease lease_;
+  PeerLeases peer_leases_;
+  ReadGate gate_;
   ShardNews news_;
   proto::ShardDirective wanted_;
   std::vector<ServerId> unreached_;  // members without a connection

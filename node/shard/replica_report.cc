@@ -103,7 +103,9 @@ void Replica::FillReport(proto::ShardReport* report) const {
   if (wanted_.has_policy()) *report->mutable_policy() = wanted_.policy();
   report->set_log_bytes(uint64_t{state_.cleaner.UsedSlots()} *
                         state_.log.segment_bytes());
-  report->set_has_lease(phase_ == Phase::kActive && lease_.WasValid());
+  report->set_has_lease(phase_ == Phase::kActive && gate_.HadLease());
+  // Rounded up, because 0 stands for unknown.
+  report->set_peer_round_trip_us((peer_leases_.round_trip_ns() + 999) / 1000);
   logstore::FillHistory(durable_.saved().history, report->mutable_history());
   report->set_has_moved_keys(phase_ == Phase::kActive &&
                              state_.keys.is_serving() && state_.HasMovedKeys());

@@ -1,0 +1,68 @@
+#include "node/roles/read_gate.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/roles/epoch_confirm.h"
+
+namespace whale::node {
+
+void ReadGate::OnActivated() {
+  Stop();
+  first_sequence_ = lease_->next_sequence();
+  confirm_ = nullptr;
+}
+
+void ReadGate::Stop() {
+  peer_leases_->Stop();
+  while (!waiting_.empty()) FinishFirst(false);
+}
+
+void ReadGate::Await(Done done) {
+  if (peer_leases_->exist()) {
+    waiting_.push_back({runtime_->clock->NowNs(), std::move(done)});
+    peer_leases_->Want();
+  } else if (confirm_ != nullptr) {
+    confirm_->Add(std::move(done));
+  } else {
+    done(false);
+  }
+}
+
+void ReadGate::Await(const Refusal& refusal, absl::AnyInvocable<void()> serve) {
+  if (refusal.type == wire::RequestType::kGet &&
+      (peer_leases_->exist() || confirm_ != nullptr)) {
+    ++runtime_->counters.lease_waits;
+  }
+  Await([this, refusal, serve = std::move(serve)](bool may_serve) mutable {
+    if (may_serve) {
+      serve();
+    } else {
+      answers_->Refuse(refusal.connection, refusal.type, refusal.tag,
+                       refusal.result);
+    }
+  });
+}
+
+// A READ that was posted after a request arrived counts for that request,
+// however long it took.
+void ReadGate::Release() {
+  peer_leases_->NoteRead();
+  const int64_t now_ns = runtime_->clock->NowNs();
+  const int64_t fresh_ns = peer_leases_->FreshSinceNs(now_ns);
+  while (!waiting_.empty() &&
+         IsConfirmed(std::min(waiting_.front().since_ns, fresh_ns), now_ns)) {
+    FinishFirst(true);
+  }
+  const FreshCells& cells = peer_leases_->cells();
+  if (cells.MayGetAll() || (cells.MayGetQuorum() && HasLease(now_ns))) return;
+  while (!waiting_.empty()) FinishFirst(false);
+}
+
+void ReadGate::FinishFirst(bool may_serve) {
+  Done done = std::move(waiting_.front().done);
+  waiting_.pop_front();
+  done(may_serve);
+}
+
+}  // namespace whale::node

@@ -1,0 +1,118 @@
+// Decides whether a member may reply to a linearizable read: no later epoch may
+// have served when the read arrived (protocol, section 6).
+//
+// Without peer leases, the coordinator's lease proves that. It counts from the
+// first report that was sent after the shard was activated, and not at all once
+// a directive has named a newer epoch (see node/lease.h). With peer leases, the
+// proof is the epoch cells of all other members, or that lease and the cells of
+// so many that each change has one of them as a survivor.
+//
+// Thread-safety: none. Lives as long as the replica; gets, lists, scans, reads
+// of the log and writes without effect all pass it.
+#ifndef WHALE_NODE_ROLES_READ_GATE_H_
+#define WHALE_NODE_ROLES_READ_GATE_H_
+
+#include <cstdint>
+#include <deque>
+
+#include "absl/functional/any_invocable.h"
+#include "common/planted_bug.h"
+#include "node/answers.h"
+#include "node/lease.h"
+#include "node/roles/leases/peer_leases.h"
+#include "node/runtime.h"
+#include "proto/wire.h"
+
+namespace whale::node {
+
+class EpochConfirm;
+
+class ReadGate {
+ public:
+  using Done = absl::AnyInvocable<void(bool)>;
+  // The reply to a request that may not pass.
+  struct Refusal {
+    fabric::ConnectionId connection;
+    wire::RequestType type;
+    uint64_t tag = 0;
+    wire::Result result = wire::Result::kNotServing;
+  };
+
+  // All outlive it.
+  ReadGate(Runtime* runtime, const Lease* lease, PeerLeases* peer_leases,
+           Answers* answers)
+      : runtime_(runtime),
+        lease_(lease),
+        peer_leases_(peer_leases),
+        answers_(answers) {}
+
+  // --- The epoch ---
+  void OnActivated();
+  // How a primary without peer leases replaces the coordinator's lease. It is
+  // used only by calls of that primary.
+  void set_confirm(EpochConfirm* confirm) { confirm_ = confirm; }
+  void OnNewerEpoch() { first_sequence_ = UINT64_MAX; }
+  // Refuses all that wait for peer leases.
+  void Stop();
+
+  // --- Requests ---
+  // Returns true if requests that have arrived by now may be served, now or
+  // later.
+  bool IsOpen() {
+    peer_leases_->NoteRead();
+    // Never the turn's time: the process may have been paused since then.
+    const int64_t now_ns = Planted(PlantedBug::kLeaseCheckedBefore)
+                               ? runtime_->now_ns
+                               : runtime_->clock->NowNs();
+    return IsConfirmed(peer_leases_->FreshSinceNs(now_ns), now_ns);
+  }
+  // For a request that has found the gate closed. Calls `done(true)` once it
+  // may be served, else `done(false)`; possibly at once.
+  void Await(Done done);
+  // The same, and sends the refusal itself.
+  void Await(const Refusal& refusal, absl::AnyInvocable<void()> serve);
+
+  // --- The replica's turn ---
+  void Turn() {
+    if (runtime_->now_ns >= peer_leases_->due_ns()) peer_leases_->Renew();
+    if (!waiting_.empty()) Release();
+  }
+  int64_t NextDeadlineNs() const { return peer_leases_->due_ns(); }
+  // Of the coordinator's lease when this turn began, for reports.
+  bool HadLease() const {
+    return lease_->Valid(first_sequence_, runtime_->now_ns);
+  }
+
+ private:
+  struct Waiting {
+    int64_t since_ns = 0;
+    Done done;
+  };
+
+  // Returns true if READs that were posted from `since_ns` on are proof enough.
+  bool IsConfirmed(int64_t since_ns, int64_t now_ns) const {
+    const FreshCells& cells = peer_leases_->cells();
+    return cells.all_since_ns() >= since_ns ||
+           (cells.quorum_since_ns() >= since_ns && HasLease(now_ns));
+  }
+  bool HasLease(int64_t now_ns) const {
+    return lease_->Valid(first_sequence_, now_ns) ||
+           (Planted(PlantedBug::kPeerQuorumWithoutLease) &&
+            peer_leases_->exist());
+  }
+  void Release();
+  void FinishFirst(bool may_serve);
+
+  Runtime* const runtime_;
+  const Lease* const lease_;
+  PeerLeases* const peer_leases_;
+  Answers* const answers_;
+  EpochConfirm* confirm_ = nullptr;
+  uint64_t first_sequence_ = 0;
+  std::deque<Waiting>
+      waiting_;  // oldest first; bounded by the clients' credits
+};
+
+}  // namespace whale::node
+
+#endif  // WHALE_NODE_ROLES_READ_GATE_H_

@@ -1,0 +1,2 @@
+whale_test(sim_failover_tests SOURCES peer_leases_test.cc
+  DEPS whale_sim_cluster SHARDS 2)
