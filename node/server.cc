@@ -70,6 +70,7 @@ class Server::Impl {
   absl::Status AddReplicas(uint32_t shards);
   bool TakeSplits();
   void OnPeerConnectionClosed(fabric::ConnectionId connection);
+  bool IsOfEarlierTerm(const proto::Directive& directive) const;
   bool CheckCluster(const proto::Directive& directive);
   bool TakeVersion(uint32_t version);
   size_t EventsAtOnce();
@@ -193,7 +194,7 @@ void Server::Impl::OnDirective(const proto::Directive& directive) {
       runtime_.Warn(std::string(kWithoutCoordinator) + why_ignored_);
     }
   }
-  if (!why.empty()) return;
+  if (!why.empty() || IsOfEarlierTerm(directive)) return;
   reports_.OnDirective(directive);
   // Leases are counted at once; the rest waits for the turn.
   if (directive.lease_for_sequence() != 0) {
@@ -206,6 +207,13 @@ void Server::Impl::OnDirective(const proto::Directive& directive) {
                                 directive.servers_time_ms());
   directive_ = directive;
   has_directive_ = true;
+}
+
+// From version 13 on, a deposed leader may still direct for some seconds. Its
+// leases must not count for epochs that it does not know.
+bool Server::Impl::IsOfEarlierTerm(const proto::Directive& directive) const {
+  return directive_.version() >= kVersion13 && directive.has_witness() &&
+         directive.witness().leader_term() < directive_.witness().leader_term();
 }
 
 bool Server::Impl::CheckCluster(const proto::Directive& directive) {

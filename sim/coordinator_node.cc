@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/failover/mode.h"
 #include "tickets/ticket.h"
 
 namespace whale::sim {
@@ -17,7 +18,9 @@ inline constexpr int64_t kMostAheadNs = 500 * kMillisecond;
 
 void CoordinatorNode::Start() {
   if (running()) return;
-  if (world_->now_ns() < store_->led_until_ns()) {
+  const bool has_predecessor = world_->now_ns() < store_->led_until_ns();
+  if (has_predecessor && (store_->state() == nullptr ||
+                          !control::FailsOverFast(*store_->state()))) {
     world_->At(store_->led_until_ns(), [this] { Start(); });
     return;
   }
@@ -28,6 +31,9 @@ void CoordinatorNode::Start() {
   options.calendar_s = store_->calendar_s();
   core_ = std::make_unique<control::CoordinatorCore>(
       options, *std::move(stored), clock_->NowNs());
+  if (has_predecessor) {
+    core_->OnPredecessor(clock_->LocalTime(store_->led_until_ns()));
+  }
   world_->Trace("coordinator starts");
   Feed([](control::CoordinatorCore* core, int64_t now,
           control::Effects* effects) { core->Start(now, effects); });

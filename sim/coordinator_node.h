@@ -33,7 +33,8 @@ class CoordinatorNode {
         directives_(std::move(directives)) {}
 
   bool running() const { return core_ != nullptr; }
-  // Waits while another may lead on the store.
+  // Waits while another may lead on the store, unless the cluster fails over
+  // fast.
   void Start();
   // What it was writing to the store may still arrive there.
   void Crash();

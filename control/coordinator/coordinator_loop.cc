@@ -53,7 +53,9 @@ CoordinatorLoop::CoordinatorLoop(const CoreOptions& options,
     : clock_(clock),
       store_(std::move(store)),
       loaded_policy_(stored ? std::optional(stored->policy()) : std::nullopt),
-      core_(options, std::move(stored), clock->NowNs()) {}
+      core_(options, std::move(stored), clock->NowNs()) {
+  core_.OnPredecessor(store_->PredecessorEndNs());
+}
 
 CoordinatorLoop::~CoordinatorLoop() { Stop(); }
 
@@ -130,6 +132,7 @@ void CoordinatorLoop::RunEvent(Event<>& event) {
   Effects effects;
   event(now_ns, &effects);
   Execute(std::move(effects));
+  term_ = core_.term();
 }
 
 void CoordinatorLoop::Execute(Effects effects) {

@@ -54,6 +54,8 @@ class CoordinatorLoop {
   bool Leads() const {
     return leads_ && clock_->NowNs() < store_->LeadershipEndNs();
   }
+  // See CoordinatorCore::term.
+  uint64_t term() const { return term_; }
   // Of the cluster that the store had at the start; none: it was empty.
   const std::optional<proto::Policy>& loaded_policy() const {
     return loaded_policy_;
@@ -157,6 +159,7 @@ class CoordinatorLoop {
   std::map<uint64_t, Callback<proto::TicketReply>> ticket_waits_;
 
   std::atomic<bool> leads_ = true;
+  std::atomic<uint64_t> term_ = 0;
 
   mutable std::mutex mutex_;
   std::string trouble_;  // guarded by mutex_

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "control/coordinator/leader_watch.h"
 #include "control/coordinator/rpc_server.h"
 #include "control/core/policy.h"
 #include "control/core/refusals.h"
@@ -69,12 +70,20 @@ absl::StatusOr<std::unique_ptr<CoordinatorServer>> CoordinatorServer::Start(
     return absl::InvalidArgumentError(absl::StrCat(
         "--key-life must be at least ", absl::FormatDuration(kMinKeyLife)));
   }
+  const bool shared = server->store_->LeadershipEndNs() != INT64_MAX;
+  std::function<void()> on_complaint;
+  if (shared) {
+    server->watch_ = std::make_unique<LeaderWatch>(
+        server->store_.get(), &server->clock_, options.security,
+        store.advertise, options.on_warning);
+    on_complaint = [watch = server->watch_.get()] { watch->OnComplaint(); };
+  }
   WHALE_ASSIGN_OR_RETURN(server->rpc_,
-                         RpcServer::Listen(options.listen, options.security));
+                         RpcServer::Listen(options.listen, options.security,
+                                           std::move(on_complaint)));
   if (!options.security.tls.empty()) {
     WHALE_ASSIGN_OR_RETURN(server->tls_, TlsSource::Open(options.security.tls));
   }
-  const bool shared = server->store_->LeadershipEndNs() != INT64_MAX;
   if (!shared) {
     WHALE_RETURN_IF_ERROR(server->Lead());
   } else if (absl::Status status = server->store_->Load().status();
@@ -146,7 +155,9 @@ void CoordinatorServer::Run() {
       leader_ = std::move(leader);
       last_error_ = status;
     }
-    if (!status.ok()) Pause(kCampaign);
+    // A store that is away has used up the time of the campaign already.
+    if (!status.ok())
+      Pause(absl::IsUnavailable(leads.status()) ? kLook : kCampaign);
   }
 }
 

@@ -31,6 +31,7 @@ namespace whale::control {
 
 class TlsSource;
 
+class LeaderWatch;
 class RpcServer;
 
 struct CoordinatorServerOptions {
@@ -88,7 +89,8 @@ class CoordinatorServer {
   BootClock clock_;
   CoreOptions core_;
   std::shared_ptr<ConfigStore> store_;
-  std::shared_ptr<TlsSource> tls_;  // null: plaintext
+  std::shared_ptr<TlsSource> tls_;      // null: plaintext
+  std::unique_ptr<LeaderWatch> watch_;  // null: nobody shares the store
   std::unique_ptr<RpcServer> rpc_;
 
   std::string warned_;  // last; used by `thread_` only

@@ -98,7 +98,27 @@ struct Front {
     return reactor;
   }
 
-  Guard guard;  // constant once the server listens
+  // Every coordinator replies to this itself, and at once.
+  grpc::ServerUnaryReactor* SayIfLeader(grpc::CallbackServerContext* context,
+                                        bool is_complaint,
+                                        proto::LeaderReply* reply) const {
+    const grpc::Status status =
+        guard.Check(*context, is_complaint ? Role::kServer : Role::kReadOnly);
+    const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
+    if (status.ok() && loop != nullptr && loop->Leads()) {
+      reply->set_leader_term(loop->term());
+      reply->set_leads(reply->leader_term() != 0);
+    } else if (status.ok() && is_complaint && on_complaint) {
+      on_complaint();
+    }
+    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+    reactor->Finish(status);
+    return reactor;
+  }
+
+  // Both are constant once the server listens.
+  Guard guard;
+  std::function<void()> on_complaint;
   Desk desk;
 };
 
@@ -301,6 +321,11 @@ class ControlService final : public proto::Control::CallbackService {
     stream->Begin(context);
     return stream.get();
   }
+  grpc::ServerUnaryReactor* FindLeader(grpc::CallbackServerContext* context,
+                                       const proto::LeaderRequest*,
+                                       proto::LeaderReply* response) override {
+    return front_->SayIfLeader(context, /*is_complaint=*/true, response);
+  }
 
  private:
   const Front* const front_;
@@ -319,6 +344,11 @@ class ClusterService final : public proto::Cluster::CallbackService {
           loop.GetMap(request->known_version(), request->wait_us(),
                       AnswerTo(reactor, response));
         });
+  }
+  grpc::ServerUnaryReactor* GetLeader(grpc::CallbackServerContext* context,
+                                      const proto::LeaderRequest*,
+                                      proto::LeaderReply* response) override {
+    return front_->SayIfLeader(context, /*is_complaint=*/false, response);
   }
   grpc::ServerUnaryReactor* GetTicket(grpc::CallbackServerContext* context,
                                       const proto::GetTicketRequest* request,
@@ -501,13 +531,15 @@ class AdminService final : public proto::Admin::CallbackService {
 
 class RpcServer::Impl {
  public:
-  explicit Impl(Guard guard)
+  Impl(Guard guard, std::function<void()> on_complaint)
       : front_(std::move(guard)),
         streams_(std::make_shared<Streams>()),
         control_(&front_, streams_),
         cluster_(&front_),
         admin_(&front_),
-        standard_(&front_.guard) {}
+        standard_(&front_.guard) {
+    front_.on_complaint = std::move(on_complaint);
+  }
 
   absl::Status Listen(const std::string& address) {
     QuietLog();
@@ -568,9 +600,10 @@ class RpcServer::Impl {
 };
 
 absl::StatusOr<std::unique_ptr<RpcServer>> RpcServer::Listen(
-    const std::string& address, const ServerSecurity& security) {
+    const std::string& address, const ServerSecurity& security,
+    std::function<void()> on_complaint) {
   WHALE_ASSIGN_OR_RETURN(Guard guard, Guard::Create(security, address));
-  auto impl = std::make_unique<Impl>(std::move(guard));
+  auto impl = std::make_unique<Impl>(std::move(guard), std::move(on_complaint));
   WHALE_RETURN_IF_ERROR(impl->Listen(address));
   return std::unique_ptr<RpcServer>(new RpcServer(std::move(impl)));
 }

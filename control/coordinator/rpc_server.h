@@ -11,6 +11,7 @@
 #ifndef WHALE_CONTROL_COORDINATOR_RPC_SERVER_H_
 #define WHALE_CONTROL_COORDINATOR_RPC_SERVER_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -24,9 +25,11 @@ namespace whale::control {
 class RpcServer {
  public:
   // Stands by. kUnavailable: the address cannot be listened on;
-  // kInvalidArgument: security that makes no sense.
+  // kInvalidArgument: security that makes no sense. `on_complaint` runs on any
+  // thread when a server says that its leader does not reply.
   static absl::StatusOr<std::unique_ptr<RpcServer>> Listen(
-      const std::string& address, const ServerSecurity& security);
+      const std::string& address, const ServerSecurity& security,
+      std::function<void()> on_complaint = nullptr);
   ~RpcServer();
 
   // From now on calls go to `loop`; null: to nobody, and `leader` is who leads,

@@ -23,6 +23,6 @@ whale_test(control_core_tests
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
           health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
-          failover/peer_leases_test.cc
+          failover/deposal_test.cc failover/peer_leases_test.cc
           capacity_test.cc membership_test.cc
   DEPS whale_control_testing)

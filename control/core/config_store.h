@@ -5,7 +5,8 @@
 // second coordinator is refused when it opens the store, or waits, depending on
 // the kind of store.
 //
-// Thread-safety: one thread at a time, except LeadershipEndNs. Durability: what
+// Thread-safety: one thread at a time, except LeadershipEndNs,
+// DeposableLeader and Depose. Durability: what
 // CompareAndSwap has accepted survives a crash of process and machine. Failure:
 // a damaged state is never taken for an empty one and never overwritten.
 #ifndef WHALE_CONTROL_CORE_CONFIG_STORE_H_
@@ -34,6 +35,18 @@ class ConfigStore {
                                         std::string* leader) {
     return true;
   }
+  // Until when, on the clock of this machine, the coordinator that led before
+  // the last successful campaign may believe that it still does.
+  virtual int64_t PredecessorEndNs() const { return INT64_MIN; }
+  struct Leader {
+    std::string address;
+    int64_t election = 0;  // differs from one leader to the next
+  };
+  // The other coordinator that led at the last campaign that got a reply, if
+  // the cluster fails over fast.
+  virtual std::optional<Leader> DeposableLeader() const { return std::nullopt; }
+  // Ends that leadership, so that the next campaign can win. Errors: as Load.
+  virtual absl::Status Depose(int64_t election) { return absl::OkStatus(); }
   // Lets another coordinator lead at once. REQUIRES: this one has stopped.
   virtual void Resign() {}
   // All coordinators that lead on the store or stand by, those included that

@@ -65,6 +65,8 @@ class CoordinatorCore {
   // The store's leadership ends then, if it is not prolonged. INT64_MAX, the
   // default: it does not end.
   void OnLeadership(int64_t until_ns) { leases_.SetLeadershipEnd(until_ns); }
+  // An earlier leader may grant leases until then. Call it before Start.
+  void OnPredecessor(int64_t until_ns) { leases_.SetPredecessorEnd(until_ns); }
 
   // How the write under way ended. kAborted: another coordinator leads, and
   // this core resigns; any other error: it is tried again with the next tick.
@@ -132,6 +134,8 @@ class CoordinatorCore {
   // from one coordinator to the next.
   const proto::ClusterMap& map() const { return map_; }
   proto::ClusterStatus Status(int64_t now_ns) const;
+  // Grows from one leader to the next; 0: this core directs nobody yet.
+  uint64_t term() const { return leads() ? state_.stored().leader_term() : 0; }
   // Not empty: another coordinator leads; this core does nothing any more.
   const std::string& resigned() const { return resigned_; }
 

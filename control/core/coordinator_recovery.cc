@@ -88,7 +88,7 @@ absl::StatusOr<proto::RecoverReply> CoordinatorCore::Recover(
                                                    .now_ns = now_ns}));
   proto::RecoverReply reply = ReplyFor(rebuilt);
   const int64_t leases_end_ns =
-      std::max(leases_.leading_since_ns(), store_check_.behind_since_ns()) +
+      std::max(leases_.alone_since_ns(), store_check_.behind_since_ns()) +
       Leases::AllowanceNs(rebuilt.old_lease_us);
   if (now_ns < leases_end_ns) {
     reply.set_wait_us(static_cast<uint64_t>(leases_end_ns - now_ns) / 1000 + 1);

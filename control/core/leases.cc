@@ -39,7 +39,10 @@ int64_t Leases::FreeAtNs(uint32_t shard,
                          const std::vector<uint32_t>& excluded) const {
   if (excluded.empty()) return 0;
   int64_t free = leading_since_ns_;
-  if (!without_older_.contains(shard)) free += AllowanceNs(longest_lease_us_);
+  if (!without_older_.contains(shard)) {
+    if (!Planted(PlantedBug::kSuccessorSkipsTerm)) free = alone_since_ns();
+    free += AllowanceNs(longest_lease_us_);
+  }
   for (const uint32_t server : excluded) {
     for (auto it = FirstOf(shard, server); IsOf(it, shard, server); ++it) {
       free = std::max(free, it->second);

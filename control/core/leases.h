@@ -11,6 +11,7 @@
 #ifndef WHALE_CONTROL_CORE_LEASES_H_
 #define WHALE_CONTROL_CORE_LEASES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -36,6 +37,12 @@ class Leases {
 
   void NoteConfigured(uint64_t lease_us);
   int64_t leading_since_ns() const { return leading_since_ns_; }
+  // An earlier leader may believe until `end_ns` that it leads.
+  void SetPredecessorEnd(int64_t end_ns) { predecessor_end_ns_ = end_ns; }
+  // From then on, no earlier leader grants a lease.
+  int64_t alone_since_ns() const {
+    return std::max(leading_since_ns_, predecessor_end_ns_);
+  }
 
   // The leadership ends at `until_ns` unless it is prolonged; INT64_MAX: it
   // does not.
@@ -74,6 +81,7 @@ class Leases {
   }
 
   int64_t leading_since_ns_;
+  int64_t predecessor_end_ns_ = INT64_MIN;
   uint64_t longest_lease_us_;
   int64_t leadership_end_ns_ = INT64_MAX;
   bool withheld_ = false;

@@ -11,6 +11,7 @@ void Term::OnElected(int64_t election, bool is_vacant, int64_t now_ns) {
   if (election == this->election()) return;
   election_ = election;
   holds_ = true;
+  leads_at_once_ = false;
   ends_ns_ = 0;
   begins_ns_ = now_ns;
   if (is_vacant || Planted(PlantedBug::kSuccessorAtOnce)) return;

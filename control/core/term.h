@@ -4,7 +4,8 @@
 // The store's lease only decides when a successor is elected. It proves
 // nothing: etcd may renew it without a quorum, or revoke it at any time. So a
 // term is prolonged only when the quorum confirms the election, and a successor
-// waits until its predecessor's last term must be over.
+// waits until its predecessor's last term must be over. With fast failover it
+// leads meanwhile, and only the changes that rely on leases wait.
 //
 // Thread-safety: none. All times are of one clock that runs during sleep.
 #ifndef WHALE_CONTROL_CORE_TERM_H_
@@ -32,6 +33,8 @@ class Term {
   // may be reported again. `is_vacant`: the predecessor has resigned, or there
   // was none.
   void OnElected(int64_t election, bool is_vacant, int64_t now_ns);
+  // The coordinator leads before begins_ns(), until the next election.
+  void LeadAtOnce() { leads_at_once_ = true; }
   void OnRenewal(const Renewal& renewal);
   // Ends the term. Returns true if the successor need not wait.
   bool Resign(int64_t now_ns);
@@ -42,13 +45,14 @@ class Term {
   int64_t begins_ns() const { return begins_ns_; }
   // The coordinator leads at `now_ns` if the result is later than that.
   int64_t EndNs(int64_t now_ns) const {
-    return holds_ && now_ns >= begins_ns_ ? ends_ns_ : 0;
+    return holds_ && (leads_at_once_ || now_ns >= begins_ns_) ? ends_ns_ : 0;
   }
 
  private:
   const int64_t length_ns_;
   int64_t election_ = 0;
   bool holds_ = false;
+  bool leads_at_once_ = false;
   int64_t begins_ns_ = 0;
   int64_t ends_ns_ = 0;
 };

@@ -47,6 +47,20 @@ TEST(Term, SuccessorWaitsOnceForAWholeTerm) {
   EXPECT_EQ(term.EndNs(5200), 8900);
 }
 
+TEST(Term, SuccessorThatLeadsAtOnceStillKnowsOfItsPredecessor) {
+  Term term(kLength);
+  term.OnElected(8, /*is_vacant=*/false, 100);
+  term.LeadAtOnce();
+  EXPECT_EQ(term.EndNs(100), 0);  // the quorum has not confirmed it yet
+  term.OnRenewal({8, 100, kYes, kYes});
+  EXPECT_EQ(term.EndNs(200), 5000);
+  EXPECT_EQ(term.begins_ns(), 5200);
+  EXPECT_FALSE(term.Resign(200));
+  term.OnElected(9, /*is_vacant=*/false, 300);
+  term.OnRenewal({9, 300, kYes, kYes});
+  EXPECT_EQ(term.EndNs(400), 0);
+}
+
 TEST(Term, ReplyAboutAnEarlierElectionIsIgnored) {
   Term term = Leading();
   term.OnElected(9, /*is_vacant=*/true, 200);

@@ -1,7 +1,9 @@
 #include "control/rpc/cluster_client.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -10,6 +12,7 @@
 #include "absl/time/clock.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
+#include "control/rpc/leader_search.h"
 #include "proto/control.grpc.pb.h"
 
 namespace whale::control {
@@ -42,6 +45,12 @@ class ClusterClient::Impl {
     for (const std::string& address : coordinators) {
       if (broken_.ok()) broken_ = Open(address);
     }
+    if (!broken_.ok() || coordinators.size() < 2) return;
+    search_ = std::make_unique<LeaderSearch>(
+        coordinators, security, /*complains=*/false,
+        [this](const std::string& address, uint64_t term) {
+          OnLeader(address, term);
+        });
   }
 
   // `Service`: Cluster or Admin; `method`: of its stub. `wait`: how long the
@@ -51,6 +60,28 @@ class ClusterClient::Impl {
                                  grpc::ClientContext*, const Request&, Reply*),
                              const Request& request, absl::Duration wait,
                              absl::Duration timeout) {
+    absl::StatusOr<Reply> reply =
+        CallAny<Service>(method, request, wait, timeout);
+    std::lock_guard lock(mutex_);
+    is_leader_lost_ = absl::IsUnavailable(reply.status()) ||
+                      absl::IsDeadlineExceeded(reply.status());
+    if (search_ != nullptr && searching_.empty()) search_->End();
+    return reply;
+  }
+
+  void Cancel() {
+    std::lock_guard lock(mutex_);
+    cancelled_ = true;
+    for (grpc::ClientContext* context : contexts_) context->TryCancel();
+    changed_.notify_all();
+  }
+
+ private:
+  template <typename Service, typename Request, typename Reply>
+  absl::StatusOr<Reply> CallAny(
+      grpc::Status (Service::Stub::*method)(grpc::ClientContext*,
+                                            const Request&, Reply*),
+      const Request& request, absl::Duration wait, absl::Duration timeout) {
     if (!broken_.ok()) return broken_;
     const absl::Time deadline = absl::Now() + timeout;
     Backoff backoff(static_cast<uint64_t>(absl::ToUnixNanos(deadline)),
@@ -94,14 +125,6 @@ class ClusterClient::Impl {
     }
   }
 
-  void Cancel() {
-    std::lock_guard lock(mutex_);
-    cancelled_ = true;
-    for (grpc::ClientContext* context : contexts_) context->TryCancel();
-    changed_.notify_all();
-  }
-
- private:
   template <typename Service, typename Method, typename Request, typename Reply>
   absl::Status Try(size_t at, Method method, const Request& request,
                    Reply* reply, absl::Duration wait, absl::Time deadline,
@@ -117,15 +140,40 @@ class ClusterClient::Impl {
       std::lock_guard lock(mutex_);
       if (cancelled_) return Cancelled();
       contexts_.insert(&context);
+      // Only calls that change nothing may be cut off and repeated early.
+      if (std::is_same_v<Service, proto::Cluster> && search_ != nullptr) {
+        searching_[&context] = at;
+        search_->Expect(addresses_[at], is_leader_lost_ ? absl::ZeroDuration()
+                                                        : wait + kLateReply);
+      }
     }
     const grpc::Status status = (stub.get()->*method)(&context, request, reply);
     {
       std::lock_guard lock(mutex_);
       contexts_.erase(&context);
+      const bool was_searching = searching_.erase(&context) != 0;
       if (cancelled_) return Cancelled();
+      if (was_searching && status.error_code() == grpc::StatusCode::CANCELLED) {
+        *redirected = true;
+        return absl::UnavailableError("another coordinator leads");
+      }
     }
     *redirected = !status.ok() && FollowLeader(context);
     return FromGrpc(status);
+  }
+
+  // One coordinator may have several addresses, so only a newer term or the
+  // same address counts.
+  void OnLeader(const std::string& address, uint64_t term) {
+    std::lock_guard lock(mutex_);
+    if (term <= found_term_ && address != found_leader_) return;
+    found_term_ = term;
+    found_leader_ = address;
+    preferred_ = std::ranges::find(addresses_, address) - addresses_.begin();
+    for (const auto& [context, at] : searching_) {
+      if (at != preferred_) context->TryCancel();
+    }
+    changed_.notify_all();
   }
 
   absl::Status Open(const std::string& address) {
@@ -186,8 +234,10 @@ class ClusterClient::Impl {
   }
   bool PauseOrCancelled(absl::Duration pause) {
     std::unique_lock lock(mutex_);
-    return changed_.wait_for(lock, absl::ToChronoNanoseconds(pause),
-                             [this] { return cancelled_; });
+    const uint64_t term = found_term_;
+    changed_.wait_for(lock, absl::ToChronoNanoseconds(pause),
+                      [&] { return cancelled_ || found_term_ != term; });
+    return cancelled_;
   }
 
   const absl::StatusOr<ChannelMaker> maker_;
@@ -200,6 +250,14 @@ class ClusterClient::Impl {
   bool cancelled_ = false;                   // guarded by mutex_
   size_t preferred_ = 0;                     // guarded by mutex_
   std::set<grpc::ClientContext*> contexts_;  // guarded by mutex_
+  // Calls that the search may cut off, and their channels; guarded by mutex_.
+  std::map<grpc::ClientContext*, size_t> searching_;
+  bool is_leader_lost_ = false;  // by the last call; guarded by mutex_
+  std::string found_leader_;     // guarded by mutex_
+  uint64_t found_term_ = 0;      // guarded by mutex_
+
+  // Null with one coordinator. Last, because its thread uses the above.
+  std::unique_ptr<LeaderSearch> search_;
 };
 
 ClusterClient::ClusterClient(const std::vector<std::string>& coordinators,

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <condition_variable>
 #include <mutex>
 #include <thread>
@@ -11,6 +12,7 @@
 #include "common/status_macros.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
+#include "control/rpc/leader_search.h"
 #include "control/rpc/local_user.h"
 #include "proto/control.grpc.pb.h"
 
@@ -46,6 +48,14 @@ class ControlClient::Impl {
         maker_(ChannelMaker::Create(options.security)),
         on_directive_(std::move(on_directive)),
         backoff_(options.jitter_seed, options.min_pause, options.max_pause),
+        search_(options.coordinators.size() < 2
+                    ? nullptr
+                    : std::make_unique<LeaderSearch>(
+                          options.coordinators, options.security,
+                          /*complains=*/true,
+                          [this](const std::string& address, uint64_t term) {
+                            OnLeader(address, term);
+                          })),
         thread_([this] { Run(); }) {}
 
   ~Impl() {
@@ -96,14 +106,35 @@ class ControlClient::Impl {
           leader_.empty()
               ? options_.coordinators[turn % options_.coordinators.size()]
               : std::exchange(leader_, "");
+      address_ = address;
+      has_found_leader_ = false;
       lock.unlock();
+      ExpectReply(address);
       RunStream(address);
+      ExpectReply("");
       lock.lock();
+      address_.clear();
       const absl::Duration pause = backoff_.Next();
       changed_.wait_for(lock, absl::ToChronoNanoseconds(pause),
-                        [this] { return stopping_; });
+                        [this] { return stopping_ || has_found_leader_; });
     }
     ended_ = true;
+    changed_.notify_all();
+  }
+
+  void ExpectReply(const std::string& address) {
+    if (search_ != nullptr) search_->Expect(address, kLateReply);
+  }
+
+  // A stream that works is given up only for a newer election.
+  void OnLeader(const std::string& address, uint64_t term) {
+    std::lock_guard lock(mutex_);
+    if (address == address_ || term < term_ || (term == term_ && connected_)) {
+      return;
+    }
+    leader_ = address;
+    has_found_leader_ = true;
+    if (context_ != nullptr) context_->TryCancel();
     changed_.notify_all();
   }
 
@@ -122,13 +153,13 @@ class ControlClient::Impl {
     maker_->Authorize(&context);
     {
       std::lock_guard lock(mutex_);
-      if (stopping_) return;
+      if (stopping_ || has_found_leader_) return;
       context_ = &context;
       stream_over_ = false;
       sent_version_ = 0;  // the newest report is said again
     }
     const std::unique_ptr<Stream> stream = stub->Attach(&context);
-    std::thread writer([&] { Write(stream.get()); });
+    std::thread writer([&] { Write(stream.get(), address); });
     const absl::Status owner = Read(stream.get(), address);
     if (!owner.ok()) context.TryCancel();
     {
@@ -142,7 +173,8 @@ class ControlClient::Impl {
     std::lock_guard lock(mutex_);
     context_ = nullptr;
     const auto& metadata = context.GetServerTrailingMetadata();
-    if (const auto it = metadata.find(kLeaderHeader); it != metadata.end()) {
+    if (const auto it = metadata.find(kLeaderHeader);
+        it != metadata.end() && !has_found_leader_) {
       leader_ = std::string(it->second.data(), it->second.size());
     }
     last_error_ = absl::StrCat("coordinator ", address, ": ",
@@ -162,14 +194,16 @@ class ControlClient::Impl {
       {
         std::lock_guard lock(mutex_);
         connected_ = true;
+        term_ = std::max(term_, directive.witness().leader_term());
         backoff_.Reset();
       }
+      if (search_ != nullptr) search_->End();
       on_directive_(directive);
     }
     return absl::OkStatus();
   }
 
-  void Write(Stream* stream) {
+  void Write(Stream* stream, const std::string& address) {
     std::unique_lock lock(mutex_);
     for (;;) {
       changed_.wait(lock, [this] {
@@ -185,6 +219,7 @@ class ControlClient::Impl {
             absl::ToUnixSeconds(certificates->expiry));
         report.set_ca_expiry_s(absl::ToUnixSeconds(certificates->ca_expiry));
       }
+      ExpectReply(address);
       const bool written = stream->Write(report);
       lock.lock();
       if (!written) return;
@@ -211,10 +246,14 @@ class ControlClient::Impl {
   bool stream_over_ = false;
   bool connected_ = false;
   std::string last_error_;
-  std::string leader_;  // as one that stands by said; tried next
+  std::string leader_;  // as a standby or the search said; tried next
+  bool has_found_leader_ = false;  // by the search
+  std::string address_;            // of the stream; empty: there is none
+  uint64_t term_ = 0;              // the highest of all directives
   grpc::ClientContext* context_ = nullptr;
 
-  std::thread thread_;  // last: uses all of the above
+  const std::unique_ptr<LeaderSearch> search_;  // null: there is one address
+  std::thread thread_;                          // last: uses all of the above
 };
 
 ControlClient::ControlClient(

@@ -4,6 +4,8 @@
 // Reports go out newest first wins: a report that was not sent yet is replaced
 // by a newer one. After a reconnection the newest is sent again. Several
 // addresses are tried in turn, with a back-off that grows and is jittered.
+// While a reply is late, the other coordinators are asked who leads, which is
+// also this server's complaint.
 //
 // Thread-safety: Send from any thread. `on_directive` runs on a thread of this
 // class, one call at a time, and must not block for long.

@@ -24,6 +24,10 @@ using etcdserverpb::Lease;
 
 // A member that does not answer must not use up the time for the others.
 constexpr absl::Duration kOneMember = absl::Milliseconds(700);
+// While etcd elects a leader, it drops writes without a reply. So these are
+// repeated sooner, unless etcd has been slow for longer than an election takes.
+constexpr absl::Duration kOneWrite = absl::Milliseconds(200);
+constexpr absl::Duration kElection = absl::Milliseconds(2500);
 constexpr absl::Duration kPause = absl::Milliseconds(50);
 
 bool MayTryAnother(const grpc::Status& status) {
@@ -93,7 +97,7 @@ class EtcdClient::Impl {
   using Try = absl::FunctionRef<grpc::Status(
       const std::shared_ptr<grpc::Channel>& channel,
       grpc::ClientContext* context)>;
-  absl::Status Call(absl::Duration timeout, Try one) {
+  absl::Status Call(absl::Duration timeout, Try one, bool writes = false) {
     const absl::Time deadline = absl::Now() + timeout;
     grpc::Status status;
     std::string said;  // latest reason from a member that was reached
@@ -102,9 +106,12 @@ class EtcdClient::Impl {
       for (size_t i = 0; i < channels_.size(); ++i) {
         const size_t at = (first + i) % channels_.size();
         grpc::ClientContext context;
-        context.set_deadline(
-            absl::ToChronoTime(std::min(deadline, absl::Now() + kOneMember)));
+        const absl::Time begin = absl::Now();
+        context.set_deadline(absl::ToChronoTime(std::min(
+            deadline, begin + (writes ? TimeForWrite(begin) : kOneMember))));
         status = one(channels_[at]->ForCall(), &context);
+        if (writes)
+          NoteWrite(status.ok() && absl::Now() - begin < kOneWrite, begin);
         if (status.ok()) Prefer(at);
         if (status.ok() || !MayTryAnother(status)) return FromEtcd(status);
         // The next call must not spend its time on this member first.
@@ -132,6 +139,15 @@ class EtcdClient::Impl {
                                                absl::StrJoin(endpoints_, ", "),
                                                " gives no answer: ", why));
   }
+  absl::Duration TimeForWrite(absl::Time now) {
+    const std::lock_guard lock(mutex_);
+    return now - slow_since_ < kElection ? kOneWrite : kOneMember;
+  }
+  void NoteWrite(bool was_prompt, absl::Time begin) {
+    const std::lock_guard lock(mutex_);
+    slow_since_ =
+        was_prompt ? absl::InfiniteFuture() : std::min(slow_since_, begin);
+  }
   size_t preferred() {
     const std::lock_guard lock(mutex_);
     return preferred_;
@@ -144,7 +160,8 @@ class EtcdClient::Impl {
   const std::vector<std::string> endpoints_;
   std::vector<std::shared_ptr<Channel>> channels_;
   std::mutex mutex_;
-  size_t preferred_ = 0;  // guarded by mutex_
+  size_t preferred_ = 0;                            // guarded by mutex_
+  absl::Time slow_since_ = absl::InfiniteFuture();  // guarded by mutex_
 };
 
 EtcdClient::EtcdClient(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -181,10 +198,12 @@ absl::StatusOr<etcdserverpb::RangeResponse> EtcdClient::Range(
 absl::StatusOr<etcdserverpb::TxnResponse> EtcdClient::Txn(
     const etcdserverpb::TxnRequest& request, absl::Duration timeout) {
   etcdserverpb::TxnResponse response;
-  WHALE_RETURN_IF_ERROR(
-      impl_->Call(timeout, [&](const auto& channel, auto* context) {
+  WHALE_RETURN_IF_ERROR(impl_->Call(
+      timeout,
+      [&](const auto& channel, auto* context) {
         return KV::NewStub(channel)->Txn(context, request, &response);
-      }));
+      },
+      /*writes=*/true));
   return response;
 }
 
@@ -227,9 +246,13 @@ absl::Status EtcdClient::RevokeLease(int64_t id, absl::Duration timeout) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);
   etcdserverpb::LeaseRevokeResponse response;
-  return impl_->Call(timeout, [&](const auto& channel, auto* context) {
-    return Lease::NewStub(channel)->LeaseRevoke(context, request, &response);
-  });
+  return impl_->Call(
+      timeout,
+      [&](const auto& channel, auto* context) {
+        return Lease::NewStub(channel)->LeaseRevoke(context, request,
+                                                    &response);
+      },
+      /*writes=*/true);
 }
 
 }  // namespace whale::control

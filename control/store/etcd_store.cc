@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/status_macros.h"
+#include "control/core/failover/mode.h"
 #include "control/store/file_store.h"
 
 namespace whale::control {
@@ -77,6 +78,39 @@ EtcdStore::~EtcdStore() {
 int64_t EtcdStore::LeadershipEndNs() const {
   const std::lock_guard lock(mutex_);
   return term_.EndNs(options_.clock->NowNs());
+}
+
+int64_t EtcdStore::PredecessorEndNs() const {
+  const std::lock_guard lock(mutex_);
+  return term_.begins_ns();
+}
+
+std::optional<ConfigStore::Leader> EtcdStore::DeposableLeader() const {
+  const std::lock_guard lock(mutex_);
+  return deposable_;
+}
+
+absl::Status EtcdStore::Depose(int64_t election) {
+  std::unique_lock lock(mutex_);
+  if (!deposable_ || deposable_->election != election) return absl::OkStatus();
+  const int64_t lease = deposable_lease_;
+  lock.unlock();
+  absl::Status status = client_->RevokeLease(lease, kCall);
+  // Another standby was first, or an attempt whose reply was lost.
+  if (!status.ok() && !absl::IsNotFound(status)) return status;
+  lock.lock();
+  has_deposed_ = true;
+  deposed_.notify_all();
+  return absl::OkStatus();
+}
+
+bool EtcdStore::FailsOverFast(const etcdserverpb::KeyValue& state) {
+  if (std::exchange(judged_revision_, state.mod_revision()) !=
+      state.mod_revision()) {
+    const auto decoded = DecodeStateFile(state.value());
+    fails_over_fast_ = decoded.ok() && control::FailsOverFast(*decoded);
+  }
+  return fails_over_fast_;
 }
 
 absl::Status EtcdStore::Renew(absl::Duration timeout) {
@@ -190,9 +224,14 @@ absl::StatusOr<bool> EtcdStore::TryToLead(absl::Duration timeout,
   WHALE_ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse response,
                          client_->Txn(request, timeout));
   const etcdserverpb::KeyValue& holder = ReadOf(response, 3);
+  const bool is_fast = FailsOverFast(ReadOf(response, 2));
   // Ours may be there from an attempt whose answer was lost.
   if (holder.lease() != lease) {
     *leader = holder.value();
+    const std::lock_guard lock(mutex_);
+    deposable_.reset();
+    if (is_fast) deposable_ = {holder.value(), holder.create_revision()};
+    deposable_lease_ = holder.lease();
     return false;
   }
   leader->clear();
@@ -202,6 +241,8 @@ absl::StatusOr<bool> EtcdStore::TryToLead(absl::Duration timeout,
   {
     const std::lock_guard lock(mutex_);
     term_.OnElected(leader_since_, is_vacant, options_.clock->NowNs());
+    if (is_fast) term_.LeadAtOnce();
+    deposable_.reset();
   }
   WHALE_RETURN_IF_ERROR(Renew(timeout));
   return LeadershipEndNs() > options_.clock->NowNs();
@@ -215,7 +256,9 @@ absl::StatusOr<bool> EtcdStore::Campaign(absl::Duration timeout,
         TryToLead(std::max(deadline - absl::Now(), kLookAgain), leader);
     if (!leads.ok() || *leads) return leads;
     if (absl::Now() + kLookAgain >= deadline) return false;
-    absl::SleepFor(kLookAgain);
+    std::unique_lock lock(mutex_);
+    deposed_.wait_for(lock, absl::ToChronoNanoseconds(kLookAgain),
+                      [this] { return std::exchange(has_deposed_, false); });
   }
 }
 

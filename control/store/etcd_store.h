@@ -11,10 +11,12 @@
 // state before it does anything else. So the office is vacant unless the state
 // is the newer of the two.
 //
+// A standby deposes a leader by revoking the lease of its key.
+//
 // Each coordinator also has a key that says which versions it speaks, with the
 // same lease.
 //
-// Thread-safety: as ConfigStore; LeadershipEndNs from any thread. Ownership:
+// Thread-safety: as ConfigStore. Ownership:
 // `clock` outlives the store.
 #ifndef WHALE_CONTROL_STORE_ETCD_STORE_H_
 #define WHALE_CONTROL_STORE_ETCD_STORE_H_
@@ -46,6 +48,9 @@ class EtcdStore final : public ConfigStore {
 
   absl::StatusOr<bool> Campaign(absl::Duration timeout,
                                 std::string* leader) override;
+  int64_t PredecessorEndNs() const override;
+  std::optional<Leader> DeposableLeader() const override;
+  absl::Status Depose(int64_t election) override;
   void Resign() override;
   absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators() override;
   absl::StatusOr<std::optional<proto::StoredState>> Load() override;
@@ -59,6 +64,8 @@ class EtcdStore final : public ConfigStore {
   absl::Status Register(int64_t lease, absl::Duration timeout);
   // One attempt to become the leader; `leader`: who is, if it is not us.
   absl::StatusOr<bool> TryToLead(absl::Duration timeout, std::string* leader);
+  // `state`: the key of the state, as it was just read.
+  bool FailsOverFast(const etcdserverpb::KeyValue& state);
   // Takes what a read of the state key brought.
   absl::StatusOr<std::optional<proto::StoredState>> Take(
       const etcdserverpb::RangeResponse& response);
@@ -77,9 +84,15 @@ class EtcdStore final : public ConfigStore {
   std::atomic<int64_t> lease_ = 0;  // 0: none
   int64_t leader_since_ = 0;        // create revision of our leader key
   int64_t state_revision_ = 0;      // mod revision of the state last seen
+  int64_t judged_revision_ = 0;     // the same, by FailsOverFast
+  bool fails_over_fast_ = false;
 
   mutable std::mutex mutex_;
-  Term term_;  // guarded by mutex_
+  Term term_;                        // guarded by mutex_
+  std::optional<Leader> deposable_;  // guarded by mutex_
+  int64_t deposable_lease_ = 0;      // guarded by mutex_
+  bool has_deposed_ = false;  // since the last attempt; guarded by mutex_
+  std::condition_variable deposed_;
   std::condition_variable stop_;
   bool stopping_ = false;  // guarded by mutex_
   std::thread keeper_;

@@ -188,6 +188,9 @@ spec:
           args:
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/whale/etcd
+            - --heartbeat-interval=50
+            - --election-timeout=500
+            - --pre-vote=true
             - --listen-peer-urls=https://0.0.0.0:2380
             - --initial-advertise-peer-urls=https://$(POD_NAME).whale-coordinator:2380
             - --initial-cluster=whale-coordinator-1=https://whale-coordinator-1.whale-coordinator:2380,whale-coordinator-2=https://whale-coordinator-2.whale-coordinator:2380,whale-coordinator-3=https://whale-coordinator-3.whale-coordinator:2380

@@ -5,6 +5,11 @@
    quorum tells the truth. Requests and replies take any time.
    Two coordinators never lead at once.
 
+   -DFAST: a successor leads at once, so they may. But a predecessor leads no
+   more from the time on at which its successor counts on that (`begins`).
+   peer_lease.pml shows what must wait until then. A standby that deposes the
+   leader is one more way in which the key is removed.
+
    Each #ifdef is a rule broken on purpose. */
 #ifndef TERM
 #define TERM 2
@@ -21,8 +26,15 @@ bit resigned = 1;
 /* Each coordinator. `stored`: it has written the state in this term. */
 bit elected[2], stored[2];
 byte begins[2], ends[2];
+bit newest; /* the coordinator that was elected last */
 
+#ifdef FAST
+#define IN_TERM(c) (elected[c] && now < ends[c])
+#define OVERLAP (LEADS(newest) && now >= begins[newest] && LEADS(1 - newest))
+#else
 #define IN_TERM(c) (elected[c] && now >= begins[c] && now < ends[c])
+#define OVERLAP (LEADS(0) && LEADS(1))
+#endif
 #define LEADS(c) (IN_TERM(c) && stored[c])
 
 inline step_down() {
@@ -40,6 +52,7 @@ active [2] proctype Coordinator() {
   :: atomic {
        !elected[me] && !asking && owner == NOBODY ->
        owner = me;
+       newest = me;
        elected[me] = 1;
 #ifdef SUCCESSOR_AT_ONCE
        begins[me] = now
@@ -81,6 +94,6 @@ active proctype World() {
   do
   :: atomic { now < END -> now++ }
   :: atomic { owner != NOBODY -> owner = NOBODY }
-  :: atomic { LEADS(0) && LEADS(1) -> assert(false) }
+  :: atomic { OVERLAP -> assert(false) }
   od
 }
