@@ -178,8 +178,12 @@ TEST_F(EtcdStoreTest, OneLeadsAndItsSuccessorGoesOnFromItsState) {
 TEST_F(EtcdStoreTest, SuccessorWaitsForTheTermOfALeaderWhoseLeaseIsRevoked) {
   std::unique_ptr<ConfigStore> first = Open("first:1");
   ASSERT_TRUE(Leads(*first)) << last_;
-  ASSERT_TRUE(first->CompareAndSwap(0, State(1)).ok());
+  proto::StoredState state = State(1);
+  state.mutable_policy()->set_waits_for_lease(true);
+  ASSERT_TRUE(first->CompareAndSwap(0, state).ok());
   std::unique_ptr<ConfigStore> second = Open("second:2");
+  EXPECT_FALSE(Leads(*second, absl::Milliseconds(1)));
+  EXPECT_FALSE(second->DeposableLeader().has_value());
   const auto client =
       EtcdClient::Create(*ParseEtcdAddress(etcd_.url(0)), ClientSecurity());
   etcdserverpb::RangeRequest request;
@@ -194,7 +198,8 @@ TEST_F(EtcdStoreTest, SuccessorWaitsForTheTermOfALeaderWhoseLeaseIsRevoked) {
 
   // After a resignation, one campaign that waits for nothing is enough.
   ASSERT_TRUE(second->Load().ok());
-  ASSERT_TRUE(second->CompareAndSwap(1, State(2)).ok());
+  state.set_revision(2);
+  ASSERT_TRUE(second->CompareAndSwap(1, state).ok());
   second->Resign();
   std::string leader;
   absl::StatusOr<bool> leads = absl::UnknownError("");
@@ -202,6 +207,32 @@ TEST_F(EtcdStoreTest, SuccessorWaitsForTheTermOfALeaderWhoseLeaseIsRevoked) {
     leads = first->Campaign(absl::ZeroDuration(), &leader);
   }
   EXPECT_TRUE(leads.ok() && *leads) << leads.status();
+}
+
+TEST_F(EtcdStoreTest, DeposedLeaderWritesNothingAndItsTermIsRemembered) {
+  std::unique_ptr<ConfigStore> first = Open("first:1");
+  ASSERT_TRUE(Leads(*first)) << last_;
+  ASSERT_TRUE(first->CompareAndSwap(0, State(1)).ok());
+  std::unique_ptr<ConfigStore> second = Open("second:2");
+  std::string address;
+  ASSERT_TRUE(second->Campaign(absl::Seconds(1), &address).ok());
+  const ConfigStore::Leader leader =
+      second->DeposableLeader().value_or(ConfigStore::Leader());
+  ASSERT_EQ(leader.address, "first:1");
+  EXPECT_TRUE(second->Depose(leader.election + 1).ok());  // not this one
+  ASSERT_TRUE(first->CompareAndSwap(1, State(2)).ok());
+
+  const int64_t promised_ns = first->LeadershipEndNs();
+  EXPECT_TRUE(second->Depose(leader.election).ok());
+  EXPECT_TRUE(second->Depose(leader.election).ok());  // a reply was lost
+  EXPECT_TRUE(absl::IsAborted(first->CompareAndSwap(2, State(3))));
+  // One attempt is enough.
+  absl::StatusOr<bool> leads = absl::UnknownError("");
+  for (int i = 0; i < 100 && !leads.ok(); ++i) {
+    leads = second->Campaign(absl::ZeroDuration(), &address);
+  }
+  EXPECT_TRUE(leads.ok() && *leads) << leads.status();
+  EXPECT_GE(second->PredecessorEndNs(), promised_ns);
 }
 
 TEST_F(EtcdStoreTest, PrefixesKeepClustersApart) {
