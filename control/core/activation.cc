@@ -61,7 +61,8 @@ bool OldLeasesAreOver(const ShardView& view) {
       excluded.push_back(server.server_id());
     }
   }
-  return view.now_ns() >= view.cluster.leases.FreeAtNs(view.shard, excluded);
+  return view.now_ns() >=
+         view.cluster.leases.CertainlyFreeAtNs(view.shard, excluded);
 }
 
 int64_t ActivationDueNs(const ShardView& view) {

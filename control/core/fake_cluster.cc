@@ -117,6 +117,10 @@ void FakeCluster::Advance(int64_t ns) {
 }
 
 bool FakeCluster::Step() {
+  while (messages_.empty() && awaits_peer_leases &&
+         core_->NextTickNs(now_ns) != INT64_MAX) {
+    Advance(core_->NextTickNs(now_ns) - now_ns);
+  }
   if (messages_.empty()) return false;
   auto message = std::move(messages_.front());
   messages_.pop_front();

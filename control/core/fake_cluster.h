@@ -71,6 +71,8 @@ class FakeCluster {
   // ---- messages
   // Moves one message; false: there is none.
   bool Step();
+  // Step lets time pass while nothing but the end of peer leases is awaited.
+  bool awaits_peer_leases = true;
   void Settle();
   // Time passes, everybody alive reports, all is delivered.
   void Rounds(int count);

@@ -35,14 +35,21 @@ void Leases::GivenBack(uint32_t shard, uint32_t server, uint64_t incarnation) {
   until_ns_.erase({shard, server, incarnation});
 }
 
+int64_t Leases::CertainlyFreeAtNs(uint32_t shard,
+                                  const std::vector<uint32_t>& excluded) const {
+  const int64_t free_ns = FreeAtNs(shard, excluded);
+  if (excluded.empty() || without_older_.contains(shard) ||
+      Planted(PlantedBug::kSuccessorSkipsTerm)) {
+    return free_ns;
+  }
+  return std::max(free_ns, alone_since_ns() + AllowanceNs(longest_lease_us_));
+}
+
 int64_t Leases::FreeAtNs(uint32_t shard,
                          const std::vector<uint32_t>& excluded) const {
   if (excluded.empty()) return 0;
   int64_t free = leading_since_ns_;
-  if (!without_older_.contains(shard)) {
-    if (!Planted(PlantedBug::kSuccessorSkipsTerm)) free = alone_since_ns();
-    free += AllowanceNs(longest_lease_us_);
-  }
+  if (!without_older_.contains(shard)) free += AllowanceNs(longest_lease_us_);
   for (const uint32_t server : excluded) {
     for (auto it = FirstOf(shard, server); IsOf(it, shard, server); ++it) {
       free = std::max(free, it->second);

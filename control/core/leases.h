@@ -65,8 +65,13 @@ class Leases {
   void OlderGivenBack(uint32_t shard) { without_older_.insert(shard); }
 
   // When none of `excluded` can hold a lease for `shard` any more, from this
-  // leader or an earlier one. 0 if `excluded` is empty.
+  // leader, or granted before it began. 0 if `excluded` is empty. So long a
+  // silent member is kept.
   int64_t FreeAtNs(uint32_t shard, const std::vector<uint32_t>& excluded) const;
+  // The same, and none that a predecessor has granted since. Only this is safe
+  // to activate on.
+  int64_t CertainlyFreeAtNs(uint32_t shard,
+                            const std::vector<uint32_t>& excluded) const;
 
  private:
   // By shard, server and process.

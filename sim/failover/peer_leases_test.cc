@@ -146,8 +146,9 @@ TEST_F(PeerLeasesTest, BackupServesWithoutACoordinator) {
 
 TEST_F(PeerLeasesTest, GrowWithTheRoundTripUntilNoReadWaits) {
   ClusterSetup setup = Fast();
-  setup.network = {.min_delay_ns = 39 * kMillisecond,
-                   .max_delay_ns = 40 * kMillisecond,
+  // A simulated READ takes three such delays.
+  setup.network = {.min_delay_ns = 26 * kMillisecond,
+                   .max_delay_ns = 27 * kMillisecond,
                    .retry_ns = 10 * kSecond};
   Form(1, setup);
   Run(2 * kSecond);

@@ -22,6 +22,7 @@ class PeerLeasesTest : public ::testing::Test {
     options.shard_count = 1;
     options.waits_for_lease = waits_for_lease;
     cluster_ = std::make_unique<FakeCluster>(options);
+    cluster_->awaits_peer_leases = false;
     cluster_->Form();
     cluster_->Rounds(10);
   }
