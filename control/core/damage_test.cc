@@ -22,10 +22,14 @@ TEST(Damage, DamagedMemberIsExcludedAndFilledAgain) {
   cluster.Form();
   cluster.server(2).shard(1).set_damaged(true);
   cluster.server(2).shard(1).set_damage("segment 4 fails its checksum");
+  // The excluded member would rejoin right after the activation.
+  cluster.awaits_peer_leases = false;
   cluster.Restart(2);
   cluster.Settle();
   EXPECT_THAT(cluster.stored_shard(1).members(), ElementsAre(3, 1));
   EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(1, 2, 3));
+  cluster.awaits_peer_leases = true;
+  cluster.Settle();
   EXPECT_TRUE(cluster.entry(0).active());
   cluster.Rounds(10);
   EXPECT_TRUE(cluster.AllActive());
@@ -176,6 +180,8 @@ TEST(Damage, IncompleteMemberIsExcluded) {
   }
   cluster.server(3).shard(0).set_announced(kFirst + 1024);
   cluster.server(3).shard(0).set_committed(0);
+  // The excluded member would rejoin right after the activation.
+  cluster.awaits_peer_leases = false;
   cluster.Restart(3);
   cluster.Settle();
   EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(1, 2));

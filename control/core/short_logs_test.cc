@@ -26,6 +26,8 @@ constexpr uint64_t kEnd = kFirst + 8192;
 class ShortLogsTest : public ::testing::Test {
  protected:
   ShortLogsTest() : cluster_(WithShards(1)) {
+    // An excluded member would rejoin right after the activation.
+    cluster_.awaits_peer_leases = false;
     cluster_.Form();
     for (uint32_t id = 1; id <= 3; ++id) {
       cluster_.server(id).Append(0, 8192, kFirst + 4096);
