@@ -15,7 +15,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import SERVERS, Cluster, accepts, pause, reserve_ports, run, wait_for  # noqa: E402
+from support.cluster import (  # noqa: E402
+    SERVERS, Cluster, accepts, pause, reserve_ports, run, wait_for)
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()

@@ -109,9 +109,12 @@ TEST_F(PeerLeasesTest, SuccessorCountsFromItsOwnStart) {
 // Servers 2 and 3 confirm the old epoch to each other.
 TEST_F(PeerLeasesTest, TooFewSurvivorsWaitForTheCoordinatorsLeases) {
   Form();
+  cluster_->lost_reports = {1};  // one report names both
   Accuse(2);
+  cluster_->lost_reports.clear();
   Accuse(3);
   cluster_->Settle();
+  ASSERT_EQ(Shard().reserved_epoch(), 0U);
   proto::Policy policy;
   policy.set_min_replicas(1);
   SetPolicy("min_replicas", policy);
