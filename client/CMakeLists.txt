@@ -9,8 +9,8 @@ target_include_directories(whale_client_core PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)
 
 # How threads share a client. It needs no gRPC, so the thread sanitizer can test it.
-whale_library(whale_client_sharing SOURCES shared/combiner.cc shared/forks.cc
-  DEPS whale_common absl::any_invocable absl::inlined_vector absl::status)
+whale_library(whale_client_sharing SOURCES shared/bells.cc shared/combiner.cc shared/forks.cc
+  DEPS whale_common absl::any_invocable absl::status)
 whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_client_sharing)
 
 whale_library(whale_client
@@ -36,7 +36,7 @@ if(WHALE_BUILD_TESTS)
     SOURCES testing/core_fixture.cc testing/fake_server.cc
     DEPS whale_client_core GTest::gtest)
   whale_test(client_core_tests
-    SOURCES buffers_test.cc core_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
+    SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
             readers/scan_merge_test.cc scans_test.cc tickets_test.cc
             readers/list_walk_test.cc
     DEPS whale_client_testing whale_logstore)

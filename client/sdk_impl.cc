@@ -33,6 +33,7 @@ absl::StatusOr<ReadResult> ReadResultOf(client::OperationResult& result) {
 Client::Impl::Impl(const ClientOptions& options, client::Connected connected)
     : timeout_ns_(absl::ToInt64Nanoseconds(options.timeout)),
       fabric_(std::move(connected.fabric)),
+      gathers_(fabric_->name() == "tcp"),
       coordinator_(options.coordinators, client::SecurityOf(options),
                    fabric_.get(), connected.map),
       core_(CoreOptionsFor(options), fabric_.get(), &core_clock_,
@@ -62,13 +63,30 @@ size_t Client::Impl::Poll() {
 size_t Client::Impl::Poll(absl::Duration wait) {
   const int64_t most_ns = absl::ToInt64Nanoseconds(
       std::clamp(wait, absl::ZeroDuration(), kMaxPollWait));
+  const int64_t until_ns = clock_.NowNs() + most_ns;
   StepUntil(
-      [this] {
-        return !finished_.empty() || in_flight_ == 0 ||
-               is_woken_.exchange(false, std::memory_order_acquire);
-      },
-      clock_.NowNs() + most_ns);
+      [this] { return !finished_.empty() || in_flight_ == 0 || TakeWake(); },
+      until_ns);
+  if (gathers_ && !finished_.empty()) Gather(until_ns);
   return RunCallbacks();
+}
+
+void Client::Impl::Gather(int64_t until_ns) {
+  bool is_woken = false;
+  const auto is_over = [&] {
+    if (gathering_.IsComplete(finished_count_, in_flight_ - finished_count_)) {
+      return true;
+    }
+    is_woken = TakeWake();
+    return is_woken;
+  };
+  if (!is_over()) {
+    StepUntil(is_over, std::min(until_ns, clock_.NowNs() +
+                                              client::Gathering::kMaxWaitNs));
+  }
+  if (!is_woken) {
+    gathering_.OnReturn(finished_count_, in_flight_ - finished_count_);
+  }
 }
 
 void Client::Impl::Wake() {

@@ -24,6 +24,7 @@
 #include "absl/time/time.h"
 #include "client/coordinator_link.h"
 #include "client/core.h"
+#include "client/gathering.h"
 #include "client/intrusive_list.h"
 #include "client/readers/log_waits.h"
 #include "client/sdk_connect.h"
@@ -128,12 +129,18 @@ class Client::Impl {
   }
   Call* NewCall();
   void Step() { current_core().Step(); }
+  bool TakeWake() {
+    return is_woken_.exchange(false, std::memory_order_acquire);
+  }
+  void Gather(int64_t until_ns);
   size_t RunCallbacks();
 
   const int64_t timeout_ns_;
   BootClock clock_;
   CoarseBootClock core_clock_;  // timeouts
   std::unique_ptr<fabric::Fabric> fabric_;
+  const bool gathers_;  // where each packet costs system calls
+  client::Gathering gathering_;
   client::CoordinatorLink coordinator_;
   std::deque<Call> calls_;
   std::vector<Call*> free_calls_;

@@ -1,12 +1,9 @@
 #include "client/shared/combiner.h"
 
-#include <algorithm>
-#include <cerrno>
-#include <ctime>
 #include <exception>
+#include <thread>
 #include <utility>
 
-#include "absl/container/inlined_vector.h"
 #include "client/shared/forks.h"
 
 namespace whale::client {
@@ -16,21 +13,6 @@ using Clock = std::chrono::steady_clock;
 
 // The driver waits at most so long for callers that it has woken.
 constexpr std::chrono::microseconds kMaxReturnTime{500};
-// So many calls are worth a packet to each server.
-constexpr size_t kFullBatch = 64;
-
-// Returns false at the deadline.
-bool TakeBell(sem_t* bell, Combiner::Deadline deadline) {
-  const auto ns = std::chrono::nanoseconds(deadline.time_since_epoch()).count();
-  const timespec until = {.tv_sec = ns / 1'000'000'000,
-                          .tv_nsec = ns % 1'000'000'000};
-  while ((deadline == Combiner::Deadline::max()
-              ? sem_wait(bell)
-              : sem_clockwait(bell, CLOCK_MONOTONIC, &until)) != 0) {
-    if (errno != EINTR) return false;
-  }
-  return true;
-}
 
 bool HasPassed(Combiner::Deadline deadline) {
   return deadline != Combiner::Deadline::max() && Clock::now() >= deadline;
@@ -111,11 +93,11 @@ void Combiner::Drive(Seat* seat, Deadline deadline, Lock* lock) {
   if (has_failed) Close(lock);
   // The newest sleeper will probably drive for the longest time.
   if (!sleepers_.empty() && state_ == State::kOpen) Rouse(sleepers_.back());
-  Ring(lock);
+  bells_.Ring(lock);
 }
 
 void Combiner::Turn(Seat* seat, Deadline deadline, Lock* lock) {
-  Ring(lock);
+  bells_.Ring(lock);
   LetCallersReturn(lock);
   running_.swap(queue_);
   lock->unlock();
@@ -123,7 +105,7 @@ void Combiner::Turn(Seat* seat, Deadline deadline, Lock* lock) {
   running_.clear();
   lock->lock();
   // A task may have signaled, and others may have been queued.
-  const bool may_wait = !seat->is_signaled_ && roused_.empty() &&
+  const bool may_wait = !seat->is_signaled_ && !bells_.has_marked() &&
                         queue_.empty() && state_ == State::kOpen;
   driver_needs_wake_ = may_wait;
   lock->unlock();
@@ -141,16 +123,17 @@ void Combiner::Turn(Seat* seat, Deadline deadline, Lock* lock) {
 // next call. Without this, each would get a packet of its own.
 void Combiner::LetCallersReturn(Lock* lock) {
   if (waking_ == 0) return;
-  awake_.wait_for(*lock, kMaxReturnTime, [this] {
-    return waking_ == 0 || queue_.size() >= kFullBatch;
-  });
+  const Deadline end = Clock::now() + kMaxReturnTime;
+  lock->unlock();
+  while (waking_ > 0 && Clock::now() < end) std::this_thread::yield();
+  lock->lock();
 }
 
 void Combiner::Sleep(Seat* seat, Deadline deadline, Lock* lock) {
   sleepers_.PushBack(seat);
+  seat->bell_ = bells_.Take();
   const bool wakes_engine =
       !queue_.empty() && std::exchange(driver_needs_wake_, false);
-  const bool is_batch_full = queue_.size() == kFullBatch;
   if (wakes_engine) {
     ++engine_wakers_;
     lock->unlock();
@@ -158,37 +141,17 @@ void Combiner::Sleep(Seat* seat, Deadline deadline, Lock* lock) {
     lock->lock();
     if (--engine_wakers_ == 0 && state_ != State::kOpen) changed_.notify_all();
   }
-  lock->unlock();
-  if (is_batch_full) awake_.notify_one();
-  const bool was_rung = TakeBell(&seat->bell_, deadline);
-  lock->lock();
-  if (seat->linked()) {
-    IntrusiveList<Seat, Seat>::Remove(seat);
-    return;
+  while (seat->linked()) {
+    if (HasPassed(deadline)) return IntrusiveList<Seat, Seat>::Remove(seat);
+    bells_.Wait(seat->bell_, deadline, lock);
   }
-  if (!was_rung) {  // the bell is about to ring, and must outlive that
-    lock->unlock();
-    TakeBell(&seat->bell_, Deadline::max());
-    lock->lock();
-  }
-  if (--waking_ == 0) awake_.notify_one();
+  --waking_;
 }
 
 void Combiner::Rouse(Seat* seat) {
-  roused_.push_back(seat);
+  bells_.Mark(seat->bell_);
   IntrusiveList<Seat, Seat>::Remove(seat);
   ++waking_;
-}
-
-// Outside the lock, which is the first thing that a woken thread needs.
-void Combiner::Ring(Lock* lock) {
-  if (roused_.empty()) return;
-  const absl::InlinedVector<Seat*, kFullBatch> seats(roused_.begin(),
-                                                     roused_.end());
-  roused_.clear();
-  lock->unlock();
-  for (Seat* seat : seats) sem_post(&seat->bell_);
-  lock->lock();
 }
 
 void Combiner::Close() {
@@ -217,7 +180,7 @@ void Combiner::Close(Lock* lock) {
   state_ = State::kClosed;
   while (!sleepers_.empty()) Rouse(sleepers_.front());
   changed_.notify_all();
-  Ring(lock);
+  bells_.Ring(lock);
 }
 
 }  // namespace whale::client

@@ -13,8 +13,7 @@
 #ifndef WHALE_CLIENT_SHARED_COMBINER_H_
 #define WHALE_CLIENT_SHARED_COMBINER_H_
 
-#include <semaphore.h>
-
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
@@ -24,6 +23,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "client/intrusive_list.h"
+#include "client/shared/bells.h"
 
 namespace whale::client {
 
@@ -46,14 +46,10 @@ class Combiner {
 
   // Where one thread waits.
   class Seat : public ListNode<Seat> {
-   public:
-    Seat() { sem_init(&bell_, /*pshared=*/0, /*value=*/0); }
-    ~Seat() { sem_destroy(&bell_); }
-
    private:
     friend class Combiner;
 
-    sem_t bell_;  // rung once for each time that it leaves `sleepers_`
+    Bells::Bell bell_ = 0;  // while it is in `sleepers_`
     bool is_signaled_ = false;
   };
 
@@ -88,7 +84,6 @@ class Combiner {
   void LetCallersReturn(Lock* lock);
   void Sleep(Seat* seat, Deadline deadline, Lock* lock);
   void Rouse(Seat* seat);
-  void Ring(Lock* lock);
   void Close(Lock* lock);
 
   Engine* const engine_;
@@ -96,13 +91,13 @@ class Combiner {
 
   std::mutex mutex_;  // guards the rest, and `is_signaled_` of all seats
   std::condition_variable changed_;  // for Close and the destructor
-  std::condition_variable awake_;    // for the driver: `waking_` is 0
   State state_ = State::kOpen;
   std::vector<Task> queue_;
   IntrusiveList<Seat, Seat> sleepers_;
-  std::vector<Seat*> roused_;  // have left `sleepers_`, and are to be rung
+  Bells bells_;
   size_t callers_ = 0;
-  size_t waking_ = 0;         // were roused, and have not run since
+  // Were roused, and have not run since. The driver reads it without the lock.
+  std::atomic<size_t> waking_ = 0;
   size_t engine_wakers_ = 0;  // are inside Engine::Wake
   bool has_driver_ = false;
   bool driver_needs_wake_ = false;  // it polls, and has not seen `queue_`
