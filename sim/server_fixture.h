@@ -62,10 +62,9 @@ class Neighbour {
       : world_(world),
         memory_(1 << 16, pmem::Survives::kProcess),
         fabric_(network, node, nullptr) {
-    region_ = fabric_
-                  .Register({memory_.base(), memory_.length_bytes()},
-                            {true, true, false})
-                  .value();
+    region_ =
+        fabric_.Register({memory_.base(), memory_.length_bytes()}, {true, true})
+            .value();
   }
 
   fabric::ConnectionId Connect(uint32_t to, const wire::Hello& hello) {
