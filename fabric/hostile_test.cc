@@ -31,7 +31,7 @@ class HostileTest : public testing::Test {
     provider_ = *CreateShmFabric({});
     local_ = *SharedMemory::Create(65536, "local");
     remote_ = *SharedMemory::Create(65536, "remote");
-    const Access all{true, true, true};
+    const Access all{true, true};
     const RegionId region = *server_->Register(remote_.memory(), all);
     grant_ = server_->MakeGrant(region, 0, remote_.size());
   }

@@ -33,9 +33,8 @@ struct Pair {
     a = std::make_unique<SimFabric>(network.get(), 1, &source);
     b = std::make_unique<SimFabric>(network.get(), 2, &memory);
     a->Register({source.base(), source.length_bytes()}, {}).value();
-    region =
-        b->Register({memory.base(), memory.length_bytes()}, {true, true, true})
-            .value();
+    region = b->Register({memory.base(), memory.length_bytes()}, {true, true})
+                 .value();
     grant = b->MakeGrant(region, 0, memory.length_bytes());
     ab = a->Connect(b->address(), {});
     a->TrustPeer(ab);

@@ -61,7 +61,7 @@ class Neighbour {
         memory_(1 << 16, pmem::Survives::kProcess),
         fabric_(network, node, nullptr) {
     region_ = *fabric_.Register({memory_.base(), memory_.length_bytes()},
-                                {true, true, false});
+                                {true, true});
   }
 
   void Connect(const wire::Hello& hello) {
