@@ -55,13 +55,13 @@ byte lease; /* from a coordinator; lease.pml has its messages */
 #endif
 
 /* The store, and what each coordinator has last read or written there. */
-typedef State {
+typedef Known {
   byte changes;
   bit is_reserved;
   bit has_older_peer_leases;
   bit skips_lease_wait;
 };
-State known[2];
+Known known[2];
 byte survivors, reported;
 
 bit leader;

@@ -17,9 +17,10 @@ class PeerLeasesTest : public ::testing::Test {
     EXPECT_THAT(cluster_->Violations(), ::testing::IsEmpty());
   }
 
-  void Form(bool waits_for_lease = false) {
+  void Form(bool waits_for_lease = false, uint32_t min_replicas = 2) {
     ClusterOptions options;
     options.shard_count = 1;
+    options.min_replicas = min_replicas;
     options.waits_for_lease = waits_for_lease;
     cluster_ = std::make_unique<FakeCluster>(options);
     cluster_->awaits_peer_leases = false;
@@ -106,20 +107,17 @@ TEST_F(PeerLeasesTest, SuccessorCountsFromItsOwnStart) {
   EXPECT_EQ(TimeToServe(), kPeerWaitNs);
 }
 
-// Servers 2 and 3 confirm the old epoch to each other.
+// With all three as its minimum, server 3 reads without any peer lease.
 TEST_F(PeerLeasesTest, TooFewSurvivorsWaitForTheCoordinatorsLeases) {
-  Form();
-  cluster_->lost_reports = {1};  // one report names both
-  Accuse(2);
-  cluster_->lost_reports.clear();
+  Form(/*waits_for_lease=*/false, /*min_replicas=*/3);
   Accuse(3);
   cluster_->Settle();
   ASSERT_EQ(Shard().reserved_epoch(), 0U);
   proto::Policy policy;
-  policy.set_min_replicas(1);
+  policy.set_min_replicas(2);
   SetPolicy("min_replicas", policy);
   EXPECT_GE(TimeToServe(), 2000 * kMs);
-  EXPECT_EQ(Shard().members_size(), 1);
+  EXPECT_EQ(Shard().members_size(), 2);
 }
 
 TEST_F(PeerLeasesTest, EpochWithoutThemWaitsForTheCoordinatorsLeases) {
