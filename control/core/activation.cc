@@ -86,7 +86,7 @@ bool CanGoOnWithout(const ShardView& view,
   for (const uint32_t member : view.stored().members()) {
     if (std::find(servers.begin(), servers.end(), member) != servers.end()) {
       if (!LeaseIsOver(view, member)) return false;
-    } else if (WhyUnfit(view, member).empty()) {
+    } else if (IsFit(view, member)) {
       ++others;
     }
   }

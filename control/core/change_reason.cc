@@ -16,8 +16,8 @@ namespace whale::control {
 namespace {
 
 std::string WhyMemberFailed(const ShardView& view, uint32_t member) {
-  std::string unfit = WhyUnfit(view, member);
-  if (!unfit.empty() && LeaseIsOver(view, member)) return unfit;
+  const MemberHealth health = HealthOf(view, member);
+  if (health.may_exclude) return TextOf(health.cause, member);
   const ServerState* server = view.cluster.registry.Find(member);
   if (server == nullptr) return "";
   if (!view.TakesPart(*server)) {

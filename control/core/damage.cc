@@ -37,7 +37,7 @@ uint32_t WholeMembers(const ShardView& view) {
         const proto::ShardReport* report = view.ReportOf(member);
         // A member announces everything that was committed in this epoch when
         // the epoch ends. Only what was committed before it may be missing.
-        return report != nullptr && WhyUnfit(view, member).empty() &&
+        return report != nullptr && IsFit(view, member) &&
                WhyNotComplete({member, report}, view.stored(), view.first_lsn(),
                               /*known_committed=*/0)
                    .empty();
@@ -60,7 +60,7 @@ std::string WhyReplaceDamaged(const ShardView& view) {
 }
 
 Pauses PausesAfterDamage(const ShardView& view) {
-  Pauses pauses = view.state.damage_pauses;
+  Pauses pauses = view.state.health.damage_pauses;
   for (const uint32_t member : view.stored().members()) {
     const proto::ShardReport* report = view.ReportOf(member);
     // A process that found damage when it started does not find it again.

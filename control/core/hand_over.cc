@@ -26,7 +26,7 @@ int AttemptsOf(const ShardView& view, const ServerState& server) {
 }
 
 bool StaysFit(const ShardView& view, uint32_t server) {
-  return !IsStopping(view.cluster, server) && WhyUnfit(view, server).empty();
+  return !IsStopping(view.cluster, server) && IsFit(view, server);
 }
 
 // Returns true if the member serves, and has all values of earlier epochs.

@@ -81,7 +81,7 @@ void AddUnreached(const ShardView& view, BadLinks* links) {
 std::vector<uint32_t> FitMembers(const ShardView& view) {
   std::vector<uint32_t> fit;
   for (const uint32_t member : view.stored().members()) {
-    if (WhyUnfit(view, member).empty()) fit.push_back(member);
+    if (IsFit(view, member)) fit.push_back(member);
   }
   return fit;
 }

@@ -41,7 +41,7 @@ absl::Status CheckMayBeEmptied(const ShardView& view, bool discard_remains) {
         "shard ", view.shard, " can continue with its data; see whale status"));
   }
   for (const uint32_t member : view.stored().members()) {
-    if (LeaseIsOver(view, member) || WhyUnfit(view, member).empty()) continue;
+    if (LeaseIsOver(view, member) || IsFit(view, member)) continue;
     return absl::UnavailableError(
         absl::StrCat("server ", member, " may still have a lease"));
   }

@@ -6,8 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
-#include "common/rare_branch.h"
-#include "control/core/activation.h"
 #include "control/core/hand_over.h"
 #include "control/core/links.h"
 #include "control/core/plan/stand_ins.h"
@@ -22,68 +20,7 @@ constexpr uint64_t kWindowPart = 16;
 // Fullness is in thousandths.
 constexpr uint32_t kWholePool = 1000;
 
-const std::string& StoredPool(const proto::StoredState& stored,
-                              uint32_t server) {
-  for (const proto::StoredServer& entry : stored.servers()) {
-    if (entry.server_id() == server) return entry.pool_uuid();
-  }
-  static const std::string kNone;
-  return kNone;
-}
-
-// Returns true if this process did not do in time what it was told, and has not
-// done it since.
-bool IsIdle(const ShardView& view, const ServerState& server) {
-  const auto idle = view.state.idle.find(server.id());
-  if (idle == view.state.idle.end() ||
-      idle->second.incarnation != server.incarnation()) {
-    return false;
-  }
-  const proto::ShardReport* report = view.ReportOf(server.id());
-  if (report != nullptr && report->ended_epoch() >= idle->second.epoch) {
-    return false;
-  }
-  // The server may have done by now what held up the activation. Then it may
-  // have a lease, and no change keeps it from having the next one.
-  if (!view.is_reserved() && HasDoneItsPart(view, server.id())) {
-    RareBranch<"activate: idle member has gone on">();
-    return false;
-  }
-  return true;
-}
-
 }  // namespace
-
-std::string WhyUnfit(const ShardView& view, uint32_t server) {
-  const ClusterView& cluster = view.cluster;
-  std::string away =
-      cluster.registry.WhyAway(server, cluster.silence_ns, cluster.now_ns);
-  if (!away.empty()) return away;
-  const ServerState& state = *cluster.registry.Find(server);
-  if (state.report.pool_uuid() != StoredPool(cluster.stored, server)) {
-    return absl::StrCat("server ", server,
-                        " came with another pool than the cluster knew");
-  }
-  if (!IsIdle(view, state)) return "";
-  return absl::StrCat("server ", server,
-                      " reports but does not do what it is told");
-}
-
-bool HasNewPool(const ShardView& view, uint32_t server) {
-  const ServerState* state = view.cluster.registry.Find(server);
-  return state != nullptr &&
-         state->report.pool_uuid() != StoredPool(view.cluster.stored, server);
-}
-
-bool LeaseIsOver(const ShardView& view, uint32_t server) {
-  const ClusterView& cluster = view.cluster;
-  if (cluster.now_ns < cluster.leases.FreeAtNs(view.shard, {server})) {
-    return false;
-  }
-  return cluster.registry.Find(server) != nullptr ||
-         cluster.now_ns - cluster.leases.leading_since_ns() >=
-             cluster.options.register_grace_ns;
-}
 
 uint32_t LeastSurvivors(const ShardView& view) {
   const proto::StoredShard& stored = view.stored();
@@ -97,8 +34,7 @@ uint32_t LeastSurvivors(const ShardView& view) {
   least = std::min(least, static_cast<uint32_t>(stored.members_size()));
   if (Planted(PlantedBug::kEmptyLearnerCounts)) {
     for (const uint32_t server : stored.placed()) {
-      const bool learns =
-          !view.IsMember(server) && WhyUnfit(view, server).empty();
+      const bool learns = !view.IsMember(server) && IsFit(view, server);
       if (learns && least > 1) --least;
     }
   }
@@ -112,10 +48,11 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
                                ? view.stored().placed()
                                : view.stored().members();
   for (const uint32_t member : candidates) {
-    std::string why = WhyUnfit(view, member);
-    if (why.empty()) {
+    const MemberHealth health = HealthOf(view, member);
+    std::string why = TextOf(health.cause, member);
+    if (health.is_fit()) {
       survivors.push_back(member);
-    } else if (!LeaseIsOver(view, member)) {
+    } else if (health.is_awaited()) {
       return absl::UnavailableError(absl::StrCat(
           why, "; the shard goes on when it returns or its lease is over"));
     } else {
@@ -168,13 +105,9 @@ bool HasCaughtUp(const ShardView& view, uint32_t server) {
 std::vector<uint32_t> Joining(const ShardView& view) {
   std::vector<uint32_t> joining;
   for (const uint32_t server : Learners(view)) {
-    if (!WhyUnfit(view, server).empty() || IsStopping(view.cluster, server)) {
-      continue;
-    }
-    if (IsPaused(view.state.pauses, server, view.now_ns()) ||
-        IsPaused(view.state.damage_pauses, server, view.now_ns()) ||
-        IsPaused(view.state.link_pauses, server, view.now_ns()) ||
-        HasLinkFault(view, server)) {
+    const MemberHealth health = HealthOf(view, server);
+    if (!health.is_fit() || view.now_ns() < health.may_join_at_ns ||
+        IsStopping(view.cluster, server) || HasLinkFault(view, server)) {
       continue;
     }
     if (HasCaughtUp(view, server)) joining.push_back(server);
@@ -201,7 +134,7 @@ std::vector<uint32_t> Leaving(const ShardView& view) {
   if (!AllPlacedAreWhole(view)) return leaving;
   for (const uint32_t member : view.stored().members()) {
     if (view.IsPlaced(member)) continue;
-    if (!IsPaused(view.state.pauses, member, view.now_ns())) {
+    if (!IsPaused(view.state.health.change_pauses, member, view.now_ns())) {
       leaving.push_back(member);
     }
   }

@@ -9,26 +9,16 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "control/core/health/member_health.h"
 #include "control/core/shard_view.h"
 
 namespace whale::control {
-
-// Why a server cannot take part in the next configuration; empty: it can.
-std::string WhyUnfit(const ShardView& view, uint32_t server);
-
-// Returns true if the server runs on another pool than the cluster knew: then
-// what it had is gone for good.
-bool HasNewPool(const ShardView& view, uint32_t server);
-
-// Returns true if the server has no lease for the shard any more. A server that
-// has not reported to this coordinator yet gets some time to do so.
-bool LeaseIsOver(const ShardView& view, uint32_t server);
 
 // How many members must survive a change.
 uint32_t LeastSurvivors(const ShardView& view);
 
 // The stored members that can take part in the next configuration, in stored
-// order. Errors: kUnavailable: a lease is not over yet, or too few are left.
+// order. Errors: kUnavailable: a member is awaited, or too few are left.
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view);
 
 // Returns true if `learner` lacks settled records, or those that `member` has

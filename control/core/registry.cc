@@ -132,25 +132,17 @@ const proto::ShardReport* Registry::FindShard(uint32_t server,
   return it == shards.end() ? nullptr : &*it;
 }
 
-std::string Registry::WhyAway(uint32_t server, int64_t silence_ns,
-                              int64_t now_ns) const {
+Cause Registry::Absence(uint32_t server, int64_t silence_ns,
+                        int64_t now_ns) const {
   const ServerState* state = Find(server);
-  if (state == nullptr) {
-    return absl::StrCat("server ", server, " has not registered yet");
-  }
-  if (!state->attached) return absl::StrCat("server ", server, " is away");
-  if (state->report.leaving()) {
-    return absl::StrCat("server ", server, " is shutting down");
-  }
-  if (now_ns - state->heard_ns > silence_ns) {
-    return absl::StrCat("server ", server, " is silent");
-  }
+  if (state == nullptr) return Cause::kUnregistered;
+  if (!state->attached) return Cause::kAway;
+  if (state->report.leaving()) return Cause::kLeaving;
+  if (now_ns - state->heard_ns > silence_ns) return Cause::kSilent;
   const bool counts_turns = state->progress != 0;
-  if (counts_turns && now_ns - state->progress_ns > silence_ns) {
-    return absl::StrCat("server ", server,
-                        " hangs: its data threads stand still");
-  }
-  return "";
+  return counts_turns && now_ns - state->progress_ns > silence_ns
+             ? Cause::kThreadsStalled
+             : Cause::kNone;
 }
 
 }  // namespace whale::control

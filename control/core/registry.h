@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "control/core/health/cause.h"
 #include "control/core/options.h"
 #include "proto/control.pb.h"
 
@@ -67,12 +68,15 @@ class Registry {
   // The report of `server` about `shard`; null: none.
   const proto::ShardReport* FindShard(uint32_t server, uint32_t shard) const;
 
-  // Why a server does not count as being there, or empty: its stream is
-  // closed, it is silent, it hangs, or it is shutting down.
+  // Why a server does not count as present, or kNone: its stream is closed, it
+  // is silent, it hangs, or it is shutting down.
+  Cause Absence(uint32_t server, int64_t silence_ns, int64_t now_ns) const;
   std::string WhyAway(uint32_t server, int64_t silence_ns,
-                      int64_t now_ns) const;
+                      int64_t now_ns) const {
+    return TextOf(Absence(server, silence_ns, now_ns), server);
+  }
   bool Present(uint32_t server, int64_t silence_ns, int64_t now_ns) const {
-    return WhyAway(server, silence_ns, now_ns).empty();
+    return Absence(server, silence_ns, now_ns) == Cause::kNone;
   }
 
   const std::map<uint32_t, ServerState>& servers() const { return servers_; }

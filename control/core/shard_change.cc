@@ -81,7 +81,8 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
           view.cluster.registry.Find(server)->incarnation();
     }
   }
-  for (const uint32_t member : change.survivors) state_.idle.erase(member);
+  for (const uint32_t member : change.survivors)
+    state_.health.idle.erase(member);
   state_.dead_connection.clear();
   // The last change was stored, and not all members came to serve.
   if (std::optional<ChangeProgress>& last = state_.activation.progress) {
@@ -114,7 +115,7 @@ void ShardMachine::ChooseLeaving(const ShardView& view, Change* change) {
     if (attempts.incarnation != process) attempts = {.incarnation = process};
     ++attempts.count;
     // It has not failed, and may rejoin at once.
-    state_.pauses.erase(server);
+    state_.health.change_pauses.erase(server);
     if (state_.wanted_primary == server) state_.wanted_primary = 0;
   }
 }
@@ -243,7 +244,7 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   std::erase_if(change.processes, [&](const auto& process) {
     return !Contains(decision->store->members(), process.first);
   });
-  state_.damage_pauses = PausesAfterDamage(view);
+  state_.health.damage_pauses = PausesAfterDamage(view);
   state_.wanted_primary = 0;
   EnterStep(view, Change::Storing{.revoke = std::move(sealing.revoke)});
 }

@@ -155,7 +155,7 @@ bool ShardMachine::Exclude(const ShardView& view,
   for (const uint32_t id : servers) {
     const ServerState* server = view.cluster.registry.Find(id);
     if (server == nullptr) continue;
-    state_.idle[id] = {server->incarnation(), epoch};
+    state_.health.idle[id] = {server->incarnation(), epoch};
     BeginPause(view, id);
   }
   return true;
@@ -163,8 +163,8 @@ bool ShardMachine::Exclude(const ShardView& view,
 
 void ShardMachine::PauseCutOff(const ShardView& view) {
   for (const uint32_t server : CutOffMembers(view).members) {
-    if (IsPaused(state_.link_pauses, server, view.now_ns())) continue;
-    Pause& pause = state_.link_pauses[server];
+    if (IsPaused(state_.health.link_pauses, server, view.now_ns())) continue;
+    Pause& pause = state_.health.link_pauses[server];
     const bool again = pause.length_ns != 0 &&
                        view.now_ns() < pause.until_ns + kMaxLinkPauseNs;
     pause.Begin(again, view.cluster.options.hint_pause_ns, kMaxLinkPauseNs,
@@ -173,7 +173,7 @@ void ShardMachine::PauseCutOff(const ShardView& view) {
 }
 
 void ShardMachine::BeginPause(const ShardView& view, uint32_t server) {
-  Pause& pause = state_.pauses[server];
+  Pause& pause = state_.health.change_pauses[server];
   const bool again = view.now_ns() <= pause.until_ns + 10 * pause.length_ns;
   pause.Begin(again, view.cluster.options.hint_pause_ns, kMaxChangePauseNs,
               view.now_ns());

@@ -7,7 +7,6 @@
 #ifndef WHALE_CONTROL_CORE_SHARD_STATE_H_
 #define WHALE_CONTROL_CORE_SHARD_STATE_H_
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -16,6 +15,7 @@
 #include <vector>
 
 #include "control/core/change_record.h"
+#include "control/core/health/health_state.h"
 
 namespace whale::control {
 
@@ -107,31 +107,6 @@ struct Activation {
 
 // ------------------------------------------------------------------- members
 
-// A server that has to wait before the shard changes for it again.
-struct Pause {
-  int64_t until_ns = 0;
-  int64_t length_ns = 0;  // 0: there was none yet
-
-  // Lasts `first_ns`, or twice as long as the last pause if `again`.
-  void Begin(bool again, int64_t first_ns, int64_t longest_ns, int64_t now_ns) {
-    length_ns = again ? std::min(2 * length_ns, longest_ns) : first_ns;
-    until_ns = now_ns + length_ns;
-  }
-};
-using Pauses = std::map<uint32_t, Pause>;  // by server
-
-inline bool IsPaused(const Pauses& pauses, uint32_t server, int64_t now_ns) {
-  const auto pause = pauses.find(server);
-  return pause != pauses.end() && now_ns < pause->second.until_ns;
-}
-
-// A process that did not do in time what it was told. It counts again once it
-// reports that it has ended all epochs before `epoch`.
-struct Idle {
-  uint64_t incarnation = 0;
-  uint64_t epoch = 0;
-};
-
 // Changes that were begun so that a stopping process can leave.
 struct HandOverAttempts {
   uint64_t incarnation = 0;
@@ -157,11 +132,8 @@ struct ShardState {
   // reason. Empty: none did since the last change began.
   std::string dead_connection;
   uint32_t wanted_primary = 0;  // leads after the next change if it can; 0: any
-  std::map<uint32_t, Idle> idle;                    // by server
   std::map<uint32_t, HandOverAttempts> hand_overs;  // by server
-  Pauses pauses;                 // of servers that changes were made for
-  Pauses damage_pauses;          // of servers excluded because of damage
-  Pauses link_pauses;            // of servers excluded as in links.h
+  HealthState health;
   int64_t damaged_since_ns = 0;  // any member; 0: none is damaged
 };
 

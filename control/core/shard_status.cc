@@ -91,8 +91,8 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
     absl::StrAppend(&text, "; it was ", why, " and becomes a member in ",
                     left_ns / 1'000'000'000 + 1, " s at the earliest");
   };
-  add_pause(view.state.damage_pauses, "damaged");
-  add_pause(view.state.link_pauses, "unreachable or stalled");
+  add_pause(view.state.health.damage_pauses, "damaged");
+  add_pause(view.state.health.link_pauses, "unreachable or stalled");
   return text;
 }
 

@@ -93,7 +93,7 @@ bool OnlyEmptyChildContinues(const ShardView& child) {
     return false;
   }
   for (const uint32_t member : wanted.members()) {
-    if (!WhyUnfit(child, member).empty() && !LeaseIsOver(child, member)) {
+    if (!IsFit(child, member) && !LeaseIsOver(child, member)) {
       return false;
     }
   }

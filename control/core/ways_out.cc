@@ -28,7 +28,7 @@ std::string WayOut(const ShardView& view) {
   if (view.change() != nullptr) return "as a last resort, " + last_resort;
   int fit = 0;
   for (const uint32_t member : view.stored().members()) {
-    if (WhyUnfit(view, member).empty()) {
+    if (IsFit(view, member)) {
       ++fit;
     } else if (!LeaseIsOver(view, member)) {
       return "";  // time may be enough

@@ -69,7 +69,7 @@ std::vector<uint32_t> Learners(const ShardView& view) {
   for (const uint32_t server : stored.outgoing()) {
     if (missing <= 0) break;
     if (view.IsMember(server) || view.IsPlaced(server) ||
-        IsStopping(view.cluster, server) || !WhyUnfit(view, server).empty()) {
+        IsStopping(view.cluster, server) || !IsFit(view, server)) {
       continue;
     }
     learners.push_back(server);

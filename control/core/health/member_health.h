@@ -1,0 +1,51 @@
+// The one verdict on a server, for one shard: whether it can take part in the
+// next configuration, and else whether a change may begin without it.
+//
+// Thread-safety: pure functions.
+#ifndef WHALE_CONTROL_CORE_HEALTH_MEMBER_HEALTH_H_
+#define WHALE_CONTROL_CORE_HEALTH_MEMBER_HEALTH_H_
+
+#include <cstdint>
+#include <string>
+
+#include "control/core/health/cause.h"
+#include "control/core/shard_view.h"
+
+namespace whale::control {
+
+struct MemberHealth {
+  Cause cause = Cause::kNone;
+  // A change may begin without it. It may still have a lease, which activation
+  // waits for. False if it is fit.
+  bool may_exclude = false;
+  // A learner becomes a member no earlier.
+  int64_t may_join_at_ns = 0;
+
+  bool is_fit() const { return cause == Cause::kNone; }
+  // It is unfit, and the shard waits for its return.
+  bool is_awaited() const { return !is_fit() && !may_exclude; }
+};
+
+MemberHealth HealthOf(const ShardView& view, uint32_t server);
+
+inline bool IsFit(const ShardView& view, uint32_t server) {
+  return HealthOf(view, server).is_fit();
+}
+
+// The cause, for operators. Empty if the server is fit.
+inline std::string WhyUnfit(const ShardView& view, uint32_t server) {
+  return TextOf(HealthOf(view, server).cause, server);
+}
+
+// Returns true if the server runs on another pool than the cluster knew: then
+// what it had is gone for good.
+bool HasNewPool(const ShardView& view, uint32_t server);
+
+// Returns true if the server has no lease of the coordinator for the shard any
+// more. A server that has not reported to this coordinator yet gets some time
+// to do so.
+bool LeaseIsOver(const ShardView& view, uint32_t server);
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_CORE_HEALTH_MEMBER_HEALTH_H_
