@@ -5,9 +5,10 @@ whale_library(whale_fabric
     shm/append_stream.cc shm/appends.cc shm/slot_table.cc tcp/appends.cc
     shm/close_aside.cc shm/connect.cc shm/doorbell.cc shm/flush.cc shm/guard.cc shm/handshake.cc shm/listener.cc shm/mapping.cc shm/messages.cc shm/poll.cc
     shm/process.cc shm/regions.cc shm/remote_region.cc shm/ring.cc shm/shm_fabric.cc shm/socket.cc shm/wait.cc shm/work.cc
-    tcp/answers.cc tcp/callers.cc tcp/connect.cc tcp/connections.cc tcp/create.cc tcp/departing.cc tcp/greeting.cc tcp/output.cc tcp/poll.cc tcp/regions.cc
+    tcp/acknowledgements.cc tcp/answers.cc tcp/callers.cc tcp/connect.cc tcp/connections.cc tcp/create.cc tcp/departing.cc tcp/greeting.cc tcp/output.cc tcp/poll.cc tcp/regions.cc
     tcp/resolver.cc tcp/serve.cc tcp/sockets.cc tcp/stream.cc tcp/tls.cc tcp/tls_transport.cc tcp/transmit.cc tcp/work.cc
   DEPS whale_common GnuTLS::GnuTLS absl::status absl::statusor absl::strings Threads::Threads)
+set_source_files_properties(tcp/acknowledgements.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # The provider for adapters, and opening any provider by its name. Without
 # libibverbs the provider only says that it is not there. WHALE_IBVERBS_ROOT:
@@ -97,7 +98,7 @@ if(IBVERBS_FOUND AND WHALE_BUILD_TESTS)
     ENVIRONMENT "WHALE_REQUIRE_RDMA=1;MOCK_VERBS=late-flush")
 endif()
 whale_test(fabric_tests
-  SOURCES callers_test.cc hostile_test.cc open_test.cc shm/flush_test.cc shm/guard_test.cc shm/hostile_test.cc shm/process_test.cc shm/ring_test.cc shm/short_path_test.cc shm/socket_test.cc shm/stream_test.cc tcp/address_test.cc tcp/hostile_test.cc tcp/tls_test.cc
+  SOURCES callers_test.cc hostile_test.cc open_test.cc shm/flush_test.cc shm/guard_test.cc shm/hostile_test.cc shm/process_test.cc shm/ring_test.cc shm/short_path_test.cc shm/socket_test.cc shm/stream_test.cc tcp/acknowledgements_test.cc tcp/address_test.cc tcp/hostile_test.cc tcp/tls_test.cc
           tcp/tls_stream_test.cc tcp/traffic_test.cc
   DEPS whale_fabric_hostile whale_shm_test_support whale_tcp_test_certificates whale_fabric_verbs)
 

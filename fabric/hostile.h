@@ -73,6 +73,9 @@ class HostileFabric final : public Fabric {
   FlushMethod flush_method(ConnectionId connection) const override {
     return provider_->flush_method(connection);
   }
+  int64_t UnacknowledgedNs(ConnectionId connection) override {
+    return provider_->UnacknowledgedNs(connection);
+  }
   size_t FreeSlots(ConnectionId connection) const override;
   PostResult Post(ConnectionId connection,
                   std::span<const WorkRequest> requests) override;

@@ -11,6 +11,7 @@
 #include "common/socket_address.h"
 #include "fabric/fabric.h"
 #include "fabric/stream_slots.h"
+#include "fabric/tcp/acknowledgements.h"
 #include "fabric/tcp/frames.h"
 #include "fabric/tcp/greeting.h"
 #include "fabric/tcp/input.h"
@@ -123,6 +124,7 @@ struct Connection {
   bool has_wrong = false;   // nothing behind a wrong request is sent
 
   Appends appends;
+  Acknowledgements acknowledgements;
 };
 
 }  // namespace whale::fabric::tcp

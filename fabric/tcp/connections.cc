@@ -72,6 +72,12 @@ FlushMethod TcpFabric::flush_method(ConnectionId connection) const {
                                              : FlushMethod::kNone;
 }
 
+int64_t TcpFabric::UnacknowledgedNs(ConnectionId connection) {
+  Connection* c = FindOpen(connection);
+  return c == nullptr ? 0
+                      : c->acknowledgements.UnacknowledgedNs(c->stream->fd());
+}
+
 void TcpFabric::Close(ConnectionId connection) {
   Connection* c = Find(connection);
   if (c == nullptr) return;

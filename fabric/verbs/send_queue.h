@@ -61,6 +61,21 @@ class SendQueue {
   }
   bool oldest_is_completed() const { return oldest_ != completed_; }
 
+  // Returns for how long a signaled request has waited while the adapter
+  // completed nothing, counted from the first call that saw this.
+  int64_t WaitedNs(int64_t now_ns) {
+    bool waits = false;
+    for (uint32_t number = completed_; number != next_ && !waits; ++number) {
+      waits = At(number).signaled;
+    }
+    if (!waits || waiting_since_ns_ == 0 || waiting_at_ != completed_) {
+      waiting_since_ns_ = waits ? now_ns : 0;
+      waiting_at_ = completed_;
+      return 0;
+    }
+    return now_ns - waiting_since_ns_;
+  }
+
   // Returns true if a request in the queue uses `memory`.
   bool Uses(const Memory& memory) {
     const auto base = reinterpret_cast<uintptr_t>(memory.base);
@@ -74,7 +89,9 @@ class SendQueue {
   std::vector<SentWork> works_;
   uint32_t next_ = 0;
   uint32_t oldest_ = 0;
-  uint32_t completed_ = 0;  // never before oldest_
+  uint32_t completed_ = 0;        // never before oldest_
+  uint32_t waiting_at_ = 0;       // `completed_` at the last WaitedNs
+  int64_t waiting_since_ns_ = 0;  // 0: nothing waited then
 };
 
 }  // namespace whale::fabric::verbs

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "common/clock.h"
 #include "fabric/verbs/fabric_impl.h"
 #include "fabric/verbs/native_flush.h"
 #include "fabric/verbs/work_id.h"
@@ -31,6 +32,12 @@ size_t VerbsFabricImpl::FreeSlots(ConnectionId connection) const {
   if (c == nullptr || (c->credits == 0 && c->append_bytes == 0)) return 0;
   if (c->flushes_sent - c->flushes_done == kFlushesAtOnce) return 0;
   return options_.send_queue_depth - c->used_slots;
+}
+
+// The peer's NIC acknowledges without its CPU, and round trips are negligible.
+int64_t VerbsFabricImpl::UnacknowledgedNs(ConnectionId connection) {
+  Connection* c = FindOpen(connection);
+  return c == nullptr ? 0 : c->sent.WaitedNs(BootClock().NowNs());
 }
 
 bool VerbsFabricImpl::HasRoom(const Connection& c,

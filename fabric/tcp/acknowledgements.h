@@ -1,0 +1,26 @@
+// Tells from the kernel's state of a socket whether the peer's kernel still
+// acknowledges; see Fabric::UnacknowledgedNs.
+//
+// Thread-safety: none.
+#ifndef WHALE_FABRIC_TCP_ACKNOWLEDGEMENTS_H_
+#define WHALE_FABRIC_TCP_ACKNOWLEDGEMENTS_H_
+
+#include <cstdint>
+
+namespace whale::fabric::tcp {
+
+class Acknowledgements {
+ public:
+  // Always for the same socket. Returns 0 if the kernel does not tell.
+  int64_t UnacknowledgedNs(int socket);
+
+ private:
+  // Grows with what is acknowledged. The time of the last ACK is not enough: a
+  // peer that receives nothing still sends ACKs with its retransmissions.
+  uint64_t progress_ = 0;
+  int64_t progress_at_ns_ = 0;
+};
+
+}  // namespace whale::fabric::tcp
+
+#endif  // WHALE_FABRIC_TCP_ACKNOWLEDGEMENTS_H_
