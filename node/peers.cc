@@ -209,6 +209,7 @@ bool Peers::OnConnectionEvent(const fabric::Event& event) {
       event.connection == peer.out_chain) {
     peer.why_down = connected ? "another process replies at this address"
                               : PrintableDetail(event.detail);
+    peer.dial_failed |= event.kind != fabric::EventKind::kDisconnected;
   }
   asked_.erase(event.connection);
   by_connection_.erase(it);
@@ -232,6 +233,9 @@ bool Peers::IsProved(const fabric::Event& event) {
 
 void Peers::OnProved(Peer& peer, fabric::ConnectionId connection) {
   runtime_->fabric->TrustPeer(connection);
+  if (connection == peer.out_delivery || connection == peer.out_chain) {
+    peer.dial_failed = false;
+  }
   if (connection == peer.out_delivery) peer.delivery_up = true;
   if (connection == peer.out_chain) {
     peer.chain_up = true;

@@ -37,7 +37,8 @@ struct Peer {
   bool delivery_up = false;  // of the outgoing ones
   bool chain_up = false;
   int64_t retry_at_ns = 0;
-  std::string why_down;  // the last failure of an outgoing one; printable
+  bool dial_failed = false;  // since an outgoing one last came up
+  std::string why_down;      // the last failure of an outgoing one; printable
   // Nothing is let in until the coordinator names the peer again: it may still
   // believe in an epoch that has ended here.
   bool barred = false;

@@ -106,8 +106,9 @@ void Reports::Fill(const Replicas& replicas,
     report->set_time_ms(runtime_->ClusterNowMs());
   }
   links_->FillReport(report);
+  health_->FillReport(report);
   for (const ServerId peer : BrokenPeers(replicas)) {
-    report->add_dead_peers(peer.value());
+    if (!health_->AwaitsRedial(peer)) report->add_dead_peers(peer.value());
   }
   for (const auto& replica : replicas) {
     replica->FillReport(report->add_shards());

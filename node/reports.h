@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "node/health/health_watch.h"
 #include "node/lease.h"
 #include "node/link_watch.h"
 #include "node/runtime.h"
@@ -30,8 +31,9 @@ class Reports {
   // A quarter of the shortest lease that a policy may have.
   static constexpr int64_t kLeastIntervalNs = 25'000'000;
 
-  Reports(Runtime* runtime, Lease* lease, const LinkWatch* links)
-      : runtime_(runtime), lease_(lease), links_(links) {}
+  Reports(Runtime* runtime, Lease* lease, const LinkWatch* links,
+          const HealthWatch* health)
+      : runtime_(runtime), lease_(lease), links_(links), health_(health) {}
 
   bool IsDue() const;
   void Send(const Replicas& replicas);
@@ -85,6 +87,7 @@ class Reports {
   Runtime* const runtime_;
   Lease* const lease_;
   const LinkWatch* const links_;
+  const HealthWatch* const health_;
   proto::ServerReport last_;
   uint64_t sequence_ = 0;
   int64_t next_ns_ = 0;

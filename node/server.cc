@@ -14,6 +14,7 @@
 #include "node/callers.h"
 #include "node/client_port.h"
 #include "node/client_values.h"
+#include "node/health/health_watch.h"
 #include "node/lease.h"
 #include "node/link_watch.h"
 #include "node/peers.h"
@@ -59,9 +60,10 @@ class Server::Impl {
   Impl()
       : peers_(&runtime_),
         links_(&runtime_, &peers_),
+        health_(&runtime_, &peers_),
         clients_(&runtime_),
         callers_(&runtime_, &clients_, &peers_),
-        reports_(&runtime_, &lease_, &links_),
+        reports_(&runtime_, &lease_, &links_, &health_),
         slot_shares_(&runtime_),
         split_(&runtime_, &peers_, &replicas_) {}
 
@@ -83,6 +85,7 @@ class Server::Impl {
   [[gnu::noinline]] void OnOtherEvent(const fabric::Event& event);
   void TakeKeys(const proto::TicketKeys& keys);
   void OnConnectionLost(fabric::ConnectionId connection);
+  void OnConnectionEvent(const fabric::Event& event);
   void OnConnectionGone(const fabric::Event& event);
   void Report();
   void CheckDisk();
@@ -91,6 +94,7 @@ class Server::Impl {
   std::unique_ptr<VolatileCells> volatile_cells_;
   Peers peers_;
   LinkWatch links_;
+  HealthWatch health_;
   ClientPort clients_;
   Callers callers_;
   std::unique_ptr<ClientValues> values_;
@@ -290,6 +294,7 @@ void Server::Impl::TakeDirective() {
     OnPeerConnectionClosed(closed);
   }
   links_.OnDirective(directive_);
+  health_.OnDirective(directive_);
   for (const proto::ShardDirective& shard : directive_.shards()) {
     if (shard.shard() < replicas_.size()) {
       replicas_[shard.shard()]->OnDirective(shard);
@@ -324,16 +329,25 @@ void Server::Impl::OnPeerConnectionClosed(fabric::ConnectionId connection) {
   split_.OnConnectionLost(connection);
 }
 
+void Server::Impl::OnConnectionEvent(const fabric::Event& event) {
+  if (peers_.OnConnectionEvent(event)) {
+    health_.OnConnectionEvent();
+  } else {
+    clients_.OnConnectionEvent(event);
+  }
+}
+
 void Server::Impl::OnConnectionGone(const fabric::Event& event) {
   OnConnectionLost(event.connection);
-  if (!peers_.OnConnectionEvent(event)) clients_.OnConnectionEvent(event);
+  OnConnectionEvent(event);
 }
 
 void Server::Impl::OnCompletion(const fabric::Event& event) {
   const WorkCookie cookie = WorkCookie::Decode(event.cookie);
   runtime_.urgent |= !IsBackground(cookie.kind);
   links_.OnCompletion(event.connection);
-  if (cookie.kind == WorkKind::kProbe) return;
+  if (cookie.kind == WorkKind::kProbe)
+    return health_.OnProbeDone(cookie, event);
   if (cookie.kind == WorkKind::kClientValue) {
     values_->OnCompletion(event);
   } else if (cookie.kind == WorkKind::kRangeCopy) {
@@ -371,7 +385,7 @@ void Server::Impl::OnOtherEvent(const fabric::Event& event) {
       callers_.OnConnectRequest(event);
       return;
     case fabric::EventKind::kConnected:
-      if (!peers_.OnConnectionEvent(event)) clients_.OnConnectionEvent(event);
+      OnConnectionEvent(event);
       return;
     case fabric::EventKind::kConnectFailed:
     case fabric::EventKind::kDisconnected:
@@ -477,6 +491,8 @@ bool Server::Impl::Step() {
   clients_.Turn();
   slot_shares_.Turn(replicas_);
   scrubbing_->Turn(replicas_);
+  if (runtime_.now_ns >= health_.next_ns() && health_.Turn())
+    reports_.SendNow();
   if (reports_.IsDue()) Report();
   // Nobody else may ask a disk that lags whether it is time to write.
   if (disk_lags_) runtime_.pool->domain().durable();
@@ -495,6 +511,7 @@ int64_t Server::Impl::NextDeadlineNs() const {
   deadline = std::min(deadline, runtime_.agenda.NextDeadlineNs());
   deadline = std::min(deadline, split_.NextDeadlineNs());
   deadline = std::min(deadline, peers_.NextDeadlineNs());
+  deadline = std::min(deadline, health_.next_ns());
   deadline = std::min(deadline, values_->NextDeadlineNs());
   if (clients_.has_backlog()) {
     deadline = std::min(deadline, runtime_.now_ns + 1'000'000);

@@ -62,6 +62,7 @@ class DiskDomain final : public PersistenceDomain {
   bool is_behind() const override;
   std::chrono::nanoseconds interval() const override { return interval_; }
   Unwritten unwritten() const override;
+  Syncs syncs() const override { return writer_.syncs(); }
   Written written() const override {
     return {.bytes = blocks_.written_bytes(),
             .page_bytes = blocks_.page_bytes()};

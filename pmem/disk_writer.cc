@@ -51,6 +51,7 @@ void DiskWriter::Start(const BlockGroup* group) {
     if (state_ == State::kFailed) return;
     WHALE_CHECK(state_ == State::kIdle);
     group_ = group;
+    started_at_ = Clock::now();
     state_ = State::kWriting;
   }
   changed_.notify_all();
@@ -70,6 +71,16 @@ void DiskWriter::Wait() {
 absl::Status DiskWriter::status() const {
   const std::lock_guard lock(mutex_);
   return status_;
+}
+
+PersistenceDomain::Syncs DiskWriter::syncs() const {
+  const std::lock_guard lock(mutex_);
+  PersistenceDomain::Syncs syncs = syncs_;
+  if (state_ == State::kWriting) {
+    syncs.running_ns =
+        std::chrono::nanoseconds(Clock::now() - started_at_).count();
+  }
+  return syncs;
 }
 
 void DiskWriter::Run() {
@@ -97,6 +108,9 @@ void DiskWriter::Run() {
     rest_until_ = rest_.count() > 0 ? begin + rest_
                                     : end + std::min<Clock::duration>(
                                                 end - begin, kMostShortRest);
+    syncs_ = {.finished = syncs_.finished + 1,
+              .last_ns = std::chrono::nanoseconds(end - begin).count(),
+              .last_bytes = group.bytes.size()};
     is_resting_ = true;
     state_ = status.ok() ? State::kFinished : State::kFailed;
     status_ = std::move(status);

@@ -20,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "pmem/direct_writer.h"
+#include "pmem/domain.h"
 #include "pmem/unwritten_blocks.h"
 
 namespace whale::pmem {
@@ -53,6 +54,7 @@ class DiskWriter {
   void Wait();
   // The error that has stopped the writer.
   absl::Status status() const;
+  PersistenceDomain::Syncs syncs() const;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -74,6 +76,8 @@ class DiskWriter {
   std::atomic<State> state_ = State::kIdle;
   std::atomic<bool> is_resting_ = false;
   Clock::time_point rest_until_;
+  Clock::time_point started_at_;    // of the newest group
+  PersistenceDomain::Syncs syncs_;  // without `running_ns`
   const BlockGroup* group_ = nullptr;
   absl::Status status_;
   std::thread thread_;  // the last member: it uses the others

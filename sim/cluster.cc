@@ -270,9 +270,9 @@ void Cluster::StopServer(size_t index, std::function<void()> then) {
 // The coordinator notices some time later.
 void Cluster::StreamBreaks(ServerNode& server) {
   const Incarnation incarnation = server.incarnation();
-  const int64_t noticed =
-      std::max(world_->now_ns() + world_->Between(0, 50 * kMillisecond),
-               reports_until_[{server.node(), incarnation.value()}]);
+  const int64_t noticed = std::max(
+      world_->now_ns() + world_->Between(0, setup_.stream_end_delay_ns),
+      reports_until_[{server.node(), incarnation.value()}]);
   world_->At(noticed, [this, id = server.id(), incarnation] {
     const uint32_t node = id.value();
     if (network_.LinkIsCut(node, CoordinatorNodeOf(node))) return;

@@ -66,6 +66,7 @@ struct ClusterSetup {
   bool probes_links = false;  // needed where links stall
   double control_loss = 0.0;
   int64_t control_delay_ns = 500 * kMicrosecond;
+  int64_t stream_end_delay_ns = 50 * kMillisecond;  // until it is noticed
 
   uint32_t Replicas() const { return replicas == 0 ? servers : replicas; }
   // Returns the zone of a server, from 0.

@@ -50,16 +50,29 @@ void SimDisk::Turn() {
       if (*alive) Turn();
     });
   }
-  world_->After(
-      world_->Between(10 * kMicrosecond, max_write_ns_) + delay_ns_,
-      [this, alive = alive_, number = writing_->number] {
-        if (!*alive || writing_ == nullptr || writing_->number != number) {
-          return;
-        }
-        Finish();
-        Turn();
-        on_durable_();
-      });
+  started_at_ns_ = world_->now_ns();
+  FinishAfter(world_->Between(10 * kMicrosecond, max_write_ns_) + delay_ns_);
+}
+
+void SimDisk::FinishAfter(int64_t delay_ns) {
+  world_->After(delay_ns, [this, alive = alive_, number = writing_->number] {
+    if (!*alive || writing_ == nullptr || writing_->number != number) return;
+    if (world_->now_ns() < hangs_until_ns_) {
+      return FinishAfter(hangs_until_ns_ - world_->now_ns());
+    }
+    syncs_ = {.finished = syncs_.finished + 1,
+              .last_ns = world_->now_ns() - started_at_ns_,
+              .last_bytes = writing_->bytes.size()};
+    Finish();
+    Turn();
+    on_durable_();
+  });
+}
+
+pmem::PersistenceDomain::Syncs SimDisk::syncs() const {
+  pmem::PersistenceDomain::Syncs syncs = syncs_;
+  if (writing_ != nullptr) syncs.running_ns = world_->now_ns() - started_at_ns_;
+  return syncs;
 }
 
 void SimDisk::Finish() {

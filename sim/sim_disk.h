@@ -40,8 +40,11 @@ class SimDisk {
   pmem::Ticket durable() const { return blocks_.written(); }
   bool is_behind() const { return blocks_.has_too_many(); }
   size_t waiting_groups() const { return blocks_.closed_groups(); }
+  pmem::PersistenceDomain::Syncs syncs() const;
   // Each further write takes so much longer.
   void set_delay_ns(int64_t delay_ns) { delay_ns_ = delay_ns; }
+  // No write finishes before this time.
+  void HangUntil(int64_t time_ns) { hangs_until_ns_ = time_ns; }
   // Writes everything now: the simulator has no time in which to wait.
   void WriteAll();
   // Calls `done(true)` once the ticket is durable, or `done(false)` in Crash.
@@ -53,6 +56,7 @@ class SimDisk {
 
  private:
   void Turn();
+  void FinishAfter(int64_t delay_ns);
   void Finish();
   void Store(const pmem::BlockGroup& group, Prng* some);
 
@@ -65,6 +69,9 @@ class SimDisk {
   const pmem::BlockGroup* writing_ = nullptr;
   int64_t rests_until_ns_ = 0;
   int64_t delay_ns_ = 0;
+  int64_t hangs_until_ns_ = 0;
+  int64_t started_at_ns_ = 0;             // of `writing_`
+  pmem::PersistenceDomain::Syncs syncs_;  // without `running_ns`
   std::vector<std::pair<pmem::Ticket, std::function<void(bool)>>> waiting_;
   // Writes that were under way in a crash find that it is gone.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

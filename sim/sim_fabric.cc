@@ -212,6 +212,11 @@ fabric::FlushMethod SimFabric::flush_method(ConnectionId) const {
   return network_->options().flush_method;
 }
 
+int64_t SimFabric::UnacknowledgedNs(ConnectionId connection) {
+  const HalfPtr half = Find(connection);
+  return half == nullptr ? 0 : network_->UnacknowledgedNs(*half);
+}
+
 void SimFabric::Kill(const HalfPtr& half, Outcome first,
                      const std::string& detail) {
   if (half->state == Half::State::kDead) return;
@@ -264,6 +269,9 @@ PostResult SimFabric::Post(ConnectionId connection,
       work->captured = true;
     }
     ++half->used_slots;
+    if (half->outstanding.empty()) {
+      half->acknowledged_at_ns = network_->world().now_ns();
+    }
     half->outstanding.push_back(work);
     network_->Send(half, std::move(work));
   }
@@ -374,6 +382,7 @@ void SimFabric::CompleteDone(const HalfPtr& half) {
       return;
     }
     half->outstanding.pop_front();
+    half->acknowledged_at_ns = network_->world().now_ns();
     ++half->unfreed_slots;
     if (!work->request.signaled) continue;
     PushCompletion(half, *work, std::exchange(half->unfreed_slots, 0));

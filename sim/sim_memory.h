@@ -68,6 +68,7 @@ class SimMemory final : public pmem::PersistenceDomain {
   pmem::Ticket newest() override;
   pmem::Ticket durable() override;
   bool is_behind() const override;
+  Syncs syncs() const override { return disk_ ? disk_->syncs() : Syncs(); }
   absl::Status Await(pmem::Ticket ticket) override;
 
   // Null: there is none, or the process is down. Each process has another.

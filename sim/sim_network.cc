@@ -271,7 +271,7 @@ void SimNetwork::TellPeer(const HalfPtr& half, const std::string& reason) {
   if (peer == nullptr) return;
   int64_t delay = Delay(half->node, peer->node);
   if (LinkIsCut(half->node, peer->node)) delay += options_.retry_ns;
-  if (world_->random().Chance(0.3)) {
+  if (options_.notices_ends_late && world_->random().Chance(0.3)) {
     delay += world_->Between(0, options_.retry_ns);
   }
   AfterStall(delay, half, peer, [half, peer, reason] {
@@ -386,6 +386,28 @@ void SimNetwork::Pump(const HalfPtr& half) {
     half->stuck_since_ns = -1;
     half->wire.pop_front();
   }
+}
+
+// The simulated NIC acknowledges for a stopped process, as kernels and NICs do.
+int64_t SimNetwork::UnacknowledgedNs(const Half& half) const {
+  const HalfPtr peer = half.peer.lock();
+  if (peer == nullptr || half.outstanding.empty() ||
+      options_.process_hands_over_memory) {
+    return 0;
+  }
+  const bool is_blocked = LinkIsCut(half.node, peer->node) ||
+                          LinkIsCut(peer->node, half.node) ||
+                          IsStalled(half, *peer) || IsStalled(*peer, half);
+  // Bytes trickle through a full link, and a flush has arrived before it waits.
+  if (!is_blocked &&
+      (options_.links.has_rate() ||
+       half.outstanding.front()->request.opcode == Opcode::kRemoteFlush)) {
+    return 0;
+  }
+  const int64_t round_trip_ns =
+      2 * (options_.max_delay_ns + links_.DelayNs(half.node, peer->node));
+  return std::max<int64_t>(
+      world_->now_ns() - half.acknowledged_at_ns - 2 * round_trip_ns, 0);
 }
 
 bool SimNetwork::HasMemory(const HalfPtr& from, const Work& work) {

@@ -51,6 +51,8 @@ struct NetworkOptions {
   size_t message_depth = 64;
   size_t receive_buffers = 512;
   int64_t retry_ns = 100 * kMillisecond;
+  // Some ends of connections are noticed only within `retry_ns`, as on RDMA.
+  bool notices_ends_late = true;
   // As over shared memory: a process hands over its memory itself, the first
   // time that a connection uses it. Until then, what follows on the connection
   // waits.
@@ -132,6 +134,7 @@ struct Half {
   bool pumping = false;
   bool wire_cut = false;  // nothing more of this side is received
   int64_t stuck_since_ns = -1;
+  int64_t acknowledged_at_ns = 0;  // or when the oldest request was posted
   size_t used_slots = 0;
   size_t unfreed_slots = 0;  // completed silently, freed by the next signaled
   size_t open_messages = 0;
@@ -225,6 +228,8 @@ class SimNetwork {
   void End(const HalfPtr& half, const std::string& reason);
   // Nothing of the peer lands any more.
   void FenceOff(const HalfPtr& half);
+  // See Fabric::UnacknowledgedNs.
+  int64_t UnacknowledgedNs(const Half& half) const;
   // Lets senders try again if the stream has more free slots.
   void ResumeSenders(Stream& stream);
 

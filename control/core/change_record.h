@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "control/core/health/cause.h"
+
 namespace whale::control {
 
 // The steps of a change (protocol, section 8), as their time is counted.
@@ -29,6 +31,10 @@ struct ChangeRecord {
   uint32_t shard = 0;
   uint64_t epoch = 0;
   std::string reason;
+  // Of a failover: why it excludes a member, and how long that took to find.
+  Cause cause = Cause::kNone;
+  std::string evidence;  // may be empty
+  int64_t detect_ns = 0;
   // The change ended before its configuration was stored, because one of its
   // processes failed. A change to a later epoch follows.
   bool abandoned = false;
@@ -44,6 +50,7 @@ struct ChangeRecord {
     for (const int64_t ns : step_ns) total += ns;
     return total;
   }
+  int64_t FailoverNs() const { return detect_ns + TotalNs(); }
 };
 
 }  // namespace whale::control

@@ -89,6 +89,7 @@ ClusterView CoordinatorCore::View(int64_t now_ns) const {
   return {.options = options_,
           .registry = registry_,
           .leases = leases_,
+          .suspicions = suspicions_,
           .stored = Planted(PlantedBug::kStoreAfterActivate) ? state_.wanted()
                                                              : state_.stored(),
           .wanted = state_.wanted(),
@@ -288,6 +289,7 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
       [&](const ShardMachine& shard) { return shard.View(cluster).serves(); });
   if (all_serve) ForgetRemovedServers();
   registry_.Keep(state_.stored());
+  suspicions_.Update(cluster);
   // A new primary would set the copy of a split back.
   const bool copies = state_.stored().split().step() != proto::SPLIT_WAIT;
   if (all_serve && !copies) SpreadPrimaries(cluster);

@@ -12,6 +12,7 @@
 #include "control/core/coordinator_core.h"
 #include "control/core/forecast.h"
 #include "control/core/formation.h"
+#include "control/core/health/health_status.h"
 #include "control/core/missing.h"
 #include "control/core/plan/misfits.h"
 #include "control/core/plan/progress.h"
@@ -213,6 +214,7 @@ proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
               state_.exists() ? &state_.stored() : nullptr, SilenceNs(), now_ns,
               &status);
   if (leads()) {
+    AddSuspicions(View(now_ns), &status);
     AddShards(View(now_ns), shards_, progress_, &status);
     AddWaysOut(View(now_ns), shards_, &status);
     if (auto capacity =

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/clocks.h"
 #include "control/core/hand_over.h"
+#include "control/core/health/suspicions.h"
 #include "control/core/plan/stand_ins.h"
 #include "control/core/shard_directive.h"
 #include "control/core/split_messages.h"
@@ -73,6 +74,9 @@ proto::Directive DirectiveOfAll(const ClusterView& cluster,
   }
   *directive.mutable_ticket_keys() = keys;
   directive.set_hand_over(HandOverStepFor(cluster, shards, server));
+  const Suspect& suspect = cluster.suspicions.Of(server.id());
+  directive.set_roll_call(static_cast<uint64_t>(suspect.called_at_ns));
+  directive.set_disk_check(static_cast<uint64_t>(suspect.disk_asked_at_ns));
   return directive;
 }
 
@@ -92,6 +96,7 @@ std::string SummaryOfDirectives(const ClusterView& cluster,
   std::string summary =
       DirectiveOfAll(cluster, shards, keys, peers, ServerState())
           .SerializeAsString();
+  absl::StrAppend(&summary, cluster.suspicions.calls());
   for (const ShardMachine& shard : shards) {
     const ShardView view = shard.View(cluster);
     const auto add = [&](uint32_t id) {

@@ -22,6 +22,12 @@ constexpr uint32_t kWholePool = 1000;
 
 }  // namespace
 
+bool HasConvicted(const ShardView& view) {
+  return std::ranges::any_of(view.stored().members(), [&](uint32_t member) {
+    return IsConvicted(view, member);
+  });
+}
+
 uint32_t LeastSurvivors(const ShardView& view) {
   const proto::StoredShard& stored = view.stored();
   uint32_t least = stored.policy().min_replicas();
@@ -117,7 +123,7 @@ std::vector<uint32_t> Joining(const ShardView& view) {
 
 bool AllPlacedAreWhole(const ShardView& view) {
   const proto::StoredShard& stored = view.stored();
-  if (!PlacedWorkTogether(view)) return false;
+  if (!PlacedWorkTogether(view) || HasConvicted(view)) return false;
   return std::all_of(stored.placed().begin(), stored.placed().end(),
                      [&](uint32_t server) {
                        const proto::ShardReport* report = view.ReportOf(server);

@@ -14,6 +14,9 @@
 
 namespace whale::control {
 
+// Returns true if the next change excludes a member because of evidence.
+bool HasConvicted(const ShardView& view);
+
 // How many members must survive a change.
 uint32_t LeastSurvivors(const ShardView& view);
 

@@ -53,6 +53,16 @@ void RecentChanges::Note(const ChangeRecord& record, int64_t now_ns) {
   if (std::find(shards.begin(), shards.end(), record.shard) == shards.end()) {
     newest.change.add_shards(record.shard);
   }
+  if (record.cause == Cause::kNone) return;
+  const auto failover_us = static_cast<uint64_t>(record.FailoverNs() / 1000);
+  newest.change.set_cause(CauseName(record.cause));
+  newest.change.set_failover_us(
+      std::max(newest.change.failover_us(), failover_us));
+  proto::FailoverCount& count = failovers_[record.cause];
+  count.set_cause(CauseName(record.cause));
+  count.set_count(count.count() + 1);
+  count.set_total_us(count.total_us() + failover_us);
+  count.set_last_us(failover_us);
 }
 
 void RecentChanges::AddTo(int64_t now_ns, proto::ClusterStatus* status) const {
@@ -61,6 +71,8 @@ void RecentChanges::AddTo(int64_t now_ns, proto::ClusterStatus* status) const {
     *change = entry.change;
     change->set_age_us(static_cast<uint64_t>(now_ns - entry.ended_ns) / 1000);
   }
+  for (const auto& [cause, count] : failovers_)
+    *status->add_failovers() = count;
 }
 
 }  // namespace whale::control

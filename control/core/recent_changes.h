@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 
 #include "control/core/change_record.h"
 #include "proto/control.pb.h"
@@ -20,7 +21,7 @@ class RecentChanges {
   void Note(const ChangeRecord& record, int64_t now_ns);
 
   // Adds the changes to the status, the newest first. Shards that changed
-  // together are one entry.
+  // together are one entry. Also adds the counts of failovers.
   void AddTo(int64_t now_ns, proto::ClusterStatus* status) const;
 
  private:
@@ -29,6 +30,7 @@ class RecentChanges {
     int64_t ended_ns = 0;
   };
   std::deque<Entry> entries_;  // the newest first
+  std::map<Cause, proto::FailoverCount> failovers_;
 };
 
 }  // namespace whale::control

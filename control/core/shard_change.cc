@@ -56,7 +56,7 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
   // Nobody waits for a learner when something has failed.
   const bool healthy = state_.dead_connection.empty() &&
                        state_.activation.may_serve &&
-                       WhyNotAllServe(view).empty();
+                       WhyNotAllServe(view).empty() && !HasConvicted(view);
   if (healthy) change.joining = Joining(view);
   if (Planted(PlantedBug::kLearnerCounts)) {
     for (const uint32_t server : std::exchange(change.joining, {})) {
@@ -94,6 +94,7 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
                                 .epoch = next.reserved_epoch(),
                                 .reason = std::move(reason)},
                      .counted_until_ns = view.now_ns()};
+  NoteFailover(view, change.survivors, &change.progress.record);
   state_.phase = std::move(change);
   decision->store = std::move(next);
 }

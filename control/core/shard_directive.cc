@@ -42,8 +42,10 @@ proto::ShardStep StepFor(const ShardView& view, const ServerState& server) {
   if (!view.IsMember(server.id())) {
     // To learn, it would break connections that its other shards still use.
     if (server.report.stopping()) return proto::STEP_NONE;
-    return IsLearner(view, server.id()) ? proto::STEP_LEARN
-                                        : proto::STEP_RELEASE;
+    // Writers would be slowed down to the pace of a sick learner.
+    return IsLearner(view, server.id()) && !IsConvicted(view, server.id())
+               ? proto::STEP_LEARN
+               : proto::STEP_RELEASE;
   }
   if (!view.TakesPart(server)) return proto::STEP_NONE;
   return view.state.activation.may_serve ? proto::STEP_ACTIVATE

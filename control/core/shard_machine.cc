@@ -8,6 +8,7 @@
 #include "control/core/activation.h"
 #include "control/core/change_reason.h"
 #include "control/core/damage.h"
+#include "control/core/health/member_health.h"
 #include "control/core/links.h"
 #include "control/core/missing.h"
 #include "control/core/shard_directive.h"
@@ -20,15 +21,16 @@ constexpr int64_t kMaxChangePauseNs = 8'000'000'000;
 // off again within this time waits twice as long to rejoin, up to this time.
 constexpr int64_t kMaxLinkPauseNs = 300'000'000'000;
 
-// Returns true if all processes of the change are there.
-bool ProcessesAreThere(const ClusterView& cluster, const Change& change) {
-  return std::all_of(change.processes.begin(), change.processes.end(),
-                     [&](const auto& process) {
-                       const auto& [server, incarnation] = process;
-                       return cluster.IsPresent(server) &&
-                              cluster.registry.Find(server)->incarnation() ==
-                                  incarnation;
-                     });
+// Returns true if all processes of the change are there, and can finish it.
+bool ProcessesAreThere(const ShardView& view, const Change& change) {
+  const ClusterView& cluster = view.cluster;
+  return std::all_of(
+      change.processes.begin(), change.processes.end(),
+      [&](const auto& process) {
+        const auto& [server, incarnation] = process;
+        return cluster.IsPresent(server) && !IsConvicted(view, server) &&
+               cluster.registry.Find(server)->incarnation() == incarnation;
+      });
 }
 
 HeardCommitted HeardBy(const ShardView& view) {
@@ -69,7 +71,7 @@ ShardDecision ShardMachine::Advance(const ClusterView& cluster) {
   ShardDecision decision;
   const Change* change = view.change();
   if (change != nullptr && !change->In<Change::Storing>() &&
-      (!ProcessesAreThere(cluster, *change) ||
+      (!ProcessesAreThere(view, *change) ||
        ShouldRestartForLinks(view, *change))) {
     RareBranch<"change: restarted because another member failed">();
     GiveUp(view, &decision);

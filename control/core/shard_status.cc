@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "control/core/activation.h"
 #include "control/core/damage.h"
+#include "control/core/health/suspicions.h"
 #include "control/core/membership.h"
 #include "control/core/missing.h"
 #include "control/core/plan/stand_ins.h"
@@ -93,6 +94,11 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
   };
   add_pause(view.state.health.damage_pauses, "damaged");
   add_pause(view.state.health.link_pauses, "unreachable or stalled");
+  const Suspect& suspect = view.cluster.suspicions.Of(server);
+  if (suspect.recovers_from != Cause::kNone) {
+    add_pause({{server, suspect.rest}},
+              suspect.recovers_from == Cause::kSlow ? "slow" : "stalled");
+  }
   return text;
 }
 

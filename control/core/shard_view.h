@@ -19,10 +19,13 @@
 
 namespace whale::control {
 
+class Suspicions;
+
 struct ClusterView {
   const CoreOptions& options;
   const Registry& registry;
   const Leases& leases;
+  const Suspicions& suspicions;
   const proto::StoredState& stored;  // durable
   const proto::StoredState& wanted;  // with what is not stored yet
   int64_t silence_ns;                // a server silent for longer is away

@@ -4,6 +4,7 @@
 #ifndef WHALE_CONTROL_CORE_HEALTH_CAUSE_H_
 #define WHALE_CONTROL_CORE_HEALTH_CAUSE_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -19,8 +20,24 @@ enum class Cause : uint8_t {
   kThreadsStalled,
   // It is present:
   kOtherPool,
-  kIdle,  // it did not do in time what it was told
+  kIdle,    // it did not do in time what it was told
+  kCutOff,  // by a link or a stall (links.h); only in records of changes
+  // By evidence (suspicions.h):
+  kProcessGone,
+  kHostGone,
+  kDiskHung,
+  kSlow,
 };
+inline constexpr size_t kCauses = static_cast<size_t>(Cause::kSlow) + 1;
+
+constexpr bool IsByEvidence(Cause cause) {
+  return cause >= Cause::kProcessGone;
+}
+// The server is there, and would hold the others up.
+constexpr bool IsSickness(Cause cause) { return cause >= Cause::kDiskHung; }
+
+// For JSON and metrics, such as "disk_hung". These names never change.
+const char* CauseName(Cause cause);
 
 // For operators, such as "server 3 is away". Empty for kNone.
 std::string TextOf(Cause cause, uint32_t server);

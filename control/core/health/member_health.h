@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "control/core/health/cause.h"
 #include "control/core/shard_view.h"
@@ -36,6 +37,18 @@ inline bool IsFit(const ShardView& view, uint32_t server) {
 inline std::string WhyUnfit(const ShardView& view, uint32_t server) {
   return TextOf(HealthOf(view, server).cause, server);
 }
+
+// Returns true if the next change excludes the server, or keeps it out, because
+// of evidence against it.
+bool IsConvicted(const ShardView& view, uint32_t server);
+
+// Since when the coordinator has missed the server. REQUIRES: it is not
+// present.
+int64_t AbsentSinceNs(const ClusterView& cluster, uint32_t server);
+
+// Notes in the record of a change whether it is a failover, and why.
+void NoteFailover(const ShardView& view, const std::vector<uint32_t>& survivors,
+                  ChangeRecord* record);
 
 // Returns true if the server runs on another pool than the cluster knew: then
 // what it had is gone for good.

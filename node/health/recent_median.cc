@@ -1,0 +1,52 @@
+#include "node/health/recent_median.h"
+
+#include <algorithm>
+
+#include "proto/evidence.h"
+
+namespace whale::node {
+namespace {
+
+constexpr size_t kMinSamples = 3;
+constexpr size_t kMinSamplesForBest = 5;
+constexpr int64_t kMinSpanNs = 3'000'000'000;
+// A few slow samples may be chance, unless they fill half of the window.
+constexpr size_t kMinSlowSamples = 10;
+
+}  // namespace
+
+void RecentMedian::Add(int64_t time_ns, int64_t now_ns) {
+  samples_[added_++ % kMaxSamples] = {.time_ns = time_ns, .at_ns = now_ns};
+  const Summary recent = Summarize(now_ns);
+  if (recent.count < kMinSamplesForBest) return;
+  if (best_us_ == 0 || recent.median_us < best_us_) best_us_ = recent.median_us;
+}
+
+uint64_t RecentMedian::MedianUs(int64_t now_ns) const {
+  const Summary recent = Summarize(now_ns);
+  if (recent.count < kMinSamples || recent.span_ns < kMinSpanNs) return 0;
+  const bool may_be_chance = recent.median_us >= kSlowUs &&
+                             recent.count < kMinSlowSamples &&
+                             recent.sum_ns < kWindowNs / 2;
+  return may_be_chance ? 0 : recent.median_us;
+}
+
+RecentMedian::Summary RecentMedian::Summarize(int64_t now_ns) const {
+  std::array<int64_t, kMaxSamples> times{};
+  Summary summary;
+  for (size_t i = 0; i < std::min(added_, kMaxSamples); ++i) {
+    const int64_t age_ns = now_ns - samples_[i].at_ns;
+    if (age_ns > kWindowNs) continue;
+    times[summary.count++] = samples_[i].time_ns;
+    summary.sum_ns += samples_[i].time_ns;
+    summary.span_ns = std::max(summary.span_ns, age_ns);
+  }
+  if (summary.count == 0) return summary;
+  const auto middle = times.begin() + (summary.count - 1) / 2;
+  std::nth_element(times.begin(), middle, times.begin() + summary.count);
+  summary.median_us =
+      static_cast<uint64_t>(std::max<int64_t>(*middle / 1000, 1));
+  return summary;
+}
+
+}  // namespace whale::node
