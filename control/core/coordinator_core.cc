@@ -169,6 +169,10 @@ void CoordinatorCore::OnServerGone(ServerId server, Incarnation incarnation,
 void CoordinatorCore::OnTick(int64_t now_ns, Effects* effects) {
   if (resigned_.empty()) effects->store = state_.Retry();
   Settle(now_ns, 0, effects);
+  if (!resigned_.empty() || !leads()) return;
+  replacement_.Turn(View(now_ns), [&](Plan plan) {
+    return Change(plan, now_ns, effects).status();
+  });
 }
 
 int64_t CoordinatorCore::NextTickNs(int64_t now_ns) const {

@@ -26,6 +26,7 @@
 #include "control/core/dead_connections.h"
 #include "control/core/directives.h"
 #include "control/core/effects.h"
+#include "control/core/health/replacement.h"
 #include "control/core/health/suspicions.h"
 #include "control/core/leases.h"
 #include "control/core/options.h"
@@ -193,6 +194,7 @@ class CoordinatorCore {
   Processes founders_;  // of the first configuration of a cluster being formed
 
   Suspicions suspicions_;
+  Replacement replacement_;
   DeadConnections dead_connections_;
   PrimaryMover primary_mover_;
   SplitMachine split_;

@@ -215,6 +215,8 @@ proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
               &status);
   if (leads()) {
     AddSuspicions(View(now_ns), &status);
+    if (!replacement_.warning().empty())
+      status.add_warnings(replacement_.warning());
     AddShards(View(now_ns), shards_, progress_, &status);
     AddWaysOut(View(now_ns), shards_, &status);
     if (auto capacity =

@@ -33,6 +33,7 @@ struct ClusterOptions {
   std::optional<uint64_t> by_value_max_bytes;  // none: by the fabric
   uint64_t window_bytes = 64 << 20;
   uint64_t lease_us = 2'000'000;
+  uint64_t replace_after_us = 0;  // 0: never
   uint64_t session_lease_us = 60'000'000;
   uint64_t copy_bytes_per_second = 256 << 20;
   bool evicts = false;                   // old keys, instead of refusing puts
@@ -69,6 +70,7 @@ struct CoreOptions {
 
 inline constexpr uint64_t kMinLeaseUs = 100'000;
 inline constexpr uint64_t kMaxLeaseUs = 60'000'000;
+inline constexpr uint64_t kMinReplaceAfterUs = 1'000'000;
 inline constexpr uint64_t kMinSessionLeaseUs = 100'000;
 inline constexpr uint64_t kMinCopyBytesPerSecond = 64 << 10;
 inline constexpr uint64_t kMinWindowBytes = 64 << 10;

@@ -23,6 +23,7 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
       options.by_value_max_bytes.value_or(DefaultByValueMaxBytes(fabric)));
   policy.set_window_bytes(options.window_bytes);
   policy.set_lease_us(options.lease_us);
+  policy.set_replace_after_us(options.replace_after_us);
   policy.set_session_lease_us(options.session_lease_us);
   policy.set_copy_bytes_per_second(options.copy_bytes_per_second);
   policy.set_evicts(options.evicts);
@@ -66,6 +67,12 @@ absl::Status CheckPolicy(const proto::Policy& policy, uint32_t replicas) {
     return absl::InvalidArgumentError(
         absl::StrCat("lease is ", policy.lease_us(), " us; it must be from ",
                      kMinLeaseUs, " (100 ms) to ", kMaxLeaseUs, " (60 s)"));
+  }
+  if (policy.replace_after_us() != 0 &&
+      policy.replace_after_us() < kMinReplaceAfterUs) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("replace-after is ", policy.replace_after_us(),
+                     " us; it must be at least 1 s, or never"));
   }
   if (policy.session_lease_us() < kMinSessionLeaseUs) {
     return absl::InvalidArgumentError(absl::StrCat(
@@ -148,6 +155,7 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
            asked.by_value_max_bytes() != stored.by_value_max_bytes()},
       {"window-bytes", asked.window_bytes() != stored.window_bytes()},
       {"lease", asked.lease_us() != stored.lease_us()},
+      {"replace-after", asked.replace_after_us() != stored.replace_after_us()},
       {"session-lease", asked.session_lease_us() != stored.session_lease_us()},
       {"copy-bytes-per-second",
        asked.copy_bytes_per_second() != stored.copy_bytes_per_second()},
@@ -205,6 +213,7 @@ absl::StatusOr<bool> IsPlanned(const proto::SetPolicyRequest& request,
   WHALE_ASSIGN_OR_RETURN(const proto::Policy asked,
                          Requested(request, planned, state));
   return SamePolicy(asked, planned) &&
+         asked.replace_after_us() == planned.replace_after_us() &&
          asked.copy_bytes_per_second() == planned.copy_bytes_per_second();
 }
 
@@ -234,6 +243,7 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
     // This takes effect without a new configuration.
     shard.mutable_policy()->set_copy_bytes_per_second(
         policy.copy_bytes_per_second());
+    shard.mutable_policy()->set_replace_after_us(policy.replace_after_us());
     if (SamePolicy(shard.policy(), policy)) {
       shard.clear_next_policy();
     } else {

@@ -73,6 +73,8 @@ constexpr PolicyNumber kPolicyNumbers[] = {
      "max acknowledged bytes that are not yet on every replica"},
     {"lease", "lease_us", "TIME", ParsePositiveMicroseconds,
      "lease of the servers"},
+    {"replace-after", "replace_after_us", "TIME|never", ParseReplaceAfter,
+     kReplaceAfterHelp},
     {"session-lease", "session_lease_us", "TIME", ParsePositiveMicroseconds,
      "lease of the clients' sessions"},
     {"copy-bytes-per-second", "copy_bytes_per_second", "SIZE",

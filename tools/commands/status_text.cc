@@ -31,6 +31,9 @@ std::string PolicyText(const proto::Policy& policy) {
       HumanBytes(policy.window_bytes()), ", lease ",
       HumanTime(policy.lease_us()), ", at least ", policy.min_replicas(),
       " replicas", policy.waits_for_lease() ? ", failover after the lease" : "",
+      policy.replace_after_us() == 0 ? ""
+                                     : ", failed servers are replaced after " +
+                                           HumanTime(policy.replace_after_us()),
       policy.evicts() ? ", old keys are deleted when full" : "");
 }
 

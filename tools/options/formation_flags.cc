@@ -77,6 +77,15 @@ void AddFailover(Options* options, bool* waits_for_lease, const char* shown) {
       });
 }
 
+absl::StatusOr<uint64_t> ParseReplaceAfter(std::string_view text) {
+  if (text == "never") return 0;
+  WHALE_ASSIGN_OR_RETURN(const absl::Duration time, ParseDuration(text));
+  if (time < absl::Microseconds(control::kMinReplaceAfterUs)) {
+    return absl::InvalidArgumentError("it must be at least 1s, or `never`");
+  }
+  return static_cast<uint64_t>(absl::ToInt64Microseconds(time));
+}
+
 void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                        uint32_t shards) {
   const Options::Section section(options, "New cluster");
@@ -102,6 +111,12 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
   AddMicroseconds(options, "lease", "2s", &cluster->lease_us,
                   "a server that is silent for this time is excluded");
   AddFailover(options, &cluster->waits_for_lease);
+  options->Add("replace-after", "TIME|never", "never", kReplaceAfterHelp,
+               [cluster](std::string_view text) -> absl::Status {
+                 WHALE_ASSIGN_OR_RETURN(cluster->replace_after_us,
+                                        ParseReplaceAfter(text));
+                 return absl::OkStatus();
+               });
   AddMicroseconds(options, "session-lease", "60s", &cluster->session_lease_us,
                   "a client's session that is silent for this time ends");
   options->AddBytes("copy-bytes-per-second", &cluster->copy_bytes_per_second,
@@ -156,6 +171,11 @@ std::vector<std::string> FormationArguments(
       "--primaries-on",
       number(cluster.primaries_on)};
   if (cluster.key_tags) arguments.emplace_back("--key-tags");
+  if (cluster.replace_after_us != 0) {
+    arguments.insert(
+        arguments.end(),
+        {"--replace-after", absl::StrCat(cluster.replace_after_us, "us")});
+  }
   if (cluster.waits_for_lease) {
     arguments.insert(arguments.end(), {"--failover", "lease"});
   }

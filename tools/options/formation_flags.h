@@ -35,6 +35,12 @@ void AddWhenFull(Options* options, bool* evicts, const char* shown = nullptr);
 void AddFailover(Options* options, bool* waits_for_lease,
                  const char* shown = nullptr);
 
+// A time in microseconds, or 0 for "never".
+absl::StatusOr<uint64_t> ParseReplaceAfter(std::string_view text);
+inline constexpr char kReplaceAfterHelp[] =
+    "drain a server that has been away, hung or slow for this time, if others "
+    "have space for its replicas";
+
 // Adds a flag for a size that may also be "auto" (nullopt).
 void AddAutoBytes(Options* options, const std::string& name,
                   std::optional<uint64_t>* value, const std::string& help);
