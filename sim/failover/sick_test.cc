@@ -1,0 +1,276 @@
+// Members whose disk hangs or that become slow, and those that only seem to.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <string>
+
+#include "control/core/plans.h"
+#include "control/core/policy.h"
+#include "sim/failover/health_fixture.h"
+
+namespace whale::sim::sick_test {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::UnorderedElementsAre;
+
+using HungDiskTest = HealthTest;
+
+TEST_F(HungDiskTest, IsExcludedAfterTheLeaseAndRejoinsAfterTenSeconds) {
+  for (uint32_t victim = 1; victim <= 3; ++victim) {
+    SCOPED_TRACE(victim);
+    Start(WithDisks(), victim);
+    WritePauses pauses(cluster_.get());
+    Run(100 * kMillisecond);
+    HangDisk(victim, 6 * kSecond);
+    Run(kLeaseNs - 10 * kMillisecond);
+    EXPECT_EQ(Changes(), 0u);
+    EXPECT_THAT(Warnings(), HasSubstr("its disk has finished no write for"));
+    EXPECT_LE(AwaitExclusion(victim), 200 * kMillisecond);
+    Run(3 * kSecond);
+    EXPECT_EQ(Failovers("disk_hung"), 1u);
+    // PAUSE 2500
+    pauses.Stop();
+    Run(10 * kSecond);
+    EXPECT_EQ(Changes(), 1u);
+    ASSERT_EQ(Status().suspicions_size(), 1);
+    EXPECT_GT(Status().suspicions(0).rejoin_in_us(), 0u);
+    EXPECT_TRUE(BecomesWhole(3 * kSecond));
+  }
+}
+
+TEST_F(HungDiskTest, IsFoundWhereTheDiskMayLag) {
+  ClusterSetup setup = WithDisks();
+  setup.disk_interval_ns = 20 * kMillisecond;
+  Start(setup);
+  WritePauses pauses(cluster_.get());
+  HangDisk(1, 60 * kSecond);
+  EXPECT_LE(AwaitExclusion(1), kLeaseNs + 200 * kMillisecond);
+}
+
+TEST_F(HungDiskTest, ChangeThatWaitsForItBeginsAgain) {
+  ClusterSetup setup = WithDisks();
+  setup.servers = 4;
+  Start(setup);
+  HangDisk(1, 60 * kSecond);
+  cluster_->CrashServer(3, /*power=*/false);
+  EXPECT_LE(AwaitExclusion(1), kLeaseNs + 200 * kMillisecond);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(2, 3));
+}
+
+// The users of the disk resume one after the other.
+TEST_F(HungDiskTest, DiskThatAllShareExcludesNobody) {
+  for (const int64_t stall_ns : {1950 * kMillisecond, 5 * kSecond}) {
+    Start(WithDisks());
+    WritePauses pauses(cluster_.get());
+    HangDisk(1, stall_ns + 150 * kMillisecond);
+    HangDisk(2, stall_ns);
+    HangDisk(3, stall_ns + 50 * kMillisecond);
+    Run(1900 * kMillisecond);
+    EXPECT_THAT(Warnings(), HasSubstr("server 1 hangs: its disk"));
+    Run(stall_ns + 3 * kSecond);
+    EXPECT_EQ(Changes(), 0u);
+    EXPECT_EQ(Warnings(), "");
+  }
+}
+
+TEST_F(HungDiskTest, IsOnlyNamedIfTheShardNeedsItOrThePolicySaysSo) {
+  ClusterSetup needed = WithDisks();
+  needed.min_replicas = 3;
+  ClusterSetup by_lease = WithDisks();
+  by_lease.fast_failover = false;
+  for (const ClusterSetup& setup : {needed, by_lease}) {
+    Start(setup);
+    WritePauses pauses(cluster_.get());
+    HangDisk(1, 60 * kSecond);
+    Run(3 * kLeaseNs);
+    EXPECT_EQ(Changes(), 0u);
+    EXPECT_THAT(Warnings(), HasSubstr("writes of its shards wait for it"));
+  }
+}
+
+class SlowServerTest : public HealthTest {
+ protected:
+  // Too few writes to count as traffic.
+  void WriteFor(int64_t for_ns) {
+    for (int64_t ns = 0; ns < for_ns; ns += 200 * kMillisecond) {
+      client_->Submit({.type = OperationType::kPut, .key = "k", .value = "v"},
+                      [](const client::OperationResult&) {});
+      Run(200 * kMillisecond);
+    }
+  }
+  void StartAndWrite(const ClusterSetup& setup) {
+    Start(setup);
+    WriteFor(6 * kSecond);
+  }
+  void SetSlow(uint32_t server, bool is_slow) {
+    DiskOf(server).set_delay_ns(is_slow ? 100 * kMillisecond : 0);
+  }
+};
+
+TEST_F(SlowServerTest, SlowDiskIsExcludedUntilItIsNormal) {
+  for (uint32_t victim = 1; victim <= 3; ++victim) {
+    SCOPED_TRACE(victim);
+    StartAndWrite(WithDisks());
+    SetSlow(victim, true);
+    WriteFor(8 * kSecond);
+    EXPECT_EQ(Failovers("slow"), 1u);
+    Run(40 * kSecond);
+    EXPECT_FALSE(IsMember(victim));
+    EXPECT_THAT(Warnings(), HasSubstr("is slow: a sync of its disk takes 10"));
+    SetSlow(victim, false);
+    Run(10 * kSecond);
+    EXPECT_FALSE(IsMember(victim));
+    EXPECT_TRUE(BecomesWhole(5 * kSecond));
+  }
+}
+
+TEST_F(SlowServerTest, StarvedProcessIsExcluded) {
+  Start(Usual());
+  WritePauses pauses(cluster_.get());
+  for (int i = 0; i < 200; ++i) {
+    if (i == 80) pauses.Reset();
+    Pause(1, 90 * kMillisecond);
+    Run(100 * kMillisecond);
+  }
+  EXPECT_LT(pauses.longest_ns(), 20 * kMillisecond);
+  EXPECT_EQ(Changes(), 1u);
+  EXPECT_THAT(Warnings(), HasSubstr("its process waits for the CPU"));
+  EXPECT_TRUE(BecomesWhole(15 * kSecond));
+}
+
+TEST_F(SlowServerTest, LinkThatBecomesSlowIsExcluded) {
+  StartAndWrite(Usual());
+  cluster_->network().SetSlowness(2, 200);
+  WriteFor(8 * kSecond);
+  EXPECT_FALSE(IsMember(2));
+  Run(40 * kSecond);
+  EXPECT_FALSE(IsMember(2));
+  EXPECT_THAT(Warnings(), HasSubstr("server 2 is slow: a round trip"));
+  cluster_->network().SetSlowness(2, 1);
+  EXPECT_TRUE(BecomesWhole(15 * kSecond));
+}
+
+TEST_F(SlowServerTest, FullLinkIsNoFault) {
+  ClusterSetup setup = Usual();
+  setup.network.links.bytes_per_second = 100'000'000;
+  setup.network.links.queue_ns = 100 * kMillisecond;
+  StartAndWrite(setup);
+  cluster_->network().links().SetRate(1, 250'000);
+  const std::string value(20'000, 'v');
+  for (int i = 0; i < 300; ++i) {
+    client_->Submit({.type = OperationType::kPut, .key = "k", .value = value},
+                    [](const client::OperationResult&) {});
+    Run(50 * kMillisecond);
+  }
+  const node::Server& other = *ServerOf(2).server();
+  EXPECT_GT(other.last_report().peer_evidence(0).probe_us(), 20'000u);
+  EXPECT_THAT(Status().failovers(), IsEmpty());
+}
+
+TEST_F(SlowServerTest, NobodyIsExcludedIfAllAreSlow) {
+  StartAndWrite(WithDisks());
+  for (uint32_t server = 1; server <= 3; ++server) SetSlow(server, true);
+  WriteFor(30 * kSecond);
+  EXPECT_EQ(Changes(), 0u);
+}
+
+TEST_F(SlowServerTest, FarZoneIsNotSlow) {
+  Form(1, Usual());
+  cluster_->network().SetSlowness(3, 400);
+  WriteFor(30 * kSecond);
+  EXPECT_THAT(Status().failovers(), IsEmpty());
+  EXPECT_THAT(Status().suspicions(), IsEmpty());
+}
+
+TEST_F(SlowServerTest, StaysWhileAReplicaIsMissing) {
+  ClusterSetup setup = WithDisks();
+  setup.min_replicas = 1;
+  StartAndWrite(setup);
+  cluster_->CrashServer(2, /*power=*/false);
+  SetSlow(2, true);
+  WriteFor(15 * kSecond);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 2));
+  EXPECT_THAT(Warnings(), HasSubstr("server 2 is slow"));
+}
+
+TEST_F(SlowServerTest, OnAndOffIsDamped) {
+  StartAndWrite(WithDisks());
+  for (int round = 0; round < 20; ++round) {
+    SetSlow(2, true);
+    WriteFor(10 * kSecond);
+    SetSlow(2, false);
+    WriteFor(20 * kSecond);
+  }
+  EXPECT_GE(Failovers("slow"), 2u);
+  EXPECT_LE(Failovers("slow"), 10u);
+}
+
+class ReplaceAfterTest : public HealthTest {
+ protected:
+  // Server 4 has no replica.
+  void StartWithSpare(uint64_t replace_after_us) {
+    ClusterSetup setup = WithDisks();
+    setup.servers = 4;
+    setup.replicas = 3;
+    Start(setup);
+    proto::ServerRequest add;
+    add.set_server_id(4);
+    proto::SetPolicyRequest policy;
+    policy.mutable_policy()->set_replace_after_us(replace_after_us);
+    policy.add_fields("replace_after_us");
+    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+      return control::PlanAddServer(add, state);
+    }));
+    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+      return control::PlanPolicy(policy, state);
+    }));
+    Run(100 * kMillisecond);
+    cluster_->StartServer(3);
+    Run(kSecond);
+    ASSERT_EQ(Changes(), 0u);
+  }
+};
+
+TEST_F(ReplaceAfterTest, ReplicasOfAFailedServerMove) {
+  for (const bool crashes : {true, false}) {
+    StartWithSpare(20'000'000);
+    WritePauses pauses(cluster_.get());
+    if (crashes) {
+      cluster_->CrashServer(1, /*power=*/false);
+    } else {
+      HangDisk(2, 600 * kSecond);
+    }
+    Run(5 * kSecond);
+    pauses.Stop();
+    Run(14 * kSecond);
+    EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 3));
+    Run(6 * kSecond);
+    EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 3, 4));
+    EXPECT_THAT(Status().drained(), UnorderedElementsAre(2));
+  }
+}
+
+TEST_F(ReplaceAfterTest, NothingMovesByDefault) {
+  StartWithSpare(0);
+  cluster_->CrashServer(1, /*power=*/false);
+  Run(60 * kSecond);
+  EXPECT_THAT(Shard().placed(), UnorderedElementsAre(1, 2, 3));
+}
+
+TEST_F(ReplaceAfterTest, NothingMovesToAFailedServer) {
+  StartWithSpare(5'000'000);
+  cluster_->CrashServer(3, /*power=*/false);
+  cluster_->CrashServer(1, /*power=*/false);
+  Run(20 * kSecond);
+  EXPECT_THAT(Shard().placed(), UnorderedElementsAre(1, 2, 3));
+  EXPECT_THAT(Warnings(), HasSubstr("--replace-after cannot move"));
+  cluster_->StartServer(3);
+  Run(10 * kSecond);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 3, 4));
+}
+
+}  // namespace
+}  // namespace whale::sim::sick_test
