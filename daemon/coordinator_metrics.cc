@@ -17,6 +17,42 @@ void AddOne(MetricFamilies* families, const char* name, const char* help,
   MetricFamilies::Add(families->Family(name, help, MetricType::Gauge), value);
 }
 
+// Each cause has a series from the start, so that its first failover is a rise.
+void AddHealth(const proto::ClusterStatus& status, MetricFamilies* families) {
+  MetricFamily& suspects =
+      families->Family("coordinator_suspected_servers",
+                       "Servers against which there is evidence, by its cause",
+                       MetricType::Gauge);
+  MetricFamily& failovers = families->Family(
+      "coordinator_failover_seconds",
+      "Time from the first sign of a fault until a shard serves without the "
+      "server",
+      MetricType::Summary);
+  for (size_t i = 1; i < control::kCauses; ++i) {
+    const std::string cause =
+        control::CauseName(static_cast<control::Cause>(i));
+    const auto suspected = std::ranges::count_if(
+        status.suspicions(), [&](const proto::Suspicion& suspicion) {
+          return suspicion.cause() == cause && suspicion.rejoin_in_us() == 0;
+        });
+    MetricFamilies::Add(suspects, static_cast<double>(suspected),
+                        {{"cause", cause}});
+    proto::FailoverCount count;
+    for (const proto::FailoverCount& counted : status.failovers()) {
+      if (counted.cause() == cause) count = counted;
+    }
+    MetricFamilies::AddSum(failovers, count.count(),
+                           static_cast<double>(count.total_us()) / 1e6,
+                           {{"cause", cause}});
+  }
+  MetricFamilies::Add(
+      families->Family("coordinator_false_alarms_total",
+                       "Processes that came back after their host was taken "
+                       "for lost",
+                       MetricType::Counter),
+      static_cast<double>(status.false_alarms()));
+}
+
 void AddStatus(const proto::ClusterStatus& status, MetricFamilies* families) {
   const proto::ClusterMap& map = status.map();
   const auto alive =
@@ -92,7 +128,10 @@ std::string CoordinatorMetrics::Text(
   MetricFamilies families;
   AddOne(&families, "coordinator_leads", "Whether this coordinator leads",
          status.ok());
-  if (status.ok()) AddStatus(*status, &families);
+  if (status.ok()) {
+    AddStatus(*status, &families);
+    AddHealth(*status, &families);
+  }
   const std::lock_guard<std::mutex> lock(mutex_);
   MetricFamily& changes = families.Family(
       "coordinator_changes_total",

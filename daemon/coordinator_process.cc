@@ -50,6 +50,12 @@ void LogChange(const control::ChangeRecord& record) {
        {"start", number(record.start)},
        {"us", number(record.TotalNs() / 1000)},
        {"steps_us", steps}});
+  if (record.abandoned || record.cause == control::Cause::kNone) return;
+  Log(LogLevel::kInfo, "failover",
+      {{"shard", number(record.shard)},
+       {"cause", control::CauseName(record.cause)},
+       {"evidence", record.evidence.empty() ? record.reason : record.evidence},
+       {"us", number(record.FailoverNs() / 1000)}});
 }
 
 void WarnOfUnusedFlags(const CoordinatorOptions& options) {

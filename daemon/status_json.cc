@@ -181,7 +181,33 @@ Json SplitJson(const proto::SplitStatus& split) {
 Json ChangeJson(const proto::RecentChange& change) {
   return {{"shards", change.shards()}, {"reason", change.reason()},
           {"joined", change.joined()}, {"excluded", change.excluded()},
-          {"age_us", change.age_us()}, {"duration_us", change.duration_us()}};
+          {"age_us", change.age_us()}, {"duration_us", change.duration_us()},
+          {"cause", change.cause()},   {"failover_us", change.failover_us()}};
+}
+
+Json SuspicionJson(const proto::Suspicion& suspicion) {
+  return {{"server", suspicion.server_id()},
+          {"cause", suspicion.cause()},
+          {"evidence", suspicion.evidence()},
+          {"age_us", suspicion.age_us()},
+          {"member_of", suspicion.member_of()},
+          {"excluded_from", suspicion.excluded_from()},
+          {"rejoin_in_us", suspicion.rejoin_in_us()}};
+}
+
+void AddHealthJson(const proto::ClusterStatus& status, Json& json) {
+  json["suspicions"] = Json::array();
+  for (const proto::Suspicion& suspicion : status.suspicions()) {
+    json["suspicions"].push_back(SuspicionJson(suspicion));
+  }
+  json["failovers"] = Json::array();
+  for (const proto::FailoverCount& count : status.failovers()) {
+    json["failovers"].push_back({{"cause", count.cause()},
+                                 {"count", count.count()},
+                                 {"total_us", count.total_us()},
+                                 {"last_us", count.last_us()}});
+  }
+  json["false_alarms"] = status.false_alarms();
 }
 
 Json GatewayJson(const proto::GatewayStatus& gateway) {
@@ -253,6 +279,7 @@ std::string StatusJson(const proto::ClusterStatus& status) {
   for (const proto::RecentChange& change : status.changes()) {
     json["changes"].push_back(ChangeJson(change));
   }
+  AddHealthJson(status, json);
   for (const std::string& w : status.warnings()) json["warnings"].push_back(w);
   for (const auto& server : map.servers()) {
     json["servers"].push_back(ServerJson(status, server));

@@ -32,6 +32,32 @@ groups:
         annotations:
           summary: "{{ $value }} servers are away"
           description: Its shards continue with fewer replicas. Restart the server, or replace it.
+      - alert: WhaleDiskHangs
+        expr: max(whale_coordinator_suspected_servers{cause="disk_hung"}) > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disks of {{ $value }} servers finish no write"
+          description: Shards that cannot spare such a server take no writes. `whale status` names it. See troubleshooting.md.
+      - alert: WhaleServerSlow
+        expr: max(whale_coordinator_suspected_servers{cause="slow"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A server is much slower than the others
+          description: While it is excluded, one more failure may stop its shards. `whale status` names the server and the figure.
+      - alert: WhaleFailover
+        expr: sum by (cause) (increase(whale_coordinator_failover_seconds_sum[10m])) / (sum by (cause) (increase(whale_coordinator_failover_seconds_count[10m])) > 0)
+        labels: {severity: info}
+        annotations:
+          summary: "A failover ({{ $labels.cause }}) took {{ $value | humanizeDuration }}"
+          description: The coordinator's log has the evidence.
+      - alert: WhaleHostsFlap
+        expr: sum(increase(whale_coordinator_false_alarms_total[30m])) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: Hosts are taken for lost, and come back
+          description: Check the network. If its outages are normal, set --failover lease.
       - alert: WhaleReplicasMissing
         expr: min(whale_coordinator_shard_replicas) < max(whale_coordinator_shard_replicas)
         for: 10m

@@ -53,6 +53,52 @@ tests:
             exp_annotations:
               summary: 2 coordinators lead
               description: All coordinators of a cluster need the same --store.
+  - name: a disk hangs, and later a server is slow
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_suspected_servers{cause="disk_hung"}', values: 0x4 1x4 0x4}
+      - {series: 'whale_coordinator_suspected_servers{cause="slow"}', values: 0x9 1x4}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: WhaleDiskHangs}
+      - eval_time: 6m
+        alertname: WhaleDiskHangs
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The disks of 1 servers finish no write
+              description: Shards that cannot spare such a server take no writes. `whale status` names it. See troubleshooting.md.
+      - {eval_time: 6m, alertname: WhaleServerSlow}
+      - eval_time: 12m
+        alertname: WhaleServerSlow
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: A server is much slower than the others
+              description: While it is excluded, one more failure may stop its shards. `whale status` names the server and the figure.
+  - name: one failover, and later a host that flaps
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_failover_seconds_count{cause="host_gone"}', values: 0x14 2x24}
+      - {series: 'whale_coordinator_failover_seconds_sum{cause="host_gone"}', values: 0x14 1x24}
+      - {series: 'whale_coordinator_false_alarms_total', values: 0x14 1x14 4x9}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: WhaleFailover}
+      - eval_time: 16m
+        alertname: WhaleFailover
+        exp_alerts:
+          - exp_labels: {severity: info, cause: host_gone}
+            exp_annotations:
+              summary: A failover (host_gone) took 500ms
+              description: The coordinator's log has the evidence.
+      - {eval_time: 28m, alertname: WhaleFailover}
+      - {eval_time: 28m, alertname: WhaleHostsFlap}
+      - eval_time: 32m
+        alertname: WhaleHostsFlap
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Hosts are taken for lost, and come back
+              description: Check the network. If its outages are normal, set --failover lease.
   - name: shards wait
     interval: 1m
     input_series:

@@ -189,8 +189,25 @@ std::string ChangesText(const proto::ClusterStatus& status) {
                    : absl::FormatDuration(absl::Trunc(age, absl::Seconds(1))) +
                          " ago",
                absl::StrJoin(change.shards(), ", "), servers(change.joined()),
-               servers(change.excluded()), HumanTime(change.duration_us()),
+               servers(change.excluded()),
+               HumanTime(std::max(change.duration_us(), change.failover_us())),
                change.reason()});
+  }
+  return table.Text();
+}
+
+std::string SuspicionsText(const proto::ClusterStatus& status) {
+  Table table({"SUSPECT", "CAUSE", "FOR", "EXCLUDED", "EVIDENCE"});
+  for (const proto::Suspicion& suspicion : status.suspicions()) {
+    const int excluded = suspicion.excluded_from_size();
+    table.Add({absl::StrCat("server ", suspicion.server_id()),
+               suspicion.cause(), HumanTime(suspicion.age_us()),
+               absl::StrCat(excluded, " of ",
+                            excluded + suspicion.member_of_size(), " shards"),
+               suspicion.rejoin_in_us() == 0
+                   ? suspicion.evidence()
+                   : absl::StrCat(suspicion.evidence(), "; it may rejoin in ",
+                                  HumanTime(suspicion.rejoin_in_us()))});
   }
   return table.Text();
 }
@@ -235,6 +252,9 @@ std::string StatusText(const proto::ClusterStatus& status) {
   if (!disks.empty()) absl::StrAppend(&text, "\n", disks);
   const std::string moves = MovesText(status);
   if (!moves.empty()) absl::StrAppend(&text, "\n", moves);
+  if (!status.suspicions().empty()) {
+    absl::StrAppend(&text, "\n", SuspicionsText(status));
+  }
   if (!status.changes().empty()) {
     absl::StrAppend(&text, "\n", ChangesText(status));
   }
