@@ -8,7 +8,6 @@ whale_library(whale_fabric
     tcp/acknowledgements.cc tcp/answers.cc tcp/callers.cc tcp/connect.cc tcp/connections.cc tcp/create.cc tcp/departing.cc tcp/greeting.cc tcp/output.cc tcp/poll.cc tcp/regions.cc
     tcp/resolver.cc tcp/serve.cc tcp/sockets.cc tcp/stream.cc tcp/tls.cc tcp/tls_transport.cc tcp/transmit.cc tcp/work.cc
   DEPS whale_common GnuTLS::GnuTLS absl::status absl::statusor absl::strings Threads::Threads)
-set_source_files_properties(tcp/acknowledgements.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # The provider for adapters, and opening any provider by its name. Without
 # libibverbs the provider only says that it is not there. WHALE_IBVERBS_ROOT:

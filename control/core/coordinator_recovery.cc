@@ -82,6 +82,7 @@ absl::StatusOr<proto::RecoverReply> CoordinatorCore::Recover(
   WHALE_ASSIGN_OR_RETURN(Rebuilt rebuilt, Rebuild({.options = options_,
                                                    .registry = registry_,
                                                    .leases = leases_,
+                                                   .suspicions = suspicions_,
                                                    .stored = state_.wanted(),
                                                    .wanted = state_.wanted(),
                                                    .silence_ns = SilenceNs(),

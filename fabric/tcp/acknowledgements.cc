@@ -1,9 +1,7 @@
 #include "fabric/tcp/acknowledgements.h"
 
-// The C library's tcp_info has only the oldest fields. The two headers exclude
-// each other, so this file is no part of a unity build.
-#include <linux/tcp.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -14,23 +12,50 @@
 
 namespace whale::fabric::tcp {
 
+namespace {
+
+// The fields of the kernel's tcp_info that are needed. The C library's has only
+// the oldest, and <linux/tcp.h> cannot be included beside it.
+struct KernelTcpInfo {
+  uint32_t before_mss[4];
+  uint32_t snd_mss;
+  uint32_t rcv_mss;
+  uint32_t unacked;
+  uint32_t before_last_ack[7];
+  uint32_t last_ack_recv;  // ms ago
+  uint32_t before_rtt[2];
+  uint32_t rtt;  // us
+  uint32_t before_bytes_acked[12];
+  uint64_t bytes_acked;
+  uint32_t before_notsent[4];
+  uint32_t notsent_bytes;
+  uint32_t before_delivered[11];
+  uint32_t delivered;
+  uint32_t before_snd_wnd[8];
+  uint32_t snd_wnd;
+};
+static_assert(offsetof(KernelTcpInfo, rtt) == offsetof(tcp_info, tcpi_rtt));
+static_assert(sizeof(KernelTcpInfo) == 232);
+
+}  // namespace
+
 int64_t Acknowledgements::UnacknowledgedNs(int socket) {
-  tcp_info info{};
+  KernelTcpInfo info{};
   socklen_t length = sizeof(info);
   // Before Linux 5.4, a closed window cannot be told from a lost host.
   if (getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &length) != 0 ||
-      length < offsetof(tcp_info, tcpi_snd_wnd) + sizeof(info.tcpi_snd_wnd)) {
+      length < sizeof(info)) {
     return 0;
   }
   const int64_t now_ns = BootClock().NowNs();
-  const uint64_t progress = info.tcpi_bytes_acked + info.tcpi_delivered;
+  const uint64_t progress = info.bytes_acked + info.delivered;
   if (std::exchange(progress_, progress) != progress) {
-    progress_at_ns_ = now_ns - int64_t{info.tcpi_last_ack_recv} * 1'000'000;
+    progress_at_ns_ = now_ns - int64_t{info.last_ack_recv} * 1'000'000;
   }
   // Without a route, data waits and is not sent.
-  const bool waits = info.tcpi_unacked > 0 || info.tcpi_notsent_bytes > 0;
-  if (!waits || info.tcpi_snd_wnd < info.tcpi_snd_mss) return 0;
-  const int64_t round_trip_ns = int64_t{info.tcpi_rtt} * 1000;
+  const bool waits = info.unacked > 0 || info.notsent_bytes > 0;
+  if (!waits || info.snd_wnd < info.snd_mss) return 0;
+  const int64_t round_trip_ns = int64_t{info.rtt} * 1000;
   return std::max<int64_t>(now_ns - progress_at_ns_ - 2 * round_trip_ns, 0);
 }
 

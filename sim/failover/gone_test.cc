@@ -28,7 +28,8 @@ TEST_F(ProcessGoneTest, CrashedServerIsExcludedByOneChange) {
     Run(3 * kSecond);
     EXPECT_EQ(Changes(), 1u);
     EXPECT_EQ(Failovers("process_gone"), 1u);
-    // PAUSE 80
+    // With the writer's own gap of 10 ms.
+    EXPECT_LE(pauses.longest_ns(), 90 * kMillisecond);
     cluster_->StartServer(victim - 1);
     EXPECT_TRUE(BecomesWhole());
   }
@@ -154,7 +155,7 @@ TEST_F(HostGoneTest, LostHostIsExcluded) {
     Run(3 * kSecond);
     EXPECT_EQ(Changes(), 1u);
     EXPECT_EQ(Failovers("host_gone"), 1u);
-    // PAUSE 500
+    EXPECT_LE(pauses.longest_ns(), 510 * kMillisecond);
     PlugAll();
     EXPECT_TRUE(BecomesWhole());
     EXPECT_EQ(Status().false_alarms(), 1u);

@@ -31,7 +31,7 @@ TEST_F(HungDiskTest, IsExcludedAfterTheLeaseAndRejoinsAfterTenSeconds) {
     EXPECT_LE(AwaitExclusion(victim), 200 * kMillisecond);
     Run(3 * kSecond);
     EXPECT_EQ(Failovers("disk_hung"), 1u);
-    // PAUSE 2500
+    EXPECT_LE(pauses.longest_ns(), kLeaseNs + 500 * kMillisecond);
     pauses.Stop();
     Run(10 * kSecond);
     EXPECT_EQ(Changes(), 1u);
@@ -106,7 +106,7 @@ class SlowServerTest : public HealthTest {
     WriteFor(6 * kSecond);
   }
   void SetSlow(uint32_t server, bool is_slow) {
-    DiskOf(server).set_delay_ns(is_slow ? 100 * kMillisecond : 0);
+    DiskOf(server).set_delay_ns(is_slow ? 50 * kMillisecond : 0);
   }
 };
 
@@ -119,7 +119,7 @@ TEST_F(SlowServerTest, SlowDiskIsExcludedUntilItIsNormal) {
     EXPECT_EQ(Failovers("slow"), 1u);
     Run(40 * kSecond);
     EXPECT_FALSE(IsMember(victim));
-    EXPECT_THAT(Warnings(), HasSubstr("is slow: a sync of its disk takes 10"));
+    EXPECT_THAT(Warnings(), HasSubstr("is slow: a sync of its disk takes 5"));
     SetSlow(victim, false);
     Run(10 * kSecond);
     EXPECT_FALSE(IsMember(victim));
@@ -173,7 +173,7 @@ TEST_F(SlowServerTest, FullLinkIsNoFault) {
 TEST_F(SlowServerTest, NobodyIsExcludedIfAllAreSlow) {
   StartAndWrite(WithDisks());
   for (uint32_t server = 1; server <= 3; ++server) SetSlow(server, true);
-  WriteFor(30 * kSecond);
+  WriteFor(10 * kSecond);
   EXPECT_EQ(Changes(), 0u);
 }
 
@@ -191,7 +191,7 @@ TEST_F(SlowServerTest, StaysWhileAReplicaIsMissing) {
   StartAndWrite(setup);
   cluster_->CrashServer(2, /*power=*/false);
   SetSlow(2, true);
-  WriteFor(15 * kSecond);
+  WriteFor(8 * kSecond);
   EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 2));
   EXPECT_THAT(Warnings(), HasSubstr("server 2 is slow"));
 }

@@ -20,6 +20,8 @@ namespace {
 constexpr int64_t kFirstRestNs = 10'000'000'000;
 constexpr int64_t kMaxRestNs = 300'000'000'000;
 constexpr int64_t kRelapseNs = 600'000'000'000;
+// If all become slow together, their medians show it one after the other.
+constexpr int64_t kStaysSlowNs = 2'000'000'000;
 // Between two syncs that one server is asked for.
 constexpr int64_t kSyncPauseNs = 200'000'000;
 
@@ -45,11 +47,16 @@ void Suspicions::JudgeSick(const ClusterView& cluster,
   }
   const bool was_slow = suspect.recovers_from == Cause::kSlow;
   Verdict verdict = HungVerdict(cluster, server, suspect);
-  if (verdict.cause == Cause::kNone) {
-    std::string why = WhySlow(cluster, server, was_slow);
-    if (!why.empty() && (was_slow || !IsAnotherSlow(server))) {
-      verdict = {Cause::kSlow, now_ns, std::move(why)};
-    }
+  std::string why_slow = WhySlow(cluster, server, was_slow);
+  if (why_slow.empty()) {
+    suspect.looks_slow_since_ns = 0;
+  } else if (suspect.looks_slow_since_ns == 0) {
+    suspect.looks_slow_since_ns = now_ns;
+  }
+  if (verdict.cause == Cause::kNone && !why_slow.empty() &&
+      (was_slow || (now_ns - suspect.looks_slow_since_ns >= kStaysSlowNs &&
+                    !IsAnotherSlow(server)))) {
+    verdict = {Cause::kSlow, now_ns, std::move(why_slow)};
   }
   // An excluded server writes nothing that would show how its disk is.
   if (suspect.recovers_from != Cause::kNone) AskForSync(server.id(), now_ns);

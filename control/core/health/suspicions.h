@@ -38,7 +38,8 @@ struct Suspect {
   int64_t called_at_ns = 0;  // Directive.roll_call
   uint64_t called_after_sequence = 0;
 
-  Verdict sick;  // while its figures are bad
+  int64_t looks_slow_since_ns = 0;  // 0: it does not
+  Verdict sick;                     // while its figures are bad
   // After that it waits to rejoin, and is judged as if it had never recovered.
   Cause recovers_from = Cause::kNone;
   Pause rest;

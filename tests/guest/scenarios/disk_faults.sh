@@ -122,7 +122,7 @@ inside() {
   mkfs.ext4 -q -b 4096 /dev/mapper/disk2
   mount /dev/mapper/disk2 /run/server-2
 
-  "$whale" coordinator --store file:/run/disk/coordinator --shards 1 \
+  "$whale" coordinator --store file:/run/disk/coordinator --shards 1 --failover lease \
     >out/coordinator 2>&1 &
   start_server 1
   start_server 2
