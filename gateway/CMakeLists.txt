@@ -22,7 +22,7 @@ whale_library(whale_gateway_commands
        absl::random_random absl::status absl::statusor absl::str_format absl::strings absl::time)
 
 whale_library(whale_gateway
-  SOURCES accounts.cc connection.cc gateway.cc monitor.cc report_sender.cc worker.cc
+  SOURCES accounts.cc connection.cc gateway.cc monitor.cc worker.cc
   DEPS whale_gateway_commands whale_client whale_control_rpc whale_fabric)
 
 whale_test(gateway_tests

@@ -2,11 +2,14 @@
 #ifndef WHALE_GATEWAY_CLIENT_STORE_H_
 #define WHALE_GATEWAY_CLIENT_STORE_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 #include <utility>
 
 #include "absl/time/time.h"
+#include "client/internals.h"
+#include "common/hash.h"
 #include "gateway/store.h"
 #include "whale/client.h"
 
@@ -46,8 +49,22 @@ class ClientStore final : public ClusterStore {
   uint32_t cluster_version() const override {
     return client_->cluster().version;
   }
+  int64_t min_backups() const override {
+    int members = INT32_MAX;
+    for (const proto::ShardEntry& shard : map().shards()) {
+      members = std::min(members, shard.members_size());
+    }
+    return std::max(members - 1, 0);
+  }
+  uint64_t cluster_hash() const override {
+    return HashKey(map().cluster_uuid());
+  }
 
  private:
+  const proto::ClusterMap& map() const {
+    return ClientInternals::CoreOf(*client_).map();
+  }
+
   Client* const client_;
 };
 

@@ -81,7 +81,6 @@ Monitor::Monitor(ClientOptions cluster, std::string address, const Facts* facts)
       address_(std::move(address)),
       facts_(facts),
       id_(absl::Uniform<uint64_t>(absl::BitGen())),
-      sender_(cluster_.coordinators),
       thread_([this] { Run(); }) {}
 
 Monitor::~Monitor() {
@@ -92,7 +91,9 @@ Monitor::~Monitor() {
   }
   changed_.notify_one();
   thread_.join();
-  if (report_token_) Report(/*is_leaving=*/true);
+  if (!report_token_) return;
+  Caller caller(cluster_, *report_token_);
+  Report(&caller, /*is_leaving=*/true);
 }
 
 void Monitor::Watch(const std::string& token) {
@@ -132,7 +133,7 @@ void Monitor::Run() {
       if (!is_reachable) break;
       if (caller->is_refused || std::exchange(has_reported, true)) continue;
       report_token_ = caller->token;
-      Report(/*is_leaving=*/false);
+      Report(caller.get(), /*is_leaving=*/false);
     }
     lock.lock();
     changed_.wait_for(lock,
@@ -160,7 +161,7 @@ bool Monitor::CheckToken(Caller* caller) {
   return true;
 }
 
-void Monitor::Report(bool is_leaving) {
+void Monitor::Report(Caller* caller, bool is_leaving) {
   proto::GatewayReport report;
   report.set_id(id_);
   report.set_host(MachineName());
@@ -173,7 +174,8 @@ void Monitor::Report(bool is_leaving) {
   report.set_commands(facts_->commands);
   report.set_leaving(is_leaving);
   AddRefusals(facts_->Errors(), &report);
-  sender_.Send(report, SecurityWith(cluster_, *report_token_), kReportTimeout);
+  // Older coordinators refuse it, and the next report replaces it.
+  caller->coordinator.ReportGateway(report, kReportTimeout).IgnoreError();
 }
 
 }  // namespace whale::gateway

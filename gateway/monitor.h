@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "gateway/facts.h"
-#include "gateway/report_sender.h"
+#include "proto/control.pb.h"
 #include "whale/client.h"
 
 namespace whale::gateway {
@@ -47,7 +47,7 @@ class Monitor {
   void Run();
   // Returns false if the coordinator does not answer.
   bool CheckToken(Caller* caller);
-  void Report(bool is_leaving);
+  void Report(Caller* caller, bool is_leaving);
 
   const ClientOptions cluster_;
   const std::string address_;
@@ -57,7 +57,6 @@ class Monitor {
   // Owned by the thread.
   proto::ClusterMap known_;                  // the newest map
   std::optional<std::string> report_token_;  // of the last report
-  ReportSender sender_;
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;

@@ -11,12 +11,9 @@ std::optional<uint64_t> ScanCursorTo(std::string_view list_cursor) {
 }
 
 std::string ListCursorAt(uint64_t scan_cursor) {
-  const uint64_t shard = scan_cursor / kScanCursorsPerShard;
-  // Too large for any cluster.
-  if (shard > UINT16_MAX) return "invalid";
   return client::CursorTo(
       {.place = static_cast<uint32_t>(scan_cursor % kScanCursorsPerShard),
-       .shard = static_cast<uint16_t>(shard)});
+       .shard = static_cast<uint16_t>(scan_cursor / kScanCursorsPerShard)});
 }
 
 }  // namespace whale::gateway

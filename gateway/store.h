@@ -69,6 +69,10 @@ class ClusterStore : public Store {
   virtual void Commit(const Batch& batch, CommitDone done) = 0;
   virtual uint32_t cluster_version() const = 0;
   virtual KeyPlacement placement() const = 0;
+  // Of the shard with the fewest replicas, without its primary.
+  virtual int64_t min_backups() const { return INT64_MAX; }
+  // Differs between clusters.
+  virtual uint64_t cluster_hash() const { return 0; }
 };
 
 }  // namespace whale::gateway

@@ -78,9 +78,10 @@ for file in "$@"; do
     kill -0 "$dev" || { cat "$work/log"; exit 1; }
     sleep 0.05
   done
-  (cd "$work" && timeout 600 tclsh tests/test_helper.tcl \
+  # One test of unit/scan is silent for 60,000 writes, one after the other.
+  (cd "$work" && timeout 900 tclsh tests/test_helper.tcl \
     --host 127.0.0.1 --port $((port + 1)) --singledb --ignore-encoding \
-    --ignore-digest --durable --timeout 60 --tags "$TAGS" --single "$file") |
+    --ignore-digest --durable --timeout 600 --tags "$TAGS" --single "$file") |
     sed 's/\x1b\[[0-9;]*m//g' >"$work/output" || true
   stop
   sed -n "s/^\[err\]: \(.*\) in tests\/.*/\1/p" "$work/output" |

@@ -282,6 +282,14 @@ absl::StatusOr<proto::TicketReply> ClusterClient::GetTicket(
                                      absl::ZeroDuration(), timeout);
 }
 
+absl::Status ClusterClient::ReportGateway(const proto::GatewayReport& report,
+                                          absl::Duration timeout) {
+  return impl_
+      ->Call<proto::Cluster>(&proto::Cluster::Stub::ReportGateway, report,
+                             absl::ZeroDuration(), timeout)
+      .status();
+}
+
 absl::StatusOr<proto::ClusterStatus> ClusterClient::GetStatus(
     absl::Duration timeout) {
   return impl_->Call<proto::Cluster>(&proto::Cluster::Stub::GetStatus,

@@ -45,6 +45,8 @@ class ClusterClient {
   absl::StatusOr<proto::TicketReply> GetTicket(
       const proto::GetTicketRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::ClusterStatus> GetStatus(absl::Duration timeout);
+  absl::Status ReportGateway(const proto::GatewayReport& report,
+                             absl::Duration timeout);
 
   // kUnimplemented: the request has `fields`, and the coordinator is too old.
   absl::StatusOr<proto::AdminReply> SetPolicy(

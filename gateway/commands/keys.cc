@@ -58,14 +58,16 @@ void RunWait(Call& call) {
   // 0 stands for no limit.
   const int64_t wait_ms =
       *timeout_ms == 0 ? kLongestWaitMs : std::min(*timeout_ms, kLongestWaitMs);
-  call.session().database()->cluster().WaitReplicated(
+  ClusterStore& cluster = call.session().database()->cluster();
+  cluster.WaitReplicated(
       absl::Milliseconds(wait_ms),
-      [&call, wanted = *replicas](const absl::Status& status) {
+      [&call, &cluster, wanted = *replicas](const absl::Status& status) {
         // Redis answers a timeout with a number, too.
         if (!status.ok() && !absl::IsUnavailable(AsReadFailure(status))) {
           return call.FinishWithError(status);
         }
-        call.reply().Integer(status.ok() ? wanted : 0);
+        call.reply().Integer(
+            status.ok() ? std::min(wanted, cluster.min_backups()) : 0);
         call.Finish();
       });
 }

@@ -11,6 +11,7 @@
 
 #include "absl/strings/ascii.h"
 #include "common/units.h"
+#include "common/version.h"
 #include "gateway/command.h"
 #include "gateway/commands/fanout.h"
 #include "gateway/exec/draft.h"
@@ -81,13 +82,22 @@ std::string PrefixOf(std::string_view pattern) {
 
 // ----------------------------------------------------------------- SCAN, KEYS
 
+// Bits of a cursor that tell the cluster. Gateways of version 12 set none.
+constexpr uint64_t kCursorTagUnit = kScanCursorsPerShard << 16;
+uint64_t CursorTag(Call& call) {
+  const ClusterStore& cluster = call.session().database()->cluster();
+  if (cluster.cluster_version() < kVersion13) return 0;
+  return 1 + cluster.cluster_hash() % 255;
+}
+
 // `cursor`: of SCAN; nullopt for KEYS.
 void FinishWithKeys(Call& call, std::optional<uint64_t> cursor,
                     const std::vector<std::string>& keys) {
   Reply& reply = call.reply();
   if (cursor) {
     reply.Array(2);
-    reply.Bulk(std::to_string(*cursor));
+    reply.Bulk(std::to_string(
+        *cursor == 0 ? 0 : *cursor + CursorTag(call) * kCursorTagUnit));
   }
   reply.Array(keys.size());
   for (const std::string& key : keys) reply.Bulk(key);
@@ -173,7 +183,13 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
 void RunScan(Call& call) {
   const std::optional<int64_t> cursor = ParseInteger(call[1]);
   if (!cursor || *cursor < 0) return call.FinishWithError("ERR invalid cursor");
-  ListOptions options{.cursor = ListCursorAt(static_cast<uint64_t>(*cursor)),
+  const auto number = static_cast<uint64_t>(*cursor);
+  const uint64_t tag = number / kCursorTagUnit;
+  if (tag != 0 && tag != CursorTag(call)) {
+    return call.FinishWithError(
+        "ERR invalid cursor: it is not of this cluster; start again at 0");
+  }
+  ListOptions options{.cursor = ListCursorAt(number % kCursorTagUnit),
                       .most_keys = 10};
   SearchOptions search{.is_scan = true};
   for (size_t i = 2; i < call.size(); i += 2) {

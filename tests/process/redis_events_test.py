@@ -106,6 +106,24 @@ class EventsTest(unittest.TestCase):
         self.start()
         wait_for("the value of the snapshot", lambda: value() == b"old")
 
+    def test_wait_counts_the_backups_that_serve(self):
+        client = connect()
+        client.set("k", 1)
+        self.assertEqual([client.wait(wanted, 0) for wanted in (1, 2, 5)], [1, 2, 2])
+        self.cluster.stop(3)
+        client.set("k", 2)
+        self.assertEqual(client.wait(2, 0), 1)
+
+    def test_cursor_of_another_cluster_is_refused(self):
+        client = connect()
+        client.mset({f"k{i}": i for i in range(100)})
+        cursor, _ = client.scan(0, count=1)
+        self.assertTrue(0 < cursor >> 44 < 256)
+        connect(2).scan(cursor)
+        connect(2).scan(cursor % (1 << 44))  # as an older gateway gives it
+        other = (cursor >> 44) % 255 + 1 << 44 | cursor % (1 << 44)
+        self.assertRaisesRegex(redis.ResponseError, "not of this cluster", client.scan, other)
+
     def test_no_command_writes_a_key_of_a_volume(self):
         image, head = self.directory / "image", VOLUME_HEADS + b"disk"
         image.write_bytes(b"page" * 4096)
