@@ -29,7 +29,7 @@ whale_library(whale_tools
           dev/cluster.cc dev/security.cc
           doctor/adapters.cc doctor/choice.cc doctor/disk.cc doctor/host.cc doctor/limits.cc doctor/peers.cc doctor/pmem.cc
           backup/earlier_state.cc backup/folder.cc backup/shard_copy.cc backup/shard_state.cc
-          backup/volume_copy.cc backup/volume_image.cc volume/image_file.cc volume/import_file.cc
+          backup/skipping.cc backup/volume_copy.cc backup/volume_image.cc volume/image_file.cc volume/import_file.cc
           options/cluster_flags.cc options/formation_flags.cc options/security_flags.cc options/serve_flags.cc
           pool/compare.cc pool/keys.cc pool/mapped_file.cc pool/salvage.cc pool/view.cc
   DEPS whale_tools_options whale_tools_stored whale_daemon whale_client whale_collection whale_volume whale_control_coordinator)

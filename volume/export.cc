@@ -3,6 +3,7 @@
 
 #include "common/status_macros.h"
 #include "volume/core/exporter.h"
+#include "volume/page_directory.h"
 #include "volume/session.h"
 #include "whale/volume.h"
 
@@ -34,6 +35,11 @@ class ExportTarget final : public volume::Exporter::Target {
 
 absl::StatusOr<VolumeInfo> Volume::Export(const ClientOptions& client,
                                           const VolumeExport& to) {
+  return volume::PageDirectory().Export(client, to);
+}
+
+absl::StatusOr<VolumeInfo> volume::PageDirectory::Export(
+    const ClientOptions& client, const VolumeExport& to) const {
   if (!to.begin || !to.write || !to.zero) {
     return absl::InvalidArgumentError(
         "an export needs the functions `begin`, `write` and `zero`");
@@ -41,7 +47,10 @@ absl::StatusOr<VolumeInfo> Volume::Export(const ClientOptions& client,
   WHALE_ASSIGN_OR_RETURN(const auto session,
                          volume::Session::Connect(client, to.name));
   ExportTarget target(&to);
-  volume::Exporter exporter(&session->access(), &target, to.from_offset);
+  const auto listed = volumes_.find(to.name);
+  volume::Exporter exporter(
+      &session->access(), &target, to.from_offset,
+      listed == volumes_.end() ? nullptr : &listed->second);
   bool is_done = false;
   exporter.Run([&is_done] { is_done = true; });
   absl::Status reported;

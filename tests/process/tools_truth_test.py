@@ -149,6 +149,52 @@ class ToolsTest(unittest.TestCase):
         cluster.tool("volume", "delete", "broken")
         cluster.tool("backup", backups)
 
+    def test_backup_has_all_but_the_unavailable_shard(self):
+        cluster = self.cluster(shards=2)
+        cluster.start(2)
+        cluster.tool("admin", "add-server", 2, "--wait")
+        cluster.tool("volume", "import", "disk", self.work / "image")
+        keys, backups = [f"key{i}" for i in range(20)], self.work / "backups"
+
+        def put_all(value):
+            lines = (json.dumps({"key": key, "value": value}) + "\n" for key in keys)
+            cluster.tool("load", "-", "--format", "json", stdin="".join(lines).encode())
+
+        def restored(directory, code):
+            new = self.cluster()
+            new.tool("restore", directory, code=code)
+            records = map(json.loads, new.tool("dump", "-", "--format", "json").stdout.splitlines())
+            return [record["value"] for record in records], self.exported(new, "disk")
+
+        put_all("old")
+        cluster.tool("backup", backups)
+        put_all("new")
+        cluster.kill(2)
+        wait_for("a shard to wait", lambda: not cluster.status()["all_active"])
+        for directory in (backups, self.work / "first"):
+            result = cluster.tool("backup", "--json", "--timeout", "1s", directory, code=2)
+            [shard] = json.loads(result.stdout)["skipped_shards"]
+            self.assertIn(b"shard %d was unavailable" % shard, result.stderr)
+        values, image = restored(backups, code=2)
+        self.assertEqual((len(values), set(values), image), (20, {"old", "new"}, IMAGE))
+        self.assertEqual(restored(self.work / "first", code=2),
+                         (["new"] * values.count("new"), None))
+
+        cluster.start(2)
+        wait_for("all shards", lambda: cluster.status()["all_active"])
+        for directory in (backups, self.work / "first"):
+            cluster.tool("backup", directory)
+            self.assertEqual(restored(directory, code=0), (["new"] * 20, IMAGE))
+
+    def test_volumes_share_one_listing_in_a_backup(self):
+        cluster, new = self.cluster(), self.cluster()
+        images = {"a": IMAGE, "a-b": bytes(8192) + IMAGE, "b": IMAGE[:4096] + bytes(5 << 20)}
+        for name, image in images.items():
+            cluster.tool("volume", "import", name, "-", "--size", len(image), stdin=image)
+        cluster.tool("backup", self.work / "backups")
+        new.tool("restore", self.work / "backups")
+        self.assertEqual({name: self.exported(new, name) for name in images}, images)
+
     def test_flags_without_effect_are_named_and_keep_the_exit_code(self):
         cluster = self.cluster()
         cluster.tool("put", "key", "value")

@@ -18,12 +18,14 @@ using Json = nlohmann::ordered_json;
 // shard may be forked, which a reader of format 1 would restore wrongly. Format
 // 3 has volumes, which older readers would leave out. Format 4 has typed
 // values, which they would take for corruption. Format 5 is of a cluster that
-// was split, whose backups differ in their number of shards.
+// was split, whose backups differ in their number of shards. Format 6 has
+// skipped parts, which older readers would restore without a word.
 constexpr int kPlainFormat = 1;
 constexpr int kForkedFormat = 2;
 constexpr int kVolumesFormat = 3;
 constexpr int kTypedFormat = 4;
 constexpr int kSplitFormat = 5;
+constexpr int kPartialFormat = 6;
 
 constexpr size_t kMaxManifestBytes = 4 * kMiB;
 constexpr size_t kMaxManifestDepth = 8;
@@ -103,8 +105,32 @@ bool HasSameRange(const Manifest& earlier, uint32_t shard, uint32_t shards) {
          RangeOf(shard, first, had) == RangeOf(shard, first, shards);
 }
 
+std::vector<size_t> SkippedShardsOf(const Manifest& manifest) {
+  std::vector<size_t> skipped;
+  for (size_t shard = 0; shard < manifest.shards.size(); ++shard) {
+    if (manifest.shards[shard].is_skipped) skipped.push_back(shard);
+  }
+  return skipped;
+}
+
+bool IsPartial(const Manifest& manifest) {
+  return manifest.skips_volumes || !SkippedShardsOf(manifest).empty();
+}
+
 std::vector<std::string> GapsOf(const Manifest& manifest) {
   std::vector<std::string> gaps;
+  for (const size_t shard : SkippedShardsOf(manifest)) {
+    gaps.push_back(
+        absl::StrCat("shard ", shard, " was unavailable, so the backup ",
+                     manifest.shards[shard].names_all_keys
+                         ? "does not have its keys"
+                         : "has its keys only as the backup before has them"));
+  }
+  if (manifest.skips_volumes) {
+    gaps.emplace_back(
+        "volumes could not be read, so the backup has them only as far as the "
+        "backup before has them");
+  }
   for (const std::string& name : manifest.lost_volumes) {
     gaps.push_back(absl::StrCat("the backup does not have volume ", name,
                                 ", which had lost data"));
@@ -144,6 +170,7 @@ std::string ToText(const Manifest& manifest) {
       format = kTypedFormat;
       shards.back()["typed"] = true;
     }
+    if (shard.is_skipped) shards.back()["skipped"] = true;
   }
   Json backup = {{"cluster", manifest.cluster},
                  {"time", manifest.time},
@@ -160,6 +187,8 @@ std::string ToText(const Manifest& manifest) {
   if (!manifest.lost_volumes.empty())
     backup["lost_volumes"] = manifest.lost_volumes;
   if (manifest.lost_values != 0) backup["lost_values"] = manifest.lost_values;
+  if (manifest.skips_volumes) backup["skips_volumes"] = true;
+  if (IsPartial(manifest)) format = kPartialFormat;
   const Json all = {
       {"format", format}, {"backup", backup}, {"crc32c", ChecksumOf(backup)}};
   return all.dump(/*indent=*/1) + "\n";
@@ -175,10 +204,10 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
     const Json& format = all.at("format");
     if (format != kPlainFormat && format != kForkedFormat &&
         format != kVolumesFormat && format != kTypedFormat &&
-        format != kSplitFormat) {
+        format != kSplitFormat && format != kPartialFormat) {
       return absl::DataLossError(absl::StrCat(
           "has format ", QuotedInput(format.dump()),
-          ", and this release reads 1 to 5; use the release that wrote it"));
+          ", and this release reads 1 to 6; use the release that wrote it"));
     }
     const Json& backup = all.at("backup");
     if (all.at("crc32c") != ChecksumOf(backup)) {
@@ -190,7 +219,8 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
                       .first_shards = backup.value("first_shards", uint32_t{0}),
                       .lost_volumes = backup.value("lost_volumes",
                                                    std::vector<std::string>()),
-                      .lost_values = backup.value("lost_values", uint64_t{0})};
+                      .lost_values = backup.value("lost_values", uint64_t{0}),
+                      .skips_volumes = backup.value("skips_volumes", false)};
     for (const Json& shard : backup.at("shards")) {
       manifest.shards.push_back(
           {.lsn = shard.at("lsn"),
@@ -198,7 +228,8 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
            .file = SummaryIn(shard),
            .incarnations = shard.value("incarnations", std::vector<uint64_t>()),
            .is_forked = shard.value("forked", false),
-           .has_typed = shard.value("typed", false)});
+           .has_typed = shard.value("typed", false),
+           .is_skipped = shard.value("skipped", false)});
     }
     for (const Json& volume : backup.value("volumes", Json::array())) {
       manifest.volumes.push_back({.name = volume.at("name"),

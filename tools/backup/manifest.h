@@ -30,6 +30,9 @@ struct ShardBackup {
   // have other values under the same versions. This file has all values.
   bool is_forked = false;
   bool has_typed = false;  // the file has typed values
+  // The shard was unavailable, and the file is empty. So the backup has the
+  // shard as the one before has it; with `names_all_keys`, not at all.
+  bool is_skipped = false;
   bool operator==(const ShardBackup&) const = default;
 };
 
@@ -58,6 +61,8 @@ struct Manifest {
   // and values that were declared lost, whose keys are not known.
   std::vector<std::string> lost_volumes;
   uint64_t lost_values = 0;
+  // Volumes were unavailable. `volumes` are as the backup before has them.
+  bool skips_volumes = false;
   bool operator==(const Manifest&) const = default;
 };
 
@@ -70,6 +75,10 @@ bool HasSameRange(const Manifest& earlier, uint32_t shard, uint32_t shards);
 std::optional<size_t> IndexOfVolume(const Manifest& manifest,
                                     const std::string& name);
 
+// Returns the numbers of the shards that were unavailable.
+std::vector<size_t> SkippedShardsOf(const Manifest& manifest);
+// Returns true if the backup has not read all that the cluster had.
+bool IsPartial(const Manifest& manifest);
 // A sentence on each part that the backup does not have.
 std::vector<std::string> GapsOf(const Manifest& manifest);
 

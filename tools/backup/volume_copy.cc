@@ -60,13 +60,13 @@ absl::Status WriteChangedPages(const ImageFile& image, uint64_t bytes,
 
 // `*is_lost` tells the volume's kDataLoss from that of an earlier backup.
 absl::StatusOr<VolumeBackup> BackUpVolume(
-    const ClientOptions& client, const std::string& name,
-    const std::optional<BackupFolder>& earlier, const std::string& file,
-    bool is_quiet, bool* is_lost) {
+    const ClientOptions& client, const volume::PageDirectory& pages,
+    const std::string& name, const std::optional<BackupFolder>& earlier,
+    const std::string& file, bool is_quiet, bool* is_lost) {
   WHALE_ASSIGN_OR_RETURN(const auto image, ImageFile::Create(file));
   VolumeExport to = image->ExportOf(name);
   to.progress = ByteProgress("backup of volume " + name, is_quiet);
-  const absl::StatusOr<VolumeInfo> exported = Volume::Export(client, to);
+  const absl::StatusOr<VolumeInfo> exported = pages.Export(client, to);
   *is_lost = absl::IsDataLoss(exported.status());
   WHALE_RETURN_IF_ERROR(exported.status());
   const VolumeInfo& info = *exported;
@@ -84,6 +84,7 @@ absl::StatusOr<VolumeBackup> BackUpVolume(
 }  // namespace
 
 absl::Status BackUpVolumes(const ClientOptions& client,
+                           const volume::PageDirectory& pages,
                            const std::optional<BackupFolder>& earlier,
                            const NewBackup& backup, bool is_quiet,
                            Manifest* manifest) {
@@ -92,7 +93,7 @@ absl::Status BackUpVolumes(const ClientOptions& client,
     bool is_lost = volume.is_lost;
     if (!is_lost) {
       absl::StatusOr<VolumeBackup> copy = BackUpVolume(
-          client, volume.name, earlier,
+          client, pages, volume.name, earlier,
           backup.VolumeFileOf(manifest->volumes.size()), is_quiet, &is_lost);
       if (copy.ok()) manifest->volumes.push_back(*std::move(copy));
       // It may have been deleted meanwhile.

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "tools/backup/folder.h"
 #include "tools/backup/manifest.h"
+#include "volume/page_directory.h"
 #include "whale/client.h"
 
 namespace whale::tools {
@@ -21,6 +22,7 @@ namespace whale::tools {
 // Fills in the manifest's volumes and lost volumes. `earlier`: the backups so
 // far, if there are any. Errors: those of Volume::Export and of the files.
 absl::Status BackUpVolumes(const ClientOptions& client,
+                           const volume::PageDirectory& pages,
                            const std::optional<BackupFolder>& earlier,
                            const NewBackup& backup, bool is_quiet,
                            Manifest* manifest);

@@ -18,6 +18,7 @@
 #include "tools/backup/folder.h"
 #include "tools/backup/shard_copy.h"
 #include "tools/backup/shard_state.h"
+#include "tools/backup/skipping.h"
 #include "tools/backup/volume_copy.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
@@ -52,7 +53,7 @@ Sums SumsOf(const Manifest& manifest) {
   for (const ShardBackup& shard : manifest.shards) {
     sums.entries += shard.file.entries;
     sums.bytes += shard.file.bytes;
-    sums.listed_shards += shard.names_all_keys;
+    sums.listed_shards += shard.names_all_keys && !shard.is_skipped;
     sums.forked_shards += shard.is_forked;
   }
   for (const VolumeBackup& volume : manifest.volumes) {
@@ -74,6 +75,8 @@ nlohmann::ordered_json ToJson(size_t number, const Manifest& manifest) {
           {"volumes", manifest.volumes.size()},
           {"lost_volumes", manifest.lost_volumes},
           {"lost_values", manifest.lost_values},
+          {"skipped_shards", SkippedShardsOf(manifest)},
+          {"skipped_volumes", manifest.skips_volumes},
           {"entries", sums.entries},
           {"bytes", sums.bytes}};
 }
@@ -168,13 +171,22 @@ absl::StatusOr<std::vector<ShardBackup>> BackUpShards(
   WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags));
   std::vector<ShardBackup> shards;
   uint64_t entries = 0;
-  for (uint32_t shard = 0; shard < CountsOf(status.map()).named; ++shard) {
-    WHALE_ASSIGN_OR_RETURN(
-        ShardBackup copied,
-        BackUpShard(client.get(), status, earlier,
-                    {.shard = shard, .file = backup.FileOf(shard)}, progress,
-                    &entries));
-    shards.push_back(std::move(copied));
+  const uint32_t count = CountsOf(status.map()).named;
+  uint32_t skipped = 0;
+  for (uint32_t shard = 0; shard < count; ++shard) {
+    auto copied = BackUpShard(client.get(), status, earlier,
+                              {.shard = shard, .file = backup.FileOf(shard)},
+                              progress, &entries);
+    if (IsOutage(copied.status())) {
+      const auto now = StatusOf(flags);
+      // A backup without any shard is none.
+      if (now.ok() && IsUnreadable(*now, shard) && ++skipped < count) {
+        PrintNote(absl::StrCat("whale: warning: ", copied.status().message()));
+        copied = SkipShard(shard, count, earlier, backup);
+      }
+    }
+    WHALE_RETURN_IF_ERROR(copied.status());
+    shards.push_back(*std::move(copied));
   }
   return shards;
 }
@@ -204,12 +216,28 @@ absl::Status BackUpAcrossSplits(const ClusterFlags& flags,
   }
 }
 
+// Without one, each export lists for itself, and reports what is wrong.
+volume::PageDirectory SharedListing(const ClusterFlags& flags,
+                                    const ClientOptions& options,
+                                    const Manifest& manifest) {
+  if (IsPartial(manifest)) return {};
+  auto pages = volume::PageDirectory::Read(options);
+  const auto status = StatusOf(flags);
+  if (!pages.ok() || !status.ok() || !status->missing().empty()) return {};
+  return *std::move(pages);
+}
+
 // A lost volume can be replaced. Lost values may stay so for good, so only the
 // first backup without them fails.
 absl::Status ReportGaps(const Manifest& manifest,
                         const std::optional<BackupFolder>& earlier) {
   FlushOutput().IgnoreError();  // Program reports it
   WarnOfGaps(manifest);
+  if (IsPartial(manifest)) {
+    return absl::UnavailableError(
+        "the backup has only the shards that serve; see whale status, and back "
+        "up again when all do");
+  }
   const uint64_t known = earlier ? earlier->backups().back().lost_values : 0;
   if (manifest.lost_volumes.empty() && manifest.lost_values <= known) {
     return absl::OkStatus();
@@ -240,8 +268,14 @@ absl::Status MakeBackup(const BackupFlags& flags) {
                                            *backup, &progress, &manifest));
   WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
                          ClientOptionsOf(flags.cluster));
-  WHALE_RETURN_IF_ERROR(
-      BackUpVolumes(options, earlier, *backup, flags.quiet, &manifest));
+  absl::Status volumes =
+      BackUpVolumes(options, SharedListing(flags.cluster, options, manifest),
+                    earlier, *backup, flags.quiet, &manifest);
+  // A volume has keys in all shards.
+  if (IsOutage(volumes) && IsPartial(manifest)) {
+    volumes = SkipVolumes(earlier, *backup, &manifest);
+  }
+  WHALE_RETURN_IF_ERROR(volumes);
   manifest.time = Now();
   WHALE_RETURN_IF_ERROR(backup->Commit(manifest));
   if (flags.json) {
@@ -269,10 +303,10 @@ absl::Status ListBackups(const BackupFlags& flags) {
   for (size_t number = 1; number <= folder.backups().size(); ++number) {
     const Manifest& manifest = folder.backups()[number - 1];
     const Sums sums = SumsOf(manifest);
-    Print(flags.json
-              ? ToJson(number, manifest).dump() + "\n"
-              : absl::StrFormat("%6d  %s  %10d  %11d\n", number, manifest.time,
-                                sums.entries, sums.bytes));
+    Print(flags.json ? ToJson(number, manifest).dump() + "\n"
+                     : absl::StrFormat("%6d  %s  %10d  %11d%s\n", number,
+                                       manifest.time, sums.entries, sums.bytes,
+                                       IsPartial(manifest) ? "  partial" : ""));
   }
   return absl::OkStatus();
 }
@@ -319,9 +353,9 @@ void RegisterBackup(Program& program) {
       "writes to its keys before, and none after. It has each volume as it was "
       "after one transaction.\nwhale restore reads the "
       "directory.\n\nAn interrupted backup is ignored, and the next one "
-      "removes its files. If the cluster has lost a volume or values, the "
-      "backup "
-      "has all the rest, names what is missing, and the exit code is 2.");
+      "removes its files. If a shard is unavailable, or the cluster has lost a "
+      "volume or values, the backup has all the rest, names what is missing, "
+      "and the exit code is 2.");
   auto flags = std::make_shared<BackupFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
   command.options.AddFlag("list", &flags->list,

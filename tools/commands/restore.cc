@@ -154,7 +154,12 @@ absl::Status Restore(const RestoreFlags& flags) {
       Print(absl::StrCat("restored volume ", volume.name, "\n"));
     }
   }
-  return absl::OkStatus();
+  if (!IsPartial(folder.backups().back())) return absl::OkStatus();
+  FlushOutput().IgnoreError();  // Program reports it
+  return absl::DataLossError(absl::StrCat(
+      "backup ", number,
+      " is partial, and all that it has was restored; whale backup --list "
+      "shows which backups are not partial"));
 }
 
 int RunRestore(const RestoreFlags& flags) {

@@ -31,6 +31,13 @@ void Census::StartEmpty() {
   state_ = State::kComplete;
 }
 
+void Census::StartWith(uint64_t born, std::span<const PageName> pages) {
+  StartEmpty();
+  for (const PageName& page : pages) {
+    if (page.born == born) Add(page.number);
+  }
+}
+
 void Census::Stop() {
   ++starts_;
   state_ = State::kIdle;

@@ -11,6 +11,7 @@
 #define WHALE_VOLUME_CORE_CENSUS_H_
 
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "absl/container/btree_map.h"
@@ -28,6 +29,8 @@ class Census {
   void Start(uint64_t born, Done done = nullptr);
   // For contents that have no page yet.
   void StartEmpty();
+  // Takes somebody else's listing of the pages with data.
+  void StartWith(uint64_t born, std::span<const PageName> pages);
   // Forgets all.
   void Stop();
   // The pages have got this piece, or in the case of data, may get it.

@@ -55,7 +55,9 @@ void Exporter::Begin(const Found& found) {
   to_read_again_.Clear();
   pages_read_again_ = 0;
   const Layout& layout = access_->layout();
-  if (contents_.bytes / layout.page_bytes >= layout.min_listed_pages) {
+  if (listed_ != nullptr && listed_->head_version == found.version) {
+    census_.StartWith(contents_.born, listed_->pages);
+  } else if (contents_.bytes / layout.page_bytes >= layout.min_listed_pages) {
     census_.Start(contents_.born);
   } else {
     census_.Stop();

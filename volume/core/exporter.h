@@ -43,9 +43,20 @@ class Exporter {
     virtual absl::Status Write(const Piece& piece) = 0;
   };
 
-  // Leaves out the pages before `from_offset`.
-  Exporter(Access* access, Target* target, uint64_t from_offset = 0)
-      : access_(access), target_(target), from_offset_(from_offset) {}
+  // The pages with data, as a listing that began after this head found them.
+  struct Listed {
+    uint64_t head_version = 0;
+    std::vector<PageName> pages;
+  };
+
+  // Leaves out the pages before `from_offset`. `listed` spares a listing, and
+  // outlives the exporter.
+  Exporter(Access* access, Target* target, uint64_t from_offset = 0,
+           const Listed* listed = nullptr)
+      : access_(access),
+        target_(target),
+        from_offset_(from_offset),
+        listed_(listed) {}
 
   void Run(Done done);
 
@@ -75,6 +86,7 @@ class Exporter {
   Access* const access_;
   Target* const target_;
   const uint64_t from_offset_;
+  const Listed* const listed_;
   Census census_{access_};
   Done done_;
   int tries_ = 0;
