@@ -3,6 +3,7 @@ whale_library(whale_client_core
   SOURCES batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
           readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watcher.cc
+          rollback/footprint.cc rollback/guard.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cord absl::function_ref absl::statusor absl::time)
 target_include_directories(whale_client_core PUBLIC
@@ -14,7 +15,7 @@ whale_library(whale_client_sharing SOURCES shared/bells.cc shared/combiner.cc sh
 whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_client_sharing)
 
 whale_library(whale_client
-  SOURCES conversions.cc coordinator_link.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
+  SOURCES conversions.cc coordinator_link.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
           sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
@@ -37,7 +38,7 @@ if(WHALE_BUILD_TESTS)
     DEPS whale_client_core GTest::gtest)
   whale_test(client_core_tests
     SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
-            readers/scan_merge_test.cc scans_test.cc tickets_test.cc
+            readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
             readers/list_walk_test.cc
     DEPS whale_client_testing whale_logstore)
   whale_test(client_sdk_test SOURCES sdk_test.cc DEPS whale_client)

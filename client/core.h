@@ -21,6 +21,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/rollback/footprint.h"
 #include "common/clock.h"
 #include "common/version.h"
 #include "fabric/fabric.h"
@@ -178,6 +179,13 @@ class Core {
   // Returns a number that changes with the shard's epoch, and with the
   // connection to its primary.
   uint64_t SourceOf(uint32_t shard) const;
+
+  // From now on, all operations fail if the cluster is put back to a state
+  // without something that this client has seen, or another one has: see
+  // `borrowed`. None of them reaches that state. Call it outside Step.
+  void EndAtRollback(Footprint borrowed = {});
+  bool is_rolled_back() const;
+  Footprint footprint() const;
 
  private:
   class Impl;

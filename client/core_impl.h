@@ -166,6 +166,9 @@ class Core::Impl {
   const proto::ClusterMap& map() const { return map_; }
   bool is_cluster_replaced() const { return is_cluster_replaced_; }
   uint64_t SourceOf(uint32_t number) const;
+  void EndAtRollback(Footprint borrowed);
+  bool is_rolled_back() const { return is_rolled_back_; }
+  Footprint footprint() const;
 
  private:
   // core.cc
@@ -192,6 +195,11 @@ class Core::Impl {
     for (size_t i = 0; i < count; ++i) OnEvent(events_[i]);
     return count;
   }
+
+  // rollback/guard.cc
+  // As Replaces, after EndAtRollback.
+  bool TakesGuarded(const proto::ClusterMap& map, const Footprint& borrowed);
+  void EndRolledBack();
 
   // routing.cc
   bool IsUsable(const proto::ClusterMap& map, std::string* why_not) const;
@@ -370,6 +378,8 @@ class Core::Impl {
   absl::Status coordinator_error_;
   int64_t older_since_ns_ = INT64_MAX;  // the coordinator has older maps
   bool is_cluster_replaced_ = false;
+  bool is_rolled_back_ = false;
+  std::unique_ptr<Footprint> borrowed_;       // not null: ends at a rollback
   std::vector<std::unique_ptr<Link>> links_;  // in order of first appearance
   absl::flat_hash_map<uint32_t, Link*> links_by_server_;
   absl::flat_hash_map<uint64_t, Link*> links_by_connection_;

@@ -109,7 +109,10 @@ void Core::Impl::OnMap(const proto::ClusterMap& map) {
     return;
   }
   coordinator_error_ = absl::OkStatus();
-  if (has_map_ && !Replaces(map)) return RouteWaiting();
+  if (has_map_ &&
+      !(borrowed_ ? TakesGuarded(map, *borrowed_) : Replaces(map))) {
+    return RouteWaiting();
+  }
   map_ = map;
   map_wanted_ = false;
   map_ask_at_ns_ = now_ns_;

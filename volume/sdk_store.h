@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
+#include "client/internals.h"
 #include "common/clock.h"
 #include "volume/core/store.h"
 #include "whale/client.h"
@@ -35,6 +36,7 @@ class SdkStore final : public Store {
             ListDone done) override;
   void Pause(Done done) override;
   uint64_t loss_mark() const override { return client_->cluster().loss_mark; }
+  bool is_rolled_back() const override { return core().is_rolled_back(); }
 
   // As those of Client, with the pauses.
   size_t Poll() { return client_->Poll() + EndPauses(); }
@@ -43,6 +45,9 @@ class SdkStore final : public Store {
 
   bool has_work() const { return client_->in_flight() > 0 || !pauses_.empty(); }
   Client& client() { return *client_; }
+  whale::client::Core& core() const {
+    return ClientInternals::CoreOf(*client_);
+  }
 
  private:
   struct Paused {

@@ -32,8 +32,9 @@ absl::StatusOr<std::unique_ptr<Session>> Session::Connect(
     const ClientOptions& options, std::string_view name) {
   WHALE_RETURN_IF_ERROR(CheckName(name));
   WHALE_ASSIGN_OR_RETURN(auto client, Client::Connect(options));
-  return std::make_unique<Session>(
-      std::make_shared<SdkStore>(std::move(client)), name, options.timeout);
+  auto store = std::make_shared<SdkStore>(std::move(client));
+  store->core().EndAtRollback();
+  return std::make_unique<Session>(std::move(store), name, options.timeout);
 }
 
 Session::Session(std::shared_ptr<SdkStore> store, std::string_view name,

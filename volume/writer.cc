@@ -37,6 +37,10 @@ Writer::Writer(std::unique_ptr<Session> session, std::unique_ptr<Client> client,
   } else {
     info_.position = session_->takeover().position();
   }
+  {
+    const Lock lock = poller_.Enter();
+    store_.core().EndAtRollback(session_->store().core().footprint());
+  }
   fold_thread_ = StartThreadWithoutSignals([this] { RunFolds(); });
 }
 
@@ -249,6 +253,8 @@ void Writer::RunFolds() {
       continue;
     }
     std::vector<Slot> slots = journal_.SlotsToFold();
+    // Pages must not get records that a rollback has undone.
+    session_->store().core().EndAtRollback(store_.core().footprint());
     lock.unlock();
     std::optional<std::vector<Slot>> folded = RunFold(std::move(slots));
     lock = poller_.Enter();

@@ -17,6 +17,7 @@
 #include "control/core/plans.h"
 #include "control/core/policy.h"
 #include "control/core/pool_fit.h"
+#include "control/core/recovery/epoch_starts.h"
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_status.h"
 #include "control/core/split_messages.h"
@@ -445,6 +446,7 @@ void CoordinatorCore::UpdateMap(int64_t now_ns) {
   }
   AddSplits(state_.stored(), &next);
   AddLossMark(state_.stored(), &next);
+  AddEpochStarts(state_.stored(), &next);
   ReplaceMap(std::move(next), state_.stored().leader_term(), &map_);
 }
 

@@ -13,6 +13,7 @@
 #include "control/core/health/lone_source.h"
 #include "control/core/membership.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/recovery/epoch_starts.h"
 #include "control/core/restored.h"
 #include "logstore/history_message.h"
 
@@ -44,6 +45,7 @@ void AppendHistory(const ShardView& view, const Cut& cut,
   history.Add(Epoch(next->epoch()), Lsn(cut.start));
   history.Forget(
       Lsn(Planted(PlantedBug::kForgottenEarly) ? cut.start : whole_below));
+  RememberEpochStarts(history.entries().front().epoch.value(), next);
   logstore::FillHistory(history, next->mutable_history());
 }
 

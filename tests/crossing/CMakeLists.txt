@@ -2,6 +2,6 @@
 # sanitizer does not load the library of the Python package.
 if(NOT WHALE_SANITIZE)
   add_test(NAME crossing_test
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/crossing_test.py $<TARGET_FILE:whale> failover+drain graceful-restart)
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/crossing_test.py $<TARGET_FILE:whale>)
   set_tests_properties(crossing_test PROPERTIES LABELS process TIMEOUT 1200 COST 60)
 endif()

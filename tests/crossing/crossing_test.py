@@ -27,7 +27,7 @@ from volume_rows import Export, Volume  # noqa: E402
 
 ROWS = (Put, Transaction, Volume, Get, Count, List, Dump, Watch, Export, Backup)
 SAMPLE = ("split+failover", "absent-replacement+graceful-restart", "declare-lost+recover",
-          "drain+old-pool")
+          "drain+old-pool", "rollback")
 
 
 def events_of(seed):

@@ -93,6 +93,12 @@ absl::Status Access::FencedError() const {
 }
 
 bool Access::MayContinue() {
+  if (store_->is_rolled_back()) {
+    Fail(absl::AbortedError(absl::StrCat(
+        "the cluster was put back to an earlier state while volume ",
+        layout_.name,
+        " was in use; start this again, to use the volume as it was then")));
+  }
   // A shard that has lost its data replies as if keys had never been written.
   if (status_.ok() && store_->loss_mark() > loss_mark_) {
     Fail(LossError("a shard has lost writes (see `whale status`)"));

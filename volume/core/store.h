@@ -76,6 +76,9 @@ class Store {
   virtual void Pause(Done done) = 0;
   // As ClusterInfo::loss_mark.
   virtual uint64_t loss_mark() const = 0;
+  // The cluster was put back to a state without something that this store has
+  // seen. No request reaches that state.
+  virtual bool is_rolled_back() const { return false; }
 };
 
 }  // namespace whale::volume
