@@ -172,7 +172,8 @@ class ToolsTest(unittest.TestCase):
         cluster.kill(2)
         wait_for("a shard to wait", lambda: not cluster.status()["all_active"])
         for directory in (backups, self.work / "first"):
-            result = cluster.tool("backup", "--json", "--timeout", "1s", directory, code=2)
+            result = run(WHALE, "backup", "--json", "--cluster", cluster.address,
+                         "--timeout", "3s", directory, code=2)
             [shard] = json.loads(result.stdout)["skipped_shards"]
             self.assertIn(b"shard %d was unavailable" % shard, result.stderr)
         values, image = restored(backups, code=2)
