@@ -211,7 +211,6 @@ enum class PlantedBug : uint16_t {
   kBatchReplyUncommitted,  // a failed condition does not wait for its cause
   kBatchTombstoneIgnored,  // "absent since" ignores a tombstone
   kBatchFloorIgnored,      // "absent since" ignores the floor
-  kBatchDeletedExists,     // "exists" holds for a key that is deleted
   kBatchAnyShard,          // keys of other shards are accepted
   kBatchNotCopied,         // the request is parsed in the client's memory
   kBatchChangesSplit,      // changes end inside a batch
@@ -229,7 +228,6 @@ enum class PlantedBug : uint16_t {
   kVolumeExportUnchecked,    // an export misses folded records
   kVolumeRefusalFolded,      // the head passes a page that found no space
   kVolumeLostPageIsHole,     // a listing is trusted although values are lost
-  kRollbackUnnoticed,        // a writer continues a history that is undone
   kStandbyCountsOutage,      // a standby counts time in which writes failed
   kStandbyTakesAnyWriter,    // also one that runs without --standby
   // Splits.
@@ -249,7 +247,6 @@ enum class PlantedBug : uint16_t {
   kSplitMovedServed,         // the parent still serves its old range
   kSplitChangesMissChild,    // a reader of changes is not told of the child
   kReaderOldMap,             // readers keep to the map that they began with
-  kHandoverForgotten,        // a recovery of the store forgets the handovers
   kSplitMembersSkipped,      // the copy steps over the members of a batch
   kSplitTypeLost,            // the copy loses the type of a value
   kSplitBatchNotMoved,       // only a batch's first write can get kMoved
@@ -445,7 +442,6 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kBatchReplyUncommitted, "batch-reply-uncommitted"},
     {PlantedBug::kBatchTombstoneIgnored, "batch-tombstone-ignored"},
     {PlantedBug::kBatchFloorIgnored, "batch-floor-ignored"},
-    {PlantedBug::kBatchDeletedExists, "batch-deleted-exists"},
     {PlantedBug::kBatchAnyShard, "batch-any-shard"},
     {PlantedBug::kBatchNotCopied, "batch-not-copied"},
     {PlantedBug::kBatchChangesSplit, "batch-changes-split"},
@@ -462,7 +458,6 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kVolumeExportUnchecked, "volume-export-unchecked"},
     {PlantedBug::kVolumeRefusalFolded, "volume-refusal-folded"},
     {PlantedBug::kVolumeLostPageIsHole, "volume-lost-page-is-hole"},
-    {PlantedBug::kRollbackUnnoticed, "rollback-unnoticed"},
     {PlantedBug::kStandbyCountsOutage, "standby-counts-outage"},
     {PlantedBug::kStandbyTakesAnyWriter, "standby-takes-any-writer"},
     {PlantedBug::kSplitDoubtRerouted, "split-doubt-rerouted"},
@@ -481,7 +476,6 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSplitMovedServed, "split-moved-served"},
     {PlantedBug::kSplitChangesMissChild, "split-changes-miss-child"},
     {PlantedBug::kReaderOldMap, "reader-old-map"},
-    {PlantedBug::kHandoverForgotten, "handover-forgotten"},
     {PlantedBug::kSplitMembersSkipped, "split-members-skipped"},
     {PlantedBug::kSplitTypeLost, "split-type-lost"},
     {PlantedBug::kSplitBatchNotMoved, "split-batch-not-moved"},
