@@ -55,6 +55,7 @@ Json ReplicaJson(const proto::ClusterStatus& status,
   json["live_ratio"] = report->fullness() / 1000.0;
   json["tombstone_bytes"] = report->tombstone_bytes();
   json["gathered_bytes"] = report->gathered_bytes();
+  json["relays"] = report->relays();
   json["lag_bytes"] = report->lag_bytes();
   json["lag_us"] = report->lag_us();
   json["window_high_water_bytes"] = report->window_high_water_bytes();
@@ -76,6 +77,7 @@ Json ShardJson(const proto::ClusterStatus& status,
                {"policy",
                 {{"mirrors", policy.mirrors()},
                  {"by_value_max_bytes", policy.by_value_max_bytes()},
+                 {"by_value_is_chosen", policy.by_value_is_chosen()},
                  {"window_bytes", policy.window_bytes()},
                  {"lease_us", policy.lease_us()},
                  {"session_lease_us", policy.session_lease_us()},
@@ -86,6 +88,7 @@ Json ShardJson(const proto::ClusterStatus& status,
                  {"evicts", policy.evicts()}}},
                {"peer_lease_us", shard.peer_lease_us()},
                {"placed", shard.placed()},
+               {"fixed_chain", shard.fixed_chain()},
                {"replicas", Json::array()}};
   json["missing_values"] = 0;
   json["lost_values"] = 0;

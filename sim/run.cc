@@ -22,6 +22,7 @@
 #include "sim/final_operations.h"
 #include "sim/follower.h"
 #include "sim/link_faults.h"
+#include "sim/links/reorderer.h"
 #include "sim/lister.h"
 #include "sim/operator.h"
 #include "sim/scanner.h"
@@ -59,6 +60,7 @@ class Run {
     link_faults_ = std::make_unique<LinkFaults>(cluster_.get(), seed);
     clock_faults_ = std::make_unique<ClockFaults>(cluster_.get(), seed);
     operator_ = std::make_unique<Operator>(cluster_.get(), seed);
+    reorderer_ = std::make_unique<Reorderer>(cluster_.get(), seed);
     store_faults_ = std::make_unique<StoreFaults>(cluster_.get(), seed);
     stop_faults_ =
         std::make_unique<StopFaults>(cluster_.get(), workload_.get(), seed);
@@ -139,6 +141,7 @@ class Run {
   std::unique_ptr<StoreFaults> store_faults_;
   std::unique_ptr<StopFaults> stop_faults_;
   std::unique_ptr<FalseAlarms> false_alarms_;
+  std::unique_ptr<Reorderer> reorderer_;
   std::unique_ptr<Lister> lister_;
   std::unique_ptr<Scanner> scanner_;  // may be null
   std::unique_ptr<Follower> follower_;
@@ -322,6 +325,7 @@ bool Run::Safety() {
   if (options_.replaces_store) store_faults_->Start();
   if (options_.stops_servers) stop_faults_->Start();
   if (options_.false_alarms) false_alarms_->Start();
+  if (options_.reorders_chains) reorderer_->Start();
   if (options_.with_lister) lister_->Start();
   if (scanner_ != nullptr) scanner_->Start();
   if (options_.with_follower) follower_->Start();
@@ -356,6 +360,7 @@ bool Run::Heal() {
   false_alarms_->Stop();
   faults_->Heal();
   operator_->Stop();
+  reorderer_->Stop();
   store_faults_->Stop();
   if (RunUntil(kQuietNs, [this] {
         return stop_faults_->AreOver() && workload_->Quiet() &&

@@ -479,6 +479,7 @@ void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
   links.bytes_per_second = Pick<int64_t>(random, {2, 8, 100}) * 1'000'000;
   links.route_period_ns =
       Pick<int64_t>(random, {0, 13, 47, 47, 300}) * kMillisecond;
+  options->reorders_chains = random.Chance(0.3) && !options->checks_progress;
 }
 
 // The cluster fails over fast, and healthy servers are excluded. Only seeds of

@@ -33,6 +33,7 @@ struct ScenarioOptions {
   bool checks_progress = false;  // of writes, while a link has failed
   bool jumps_clocks = false;     // see clock_faults.h
   bool false_alarms = false;     // see failover/false_alarms.h
+  bool reorders_chains = false;  // see links/reorderer.h
   bool stops_servers = false;    // see stop_faults.h
 };
 

@@ -56,6 +56,7 @@ std::string Describe(const ScenarioOptions& options) {
     absl::StrAppend(&text, " full-links (", links.bytes_per_second, " B/s)",
                     links.route_period_ns > 0 ? " change-routes" : "");
   }
+  if (options.reorders_chains) text += " reorder-chains";
   if (options.fails_links) text += " fail-links";
   if (options.checks_progress) text += " (writes must go on)";
   if (c.fast_failover) text += " fast-failover";

@@ -50,7 +50,7 @@ whale_library(whale_stream_commands
 # A library, so that a test can run the commands as the next release would.
 whale_library(whale_commands
   SOURCES commands/all.cc commands/admin.cc commands/admin_common.cc commands/admin_policy.cc
-          commands/admin_declare_lost.cc commands/admin_recover.cc commands/admin_split.cc
+          commands/admin_declare_lost.cc commands/admin_recover.cc commands/admin_chain.cc commands/admin_split.cc
           commands/backup.cc commands/bench_persist.cc commands/bench_ycsb.cc
           commands/persist_senders.cc
           commands/cas.cc commands/coordinator.cc commands/delete.cc commands/dev.cc commands/doctor.cc commands/dump.cc

@@ -14,6 +14,7 @@
 #include "absl/time/time.h"
 #include "common/status_macros.h"
 #include "control/coordinator/standard_services.h"
+#include "control/core/chain_order.h"
 #include "control/core/plan/unused_input.h"
 #include "control/core/plans.h"
 #include "control/rpc/channel.h"
@@ -450,6 +451,11 @@ class AdminService final : public proto::Admin::CallbackService {
         context, Role::kReadOnly, [=](CoordinatorLoop& loop, auto* reactor) {
           loop.CheckPlan(*request, AnswerTo(reactor, response));
         });
+  }
+  grpc::ServerUnaryReactor* SetChain(grpc::CallbackServerContext* context,
+                                     const proto::SetChainRequest* request,
+                                     proto::AdminReply* response) override {
+    return Change(context, PlanChain, request, response);
   }
   grpc::ServerUnaryReactor* Balance(grpc::CallbackServerContext* context,
                                     const proto::BalanceRequest* request,

@@ -1,6 +1,6 @@
 # Plain computation: no thread, file or gRPC. The simulator runs it as it is.
 whale_library(whale_control_core
-  SOURCES activation.cc balance.cc change_reason.cc clocks.cc cluster_map.cc cluster_status.cc cluster_version.cc completeness.cc coordinator_core.cc
+  SOURCES activation.cc balance.cc chain_order.cc change_reason.cc clocks.cc cluster_map.cc cluster_status.cc cluster_version.cc completeness.cc coordinator_core.cc
           coordinator_requests.cc copy_progress.cc cut.cc damage.cc dead_connections.cc directives.cc
           formation.cc gateways.cc hand_over.cc holding.cc leases.cc links.cc membership.cc missing.cc next_configuration.cc placement.cc plans.cc
           policy.cc recent_changes.cc refusals.cc registry.cc restored.cc shard_change.cc shard_directive.cc shard_machine.cc

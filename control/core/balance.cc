@@ -151,6 +151,8 @@ std::map<uint32_t, int> Loads(const proto::StoredState& state) {
 void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard) {
   ServerList* placed = shard->mutable_placed();
   std::replace(placed->begin(), placed->end(), from, to);
+  ServerList* chain = shard->mutable_fixed_chain();
+  std::replace(chain->begin(), chain->end(), from, to);
 }
 
 void Balance(proto::StoredState* state) {

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/core/activation.h"
+#include "control/core/chain_order.h"
 #include "control/core/damage.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
@@ -69,6 +70,7 @@ std::string WhyChange(const ShardView& view) {
   if (std::string why = WhySplitChanges(view); !why.empty()) return why;
   if (state.damaged_since_ns != 0) return WhyReplaceDamaged(view);
   std::string why = WhyMembersChange(view);
+  if (why.empty()) why = WhyReorder(view);
   if (!why.empty() || state.wanted_primary == 0) return why;
   return absl::StrCat("server ", state.wanted_primary, " is to lead it");
 }

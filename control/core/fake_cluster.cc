@@ -218,6 +218,8 @@ void FakeCluster::CheckStore(const proto::StoredState& next) {
     configuration.clear_missing_at();
     configuration.clear_declared_lost();
     configuration.mutable_policy()->clear_copy_bytes_per_second();
+    configuration.mutable_policy()->clear_by_value_is_chosen();
+    configuration.clear_fixed_chain();
     const std::string text = configuration.SerializeAsString();
     const auto [it, first] =
         configurations_.insert({{shard.shard(), shard.epoch()}, text});

@@ -82,6 +82,7 @@ absl::StatusOr<proto::StoredShard> EmptyShard(const ShardView& view,
   next.set_shard(view.shard);
   InheritPeerLeases(view.wanted(), &next);
   *next.mutable_placed() = view.wanted().placed();
+  *next.mutable_fixed_chain() = view.wanted().fixed_chain();
   *next.mutable_policy() = view.wanted().has_next_policy()
                                ? view.wanted().next_policy()
                                : view.wanted().policy();

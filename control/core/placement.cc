@@ -22,8 +22,8 @@ std::vector<Move> MovesTo(const proto::StoredState& stored,
         workers == 1
             ? primaries_on
             : WorkerServer(primaries_on, WorkerOfShard(workers, shard.shard()));
-    if (shard.members(0) != server && Contains(shard.placed(), server) &&
-        Contains(shard.members(), server)) {
+    if (shard.fixed_chain().empty() && shard.members(0) != server &&
+        Contains(shard.placed(), server) && Contains(shard.members(), server)) {
       moves.push_back({shard.shard(), server});
     }
   }
@@ -39,7 +39,7 @@ std::vector<Move> MovesToSpread(const proto::StoredState& stored,
   std::vector<const proto::StoredShard*> unmoved;
   for (const proto::StoredShard& shard : stored.shards()) {
     ++primaries[shard.members(0)];
-    unmoved.push_back(&shard);
+    if (shard.fixed_chain().empty()) unmoved.push_back(&shard);
   }
   std::vector<Move> moves;
   while (true) {

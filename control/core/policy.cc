@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/by_value.h"
 #include "common/status_macros.h"
 #include "control/core/plans.h"
 #include "control/core/server_list.h"
@@ -13,7 +14,7 @@
 namespace whale::control {
 
 uint64_t DefaultByValueMaxBytes(std::string_view fabric) {
-  return fabric.starts_with("verbs") ? 256 : 4096;  // "verbs+tcp", too
+  return ByValueMaxBytesOf(fabric);
 }
 
 proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
@@ -176,6 +177,17 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
 
 namespace {
 
+bool NamesField(const proto::SetPolicyRequest& request, const char* field) {
+  return std::ranges::count(request.fields(), field) != 0;
+}
+
+// Copies the fields that take effect without a new configuration.
+void CopyImmediateFields(const proto::Policy& from, proto::Policy* to) {
+  to->set_copy_bytes_per_second(from.copy_bytes_per_second());
+  to->set_by_value_is_chosen(from.by_value_is_chosen());
+  to->set_replace_after_us(from.replace_after_us());
+}
+
 // The policy that `request` asks for in place of `current`.
 absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
                                         const proto::Policy& current,
@@ -185,6 +197,12 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
     proto::Policy kept = Completed(current, state.policy());
     kept.set_waits_for_lease(current.waits_for_lease());
     WHALE_ASSIGN_OR_RETURN(policy, WithFieldsOf(request, std::move(kept)));
+  }
+  if (NamesField(request, "by_value_max_bytes")) {
+    policy.set_by_value_is_chosen(true);
+  } else if (NamesField(request, "by_value_is_chosen") &&
+             !policy.by_value_is_chosen()) {
+    policy.set_by_value_max_bytes(ByValueMaxBytesOf(state.fabric()));
   }
   WHALE_RETURN_IF_ERROR(CheckPolicy(policy, state.replicas()));
   return policy;
@@ -196,8 +214,7 @@ const proto::Policy& PlannedPolicy(const proto::StoredShard& shard) {
 
 bool AsksForOneReplica(const proto::SetPolicyRequest& request) {
   return request.policy().min_replicas() == 1 &&
-         (request.fields().empty() ||
-          std::ranges::count(request.fields(), "min_replicas") != 0);
+         (request.fields().empty() || NamesField(request, "min_replicas"));
 }
 
 }  // namespace
@@ -214,7 +231,8 @@ absl::StatusOr<bool> IsPlanned(const proto::SetPolicyRequest& request,
                          Requested(request, planned, state));
   return SamePolicy(asked, planned) &&
          asked.replace_after_us() == planned.replace_after_us() &&
-         asked.copy_bytes_per_second() == planned.copy_bytes_per_second();
+         asked.copy_bytes_per_second() == planned.copy_bytes_per_second() &&
+         asked.by_value_is_chosen() == planned.by_value_is_chosen();
 }
 
 absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
@@ -240,10 +258,7 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
     if (AsksForOneReplica(request)) shard.set_consent_epoch(shard.epoch());
     next.set_longest_lease_us(
         std::max(next.longest_lease_us(), policy.lease_us()));
-    // This takes effect without a new configuration.
-    shard.mutable_policy()->set_copy_bytes_per_second(
-        policy.copy_bytes_per_second());
-    shard.mutable_policy()->set_replace_after_us(policy.replace_after_us());
+    CopyImmediateFields(policy, shard.mutable_policy());
     if (SamePolicy(shard.policy(), policy)) {
       shard.clear_next_policy();
     } else {

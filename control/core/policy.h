@@ -33,7 +33,7 @@ absl::Status CheckPolicy(const proto::Policy& policy, uint32_t replicas);
 proto::Policy Completed(const proto::Policy& wanted,
                         const proto::Policy& current);
 
-// Compares all but the limit of copies, which is not part of a configuration.
+// Compares the fields that are part of a configuration.
 bool SamePolicy(const proto::Policy& a, const proto::Policy& b);
 
 // `policy` with the fields that `request` names. kInvalidArgument: it has none

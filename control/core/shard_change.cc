@@ -8,6 +8,7 @@
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
+#include "control/core/chain_order.h"
 #include "control/core/damage.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
@@ -220,7 +221,7 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
                                                 *view.ReportOf(member));
                        });
   });
-  const absl::StatusOr<Cut> cut = CutOf(view, change);
+  absl::StatusOr<Cut> cut = CutOf(view, change);
   if (!cut.ok()) {
     sealing.why_no_cut = std::string(cut.status().message());
     // A server that has more may have come back meanwhile.
@@ -230,6 +231,7 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
     }
     return;
   }
+  Reorder(view, change, &*cut);
   decision->store = NextConfiguration(view, change, *cut);
   NoteCut(view, change, *cut, &change.progress.record);
   // A process that has ended the old epoch uses no lease of it any more.

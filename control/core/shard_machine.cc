@@ -6,6 +6,7 @@
 #include "common/check.h"
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
+#include "control/core/chain_order.h"
 #include "control/core/change_reason.h"
 #include "control/core/damage.h"
 #include "control/core/health/member_health.h"
@@ -89,6 +90,7 @@ ShardDecision ShardMachine::Advance(const ClusterView& cluster) {
   } else if (state_.damaged_since_ns == 0) {
     state_.damaged_since_ns = view.now_ns();
   }
+  TuneChain(view, &state_);
   std::string reason = WhyChange(view);
   if (reason.empty()) {
     AdvanceActivation(view, &decision);

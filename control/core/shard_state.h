@@ -14,6 +14,7 @@
 #include <variant>
 #include <vector>
 
+#include "control/core/chain_state.h"
 #include "control/core/change_record.h"
 #include "control/core/health/health_state.h"
 
@@ -128,6 +129,7 @@ struct ShardState {
   std::variant<Starting, Serving, Stuck, Change> phase;
   Activation activation;
   HeardCommitted heard;
+  ChainState chain;
   // A connection between members died: what the change for it gives as its
   // reason. Empty: none did since the last change began.
   std::string dead_connection;

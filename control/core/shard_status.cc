@@ -124,6 +124,7 @@ proto::ShardEntry EntryFor(const ShardView& view) {
   *entry.mutable_policy() = stored.policy();
   entry.set_peer_lease_us(stored.peer_lease_us());
   *entry.mutable_placed() = stored.placed();
+  *entry.mutable_fixed_chain() = stored.fixed_chain();
   entry.set_active(view.serves());
   if (!entry.active()) entry.set_why_not(WhyNotServing(view));
   return entry;

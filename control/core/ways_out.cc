@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "control/core/chain_order.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
 
@@ -91,6 +92,9 @@ void AddWaysOut(const ClusterView& cluster,
                 proto::ClusterStatus* status) {
   AddForShards(cluster, shards, status);
   AddForServers(cluster, status);
+  for (const ShardMachine& shard : shards) {
+    WarnOfChain(shard.View(cluster), status);
+  }
 }
 
 }  // namespace whale::control

@@ -348,6 +348,12 @@ absl::StatusOr<proto::AdminReply> ClusterClient::MoveShard(
                                    absl::ZeroDuration(), timeout);
 }
 
+absl::StatusOr<proto::AdminReply> ClusterClient::SetChain(
+    const proto::SetChainRequest& request, absl::Duration timeout) {
+  return impl_->Call<proto::Admin>(&proto::Admin::Stub::SetChain, request,
+                                   absl::ZeroDuration(), timeout);
+}
+
 absl::StatusOr<proto::AdminReply> ClusterClient::Balance(
     absl::Duration timeout) {
   return impl_->Call<proto::Admin>(&proto::Admin::Stub::Balance,

@@ -61,6 +61,8 @@ class ClusterClient {
                                           absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> MoveShard(
       const proto::MoveShardRequest& request, absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> SetChain(
+      const proto::SetChainRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Balance(absl::Duration timeout);
   // kUnimplemented: the coordinator is too old.
   absl::StatusOr<proto::PlanProgress> CheckPlan(

@@ -192,6 +192,7 @@ void RegisterRaiseVersion(Program& program) {
 void RegisterAdmin(Program& program) {
   program.Group("admin", "Changes a running cluster");
   for (const Simple& simple : SimpleCommands()) RegisterSimple(program, simple);
+  RegisterSetChain(program);
   RegisterSplit(program);
   RegisterSetPolicy(program);
   RegisterRotateKey(program);

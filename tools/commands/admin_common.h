@@ -55,6 +55,7 @@ int FinishRequest(const absl::StatusOr<proto::AdminReply>& reply,
                   const proto::CheckPlanRequest& plan, const AdminFlags& flags,
                   control::ClusterClient& client);
 
+void RegisterSetChain(Program& program);
 void RegisterSetPolicy(Program& program);
 
 }  // namespace whale::tools

@@ -1,4 +1,5 @@
 // whale admin set-policy: changes the policy of running shards.
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -21,6 +22,7 @@ namespace {
 // For so long a coordinator waits until a policy is in force.
 constexpr absl::Duration kPolicyPatience = absl::Seconds(10);
 constexpr char kUnchanged[] = "unchanged";
+constexpr char kByValueIsChosen[] = "by_value_is_chosen";
 
 struct PolicyFlags {
   AdminFlags common;
@@ -68,7 +70,8 @@ constexpr PolicyNumber kPolicyNumbers[] = {
     {"mirrors", "mirrors", "N", ParseCountFromTo<0, control::kMaxReplicas - 1>,
      "backups that must have a value before its write is acknowledged"},
     {"by-value-max-bytes", "by_value_max_bytes", "SIZE", ParseBytes,
-     "records up to this size are sent whole to every backup at once"},
+     "records up to this size are sent whole to every backup at once; auto: "
+     "by the fabric, and relayed on a full link"},
     {"window-bytes", "window_bytes", "SIZE", ParsePositiveBytes,
      "max acknowledged bytes that are not yet on every replica"},
     {"lease", "lease_us", "TIME", ParsePositiveMicroseconds,
@@ -86,6 +89,10 @@ constexpr PolicyNumber kPolicyNumbers[] = {
 
 absl::Status SetNumber(const PolicyNumber& number, std::string_view text,
                        proto::SetPolicyRequest* request) {
+  if (text == "auto" && std::string_view(number.flag) == "by-value-max-bytes") {
+    request->add_fields(kByValueIsChosen);
+    return absl::OkStatus();
+  }
   WHALE_ASSIGN_OR_RETURN(const uint64_t value, number.parse(text));
   const auto* field =
       proto::Policy::descriptor()->FindFieldByName(number.field);
@@ -154,7 +161,8 @@ absl::StatusOr<proto::AdminReply> SendPolicy(
     const proto::SetPolicyRequest& request, const AdminFlags& flags,
     control::ClusterClient& client) {
   auto reply = client.SetPolicy(request, flags.timeout);
-  if (absl::IsUnimplemented(reply.status())) {
+  if (absl::IsUnimplemented(reply.status()) &&
+      std::ranges::count(request.fields(), kByValueIsChosen) == 0) {
     return SetWholePolicies(request, flags.timeout, client);
   }
   if (reply.ok() && reply->policy_is_pending() && !flags.wait &&

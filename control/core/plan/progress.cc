@@ -10,6 +10,7 @@
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "control/core/balance.h"
+#include "control/core/chain_order.h"
 #include "control/core/membership.h"
 #include "control/core/plan/misfits.h"
 #include "control/core/plan/stand_ins.h"
@@ -95,6 +96,24 @@ class PlanCheck {
                         move.to_server_id(), " any more", kWhoUndoes));
     }
     AreFinished([&](const ShardView& it) { return it.shard == move.shard(); });
+    return absl::OkStatus();
+  }
+
+  absl::Status IsOrdered(const proto::SetChainRequest& chain) {
+    WHALE_RETURN_IF_ERROR(CheckExists(chain.shard()));
+    const ShardView view = shards_[chain.shard()].View(cluster_);
+    const std::string shard = absl::StrCat("shard ", view.shard);
+    if (!std::ranges::equal(view.stored().fixed_chain(), chain.servers())) {
+      Fail(absl::StrCat(shard, " is to have another chain", kWhoUndoes));
+    }
+    if (chain.servers().empty()) return absl::OkStatus();
+    if (std::string why = WhyChainIsIgnored(view); !why.empty()) {
+      Fail(std::move(why));
+    }
+    AreFinished([&](const ShardView& it) { return it.shard == view.shard; });
+    if (!std::ranges::equal(view.stored().members(), chain.servers())) {
+      WaitFor(absl::StrCat(shard, " has not changed its chain yet"));
+    }
     return absl::OkStatus();
   }
 
@@ -235,6 +254,9 @@ absl::StatusOr<proto::PlanProgress> ProgressOf(
       break;
     case proto::CheckPlanRequest::kMoveShard:
       WHALE_RETURN_IF_ERROR(check.IsMoved(request.move_shard()));
+      break;
+    case proto::CheckPlanRequest::kSetChain:
+      WHALE_RETURN_IF_ERROR(check.IsOrdered(request.set_chain()));
       break;
     case proto::CheckPlanRequest::kBalance:
       check.IsBalanced();

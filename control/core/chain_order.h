@@ -1,0 +1,45 @@
+// The order of a shard's members: as an operator has fixed it, or with the
+// slowest sender last (protocol, section 5, "The order of the chain").
+//
+// A sender is moved on trial, and moved back if the shard is no faster. Only an
+// operator's order is stored; after a take-over, a trial's order simply stays.
+//
+// Thread-safety: pure functions.
+#ifndef WHALE_CONTROL_CORE_CHAIN_ORDER_H_
+#define WHALE_CONTROL_CORE_CHAIN_ORDER_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "control/core/cut.h"
+#include "control/core/shard_view.h"
+#include "proto/control.pb.h"
+
+namespace whale::control {
+
+// Errors: kNotFound (the shard), kInvalidArgument (a stranger, a server that is
+// repeated or left out), kFailedPrecondition (`if_epoch`, zones).
+absl::StatusOr<std::string> PlanChain(const proto::SetChainRequest& request,
+                                      proto::StoredState* state);
+
+// Returns why the operator's order is not applied: moves, zones or mirrors have
+// changed since it was accepted. Empty: it is, or there is none.
+std::string WhyChainIsIgnored(const ShardView& view);
+
+// Watches the chain, and sets the order that the next change is to bring.
+void TuneChain(const ShardView& view, ShardState* state);
+
+// Returns why the shard changes for its order; empty if it does not.
+std::string WhyReorder(const ShardView& view);
+
+// Puts the backups of `cut` into the wanted order, unless something has failed.
+void Reorder(const ShardView& view, const Change& change, Cut* cut);
+
+// Names the hop that limits the chain, and an order that is ignored.
+void WarnOfChain(const ShardView& view, proto::ClusterStatus* status);
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_CORE_CHAIN_ORDER_H_
