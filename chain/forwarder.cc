@@ -63,7 +63,7 @@ size_t Forwarder::Plan(const logstore::Log& log, Lsn end, WorkRequest* out,
 }
 
 bool Forwarder::HasRoom() const {
-  return in_flight_ < config_.max_in_flight ||
+  return in_flight_ < free_batches_ ||
          (in_flight_ < kBatchesForBytes + config_.max_in_flight &&
           in_flight_ < kMaxInFlight &&
           counters_.bytes - acked_bytes_ < max_bytes_);

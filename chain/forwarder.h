@@ -67,6 +67,9 @@ class Forwarder {
   // The primary sends the successor nothing of these records. REQUIRES: an
   // earlier range has been sent.
   void set_relayed(replica::LsnRange range) { relayed_ = range; }
+  // Lowers `max_in_flight`, for a link on which so many batches take long.
+  void set_free_batches(size_t count) { free_batches_ = count; }
+  size_t free_batches() const { return free_batches_; }
   // More than `max_in_flight` batches may be in flight while they have fewer
   // bytes than this. Batches grow with it.
   void set_max_bytes(uint64_t bytes) { max_bytes_ = bytes; }
@@ -129,6 +132,7 @@ class Forwarder {
   Lsn acked_;
   Lsn by_value_from_ = kMaxLsn;
   replica::LsnRange relayed_;
+  size_t free_batches_ = config_.max_in_flight;
   uint64_t max_bytes_ = 0;
   uint64_t acked_bytes_ = 0;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO

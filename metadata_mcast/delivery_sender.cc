@@ -140,8 +140,9 @@ size_t DeliverySender::Plan(const logstore::Log& log, Lsn end, Lsn committed,
   blocked_on_ring_ = false;
   if (posted_ >= end || !HasRoom(capacity)) return 0;
   Batch batch(out, capacity, staging, Flushes(config_.flush), cells_per_batch_);
-  if (relayed_from_ != Lsn()) [[unlikely]]
-    end = RelayedBatchEnd(log, end);
+  if (relayed_from_ != Lsn() || end - posted_ > max_batch_bytes_) [[unlikely]] {
+    end = ShortBatchEnd(log, end);
+  }
   const Lsn lsn = PlanRecords(log, end, batch);
   if (lsn == posted_) return 0;
   return Finish(lsn, committed, cookie, batch);
@@ -155,12 +156,18 @@ size_t DeliverySender::PlanCommit(Lsn committed, WorkRequest* out,
   return Finish(posted_, committed, cookie, batch);
 }
 
-// The last batch that may be in flight takes all that is left.
-Lsn DeliverySender::RelayedBatchEnd(const logstore::Log& log, Lsn end) const {
-  if (in_flight_ + 1 == max_in_flight_) return end;
+// The last batch of relayed records that may be in flight takes what is left.
+Lsn DeliverySender::ShortBatchEnd(const logstore::Log& log, Lsn end) const {
+  const uint64_t max_bytes =
+      relayed_from_ != Lsn() && in_flight_ + 1 < max_in_flight_
+          ? std::min(relayed_batch_bytes_, max_batch_bytes_)
+          : max_batch_bytes_;
   Lsn lsn = SkipImplicitPad(log, posted_, end);
-  while (lsn < end && lsn - posted_ <= relayed_batch_bytes_) {
-    lsn = log.After(lsn, logstore::RecordBytes(log.HeaderAt(lsn)));
+  for (uint64_t bytes = 0; lsn < end && bytes <= max_bytes;) {
+    const RecordHeader& header = log.HeaderAt(lsn);
+    bytes += by_value(header) ? logstore::RecordBytes(header)
+                              : sizeof(MetadataRecord);
+    lsn = log.After(lsn, logstore::RecordBytes(header));
   }
   return std::min(lsn, end);
 }

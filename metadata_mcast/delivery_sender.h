@@ -86,6 +86,8 @@ class DeliverySender {
     relayed_from_ = lsn;
     relayed_batch_bytes_ = batch_bytes;
   }
+  // A batch ends with the record that brings it to so many bytes.
+  void set_max_batch_bytes(uint64_t bytes) { max_batch_bytes_ = bytes; }
   // For a chain backup: it has acknowledged the relayed records from `begin` up
   // to `end`. They count as delivered once all before them is.
   void OnRelayed(Lsn begin, Lsn end) {
@@ -157,8 +159,8 @@ class DeliverySender {
 
   // Returns the position up to which records were added to the batch.
   Lsn PlanRecords(const logstore::Log& log, Lsn end, Batch& batch);
-  // Where a batch of relayed records ends, at most at `end`.
-  Lsn RelayedBatchEnd(const logstore::Log& log, Lsn end) const;
+  // Where a batch that must be short ends, at most at `end`.
+  Lsn ShortBatchEnd(const logstore::Log& log, Lsn end) const;
   // Returns nullptr if the backup has not granted the segment of `lsn`.
   const fabric::Grant* SegmentOf(const logstore::Log& log, Lsn lsn);
   bool PlanBytes(const logstore::Log& log, Lsn lsn, uint64_t length,
@@ -190,6 +192,7 @@ class DeliverySender {
   Lsn by_value_from_ = kMaxLsn;
   Lsn relayed_from_;
   uint64_t relayed_batch_bytes_ = 0;
+  uint64_t max_batch_bytes_ = UINT64_MAX;
   uint64_t ring_position_ = 0;
   uint64_t ring_released_ = 0;
   std::array<Lsn, kMaxInFlight> batch_ends_{};  // FIFO

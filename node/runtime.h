@@ -6,8 +6,10 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <string_view>
 
+#include "chain/copy_yield.h"
 #include "common/clock.h"
 #include "common/cluster_clock.h"
 #include "common/stage_costs.h"
@@ -46,6 +48,8 @@ struct Runtime {
   // All shards share the server's link.
   primary::LinkTotals link_totals;
   primary::RouteChoice route;
+  chain::SentRate sent_rate;
+  std::map<ServerId, chain::CopyYield> copy_yields;  // by source
   size_t paced_shards = 0;     // in which writes wait for the link
   int64_t copy_at_ns = 0;      // when learners may copy on, by their limit
   uint64_t fetched_bytes = 0;  // of values that clients put

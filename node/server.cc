@@ -14,6 +14,7 @@
 #include "node/callers.h"
 #include "node/client_port.h"
 #include "node/client_values.h"
+#include "node/copy_pace.h"
 #include "node/health/health_watch.h"
 #include "node/lease.h"
 #include "node/link_watch.h"
@@ -310,6 +311,9 @@ inline void Server::Impl::OnMessage(size_t index) {
     requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
     if (split_.OnMessage(peer->id, {event.data, event.length_bytes})) return;
+    if (TakeCopyPace(&runtime_, peer->id, {event.data, event.length_bytes})) {
+      return;
+    }
     uint16_t shard = 0;
     if (event.length_bytes >= 4) std::memcpy(&shard, event.data + 2, 2);
     if (Replica* replica = requests_->Find(shard)) {

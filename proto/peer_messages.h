@@ -38,11 +38,15 @@ enum class PeerMessageType : uint8_t {
   // types ignore them.
   kWantRecord = 13,  // RecordPart alone: the sender's copy is corrupt
   kRecordPart = 14,  // RecordPart, then `count` bytes of the record
-  // Between the primaries of a split. Shard and epoch are the parent's.
+  // Between the child's primary and a member of the parent of a split. Shard
+  // and epoch are the parent's.
   kWantRange = 15,  // child -> parent
   kRange = 16,      // parent -> child: records, to read
   // From cluster version 13 on, in an epoch with peer leases.
   kEpochCells = 17,  // each member -> each other member
+  // To a learner or a child, from a source whose deliveries queue. It carries
+  // epoch 0, so that releases without this type ignore it.
+  kCopyPace = 18,
 };
 
 struct PeerHeader {
@@ -107,6 +111,12 @@ struct CopyLimit {
 };
 static_assert(sizeof(CopyLimit) == 40);
 
+struct CopyPace {
+  PeerHeader header;
+  uint64_t sent_bytes_per_second;  // as deliveries and along chains
+};
+static_assert(sizeof(CopyPace) == 24);
+
 // How far settled records have been copied: sessions by number, answers by the
 // LSN of their outcome, missing values by version, keys by
 // logstore::Index::Cursor.
@@ -151,7 +161,7 @@ struct WantRange {
   PeerHeader header;  // `count`: number of the request
   RangePosition from;
   uint32_t child;
-  uint32_t run_only;  // 1: no keys, because of the limit of copying
+  uint32_t run_only;  // 1: no keys. A backup gives only keys, never the run
 };
 static_assert(sizeof(WantRange) == 56);
 

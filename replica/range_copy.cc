@@ -205,8 +205,11 @@ FilledRange FillRange(const ReplicaState& state, const RangeOrder& order,
   }
   RangeFiller filler(state, order, at, buffer);
   if (order.keys == RangeOrder::Keys::kFirst) filler.AddKeys();
-  filler.AddRun();
-  if (order.keys == RangeOrder::Keys::kLast) filler.AddKeys();
+  if (order.keys != RangeOrder::Keys::kOnly) filler.AddRun();
+  if (order.keys == RangeOrder::Keys::kLast ||
+      order.keys == RangeOrder::Keys::kOnly) {
+    filler.AddKeys();
+  }
   return filler.result();
 }
 

@@ -23,7 +23,7 @@ namespace whale::replica {
 struct RangeOrder {
   HashRange range;
   Lsn until;  // of the run; all below it is applied, and replicated
-  enum class Keys { kFirst, kLast, kNone } keys = Keys::kLast;
+  enum class Keys { kFirst, kLast, kNone, kOnly } keys = Keys::kLast;
 };
 
 struct FilledRange {

@@ -34,6 +34,8 @@ void AddSplits(const proto::StoredState& stored, proto::Directive* directive) {
   copy->set_child(split.child());
   copy->set_parent_epoch(parent.epoch());
   copy->set_parent_primary(parent.members(0));
+  copy->mutable_parent_backups()->Add(parent.members().begin() + 1,
+                                      parent.members().end());
   *copy->mutable_position() = split.position();
 }
 

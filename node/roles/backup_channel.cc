@@ -11,6 +11,9 @@ namespace {
 constexpr int64_t kWakeEveryNs = 200'000;
 // A backup that told nothing for so long while others lack records sleeps.
 constexpr int64_t kSilentNs = 5'000'000;
+// A batch has what the link carries in this time, and at least so many bytes.
+constexpr int64_t kDeliveryBatchNs = 250'000'000;
+constexpr uint64_t kMinDeliveryBatchBytes = 256 << 10;
 
 }  // namespace
 
@@ -68,6 +71,11 @@ bool BackupChannel::OnReady(const wire::BackupReady& message,
       .has_chain = configuration_->mirrors < configuration_->backups(),
       .scratch = parts_.landing->scratch()});
   sender_->set_limit(parts_.state->limit);
+  if (parts_.runtime->options.adapts_to_links) {
+    sender_->set_max_batch_bytes(kMinDeliveryBatchBytes);
+  }
+  sized_at_ = sender_->acked();
+  sized_at_ns_ = parts_.runtime->now_ns;
   epoch_cells_ = ToGrant(message.epoch_cells);
   for (const wire::SegmentGrantEntry& entry : early_grants_) {
     sender_->AddSegment(entry.number, ToGrant(entry.grant));
@@ -108,6 +116,23 @@ bool BackupChannel::Deliver(Lsn end, Lsn own_durable, Lsn by_value_from) {
       after.metadata_records - before.metadata_records;
   TimeDelivery();
   return true;
+}
+
+void BackupChannel::SizeBatches() {
+  const int64_t now_ns = parts_.runtime->now_ns;
+  if (!sender_ || !parts_.runtime->options.adapts_to_links ||
+      now_ns - sized_at_ns_ < kDeliveryBatchNs / 8 ||
+      sender_->acked() == sized_at_) {
+    return;
+  }
+  const double bytes_per_ns =
+      static_cast<double>(sender_->acked() - sized_at_) /
+      static_cast<double>(now_ns - sized_at_ns_);
+  sender_->set_max_batch_bytes(
+      std::max(kMinDeliveryBatchBytes,
+               static_cast<uint64_t>(bytes_per_ns * kDeliveryBatchNs)));
+  sized_at_ = sender_->acked();
+  sized_at_ns_ = now_ns;
 }
 
 // Times the batch just posted, if it is sampled and no other is being timed.

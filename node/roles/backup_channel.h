@@ -61,6 +61,9 @@ class BackupChannel {
     sender_->set_relayed_from(lsn, batch_bytes);
   }
   void OnRelayed(Lsn begin, Lsn end) { sender_->OnRelayed(begin, end); }
+  // Keeps batches so short that they complete often on a slow link: only
+  // completions and cells show that link and backup work. Call it regularly.
+  void SizeBatches();
   // Sends the commit watermark alone, if no delivery has carried it.
   void TellCommitted();
   // Returns true if the commit watermark has not been sent and could be.
@@ -112,6 +115,8 @@ class BackupChannel {
   bool may_make_room_ = false;
   int64_t told_at_ns_ = 0;
   int64_t woken_at_ns_ = 0;
+  Lsn sized_at_;  // acknowledged when batches were last sized
+  int64_t sized_at_ns_ = 0;
   // After so many more completions the batch whose delivery is timed is
   // complete; 0: none is timed.
   size_t timed_in_ = 0;

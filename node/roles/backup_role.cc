@@ -199,6 +199,7 @@ bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
     case wire::PeerMessageType::kWantRange:
     case wire::PeerMessageType::kRange:
     case wire::PeerMessageType::kEpochCells:
+    case wire::PeerMessageType::kCopyPace:
       return false;
   }
   return false;

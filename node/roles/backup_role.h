@@ -28,6 +28,7 @@
 #include "node/roles/progress_sender.h"
 #include "node/roles/role.h"
 #include "node/roles/shard_parts.h"
+#include "node/roles/split_parts.h"
 #include "node/roles/stored_cell.h"
 
 namespace whale::node {
@@ -44,6 +45,10 @@ class BackupRole final : public Role {
   // Serve.
   void Announce();
   void Serve(const Get& get) { reads_.Serve(get); }
+
+  SplitParts ForSplit() {
+    return {&parts_, &configuration_, nullptr, &copy_source_};
+  }
 
   // --- Role ---
   bool OnMessage(ServerId from, std::span<const std::byte> message) override;

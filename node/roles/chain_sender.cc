@@ -5,6 +5,18 @@
 #include "node/grants.h"
 
 namespace whale::node {
+namespace {
+
+// Messages wait behind the batches. So does the end of an epoch, and a sender
+// that takes too long for that loses its connections.
+size_t NextFreeBatches(size_t count, int64_t took_ns) {
+  constexpr int64_t kMaxChainQueueNs = 200'000'000;
+  if (took_ns > kMaxChainQueueNs) return std::max<size_t>(count / 2, 2);
+  if (took_ns > kMaxChainQueueNs / 2) return count;
+  return std::min(count + 1, chain::kFreeBatches);
+}
+
+}  // namespace
 
 ChainSender::ChainSender(Runtime* runtime, Peers* peers,
                          const logstore::Log* log,
@@ -64,6 +76,9 @@ bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie,
   runtime_->counters.chain_bytes += sent_bytes() - before;
   if (!runtime_->options.adapts_to_links) return posted;
   is_backlogged_ = forwarder_->sent() < end;
+  if (is_backlogged_ && forwarder_->in_flight() >= forwarder_->free_batches()) {
+    runtime_->sent_rate.OnQueue(runtime_->now_ns);
+  }
   if (posted) TimeBatch(before);
   return posted;
 }
@@ -76,7 +91,7 @@ void ChainSender::TimeBatch(uint64_t before) {
   const int64_t now_ns = runtime_->now_ns;
   if (!bound_.IsDue(now_ns) ||
       (is_lone && now_ns - bound_.lone_at_ns() < 8 * bound_.lone_ns()) ||
-      (!is_lone && forwarder_->in_flight() < chain::kFreeBatches)) {
+      (!is_lone && forwarder_->in_flight() < forwarder_->free_batches())) {
     return;
   }
   bound_.Time(sent_bytes(), sent_bytes() - acked, is_lone, now_ns);
@@ -87,6 +102,8 @@ void ChainSender::OnCompletion() {
   forwarder_->OnCompletion();
   if (bound_.OnDone(forwarder_->acked_bytes(), runtime_->now_ns)) {
     forwarder_->set_max_bytes(bound_.bytes());
+    forwarder_->set_free_batches(
+        NextFreeBatches(forwarder_->free_batches(), bound_.last().took_ns));
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "node/copy_pace.h"
 #include "node/grants.h"
 #include "replica/settled_copy.h"
 
@@ -145,6 +146,7 @@ void CopySource::OnWantSegments(ServerId from,
   limit.begin = log.begin().value();
   limit.limit = std::max(state.limit, log.begin()).value();
   parts_.peers->Send(from, std::as_bytes(std::span(&limit, 1)));
+  TellCopyPace(parts_.runtime, parts_.peers, from);
 }
 
 void CopySource::OnWantSettled(ServerId from,

@@ -1,6 +1,7 @@
 #include "node/roles/learner_role.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "common/planted_bug.h"
@@ -95,7 +96,8 @@ uint64_t LearnerRole::PaceToTell() const {
   // A slow link may take long for a segment, which is all that the primary sees
   // otherwise.
   const bool gets_on = parts_.runtime->options.adapts_to_links &&
-                       parts_.runtime->now_ns - got_on_at_ns_ < kGetsOnNs;
+                       parts_.runtime->now_ns <
+                           std::max(got_on_at_ns_, YieldsUntilNs()) + kGetsOnNs;
   return gets_on ? at().value() + (race_.is_lost() ? 1 : 0) : 0;
 }
 
@@ -248,8 +250,14 @@ bool LearnerRole::Copy() {
   return busy || reading_;
 }
 
+// The primary must hear of the learner during a long READ or pause, too.
 int64_t LearnerRole::NextDeadlineNs() const {
   if (stopped_) return INT64_MAX;
+  if (!parts_.runtime->options.adapts_to_links) return NextCopyNs();
+  return std::min(NextCopyNs(), parts_.runtime->now_ns + kAskAgainNs);
+}
+
+int64_t LearnerRole::NextCopyNs() const {
   if (disk_.must_wait()) return parts_.runtime->now_ns + kAskNs;
   const int64_t settled_ns = std::max(NextReadNs(), settled_.NextDeadlineNs());
   if (reading_) return settled_ns;
@@ -259,9 +267,18 @@ int64_t LearnerRole::NextDeadlineNs() const {
                std::min(ask_at_ns_, parts_.runtime->now_ns + kAskNs)));
 }
 
+int64_t LearnerRole::YieldsUntilNs() const {
+  int64_t until_ns = 0;
+  for (const auto& [source, yield] : parts_.runtime->copy_yields) {
+    if (source != read_from_ && source != settled_.source()) continue;
+    until_ns = std::max(until_ns, yield.next_ns());
+  }
+  return until_ns;
+}
+
 // All shards of this server copy by one limit.
 int64_t LearnerRole::NextReadNs() const {
-  return std::max(read_at_ns_, parts_.runtime->copy_at_ns);
+  return std::max({read_at_ns_, parts_.runtime->copy_at_ns, YieldsUntilNs()});
 }
 
 int64_t LearnerRole::NextRunReadNs() const {
@@ -288,14 +305,19 @@ void LearnerRole::StartRead(bool from_backup) {
     read_at_ns_ = parts_.runtime->now_ns + kSegmentsRetryNs;
     return;
   }
-  read_from_ = from_backup ? sources_.backup().value_or(source_) : source_;
+  const ServerId from =
+      from_backup ? sources_.backup().value_or(source_) : source_;
+  if (std::exchange(read_from_, from) != from) landed_ = Lsn();
   read_limit_ = from_backup ? std::min(limit_, sources_.end()) : limit_;
   const Peer* peer = parts_.peers->Find(read_from_);
   const fabric::Grant* segment =
       (from_backup ? backup_segments_ : segments_).Find(number);
-  const uint64_t offset = at() - parts_.state->log.SegmentStart(number);
-  read_end_ = std::min({read_limit_, at() + read_bytes_,
-                        metadata_mcast::SegmentEnd(parts_.state->log, at())});
+  const Lsn end = std::min(read_limit_,
+                           metadata_mcast::SegmentEnd(parts_.state->log, at()));
+  read_begin_ = at() < landed_ && landed_ < end ? landed_ : at();
+  read_end_ = std::min(end, read_begin_ + read_bytes_);
+  landed_ = Lsn();
+  const uint64_t offset = read_begin_ - parts_.state->log.SegmentStart(number);
   if (peer == nullptr || !peer->up() ||
       segment->length_bytes < parts_.state->log.segment_bytes()) {
     if (from_backup) return ReplaceBackup();
@@ -313,14 +335,15 @@ void LearnerRole::StartRead(bool from_backup) {
         .epoch_low = static_cast<uint32_t>(epoch().value())};
     *out = {.opcode = fabric::Opcode::kRead,
             .signaled = true,
-            .local = parts_.state->log.At(at()),
-            .length_bytes = static_cast<uint32_t>(read_end_ - at()),
+            .local = parts_.state->log.At(read_begin_),
+            .length_bytes = static_cast<uint32_t>(read_end_ - read_begin_),
             .remote_key = segment->key,
             .remote_address = segment->address + offset,
             .cookie = cookie.Encode()};
     return size_t{1};
   });
-  if (reading_) CountRead(read_end_ - at(), at() < new_from_);
+  read_posted_ns_ = parts_.runtime->now_ns;
+  if (reading_) CountRead(read_end_ - read_begin_, at() < new_from_);
 }
 
 // The source is gone, or has a new connection: where segments lie is asked
@@ -350,6 +373,11 @@ void LearnerRole::OnCompletion(const WorkCookie& cookie,
   reading_ = false;
   if (stopped_) return;
   if (event.outcome != fabric::Outcome::kOk) return AskAnew();
+  if (at() < new_from_) {
+    parts_.runtime->copy_yields[read_from_].OnRead(
+        read_end_ - read_begin_, read_posted_ns_, parts_.runtime->now_ns);
+  }
+  if (parts_.runtime->options.adapts_to_links) landed_ = read_end_;
   if (LearnUpTo(read_end_)) {
     read_bytes_ = kReadBytes;
     got_on_at_ns_ = parts_.runtime->now_ns;
@@ -364,6 +392,7 @@ void LearnerRole::OnCompletion(const WorkCookie& cookie,
 
 // The source checks its record, and reports it if it is corrupt.
 void LearnerRole::OnNotWhole() {
+  landed_ = Lsn();
   if (read_from_ != source_) {
     AskOne(read_from_, at());
     AskAnew();

@@ -60,7 +60,10 @@ class LearnerRole final : public Role {
 
  private:
   Lsn at() const { return parts_.state->backup_log.durable(); }
+  // Until when the copy of old records yields to the source's deliveries.
+  int64_t YieldsUntilNs() const;
   int64_t NextReadNs() const;
+  int64_t NextCopyNs() const;
   // When more of the run may be READ.
   int64_t NextRunReadNs() const;
   // `limited`: the bytes count for the speed of copying.
@@ -107,7 +110,11 @@ class LearnerRole final : public Role {
   bool stopped_ = false;
   bool caught_up_ = false;  // has all below limit_
   ServerId read_from_;
+  int64_t read_posted_ns_ = 0;
+  Lsn read_begin_;
   Lsn read_end_;
+  // The last READ has brought the next record up to here; 0: nothing of it.
+  Lsn landed_;
   Lsn read_limit_;  // the source had all records below it
   int64_t got_on_at_ns_ = 0;
   uint64_t read_bytes_;

@@ -127,6 +127,7 @@ bool PrimaryRole::OnMessage(ServerId from, std::span<const std::byte> message) {
     case wire::PeerMessageType::kWantRange:
     case wire::PeerMessageType::kRange:
     case wire::PeerMessageType::kEpochCells:
+    case wire::PeerMessageType::kCopyPace:
       return false;
   }
   return false;
@@ -300,7 +301,7 @@ void PrimaryRole::UpdateRoom() {
 }
 
 // Also keeps the shard's clock up to date, paces writers for learners, and
-// chooses the route.
+// adapts to the link.
 void PrimaryRole::CheckBackups() {
   const primary::Committer& committer = writes_.committer();
   // Relayed records wait for the backups before they commit.
@@ -317,7 +318,7 @@ void PrimaryRole::CheckBackups() {
                  parts_.runtime->now_ns);
   parts_.FollowTime();
   PaceWriters();
-  ChooseRoute();
+  WatchLink();
 }
 
 void PrimaryRole::PaceWriters() {

@@ -99,6 +99,7 @@ class PrimaryRole final : public Role {
   void WakeWhereNeeded();
 
   // primary_route.cc
+  void WatchLink();
   // Measures the load, and opens or closes the relayed range.
   void ChooseRoute();
   bool WantsRelay();

@@ -50,8 +50,9 @@ bool PrimaryRole::WantsRelay() {
   if (const int64_t period_ns = runtime.options.route_period_ns) {
     return runtime.now_ns / period_ns % 2 == 1;
   }
-  if (!MayRelay(parts_.wanted->policy(), *runtime.fabric) || RelayHops() == 1)
+  if (!MayRelay(parts_.wanted->policy(), *runtime.fabric) || RelayHops() == 1) {
     return false;
+  }
   using Load = primary::WriteGate::Load;
   const Load load = writes_.gate().LoadAt(runtime.now_ns);
   const uint64_t large_bytes = writes_.ordering().large_bytes();
@@ -64,6 +65,18 @@ bool PrimaryRole::WantsRelay() {
   totals.writes = counters.puts + counters.deletes + counters.compares;
   runtime.route.Turn(totals, runtime.now_ns);
   return runtime.route.relays() && (relayed_.exists() || load != Load::kIdle);
+}
+
+void PrimaryRole::WatchLink() {
+  Runtime& runtime = *parts_.runtime;
+  for (BackupChannel& backup : backups_) backup.SizeBatches();
+  // Deferred writes wait for something else, perhaps for a learner.
+  if (!writes_.ordering().has_deferred() &&
+      writes_.gate().LoadAt(runtime.now_ns) ==
+          primary::WriteGate::Load::kQueued) {
+    runtime.sent_rate.OnQueue(runtime.now_ns);
+  }
+  ChooseRoute();
 }
 
 void PrimaryRole::ChooseRoute() {

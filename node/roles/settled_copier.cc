@@ -90,6 +90,7 @@ uint64_t SettledCopier::OnSettled(const wire::Settled& message) {
   });
   if (!posted) return 0;
   step_ = Step::kReads;
+  posted_ns_ = parts_.runtime->now_ns;
   return bytes_;
 }
 
@@ -97,7 +98,10 @@ void SettledCopier::OnCompletion(const fabric::Event& event) {
   if (step_ != Step::kReads || event.connection != link_.connection()) return;
   step_ = Step::kAsks;
   due_at_ns_ = 0;
-  if (event.outcome == fabric::Outcome::kOk && parts_.state->filling) Take();
+  if (event.outcome != fabric::Outcome::kOk || !parts_.state->filling) return;
+  parts_.runtime->copy_yields[source_].OnRead(bytes_, posted_ns_,
+                                              parts_.runtime->now_ns);
+  Take();
 }
 
 void SettledCopier::OnConnectionLost(fabric::ConnectionId connection) {

@@ -57,6 +57,7 @@ class SettledCopier {
   uint32_t request_ = 0;   // number of the last one
   uint32_t requests_ = 0;  // since records were last taken
   int64_t due_at_ns_ = 0;
+  int64_t posted_ns_ = 0;  // of the READ
   Link link_;
   wire::CopyPosition next_{};  // once what is being READ was taken
   uint64_t bytes_ = 0;

@@ -1,4 +1,4 @@
-// What a split needs of an active primary. Valid until the replica's next turn.
+// What a split needs of an active member. Valid until the replica's next turn.
 #ifndef WHALE_NODE_ROLES_SPLIT_PARTS_H_
 #define WHALE_NODE_ROLES_SPLIT_PARTS_H_
 
@@ -12,7 +12,7 @@ namespace whale::node {
 struct SplitParts {
   const ShardParts* shard;
   const Configuration* configuration;
-  PrimaryWrites* writes;
+  PrimaryWrites* writes;  // null at a backup
   CopySource* copy_source;
 };
 

@@ -80,10 +80,12 @@ class Replica final {
   }
   // The pool has made a blank area.
   void OnArea();
-  // Returns nothing unless this is the active primary.
+  // Returns nothing unless this is an active member.
   std::optional<SplitParts> ForSplit() {
-    if (phase_ != Phase::kActive || primary() == nullptr) return std::nullopt;
-    return primary()->ForSplit();
+    if (phase_ != Phase::kActive) return std::nullopt;
+    if (primary() != nullptr) return primary()->ForSplit();
+    if (backup() != nullptr) return backup()->ForSplit();
+    return std::nullopt;
   }
   // REQUIRES: Admit(request), a write of a key that the shard has given up.
   void AnswerMoved(const ClientRequest& request) {

@@ -26,6 +26,67 @@ Lsn CopyableEnd(const SplitParts& parent) {
   return std::min(parent.writes->committer().replicated(), state.Applied());
 }
 
+ServedRange BusyReply(const wire::WantRange& want) {
+  ServedRange served{.reply = {.header = want.header, .next = want.from}};
+  served.reply.header.type = wire::PeerMessageType::kRange;
+  served.reply.result = wire::RangeResult::kBusy;
+  return served;
+}
+
+HashRange RangeOfChild(const SplitParts& parent, const wire::WantRange& want) {
+  return RangeOf(want.child, parent.shard->state->pool->shard_counts().first,
+                 want.child + 1);
+}
+
+// Puts records into the buffer `place`. Returns false if that fails.
+bool FillReply(const SplitParts& parent, const replica::RangeOrder& order,
+               size_t place, ServedRange* served) {
+  const auto buffer = parent.shard->landing->BufferForLearner(place);
+  if (!buffer.ok()) {
+    parent.shard->runtime->Warn(std::string(buffer.status().message()));
+    return false;
+  }
+  wire::Range& reply = served->reply;
+  const replica::FilledRange filled =
+      replica::FillRange(*parent.shard->state, order, &reply.next, *buffer);
+  if (filled.corrupt) {
+    parent.shard->news->OnDamage(parent.shard->runtime, *filled.corrupt);
+    return false;
+  }
+  reply.result =
+      filled.is_gone ? wire::RangeResult::kGone : wire::RangeResult::kOk;
+  served->records = buffer->first(filled.bytes);
+  reply.records =
+      ToWire(parent.shard->landing->GrantToLearner(place, filled.bytes));
+  reply.checksum = ExtendCrc32c(0, served->records.data(), filled.bytes);
+  return true;
+}
+
+// A backup that has applied less of the run than the child has copied may have
+// a key whose tombstone the child has dropped already.
+ServedRange ServeKeys(const SplitParts& backup, const wire::WantRange& want) {
+  const replica::ReplicaState& state = *backup.shard->state;
+  ServedRange served = BusyReply(want);
+  const bool is_behind = state.Applied() < Lsn(want.from.run) &&
+                         !Planted(PlantedBug::kSplitKeysUnapplied);
+  if (is_behind || want.from.below == 0 ||
+      want.from.keys.part != wire::kCopyKeys ||
+      state.Applied() <= backup.configuration->start ||
+      state.missing.missing_count() > 0 ||
+      backup.shard->wanted->lacks_values() ||
+      !backup.shard->news->damage.empty()) {
+    return served;
+  }
+  if (const auto place = backup.copy_source->HoldForChild(kMaxLsn, kMaxLsn)) {
+    RareBranch<"split: a backup hands over keys">();
+    FillReply(backup,
+              {.range = RangeOfChild(backup, want),
+               .keys = replica::RangeOrder::Keys::kOnly},
+              *place, &served);
+  }
+  return served;
+}
+
 }  // namespace
 
 Lsn RangeSource::EndOfChanges(const SplitParts& parent,
@@ -45,11 +106,10 @@ Lsn RangeSource::EndOfChanges(const SplitParts& parent,
 
 ServedRange RangeSource::Serve(const SplitParts& parent,
                                const wire::WantRange& want) {
+  if (parent.writes == nullptr) return ServeKeys(parent, want);
   const replica::ReplicaState& state = *parent.shard->state;
-  ServedRange served{.reply = {.header = want.header, .next = want.from}};
+  ServedRange served = BusyReply(want);
   wire::Range& reply = served.reply;
-  reply.header.type = wire::PeerMessageType::kRange;
-  reply.result = wire::RangeResult::kBusy;
   Lsn until = CopyableEnd(parent);
   // Records from A to T commit later, and missing ones show when applied.
   if (state.Applied() <= parent.configuration->start ||
@@ -64,28 +124,13 @@ ServedRange RangeSource::Serve(const SplitParts& parent,
     reply.result = wire::RangeResult::kMissing;
     return served;
   }
-  const auto buffer = parent.shard->landing->BufferForLearner(*place);
-  if (!buffer.ok()) {
-    parent.shard->runtime->Warn(std::string(buffer.status().message()));
-    return served;
-  }
-  const uint32_t first = state.pool->shard_counts().first;
-  const HashRange range = RangeOf(want.child, first, want.child + 1);
+  const HashRange range = RangeOfChild(parent, want);
   const Lsn end = EndOfChanges(parent, range);
   if (Planted(PlantedBug::kSplitEndsAtA) && end != Lsn()) until = end;
-  const replica::FilledRange filled = replica::FillRange(
-      state, {.range = range, .until = until, .keys = KeysOf(want)},
-      &reply.next, *buffer);
-  if (filled.corrupt) {
-    parent.shard->news->OnDamage(parent.shard->runtime, *filled.corrupt);
+  if (!FillReply(parent, {.range = range, .until = until, .keys = KeysOf(want)},
+                 *place, &served)) {
     return served;
   }
-  reply.result =
-      filled.is_gone ? wire::RangeResult::kGone : wire::RangeResult::kOk;
-  served.records = buffer->first(filled.bytes);
-  reply.records =
-      ToWire(parent.shard->landing->GrantToLearner(*place, filled.bytes));
-  reply.checksum = ExtendCrc32c(0, served.records.data(), filled.bytes);
   const Lsn next = state.log.After(Lsn(reply.next.run), 0);
   reply.lag_bytes = until - std::min(until, next);
   if (end != Lsn() && next >= end && reply.next.keys.part == wire::kCopyEnd) {

@@ -2,7 +2,8 @@
 //
 // It hands over only replicated records, and nothing while a value is missing:
 // a later primary that has the value would not append it again, and the child
-// would never get it. It needs no lease, because all of this is committed.
+// would never get it. It needs no lease, because all of this is committed. A
+// backup hands over only keys.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_SPLIT_RANGE_SOURCE_H_

@@ -75,6 +75,29 @@ TEST_F(RangeSourceTest, HandsOverOnlyWhatIsReplicated) {
   EXPECT_EQ(later.reply.end, 0U);
 }
 
+// The child may have dropped the tombstone of a key that the backup still has.
+TEST_F(RangeSourceTest, BackupHandsOverKeysOnceItHasAppliedTheChildsRun) {
+  Activate();
+  const uint64_t bytes = Append(Epoch(2));
+  role_.value().Turn();
+  SplitParts backup = role_.value().ForSplit();
+  backup.writes = nullptr;
+  const uint64_t below = state_.log.end().value();
+  const auto serve = [&] {
+    return source_.Serve(backup, {.from = {.below = below,
+                                           .run = state_.log.end().value(),
+                                           .keys = {.part = wire::kCopyKeys}},
+                                  .child = child_});
+  };
+  EXPECT_EQ(serve().records.size(), bytes);
+  Append(Epoch(2));
+  EXPECT_EQ(serve().reply.result, wire::RangeResult::kBusy);
+  role_.value().Turn();
+  const ServedRange later = serve();
+  EXPECT_EQ(later.reply.result, wire::RangeResult::kOk);
+  EXPECT_EQ(later.records.size(), 0U);
+}
+
 TEST_F(RangeSourceTest, CopyEndsAfterTheRecordsThatTheLastEpochLeft) {
   const uint64_t bytes = Append(Epoch(1));
   const Lsn start = state_.log.end();

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/version.h"
+#include "node/copy_pace.h"
 #include "node/link.h"
 #include "node/read_message.h"
 #include "node/work_cookie.h"
@@ -18,6 +20,22 @@ constexpr int64_t kMaxPatienceNs = 250'000'000;
 constexpr int64_t kSplitPollNs = 1'000'000;
 // So much of the limit of copying may be saved up.
 constexpr int64_t kCopyCreditNs = 10'000'000;
+
+// In the order of chain::CopySources. A replica on this server needs no link.
+std::vector<ServerId> BackupsOfParent(const proto::SplitDirective& split,
+                                      const Runtime& runtime) {
+  std::vector<ServerId> backups;
+  const ServerId self = runtime.options.id;
+  if (!runtime.options.adapts_to_links ||
+      runtime.pool->version() < kVersion13 ||
+      split.parent_primary() == self.value()) {
+    return backups;
+  }
+  for (const uint32_t id : split.parent_backups()) backups.emplace_back(id);
+  std::stable_partition(backups.begin(), backups.end(),
+                        [self](ServerId id) { return id != self; });
+  return backups;
+}
 
 }  // namespace
 
@@ -39,12 +57,23 @@ void SplitCopy::OnDirective(const proto::Directive& directive) {
     ask_at_ns_ = 0;
     patience_ns_ = kMinPatienceNs;
   }
+  if (!split_ || split_->parent_epoch() != split.parent_epoch() ||
+      split_->child() != split.child()) {
+    backups_ =
+        std::make_unique<chain::CopySources>(BackupsOfParent(split, *runtime_));
+    is_turn_of_keys_ = false;
+  }
   split_ = split;
 }
 
-std::optional<SplitParts> SplitCopy::PrimaryOf(uint32_t shard) const {
+std::optional<SplitParts> SplitCopy::MemberOf(uint32_t shard) const {
   if (shard >= replicas_->size()) return std::nullopt;
   return (*replicas_)[shard]->ForSplit();
+}
+
+std::optional<SplitParts> SplitCopy::PrimaryOf(uint32_t shard) const {
+  const std::optional<SplitParts> member = MemberOf(shard);
+  return member && member->writes != nullptr ? member : std::nullopt;
 }
 
 std::optional<SplitParts> SplitCopy::Child() const {
@@ -63,7 +92,7 @@ std::optional<ServedRange> SplitCopy::Serve(const wire::WantRange& want) {
       want.header.shard != split_->parent()) {
     return std::nullopt;
   }
-  const std::optional<SplitParts> parent = PrimaryOf(split_->parent());
+  const std::optional<SplitParts> parent = MemberOf(split_->parent());
   if (!parent || parent->configuration->epoch != Epoch(want.header.epoch)) {
     return std::nullopt;
   }
@@ -84,8 +113,7 @@ bool SplitCopy::OnMessage(ServerId from, std::span<const std::byte> message) {
   const wire::PeerMessageType type = HeaderOf(message).type;
   if (type == wire::PeerMessageType::kRange) {
     wire::Range reply{};
-    if (ReadMessage(message, &reply) && split_ &&
-        from.value() == split_->parent_primary()) {
+    if (ReadMessage(message, &reply) && split_ && from == asked_) {
       OnReply(reply);
     }
     return true;
@@ -94,6 +122,7 @@ bool SplitCopy::OnMessage(ServerId from, std::span<const std::byte> message) {
   wire::WantRange want{};
   if (!ReadMessage(message, &want)) return true;
   if (const std::optional<ServedRange> served = Serve(want)) {
+    TellCopyPace(runtime_, peers_, from);
     peers_->Send(from, std::as_bytes(std::span(&served->reply, 1)));
   }
   return true;
@@ -129,6 +158,18 @@ bool SplitCopy::Work() {
   return busy;
 }
 
+// A backup that is behind counts as silent. The run stays where it is
+// meanwhile.
+std::optional<ServerId> SplitCopy::BackupForKeys(
+    const proto::SplitDirective& split, const wire::RangePosition& position) {
+  if (position.below == 0 || position.keys.part != wire::kCopyKeys ||
+      runtime_->pool->shard_counts().named > split.child()) {
+    return std::nullopt;
+  }
+  if (backups_->Turn(runtime_->now_ns)) is_turn_of_keys_ = false;
+  return backups_->backup();
+}
+
 void SplitCopy::Ask(const SplitParts& child) {
   const int64_t now_ns = runtime_->now_ns;
   if (step_ == Step::kWaits) {
@@ -136,10 +177,19 @@ void SplitCopy::Ask(const SplitParts& child) {
   }
   step_ = Step::kWaits;
   ask_at_ns_ = now_ns + patience_ns_;
-  // Keys are copied at the policy's rate, unless clients wait for them.
+  const ServerId primary(split_->parent_primary());
+  const std::optional<ServerId> backup =
+      BackupForKeys(*split_, import_->position());
+  // Keys are copied at the policy's rate, and yield, unless clients wait for
+  // them.
+  const int64_t keys_at_ns =
+      std::max(runtime_->copy_at_ns,
+               runtime_->copy_yields[backup.value_or(primary)].next_ns());
   const bool is_limited =
       runtime_->pool->shard_counts().named <= split_->child() &&
-      now_ns < runtime_->copy_at_ns;
+      now_ns < keys_at_ns;
+  asked_ = backup && is_turn_of_keys_ && !is_limited ? *backup : primary;
+  if (asked_ != primary) backups_->OnAsked(now_ns);
   const wire::WantRange want{
       .header = {.type = wire::PeerMessageType::kWantRange,
                  .shard = static_cast<uint16_t>(split_->parent()),
@@ -147,10 +197,9 @@ void SplitCopy::Ask(const SplitParts& child) {
                  .epoch = split_->parent_epoch()},
       .from = import_->position(),
       .child = split_->child(),
-      .run_only = is_limited ? 1U : 0U};
-  const ServerId parent(split_->parent_primary());
-  if (parent != runtime_->options.id) {
-    peers_->SendRepeated(parent, std::as_bytes(std::span(&want, 1)));
+      .run_only = is_limited || backup ? 1U : 0U};
+  if (asked_ != runtime_->options.id) {
+    peers_->SendRepeated(asked_, std::as_bytes(std::span(&want, 1)));
   } else if (const std::optional<ServedRange> served = Serve(want)) {
     Take(child, served->reply, served->records);
   }
@@ -167,7 +216,7 @@ void SplitCopy::OnReply(const wire::Range& reply) {
     Take(*child, reply, {});
     return;
   }
-  const Peer* peer = peers_->Find(ServerId(split_->parent_primary()));
+  const Peer* peer = peers_->Find(asked_);
   if (peer == nullptr || !peer->up()) return;
   Link link(runtime_, peer->out_delivery);
   const bool posted = link.Post([&](fabric::WorkRequest* out, size_t room) {
@@ -185,6 +234,7 @@ void SplitCopy::OnReply(const wire::Range& reply) {
   if (!posted) return;
   step_ = Step::kReads;
   reply_ = reply;
+  read_posted_ns_ = runtime_->now_ns;
   reads_on_ = peer->out_delivery;
 }
 
@@ -196,6 +246,10 @@ void SplitCopy::OnCompletion(const fabric::Event& event) {
       event.outcome != fabric::Outcome::kOk) {
     return;
   }
+  if (import_ && reply_.next.keys != import_->position().keys) {
+    runtime_->copy_yields[asked_].OnRead(reply_.records.length_bytes,
+                                         read_posted_ns_, runtime_->now_ns);
+  }
   Take(*child, reply_,
        {child->shard->landing->refill(), reply_.records.length_bytes});
 }
@@ -204,12 +258,27 @@ void SplitCopy::OnConnectionLost(fabric::ConnectionId connection) {
   if (connection == reads_on_) reads_on_ = {};
 }
 
-void SplitCopy::Take(const SplitParts& child, const wire::Range& reply,
+void SplitCopy::Take(const SplitParts& child, wire::Range reply,
                      std::span<const std::byte> records) {
   const int64_t now_ns = runtime_->now_ns;
   const bool has_keys = reply.next.keys != import_->position().keys;
   step_ = Step::kAsks;
-  ask_at_ns_ = has_keys || reply.lag_bytes > 0 ? 0 : now_ns + kSplitPollNs;
+  const bool is_from_backup = asked_.value() != split_->parent_primary();
+  const bool is_ok = reply.result == wire::RangeResult::kOk;
+  // An idle run must not pace the keys.
+  const bool keys_follow = !is_from_backup && is_ok && !is_turn_of_keys_ &&
+                           backups_->backup().has_value() &&
+                           reply.next.keys.part == wire::kCopyKeys;
+  ask_at_ns_ = has_keys || keys_follow || reply.lag_bytes > 0
+                   ? 0
+                   : now_ns + kSplitPollNs;
+  if (is_ok) is_turn_of_keys_ = !is_from_backup;
+  if (is_from_backup) {
+    if (is_ok) backups_->OnReply(Lsn(), Lsn());
+    reply.lag_bytes = lag_bytes_;
+  } else {
+    lag_bytes_ = reply.lag_bytes;
+  }
   runtime_->counters.copied_bytes += records.size();
   const uint64_t rate = child.shard->wanted->policy().copy_bytes_per_second();
   if (has_keys && rate != 0) {

@@ -2,7 +2,8 @@
 //
 // The child's primary asks the parent's for records, READs them and appends
 // them, one request at a time. If one server is both, it makes a call instead.
-// Lost requests and replies do no harm: it asks again.
+// Lost requests and replies do no harm: it asks again. Keys come from a backup
+// of the parent if one replies, by turns with the run from the primary.
 //
 // Thread-safety: none. Lives as long as the server, because a READ may outlast
 // an epoch.
@@ -16,6 +17,7 @@
 #include <span>
 #include <vector>
 
+#include "chain/copy_sources.h"
 #include "common/ids.h"
 #include "fabric/fabric.h"
 #include "node/peers.h"
@@ -48,6 +50,8 @@ class SplitCopy {
  private:
   enum class Step : uint8_t { kAsks, kWaits, kReads };
 
+  // Nothing unless this server is an active member of the shard.
+  std::optional<SplitParts> MemberOf(uint32_t shard) const;
   // Nothing unless this server is the shard's active primary.
   std::optional<SplitParts> PrimaryOf(uint32_t shard) const;
   // Nothing unless `import_` is of the child's present epoch.
@@ -55,9 +59,12 @@ class SplitCopy {
   std::optional<ServedRange> Serve(const wire::WantRange& want);
   void HoldParentsRun();
   bool Work();
+  // Returns the backup that gives the next keys; none: the primary does.
+  std::optional<ServerId> BackupForKeys(const proto::SplitDirective& split,
+                                        const wire::RangePosition& position);
   void Ask(const SplitParts& child);
   void OnReply(const wire::Range& reply);
-  void Take(const SplitParts& child, const wire::Range& reply,
+  void Take(const SplitParts& child, wire::Range reply,
             std::span<const std::byte> records);
 
   Runtime* const runtime_;
@@ -70,6 +77,11 @@ class SplitCopy {
   Epoch held_epoch_;  // of the parent, in which its run was held for the child
 
   std::optional<RangeImport> import_;
+  std::unique_ptr<chain::CopySources> backups_;  // of the parent's epoch
+  ServerId asked_;                               // by the last request
+  bool is_turn_of_keys_ = false;
+  uint64_t lag_bytes_ = 0;  // as the primary said last
+  int64_t read_posted_ns_ = 0;
   Step step_ = Step::kAsks;
   uint32_t request_ = 0;  // number of the last one
   int64_t ask_at_ns_ = 0;

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/batch_request.h"
+#include "control/core/plans.h"
 #include "sim/cluster_fixture.h"
 
 namespace whale::sim {
@@ -147,6 +148,35 @@ class LinkTest : public ClusterTest {
            static_cast<double>(for_ns) /
            static_cast<double>(
                cluster_->setup().network.links.bytes_per_second);
+  }
+
+  void AddServer(uint32_t server) {
+    proto::ServerRequest request;
+    request.set_server_id(server);
+    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+      return control::PlanAddServer(request, state);
+    }));
+    Run(100 * kMillisecond);
+    cluster_->StartServer(server - 1);
+    Run(300 * kMillisecond);
+  }
+  void MoveShard(uint32_t from, uint32_t to) {
+    proto::MoveShardRequest request;
+    request.set_from_server_id(from);
+    request.set_to_server_id(to);
+    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+      return control::PlanMoveShard(request, state);
+    }));
+  }
+  // For messages of failed expectations.
+  std::string Reasons() {
+    const proto::ClusterStatus status =
+        cluster_->coordinator().Status().value_or(proto::ClusterStatus());
+    std::string text;
+    for (const proto::RecentChange& change : status.changes()) {
+      absl::StrAppend(&text, change.reason(), "\n");
+    }
+    return text;
   }
 
   LinkQueues& links() { return cluster_->network().links(); }

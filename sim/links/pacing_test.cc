@@ -59,11 +59,28 @@ TEST_F(PacingTest, BoundGrowsForADisksGroupCommit) {
 }
 
 TEST_F(PacingTest, FullLinksCauseNoChange) {
-  Start(SetupOf(5, 8));
+  ClusterSetup setup = SetupOf(5, 8);
+  setup.fast_failover = true;
+  Start(setup);
   const Writer& writer = AddWriter({.value_bytes = 64 << 10, .in_flight = 32});
   EXPECT_GE(ShareOf(writer, 15 * kSecond), 0.8);
   EXPECT_EQ(Shard().epoch(), 1U);
   EXPECT_EQ(writer.failures(), 0U);
+}
+
+// No bound is known when the first burst comes.
+TEST_F(PacingTest, BurstThatTakesManyLeasesExcludesNobody) {
+  ClusterSetup setup = SetupOf(3, 8);
+  setup.lease_us = 500'000;
+  setup.mirrors = 2;
+  setup.fast_failover = true;
+  Start(setup);
+  Writer& writer = AddWriter({.value_bytes = 64 << 10, .in_flight = 60});
+  Run(kSecond);
+  writer.Stop();
+  Run(12 * kSecond);
+  EXPECT_GE(writer.acknowledged_bytes(), 30U << 16);
+  EXPECT_EQ(Shard().epoch(), 1U);
 }
 
 // docs/replication.md has the figures that this prints.

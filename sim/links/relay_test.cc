@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/version.h"
+#include "control/core/policy.h"
 #include "sim/links/link_fixture.h"
 
 namespace whale::sim::relay_test {
@@ -101,6 +102,14 @@ TEST_F(RelayTest, AcknowledgedRecordSurvivesWithTheTailAlone) {
   ASSERT_TRUE(Put("key", value).ok());
   for (size_t i = 0; i < 3; ++i) cluster_->CrashServer(i, /*power=*/true);
   cluster_->StartServer(2);
+  Run(3 * kSecond);
+  // A lone replica that has restarted needs the operator's consent.
+  proto::SetPolicyRequest consent;
+  consent.mutable_policy()->set_min_replicas(1);
+  consent.add_fields("min_replicas");
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanPolicy(consent, state);
+  }));
   ASSERT_TRUE(Await(20 * kSecond, [this] { return Get("first").ok(); }));
   EXPECT_EQ(Get("key").value_or("absent"), value);
 }
