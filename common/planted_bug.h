@@ -114,8 +114,6 @@ enum class PlantedBug : uint16_t {
   kCopyNotYielding,      // a copy takes its share of a link that writes need
   kSplitKeysUnapplied,   // a backup hands a child keys that it has not applied
   kReorderKept,          // an order that gains nothing stays
-  kLoadMovesUndamped,    // a shard moves again without a rest
-  kLoadMoveUndone,       // spreading by count moves a chosen primary back
   kMissingUncovered,     // a tombstone goes that hides a missing value
   kAbsentIsCleaned,      // a restart passes over an absent segment of the run
   kDeletesRefused,       // a full pool refuses deletes as it refuses puts
@@ -356,8 +354,6 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kCopyNotYielding, "copy-not-yielding"},
     {PlantedBug::kSplitKeysUnapplied, "split-keys-unapplied"},
     {PlantedBug::kReorderKept, "reorder-kept"},
-    {PlantedBug::kLoadMovesUndamped, "load-moves-undamped"},
-    {PlantedBug::kLoadMoveUndone, "load-move-undone"},
     {PlantedBug::kMissingUncovered, "missing-uncovered"},
     {PlantedBug::kAbsentIsCleaned, "absent-is-cleaned"},
     {PlantedBug::kDeletesRefused, "deletes-refused"},
