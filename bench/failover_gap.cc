@@ -5,7 +5,7 @@
 //   whale_failover_gap --cluster HOST:PORT --kill PID [--orderly]
 //   whale_failover_gap --cluster HOST:PORT --during COMMAND
 //
-// See failover.sh, rolling_restart.sh and split.sh, which start the cluster.
+// See rolling_restart.sh and split.sh, which start the cluster.
 #include <signal.h>
 
 #include <CLI/CLI.hpp>

@@ -19,8 +19,9 @@ function createChange() {
   const update = (change) => {
     setText(age, `${roughly(change.age_us / 1e6)} ago`);
     setText(what, wordsOf(change));
-    setText(why, `because ${change.reason}; took ${
-        duration(change.duration_us * 1e3)}`);
+    setText(why, `because ${change.reason}; ${
+        change.cause ? 'the failover took' : 'took'} ${
+        duration((change.failover_us || change.duration_us) * 1e3)}`);
   };
   return {node, update};
 }

@@ -76,13 +76,45 @@ function paused(status, shards, gone) {
   };
 }
 
+function evidenceAgainst(status, server) {
+  const found = status.suspicions.find(
+      (s) => s.server === server && s.cause.endsWith('_gone'));
+  return found ? ` Evidence: ${found.evidence}.` : '';
+}
+
+// A server that reports, and would hold the others up.
+function sick({server, cause, evidence, member_of, rejoin_in_us}) {
+  if (rejoin_in_us > 0) {
+    return {
+      level: 'note',
+      title: `Server ${server} has recovered`,
+      text: `It may rejoin in ${roughly(rejoin_in_us / 1e6)}. ` +
+          'All keys are served meanwhile.',
+      cure: 'Nothing to do.',
+    };
+  }
+  const hangs = cause === 'disk_hung';
+  const holds = member_of.length > 0;
+  return {
+    level: hangs && holds ? 'bad' : 'warn',
+    title: hangs ? `The disk of server ${server} hangs` :
+                   `Server ${server} is slow`,
+    text: `${capitalized(evidence)}. ${
+        holds ? `Writes to ${named('shard', member_of)} wait for it.` :
+                'All keys are served, from fewer copies.'}`,
+    cure: 'Check its machine. It rejoins by itself when it has recovered. To ' +
+        `move its replicas, run \`whale admin drain ${server}\`.`,
+  };
+}
+
 function away(status, gone) {
   const fewer = status.shards.some((s) => s.replicas.length < s.placed.length);
   return {
     level: 'warn',
     title: areAway(gone),
-    text: fewer ? 'All keys are served, from fewer copies.' :
-                  'All keys are served, and every shard has all its copies.',
+    text: (fewer ? 'All keys are served, from fewer copies.' :
+                   'All keys are served, and every shard has all its copies.') +
+        evidenceAgainst(status, gone[0].server),
     cure: 'Nothing to do if the process restarts by itself. If its machine is ' +
         `lost, run \`whale admin replace-server ${gone[0].server} NEW\`.`,
   };
@@ -148,7 +180,12 @@ export function judge(status) {
   if (lacking.length > 0) return missing(lacking);
   const most = fullest(status);
   if (most.live_ratio >= FULL) return full(most);
+  const ill = status.suspicions.find(
+      (s) => ['disk_hung', 'slow'].includes(s.cause) &&
+          (s.rejoin_in_us === 0 || s.excluded_from.length > 0));
+  if (ill && ill.rejoin_in_us === 0) return sick(ill);
   if (gone.length > 0) return away(status, gone);
+  if (ill) return sick(ill);
   if (status.split) return splitting(status.split);
   const copies = copying(status);
   if (copies.servers.length > 0) return catchingUp(copies);

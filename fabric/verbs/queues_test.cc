@@ -69,6 +69,23 @@ TEST(SendQueue, CompletionCoversAllBefore) {
   }
 }
 
+TEST(SendQueue, WaitCountsOnlySignaledWorkAndBeginsAnewWithProgress) {
+  SendQueue queue;
+  queue.Reset(4);
+  queue.Push();
+  EXPECT_EQ(queue.WaitedNs(10), 0);
+  EXPECT_EQ(queue.WaitedNs(20), 0);
+  queue.Push().signaled = true;
+  queue.Push().signaled = true;
+  EXPECT_EQ(queue.WaitedNs(30), 0);
+  EXPECT_EQ(queue.WaitedNs(50), 20);
+  ASSERT_TRUE(queue.CompleteUpTo(1));
+  EXPECT_EQ(queue.WaitedNs(60), 0);
+  EXPECT_EQ(queue.WaitedNs(65), 5);
+  ASSERT_TRUE(queue.CompleteUpTo(2));
+  EXPECT_EQ(queue.WaitedNs(70), 0);
+}
+
 // "All before the first one failed" with nothing before it.
 TEST(SendQueue, NothingBeforeTheOldest) {
   SendQueue queue;

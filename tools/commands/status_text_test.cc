@@ -116,6 +116,24 @@ TEST(StatusText, ShowsTheNewestChanges) {
   EXPECT_THAT(text, testing::Not(HasSubstr("server 6 is away")));
 }
 
+TEST(StatusText, ShowsSuspicionsAndTheWholeLengthOfAFailover) {
+  proto::ClusterStatus status = Sample();
+  proto::Suspicion* suspicion = status.add_suspicions();
+  suspicion->set_server_id(2);
+  suspicion->set_cause("disk_hung");
+  suspicion->set_evidence("its disk has finished no write for 4.0 s");
+  suspicion->set_age_us(4'000'000);
+  suspicion->add_excluded_from(0);
+  suspicion->add_member_of(1);
+  proto::RecentChange* change = status.add_changes();
+  change->set_duration_us(1500);
+  change->set_failover_us(2'100'000);
+  const std::string text = StatusText(status);
+  EXPECT_THAT(text, HasSubstr("server 2  disk_hung  4.0 s  1 of 2 shards  its "
+                              "disk has finished no write for 4.0 s"));
+  EXPECT_THAT(text, HasSubstr("2.1 s"));
+}
+
 TEST(StagesText, ShowsTheStagesThatHappened) {
   proto::ClusterStatus status = Sample();
   for (const char* name : {"append", "forward"}) {

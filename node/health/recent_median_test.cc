@@ -1,0 +1,54 @@
+#include "node/health/recent_median.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+namespace whale::node::recent_median_test {
+namespace {
+
+constexpr int64_t kMs = 1'000'000;
+
+class RecentMedianTest : public ::testing::Test {
+ protected:
+  void Add(int count, int64_t time_ms, int64_t every_ms = 100) {
+    for (int i = 0; i < count; ++i) {
+      now_ns_ += every_ms * kMs;
+      median_.Add(time_ms * kMs, now_ns_);
+    }
+  }
+  uint64_t MedianUs() const { return median_.MedianUs(now_ns_); }
+
+  RecentMedian median_;
+  int64_t now_ns_ = 0;
+};
+
+TEST_F(RecentMedianTest, SaysNothingAboutAShortTime) {
+  Add(20, 50);
+  EXPECT_EQ(MedianUs(), 0u);
+  Add(20, 50);
+  EXPECT_EQ(MedianUs(), 50'000u);
+}
+
+TEST_F(RecentMedianTest, FollowsTheMajorityAndKeepsTheBest) {
+  Add(100, 1);
+  Add(20, 80);
+  EXPECT_EQ(MedianUs(), 1000u);
+  Add(10, 80);
+  EXPECT_EQ(MedianUs(), 80'000u);
+  EXPECT_EQ(median_.best_us(), 1000u);
+  now_ns_ += 6000 * kMs;
+  EXPECT_EQ(MedianUs(), 0u);
+}
+
+TEST_F(RecentMedianTest, FewSlowSamplesCountOnlyIfTheyFillTheTime) {
+  Add(5, 1, /*every_ms=*/1000);
+  EXPECT_EQ(MedianUs(), 1000u);
+  Add(6, 40, /*every_ms=*/1000);
+  EXPECT_EQ(MedianUs(), 0u);
+  Add(6, 1000, /*every_ms=*/1000);
+  EXPECT_EQ(MedianUs(), 1'000'000u);
+}
+
+}  // namespace
+}  // namespace whale::node::recent_median_test
