@@ -17,7 +17,9 @@
 #   planted    all planted bugs, also those that CI's seeds no longer find
 #   models     all configurations of the protocol's models
 #   fuzzers    each fuzzer for ten minutes
-#   failover   schedules of faults on real processes
+#   failover   schedules of faults on real processes; 2,000 seeds with fast failover
+#   links      2,000 seeds with full links
+#   crossing   all readers and writers against all events, and pairs of them
 #   upgrade    a rolling upgrade from each release under load, with its clients,
 #              and the raise of the version; builds them from git, unless
 #              OLD_WHALE names the program of one. Then splits, with kills in each step
@@ -28,7 +30,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 exec </dev/null
 
-readonly PARTS=(tests busy files fresh browser install guest disks vm planted models fuzzers failover upgrade soak redis)
+readonly PARTS=(tests busy files fresh browser install guest disks vm planted models fuzzers failover
+  links crossing upgrade soak redis)
 readonly LAST_RELEASE=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 
 run_tests() {
@@ -69,6 +72,7 @@ run_disks() {
 }
 run_vm() {
   deploy/build.sh
+  WHALE_KILLS=20 tests/process/vm_test.py build/release/tools/whale
   WHALE_VM_KILLS=30 tests/guest/run.sh vm
 }
 run_planted() {
@@ -78,7 +82,23 @@ run_planted() {
 }
 run_models() { docs/spec/run.sh; }
 run_fuzzers() { tests/fuzz.sh --seconds 600; }
-run_failover() { tests/failover_soak.sh build/release 1..50; }
+run_failover() {
+  deploy/build.sh --tests
+  tests/failover_soak.sh build/release 1..50
+  WHALE_FAILOVER_ROUNDS=100 tests/process/fast_failover_test.py build/release/tools/whale
+  WHALE_SUSPICION_SEEDS=2000 ctest --test-dir build/release --output-on-failure -R '^sim_health_tests'
+  build/release/sim/whale_sim --seeds 3000000..3001999
+}
+run_links() {
+  deploy/build.sh --tests
+  build/release/sim/whale_sim --seeds 2000000..2001999
+}
+run_crossing() {
+  deploy/build.sh --tests
+  build/release/sim/whale_sim --crossing --seeds 1..2000
+  build/release/sim/whale_sim --small-pools --seeds 1..300
+  tests/crossing/crossing_test.py build/release/tools/whale 0..131
+}
 # Prints the path of the program of a release.
 build_release() { # commit
   local source=$PWD/build/release-$1
