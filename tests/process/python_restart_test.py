@@ -61,11 +61,11 @@ class RestartTest(LoadTest):
             self.stop(server)
         self.cluster.start(*SERVERS)
         self.wait_until_whole()
-        self.cluster.processes[COORDINATOR].send_signal(signal.SIGSTOP)
+        self.cluster.pause(COORDINATOR)
         self.stop(*SERVERS)
         self.assertIn("the coordinator does not reply",
                       (self.cluster.directory / "log" / "1.log").read_text())
-        self.cluster.processes[COORDINATOR].send_signal(signal.SIGCONT)
+        self.cluster.resume(COORDINATOR)
         self.cluster.start(*SERVERS)
         self.assertEqual(self.cluster.tool("get", "key").stdout, b"value")
 
