@@ -28,7 +28,7 @@ def section(title):
 
 
 def first_commands(title):
-    return textwrap.dedent(re.search(r"\n\n((?:    .*\n)+)", section(title))[1])
+    return textwrap.dedent(re.search(r"\n((?:    .*\n)+)", section(title))[1])
 
 
 class ReadmeTest(unittest.TestCase):
