@@ -81,6 +81,9 @@ TEST_F(OrderTest, EvenFullLinksCauseNoLastingReordering) {
   ClusterSetup setup = Small(3);
   setup.shards = 3;
   setup.network.links.bytes_per_second /= 4;
+  // A simulated link sends for one connection at a time, and needs 2 s for a
+  // window here. With a shorter lease, the others look stalled meanwhile.
+  setup.lease_us = 2'000'000;
   setup.window_bytes /= 2;
   setup.segment_slots *= 2;
   Start(setup);
@@ -98,6 +101,7 @@ TEST_F(OrderTest, EvenFullLinksCauseNoLastingReordering) {
   }
   // A trial takes 10 s, after the new mirror has caught up.
   EXPECT_THAT(reordered_seconds, Each(Le(16))) << Reasons();
+  EXPECT_THAT(Reasons(), ::testing::Not(HasSubstr("cannot reach")));
 }
 
 TEST_F(OrderTest, ReplacementTakesItsPlaceInAFixedOrder) {
