@@ -59,7 +59,8 @@ Draft::Draft(Step* step, Shared* shared)
 absl::Duration Draft::RunStep(Step* step, Shared* shared) {
   Reply& reply = step->call.reply();
   reply.Clear();
-  step->effects = {.database = step->call.database()};
+  step->effects = Effects();
+  step->effects.database = step->call.database();
   Draft draft(step, shared);
   if (!step->spans_groups && !step->plan.IsOneGroupIn(shared->placement)) {
     draft.Fail(SecondGroupError(shared->has_batches), Stop::kNotAtomic);

@@ -60,11 +60,12 @@ void KeyQueues::Join(Step& step) {
 }
 
 void KeyQueues::Leave(Step& step) {
-  for (KeyQueue* const queue : std::exchange(step.queues, {})) {
+  for (KeyQueue* const queue : step.queues) {
     queue->waiters.erase(
         std::ranges::find(queue->waiters, &step.call, &KeyQueue::Waiter::call));
     MarkDue(queue);
   }
+  step.queues.clear();
 }
 
 bool KeyQueues::IsNext(const Step& step, const Attempt* attempt) {
