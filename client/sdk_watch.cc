@@ -72,10 +72,14 @@ class Watch::State {
 };
 
 Watch::Watch(Client* client, WatchOptions options)
-    : client_(client), state_(std::make_shared<State>(std::move(options))) {}
+    : client_(client),
+      shared_(nullptr),
+      state_(std::make_shared<State>(std::move(options))) {}
 
 Watch::Watch(SharedClient* client, WatchOptions options)
-    : shared_(client), state_(std::make_shared<State>(std::move(options))) {}
+    : client_(nullptr),
+      shared_(client),
+      state_(std::make_shared<State>(std::move(options))) {}
 
 absl::Status Watch::Start() {
   if (shared_ != nullptr) {

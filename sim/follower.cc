@@ -74,7 +74,7 @@ void Follower::Take(size_t number, int64_t asked,
   if (!progress.ok()) return;
   if (feeds_.size() > shards_.size()) {
     shard.among = feeds_.shard(shards_.size()) + 1;
-    shards_.push_back(Shard(shard));
+    shards_.emplace_back(shard);
   }
   if (progress->is_current) AddSnapshot(number, asked);
 }

@@ -80,8 +80,8 @@ class Watch {
  private:
   class State;
 
-  Client* const client_ = nullptr;  // one of these two
-  SharedClient* const shared_ = nullptr;
+  Client* const client_;  // one of these two
+  SharedClient* const shared_;
   const std::shared_ptr<State> state_;
 };
 
