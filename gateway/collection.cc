@@ -174,7 +174,7 @@ size_t Collection::Remove(std::span<const std::string_view> names) {
     if (found == nullptr) continue;
     element_bytes_ -= BytesOf(*found);
     index_.erase(name);
-    elements_[found - elements_.data()] = {{kGap, 0}};
+    elements_[found - elements_.data()] = {{kGap, kGap}};
     ++gaps_;
   }
   if (gaps_ > size()) elements();
