@@ -152,8 +152,9 @@ TEST_F(GroupsTest, AllRunsOfAScriptShareItsTime) {
 }
 
 // It would reach its time limit if each command decoded or copied the value.
+// The limit has room for a build with sanitizers.
 TEST_F(GroupsTest, LoopsOverOneValueAreLinear) {
-  facts_.script_timeout = absl::Seconds(10);
+  facts_.script_timeout = absl::Minutes(2);
   EXPECT_EQ(Eval("local c = redis.call for i = 1, 4e4 do c('hset', 'h', i, i) "
                  "c('sadd', 's', i) end for i = 1, 39999 do c('hdel', 'h', i) "
                  "c('smove', 's', 't', i) c('spop', 't') end "
