@@ -41,7 +41,7 @@ export WHALE_BUILD=$build
 
 run_once() { # name; sets `folder`
   folder=$(mktemp -d "${TMPDIR:-/tmp}/whale-guest-$1.XXXXXX")
-  (cd "$folder" && "$here/scenarios/$1.sh") >"$folder/log" 2>&1
+  (cd "$folder" && "$here/scenarios/$1.sh") >"$folder/output.log" 2>&1
 }
 
 failed=0
@@ -50,18 +50,18 @@ for name in "${names[@]}"; do
   status=0
   run_once "$name" || status=$?
   if [[ $status == "$GUEST_LOST" ]]; then
-    echo "$name: the guest was lost ($folder/log); once more"
+    echo "$name: the guest was lost ($folder/output.log); once more"
     status=0
     run_once "$name" || status=$?
   fi
   if [[ $status == 0 ]]; then
     echo "$name: passed in $((SECONDS - begun)) s"
-    sed -n 's/^RESULT: /  /p; s/^skipped: /  &/p' "$folder/log"
+    sed -n 's/^RESULT: /  /p; s/^skipped: /  &/p' "$folder/output.log"
     rm -rf "$folder"
   else
     failed=1
     echo "$name: FAILED with $status; all of it is in $folder"
-    tail -n 40 "$folder/log"
+    tail -n 40 "$folder/output.log"
   fi
 done
 exit $failed
