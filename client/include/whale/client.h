@@ -603,7 +603,8 @@ class Client {
   // the number of callbacks that ran. Never blocks.
   size_t Poll();
   // As Poll(), but first waits up to `wait` for an operation to finish. Returns
-  // at once if no operation is in flight, and earlier after Wake().
+  // at once if no operation is in flight, and earlier after Wake(). Over TCP,
+  // once one has finished, it waits up to 250 us more for the other replies.
   size_t Poll(absl::Duration wait);
   // Ends a Poll(wait) now or the next one, and makes the descriptor readable.
   // Safe from any thread.
