@@ -52,7 +52,7 @@ void Folder::MergeTransactions() {
       slots_[first].record->ForEachPiece(
           [&](const Piece& piece) { Merge(piece, header.number > merged_); });
     }
-    ends_.push_back({.slots = i + 1, .data_pages = data_pages_.size()});
+    ends_.push_back(i + 1);
   }
   merged_ = slots_.back().record->header.number;
 }
@@ -202,12 +202,31 @@ void Folder::DecidePage(uint64_t page, const Stored* old, Access::Write write) {
   write(page_value_);
 }
 
+// Zeros wait with their page if a later record has data for it.
+size_t Folder::SlotsBeforeUnwrittenPages() const {
+  const uint64_t page_bytes = access_->layout().page_bytes;
+  Extents unwritten;
+  for (const uint64_t page :
+       std::span(data_pages_).subspan(data_pages_before_refusal_.value_or(0))) {
+    unwritten.Assign({.offset = page * page_bytes, .bytes = page_bytes});
+  }
+  const auto first = std::ranges::find_if(slots_, [&](const Slot& slot) {
+    bool touches = false;
+    slot.record->ForEachPiece([&](const Piece& piece) {
+      touches |=
+          unwritten.FirstFrom(piece.offset).value_or(UINT64_MAX) < piece.end();
+    });
+    return touches;
+  });
+  return static_cast<size_t>(first - slots_.begin());
+}
+
 void Folder::DropUnwrittenTransactions() {
-  while (!ends_.empty() &&
-         ends_.back().data_pages > data_pages_before_refusal_.value_or(0)) {
+  const size_t written = SlotsBeforeUnwrittenPages();
+  while (!ends_.empty() && ends_.back() > written) {
     ends_.pop_back();
   }
-  slots_.resize(ends_.empty() ? 0 : ends_.back().slots);
+  slots_.resize(ends_.empty() ? 0 : ends_.back());
 }
 
 void Folder::Finish() {

@@ -73,11 +73,6 @@ class Folder {
     bool has_data = false;     // not only ranges of Zero
   };
 
-  struct TransactionEnd {
-    size_t slots = 0;       // up to here
-    size_t data_pages = 0;  // that these touch
-  };
-
   void MergeTransactions();
   void Merge(const Piece& piece, bool is_new);
   void ListIfWorthIt(Done done);
@@ -90,6 +85,7 @@ class Folder {
   void WritePage(uint64_t page, std::optional<size_t> index);
   void OnPageWritten(uint64_t page, uint64_t version);
   bool IsSettled(uint64_t page) const;
+  size_t SlotsBeforeUnwrittenPages() const;
   void DropUnwrittenTransactions();
   void Finish();
   void DecidePage(uint64_t page, const Stored* old, Access::Write write);
@@ -123,8 +119,8 @@ class Folder {
   // order of the records, and as a set.
   std::vector<uint64_t> data_pages_;
   absl::flat_hash_set<uint64_t> has_data_;
-  std::vector<TransactionEnd> ends_;
-  uint64_t next_zeros_ = 0;  // an offset
+  std::vector<size_t> ends_;  // slots up to the end of each transaction
+  uint64_t next_zeros_ = 0;   // an offset
   size_t next_data_page_ = 0;
   std::optional<size_t> data_pages_before_refusal_;
   Pipeline pipeline_;

@@ -21,7 +21,8 @@ struct MemoryCluster {
   uint64_t last_version = 0;
   uint64_t loss_mark = 0;
   size_t max_listed_keys = 100;
-  bool is_full = false;  // only puts that add nothing succeed
+  bool is_full = false;     // only puts that add nothing succeed
+  std::string refused_key;  // its shard is too full even for those
 };
 
 class MemoryStore final : public Store {
@@ -100,7 +101,8 @@ class MemoryStore final : public Store {
     if (expected_version.value_or(old.version) != old.version) {
       return absl::FailedPreconditionError("");
     }
-    if (cluster_->is_full && value.size() > old.value.size()) {
+    if ((cluster_->is_full && value.size() > old.value.size()) ||
+        key == cluster_->refused_key) {
       return absl::ResourceExhaustedError("full");
     }
     cluster_->keys[key] = {.value = value, .version = ++cluster_->last_version};

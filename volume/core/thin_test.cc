@@ -199,6 +199,17 @@ TEST_F(ThinVolume, FullPoolOpensReadsAndDiscards) {
   EXPECT_EQ(writer.Read(kTiB / 2, 2).value(), "dd");
 }
 
+TEST_F(ThinVolume, HeadDoesNotPassZerosWhosePageIsRefused) {
+  ThinWriter writer(&cluster_, layout_, 0);
+  ASSERT_TRUE(writer.Commit({.offset = kPage, .bytes = 2}));
+  ASSERT_TRUE(writer.Commit({kPage + 2, 1, "x"}));
+  cluster_.refused_key = layout_.PageKey(1, 1);
+  writer.Fold();
+  cluster_.refused_key.clear();
+  EXPECT_EQ(ThinWriter(&cluster_, layout_, 0).Read(kPage, 4).value(),
+            std::string("\0\0xd", 4));
+}
+
 TEST_F(ThinVolume, SlotsOfVersion12ArePaddedWhileThereIsSpace) {
   for (uint64_t slot = 10; slot < layout_.slots; ++slot) {
     cluster_.keys[layout_.SlotKey(slot)].value = BlankSlot(1);
