@@ -13,6 +13,13 @@ constexpr int64_t kPauseNs = 10'000'000;
 // A learner has so long to use the slots of one released log.
 constexpr int64_t kFreeNextNs = 1'000'000'000;
 
+// Such a child cannot go back, and nobody can delete its keys before it has
+// them all. So it gets the slots that it needs, whatever its share is.
+bool IsBeingHandedKeys(const logstore::Pool& pool, const Replica& replica) {
+  const uint32_t shard = replica.shard().value();
+  return shard >= pool.shard_counts().kept && shard < pool.shard_counts().named;
+}
+
 }  // namespace
 
 // Nobody cleans a released log, and it stays until its shard is whole
@@ -96,6 +103,10 @@ void SlotShares::Turn(const std::vector<std::unique_ptr<Replica>>& replicas) {
     int64_t surplus = UINT32_MAX;  // nobody needs the slots of an absent shard
     if (!replica->is_absent()) {
       surplus = int64_t{slots} - shares[replica->shard().value()];
+      if (IsBeingHandedKeys(pool, *replica)) {
+        surplus = replica->IsOverfull() ? -int64_t{UINT32_MAX}
+                                        : std::min<int64_t>(surplus, 0);
+      }
       if (surplus < least) {
         least = surplus;
         taker = replica.get();

@@ -69,6 +69,7 @@ class Replica final {
   bool GiveUpReleasedLog();
 
   // See replica::Cleaner.
+  bool IsOverfull() const { return state_.cleaner.fullness() > 1000; }
   void set_share(uint32_t slots) { state_.cleaner.set_share(slots); }
 
   // --- Splits ---
