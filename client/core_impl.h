@@ -221,13 +221,14 @@ class Core::Impl {
   void Connect(Link* link);
   Link* LinkOf(fabric::ConnectionId connection);
   void OnEvent(const fabric::Event& event);
-  void OnConnected(Link* link, const fabric::Event& event);
-  void LoseLink(Link* link, std::string error, bool alive = true);
+  [[gnu::noinline]] void OnConnected(Link* link, const fabric::Event& event);
+  [[gnu::noinline]] void LoseLink(Link* link, std::string error,
+                                  bool alive = true);
   void EndConnection(Link* link, bool alive);
   void CondemnGrants(Link* link);
   void ReleaseAttempts(Link* link);
   void DropSilentLink(Link* link);
-  void FailQueue(Link* link, const absl::Status& why);
+  [[gnu::noinline]] void FailQueue(Link* link, const absl::Status& why);
   int64_t LinkDeadlineNs(const Link& link) const;
 
   // requests.cc
@@ -259,8 +260,11 @@ class Core::Impl {
     if (operation->session != 0) operation->shard->session_used_ns = now_ns_;
     return attempt;
   }
-  void WriteMessage(const PendingOperation& operation, uint64_t tag,
-                    const BufferRange* range, std::byte* out);
+  [[gnu::always_inline]] inline void WriteMessage(
+      const PendingOperation& operation, uint64_t tag, const BufferRange* range,
+      std::byte* out);
+  void WriteListMessage(const PendingOperation& operation, uint64_t tag,
+                        std::byte* out);
   bool FitsInline(size_t key_bytes, size_t value_bytes) const;
   // The request's value is `expected`, followed by `value`.
   void StoreBytes(PendingOperation* operation, std::string_view key,
@@ -287,25 +291,29 @@ class Core::Impl {
   // scans.cc
   class RunningScan;
   SendResult SendList(Link* link, PendingOperation* operation);
-  // Returns false if the reply is malformed. May turn it into a refusal.
-  bool TakeListReply(const Attempt& attempt, const fabric::Event& event,
-                     wire::Reply* reply);
+  // Returns the reply's result, a refusal in its place, or nothing if the reply
+  // is malformed.
+  [[gnu::noinline]] std::optional<wire::Result> TakeListReply(
+      const Attempt& attempt, const fabric::Event& event, wire::Result result);
   static void ResumeScans(Link* link);
 
-  // replies.cc
+  // replies.cc. Rare paths are not inlined: they would take the common one's
+  // registers.
   void OnReply(Link* link, const fabric::Event& event);
   Attempt* FindAttempt(Link* link, uint64_t tag);
-  void OnLateReply(Attempt* attempt, const wire::Reply& reply);
+  [[gnu::noinline]] void OnLateReply(Attempt* attempt,
+                                     const wire::Reply& reply);
   void OnAnswer(PendingOperation* operation, const wire::Reply& reply,
                 uint64_t asked_epoch);
   void OnSuccess(PendingOperation* operation, const wire::Reply& reply);
   void OnOutcome(PendingOperation* operation, const wire::Reply& reply);
-  void OnRoomNeeded(PendingOperation* operation, const wire::Reply& reply);
-  void OnWrongEpoch(PendingOperation* operation);
-  void OnMoved(PendingOperation* operation);
-  void OnResourceExhausted(PendingOperation* operation);
-  void OnInvalid(PendingOperation* operation);
-  void OnForbidden(PendingOperation* operation);
+  [[gnu::noinline]] void OnRoomNeeded(PendingOperation* operation,
+                                      const wire::Reply& reply);
+  [[gnu::noinline]] void OnWrongEpoch(PendingOperation* operation);
+  [[gnu::noinline]] void OnMoved(PendingOperation* operation);
+  [[gnu::noinline]] void OnResourceExhausted(PendingOperation* operation);
+  [[gnu::noinline]] void OnInvalid(PendingOperation* operation);
+  [[gnu::noinline]] void OnForbidden(PendingOperation* operation);
   void FinishInDoubt(PendingOperation* operation);
 
   // tickets.cc
@@ -320,10 +328,11 @@ class Core::Impl {
   int64_t KeepAlivePauseNs() const;
   void PumpTurn(Shard* shard);
   void OpenSession(Shard* shard);
-  void OnInternalAnswer(PendingOperation* operation, wire::Result result);
+  [[gnu::noinline]] void OnInternalAnswer(PendingOperation* operation,
+                                          wire::Result result);
   void DropSession(Shard* shard);
   void DoubtSessions();
-  void OnUnknownSession(PendingOperation* operation);
+  [[gnu::noinline]] void OnUnknownSession(PendingOperation* operation);
   void ReleaseNumber(PendingOperation* operation);
   void SendKeepAlives();
   PendingOperation* SendInternal(Shard* shard, wire::RequestType type,

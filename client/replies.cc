@@ -94,12 +94,15 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
       attempt->range == nullptr ? 0 : attempt->range->length_bytes;
   if (reply.type != attempt->type || !ResultFits(reply.result, reply.type) ||
       !LengthsFit(reply, event.length_bytes, room_bytes) ||
-      (reply.type == RequestType::kList &&
-       !TakeListReply(*attempt, event, &reply)) ||
       (wire::Is<wire::kNumberReply>(reply.type) &&
        !IsAnswerToUpdate(reply, event))) {
     LoseLink(link, "it sent a malformed reply");
     return;
+  }
+  if (reply.type == RequestType::kList) [[unlikely]] {
+    const auto result = TakeListReply(*attempt, event, reply.result);
+    if (!result) return LoseLink(link, "it sent a malformed reply");
+    reply.result = *result;
   }
   link->failures = 0;
   PendingOperation* operation = attempt->operation;

@@ -138,8 +138,9 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
   return SendResult::kSent;
 }
 
-void Core::Impl::WriteMessage(const PendingOperation& operation, uint64_t tag,
-                              const BufferRange* range, std::byte* out) {
+inline void Core::Impl::WriteMessage(const PendingOperation& operation,
+                                     uint64_t tag, const BufferRange* range,
+                                     std::byte* out) {
   wire::Request request = RequestOf(operation, tag);
   if (range != nullptr) request.flags |= wire::kHasBuffer;
   std::memcpy(out, &request, sizeof(request));
@@ -154,6 +155,11 @@ void Core::Impl::WriteMessage(const PendingOperation& operation, uint64_t tag,
   std::copy_n(operation.key.data(),
               operation.key.size() + operation.value.size(),
               reinterpret_cast<char*>(out));
+}
+
+void Core::Impl::WriteListMessage(const PendingOperation& operation,
+                                  uint64_t tag, std::byte* out) {
+  WriteMessage(operation, tag, nullptr, out);
 }
 
 Attempt* Core::Impl::NewAttempt() {

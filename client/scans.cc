@@ -198,7 +198,7 @@ Core::Impl::SendResult Core::Impl::SendList(Link* link,
   std::byte* out = fabric_->BeginMessage(link->connection, size);
   if (out == nullptr) return SendResult::kLinkBlocked;
   const Attempt* attempt = BeginAttempt(link, operation, nullptr);
-  WriteMessage(*operation, TagOf(*attempt), nullptr, out);
+  WriteListMessage(*operation, TagOf(*attempt), out);
   fabric_->EndMessage(link->connection, size);
   ++link->lists;
   return SendResult::kSent;
@@ -210,25 +210,25 @@ void Core::Impl::ResumeScans(Link* link) {
   link->queue.TakeAll(link->held_scans);
 }
 
-bool Core::Impl::TakeListReply(const Attempt& attempt,
-                               const fabric::Event& event, wire::Reply* reply) {
+std::optional<wire::Result> Core::Impl::TakeListReply(
+    const Attempt& attempt, const fabric::Event& event, wire::Result result) {
   --attempt.link->lists;
   ResumeScans(attempt.link);
   const PendingOperation* const operation = attempt.operation;
-  if (reply->result != wire::Result::kOk || operation == nullptr) return true;
+  if (result != wire::Result::kOk || operation == nullptr) return result;
   const std::string_view bytes(
-      reinterpret_cast<const char*>(event.data) + sizeof(*reply),
-      event.length_bytes - sizeof(*reply));
-  if ((operation->flags & wire::kOrdered) == 0) return IsKeyPage(bytes);
+      reinterpret_cast<const char*>(event.data) + sizeof(wire::Reply),
+      event.length_bytes - sizeof(wire::Reply));
+  if ((operation->flags & wire::kOrdered) == 0) {
+    return IsKeyPage(bytes) ? std::optional(result) : std::nullopt;
+  }
   const std::optional<PageView> page = ReadScanPage(bytes, operation->key);
-  if (!page) return false;
+  if (!page) return std::nullopt;
   // The merge plans by the map, so it must not get a page from ahead of it.
   const ShardCounts counts = CountsOf(map_);
-  if (page->range() !=
-      RangeOf(operation->shard->number, counts.first, counts.routed)) {
-    reply->result = wire::Result::kWrongEpoch;
-  }
-  return true;
+  const bool fits_map = page->range() == RangeOf(operation->shard->number,
+                                                 counts.first, counts.routed);
+  return fits_map ? result : wire::Result::kWrongEpoch;
 }
 
 }  // namespace whale::client

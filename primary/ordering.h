@@ -63,6 +63,8 @@ class Ordering {
 
   // A write request; deferred if it must wait, refused if too many do.
   void Submit(const Write& write);
+  // The same without the short path, which is inlined while it has one caller.
+  [[gnu::noinline]] void OrderOrDefer(const Write& write);
   // The session's first message to this shard.
   void OpenSession(const Write& request);
   // Records the epoch's beginning, the first record of every epoch; false if
@@ -171,7 +173,6 @@ class Ordering {
   // The short path of TryOrder: a new put without condition or TTL, for which
   // there is room. Returns false, and has done nothing, in all other cases.
   bool TryPlainPut(const Write& write);
-  [[gnu::noinline]] void OrderOrDefer(const Write& write);
   // False: it must wait, for `why`.
   bool TryOrder(const Write& write, wire::Reason* why);
   // Answers retries and requests of unknown sessions; false: it is new.

@@ -48,7 +48,7 @@ void WriteGate::Hold(const Write& write) {
 }
 
 void WriteGate::OrderFirst() {
-  ordering_->Submit(waiting_.front());
+  ordering_->OrderOrDefer(waiting_.front());
   waiting_.Pop();
 }
 
