@@ -263,6 +263,15 @@ void AllowForLoss(uint64_t segment_bytes, bool is_lossy,
   shard.mutable_lost()->rbegin()->set_only_skipped(!is_lossy);
 }
 
+// After a loss of power an epoch skips versions, and only the store knew how
+// many. Returns true unless the log is beyond all that it can have skipped.
+bool MayBeSkipping(const RebuiltShard& rebuilt, uint64_t segment_bytes) {
+  const proto::StoredShard& shard = rebuilt.shard;
+  return shard.epoch() > 1 &&
+         rebuilt.known_committed <
+             shard.start() + shard.policy().window_bytes() + 2 * segment_bytes;
+}
+
 // REQUIRES: `state` has no shards yet, and `shards` no new losses.
 void KeepLossMark(const RecoveredMark& before,
                   const std::vector<RebuiltShard>& shards,
@@ -300,7 +309,8 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
     stored.add_missing_at(holder);
   }
   if (stored.members().empty()) AwaitAPool(first_lsn, &stored);
-  const bool has_risks = !rebuilt->risks.empty();
+  const bool has_risks =
+      !rebuilt->risks.empty() || (disks_lag && MayBeSkipping(shard, first_lsn));
   if (has_risks) {
     AllowForLoss(first_lsn, Contains(rebuilt->lossy_shards, stored.shard()),
                  &shard);
