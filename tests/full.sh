@@ -14,6 +14,7 @@
 #   guest      all scenarios with emulated persistent memory and adapters
 #   disks      50 kills of a disk under fio and of a libpmemobj program; ext4 in the guest
 #   vm         30 kills of a guest under `whale vm` in each setting, and further faults
+#   sanitizers all unit tests with the address and undefined-behaviour sanitizers
 #   planted    all planted bugs, also those that CI's seeds no longer find
 #   models     all configurations of the protocol's models
 #   fuzzers    each fuzzer for ten minutes
@@ -30,8 +31,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 exec </dev/null
 
-readonly PARTS=(tests busy files fresh browser install guest disks vm planted models fuzzers failover
-  links crossing upgrade soak redis)
+readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
+  fuzzers failover links crossing upgrade soak redis)
 readonly LAST_RELEASE=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 
 run_tests() {
@@ -75,6 +76,7 @@ run_vm() {
   WHALE_KILLS=20 tests/process/vm_test.py build/release/tools/whale
   WHALE_VM_KILLS=30 tests/guest/run.sh vm
 }
+run_sanitizers() { WHALE_SANITIZE_ALL=1 .ci/run asan; }
 run_planted() {
   cmake --preset planted >/dev/null
   cmake --build --preset planted
