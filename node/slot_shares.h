@@ -1,6 +1,6 @@
 // Divides the pool among the shards that this server holds, however many the
 // cluster has: each gets slots by the width of its range, as far as others can
-// spare them.
+// spare them. The child of a split gets more while it is handed its keys.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_SLOT_SHARES_H_
