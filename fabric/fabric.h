@@ -168,6 +168,9 @@ struct WorkRequest {
   Opcode opcode = Opcode::kWrite;
   bool signaled = false;
   bool inline_data = false;
+  // kRead: fails if the memory's owner has ended. On shm, memory outlives its
+  // owner, whose next process may use other memory. Costs a system call there.
+  bool needs_owner = false;
   uint32_t immediate = 0;
   void* local = nullptr;  // not written to by kWrite*
   uint32_t length_bytes = 0;

@@ -396,6 +396,26 @@ TEST(ShmProcessTest, PoolThatIsCutOffHarmsOnlyItsOwner) {
   other.Await(EventKind::kDisconnected);
 }
 
+// The reader does not poll in between, as if it were stopped.
+TEST(ShmProcessTest, ReadThatNeedsTheOwnerFailsOnceThatIsDead) {
+  TemporaryDirectory directory;
+  const std::string socket = directory / "server.sock";
+  const std::string path = directory / "pool";
+  Child owner([&](Child& parent) { return ServeFile(parent, socket, path); });
+  owner.Await();
+  Party reader(directory / "reader.sock");
+  const ConnectionId connection = reader.Connect(socket);
+  reader.fabric().TrustPeer(connection);
+  WorkRequest read = reader.Write(reader.AwaitGrant(connection), 0, 64, 1);
+  read.opcode = Opcode::kRead;
+  read.needs_owner = true;
+  ASSERT_EQ(reader.Do(connection, read), Outcome::kOk);
+  owner.Kill();
+  owner.Join();
+  ++read.cookie;
+  EXPECT_EQ(reader.Do(connection, read), Outcome::kRemoteError);
+}
+
 TEST(ShmProcessTest, MemoryHasOneLivingOwner) {
   TemporaryDirectory directory;
   PoolFile file(directory / "pool");

@@ -1,8 +1,12 @@
 // One-sided work over shared memory: carried out while it is posted, unless
 // the peer's memory is yet to be mapped; then it waits, and all of its
 // connection behind it.
+#include <poll.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -27,6 +31,28 @@ bool IsEmptyWrite(const WorkRequest& request) {
   if (request.length_bytes > kWordCopyMaxBytes) {
     PrefetchForWrite(remote + request.length_bytes, request.length_bytes);
   }
+}
+
+std::string WhyFailed(const Connection& c, Outcome outcome) {
+  if (outcome == Outcome::kLocalError) {
+    return absl::StrCat("shm: a request to ", c.name,
+                        " broke the rules: local memory not registered, "
+                        "length, or alignment");
+  }
+  return absl::StrCat(
+      "shm: ", c.name,
+      outcome == Outcome::kRemoteError
+          ? " closed the connection or died"
+          : ": the grant does not cover a request, or was revoked");
+}
+
+bool HasHungUp(const Connection& c) {
+  pollfd socket{.fd = c.socket.get(), .events = POLLRDHUP, .revents = 0};
+  int ready = 0;
+  do {
+    ready = poll(&socket, 1, 0);
+  } while (ready < 0 && errno == EINTR);
+  return c.peer_gone || ready != 0;
 }
 
 }  // namespace
@@ -147,6 +173,11 @@ size_t ShmFabric::Execute(Connection& c, std::span<const WorkRequest> requests,
     }
     for (; begin < end; ++begin) {
       const WorkRequest& request = requests[begin];
+      // After the copy, because this process may be stopped in between.
+      if (request.needs_owner && HasHungUp(c)) {
+        FailRequests(c, requests.subspan(begin), Outcome::kRemoteError);
+        return requests.size();
+      }
       if (commit_records && request.opcode != Opcode::kWrite) {
         CommitRecord(c, request);
       }
@@ -273,14 +304,7 @@ void ShmFabric::FailRequests(Connection& c,
     PushFailure(c, request, outcome);
     outcome = Outcome::kCanceled;
   }
-  Die(c, Outcome::kCanceled,
-      first == Outcome::kLocalError
-          ? absl::StrCat("shm: a request to ", c.name,
-                         " broke the rules: local memory not registered, "
-                         "length, or alignment")
-          : absl::StrCat("shm: ", c.name,
-                         ": the grant does not cover a request, or was "
-                         "revoked"));
+  Die(c, Outcome::kCanceled, WhyFailed(c, first));
 }
 
 void ShmFabric::Defer(Connection& c, std::span<const WorkRequest> requests) {

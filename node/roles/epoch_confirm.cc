@@ -40,6 +40,7 @@ bool EpochConfirm::PostRead(size_t backup) {
     if (room == 0) return size_t{0};
     *out = {.opcode = fabric::Opcode::kRead,
             .signaled = true,
+            .needs_owner = true,
             .local = landing_->epoch_cells(backup),
             .length_bytes = 2 * logstore::kCellBytes,
             .remote_key = cells->key,

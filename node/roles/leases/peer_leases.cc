@@ -135,6 +135,7 @@ bool PeerLeases::Post(size_t member, Lane& lane, int64_t now_ns) {
   const fabric::WorkRequest read{
       .opcode = fabric::Opcode::kRead,
       .signaled = true,
+      .needs_owner = true,
       .local = CellsOf(slot),
       .length_bytes = kEpochCellsBytes,
       .remote_key = cells->key,
