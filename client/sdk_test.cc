@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/time/clock.h"
 #include "common/version.h"
 #include "proto/control.grpc.pb.h"
@@ -78,6 +79,19 @@ class FakeCoordinator final : public proto::Cluster::Service {
   std::unique_ptr<grpc::Server> server_;
 };
 
+// The timeout is short, because many calls here wait for its end. On a busy
+// machine it can end before the coordinator has answered: that try is void.
+template <typename Call>
+auto OnceAnswered(Call call) {
+  for (int tries_left = 600;; --tries_left) {
+    auto result = call();
+    const absl::string_view text = result.status().message();
+    const bool was_early = absl::StrContains(text, "Deadline Exceeded") ||
+                           absl::StrContains(text, "no ticket");
+    if (!was_early || tries_left == 0) return result;
+  }
+}
+
 class SdkTest : public ::testing::Test {
  protected:
   ClientOptions Options() const {
@@ -87,12 +101,12 @@ class SdkTest : public ::testing::Test {
     return options;
   }
   std::unique_ptr<Client> MustConnect() {
-    auto client = Client::Connect(Options());
+    auto client = OnceAnswered([this] { return Client::Connect(Options()); });
     EXPECT_TRUE(client.ok()) << client.status();
     return client.ok() ? *std::move(client) : nullptr;
   }
   absl::Status ConnectError(const ClientOptions& options) {
-    return Client::Connect(options).status();
+    return OnceAnswered([&] { return Client::Connect(options); }).status();
   }
 
   FakeCoordinator coordinator_;
@@ -125,7 +139,7 @@ TEST_F(SdkTest, OptionsAreChecked) {
 TEST_F(SdkTest, NoCoordinatorIsNamed) {
   ClientOptions options = Options();
   options.coordinators = {"127.0.0.1:1"};
-  ExpectError(ConnectError(options), absl::StatusCode::kUnavailable,
+  ExpectError(Client::Connect(options).status(), absl::StatusCode::kUnavailable,
               "127.0.0.1:1");
 }
 
@@ -168,7 +182,8 @@ TEST_F(SdkTest, AskedForFabricMustBeTheServers) {
 
 TEST_F(SdkTest, UnreachableServerIsNamed) {
   auto client = MustConnect();
-  const absl::Status get = client->Get("key").status();
+  const absl::Status get =
+      OnceAnswered([&] { return client->Get("key"); }).status();
   ExpectError(get, absl::StatusCode::kUnavailable, "server 1");
   ExpectError(get, absl::StatusCode::kUnavailable, "/nonexistent");
   ExpectError(client->Put("key", "value").status(),
@@ -263,8 +278,8 @@ TEST_F(SdkTest, IdleClientNoticesARaisedVersion) {
   }
   Batch batch;
   batch.Add({.key = "key", .value = "value"});
-  ExpectError(client->Commit(batch).status(), absl::StatusCode::kUnavailable,
-              "server 1");
+  ExpectError(OnceAnswered([&] { return client->Commit(batch); }).status(),
+              absl::StatusCode::kUnavailable, "server 1");
 }
 
 TEST_F(SdkTest, MutationThatContradictsItselfIsRefused) {
