@@ -165,6 +165,21 @@ TEST(Failover, OverfullLearnerIsNotTakenIn) {
   EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3, 1));
 }
 
+TEST(Failover, LearnerThatWillBeOverfullIsNotTakenIn) {
+  FakeCluster cluster(WithShards(1));
+  cluster.Form();
+  cluster.lost_reports = {1};
+  cluster.Rounds(10);
+  cluster.lost_reports.clear();
+  cluster.server(1).shard(0).set_capacity_bytes(1000);
+  cluster.server(2).shard(0).set_live_bytes(1001);
+  cluster.Rounds(60);
+  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3));
+  cluster.server(2).shard(0).set_live_bytes(1000);
+  cluster.Rounds(10);
+  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3, 1));
+}
+
 TEST(Failover, LearnerThatRestartsItsCopyIsNotTakenIn) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();

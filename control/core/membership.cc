@@ -84,21 +84,28 @@ bool LacksOldRecords(const proto::ShardReport& learner,
          !Planted(PlantedBug::kLearnerBelowLimit);
 }
 
+// A member without a free slot stops all writes, also those that make room.
+// That risk is taken only if no write is possible without the learner, or if
+// the primary is overfull, too.
+bool WouldOverflow(const proto::StoredShard& stored,
+                   const proto::ShardReport& learner,
+                   const proto::ShardReport& primary) {
+  const bool is_too_small = learner.fullness() > kWholePool ||
+                            (learner.capacity_bytes() > 0 &&
+                             primary.live_bytes() > learner.capacity_bytes());
+  return is_too_small && primary.fullness() <= kWholePool &&
+         static_cast<uint32_t>(stored.members_size()) >=
+             stored.policy().min_replicas();
+}
+
 bool HasCaughtUp(const ShardView& view, uint32_t server) {
   const proto::StoredShard& stored = view.stored();
   const proto::ShardReport* own = view.ReportOf(server);
   const proto::ShardReport* primary = view.ReportOf(stored.members(0));
   if (own == nullptr || primary == nullptr || own->damaged() ||
       own->phase() != proto::SHARD_LEARNING || own->epoch() != stored.epoch() ||
-      LacksOldRecords(*own, *primary)) {
-    return false;
-  }
-  // A member without a free slot stops all writes, also those that make room.
-  // That risk is taken only if no write is possible without the learner, or
-  // if the primary is overfull, too.
-  if (own->fullness() > kWholePool && primary->fullness() <= kWholePool &&
-      static_cast<uint32_t>(stored.members_size()) >=
-          stored.policy().min_replicas()) {
+      LacksOldRecords(*own, *primary) ||
+      WouldOverflow(stored, *own, *primary)) {
     return false;
   }
   // A member must tell apart what different epochs wrote above its copy.

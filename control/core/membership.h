@@ -29,6 +29,12 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view);
 bool LacksOldRecords(const proto::ShardReport& learner,
                      const proto::ShardReport& member);
 
+// Returns true if the shard does not fit into the pool of `learner`, and is
+// better off without it.
+bool WouldOverflow(const proto::StoredShard& stored,
+                   const proto::ShardReport& learner,
+                   const proto::ShardReport& primary);
+
 // Returns true if `server` lacks so little of the log that it can become a
 // member.
 bool HasCaughtUp(const ShardView& view, uint32_t server);

@@ -212,10 +212,12 @@ void ShardMachine::AdvanceSeal(const ShardView& view, ShardDecision* decision) {
 void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   Change& change = std::get<Change>(state_.phase);
   Change::Sealing& sealing = std::get<Change::Sealing>(change.step);
-  // Since this change began, members have cleaned on, and the learner may have
-  // restarted its copy.
+  // Since this change began, members have written and cleaned on, and the
+  // learner may have restarted its copy.
   std::erase_if(change.joining, [&](uint32_t learner) {
-    return std::any_of(change.survivors.begin(), change.survivors.end(),
+    return WouldOverflow(view.stored(), *view.ReportOf(learner),
+                         *view.ReportOf(change.survivors.front())) ||
+           std::any_of(change.survivors.begin(), change.survivors.end(),
                        [&](uint32_t member) {
                          return LacksOldRecords(*view.ReportOf(learner),
                                                 *view.ReportOf(member));
