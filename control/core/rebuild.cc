@@ -348,7 +348,7 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
     const RebuiltShard& shard =
         shards.emplace_back(RebuildOne(cluster, s, rebuilt));
     AddLostHandovers(s, std::max(shard.longest_log, shard.known_committed),
-                     &state);
+                     pools, &state);
     if (state.has_split() && s == state.split().child()) continue;  // restarts
     if (!shard.is_complete) {
       rebuilt.risks.push_back(

@@ -108,6 +108,7 @@ void RebuildSplits(const proto::StoredState& old,
 }
 
 void AddLostHandovers(uint32_t parent, uint64_t end,
+                      std::span<const proto::ServerReport* const> pools,
                       proto::StoredState* state) {
   const ShardCounts counts = CountsOf(*state);
   for (uint32_t child = counts.first; child < counts.kept; ++child) {
@@ -119,6 +120,14 @@ void AddLostHandovers(uint32_t parent, uint64_t end,
     handover->set_parent(parent);
     handover->set_child(child);
     handover->set_parent_lsn(end);
+    for (const proto::ServerReport* pool : pools) {
+      for (const proto::Handover& known : pool->witness().handovers()) {
+        if (known.child() == child && known.parent() == parent &&
+            known.child_lsn() != 0 && known.parent_lsn() <= end) {
+          *handover = known;
+        }
+      }
+    }
   }
 }
 

@@ -30,9 +30,12 @@ void RebuildSplits(const proto::StoredState& old,
                    std::span<const proto::ServerReport* const> pools,
                    proto::StoredState* state);
 
-// Tells readers of changes that they may have missed a split of `parent`, for
-// each that `state` has no handover of. `end`: of the parent's log.
-void AddLostHandovers(uint32_t parent, uint64_t end, proto::StoredState* state);
+// Adds a handover for each split of `parent` of which `state` has none: the one
+// that a running server remembers, or else one that tells readers of changes
+// that they may have missed the split. `end`: of the parent's log.
+void AddLostHandovers(uint32_t parent, uint64_t end,
+                      std::span<const proto::ServerReport* const> pools,
+                      proto::StoredState* state);
 
 }  // namespace whale::control
 

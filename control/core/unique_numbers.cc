@@ -53,6 +53,7 @@ proto::StoreWitness WitnessOf(const proto::StoredState& stored,
   witness.set_longest_lease_us(stored.longest_lease_us());
   witness.set_replicas(stored.replicas());
   witness.set_loss_mark(LossMarkOf(stored));
+  *witness.mutable_handovers() = stored.handovers();
   for (const proto::StoredServer& server : stored.servers()) {
     if (!server.pool_uuid().empty()) witness.add_servers(server.server_id());
   }
