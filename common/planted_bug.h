@@ -244,13 +244,16 @@ enum class PlantedBug : uint16_t {
   kSplitMovedListed,         // the parent lists keys that have moved
   kSplitMovedServed,         // the parent still serves its old range
   kSplitChangesMissChild,    // a reader of changes is not told of the child
-  kReaderOldMap,             // readers keep to the map that they began with
-  kSplitMembersSkipped,      // the copy steps over the members of a batch
-  kSplitTypeLost,            // the copy loses the type of a value
-  kSplitBatchNotMoved,       // only a batch's first write can get kMoved
-  kSplitBatchMovedEarly,     // a batch gets kMoved before the session is asked
-  kSplitMissingSkipped,      // an expired missing value leaves no tombstone
-  kSplitLostSkipped,         // lost records are not copied
+  kLateWritesKept,     // writes to an excluded member leave from a reused slot
+  kLoadMoveUndone,     // primaries are spread by count, whatever load chose
+  kLoadMovesUndamped,  // a shard that was moved by load does not rest
+  kReaderOldMap,       // readers keep to the map that they began with
+  kSplitMembersSkipped,   // the copy steps over the members of a batch
+  kSplitTypeLost,         // the copy loses the type of a value
+  kSplitBatchNotMoved,    // only a batch's first write can get kMoved
+  kSplitBatchMovedEarly,  // a batch gets kMoved before the session is asked
+  kSplitMissingSkipped,   // an expired missing value leaves no tombstone
+  kSplitLostSkipped,      // lost records are not copied
 };
 
 struct PlantedBugName {
@@ -471,6 +474,9 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSplitMovedListed, "split-moved-listed"},
     {PlantedBug::kSplitMovedServed, "split-moved-served"},
     {PlantedBug::kSplitChangesMissChild, "split-changes-miss-child"},
+    {PlantedBug::kLateWritesKept, "late-writes-kept"},
+    {PlantedBug::kLoadMoveUndone, "load-move-undone"},
+    {PlantedBug::kLoadMovesUndamped, "load-moves-undamped"},
     {PlantedBug::kReaderOldMap, "reader-old-map"},
     {PlantedBug::kSplitMembersSkipped, "split-members-skipped"},
     {PlantedBug::kSplitTypeLost, "split-type-lost"},

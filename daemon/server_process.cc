@@ -168,6 +168,7 @@ absl::Status ServerProcess::StartServer() {
     server.survives_at_most = pmem::Survives::kProcess;
   }
   server.warn = [](std::string_view text) { Log(LogLevel::kWarning, text); };
+  server.busy_ns = [this] { return loop_->busy_ns(); };
   const int64_t start_ns = clock_.NowNs();
   WHALE_ASSIGN_OR_RETURN(
       server_, node::Server::Create(server, fabric_.fabric.get(),

@@ -85,6 +85,7 @@ Json ShardJson(const proto::ClusterStatus& status,
                  {"min_replicas", policy.min_replicas()},
                  {"failover", policy.waits_for_lease() ? "lease" : "fast"},
                  {"replace_after_us", policy.replace_after_us()},
+                 {"balance", policy.balances_load() ? "load" : "count"},
                  {"evicts", policy.evicts()}}},
                {"peer_lease_us", shard.peer_lease_us()},
                {"placed", shard.placed()},
@@ -150,6 +151,7 @@ Json ServerJson(const proto::ClusterStatus& status,
   json["free_segments"] = report->free_segments();
   json["note"] = report->note();
   json["report_age_us"] = age_us;
+  if (report->has_load()) json["busy_us"] = report->load().busy_ns() / 1000;
   for (const proto::StageReport& stage : report->stages()) {
     json["stages"][stage.stage()] = {
         {"count", stage.count()},     {"samples", stage.samples()},

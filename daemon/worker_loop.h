@@ -40,6 +40,8 @@ class WorkerLoop {
   void Stop();
   // Like Stop, but the server first hands its shards over (node/hand_over.h).
   void HandOverAndStop();
+  // Only on the worker's thread.
+  int64_t busy_ns() const { return turns_.summary().sum_ns; }
   SnapshotExchange& snapshots() { return snapshots_; }
 
  private:

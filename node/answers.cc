@@ -120,6 +120,7 @@ void Answers::FoundAny(fabric::ConnectionId connection, uint64_t tag,
   if (RefuseTyped(connection, tag, record)) return;
   if (clients_->AnswerValue(connection, MakeFound(tag, record, seen), buffer,
                             logstore::ValueOf(record))) {
+    long_read_bytes_ += record.value_bytes;
     values_->OnAnswerPosted(connection, nullptr);
   }
 }

@@ -30,6 +30,8 @@ class Answers {
 
   // The epoch that replies carry.
   void set_epoch(Epoch epoch) { epoch_ = epoch; }
+  // Of values that do not fit into a reply. Others cost about as much as none.
+  uint64_t long_read_bytes() const { return long_read_bytes_; }
 
   void Refuse(fabric::ConnectionId connection, wire::RequestType type,
               uint64_t tag, wire::Result result,
@@ -88,6 +90,7 @@ class Answers {
   const ShardId shard_;
   const replica::ShardTime* const time_;
   Epoch epoch_;
+  uint64_t long_read_bytes_ = 0;
 };
 
 }  // namespace whale::node

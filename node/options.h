@@ -49,6 +49,8 @@ struct ServerOptions {
   pmem::Survives survives_at_most = pmem::Survives::kPower;
   // Rare events that an operator should read, a line each; may be empty.
   std::function<void(std::string_view)> warn;
+  // Returns the CPU time of all turns with work so far; may be empty.
+  std::function<int64_t()> busy_ns;
   // Without probes, only the fabric can find that a connection has failed. Off
   // only in simulations whose links never stall.
   bool probes_links = true;

@@ -58,6 +58,20 @@ void Reports::FillStages(proto::ServerReport* report) const {
   }
 }
 
+void Reports::FillLoad(const Replicas& replicas,
+                       proto::ServerReport* report) const {
+  if (!runtime_->options.busy_ns ||
+      std::ranges::none_of(replicas, &Replica::balances_load)) {
+    return;
+  }
+  proto::ServerLoad* load = report->mutable_load();
+  load->set_at_ns(static_cast<uint64_t>(runtime_->now_ns));
+  load->set_busy_ns(static_cast<uint64_t>(runtime_->options.busy_ns()));
+  for (const auto& replica : replicas) {
+    if (!replica->is_absent()) replica->FillLoad(load->add_shards());
+  }
+}
+
 void Reports::Fill(const Replicas& replicas,
                    proto::ServerReport* report) const {
   const logstore::Geometry& geometry = runtime_->pool->geometry();
@@ -107,6 +121,7 @@ void Reports::Fill(const Replicas& replicas,
   }
   links_->FillReport(report);
   health_->FillReport(report);
+  FillLoad(replicas, report);
   for (const ServerId peer : BrokenPeers(replicas)) {
     if (!health_->AwaitsRedial(peer)) report->add_dead_peers(peer.value());
   }

@@ -82,6 +82,7 @@ class Reports {
   // what the last report said of them.
   void HoldShards(Shards told);
   bool HasDurableShards() const;
+  void FillLoad(const Replicas& replicas, proto::ServerReport* report) const;
   void FillStages(proto::ServerReport* report) const;
 
   Runtime* const runtime_;

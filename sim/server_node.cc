@@ -65,6 +65,7 @@ absl::Status ServerNode::Start() {
   options.probes_links = options_.probes_links;
   options.adapts_to_links = network_->options().links.has_rate();
   options.route_period_ns = network_->options().links.route_period_ns;
+  options.busy_ns = [this] { return BusyNs(); };
   options.warn = [this](std::string_view text) {
     if (text.starts_with(node::kWithoutCoordinator)) {
       store_warning_ = text;
@@ -281,6 +282,11 @@ void ServerNode::Resume() {
 void ServerNode::SetSlowness(int64_t factor) {
   turn_cost_ns_ = kMicrosecond * factor;
   if (stepper_ != nullptr) stepper_->set_turn_cost_ns(turn_cost_ns_);
+}
+
+int64_t ServerNode::BusyNs() const {
+  const node::Counters& counters = server_->counters();
+  return request_cost_ns_ * static_cast<int64_t>(counters.gets + counters.puts);
 }
 
 void ServerNode::OnDirective(const proto::Directive& directive) {

@@ -118,6 +118,10 @@ class ServerNode final : public node::ControlLink {
   void Resume();
   // Turns take so many times longer.
   void SetSlowness(int64_t factor);
+  // The server reports so much busy time for each get and put that it serves.
+  void set_request_cost_ns(int64_t cost_ns) { request_cost_ns_ = cost_ns; }
+  // REQUIRES: running().
+  int64_t BusyNs() const;
 
   void OnDirective(const proto::Directive& directive);
   void Wake();
@@ -150,6 +154,7 @@ class ServerNode final : public node::ControlLink {
   std::string stray_write_;
   Incarnation incarnation_;
   int64_t turn_cost_ns_ = 1 * kMicrosecond;
+  int64_t request_cost_ns_ = 0;
 
   // A crash that is to come: effects left until then; 0: none.
   uint64_t effects_left_ = 0;

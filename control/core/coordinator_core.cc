@@ -27,6 +27,16 @@
 namespace whale::control {
 namespace {
 
+constexpr int64_t kMaxQuietNs = 500'000'000;
+
+bool HasEvidence(const proto::ServerReport& report) {
+  return !report.dead_peers().empty() || !report.link_faults().empty() ||
+         report.disk_evidence().stalled_us() != 0 ||
+         std::ranges::any_of(report.peer_evidence(), [](const auto& peer) {
+           return peer.redial_failed() || peer.unacknowledged_us() != 0;
+         });
+}
+
 std::vector<ShardMachine> MachinesFor(const proto::StoredState& state) {
   std::vector<ShardMachine> machines;
   for (const auto& shard : state.shards()) machines.emplace_back(shard.shard());
@@ -171,9 +181,42 @@ void CoordinatorCore::OnTick(int64_t now_ns, Effects* effects) {
   if (resigned_.empty()) effects->store = state_.Retry();
   Settle(now_ns, 0, effects);
   if (!resigned_.empty() || !leads()) return;
-  replacement_.Turn(View(now_ns), [&](Plan plan) {
+  const auto carry_out = [&](Plan plan) {
     return Change(plan, now_ns, effects).status();
-  });
+  };
+  replacement_.Turn(View(now_ns), carry_out);
+  load_balancer_.Turn(View(now_ns), IsAtRest(View(now_ns)), carry_out);
+}
+
+bool CoordinatorCore::IsAtRest(const ClusterView& cluster) const {
+  const auto shard_rests = [&](const ShardMachine& shard) {
+    const ShardView view = shard.View(cluster);
+    const proto::StoredShard& stored = view.stored();
+    return view.serves() && view.state.wanted_primary == 0 &&
+           !stored.has_next_policy() &&
+           std::ranges::is_permutation(stored.members(), stored.placed());
+  };
+  const auto server_rests = [&](const proto::StoredServer& server) {
+    const uint32_t id = server.server_id();
+    return server.plan() != proto::SERVER_IN_SERVICE ||
+           (cluster.IsPresent(id) &&
+            suspicions_.Of(id).verdict().cause == Cause::kNone);
+  };
+  return state_.is_settled() && !cluster.stored.has_split() &&
+         !AnyIsStopping(cluster) && std::ranges::all_of(shards_, shard_rests) &&
+         std::ranges::all_of(cluster.stored.servers(), server_rests);
+}
+
+int64_t CoordinatorCore::QuietNs(int64_t now_ns) const {
+  if (!leads() || !resigned_.empty() || !IsAtRest(View(now_ns))) return 0;
+  int64_t quiet_ns = kMaxQuietNs;
+  for (const auto& [id, server] : registry_.servers()) {
+    if (HasEvidence(server.report)) return 0;
+    if (!server.attached) continue;
+    quiet_ns =
+        std::min(quiet_ns, server.progress_ns + SilenceNs() / 2 - now_ns);
+  }
+  return std::max<int64_t>(quiet_ns, 0);
 }
 
 int64_t CoordinatorCore::NextTickNs(int64_t now_ns) const {

@@ -29,6 +29,7 @@
 #include "control/core/health/replacement.h"
 #include "control/core/health/suspicions.h"
 #include "control/core/leases.h"
+#include "control/core/load/balancer.h"
 #include "control/core/options.h"
 #include "control/core/placement.h"
 #include "control/core/recent_changes.h"
@@ -60,8 +61,11 @@ class CoordinatorCore {
   // The stream of this process is closed.
   void OnServerGone(ServerId server, Incarnation incarnation, int64_t now_ns,
                     Effects* effects);
-  // At least every 100 ms.
+  // At least every 100 ms, or after QuietNs.
   void OnTick(int64_t now_ns, Effects* effects);
+  // Returns for how long no tick is needed unless an event comes: the cluster
+  // is healthy, and no server can become silent meanwhile. Otherwise 0.
+  int64_t QuietNs(int64_t now_ns) const;
   // When a tick is needed at the latest, besides those; INT64_MAX: none is.
   int64_t NextTickNs(int64_t now_ns) const;
   // The store's leadership ends then, if it is not prolonged. INT64_MAX, the
@@ -150,6 +154,8 @@ class CoordinatorCore {
   }
   // REQUIRES: leads().
   ClusterView View(int64_t now_ns) const;
+  // Returns true if no failure, change, copy or split is under way.
+  bool IsAtRest(const ClusterView& cluster) const;
   int64_t SilenceNs() const;
   std::string WhyNoCluster(int64_t now_ns) const;
   absl::Status CheckLeads(int64_t now_ns) const;
@@ -195,6 +201,7 @@ class CoordinatorCore {
 
   Suspicions suspicions_;
   Replacement replacement_;
+  LoadBalancer load_balancer_;
   DeadConnections dead_connections_;
   PrimaryMover primary_mover_;
   SplitMachine split_;

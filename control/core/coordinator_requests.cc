@@ -217,6 +217,8 @@ proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
     AddSuspicions(View(now_ns), &status);
     if (!replacement_.warning().empty())
       status.add_warnings(replacement_.warning());
+    if (!load_balancer_.warning().empty())
+      status.add_warnings(load_balancer_.warning());
     AddShards(View(now_ns), shards_, progress_, &status);
     AddWaysOut(View(now_ns), shards_, &status);
     if (auto capacity =

@@ -34,6 +34,7 @@ struct ClusterOptions {
   uint64_t window_bytes = 64 << 20;
   uint64_t lease_us = 2'000'000;
   uint64_t replace_after_us = 0;  // 0: never
+  bool balances_load = false;     // --balance load
   uint64_t session_lease_us = 60'000'000;
   uint64_t copy_bytes_per_second = 256 << 20;
   bool evicts = false;                   // old keys, instead of refusing puts

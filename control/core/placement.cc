@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "common/planted_bug.h"
 #include "control/core/server_list.h"
 #include "control/core/workers.h"
 
@@ -30,6 +31,15 @@ std::vector<Move> MovesTo(const proto::StoredState& stored,
   return moves;
 }
 
+// Returns 0 if there is none, or it cannot lead now.
+uint32_t ChosenPrimary(const proto::StoredShard& shard) {
+  const uint32_t chosen = shard.chosen_primary();
+  const bool can_lead = shard.fixed_chain().empty() &&
+                        Contains(shard.placed(), chosen) &&
+                        Contains(shard.members(), chosen);
+  return can_lead && !Planted(PlantedBug::kLoadMoveUndone) ? chosen : 0;
+}
+
 }  // namespace
 
 std::vector<Move> MovesToSpread(const proto::StoredState& stored,
@@ -37,11 +47,16 @@ std::vector<Move> MovesToSpread(const proto::StoredState& stored,
   if (primaries_on != 0) return MovesTo(stored, primaries_on);
   std::map<uint32_t, int> primaries;
   std::vector<const proto::StoredShard*> unmoved;
-  for (const proto::StoredShard& shard : stored.shards()) {
-    ++primaries[shard.members(0)];
-    if (shard.fixed_chain().empty()) unmoved.push_back(&shard);
-  }
   std::vector<Move> moves;
+  for (const proto::StoredShard& shard : stored.shards()) {
+    const uint32_t chosen = ChosenPrimary(shard);
+    ++primaries[chosen != 0 ? chosen : shard.members(0)];
+    if (chosen == 0) {
+      if (shard.fixed_chain().empty()) unmoved.push_back(&shard);
+    } else if (chosen != shard.members(0)) {
+      moves.push_back({shard.shard(), chosen});
+    }
+  }
   while (true) {
     const proto::StoredShard* best = nullptr;
     uint32_t to = 0;

@@ -21,7 +21,8 @@ struct Move {
 
 // The changes of primaries, at most one for each shard, that spread primaries
 // evenly over the servers or, with `primaries_on` not 0, bring them to that
-// server; none: they are where they should be.
+// server; none: they are where they should be. A primary that was chosen by
+// load (load/balancer.h) leads regardless of the counts.
 std::vector<Move> MovesToSpread(const proto::StoredState& stored,
                                 uint32_t primaries_on);
 

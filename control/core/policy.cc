@@ -25,6 +25,7 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
   policy.set_window_bytes(options.window_bytes);
   policy.set_lease_us(options.lease_us);
   policy.set_replace_after_us(options.replace_after_us);
+  policy.set_balances_load(options.balances_load);
   policy.set_session_lease_us(options.session_lease_us);
   policy.set_copy_bytes_per_second(options.copy_bytes_per_second);
   policy.set_evicts(options.evicts);
@@ -157,6 +158,7 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
       {"window-bytes", asked.window_bytes() != stored.window_bytes()},
       {"lease", asked.lease_us() != stored.lease_us()},
       {"replace-after", asked.replace_after_us() != stored.replace_after_us()},
+      {"balance", asked.balances_load() != stored.balances_load()},
       {"session-lease", asked.session_lease_us() != stored.session_lease_us()},
       {"copy-bytes-per-second",
        asked.copy_bytes_per_second() != stored.copy_bytes_per_second()},
@@ -186,6 +188,7 @@ void CopyImmediateFields(const proto::Policy& from, proto::Policy* to) {
   to->set_copy_bytes_per_second(from.copy_bytes_per_second());
   to->set_by_value_is_chosen(from.by_value_is_chosen());
   to->set_replace_after_us(from.replace_after_us());
+  to->set_balances_load(from.balances_load());
 }
 
 // The policy that `request` asks for in place of `current`.
@@ -231,6 +234,7 @@ absl::StatusOr<bool> IsPlanned(const proto::SetPolicyRequest& request,
                          Requested(request, planned, state));
   return SamePolicy(asked, planned) &&
          asked.replace_after_us() == planned.replace_after_us() &&
+         asked.balances_load() == planned.balances_load() &&
          asked.copy_bytes_per_second() == planned.copy_bytes_per_second() &&
          asked.by_value_is_chosen() == planned.by_value_is_chosen();
 }
@@ -259,6 +263,7 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
     next.set_longest_lease_us(
         std::max(next.longest_lease_us(), policy.lease_us()));
     CopyImmediateFields(policy, shard.mutable_policy());
+    if (!policy.balances_load()) shard.clear_chosen_primary();
     if (SamePolicy(shard.policy(), policy)) {
       shard.clear_next_policy();
     } else {

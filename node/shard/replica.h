@@ -103,6 +103,8 @@ class Replica final {
   // --- Control ---
   void OnDirective(const proto::ShardDirective& directive);
   void FillReport(proto::ShardReport* report) const;
+  bool balances_load() const { return wanted_.policy().balances_load(); }
+  void FillLoad(proto::ShardLoad* load) const;
   // Why the wanted step cannot be taken, for the operator; empty if it can.
   const std::string& note() const { return news_.note; }
   // Adds the members to which a connection of this epoch has broken.
@@ -117,6 +119,7 @@ class Replica final {
   void Write(const ClientRequest& request, uint64_t hash,
              const primary::ValueOwner* value_owner = nullptr) {
     SetDue();
+    ++writes_;
     primary()->Write(request, hash, value_owner);
   }
   // Start fetching what a request for this key will need: first its place in
@@ -260,6 +263,7 @@ class Replica final {
   Phase phase_ = Phase::kRecovered;
   Phase reported_while_stopping_ = Phase::kRecovered;
   std::variant<std::monostate, PrimaryRole, BackupRole, LearnerRole> role_;
+  uint64_t reads_ = 0, writes_ = 0;  // of clients
 };
 
 }  // namespace whale::node

@@ -65,6 +65,14 @@ proto::ShardPhase Replica::ReportedPhase() const {
   return proto::SHARD_ABSENT;
 }
 
+void Replica::FillLoad(proto::ShardLoad* load) const {
+  load->set_shard(shard_.value());
+  load->set_reads(reads_);
+  load->set_read_bytes(answers_.long_read_bytes());
+  load->set_writes(writes_);
+  load->set_committed(state_.committed.value());
+}
+
 void Replica::FillReport(proto::ShardReport* report) const {
   report->set_shard(shard_.value());
   report->set_phase(ReportedPhase());

@@ -11,7 +11,6 @@ import signal
 import sys
 import tempfile
 import unittest
-import urllib.request
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -106,9 +105,7 @@ class FastFailoverTest(unittest.TestCase):
         self.wait_until_excluded(victim)
         self.assertIn("its disk has finished no write", self.suspicion_of(victim)["evidence"])
         self.assertEqual(self.causes(), {"disk_hung"})
-        url = f"http://127.0.0.1:{self.cluster.http_port(COORDINATOR)}/metrics"
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as reply:
-            metrics = reply.read().decode()
+        metrics = self.cluster.metrics(COORDINATOR)
         self.assertIn('whale_coordinator_suspected_servers{cause="disk_hung"} 1', metrics)
         self.assertIn('whale_coordinator_failover_seconds_count{cause="disk_hung"} 1', metrics)
         self.cluster.repair_disk(victim)
@@ -126,6 +123,16 @@ class FastFailoverTest(unittest.TestCase):
         self.assertIn(b"at least 1s", refused.stderr)
         self.cluster.tool("admin", "set-policy", "--replace-after", "never")
         self.assertEqual(stored(), 0)
+
+    def test_servers_report_their_load_if_the_policy_asks(self):
+        self.start("--balance", "load")
+        self.assertEqual(self.cluster.status()["shards"][0]["policy"]["balance"], "load")
+        wait_for("busy times", lambda: all(
+            server.get("busy_us", 0) > 0 for server in self.cluster.status()["servers"]))
+        refused = self.cluster.tool("admin", "set-policy", "--balance", "size", code=None)
+        self.assertIn(b"`count` or `load`", refused.stderr)
+        self.cluster.tool("admin", "set-policy", "--balance", "count")
+        self.assertEqual(self.cluster.status()["shards"][0]["policy"]["balance"], "count")
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.request
 from pathlib import Path
 from typing import Any, Callable, Optional
 
@@ -209,6 +210,11 @@ class Cluster(_Commands):
 
     def http_port(self, member: int) -> int:
         return self.port + 9 + member
+
+    def metrics(self, member: int) -> str:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{self.http_port(member)}/metrics") as reply:
+            return str(reply.read().decode())
 
     def pools(self) -> list[str]:
         return [f"{self.directory}/server-{i}/pool" for i in SERVERS]

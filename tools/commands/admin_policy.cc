@@ -30,6 +30,7 @@ struct PolicyFlags {
   uint64_t if_epoch = 0;
   bool evicts = false;
   bool waits_for_lease = false;
+  bool balances_load = false;
 };
 
 using NumberParser = absl::StatusOr<uint64_t> (*)(std::string_view text);
@@ -190,6 +191,10 @@ int RunSetPolicy(const PolicyFlags& flags) {
     request.mutable_policy()->set_waits_for_lease(flags.waits_for_lease);
     request.add_fields("waits_for_lease");
   }
+  if (flags.common.options->Given("balance")) {
+    request.mutable_policy()->set_balances_load(flags.balances_load);
+    request.add_fields("balances_load");
+  }
   if (request.fields().empty()) {
     Print("no flag names a change; the policy stays as it is\n");
     return kExitOk;
@@ -219,6 +224,7 @@ void RegisterSetPolicy(Program& program) {
   }
   AddWhenFull(&options, &flags->evicts, kUnchanged);
   AddFailover(&options, &flags->waits_for_lease, kUnchanged);
+  AddBalance(&options, &flags->balances_load, kUnchanged);
   options.Add(
       "shards", "A[,B..]", "", "shards to change; default: all",
       [request](std::string_view text) { return SetShards(text, request); });

@@ -77,6 +77,19 @@ void AddFailover(Options* options, bool* waits_for_lease, const char* shown) {
       });
 }
 
+void AddBalance(Options* options, bool* balances_load, const char* shown) {
+  options->Add(
+      "balance", "count|load", shown,
+      "what spreads the primaries: their number, or also the servers' CPU load",
+      [balances_load](std::string_view text) -> absl::Status {
+        if (text != "count" && text != "load") {
+          return absl::InvalidArgumentError("it must be `count` or `load`");
+        }
+        *balances_load = text == "load";
+        return absl::OkStatus();
+      });
+}
+
 absl::StatusOr<uint64_t> ParseReplaceAfter(std::string_view text) {
   if (text == "never") return 0;
   WHALE_ASSIGN_OR_RETURN(const absl::Duration time, ParseDuration(text));
@@ -117,6 +130,7 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                                         ParseReplaceAfter(text));
                  return absl::OkStatus();
                });
+  AddBalance(options, &cluster->balances_load, "count");
   AddMicroseconds(options, "session-lease", "60s", &cluster->session_lease_us,
                   "a client's session that is silent for this time ends");
   options->AddBytes("copy-bytes-per-second", &cluster->copy_bytes_per_second,
@@ -175,6 +189,9 @@ std::vector<std::string> FormationArguments(
     arguments.insert(
         arguments.end(),
         {"--replace-after", absl::StrCat(cluster.replace_after_us, "us")});
+  }
+  if (cluster.balances_load) {
+    arguments.insert(arguments.end(), {"--balance", "load"});
   }
   if (cluster.waits_for_lease) {
     arguments.insert(arguments.end(), {"--failover", "lease"});

@@ -35,6 +35,9 @@ void AddWhenFull(Options* options, bool* evicts, const char* shown = nullptr);
 void AddFailover(Options* options, bool* waits_for_lease,
                  const char* shown = nullptr);
 
+// Adds the flag --balance. `shown`: its default in the help.
+void AddBalance(Options* options, bool* balances_load, const char* shown);
+
 // A time in microseconds, or 0 for "never".
 absl::StatusOr<uint64_t> ParseReplaceAfter(std::string_view text);
 inline constexpr char kReplaceAfterHelp[] =
