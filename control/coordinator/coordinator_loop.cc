@@ -98,11 +98,10 @@ void CoordinatorLoop::Run() {
     core_.Start(now_ns, effects);
   };
   RunEvent(start);
-  int64_t due_ns = INT64_MAX;
+  int64_t due_ns = clock_->NowNs() + kTickNs;
   for (bool stopping = false; !stopping;) {
     std::deque<Event<>> events;
-    const std::chrono::nanoseconds pause(
-        std::min(kTickNs, due_ns - clock_->NowNs()));
+    const std::chrono::nanoseconds pause(due_ns - clock_->NowNs());
     {
       std::unique_lock lock(mutex_);
       posted_.wait_for(lock, pause,
@@ -118,10 +117,21 @@ void CoordinatorLoop::Run() {
       ticked_ns = now_ns;
     };
     RunEvent(tick);
-    due_ns = core_.NextTickNs(ticked_ns);
     if (!core_.resigned().empty()) leads_ = false;
     AnswerWaiting(stopping);
+    due_ns = NextTickNs(ticked_ns);
   }
+}
+
+// Ticks are much of what an idle cluster costs.
+int64_t CoordinatorLoop::NextTickNs(int64_t ticked_ns) const {
+  int64_t quiet_until_ns =
+      std::min(ticked_ns + core_.QuietNs(ticked_ns), store_->LeadershipEndNs());
+  for (const MapWait& wait : map_waits_) {
+    quiet_until_ns = std::min(quiet_until_ns, wait.until_ns);
+  }
+  return std::min(std::max(quiet_until_ns, ticked_ns + kTickNs),
+                  core_.NextTickNs(ticked_ns));
 }
 
 void CoordinatorLoop::RunEvent(Event<>& event) {

@@ -133,6 +133,7 @@ class CoordinatorLoop {
   void Request(Event<absl::StatusOr<std::string>> request,
                Callback<proto::AdminReply> done);
   void Run();
+  int64_t NextTickNs(int64_t ticked_ns) const;
   void RunEvent(Event<>& event);
   void Execute(Effects effects);
   void StoreNow(const StoreState& store, Effects* effects);

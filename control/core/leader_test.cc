@@ -28,6 +28,26 @@ TEST(LeaseGrants, LeaseEchoesTheReportAndNeverComesWithActivation) {
             cluster.server(1).base.sequence());
 }
 
+TEST(Ticks, RestOnlyWhileNothingCanBecomeDue) {
+  FakeCluster cluster(WithShards(1));
+  const auto quiet_ns = [&] { return cluster.core().QuietNs(cluster.now_ns); };
+  EXPECT_EQ(quiet_ns(), 0);
+  cluster.Form();
+  cluster.Rounds(1);
+  EXPECT_GT(quiet_ns(), 200 * kMs);
+  cluster.Advance(1100 * kMs);  // half a lease without reports
+  EXPECT_EQ(quiet_ns(), 0);
+  cluster.Rounds(1);
+  EXPECT_GT(quiet_ns(), 200 * kMs);
+  cluster.server(1).base.add_peer_evidence()->set_redial_failed(true);
+  cluster.Rounds(1);
+  EXPECT_EQ(quiet_ns(), 0);
+  cluster.server(1).base.clear_peer_evidence();
+  cluster.Kill(3);
+  cluster.Rounds(1);
+  EXPECT_EQ(quiet_ns(), 0);
+}
+
 TEST(LeaseGrants, NoLeaseWhileAChangeIsUnderWay) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();

@@ -12,6 +12,10 @@ namespace {
 // Not 100 ms, the period of CPU quotas: ticks would meet only one of its
 // phases.
 constexpr int64_t kTickNs = 89'000'000;
+// A server that has moved nothing for so long ticks less often: waking up is
+// most of what an idle cluster costs.
+constexpr int64_t kDozeAfterNs = 2'000'000'000;
+constexpr int64_t kDozingTickNs = 4 * kTickNs;
 // In a tick. About 1 Mbit/s.
 constexpr uint64_t kTrafficBytes = 11'000;
 constexpr uint64_t kBytesOfARequest = 64;
@@ -70,8 +74,11 @@ bool HealthWatch::Tick() {
   const int64_t now_ns = runtime_->now_ns;
   const int64_t delay_ns = now_ns - tick_ns_;
   turn_delays_.Add(delay_ns, now_ns);
-  tick_ns_ += (delay_ns / kTickNs + 1) * kTickNs;
   const uint64_t moved_bytes = MovedBytes(*runtime_);
+  if (moved_bytes != moved_bytes_) dozes_from_ns_ = now_ns + kDozeAfterNs;
+  const bool dozes = now_ns >= dozes_from_ns_ && !peers_.AwaitsProbe();
+  const int64_t period_ns = dozes ? kDozingTickNs : kTickNs;
+  tick_ns_ += (delay_ns / period_ns + 1) * period_ns;
   if (moved_bytes - std::exchange(moved_bytes_, moved_bytes) >= kTrafficBytes) {
     traffic_until_ns_ = now_ns + RecentMedian::kWindowNs;
   }

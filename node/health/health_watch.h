@@ -60,6 +60,7 @@ class HealthWatch {
   RecentMedian turn_delays_;
   uint64_t moved_bytes_ = 0;  // at the last tick
   int64_t traffic_until_ns_ = 0;
+  int64_t dozes_from_ns_ = 0;
 };
 
 }  // namespace whale::node

@@ -180,6 +180,12 @@ int64_t PeerWatch::NextLookNs() const {
   return next_ns;
 }
 
+bool PeerWatch::AwaitsProbe() const {
+  return std::ranges::any_of(watched_, [](const auto& entry) {
+    return !entry.second.posted_ns.empty();
+  });
+}
+
 bool PeerWatch::AwaitsRedial(ServerId id) const {
   const auto it = watched_.find(id);
   return it != watched_.end() && it->second.redial_until_ns != 0;

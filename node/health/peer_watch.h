@@ -41,6 +41,7 @@ class PeerWatch {
   // Of any request with WorkKind::kProbe.
   void OnProbeDone(const WorkCookie& cookie, const fabric::Event& event);
 
+  bool AwaitsProbe() const;
   // Returns true while a broken connection should not be reported: the change
   // for it would include a server that may be dead.
   bool AwaitsRedial(ServerId id) const;
