@@ -123,6 +123,14 @@ void Peers::HangUp(Peer& peer, const std::string& why,
   peer.why_down = why;
 }
 
+void Peers::HangUp(ServerId id, Incarnation incarnation,
+                   const std::string& why) {
+  Peer* peer = Find(id);
+  if (peer != nullptr && peer->incarnation == incarnation && peer->up()) {
+    HangUp(*peer, why, &closed_);
+  }
+}
+
 void Peers::Drop(Peer& peer, std::vector<fabric::ConnectionId>* closed) {
   HangUp(peer, "", closed);
   for (const fabric::ConnectionId connection :

@@ -15,6 +15,7 @@
 #include <map>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -63,6 +64,14 @@ class Peers {
   // ones are dialed.
   void HangUp(Peer& peer, const std::string& why,
               std::vector<fabric::ConnectionId>* closed);
+
+  // The same for that process of `id`, if it is a peer. The caller of
+  // TakeClosed tells the connections' users.
+  void HangUp(ServerId id, Incarnation incarnation, const std::string& why);
+  bool has_closed() const { return !closed_.empty(); }
+  std::vector<fabric::ConnectionId> TakeClosed() {
+    return std::exchange(closed_, {});
+  }
 
   // When a failed connection is tried again.
   int64_t NextDeadlineNs() const;
@@ -128,6 +137,7 @@ class Peers {
   uint64_t nonce_ = 0;  // of the last of them
   // Incoming connections of dead peers that could not be fenced at once.
   std::vector<fabric::ConnectionId> unfenced_;
+  std::vector<fabric::ConnectionId> closed_;
 };
 
 }  // namespace whale::node

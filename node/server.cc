@@ -73,6 +73,7 @@ class Server::Impl {
   absl::Status AddReplicas(uint32_t shards);
   bool TakeSplits();
   void OnPeerConnectionClosed(fabric::ConnectionId connection);
+  void TellOfClosedPeers();
   bool IsOfEarlierTerm(const proto::Directive& directive) const;
   bool CheckCluster(const proto::Directive& directive);
   bool TakeVersion(uint32_t version);
@@ -301,6 +302,7 @@ void Server::Impl::TakeDirective() {
       replicas_[shard.shard()]->OnDirective(shard);
     }
   }
+  TellOfClosedPeers();
 }
 
 // --- Data ---
@@ -331,6 +333,12 @@ void Server::Impl::OnConnectionLost(fabric::ConnectionId connection) {
 void Server::Impl::OnPeerConnectionClosed(fabric::ConnectionId connection) {
   for (const auto& replica : replicas_) replica->OnConnectionLost(connection);
   split_.OnConnectionLost(connection);
+}
+
+void Server::Impl::TellOfClosedPeers() {
+  for (const fabric::ConnectionId closed : peers_.TakeClosed()) {
+    OnPeerConnectionClosed(closed);
+  }
 }
 
 void Server::Impl::OnConnectionEvent(const fabric::Event& event) {
@@ -489,7 +497,10 @@ bool Server::Impl::Step() {
   values_->Turn();
   peers_.Turn();
   busy |= split_.Turn();
-  busy |= TurnReplicas();
+  if (TurnReplicas()) {
+    busy = true;
+    if (peers_.has_closed()) TellOfClosedPeers();
+  }
   // Keys of gets lie in receive buffers, which the next Poll frees.
   requests_->ServeReads();
   clients_.Turn();

@@ -70,6 +70,8 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_scans_1 1..12 sim --scans)
     # Two servers swap shards, and the released logs fill their pools.
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
+    # Writes to an excluded member wait while the log's slots are used again.
+    whale_sim_test(sim_late_writes 2001039..2001039 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
     add_test(NAME sim_scale COMMAND whale_scale 10 32)
     set_tests_properties(sim_scale PROPERTIES TIMEOUT 900 LABELS sim)

@@ -92,6 +92,15 @@ void InFlight::OnSealed(const proto::ShardDirective& wanted) {
       Planted(PlantedBug::kExcludedNotRevoking)) {
     peers_may_write_ = false;
   }
+  if (Planted(PlantedBug::kLateWritesKept)) return;
+  // A WRITE takes its bytes from the log when it leaves. By then, they may be
+  // those of other records.
+  for (const auto& [member, process] : undrained_) {
+    if (absl::c_linear_search(wanted.revoke(), member.value()) &&
+        !absl::c_linear_search(wanted.members(), member.value())) {
+      peers_->HangUp(member, process, "it was excluded with writes under way");
+    }
+  }
 }
 
 bool InFlight::Fence() {

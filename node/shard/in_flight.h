@@ -46,7 +46,8 @@ class InFlight {
 
   // --- Writes of others, here ---
   // This server has sealed as `wanted` asks. If it is a survivor, no write can
-  // land here any more. An excluded server must still call Fence.
+  // land here any more. An excluded server must still call Fence. Drops our
+  // writes to members that were excluded without a reply.
   void OnSealed(const proto::ShardDirective& wanted);
   // Takes away the rights that peers may have from the last epoch. Returns
   // false if one is stuck in the middle of a write: try again.

@@ -227,6 +227,7 @@ void Replica::AnnounceForReads() {
 
 void Replica::Serve(const Get& get) {
   ++runtime_->counters.gets;
+  ++reads_;
   BackupRole* backup = this->backup();
   PrimaryRole* primary = this->primary();
   if (backup != nullptr && RoleWorks()) {
@@ -244,6 +245,7 @@ void Replica::Serve(const Get& get) {
 void Replica::Serve(ListKeys list) {
   SetDue();
   ++runtime_->counters.lists;
+  ++reads_;
   PrimaryRole* primary = this->primary();
   if (primary != nullptr && phase_ == Phase::kActive) {
     primary->Serve(std::move(list));
