@@ -139,7 +139,6 @@ Cluster::Cluster(World* world, const ClusterSetup& setup)
   }
   store_.set_on_state([this](const proto::StoredState& state) {
     for (const proto::StoredShard& shard : state.shards()) {
-      if (shard.shard() < CountsOf(state).kept) continue;
       watermarks_.BeginAnew(shard.shard(), shard.empty_epoch());
     }
   });

@@ -209,6 +209,12 @@ bool CoordinatorNode::Ask(control::CoordinatorCore::Plan plan) {
   return taken;
 }
 
+bool CoordinatorNode::IsDone(const proto::CheckPlanRequest& request) const {
+  if (!running()) return false;
+  const auto progress = core_->CheckPlan(request, clock_->NowNs());
+  return progress.ok() && progress->state() == proto::PLAN_DONE;
+}
+
 bool CoordinatorNode::DeclareLost(const proto::DeclareLostRequest& request) {
   if (!running() || world_->now_ns() < paused_until_ns_) return false;
   control::Effects effects;

@@ -70,6 +70,8 @@ class CoordinatorNode {
   std::optional<proto::ClusterStatus> Status() const;
   // For people: what an operator would be warned of.
   std::string Warnings() const;
+  // Returns true if a `--wait` for the request would end with success now.
+  bool IsDone(const proto::CheckPlanRequest& request) const;
   // False: refused, or the coordinator is away.
   bool RotateKey();
   // Refused, if the cluster is not ready for it.

@@ -41,6 +41,7 @@ bool Admin::AddServer(uint32_t id) {
 bool Admin::Drain(uint32_t id) {
   if (!Ask("drain", control::PlanDrain, RequestFor(id))) return false;
   drained_.insert(id);
+  ever_drained_.insert(id);
   return true;
 }
 
@@ -63,6 +64,7 @@ bool Admin::Split() {
   if (!status.ok()) return false;
   ++accepted_;
   min_shards_ = request.shards();
+  *last_split_.mutable_split() = request;
   return true;
 }
 
@@ -107,7 +109,30 @@ bool Admin::SetMinReplicas(const std::vector<uint32_t>& shards,
   return Ask("set-policy", control::PlanPolicy, request);
 }
 
+void Admin::CheckWaits() {
+  const CoordinatorNode& coordinator = stage_->cluster().coordinator();
+  if (stored() == nullptr || !coordinator.settled()) return;
+  const auto fail = [this](const auto&... text) {
+    stage_->judge().Fail(Result::kSafety,
+                         absl::StrCat("wrong success of a wait: ", text...));
+  };
+  if (last_split_.has_split() && coordinator.IsDone(last_split_) &&
+      CountsOf(*stored()).kept < last_split_.split().shards()) {
+    fail("there are not ", last_split_.split().shards(), " shards");
+  }
+  for (const uint32_t id : ever_drained_) {
+    proto::CheckPlanRequest drain;
+    *drain.mutable_drain() = RequestFor(id);
+    if (!coordinator.IsDone(drain)) continue;
+    for (const proto::StoredShard& shard : stored()->shards()) {
+      if (!control::Contains(shard.members(), id)) continue;
+      fail("server ", id, " still holds shard ", shard.shard());
+    }
+  }
+}
+
 bool Admin::ArePlansOver() {
+  CheckWaits();
   CoordinatorNode& coordinator = stage_->cluster().coordinator();
   if (!coordinator.settled() || !HasAllReplicas()) return false;
   const auto status = coordinator.Status();

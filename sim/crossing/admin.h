@@ -6,8 +6,10 @@
 #define WHALE_SIM_CROSSING_ADMIN_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "sim/crossing/stage.h"
@@ -43,6 +45,10 @@ class Admin {
   void Heal();
   // Heals, and waits until the cluster is as the plans have asked.
   void FinishPlans();
+  // What Heal does if the status asks for keys to be deleted; may be null.
+  void set_free_space(std::function<void()> free_space) {
+    free_space_ = std::move(free_space);
+  }
 
   // Returns null if the store is empty.
   const proto::StoredState* stored() const {
@@ -54,20 +60,30 @@ class Admin {
   template <typename Request, typename Planner>
   bool Ask(const char* what, Planner planner, const Request& request);
   bool HasAllReplicas() const;
+  bool DeclareShardLost(uint32_t shard);
+  void RepeatDeclarations();
   void Recover();
   void AllowOneSurvivor();
+  void FreeSpaceIfAsked();
   bool SetMinReplicas(const std::vector<uint32_t>& shards, uint32_t count);
+  // Waits for all earlier plans continue, also for those that were undone.
+  void CheckWaits();
   bool ArePlansOver();
   void CheckPlans();
 
   Stage* const stage_;
+  std::function<void()> free_space_;
   uint64_t accepted_ = 0;
   std::set<uint32_t> drained_;
   uint32_t min_shards_ = 0;
+  std::set<uint32_t> ever_drained_;
+  proto::CheckPlanRequest last_split_;
   std::map<uint32_t, uint32_t> replacements_;  // old server by new one
   // Since the cluster was last healthy:
   int64_t pools_lost_at_ns_ = INT64_MAX;
   bool is_data_lost_ = false;
+  std::set<uint32_t> declared_;
+  int64_t recovered_at_ns_ = 0;  // 0: not since all was healthy
   std::set<uint32_t> weakened_;  // shards that may continue with one replica
 };
 

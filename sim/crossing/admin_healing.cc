@@ -1,6 +1,7 @@
 // What the operator does after failures and losses.
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "proto/shard_counts.h"
@@ -53,10 +54,41 @@ void Admin::LosePools(const std::vector<uint32_t>& ids) {
   pools_lost_at_ns_ = stage_->now_ns();
 }
 
+bool Admin::DeclareShardLost(uint32_t shard) {
+  proto::DeclareLostRequest request;
+  request.set_shard(shard);
+  request.set_whole_shard(true);
+  request.set_discard_remains(true);
+  const ShardCounts counts = CountsOf(*stored());
+  if (!stage_->cluster().coordinator().DeclareLost(request)) return false;
+  stage_->world().Trace(
+      absl::StrCat("operator: declares shard ", shard, " lost"));
+  stage_->ledger().Lose(Ledger::Loss::kVanish, counts.Kept(shard),
+                        stage_->now_ns());
+  stage_->judge().Grant(Excuse::kLoss);
+  return true;
+}
+
+// A declaration that only the lost store knew must be made again.
+void Admin::RepeatDeclarations() {
+  if (stored() == nullptr || stage_->now_ns() < recovered_at_ns_ + kTimeoutNs) {
+    return;
+  }
+  const std::string warnings = stage_->cluster().coordinator().Warnings();
+  for (const uint32_t shard : std::set(declared_)) {
+    if (absl::StrContains(warnings, absl::StrCat("declare-lost ", shard,
+                                                 " --discard-remains")) &&
+        DeclareShardLost(shard)) {
+      declared_.erase(shard);
+      stage_->judge().Grant(Excuse::kOutage, kRecoveryNs);
+    }
+  }
+}
+
 void Admin::DeclareLost(const std::vector<uint32_t>& ids) {
   is_data_lost_ = true;
   stage_->Sleep(kReportedNs);
-  std::set<uint32_t> declared;
+  declared_.clear();
   const auto is_handled = [&](const proto::StoredShard& shard) {
     const ShardCounts counts = CountsOf(*stored());
     const bool is_lost = std::all_of(
@@ -65,20 +97,10 @@ void Admin::DeclareLost(const std::vector<uint32_t>& ids) {
         });
     // The child of a split begins its copy again by itself.
     if (!is_lost || shard.shard() >= counts.kept ||
-        declared.contains(shard.shard())) {
+        declared_.contains(shard.shard())) {
       return true;
     }
-    proto::DeclareLostRequest request;
-    request.set_shard(shard.shard());
-    request.set_whole_shard(true);
-    request.set_discard_remains(true);
-    if (!stage_->cluster().coordinator().DeclareLost(request)) return false;
-    stage_->world().Trace(
-        absl::StrCat("operator: declares shard ", shard.shard(), " lost"));
-    declared.insert(shard.shard());
-    stage_->ledger().Lose(Ledger::Loss::kVanish, counts.Kept(shard.shard()),
-                          stage_->now_ns());
-    stage_->judge().Grant(Excuse::kLoss);
+    if (DeclareShardLost(shard.shard())) declared_.insert(shard.shard());
     return false;  // it is still to be stored
   };
   stage_->Await("shards to be declared lost", [&] {
@@ -98,7 +120,17 @@ void Admin::Recover() {
   stage_->world().Trace(absl::StrCat("operator: recovers the store; risks: ",
                                      absl::StrJoin(reply->risks(), "; ")));
   Judge& judge = stage_->judge();
+  recovered_at_ns_ = stage_->now_ns();
   judge.Grant(Excuse::kOutage, kRecoveryNs);
+  // Logs skip the versions that lost writes may have had.
+  if (!reply->risks().empty()) {
+    judge.Grant(Excuse::kFeedGap, kRecoveryNs + kTimeoutNs);
+  }
+  // One of two replicas may have continued alone, and only the store knew.
+  if (stage_->cluster().setup().Replicas() == 2 &&
+      pools_lost_at_ns_ != INT64_MAX) {
+    judge.Grant(Excuse::kLoss);
+  }
   if (!is_data_lost_ || reply->risks().empty()) return;
   judge.Grant(Excuse::kLoss);
   for (const auto loss : {Ledger::Loss::kVanish, Ledger::Loss::kRevert}) {
@@ -120,9 +152,19 @@ void Admin::AllowOneSurvivor() {
   stage_->judge().Grant(Excuse::kOutage, kRecoveryNs);
 }
 
+// A shard that has filled its part of one pool may not fit into another.
+void Admin::FreeSpaceIfAsked() {
+  if (free_space_ && stage_->now_ns() > stage_->last_start_ns() + kRecoveryNs &&
+      absl::StrContains(stage_->cluster().coordinator().Warnings(),
+                        "delete keys")) {
+    free_space_();
+  }
+}
+
 void Admin::Heal() {
   const auto is_healthy = [this] {
     stage_->StartAll();
+    CheckWaits();
     if (HasAllReplicas()) return true;
     if (stage_->now_ns() < stage_->last_start_ns() + kReportedNs) return false;
     const proto::ClusterMap* map = stage_->cluster().coordinator().map();
@@ -130,12 +172,15 @@ void Admin::Heal() {
       Recover();
     } else {
       AllowOneSurvivor();
+      FreeSpaceIfAsked();
+      if (is_data_lost_ && recovered_at_ns_ != 0) RepeatDeclarations();
     }
     return false;
   };
   if (!stage_->Await("all replicas to serve", is_healthy)) return;
   pools_lost_at_ns_ = INT64_MAX;
   is_data_lost_ = false;
+  recovered_at_ns_ = 0;
   if (weakened_.empty()) return;
   // A child has the policy of its parent.
   weakened_.clear();

@@ -95,11 +95,18 @@ void Recover(const Scene& scene) {
                          scene.admin.accepted() > 0;
   if (is_outage) stage.judge().Begin(Excuse::kOutage);
   stage.cluster().coordinator().Crash();
-  if (loses_pool) scene.admin.LosePools({stage.Victim()});
-  if (stage.random().Chance(0.3)) stage.CrashAll();
+  // Without a store, an empty server is let in only if it is a founder.
+  if (loses_pool) {
+    scene.admin.LosePools({static_cast<uint32_t>(
+        stage.world().Between(1, stage.cluster().setup().Replicas()))});
+  }
+  const bool all_forget = stage.random().Chance(0.3);
+  if (all_forget) stage.CrashAll();
   stage.Sleep(5 * kMillisecond);  // for writes to the store that are under way
   const proto::StoredState* const lost = scene.admin.stored();
-  if (lost == nullptr || CountsOf(*lost).was_split() || lost->has_split()) {
+  // A split that has not ended may have a handover that no server knows yet.
+  if (lost == nullptr || lost->has_split() ||
+      (CountsOf(*lost).was_split() && (all_forget || scene.overlaps))) {
     stage.judge().Grant(Excuse::kFeedGap, kRecoveryNs + kTimeoutNs);
   }
   std::optional<proto::StoredState> copy;
@@ -184,9 +191,6 @@ void FullPool(const Scene& scene) {
                                       .value = std::string(bytes, 'f')});
     if (!status.ok()) bytes /= absl::IsResourceExhausted(status) ? 4 : bytes;
   }
-  stage.Nap(kLeaseNs);
-  scene.meanwhile();
-  scene.admin.Heal();
   // Deletes are never refused for lack of space.
   const auto deletes_all = [&] {
     for (; !keys.empty(); keys.pop_back()) {
@@ -197,6 +201,11 @@ void FullPool(const Scene& scene) {
     }
     return true;
   };
+  scene.admin.set_free_space(deletes_all);
+  stage.Nap(kLeaseNs);
+  scene.meanwhile();
+  scene.admin.Heal();
+  scene.admin.set_free_space(nullptr);
   stage.Await("deletes in a full pool", deletes_all);
   stage.judge().End(Excuse::kFeedGap, kTimeoutNs);
   stage.judge().End(Excuse::kFull, kTimeoutNs);

@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/key_list.h"
+#include "client/readers/list_walk.h"
+#include "proto/shard_counts.h"
 #include "sim/crossing/row.h"
 
 namespace whale::sim::crossing {
@@ -42,7 +44,9 @@ class PagedRow : public Row {
               const client::OperationResult& result) {
     if (!result.status.ok()) return EndStep(result.status);
     TakePage(result.value);
-    const std::string next = client::CursorBehind(result.value);
+    const std::string next =
+        client::CursorAfterPage(cursor, client::HeaderOf(result.value).next,
+                                CountsOf(client().core()->map()));
     if (!next.empty()) return Later([this, next] { AskFrom(next); });
     CheckAll();
     EndStep(absl::OkStatus());

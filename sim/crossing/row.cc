@@ -8,8 +8,8 @@ namespace whale::sim::crossing {
 
 Rows MakeRows(Stage* stage) {
   Rows rows = MakeKeyRows(stage);
-  for (const auto make :
-       {MakeTransactionRow, MakeCountRow, MakeListRow, MakeVolumeRow}) {
+  for (const auto make : {MakeTransactionRow, MakeCountRow, MakeListRow,
+                          MakeVolumeRow, MakeWatchRow}) {
     rows.push_back(make(stage));
   }
   return rows;

@@ -103,6 +103,8 @@ std::unique_ptr<Row> MakeListRow(Stage* stage);
 std::unique_ptr<Row> MakeScanRow(Stage* stage);
 // volume_row.cc
 std::unique_ptr<Row> MakeVolumeRow(Stage* stage);
+// watch_row.cc
+std::unique_ptr<Row> MakeWatchRow(Stage* stage);
 
 }  // namespace whale::sim::crossing
 

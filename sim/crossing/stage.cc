@@ -9,7 +9,8 @@
 namespace whale::sim::crossing {
 namespace {
 
-constexpr int64_t kMaxWaitNs = 60 * kSecond;
+// A recovery may have to wait for the longest lease that a policy can have.
+constexpr int64_t kMaxWaitNs = 90 * kSecond;
 // A server that has started is a member of its shards again by then.
 constexpr int64_t kCatchUpNs = kSecond;
 constexpr double kFocusChance = 0.7;

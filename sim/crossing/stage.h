@@ -51,7 +51,7 @@ class Stage {
   // --- Time ---
   void Sleep(int64_t duration_ns);
   void Nap(int64_t max_ns) { Sleep(world_->Between(0, max_ns)); }
-  // Looks every `pause_ns`. Fails the run, and returns false, after a minute.
+  // Looks every `pause_ns`. Fails the run, and returns false, after 90 s.
   bool Await(const std::string& what, absl::FunctionRef<bool()> is_done,
              int64_t pause_ns = 20 * kMillisecond);
 
