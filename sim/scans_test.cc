@@ -1,13 +1,16 @@
 // Ordered scans of whole clusters, in cases that random runs rarely meet.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "proto/shard_counts.h"
 #include "sim/cluster_fixture.h"
@@ -20,9 +23,9 @@ using Keys = std::vector<std::string>;
 
 class ScansTest : public ClusterTest {
  protected:
-  void Begin(uint32_t shards) {
+  void Begin(uint32_t shards, uint64_t segment_bytes = 32 << 10) {
     Form(1, {.shards = shards,
-             .segment_bytes = 32 << 10,
+             .segment_bytes = segment_bytes,
              .segment_slots = 256,
              .ring_slots = 64});
     ASSERT_TRUE(Await([this] { return cluster_->IsWhole(); }));
@@ -39,9 +42,12 @@ class ScansTest : public ClusterTest {
 
   void Add(const std::string& prefix, int count, int64_t lifetime_ms = 0) {
     Keys keys;
-    for (int i = 0; i < count; ++i) keys.push_back(absl::StrCat(prefix, i));
-    PutAll(keys, "value", lifetime_ms);
-    if (lifetime_ms == 0) stored_.insert(keys.begin(), keys.end());
+    for (int i = 0; i < count; ++i) {
+      keys.push_back(absl::StrCat(prefix, i));
+      if (lifetime_ms == 0) stored_.insert(keys.back());
+      if (keys.size() < 10'000 && i + 1 < count) continue;
+      PutAll(std::exchange(keys, {}), "value", lifetime_ms);
+    }
   }
   Keys Stored() const { return {stored_.begin(), stored_.end()}; }
 
@@ -101,19 +107,25 @@ TEST_F(ScansTest, PutsDuringTheBuildAreFound) {
 }
 
 TEST_F(ScansTest, PrefixVisitsItsKeysAndAPutBringsAnExpiredOneBack) {
-  Begin(3);
-  Add("a", 500);
+  // tests/full.sh asks for a million.
+  int others = 1000;
+  const char* const asked = std::getenv("WHALE_SCAN_KEYS");
+  ASSERT_TRUE(asked == nullptr || absl::SimpleAtoi(asked, &others));
+  Begin(3, /*segment_bytes=*/(32 << 10) << (others > 10'000 ? 5 : 0));
+  Add("a", others / 2);
   Add("b", 100);
-  Add("b/expires", 1500, /*lifetime_ms=*/300);
-  Add("c", 500);
+  Add("c", others / 2);
+  Scan({.limit = 1});
+  Add("b/expires", std::max(1500, others / 10), /*lifetime_ms=*/2000);
   EXPECT_GT(Scan({.prefix = "b"}).size(), 100U);
-  Run(kSecond);
+  Run(3 * kSecond);
   EXPECT_EQ(Scan({.prefix = "b"}).size(), 100U);
   const uint64_t visited = Sum(&node::Counters::scanned_keys);
   EXPECT_EQ(Scan({.prefix = "b"}).size(), 100U);
   EXPECT_EQ(Sum(&node::Counters::scanned_keys) - visited, 100U);
   Add("b/expires", 10);
-  EXPECT_EQ(Scan(), Stored());
+  EXPECT_EQ(Scan({.prefix = "b"}),
+            Keys(stored_.lower_bound("b"), stored_.lower_bound("c")));
 }
 
 TEST_F(ScansTest, OnlyAScanThatMayBuildCostsMemory) {

@@ -38,6 +38,7 @@ readonly LAST_RELEASE=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 run_tests() {
   tests/run.sh
   ctest --test-dir build/release --output-on-failure -j "$(nproc)" -L long
+  WHALE_SCAN_KEYS=1000000 build/release/sim/sim_scans_test --gtest_filter='*.PrefixVisits*'
 }
 run_busy() (
   deploy/build.sh --all
