@@ -11,6 +11,7 @@ cluster, and checks that no acknowledged write is lost and no read goes back.
   hung-backup   a backup's disk hangs
   hung-primary  the primary's disk hangs
   slow          a backup runs for 10 ms of every 100; the time until no write waits for it
+  busy          no fault, but busy loops: nobody may be excluded, and no get may fail
   etcd          SIGKILL of the leader of three members of etcd
   valkey        SIGKILL of a primary with two replicas and three Sentinels
 """
@@ -33,6 +34,12 @@ from support.rising_keys import RespStore, RisingKeys, Store
 # Also long enough for the servers to learn their usual figures.
 WARM_UP_SECONDS = 3.0
 MAX_SLOW_SECONDS = 60
+
+
+def sum_of_metric(cluster: FaultyCluster, name: str, label: str = "") -> float:
+    return sum(float(line.split()[-1]) for server in SERVERS
+               for line in cluster.metrics(server).splitlines()
+               if line.startswith(name) and label in line)
 
 
 class Round:
@@ -126,6 +133,26 @@ class Round:
         self.problems = load.finish()
         return held_at - begin
 
+    def busy(self) -> float:
+        cluster = self.new_cluster()
+        cluster.start()
+        load = self.load_whale(cluster)
+        epoch = cluster.status()["shards"][0]["epoch"]
+
+        def compete() -> None:
+            for i in range(self.flags.loops):
+                self.others.start(f"loop{i}", "sh", "-c", "while :; do :; done")
+            time.sleep(self.flags.seconds)
+        pause = self.pause_after(load, compete)
+        if cluster.status()["shards"][0]["epoch"] != epoch:
+            self.problems.append("the configuration has changed")
+        if load.failed_reads:
+            self.problems.append(f"{load.failed_reads} gets have failed")
+        waits = sum_of_metric(cluster, "whale_lease_waits_total")
+        gets = sum_of_metric(cluster, "whale_requests_total", 'type="get"')
+        print(f"busy: {waits:.0f} of {gets:.0f} gets waited for a lease", file=sys.stderr)
+        return pause
+
     def etcd(self) -> float:
         etcd = Etcd(self.others, self.port + 20)
         leader = etcd.leader()
@@ -146,6 +173,7 @@ FAULTS: dict[str, Callable[[Round], float]] = {
     "hung-backup": lambda r: r.hit(FaultyCluster.hang_disk, position=1, disks=True),
     "hung-primary": lambda r: r.hit(FaultyCluster.hang_disk, disks=True),
     "slow": Round.slow,
+    "busy": Round.busy,
     "etcd": Round.etcd,
     "valkey": Round.valkey,
 }
@@ -157,6 +185,8 @@ def parse_flags() -> argparse.Namespace:
     parser.add_argument("build", help="the build directory")
     parser.add_argument("faults", nargs="*", metavar="FAULT", help="default: all")
     parser.add_argument("--rounds", type=int, default=5, help="of each fault (5)")
+    parser.add_argument("--loops", type=int, default=8, help="of `busy` (8)")
+    parser.add_argument("--seconds", type=int, default=20, help="of `busy` (20)")
     parser.add_argument("--fabric", choices=("tcp", "shm"), default="tcp")
     parser.add_argument("--peer", default="valkey-server", help="or redis-server, or a path")
     parser.add_argument("--dir", default="/var/tmp", help="on a disk (/var/tmp)")

@@ -73,6 +73,7 @@ class RisingKeys:
 
     def __init__(self, stores: Sequence[Callable[[], Store]], keys: int) -> None:
         self.problems: list[str] = []
+        self.failed_reads = 0
         self._open = stores[0]
         self._acknowledged = {f"key{i}": 0 for i in range(keys)}
         self._written_at: dict[str, list[float]] = {key: [] for key in self._acknowledged}
@@ -135,6 +136,8 @@ class RisingKeys:
     def _read(self, store: Store, key: str) -> bool:
         at_least = self._acknowledged[key]
         number = store.read(key)
-        if number is not None and number < at_least:
+        if number is None:
+            self.failed_reads += 1
+        elif number < at_least:
             self.problems.append(f"{key} was {number} after {at_least} was acknowledged")
         return number is not None
