@@ -5,7 +5,8 @@
 #
 #   bench/gateway_instructions.sh BUILD_DIRECTORY [DIRECTORY_FOR_PROFILES]
 #
-# Prints gateway_set, gateway_get, gateway_mset10 and gateway_mget10. The load is
+# Prints gateway_set, gateway_get, gateway_mset10 and gateway_mget10; and gateway_multi200
+# and gateway_multi2000, for one MULTI with so many HSETs on one key. Otherwise the load is
 # redis-benchmark: 50 clients, 16 commands per packet, 100-byte values, 100,000
 # keys, and a cluster of `whale dev` with default flags. callgrind slows the
 # gateway down so much that it always has work, also on a busy machine.
@@ -49,10 +50,19 @@ send() { # count words...
     >"$work/sent" 2>&1 || { cat "$work/sent" >&2; exit 1; }
 }
 
+send_multi() { # count
+  { echo MULTI && seq -f "HSET hash$1 field%.0f value" "$1" && echo EXEC; } |
+    redis-cli -p "$counted_port" --pipe >"$work/sent" 2>&1 || { cat "$work/sent" >&2; exit 1; }
+}
+
 count() { # name count words...
   send 800 "${@:3}" # opens sessions, and fills the lists of spare objects
+  count_during "$1" "$2" send "${@:2}"
+}
+
+count_during() { # name divisor command...
   tell_callgrind zero
-  send "${@:2}"
+  "${@:3}"
   tell_callgrind dump
   # There is a file for each thread, and the worker has done most.
   local total profile
@@ -73,3 +83,6 @@ count gateway_set "$commands" SET key:__rand_int__ "$value"
 count gateway_get "$commands" GET key:__rand_int__
 count gateway_mset10 $((commands / 10)) MSET "${pairs[@]}"
 count gateway_mget10 $((commands / 10)) MGET "${names[@]}"
+send_multi 20
+count_during gateway_multi200 1 send_multi 200
+count_during gateway_multi2000 1 send_multi 2000

@@ -10,7 +10,8 @@
 #   lone_*         at the primary, with one in flight
 #   idle21_*       at the primary, beside 21 idle shards; at most 1.1 times as many
 #   batch10_all    a batch of 10 puts on one shard, all roles; at most puts10_all
-#   gateway_*      by bench/gateway_instructions.sh; these may be 10 % over
+#   gateway_*      by bench/gateway_instructions.sh; these may be 10 % over. A MULTI
+#                  with ten times the commands has at most 15 times as many
 #
 # --record writes the budget instead: after a change that is meant to cost, or
 # that saves. Needs valgrind.
@@ -82,6 +83,7 @@ awk '
   END {
     if (n["idle21_put_primary"] > 1.1 * n["put_primary"]) why = "Idle shards cost a put over 10 %"
     if (n["batch10_all"] > n["puts10_all"]) why = "A batch costs more than its puts"
+    if (n["gateway_multi2000"] > 15 * n["gateway_multi200"]) why = "A MULTI is not linear"
     if (why) { print why ": fix it"; exit 1 }
   }' "$work/counts" || { cat "$work/counts" && exit 1; }
 if [[ $record -eq 1 ]]; then
