@@ -72,6 +72,8 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
     # Writes to an excluded member wait while the log's slots are used again.
     whale_sim_test(sim_late_writes 2001039..2001039 sim)
+    # A learner has room for the shard only when keys in the run have expired.
+    whale_sim_test(sim_learner_awaits_expiry 95..95 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
     add_test(NAME sim_scale COMMAND whale_scale 10 32)
     set_tests_properties(sim_scale PROPERTIES TIMEOUT 900 LABELS sim)

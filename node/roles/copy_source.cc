@@ -52,10 +52,16 @@ std::optional<size_t> CopySource::HoldForChild(Lsn position, Lsn end) {
 
 Lsn CopySource::NeededFrom(bool wait) const {
   const int64_t now_ns = parts_.runtime->now_ns;
+  const logstore::LiveBytes::Use use = parts_.state->live.total();
   Lsn least = kMaxLsn;
   for (const Learner& learner : learners_) {
     if (!IsHeard(learner)) continue;
-    if (wait && now_ns - learner.got_on_at_ns >= kLearnerStuckNs) continue;
+    const bool is_stuck = now_ns - learner.got_on_at_ns >= kLearnerStuckNs;
+    // Keys expire only below the run, and the learner may need just that.
+    const bool awaits_expiry =
+        use.expiring > 0 && learner.capacity_bytes > 0 &&
+        use.live > learner.capacity_bytes / 1000 * replica::kMostToSpare;
+    if (is_stuck && (wait || awaits_expiry)) continue;
     least = std::min(least, learner.position);
   }
   return least;
