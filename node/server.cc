@@ -506,8 +506,7 @@ bool Server::Impl::Step() {
   clients_.Turn();
   slot_shares_.Turn(replicas_);
   scrubbing_->Turn(replicas_);
-  if (runtime_.now_ns >= health_.next_ns() && health_.Turn())
-    reports_.SendNow();
+  if (health_.IsDue() && health_.Turn()) reports_.SendNow();
   if (reports_.IsDue()) Report();
   // Nobody else may ask a disk that lags whether it is time to write.
   if (disk_lags_) runtime_.pool->domain().durable();

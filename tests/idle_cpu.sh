@@ -44,6 +44,7 @@ ticks() {
   echo "$total"
 }
 
+sleep 3 # servers probe less often after two quiet seconds
 before=$(ticks)
 sleep "$seconds"
 after=$(ticks)

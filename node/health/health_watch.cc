@@ -47,6 +47,7 @@ void HealthWatch::OnDirective(const proto::Directive& directive) {
     }
   }
   next_ns_ = is_on() ? 0 : INT64_MAX;
+  dozes_ &= is_on();
   if (!is_on()) return;
   if (!was_on) tick_ns_ = runtime_->now_ns + kTickNs;
   const uint64_t call = directive.roll_call();
@@ -65,9 +66,14 @@ bool HealthWatch::Turn() {
   // Before the next probes, so that their wait begins at 0.
   has_news |= peers_.Look();
   has_news |= disk_.Look();
+  if (dozes_ && HasMoved()) tick_ns_ = std::min(tick_ns_, runtime_->now_ns);
   if (runtime_->now_ns >= tick_ns_) has_news |= Tick();
   Plan();
   return has_news;
+}
+
+bool HealthWatch::HasMoved() const {
+  return MovedBytes(*runtime_) != moved_bytes_;
 }
 
 bool HealthWatch::Tick() {
@@ -76,8 +82,8 @@ bool HealthWatch::Tick() {
   turn_delays_.Add(delay_ns, now_ns);
   const uint64_t moved_bytes = MovedBytes(*runtime_);
   if (moved_bytes != moved_bytes_) dozes_from_ns_ = now_ns + kDozeAfterNs;
-  const bool dozes = now_ns >= dozes_from_ns_ && !peers_.AwaitsProbe();
-  const int64_t period_ns = dozes ? kDozingTickNs : kTickNs;
+  dozes_ = now_ns >= dozes_from_ns_ && !peers_.AwaitsProbe();
+  const int64_t period_ns = dozes_ ? kDozingTickNs : kTickNs;
   tick_ns_ += (delay_ns / period_ns + 1) * period_ns;
   if (moved_bytes - std::exchange(moved_bytes_, moved_bytes) >= kTrafficBytes) {
     traffic_until_ns_ = now_ns + RecentMedian::kWindowNs;

@@ -35,7 +35,10 @@ class HealthWatch {
   void OnProbeDone(const WorkCookie& cookie, const fabric::Event& event);
 
   int64_t next_ns() const { return next_ns_; }
-  // Call it from next_ns() on. Returns true if a report is due at once.
+  bool IsDue() const {
+    return runtime_->now_ns >= next_ns_ || (dozes_ && HasMoved());
+  }
+  // REQUIRES: IsDue(). Returns true if a report is due at once.
   bool Turn();
 
   // See PeerWatch.
@@ -46,6 +49,7 @@ class HealthWatch {
 
  private:
   bool is_on() const { return lease_us_ != 0; }
+  bool HasMoved() const;  // since the last tick
   bool Tick();
   void Plan();
 
@@ -61,6 +65,7 @@ class HealthWatch {
   uint64_t moved_bytes_ = 0;  // at the last tick
   int64_t traffic_until_ns_ = 0;
   int64_t dozes_from_ns_ = 0;
+  bool dozes_ = false;
 };
 
 }  // namespace whale::node

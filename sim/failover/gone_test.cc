@@ -221,6 +221,7 @@ TEST_F(HostGoneTest, HostThatRepliesToTheCoordinatorIsNotGone) {
 
 TEST_F(HostGoneTest, FlappingHostGetsMorePatience) {
   Start(Usual());
+  WritePauses writer(cluster_.get());  // an idle cluster would hardly notice
   for (int round = 0; round < 24; ++round) {
     Unplug(3);
     Run(400 * kMillisecond);
