@@ -255,7 +255,10 @@ void Core::Impl::RerouteOperations(const std::vector<bool>& changed) {
   RouteWaiting();
   for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
        operation = deadlines_.Next(operation)) {
-    if (operation->shard == nullptr || operation->stage == Stage::kTurn ||
+    if (operation->shard == nullptr) continue;
+    // Now, and not when its pause is over: the next map may end that pause.
+    if (!operation->shard->active) WantMap();
+    if (operation->stage == Stage::kTurn ||
         !changed[operation->shard->number]) {
       continue;
     }

@@ -17,7 +17,7 @@ using ProcessGoneTest = HealthTest;
 using HostGoneTest = HealthTest;
 
 TEST_F(ProcessGoneTest, CrashedServerIsExcludedByOneChange) {
-  for (uint64_t seed = 1; seed <= 6; ++seed) {
+  for (uint64_t seed = 1; seed <= 18; ++seed) {
     SCOPED_TRACE(seed);
     const auto victim = static_cast<uint32_t>(1 + seed % 3);
     Start(WithDisks(), seed);
