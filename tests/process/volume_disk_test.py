@@ -155,7 +155,7 @@ class DiskTest(ClusterTest):
         group.await_takeover()
         self.await_service(group)
         group.processes[0].send_signal(signal.SIGCONT)
-        wait_for("the old writer", lambda: "standby: waiting" in group.log(0))
+        group.await_log(0, "standby: waiting")
         self.assertFalse(os.path.exists("0.sock"))
         self.uri = f"nbd+unix:///?socket={group.writer}.sock"
         self.io("read -P 4 0 4k")

@@ -38,6 +38,13 @@ class Standbys:
     def log(self, number: int) -> str:
         return (self.directory / f"standby-{number}.log").read_text()
 
+    def await_log(self, number: int, text: str) -> None:
+        try:
+            wait_for(repr(text), lambda: text in self.log(number))
+        except TimeoutError as error:
+            error.add_note("\n".join(map(self.log, range(len(self.processes)))))
+            raise
+
     def start(self) -> int:
         number = len(self.processes)
         with open(self.directory / f"standby-{number}.log", "w") as log:
