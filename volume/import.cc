@@ -3,7 +3,6 @@
 // The pages are written without records, under a generation that no head names
 // yet. One write of the head then makes them the volume.
 #include <algorithm>
-#include <cstring>
 #include <memory>
 #include <optional>
 #include <span>
@@ -11,7 +10,6 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
@@ -36,7 +34,9 @@ absl::StatusOr<std::optional<volume::VolumeId>> ParseVolumeId(
         QuotedInput(text),
         " is no id of a volume: give 32 hexadecimal digits, or none"));
   }
-  std::memcpy(id.data(), absl::HexStringToBytes(text).data(), id.size());
+  for (size_t i = 0; i < id.size(); ++i) {
+    id[i] = static_cast<char>(std::stoi(text.substr(2 * i, 2), nullptr, 16));
+  }
   return id;
 }
 

@@ -59,8 +59,7 @@ Draft::Draft(Step* step, Shared* shared)
 absl::Duration Draft::RunStep(Step* step, Shared* shared) {
   Reply& reply = step->call.reply();
   reply.Clear();
-  step->effects = Effects();
-  step->effects.database = step->call.database();
+  step->effects.Reset(step->call.database());
   Draft draft(step, shared);
   if (!step->spans_groups && !step->plan.IsOneGroupIn(shared->placement)) {
     draft.Fail(SecondGroupError(shared->has_batches), Stop::kNotAtomic);

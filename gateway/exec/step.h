@@ -57,6 +57,15 @@ struct Effects {
     uint64_t count = 0;
     uint64_t failed = 0;
   };
+  void Reset(int selected) {
+    database = selected;
+    stop = Stop::kNone;
+    hits = misses = 0;
+    calls.clear();
+    log.clear();
+    seen.clear();
+  }
+
   int database = 0;  // the selected one
   Stop stop = Stop::kNone;
   absl::InlinedVector<Calls, 4> calls = {};

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
@@ -43,7 +42,7 @@ absl::StatusOr<std::string> PercentDecoded(std::string_view text) {
           "the URL has a % without two hex digits in its user or password; "
           "write %25 for it, or use --source-password-file");
     }
-    bytes += absl::HexStringToBytes(digits);
+    bytes += static_cast<char>(std::stoi(digits, nullptr, 16));
     i += 2;
   }
   return bytes;
