@@ -46,9 +46,11 @@ class PoolFaults {
   void Start();
   void Stop() { stopped_ = true; }
   // An old copy of a primary's pool lacks values that only it had. If their
-  // mirror then misses a change, nobody can tell that they were not committed.
+  // mirror restarts too, or misses a change, nobody can tell that they were not
+  // committed.
   bool MayHaveTakenValues() const {
-    return cluster_->store().changes().left_out > left_out_before_copy_;
+    return has_mirror_restarted_ ||
+           cluster_->store().changes().left_out > left_out_before_copy_;
   }
 
  private:
@@ -70,6 +72,7 @@ class PoolFaults {
   const PoolFaultOptions options_;
   Prng random_;
   bool stopped_ = false;
+  bool has_mirror_restarted_ = false;  // with an old copy of its primary
   uint64_t left_out_before_copy_ = UINT64_MAX;  // the first old copy
 };
 
