@@ -100,6 +100,16 @@ run_links() {
 run_crossing() {
   deploy/build.sh --tests
   build/release/sim/whale_sim --crossing --seeds 1..2000
+  cmake --preset planted >/dev/null
+  cmake --build build/planted --target whale_sim_program
+  local bug code
+  for bug in plan-{drops-replica,taken-for-fact} loss-{mark-forgotten,invented} old-copy-wins \
+    reader-old-map; do
+    code=0
+    WHALE_PLANTED_BUG=$bug build/planted/sim/whale_sim --crossing --seeds 1..600 >/dev/null ||
+      code=$?
+    [[ $code -ge 1 && $code -le 3 ]] || { echo "the crossing misses $bug" && return 1; }
+  done
   build/release/sim/whale_sim --small-pools --seeds 1..300
   tests/crossing/crossing_test.py build/release/tools/whale 0..131
 }
