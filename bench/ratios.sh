@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Measures Whale's rates relative to Redis, to other programs such as Valkey, and to
 # the floor, and prints them as Markdown. Each is the median of five alternating runs,
-# with 100-byte values. About five minutes for each program on two idle cores.
+# with 100-byte values. About five minutes for each program on two idle cores. Then it
+# runs bench/threads.sh with the first program.
 #
 #   bench/ratios.sh PROGRAM[,..] [--write] [--percent N] BUILD_DIRECTORY
 #
@@ -58,3 +59,6 @@ packet, to $title, \2, without replicas | \1 | |/p" "$work/$2"
   put_row floor "puts on shared memory, to a program that only copies and replies"
 } >"$work/table"
 publish "$work/table" docs/performance.md ratios
+flags=(--percent "$percent")
+[[ $write -eq 0 ]] || flags+=(--write)
+"$root/bench/threads.sh" "${peers[0]}" "${flags[@]}" "$build"

@@ -21,6 +21,12 @@ trap 'rm -rf "$work"' EXIT
 # shellcheck disable=SC2034  # for the script that sources this
 machine="one machine with $(nproc) cores ($(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo))"
 
+# Short runs keep their five repetitions, unless they only try the script.
+# shellcheck disable=SC2034
+repetitions=$((percent < 20 ? 1 : 5))
+# shellcheck disable=SC2034
+percent_flag=$([[ $percent -eq 100 ]] || echo " --percent $percent")
+
 scaled() { echo $((($1 * percent + 99) / 100)); }
 
 # Prints a table. With --write, also puts it into the page, between its markers.

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Measures puts of 100 bytes by threads that each wait for theirs: on one shared client
-# of Whale, against Redis or Valkey with two replicas and WAIT 2. Prints rows of
-# bench/ratios.sh, each the median of five alternating runs. About four minutes.
+# of Whale, against Redis or Valkey with two replicas and WAIT 2. Prints ratios as
+# Markdown, each the median of five alternating runs. About six minutes.
 #
-#   bench/threads.sh PROGRAM [--percent N] BUILD_DIRECTORY
+#   bench/threads.sh PROGRAM [--write] [--percent N] BUILD_DIRECTORY
 #
 #   PROGRAM      such as valkey-server; its best number of I/O threads counts
-#   --percent N  only this share of the puts and repetitions, to try the script
+#   --write      also puts the tables into docs/performance.md and README.md
+#   --percent N  only this share of the puts; below 20 also of the repetitions
 set -euo pipefail
 peer=
 [[ ${1--} == -* ]] || { peer=$1 && shift; }
@@ -46,7 +47,7 @@ measure() { # NAME STORE PUTS THREADS...
   stop
 }
 
-for ((run = 0; run < $(scaled 5); ++run)); do
+for ((run = 0; run < repetitions; ++run)); do
   for io in $(redis_thread_choices best); do
     start_redis_servers "$peer" "$work" "$port" 2 "$io"
     measure "peer$io" redis 50000 1 32 256
@@ -66,11 +67,22 @@ ratio() { # NAME THREADS
     paste "$work/$1.$2" "$file" | awk '{ printf "%.2f\n", $1 / $2 }' | median
   done | sort -g | sed -n 1p
 }
-for fabric in tcp shm; do
-  way="over TCP"
-  [[ $fabric == tcp ]] || way="on shared memory"
-  for threads in 1 32 256; do
-    echo "| puts $way from blocking threads ($threads), to $(redis_title "$peer"), with" \
-      "\`WAIT 2\` | $(ratio "$fabric" "$threads") | $(ratio "$fabric-one" "$threads") |"
-  done
-done
+row() { # TITLE NAME
+  echo "| $1 | $(ratio "$2" 1) | $(ratio "$2" 32) | $(ratio "$2" 256) |"
+}
+default_rows() {
+  echo "| blocking puts, as multiples of $(redis_title "$peer") with \`WAIT 2\` | 1 thread | 32 | 256 |"
+  echo '|---|---|---|---|'
+  row "Whale over TCP" tcp
+  row "Whale over shared memory" shm
+}
+default_rows >"$work/readme"
+{
+  echo "\`bench/threads.sh ${peer##*/}$percent_flag build/release\`, $repetitions repetitions:"
+  echo
+  default_rows
+  row "Whale over TCP, \`--primaries-on 1\`" tcp-one
+  row "Whale over shared memory, \`--primaries-on 1\`" shm-one
+} >"$work/table"
+publish "$work/readme" README.md threads
+publish "$work/table" docs/performance.md threads

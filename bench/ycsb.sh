@@ -7,7 +7,8 @@
 #   PROGRAM      valkey-server or redis-server, or a path; it runs with its best
 #                number of I/O threads
 #   --write      also puts the table into docs/performance.md, between its markers
-#   --percent N  only this share of the records, operations and repetitions
+#   --percent N  only this share of the records and operations; below 20 also of the
+#                repetitions
 #
 # All stores have three copies in memory, and one client thread with 32 operations
 # in flight; bench/peers/redis.sh and etcd.sh say how the others are run. A, B, C, F
@@ -121,7 +122,7 @@ done
 io_threads=$(sort -g -k4 "$work/results" | tail -1 | cut -d' ' -f3)
 rm "$work/results"
 
-for ((repetition = 1; repetition <= $(scaled 5); ++repetition)); do
+for ((repetition = 1; repetition <= repetitions; ++repetition)); do
   for store in shm tcp redis etcd; do
     measure_load "$store" "$repetition" 1000 a b c f d
     measure_load "$store" "$repetition" 1000 e
@@ -144,7 +145,7 @@ row() { # TITLE STORE [OTHER]
 }
 redis=$(redis_title "$program")
 {
-  echo "\`bench/ycsb.sh ${program##*/} build/release\` on $machine, $records records of 1 KB:"
+  echo "\`bench/ycsb.sh ${program##*/}$percent_flag build/release\` on $machine, $records records of 1 KB:"
   echo
   echo '| k operations/s | A | B | C | D | E | F | E, 100 B |'
   echo '|---|---|---|---|---|---|---|---|'
