@@ -156,10 +156,17 @@ void LearnerRole::OnCopyLimit(const wire::CopyLimit& message) {
 
 bool LearnerRole::ShouldRestart(uint32_t live_segments) const {
   const replica::ReplicaState& state = *parts_.state;
-  return had_room_at_ns_ + kRestartNs <= parts_.runtime->now_ns &&
-         live_segments > 0 &&
-         live_segments * state.log.segment_bytes() <
-             state.cleaner.capacity() / 1000 * replica::kMostForPuts;
+  if (parts_.runtime->now_ns < had_room_at_ns_ + kRestartNs ||
+      live_segments == 0) {
+    return false;
+  }
+  const uint64_t segment_bytes = state.log.segment_bytes();
+  const uint64_t most_bytes = live_segments * segment_bytes;
+  const uint64_t capacity = state.cleaner.capacity();
+  // A tight fit is worth a try if this copy has records that are gone there.
+  return most_bytes < capacity / 1000 * replica::kMostForPuts ||
+         (most_bytes < state.live.total().live &&
+          most_bytes - segment_bytes < capacity);
 }
 
 bool LearnerRole::Turn() {
