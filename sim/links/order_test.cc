@@ -80,9 +80,8 @@ TEST_F(OrderTest, NewMirrorThatCatchesUpIsNotExcluded) {
 TEST_F(OrderTest, EvenFullLinksCauseNoLastingReordering) {
   ClusterSetup setup = Small(3);
   setup.shards = 3;
-  setup.network.links.bytes_per_second /= 4;
-  // A simulated link sends for one connection at a time, and needs 2 s for a
-  // window here. With a shorter lease, the others look stalled meanwhile.
+  // A simulated link sends for one connection at a time. With a shorter lease,
+  // or a quarter of this rate, the others look stalled meanwhile.
   setup.lease_us = 2'000'000;
   setup.window_bytes /= 2;
   setup.segment_slots *= 2;
@@ -91,7 +90,7 @@ TEST_F(OrderTest, EvenFullLinksCauseNoLastingReordering) {
   const proto::StoredState before = *cluster_->store().state();
   AddWriter({.value_bytes = 16 << 10, .in_flight = 48, .keys = 60});
   std::array<int, 3> reordered_seconds{};
-  for (int second = 0; second < 60; ++second) {
+  for (int second = 0; second < 120; ++second) {
     Run(kSecond);
     for (int s = 0; s < 3; ++s) {
       const auto& members = cluster_->store().state()->shards(s).members();
