@@ -56,6 +56,8 @@ for ((round = 1; round <= rounds; ++round)); do
     tell_network "cut $next $host"
     until_ok "no write while $host does not hear $next" client put key value
     tell_network heal
+    sleep 3 # an exclusion may still be on its way
+    until_ok "host $host or $next does not come back" has_members 3
     # Nobody but clients hears the host, which hears everybody.
     mapfile -t cuts < <(among_servers "$host")
     tell_network "${cuts[@]}"

@@ -43,6 +43,7 @@ class Standbys:
             wait_for(repr(text), lambda: text in self.log(number))
         except TimeoutError as error:
             error.add_note("\n".join(map(self.log, range(len(self.processes)))))
+            error.add_note(f"exit codes: {[process.poll() for process in self.processes]}")
             raise
 
     def start(self) -> int:
