@@ -72,7 +72,9 @@ void BecomeGuardian(pid_t parent, int report_fd) {
   if (program == 0) return;
   if (program < 0) _exit(127);
   // A signal to the parent's whole group must not end the guardian first.
-  setpgid(0, 0);
+  // With only a group of its own, the program's exit could orphan the parent's
+  // group, and the kernel would send SIGHUP there if a member is stopped.
+  setsid();
   prctl(PR_SET_NAME, "guardian");
   if (write(report_fd, &program, sizeof(program)) < 0) kill(program, SIGKILL);
   // Peers must notice when the parent or the program closes a socket.
