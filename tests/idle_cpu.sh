@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What an idle cluster costs: starts one, leaves it alone for 10 s and prints
-# the processor time of all its processes, in percent of one core.
+# What an idle cluster costs: starts one, lets it come to rest, and prints the
+# processor time of all its processes over 10 s, in percent of one core.
 #
 #   tests/idle_cpu.sh [WHALE]        default: build/release/tools/whale
 #
