@@ -45,6 +45,14 @@ class ToolsTest(unittest.TestCase):
         cluster.wait_until_served_by(1)
         return cluster
 
+    def two_servers(self):
+        """Each has the only replica of one shard."""
+        cluster = self.cluster(shards=2)
+        cluster.tool("admin", "add-server", 2)  # or the server is refused, and exits
+        cluster.start(2)
+        cluster.tool("admin", "add-server", 2, "--wait")
+        return cluster
+
     def exported(self, cluster, name):
         """None if there is no such volume, or it is lost."""
         path = self.work / "exported"
@@ -120,9 +128,7 @@ class ToolsTest(unittest.TestCase):
         run(WHALE, "dump", "--salvage", "--pool", self.work / "image", "-", code=2)
 
     def test_backup_has_all_but_the_lost_volume(self):
-        cluster = self.cluster(shards=2)
-        cluster.start(2)
-        cluster.tool("admin", "add-server", 2, "--wait")
+        cluster = self.two_servers()
         cluster.tool("volume", "import", "broken", self.work / "image")
         cluster.kill(2)
         cluster.wipe(2)
@@ -150,9 +156,7 @@ class ToolsTest(unittest.TestCase):
         cluster.tool("backup", backups)
 
     def test_backup_has_all_but_the_unavailable_shard(self):
-        cluster = self.cluster(shards=2)
-        cluster.start(2)
-        cluster.tool("admin", "add-server", 2, "--wait")
+        cluster = self.two_servers()
         cluster.tool("volume", "import", "disk", self.work / "image")
         keys, backups = [f"key{i}" for i in range(20)], self.work / "backups"
 
