@@ -94,7 +94,7 @@ TEST_F(GroupsTest, ScriptDoesNotReplyAnErrorFromReadsOfTwoMoments) {
 TEST_F(GroupsTest, ScriptsOnTheSameKeysShareABatchAndFailAlone) {
   for (const char* declared : {"0", "2"}) {
     Say("mset a 0 b 0");
-    store_.batches = 0;
+    store_.gets = store_.batches = 0;
     const auto add = [declared](const std::string& then) {
       return Encode(
           {"eval", "redis.call('incr', 'a') " + then, declared, "a", "b"});
@@ -102,6 +102,7 @@ TEST_F(GroupsTest, ScriptsOnTheSameKeysShareABatchAndFailAlone) {
     std::vector<std::string> scripts(16, add("redis.call('incr', 'b')"));
     Together(scripts);
     EXPECT_EQ(store_.batches, 1);
+    EXPECT_LE(store_.gets, 2);
     scripts[7] = add("redis.call('flushall')");
     EXPECT_THAT(Together(scripts), HasSubstr("-CROSSSLOT"));
     EXPECT_EQ(Say("mget a b"), "*2\r\n$2\r\n31\r\n$2\r\n31\r\n");
