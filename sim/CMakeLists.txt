@@ -70,8 +70,6 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_scans_1 1..12 sim --scans)
     # Two servers swap shards, and the released logs fill their pools.
     whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
-    # Writes to an excluded member wait while the log's slots are used again.
-    whale_sim_test(sim_late_writes 2001039..2001039 sim)
     # A learner has room for the shard only when keys in the run have expired.
     whale_sim_test(sim_learner_awaits_expiry 95..95 sim)
     whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)

@@ -7,7 +7,6 @@
 #include "absl/strings/str_join.h"
 #include "control/core/policy.h"
 #include "node/grants.h"
-#include "proto/shard_counts.h"
 #include "sim/checkers/log_identity.h"
 #include "sim/checkers/spread.h"
 

@@ -51,6 +51,21 @@ class LinksTest : public ClusterTest {
   std::string Warnings() { return cluster_->coordinator().Warnings(); }
 };
 
+// They would take their bytes from slots of the log that are used again.
+TEST_F(LinksTest, WritesToAnExcludedMemberNeverLeaveLate) {
+  Form(1, {.servers = 3, .shards = 1, .lease_us = kLeaseNs / kMicrosecond});
+  Run(2 * kSecond);
+  cluster_->network().FailLink(1, 3, LinkFault::kStall);
+  cluster_->server(2).PauseUntil(world_->now_ns() + 10 * kLeaseNs);
+  client_->Submit({.type = OperationType::kPut, .key = "k", .value = "v"},
+                  [](const client::OperationResult&) {});
+  Run(kLeaseNs / 4);
+  ASSERT_THAT(cluster_->network().Unfinished(), HasSubstr("sim:1 to 3"));
+  Run(4 * kLeaseNs);
+  ASSERT_THAT(Members(), ElementsAre(1, 2));
+  EXPECT_THAT(cluster_->network().Unfinished(), Not(HasSubstr("sim:1 to 3")));
+}
+
 class UnreachableTest : public LinksTest,
                         public ::testing::WithParamInterface<
                             std::tuple<uint32_t, Direction, LinkFault>> {};
