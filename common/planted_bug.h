@@ -114,6 +114,10 @@ enum class PlantedBug : uint16_t {
   kCopyNotYielding,      // a copy takes its share of a link that writes need
   kSplitKeysUnapplied,   // a backup hands a child keys that it has not applied
   kReorderKept,          // an order that gains nothing stays
+  kReorderRevokes,       // a reorder does not wait for full links to drain
+  kTrialsOverlap,        // a trial begins while a neighbour catches up
+  kFullLinkIsStall,      // only completions show that a link works
+  kWakesNotSpaced,       // a backup that waits for the link is woken non-stop
   kMissingUncovered,     // a tombstone goes that hides a missing value
   kAbsentIsCleaned,      // a restart passes over an absent segment of the run
   kDeletesRefused,       // a full pool refuses deletes as it refuses puts
@@ -357,6 +361,10 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kCopyNotYielding, "copy-not-yielding"},
     {PlantedBug::kSplitKeysUnapplied, "split-keys-unapplied"},
     {PlantedBug::kReorderKept, "reorder-kept"},
+    {PlantedBug::kReorderRevokes, "reorder-revokes"},
+    {PlantedBug::kTrialsOverlap, "trials-overlap"},
+    {PlantedBug::kFullLinkIsStall, "full-link-is-stall"},
+    {PlantedBug::kWakesNotSpaced, "wakes-not-spaced"},
     {PlantedBug::kMissingUncovered, "missing-uncovered"},
     {PlantedBug::kAbsentIsCleaned, "absent-is-cleaned"},
     {PlantedBug::kDeletesRefused, "deletes-refused"},

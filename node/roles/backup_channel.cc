@@ -1,14 +1,17 @@
 #include "node/roles/backup_channel.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/check.h"
+#include "common/planted_bug.h"
 #include "node/grants.h"
 
 namespace whale::node {
 namespace {
 
 constexpr int64_t kWakeEveryNs = 200'000;
+constexpr int64_t kMaxWakeGapNs = 50'000'000;
 // A backup that told nothing for so long while others lack records sleeps.
 constexpr int64_t kSilentNs = 5'000'000;
 // A batch has what the link carries in this time, and at least so many bytes.
@@ -197,9 +200,22 @@ bool BackupChannel::NeedsWaking(int64_t lag_since_ns) const {
              parts_.landing->staging(index_).slots / 2;
 }
 
+// While nothing arrives and nothing is told, the backup probably waits for a
+// full link, which more messages would only fill further.
+bool BackupChannel::IsWakeInVain() {
+  const int64_t now_ns = parts_.runtime->now_ns;
+  if (std::exchange(acked_at_wake_, sender_->acked()) != sender_->acked()) {
+    acked_at_ns_ = now_ns;
+  }
+  const int64_t quiet_ns = now_ns - std::max(acked_at_ns_, told_at_ns_);
+  return now_ns - woken_at_ns_ < std::min(quiet_ns / 2, kMaxWakeGapNs) &&
+         parts_.runtime->options.adapts_to_links &&
+         !Planted(PlantedBug::kWakesNotSpaced);
+}
+
 void BackupChannel::Wake() {
   const int64_t now_ns = parts_.runtime->now_ns;
-  if (now_ns - woken_at_ns_ < kWakeEveryNs) return;
+  if (now_ns - woken_at_ns_ < kWakeEveryNs || IsWakeInVain()) return;
   woken_at_ns_ = now_ns;
   const wire::PeerHeader message{.type = wire::PeerMessageType::kWake,
                                  .shard = parts_.state->shard.value(),

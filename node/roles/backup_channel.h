@@ -97,6 +97,7 @@ class BackupChannel {
 
  private:
   void TimeDelivery();
+  bool IsWakeInVain();
   WorkCookie Cookie() const;
 
   ShardParts parts_;
@@ -115,7 +116,9 @@ class BackupChannel {
   bool may_make_room_ = false;
   int64_t told_at_ns_ = 0;
   int64_t woken_at_ns_ = 0;
-  Lsn sized_at_;  // acknowledged when batches were last sized
+  Lsn acked_at_wake_;
+  int64_t acked_at_ns_ = 0;  // when a wake-up first saw it
+  Lsn sized_at_;             // acknowledged when batches were last sized
   int64_t sized_at_ns_ = 0;
   // After so many more completions the batch whose delivery is timed is
   // complete; 0: none is timed.
