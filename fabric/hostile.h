@@ -76,6 +76,9 @@ class HostileFabric final : public Fabric {
   int64_t UnacknowledgedNs(ConnectionId connection) override {
     return provider_->UnacknowledgedNs(connection);
   }
+  bool WaitsForLink(ConnectionId connection) override {
+    return provider_->WaitsForLink(connection);
+  }
   size_t FreeSlots(ConnectionId connection) const override;
   PostResult Post(ConnectionId connection,
                   std::span<const WorkRequest> requests) override;

@@ -89,12 +89,15 @@ void LinkWatch::Measure(Lane& lane, fabric::ConnectionId connection, bool up,
     awaited_.erase(lane.connection);
     lane.connection = up ? connection : fabric::ConnectionId();
   }
-  if (!up || awaited_.contains(connection)) {
+  if (up && !awaited_.contains(connection)) {
+    lane.silent_ns = 0;
+    Probe(connection);
+  } else if (up && runtime_->fabric->WaitsForLink(connection) &&
+             !Planted(PlantedBug::kFullLinkIsStall)) {
+    lane.silent_ns = 0;
+  } else {
     lane.silent_ns += elapsed_ns;
-    return;
   }
-  lane.silent_ns = 0;
-  Probe(connection);
 }
 
 // If the queue is full, the requests in it serve as the probe.

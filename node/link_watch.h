@@ -49,7 +49,7 @@ class LinkWatch {
   // One of the two outgoing connections to a peer.
   struct Lane {
     fabric::ConnectionId connection;  // 0 while it is down
-    int64_t silent_ns = 0;            // down, or without a completion
+    int64_t silent_ns = 0;            // down, or without a sign of life
   };
   struct Watched {
     Incarnation incarnation;

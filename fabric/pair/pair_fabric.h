@@ -82,6 +82,9 @@ class PairFabric : public Fabric {
   int64_t UnacknowledgedNs(ConnectionId connection) override {
     return Owner(connection).UnacknowledgedNs(Inner(connection));
   }
+  bool WaitsForLink(ConnectionId connection) override {
+    return Owner(connection).WaitsForLink(Inner(connection));
+  }
 
   size_t FreeSlots(ConnectionId connection) const override {
     return Owner(connection).FreeSlots(Inner(connection));

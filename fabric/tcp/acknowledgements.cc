@@ -37,26 +37,42 @@ struct KernelTcpInfo {
 static_assert(offsetof(KernelTcpInfo, rtt) == offsetof(tcp_info, tcpi_rtt));
 static_assert(sizeof(KernelTcpInfo) == 232);
 
+// Before Linux 5.4, a closed window cannot be told from a lost host.
+bool ReadInfo(int socket, KernelTcpInfo* info) {
+  socklen_t length = sizeof(*info);
+  return getsockopt(socket, IPPROTO_TCP, TCP_INFO, info, &length) == 0 &&
+         length >= sizeof(*info);
+}
+
+// Without a route, data waits and is not sent.
+bool WaitsAtOpenWindow(const KernelTcpInfo& info) {
+  return (info.unacked > 0 || info.notsent_bytes > 0) &&
+         info.snd_wnd >= info.snd_mss;
+}
+
 }  // namespace
 
 int64_t Acknowledgements::UnacknowledgedNs(int socket) {
   KernelTcpInfo info{};
-  socklen_t length = sizeof(info);
-  // Before Linux 5.4, a closed window cannot be told from a lost host.
-  if (getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &length) != 0 ||
-      length < sizeof(info)) {
-    return 0;
-  }
+  if (!ReadInfo(socket, &info)) return 0;
   const int64_t now_ns = BootClock().NowNs();
   const uint64_t progress = info.bytes_acked + info.delivered;
   if (std::exchange(progress_, progress) != progress) {
     progress_at_ns_ = now_ns - int64_t{info.last_ack_recv} * 1'000'000;
   }
-  // Without a route, data waits and is not sent.
-  const bool waits = info.unacked > 0 || info.notsent_bytes > 0;
-  if (!waits || info.snd_wnd < info.snd_mss) return 0;
+  if (!WaitsAtOpenWindow(info)) return 0;
   const int64_t round_trip_ns = int64_t{info.rtt} * 1000;
   return std::max<int64_t>(now_ns - progress_at_ns_ - 2 * round_trip_ns, 0);
+}
+
+// The kernel of a stopped peer acknowledges a trickle of probes for a long
+// time. So less than a few packets do not count.
+bool Acknowledgements::WaitsForLink(int socket) {
+  constexpr uint64_t kMinMovedBytes = 4096;
+  KernelTcpInfo info{};
+  if (!ReadInfo(socket, &info)) return false;
+  const uint64_t before = std::exchange(bytes_acked_, info.bytes_acked);
+  return WaitsAtOpenWindow(info) && info.bytes_acked >= before + kMinMovedBytes;
 }
 
 }  // namespace whale::fabric::tcp

@@ -1,5 +1,5 @@
 // Tells from the kernel's state of a socket whether the peer's kernel still
-// acknowledges; see Fabric::UnacknowledgedNs.
+// acknowledges; see Fabric::UnacknowledgedNs and WaitsForLink.
 //
 // Thread-safety: none.
 #ifndef WHALE_FABRIC_TCP_ACKNOWLEDGEMENTS_H_
@@ -13,12 +13,14 @@ class Acknowledgements {
  public:
   // Always for the same socket. Returns 0 if the kernel does not tell.
   int64_t UnacknowledgedNs(int socket);
+  bool WaitsForLink(int socket);
 
  private:
   // Grows with what is acknowledged. The time of the last ACK is not enough: a
   // peer that receives nothing still sends ACKs with its retransmissions.
   uint64_t progress_ = 0;
   int64_t progress_at_ns_ = 0;
+  uint64_t bytes_acked_ = 0;  // at the last call of WaitsForLink
 };
 
 }  // namespace whale::fabric::tcp

@@ -3,6 +3,7 @@
 #include <linux/filter.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <cstdint>
@@ -39,6 +40,13 @@ class AcknowledgementsTest : public ::testing::Test {
     const std::string data(bytes, 'x');
     return send(near_.get(), data.data(), bytes, MSG_DONTWAIT) > 0;
   }
+  void DropPackets() {
+    sock_filter drop = BPF_STMT(BPF_RET, 0);
+    const sock_fprog program{.len = 1, .filter = &drop};
+    ASSERT_EQ(setsockopt(far_.get(), SOL_SOCKET, SO_ATTACH_FILTER, &program,
+                         sizeof(program)),
+              0);
+  }
   template <typename Predicate>
   bool Eventually(Predicate is_wanted) {
     const int64_t end_ns = BootClock().NowNs() + 60'000 * kMs;
@@ -60,11 +68,7 @@ class AcknowledgementsTest : public ::testing::Test {
 TEST_F(AcknowledgementsTest, GrowsOnlyWhilePacketsAreDropped) {
   ASSERT_TRUE(Send(100));
   EXPECT_TRUE(BecomesZero());
-  sock_filter drop = BPF_STMT(BPF_RET, 0);
-  const sock_fprog program{.len = 1, .filter = &drop};
-  ASSERT_EQ(setsockopt(far_.get(), SOL_SOCKET, SO_ATTACH_FILTER, &program,
-                       sizeof(program)),
-            0);
+  DropPackets();
   ASSERT_TRUE(Send(100));
   EXPECT_TRUE(Eventually([](int64_t ns) { return ns > 100 * kMs; }));
   const int unused = 0;
@@ -80,6 +84,21 @@ TEST_F(AcknowledgementsTest, ClosedWindowIsNoEvidence) {
   const int64_t end_ns = BootClock().NowNs() + 300 * kMs;
   EXPECT_TRUE(Eventually(
       [&](int64_t ns) { return ns == 0 && BootClock().NowNs() > end_ns; }));
+  EXPECT_FALSE(watch_.WaitsForLink(near_.get()));
+}
+
+TEST_F(AcknowledgementsTest, WaitsForLinkOnlyWhileDataMoves) {
+  ASSERT_TRUE(Send(8192));
+  ASSERT_TRUE(Eventually([&](int64_t) {
+    int waiting_bytes = -1;
+    ioctl(near_.get(), TIOCOUTQ, &waiting_bytes);
+    return waiting_bytes == 0;
+  }));
+  EXPECT_FALSE(Acknowledgements().WaitsForLink(near_.get()));
+  DropPackets();
+  ASSERT_TRUE(Send(100));
+  EXPECT_TRUE(watch_.WaitsForLink(near_.get()));
+  EXPECT_FALSE(watch_.WaitsForLink(near_.get()));
 }
 
 }  // namespace

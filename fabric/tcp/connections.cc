@@ -78,6 +78,11 @@ int64_t TcpFabric::UnacknowledgedNs(ConnectionId connection) {
                       : c->acknowledgements.UnacknowledgedNs(c->stream->fd());
 }
 
+bool TcpFabric::WaitsForLink(ConnectionId connection) {
+  Connection* c = FindOpen(connection);
+  return c != nullptr && c->acknowledgements.WaitsForLink(c->stream->fd());
+}
+
 void TcpFabric::Close(ConnectionId connection) {
   Connection* c = Find(connection);
   if (c == nullptr) return;

@@ -69,6 +69,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   Revocation Revoke(ConnectionId connection) override;
   FlushMethod flush_method(ConnectionId connection) const override;
   int64_t UnacknowledgedNs(ConnectionId connection) override;
+  bool WaitsForLink(ConnectionId connection) override;
 
   size_t FreeSlots(ConnectionId connection) const override;
   PostResult Post(ConnectionId connection,
