@@ -21,6 +21,8 @@ namespace {
 using ChainOrder = std::vector<uint32_t>;
 
 constexpr int64_t kChainSpanNs = 10'000'000'000;
+// Shorter, so that a trial ends before a neighbour's can begin.
+constexpr int64_t kTrialSpanNs = 8'000'000'000;
 constexpr int64_t kReorderPauseNs = 2'000'000'000;
 constexpr int64_t kFirstTrialPauseNs = 60'000'000'000;
 constexpr int64_t kMaxTrialPauseNs = 1024 * kFirstTrialPauseNs;
@@ -189,6 +191,24 @@ bool MayReorder(const ShardView& view) {
   return !view.stored().lacks_values() && !AnyIsStopping(view.cluster);
 }
 
+// Returns true if a shard with a common member has not replicated the backlog
+// of its last epoch. That load would falsify a rate, and hold up a change.
+bool NeighbourCatchesUp(const ShardView& view) {
+  const auto is_member = [&](uint32_t id) { return view.IsMember(id); };
+  for (const proto::StoredShard& shard : view.cluster.stored.shards()) {
+    if (shard.lacks_values() ||
+        std::ranges::none_of(shard.members(), is_member)) {
+      continue;
+    }
+    const auto* primary = OtherShard(view, shard).ReportOf(shard.members(0));
+    if (primary != nullptr && primary->phase() == proto::SHARD_ACTIVE &&
+        primary->replicated() < shard.start()) {
+      return !Planted(PlantedBug::kTrialsOverlap);
+    }
+  }
+  return false;
+}
+
 void WatchChain(const ShardView& view, ChainState* chain) {
   const proto::StoredShard& stored = view.stored();
   const proto::ShardReport* primary = view.ReportOf(stored.members(0));
@@ -204,14 +224,15 @@ void WatchChain(const ShardView& view, ChainState* chain) {
   ChainState::Span& span = chain->span;
   const int64_t now_ns = view.now_ns();
   // The backlog of the last epoch is no part of this one's rate.
-  if (primary->replicated() < stored.start() || (!on_trial && sender == 0)) {
+  if (primary->replicated() < stored.start() ||
+      (!on_trial && (sender == 0 || NeighbourCatchesUp(view)))) {
     span = {};
     return;
   }
   if (span.epoch != stored.epoch() || (!on_trial && sender != span.sender)) {
     span = {stored.epoch(), sender, now_ns, ReplicatedOfAll(view)};
   }
-  if (now_ns - span.since_ns < kChainSpanNs) return;
+  if (now_ns - span.since_ns < (on_trial ? kTrialSpanNs : kChainSpanNs)) return;
   const ChainState::Rates rates = RatesOver(std::exchange(span, {}), view);
   if (on_trial) return JudgeTrial(view, rates, chain);
   if (now_ns < chain->paused_until_ns + chain->pause_ns || !MayReorder(view)) {
@@ -291,6 +312,14 @@ std::string WhyReorder(const ShardView& view) {
   const ChainOrder& wanted = view.state.chain.wanted;
   if (wanted.empty()) return "";
   return absl::StrCat("its chain is to be ", absl::StrJoin(wanted, ","));
+}
+
+int64_t StopTimeoutNs(const ShardView& view, const Change& change) {
+  const ChainOrder& wanted = view.state.chain.wanted;
+  const bool reorders = std::ranges::is_permutation(wanted, change.survivors) &&
+                        !Planted(PlantedBug::kReorderRevokes);
+  return view.cluster.options.stop_timeout_ns +
+         (reorders ? view.cluster.silence_ns : 0);
 }
 
 // A server that is wanted as the primary and cannot lead yet stays the first

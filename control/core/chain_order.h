@@ -34,6 +34,11 @@ void TuneChain(const ShardView& view, ShardState* state);
 // Returns why the shard changes for its order; empty if it does not.
 std::string WhyReorder(const ShardView& view);
 
+// How long a change waits for its survivors to stop before it revokes them. A
+// reorder waits a lease longer: its links are full, and a revocation interrupts
+// all shards of these servers.
+int64_t StopTimeoutNs(const ShardView& view, const Change& change);
+
 // Puts the backups of `cut` into the wanted order, unless something has failed.
 void Reorder(const ShardView& view, const Change& change, Cut* cut);
 

@@ -179,7 +179,7 @@ void ShardMachine::AdvanceStop(const ShardView& view) {
   }
   const int64_t since_ns = std::get<Change::Stopping>(change.step).since_ns;
   const bool waited_enough =
-      view.now_ns() - since_ns >= view.cluster.options.stop_timeout_ns;
+      view.now_ns() - since_ns >= StopTimeoutNs(view, change);
   if (!not_stopped.empty() && !waited_enough) return;
   // Nobody waits for members that the change excludes.
   for (const uint32_t member : view.stored().members()) {
