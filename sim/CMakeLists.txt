@@ -8,7 +8,7 @@ whale_library(whale_checkers
 
 # The simulated world: time, memory, network.
 whale_library(whale_sim
-  SOURCES costs.cc sim_appends.cc sim_disk.cc sim_fabric.cc sim_memory.cc sim_network.cc
+  SOURCES costs.cc links/link_queues.cc sim_appends.cc sim_disk.cc sim_fabric.cc sim_memory.cc sim_network.cc
           sim_receiving.cc world.cc
   DEPS whale_fabric whale_pmem whale_common)
 whale_test(sim_fabric_conformance_test SOURCES sim_fabric_conformance_test.cc

@@ -480,6 +480,7 @@ void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
   links.route_period_ns =
       Pick<int64_t>(random, {0, 13, 47, 47, 300}) * kMillisecond;
   options->reorders_chains = random.Chance(0.3) && !options->checks_progress;
+  links.takes_turns = random.Chance(0.5);
 }
 
 // The cluster fails over fast, and healthy servers are excluded. Only seeds of

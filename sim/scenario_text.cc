@@ -53,7 +53,8 @@ std::string Describe(const ScenarioOptions& options) {
   }
   absl::StrAppend(&text, options.pool_faults.Names());
   if (const LinkOptions& links = c.network.links; links.has_rate()) {
-    absl::StrAppend(&text, " full-links (", links.bytes_per_second, " B/s)",
+    absl::StrAppend(&text, " full-links (", links.bytes_per_second, " B/s",
+                    links.takes_turns ? ")" : ", unfair)",
                     links.route_period_ns > 0 ? " change-routes" : "");
   }
   if (options.reorders_chains) text += " reorder-chains";

@@ -217,6 +217,11 @@ int64_t SimFabric::UnacknowledgedNs(ConnectionId connection) {
   return half == nullptr ? 0 : network_->UnacknowledgedNs(*half);
 }
 
+bool SimFabric::WaitsForLink(ConnectionId connection) {
+  const HalfPtr half = Find(connection);
+  return half != nullptr && network_->WaitsForLink(*half);
+}
+
 void SimFabric::Kill(const HalfPtr& half, Outcome first,
                      const std::string& detail) {
   if (half->state == Half::State::kDead) return;

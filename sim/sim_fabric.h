@@ -70,6 +70,7 @@ class SimFabric final : public fabric::Fabric {
   fabric::FlushMethod flush_method(
       fabric::ConnectionId connection) const override;
   int64_t UnacknowledgedNs(fabric::ConnectionId connection) override;
+  bool WaitsForLink(fabric::ConnectionId connection) override;
 
   size_t FreeSlots(fabric::ConnectionId connection) const override;
   fabric::PostResult Post(

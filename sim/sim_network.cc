@@ -274,9 +274,8 @@ void SimNetwork::TellPeer(const HalfPtr& half, const std::string& reason) {
   if (options_.notices_ends_late && world_->random().Chance(0.3)) {
     delay += world_->Between(0, options_.retry_ns);
   }
-  AfterStall(delay, half, peer, [half, peer, reason] {
-    half->wire_cut = true;
-    half->wire.clear();
+  AfterStall(delay, half, peer, [this, half, peer, reason] {
+    CutWire(*half);
     if (peer->fabric == nullptr || peer->state == Half::State::kDead) return;
     if (peer->state == Half::State::kConnecting) {
       peer->state = Half::State::kDead;
@@ -285,6 +284,12 @@ void SimNetwork::TellPeer(const HalfPtr& half, const std::string& reason) {
     }
     peer->fabric->Kill(peer, Outcome::kRemoteError, reason);
   });
+}
+
+void SimNetwork::CutWire(Half& half) {
+  half.wire_cut = true;
+  half.wire.clear();
+  links_.Drop(half.node, half.id);
 }
 
 void SimNetwork::FenceOff(const HalfPtr& half) {
@@ -304,20 +309,20 @@ void SimNetwork::Send(const HalfPtr& half, std::shared_ptr<Work> work) {
                        : CarriesBytes(work->request.opcode)
                            ? work->request.length_bytes
                            : 0;
-  int64_t left_ns = links_.Transmit(half->node, world_->now_ns(), bytes);
-  if (Cpu* const cpu = CpuOf(*half)) {
-    left_ns = cpu->host().Transmit(cpu->free_at_ns(), bytes);
-  }
-  work->ready_ns = left_ns + Delay(half->node, to);
-  if (!half->wire.empty()) {
-    work->ready_ns = std::max(work->ready_ns, half->wire.back()->ready_ns);
-  }
+  const int64_t delay_ns = Delay(half->node, to);
   // The adapter reads local memory at once, or only when it must.
   const bool now = work->is_message || work->request.inline_data ||
                    world_->random().Chance(0.5);
   if (now) Capture(half, work);
-  half->wire.push_back(std::move(work));
-  SchedulePump(half, half->wire.front()->ready_ns);
+  half->wire.push_back(work);
+  auto travel = [this, half, work, delay_ns](int64_t left_ns) {
+    work->ready_ns = left_ns + delay_ns;
+    if (!half->wire.empty()) SchedulePump(half, half->wire.front()->ready_ns);
+  };
+  if (Cpu* const cpu = CpuOf(*half)) {
+    return travel(cpu->host().Transmit(cpu->free_at_ns(), bytes));
+  }
+  links_.Transmit(half->node, half->id, world_->now_ns(), bytes, travel);
 }
 
 void SimNetwork::Capture(const HalfPtr& from,
@@ -331,7 +336,7 @@ void SimNetwork::Capture(const HalfPtr& from,
 }
 
 void SimNetwork::SchedulePump(const HalfPtr& half, int64_t at_ns) {
-  if (half->pumping || half->wire.empty()) return;
+  if (half->pumping || half->wire.empty() || at_ns == Work::kUnsent) return;
   half->pumping = true;
   world_->At(at_ns, [this, half] {
     half->pumping = false;
@@ -344,8 +349,7 @@ void SimNetwork::Stuck(const HalfPtr& half, int64_t again_ns,
   if (half->stuck_since_ns < 0) half->stuck_since_ns = world_->now_ns();
   const int64_t since = half->stuck_since_ns;
   if (world_->now_ns() - since >= options_.retry_ns) {
-    half->wire_cut = true;
-    half->wire.clear();
+    CutWire(*half);
     if (half->fabric != nullptr && half->state == Half::State::kOpen) {
       half->fabric->Kill(half, Outcome::kRemoteError, reason);
     }
@@ -388,6 +392,17 @@ void SimNetwork::Pump(const HalfPtr& half) {
   }
 }
 
+bool SimNetwork::IsBlocked(const Half& half, const Half& peer) const {
+  return LinkIsCut(half.node, peer.node) || LinkIsCut(peer.node, half.node) ||
+         IsStalled(half, peer) || IsStalled(peer, half);
+}
+
+bool SimNetwork::WaitsForLink(const Half& half) const {
+  const HalfPtr peer = half.peer.lock();
+  return peer != nullptr && links_.HasBacklog(half.node, half.id) &&
+         !IsBlocked(half, *peer);
+}
+
 // The simulated NIC acknowledges for a stopped process, as kernels and NICs do.
 int64_t SimNetwork::UnacknowledgedNs(const Half& half) const {
   const HalfPtr peer = half.peer.lock();
@@ -395,11 +410,8 @@ int64_t SimNetwork::UnacknowledgedNs(const Half& half) const {
       options_.process_hands_over_memory) {
     return 0;
   }
-  const bool is_blocked = LinkIsCut(half.node, peer->node) ||
-                          LinkIsCut(peer->node, half.node) ||
-                          IsStalled(half, *peer) || IsStalled(*peer, half);
   // Bytes trickle through a full link, and a flush has arrived before it waits.
-  if (!is_blocked &&
+  if (!IsBlocked(half, *peer) &&
       (options_.links.has_rate() ||
        half.outstanding.front()->request.opcode == Opcode::kRemoteFlush)) {
     return 0;
@@ -439,17 +451,17 @@ void SimNetwork::Answer(const HalfPtr& from, const HalfPtr& to,
       cpu != nullptr && work->request.opcode == Opcode::kRead) {
     not_before_ns = cpu->host().Transmit(world_->now_ns(), work->data.size());
   }
-  int64_t at = std::max(world_->now_ns(), not_before_ns);
-  if (work->request.opcode == Opcode::kRead) {
-    at = links_.Transmit(to->node, at, work->data.size());
-  } else if (work->request.signaled) {
-    at = links_.Transmit(to->node, at, 0);
-  }
-  at += Delay(to->node, from->node);
+  const int64_t ready_ns = std::max(world_->now_ns(), not_before_ns);
   const uint32_t node = to->node;
-  world_->At(at, [this, from, work, outcome, node] {
-    Finish(from, work, outcome, node, world_->now_ns());
-  });
+  auto travel = [=, this, delay_ns = Delay(node, from->node)](int64_t left_ns) {
+    world_->At(left_ns + delay_ns, [this, from, work, outcome, node] {
+      Finish(from, work, outcome, node, world_->now_ns());
+    });
+  };
+  const bool fetches = work->request.opcode == Opcode::kRead;
+  if (!fetches && !work->request.signaled) return travel(ready_ns);
+  links_.Transmit(node, to->id, ready_ns, fetches ? work->data.size() : 0,
+                  travel);
 }
 
 void SimNetwork::Finish(const HalfPtr& from, const std::shared_ptr<Work>& work,

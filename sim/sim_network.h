@@ -98,11 +98,13 @@ inline constexpr size_t kLinkFaultKinds = 5;
 
 // One posted request or message, until it is completed.
 struct Work {
+  static constexpr int64_t kUnsent = INT64_MAX;
+
   fabric::WorkRequest request;
   bool is_message = false;
   std::vector<std::byte> data;  // of WRITEs and messages; what a READ fetched
   bool captured = false;        // `data` is there
-  int64_t ready_ns = 0;         // received not before
+  int64_t ready_ns = kUnsent;   // received not before
   bool done = false;
   fabric::Outcome outcome = fabric::Outcome::kOk;
 };
@@ -172,7 +174,7 @@ using HalfPtr = std::shared_ptr<Half>;
 class SimNetwork {
  public:
   SimNetwork(World* world, const NetworkOptions& options)
-      : world_(world), options_(options), links_(options.links) {}
+      : world_(world), options_(options), links_(world, options.links) {}
 
   World& world() { return *world_; }
   const NetworkOptions& options() const { return options_; }
@@ -228,8 +230,9 @@ class SimNetwork {
   void End(const HalfPtr& half, const std::string& reason);
   // Nothing of the peer lands any more.
   void FenceOff(const HalfPtr& half);
-  // See Fabric::UnacknowledgedNs.
+  // See Fabric::UnacknowledgedNs and WaitsForLink.
   int64_t UnacknowledgedNs(const Half& half) const;
+  bool WaitsForLink(const Half& half) const;
   // Lets senders try again if the stream has more free slots.
   void ResumeSenders(Stream& stream);
 
@@ -245,10 +248,13 @@ class SimNetwork {
   }
   // Returns true if what `from` sends to `to` waits, without any time limit.
   bool IsStalled(const Half& from, const Half& to) const;
+  // Returns true if a fault stops the connection in either direction.
+  bool IsBlocked(const Half& half, const Half& peer) const;
   // Runs `action` after `delay_ns`, and once the connection is not stalled.
   void AfterStall(int64_t delay_ns, const HalfPtr& from, const HalfPtr& to,
                   std::function<void()> action);
   int64_t Delay(uint32_t from, uint32_t to);
+  void CutWire(Half& half);
   void Pump(const HalfPtr& half);
   void SchedulePump(const HalfPtr& half, int64_t at_ns);
   void Stuck(const HalfPtr& half, int64_t again_ns, const char* reason);

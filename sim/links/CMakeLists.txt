@@ -1,2 +1,3 @@
-whale_test(sim_links_tests SOURCES order_test.cc pacing_test.cc refill_test.cc relay_test.cc
+whale_test(sim_links_tests SOURCES link_queues_test.cc order_test.cc
+  pacing_test.cc refill_test.cc relay_test.cc
   DEPS whale_sim_cluster SHARDS 4)

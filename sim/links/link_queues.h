@@ -1,22 +1,30 @@
 // Outgoing links of simulated servers that have a rate, and so a queue.
 //
-// A link sends one request after the other. Senders hold back long ones while
-// its queue is full, as TCP does, so a short packet waits for a full queue at
-// most. Nothing here draws random numbers.
+// The connections of a server take turns to fill its link's queue, a piece at a
+// time, as those of TCP and RDMA do. So a short request on an idle connection
+// waits for a full queue at most. Nothing here draws random numbers.
 //
 // Thread-safety: none.
 #ifndef WHALE_SIM_LINKS_LINK_QUEUES_H_
 #define WHALE_SIM_LINKS_LINK_QUEUES_H_
 
-#include <algorithm>
 #include <cstdint>
+#include <deque>
+#include <list>
 #include <map>
+
+#include "absl/functional/any_invocable.h"
+#include "fabric/fabric.h"
+#include "sim/world.h"
 
 namespace whale::sim {
 
 struct LinkOptions {
   int64_t bytes_per_second = 0;  // of each server; 0: no limit
   int64_t queue_ns = 5'000'000;
+  // False: a long request waits for all earlier ones of its server, so one
+  // connection can starve the others.
+  bool takes_turns = true;
   int64_t delay_ns = 0;  // one way between two servers, besides the usual
   int64_t route_period_ns = 0;  // as in node::ServerOptions
 
@@ -25,7 +33,11 @@ struct LinkOptions {
 
 class LinkQueues {
  public:
-  explicit LinkQueues(const LinkOptions& options) : options_(options) {}
+  // Gets the time at which a request has left its node, no later than then.
+  using OnLeaving = absl::AnyInvocable<void(int64_t left_ns)>;
+
+  LinkQueues(World* world, const LinkOptions& options)
+      : world_(world), options_(options) {}
 
   void SetRate(uint32_t server, int64_t bytes_per_second) {
     links_[server].bytes_per_second = bytes_per_second;
@@ -36,33 +48,36 @@ class LinkQueues {
     return from != to && IsServer(from) && IsServer(to) ? options_.delay_ns : 0;
   }
 
-  // Returns when a packet that is ready at `ready_ns` has left the node.
-  int64_t Transmit(uint32_t node, int64_t ready_ns, uint64_t payload_bytes) {
-    if (!options_.has_rate() || !IsServer(node)) return ready_ns;
-    Link& link = links_[node];
-    const int64_t rate = link.bytes_per_second > 0 ? link.bytes_per_second
-                                                   : options_.bytes_per_second;
-    const uint64_t bytes = payload_bytes + kHeaderBytes;
-    link.sent_bytes += bytes;
-    link.free_ns = std::max(link.free_ns, ready_ns) +
-                   static_cast<int64_t>(bytes) * 1'000'000'000 / rate;
-    return payload_bytes > kShortBytes
-               ? link.free_ns
-               : std::min(link.free_ns, ready_ns + options_.queue_ns);
-  }
+  void Transmit(uint32_t node, fabric::ConnectionId connection,
+                int64_t ready_ns, uint64_t payload_bytes, OnLeaving on_leaving);
+  bool HasBacklog(uint32_t node, fabric::ConnectionId connection) const;
+  // What the connection has not queued yet never leaves.
+  void Drop(uint32_t node, fabric::ConnectionId connection);
 
  private:
-  static constexpr uint64_t kHeaderBytes = 40;
-  static constexpr uint64_t kShortBytes = 256;
-  // Coordinators and clients have higher numbers.
-  static bool IsServer(uint32_t node) { return node < 1000; }
-
+  struct Request {
+    uint64_t unqueued_bytes = 0;
+    OnLeaving on_leaving;
+  };
+  struct Backlog {
+    fabric::ConnectionId connection;
+    std::deque<Request> requests;  // not empty
+  };
   struct Link {
     int64_t bytes_per_second = 0;  // 0: as in the options
     int64_t free_ns = 0;
     uint64_t sent_bytes = 0;
+    std::list<Backlog> turns;
+    bool is_refill_planned = false;
   };
 
+  // Coordinators and clients have higher numbers.
+  static bool IsServer(uint32_t node) { return node < 1000; }
+  int64_t RateOf(const Link& link) const;
+  void Queue(Link& link, int64_t ready_ns, uint64_t bytes) const;
+  void Refill(Link& link);
+
+  World* const world_;
   const LinkOptions options_;
   std::map<uint32_t, Link> links_;
 };

@@ -16,6 +16,7 @@ using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Le;
+using ::testing::Not;
 
 constexpr int64_t kMbit = 16;
 constexpr int64_t kQuarter = kMbit * 125'000 / 4;
@@ -80,8 +81,7 @@ TEST_F(OrderTest, NewMirrorThatCatchesUpIsNotExcluded) {
 TEST_F(OrderTest, EvenFullLinksCauseNoLastingReordering) {
   ClusterSetup setup = Small(3);
   setup.shards = 3;
-  // A simulated link sends for one connection at a time. With a shorter lease,
-  // or a quarter of this rate, the others look stalled meanwhile.
+  setup.network.links.bytes_per_second = kQuarter;
   setup.lease_us = 2'000'000;
   setup.window_bytes /= 2;
   setup.segment_slots *= 2;
@@ -89,18 +89,29 @@ TEST_F(OrderTest, EvenFullLinksCauseNoLastingReordering) {
   Run(5 * kSecond);  // the primaries are spread
   const proto::StoredState before = *cluster_->store().state();
   AddWriter({.value_bytes = 16 << 10, .in_flight = 48, .keys = 60});
-  std::array<int, 3> reordered_seconds{};
-  for (int second = 0; second < 120; ++second) {
+  std::array<int, 3> reordered_seconds{};  // in a row
+  int calm_seconds = 0;                    // in which no shard was reordered
+  for (int second = 0; second < 200; ++second) {
     Run(kSecond);
+    ASSERT_THAT(cluster_->coordinator().Warnings(),
+                Not(HasSubstr("cannot reach")));
     for (int s = 0; s < 3; ++s) {
       const auto& members = cluster_->store().state()->shards(s).members();
-      if (std::ranges::equal(members, before.shards(s).members())) continue;
-      ++reordered_seconds.at(s);
+      ASSERT_EQ(members.size(), 3) << Reasons();
+      int& seconds = reordered_seconds.at(s);
+      seconds = std::ranges::equal(members, before.shards(s).members())
+                    ? 0
+                    : seconds + 1;
+      if (seconds == 1) {
+        ASSERT_GE(calm_seconds, 9) << Reasons();
+      }
     }
+    calm_seconds =
+        std::ranges::max(reordered_seconds) == 0 ? calm_seconds + 1 : 0;
+    // A trial takes 8 s, after the new mirror has caught up.
+    ASSERT_THAT(reordered_seconds, Each(Le(20))) << Reasons();
+    ASSERT_THAT(Reasons(), Not(HasSubstr("died")));
   }
-  // A trial takes 10 s, after the new mirror has caught up.
-  EXPECT_THAT(reordered_seconds, Each(Le(16))) << Reasons();
-  EXPECT_THAT(Reasons(), ::testing::Not(HasSubstr("cannot reach")));
 }
 
 TEST_F(OrderTest, ReplacementTakesItsPlaceInAFixedOrder) {

@@ -83,6 +83,18 @@ TEST_F(PacingTest, BurstThatTakesManyLeasesExcludesNobody) {
   EXPECT_EQ(Shard().epoch(), 1U);
 }
 
+TEST_F(PacingTest, ValueThatTakesManyLeasesExcludesNobody) {
+  ClusterSetup setup = SetupOf(3, 4);
+  setup.lease_us = 500'000;
+  setup.mirrors = 2;
+  setup.fast_failover = true;
+  Start(setup);
+  const Writer& writer = AddWriter({.value_bytes = 500 << 10, .in_flight = 1});
+  Run(10 * kSecond);
+  EXPECT_GE(writer.acknowledged_bytes(), 4 * 500U << 10);
+  EXPECT_EQ(Shard().epoch(), 1U) << Reasons();
+}
+
 // docs/replication.md has the figures that this prints.
 TEST_F(PacingTest, OptimisticCommitTakesOneRoundTrip) {
   for (const int64_t delay_ms : {1, 10}) {
