@@ -52,6 +52,21 @@ TEST(ChildProcess, ProgramThatIsNotThereEndsWith127) {
   EXPECT_EQ(child->exit_code(), 127);
 }
 
+// Else the program's exit could orphan this group, which gets SIGHUP for that.
+TEST(ChildProcess, GuardianIsInAnotherSession) {
+  auto child = ChildProcess::Start({.arguments = {"/bin/sleep", "600"},
+                                    .in_foreground = true,
+                                    .has_guardian = true});
+  ASSERT_TRUE(child.ok());
+  const std::string path = "/proc/" + std::to_string(child->pid()) + "/status";
+  const std::string status = ReadText(path).value_or("");
+  const pid_t guardian = std::stoi(status.substr(status.find("PPid:") + 5));
+  EXPECT_EQ(getsid(guardian), guardian);
+  EXPECT_EQ(getsid(child->pid()), getsid(0));
+  child->Signal(SIGKILL);
+  EXPECT_TRUE(child->WaitFor(absl::InfiniteDuration()));
+}
+
 TEST(ChildProcess, KeepsOnlyTheNamedDescriptorsOpen) {
   const FileDescriptor kept(open("/dev/null", O_RDONLY | O_CLOEXEC));
   const FileDescriptor other(open("/dev/null", O_RDONLY | O_CLOEXEC));
