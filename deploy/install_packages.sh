@@ -28,8 +28,10 @@ packages=(
   libssl-dev openssl dpkg-dev redis-tools
 )
 # Programs that the tests run.
-test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf grpc-proto python3-yaml
+test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf python3-yaml
                prometheus-redis-exporter curl git iproute2 procps xz-utils)
+# Debian 13 does not have it.
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then test_packages+=(grpc-proto); fi
 # For the QEMU guest with soft-RoCE and an emulated NVDIMM.
 guest_packages=(qemu-system-x86 busybox-static kmod cpio xz-utils iproute2
                 rdma-core ibverbs-providers ibverbs-utils ndctl e2fsprogs jq curl

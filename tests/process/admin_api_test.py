@@ -36,6 +36,8 @@ def setUpModule():
                    shell=True, cwd=WORK, check=True)
     for file in (STANDARD / "health/v1/health.proto",
                  STANDARD / "reflection/v1alpha/reflection.proto"):
+        if not STANDARD.exists():  # Debian 13
+            file = ROOT / "proto" / file.name
         run("protoc", "-I", file.parent, f"--python_out={WORK}", file.name)
     sys.path.insert(0, str(WORK))
     pb, services, health, reflection = map(importlib.import_module, (
