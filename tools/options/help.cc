@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
@@ -53,13 +54,17 @@ std::string HelpRow(const std::string& name, const std::string& description) {
   return absl::StrCat(row, absl::StrReplaceAll(text, {{"\n", new_line}}), "\n");
 }
 
+// Footer and defaults look the same with every version of CLI11.
 class WrappingFormatter : public CLI::Formatter {
  public:
   std::string make_help(const CLI::App* app, std::string name,
                         CLI::AppFormatMode mode) const override {
     // CLI11 puts two empty lines between groups.
-    return absl::StrReplaceAll(CLI::Formatter::make_help(app, name, mode),
-                               {{"\n\n\n", "\n\n"}});
+    std::string text = absl::StrReplaceAll(
+        CLI::Formatter::make_help(app, name, mode), {{"\n\n\n", "\n\n"}});
+    absl::StripTrailingAsciiWhitespace(&text);
+    return absl::StrCat(text, "\n\n",
+                        WrapText(app->get_footer(), kHelpColumns));
   }
   std::string make_description(const CLI::App* app) const override {
     return WrapText(app->get_description(), kHelpColumns);
@@ -73,9 +78,12 @@ class WrappingFormatter : public CLI::Formatter {
   std::string make_subcommand(const CLI::App* command) const override {
     return HelpRow(command->get_name(), command->get_description());
   }
-  std::string make_footer(const CLI::App* app) const override {
-    return WrapText(app->get_footer(), kHelpColumns);
+  std::string make_option_opts(const CLI::Option* option) const override {
+    const std::string value = option->get_default_str();
+    return absl::StrReplaceAll(CLI::Formatter::make_option_opts(option),
+                               {{" [" + value + "] ", "=" + value}});
   }
+  std::string make_footer(const CLI::App* /*app*/) const override { return ""; }
 };
 
 }  // namespace
