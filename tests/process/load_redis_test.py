@@ -263,7 +263,12 @@ class LoadRedisTest(ClusterTest):
         url, source = self.start_redis()
         source.set("f/key", "v")
         source.config_set("maxmemory", 1)
-        self.load(url, says="(?s)loaded 1 records.*refused MULTI")
+        try:
+            source.pipeline().get("f/key").execute()
+            warning = ""  # newer releases queue reads
+        except redis.ResponseError:
+            warning = "refused MULTI"
+        self.load(url, says="(?s)loaded 1 records.*" + warning)
 
     def test_bad_arguments_do_not_show_the_password(self):
         for url in ("redis://", "redis://me:s3cr", "redis://:s3cr@127.0.0.1:0",

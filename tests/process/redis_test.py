@@ -23,6 +23,8 @@ import urllib.request
 from pathlib import Path
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support import cluster as support  # noqa: E402
@@ -414,8 +416,10 @@ class Visitor(threading.Thread):
 
     def ask(self, kind, key, value):
         try:
+            # Since version 6, redis-py repeats requests unless it is told not to.
             self.client = self.client or redis.Redis(
-                port=self.random.choice(self.ports), socket_timeout=60)
+                port=self.random.choice(self.ports), socket_timeout=60,
+                retry=Retry(NoBackoff(), 0))
             if kind == Type.PUT:
                 self.client.set(key, value)
             elif kind == Type.DELETE:
