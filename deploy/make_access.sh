@@ -30,7 +30,8 @@ echo "subjectAltName=$names" >names
 key='-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'
 # shellcheck disable=SC2086
 {
-  openssl req -x509 $key -keyout ca-key.pem -out ca.pem -days 3650 -subj "/CN=whale CA"
+  openssl req -x509 $key -keyout ca-key.pem -out ca.pem -days 3650 -subj "/CN=whale CA" \
+    -addext keyUsage=critical,keyCertSign,cRLSign
   openssl req $key -keyout key.pem -out request.pem -subj "/CN=whale"
   openssl x509 -req -in request.pem -CA ca.pem -CAkey ca-key.pem -CAcreateserial \
     -days 3650 -extfile names -out cert.pem

@@ -17,7 +17,8 @@ import grpc
 from google.protobuf import descriptor_pb2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, ROOT, Cluster, reserve_ports, run, wait_for  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, ROOT, Cluster, DevCluster, reserve_ports, run, wait_for)
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -106,6 +107,13 @@ class AdminApiTest(unittest.TestCase):
             metadata=bearer("admin"))
         self.assertEqual(list(reply.warnings),
                          ["policy.evicts has no effect: `fields` does not name it"])
+
+    def test_certificates_pass_the_strict_checks_of_newer_clients(self):
+        dev = WORK / "dev"
+        with DevCluster(WHALE, dev, PORT + 32, "--tls", "--dir", dev / "data", "--shards", 1):
+            for folder in ACCESS, dev / "data/tls":
+                run("openssl", "verify", "-x509_strict", "-CAfile", folder / "ca.pem",
+                    folder / "cert.pem")
 
     def test_page_names_every_call(self):
         for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:

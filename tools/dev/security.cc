@@ -70,7 +70,8 @@ absl::Status DevSecurity::MakeCertificates() const {
   WHALE_RETURN_IF_ERROR(RunOpenssl(
       {"req", "-x509", "-newkey", "ec", "-pkeyopt",
        "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", Path("ca-key.pem"),
-       "-out", Path("ca.pem"), "-days", kDays, "-subj", "/CN=whale dev CA"},
+       "-out", Path("ca.pem"), "-days", kDays, "-subj", "/CN=whale dev CA",
+       "-addext", "keyUsage=critical,keyCertSign,cRLSign"},
       log));
   WHALE_RETURN_IF_ERROR(RunOpenssl(
       {"req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
