@@ -7,13 +7,14 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(GRPCPP REQUIRED IMPORTED_TARGET grpc++)
 find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
 
-# Relative paths in keys and results, so that every checkout shares the cache.
+# Relative paths in keys and results, and no locale, so that every checkout shares the cache.
 if(PROJECT_IS_TOP_LEVEL)
   find_program(CCACHE ccache)
 endif()
 if(PROJECT_IS_TOP_LEVEL AND CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-    CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true ${CCACHE})
+    CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true
+    CCACHE_SLOPPINESS=locale ${CCACHE})
 endif()
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 # Links five times as fast as the default linker. Debian's mold makes a few
@@ -86,8 +87,8 @@ endfunction()
 
 macro(whale_let_ccache_use_precompiled_headers)
   if(CCACHE)
-    list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 3
-      CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true CCACHE_SLOPPINESS=pch_defines,time_macros)
+    list(TRANSFORM CMAKE_CXX_COMPILER_LAUNCHER APPEND ,pch_defines,time_macros REGEX SLOPPINESS)
+    list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 3 CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true)
   endif()
 endmacro()
 
