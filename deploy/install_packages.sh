@@ -25,7 +25,7 @@ packages=(
   libmicrohttpd-dev libgnutls28-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev
   libhiredis-dev
   libgtest-dev libgmock-dev libbenchmark-dev
-  libssl-dev openssl dpkg-dev redis-tools
+  libssl-dev openssl dpkg-dev file redis-tools
 )
 # Programs that the tests run.
 test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf python3-yaml
