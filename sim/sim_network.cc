@@ -315,7 +315,8 @@ void SimNetwork::Send(const HalfPtr& half, std::shared_ptr<Work> work) {
                    world_->random().Chance(0.5);
   if (now) Capture(half, work);
   half->wire.push_back(work);
-  auto travel = [this, half, work, delay_ns](int64_t left_ns) {
+  auto travel = [this, half, work = std::move(work),
+                 delay_ns](int64_t left_ns) {
     work->ready_ns = left_ns + delay_ns;
     if (!half->wire.empty()) SchedulePump(half, half->wire.front()->ready_ns);
   };
