@@ -91,6 +91,7 @@ inside() {
   local tls=/run/cluster/tls
   export WHALE_TLS_CA=$tls/ca.pem WHALE_TLS_CERT=$tls/cert.pem
   export WHALE_TLS_KEY=$tls/key.pem WHALE_TOKEN_FILE=$tls/admin.token
+  export WHALE_TIMEOUT=120s # under emulation, on a busy machine
   "$whale" status
   "$whale" bench ycsb --workload a --records 500 --operations 2000 \
     --threads 1 --pipeline 8 --value-bytes 400 --quiet --verify | tee ycsb
