@@ -62,7 +62,7 @@ class BackupChannel {
   }
   void OnRelayed(Lsn begin, Lsn end) { sender_->OnRelayed(begin, end); }
   // Keeps batches so short that they complete often on a slow link: only
-  // completions and cells show that link and backup work. Call it regularly.
+  // cells show that the backup works. Call it regularly.
   void SizeBatches();
   // Sends the commit watermark alone, if no delivery has carried it.
   void TellCommitted();

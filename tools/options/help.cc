@@ -54,7 +54,7 @@ std::string HelpRow(const std::string& name, const std::string& description) {
   return absl::StrCat(row, absl::StrReplaceAll(text, {{"\n", new_line}}), "\n");
 }
 
-// Footer and defaults look the same with every version of CLI11.
+// Footer and defaults look the same with the CLI11 of Debian 12 and 13.
 class WrappingFormatter : public CLI::Formatter {
  public:
   std::string make_help(const CLI::App* app, std::string name,
