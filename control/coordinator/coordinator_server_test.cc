@@ -252,13 +252,15 @@ TEST_F(CoordinatorServerTest, PolicyIsInForceWhenTheCallReturns) {
 }
 
 // For calls that the client repeats until their time is over, because there is
-// no cluster. Even a busy machine answers within one of the times.
+// no cluster. On a busy machine, the time may end before the first reply, or
+// cut off the last attempt. Then the call is made again, with more time.
 template <typename T>
 absl::StatusOr<T> CallInVain(
     absl::FunctionRef<absl::StatusOr<T>(absl::Duration)> call) {
   absl::StatusOr<T> reply = call(absl::Milliseconds(100));
   for (auto time = absl::Seconds(1);
-       !absl::StrContains(reply.status().message(), "not formed yet") &&
+       (absl::IsDeadlineExceeded(reply.status()) ||
+        !absl::StrContains(reply.status().message(), "not formed yet")) &&
        time < kLong;
        time *= 4) {
     reply = call(time);
