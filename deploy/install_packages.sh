@@ -43,8 +43,8 @@ case "${1-}" in
   "") ;;
   --tests) packages+=("${test_packages[@]}" "${volume_packages[@]}") ;;
   --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy clang lld libclang-rt-dev spin
-                  valgrind gcovr mypy python3-pip python3-setuptools python3-wheel
-                  shellcheck flake8 eslint "${guest_packages[@]}" "${volume_packages[@]}") ;;
+                  libclang-dev llvm-dev valgrind gcovr mypy python3-pip python3-setuptools
+                  python3-wheel shellcheck flake8 eslint "${guest_packages[@]}" "${volume_packages[@]}") ;;
   --guest) packages=("${guest_packages[@]}") ;;
   --volumes) packages=("${volume_packages[@]}") ;;
   --machine) packages=(debootstrap git) ;;

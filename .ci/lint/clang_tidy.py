@@ -13,12 +13,13 @@ from pathlib import Path
 
 from . import exemptions, tree
 from .findings import ROOT, Finding, LintError, run
-from .units import Unit, make_units
+from .units import PLUGIN, Unit, make_units, plugin_flags
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "whale-lint")
 # The analyzer gives up on a function after so many steps. Its default is 225,000.
 PRODUCT_ANALYSIS = "max-nodes=30000"
 TEST_ANALYSIS = "mode=shallow,max-nodes=5000"
+HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
 
 DIAGNOSTIC = re.compile(r"^(\S+):(\d+):\d+: (error|warning|note): (.*?)"
                         r"(?: \[([\w.+-]+)[\w.,+-]*\])?$", re.MULTILINE)
@@ -50,11 +51,23 @@ def version() -> str:
     return run(["clang-tidy", "--version"])[1].partition("Host CPU")[0]
 
 
+def build_plugin() -> Path:
+    """Returns the compiled plugin, which is cached like the findings."""
+    key = hashlib.sha256((version() + digest(PLUGIN)).encode()).hexdigest()
+    plugin = CACHE / f"{key}.so"
+    if not plugin.exists():
+        CACHE.mkdir(parents=True, exist_ok=True)
+        new = plugin.with_suffix(f".{os.getpid()}")
+        run(["clang++", "-shared", "-fPIC", *plugin_flags(), PLUGIN, "-o", new])
+        os.replace(new, plugin)
+    return plugin
+
+
 def cache_entry(main: Path, flags: list[str], unit: Unit, build: Path) -> Path:
     """Names an entry by all that the result depends on, without its location."""
     # If this fails, clang-tidy does too, and says why.
     _, rule = run(["clang", "-M", *flags, main], (0, 1))
-    inputs = shlex.split(rule.replace("\\\n", ""))[2:] + [".clang-tidy", __file__]
+    inputs = shlex.split(rule.replace("\\\n", ""))[2:] + [".clang-tidy", PLUGIN, __file__]
     key = json.dumps([version(), flags, unit.files, main.read_text(),
                       [(path, digest(path)) for path in inputs]])
     key = key.replace(str(build), "BUILD").replace(str(ROOT), "ROOT")
@@ -77,7 +90,8 @@ def parse(output: str, main: Path, lines: list[tuple[str, str, int]]) -> list[Fi
     return findings
 
 
-def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path) -> list[Finding]:
+def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path,
+            plugin: Path) -> list[Finding]:
     """Returns all that clang-tidy finds in a unit, in whichever file."""
     lines = unit.main_file(exempt)
     flags = unit.flags + sorted({f"-iquote{(ROOT / file).parent}" for file in unit.files})
@@ -91,7 +105,7 @@ def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path) -> list[Find
             return [Finding(*fields) for fields in json.loads(entry.read_text())]
         begun = time.monotonic()
         failed, output = run(["clang-tidy", "--quiet", "--config-file=.clang-tidy",
-                              main, "--", *flags], (0, 1))
+                              f"--load={plugin}", main, "--", *flags], (0, 1), HUGE_PAGES)
     findings = parse(output, main, lines)
     if failed and not findings:
         raise LintError(f"clang-tidy failed on {unit.files[0]}:\n{output}")
@@ -128,7 +142,8 @@ def lint(files: list[str], exempt: exemptions.Exemptions, build: Path | None,
     units = make_units(files, prepared)
     units.sort(key=lambda unit: -len(unit.files))  # the longest begin first
     linted = set(files)
+    plugin = build_plugin()
     with ThreadPoolExecutor(jobs) as pool:
-        results = pool.map(lambda unit: analyze(unit, exempt, prepared), units)
+        results = pool.map(lambda unit: analyze(unit, exempt, prepared, plugin), units)
         return [finding for unit, findings in zip(units, results)
                 for finding in findings if counts(finding, unit, linted, exempt)]

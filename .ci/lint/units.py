@@ -1,9 +1,9 @@
 """Groups C and C++ files into the translation units that clang-tidy reads.
 
-Most of clang-tidy's time goes into system headers, so files that the build
-compiles as one are linted as one. The static analyzer and some checks look at
-the main file only. So a unit's main file contains the text of its sources and
-headers, instead of including them.
+Much of clang-tidy's time goes into parsing system headers, so files that
+the build compiles as one are linted as one. The static analyzer and some checks
+look at the main file only. So a unit's main file contains the text of its sources
+and headers, instead of including them.
 """
 import functools
 import json
@@ -15,10 +15,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from . import exemptions, tree
-from .findings import ROOT
+from .findings import ROOT, run
 
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.MULTILINE)
 SDK_HEADERS = "client/include"
+PLUGIN = ".ci/lint/own_code.cc"
 # readability-duplicate-include forgets earlier includes at each macro.
 SEPARATOR = ["#define WHALE_LINT_NEXT_FILE", "#undef WHALE_LINT_NEXT_FILE"]
 
@@ -97,7 +98,13 @@ def compiled_units(build: Path) -> Iterator[Unit]:
         yield Unit(parser_flags(entry["command"]), files)
 
 
+def plugin_flags() -> list[str]:
+    return ["-std=c++17", "-isystem", run(["llvm-config", "--includedir"])[1].strip()]
+
+
 def default_flags(file: str, build: Path) -> list[str]:
+    if file == PLUGIN:
+        return plugin_flags()
     standard = "-std=gnu11" if tree.language(file) == "c" else "-std=c++20"
     return [standard, f"-I{ROOT}", f"-I{build}", f"-I{ROOT / SDK_HEADERS}"]
 
