@@ -34,13 +34,8 @@ whale_test(sim_cluster_tests
           lifetimes_test.cc links_test.cc pieces_test.cc slow_disk_test.cc upgrade_test.cc volatile_cells_test.cc
           store_test.cc
   DEPS whale_sim_cluster SHARDS 8)
-whale_test(sim_stop_test SOURCES stop_test.cc DEPS whale_sim_cluster)
-whale_test(sim_batches_test SOURCES batches_test.cc DEPS whale_sim_cluster)
-whale_test(sim_capacity_test SOURCES capacity_test.cc DEPS whale_sim_cluster)
-whale_test(sim_health_tests SOURCES failover/gone_test.cc failover/sick_test.cc failover/suspicion_seeds_test.cc
-  DEPS whale_sim_cluster SHARDS 2)
-whale_test(sim_scans_test SOURCES scans_test.cc DEPS whale_sim_cluster)
-whale_test(sim_split_test SOURCES split_test.cc DEPS whale_sim_cluster)
+whale_test(sim_feature_tests SOURCES batches_test.cc capacity_test.cc scans_test.cc split_test.cc stop_test.cc
+  DEPS whale_sim_cluster SHARDS 3)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
 whale_program(whale_scale SOURCES scale_main.cc DEPS whale_sim_cluster)
 set_target_properties(whale_sim_program PROPERTIES OUTPUT_NAME whale_sim)

@@ -38,7 +38,7 @@ readonly LAST_RELEASE=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 run_tests() {
   tests/run.sh
   ctest --test-dir build/release --output-on-failure -j "$(nproc)" -L long
-  WHALE_SCAN_KEYS=1000000 build/release/sim/sim_scans_test --gtest_filter='*.PrefixVisits*'
+  WHALE_SCAN_KEYS=1000000 build/release/sim/sim_feature_tests --gtest_filter='*.PrefixVisits*'
 }
 run_busy() (
   deploy/build.sh --all
@@ -90,7 +90,7 @@ run_failover() {
   tests/failover_soak.sh build/release 1..50
   WHALE_FAILOVER_ROUNDS=100 tests/process/fast_failover_test.py build/release/tools/whale
   bench/failover.sh build/release busy --seconds 600 --rounds 1
-  WHALE_SUSPICION_SEEDS=2000 ctest --test-dir build/release --output-on-failure -R '^sim_health_tests'
+  WHALE_SUSPICION_SEEDS=2000 ctest --test-dir build/release --output-on-failure -R '^sim_failover_tests'
   build/release/sim/whale_sim --seeds 3000000..3001999
 }
 run_links() {
