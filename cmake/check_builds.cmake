@@ -5,6 +5,9 @@ set(whale_optimized_libraries
   whale_chain whale_checkers whale_client_core whale_common whale_control_core whale_fabric
   whale_logstore whale_metadata_mcast whale_node whale_pmem whale_primary whale_proto
   whale_replica whale_sim whale_tickets)
+if(WHALE_SANITIZE MATCHES thread)
+  set(whale_optimized_libraries whale_fabric)
+endif()
 
 # Clang refuses a precompiled header that was made with other such flags.
 set(whale_unoptimized_flags -O0 -fPIC -fvisibility=default)
@@ -47,5 +50,9 @@ if(WHALE_SANITIZE MATCHES address)
   set(whale_fuzzers_share_build ON)
 endif()
 whale_let_ccache_use_precompiled_headers()
+if(CCACHE)
+  # Clang is faster with its heap in huge pages.
+  list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 3 GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+endif()
 whale_precompile_header()
 cmake_language(DEFER CALL whale_tune_targets)
