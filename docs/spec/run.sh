@@ -60,8 +60,8 @@ wanted() { # name, quick or full
   return 1
 }
 
-# Compiles a verifier in the current directory; most mistakes are found sooner
-# than an optimizing compiler is done.
+# Compiles a verifier in the current directory; most mistakes are found, and the
+# quick searches end, sooner than an optimizing compiler is done.
 build() { # search model definitions...
   local search=$1 model=$2 flags=()
   shift 2
@@ -75,6 +75,7 @@ build() { # search model definitions...
       return 1
       ;;
   esac
+  [[ $quick -eq 0 ]] || flags=("${flags[@]/-O2/-Og}")
   rm -f ./*.trail
   cp "$here/$model.pml" . && spin -a "$@" "$model.pml" >spin.log &&
     gcc -w -DSAFETY -DMEMLIM="$MEMORY_MB" "${flags[@]}" -o pan pan.c
