@@ -4,6 +4,7 @@
 # requests that a put takes, counted; the servers asleep once nobody asks
 # anything of them; and what durable remote writes cost.
 #
+# With GTEST_TOTAL_SHARDS=N, only every Nth case of the suite runs.
 # Works in the current folder. Run by tests/guest/run.sh.
 set -euo pipefail
 scenarios=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -115,4 +116,5 @@ fi
 
 # Far more than it takes, for machines that are busy with other things.
 "$guest/run_in_guest.sh" --timeout 1200 env WHALE_BUILD="$WHALE_BUILD" \
+  GTEST_TOTAL_SHARDS="${GTEST_TOTAL_SHARDS:-1}" GTEST_SHARD_INDEX=0 \
   "$scenarios/verbs.sh" --inside
