@@ -5,10 +5,10 @@
 #
 #   bench/gateway_instructions.sh BUILD_DIRECTORY [DIRECTORY_FOR_PROFILES]
 #
-# Prints gateway_set, gateway_get, gateway_mset10 and gateway_mget10; and gateway_multi200
-# and gateway_multi2000, for one MULTI with so many HSETs on one key. Otherwise the load is
-# redis-benchmark: 50 clients, 16 commands per packet, 100-byte values, 100,000
-# keys, and a cluster of `whale dev` with default flags. callgrind slows the
+# Prints gateway_set, gateway_get, gateway_incr, gateway_mset10 and gateway_mget10; and
+# gateway_multi200 and gateway_multi2000, for one MULTI with so many HSETs on one key.
+# Otherwise the load is redis-benchmark: 50 clients, 16 commands per packet, 100-byte values,
+# 100,000 keys, and a cluster of `whale dev` with default flags. callgrind slows the
 # gateway down so much that it always has work, also on a busy machine.
 set -euo pipefail
 # shellcheck source=bench/dev_cluster.sh
@@ -81,6 +81,7 @@ done
 tell_callgrind instrumentation on
 count gateway_set "$commands" SET key:__rand_int__ "$value"
 count gateway_get "$commands" GET key:__rand_int__
+count gateway_incr "$commands" INCR counter:__rand_int__
 count gateway_mset10 $((commands / 10)) MSET "${pairs[@]}"
 count gateway_mget10 $((commands / 10)) MGET "${names[@]}"
 send_multi 20
