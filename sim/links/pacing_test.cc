@@ -68,13 +68,16 @@ TEST_F(PacingTest, FullLinksCauseNoChange) {
   EXPECT_EQ(writer.failures(), 0U);
 }
 
-// No bound is known when the first burst comes.
-TEST_F(PacingTest, BurstThatTakesManyLeasesExcludesNobody) {
-  ClusterSetup setup = SetupOf(3, 8);
+ClusterSetup WithShortLease(ClusterSetup setup) {
   setup.lease_us = 500'000;
   setup.mirrors = 2;
   setup.fast_failover = true;
-  Start(setup);
+  return setup;
+}
+
+// No bound is known when the first burst comes.
+TEST_F(PacingTest, BurstThatTakesManyLeasesExcludesNobody) {
+  Start(WithShortLease(SetupOf(3, 8)));
   Writer& writer = AddWriter({.value_bytes = 64 << 10, .in_flight = 60});
   Run(kSecond);
   writer.Stop();
@@ -84,11 +87,7 @@ TEST_F(PacingTest, BurstThatTakesManyLeasesExcludesNobody) {
 }
 
 TEST_F(PacingTest, ValueThatTakesManyLeasesExcludesNobody) {
-  ClusterSetup setup = SetupOf(3, 4);
-  setup.lease_us = 500'000;
-  setup.mirrors = 2;
-  setup.fast_failover = true;
-  Start(setup);
+  Start(WithShortLease(SetupOf(3, 4)));
   const Writer& writer = AddWriter({.value_bytes = 500 << 10, .in_flight = 1});
   Run(10 * kSecond);
   EXPECT_GE(writer.acknowledged_bytes(), 4 * 500U << 10);
