@@ -10,8 +10,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Rough processor minutes of a build without caches.
 case "${1-}" in
   "") targets=(whale) minutes=11 ;;
-  --tests) targets=(tested) minutes=20 ;;
-  --all) targets=(all) minutes=30 ;;
+  --tests) targets=(tested) minutes=28 ;;
+  --all) targets=(all) minutes=31 ;;
   *)
     echo "usage: $0 [--tests | --all]" >&2
     exit 2
