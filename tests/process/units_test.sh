@@ -15,6 +15,8 @@ for line in "server:After=.*whale-coordinator" "coordinator:After=.*etcd" \
   {server,coordinator,redis}:StartLimitIntervalSec=0; do
   grep -q "^${line#*:}" "$deploy/systemd/whale-${line%%:*}.service" || fail "no $line"
 done
+# Debian's package has made a cluster of one in the default directory.
+grep -qx ETCD_DATA_DIR=/var/lib/etcd/whale "$deploy/example/etcd" || fail "etcd would stay alone"
 "$deploy/make_access.sh" "$work/access" host1 host2 host3 || fail "no certificates"
 # Smaller than in the examples.
 export WHALE_SHARDS=$SHARDS WHALE_SOCKET_GROUP=
