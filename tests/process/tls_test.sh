@@ -64,7 +64,8 @@ expect "read-write is no admin" 2 "needs the role admin; the token's is read-wri
 expect "no token" 2 "a token is needed" status "${good[@]}"
 echo 0123456789abcdef0123456789abcdef >"$work/wrong.token"
 expect "wrong token" 2 "token is not known" admin set-policy --mirrors 0 "${good[@]}" --token-file "$work/wrong.token"
-expect "no TLS" 2 "gives no answer|closed|handshake" status
+# On a busy machine, the time may end within an attempt.
+expect "no TLS" 2 "gives no answer.*(give --tls-ca|Deadline Exceeded)" status
 expect "half of TLS" 2 "all three" status --tls-ca "$tls/ca.pem"
 expect "no such file" 2 "cannot read" status --tls-ca "$work/none" --tls-cert "$tls/cert.pem" --tls-key "$tls/key.pem"
 expect "a key of another certificate" 2 "is not the key of" status --tls-ca "$tls/ca.pem" \

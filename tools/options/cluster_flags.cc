@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
 #include "tools/options/choice.h"
@@ -96,6 +97,13 @@ absl::StatusOr<std::unique_ptr<control::ClusterClient>> OpenCoordinators(
 
 absl::Status WithCure(const absl::Status& status) {
   if (!absl::IsUnavailable(status)) return status;
+  // What gRPC reports when a coordinator with TLS drops a client without.
+  if (absl::StrContains(status.message(), "Socket closed") ||
+      absl::StrContains(status.message(), "Connection reset")) {
+    return absl::UnavailableError(absl::StrCat(
+        status.message(),
+        "; if the cluster uses TLS, give --tls-ca, --tls-cert and --tls-key"));
+  }
   return absl::UnavailableError(
       absl::StrCat(status.message(),
                    "; is the cluster running there? Start one with whale dev, "
