@@ -20,6 +20,7 @@ namespace {
 
 constexpr absl::Duration kMinPause = absl::Milliseconds(20);
 constexpr absl::Duration kMaxPause = absl::Milliseconds(500);
+constexpr absl::Duration kTimeForAttempt = absl::Milliseconds(50);
 
 // A coordinator that does not answer at all must not use up the time for the
 // others.
@@ -84,6 +85,9 @@ class ClusterClient::Impl {
       const Request& request, absl::Duration wait, absl::Duration timeout) {
     if (!broken_.ok()) return broken_;
     const absl::Time deadline = absl::Now() + timeout;
+    // An attempt that the deadline cuts off leaves the outcome unknown.
+    const absl::Time last_start =
+        deadline - std::min(timeout / 4, kTimeForAttempt);
     Backoff backoff(static_cast<uint64_t>(absl::ToUnixNanos(deadline)),
                     kMinPause, kMaxPause);
     absl::Status last = absl::UnavailableError("no coordinator is named");
@@ -118,7 +122,7 @@ class ClusterClient::Impl {
         return absl::UnauthenticatedError(NoAnswer(last, said).message());
       }
       const absl::Duration pause = backoff.Next();
-      if (size() == 0 || absl::Now() + pause >= deadline) {
+      if (size() == 0 || absl::Now() + pause >= last_start) {
         return NoAnswer(last, said);
       }
       if (PauseOrCancelled(pause)) return Cancelled();
