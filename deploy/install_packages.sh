@@ -82,7 +82,7 @@ for package in "${packages[@]}"; do
   [[ $state == installed ]] || missing+=("$package")
 done
 needs_promtool=0
-[[ ${1-} != --ci ]] || command -v promtool >/dev/null || needs_promtool=1
+[[ ${1-} != --ci && ${1-} != --tests ]] || command -v promtool >/dev/null || needs_promtool=1
 [[ ${#missing[@]} -gt 0 || $needs_promtool -eq 1 ]] || exit 0
 
 if ! command -v apt-get >/dev/null; then

@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 if ! command -v promtool >/dev/null; then
-  echo "skipped: needs promtool, which deploy/install_packages.sh --ci installs"
+  echo "skipped: needs promtool, which deploy/install_packages.sh --tests installs"
   exit 77
 fi
 promtool check rules --lint-fatal alerts.yaml
