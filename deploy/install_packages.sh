@@ -30,8 +30,9 @@ packages=(
 # Programs that the tests run.
 test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf python3-yaml
                prometheus-redis-exporter curl git iproute2 procps xz-utils)
-# Debian 13 does not have it.
-if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then test_packages+=(grpc-proto); fi
+# Only one of Debian 12 and 13 has each.
+is_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
+if is_debian_12; then test_packages+=(grpc-proto); else test_packages+=(promtool); fi
 # For the QEMU guest with soft-RoCE and an emulated NVDIMM.
 guest_packages=(qemu-system-x86 busybox-static kmod cpio xz-utils iproute2
                 rdma-core ibverbs-providers ibverbs-utils ndctl e2fsprogs jq curl
@@ -62,7 +63,7 @@ case "${1-}" in
     ;;
 esac
 
-# Debian has promtool only in the package of Prometheus, whose installation would enable
+# Debian 12 has promtool only in the package of Prometheus, whose installation would enable
 # and start that server. So only the one program is unpacked.
 install_promtool() (
   work=$(mktemp -d)
@@ -82,7 +83,9 @@ for package in "${packages[@]}"; do
   [[ $state == installed ]] || missing+=("$package")
 done
 needs_promtool=0
-[[ ${1-} != --ci && ${1-} != --tests ]] || command -v promtool >/dev/null || needs_promtool=1
+if [[ ${1-} == --ci || ${1-} == --tests ]] && is_debian_12; then
+  command -v promtool >/dev/null || needs_promtool=1
+fi
 [[ ${#missing[@]} -gt 0 || $needs_promtool -eq 1 ]] || exit 0
 
 if ! command -v apt-get >/dev/null; then
