@@ -29,20 +29,25 @@ struct VersionRange {
 
 // This release reads and writes these versions. CONTRIBUTING.md says when they
 // are raised.
-inline constexpr VersionRange kReleaseVersions = {.oldest = 11, .newest = 13};
+inline constexpr VersionRange kReleaseVersions = {.oldest = 11, .newest = 14};
 
 // Adds values in pieces and typed values (proto/wire.h), batches
 // (proto/batch.h), key tags (common/placement.h) and volatile delivery cells
 // (proto/peer_messages.h).
 inline constexpr uint32_t kVersion12 = 12;
 
+// Adds peer leases, relayed records and the loss mark
+// (docs/internals/formats.md).
+inline constexpr uint32_t kVersion13 = 13;
+
 // No release has it yet, so it may change. docs/internals/formats.md says what
 // it adds.
-inline constexpr uint32_t kVersion13 = 13;
+inline constexpr uint32_t kVersion14 = 14;
 
 // What earlier releases speak. Tests of upgrades limit a program to these.
 inline constexpr VersionRange kOnlyVersion11 = {.oldest = 11, .newest = 11};
 inline constexpr VersionRange kUpToVersion12 = {.oldest = 11, .newest = 12};
+inline constexpr VersionRange kUpToVersion13 = {.oldest = 11, .newest = 13};
 
 // Versions that this process speaks: those of the release, except in tests.
 VersionRange SpokenVersions();
