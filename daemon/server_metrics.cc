@@ -31,6 +31,13 @@ void AddCounters(const node::Server::Counters& c, Families* families) {
   refusal("window", c.refused_window);
   refusal("pool", c.refused_pool);
   refusal("epoch", c.refused_epoch);
+  MetricFamily& waits = families->Family(
+      "write_waits_total", "Writes that waited at their primary, by reason",
+      MetricType::Counter);
+  for (size_t i = 0; i < c.write_waits.size(); ++i) {
+    Families::Add(waits, static_cast<double>(c.write_waits[i]),
+                  {{"reason", std::string(primary::kWaitReasonNames[i])}});
+  }
   const auto counter = [&](const char* name, const char* help, uint64_t count) {
     Families::Add(families->Family(name, help, MetricType::Counter),
                   static_cast<double>(count));

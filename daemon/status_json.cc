@@ -152,6 +152,10 @@ Json ServerJson(const proto::ClusterStatus& status,
   json["note"] = report->note();
   json["report_age_us"] = age_us;
   if (report->has_load()) json["busy_us"] = report->load().busy_ns() / 1000;
+  json["write_waits"] = Json::object();
+  for (const proto::WriteWaits& waits : report->write_waits()) {
+    json["write_waits"][waits.reason()] = waits.count();
+  }
   for (const proto::StageReport& stage : report->stages()) {
     json["stages"][stage.stage()] = {
         {"count", stage.count()},     {"samples", stage.samples()},

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 
+#include "primary/wait_reason.h"
+
 namespace whale::node {
 
 struct Counters {
@@ -27,6 +29,7 @@ struct Counters {
   uint64_t repaired_records = 0;  // from memory, or from another replica
   uint64_t connections = 0;
   uint64_t silent_clients = 0;  // closed because they held too much memory
+  primary::WaitCounts write_waits{};
 };
 
 }  // namespace whale::node

@@ -36,6 +36,15 @@ std::vector<ServerId> BrokenPeers(const Reports::Replicas& replicas) {
   return broken;
 }
 
+void FillWaits(const primary::WaitCounts& counts, proto::ServerReport* report) {
+  for (size_t i = 0; i < counts.size(); ++i) {
+    if (counts[i] == 0) continue;
+    proto::WriteWaits* waits = report->add_write_waits();
+    waits->set_reason(std::string(primary::kWaitReasonNames[i]));
+    waits->set_count(counts[i]);
+  }
+}
+
 }  // namespace
 
 void Reports::FillStages(proto::ServerReport* report) const {
@@ -119,6 +128,7 @@ void Reports::Fill(const Replicas& replicas,
   if (runtime_->cluster_clock.is_in_use()) {
     report->set_time_ms(runtime_->ClusterNowMs());
   }
+  FillWaits(runtime_->counters.write_waits, report);
   links_->FillReport(report);
   health_->FillReport(report);
   FillLoad(replicas, report);

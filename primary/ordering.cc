@@ -84,11 +84,20 @@ inline void Ordering::OnAppended(Lsn lsn, const logstore::RecordHeader& record,
 }
 
 void Ordering::OrderOrDefer(const Write& write) {
-  wire::Reason why = wire::Reason::kNone;
-  if (deferred_.empty() && TryOrder(write, &why)) return;
-  if (!deferred_.Push(write)) {
+  if (deferred_.empty() && TryOrder(write)) return;
+  if (deferred_.Push(write)) {
+    CountWait();
+  } else {
     effects_->Refuse(write, wire::Result::kResourceExhausted,
                      wire::Reason::kQueueFull);
+  }
+}
+
+void Ordering::CountWait() {
+  if (deferred_.empty()) {
+    effects_->OnWait(WaitReason::kPacing);
+  } else if (waits_for_) {
+    effects_->OnWait(*waits_for_);
   }
 }
 
@@ -96,11 +105,10 @@ void Ordering::RetryDeferred() {
   // Reads wait for it, and the deferred writes would take all the room.
   if (time_is_awaited_) OrderTime();
   while (!deferred_.empty()) {
-    wire::Reason why = wire::Reason::kNone;
-    if (!TryOrder(deferred_.front(), &why)) {
-      if (why != wire::Reason::kPoolFull) return;
+    if (!TryOrder(deferred_.front())) {
+      if (waits_for_) return;
       effects_->Refuse(deferred_.front(), wire::Result::kResourceExhausted,
-                       why);
+                       wire::Reason::kPoolFull);
     }
     deferred_.Pop();
   }
@@ -112,34 +120,36 @@ void Ordering::RefuseDeferred(wire::Result result, wire::Reason reason) {
   }
 }
 
-Ordering::Admission Ordering::Admit(uint64_t record_bytes) {
+bool Ordering::Admit(uint64_t record_bytes) {
   if (IsWindowFull()) {
     RareBranch<"order: window is full">();
-    return Admission::kWindowFull;
+    waits_for_ = WindowBytes() >= options_.window_bytes ? WaitReason::kWindow
+                                                        : WaitReason::kLearner;
+    return false;
   }
   const uint64_t current = state_->log.SegmentOf(state_->log.end());
   const bool fits =
       current <= writable_segment_ && state_->log.Fits(record_bytes);
   if (!fits && current + 1 > writable_segment_) {
     RareBranch<"order: no segment to go on in">();
-    return Admission::kNoSegment;
+    waits_for_ = WaitReason::kSegment;
+    return false;
   }
   if (!fits) state_->log.EnterNextSegment(options_.epoch);
-  return Admission::kOk;
+  return true;
 }
 
-bool Ordering::HasRoom(uint64_t record_bytes, wire::Reason* why) const {
+bool Ordering::HasRoom(uint64_t record_bytes) {
   const uint64_t uncounted = state_->log.end() - room_.counted;
   if (uncounted + record_bytes <= room_.for_puts) return true;
   RareBranch<"order: live data fills a pool">();
-  *why = uncounted == 0 && !room_.may_grow ? wire::Reason::kPoolFull
-                                           : wire::Reason::kWindowFull;
+  waits_for_ = WaitReason::kSpace;
+  if (uncounted == 0 && !room_.may_grow) waits_for_.reset();
   return false;
 }
 
 // A record that has expired may be a tombstone at some replica already.
-bool Ordering::MayReplace(const Write& write, uint64_t record_bytes,
-                          wire::Reason* why) const {
+bool Ordering::MayReplace(const Write& write, uint64_t record_bytes) {
   const logstore::RecordHeader* newest =
       replica::FindOrdered(*state_, write.hash, write.key);
   if (newest == nullptr || logstore::IsTombstone(*newest) ||
@@ -152,7 +162,7 @@ bool Ordering::MayReplace(const Write& write, uint64_t record_bytes,
   // Both records take up slots until the new one is applied everywhere.
   const uint64_t uncounted = state_->log.end() - room_.counted;
   if (uncounted < room_.for_replacements) return true;
-  *why = wire::Reason::kWindowFull;
+  waits_for_ = WaitReason::kSpace;
   return false;
 }
 
@@ -161,15 +171,8 @@ bool Ordering::NoteTimeOfPut() {
          Planted(PlantedBug::kTtlWithoutTime) || OrderTime();
 }
 
-bool Ordering::PrepareAppend(uint64_t record_bytes, bool has_ttl,
-                             wire::Reason* why) {
-  const Admission admission = has_ttl && !NoteTimeOfPut()
-                                  ? Admission::kWindowFull
-                                  : Admit(record_bytes);
-  if (admission == Admission::kOk) return true;
-  *why = admission == Admission::kWindowFull ? wire::Reason::kWindowFull
-                                             : wire::Reason::kQueueFull;
-  return false;
+bool Ordering::PrepareAppend(uint64_t record_bytes, bool has_ttl) {
+  return (!has_ttl || NoteTimeOfPut()) && Admit(record_bytes);
 }
 
 bool Ordering::MakeRoomForNotes() {
@@ -216,19 +219,16 @@ std::optional<Ordering::Observation> Ordering::Observe(const Write& write) {
   return seen;
 }
 
-bool Ordering::TryOrder(const Write& write, wire::Reason* why) {
+bool Ordering::TryOrder(const Write& write) {
   if (write.type == wire::RequestType::kBatch) [[unlikely]] {
-    return TryOrderBatch(write, why);
+    return TryOrderBatch(write);
   }
   if (!MakeRoomForNotes()) return false;
   if (AnswerKnown(write)) return true;
   OrderedState ordered;
   if (AsksForKey(write)) {
     const std::optional<Observation> seen = Observe(write);
-    if (!seen) {
-      *why = wire::Reason::kWindowFull;
-      return false;
-    }
+    if (!seen) return false;
     if (seen->missing != nullptr) return RefuseMissing(write, seen->missing);
     ordered = seen->state;
   }
@@ -279,11 +279,11 @@ bool Ordering::TryOrder(const Write& write, wire::Reason* why) {
   const uint64_t record_bytes =
       logstore::RecordBytes(write.key.size(), value_bytes);
   const bool needs_room = !is_delete || Planted(PlantedBug::kDeletesRefused);
-  if (needs_room && !HasRoom(record_bytes, why) &&
-      (is_delete || !MayReplace(write, record_bytes, why))) {
+  if (needs_room && !HasRoom(record_bytes) &&
+      (is_delete || !MayReplace(write, record_bytes))) {
     return false;
   }
-  if (!PrepareAppend(record_bytes, /*has_ttl=*/expiry != 0, why)) return false;
+  if (!PrepareAppend(record_bytes, /*has_ttl=*/expiry != 0)) return false;
   const Lsn lsn =
       Append(write, decision.type, flags, parts, value_bytes, expiry);
   note_budget_.Spend(logstore::NoteBytes(
@@ -388,7 +388,7 @@ bool Ordering::Evict(const logstore::RecordHeader& record) {
   const uint64_t bytes = logstore::RecordBytes(key.size(), 0);
   if (replica::FindOrdered(*state_, hash, key) != &record ||
       replica::FindHiding(*state_, hash, key, &record) != nullptr ||
-      Admit(bytes) != Admission::kOk) {
+      !Admit(bytes)) {
     return false;
   }
   const std::string_view no_value;
@@ -402,7 +402,7 @@ bool Ordering::OrderTime() {
   if (now_ms <= state_->time.ordered_ms() || now_ms > logstore::kMaxExpiry) {
     return false;
   }
-  time_is_awaited_ = Admit(logstore::RecordBytes(0, 0)) != Admission::kOk;
+  time_is_awaited_ = !Admit(logstore::RecordBytes(0, 0));
   if (time_is_awaited_) return false;
   AppendControl(RecordType::kTime, SessionId(), 0, {}, RequestNumber(now_ms));
   return true;
@@ -451,8 +451,7 @@ void Ordering::OpenSession(const Write& request) {
                      wire::Reason::kSessions);
     return;
   }
-  if (!MakeRoomForNotes() ||
-      Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) {
+  if (!MakeRoomForNotes() || !Admit(logstore::RecordBytes(0, 0))) {
     effects_->Refuse(request, wire::Result::kResourceExhausted,
                      wire::Reason::kWindowFull);
     return;
@@ -465,13 +464,13 @@ void Ordering::OpenSession(const Write& request) {
 }
 
 bool Ordering::EndSession(SessionId session) {
-  if (Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) return false;
+  if (!Admit(logstore::RecordBytes(0, 0))) return false;
   AppendControl(RecordType::kSessionEnd, session, 0, {});
   return true;
 }
 
 bool Ordering::Relocate(const logstore::RecordHeader& record) {
-  if (Admit(logstore::RecordBytes(record)) != Admission::kOk) return false;
+  if (!Admit(logstore::RecordBytes(record))) return false;
   logstore::Log& log = state_->log;
   const std::string_view key = logstore::KeyOf(record);
   const std::string_view value = logstore::ValueOf(record);
@@ -494,7 +493,7 @@ bool Ordering::Relocate(const logstore::RecordHeader& record) {
 bool Ordering::DeclareLost(const replica::MissingValue& value) {
   const logstore::LostValue lost{
       .hash = value.hash, .key_bytes = value.key_bytes, .type = value.type};
-  if (Admit(logstore::RecordBytes(0, sizeof(lost))) != Admission::kOk) {
+  if (!Admit(logstore::RecordBytes(0, sizeof(lost)))) {
     return false;
   }
   AppendControl(RecordType::kLost, SessionId(value.version), value.hash,
@@ -518,7 +517,7 @@ bool Ordering::BeginEpoch(Lsn committed_start) {
   const logstore::EpochStartValue value{.epoch = options_.epoch.value(),
                                         .committed = committed_start.value(),
                                         .start = options_.start.value()};
-  if (Admit(logstore::RecordBytes(0, sizeof(value))) != Admission::kOk) {
+  if (!Admit(logstore::RecordBytes(0, sizeof(value)))) {
     return false;
   }
   AppendControl(RecordType::kEpochStart, SessionId(), 0,

@@ -24,6 +24,7 @@
 #include "primary/note_budget.h"
 #include "primary/parsed_batch.h"
 #include "primary/reply_queue.h"
+#include "primary/wait_reason.h"
 #include "primary/write.h"
 #include "primary/write_decision.h"
 #include "proto/wire.h"
@@ -44,6 +45,8 @@ class OrderingEffects {
   virtual uint64_t NowMs() const = 0;
   // A request came again, and was recognised. For metrics.
   virtual void OnRetry() {}
+  // A write has begun to wait. For metrics.
+  virtual void OnWait(WaitReason reason) {}
 };
 
 struct OrderingOptions {
@@ -65,6 +68,9 @@ class Ordering {
   void Submit(const Write& write);
   // The same without the short path, which is inlined while it has one caller.
   [[gnu::noinline]] void OrderOrDefer(const Write& write);
+  // Counts a write that has joined this queue or the gate's. Behind a deferred
+  // write, it waits for the same reason.
+  void CountWait();
   // The session's first message to this shard.
   void OpenSession(const Write& request);
   // Records the epoch's beginning, the first record of every epoch; false if
@@ -132,8 +138,6 @@ class Ordering {
   uint64_t WindowBytes() const { return state_->log.end() - replicated_; }
 
  private:
-  enum class Admission : uint8_t { kOk, kWindowFull, kNoSegment };
-
   // What the ordered state says about a key.
   struct Observation {
     OrderedState state;
@@ -146,20 +150,18 @@ class Ordering {
   std::optional<Observation> Observe(const Write& write);
 
   // Returns false if a put of `record_bytes` may not fit beside live data and
-  // what was ordered since that was measured. Then `why` says whether waiting
-  // helps.
-  bool HasRoom(uint64_t record_bytes, wire::Reason* why) const;
+  // what was ordered since that was measured.
+  bool HasRoom(uint64_t record_bytes);
   // Returns true if a put of `record_bytes` adds no live data, because it
-  // replaces a value, and the pools are not overfull. Else as HasRoom.
-  bool MayReplace(const Write& write, uint64_t record_bytes,
-                  wire::Reason* why) const;
+  // replaces a value, and the pools are not overfull.
+  bool MayReplace(const Write& write, uint64_t record_bytes);
   // Orders a time record before a put with a TTL, unless one is recent. Returns
   // false if there is no room just now.
   bool NoteTimeOfPut();
-  Admission Admit(uint64_t record_bytes);
-  // Returns true if a client's write may be appended now. Else it must wait,
-  // for `why`.
-  bool PrepareAppend(uint64_t record_bytes, bool has_ttl, wire::Reason* why);
+  // Returns true if the log can take the record now.
+  bool Admit(uint64_t record_bytes);
+  // Returns true if a client's write may be appended now.
+  bool PrepareAppend(uint64_t record_bytes, bool has_ttl);
   // Ends sessions if their notes are too long. Returns false if it must go on
   // later.
   bool MakeRoomForNotes();
@@ -173,8 +175,8 @@ class Ordering {
   // The short path of TryOrder: a new put without condition or TTL, for which
   // there is room. Returns false, and has done nothing, in all other cases.
   bool TryPlainPut(const Write& write);
-  // False: it must wait, for `why`.
-  bool TryOrder(const Write& write, wire::Reason* why);
+  // False: it cannot be ordered now; see `waits_for_`.
+  bool TryOrder(const Write& write);
   // Answers retries and requests of unknown sessions; false: it is new.
   bool AnswerKnown(const Write& write);
   // Answers what cannot be decided, or told, because a value is missing.
@@ -199,13 +201,13 @@ class Ordering {
 
   // --- ordering_batch.cc; all but the first are about `batch_` ---
   enum class Progress : uint8_t { kGoOn, kAnswered, kMustWait };
-  [[gnu::noinline]] bool TryOrderBatch(const Write& request, wire::Reason* why);
+  [[gnu::noinline]] bool TryOrderBatch(const Write& request);
   bool Holds(const ParsedBatch::Condition& condition,
              const Observation& seen) const;
   // Answers a batch that has a failed condition, or no writes.
   Progress DecideConditions(const Write& request);
   Progress DecideExpiries(const Write& request);
-  bool HasRoomForBatch(wire::Reason* why);
+  bool HasRoomForBatch();
   Lsn AppendBatch(const Write& request);
 
   Lsn LastOrdered() const { return Lsn(state_->log.end().value() - 1); }
@@ -215,6 +217,8 @@ class Ordering {
   Committer* const committer_;
   OrderingEffects* const effects_;
   DeferredWrites deferred_;
+  // Set by each check that fails. None: the pool is full, so waiting is futile.
+  std::optional<WaitReason> waits_for_;
   NoteBudget note_budget_;
   NewValue update_;    // of the write at hand
   ParsedBatch batch_;  // at hand

@@ -15,7 +15,7 @@
 
 namespace whale::primary {
 
-bool Ordering::TryOrderBatch(const Write& request, wire::Reason* why) {
+bool Ordering::TryOrderBatch(const Write& request) {
   // The client may have heard of the new version before this server.
   if ((state_->pool->version() < kVersion12 &&
        !Planted(PlantedBug::kBatchAtOldVersion)) ||
@@ -43,17 +43,14 @@ bool Ordering::TryOrderBatch(const Write& request, wire::Reason* why) {
   }
   Progress progress = DecideConditions(request);
   if (progress == Progress::kGoOn) progress = DecideExpiries(request);
-  if (progress != Progress::kGoOn) {
-    *why = wire::Reason::kWindowFull;
-    return progress == Progress::kAnswered;
-  }
+  if (progress != Progress::kGoOn) return progress == Progress::kAnswered;
   const bool has_ttl =
       std::any_of(batch_.members().begin(), batch_.members().end(),
                   [](const auto& member) { return member.expiry != 0; });
   const uint64_t admitted_bytes = Planted(PlantedBug::kBatchAdmittedInPart)
                                       ? sizeof(logstore::RecordHeader)
                                       : batch_.record_bytes();
-  if (!HasRoomForBatch(why) || !PrepareAppend(admitted_bytes, has_ttl, why)) {
+  if (!HasRoomForBatch() || !PrepareAppend(admitted_bytes, has_ttl)) {
     return false;
   }
   const Lsn lsn = AppendBatch(request);
@@ -134,20 +131,18 @@ Ordering::Progress Ordering::DecideExpiries(const Write& request) {
 // In a full pool, a batch may still do what its writes could do one by one. A
 // tombstone for a key that does not exist counts like a replacement: it is
 // dropped later, but replaces nothing.
-bool Ordering::HasRoomForBatch(wire::Reason* why) {
+bool Ordering::HasRoomForBatch() {
   const Write& last = batch_.members().back().write;
   if (HasRoom(Planted(PlantedBug::kBatchRoomForOne)
                   ? logstore::RecordBytes(last.key.size(), last.value.size())
-                  : batch_.record_bytes(),
-              why)) {
+                  : batch_.record_bytes())) {
     return true;
   }
   const auto fits = [&](const ParsedBatch::Member& member) {
     const Write& write = member.write;
     if (write.type != wire::RequestType::kDelete) {
       return MayReplace(
-          write, logstore::RecordBytes(write.key.size(), write.value.size()),
-          why);
+          write, logstore::RecordBytes(write.key.size(), write.value.size()));
     }
     const logstore::RecordHeader* newest =
         replica::FindOrdered(*state_, write.hash, write.key);

@@ -44,9 +44,8 @@ Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
     return Imported::kDone;
   }
   const uint64_t bytes = logstore::RecordBytes(record);
-  wire::Reason why = wire::Reason::kNone;
-  if (must_fit && !is_tombstone && !HasRoom(bytes, &why) &&
-      !MayReplace(write, bytes, &why)) {
+  if (must_fit && !is_tombstone && !HasRoom(bytes) &&
+      !MayReplace(write, bytes)) {
     return bytes > room_.for_puts ? Imported::kNoSpace : Imported::kLater;
   }
   return result(Relocate(record));
@@ -57,7 +56,7 @@ bool Ordering::ImportTime(uint64_t time_ms) {
       Planted(PlantedBug::kSplitTimeLow)) {
     return true;
   }
-  if (Admit(logstore::RecordBytes(0, 0)) != Admission::kOk) return false;
+  if (!Admit(logstore::RecordBytes(0, 0))) return false;
   AppendControl(logstore::RecordType::kTime, SessionId(), 0, {},
                 RequestNumber(time_ms));
   return true;

@@ -132,6 +132,7 @@ class OrderingTest : public testing::Test,
     return answers_;
   }
   const WaitingReply& LastAnswer() { return Answers().back(); }
+  void OnWait(WaitReason reason) override { waits_.push_back(reason); }
 
   void Answer(const WaitingReply&) override { FAIL() << "not committed"; }
   void Refuse(const Write& write, Result result, Reason reason) override {
@@ -145,6 +146,7 @@ class OrderingTest : public testing::Test,
   std::optional<Committer> committer_;
   std::optional<Ordering> ordering_;
   std::vector<WaitingReply> answers_;
+  std::vector<WaitReason> waits_;
   std::vector<Refusal> refusals_;
   uint64_t requests_ = 0;
   uint64_t now_ms_ = 0;
@@ -810,6 +812,36 @@ TEST_F(OrderingTest, VersionsOfLostWritesAreSkipped) {
     EXPECT_EQ(ordering_->BeginEpoch(start), segment == first + 3);
   }
   EXPECT_GE(state_.log.end(), unused_from);
+}
+
+TEST_F(OrderingTest, EachWaitIsCountedOnceByItsReason) {
+  const std::string value(500, 'v');
+  const auto expect_waits = [&](WaitReason reason) {
+    Put("behind", "it");
+    ordering_->RetryDeferred();
+    EXPECT_EQ(waits_, std::vector(2, reason));
+    waits_.clear();
+    Restart(state_.log.end());
+  };
+  ordering_->set_end_limit(state_.log.end());
+  Put("k", value);
+  expect_waits(WaitReason::kLearner);
+  ordering_->set_room(
+      {.counted = state_.log.end(), .for_puts = 0, .may_grow = true});
+  Put("k", value);
+  expect_waits(WaitReason::kSpace);
+  while (!ordering_->has_deferred()) Put("k", value);
+  expect_waits(WaitReason::kWindow);
+  for (; !ordering_->has_deferred(); Replicate()) Put("k", value);
+  expect_waits(WaitReason::kSegment);
+}
+
+TEST_F(OrderingTest, RefusalOfAFullPoolIsNoWait) {
+  ordering_->set_room({.counted = state_.log.end(), .for_puts = 0});
+  Put("k", "value");
+  ordering_->RetryDeferred();
+  EXPECT_EQ(refusals_.size(), 1U);
+  EXPECT_TRUE(waits_.empty());
 }
 
 }  // namespace

@@ -43,6 +43,7 @@ void WriteGate::OpenOrClose() {
 void WriteGate::Hold(const Write& write) {
   RareBranch<"order: a write waits for the link">();
   waiting_.Push(write);
+  ordering_->CountWait();
   if (waiting_.size() > options_.max_waiting) OrderFirst();
   OpenOrClose();
 }

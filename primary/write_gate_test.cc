@@ -85,6 +85,7 @@ class WriteGateTest : public testing::Test,
   void Refuse(const Write&, wire::Result, wire::Reason) override {
     ADD_FAILURE() << "refused";
   }
+  void OnWait(WaitReason reason) override { waits_.push_back(reason); }
   bool OthersMayLack(Lsn) const override { return false; }
   uint64_t NowMs() const override { return 0; }
   void Answer(const WaitingReply& reply) override {
@@ -98,6 +99,7 @@ class WriteGateTest : public testing::Test,
   std::optional<Ordering> ordering_;
   std::optional<WriteGate> gate_;
   int64_t now_ns_ = 1'000'000'000;
+  std::vector<WaitReason> waits_;
   uint64_t requests_ = 0;
   uint64_t requests_before_ = 0;
   std::vector<uint64_t> answered_;  // counted from there
@@ -145,6 +147,14 @@ TEST_F(WriteGateTest, EachOfManyShardsMayOrderOneRecord) {
   CommitAfter(8'000'000);
   EXPECT_TRUE(gate_->Admit(/*shards=*/100));
   EXPECT_LT(state_.log.end() - state_.committed, 2 * kLarge);
+}
+
+TEST_F(WriteGateTest, WaitIsCountedAsPacing) {
+  MeasureQueueAndFillIt();
+  waits_.clear();
+  Put(1, kLarge);
+  CommitAll();
+  EXPECT_THAT(waits_, ElementsAre(WaitReason::kPacing));
 }
 
 }  // namespace

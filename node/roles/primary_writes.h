@@ -74,6 +74,9 @@ class PrimaryWrites final : private primary::OrderingEffects,
 
   // primary::OrderingEffects
   void OnRetry() override { ++parts_.runtime->counters.duplicates; }
+  void OnWait(primary::WaitReason reason) override {
+    ++parts_.runtime->counters.write_waits[static_cast<size_t>(reason)];
+  }
   void Refuse(const primary::Write& write, wire::Result result,
               wire::Reason reason) override;
   bool OthersMayLack(Lsn lsn) const override;

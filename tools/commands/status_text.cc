@@ -1,6 +1,7 @@
 #include "tools/commands/status_text.h"
 
 #include <algorithm>
+#include <map>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -60,6 +61,19 @@ std::string CapacityLines(const proto::Capacity& capacity) {
                       "\n  limit: ", capacity.limit(),
                       assumption.empty() ? "" : "; ", assumption,
                       "\n  for more: ", capacity.advice(), "\n");
+}
+
+std::string WaitsLine(const proto::ClusterStatus& status) {
+  std::map<std::string, uint64_t> counts;
+  for (const proto::ServerReport& report : status.reports()) {
+    for (const proto::WriteWaits& waits : report.write_waits()) {
+      counts[waits.reason()] += waits.count();
+    }
+  }
+  if (counts.empty()) return "";
+  return absl::StrCat("write waits since the servers started: ",
+                      absl::StrJoin(counts, ", ", absl::PairFormatter(" ")),
+                      "\n");
 }
 
 std::string ServersText(const proto::ClusterStatus& status) {
@@ -243,6 +257,7 @@ std::string StatusText(const proto::ClusterStatus& status) {
                     "\n");
   }
   if (status.has_capacity()) text += CapacityLines(status.capacity());
+  text += WaitsLine(status);
   if (map.servers_size() > 0) {
     absl::StrAppend(&text, "\n", ServersText(status));
   }

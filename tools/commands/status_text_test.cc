@@ -152,5 +152,19 @@ TEST(StagesText, ShowsTheStagesThatHappened) {
   EXPECT_THAT(text, testing::Not(HasSubstr("forward")));
 }
 
+TEST(StatusWaits, AreSummedByReason) {
+  proto::ClusterStatus status = Sample();
+  EXPECT_THAT(StatusText(status), testing::Not(HasSubstr("write waits")));
+  for (const char* reason : {"window", "pacing", "window"}) {
+    proto::WriteWaits* waits = status.add_reports()->add_write_waits();
+    waits->set_reason(reason);
+    waits->set_count(4);
+  }
+  EXPECT_THAT(
+      StatusText(status),
+      HasSubstr(
+          "\nwrite waits since the servers started: pacing 4, window 8\n"));
+}
+
 }  // namespace
 }  // namespace whale::tools::status_text_test
