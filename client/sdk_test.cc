@@ -79,34 +79,37 @@ class FakeCoordinator final : public proto::Cluster::Service {
   std::unique_ptr<grpc::Server> server_;
 };
 
-// The timeout is short, because many calls here wait for its end. On a busy
-// machine it can end before the coordinator has answered: that try is void.
-template <typename Call>
-auto OnceAnswered(Call call) {
-  for (int tries_left = 600;; --tries_left) {
-    auto result = call();
-    const absl::string_view text = result.status().message();
-    const bool was_early = absl::StrContains(text, "Deadline Exceeded") ||
-                           absl::StrContains(text, "no ticket");
-    if (!was_early || tries_left == 0) return result;
-  }
-}
+constexpr absl::Duration kLongTimeout = absl::Minutes(2);
 
 class SdkTest : public ::testing::Test {
  protected:
   ClientOptions Options() const {
     ClientOptions options;
     options.coordinators = {coordinator_.address()};
-    options.timeout = absl::Milliseconds(100);
+    options.timeout = kLongTimeout;
     return options;
   }
   std::unique_ptr<Client> MustConnect() {
-    auto client = OnceAnswered([this] { return Client::Connect(Options()); });
-    EXPECT_TRUE(client.ok()) << client.status();
-    return client.ok() ? *std::move(client) : nullptr;
+    return Client::Connect(Options()).value();
   }
   absl::Status ConnectError(const ClientOptions& options) {
-    return OnceAnswered([&] { return Client::Connect(options); }).status();
+    return Client::Connect(options).status();
+  }
+
+  // Expects a connect, or else `call`, to fail with `cause` at its timeout.
+  // One timeout covers both, so it doubles until the client gets that far.
+  // The core's tests check deadlines on a fake clock.
+  template <typename Call>
+  void ExpectUnavailable(const std::string& cause, Call call) {
+    ClientOptions options = Options();
+    for (options.timeout = absl::Milliseconds(100);; options.timeout *= 2) {
+      const auto client = Client::Connect(options);
+      const absl::Status status =
+          client.ok() ? call(**client) : client.status();
+      ASSERT_TRUE(absl::IsUnavailable(status)) << status;
+      if (absl::StrContains(status.message(), cause)) return;
+      ASSERT_LT(options.timeout, kLongTimeout / 4) << status;
+    }
   }
 
   FakeCoordinator coordinator_;
@@ -139,21 +142,20 @@ TEST_F(SdkTest, OptionsAreChecked) {
 TEST_F(SdkTest, NoCoordinatorIsNamed) {
   ClientOptions options = Options();
   options.coordinators = {"127.0.0.1:1"};
+  options.timeout = absl::Milliseconds(100);
   ExpectError(Client::Connect(options).status(), absl::StatusCode::kUnavailable,
               "127.0.0.1:1");
 }
 
 TEST_F(SdkTest, AnyCoordinatorThatAnswersWillDo) {
   ClientOptions options = Options();
-  options.timeout = absl::Seconds(20);
   options.coordinators = {"127.0.0.1:1", coordinator_.address()};
   EXPECT_TRUE(Client::Connect(options).ok());
 }
 
 TEST_F(SdkTest, ClusterWithoutShardsIsNotReady) {
   coordinator_.map.clear_shards();
-  ExpectError(ConnectError(Options()), absl::StatusCode::kUnavailable,
-              "no shards yet");
+  ExpectUnavailable("no shards yet", [](Client&) { return absl::OkStatus(); });
 }
 
 TEST_F(SdkTest, ClusterWithoutACommonVersionIsRefused) {
@@ -181,24 +183,26 @@ TEST_F(SdkTest, AskedForFabricMustBeTheServers) {
 }
 
 TEST_F(SdkTest, UnreachableServerIsNamed) {
-  auto client = MustConnect();
-  const absl::Status get =
-      OnceAnswered([&] { return client->Get("key"); }).status();
+  absl::Status get;
+  ExpectUnavailable("/nonexistent", [&](Client& client) {
+    return get = client.Get("key").status();
+  });
   ExpectError(get, absl::StatusCode::kUnavailable, "server 1");
-  ExpectError(get, absl::StatusCode::kUnavailable, "/nonexistent");
-  ExpectError(client->Put("key", "value").status(),
-              absl::StatusCode::kUnavailable, "nothing happened");
+  ExpectUnavailable("nothing happened", [](Client& client) {
+    return client.Put("key", "value").status();
+  });
 }
 
 TEST_F(SdkTest, EveryKeyOfMultiGetHasItsOwnResult) {
-  auto client = MustConnect();
-  const std::vector<std::string_view> keys = {"key", ""};
-  const auto results = client->MultiGet(keys);
-  ASSERT_TRUE(results.ok());
-  ASSERT_EQ(results->size(), 2u);
-  EXPECT_EQ((*results)[0].status().code(), absl::StatusCode::kUnavailable);
-  EXPECT_EQ((*results)[1].status().code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_TRUE(client->MultiGet({})->empty());
+  ExpectUnavailable("server 1", [](Client& client) {
+    const std::vector<std::string_view> keys = {"key", ""};
+    const auto results = client.MultiGet(keys).value();
+    EXPECT_EQ(results.size(), 2u);
+    EXPECT_EQ(results.at(1).status().code(),
+              absl::StatusCode::kInvalidArgument);
+    EXPECT_TRUE(client.MultiGet({})->empty());
+    return results.at(0).status();
+  });
 }
 
 TEST_F(SdkTest, CallbacksRunInsidePollOnly) {
@@ -267,19 +271,20 @@ int WaitInLoop(Client& client) {
 
 TEST_F(SdkTest, IdleClientNoticesARaisedVersion) {
   coordinator_.map.set_cluster_version(kOnlyVersion11.newest);
-  auto client = MustConnect();
-  ASSERT_NE(client, nullptr);
-  EXPECT_FALSE(client->cluster().has_batches);
-  coordinator_.is_raised = true;
-  // It sends nothing, and sleeps until its descriptor is readable.
-  const absl::Time deadline = absl::Now() + absl::Seconds(30);
-  while (!client->cluster().has_batches && absl::Now() < deadline) {
-    WaitInLoop(*client);
-  }
-  Batch batch;
-  batch.Add({.key = "key", .value = "value"});
-  ExpectError(OnceAnswered([&] { return client->Commit(batch); }).status(),
-              absl::StatusCode::kUnavailable, "server 1");
+  ExpectUnavailable("server 1", [this](Client& client) {
+    EXPECT_FALSE(client.cluster().has_batches);
+    coordinator_.is_raised = true;
+    // It sends nothing, and sleeps until its descriptor is readable.
+    const absl::Time deadline = absl::Now() + kLongTimeout;
+    while (!client.cluster().has_batches && absl::Now() < deadline) {
+      WaitInLoop(client);
+    }
+    Batch batch;
+    batch.Add({.key = "key", .value = "value"});
+    absl::Status status = client.Commit(batch).status();
+    coordinator_.is_raised = false;
+    return status;
+  });
 }
 
 TEST_F(SdkTest, MutationThatContradictsItselfIsRefused) {
@@ -345,18 +350,18 @@ TEST(OwnedMutationTest, OutlivesTheBytesThatItWasGiven) {
 }
 
 TEST_F(SdkTest, OperationsEndInAnEventLoop) {
-  auto client = MustConnect();
-  ASSERT_NE(client, nullptr);
-  absl::Status ended;
-  client->PutAsync("key", "value", {},
-                   [&](const absl::StatusOr<WriteResult>& result) {
-                     ended = result.status();
-                   });
-  while (client->in_flight() > 0) {
-    WaitInLoop(*client);
-    client->Poll();
-  }
-  EXPECT_TRUE(absl::IsUnavailable(ended)) << ended;
+  ExpectUnavailable("nothing happened", [](Client& client) {
+    absl::Status ended;
+    client.PutAsync("key", "value", {},
+                    [&](const absl::StatusOr<WriteResult>& result) {
+                      ended = result.status();
+                    });
+    while (client.in_flight() > 0) {
+      WaitInLoop(client);
+      client.Poll();
+    }
+    return ended;
+  });
 }
 
 TEST_F(SdkTest, WakeEndsWaitingInAnotherThread) {

@@ -119,7 +119,7 @@ class EtcdStoreTest : public ::testing::Test {
     options.clock = &clock_;
     options.advertise = advertise;
     options.prefix = prefix;
-    options.term = absl::Seconds(2);
+    options.term = term_;
     auto store = OpenConfigStore(etcd_.spec(), options);
     EXPECT_TRUE(store.ok()) << store.status();
     return *std::move(store);
@@ -136,6 +136,8 @@ class EtcdStoreTest : public ::testing::Test {
     return false;
   }
   absl::Status last_;  // why not
+  // Tests that wait for the end of a term shorten it.
+  absl::Duration term_ = absl::Seconds(10);
   static proto::StoredState State(uint64_t revision) {
     proto::StoredState state;
     state.set_cluster_version(kReleaseVersions.newest);
@@ -176,6 +178,7 @@ TEST_F(EtcdStoreTest, OneLeadsAndItsSuccessorGoesOnFromItsState) {
 }
 
 TEST_F(EtcdStoreTest, SuccessorWaitsForTheTermOfALeaderWhoseLeaseIsRevoked) {
+  term_ = absl::Seconds(5);
   std::unique_ptr<ConfigStore> first = Open("first:1");
   ASSERT_TRUE(Leads(*first)) << last_;
   proto::StoredState state = State(1);
@@ -284,6 +287,7 @@ TEST_F(EtcdStoreTest, OldCoordinatorDoesNotStandBy) {
 }
 
 TEST_F(EtcdStoreTest, WithoutQuorumNobodyWritesAndTheTermEnds) {
+  term_ = absl::Seconds(5);
   std::unique_ptr<ConfigStore> store = Open("first:1");
   ASSERT_TRUE(Leads(*store)) << last_;
   ASSERT_TRUE(store->Load().ok());

@@ -139,7 +139,7 @@ TEST(EtcdStore, KeepAlivesWithoutAQuorumDoNotProlongTheTerm) {
   std::string leader;
   ASSERT_TRUE((*store)->Campaign(absl::Seconds(60), &leader).value_or(false));
   etcd.has_quorum = false;
-  const absl::Time deadline = absl::Now() + absl::Seconds(10);
+  const absl::Time deadline = absl::Now() + absl::Seconds(120);
   while ((*store)->LeadershipEndNs() > clock.NowNs()) {
     ASSERT_LT(absl::Now(), deadline);
     absl::SleepFor(absl::Milliseconds(20));

@@ -102,7 +102,8 @@ class BadPoolTest : public testing::Test {
     EXPECT_EQ(result->value, "value");
   }
 
-  Cluster cluster_;
+  // The others wait for the lease of a server that refuses its pool.
+  Cluster cluster_{{"--lease", kShortLease}};
 };
 
 TEST_F(BadPoolTest, CutOff) {

@@ -134,7 +134,8 @@ class Stream {
 
 TEST(CleaningTest, ServersThatAreKilledWhileTheyCleanLoseNothing) {
   const int kills = FromEnvironment("PROCESS_TEST_KILLS", 4);
-  Cluster cluster({"--shards", "1", "--pool-bytes", "128MiB"});
+  Cluster cluster(
+      {"--lease", kShortLease, "--shards", "1", "--pool-bytes", "128MiB"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   Writer writer(cluster);
   Prng random(2);
@@ -164,8 +165,8 @@ TEST(CleaningTest, KeysThatComeAndGoBesideColdDataDoNotFillThePools) {
   constexpr size_t kInFlight = 256;
   const uint64_t pools = FromEnvironment("PROCESS_TEST_POOLS", 3);
   const uint64_t shards = FromEnvironment("PROCESS_TEST_SHARDS", 1);
-  Cluster cluster({"--shards", std::to_string(shards), "--pool-bytes",
-                   std::to_string(pool_bytes)});
+  Cluster cluster({"--lease", kShortLease, "--shards", std::to_string(shards),
+                   "--pool-bytes", std::to_string(pool_bytes)});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   Stream stream(cluster);
   uint64_t next = 0;

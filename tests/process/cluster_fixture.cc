@@ -103,6 +103,9 @@ std::vector<std::string> Cluster::DevCommand() const {
   if (!absl::c_linear_search(dev_arguments_, "--pool-bytes")) {
     command.insert(command.end(), {"--pool-bytes", kPoolBytes});
   }
+  if (!absl::c_linear_search(dev_arguments_, "--lease")) {
+    command.insert(command.end(), {"--lease", kLongLease});
+  }
   command.insert(command.end(), dev_arguments_.begin(), dev_arguments_.end());
   return command;
 }

@@ -25,9 +25,13 @@ namespace whale::process_test {
 inline constexpr uint32_t kReplicas = 3;
 inline constexpr int kStartTimeoutMs = 120'000;
 inline constexpr int kStopTimeoutMs = 60'000;
-// For tests that wait for many leases to end. On a busy machine, a live server
-// may lose such a lease, so these tests must not count on any member to stay.
-inline constexpr char kShortLease[] = "1s";
+// The default. No live server loses it on a busy machine, and a killed one is
+// still excluded at once. Servers report four times per lease.
+inline constexpr char kLongLease[] = "10s";
+// For tests that wait for leases to end, or need frequent reports. On a busy
+// machine, a live server may lose such a lease, so these tests must not count
+// on any member to stay.
+inline constexpr char kShortLease[] = "2s";
 
 class Cluster {
  public:
@@ -74,7 +78,7 @@ class Cluster {
                       int timeout_ms = 60'000) const;
   // Connects, trying until the cluster answers; fails the test otherwise.
   std::unique_ptr<Client> Connect(
-      absl::Duration timeout = absl::Seconds(20)) const;
+      absl::Duration timeout = absl::Seconds(60)) const;
   // Starts one more server, which `whale dev` knows nothing of; `number` is not
   // one of its own.
   std::unique_ptr<ChildProcess> StartServer(uint32_t number) const;

@@ -193,7 +193,7 @@ TEST(EdgesTest, SleepingBackupsNeedNoWakeUpForACommitAndServeTheNewValue) {
     ASSERT_TRUE(client->Put("sleepy", value).ok());
     EXPECT_TRUE(ReadEverywhere(*client, "sleepy") == value);
   }
-  EXPECT_TRUE(client->WaitReplicated(absl::Seconds(20)).ok());
+  EXPECT_TRUE(client->WaitReplicated(absl::Seconds(60)).ok());
   WriteOptions everywhere;
   everywhere.durability = Durability::kReplicated;
   const absl::StatusOr<WriteResult> written =
@@ -352,7 +352,7 @@ TEST(EdgesTest, ASessionThatIsNotHeardOfEndsAndItsClientGoesOn) {
   std::unique_ptr<Client> client = cluster.Connect();
   ASSERT_NE(client, nullptr);
   ASSERT_TRUE(client->Put("session", "first").ok());
-  ASSERT_TRUE(client->WaitReplicated(absl::Seconds(20)).ok());
+  ASSERT_TRUE(client->WaitReplicated(absl::Seconds(60)).ok());
   const auto open_somewhere = [&] {
     const std::vector<uint64_t> open =
         Numbers(cluster.Whale({"status", "--json"}).output, "open_sessions");
@@ -419,7 +419,7 @@ TEST(EdgesTest, AFullPoolIsReadableAndTakesPutsAgainAfterDeletes) {
           put = client->Put(written[i], value).status();
           return put.ok();
         },
-        10'000))
+        kLoadTimeoutMs))
         << put;
   }
   client.reset();

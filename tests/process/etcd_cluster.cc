@@ -63,7 +63,7 @@ void EtcdCluster::StartCoordinator(size_t number) {
   coordinators_.at(number) = StartChild(
       {program(), "coordinator", "--store",
        absl::StrCat("etcd:", etcd_url(0), ",", etcd_url(1), ",", etcd_url(2)),
-       "--port", absl::StrCat(port() + number), "--lease", kShortLease,
+       "--port", absl::StrCat(port() + number), "--lease", kLongLease,
        "--shards", absl::StrCat(kShards)},
       tag(), LogOf(absl::StrCat("coordinator-", number)));
 }

@@ -1,4 +1,4 @@
-// Servers that are gone for longer than their leases, one after the other,
+// Servers that are gone until they are excluded, one after the other,
 // under load: killed, or stopped and continued. The others go on without them;
 // they come back by themselves; nothing that was acknowledged is lost and
 // histories stay linearizable. And the coordinator may be gone for a while.
@@ -44,7 +44,7 @@ bool Contains(const std::string& text, const std::string& what) {
 // A cluster under load, and what is done to it.
 class Failover {
  public:
-  explicit Failover(std::vector<std::string> policy = {"--lease", kShortLease})
+  explicit Failover(std::vector<std::string> policy = {})
       : Failover(std::make_unique<Cluster>(std::move(policy))) {}
   explicit Failover(std::unique_ptr<Cluster> cluster)
       : owned_(std::move(cluster)), cluster_(*owned_) {}
@@ -60,7 +60,7 @@ class Failover {
                                                .operations = kEndless,
                                                .timeout_ms = kOperationMs,
                                                .rate = kRate});
-    client_ = cluster_.Connect();
+    client_ = cluster_.Connect(absl::Seconds(20));  // its puts are repeated
     AwaitWrites();  // sessions come from the coordinator
     ASSERT_NO_FATAL_FAILURE(AwaitProgress());
   }
@@ -124,20 +124,19 @@ TEST(Failover, AnyServerMayBeKilledAndComeBack) {
 }
 
 TEST(Failover, AnyServerMayBeKilledAndComeBackOverTcp) {
-  Failover run({"--lease", kShortLease, "--fabric", "tcp"});
+  Failover run({"--fabric", "tcp"});
   KillEachServer(run);
 }
 
 TEST(Failover, AnyServerMayBeKilledAndComeBackWithClientsOverTcpAlone) {
-  Failover run({"--lease", kShortLease, "--fabric", "shm+tcp"});
+  Failover run({"--fabric", "shm+tcp"});
   KillEachServer(run);
 }
 
 // Values may be in the pool of the one that was killed, and in no other: they
 // come back with it.
 TEST(Failover, WithoutMirrorsTheOthersGoOnToo) {
-  Failover run(
-      {"--lease", kShortLease, "--mirrors", "0", "--by-value-max-bytes", "64"});
+  Failover run({"--mirrors", "0", "--by-value-max-bytes", "64"});
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(14));
   for (size_t i = 0; i < kReplicas; ++i) {
     ASSERT_NO_FATAL_FAILURE(run.KillForLong("serve", i));
@@ -147,7 +146,7 @@ TEST(Failover, WithoutMirrorsTheOthersGoOnToo) {
 }
 
 TEST(Failover, AnyServerMayBeStoppedAndContinued) {
-  Failover run;
+  Failover run({"--lease", kShortLease});
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(12));
   for (const pid_t server : run.cluster().Pids("serve")) {
     ASSERT_EQ(kill(server, SIGSTOP), 0);
@@ -170,10 +169,10 @@ TEST(Failover, AnyServerMayBeStoppedAndContinued) {
 }
 
 TEST(Failover, WritesAndReadsGoOnWithoutTheCoordinator) {
-  Failover run;
-  ASSERT_NO_FATAL_FAILURE(run.StartLoad(13));
   // For longer than leases and connections last, where that was asked for.
   const char* ms = getenv("WHALE_WITHOUT_COORDINATOR_MS");
+  Failover run({"--lease", ms == nullptr ? kLongLease : kShortLease});
+  ASSERT_NO_FATAL_FAILURE(run.StartLoad(13));
   ASSERT_NO_FATAL_FAILURE(
       run.KillForLong("coordinator", 0, ms == nullptr ? 0 : std::atoll(ms)));
   ASSERT_NO_FATAL_FAILURE(run.cluster().AwaitWhole());
@@ -213,7 +212,7 @@ TEST(Failover, AnotherCoordinatorLeadsWhenTheFirstIsKilled) {
 // ---------------------------------------------------------------- schedules
 
 constexpr int kStepsPerSchedule = 5;
-constexpr uint64_t kMaxAwayMs = 2000;
+constexpr uint64_t kMaxAwayMs = 4000;  // two leases
 
 // How long a fault lasts is part of a schedule.
 void Pass(uint64_t ms) {
@@ -260,7 +259,7 @@ void RunSchedule(uint64_t seed) {
   std::printf("schedule %d\n", static_cast<int>(seed));
   std::fflush(stdout);
   Prng random(seed);
-  Failover run;
+  Failover run({"--lease", kShortLease});
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(seed));
   for (int step = 0; step < kStepsPerSchedule; ++step) {
     ASSERT_NO_FATAL_FAILURE(Strike(run, random));

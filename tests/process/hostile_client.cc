@@ -89,6 +89,7 @@ int Main(const std::string& what, const std::string& cluster, int rounds) {
   options.timeout = absl::Seconds(2);
   absl::StatusOr<std::unique_ptr<Client>> client = Client::Connect(options);
   for (int tries = 1; !client.ok() && tries < 60; ++tries) {
+    options.timeout += absl::Seconds(1);
     client = Client::Connect(options);
   }
   if (!client.ok()) {

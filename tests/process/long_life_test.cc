@@ -29,7 +29,7 @@ pid_t PidOfServer(const Cluster& cluster, int server) {
 }
 
 TEST(LongLife, LostPoolIsFilledAgainAfterHundredsOfChanges) {
-  Cluster cluster({"--lease", kShortLease, "--shards", "1"});
+  Cluster cluster({"--shards", "1"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   const auto client = cluster.Connect();
   ASSERT_TRUE(client->Put("oldest", "value").ok());

@@ -77,7 +77,7 @@ checkers::Operation Operate(SharedClient* client, uint32_t thread, Prng* random,
 
 TEST(SharedClientTest,
      ThreadsAreLinearizableAcrossAFailoverOnTheConnectionsOfOne) {
-  Cluster cluster({"--fabric", "tcp", "--lease", kShortLease});
+  Cluster cluster({"--fabric", "tcp"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   const int64_t bytes_before = ResidentBytes();
   const auto client = Share(cluster, absl::Seconds(60));

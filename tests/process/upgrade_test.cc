@@ -18,7 +18,7 @@ using ::testing::HasSubstr;
 
 constexpr char kOldWhale[] = "tests/process_test_old_whale";
 constexpr char kNewWhale[] = "tools/whale";
-constexpr int kTimeoutMs = 120'000;
+constexpr int kTimeoutMs = 160'000;
 
 class Upgrade : public ::testing::Test {
  protected:
@@ -78,7 +78,7 @@ TEST_F(Upgrade, NothingStopsAndNewFormatsWaitForTheOperator) {
   Load load(&cluster_, {.seed = 31,
                         .clients = 2,
                         .operations = 1'000'000,
-                        .timeout_ms = 20'000,
+                        .timeout_ms = 60'000,
                         .rate = 200});
   InstallAtServer(0, kNewWhale);
   InstallAtServer(0, kOldWhale);

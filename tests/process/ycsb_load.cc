@@ -106,7 +106,7 @@ absl::StatusOr<PhaseResult> YcsbLoad::RunPhase(Phase phase) {
     WHALE_ASSIGN_OR_RETURN(std::unique_ptr<Client> client,
                            Client::Connect({.coordinators = absl::StrSplit(
                                                 cluster_->coordinator(), ','),
-                                            .timeout = absl::Seconds(20)}));
+                                            .timeout = absl::Seconds(60)}));
     return std::make_unique<RecordingStore>(
         std::move(client), HistoryPath(histories_++), &acknowledged_);
   };

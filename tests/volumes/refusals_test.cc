@@ -49,10 +49,13 @@ TEST(VolumeRefusals, FullPoolLetsItFoldAndLosesNothing) {
   std::string expected = FirstImage(kOneMiB);
   ASSERT_TRUE(Volume::Import(OptionsOf(cluster), ImportOf("v", expected)).ok());
   ClientOptions impatient = OptionsOf(cluster);
-  impatient.timeout = absl::Seconds(1);
+  impatient.timeout = absl::Milliseconds(500);
   absl::StatusOr<std::unique_ptr<Volume>> opened;
   ASSERT_TRUE(process_test::WaitFor(
-      [&] { return (opened = Volume::Open(impatient, {.name = "v"})).ok(); },
+      [&] {
+        impatient.timeout *= 2;  // it also covers the open
+        return (opened = Volume::Open(impatient, {.name = "v"})).ok();
+      },
       kPatienceMs));
   Volume& volume = **opened;
 
