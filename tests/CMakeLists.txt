@@ -31,7 +31,7 @@ target_link_libraries(process_test_in_place_writer PRIVATE whale_volume whale_co
 add_executable(process_test_liar process/liar.cc)
 target_link_libraries(process_test_liar PRIVATE whale_lies whale_control_rpc whale_common)
 
-# Stands in for the previous release.
+# Stands in for the oldest release that can be upgraded.
 add_executable(process_test_old_whale process/old_whale.cc)
 target_link_libraries(process_test_old_whale PRIVATE whale_commands)
 

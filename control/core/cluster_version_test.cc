@@ -18,6 +18,7 @@ using ::testing::AllOf;
 using ::testing::HasSubstr;
 
 constexpr uint32_t kPresent = kOnlyVersion11.newest;
+constexpr uint32_t kNewest = kReleaseVersions.newest;
 
 class ClusterVersion : public ::testing::Test {
  protected:
@@ -29,7 +30,7 @@ class ClusterVersion : public ::testing::Test {
 
   FakeCluster& cluster() { return *cluster_; }
   void Upgrade(uint32_t server) {
-    cluster().server(server).base.set_newest_version(kVersion13);
+    cluster().server(server).base.set_newest_version(kNewest);
     cluster().Restart(server);
     cluster().Settle();
   }
@@ -70,13 +71,13 @@ TEST_F(ClusterVersion, IsRaisedOnceAllServersSpeakTheNewOne) {
   Upgrade(3);
   EXPECT_EQ(cluster().stored().cluster_version(), kPresent);
   EXPECT_EQ(cluster().core().Status(cluster().now_ns).possible_version(),
-            kVersion13);
+            kNewest);
   ASSERT_TRUE(Raise().ok());
-  EXPECT_EQ(cluster().stored().cluster_version(), kVersion13);
+  EXPECT_EQ(cluster().stored().cluster_version(), kNewest);
   for (const uint32_t server : {1, 2, 3}) {
-    EXPECT_EQ(cluster().directive(server).version(), kVersion13);
+    EXPECT_EQ(cluster().directive(server).version(), kNewest);
   }
-  EXPECT_EQ(cluster().core().map().cluster_version(), kVersion13);
+  EXPECT_EQ(cluster().core().map().cluster_version(), kNewest);
   EXPECT_THAT(Raise().value_or(""), HasSubstr("already"));
   EXPECT_EQ(cluster().Violations(), std::vector<std::string>());
 }
@@ -90,18 +91,19 @@ TEST_F(ClusterVersion, OldClientsAreRefusedOnlyWhileTheOperatorWantsIt) {
   ASSERT_TRUE(Raise().ok());
   EXPECT_EQ(cluster().core().map().oldest_version(), kPresent);
   EXPECT_THAT(Raise({}, /*end_old_clients=*/true).value_or(""),
-              HasSubstr("do not speak version 13 are refused"));
-  EXPECT_EQ(cluster().core().map().oldest_version(), kVersion13);
-  EXPECT_EQ(cluster().directive(1).oldest_client_version(), kVersion13);
+              HasSubstr("do not speak version " + std::to_string(kNewest) +
+                        " are refused"));
+  EXPECT_EQ(cluster().core().map().oldest_version(), kNewest);
+  EXPECT_EQ(cluster().directive(1).oldest_client_version(), kNewest);
   EXPECT_THAT(Raise().value_or(""), HasSubstr("served again"));
   EXPECT_EQ(cluster().core().map().oldest_version(), kPresent);
   EXPECT_EQ(cluster().directive(1).oldest_client_version(), 0u);
 }
 
-TEST(NewCluster, HasVersion13AndServesClientsOfVersion11) {
+TEST(NewCluster, HasTheNewestVersionAndServesClientsOfVersion11) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();
-  EXPECT_EQ(cluster.core().map().cluster_version(), 13u);
+  EXPECT_EQ(cluster.core().map().cluster_version(), kNewest);
   EXPECT_EQ(cluster.core().map().oldest_version(), 11u);
 }
 
@@ -129,7 +131,7 @@ TEST_F(ClusterVersion, OldCoordinatorThatStandsByMustBeUpgraded) {
   other.set_oldest_version(kPresent);
   other.set_newest_version(kPresent);
   ExpectRefused(Raise({other}), "not spoken by coordinator host2:7400");
-  other.set_newest_version(kVersion13);
+  other.set_newest_version(kNewest);
   EXPECT_TRUE(Raise({other}).ok());
 }
 
@@ -150,10 +152,10 @@ TEST_F(ClusterVersion, OldServerIsRefusedWhileTheNewOneIsBeingStored) {
 
 TEST_F(ClusterVersion, StoreThatIsOlderThanThePoolsCatchesUp) {
   for (const uint32_t server : {1, 2, 3}) Upgrade(server);
-  cluster().server(3).base.set_pool_version(kVersion13);
+  cluster().server(3).base.set_pool_version(kNewest);
   cluster().Say(3);
   cluster().Settle();
-  EXPECT_EQ(cluster().stored().cluster_version(), kVersion13);
+  EXPECT_EQ(cluster().stored().cluster_version(), kNewest);
 }
 
 TEST_F(ClusterVersion, OldServerIsRefusedAfterwards) {

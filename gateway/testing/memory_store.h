@@ -136,7 +136,7 @@ class MemoryStore final : public ClusterStore {
 
   std::map<std::string, Value> values;
   uint64_t last_version = 0;
-  uint32_t version = kVersion13;
+  uint32_t version = kReleaseVersions.newest;
   KeyPlacement groups{.shards = 3};
   int batches = 0;
   size_t max_conditions = SIZE_MAX;  // a planted bug: later ones are ignored

@@ -1,4 +1,4 @@
-// Stands in for the previous release: today's `whale`, limited to version 11.
+// Stands in for the oldest release: today's `whale`, limited to version 11.
 #include "common/version.h"
 #include "tools/program.h"
 
