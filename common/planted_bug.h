@@ -252,12 +252,13 @@ enum class PlantedBug : uint16_t {
   kLoadMoveUndone,     // primaries are spread by count, whatever load chose
   kLoadMovesUndamped,  // a shard that was moved by load does not rest
   kReaderOldMap,       // readers keep to the map that they began with
-  kSplitMembersSkipped,   // the copy steps over the members of a batch
-  kSplitTypeLost,         // the copy loses the type of a value
-  kSplitBatchNotMoved,    // only a batch's first write can get kMoved
-  kSplitBatchMovedEarly,  // a batch gets kMoved before the session is asked
-  kSplitMissingSkipped,   // an expired missing value leaves no tombstone
-  kSplitLostSkipped,      // lost records are not copied
+  kSplitMembersSkipped,      // the copy steps over the members of a batch
+  kSplitTypeLost,            // the copy loses the type of a value
+  kSplitBatchNotMoved,       // only a batch's first write can get kMoved
+  kSplitBatchMovedEarly,     // a batch gets kMoved before the session is asked
+  kSplitMissingSkipped,      // an expired missing value leaves no tombstone
+  kSplitLostSkipped,         // lost records are not copied
+  kHiddenValuesOverwritten,  // a log that ends at a corrupt record rejoins
 };
 
 struct PlantedBugName {
@@ -492,6 +493,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSplitBatchMovedEarly, "split-batch-moved-early"},
     {PlantedBug::kSplitMissingSkipped, "split-missing-skipped"},
     {PlantedBug::kSplitLostSkipped, "split-lost-skipped"},
+    {PlantedBug::kHiddenValuesOverwritten, "hidden-values-overwritten"},
 };
 
 #ifdef WHALE_PLANTED_BUGS

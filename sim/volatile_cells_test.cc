@@ -181,6 +181,35 @@ TEST_F(VolatileCellsTest,
   }
 }
 
+// The tail has the metadata of a value that only the primary has. In the
+// primary's log, that value follows a corrupt record.
+TEST_F(VolatileCellsTest, ValuesAfterThePrimarysCorruptRecordReturn) {
+  ASSERT_NO_FATAL_FAILURE(PutAfterStoredCells(1, OnPersistentMemory(), {}));
+  const auto put_without = [this](size_t position) {
+    cluster_->network().FailLink(Member(0).node(), Member(position).node(),
+                                 LinkFault::kStall);
+    const std::string key = absl::StrCat(values_.size());
+    values_.emplace_back(2000, 'n');
+    client_->Submit(
+        {.type = OperationType::kPut, .key = key, .value = values_.back()},
+        [](const client::OperationResult&) {});
+    Run(kMillisecond);
+  };
+  put_without(2);
+  // The primary commits neither write, so no cell shows that it had them.
+  put_without(1);
+  Member(0).PauseUntil(world_->now_ns() + kSecond);
+  cluster_->CrashServer(members_[1], /*power=*/false);
+  cluster_->network().RepairLinks();
+  Run(5 * kMillisecond);
+  client_ = cluster_->AddClient();  // a retry would hide the loss
+  LosePowerAndCorrupt(0, 0);
+  StartFrom(0);
+  Run(2 * kSecond);
+  ExpectAllPuts();
+  EXPECT_TRUE(cluster_->IsWhole());
+}
+
 TEST_F(VolatileCellsTest, CorruptionBelowTheStoredCellIsNoTornEnd) {
   ASSERT_NO_FATAL_FAILURE(PutAfterStoredCells(1, OnPersistentMemory(), {}));
   const StoredRecord record = RecordsOfRun(Member(1), kShard).at(3);

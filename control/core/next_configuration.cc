@@ -63,6 +63,19 @@ void NoteMissing(const ShardView& view, const Cut& cut,
   }
 }
 
+// Excludes up to `spare` members, so that a few keys never stop the shard.
+void ExcludeHiders(const ShardView& view, size_t spare, Cut* cut) {
+  std::vector<uint32_t> staying;
+  for (const uint32_t server : cut->rejoining) {
+    if (spare > 0 && MayHideValues(view, server, *cut)) {
+      --spare;
+    } else {
+      staying.push_back(server);
+    }
+  }
+  cut->rejoining = staying;
+}
+
 }  // namespace
 
 absl::StatusOr<Cut> CutOf(const ShardView& view, const Change& change) {
@@ -105,6 +118,7 @@ absl::StatusOr<Cut> CutOf(const ShardView& view, const Change& change) {
         " are needed; the others lost power and lack too much: start another "
         "server of this shard, with its pool"));
   }
+  ExcludeHiders(view, staying - least, &*smaller);
   if (counted.all_lost_power) smaller->lost = LostBy(view, change, *smaller);
   return smaller;
 }

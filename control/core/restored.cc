@@ -127,6 +127,18 @@ bool WouldLoseValues(const ShardView& view, uint32_t server, const Cut& cut) {
                         report.announced());
 }
 
+bool MayHideValues(const ShardView& view, uint32_t server, const Cut& cut) {
+  const proto::ShardReport& report = *view.ReportOf(server);
+  // A primary sends metadata only for values that it has durably.
+  const bool had_more =
+      server == view.stored().members(0) || report.claimed() > 0;
+  const Holding primary = HoldingOf(view, cut.members.front());
+  return had_more && !report.restored() &&
+         primary.LackedBytesBelow(cut.committed) >
+             primary.LackedBytesBelow(report.announced()) &&
+         !Planted(PlantedBug::kHiddenValuesOverwritten);
+}
+
 std::vector<uint32_t> Rejoining(const ShardView& view, const Change& change,
                                 const Cut& cut) {
   std::vector<uint32_t> rejoining;

@@ -36,6 +36,11 @@ absl::StatusOr<Counted> CountedMembers(const ShardView& view,
 // `cut` lacks. As a member, it would get a missing record in that place.
 bool WouldLoseValues(const ShardView& view, uint32_t server, const Cut& cut);
 
+// Returns true if the log of `server` may end at a corrupt record, with intact
+// values after it that the primary of `cut` is missing. A member would
+// overwrite them, while an excluded server offers them first.
+bool MayHideValues(const ShardView& view, uint32_t server, const Cut& cut);
+
 // Returns survivors that are not in the cut and lack only a part of the window.
 // They can be members again at once, as learners that have caught up.
 std::vector<uint32_t> Rejoining(const ShardView& view, const Change& change,

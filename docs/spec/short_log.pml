@@ -23,6 +23,7 @@ byte committed;
 bit restarted[N], away[N];
 byte claimed[N]; /* by the newest delivery cell, if the log ends earlier */
 byte shortened;
+byte hidden[N];  /* end of the intact records after a corrupt one */
 bit torn;
 byte r, at, from, least, longest, bound, reach, A;
 
@@ -30,6 +31,15 @@ byte r, at, from, least, longest, bound, reach, A;
   (has[r] > (i) && ((r) != 2 || !IN(i, large) || (i) < chained))
 #define SOME_VALUE(i) \
   (!away[0] && VALUE(0, i) || !away[1] && VALUE(1, i) || !away[2] && VALUE(2, i))
+
+/* Replica r has the value after its corrupt record. */
+#define HIDES(r, i) (has[r] < (i) && (i) < hidden[r])
+/* It is excluded, and so offers such values before it overwrites them. */
+#ifdef HIDDEN_OVERWRITTEN
+#define OFFERS(r) false
+#else
+#define OFFERS(r) (has[r] < A && ((r) == 0 || claimed[r] > has[r]))
+#endif
 
 inline epoch() {
   do
@@ -67,6 +77,7 @@ inline restart() {
      claim(); has[r] = durable[r]; torn = 1
   :: shortened < SHORTENED && has[r] > 0 -> /* a corrupt record */
      shortened++;
+     hidden[r] = has[r];
      if :: r > 0 -> claim() :: else fi;
      has[r]--;
      do :: has[r] > 0 -> has[r]-- :: break od
@@ -132,6 +143,11 @@ active proctype World() {
     for (at : 0 .. L - 1) {
       assert(at >= A || SOME_VALUE(at) || shortened > 0 ||
              (away[0] && (away[1] || torn))) }
+    /* With all three present, one corrupt record takes no other value. */
+    for (at : 0 .. L - 1) {
+      for (r : 0 .. 1) {
+        assert(at >= A || SOME_VALUE(at) || !HIDES(r, at) || OFFERS(r) ||
+               shortened > 1 || away[0] || away[1] || away[2]) } }
   }
 done:
   skip

@@ -61,7 +61,11 @@ bool Replica::MustKeepLog() const {
   }
   // A copy overwrites what is behind.
   const Lsn kept = std::min(state_.backup_log.durable(), state_.committed);
-  return kept < state_.backup_log.announced() && offers_.MayHold(wanted_, kept);
+  // The log may also end at a corrupt record, with intact ones after it.
+  const bool may_have_more =
+      kept < state_.backup_log.announced() ||
+      (phase_ != Phase::kLearning && durable_.epoch() != Epoch());
+  return may_have_more && offers_.MayHold(wanted_, kept);
 }
 
 bool Replica::Release() {
