@@ -6,10 +6,8 @@
 
 #include <array>
 #include <cstdint>
-#include <map>
 #include <string_view>
 
-#include "chain/copy_yield.h"
 #include "common/clock.h"
 #include "common/cluster_clock.h"
 #include "common/stage_costs.h"
@@ -17,8 +15,8 @@
 #include "logstore/pool.h"
 #include "node/agenda.h"
 #include "node/counters.h"
+#include "node/link_load/link_load.h"
 #include "node/options.h"
-#include "primary/route_choice.h"
 #include "tickets/keys.h"
 
 namespace whale::node {
@@ -45,13 +43,7 @@ struct Runtime {
   Agenda agenda;
   uint64_t generation = 1;  // see ShardNews
   Counters counters;
-  // All shards share the server's link.
-  primary::LinkTotals link_totals;
-  primary::RouteChoice route;
-  chain::SentRate sent_rate;
-  std::map<ServerId, chain::CopyYield> copy_yields;  // by source
-  size_t paced_shards = 0;     // in which writes wait for the link
-  int64_t copy_at_ns = 0;      // when learners may copy on, by their limit
+  LinkLoad link_load;
   uint64_t fetched_bytes = 0;  // of values that clients put
   uint64_t copied_before = 0;  // see CopiedBytes
   // The last turn in which cleaning copied a long record (Counters::turns).

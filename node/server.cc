@@ -14,7 +14,6 @@
 #include "node/callers.h"
 #include "node/client_port.h"
 #include "node/client_values.h"
-#include "node/copy_pace.h"
 #include "node/health/health_watch.h"
 #include "node/lease.h"
 #include "node/link_watch.h"
@@ -313,7 +312,8 @@ inline void Server::Impl::OnMessage(size_t index) {
     requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
     if (split_.OnMessage(peer->id, {event.data, event.length_bytes})) return;
-    if (TakeCopyPace(&runtime_, peer->id, {event.data, event.length_bytes})) {
+    if (runtime_.link_load.TakeCopyPace(
+            peer->id, {event.data, event.length_bytes}, runtime_.now_ns)) {
       return;
     }
     uint16_t shard = 0;

@@ -490,7 +490,7 @@ bool BackupRole::TurnIfDue() {
     return true;
   }
   whole_turn_at_ns_ = now_ns;
-  parts_.runtime->link_totals.backup_bytes +=
+  parts_.runtime->link_load.totals().backup_bytes +=
       log.announced() - std::exchange(counted_, log.announced());
   parts_.FollowTime();
   if (announced != log.announced()) {

@@ -168,7 +168,7 @@ class BackupRole final : public Role {
   // To report corruption, an idle backup must ask for a lease.
   bool awaits_gate_ = false;
   int64_t ask_gate_at_ns_ = 0;
-  Lsn counted_;           // announced, and in Runtime::link_totals
+  Lsn counted_;           // announced, and in LinkLoad::totals
   int64_t lag_since_ns_;  // all values were here until then
 };
 

@@ -77,7 +77,7 @@ bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie,
   if (!runtime_->options.adapts_to_links) return posted;
   is_backlogged_ = forwarder_->sent() < end;
   if (is_backlogged_ && forwarder_->in_flight() >= forwarder_->free_batches()) {
-    runtime_->sent_rate.OnQueue(runtime_->now_ns);
+    runtime_->link_load.OnQueue(runtime_->now_ns);
   }
   if (posted) TimeBatch(before);
   return posted;

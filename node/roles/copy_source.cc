@@ -6,7 +6,6 @@
 
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
-#include "node/copy_pace.h"
 #include "node/grants.h"
 #include "replica/settled_copy.h"
 
@@ -152,7 +151,8 @@ void CopySource::OnWantSegments(ServerId from,
   limit.begin = log.begin().value();
   limit.limit = std::max(state.limit, log.begin()).value();
   parts_.peers->Send(from, std::as_bytes(std::span(&limit, 1)));
-  TellCopyPace(parts_.runtime, parts_.peers, from);
+  parts_.runtime->link_load.TellCopyPace(
+      from, parts_.peers, parts_.runtime->counters, parts_.runtime->now_ns);
 }
 
 void CopySource::OnWantSettled(ServerId from,

@@ -275,17 +275,15 @@ int64_t LearnerRole::NextCopyNs() const {
 }
 
 int64_t LearnerRole::YieldsUntilNs() const {
-  int64_t until_ns = 0;
-  for (const auto& [source, yield] : parts_.runtime->copy_yields) {
-    if (source != read_from_ && source != settled_.source()) continue;
-    until_ns = std::max(until_ns, yield.next_ns());
-  }
-  return until_ns;
+  const LinkLoad& load = parts_.runtime->link_load;
+  return std::max(load.YieldsUntilNs(read_from_),
+                  load.YieldsUntilNs(settled_.source()));
 }
 
 // All shards of this server copy by one limit.
 int64_t LearnerRole::NextReadNs() const {
-  return std::max({read_at_ns_, parts_.runtime->copy_at_ns, YieldsUntilNs()});
+  return std::max(
+      {read_at_ns_, parts_.runtime->link_load.copy_at_ns(), YieldsUntilNs()});
 }
 
 int64_t LearnerRole::NextRunReadNs() const {
@@ -296,11 +294,9 @@ void LearnerRole::CountRead(uint64_t bytes, bool limited) {
   parts_.runtime->counters.copied_bytes += bytes;
   if (!limited) return;
   const uint64_t limit = parts_.wanted->policy().copy_bytes_per_second();
-  const auto per_second =
-      static_cast<double>(limit == 0 ? kDefaultBytesPerSecond : limit);
-  parts_.runtime->copy_at_ns =
-      std::max(parts_.runtime->copy_at_ns, parts_.runtime->now_ns - kAskNs) +
-      static_cast<int64_t>(static_cast<double>(bytes) * 1e9 / per_second);
+  parts_.runtime->link_load.ChargeCopy(
+      bytes, limit == 0 ? kDefaultBytesPerSecond : limit,
+      parts_.runtime->now_ns - kAskNs);
 }
 
 void LearnerRole::StartRead(bool from_backup) {
@@ -381,8 +377,9 @@ void LearnerRole::OnCompletion(const WorkCookie& cookie,
   if (stopped_) return;
   if (event.outcome != fabric::Outcome::kOk) return AskAnew();
   if (at() < new_from_) {
-    parts_.runtime->copy_yields[read_from_].OnRead(
-        read_end_ - read_begin_, read_posted_ns_, parts_.runtime->now_ns);
+    parts_.runtime->link_load.OnCopyRead(read_from_, read_end_ - read_begin_,
+                                         read_posted_ns_,
+                                         parts_.runtime->now_ns);
   }
   if (parts_.runtime->options.adapts_to_links) landed_ = read_end_;
   if (LearnUpTo(read_end_)) {

@@ -404,7 +404,7 @@ void PrimaryRole::Commit() {
     return;
   }
   const StageTimer timer(&parts_.runtime->stages, Stage::kCommit);
-  primary::LinkTotals& totals = parts_.runtime->link_totals;
+  primary::LinkTotals& totals = parts_.runtime->link_load.totals();
   totals.committed_bytes += committer.committed() - parts_.state->committed;
   ++totals.commits;
   committer.Advance();

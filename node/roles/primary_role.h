@@ -126,7 +126,7 @@ class PrimaryRole final : public Role {
   primary::Eviction eviction_;
   StalledBackups stalled_;
   primary::RelayedRange relayed_;
-  uint64_t counted_large_bytes_ = 0;  // in Runtime::link_totals
+  uint64_t counted_large_bytes_ = 0;  // in LinkLoad::totals
 
   // A commit watermark that no delivery carries is sent after this long.
   const int64_t idle_commit_ns_;

@@ -57,14 +57,15 @@ bool PrimaryRole::WantsRelay() {
   const Load load = writes_.gate().LoadAt(runtime.now_ns);
   const uint64_t large_bytes = writes_.ordering().large_bytes();
   const Counters& counters = runtime.counters;
-  primary::LinkTotals& totals = runtime.link_totals;
+  primary::LinkTotals& totals = runtime.link_load.totals();
   totals.looks += load == Load::kIdle ? 0 : 1;
   totals.queued_looks += load == Load::kQueued ? 1 : 0;
   totals.large_bytes +=
       large_bytes - std::exchange(counted_large_bytes_, large_bytes);
   totals.writes = counters.puts + counters.deletes + counters.compares;
-  runtime.route.Turn(totals, runtime.now_ns);
-  return runtime.route.relays() && (relayed_.exists() || load != Load::kIdle);
+  runtime.link_load.route().Turn(totals, runtime.now_ns);
+  return runtime.link_load.route().relays() &&
+         (relayed_.exists() || load != Load::kIdle);
 }
 
 void PrimaryRole::WatchLink() {
@@ -74,7 +75,7 @@ void PrimaryRole::WatchLink() {
   if (!writes_.ordering().has_deferred() &&
       writes_.gate().LoadAt(runtime.now_ns) ==
           primary::WriteGate::Load::kQueued) {
-    runtime.sent_rate.OnQueue(runtime.now_ns);
+    runtime.link_load.OnQueue(runtime.now_ns);
   }
   ChooseRoute();
 }

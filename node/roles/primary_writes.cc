@@ -191,15 +191,15 @@ bool PrimaryWrites::Turn() {
 
 bool PrimaryWrites::AdmitWaiting() {
   SetPaced(true);
-  const bool admitted = gate_.Admit(parts_.runtime->paced_shards);
+  const bool admitted = gate_.Admit(parts_.runtime->link_load.paced_shards());
   SetPaced(gate_.has_waiting());
   window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
   return admitted;
 }
 
 void PrimaryWrites::SetPaced(bool is_paced) {
-  if (is_paced && !is_paced_) ++parts_.runtime->paced_shards;
-  if (!is_paced && is_paced_) --parts_.runtime->paced_shards;
+  if (is_paced && !is_paced_) parts_.runtime->link_load.AddPacedShard();
+  if (!is_paced && is_paced_) parts_.runtime->link_load.RemovePacedShard();
   is_paced_ = is_paced;
 }
 

@@ -94,7 +94,7 @@ class PrimaryWrites final : private primary::OrderingEffects,
   primary::Committer committer_;
   primary::Ordering ordering_;
   primary::WriteGate gate_;
-  bool is_paced_ = false;  // counted in Runtime::paced_shards
+  bool is_paced_ = false;  // counted in LinkLoad::paced_shards
   bool is_open_ = false;
   int64_t session_scan_at_ns_ = 0;
   int64_t time_at_ns_ = 0;

@@ -99,8 +99,8 @@ void SettledCopier::OnCompletion(const fabric::Event& event) {
   step_ = Step::kAsks;
   due_at_ns_ = 0;
   if (event.outcome != fabric::Outcome::kOk || !parts_.state->filling) return;
-  parts_.runtime->copy_yields[source_].OnRead(bytes_, posted_ns_,
-                                              parts_.runtime->now_ns);
+  parts_.runtime->link_load.OnCopyRead(source_, bytes_, posted_ns_,
+                                       parts_.runtime->now_ns);
   Take();
 }
 

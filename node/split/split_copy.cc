@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/version.h"
-#include "node/copy_pace.h"
 #include "node/link.h"
 #include "node/read_message.h"
 #include "node/work_cookie.h"
@@ -122,7 +121,8 @@ bool SplitCopy::OnMessage(ServerId from, std::span<const std::byte> message) {
   wire::WantRange want{};
   if (!ReadMessage(message, &want)) return true;
   if (const std::optional<ServedRange> served = Serve(want)) {
-    TellCopyPace(runtime_, peers_, from);
+    runtime_->link_load.TellCopyPace(from, peers_, runtime_->counters,
+                                     runtime_->now_ns);
     peers_->Send(from, std::as_bytes(std::span(&served->reply, 1)));
   }
   return true;
@@ -183,8 +183,8 @@ void SplitCopy::Ask(const SplitParts& child) {
   // Keys are copied at the policy's rate, and yield, unless clients wait for
   // them.
   const int64_t keys_at_ns =
-      std::max(runtime_->copy_at_ns,
-               runtime_->copy_yields[backup.value_or(primary)].next_ns());
+      std::max(runtime_->link_load.copy_at_ns(),
+               runtime_->link_load.YieldsUntilNs(backup.value_or(primary)));
   const bool is_limited =
       runtime_->pool->shard_counts().named <= split_->child() &&
       now_ns < keys_at_ns;
@@ -247,8 +247,8 @@ void SplitCopy::OnCompletion(const fabric::Event& event) {
     return;
   }
   if (import_ && reply_.next.keys != import_->position().keys) {
-    runtime_->copy_yields[asked_].OnRead(reply_.records.length_bytes,
-                                         read_posted_ns_, runtime_->now_ns);
+    runtime_->link_load.OnCopyRead(asked_, reply_.records.length_bytes,
+                                   read_posted_ns_, runtime_->now_ns);
   }
   Take(*child, reply_,
        {child->shard->landing->refill(), reply_.records.length_bytes});
@@ -282,9 +282,8 @@ void SplitCopy::Take(const SplitParts& child, wire::Range reply,
   runtime_->counters.copied_bytes += records.size();
   const uint64_t rate = child.shard->wanted->policy().copy_bytes_per_second();
   if (has_keys && rate != 0) {
-    runtime_->copy_at_ns =
-        std::max(runtime_->copy_at_ns, now_ns - kCopyCreditNs) +
-        static_cast<int64_t>(records.size() * 1'000'000'000 / rate);
+    runtime_->link_load.ChargeCopy(records.size(), rate,
+                                   now_ns - kCopyCreditNs);
   }
   import_->Take(child, reply, records);
 }
