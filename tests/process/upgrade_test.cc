@@ -18,7 +18,7 @@ using ::testing::HasSubstr;
 
 constexpr char kOldWhale[] = "tests/process_test_old_whale";
 constexpr char kNewWhale[] = "tools/whale";
-constexpr int kTimeoutMs = 160'000;
+constexpr int kTimeoutMs = 120'000;
 
 class Upgrade : public ::testing::Test {
  protected:
