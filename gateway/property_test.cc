@@ -29,6 +29,7 @@
 #include "gateway/testing/random_pipelines.h"
 #include "gateway/testing/sequential_order.h"
 #include "gateway/testing/shuffled_store.h"
+#include "tests/support/test_size.h"
 
 namespace whale::gateway::property_test {
 namespace {
@@ -373,7 +374,8 @@ class World final : public Session::Host {
 
 TEST(GatewayPropertyTest, RepliesAreThoseOfASequentialRedis) {
   const char* const given = std::getenv("WHALE_GATEWAY_SEEDS");
-  const uint64_t seeds = given == nullptr ? 200 : std::stoull(given);
+  const uint64_t seeds =
+      given == nullptr ? SampleOrFull(40u, 200u) : std::stoull(given);
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     const std::string fault = World(seed).RunRounds();
     ASSERT_TRUE(fault.empty()) << "seed " << seed << ", " << fault;

@@ -12,6 +12,7 @@
 #include "common/hash.h"
 #include "common/prng.h"
 #include "logstore/index_loader.h"
+#include "tests/support/test_size.h"
 
 namespace whale::logstore::index_test {
 namespace {
@@ -214,7 +215,7 @@ void CompareWithModel(uint64_t seed, uint64_t keys, int steps, int hash_bits) {
 }
 
 TEST(IndexTest, AgreesWithAModelOnManyKeys) {
-  CompareWithModel(1, 100'000, 1'000'000, 64);
+  CompareWithModel(1, 100'000, SampleOrFull(200'000, 1'000'000), 64);
 }
 
 TEST(IndexTest, AgreesWithAModelOnFewKeys) {

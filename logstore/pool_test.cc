@@ -13,6 +13,7 @@
 #include "common/version.h"
 #include "logstore/pool_layout.h"
 #include "logstore/test_memory.h"
+#include "tests/support/test_size.h"
 
 namespace whale::logstore::pool_test {
 namespace {
@@ -420,7 +421,7 @@ TEST(PoolTest, EveryDamagedByteIsMendedOrSeen) {
   test.pool.reset();
   const std::vector<std::byte> whole(test.memory.base(),
                                      test.memory.base() + test.memory.bytes());
-  for (uint64_t at = 0; at < layout.segments; ++at) {
+  for (uint64_t at = 0; at < layout.segments; at += SampleOrFull(7u, 1u)) {
     test.memory.base()[at] ^= std::byte(1 << at % 8);
     {
       const auto pool = Pool::Open(test.memory.mapping());

@@ -9,6 +9,7 @@
 
 #include "common/prng.h"
 #include "replica/test_store.h"
+#include "tests/support/test_size.h"
 
 namespace whale::replica::cleaner_test {
 namespace {
@@ -389,7 +390,7 @@ TEST(CleanerOfLargeSlotsTest, FullPoolGoesOnAfterAnyRestart) {
     ASSERT_TRUE(store.Put(TestStore::Key(keys++), value));
   }
   Prng prng(6);
-  for (int i = 0; i < 300'000; ++i) {
+  for (int i = 0; i < SampleOrFull(30'000, 300'000); ++i) {
     // As servers do, it takes segments ahead of use.
     logstore::Log& log = store.state_->log;
     const uint64_t current = log.SegmentOf(log.end());

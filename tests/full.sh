@@ -5,7 +5,7 @@
 #   tests/full.sh            everything, some hours on two cores
 #   tests/full.sh PART...    parts of it
 #
-#   tests      all tests of the release build, also those that take long
+#   tests      all tests of the release build at full size, also those that take long
 #   busy       the process tests beside eight busy loops
 #   files      every file compiled by itself, as `cmake --preset dev` does
 #   fresh      the README's two commands on a minimal Debian 12 and 13; needs root
@@ -30,6 +30,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 exec </dev/null
+# Without it, long tests run a sample of their rounds and variants.
+export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
   fuzzers failover links crossing upgrade soak redis)

@@ -9,6 +9,7 @@
 #include "control/core/plans.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/support/test_size.h"
 
 namespace whale::control::capacity_test {
 namespace {
@@ -82,8 +83,8 @@ TEST_F(CapacityTest, FullestServerDecides) {
     double pools;
   };
   for (const Row& row :
-       {Row{3, 3, 1}, Row{3, 4, 1}, Row{3, 6, 1.5}, Row{3, 9, 3}, Row{3, 12, 3},
-        Row{12, 4, 4.0 / 3}, Row{12, 6, 2}, Row{12, 12, 4}}) {
+       SampleAndRest<Row>({{3, 3, 1}, {3, 4, 1}, {3, 6, 1.5}, {12, 4, 4.0 / 3}},
+                          {{3, 9, 3}, {3, 12, 3}, {12, 6, 2}, {12, 12, 4}})) {
     ASSERT_NO_FATAL_FAILURE(Form(row.shards, row.servers));
     EXPECT_NEAR(FreePools(Status().capacity()), row.pools, 0.02)
         << row.shards << " shards on " << row.servers;

@@ -6,6 +6,7 @@
 #include "control/core/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/support/test_size.h"
 
 namespace whale::control::change_steps_test {
 namespace {
@@ -169,7 +170,7 @@ TEST(ActivationHeldUp, ByOneWhileAnotherDies) {
 TEST(FaultOnFault, AnyTwoInAChange) {
   for (const Fault& first : kFaults) {
     for (const Fault& second : kFaults) {
-      for (int gap = 0; gap < 24; gap += 8) {
+      for (int gap : SampleAndRest({8}, {0, 16})) {
         FakeCluster cluster(TwoShards());
         cluster.Form();
         cluster.Restart(2);

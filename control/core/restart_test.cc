@@ -3,6 +3,7 @@
 #include "control/core/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/support/test_size.h"
 
 namespace whale::control::restart_test {
 namespace {
@@ -133,7 +134,7 @@ TEST(Stop, RestartedProcessNeedsNoRevocation) {
 TEST(History, KeepsOnlyEpochsThatMembersMustTellApart) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();
-  for (int i = 0; i < 1000; ++i) {
+  for (int i = 0; i < SampleOrFull(100, 1000); ++i) {
     for (const uint32_t id : {1, 2, 3}) {
       cluster.server(id).Append(0, 4096, kFirst);
       cluster.server(id).shard(0).set_durable(

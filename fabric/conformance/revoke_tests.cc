@@ -10,6 +10,7 @@
 
 #include "common/remote_memory.h"
 #include "fabric/conformance/suite.h"
+#include "tests/support/test_size.h"
 
 namespace whale::fabric {
 namespace {
@@ -97,7 +98,7 @@ TEST_P(FabricConformance, MessagesOfARevokedPeerAreNotSeen) {
 // told to have succeeded may be missing.
 TEST_P(FabricConformance, RevokeUnderAFastWriter) {
   if (!fixture_->threads()) GTEST_SKIP() << "one thread only";
-  for (int round = 0; round < 20; ++round) {
+  for (int round = 0; round < SampleOrFull(3, 20); ++round) {
     const Link link = ConnectEnds();
     ASSERT_EQ(Do(0, link.near, Write(ends_[0], 0, ends_[1], 0, 8, 1)),
               Outcome::kOk);

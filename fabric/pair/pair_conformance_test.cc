@@ -20,6 +20,7 @@
 #include "fabric/shared_memory.h"
 #include "fabric/shm/shm_fabric.h"
 #include "fabric/tcp/tcp_fabric.h"
+#include "tests/support/test_size.h"
 
 namespace whale::fabric::pair_conformance_test {
 namespace {
@@ -149,12 +150,12 @@ Provider MakeProvider(const std::string& name, const std::string& servers,
   return {name, [=] { return std::make_unique<PairFixture>(servers, side); }};
 }
 
-INSTANTIATE_TEST_SUITE_P(
-    Pair, FabricConformance,
-    testing::Values(MakeProvider("shm", "shm", Side::kServers),
-                    MakeProvider("tcp", "tcp", Side::kServers),
-                    MakeProvider("clients", "tcp", Side::kClients)),
-    [](const auto& info) { return info.param.name; });
+INSTANTIATE_TEST_SUITE_P(Pair, FabricConformance,
+                         testing::ValuesIn(SampleAndRest(
+                             {MakeProvider("shm", "shm", Side::kServers),
+                              MakeProvider("clients", "tcp", Side::kClients)},
+                             {MakeProvider("tcp", "tcp", Side::kServers)})),
+                         [](const auto& info) { return info.param.name; });
 
 }  // namespace
 }  // namespace whale::fabric::pair_conformance_test

@@ -20,6 +20,7 @@
 #include "fabric/shared_memory.h"
 #include "fabric/shm/layout.h"
 #include "fabric/shm/shm_fabric.h"
+#include "tests/support/test_size.h"
 
 namespace whale::fabric::shm_conformance_test {
 namespace {
@@ -105,8 +106,9 @@ Provider Hostile(uint64_t seed) {
           }};
 }
 
-INSTANTIATE_TEST_SUITE_P(HostileShm, FabricConformance,
-                         testing::Values(Hostile(1), Hostile(2), Hostile(3)));
+INSTANTIATE_TEST_SUITE_P(
+    HostileShm, FabricConformance,
+    testing::ValuesIn(SampleAndRest({Hostile(1)}, {Hostile(2), Hostile(3)})));
 
 // WRITEs into the memory of these fabrics need a flush by its owner, who does
 // it in its own time.

@@ -18,6 +18,7 @@
 #include "fabric/shared_memory.h"
 #include "fabric/tcp/tcp_fabric.h"
 #include "fabric/tcp/test_certificates.h"
+#include "tests/support/test_size.h"
 
 namespace whale::fabric::tcp_conformance_test {
 namespace {
@@ -100,19 +101,20 @@ TcpOptions FlushingLate() {
 
 TcpOptions WithTls() { return {.tls = tcp::MakeTestTls()}; }
 
-INSTANTIATE_TEST_SUITE_P(
-    Tcp, FabricConformance,
-    testing::Values(MakeProvider("tcp"),
-                    MakeProvider("ipv6",
-                                 TcpOptions{.listen_address = "[::1]:0"}),
-                    MakeProvider("little", MovingLittle()),
-                    MakeProvider("flushing", Flushing()),
-                    MakeProvider("flushinglate", FlushingLate()),
-                    MakeProvider("tls", WithTls()),
-                    MakeProvider<HostileFixture<TcpFixture>>("hostile1", 1),
-                    MakeProvider<HostileFixture<TcpFixture>>("hostile2", 2,
-                                                             MovingLittle())),
-    [](const auto& info) { return info.param.name; });
+std::vector<Provider> Providers() {
+  using Hostile = HostileFixture<TcpFixture>;
+  return SampleAndRest(
+      {MakeProvider("tcp"), MakeProvider("flushinglate", FlushingLate()),
+       MakeProvider("tls", WithTls()),
+       MakeProvider<Hostile>("hostile2", 2, MovingLittle())},
+      {MakeProvider("ipv6", TcpOptions{.listen_address = "[::1]:0"}),
+       MakeProvider("little", MovingLittle()),
+       MakeProvider("flushing", Flushing()),
+       MakeProvider<Hostile>("hostile1", 1)});
+}
+
+INSTANTIATE_TEST_SUITE_P(Tcp, FabricConformance, testing::ValuesIn(Providers()),
+                         [](const auto& info) { return info.param.name; });
 
 }  // namespace
 }  // namespace whale::fabric::tcp_conformance_test

@@ -20,6 +20,7 @@
 #include "common/hash.h"
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
+#include "tests/support/test_size.h"
 #include "whale/client.h"
 
 namespace whale::process_test::backup_test {
@@ -116,7 +117,7 @@ uint64_t ValueOf(Client* client, const std::string& key) {
 }
 
 TEST(BackupTest, ShardsAreConsistentWhileClientsWriteAndServersDie) {
-  constexpr int kBackups = 4;
+  const int backups = SampleOrFull(3, 4);
   Cluster first;
   ASSERT_NO_FATAL_FAILURE(first.Start());
   PutMany(first.Connect().get(), "other", 30'000, "value",
@@ -125,7 +126,7 @@ TEST(BackupTest, ShardsAreConsistentWhileClientsWriteAndServersDie) {
   std::vector<uint64_t> before;
   Counter counter(first);
   ASSERT_TRUE(WaitFor([&] { return counter.reached() > 0; }, kTimeoutMs));
-  for (int i = 0; i < kBackups; ++i) {
+  for (int i = 0; i < backups; ++i) {
     ASSERT_NO_FATAL_FAILURE(first.AwaitWhole());
     before.push_back(counter.reached());
     // The third one has a cluster to itself.
@@ -145,7 +146,7 @@ TEST(BackupTest, ShardsAreConsistentWhileClientsWriteAndServersDie) {
   Cluster second;
   ASSERT_NO_FATAL_FAILURE(second.Start());
   const auto client = second.Connect();
-  for (int i = 0; i < kBackups; ++i) {
+  for (int i = 0; i < backups; ++i) {
     const std::string out =
         RunOk(second, {"restore", dir, "--overwrite", "--json", "--backup",
                        absl::StrCat(i + 1)});

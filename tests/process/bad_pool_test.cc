@@ -21,6 +21,7 @@
 #include "pmem/pool_file_header.h"
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/history_file.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::bad_pool_test {
 namespace {
@@ -60,6 +61,12 @@ class Patch {
 std::string Flipped(std::string bytes, size_t at) {
   bytes[at] = static_cast<char>(bytes[at] ^ 0x10);
   return bytes;
+}
+
+// The others wait for the lease of a server that refuses its pool.
+std::vector<std::string> Arguments() {
+  if (RunsFullTests()) return {"--lease", kShortLease};
+  return {"--lease", kShortLease, "--shards", "1", "--pool-bytes", "72MiB"};
 }
 
 class BadPoolTest : public testing::Test {
@@ -102,8 +109,7 @@ class BadPoolTest : public testing::Test {
     EXPECT_EQ(result->value, "value");
   }
 
-  // The others wait for the lease of a server that refuses its pool.
-  Cluster cluster_{{"--lease", kShortLease}};
+  Cluster cluster_{Arguments()};
 };
 
 TEST_F(BadPoolTest, CutOff) {
@@ -167,7 +173,7 @@ TEST_F(BadPoolTest, PoolsOfTwoServersMixedUp) {
 TEST_F(BadPoolTest, PoolOfAnotherCluster) {
   std::filesystem::rename(Pool(1), Pool(1) + ".own");
   {
-    Cluster other;
+    Cluster other(Arguments());
     ASSERT_NO_FATAL_FAILURE(other.Start());
     ASSERT_EQ(other.Stop(), 0);
     std::filesystem::copy_file(other.folder() + "/data/server-1/pool", Pool(1));

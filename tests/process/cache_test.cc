@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
+#include "tests/support/test_size.h"
 #include "whale/client.h"
 
 namespace whale::process_test::cache_test {
@@ -15,11 +16,11 @@ TEST(Cache, OldKeysMakeRoomForNewOnes) {
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   std::unique_ptr<Client> client = cluster.Connect();
   ASSERT_NE(client, nullptr);
-  constexpr int kKeys = 1000;
+  const int keys = SampleOrFull(500, 1000);
   const std::string value = MakeValue("cache", 1 << 20);
   const auto key = [](int i) { return absl::StrCat("key", i); };
   int refused = 0;
-  for (int i = 0; i < kKeys; ++i) {
+  for (int i = 0; i < keys; ++i) {
     client->PutAsync(key(i), value, {},
                      [&](const absl::StatusOr<WriteResult>& result) {
                        if (result.ok()) return;
@@ -33,7 +34,7 @@ TEST(Cache, OldKeysMakeRoomForNewOnes) {
 
   // Each replica has the newest keys, and none has the oldest ones.
   for (uint32_t replica = 1; replica <= kReplicas; ++replica) {
-    for (int i = kKeys - 10; i < kKeys; ++i) {
+    for (int i = keys - 10; i < keys; ++i) {
       const auto result = client->Get(key(i), {.replica = replica});
       ASSERT_TRUE(result.ok()) << key(i) << ": " << result.status();
       EXPECT_TRUE(result->value == value);

@@ -20,6 +20,7 @@
 #include "common/prng.h"
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::cleaning_test {
 namespace {
@@ -133,7 +134,7 @@ class Stream {
 };
 
 TEST(CleaningTest, ServersThatAreKilledWhileTheyCleanLoseNothing) {
-  const int kills = FromEnvironment("PROCESS_TEST_KILLS", 4);
+  const int kills = FromEnvironment("PROCESS_TEST_KILLS", SampleOrFull(1, 4));
   Cluster cluster(
       {"--lease", kShortLease, "--shards", "1", "--pool-bytes", "128MiB"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());

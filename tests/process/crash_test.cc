@@ -17,6 +17,7 @@
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/load.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::crash_test {
 namespace {
@@ -47,12 +48,11 @@ class CrashOfAllTest : public testing::TestWithParam<std::vector<std::string>> {
 // what the disks have. If the disks may lag, the next ones find the memory.
 INSTANTIATE_TEST_SUITE_P(
     Domains, CrashOfAllTest,
-    testing::Values(std::vector<std::string>{},
-                    std::vector<std::string>{"--domain", "disk"},
-                    std::vector<std::string>{"--domain", "disk", "--persist",
-                                             "interval=1s"},
-                    std::vector<std::string>{"--domain", "disk", "--fabric",
-                                             "tcp"}));
+    testing::ValuesIn(SampleAndRest<std::vector<std::string>>(
+        {{},
+         {"--domain", "disk", "--persist", "interval=1s"},
+         {"--domain", "disk", "--fabric", "tcp"}},
+        {std::vector<std::string>{"--domain", "disk"}})));
 
 TEST_P(CrashOfAllTest, NothingAcknowledgedIsLost) {
   const uint64_t seed = Seed();
@@ -63,7 +63,7 @@ TEST_P(CrashOfAllTest, NothingAcknowledgedIsLost) {
   Load load(
       &cluster,
       {.seed = seed, .clients = 3, .operations = kEndless, .rate = kRate});
-  for (int crash = 0; crash < 3; ++crash) {
+  for (int crash = 0; crash < SampleOrFull(1, 3); ++crash) {
     ASSERT_NO_FATAL_FAILURE(
         AwaitProgress(load, 10'000 + random.Below(200'000)));
     cluster.KillAll();
@@ -141,7 +141,7 @@ TEST(CrashTest, LossOfPowerAtOneMachineTakesNothing) {
                        .clients = 2,
                        .operations = kEndless,
                        .rate = kRate});
-  for (size_t i = 0; i < kReplicas; ++i) {
+  for (size_t i = 0; i < SampleOrFull(1u, kReplicas); ++i) {
     ASSERT_NO_FATAL_FAILURE(AwaitProgress(load, 100'000));
     const std::vector<std::string> memory = MemoryOf(cluster);
     ASSERT_EQ(memory.size(), kReplicas);
@@ -172,7 +172,7 @@ TEST(CrashTest, KilledClientsHarmNobody) {
   Load load(
       &cluster,
       {.seed = seed, .clients = 3, .operations = 6000, .large_share = 40});
-  for (size_t victim = 0; victim < 4; ++victim) {
+  for (size_t victim = 0; victim < SampleOrFull(2u, 4u); ++victim) {
     ASSERT_NO_FATAL_FAILURE(
         AwaitProgress(load, 10'000 + random.Below(100'000)));
     load.Kill(victim);

@@ -16,6 +16,7 @@
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/history_file.h"
 #include "tests/process/load.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::edges_test {
 namespace {
@@ -142,7 +143,7 @@ TEST_P(HostileClientTest, HarmsNobodyElse) {
   ASSERT_EQ(servers.size(), kReplicas);
   const auto hostile =
       StartChild({ProgramPath("tests/process_test_hostile_client"), GetParam(),
-                  cluster.coordinator(), "40"},
+                  cluster.coordinator(), SampleOrFull("10", "40")},
                  cluster.tag(), cluster.folder() + "/hostile");
   ASSERT_TRUE(WaitFor(
       [&] {

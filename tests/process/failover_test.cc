@@ -24,6 +24,7 @@
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/etcd_cluster.h"
 #include "tests/process/load.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::failover_test {
 namespace {
@@ -109,9 +110,12 @@ class Failover {
   std::unique_ptr<Client> client_;
 };
 
+// Each server is the primary of one shard, and a backup of the others.
+size_t Victims() { return SampleOrFull(1u, kReplicas); }
+
 void KillEachServer(Failover& run) {
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(11));
-  for (size_t i = 0; i < kReplicas; ++i) {
+  for (size_t i = 0; i < Victims(); ++i) {
     ASSERT_NO_FATAL_FAILURE(run.KillForLong("serve", i));
     ASSERT_NO_FATAL_FAILURE(run.cluster().AwaitWhole());
   }
@@ -138,7 +142,7 @@ TEST(Failover, AnyServerMayBeKilledAndComeBackWithClientsOverTcpAlone) {
 TEST(Failover, WithoutMirrorsTheOthersGoOnToo) {
   Failover run({"--mirrors", "0", "--by-value-max-bytes", "64"});
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(14));
-  for (size_t i = 0; i < kReplicas; ++i) {
+  for (size_t i = 0; i < Victims(); ++i) {
     ASSERT_NO_FATAL_FAILURE(run.KillForLong("serve", i));
     ASSERT_NO_FATAL_FAILURE(run.cluster().AwaitWhole());
   }
@@ -148,7 +152,9 @@ TEST(Failover, WithoutMirrorsTheOthersGoOnToo) {
 TEST(Failover, AnyServerMayBeStoppedAndContinued) {
   Failover run({"--lease", kShortLease});
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(12));
-  for (const pid_t server : run.cluster().Pids("serve")) {
+  const std::vector<pid_t> servers = run.cluster().Pids("serve");
+  for (size_t victim = 0; victim < Victims(); ++victim) {
+    const pid_t server = servers.at(victim);
     ASSERT_EQ(kill(server, SIGSTOP), 0);
     // One that was stopped in the middle of a copy into another's memory holds
     // the shard up until it goes on.
@@ -261,7 +267,7 @@ void RunSchedule(uint64_t seed) {
   Prng random(seed);
   Failover run({"--lease", kShortLease});
   ASSERT_NO_FATAL_FAILURE(run.StartLoad(seed));
-  for (int step = 0; step < kStepsPerSchedule; ++step) {
+  for (int step = 0; step < SampleOrFull(2, kStepsPerSchedule); ++step) {
     ASSERT_NO_FATAL_FAILURE(Strike(run, random));
     // The next may come in the middle of the change.
     if (random.Chance(0.4)) {

@@ -3,6 +3,7 @@
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/load.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::linearizability_test {
 namespace {
@@ -21,7 +22,9 @@ class LinearizabilityTest : public testing::TestWithParam<Case> {};
 TEST_P(LinearizabilityTest, OverlappingOperationsOfSeveralClients) {
   Cluster cluster(GetParam().dev_arguments);
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
-  Load load(&cluster, {.seed = 7, .clients = 4, .operations = 3000});
+  Load load(
+      &cluster,
+      {.seed = 7, .clients = 4, .operations = SampleOrFull(1000u, 3000u)});
   ASSERT_NO_FATAL_FAILURE(load.Finish(kLoadTimeoutMs));
   ASSERT_NO_FATAL_FAILURE(load.FinalReads());
   load.Check();

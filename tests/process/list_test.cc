@@ -14,6 +14,7 @@
 #include "absl/time/time.h"
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
+#include "tests/support/test_size.h"
 #include "whale/client.h"
 
 namespace whale::process_test::list_test {
@@ -48,15 +49,15 @@ Dumped DumpOf(const Cluster& cluster, const std::string& file) {
   return dumped;
 }
 
-TEST(ListTest, HundredThousandKeysAreListedDumpedAndLoadedElsewhere) {
-  constexpr int kKeys = 100'000;
+TEST(ListTest, ManyKeysAreListedDumpedAndLoadedElsewhere) {
+  const int keys = SampleOrFull(20'000, 100'000);
   Cluster first;
   ASSERT_NO_FATAL_FAILURE(first.Start());
   const std::string source = first.folder() + "/source.tsv";
   std::vector<std::string> expected = {kFixtureKey};
   {
     std::ofstream file(source, std::ios::binary);
-    for (int i = 0; i < kKeys; ++i) {
+    for (int i = 0; i < keys; ++i) {
       // Some have bytes that need an escape, and some a lifetime.
       const std::string key =
           absl::StrCat("key", i % 100 == 0 ? "\\n\xff" : "", i);
@@ -75,7 +76,7 @@ TEST(ListTest, HundredThousandKeysAreListedDumpedAndLoadedElsewhere) {
   const std::string dump = first.folder() + "/dump.tsv";
   const Dumped here = DumpOf(first, dump);
   EXPECT_EQ(here.lines.size(), expected.size());
-  EXPECT_EQ(here.with_lifetime, kKeys / 10);
+  EXPECT_EQ(here.with_lifetime, keys / 10);
   Cluster second;
   ASSERT_NO_FATAL_FAILURE(second.Start());
   ASSERT_EQ(second.Whale({"load", dump}, kTimeoutMs).exit_code, 0);

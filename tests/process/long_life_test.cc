@@ -10,13 +10,13 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
+#include "tests/support/test_size.h"
 
 namespace whale::process_test::long_life_test {
 namespace {
 
 using ::testing::ContainsRegex;
 
-constexpr int kChanges = 300;
 constexpr int kTimeoutMs = 60'000;
 
 pid_t PidOfServer(const Cluster& cluster, int server) {
@@ -33,7 +33,7 @@ TEST(LongLife, LostPoolIsFilledAgainAfterHundredsOfChanges) {
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   const auto client = cluster.Connect();
   ASSERT_TRUE(client->Put("oldest", "value").ok());
-  for (int i = 0; i < kChanges; ++i) {
+  for (int i = 0; i < SampleOrFull(30, 300); ++i) {
     const std::string mirrors = std::to_string(1 + (i + 1) % 2);
     const CommandResult set =
         cluster.Whale({"admin", "set-policy", "--mirrors", mirrors});
@@ -43,7 +43,9 @@ TEST(LongLife, LostPoolIsFilledAgainAfterHundredsOfChanges) {
   const CommandResult refused =
       cluster.Whale({"admin", "set-policy", "--mirrors", "2", "--shards", "0",
                      "--if-epoch", "1"});
-  EXPECT_THAT(refused.output, ContainsRegex("is in epoch [3-9][0-9][0-9]"));
+  EXPECT_THAT(refused.output,
+              ContainsRegex(SampleOrFull("is in epoch [3-9][0-9]",
+                                         "is in epoch [3-9][0-9][0-9]")));
 
   cluster.SignalDev(SIGSTOP);
   KillAndAwait({PidOfServer(cluster, 3)});

@@ -111,9 +111,12 @@ std::string CommandLineOf(pid_t pid) {
 bool WaitFor(const std::function<bool()>& condition, int timeout_ms) {
   const auto deadline =
       SteadyClock::now() + std::chrono::milliseconds(timeout_ms);
-  while (!condition()) {
+  // Many conditions start a process, so the tries become less frequent.
+  constexpr int kMaxPauseMs = 200;
+  for (int pause_ms = 5; !condition();
+       pause_ms = std::min(pause_ms * 3 / 2, kMaxPauseMs)) {
     if (SteadyClock::now() >= deadline) return false;
-    poll(nullptr, 0, 5);  // lets others run before the next try
+    poll(nullptr, 0, pause_ms);
   }
   return true;
 }

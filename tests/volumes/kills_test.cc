@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "tests/support/test_size.h"
 #include "tests/volumes/support.h"
 
 namespace whale::volume_tests::kills_test {
@@ -14,7 +15,9 @@ constexpr uint64_t kShards = 4;
 uint64_t Kills() {
   const char* const text = std::getenv("VOLUME_TEST_KILLS");
   uint64_t kills = 0;
-  return text != nullptr && absl::SimpleAtoi(text, &kills) ? kills : 4;
+  return text != nullptr && absl::SimpleAtoi(text, &kills)
+             ? kills
+             : SampleOrFull(2u, 4u);
 }
 
 uint64_t CapacityOfOneShard(const Cluster& cluster) {
@@ -38,7 +41,7 @@ TEST(VolumeKills, NothingAcknowledgedIsLostOrTorn) {
     WriterProcess writer(cluster, "v");
     const uint64_t first = LastTransactionIn(expected) + 1;
     ASSERT_TRUE(writer.Reaches(first));
-    if (round % 15 == 4) {
+    if (round % 15 == 1) {
       cluster.AwaitWhole();
       const auto servers = cluster.Pids("serve");
       kill(servers[random.Below(servers.size())], SIGKILL);

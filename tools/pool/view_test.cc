@@ -160,8 +160,10 @@ TEST_F(PoolViewTest, SeesRotBelowWhatWasDurable) {
 TEST_F(PoolViewTest, LeavesTheFileAsItWas) {
   MakePool(1, {"alpha"});
   const auto read = [this] {
+    std::string bytes(std::filesystem::file_size(Path(1)), '\0');
     std::ifstream file(Path(1), std::ios::binary);
-    return std::string((std::istreambuf_iterator<char>(file)), {});
+    EXPECT_TRUE(file.read(bytes.data(), std::ssize(bytes)).good());
+    return bytes;
   };
   const std::string before = read();
   {
