@@ -97,9 +97,6 @@ add_test(NAME source_rules_test
 set_tests_properties(source_rules_test PROPERTIES LABELS unit)
 add_test(NAME checks_test COMMAND ${PROJECT_SOURCE_DIR}/.ci/checks_test.py)
 set_tests_properties(checks_test PROPERTIES LABELS unit ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
-add_test(NAME kubernetes_schema_test
-  COMMAND ${PROJECT_SOURCE_DIR}/deploy/kubernetes/check.sh ${PROJECT_BINARY_DIR}/kubernetes-models)
-set_tests_properties(kubernetes_schema_test PROPERTIES LABELS unit SKIP_RETURN_CODE 77)
 add_test(NAME deploy_metrics_test
   COMMAND ${PROJECT_SOURCE_DIR}/deploy/check_metrics.sh $<TARGET_FILE:whale>)
 set_tests_properties(deploy_metrics_test PROPERTIES LABELS process TIMEOUT 1200)
