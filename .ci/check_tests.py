@@ -5,6 +5,9 @@
       Names each skipped test in RESULTS: CTest's JUnit file (*.xml), or the output
       of one test. With --strict, fails on a skip that .ci/allowed_skips.txt does
       not list.
+  check_tests.py summary RESULTS
+      Prints `N passed, N failed, N skipped` for the tests of CTest's JUnit file, and
+      fails if one has failed. Lists the skipped tests and cases in skipped.txt beside it.
   check_tests.py sources BUILD
       Fails on each *_test.{c,cc,js,py,sh} that no test of that build runs.
 
@@ -17,6 +20,7 @@ import json
 import re
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
@@ -28,6 +32,7 @@ NAMED_BY_UNITTEST = re.compile(r"^(\S.*?)(?: \.\.\.)? skipped ['\"](.*)['\"]$", 
 COUNTED = re.compile(r"^\[  SKIPPED \] (\d+) test|^OK \(.*skipped=(\d+)"
                      r"|YOU HAVE (\d+) DISABLED TEST", re.MULTILINE)
 RAN_NOTHING = re.compile(r"^\[=+\] 0 tests from 0 test suites ran|^Ran 0 tests", re.MULTILINE)
+PASSED_NOTHING = re.compile(r"^\[  PASSED  \] 0 tests|^Ran 0 tests", re.MULTILINE)
 
 
 def skips_in(output: str) -> list[str]:
@@ -42,9 +47,22 @@ def skips_in(output: str) -> list[str]:
     return skips
 
 
-def skipped_tests(junit: str) -> Iterator[str]:
+def tests_in(junit: str) -> Iterator[ElementTree.Element]:
     # Tests may print characters that XML forbids.
-    for test in ElementTree.fromstring(re.sub(r"[\0-\x08\x0b-\x1f]", "", junit)).iter("testcase"):
+    return ElementTree.fromstring(re.sub(r"[\0-\x08\x0b-\x1f]", "", junit)).iter("testcase")
+
+
+def verdict(test: ElementTree.Element) -> str:
+    if test.get("status") == "run":
+        has_no_pass = PASSED_NOTHING.search(test.findtext("system-out", ""))
+        return "skipped" if has_no_pass else "passed"
+    # CTest also marks a test as skipped if its program is missing.
+    has_asked = any(skip.get("message", "").startswith("SKIP_") for skip in test.iter("skipped"))
+    return "skipped" if has_asked or test.get("status") == "disabled" else "failed"
+
+
+def skipped_tests(junit: str) -> Iterator[str]:
+    for test in tests_in(junit):
         skips = skips_in(test.findtext("system-out", ""))
         if test.get("status") not in ("run", "fail") and not skips:
             skips = ["did not run"]
@@ -74,6 +92,18 @@ def check_skips(results: Path, strict: bool) -> bool:
     if unexpected and strict:
         print(f"Make these {unexpected} tests run, or list them in {ALLOWED} with a reason.")
     return not (unexpected and strict)
+
+
+def summarize(results: Path) -> bool:
+    junit = results.read_text(errors="replace")
+    skips = list(skipped_tests(junit))
+    listing = results.with_name("skipped.txt")
+    listing.write_text("".join(f"{skip}\n" for skip in skips))
+    if skips:
+        print(f"{listing} names the skipped tests and cases, with their reasons.")
+    counts = Counter(map(verdict, tests_in(junit)))
+    print(", ".join(f"{counts[name]} {name}" for name in ("passed", "failed", "skipped")))
+    return not counts["failed"]
 
 
 def files_that_run(commands: list[list[str]], compiled: list[dict[str, str]]) -> set[Path]:
@@ -111,7 +141,7 @@ def check_sources(build: Path) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("check", choices=("skips", "sources"))
+    parser.add_argument("check", choices=("skips", "summary", "sources"))
     parser.add_argument("--strict", action="store_true")
     parser.add_argument("path", type=Path, metavar="RESULTS|BUILD")
     arguments = parser.parse_args()
@@ -119,6 +149,8 @@ def main() -> int:
         parser.error(f"{arguments.path} does not exist")
     if arguments.check == "skips":
         return not check_skips(arguments.path, arguments.strict)
+    if arguments.check == "summary":
+        return not summarize(arguments.path)
     return not check_sources(arguments.path.resolve())
 
 

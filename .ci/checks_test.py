@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests the scripts that judge the other tests and the linters."""
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -49,6 +50,50 @@ class SkipsTest(unittest.TestCase):
     def test_pattern_needs_a_reason(self):
         with self.assertRaises(SystemExit):
             check_tests.allowed_patterns("page_test: *")
+
+
+class LastLineTest(unittest.TestCase):
+    """Runs tests/run.sh in a tree whose build does nothing, with the real CTest."""
+
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for directory in ".ci", "tests", "deploy", "build/release":
+            (self.root / directory).mkdir(parents=True)
+        for name in ".ci/check_tests.py", "tests/run.sh", "CMakePresets.json":
+            shutil.copy(check_tests.ROOT / name, self.root / name)
+        for name in "install_packages.sh", "build.sh":
+            (self.root / "deploy" / name).write_text("#!/bin/sh\n")
+            (self.root / "deploy" / name).chmod(0o755)
+        (self.root / "build/release/CTestTestfile.cmake").write_text("""
+            add_test(good_part /bin/echo "skipped: Suite.Case: needs root")
+            add_test(good_skip /bin/sh -c "echo skipped: no browser && exit 77")
+            set_tests_properties(good_skip PROPERTIES SKIP_RETURN_CODE 77)
+            add_test(good_without_cases /bin/echo "[  PASSED  ] 0 tests.")
+            add_test(bad /bin/false)
+            add_test(missing /nonexistent)
+            """)
+
+    def ending(self, *arguments):
+        result = subprocess.run([self.root / "tests/run.sh", *arguments], text=True, check=False,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertNotIn("needs root", result.stdout)
+        return result.returncode == 0, result.stdout.splitlines()[-1]
+
+    def test_skips_are_counted_and_listed_in_a_file(self):
+        self.assertEqual(self.ending("-R", "good"), (True, "1 passed, 0 failed, 2 skipped"))
+        self.assertCountEqual((self.root / "build/release/skipped.txt").read_text().splitlines(),
+                              ["good_part: Suite.Case: needs root", "good_skip: no browser"])
+
+    def test_failed_and_missing_tests_fail(self):
+        self.assertEqual(self.ending(), (False, "1 passed, 2 failed, 2 skipped"))
+
+    def test_run_without_tests_fails(self):
+        self.assertEqual(self.ending("-R", "none"), (False, "0 passed, 1 failed, 0 skipped"))
+
+    def test_failed_build_does_not_show_earlier_results(self):
+        self.ending("-R", "good")
+        (self.root / "deploy/build.sh").write_text("#!/bin/sh\nexit 1\n")
+        self.assertEqual(self.ending(), (False, "0 passed, 1 failed, 0 skipped"))
 
 
 class SourcesTest(unittest.TestCase):
