@@ -259,6 +259,8 @@ enum class PlantedBug : uint16_t {
   kSplitMissingSkipped,      // an expired missing value leaves no tombstone
   kSplitLostSkipped,         // lost records are not copied
   kHiddenValuesOverwritten,  // a log that ends at a corrupt record rejoins
+  kReleasedLogKept,          // although a learner beside it has no space
+  kExpiryAwaitsLearner,      // a learner without space holds the run
 };
 
 struct PlantedBugName {
@@ -494,6 +496,8 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kSplitMissingSkipped, "split-missing-skipped"},
     {PlantedBug::kSplitLostSkipped, "split-lost-skipped"},
     {PlantedBug::kHiddenValuesOverwritten, "hidden-values-overwritten"},
+    {PlantedBug::kReleasedLogKept, "released-log-kept"},
+    {PlantedBug::kExpiryAwaitsLearner, "expiry-awaits-learner"},
 };
 
 #ifdef WHALE_PLANTED_BUGS

@@ -262,5 +262,24 @@ TEST_F(RoomTest, ExpiryMakesRoomForALearnerWhileThePrimaryHasRoom) {
   EXPECT_TRUE(operator_->Done());
 }
 
+// Servers 1 and 3 each keep their old log until the other has copied that
+// shard, and neither has space for three.
+TEST_F(RoomTest, ReleasedLogMakesRoomWhenTwoServersSwapShards) {
+  FormTwoReplicasEach(/*evicts=*/false);
+  ASSERT_TRUE(PutExpiring(3000));
+  cluster_->CrashServer(0, /*power=*/false);
+  Run(kSecond);
+  cluster_->coordinator().Ask([](proto::StoredState* state) {
+    state->mutable_shards(0)->set_placed(0, 3);
+    state->mutable_shards(1)->set_placed(1, 1);
+    return absl::StatusOr<std::string>("");
+  });
+  Run(kSecond);
+  cluster_->StartServer(0);
+  Run(20 * kSecond);
+  EXPECT_TRUE(operator_->Done());
+  EXPECT_TRUE(cluster_->IsWhole());
+}
+
 }  // namespace
 }  // namespace whale::sim::room_test

@@ -59,7 +59,8 @@ Lsn CopySource::NeededFrom(bool wait) const {
     // Keys expire only below the run, and the learner may need just that.
     const bool awaits_expiry =
         use.expiring > 0 && learner.capacity_bytes > 0 &&
-        use.live > learner.capacity_bytes / 1000 * replica::kMostToSpare;
+        use.live > learner.capacity_bytes / 1000 * replica::kMostToSpare &&
+        !Planted(PlantedBug::kExpiryAwaitsLearner);
     if (is_stuck && (wait || awaits_expiry)) continue;
     least = std::min(least, learner.position);
   }

@@ -51,5 +51,26 @@ TEST_F(CopySourceTest, HandsOverNoKeysBeforeTheyAreApplied) {
   EXPECT_EQ(sent().size(), 1U);
 }
 
+// Keys expire only below the run, so each would wait for the other.
+TEST_F(CopySourceTest, LearnerThatNeedsKeysToExpireDoesNotHoldTheRun) {
+  logstore::Log& log = state_.log;
+  log.Write(begin_,
+            {.type = logstore::RecordType::kPut, .epoch = kEpoch, .expiry = 1},
+            "key", std::string(2000, 'v'));
+  state_.live.Add(log.HeaderAt(begin_));
+  state_.committed = begin_ + log.segment_bytes();
+  const auto needed_when_stalled = [&](uint64_t capacity_bytes) {
+    for (int second = 0; second < 10; ++second) {
+      parts_.runtime->now_ns += 1'000'000'000;
+      source_.OnWantSegments(kLearner,
+                             {.number = log.SegmentOf(begin_),
+                              .grant = {.length_bytes = capacity_bytes}});
+    }
+    return source_.NeededFrom(/*wait=*/false);
+  };
+  EXPECT_EQ(needed_when_stalled(100'000), begin_);
+  EXPECT_EQ(needed_when_stalled(1000), kMaxLsn);
+}
+
 }  // namespace
 }  // namespace whale::node::copy_source_test

@@ -91,7 +91,8 @@ bool Replica::IsOutOfRoom() const {
 // too.
 bool Replica::GiveUpReleasedLog() {
   if (phase_ != Phase::kReleased || wanted_.step() != proto::STEP_RELEASE ||
-      wanted_epoch() < durable_.epoch() || wanted_.lacks_values()) {
+      wanted_epoch() < durable_.epoch() || wanted_.lacks_values() ||
+      Planted(PlantedBug::kReleasedLogKept)) {
     return false;
   }
   RareBranch<"pool: a released log makes room for a learner">();
