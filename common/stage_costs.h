@@ -53,13 +53,9 @@ class StageCosts {
     uint64_t p50 = 0, p99 = 0, max = 0;
   };
 
-  // Off: nothing is counted.
-  void set_enabled(bool enabled) { enabled_ = enabled; }
-  bool enabled() const { return enabled_; }
-
   // Counts one occurrence; true: time it, and Add.
   bool Count(Stage stage) {
-    return enabled_ && (counts_[Number(stage)]++ & (kSampleEvery - 1)) == 0;
+    return (counts_[Number(stage)]++ & (kSampleEvery - 1)) == 0;
   }
   [[gnu::noinline]] void Add(Stage stage, uint64_t cycles) {
     Durations& d = durations_[Number(stage)];
@@ -113,7 +109,6 @@ class StageCosts {
     return d.max;
   }
 
-  bool enabled_ = false;
   std::array<uint64_t, kStages> counts_{};
   std::array<Durations, kStages> durations_{};
 };

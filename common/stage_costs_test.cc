@@ -7,7 +7,6 @@ namespace {
 
 TEST(StageCosts, CountsAllAndSamplesSome) {
   StageCosts costs;
-  costs.set_enabled(true);
   int sampled = 0;
   for (uint64_t i = 0; i < 10 * StageCosts::kSampleEvery; ++i) {
     if (costs.Count(Stage::kAppend)) {
@@ -22,13 +21,6 @@ TEST(StageCosts, CountsAllAndSamplesSome) {
   EXPECT_EQ(summary.mean, 1000);
   EXPECT_EQ(summary.p50, 1000u);
   EXPECT_EQ(costs.Summarize(Stage::kPost).count, 0u);
-}
-
-TEST(StageCosts, OffItCountsNothing) {
-  StageCosts costs;
-  EXPECT_FALSE(costs.Count(Stage::kReply));
-  { const StageTimer timer(&costs, Stage::kReply); }
-  EXPECT_EQ(costs.Summarize(Stage::kReply).count, 0u);
 }
 
 TEST(StageCosts, PercentilesAreNearAndNeverTooSmall) {
@@ -52,7 +44,6 @@ TEST(StageCosts, ExtremesHaveAPlace) {
 
 TEST(StageTimer, TimesItsScope) {
   StageCosts costs;
-  costs.set_enabled(true);
   { const StageTimer timer(&costs, Stage::kForward); }
   EXPECT_EQ(costs.Summarize(Stage::kForward).count, 1u);
   EXPECT_EQ(costs.Summarize(Stage::kForward).samples, 1u);

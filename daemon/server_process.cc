@@ -160,7 +160,6 @@ absl::Status ServerProcess::StartServer() {
   if (fabric_.verbs != nullptr) {
     server.fabric_detail = fabric_.verbs->description();
   }
-  server.measure_stages = true;
   server.scrub_bytes_per_second = options_.scrub_bytes_per_second;
   server.value_buffer_bytes = options_.value_buffer_bytes;
   server.scan_memory_bytes = options_.scan_memory_bytes;

@@ -20,6 +20,7 @@
 #include "daemon/logging.h"
 #include "daemon/server_fabric.h"
 #include "daemon/server_pool.h"
+#include "node/options.h"
 
 namespace whale::daemon {
 
@@ -40,9 +41,10 @@ struct ServerOptions {
   PoolOptions pool;
   FabricOptions fabric;
   // For values on their way from clients.
-  uint64_t value_buffer_bytes = 64 * kMiB;
-  uint64_t scan_memory_bytes = 0;  // as in node::ServerOptions
-  uint64_t scrub_bytes_per_second = kMiB;
+  uint64_t value_buffer_bytes = node::ServerOptions().value_buffer_bytes;
+  uint64_t scan_memory_bytes = node::ServerOptions().scan_memory_bytes;
+  uint64_t scrub_bytes_per_second =
+      node::ServerOptions().scrub_bytes_per_second;
   // The longest that an idle worker looks for work before it sleeps. It must
   // cover the round trip of a batch over TCP with TLS, wake-ups included.
   // Otherwise servers that have slept once sleep after each batch.

@@ -102,9 +102,7 @@ void LinkWatch::Measure(Lane& lane, fabric::ConnectionId connection, bool up,
 
 // If the queue is full, the requests in it serve as the probe.
 void LinkWatch::Probe(fabric::ConnectionId connection) {
-  if (!runtime_->options.probes_links || Planted(PlantedBug::kStallUnnoticed)) {
-    return;
-  }
+  if (Planted(PlantedBug::kStallUnnoticed)) return;
   const fabric::WorkRequest probe{
       .opcode = fabric::Opcode::kWrite,
       .signaled = true,

@@ -22,6 +22,7 @@ class ControlLink {
   virtual void Send(const proto::ServerReport& report) = 0;
 };
 
+// The defaults are those of `whale serve`, of the simulator and of benchmarks.
 struct ServerOptions {
   ServerId id;
   Incarnation incarnation;  // differs from all earlier lives
@@ -43,7 +44,7 @@ struct ServerOptions {
   // For the sorted copies of keys, all together; 0: half the pool's size.
   uint64_t scan_memory_bytes = 0;
   // Stored records are checked at this rate; 0: never.
-  uint64_t scrub_bytes_per_second = 0;
+  uint64_t scrub_bytes_per_second = 1 << 20;
   // Reported instead of what the pool's memory survives, if that is more: the
   // fabric cannot make good on it.
   pmem::Survives survives_at_most = pmem::Survives::kPower;
@@ -51,17 +52,6 @@ struct ServerOptions {
   std::function<void(std::string_view)> warn;
   // Returns the CPU time of all turns with work so far; may be empty.
   std::function<int64_t()> busy_ns;
-  // Without probes, only the fabric can find that a connection has failed. Off
-  // only in simulations whose links never stall.
-  bool probes_links = true;
-  // Paces writes, relays records, sizes the chain's pipeline and copies from
-  // backups. Off only in simulations whose links have no rate.
-  bool adapts_to_links = true;
-  // For simulations: primaries change their route this often, whatever the
-  // load and the policy. 0: they choose it.
-  int64_t route_period_ns = 0;
-  // Times stages by the processor's cycle counter, which a simulation has not.
-  bool measure_stages = false;
 };
 
 }  // namespace whale::node

@@ -124,7 +124,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_rival(rival_);
   *report->mutable_witness() = witness_;
   report->set_ticket_key(runtime_->keys.newest());
-  if (runtime_->stages.enabled()) FillStages(report);
+  FillStages(report);
   if (runtime_->cluster_clock.is_in_use()) {
     report->set_time_ms(runtime_->ClusterNowMs());
   }

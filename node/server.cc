@@ -49,6 +49,7 @@ class Server::Impl {
 
   const std::string& why_over() const { return why_over_; }
   const Counters& counters() const { return runtime_.counters; }
+  LinkLoad& link_load() { return runtime_.link_load; }
   const proto::ServerReport& last_report() const { return reports_.last(); }
 
  private:
@@ -130,7 +131,6 @@ absl::StatusOr<std::unique_ptr<Server::Impl>> Server::Impl::Create(
   runtime.clock = clock;
   runtime.control = control;
   runtime.now_ns = clock->NowNs();
-  runtime.stages.set_enabled(options.measure_stages);
   runtime.began_cycles = CycleCount();
   runtime.began_ns = runtime.now_ns;
   const logstore::Mapping& mapping = pool->mapping();
@@ -567,6 +567,7 @@ const std::string& Server::why_over() const { return impl_->why_over(); }
 void Server::AnnounceStop() { impl_->AnnounceStop(); }
 void Server::Shutdown() { impl_->Shutdown(); }
 const Server::Counters& Server::counters() const { return impl_->counters(); }
+LinkLoad& Server::link_load() { return impl_->link_load(); }
 const proto::ServerReport& Server::last_report() const {
   return impl_->last_report();
 }

@@ -26,6 +26,8 @@
 
 namespace whale::node {
 
+class LinkLoad;
+
 class Server {
  public:
   // Recovers every shard from the pool; may take seconds.
@@ -61,6 +63,8 @@ class Server {
 
   using Counters = node::Counters;
   const Counters& counters() const;
+  // What the server has measured of its link, and concluded from that.
+  LinkLoad& link_load();
   // The newest report, for the process's metrics (same thread).
   const proto::ServerReport& last_report() const;
 

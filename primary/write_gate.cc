@@ -88,7 +88,7 @@ void WriteGate::OnConnectionLost(fabric::ConnectionId connection) {
 }
 
 void WriteGate::TimeRound(Lsn begin, int64_t now_ns) {
-  if (!options_.paces || Planted(PlantedBug::kWritesNotPaced)) return;
+  if (Planted(PlantedBug::kWritesNotPaced)) return;
   const Lsn end = state_->log.end();
   const bool is_lone =
       probe_ == Probe::kOrdered ||

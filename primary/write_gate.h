@@ -23,7 +23,6 @@
 namespace whale::primary {
 
 struct WriteGateOptions {
-  bool paces = true;  // false: no write ever waits here
   bool commits_wait_for_disk = false;
   size_t max_waiting = 0;  // beyond that, writes are ordered; none is refused
 };

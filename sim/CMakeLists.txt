@@ -23,7 +23,7 @@ whale_test(sim_tests
 
 # Whole clusters in it, and what becomes of them.
 whale_library(whale_sim_cluster
-  SOURCES bank.cc client_node.cc clock_faults.cc cluster.cc coordinator_node.cc faults.cc final_operations.cc follower.cc lister.cc
+  SOURCES bank.cc client_node.cc clock_faults.cc cluster.cc cluster_setup.cc coordinator_node.cc faults.cc final_operations.cc follower.cc lister.cc
           link_faults.cc operator.cc pool_faults.cc run.cc scenario.cc server_node.cc updater.cc workload.cc
           failover/false_alarms.cc
           lying_leases.cc piece_puts.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
@@ -34,8 +34,9 @@ whale_test(sim_cluster_tests
           lifetimes_test.cc links_test.cc pieces_test.cc slow_disk_test.cc upgrade_test.cc volatile_cells_test.cc
           store_test.cc
   DEPS whale_sim_cluster SHARDS 8)
-whale_test(sim_feature_tests SOURCES batches_test.cc capacity_test.cc scans_test.cc split_test.cc stop_test.cc
-  DEPS whale_sim_cluster SHARDS 3)
+whale_test(sim_feature_tests SOURCES batches_test.cc capacity_test.cc scans_test.cc scenario_test.cc split_test.cc
+          stop_test.cc
+  DEPS whale_sim_cluster whale_sim_crossing SHARDS 3)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
 whale_program(whale_scale SOURCES scale_main.cc DEPS whale_sim_cluster)
 set_target_properties(whale_sim_program PROPERTIES OUTPUT_NAME whale_sim)
@@ -55,33 +56,20 @@ if(WHALE_BUILD_TESTS)
       add_test(NAME ${name} COMMAND whale_sim_program --seeds ${seeds} ${ARGN})
       set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS ${label})
     endfunction()
-    whale_sim_test(sim_seeds_1 1..40 sim)
-    whale_sim_test(sim_seeds_41 41..80 sim)
-    whale_sim_test(sim_transfers_81 81..96 sim --transfers)
-    whale_sim_test(sim_stops 10000..10040 sim --with orderly-stop)
-    whale_sim_test(sim_splits_1 1..16 sim --splits)
-    whale_sim_test(sim_full_links 2000000..2000015 sim --transfers)
-    whale_sim_test(sim_fast_failover 3000000..3000019 sim)
-    whale_sim_test(sim_scans_1 1..12 sim --scans)
-    # Two servers swap shards, and the released logs fill their pools.
-    whale_sim_test(sim_swapped_shards 320191533613..320191533613 sim)
-    # A learner has room for the shard only when keys in the run have expired.
-    whale_sim_test(sim_learner_awaits_expiry 95..95 sim)
-    whale_sim_test(sim_determinism 1001..1008 sim --check-determinism)
+    whale_sim_test(sim_seeds_1 1..20 sim)
+    whale_sim_test(sim_seeds_21 21..40 sim)
+    whale_sim_test(sim_determinism 1001..1004 sim --check-determinism)
     add_test(NAME sim_scale COMMAND whale_scale 10 32)
     set_tests_properties(sim_scale PROPERTIES TIMEOUT 900 LABELS sim)
     # Only in tests/full.sh.
-    foreach(first 81 161 241 321)
-      math(EXPR last "${first} + 79")
+    foreach(first RANGE 41 841 200)
+      math(EXPR last "${first} + 199")
       whale_sim_test(sim_seeds_${first} ${first}..${last} long)
     endforeach()
-    whale_sim_test(sim_stops_all 10041..10500 long --with orderly-stop)
-    whale_sim_test(sim_full_links_all 2000016..2000300 long)
-    whale_sim_test(sim_fast_failover_all 3000020..3000400 long)
-    whale_sim_test(sim_transfers_1 1..80 long --transfers)
-    whale_sim_test(sim_splits_17 17..96 long --splits)
-    whale_sim_test(sim_scans_13 13..96 long --scans)
-    whale_sim_test(sim_determinism_all 1009..1040 long --check-determinism)
+    foreach(feature transfers splits scans)
+      whale_sim_test(sim_${feature} 1..96 long --${feature})
+    endforeach()
+    whale_sim_test(sim_determinism_all 1005..1040 long --check-determinism)
   endif()
 endif()
 

@@ -24,7 +24,7 @@ namespace whale::sim {
 
 class Bank {
  public:
-  // REQUIRES before Start: the cluster has key tags.
+  // REQUIRES before Start: the cluster has key tags or a single shard.
   Bank(Cluster* cluster, uint64_t seed) : cluster_(cluster), random_(seed) {}
   ~Bank() { *alive_ = false; }
   Bank(const Bank&) = delete;

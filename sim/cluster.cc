@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "control/core/policy.h"
 #include "node/grants.h"
 #include "sim/checkers/log_identity.h"
 #include "sim/checkers/spread.h"
@@ -16,30 +15,6 @@ namespace {
 // Beyond those that are kept ready: where a primary has put what it ordered in
 // this turn, before it announces that.
 constexpr uint64_t kSegmentsAhead = node::kSegmentsAhead + 2;
-
-control::CoreOptions CoordinatorOptions(const ClusterSetup& setup) {
-  control::CoreOptions options;
-  options.cluster.replicas = setup.Replicas();
-  options.cluster.shard_count = setup.shards;
-  options.cluster.min_segment_bytes = 4096;
-  options.cluster.mirrors = setup.mirrors;
-  options.cluster.min_replicas = setup.min_replicas;
-  // Only the default permits relaying.
-  if (setup.by_value_max_bytes != control::DefaultByValueMaxBytes("sim")) {
-    options.cluster.by_value_max_bytes = setup.by_value_max_bytes;
-  }
-  options.cluster.window_bytes = setup.window_bytes;
-  options.cluster.lease_us = setup.lease_us;
-  options.cluster.copy_bytes_per_second = setup.copy_bytes_per_second;
-  options.cluster.evicts = setup.evicts;
-  options.cluster.waits_for_lease = !setup.fast_failover;
-  options.cluster.key_tags = setup.key_tags;
-  options.new_cluster_uuid = "sim-cluster-uuid";  // 16 bytes
-  options.cluster.session_lease_us = setup.session_lease_ns / 1000;
-  options.key_seed.fill('k');
-  options.key_life_ns = setup.key_life_ns;
-  return options;
-}
 
 logstore::Geometry GeometryOf(const ClusterSetup& setup, uint32_t server,
                               Prng& random) {
@@ -116,7 +91,7 @@ std::string LineOf(const proto::StoredShard& shard) {
 Cluster::Cluster(World* world, const ClusterSetup& setup)
     : world_(world),
       setup_(setup),
-      network_(world, setup.network),
+      network_(world, NetworkOf(setup)),
       coordinator_clocks_{MakeClock(),
                           SimClock(world, kSecond, setup.max_drift_ppm)},
       watermarks_(setup.segment_bytes, kSegmentsAhead) {
@@ -149,7 +124,6 @@ Cluster::Cluster(World* world, const ClusterSetup& setup)
     options.geometry = GeometryOf(setup, id, world_->random());
     if (setup.zones > 0) options.zone = absl::StrCat("z", setup.ZoneOf(id));
     options.versions = setup.server_versions;
-    options.probes_links = setup.probes_links;
     options.survives = setup.survives;
     options.disk_write_ns = setup.disk_write_ns;
     options.disk_interval_ns = setup.disk_interval_ns;

@@ -19,10 +19,10 @@
 #include <utility>
 #include <vector>
 
-#include "control/core/options.h"
 #include "sim/checkers/lost_writes.h"
 #include "sim/checkers/watermarks.h"
 #include "sim/client_node.h"
+#include "sim/cluster_setup.h"
 #include "sim/coordinator_node.h"
 #include "sim/server_node.h"
 #include "sim/sim_config_store.h"
@@ -34,46 +34,6 @@ namespace whale::sim {
 inline constexpr uint32_t kCoordinatorNode = 1000;
 inline constexpr uint32_t kFormerCoordinatorNode = 1001;
 inline constexpr uint32_t kFirstClientNode = 2000;
-
-struct ClusterSetup {
-  uint32_t servers = 3;
-  uint32_t replicas = 0;  // of each shard; 0: as many as servers
-  uint32_t zones = 0;     // that the servers are in by turns; 0: none is known
-  uint32_t shards = 2;
-  uint64_t segment_bytes = 256 << 10;
-  uint32_t segment_slots = 24;
-  uint32_t ring_slots = 256;
-  pmem::Survives survives = pmem::Survives::kProcess;
-  int64_t disk_write_ns = 0;  // as in ServerNodeOptions
-  int64_t disk_interval_ns = 0;
-  NetworkOptions network;
-  uint32_t mirrors = 1;
-  std::optional<uint32_t> min_replicas;  // none: the default
-  uint64_t by_value_max_bytes = 256;
-  uint64_t window_bytes = 1 << 20;
-  uint64_t value_buffer_bytes = 4 << 20;
-  uint64_t lease_us = 300'000;
-  uint64_t copy_bytes_per_second = 256 << 20;
-  uint64_t scrub_bytes_per_second = 0;
-  bool key_tags = false;
-  bool fast_failover = false;  // from cluster version 13 on
-  bool evicts = false;         // old keys, when pools are nearly full
-  int64_t session_lease_ns = 60 * kSecond;
-  int64_t key_life_ns = 2 * kSecond;  // of tickets
-  int64_t max_drift_ppm = 0;
-  VersionRange server_versions = SpokenVersions();
-  bool puts_pieces = false;   // as in ClientNodeOptions
-  bool probes_links = false;  // needed where links stall
-  double control_loss = 0.0;
-  int64_t control_delay_ns = 500 * kMicrosecond;
-  int64_t stream_end_delay_ns = 50 * kMillisecond;  // until it is noticed
-
-  uint32_t Replicas() const { return replicas == 0 ? servers : replicas; }
-  // Returns the zone of a server, from 0.
-  uint32_t ZoneOf(uint32_t server) const {
-    return zones == 0 ? server : server % zones;
-  }
-};
 
 class Cluster {
  public:

@@ -30,8 +30,7 @@ class LinksTest : public ClusterTest {
     Form(1, {.servers = servers,
              .replicas = 3,
              .shards = 1,
-             .lease_us = kLeaseNs / kMicrosecond,
-             .probes_links = true});
+             .lease_us = kLeaseNs / kMicrosecond});
     Run(2 * kSecond);
     ASSERT_THAT(Members(), ElementsAre(1, 2, 3));
   }

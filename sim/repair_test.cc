@@ -24,7 +24,6 @@ class RepairTest : public ClusterTest {
     setup.shards = 1;
     setup.survives = pmem::Survives::kPower;
     setup.network.flush_method = fabric::FlushMethod::kNativeFlush;
-    setup.scrub_bytes_per_second = 1 << 20;
     Form(1, setup);
     for (size_t i = 0; i < kKeys; ++i) {
       EXPECT_TRUE(Put(std::to_string(i), ValueOf(i)).ok());

@@ -40,15 +40,9 @@ inline constexpr int64_t kFinalNs = 60 * kSecond;
 
 class Run {
  public:
-  Run(uint64_t seed, FILE* trace, bool with_bank, bool with_splits = false)
-      : world_(seed) {
+  Run(uint64_t seed, const Extras& forced, FILE* trace)
+      : world_(seed), options_(DrawScenario(seed, forced)) {
     world_.set_trace(trace);
-    options_ = DrawScenario(seed, world_.random());
-    if (with_bank) {
-      options_.cluster.server_versions = SpokenVersions();
-      options_.cluster.key_tags = true;
-    }
-    if (with_splits) MakeRoomForSplits(&options_.cluster);
     world_.Trace(Describe(options_));
     cluster_ = std::make_unique<Cluster>(&world_, options_.cluster);
     workload_ = std::make_unique<Workload>(cluster_.get(), options_.workload,
@@ -73,8 +67,14 @@ class Run {
     updater_ =
         std::make_unique<Updater>(cluster_.get(), workload_.get(), seed,
                                   options_.updates, options_.long_answers);
-    if (with_bank) bank_ = std::make_unique<Bank>(cluster_.get(), ~seed);
-    if (with_splits) {
+    if (options_.extras.transfers) {
+      bank_ = std::make_unique<Bank>(cluster_.get(), ~seed);
+    }
+    if (options_.extras.scans) {
+      scanner_ =
+          std::make_unique<Scanner>(cluster_.get(), workload_.get(), seed);
+    }
+    if (options_.extras.splits) {
       splitter_ =
           std::make_unique<Splitter>(cluster_.get(), faults_.get(), seed);
     }
@@ -82,9 +82,6 @@ class Run {
         std::make_unique<FinalOperations>(&world_, workload_.get(), &history_);
   }
 
-  void AddScanner(uint64_t seed) {
-    scanner_ = std::make_unique<Scanner>(cluster_.get(), workload_.get(), seed);
-  }
   Report Go();
 
  private:
@@ -557,24 +554,8 @@ Report Run::Go() {
 
 }  // namespace
 
-Report RunScenario(uint64_t seed, FILE* trace) {
-  return Run(seed, trace, /*with_bank=*/false).Go();
-}
-
-Report RunSplitScenario(uint64_t seed, FILE* trace) {
-  return Run(seed, trace, /*with_bank=*/seed % 2 == 1, /*with_splits=*/true)
-      .Go();
-}
-
-Report RunScanScenario(uint64_t seed, FILE* trace) {
-  Run run(seed, trace, /*with_bank=*/seed % 4 >= 2,
-          /*with_splits=*/seed % 2 == 1);
-  run.AddScanner(seed);
-  return run.Go();
-}
-
-Report RunTransferScenario(uint64_t seed, FILE* trace) {
-  return Run(seed, trace, /*with_bank=*/true).Go();
+Report RunScenario(uint64_t seed, const Extras& forced, FILE* trace) {
+  return Run(seed, forced, trace).Go();
 }
 
 }  // namespace whale::sim

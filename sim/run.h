@@ -11,6 +11,7 @@
 #include <string>
 
 #include "sim/faults.h"
+#include "sim/scenario.h"
 #include "sim/sim_config_store.h"
 
 namespace whale::sim {
@@ -39,15 +40,7 @@ struct Report {
 };
 
 // `trace`: receives a readable trace, unless it is null.
-Report RunScenario(uint64_t seed, FILE* trace);
-// The same scenario in a cluster with key tags, and with a bank (sim/bank.h).
-Report RunTransferScenario(uint64_t seed, FILE* trace);
-// The same scenario with an operator who splits shards (sim/splitter.h). Odd
-// seeds have key tags and a bank.
-Report RunSplitScenario(uint64_t seed, FILE* trace);
-// The same scenario with a client that scans (sim/scanner.h). Odd seeds have
-// splits, and half of all have key tags and a bank.
-Report RunScanScenario(uint64_t seed, FILE* trace);
+Report RunScenario(uint64_t seed, const Extras& forced, FILE* trace);
 
 }  // namespace whale::sim
 

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "sim/scenario_base.h"
+#include "sim/splitter.h"
 #include "sim/world.h"
 
 namespace whale::sim {
@@ -12,6 +13,11 @@ namespace {
 // Returns true if a single replica may decide a cut.
 bool OneMaySurvive(const ClusterSetup& cluster) {
   return cluster.Replicas() == 2 || cluster.min_replicas == 1u;
+}
+
+// Returns true if a checker bounds times, so that no other fault may occur.
+bool IsTimed(const ScenarioOptions& options) {
+  return options.checks_progress || options.jumps_clocks;
 }
 
 // There are more servers than replicas, and replicas move between them. Drawn
@@ -61,7 +67,8 @@ void AddSlowValues(uint64_t seed, ScenarioOptions* options) {
 
 // Changes are interrupted where all is stored and nobody knows of it, and logs
 // that go on differ in length. Drawn apart, as above.
-void AddCrashesAtStore(uint64_t seed, ScenarioOptions* options) {
+void AddCrashesAtStore(uint64_t seed, bool is_shipped,
+                       ScenarioOptions* options) {
   Prng random(seed ^ 0x73746f7265);
   auto& enabled = options->faults.enabled;
   if (!enabled[static_cast<size_t>(Fault::kLongCrash)]) return;
@@ -70,7 +77,7 @@ void AddCrashesAtStore(uint64_t seed, ScenarioOptions* options) {
   enabled[static_cast<size_t>(Fault::kLongCrash)] = true;
   enabled[static_cast<size_t>(Fault::kCrashAtStore)] = true;
   ClusterSetup& cluster = options->cluster;
-  if (random.Chance(0.6)) cluster.min_replicas = 1;
+  if (!is_shipped && random.Chance(0.8)) cluster.min_replicas = 1;
   cluster.network.slow_chance = 0.2;
   cluster.network.slow_delay_ns = Pick<int64_t>(random, {5, 20}) * kMillisecond;
   options->workload.in_flight = 12;
@@ -146,7 +153,7 @@ void AddLateRequests(uint64_t seed, ScenarioOptions* options) {
 // and an operator gives them up. Drawn apart, as above.
 void LoseValues(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x6c6f73656c617374);
-  if (!random.Chance(0.12)) return;
+  if (!random.Chance(0.2)) return;
   ClusterSetup& cluster = options->cluster;
   cluster.servers = 3 + random.Below(2);
   cluster.replicas = 0;
@@ -280,7 +287,7 @@ void OvertakeLearners(uint64_t seed, ScenarioOptions* options) {
 // above.
 void AddEviction(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x6576696374);
-  if (!options->fills_pools || !random.Chance(0.4)) return;
+  if (!options->fills_pools || !random.Chance(0.6)) return;
   options->cluster.evicts = true;
   options->fills_pools = false;
 }
@@ -388,7 +395,7 @@ void AddDisks(uint64_t seed, ScenarioOptions* options) {
 void AddLaggingDisks(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x696e74657276616c);
   ClusterSetup& cluster = options->cluster;
-  if (cluster.disk_write_ns == 0 || !random.Chance(0.6) ||
+  if (cluster.disk_write_ns == 0 || !random.Chance(0.8) ||
       options->faults.lose_values) {
     return;
   }
@@ -432,7 +439,7 @@ void AddLinkFaults(uint64_t seed, ScenarioOptions* options) {
   } else if (OneMaySurvive(options->cluster)) {
     options->pool_faults = {};
   }
-  options->fails_links = options->cluster.probes_links = true;
+  options->fails_links = true;
 }
 
 // The coordinator's clock jumps. Drawn apart, as above.
@@ -446,75 +453,93 @@ void AddClockJumps(uint64_t seed, ScenarioOptions* options) {
   options->safety_ns = 10 * kSecond;
 }
 
-// Some clusters stay at version 11, and some put values in pieces. Drawn apart,
-// as above.
-void AddVersion(uint64_t seed, ScenarioOptions* options) {
-  const double kind = Prng(seed ^ 0x76657273696f6e).NextDouble();
-  if (kind < 0.2) options->cluster.server_versions = kOnlyVersion11;
-  options->cluster.puts_pieces = kind > 0.75;
-}
-
-// Servers stop in order, alone or beside the other faults. Drawn apart, as
-// above. The first seeds have no stops: planted bugs are known by them.
+// Servers shut down gracefully, alone or beside the other faults.
 void AddStops(uint64_t seed, ScenarioOptions* options) {
-  constexpr uint64_t kFirstSeedWithStops = 10'000;
   Prng random(seed ^ 0x7369677465726d);
-  if (seed < kFirstSeedWithStops || !random.Chance(0.25) ||
-      options->checks_progress || options->jumps_clocks) {
-    return;
-  }
+  if (!random.Chance(0.25) || IsTimed(*options)) return;
   options->stops_servers = true;
-  if (random.Chance(0.3)) options->faults.enabled = {};
+  if (random.Chance(0.2)) options->faults.enabled = {};
 }
 
-// Links have a rate, and most primaries change their route all the time. Only
-// seeds of their own have that, because it changes the timing of everything.
+// Links have a rate, and chains change their order.
 void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
-  constexpr uint64_t kFirstSeedWithRates = 2'000'000;
-  if (seed < kFirstSeedWithRates || seed >= kFirstSeedWithRates + 1'000'000) {
-    return;
-  }
   Prng random(seed ^ 0x72656c6179);
-  LinkOptions& links = options->cluster.network.links;
-  links.bytes_per_second = Pick<int64_t>(random, {2, 8, 100}) * 1'000'000;
-  links.route_period_ns =
-      Pick<int64_t>(random, {0, 13, 47, 47, 300}) * kMillisecond;
-  options->reorders_chains = random.Chance(0.3) && !options->checks_progress;
-  links.takes_turns = random.Chance(0.5);
+  DrawLinks(random, &options->cluster);
+  options->reorders_chains = random.Chance(0.15) && !IsTimed(*options);
 }
 
-// The cluster fails over fast, and healthy servers are excluded. Only seeds of
-// their own have that, as above.
-void AddFastFailover(uint64_t seed, ScenarioOptions* options) {
-  constexpr uint64_t kFirstFastSeed = 3'000'000;
-  if (seed < kFirstFastSeed || seed >= kFirstFastSeed + 1'000'000) return;
+// Transactions need key tags or a single shard.
+void AddExtras(uint64_t seed, bool is_shipped, const Extras& forced,
+               ScenarioOptions* options) {
+  Prng random(seed ^ 0x657874726173);
+  ClusterSetup& cluster = options->cluster;
+  Extras& extras = options->extras;
+  extras.splits = random.Chance(0.2) || forced.splits;
+  extras.scans = random.Chance(0.2) || forced.scans;
+  const bool needs_tags = cluster.shards > 1 || extras.splits;
+  extras.transfers =
+      (random.Chance(0.25) && !(is_shipped && needs_tags)) || forced.transfers;
+  cluster.key_tags = extras.transfers && needs_tags;
+  cluster.puts_pieces = random.Chance(0.25);
+  if (extras.splits) MakeRoomForSplits(&cluster);
+}
+
+uint32_t OldestVersionFor(const ScenarioOptions& options) {
+  const Extras& extras = options.extras;
+  if (extras.scans) return kVersion13;
+  return extras.splits || extras.transfers || options.cluster.puts_pieces
+             ? kVersion12
+             : kReleaseVersions.oldest;
+}
+
+// Healthy servers are excluded.
+void AddFalseAlarms(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x66617374);
-  options->cluster.fast_failover = true;
-  options->cluster.server_versions = SpokenVersions();
-  options->false_alarms = options->cluster.servers > 1 &&
-                          !options->checks_progress && !options->jumps_clocks &&
-                          !options->replaces_store && random.Chance(0.7);
+  options->false_alarms = options->cluster.FailsOverFast() &&
+                          options->cluster.servers > 1 && !IsTimed(*options) &&
+                          !options->replaces_store && random.Chance(0.25);
   if (!options->false_alarms) return;
   if (OneMaySurvive(options->cluster)) options->pool_faults = {};
-  if (random.Chance(0.3)) options->faults.enabled = {};
+  if (random.Chance(0.2)) options->faults.enabled = {};
+}
+
+// Some faults last for several leases, and the default lease is long. The run
+// then takes longer, with as many operations.
+void StretchToLease(ScenarioOptions* options) {
+  constexpr int64_t kFactor = 3;
+  FaultOptions& faults = options->faults;
+  faults.max_long_ns =
+      2 * static_cast<int64_t>(options->cluster.lease_us) * kMicrosecond;
+  bool is_long = options->fails_links || options->false_alarms;
+  for (const Fault fault :
+       {Fault::kLongCrash, Fault::kLongPause, Fault::kNoCoordinator,
+        Fault::kLosePool, Fault::kIsolateServer, Fault::kTakeOver}) {
+    is_long |= faults.enabled[static_cast<size_t>(fault)];
+  }
+  if (!is_long) return;
+  options->safety_ns *= kFactor;
+  options->workload.think_ns *= kFactor;
+  faults.mean_pause_ns *= kFactor;
 }
 
 }  // namespace
 
-ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
+ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
+  Prng random(seed ^ 0x7363656e6172696f);
+  const bool is_shipped = random.Chance(kShippedShare);
   ScenarioOptions options = DrawCommon(random);
   AddOperator(seed, &options);
   AddRot(seed, &options);
   AddLongValues(seed, &options);
   AddSlowValues(seed, &options);
-  AddCrashesAtStore(seed, &options);
+  AddCrashesAtStore(seed, is_shipped, &options);
   AddTakeOvers(seed, &options);
   AddLateRequests(seed, &options);
-  LoseValues(seed, &options);
+  if (!is_shipped) LoseValues(seed, &options);
   AddLongLife(seed, &options);
   AddCleaning(seed, &options);
   OvertakeLearners(seed, &options);
-  AddEviction(seed, &options);
+  if (!is_shipped) AddEviction(seed, &options);
   AddLifetimes(seed, &options);
   AddRenewals(seed, &options);
   AddCostlyMessages(seed, &options);
@@ -523,16 +548,21 @@ ScenarioOptions DrawScenario(uint64_t seed, Prng& random) {
   AddChanges(seed, &options);
   AddUpdates(seed, &options);
   AddDisks(seed, &options);
-  AddLaggingDisks(seed, &options);
+  if (!is_shipped) AddLaggingDisks(seed, &options);
   AddPoolFaults(seed, &options);
   AddLinkFaults(seed, &options);
   AddClockJumps(seed, &options);
   AddLyingLeases(seed, &options);
   AddOldStores(seed, &options);
-  AddVersion(seed, &options);
   AddStops(seed, &options);
   AddFullLinks(seed, &options);
-  AddFastFailover(seed, &options);
+  if (is_shipped) UseShippedDefaults(random, &options.cluster);
+  AddExtras(seed, is_shipped, forced, &options);
+  if (!is_shipped) {
+    DrawFailoverAndVersion(random, OldestVersionFor(options), &options.cluster);
+  }
+  AddFalseAlarms(seed, &options);
+  if (is_shipped) StretchToLease(&options);
   return options;
 }
 

@@ -1,7 +1,7 @@
 // A cluster, its workload and its faults, drawn from a seed.
 //
-// Some kinds of scenario draw from a generator of their own, so that a new kind
-// leaves the other seeds as they are.
+// Any seed may have any feature. More than half keep the shipped defaults. The
+// draw has generators of its own, so a change of timing leaves it as it is.
 #ifndef WHALE_SIM_SCENARIO_H_
 #define WHALE_SIM_SCENARIO_H_
 
@@ -15,11 +15,19 @@
 
 namespace whale::sim {
 
+// Features that flags of whale_sim can add to every seed.
+struct Extras {
+  bool transfers = false;  // see bank.h
+  bool splits = false;     // see splitter.h
+  bool scans = false;      // see scanner.h
+};
+
 struct ScenarioOptions {
   ClusterSetup cluster;
   WorkloadOptions workload;
   FaultOptions faults;
   PoolFaultOptions pool_faults;
+  Extras extras;
   int64_t safety_ns = 3 * kSecond;
   bool replaces_store = false;   // see store_faults.h
   bool with_operator = false;    // moves replicas meanwhile
@@ -37,11 +45,9 @@ struct ScenarioOptions {
   bool stops_servers = false;    // see stop_faults.h
 };
 
-// `random`: the world's generator, which the run goes on using.
-ScenarioOptions DrawScenario(uint64_t seed, Prng& random);
+ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced = {});
 // One line.
 std::string Describe(const ScenarioOptions& options);
-std::string DescribeSeed(uint64_t seed);
 
 }  // namespace whale::sim
 

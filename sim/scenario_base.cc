@@ -208,7 +208,6 @@ ScenarioOptions DrawQuiet(Prng& random) {
   cluster.mirrors = 1 + random.Below(2);
   cluster.lease_us = Pick<uint64_t>(random, {300, 500}) * 1000;
   cluster.network.retry_ns = Pick<int64_t>(random, {20, 400}) * kMillisecond;
-  cluster.probes_links = true;
   options.workload.clients = 2;
   options.workload.in_flight = 2;
   options.workload.think_ns = 20 * kMillisecond;

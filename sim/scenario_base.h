@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <span>
 
+#include "sim/pick.h"
 #include "sim/scenario.h"
 
 namespace whale::sim {
@@ -13,11 +14,6 @@ namespace whale::sim {
 // A shard needs a few slots for writing, one for the cleaner, and some to
 // clean.
 inline constexpr uint32_t kLeastSlots = 10;
-
-template <typename T, size_t N>
-T Pick(Prng& random, const T (&choices)[N]) {
-  return choices[random.Below(N)];
-}
 
 // All but what belongs to one kind of scenario only.
 inline std::span<bool> Drawn(FaultOptions& faults) {

@@ -43,34 +43,27 @@ std::string Describe(const ScenarioOptions& options) {
       options.workload.max_written_bytes == UINT64_MAX ? "; the log is cleaned"
                                                        : "",
       options.fills_pools ? "; live data fills the pools" : "",
-      c.server_versions == kOnlyVersion11 ? "; version 11" : "",
+      options.extras.transfers ? "; transfers" : "",
+      options.extras.splits ? "; splits" : "",
+      options.extras.scans ? "; scans" : "",
       c.puts_pieces ? "; values in pieces" : "",
-      c.evicts ? "; old keys are evicted" : "", "; faults:");
+      c.evicts ? "; old keys are evicted" : "", "; settings:", SettingsText(c),
+      "; faults:");
   for (size_t i = 0; i < kFaultKinds; ++i) {
     if (options.faults.enabled[i]) {
       absl::StrAppend(&text, " ", FaultName(static_cast<Fault>(i)));
     }
   }
   absl::StrAppend(&text, options.pool_faults.Names());
-  if (const LinkOptions& links = c.network.links; links.has_rate()) {
-    absl::StrAppend(&text, " full-links (", links.bytes_per_second, " B/s",
-                    links.takes_turns ? ")" : ", unfair)",
-                    links.route_period_ns > 0 ? " change-routes" : "");
-  }
   if (options.reorders_chains) text += " reorder-chains";
   if (options.fails_links) text += " fail-links";
   if (options.checks_progress) text += " (writes must go on)";
-  if (c.fast_failover) text += " fast-failover";
   if (options.false_alarms) text += " false-alarms";
   if (options.stops_servers) text += " orderly-stop";
   if (options.jumps_clocks) text += " jump-clock";
   if (options.faults.leases_lie) text += " lying-leases";
   if (options.replaces_store) text += " old-store";
   return text;
-}
-
-std::string DescribeSeed(uint64_t seed) {
-  return Describe(DrawScenario(seed, World(seed).random()));
 }
 
 }  // namespace whale::sim

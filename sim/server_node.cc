@@ -8,8 +8,10 @@
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "logstore/log.h"
+#include "node/link_load/link_load.h"
 #include "node/link_watch.h"
 #include "node/store_witness.h"
+#include "sim/links/misled_route.h"
 
 namespace whale::sim {
 
@@ -62,9 +64,6 @@ absl::Status ServerNode::Start() {
   options.value_buffer_bytes = options_.value_buffer_bytes;
   options.untaken_answer_bytes = options_.untaken_answer_bytes;
   options.scrub_bytes_per_second = options_.scrub_bytes_per_second;
-  options.probes_links = options_.probes_links;
-  options.adapts_to_links = network_->options().links.has_rate();
-  options.route_period_ns = network_->options().links.route_period_ns;
   options.busy_ns = [this] { return BusyNs(); };
   options.warn = [this](std::string_view text) {
     if (text.starts_with(node::kWithoutCoordinator)) {
@@ -312,6 +311,10 @@ void ServerNode::TakeDirectives() {
 int64_t ServerNode::Turn() {
   in_turn_ = true;
   if (!clock_.read_before_pause()) TakeDirectives();
+  if (const int64_t period_ns = network_->options().links.route_period_ns) {
+    server_->link_load().route() =
+        MisledRoute(clock_.LocalTime(world_->now_ns()) / period_ns % 2 == 1);
+  }
   const bool busy = server_->Step() || !directives_.empty();
   ExitIfHandedOver();
   in_turn_ = false;

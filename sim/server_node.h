@@ -33,9 +33,9 @@ struct ServerNodeOptions {
   int64_t clock_drift_ppm = 0;
   uint64_t value_buffer_bytes = node::ServerOptions().value_buffer_bytes;
   uint64_t untaken_answer_bytes = node::ServerOptions().untaken_answer_bytes;
-  uint64_t scrub_bytes_per_second = 0;
+  uint64_t scrub_bytes_per_second =
+      node::ServerOptions().scrub_bytes_per_second;
   VersionRange versions = SpokenVersions();
-  bool probes_links = false;
 };
 
 class ServerNode final : public node::ControlLink {

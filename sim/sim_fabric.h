@@ -38,7 +38,7 @@ class SimFabric final : public fabric::Fabric {
     crash_point_ = std::move(crash_point);
   }
 
-  std::string_view name() const override { return "sim"; }
+  std::string_view name() const override { return network_->options().fabric; }
   std::string address() const override;
   size_t max_connections() const override;
   int64_t news_delay_ns() const override;

@@ -1,8 +1,8 @@
 // whale_sim: runs seeds, one simulated cluster each.
 //
 // Exit codes: 0 nothing found, 1 a crash, 2 a safety violation, 3 no liveness,
-// 4 a run that is not deterministic, 64 wrong arguments. A failing seed prints
-// the command that replays it.
+// 4 a run that is not deterministic, 5 no seed matches, 64 wrong arguments. A
+// failing seed prints the command that replays it.
 #include <signal.h>
 #include <unistd.h>
 
@@ -17,6 +17,8 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "sim/crossing/run.h"
@@ -31,15 +33,15 @@ using whale::sim::Result;
 
 constexpr int kCrashed = 1;
 constexpr int kNotDeterministic = 4;
+constexpr int kNoSeed = 5;
 constexpr int kWrongArguments = 64;
 
 struct Arguments {
   std::string seeds = "1..100";
   uint64_t seed = 0;
+  uint64_t count = UINT64_MAX;
   bool volumes = false;
-  bool transfers = false;
-  bool splits = false;
-  bool scans = false;
+  whale::sim::Extras forced;
   bool crossing = false;
   bool small_pools = false;
   bool trace = false;
@@ -47,6 +49,7 @@ struct Arguments {
   bool keep_going = false;
   bool list_bugs = false;
   std::vector<std::string> with;
+  std::vector<std::string> without;
 };
 
 // For the signal handler, which may not allocate.
@@ -61,35 +64,44 @@ void OnCrash(int signal) {
   _exit(kCrashed);
 }
 
-struct Scenario {
-  const char* flag;
-  Report (*run)(uint64_t seed, FILE* trace);
-};
-
-Scenario ScenarioOf(const Arguments& arguments) {
+Report Run(uint64_t seed, const Arguments& arguments, FILE* trace) {
   namespace sim = whale::sim;
-  if (arguments.crossing) return {" --crossing", sim::RunCrossingScenario};
-  if (arguments.small_pools) {
-    return {" --small-pools", sim::RunSmallPoolsScenario};
+  if (arguments.crossing) return sim::RunCrossingScenario(seed, trace);
+  if (arguments.small_pools) return sim::RunSmallPoolsScenario(seed, trace);
+  if (arguments.volumes) return sim::RunVolumeScenario(seed, trace);
+  return sim::RunScenario(seed, arguments.forced, trace);
+}
+
+std::string Describe(uint64_t seed, const Arguments& arguments) {
+  namespace sim = whale::sim;
+  if (arguments.crossing || arguments.small_pools) {
+    return sim::DescribeCrossing(seed);
   }
-  if (arguments.volumes) return {" --volumes", sim::RunVolumeScenario};
-  if (arguments.scans) return {" --scans", sim::RunScanScenario};
-  if (arguments.splits) return {" --splits", sim::RunSplitScenario};
-  if (arguments.transfers) return {" --transfers", sim::RunTransferScenario};
-  return {"", sim::RunScenario};
+  if (arguments.volumes) return sim::DescribeVolumes(seed);
+  return sim::Describe(sim::DrawScenario(seed, arguments.forced));
 }
 
 void NoteReplay(uint64_t seed, const Arguments& arguments) {
-  const char* const kind = ScenarioOf(arguments).flag;
-  const char* const bug = std::getenv("WHALE_PLANTED_BUG");
-  std::snprintf(
-      replay, sizeof(replay), "%s%s%swhale_sim --seed %" PRIu64 "%s --trace",
-      bug == nullptr ? "" : "WHALE_PLANTED_BUG=", bug == nullptr ? "" : bug,
-      bug == nullptr ? "" : " ", seed, kind);
+  std::string command;
+  for (const char* name : {"WHALE_PLANTED_BUG", "WHALE_SIM_SHIFT"}) {
+    if (const char* value = std::getenv(name)) {
+      absl::StrAppend(&command, name, "=", value, " ");
+    }
+  }
+  absl::StrAppend(&command, "whale_sim --seed ", seed,
+                  arguments.crossing ? " --crossing" : "",
+                  arguments.small_pools ? " --small-pools" : "",
+                  arguments.volumes ? " --volumes" : "",
+                  arguments.forced.transfers ? " --transfers" : "",
+                  arguments.forced.splits ? " --splits" : "",
+                  arguments.forced.scans ? " --scans" : "");
+  std::snprintf(replay, sizeof(replay), "%s --trace", command.c_str());
 }
 
+// One seed, or FIRST..LAST.
 bool ParseRange(const std::string& text, uint64_t* first, uint64_t* last) {
   char tail = 0;
+  if (absl::SimpleAtoi(text, first)) return absl::SimpleAtoi(text, last);
   return std::sscanf(text.c_str(), "%" SCNu64 "..%" SCNu64 "%c", first, last,
                      &tail) == 2 &&
          *first <= *last;
@@ -166,23 +178,21 @@ struct Totals {
 };
 
 bool IsWanted(uint64_t seed, const Arguments& arguments) {
-  if (arguments.with.empty()) return true;
-  const std::string scenario = arguments.crossing
-                                   ? whale::sim::DescribeCrossing(seed)
-                                   : whale::sim::DescribeSeed(seed);
-  return std::all_of(arguments.with.begin(), arguments.with.end(),
-                     [&](const std::string& text) {
-                       return absl::StrContains(scenario, text);
-                     });
+  const std::string scenario = Describe(seed, arguments);
+  const auto has = [&](const std::string& text) {
+    return absl::StrContains(scenario, text);
+  };
+  return std::ranges::all_of(arguments.with, has) &&
+         std::ranges::none_of(arguments.without, has);
 }
 
 int RunSeed(uint64_t seed, const Arguments& arguments, Totals* totals) {
   NoteReplay(seed, arguments);
-  const auto run = ScenarioOf(arguments).run;
-  const Report report = run(seed, arguments.trace ? stdout : nullptr);
+  const Report report =
+      Run(seed, arguments, arguments.trace ? stdout : nullptr);
   totals->Add(report);
   if (arguments.check_determinism) {
-    const Report again = run(seed, nullptr);
+    const Report again = Run(seed, arguments, nullptr);
     if (again.trace_hash != report.trace_hash) {
       std::printf("seed %" PRIu64 ": not deterministic: trace %016" PRIx64
                   ", then %016" PRIx64 "\n",
@@ -206,12 +216,11 @@ int main(int argc, char** argv) {
   app.add_option("--seed", arguments.seed, "This seed only");
   app.add_flag("--volumes", arguments.volumes,
                "Run the scenarios of volumes instead");
-  app.add_flag("--transfers", arguments.transfers,
+  app.add_flag("--transfers", arguments.forced.transfers,
                "Add clients that transfer amounts in batches");
-  app.add_flag("--splits", arguments.splits,
+  app.add_flag("--splits", arguments.forced.splits,
                "Add an operator who splits shards");
-  app.add_flag("--scans", arguments.scans,
-               "Add a client that scans, and in odd seeds splits");
+  app.add_flag("--scans", arguments.forced.scans, "Add a client that scans");
   app.add_flag("--crossing", arguments.crossing,
                "Cross all readers and writers with pairs of events instead");
   app.add_flag("--small-pools", arguments.small_pools,
@@ -225,6 +234,11 @@ int main(int argc, char** argv) {
                  "Skip seeds whose scenario (the first line of a trace) lacks "
                  "this text")
       ->allow_extra_args(false);
+  app.add_option("--without", arguments.without,
+                 "Skip seeds whose scenario has this text")
+      ->allow_extra_args(false);
+  app.add_option("--count", arguments.count,
+                 "Stop after running so many seeds");
   app.add_flag("--list-bugs", arguments.list_bugs,
                "Print the names of the planted bugs");
   CLI11_PARSE(app, argc, argv);
@@ -248,13 +262,20 @@ int main(int argc, char** argv) {
   const auto start = std::chrono::steady_clock::now();
   Totals totals;
   int code = 0;
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  for (uint64_t seed = first; seed <= last && totals.runs < arguments.count;
+       ++seed) {
     if (!IsWanted(seed, arguments)) continue;
     const int result = RunSeed(seed, arguments, &totals);
     std::fflush(stdout);
     if (result == 0) continue;
     if (code == 0) code = result;
     if (!arguments.keep_going) break;
+  }
+  if (totals.runs == 0) {
+    std::fprintf(
+        stderr,
+        "no seed has run; give more --seeds, or fewer --with and --without\n");
+    return kNoSeed;
   }
   totals.Print(
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start)

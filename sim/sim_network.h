@@ -21,6 +21,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -36,6 +37,8 @@ class Cpu;
 class SimFabric;
 
 struct NetworkOptions {
+  // The name that the fabrics report. A default of the policy depends on it.
+  std::string_view fabric = "sim";
   int64_t min_delay_ns = 1 * kMicrosecond;
   int64_t max_delay_ns = 10 * kMicrosecond;
   // Some requests take up to so long instead.

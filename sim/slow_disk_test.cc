@@ -31,8 +31,7 @@ class SlowDiskTest : public ClusterTest {
              .network = {.flush_method = fabric::FlushMethod::kNativeFlush},
              .min_replicas = min_replicas,
              .window_bytes = 256 << 10,
-             .lease_us = kLeaseNs / kMicrosecond,
-             .probes_links = true});
+             .lease_us = kLeaseNs / kMicrosecond});
     Run(2 * kSecond);
   }
   SimDisk& DiskOf(uint32_t server) {

@@ -351,7 +351,6 @@ TEST_F(SplitTest, CanceledChildIsFreedAndOldClientsEndOnlyWithASplit) {
 TEST_F(SplitTest, StalledLinksAreFoundAfterASplitIsCanceled) {
   ClusterSetup setup = SmallCluster();
   setup.copy_bytes_per_second = 64 << 10;
-  setup.probes_links = true;
   Begin(setup);
   PutAll(Keys(100, true), std::string(1000, 'v'));
   ASSERT_TRUE(Split(2).ok());

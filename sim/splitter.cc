@@ -4,7 +4,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "common/version.h"
 #include "logstore/pool_shares.h"
 #include "proto/shard_counts.h"
 
@@ -17,7 +16,6 @@ constexpr int64_t kMaxSplitPauseNs = 900 * kMillisecond;
 }  // namespace
 
 void MakeRoomForSplits(ClusterSetup* setup) {
-  setup->server_versions = SpokenVersions();
   setup->ring_slots = 64;
   setup->segment_slots += kMaxChildren * (logstore::kMinShareSlots + 3);
 }

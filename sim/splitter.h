@@ -14,7 +14,7 @@
 
 namespace whale::sim {
 
-// Gives the cluster the version and the slots that its splits need.
+// Gives the cluster the slots that its splits need.
 void MakeRoomForSplits(ClusterSetup* setup);
 
 class Splitter {

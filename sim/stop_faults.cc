@@ -8,7 +8,9 @@ void StopFaults::Plan() {
   cluster_->world().After(Below(kSecond), [this] {
     if (stopped_) return;
     const size_t index = random_.Below(cluster_->server_count());
-    if (random_.Chance(0.4)) KeepInTheDark(index);
+    if (random_.Chance(0.4) && workload_->client_count() > 0) {
+      KeepInTheDark(index);
+    }
     StopServer(index);
     if (random_.Chance(0.25)) {
       for (size_t i = 0; i < cluster_->server_count(); ++i) {

@@ -1,11 +1,23 @@
 #include "sim/world.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
+#include "absl/strings/numbers.h"
+#include "common/check.h"
 #include "common/hash.h"
 
 namespace whale::sim {
+
+World::World(uint64_t seed) : random_(seed) {
+  uint32_t shift = 0;
+  const char* const text = std::getenv("WHALE_SIM_SHIFT");
+  const bool shift_is_a_number =
+      text == nullptr || absl::SimpleAtoi(text, &shift);
+  WHALE_CHECK(shift_is_a_number);
+  for (; shift > 0; --shift) random_.Next();
+}
 
 void World::At(int64_t time_ns, absl::AnyInvocable<void()> action) {
   queue_.push_back(

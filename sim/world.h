@@ -26,7 +26,9 @@ inline constexpr int64_t kSecond = 1'000'000'000;
 
 class World {
  public:
-  explicit World(uint64_t seed) : random_(seed) {}
+  // WHALE_SIM_SHIFT=N skips N random numbers. That changes the timing of every
+  // run, which no test may depend on.
+  explicit World(uint64_t seed);
   World(const World&) = delete;
   World& operator=(const World&) = delete;
 

@@ -75,7 +75,8 @@ job() { # number
     nice -n 10 "$sim" --keep-going "${with[@]}" --seeds "$seed..$((seed + CHUNK - 1))" \
       >>"$results/$1.out" 2>&1 || code=$?
     # A crash ends the process with its chunk; what it printed says where.
-    if [[ $code -ne 0 ]]; then
+    # With 5, no seed of the chunk has the wanted features.
+    if [[ $code -ne 0 && $code -ne 5 ]]; then
       echo "$seed $code" >>"$results/failed"
       echo "FAILED: one of the seeds $seed..$((seed + CHUNK - 1)), exit code $code"
     fi

@@ -128,9 +128,7 @@ absl::Status Cluster::AddServer(uint32_t id) {
           {.listen_path = absl::StrCat(directory_, "/", id, ".sock")}));
   WHALE_ASSIGN_OR_RETURN(
       server->server,
-      node::Server::Create({.id = ServerId(id),
-                            .incarnation = Incarnation(id),
-                            .measure_stages = true},
+      node::Server::Create({.id = ServerId(id), .incarnation = Incarnation(id)},
                            server->fabric.get(), server->pool.get(), &clock_,
                            server.get()));
   servers_.push_back(std::move(server));

@@ -17,7 +17,7 @@ Coordinator::Coordinator(const Case& config, uint32_t group, Post post,
   options.cluster.min_segment_bytes = 4096;
   options.cluster.primaries_on = config.has_one_primary ? 1 : 0;
   options.cluster.mirrors = config.mirrors;
-  options.cluster.by_value_max_bytes = config.ByValueMaxBytes();
+  options.cluster.by_value_max_bytes = config.by_value_max_bytes;
   options.cluster.window_bytes = config.window_bytes;
   // No case has a failover, not even on a busy machine.
   options.cluster.lease_us = control::kMaxLeaseUs;

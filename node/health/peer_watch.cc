@@ -83,7 +83,7 @@ void PeerWatch::Tick() {
 }
 
 void PeerWatch::Probe(ServerId id, Watched& watched) {
-  if (watched.chain.value == 0 || !runtime_->options.probes_links) return;
+  if (watched.chain.value == 0) return;
   fabric::Fabric& fabric = *runtime_->fabric;
   const size_t open = watched.posted_ns.size();
   if (open == kMaxOpenProbes ||

@@ -74,9 +74,7 @@ bool BackupChannel::OnReady(const wire::BackupReady& message,
       .has_chain = configuration_->mirrors < configuration_->backups(),
       .scratch = parts_.landing->scratch()});
   sender_->set_limit(parts_.state->limit);
-  if (parts_.runtime->options.adapts_to_links) {
-    sender_->set_max_batch_bytes(kMinDeliveryBatchBytes);
-  }
+  sender_->set_max_batch_bytes(kMinDeliveryBatchBytes);
   sized_at_ = sender_->acked();
   sized_at_ns_ = parts_.runtime->now_ns;
   epoch_cells_ = ToGrant(message.epoch_cells);
@@ -123,8 +121,7 @@ bool BackupChannel::Deliver(Lsn end, Lsn own_durable, Lsn by_value_from) {
 
 void BackupChannel::SizeBatches() {
   const int64_t now_ns = parts_.runtime->now_ns;
-  if (!sender_ || !parts_.runtime->options.adapts_to_links ||
-      now_ns - sized_at_ns_ < kDeliveryBatchNs / 8 ||
+  if (!sender_ || now_ns - sized_at_ns_ < kDeliveryBatchNs / 8 ||
       sender_->acked() == sized_at_) {
     return;
   }
@@ -209,7 +206,6 @@ bool BackupChannel::IsWakeInVain() {
   }
   const int64_t quiet_ns = now_ns - std::max(acked_at_ns_, told_at_ns_);
   return now_ns - woken_at_ns_ < std::min(quiet_ns / 2, kMaxWakeGapNs) &&
-         parts_.runtime->options.adapts_to_links &&
          !Planted(PlantedBug::kWakesNotSpaced);
 }
 

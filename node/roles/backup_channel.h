@@ -72,8 +72,7 @@ class BackupChannel {
   bool owes_commit() const {
     return sender_ && link_.usable() &&
            !sender_->has_told(parts_.state->committed) &&
-           (sender_->in_flight() == 0 ||
-            !parts_.runtime->options.adapts_to_links);
+           sender_->in_flight() == 0;
   }
   // A batch has completed. Returns false if none was in flight.
   bool OnCompletion();

@@ -74,7 +74,6 @@ bool ChainSender::Forward(Lsn end, bool wake, const WorkCookie& cookie,
     return forwarder_->Plan(*log_, end, out, capacity, cookie.Encode(), wake);
   });
   runtime_->counters.chain_bytes += sent_bytes() - before;
-  if (!runtime_->options.adapts_to_links) return posted;
   is_backlogged_ = forwarder_->sent() < end;
   if (is_backlogged_ && forwarder_->in_flight() >= forwarder_->free_batches()) {
     runtime_->link_load.OnQueue(runtime_->now_ns);

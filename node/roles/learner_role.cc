@@ -39,9 +39,7 @@ using From = chain::CopySources::From;
 std::vector<ServerId> BackupsToCopyFrom(const ShardParts& parts) {
   std::vector<ServerId> backups;
   const proto::ShardDirective& wanted = *parts.wanted;
-  if (!parts.runtime->options.adapts_to_links || wanted.lacks_values()) {
-    return backups;
-  }
+  if (wanted.lacks_values()) return backups;
   for (int i = 1; i < wanted.members_size(); ++i) {
     backups.emplace_back(wanted.members(i));
   }
@@ -95,9 +93,8 @@ uint64_t LearnerRole::PaceToTell() const {
   if (disk_.sets_pace()) return disk_.on_disk().value() + (copies_new ? 1 : 0);
   // A slow link may take long for a segment, which is all that the primary sees
   // otherwise.
-  const bool gets_on = parts_.runtime->options.adapts_to_links &&
-                       parts_.runtime->now_ns <
-                           std::max(got_on_at_ns_, YieldsUntilNs()) + kGetsOnNs;
+  const bool gets_on = parts_.runtime->now_ns <
+                       std::max(got_on_at_ns_, YieldsUntilNs()) + kGetsOnNs;
   return gets_on ? at().value() + (race_.is_lost() ? 1 : 0) : 0;
 }
 
@@ -205,8 +202,7 @@ void LearnerRole::ChooseSource() {
   settled_.SetSource(sources_.backup().value_or(source_));
   const uint64_t near =
       parts_.wanted->policy().window_bytes() / kJoinWindowPart;
-  const bool races = parts_.runtime->options.adapts_to_links &&
-                     at() >= new_from_ && at() + near < limit_ && note_.empty();
+  const bool races = at() >= new_from_ && at() + near < limit_ && note_.empty();
   race_.Turn(races ? limit_ - at() : 0, now_ns);
 }
 
@@ -260,7 +256,6 @@ bool LearnerRole::Copy() {
 // The primary must hear of the learner during a long READ or pause, too.
 int64_t LearnerRole::NextDeadlineNs() const {
   if (stopped_) return INT64_MAX;
-  if (!parts_.runtime->options.adapts_to_links) return NextCopyNs();
   return std::min(NextCopyNs(), parts_.runtime->now_ns + kAskAgainNs);
 }
 
@@ -381,7 +376,7 @@ void LearnerRole::OnCompletion(const WorkCookie& cookie,
                                          read_posted_ns_,
                                          parts_.runtime->now_ns);
   }
-  if (parts_.runtime->options.adapts_to_links) landed_ = read_end_;
+  landed_ = read_end_;
   if (LearnUpTo(read_end_)) {
     read_bytes_ = kReadBytes;
     got_on_at_ns_ = parts_.runtime->now_ns;

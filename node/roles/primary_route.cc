@@ -42,13 +42,9 @@ bool PrimaryRole::ChainKeepsUp() const {
 
 bool PrimaryRole::WantsRelay() {
   Runtime& runtime = *parts_.runtime;
-  if (!runtime.options.adapts_to_links ||
-      runtime.pool->version() < kVersion13 ||
+  if (runtime.pool->version() < kVersion13 ||
       configuration_.mirrors == backups_.size()) {
     return false;
-  }
-  if (const int64_t period_ns = runtime.options.route_period_ns) {
-    return runtime.now_ns / period_ns % 2 == 1;
   }
   if (!MayRelay(parts_.wanted->policy(), *runtime.fabric) || RelayHops() == 1) {
     return false;

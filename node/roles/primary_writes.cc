@@ -42,8 +42,7 @@ PrimaryWrites::PrimaryWrites(const ShardParts& parts,
                  .by_value_max_bytes = configuration.by_value_max_bytes},
                 &committer_, this),
       gate_(parts.state, &ordering_,
-            {.paces = parts.runtime->options.adapts_to_links,
-             .commits_wait_for_disk = WaitsForDisk(parts.state->pool->domain()),
+            {.commits_wait_for_disk = WaitsForDisk(parts.state->pool->domain()),
              .max_waiting = parts.runtime->options.max_deferred_writes}) {
   // Clients may only just learn that this is the primary now.
   parts.state->sessions.TouchAll(parts.runtime->now_ns);

@@ -25,8 +25,7 @@ std::vector<ServerId> BackupsOfParent(const proto::SplitDirective& split,
                                       const Runtime& runtime) {
   std::vector<ServerId> backups;
   const ServerId self = runtime.options.id;
-  if (!runtime.options.adapts_to_links ||
-      runtime.pool->version() < kVersion13 ||
+  if (runtime.pool->version() < kVersion13 ||
       split.parent_primary() == self.value()) {
     return backups;
   }

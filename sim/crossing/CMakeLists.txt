@@ -9,7 +9,7 @@ whale_test(sim_crossing_tests SOURCES ledger_test.cc small_pools_test.cc DEPS wh
 if(WHALE_BUILD_TESTS AND NOT WHALE_PLANTED_BUGS)
   # Each event, and each pair.
   whale_sim_test(sim_crossing 0..131 sim --crossing)
-  whale_sim_test(sim_small_pools 1..8 sim --small-pools)
+  whale_sim_test(sim_small_pools 1..4 sim --small-pools)
   whale_sim_test(sim_crossing_determinism 132..133 sim --crossing --check-determinism)
-  whale_sim_test(sim_small_pools_all 9..300 long --small-pools)
+  whale_sim_test(sim_small_pools_all 5..300 long --small-pools)
 endif()

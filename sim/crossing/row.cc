@@ -8,8 +8,11 @@ namespace whale::sim::crossing {
 
 Rows MakeRows(Stage* stage) {
   Rows rows = MakeKeyRows(stage);
-  for (const auto make : {MakeTransactionRow, MakeCountRow, MakeListRow,
-                          MakeVolumeRow, MakeWatchRow}) {
+  if (stage->cluster().setup().key_tags) {
+    rows.push_back(MakeTransactionRow(stage));
+  }
+  for (const auto make :
+       {MakeCountRow, MakeListRow, MakeVolumeRow, MakeWatchRow}) {
     rows.push_back(make(stage));
   }
   return rows;

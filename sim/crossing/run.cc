@@ -14,7 +14,8 @@ namespace whale::sim {
 namespace crossing {
 namespace {
 
-ClusterSetup DrawSetup(Prng& random) {
+ClusterSetup DrawSetup(uint64_t seed) {
+  Prng random(seed ^ 0x63726f7373);
   ClusterSetup setup;
   setup.servers = 4;
   setup.replicas = random.Chance(0.6) ? 3 : 2;
@@ -34,6 +35,7 @@ ClusterSetup DrawSetup(Prng& random) {
   setup.session_lease_ns = 20 * kSecond;
   setup.network.retry_ns = kLeaseNs / 2;
   setup.network.max_delay_ns = (random.Chance(0.5) ? 10 : 200) * kMicrosecond;
+  DrawSettings(random, &setup);
   return setup;
 }
 
@@ -162,16 +164,18 @@ void Cross(const Event& first, const Event* second, const Scene& alone) {
 
 std::string DescribeCrossing(uint64_t seed) {
   const auto [first, second] = crossing::EventsOf(seed);
-  return second == nullptr ? absl::StrCat(first->name, " alone")
-                           : absl::StrCat(first->name, " + ", second->name);
+  const ClusterSetup setup = crossing::DrawSetup(seed);
+  return absl::StrCat(first->name, second == nullptr ? " alone" : " + ",
+                      second == nullptr ? "" : second->name, "; ", setup.shards,
+                      " shards of ", setup.replicas, " replicas;",
+                      SettingsText(setup));
 }
 
 Report RunCrossingScenario(uint64_t seed, FILE* trace) {
   World world(seed);
   world.set_trace(trace);
-  const ClusterSetup setup = crossing::DrawSetup(world.random());
-  world.Trace(absl::StrCat(DescribeCrossing(seed), "; ", setup.shards,
-                           " shards of ", setup.replicas, " replicas"));
+  const ClusterSetup setup = crossing::DrawSetup(seed);
+  world.Trace(DescribeCrossing(seed));
   crossing::Stage stage(&world, setup);
   crossing::Admin former(&stage);
   crossing::Form(stage, former);
@@ -195,7 +199,7 @@ Report RunCrossingScenario(uint64_t seed, FILE* trace) {
 Report RunSmallPoolsScenario(uint64_t seed, FILE* trace) {
   World world(seed);
   world.set_trace(trace);
-  ClusterSetup setup = crossing::DrawSetup(world.random());
+  ClusterSetup setup = crossing::DrawSetup(seed);
   crossing::SmallPools::Adjust(&setup);
   crossing::Stage stage(&world, setup);
   crossing::Admin admin(&stage);

@@ -27,9 +27,7 @@ class HealthTest : public ClusterTest {
     setup.network.retry_ns = 10 * kSecond;
     setup.network.notices_ends_late = false;
     setup.lease_us = kLeaseNs / kMicrosecond;
-    setup.fast_failover = true;
     setup.key_life_ns = 3600 * kSecond;
-    setup.probes_links = true;
     setup.control_delay_ns = 100 * kMicrosecond;
     setup.stream_end_delay_ns = 200 * kMicrosecond;
     return setup;

@@ -19,7 +19,6 @@ class PeerLeasesTest : public ClusterTest {
             .network = {.min_delay_ns = 50 * kMicrosecond,
                         .max_delay_ns = 100 * kMicrosecond},
             .lease_us = kLeaseNs / kMicrosecond,
-            .fast_failover = true,
             .max_drift_ppm = 5000};
   }
   void FormAndSettle(uint64_t seed, const ClusterSetup& setup) {

@@ -15,10 +15,7 @@ constexpr int64_t kTermNs = 5 * kSecond;
 class SuccessorTest : public ClusterTest {
  protected:
   void FormFast(uint32_t min_replicas) {
-    Form(1, {.shards = 1,
-             .min_replicas = min_replicas,
-             .fast_failover = true,
-             .max_drift_ppm = 5000});
+    Form(1, {.shards = 1, .min_replicas = min_replicas, .max_drift_ppm = 5000});
     Run(kSecond);
   }
   void TakeOver(ReadProbe* probe) {

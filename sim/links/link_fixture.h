@@ -114,7 +114,6 @@ class LinkTest : public ClusterTest {
     setup.value_buffer_bytes = 32 << 20;
     setup.lease_us = 1'000'000;
     setup.key_life_ns = 3600 * kSecond;
-    setup.probes_links = true;
     return setup;
   }
 

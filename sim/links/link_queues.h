@@ -26,7 +26,7 @@ struct LinkOptions {
   // connection can starve the others.
   bool takes_turns = true;
   int64_t delay_ns = 0;  // one way between two servers, besides the usual
-  int64_t route_period_ns = 0;  // as in node::ServerOptions
+  int64_t route_period_ns = 0;  // not 0: see misled_route.h
 
   bool has_rate() const { return bytes_per_second > 0; }
 };

@@ -26,7 +26,6 @@ class OrderTest : public LinkTest {
   static ClusterSetup Small(uint32_t replicas) {
     ClusterSetup setup = SetupOf(replicas, kMbit);
     setup.window_bytes = 2 << 20;
-    setup.fast_failover = true;
     return setup;
   }
   const Writer& Load() {

@@ -60,7 +60,6 @@ TEST_F(PacingTest, BoundGrowsForADisksGroupCommit) {
 
 TEST_F(PacingTest, FullLinksCauseNoChange) {
   ClusterSetup setup = SetupOf(5, 8);
-  setup.fast_failover = true;
   Start(setup);
   const Writer& writer = AddWriter({.value_bytes = 64 << 10, .in_flight = 32});
   EXPECT_GE(ShareOf(writer, 15 * kSecond), 0.8);
@@ -71,7 +70,6 @@ TEST_F(PacingTest, FullLinksCauseNoChange) {
 ClusterSetup WithShortLease(ClusterSetup setup) {
   setup.lease_us = 500'000;
   setup.mirrors = 2;
-  setup.fast_failover = true;
   return setup;
 }
 

@@ -10,6 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "common/rare_branch.h"
 #include "sim/faults.h"
+#include "sim/pick.h"
+#include "sim/stop_faults.h"
 #include "sim/volumes/filler.h"
 #include "sim/volumes/processes.h"
 #include "sim/workload.h"
@@ -21,12 +23,8 @@ constexpr int64_t kVolumeFaultsNs = 1200 * kMillisecond;
 constexpr int64_t kVolumePatienceNs = 60 * kSecond;
 constexpr size_t kMaxOwners = 4;  // at a time
 
-template <typename T>
-T OneOf(Prng& random, std::initializer_list<T> choices) {
-  return choices.begin()[random.Below(choices.size())];
-}
-
-ClusterSetup DrawVolumeCluster(Prng& random) {
+ClusterSetup DrawVolumeCluster(uint64_t seed) {
+  Prng random(seed ^ 0x766f6c756d65);
   ClusterSetup setup;
   setup.shards = 1 + random.Below(2);
   setup.segment_bytes = 32 << 10;
@@ -37,15 +35,18 @@ ClusterSetup DrawVolumeCluster(Prng& random) {
   setup.lease_us = 100'000;
   // The sessions of dead processes would fill these small pools.
   setup.session_lease_ns = 2 * kSecond;
-  setup.by_value_max_bytes = OneOf<uint64_t>(random, {100, 4096, 4096});
-  setup.network.max_delay_ns = OneOf<int64_t>(random, {10, 200}) * kMicrosecond;
+  setup.by_value_max_bytes = Pick<uint64_t>(random, {100, 4096, 4096});
+  setup.network.max_delay_ns = Pick<int64_t>(random, {10, 200}) * kMicrosecond;
+  DrawSettings(random, &setup);
   return setup;
 }
 
-FaultOptions DrawServerFaults(Prng& random) {
-  FaultOptions faults{.mean_pause_ns = 300 * kMillisecond,
-                      .max_down_ns = 50 * kMillisecond,
-                      .max_long_ns = 400 * kMillisecond};
+FaultOptions DrawServerFaults(Prng& random, const ClusterSetup& setup) {
+  FaultOptions faults{
+      .mean_pause_ns = 300 * kMillisecond,
+      .max_down_ns = 50 * kMillisecond,
+      .max_long_ns = static_cast<int64_t>(setup.lease_us) * kMicrosecond +
+                     300 * kMillisecond};
   for (const Fault fault :
        {Fault::kCrashServer, Fault::kCrashAllServers, Fault::kLongCrash,
         Fault::kLongPause, Fault::kKillConnection, Fault::kCutBothWays}) {
@@ -56,28 +57,30 @@ FaultOptions DrawServerFaults(Prng& random) {
 
 VolumeStage DrawStage(Cluster* cluster, VolumeHistory* history) {
   Prng& random = cluster->world().random();
-  const auto slots = OneOf<uint64_t>(random, {8, 8, 16, 32});
+  const auto slots = Pick<uint64_t>(random, {8, 8, 16, 32});
   return {.cluster = cluster,
           .history = history,
-          .store = {.late_chance = OneOf(random, {0.01, 0.05, 0.15}),
+          .store = {.late_chance = Pick(random, {0.01, 0.05, 0.15}),
                     .max_late_ns =
-                        OneOf<int64_t>(random, {5, 30, 100}) * kMillisecond,
+                        Pick<int64_t>(random, {5, 30, 100}) * kMillisecond,
                     .courier = cluster->AddClient()},
           .layout = {.name = "v",
                      .slots = slots,
                      .page_bytes = 64,
                      .record_bytes = 96,
                      .short_slot_bytes = 64,
-                     .unfolded_bytes = OneOf<uint64_t>(random, {500, 5000}),
+                     .unfolded_bytes = Pick<uint64_t>(random, {500, 5000}),
                      .transaction_bytes = slots / 2 * 64},
-          .volume_bytes = OneOf<uint64_t>(random, {130, 512, 1500}),
-          .think_ns = OneOf<int64_t>(random, {3, 10}) * kMillisecond};
+          .volume_bytes = Pick<uint64_t>(random, {130, 512, 1500}),
+          .think_ns = Pick<int64_t>(random, {3, 10}) * kMillisecond};
 }
 
 class VolumeRun {
  public:
-  VolumeRun(uint64_t seed, FILE* trace) : world_(seed) {
+  VolumeRun(uint64_t seed, FILE* trace)
+      : world_(seed), cluster_(&world_, DrawVolumeCluster(seed)) {
     world_.set_trace(trace);
+    world_.Trace(DescribeVolumes(seed));
   }
 
   Report Go();
@@ -94,11 +97,13 @@ class VolumeRun {
   std::string Finish();
 
   World world_;
-  Cluster cluster_{&world_, DrawVolumeCluster(world_.random())};
+  Cluster cluster_;
   // Faults needs one; it never starts.
   checkers::History unused_;
   Workload workload_{&cluster_, {.clients = 0}, &unused_};
-  Faults faults_{&cluster_, &workload_, DrawServerFaults(world_.random())};
+  Faults faults_{&cluster_, &workload_,
+                 DrawServerFaults(world_.random(), cluster_.setup())};
+  StopFaults stops_{&cluster_, &workload_, world_.random().Next()};
   VolumeHistory history_;
   VolumeStage stage_ = DrawStage(&cluster_, &history_);
   PoolFiller filler_{&cluster_};
@@ -137,6 +142,7 @@ Report VolumeRun::Go() {
 
 void VolumeRun::Start() {
   faults_.Start();
+  if (world_.random().Chance(0.25)) stops_.Start();
   ChangeWriter();
   KeepExporting();
   if (!world_.random().Chance(0.25)) return;
@@ -167,7 +173,7 @@ void VolumeRun::ChangeWriter() {
   world_.Trace(imports ? "an import begins" : "a writer opens the volume");
   owners_.push_back(imports ? StartVolumeImport(stage_)
                             : StartVolumeWriter(stage_));
-  const int64_t max_ns = OneOf<int64_t>(random, {10, 100, 300}) * kMillisecond;
+  const int64_t max_ns = Pick<int64_t>(random, {10, 100, 300}) * kMillisecond;
   world_.After(world_.Between(0, max_ns), [this] { ChangeWriter(); });
 }
 
@@ -202,6 +208,7 @@ bool VolumeRun::Await(const std::function<bool()>& is_done) {
 
 std::string VolumeRun::Finish() {
   is_healed_ = true;
+  stops_.Stop();
   faults_.Heal();
   for (auto& owner : owners_) Retire(std::move(owner));
   Retire(std::move(export_));
@@ -226,6 +233,10 @@ std::string VolumeRun::Finish() {
 }
 
 }  // namespace
+
+std::string DescribeVolumes(uint64_t seed) {
+  return "a volume;" + SettingsText(DrawVolumeCluster(seed));
+}
 
 Report RunVolumeScenario(uint64_t seed, FILE* trace) {
   return VolumeRun(seed, trace).Go();

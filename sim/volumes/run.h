@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <string>
 
 #include "sim/run.h"
 
@@ -17,6 +18,8 @@ namespace whale::sim {
 
 // The report's operations are transactions, and its snapshots are exports.
 Report RunVolumeScenario(uint64_t seed, FILE* trace);
+// One line.
+std::string DescribeVolumes(uint64_t seed);
 
 }  // namespace whale::sim
 

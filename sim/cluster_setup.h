@@ -1,0 +1,91 @@
+// The machines and settings of a simulated cluster.
+//
+// Defaults come from the options of `whale coordinator` and `whale serve`. Only
+// sizes and times are smaller, so that a short run fills pools and outlasts
+// leases.
+#ifndef WHALE_SIM_CLUSTER_SETUP_H_
+#define WHALE_SIM_CLUSTER_SETUP_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "common/by_value.h"
+#include "common/prng.h"
+#include "control/core/options.h"
+#include "node/options.h"
+#include "sim/sim_network.h"
+#include "sim/world.h"
+
+namespace whale::sim {
+
+inline constexpr control::ClusterOptions kShipped;
+
+struct ClusterSetup {
+  uint32_t servers = 3;
+  uint32_t replicas = 0;  // of each shard; 0: as many as servers
+  uint32_t zones = 0;     // that the servers are in by turns; 0: none is known
+  uint32_t shards = 2;
+  uint64_t segment_bytes = 256 << 10;
+  uint32_t segment_slots = 24;
+  uint32_t ring_slots = 256;
+  pmem::Survives survives = pmem::Survives::kProcess;
+  int64_t disk_write_ns = 0;  // as in ServerNodeOptions
+  int64_t disk_interval_ns = 0;
+  NetworkOptions network;
+  uint32_t mirrors = kShipped.mirrors;
+  std::optional<uint32_t> min_replicas;  // none: the default
+  uint64_t by_value_max_bytes = ByValueMaxBytesOf("verbs");
+  uint64_t window_bytes = 1 << 20;
+  uint64_t value_buffer_bytes = 4 << 20;
+  uint64_t lease_us = 300'000;
+  uint64_t copy_bytes_per_second = kShipped.copy_bytes_per_second;
+  uint64_t scrub_bytes_per_second =
+      node::ServerOptions().scrub_bytes_per_second;
+  bool key_tags = kShipped.key_tags;
+  bool fast_failover = !kShipped.waits_for_lease;  // from cluster version 13 on
+  bool evicts = kShipped.evicts;  // old keys, when pools are nearly full
+  int64_t session_lease_ns = kShipped.session_lease_us * kMicrosecond;
+  int64_t key_life_ns = 2 * kSecond;  // of tickets
+  int64_t max_drift_ppm = 0;
+  VersionRange server_versions = SpokenVersions();
+  bool puts_pieces = false;  // as in ClientNodeOptions
+  double control_loss = 0.0;
+  int64_t control_delay_ns = 500 * kMicrosecond;
+  int64_t stream_end_delay_ns = 50 * kMillisecond;  // until it is noticed
+
+  uint32_t Replicas() const { return replicas == 0 ? servers : replicas; }
+  bool FailsOverFast() const {
+    return fast_failover && server_versions.newest >= kVersion13;
+  }
+  // Returns the zone of a server, from 0.
+  uint32_t ZoneOf(uint32_t server) const {
+    return zones == 0 ? server : server % zones;
+  }
+};
+
+control::CoreOptions CoordinatorOptions(const ClusterSetup& setup);
+// The fabric is one whose default is `by_value_max_bytes`, if there is one.
+NetworkOptions NetworkOf(const ClusterSetup& setup);
+
+// The share of random runs that keep all defaults.
+inline constexpr double kShippedShare = 0.55;
+// Gives the cluster the settings that it has without flags, leases included.
+// The window keeps its length in segments.
+void UseShippedDefaults(Prng& random, ClusterSetup* setup);
+bool HasShippedDefaults(const ClusterSetup& setup);
+
+// For the other runs: some have `--failover lease`, and some the servers of an
+// earlier release, from `oldest_version` on.
+void DrawFailoverAndVersion(Prng& random, uint32_t oldest_version,
+                            ClusterSetup* setup);
+// Gives the servers' links a rate in some runs.
+void DrawLinks(Prng& random, ClusterSetup* setup);
+// All three, for scenarios that have no other settings to draw.
+void DrawSettings(Prng& random, ClusterSetup* setup);
+// Names what these have drawn, each after a space.
+std::string SettingsText(const ClusterSetup& setup);
+
+}  // namespace whale::sim
+
+#endif  // WHALE_SIM_CLUSTER_SETUP_H_
