@@ -20,9 +20,15 @@ World::World(uint64_t seed) : random_(seed) {
 }
 
 void World::At(int64_t time_ns, absl::AnyInvocable<void()> action) {
-  queue_.push_back(
-      {std::max(time_ns, now_ns_), next_sequence_++, std::move(action)});
-  std::push_heap(queue_.begin(), queue_.end(), Later);
+  if (free_actions_.empty()) {
+    free_actions_.push_back(actions_.size());
+    actions_.emplace_back();
+  }
+  const size_t index = free_actions_.back();
+  free_actions_.pop_back();
+  actions_[index] = std::move(action);
+  queue_.push_back({std::max(time_ns, now_ns_), next_sequence_++, index});
+  std::push_heap(queue_.begin(), queue_.end());
 }
 
 bool World::RunOne(int64_t until_ns) {
@@ -30,13 +36,15 @@ bool World::RunOne(int64_t until_ns) {
     now_ns_ = std::max(now_ns_, until_ns);
     return false;
   }
-  std::pop_heap(queue_.begin(), queue_.end(), Later);
-  Event event = std::move(queue_.back());
+  std::pop_heap(queue_.begin(), queue_.end());
+  const Event event = queue_.back();
   queue_.pop_back();
   now_ns_ = event.time_ns;
   ++events_;
   Note(event.time_ns, event.sequence);
-  event.action();
+  absl::AnyInvocable<void()> action = std::move(actions_[event.action]);
+  free_actions_.push_back(event.action);
+  action();
   return true;
 }
 

@@ -67,16 +67,18 @@ class World {
   void Print(std::string_view line) const;
 
  private:
+  // Plain data, because the heap moves it many times.
   struct Event {
     int64_t time_ns;
     uint64_t sequence;
-    absl::AnyInvocable<void()> action;
+    size_t action;  // index in `actions_`
+
+    // std::push_heap puts the largest on top, which must be the earliest.
+    bool operator<(const Event& other) const {
+      if (time_ns != other.time_ns) return time_ns > other.time_ns;
+      return sequence > other.sequence;
+    }
   };
-  // std::push_heap makes a heap with the largest on top.
-  static bool Later(const Event& a, const Event& b) {
-    if (a.time_ns != b.time_ns) return a.time_ns > b.time_ns;
-    return a.sequence > b.sequence;
-  }
 
   Prng random_;
   int64_t now_ns_ = 0;
@@ -84,6 +86,8 @@ class World {
   uint64_t events_ = 0;
   uint64_t hash_ = 0xcbf29ce484222325;
   std::vector<Event> queue_;
+  std::vector<absl::AnyInvocable<void()>> actions_;
+  std::vector<size_t> free_actions_;
   FILE* trace_ = nullptr;
 };
 
