@@ -18,7 +18,9 @@ std::string MakeValue(std::string_view name, size_t length_bytes) {
   value.push_back('|');
   Prng bytes(HashKey(name));
   while (value.size() < length_bytes) {
-    value.push_back(static_cast<char>(bytes.Next()));
+    const uint64_t word = bytes.Next();
+    value.append(reinterpret_cast<const char*>(&word),
+                 std::min(sizeof(word), length_bytes - value.size()));
   }
   return value;
 }
