@@ -328,9 +328,16 @@ TEST_P(FabricConformance, ImmediatesAgainstAPeerThatDoesNotPoll) {
   }
   ASSERT_GT(posted, 0u);
   ASSERT_LT(posted, 200'000u) << "no bound";
+  size_t examined = 0;
+  uint32_t received = 0;
   ASSERT_TRUE(PollUntil([&] {
-    return ends_[1].Count(EventKind::kReceivedImm, link.far) == posted ||
-           ends_[1].Count(EventKind::kDisconnected, link.far) > 0;
+    for (; examined < ends_[1].seen.size(); ++examined) {
+      const Event& event = ends_[1].seen[examined].event;
+      if (event.connection != link.far) continue;
+      if (event.kind == EventKind::kDisconnected) return true;
+      if (event.kind == EventKind::kReceivedImm) ++received;
+    }
+    return received == posted;
   }));
   uint32_t next = 0;
   for (const Seen& seen : ends_[1].Of(EventKind::kReceivedImm, link.far)) {

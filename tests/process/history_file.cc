@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <cstring>
 #include <sstream>
 #include <unordered_map>
 
@@ -40,9 +41,14 @@ std::string MakeValue(std::string_view name, size_t length_bytes) {
   value += kEndOfName;
   WHALE_CHECK(length_bytes >= value.size());
   Prng random(SeedOf(name));
-  while (value.size() < length_bytes) {
-    value += static_cast<char>(random.Next());
+  size_t at = value.size();
+  value.resize(length_bytes + sizeof(uint64_t));
+  for (char* const bytes = value.data(); at < length_bytes;
+       at += sizeof(uint64_t)) {
+    const uint64_t word = random.Next();
+    std::memcpy(bytes + at, &word, sizeof(word));
   }
+  value.resize(length_bytes);
   return value;
 }
 
