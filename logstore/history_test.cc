@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/prng.h"
+#include "tests/support/test_size.h"
 
 namespace whale::logstore::history_test {
 namespace {
@@ -96,7 +97,7 @@ TEST(HistoryTest, LogOfAnOldEpochEndsAtTheNextStart) {
 // accepted; below, the owner still is.
 TEST(HistoryTest, AgreesWithAModelWhileEpochsAreForgotten) {
   Prng prng(11);
-  for (int round = 0; round < 200; ++round) {
+  for (int round = 0; round < SampleOrFull(30, 200); ++round) {
     History history;
     std::map<uint64_t, uint64_t> starts;  // by epoch
     uint64_t whole_below = 100;

@@ -219,16 +219,16 @@ TEST(IndexTest, AgreesWithAModelOnManyKeys) {
 }
 
 TEST(IndexTest, AgreesWithAModelOnFewKeys) {
-  CompareWithModel(2, 100, 500'000, 64);
+  CompareWithModel(2, 100, SampleOrFull(50'000, 500'000), 64);
 }
 
 TEST(IndexTest, AgreesWithAModelWhenHashesCollide) {
-  CompareWithModel(3, 3000, 200'000, 10);
+  CompareWithModel(3, 3000, SampleOrFull(40'000, 200'000), 10);
 }
 
 TEST(IndexTest, AgreesWithAModelWhenLinesAreCrowded) {
   // 20 bits: none of those that choose the line, so all pages fill from line 0.
-  CompareWithModel(4, 20'000, 400'000, 20);
+  CompareWithModel(4, 20'000, SampleOrFull(80'000, 400'000), 20);
 }
 
 TEST(IndexTest, AtMost24BytesPerRecord) {

@@ -611,7 +611,7 @@ TEST(PoolTest, InterruptedWorkLeavesOldOrNew) {
 // what the next one does.
 TEST(PoolTest, PowerLostAfterARestartLeavesOldOrNew) {
   Prng prng(10);
-  for (int round = 0; round < 2000; ++round) {
+  for (int round = 0; round < SampleOrFull(400, 2000); ++round) {
     TestPool test;
     Fill(*test.pool);
     test.memory.LosePowerAfter(static_cast<int>(prng.Below(4)));

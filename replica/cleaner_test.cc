@@ -33,7 +33,7 @@ TEST_F(CleanerTest, PoolThatIsWrittenManyTimesOverKeepsWhatIsLive) {
 }
 
 TEST_F(CleanerTest, RestartAtAnyMomentFindsTheSame) {
-  for (uint64_t seed = 1; seed <= 20; ++seed) {
+  for (uint64_t seed = 1; seed <= SampleOrFull(4u, 20u); ++seed) {
     Prng prng(seed);
     for (int i = 0; i < 3000; ++i) {
       const std::string key = Key(prng.Below(kKeys));

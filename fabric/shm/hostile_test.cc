@@ -24,6 +24,7 @@
 #include "fabric/shm/socket.h"
 #include "fabric/shm/test_support.h"
 #include "gtest/gtest.h"
+#include "tests/support/test_size.h"
 
 namespace whale::fabric::shm::hostile_test {
 namespace {
@@ -116,7 +117,7 @@ TEST(ShmHostileTest, ScribblingPeersHarmOnlyThemselves) {
     }
   });
   const ConnectionId good = server.AcceptNext();
-  for (uint64_t seed = 1; seed <= 60; ++seed) {
+  for (uint64_t seed = 1; seed <= SampleOrFull(15u, 60u); ++seed) {
     SCOPED_TRACE(seed);
     server.seen().clear();
     Child hostile(
@@ -147,7 +148,7 @@ TEST(ShmHostileTest, ScribblingPeersHarmOnlyThemselves) {
 // Writers of granted memory can reach its guard.
 TEST(ShmHostileTest, AScribbledGuardCrashesNobody) {
   TemporaryDirectory directory;
-  for (uint64_t seed = 1; seed <= 30; ++seed) {
+  for (uint64_t seed = 1; seed <= SampleOrFull(10u, 30u); ++seed) {
     Party server(directory / "server.sock", {.revoke_wait_us = 100});
     Child hostile([&](Child& parent) {
       Prng prng(seed);

@@ -14,6 +14,7 @@
 #include "fabric/shm/layout.h"
 #include "fabric/shm/test_support.h"
 #include "gtest/gtest.h"
+#include "tests/support/test_size.h"
 
 namespace whale::fabric::shm::process_test {
 namespace {
@@ -59,7 +60,7 @@ TEST(ShmProcessTest, PeersKilledAtAnyInstruction) {
   Party server(directory / "server.sock");
   Prng prng(42);
   size_t descriptors = 0;
-  for (int round = 0; round < 40; ++round) {
+  for (int round = 0; round < SampleOrFull(12, 40); ++round) {
     server.seen().clear();
     Child child([&](Child&) { return FloodServer(server.fabric().address()); });
     const ConnectionId connection = server.AcceptNext();

@@ -118,7 +118,7 @@ prepare() { # command...
   rm -rf "$control"
   control=$(mktemp -d "${TMPDIR:-/tmp}/whale-guest.XXXXXX")
   cp "$here/init.sh" "$control/init.sh"
-  printf '%q ' "$@" >"$control/command"
+  printf '%q ' ${WHALE_FULL_TESTS:+"WHALE_FULL_TESTS=$WHALE_FULL_TESTS"} "$@" >"$control/command"
   pwd >"$control/directory"
   [[ -z $share ]] || echo "$share" >"$control/share"
 }
