@@ -5,7 +5,7 @@ import shutil
 import threading
 
 from judge import Judge, now
-from support.cluster import COORDINATOR, run, wait_for
+from support.cluster import COORDINATOR, SHORT_LEASE, run, wait_for
 
 ABSENT_SERVER = 20
 
@@ -28,6 +28,7 @@ class Stage:
         self.waiters = []
         self._focus = random.randint(1, self.replicas)
         cluster.coordinator_flags += ["--replicas", str(self.replicas), "--key-tags"]
+        cluster.lease = SHORT_LEASE  # recoveries and declared losses wait for it
         # Space for two splits.
         cluster.server_flags = ["--shards", "2", "--pool-bytes", "304MiB", "--domain", "shm",
                                 "--spin", "10us"]

@@ -40,6 +40,22 @@ done
 among_servers() { # FROM: "cut" for all packets that a host sends to servers
   for host in 1 2 3; do [[ $host == "$1" ]] || echo "cut $1 $host"; done
 }
+# An exclusion may still be on its way when the network heals. So this waits until
+# all servers have replicated writes in the same epochs for longer than a lease.
+await_stable_epochs() { # WHAT
+  local stable_epochs='' stable_since=0
+  until_ok "$1" epochs_are_stable
+}
+epochs_are_stable() {
+  local epochs
+  epochs=$(client put key value --durability replicated >/dev/null && client status --json |
+    jq -c 'select(.suspicions == [] and all(.shards[]; .active and (.replicas | length) == 3)) |
+      [.shards[].epoch]')
+  if [[ -z $epochs || $epochs != "$stable_epochs" ]]; then
+    stable_epochs=$epochs stable_since=$SECONDS
+  fi
+  ((SECONDS - stable_since > 3))
+}
 for ((round = 1; round <= rounds; ++round)); do
   for host in 1 2 3; do
     next=$((host % 3 + 1))
@@ -56,14 +72,13 @@ for ((round = 1; round <= rounds; ++round)); do
     tell_network "cut $next $host"
     until_ok "no write while $host does not hear $next" client put key value
     tell_network heal
-    sleep 3 # an exclusion may still be on its way
-    until_ok "host $host or $next does not come back" has_members 3
+    await_stable_epochs "host $host or $next does not come back"
     # Nobody but clients hears the host, which hears everybody.
     mapfile -t cuts < <(among_servers "$host")
     tell_network "${cuts[@]}"
     until_ok "no write while no server hears $host" client put key value
     tell_network heal
-    until_ok "host $host does not come back" has_members 3
+    await_stable_epochs "host $host does not come back"
   done
 done
 tell_network "loss 0"

@@ -11,7 +11,7 @@ without_volume="--methods none,sm-rc,sm-ob,sm-dd"
 round_trips="jq -c '[.fabric, (.results[] | select(.epochs == 64) | .round_trips | round)]'"
 
 export WHALE_CLUSTER=127.0.0.1:$port
-start_cluster "$port" --redis-port 0 --shards 1 --pool-bytes 96MiB --lease 20s || exit 1
+start_cluster "$port" --redis-port 0 --shards 1 --pool-bytes 96MiB || exit 1
 expect_sh "shm" 0 '^\["shm",0,64,1,1,1\]$' "$bench | $round_trips"
 expect "the volume is deleted" 0 '^0$' echo "$("$whale" volume list | grep -c bench-mirror)"
 stop_cluster

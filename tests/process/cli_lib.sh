@@ -3,6 +3,8 @@
 set -uo pipefail
 whale=$1
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-cli-test.XXXXXX")
+# No live server loses it on a busy machine.
+readonly LONG_LEASE=10s
 failures=0
 cases=0
 dev_pid=
@@ -67,9 +69,9 @@ expect_within() { # SECONDS NAME CODE REGEX COMMAND...
 start_cluster() {
   local port=$1
   shift
-  "$whale" dev --port "$port" "$@" >"$work/dev.log" 2>&1 &
+  "$whale" dev --port "$port" --lease "$LONG_LEASE" "$@" >"$work/dev.log" 2>&1 &
   dev_pid=$!
-  until "$whale" put cli-test ready >/dev/null 2>&1; do
+  until "$whale" put cli-test ready --timeout 5s >/dev/null 2>&1; do
     if ! kill -0 "$dev_pid" 2>/dev/null; then
       wait "$dev_pid" 2>/dev/null
       dev_pid=

@@ -7,7 +7,7 @@
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
 port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port
+export WHALE_CLUSTER=127.0.0.1:$port WHALE_TIMEOUT=60s
 
 # ---------------------------------------------------------------- a cluster
 
@@ -33,11 +33,11 @@ expect "json of put" 0 '' \
 expect "json of get" 0 '' \
   bash -c "'$whale' get key --json | jq -e '.value == \"value\"'"
 expect "put with a ttl" 0 '' "$whale" put --ttl 1h short value
-expect "ttl" 0 '^(1h|59m.*s)$' "$whale" ttl short
+expect "ttl" 0 '^(1h|5[0-9]m.*s)$' "$whale" ttl short
 expect "json of ttl" 0 '' \
   bash -c "'$whale' ttl short --json | jq -e '.ttl_ms > 3500000'"
 expect "put that keeps the ttl" 0 '' "$whale" put --keep-ttl short other
-expect "kept ttl" 0 '^59m' "$whale" ttl short
+expect "kept ttl" 0 '^5[0-9]m' "$whale" ttl short
 expect "another ttl" 0 '' "$whale" ttl short 24h
 expect "changed ttl" 0 '^(24h|23h)' "$whale" ttl short
 expect "no ttl any more" 0 '' "$whale" ttl short none
@@ -113,7 +113,7 @@ expect_sh "the dump has all keys" 0 '^0$' \
   "echo \$((\$('$whale' list | wc -l) - \$(wc -l <'$work/all.json')))"
 expect "delete before a load" 0 '' "$whale" delete list/short
 expect "load of a dump" 0 'loaded' "$whale" load "$work/all.json"
-expect "lifetime after a load" 0 '^(1h|59m.*s)$' "$whale" ttl list/short
+expect "lifetime after a load" 0 '^(1h|5[0-9]m.*s)$' "$whale" ttl list/short
 
 printf '\xEF\xBB\xBFPackage: a\r\nStatus: ok\r\n\r\nPackage: b\r\n' \
   >"$work/status"

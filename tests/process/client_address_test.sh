@@ -5,6 +5,7 @@
 #
 #   client_address_test.sh WHALE
 coordinators=10.90.0.1:7400
+lease=10s
 # shellcheck source=tests/process/hosts_lib.sh
 source "$(dirname "$0")/hosts_lib.sh"
 for host in $(seq "$HOSTS"); do

@@ -6,6 +6,7 @@
 #
 #   compose_test.sh WHALE
 coordinators=coordinator:7400
+lease=10s
 # shellcheck disable=SC2034
 names=(- coordinator server-1 server-2 server-3)
 # shellcheck source=tests/process/hosts_lib.sh

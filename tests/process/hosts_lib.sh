@@ -3,6 +3,7 @@
 # loopback, as on Debian. Sourced, with WHALE as $1 and the addresses of the
 # coordinators in $coordinators. ${names[N]} has further names of host N, if any.
 # With network=bad, packets go through bad_network.py instead of the switch.
+# A test that loses no host sets a long $lease, with which lost hosts are not detected.
 # Needs root; exits with 77 otherwise.
 set -uo pipefail
 whale=$(realpath "$1")
@@ -16,7 +17,7 @@ work=$(mktemp -d "${TMPDIR:-/tmp}/whale-hosts-test.XXXXXX")
 readonly tag work
 processes=()
 client_timeout=60s
-export PATH=${whale%/*}:$PATH WHALE_POOL_BYTES=256MiB WHALE_LEASE=2s
+export PATH=${whale%/*}:$PATH WHALE_POOL_BYTES=256MiB WHALE_LEASE=${lease:-2s}
 
 cleanup() {
   trap - EXIT
@@ -56,7 +57,7 @@ until_ok() { # WHAT COMMAND...
   shift
   until "$@" >/dev/null 2>&1; do
     ((SECONDS < end)) || fail "$what"
-    sleep 0.1
+    sleep 0.2
   done
 }
 

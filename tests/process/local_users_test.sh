@@ -43,7 +43,7 @@ start() { # USER ARGUMENTS...
   install -d -m 700 -o "$user" "$work/data"
   : >"$work/log"
   setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups -- \
-    "$whale" dev --dir "$work/data" --port "$port" --shards 2 \
+    "$whale" dev --dir "$work/data" --port "$port" --shards 2 --lease 10s \
     --pool-bytes 256MiB "$@" >"$work/log" 2>&1 &
   dev=$!
   until grep -q 'Ctrl-C stops it' "$work/log"; do

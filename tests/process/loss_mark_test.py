@@ -4,7 +4,7 @@ and intact data stays readable.
 
   loss_mark_test.py WHALE [TEST...]
 
-With WHALE_LAST_RELEASE, the path of the last release's `whale`, that release
+With WHALE_LAST_RELEASE, the path of an earlier release's `whale`, that release
 suffers the loss, and the cluster is upgraded afterwards.
 """
 import os
@@ -15,7 +15,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, SERVERS, Cluster, reserve_ports, wait_for  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, SERVERS, SHORT_LEASE, Cluster, reserve_ports, wait_for)
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -28,6 +29,7 @@ class LossMarkTest(unittest.TestCase):
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT, shards=2))
+        self.cluster.lease = SHORT_LEASE  # each recovery waits for it
         self.cluster.start(whale=FIRST)
         self.cluster.wait_until_served_by(*SERVERS)
 

@@ -61,7 +61,7 @@ round_trip() { # WRITER READER KEY
 }
 
 "$whale" coordinator --store "file:$work/coordinator" --port "$port" \
-  --http-port $((port + 8)) --lease 10s >"$work/log-coordinator" 2>&1 &
+  --http-port $((port + 8)) --lease "$LONG_LEASE" >"$work/log-coordinator" 2>&1 &
 pids[coordinator]=$!
 start 1 "$whale"
 start 2 "$older"

@@ -8,6 +8,7 @@
 set -uo pipefail
 whale=$1
 pictures=${2-}
+export WHALE_TIMEOUT=60s
 for program in chromedriver curl jq; do
   if ! command -v "$program" >/dev/null; then
     echo "skipped: there is no $program"
@@ -42,7 +43,7 @@ start() { # NAME COMMAND...
 }
 start_coordinator() {
   start coordinator "$whale" coordinator --store "file:$work/store" --port "$port" \
-    --http-port $((port + 9)) --shards 3 --lease 1s
+    --http-port $((port + 9)) --shards 3 --lease 10s
 }
 start_server() { # ID
   start "server-$1" "$whale" serve --id "$1" --dir "$work/server-$1" --shards 3 \

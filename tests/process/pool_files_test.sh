@@ -25,7 +25,7 @@ start() { # ARGUMENT...
 has_ended() { ! kill -0 "$server"; }
 
 "$whale" coordinator --store "file:$work/coordinator" --port "$port" --replicas 1 --mirrors 0 \
-  --http-port $((port + 8)) >"$work/log-coordinator" 2>&1 &
+  --http-port $((port + 8)) --lease "$LONG_LEASE" >"$work/log-coordinator" 2>&1 &
 coordinator=$!
 start --shards 1 --pool-bytes 80MiB
 await "$whale" put key before

@@ -19,8 +19,8 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (COORDINATOR, SERVERS, Cluster, import_sdk,  # noqa: E402
-                             reserve_ports, wait_for)
+from support.cluster import (COORDINATOR, SERVERS, Cluster, growing_timeouts,  # noqa: E402
+                             import_sdk, reserve_ports, wait_for)
 
 WHALE = os.path.abspath(sys.argv.pop(1))
 PORT = reserve_ports()
@@ -29,12 +29,12 @@ aio = importlib.import_module("whale.aio")
 STALLS = (whale.Unavailable, whale.DeadlineExceeded)
 
 
-def retry(call):
+def retry(call, errors=STALLS):
     """Returns the result of the first call that does not time out."""
     results = []
 
     def attempt():
-        with contextlib.suppress(*STALLS):
+        with contextlib.suppress(errors):
             results.append(call())
         return results
     wait_for("a call to end in time", attempt)
@@ -49,7 +49,6 @@ class ClusterTest(unittest.TestCase):
         self.addCleanup(stack.close)
         self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         self.cluster = stack.enter_context(Cluster(WHALE, self.directory, PORT, self.shards))
-        self.cluster.coordinator_flags += ["--lease", "2s"]
         self.start()
         self.client = self.connect(60)
 
@@ -58,7 +57,9 @@ class ClusterTest(unittest.TestCase):
         self.cluster.wait_until_served_by(*SERVERS)
 
     def connect(self, timeout):
-        client = retry(lambda: whale.connect(self.cluster.address, timeout=timeout))
+        """The client has a longer timeout if the machine needs that to connect."""
+        timeouts = itertools.chain([timeout], growing_timeouts(2 * timeout))
+        client = retry(lambda: whale.connect(self.cluster.address, timeout=next(timeouts)))
         self.addCleanup(client.close)
         return client
 
@@ -71,16 +72,22 @@ class ClusterTest(unittest.TestCase):
 class CommitTest(ClusterTest):
 
     def test_commit_that_wrote_nothing_is_sent_again(self):
-        client = self.connect(0.3)
+        for timeout in growing_timeouts():
+            # A commit that times out on its way has an unknown outcome, and is not repeated.
+            with contextlib.suppress(whale.DeadlineExceeded):
+                self.repeat_commits(self.connect(timeout), value=b"%g" % timeout)
+                break
+
+    def repeat_commits(self, client, value):
         repeated, refilled, handled = (client.transaction() for _ in range(3))
         library = ctypes.CDLL("libwhale.so.0")
         library.whale_transaction_begin.restype = ctypes.c_void_p
         of_c = ctypes.c_void_p(library.whale_transaction_begin(client._session._handle))
         self.addCleanup(library.whale_transaction_free, of_c)
-        put = whale._mutations.struct_of(whale.Put("c", "1"), False)
+        put = whale._mutations.struct_of(whale.Put("c", value), False)
         self.assertEqual(library.whale_transaction_write(of_c, ctypes.byref(put)), 0)
-        repeated.put("repeated", "1")
-        refilled.put("dropped", "1")
+        repeated.put("repeated", value)
+        refilled.put("dropped", value)
 
         self.cluster.kill(*SERVERS)
         self.assertRaises(whale.Unavailable, repeated.commit)
@@ -88,19 +95,25 @@ class CommitTest(ClusterTest):
         self.assertRaises(whale.Unavailable, refilled.commit)
         self.assertEqual(library.whale_transaction_commit(of_c, 0, None), 14)
         with handled:
-            handled.put("handled", "1")
+            handled.put("handled", value)
             self.assertRaises(whale.Unavailable, handled.commit)
         self.cluster.start(*SERVERS)
         self.cluster.wait_until_served_by(*SERVERS)
         retry(lambda: client.put("session", "open"))
 
-        self.assertEqual(len(retry(repeated.commit).versions), 1)
-        refilled.put("refilled", "1")
-        retry(refilled.commit)
-        wait_for("the commit", lambda: library.whale_transaction_commit(of_c, 0, None) == 0)
+        self.assertEqual(len(retry(repeated.commit, whale.Unavailable).versions), 1)
+        refilled.put("refilled", value)
+        retry(refilled.commit, whale.Unavailable)
+
+        def commit_of_c():
+            code = library.whale_transaction_commit(of_c, 0, None)
+            if code == 4:
+                raise whale.DeadlineExceeded("outcome unknown")
+            return code == 0
+        wait_for("the commit", commit_of_c)
         self.assertEqual(
             self.client.get_many(["repeated", "refilled", "c", "dropped", "handled"]),
-            [b"1", b"1", b"1", None, None])
+            [value, value, value, None, None])
 
     def test_conflicts_and_unknown_outcomes_stay(self):
         async def commit_twice():

@@ -115,7 +115,6 @@ class SplitDataTest(LoadTest):
         self.assertEqual(self.dump(self.restore()), expected)
 
     def test_backup_that_a_split_overtakes_begins_again(self):
-        self.cluster.coordinator_flags += ["--lease", "20s"]
         self.start_cluster()
         with whale.connect(self.cluster.address, timeout=60) as client:
             for i in range(300):

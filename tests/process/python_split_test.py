@@ -14,7 +14,6 @@ from counting_load import COORDINATOR, LoadTest, wait_for
 class SplitTest(LoadTest):
 
     def test_three_shards_become_six_under_load(self):
-        self.cluster.coordinator_flags += ["--lease", "20s"]
         self.cluster.server_flags[-1] = "512MiB"
         self.cluster.start()
         self.cluster.tool("status", "--wait-whole")

@@ -23,7 +23,7 @@ import whale
 import whale.aio
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import DevCluster, reserve_ports  # noqa: E402
+from support.cluster import DevCluster, growing_timeouts, reserve_ports  # noqa: E402
 
 program = os.path.abspath(sys.argv.pop(1))
 PORT = reserve_ports()
@@ -212,10 +212,10 @@ class ClientTest(unittest.TestCase):
         client.write(whale.SetTtl("e", expires=datetime.datetime.fromtimestamp(0)))
         while client.read("e") is not None:
             pass
-        # The connection, too, may time out on a busy machine.
-        for _ in range(200):
+        for timeout in growing_timeouts():
+            options = {"cluster": ADDRESS, "timeout": f"{timeout}s"}
             with self.assertRaises(whale.Error) as failure:
-                whale.connect_with({"cluster": ADDRESS, "timeout": "300ms"}).read("e", replica=9)
+                whale.connect_with(options).read("e", replica=9)
             if "server 9" in str(failure.exception):
                 break
         self.assertIn("server 9 is not in", str(failure.exception))
@@ -350,7 +350,7 @@ class ClientTest(unittest.TestCase):
             "        except whale.Unavailable as error: print(error, flush=True)\n"
             "        os._exit(0)\n"
             "    os.wait()\n"
-            f"connect = lambda: whale.connect({ADDRESS!r})\n"
+            f"connect = lambda: whale.connect({ADDRESS!r}, timeout=60)\n"
             "client.put('fork', '1')\n"
             "fork(lambda: client.get('fork'))\n"
             "fork(connect)\n"
@@ -502,7 +502,7 @@ class AioTest(unittest.IsolatedAsyncioTestCase):
         self.assertTrue(cancelled.cancelled())
 
     async def test_closing_ends_operations(self):
-        async with whale.aio.connect(ADDRESS) as client:
+        async with whale.aio.connect(ADDRESS, timeout=60) as client:
             unfinished = client.put("k", "v")
         with self.assertRaisesRegex(whale.Error, "closed before the answer"):
             await unfinished

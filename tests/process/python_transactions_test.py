@@ -27,7 +27,7 @@ ACCOUNTS = [f"{{bank}}{i}" for i in range(4)]
 
 def setUpModule():
     global cluster
-    cluster = Cluster(PORT, "--key-tags", "--lease", "10s")
+    cluster = Cluster(PORT, "--key-tags")
 
 
 def tearDownModule():
@@ -35,7 +35,7 @@ def tearDownModule():
 
 
 def run(command, *arguments):
-    return subprocess.run([program, command, "--cluster", ADDRESS, *arguments],
+    return subprocess.run([program, command, "--cluster", ADDRESS, "--timeout", "60s", *arguments],
                           capture_output=True, check=True).stdout
 
 
@@ -136,7 +136,7 @@ class TransactionsTest(unittest.TestCase):
         with self.assertRaises(whale.WrongType):
             asyncio.run(get_in_loop())
         self.assertTrue(self.client.read("typed").typed)
-        command = [program, "get", "--cluster", ADDRESS, "typed"]
+        command = [program, "get", "--cluster", ADDRESS, "--timeout", "60s", "typed"]
         plain = subprocess.run(command, capture_output=True, check=False)
         self.assertEqual((plain.returncode, plain.stdout), (2, b""))
         self.assertIn(b"typed value (hash)", plain.stderr)

@@ -38,7 +38,7 @@ class ReadmeTest(unittest.TestCase):
         self.cluster = self.enterContext(DevCluster(str(WHALE), self.work, reserve_ports()))
 
     def output_of(self, *command):
-        environment = {**os.environ, "WHALE_CLUSTER": self.cluster.address,
+        environment = {**os.environ, "WHALE_CLUSTER": self.cluster.address, "WHALE_TIMEOUT": "60s",
                        "PATH": f"{WHALE.parent}:{os.environ['PATH']}"}
         result = subprocess.run(command, cwd=self.work, env=environment, text=True,
                                 capture_output=True, timeout=5 * DEADLINE_SECONDS)

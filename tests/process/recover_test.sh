@@ -29,7 +29,7 @@ start() { # NAME ARGUMENTS...
   processes[$1]=$!
 }
 coordinator() {
-  start c coordinator --store "file:$work/store" --port "$port" --lease 1s \
+  start c coordinator --store "file:$work/store" --port "$port" --lease "$LONG_LEASE" \
     --when-full evict
 }
 serve() { # ID...

@@ -59,7 +59,7 @@ class EventsTest(unittest.TestCase):
         self.cluster.server_flags = ["--shards", "1", "--pool-bytes", "256MiB"]
         self.start()
         for gateway in (1, 2):
-            self.cluster.start_gateway(PORT + gateway)
+            self.cluster.start_gateway(PORT + gateway, "--timeout", "60s")
 
     def start(self):
         self.cluster.start()

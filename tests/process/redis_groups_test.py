@@ -107,7 +107,6 @@ def repeat(step, port, stop):
 
 class GroupsTest(ClusterTest):
     cluster_flags = ["--shards", "2", "--pool-bytes", "256MiB", "--key-tags"]
-    lease = "2s"
 
     def start_gateway(self, port):
         gateway = self.enterContext(subprocess.Popen(

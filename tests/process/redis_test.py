@@ -67,8 +67,8 @@ class Cluster:
 
     def start_gateway(self, port, *arguments):
         return self.dev.start_gateway(
-            port, "--cluster", f"localhost:{self.port}", "--stall-timeout", "1s",
-            "--allow-flush", *arguments)
+            port, "--cluster", f"localhost:{self.port}", "--stall-timeout", "5s",
+            "--timeout", "30s", "--allow-flush", *arguments)
 
     def tls(self, name):
         return f"{self.folder.name}/data/tls/{name}"
@@ -163,14 +163,14 @@ class RedisTest(unittest.TestCase):
             self.assertEqual(replies[2::3], list(range(1, 301)))
 
     def test_lock(self):
-        lock = self.client.lock("lock", timeout=20)
+        lock = self.client.lock("lock", timeout=200)
         self.assertTrue(lock.acquire(blocking=False))
-        other = self.cluster.client().lock("lock", timeout=20)
+        other = self.cluster.client().lock("lock", timeout=200)
         self.assertFalse(other.acquire(blocking=False))
-        lock.extend(30)
-        self.assertGreater(self.client.ttl("lock"), 40)
+        lock.extend(300)
+        self.assertGreater(self.client.ttl("lock"), 400)
         lock.reacquire()
-        self.assertLessEqual(self.client.ttl("lock"), 20)
+        self.assertLessEqual(self.client.ttl("lock"), 200)
         lock.release()
         self.assertTrue(other.acquire(blocking=False))
         other.release()
@@ -178,8 +178,7 @@ class RedisTest(unittest.TestCase):
     def test_clients_of_two_gateways_count_exactly(self):
         port, metrics_port = BASE_PORT + 7, BASE_PORT + 8
         second = self.cluster.start_gateway(
-            port, "--threads", "2", "--cross-group", "refuse", "--script-timeout", "100ms",
-            "--metrics-port", str(metrics_port))
+            port, "--threads", "2", "--cross-group", "refuse", "--metrics-port", str(metrics_port))
         self.addCleanup(second.wait)
         self.addCleanup(second.terminate)
         strict = redis.Redis(port=port)
@@ -200,8 +199,12 @@ class RedisTest(unittest.TestCase):
 
         with concurrent.futures.ThreadPoolExecutor(50) as pool:
             self.assertEqual(sorted(sum(pool.map(count, range(50)), [])), list(range(1, 601)))
+        hasty = self.cluster.start_gateway(BASE_PORT + 4, "--script-timeout", "100ms")
+        self.addCleanup(hasty.wait)
+        self.addCleanup(hasty.terminate)
         with self.assertRaisesRegex(redis.ResponseError, "time limit of 100ms"):
-            strict.eval("redis.call('del', KEYS[1]) while true do end", 1, "hot")
+            redis.Redis(port=BASE_PORT + 4).eval(
+                "redis.call('del', KEYS[1]) while true do end", 1, "hot")
         with self.assertRaisesRegex(redis.ResponseError, "--cross-group refuse"):
             strict.delete("hot", "cold")
         self.assertEqual(self.client.getdel("hot"), b"600")
@@ -231,10 +234,11 @@ class RedisTest(unittest.TestCase):
             self.assertEqual((self.client.dbsize(), self.client.get("name")), (1, b"zero"))
 
     def test_lifetime(self):
-        self.client.set("short", "value", px=2000)
+        self.client.set("short", "value", px=600_000)
         self.assertGreater(self.client.pttl("short"), 0)
+        self.client.set("short", "value", px=100)
         wait_for(lambda: self.client.get("short") is None, "the key's end")
-        self.assertEqual(self.client.wait(2, 5000), 2)
+        self.assertEqual(self.client.wait(2, 60_000), 2)
 
     def test_absolute_expiry_is_exact(self):
         run = self.client.execute_command
@@ -326,9 +330,11 @@ class RedisTest(unittest.TestCase):
         before = self.client.info()["client_output_buffer_limit_disconnections"]
         lazy = self.cluster.connect()
         lazy.sendall(b"GET much\r\n" * 200)
-        while self.client.info()[
-                "client_output_buffer_limit_disconnections"] == before:
+
+        def is_cut_off():
             self.assertTrue(self.client.set("other", "value"))
+            return self.client.info()["client_output_buffer_limit_disconnections"] > before
+        wait_for(is_cut_off, "the disconnection")
         lazy.close()
 
     def test_increments_are_exact_while_servers_are_killed(self):

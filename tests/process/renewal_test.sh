@@ -35,7 +35,7 @@ start() { # NAME
   local arguments
   case $1 in
     coordinator) arguments=(coordinator --store "file:$work/store" --port "$port"
-      --http-port $((port + 9)) --tokens old/tokens) ;;
+      --http-port $((port + 9)) --tokens old/tokens --lease 10s) ;;
     gateway) arguments=(redis --tls --port $((port + 8))) ;;
     *) arguments=(serve --id "$1" --dir "$work/$1" --zone "$1" --coordinator "$WHALE_CLUSTER"
       --http-port $((port + $1)) --fabric tcp --fabric-listen "127.0.0.1:$((port + 10 + $1))"
@@ -102,5 +102,5 @@ for name in coordinator 2 3 1; do
   until_ok "the cluster does not recover from the restart of $name" is_healthy
   until_ok "the gateway does not recover from the restart of $name" gateway_puts "after $name"
 done
-[[ $("$whale" get key) == "after 1" ]] || fail "the last value is lost"
+[[ $("$whale" get key --timeout 60s) == "after 1" ]] || fail "the last value is lost"
 echo passed

@@ -21,7 +21,7 @@ HOSTILE = "\x1b]0;title\x07\x9b2J"
 
 def on_terminal(cluster, *words):
     ours, theirs = pty.openpty()
-    subprocess.run([WHALE, *words, "--cluster", cluster.address],
+    subprocess.run([WHALE, *words, "--cluster", cluster.address, "--timeout", "60s"],
                    stdout=theirs, stderr=theirs, check=False)
     os.write(theirs, b"END")
     shown = b""

@@ -12,7 +12,7 @@ address=localhost:$port
 failures=0
 cases=0
 
-"$whale" dev --tls --dir "$work/data" --port "$port" --shards 2 \
+"$whale" dev --tls --dir "$work/data" --port "$port" --shards 2 --lease 10s \
   --pool-bytes 256MiB --ready-file "$work/ready" >"$work/log" 2>&1 &
 dev=$!
 cleanup() {
@@ -49,11 +49,12 @@ expect() {
       "$name" "$got" "$code" "$regex" "${output:0:2000}"
   fi
 }
-epochs() {
+# Not the epochs: slow round trips begin a new one, with longer peer leases.
+configuration() {
   "$whale" status --json --timeout 50s "${admin[@]}" --cluster "localhost:$port" |
-    jq -c '[.shards[] | [.epoch, .policy]]'
+    jq -c '[.shards[] | [.placed, .policy]]'
 }
-before=$(epochs)
+before=$(configuration)
 
 expect "a client with certificate and token" 0 . put key value "${admin[@]}"
 expect "read-write is enough to write" 0 . put key value2 "${good[@]}" --token-file "$tls/read-write.token"
@@ -101,6 +102,6 @@ expect "expired certificate" 2 "has expired" status --tls-ca "$tls/ca.pem" \
   --tls-cert "$work/expired.pem" --tls-key "$tls/key.pem" --token-file "$tls/admin.token"
 
 expect "what was written is there" 0 "value2" get key "${admin[@]}"
-[[ $(epochs) == "$before" ]] || { echo "FAILED: something changed"; failures=$((failures + 1)); }
+[[ $(configuration) == "$before" ]] || { echo "FAILED: something changed"; failures=$((failures + 1)); }
 echo "$cases cases, $failures failed"
 [[ $failures -eq 0 ]]

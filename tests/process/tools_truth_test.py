@@ -8,13 +8,14 @@ import base64
 import json
 import os
 import random
+import shutil
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import Cluster, reserve_ports, run, wait_for  # noqa: E402
+from support.cluster import Cluster, growing_timeouts, reserve_ports, run, wait_for  # noqa: E402
 
 WHALE = os.path.abspath(sys.argv.pop(1))
 PORT = reserve_ports()
@@ -176,8 +177,15 @@ class ToolsTest(unittest.TestCase):
         cluster.kill(2)
         wait_for("a shard to wait", lambda: not cluster.status()["all_active"])
         for directory in (backups, self.work / "first"):
-            result = run(WHALE, "backup", "--json", "--cluster", cluster.address,
-                         "--timeout", "3s", directory, code=2)
+            for timeout in growing_timeouts(1):
+                earlier = set(directory.glob("0*"))
+                result = run(WHALE, "backup", "--json", "--cluster", cluster.address,
+                             "--timeout", f"{timeout}s", directory, code=2)
+                if result.stdout and len(json.loads(result.stdout)["skipped_shards"]) < 2:
+                    break
+                # The healthy shard has timed out, too.
+                for backup in set(directory.glob("0*")) - earlier:
+                    shutil.rmtree(backup)
             [shard] = json.loads(result.stdout)["skipped_shards"]
             self.assertIn(b"shard %d was unavailable" % shard, result.stderr)
         values, image = restored(backups, code=2)

@@ -23,7 +23,8 @@ export WHALE_SHARDS=$SHARDS WHALE_SOCKET_GROUP=
 export WHALE_TLS_CA=$work/access/ca.pem WHALE_TLS_CERT=$work/access/cert.pem
 export WHALE_TLS_KEY=$work/access/key.pem
 client() { # ARGUMENTS...
-  on 4 env WHALE_TOKEN_FILE="$work/access/admin.token" whale "$@" --cluster $coordinators
+  on 4 env WHALE_TOKEN_FILE="$work/access/admin.token" WHALE_TIMEOUT="$client_timeout" \
+    whale "$@" --cluster $coordinators
 }
 here() { # HOST FILE: the file as it is on the host
   sed "s|/etc/whale/whale.toml|$work/$1/whale.toml|; s|/etc/whale|$work/access|

@@ -19,9 +19,9 @@ import urllib.request
 from pathlib import Path
 from unittest import mock
 
-from volume_standbys import KILLS, Standbys
-from volume_users import (DEADLINE_SECONDS, PORT, WHALE, ClusterTest, children_of, read_line,
-                          skip_without, wait_for)
+from volume_standbys import KILLS, TAKEOVER_SECONDS, Standbys
+from volume_users import (DEADLINE_SECONDS, PORT, WHALE, ClusterTest, children_of,
+                          growing_timeouts, read_line, skip_without, wait_for)
 
 NBD_PORT = PORT + 40
 
@@ -38,6 +38,16 @@ class DiskTest(ClusterTest):
             self.finish(server, says="serving")
         self.uri = json.loads(line)["uri"]
         return server
+
+    def serve_with_short_timeout(self, size):
+        self.expect(WHALE, "volume", "create", self.volume, "--size", size)
+        for timeout in growing_timeouts(1):
+            server = self.start(WHALE, "volume", "serve", self.volume, "--json",
+                                "--socket", "disk.sock", "--timeout", f"{timeout}s")
+            if line := read_line(server.stdout):
+                self.uri = json.loads(line)["uri"]
+                return server
+            self.finish(server, code=2)
 
     def io(self, *commands, code=0, says=""):
         words = [word for command in commands for word in ("-c", command)]
@@ -140,7 +150,9 @@ class DiskTest(ClusterTest):
         self.expect(WHALE, "volume", "list", says=self.volume)
 
     def test_standbys_sit_out_an_outage_and_replace_a_stalled_writer(self):
-        group = self.standbys("--timeout", "3s", socket=lambda number: f"{number}.sock")
+        # The outage lasts until this timeout, and so for longer than a takeover takes.
+        group = self.standbys("--timeout", f"{TAKEOVER_SECONDS + 1}s",
+                              socket=lambda number: f"{number}.sock")
         self.await_service(group)
         self.uri = "nbd+unix:///?socket=0.sock"
         self.addCleanup(self.signal_cluster, signal.SIGCONT)
@@ -226,8 +238,7 @@ class DiskTest(ClusterTest):
         self.io("read -P 5 0 4k")
 
     def test_signal_ends_nbdkit_while_a_flush_stalls(self):
-        self.expect(WHALE, "volume", "create", self.volume, "--size", "1MiB")
-        server = self.serve("--socket", "disk.sock", "--timeout", "1s")
+        server = self.serve_with_short_timeout("1MiB")
         self.addCleanup(self.signal_cluster, signal.SIGCONT)
         self.signal_cluster(signal.SIGSTOP)
         self.start("qemu-io", "-f", "raw", "-c", "write -f 0 4k", self.uri)
@@ -249,8 +260,7 @@ class DiskTest(ClusterTest):
             self.fail("nbdkit outlives its parent")
 
     def test_flush_waits_for_a_stalled_cluster(self):
-        self.expect(WHALE, "volume", "create", self.volume, "--size", "1MiB")
-        server = self.serve("--socket", "disk.sock", "--timeout", "2s")
+        server = self.serve_with_short_timeout("1MiB")
         self.addCleanup(self.signal_cluster, signal.SIGCONT)
         self.signal_cluster(signal.SIGSTOP)
         client = self.start("qemu-io", "-f", "raw", "-t", "writeback", "-c", "write -P 4 0 4k",
@@ -262,7 +272,7 @@ class DiskTest(ClusterTest):
         self.io("read -P 4 0 4k")
 
     def test_zz_full_pool_is_a_full_disk(self):  # last, because it fills the cluster
-        server = self.serve("--socket", "disk.sock", "--size", "1GiB", "--timeout", "2s")
+        server = self.serve_with_short_timeout("1GiB")
         client = self.connect()
         megabytes = 0
         while "wrote" in (reply := self.ask(client, f"write -f -P 7 {megabytes}M 1M")):

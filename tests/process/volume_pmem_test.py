@@ -17,7 +17,8 @@ import unittest
 from pathlib import Path
 
 from volume_standbys import KILLS, Standbys
-from volume_users import DEADLINE_SECONDS, WHALE, ClusterTest, read_line, wait_for
+from volume_users import (DEADLINE_SECONDS, WHALE, ClusterTest, growing_timeouts, read_line,
+                          wait_for)
 
 if len(sys.argv) < 2:
     print("skipped: needs libpmemobj-dev: deploy/install_packages.sh --volumes")
@@ -45,12 +46,16 @@ class PmemTest(ClusterTest):
         """Returns each thread's count of transactions, as the volume has them."""
         return self.counts(self.expect(*self.command(pool, 0, 0)))
 
-    def start_bank(self, pool, transactions=10, flags=()):
+    def start_bank(self, pool, transactions=10, timeouts=(60,)):
         """Returns once each of four threads has acknowledged so many more transactions."""
         Path("acks").write_bytes(b"")
-        bank = self.start(*self.command(pool, 4, FOREVER, "acks", flags=flags))
-        line = read_line(bank.stdout)
-        if not line:
+        for timeout in timeouts:
+            flags = ("--timeout", f"{timeout}s", "--quiet")
+            bank = self.start(*self.command(pool, 4, FOREVER, "acks", flags=flags))
+            if line := read_line(bank.stdout):
+                break
+            bank.wait(DEADLINE_SECONDS)
+        else:
             self.finish(bank, says="ok")
         self.found = self.counts(line)
         wait_for("transactions", lambda: bank.poll() is not None or all(
@@ -202,7 +207,7 @@ class PmemTest(ClusterTest):
         self.assertEqual(self.recover("other"), [3, 0, 0, 0])
 
     def test_program_waits_for_a_stalled_cluster(self):
-        bank = self.start_bank("pool", flags=("--timeout", "2s", "--quiet"))
+        bank = self.start_bank("pool", timeouts=growing_timeouts(2))
         self.addCleanup(self.signal_cluster, signal.SIGCONT)
         self.signal_cluster(signal.SIGSTOP)
         before = acknowledged()

@@ -10,6 +10,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import DEADLINE_SECONDS, wait_for  # noqa: E402
 
 KILLS = int(os.environ.get("WHALE_KILLS", 1))
+# No live writer is silent for so long on a busy machine.
+TAKEOVER_SECONDS = 6
 
 
 class Standbys:
@@ -17,7 +19,9 @@ class Standbys:
 
     def __init__(self, directory: Path, command: Callable[[int], Sequence[object]],
                  environment: dict[str, str] | None = None) -> None:
-        self.directory, self.command, self.environment = directory, command, environment
+        self.directory, self.command = directory, command
+        self.environment = {**(environment or os.environ),
+                            "WHALE_TAKEOVER_AFTER": f"{TAKEOVER_SECONDS}s"}
         self.processes: list[subprocess.Popen[bytes]] = []
         self.writer = -1
         self.takeovers = 0

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import IO, Optional
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (DEADLINE_SECONDS, DevCluster, children_of, pause,  # noqa: E402
-                             reserve_ports, wait_for)
+from support.cluster import (DEADLINE_SECONDS, DevCluster, children_of,  # noqa: E402
+                             growing_timeouts, pause, reserve_ports, sample_or_full, wait_for)
 
-__all__ = ["DEADLINE_SECONDS", "children_of", "wait_for"]
+__all__ = ["DEADLINE_SECONDS", "children_of", "growing_timeouts", "sample_or_full", "wait_for"]
 
 WHALE = os.path.abspath(sys.argv.pop(1))
 PORT = reserve_ports()
@@ -47,14 +47,13 @@ def read_line(pipe: Optional[IO[bytes]]) -> str:
 class ClusterTest(unittest.TestCase):
     """The tests of a class share a cluster. Each has a directory of its own."""
     cluster_flags = ["--shards", "2", "--pool-bytes", "256MiB"]
-    lease = "60s"
     cluster: DevCluster
 
     @classmethod
     def setUpClass(cls) -> None:
         directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="whale-volume-test."))
         cls.cluster = cls.enterClassContext(DevCluster(
-            WHALE, Path(directory), PORT, "--lease", cls.lease, *cls.cluster_flags))
+            WHALE, Path(directory), PORT, "--lease", "60s", *cls.cluster_flags))
 
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory(prefix="whale-volume-test.")

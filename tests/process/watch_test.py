@@ -12,7 +12,7 @@ import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from volume_users import WHALE, ClusterTest, children_of, read_line  # noqa: E402
+from volume_users import WHALE, ClusterTest, children_of, growing_timeouts, read_line  # noqa: E402
 
 DATABASE_2 = b"\xffwhale\xff\x93\xd1\x8e\xb7\xe4\xa9\xc2\xf5/d\x02"
 
@@ -63,9 +63,8 @@ class OutputTest(Watching):
 
     def test_a_stalled_cluster(self):
         patient = self.watch("--timeout", "1h")
-        # On a busy machine, so short a timeout may end the start.
-        for _ in range(100):
-            hasty = self.start(WHALE, "watch", "--timeout", "300ms")
+        for timeout in growing_timeouts():
+            hasty = self.start(WHALE, "watch", "--timeout", f"{timeout}s")
             if "from now on" in read_line(hasty.stderr):
                 break
         self.signal_cluster(signal.SIGSTOP)
@@ -80,7 +79,7 @@ class OutputTest(Watching):
 
 
 class FailoverTest(Watching):
-    cluster_flags = ["--pool-bytes", "256MiB", "--lease", "2s"]
+    cluster_flags = ["--pool-bytes", "256MiB"]
 
     def test_each_change_comes_once_and_in_order(self):
         watch = self.watch()

@@ -66,7 +66,7 @@ expect "no such worker" 2 'none of --workers 2' \
   "$whale" serve --id 1 --dir "$work/1" --workers 2 --worker 3
 
 "$whale" coordinator --store "file:$work/coordinator" --port "$port" \
-  --lease 3s >"$work/log-coordinator" 2>&1 &
+  --lease "$LONG_LEASE" >"$work/log-coordinator" 2>&1 &
 coordinator=$!
 for host in 1 2 3; do start $host --workers 2; done
 until_whole

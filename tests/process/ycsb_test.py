@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import SERVERS, Cluster, reserve_ports, run  # noqa: E402
+from support.cluster import SERVERS, Cluster, growing_timeouts, reserve_ports, run  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -78,8 +78,11 @@ class YcsbTest(unittest.TestCase):
         self.assertIn(b"has no record",
                       self.ycsb("--phase", "run", "--operations", 0, "--verify", code=2).stderr)
         self.cluster.kill(*SERVERS)
-        done = run(WHALE, "bench", "ycsb", "--cluster", self.cluster.address, "--phase", "load",
-                   "--records", 5, "--pipeline", 5, "--timeout", "2s", code=2)
+        for timeout in growing_timeouts():
+            done = run(WHALE, "bench", "ycsb", "--cluster", self.cluster.address, "--phase", "load",
+                       "--records", 5, "--pipeline", 5, "--timeout", f"{timeout}s", code=2)
+            if b"Operations" in done.stdout:  # it has connected
+                break
         self.assertEqual(re.findall(rb"\[(.*)\], Operations, (.*)", done.stdout),
                          [(b"INSERT", b"0"), (b"INSERT-FAILED", b"5")])
 

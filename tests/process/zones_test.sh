@@ -37,7 +37,7 @@ expect "a zone with a blank" 2 'is not a zone; write' \
   "$whale" serve --id 1 --dir "$work/1" --zone "rack 1"
 
 start coordinator coordinator --store "file:$work/coordinator" --port "$port" \
-  --http-port $((port + 9))
+  --http-port $((port + 9)) --lease "$LONG_LEASE"
 serve 1
 serve 2
 serve 3 --zone rack-3

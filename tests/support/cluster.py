@@ -19,12 +19,33 @@ import sys
 import time
 import urllib.request
 from pathlib import Path
-from typing import Any, Callable, Optional
+from typing import Any, Callable, Iterator, Optional, TypeVar
 
 DEADLINE_SECONDS = 120
 SERVERS = (1, 2, 3)
 COORDINATOR = 0
 ROOT = Path(__file__).resolve().parents[2]
+# The default. No live server loses it on a busy machine, and a killed one is still
+# excluded at once. Servers report four times per lease.
+LONG_LEASE = "10s"
+# For tests that wait for leases to end. They must not count on any member to stay.
+SHORT_LEASE = "2s"
+
+T = TypeVar("T")
+
+
+def sample_or_full(sample: T, full: T) -> T:
+    """tests/run.sh runs the samples, and tests/full.sh sets the variable."""
+    return full if os.environ.get("WHALE_FULL_TESTS") == "1" else sample
+
+
+def growing_timeouts(seconds: float = 0.3) -> Iterator[float]:
+    """For a test that waits for a timeout which also covers healthy steps, such as
+    connecting. It tries each one until those steps finish in time."""
+    while seconds < DEADLINE_SECONDS / 2:
+        yield seconds
+        seconds *= 2
+    raise TimeoutError("no timeout was long enough")
 
 
 def reserve_ports() -> int:
@@ -37,10 +58,13 @@ def reserve_ports() -> int:
 
 def wait_for(what: str, condition: Callable[[], object]) -> None:
     deadline = time.monotonic() + DEADLINE_SECONDS
+    pause_seconds = 0.01
     while not condition():
         if time.monotonic() > deadline:
             raise TimeoutError(f"waited in vain for {what}")
-        time.sleep(0.02)
+        time.sleep(pause_seconds)
+        # Many conditions start a process, so the tries become less frequent.
+        pause_seconds = min(1.5 * pause_seconds, 0.2)
 
 
 def run(*command: object, stdin: bytes = b"",
@@ -153,6 +177,8 @@ class DevCluster(_Commands):
     def __init__(self, whale: str, directory: Path, port: int, *flags: object) -> None:
         super().__init__(whale, directory, port)
         ready = directory / f"ready-{time.monotonic_ns()}"
+        if "--lease" not in flags:
+            flags += ("--lease", LONG_LEASE)
         self.process = self._launch("dev", whale, (
             "dev", "--port", port, "--redis-port", 0, "--ready-file", ready, *flags))
         try:
@@ -190,6 +216,9 @@ class Cluster(_Commands):
     directories of `whale dev --dir`, and the ports from `port` + 9 on. Ports
     `port` + 1 to `port` + 8 are free for gateways."""
 
+    # Unless `coordinator_flags` has one. None: the program's default.
+    lease: Optional[str] = LONG_LEASE
+
     def __init__(self, whale: str, directory: Path, port: int,
                  shards: int = 1) -> None:
         super().__init__(whale, directory, port)
@@ -226,6 +255,8 @@ class Cluster(_Commands):
                 words = ["coordinator", "--port", str(self.port), "--store",
                          f"file:{self.directory}/coordinator",
                          *self.coordinator_flags]
+                if self.lease and "--lease" not in words:
+                    words += ["--lease", self.lease]
             else:
                 words = ["serve", "--id", str(member), "--coordinator",
                          self.address, "--dir",

@@ -69,6 +69,7 @@ def reconnect_host(child: int) -> None:
 
 
 class FaultyCluster(Cluster):
+    lease = None  # a longer one turns the detection of lost hosts off
     _preload = ""
 
     def use_disks(self) -> None:
