@@ -21,13 +21,14 @@ from events import EVENTS  # noqa: E402
 from judge import now, number_in  # noqa: E402
 from rows import PREFIX, Count, Get, Put, Transaction  # noqa: E402
 from stage import Stage  # noqa: E402
-from support.cluster import COORDINATOR, Cluster, import_sdk, reserve_ports  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, Cluster, import_sdk, reserve_ports, sample_or_full)
 from tool_rows import Dump, List, Watch  # noqa: E402
 from volume_rows import Export, Volume  # noqa: E402
 
 ROWS = (Put, Transaction, Volume, Get, Count, List, Dump, Watch, Export, Backup)
-SAMPLE = ("split+failover", "absent-replacement+graceful-restart", "declare-lost+recover",
-          "drain+old-pool", "rollback")
+SAMPLE = ["split+failover", "declare-lost+recover"] + sample_or_full(
+    [], ["absent-replacement+graceful-restart", "drain+old-pool", "rollback"])
 
 
 def events_of(seed):

@@ -2,7 +2,7 @@
 # The commands of docs/deploy.md for a cluster that survives the loss of any host, word for
 # word: etcd, a coordinator and a server on each of three hosts. Each host in turn
 # is cut off without a word, the one with the leading coordinator too. Clients on a
-# fourth host write meanwhile.
+# fourth host write meanwhile. Without WHALE_FULL_TESTS=1, only host 1 is cut off.
 # Needs root, to make network namespaces, and etcd; exits with 77 otherwise.
 #
 #   any_host_test.sh WHALE
@@ -21,14 +21,14 @@ done
 until_ok "the cluster does not start" client put greeting "hello, whale"
 until_ok "not all servers are members" has_members 3
 
-for host in 1 2 3; do
+for host in "${victims[@]}"; do
   unplug $host
   until_ok "host $host is still needed" has_members 2
   until_ok "no write without host $host" client put "key-$host" "without $host"
   plug_in $host
   until_ok "host $host does not come back" has_members 3
 done
-for host in 1 2 3; do
+for host in "${victims[@]}"; do
   [[ $(client get "key-$host") == "without $host" ]] || fail "a write is lost"
 done
 echo "passed"

@@ -57,7 +57,7 @@ epochs_are_stable() {
   ((SECONDS - stable_since > 3))
 }
 for ((round = 1; round <= rounds; ++round)); do
-  for host in 1 2 3; do
+  for host in "${victims[@]}"; do
     next=$((host % 3 + 1))
     # The host vanishes.
     mapfile -t cuts < <(for other in 1 2 3 4; do

@@ -25,7 +25,9 @@
 namespace whale::process_test::cleaning_test {
 namespace {
 
-constexpr uint64_t kKeys = 50'000;  // half of what the pools can hold
+// The writer's keys fill half of what the pools can hold.
+const uint64_t kKeys = SampleOrFull(12'500, 50'000);
+const size_t kWriterValueBytes = SampleOrFull(4000, 1000);
 constexpr size_t kValueBytes = 1000;
 constexpr int kTimeoutMs = 60'000;
 
@@ -60,7 +62,7 @@ class Writer {
     for (uint64_t i = 0; !stop_; ++i) {
       const uint64_t key = i < kKeys ? i : random.Below(kKeys);
       std::string value = absl::StrCat(i, " ");
-      value.resize(kValueBytes, 'v');
+      value.resize(kWriterValueBytes, 'v');
       if (random.Chance(0.1)) value.clear();
       // A deadline that passes leaves the outcome open, so try again.
       while (!(value.empty() ? Deleted(key) : Put(key, value))) {
@@ -164,7 +166,8 @@ TEST(CleaningTest, KeysThatComeAndGoBesideColdDataDoNotFillThePools) {
   constexpr uint64_t kRecordBytes = 192 + 64;  // of a put and its delete
   constexpr uint64_t kHeaderBytes = 64;
   constexpr size_t kInFlight = 256;
-  const uint64_t pools = FromEnvironment("PROCESS_TEST_POOLS", 3);
+  const uint64_t pools =
+      FromEnvironment("PROCESS_TEST_POOLS", SampleOrFull(2, 3));
   const uint64_t shards = FromEnvironment("PROCESS_TEST_SHARDS", 1);
   Cluster cluster({"--lease", kShortLease, "--shards", std::to_string(shards),
                    "--pool-bytes", std::to_string(pool_bytes)});

@@ -11,9 +11,10 @@ from typing import Optional
 import whale
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, SERVERS, Cluster, reserve_ports, wait_for  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, SERVERS, Cluster, reserve_ports, sample_or_full, wait_for)
 
-__all__ = ["COORDINATOR", "SERVERS", "WHALE", "LoadTest", "wait_for"]
+__all__ = ["COORDINATOR", "SERVERS", "WHALE", "LoadTest", "sample_or_full", "wait_for"]
 
 WHALE = os.path.abspath(sys.argv.pop(1))
 PORT = reserve_ports()
@@ -50,7 +51,7 @@ class Counter(threading.Thread):
 
     def run(self) -> None:
         try:
-            while not self.stops.wait(0.005):
+            while not self.stops.wait(sample_or_full(0.05, 0.005)):
                 for i in range(self.KEYS):
                     self.count(i)
                 self.rounds += 1

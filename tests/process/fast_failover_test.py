@@ -15,7 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (  # noqa: E402
-    COORDINATOR, LONG_LEASE, SERVERS, SHORT_LEASE, reserve_ports, wait_for)
+    COORDINATOR, LONG_LEASE, SERVERS, SHORT_LEASE, reserve_ports, sample_or_full, wait_for)
 from support.faults import FaultyCluster, lose_host, reconnect_host  # noqa: E402
 from support.rising_keys import RespStore, RisingKeys  # noqa: E402
 
@@ -30,6 +30,7 @@ class FastFailoverTest(unittest.TestCase):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
         self.cluster = self.enterContext(FaultyCluster(WHALE, directory, PORT, shards))
         self.cluster.coordinator_flags += flags
+        self.cluster.domain = sample_or_full("shm", None)
         if tcp:
             self.cluster.use_tcp()
         if disks:

@@ -16,6 +16,9 @@ tag=whale-$$
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-hosts-test.XXXXXX")
 readonly tag work
 processes=()
+# The hosts that fail in turn.
+victims=(1)
+[[ ${WHALE_FULL_TESTS-} != 1 ]] || victims+=(2 3)
 client_timeout=60s
 export PATH=${whale%/*}:$PATH WHALE_POOL_BYTES=256MiB WHALE_LEASE=${lease:-2s}
 

@@ -34,7 +34,9 @@ client put key "without server 2" >/dev/null || fail "no write without server 2"
 plug_in 2
 until_ok "server 2 does not come back" has_members 3
 [[ $(client get key) == "without server 2" ]] || fail "the write is lost"
-client bench ycsb --records 1000 --operations 20000 --pipeline 8 --quiet \
+operations=2000
+[[ ${WHALE_FULL_TESTS-} != 1 ]] || operations=20000
+client bench ycsb --records 1000 --operations "$operations" --pipeline 8 --quiet \
   --verify >"$work/log-bench" 2>&1 || fail "the replicas differ"
 
 refusal=$(on 4 whale get key --cluster $coordinators 2>&1)

@@ -24,7 +24,7 @@ class RestartTest(LoadTest):
         self.assertEqual({process.returncode for process in processes}, {0})
 
     def wait_until_whole(self):
-        self.cluster.tool("status", "--wait-whole")
+        self.cluster.tool("status", "--wait-whole", "--interval", "100ms")
 
     def primaries(self):
         return collections.Counter(

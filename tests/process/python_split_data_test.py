@@ -17,11 +17,12 @@ from pathlib import Path
 
 import redis
 import whale
-from counting_load import COORDINATOR, SERVERS, WHALE, LoadTest, wait_for
+from counting_load import COORDINATOR, SERVERS, WHALE, LoadTest, sample_or_full, wait_for
 
 SAMPLE = Path(__file__).resolve().parent.parent / "releases" / "samples" / "format11.tar.xz"
 STEPS = ("copy", "name", "give_up", "finish", "take_over", "drop")
 VICTIMS = ("parent", "child", "coordinator")
+SHARDS_AFTER = sample_or_full(4, 6)
 
 
 def contents(lines):
@@ -41,7 +42,7 @@ class SplitDataTest(LoadTest):
         return process
 
     def start_cluster(self):
-        self.cluster.server_flags[-1] = "512MiB"
+        self.cluster.server_flags[-1] = sample_or_full("352MiB", "512MiB")
         self.cluster.start()
         self.cluster.tool("status", "--wait-whole")
 
@@ -88,10 +89,10 @@ class SplitDataTest(LoadTest):
         self.start_counters(timeout=60)
         load = self.start(*ycsb, "--phase", "run", "--operations", 2000, "--rate", 500)
 
-        self.split(6)
-        while self.backup()["shards"] < 6:  # these meet the splits
+        self.split(SHARDS_AFTER)
+        while self.backup()["shards"] < SHARDS_AFTER:  # these meet the splits
             pass
-        self.split(6, "--wait")
+        self.split(SHARDS_AFTER, "--wait")
         self.assertEqual(load.wait(), 0)
         self.wait_for_progress()
         self.finish_counters()
@@ -110,7 +111,7 @@ class SplitDataTest(LoadTest):
         pools = [f"--pool={pool}" for pool in self.cluster.pools()]
         dumped = subprocess.check_output([WHALE, "dump", "--format", "json", "-", *pools])
         self.assertEqual(contents(dumped), expected)
-        self.assertIn(b"shard 5: epoch", subprocess.check_output(
+        self.assertIn(b"shard %d: epoch" % (SHARDS_AFTER - 1), subprocess.check_output(
             [WHALE, "log", "verify", self.cluster.pools()[0]]))
         self.assertEqual(self.dump(self.restore()), expected)
 
@@ -163,6 +164,7 @@ class SplitDataTest(LoadTest):
 
     def test_kills_lose_no_key(self):
         cases = [("copy", "parent"), ("name", "coordinator"), ("finish", "child")]
+        cases = sample_or_full(cases[:1], cases)
         if os.environ.get("WHALE_SPLIT_KILLS") == "all":
             cases = [(step, victim) for step in STEPS for victim in VICTIMS]
         self.cluster.server_flags[-1] = f"{128 * (3 + len(cases))}MiB"
@@ -204,7 +206,7 @@ class SplitDataTest(LoadTest):
         for tag, pipeline in watchers.items():
             pipeline.watch(tag + b"a")
 
-        self.split(6, "--wait")
+        self.split(SHARDS_AFTER, "--wait")
         while cursor:
             cursor, more = gateway.scan(cursor)
             scanned += more

@@ -21,10 +21,11 @@ import unittest
 import redis
 
 sys.dont_write_bytecode = True
-from volume_users import DEADLINE_SECONDS, PORT, WHALE, ClusterTest, wait_for  # noqa: E402
+from volume_users import (  # noqa: E402
+    DEADLINE_SECONDS, PORT, WHALE, ClusterTest, sample_or_full, wait_for)
 
 KILLS = int(sys.argv.pop(1)) if sys.argv[1:] and sys.argv[1].isdigit() else 2
-MGETS_PER_KILL = 2000
+MGETS_PER_KILL = sample_or_full(500, 2000)
 GATEWAY_PORTS = [PORT + 20 + i for i in range(4)]
 # After these, a write may have taken effect or not.
 LOSSES = (redis.ConnectionError, redis.TimeoutError)

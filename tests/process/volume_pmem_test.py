@@ -4,7 +4,7 @@ the pool file stands for another host.
 
   volume_pmem_test.py WHALE PMEM_BANK [TEST...]
 
-WHALE_KILLS: how often the program is killed (5; beside standbys 1).
+WHALE_KILLS: how often the program is killed (2, at full size 5; beside standbys 1).
 """
 import json
 import os
@@ -18,7 +18,7 @@ from pathlib import Path
 
 from volume_standbys import KILLS, Standbys
 from volume_users import (DEADLINE_SECONDS, WHALE, ClusterTest, growing_timeouts, read_line,
-                          wait_for)
+                          sample_or_full, wait_for)
 
 if len(sys.argv) < 2:
     print("skipped: needs libpmemobj-dev: deploy/install_packages.sh --volumes")
@@ -69,7 +69,7 @@ class PmemTest(ClusterTest):
     def test_kills_lose_nothing_that_was_acknowledged(self):
         choice = random.Random(1)
         acks = (0, 0, 0, 0)
-        for _ in range(int(os.environ.get("WHALE_KILLS", 5))):
+        for _ in range(int(os.environ.get("WHALE_KILLS", sample_or_full(2, 5)))):
             pool = choice.choice(("host1", "host2"))
             bank = self.start_bank(pool, choice.randint(1, 200))
             self.assert_has(self.found, acks)

@@ -218,6 +218,8 @@ class Cluster(_Commands):
 
     # Unless `coordinator_flags` has one. None: the program's default.
     lease: Optional[str] = LONG_LEASE
+    # The same for `server_flags`. A new pool of domain disk is first written in full.
+    domain: Optional[str] = sample_or_full("shm", None)
 
     def __init__(self, whale: str, directory: Path, port: int,
                  shards: int = 1) -> None:
@@ -226,6 +228,8 @@ class Cluster(_Commands):
         self.server_flags = ["--shards", str(shards),
                              "--pool-bytes", f"{72 * shards}MiB"]
         self.processes: dict[int, "subprocess.Popen[bytes]"] = {}
+        if (directory / "server-1").exists():
+            self.domain = None
 
     def __enter__(self) -> "Cluster":
         return self
@@ -262,6 +266,8 @@ class Cluster(_Commands):
                          self.address, "--dir",
                          f"{self.directory}/server-{member}",
                          *self.server_flags]
+                if self.domain and "--domain" not in words:
+                    words += ["--domain", self.domain]
             words += ["--http-port", str(self.http_port(member))]
             self.processes[member] = self._launch(member, whale, words)
 

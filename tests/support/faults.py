@@ -69,7 +69,9 @@ def reconnect_host(child: int) -> None:
 
 
 class FaultyCluster(Cluster):
-    lease = None  # a longer one turns the detection of lost hosts off
+    # As shipped, because bench/failover/ measures this cluster.
+    lease = None
+    domain = None
     _preload = ""
 
     def use_disks(self) -> None:
