@@ -101,7 +101,8 @@ class PoolViewTest : public testing::Test {
   void Damage(uint32_t server, const std::string& key) {
     std::fstream file(Path(server),
                       std::ios::in | std::ios::out | std::ios::binary);
-    std::string bytes((std::istreambuf_iterator<char>(file)), {});
+    std::string bytes(std::filesystem::file_size(Path(server)), '\0');
+    file.read(bytes.data(), std::ssize(bytes));
     const size_t at = bytes.find(key);
     ASSERT_NE(at, bytes.npos);
     file.seekp(static_cast<std::streamoff>(at));
