@@ -22,10 +22,10 @@ until_ok "the cluster does not start" client put greeting "hello, whale"
 until_ok "not all servers are members" has_members 3
 
 for host in "${victims[@]}"; do
-  unplug $host
+  unplug "$host"
   until_ok "host $host is still needed" has_members 2
   until_ok "no write without host $host" client put "key-$host" "without $host"
-  plug_in $host
+  plug_in "$host"
   until_ok "host $host does not come back" has_members 3
 done
 for host in "${victims[@]}"; do
