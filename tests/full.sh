@@ -35,7 +35,7 @@ export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
   fuzzers failover links crossing upgrade soak redis)
-readonly LAST_RELEASE=fcaa507c RELEASE_OF_VERSION_11=d7ee058
+readonly LAST_RELEASE=7ad75a8c RELEASE_OF_VERSION_12=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 
 run_tests() {
   tests/run.sh
@@ -128,10 +128,11 @@ build_release() { # commit
 run_upgrade() {
   local commit old
   deploy/build.sh --tests
-  for commit in "$LAST_RELEASE" "$RELEASE_OF_VERSION_11"; do
+  for commit in "$LAST_RELEASE" "$RELEASE_OF_VERSION_12" "$RELEASE_OF_VERSION_11"; do
     old=${OLD_WHALE:-$(build_release "$commit")}
     tests/releases/rolling_upgrade.py "$old" build/release/tools/whale
-    if [[ $commit == "$LAST_RELEASE" && $("$old" --version) == *" to 12"* ]]; then
+    # Version 11 has no volumes.
+    if [[ $("$old" --version) != *"speaks version 11,"* ]]; then
       WHALE_LAST_RELEASE=$old tests/process/loss_mark_test.py build/release/tools/whale
     fi
     OLD_WHALE=$old WHALE_SPLIT_KILLS=all \

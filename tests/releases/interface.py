@@ -33,7 +33,7 @@ CLUSTER_COMMANDS = (
     "backup {0}/backup --verify", "restore {0}/backup --overwrite",
     "admin declare-lost 0", "volume create disk --size 4096", "volume list",
     "volume export disk {0}/image", "volume import copy {0}/image",
-    "volume delete disk")
+    "volume delete disk", "scan")
 LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
                   "doctor --dir {0}")
 
@@ -260,15 +260,8 @@ def collect(whale: str, source: Path, library: Optional[str]) -> set[str]:
     return facts
 
 
-# The help showed these defaults, but a flag that was left out changed nothing.
-MISPRINTS = {f"default whale admin set-policy --{flag}" for flag in (
-    "by-value-max-bytes = 0", "copy-bytes-per-second = 0", "lease = 0",
-    "min-replicas = 0", "mirrors = 0", "session-lease = 0",
-    "when-full = refuse", "window-bytes = 0")}
-
-
 def released() -> set[str]:
-    return set(RELEASED.read_text().splitlines()) - MISPRINTS
+    return set(RELEASED.read_text().splitlines())
 
 
 def record(facts: set[str]) -> None:

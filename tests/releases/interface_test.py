@@ -66,7 +66,9 @@ class InterfaceTest(unittest.TestCase):
             .replace("WHALE_STALE = 16", "WHALE_STALE = 32"))
         self.assertEqual(missing(facts, "c "),
                          ["c constant WHALE_STALE = 16",
-                          "c member whale_operation 10 uint64_t most_keys"])
+                          "c member whale_operation 10 uint64_t most_keys",
+                          "c member whale_operation 11 const void *end",
+                          "c member whale_operation 12 size_t end_bytes"])
         source = (SOURCE / "client/python/whale/_client.py").read_text()
         facts = interface.python_signatures(
             "whale", source.replace("timeout: Time = 5.0", "timeout: Time = 1"))

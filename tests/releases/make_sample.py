@@ -85,6 +85,7 @@ def write_history(whale: str, work: Path, name: str) -> None:
     has_backups = b"backup" in run(whale, "--help").stdout
     with Cluster(whale, work / name, reserve_ports(),
                  shards=1 if has_backups else 2) as cluster:
+        cluster.lease = None  # as the release ships it
         writer = Writer(cluster)
 
         def back_up(number: int) -> None:

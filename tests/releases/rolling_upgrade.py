@@ -150,6 +150,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
     steps += [(member, new) for member in SERVERS[:2]]
     with ExitStack() as stack:
         cluster = stack.enter_context(Cluster(old, work, port, shards=2))
+        cluster.lease = None  # as the release ships it
         cluster.server_flags += ["--fabric", fabric, "--domain", "disk"]
         if fabric == "tcp":
             cluster.server_flags += ["--fabric-listen", "127.0.0.1:0"]

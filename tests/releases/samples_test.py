@@ -15,7 +15,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, SHORT_LEASE, Cluster, reserve_ports, run, sample_or_full, wait_for)
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 SAMPLES = Path(__file__).resolve().parent / "samples"
@@ -134,6 +135,7 @@ class SamplesTest(unittest.TestCase):
         for name, shards in (("format11", 3), ("format11-crash", 1)):
             cluster = self.unpack(name, shards)
             (cluster.directory / "coordinator" / "state").unlink()
+            cluster.lease = SHORT_LEASE  # the recovery waits for it
             cluster.start()
             wait_for("all servers",
                      lambda: len(cluster.status().get("servers", ())) == 3)
@@ -176,34 +178,42 @@ class SamplesTest(unittest.TestCase):
             cluster.tool("restore", backups, "--overwrite", "--backup", number)
             self.assert_has(self.dump(cluster), "format11")
 
-    def assert_has_format12(self, cluster):
-        self.assert_has(self.dump(cluster), "format12")
+    def assert_has_with_volume(self, cluster, name):
+        self.assert_has(self.dump(cluster), name)
         volume = json.loads(cluster.tool("volume", "list", "--json").stdout)
         image = self.work / "image"
         image.unlink(missing_ok=True)
         cluster.tool("volume", "export", volume["name"], image)
         self.assertEqual(hashlib.sha256(image.read_bytes()).hexdigest(),
-                         (self.work / "format12.volume.sha256").read_text().split()[0])
+                         (self.work / f"{name}.volume.sha256").read_text().split()[0])
 
     def test_format12_is_served_raised_and_restored(self):
-        cluster = self.unpack("format12")
+        self.serve_raise_and_restore(12)
+
+    def test_format13_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(13)
+
+    def serve_raise_and_restore(self, version):
+        name = f"format{version}"
+        cluster = self.unpack(name)
         cluster.coordinator_flags = cluster.server_flags = []
         run(WHALE, "dump", "--pool", ",".join(cluster.pools()), self.work / "pools.jsonl")
         for raises in (True, False):
             cluster.start()
             cluster.wait_until_served_by(1, 2, 3)
-            self.assert_has_format12(cluster)
+            self.assert_has_with_volume(cluster, name)
             if raises:
+                self.assertEqual(cluster.status()["cluster_version"], version)
                 cluster.tool("admin", "raise-version")
                 wait_for("the raise", lambda: all(
-                    server["pool_version"] > 12 for server in cluster.status()["servers"]))
+                    server["pool_version"] > version for server in cluster.status()["servers"]))
             cluster.stop_all()
         for words in (("restore", self.work / "backup"), ("load", self.work / "pools.jsonl")):
             with Cluster(WHALE, self.work / words[0], PORT) as new:
                 new.start()
                 new.wait_until_served_by(1, 2, 3)
                 new.tool(*words)
-                self.assert_has_format12(new)
+                self.assert_has_with_volume(new, name)
 
     def test_format11_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format11-crash")
@@ -211,10 +221,13 @@ class SamplesTest(unittest.TestCase):
     def test_format12_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format12-crash")
 
+    def test_format13_is_served_after_failovers_cleaning_and_a_crash(self):
+        self.serve_and_restore("format13-crash")
+
     def serve_and_restore(self, sample):
         backups = self.serve(sample, shards=1)
         cluster = self.empty_cluster()
-        for number in (1, 2, 3, 4):
+        for number in sample_or_full((3, 4), (1, 2, 3, 4)):
             cluster.tool("restore", backups, "--overwrite", "--backup", number)
             # A restore deletes nothing.
             name = sample if number == 4 else f"{sample}-backup-{number}"
