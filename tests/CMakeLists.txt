@@ -90,7 +90,7 @@ foreach(script IN LISTS scripts)
   set_tests_properties(${test} PROPERTIES LABELS process TIMEOUT 1200 SKIP_RETURN_CODE 77)
 endforeach()
 # The longest begin first.
-set_tests_properties(any_host_test bad_network_test PROPERTIES COST 60)
+set_tests_properties(bad_network_test fast_failover_test redis_test tools_truth_test PROPERTIES COST 60)
 
 add_test(NAME source_rules_test
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/source_rules.sh)
@@ -112,6 +112,7 @@ if(NOT WHALE_SANITIZE)
   add_library(process_test_other_grpc MODULE process/other_grpc.c)
   add_library(process_test_cpp_sdk MODULE process/cpp_sdk.cc)
   target_link_libraries(process_test_cpp_sdk PRIVATE whale_client)
+  set_tests_properties(volume_disk_test volume_pmem_test PROPERTIES COST 100)
   set_tests_properties(python_test python_transactions_test python_restart_test python_split_test
     python_split_data_test PROPERTIES ENVIRONMENT
     "LD_LIBRARY_PATH=$<TARGET_FILE_DIR:whale_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/client/python;PYTHONDONTWRITEBYTECODE=1")

@@ -27,4 +27,4 @@ trap 'exit 143' TERM
 deploy/install_packages.sh --tests
 deploy/build.sh --tests
 # Tests of processes mostly wait.
-ctest --preset release -j "$((2 * $(nproc)))" --output-junit "$RESULTS" "$@"
+ctest --preset release -j "$((3 * $(nproc)))" --output-junit "$RESULTS" "$@"

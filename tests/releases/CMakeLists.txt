@@ -7,3 +7,4 @@ endif()
 add_test(NAME release_interface_test
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py $<TARGET_FILE:whale> ${library})
 set_tests_properties(release_samples_test release_interface_test PROPERTIES LABELS process TIMEOUT 1200)
+set_tests_properties(release_samples_test PROPERTIES COST 100)
