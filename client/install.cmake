@@ -3,18 +3,6 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-# Adds `target` and the libraries of this project that it links to `result`.
-function(whale_link_closure target result)
-  set(closure ${${result}} ${target})
-  get_target_property(dependencies ${target} LINK_LIBRARIES)
-  foreach(dependency IN LISTS dependencies)
-    if(TARGET ${dependency} AND dependency MATCHES "^whale_" AND NOT dependency IN_LIST closure)
-      whale_link_closure(${dependency} closure)
-    endif()
-  endforeach()
-  set(${result} ${closure} PARENT_SCOPE)
-endfunction()
-
 set(libraries)
 whale_link_closure(whale_client libraries)
 

@@ -18,6 +18,16 @@ function(whale_optimize_at_link_time)
       # std::string that cannot happen.
       target_link_options(${program} PRIVATE -flto=auto -fuse-ld=bfd
         -Wno-stringop-overflow -Wno-stringop-overread)
+      # The linker keeps the first copy of an inline function. That must be the data
+      # path's, not a less optimized one or clang's, which GCC cannot combine with its own.
+      set(linked)
+      whale_link_closure(${program} linked)
+      foreach(library IN LISTS whale_link_time_libraries)
+        if(library IN_LIST linked)
+          target_link_options(${program} PRIVATE
+            -Wl,--whole-archive,$<TARGET_FILE:${library}>,--no-whole-archive)
+        endif()
+      endforeach()
     endif()
   endforeach()
   # Another version of GCC would refuse to link the SDK.

@@ -1,31 +1,27 @@
-# Makes the release build with GCC quick. The data path keeps -O2. Code that runs
-# once per command or report gets -O1, and tests -O0. Most of their time goes into
-# system headers, so these are precompiled for each of the two.
-set(whale_cold_directories "^(control|daemon|proto|tools)(/|$)")
+# Makes the release build quick. GCC compiles the data path, with -O2. Clang compiles
+# the rest, because it gains more from precompiled headers.
+# Code that runs once per report gets -O1. Tests, and code that runs once per command, get -O0.
+#
+# CMake has one compiler per build, so ccache makes the switch. Without ccache or
+# clang, with compiler flags of the user's, or with -DWHALE_CLANG=OFF, GCC compiles everything.
+set(whale_data_path_directories
+  "^(chain|client|common|fabric|gateway|logstore|metadata_mcast|node|pmem|primary|replica|tickets)$")
+set(whale_cold_directories "^(control|daemon|proto|tools|sim/crossing|sim/volumes)(/|$)")
+set(whale_test_directories "^(tests|tools/reference)(/|$)")
 # Loads and dumps spend their time there.
-set(whale_warm_libraries whale_tools_records)
+set(whale_warm_targets whale_tools_records)
+set(whale_unoptimized_targets whale_commands whale_tools_options
+  whale_control_testing whale_example whale_fabric_hostile whale_scale
+  whale_shm_test_support whale_sim_program whale_tcp_test_certificates whale_volume_example)
 
-# GCC takes NAME.h.gch in the place of NAME.h if the flags fit, and else reads the
-# text. The result has addresses, so ccache hashes the text (NAME.h.gch.sum).
-function(whale_precompile name)
-  set(header ${PROJECT_BINARY_DIR}/precompiled/${name}.h)
-  configure_file(${PROJECT_SOURCE_DIR}/cmake/precompiled.h ${header} COPYONLY)
-  separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_RELEASE}")
-  set(compile ${CMAKE_CXX_COMPILER} -std=c++20 ${flags} -fno-omit-frame-pointer
-    -ffile-prefix-map=${PROJECT_SOURCE_DIR}/= ${ARGN} -x c++-header ${header})
-  add_custom_command(OUTPUT ${header}.gch ${header}.gch.sum
-    COMMAND ${compile} -MD -MF ${header}.d -o ${header}.gch
-    COMMAND ${compile} -E -P -o ${header}.gch.sum
-    DEPENDS ${header} DEPFILE ${header}.d VERBATIM)
-  add_custom_target(whale_precompiled_${name} DEPENDS ${header}.gch)
-  set(whale_precompiled_${name}_flags ${ARGN} -fpch-preprocess "SHELL:-include '${header}'" PARENT_SCOPE)
-endfunction()
-
-function(whale_use_precompiled target name)
-  foreach(flag IN LISTS whale_precompiled_${name}_flags)
-    target_compile_options(${target} PRIVATE "$<$<COMPILE_LANGUAGE:CXX>:${flag}>")
-  endforeach()
-  add_dependencies(${target} whale_precompiled_${name})
+function(whale_compile_with_clang target header)
+  if(NOT whale_uses_clang)
+    return()
+  endif()
+  set(launcher ${CMAKE_CXX_COMPILER_LAUNCHER})
+  list(INSERT launcher 3 CCACHE_COMPILER=${WHALE_CLANG} CCACHE_COMPILERTYPE=clang)
+  set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${launcher}")
+  whale_use_precompiled(${target} ${header})
 endfunction()
 
 function(whale_tune_release)
@@ -34,23 +30,37 @@ function(whale_tune_release)
     get_target_property(directory ${target} SOURCE_DIR)
     file(RELATIVE_PATH directory ${PROJECT_SOURCE_DIR} ${directory})
     get_target_property(libraries ${target} LINK_LIBRARIES)
-    # Libraries of the SDK hide their symbols, which the header's would not be.
-    get_target_property(visibility ${target} CXX_VISIBILITY_PRESET)
-    if(libraries MATCHES "whale_test_main|GTest::" AND NOT visibility)
-      whale_use_precompiled(${target} tests)
-    elseif(NOT directory MATCHES ${whale_cold_directories} OR target IN_LIST whale_warm_libraries)
+    get_target_property(type ${target} TYPE)
+    if(type MATCHES "MODULE|SHARED")
+      # Other programs load them, so they get no header that they do not include.
       continue()
-    elseif(visibility)
-      target_compile_options(${target} PRIVATE -O1)
+    elseif(libraries MATCHES "whale_test_main|GTest::" OR directory MATCHES ${whale_test_directories}
+        OR target IN_LIST whale_unoptimized_targets)
+      whale_compile_with_clang(${target} tests)
+      target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-O0>)
+    elseif(directory MATCHES ${whale_data_path_directories} OR target IN_LIST whale_link_time_programs)
+      # Fewer garbage collections save a tenth of the time.
+      target_compile_options(${target} PRIVATE --param=ggc-min-heapsize=524288)
     else()
-      whale_use_precompiled(${target} cold)
+      whale_compile_with_clang(${target} product)
+      if(directory MATCHES ${whale_cold_directories} AND NOT target IN_LIST whale_warm_targets)
+        target_compile_options(${target} PRIVATE -O1)
+      endif()
     endif()
   endforeach()
 endfunction()
 
-whale_let_ccache_use_precompiled_headers()
-whale_precompile(cold -O1 -fPIC -DNOMINMAX)
-if(WHALE_BUILD_TESTS)
-  whale_precompile(tests -O0 -fPIC -DNOMINMAX -DGTEST_HAS_PTHREAD=1)
+find_program(WHALE_CLANG clang++ DOC "Compiles what is off the data path; OFF: GCC does")
+if(CCACHE AND WHALE_CLANG AND NOT CMAKE_CXX_FLAGS)
+  set(whale_uses_clang ON)
+  include(${CMAKE_CURRENT_LIST_DIR}/precompile.cmake)
+  # Newer versions of clang mangle some templates unlike GCC.
+  set(flags -fPIC -fclang-abi-compat=14 -Wno-unknown-warning-option -Wno-deprecated-enum-enum-conversion)
+  # The SDK's libraries hide their symbols.
+  whale_precompile(product ${WHALE_CLANG} ${flags} -fvisibility=hidden -fvisibility-inlines-hidden)
+  if(WHALE_BUILD_TESTS)
+    list(APPEND flags -DGTEST_HAS_PTHREAD=1)
+  endif()
+  whale_precompile(tests ${WHALE_CLANG} ${flags} -O0)
 endif()
 cmake_language(DEFER CALL whale_tune_release)

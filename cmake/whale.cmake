@@ -67,6 +67,18 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 include_directories(${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 
+# Adds `target` and the libraries of this project that it links to `result`.
+function(whale_link_closure target result)
+  set(closure ${${result}} ${target})
+  get_target_property(dependencies ${target} LINK_LIBRARIES)
+  foreach(dependency IN LISTS dependencies)
+    if(TARGET ${dependency} AND dependency MATCHES "^whale_" AND NOT dependency IN_LIST closure)
+      whale_link_closure(${dependency} closure)
+    endif()
+  endforeach()
+  set(${result} ${closure} PARENT_SCOPE)
+endfunction()
+
 # Sets `result` to the programs and libraries of `directory` and below.
 function(whale_compiled_targets result directory)
   set(found)
@@ -84,13 +96,6 @@ function(whale_compiled_targets result directory)
   endforeach()
   set(${result} ${found} PARENT_SCOPE)
 endfunction()
-
-macro(whale_let_ccache_use_precompiled_headers)
-  if(CCACHE)
-    list(TRANSFORM CMAKE_CXX_COMPILER_LAUNCHER APPEND ,pch_defines,time_macros REGEX SLOPPINESS)
-    list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 3 CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true)
-  endif()
-endmacro()
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND WHALE_BUILD_TESTS AND (WHALE_SANITIZE OR WHALE_PLANTED_BUGS))
   include(${CMAKE_CURRENT_LIST_DIR}/check_builds.cmake)

@@ -17,7 +17,7 @@
 set -euo pipefail
 
 packages=(
-  cmake g++ ninja-build pkg-config ccache
+  cmake g++ clang ninja-build pkg-config ccache
   libabsl-dev libgrpc++-dev libprotobuf-dev protobuf-compiler
   protobuf-compiler-grpc
   libcli11-dev libspdlog-dev libtomlplusplus-dev nlohmann-json3-dev libcsv-dev
@@ -43,7 +43,7 @@ volume_packages=(nbdkit nbdkit-plugin-dev qemu-utils fio libpmemobj-dev qemu-sys
 case "${1-}" in
   "") ;;
   --tests) packages+=("${test_packages[@]}" "${volume_packages[@]}") ;;
-  --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy clang lld libclang-rt-dev spin
+  --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy lld libclang-rt-dev spin
                   libclang-dev llvm-dev valgrind gcovr mypy python3-pip python3-setuptools
                   python3-wheel shellcheck flake8 eslint "${guest_packages[@]}" "${volume_packages[@]}") ;;
   --guest) packages=("${guest_packages[@]}") ;;

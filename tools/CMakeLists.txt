@@ -5,17 +5,16 @@ find_library(CSV_LIBRARY csv REQUIRED)
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
 find_package(OpenSSL REQUIRED COMPONENTS SSL)
 
-# The formats of whale load and whale dump.
+# The formats of whale load and whale dump, and output.
 whale_library(whale_tools_records
   SOURCES records/csv_layout.cc records/csv_reader.cc records/csv_rows.cc records/csv_writer.cc records/dpkg_status.cc
           records/json_reader.cc records/json_splitter.cc records/line_reader.cc records/lookahead.cc
-          records/open_reader.cc records/records.cc records/tsv.cc
-  DEPS whale_common ${CSV_LIBRARY} nlohmann_json::nlohmann_json absl::status absl::statusor absl::strings)
+          records/open_reader.cc records/record_writer.cc records/records.cc records/tsv.cc output.cc progress.cc
+  DEPS whale_common ${CSV_LIBRARY} nlohmann_json::nlohmann_json absl::status absl::statusor absl::strings absl::time)
 
-# Flags and output: no cluster.
+# Flags: no cluster.
 whale_library(whale_tools_options
-  SOURCES output.cc progress.cc options/config_file.cc options/help.cc options/nearest.cc options/options.cc options/repeated_flag.cc options/value_parse.cc
-          records/record_writer.cc
+  SOURCES options/config_file.cc options/help.cc options/nearest.cc options/options.cc options/repeated_flag.cc options/value_parse.cc
   DEPS whale_tools_records whale_common CLI11::CLI11 nlohmann_json::nlohmann_json absl::status absl::statusor absl::strings absl::time)
 
 # Readers of stored data that need no other part of Whale, and so are cheap to fuzz.
@@ -47,20 +46,22 @@ whale_library(whale_stream_commands
           load/loader.cc load/redis_connection.cc load/redis_scan.cc load/redis_url.cc load/skipped_keys.cc load/source_stream.cc
   DEPS whale_tools whale_collection ${HIREDIS_LIBRARY} OpenSSL::SSL)
 
+# The other commands that loop over keys or bytes themselves.
+whale_library(whale_bulk_commands
+  SOURCES commands/backup.cc commands/bench_persist.cc commands/dump.cc commands/dump_cluster.cc commands/dump_pools.cc
+          commands/list.cc commands/log.cc commands/persist_senders.cc commands/restore.cc
+          commands/scan.cc commands/volume.cc
+  DEPS whale_tools whale_bench_cluster)
+
 # A library, so that a test can run the commands as the next release would.
 whale_library(whale_commands
   SOURCES commands/all.cc commands/admin.cc commands/admin_common.cc commands/admin_policy.cc
           commands/admin_declare_lost.cc commands/admin_recover.cc commands/admin_chain.cc commands/admin_split.cc
-          commands/backup.cc commands/bench_persist.cc commands/bench_ycsb.cc
-          commands/persist_senders.cc
-          commands/cas.cc commands/coordinator.cc commands/delete.cc commands/dev.cc commands/doctor.cc commands/dump.cc
-          commands/volume.cc
-          commands/dump_cluster.cc commands/dump_pools.cc commands/forecast.cc commands/get.cc commands/list.cc commands/log.cc
-          commands/scan.cc commands/ycsb_workload.cc
-          commands/put.cc commands/redis.cc commands/restore.cc commands/serve.cc commands/status.cc commands/ttl.cc
-          commands/vm.cc commands/vm_report.cc
+          commands/bench_ycsb.cc commands/cas.cc commands/coordinator.cc commands/delete.cc commands/dev.cc
+          commands/doctor.cc commands/forecast.cc commands/get.cc commands/put.cc commands/redis.cc commands/serve.cc commands/status.cc
+          commands/ttl.cc commands/vm.cc commands/vm_report.cc commands/ycsb_workload.cc
   DEPS whale_tools whale_bench_cluster whale_vm)
-target_link_libraries(whale_commands PUBLIC whale_stream_commands whale_volume_use_commands)
+target_link_libraries(whale_commands PUBLIC whale_bulk_commands whale_stream_commands whale_volume_use_commands)
 whale_program(whale SOURCES main.cc DEPS whale_commands)
 add_dependencies(whale whale_modules)
 install(TARGETS whale RUNTIME)

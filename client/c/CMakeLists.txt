@@ -1,7 +1,8 @@
 # libwhale.so.0 and its module, whale/client.so beside it. calls.h says why there
 # are two.
-add_library(whale_c_module MODULE client.cc lanes.cc module.cc options.cc request.cc result.cc
+whale_as_one_file(sources whale_c_module client.cc lanes.cc module.cc options.cc request.cc result.cc
   transactions.cc volumes.cc watches.cc)
+add_library(whale_c_module MODULE ${sources})
 target_link_libraries(whale_c_module PRIVATE whale_client whale_volume)
 set_target_properties(whale_c_module PROPERTIES PREFIX "" OUTPUT_NAME client
   LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/whale
