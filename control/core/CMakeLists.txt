@@ -21,7 +21,7 @@ if(WHALE_BUILD_TESTS)
 endif()
 whale_test(control_core_tests
   SOURCES change_steps_test.cc cluster_status_test.cc cluster_version_test.cc cut_test.cc damage_test.cc failover_test.cc
-          formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
+          chain_order_test.cc formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
           health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc

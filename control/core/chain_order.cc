@@ -319,7 +319,7 @@ int64_t StopTimeoutNs(const ShardView& view, const Change& change) {
   const bool reorders = std::ranges::is_permutation(wanted, change.survivors) &&
                         !Planted(PlantedBug::kReorderRevokes);
   return view.cluster.options.stop_timeout_ns +
-         (reorders ? view.cluster.silence_ns : 0);
+         (reorders ? 2 * view.cluster.silence_ns : 0);
 }
 
 // A server that is wanted as the primary and cannot lead yet stays the first

@@ -35,8 +35,8 @@ void TuneChain(const ShardView& view, ShardState* state);
 std::string WhyReorder(const ShardView& view);
 
 // How long a change waits for its survivors to stop before it revokes them. A
-// reorder waits a lease longer: its links are full, and a revocation interrupts
-// all shards of these servers.
+// reorder waits two leases longer: its drain queues behind other shards on full
+// links, and a revocation interrupts all shards of these servers.
 int64_t StopTimeoutNs(const ShardView& view, const Change& change);
 
 // Puts the backups of `cut` into the wanted order, unless something has failed.
