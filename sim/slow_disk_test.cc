@@ -21,7 +21,8 @@ constexpr int64_t kForEverNs = 3600 * kSecond;
 
 class SlowDiskTest : public ClusterTest {
  protected:
-  void FormWithDisks(int64_t interval_ns, uint32_t min_replicas = 2) {
+  void FormWithDisks(int64_t interval_ns, uint32_t min_replicas = 2,
+                     bool fast_failover = true) {
     Form(1, {.shards = 1,
              .segment_bytes = 32 << 10,
              .segment_slots = 48,
@@ -31,7 +32,8 @@ class SlowDiskTest : public ClusterTest {
              .network = {.flush_method = fabric::FlushMethod::kNativeFlush},
              .min_replicas = min_replicas,
              .window_bytes = 256 << 10,
-             .lease_us = kLeaseNs / kMicrosecond});
+             .lease_us = kLeaseNs / kMicrosecond,
+             .fast_failover = fast_failover});
     Run(2 * kSecond);
   }
   SimDisk& DiskOf(uint32_t server) {
@@ -42,9 +44,13 @@ class SlowDiskTest : public ClusterTest {
   }
 };
 
-TEST_F(SlowDiskTest, BackupWhoseDiskHangsIsExcluded) {
+class HungBackupTest : public SlowDiskTest,
+                       public ::testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(FastFailover, HungBackupTest, ::testing::Bool());
+
+TEST_P(HungBackupTest, IsExcluded) {
   for (const int64_t interval_ns : {int64_t{0}, 20 * kMillisecond}) {
-    FormWithDisks(interval_ns);
+    FormWithDisks(interval_ns, /*min_replicas=*/2, GetParam());
     WritePauses pauses(cluster_.get());
     Run(kLeaseNs);
     DiskOf(2).set_delay_ns(kForEverNs);
@@ -100,7 +106,8 @@ TEST_F(SlowDiskTest, ChangesEndIfAVerySlowDiskCannotBeExcluded) {
   FormWithDisks(/*interval_ns=*/0, /*min_replicas=*/3);
   WritePauses pauses(cluster_.get());
   DiskOf(2).set_delay_ns(2 * kLeaseNs);
-  Run(30 * kSecond);
+  // Each change takes 12 s on that disk, and doubles the patience.
+  Run(70 * kSecond);
   const uint64_t epoch = Shard().epoch();
   EXPECT_GT(epoch, 1u) << "the disk was never taken for stalled";
   pauses.Reset();
