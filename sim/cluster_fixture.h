@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,6 +24,7 @@ class ClusterTest : public ::testing::Test {
     client_.reset();
     cluster_.reset();
     world_ = std::make_unique<World>(seed);
+    if (std::getenv("WHALE_SIM_TRACE") != nullptr) world_->set_trace(stdout);
     cluster_ = std::make_unique<Cluster>(world_.get(), setup);
     cluster_->coordinator().Start();
     for (size_t i = 0; i < setup.Replicas(); ++i) cluster_->StartServer(i);
@@ -55,18 +57,19 @@ class ClusterTest : public ::testing::Test {
   }
   void PutAll(const std::vector<std::string>& keys, const std::string& value,
               int64_t lifetime_ms = 0) {
-    size_t acknowledged = 0;
+    size_t ended = 0;
     for (const std::string& key : keys) {
       client_->Submit({.type = OperationType::kPut,
                        .key = key,
                        .value = value,
                        .lifetime_ms = lifetime_ms,
                        .timeout_ns = kSecond},
-                      [&acknowledged](const client::OperationResult& answer) {
-                        acknowledged += answer.status.ok();
+                      [&ended](const client::OperationResult& answer) {
+                        EXPECT_EQ(answer.status, absl::OkStatus());
+                        ++ended;
                       });
     }
-    while (acknowledged < keys.size()) {
+    while (ended < keys.size()) {
       ASSERT_TRUE(world_->RunOne(world_->now_ns() + kSecond));
     }
   }

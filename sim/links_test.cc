@@ -52,17 +52,43 @@ class LinksTest : public ClusterTest {
 
 // They would take their bytes from slots of the log that are used again.
 TEST_F(LinksTest, WritesToAnExcludedMemberNeverLeaveLate) {
-  Form(1, {.servers = 3, .shards = 1, .lease_us = kLeaseNs / kMicrosecond});
-  Run(2 * kSecond);
-  cluster_->network().FailLink(1, 3, LinkFault::kStall);
-  cluster_->server(2).PauseUntil(world_->now_ns() + 10 * kLeaseNs);
+  // A lost host is excluded long before its links count as stalled.
+  Form(1, {.servers = 3,
+           .shards = 1,
+           .network = {.retry_ns = 60 * kSecond},
+           .lease_us = kShipped.lease_us});
+  Run(3 * kSecond);
+  ASSERT_TRUE(Put("k", "v").ok());
+  FailLinks(cluster_.get(), 3, {1, 2, kCoordinatorNode}, Direction::kBoth,
+            LinkFault::kCut);
   client_->Submit({.type = OperationType::kPut, .key = "k", .value = "v"},
                   [](const client::OperationResult&) {});
   Run(kLeaseNs / 4);
   ASSERT_THAT(cluster_->network().Unfinished(), HasSubstr("sim:1 to 3"));
-  Run(4 * kLeaseNs);
+  Run(kSecond);
   ASSERT_THAT(Members(), ElementsAre(1, 2));
   EXPECT_THAT(cluster_->network().Unfinished(), Not(HasSubstr("sim:1 to 3")));
+}
+
+TEST_F(LinksTest, WritesOfAnExcludedPrimaryNeverLandLate) {
+  FormChain();
+  ASSERT_TRUE(Put("k", "old").ok());
+  Fail(1, Direction::kOut, LinkFault::kStall);
+  client_->Submit({.type = OperationType::kPut,
+                   .key = "k",
+                   .value = std::string(200, 'l'),
+                   .timeout_ns = kMillisecond},
+                  [](const client::OperationResult&) {});
+  Run(kMillisecond);
+  cluster_->server(0).PauseUntil(world_->now_ns() + 100 * kLeaseNs);
+  Run(4 * kLeaseNs);
+  ASSERT_THAT(Members(), UnorderedElementsAre(2, 3));
+  client_ = cluster_->AddClient();
+  ASSERT_TRUE(Put("k", "new").ok());
+  cluster_->network().RepairLinks();
+  Run(kLeaseNs);
+  EXPECT_EQ(Get("k").value_or(""), "new");
+  EXPECT_EQ(cluster_->Failure(), "");
 }
 
 class UnreachableTest : public LinksTest,

@@ -1,65 +1,57 @@
 #!/usr/bin/env bash
-# Every planted bug must be found. Searches for as many at once as there are
-# processors, and prints what found each. Needs a build with
+# Checks that every planted bug is found, and prints what found it. Needs a build with
 # -DWHALE_PLANTED_BUGS=ON.
 #
-#   planted_bugs.sh BUILD [SEEDS [BUG...]]
+#   planted_bugs.sh BUILD [BUG...]
 #
-# planted_bugs.txt says what found each bug last time: a seed of the simulator, or
-# a test. That runs first. If it finds nothing any more, the simulator runs SEEDS
-# seeds. Whatever fails must pass without the bug. Bugs named volume-* are looked for
-# in the scenarios of volumes, batch-* in those with transfers, split-* in those with splits.
+# planted_bugs.txt has one of these lines for each bug:
+#
+#   BUG: test PROGRAM FILTER    this test must fail
+#   BUG: seeds COUNT FLAG...    one of the first COUNT seeds that whale_sim runs with
+#                               these flags must fail; COUNT is at most 20
+#
+# Whatever fails must pass without the bug. No line names a seed, so that all still hold
+# after a change of timing. WHALE_SIM_SHIFT=N makes such a change.
 set -uo pipefail
+if [[ ! -x ${1-}/sim/whale_sim ]]; then
+  sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "$0" >&2
+  exit 2
+fi
 known=$(dirname "${BASH_SOURCE[0]}")/planted_bugs.txt
-export known
-export build=$1
-export sim=$build/sim/whale_sim
-export seeds=${2:-300}
+export known build=$1 sim=$1/sim/whale_sim
 shift
-[[ $# -eq 0 ]] || shift
 
-find_bug() { # name
-  local output code=0 seed program filter run_sim=("$sim")
-  [[ $1 != volume-* ]] || run_sim+=(--volumes)
-  [[ $1 != batch-* ]] || run_sim+=(--transfers)
-  [[ $1 != split-* ]] || run_sim+=(--splits)
-  read -r program filter < <(sed -n "s/^$1: test //p" "$known")
-  if [[ -n $program ]]; then
-    local run=("$build/$program" "--gtest_filter=$filter" --gtest_brief=1)
-    if ! "${run[@]}" >/dev/null 2>&1; then
-      echo "$1: NOT FOUND: $program $filter fails without it, too"
-      return 1
-    fi
-    if ! WHALE_PLANTED_BUG=$1 "${run[@]}" >/dev/null 2>&1; then
-      echo "$1: test $program $filter"
-      return 0
-    fi
-  fi
-  seed=$(sed -n "s/^$1: seed \([0-9]*\).*/\1/p" "$known")
-  if [[ -n $seed ]]; then
-    output=$(WHALE_PLANTED_BUG=$1 "${run_sim[@]}" --seeds "$seed..$seed" 2>&1)
-    code=$?
-  fi
-  if [[ $code -eq 0 ]]; then
-    output=$(WHALE_PLANTED_BUG=$1 "${run_sim[@]}" --seeds "1..$seeds" 2>&1)
-    code=$?
-  fi
-  if [[ $code -eq 0 ]]; then
-    echo "$1: NOT FOUND in $seeds seeds"
-    return 1
-  fi
-  seed=$(sed -n 's/.*whale_sim --seed \([0-9]*\) .*/\1/p' <<<"$output" | head -1)
-  if [[ $code -gt 3 || -z $seed ]]; then
-    echo "$1: the run failed: $output"
-    return 1
-  fi
-  if ! "${run_sim[@]}" --seed "$seed" >/dev/null 2>&1; then
-    echo "$1: NOT FOUND: seed $seed fails without it, too"
-    return 1
-  fi
-  echo "$1: seed $seed (exit code $code)"
+missed() { # bug why
+  echo "$1: NOT FOUND: $2"
+  exit 1
 }
-export -f find_bug
+
+find_by_test() { # bug program filter
+  local run=(timeout 600 "$build/$2" "--gtest_filter=$3" --gtest_fail_fast)
+  "${run[@]}" &>/dev/null || missed "$1" "$2 $3 fails without it, too"
+  if { WHALE_PLANTED_BUG=$1 "${run[@]}"; } &>/dev/null; then missed "$1" "$2 $3 passes"; fi
+  echo "$1: test $2 $3"
+}
+
+find_by_seeds() { # bug count flags...
+  local output seed
+  [[ $2 -le 20 ]] || missed "$1" "a bug that needs more than 20 seeds needs a test"
+  if output=$(WHALE_PLANTED_BUG=$1 "$sim" --seeds 1..1000000 --count "${@:2}" 2>&1); then
+    missed "$1" "$2 seeds pass"
+  fi
+  [[ $output =~ whale_sim\ --seed\ ([0-9]+) ]] || missed "$1" "$output"
+  seed=${BASH_REMATCH[1]}
+  "$sim" --seed "$seed" "${@:3}" &>/dev/null || missed "$1" "seed $seed fails without it, too"
+  echo "$1: seed $seed"
+}
+
+find_bug() { # bug
+  local words
+  mapfile -t words < <(sed -n "s/^$1: //p" "$known" | xargs printf '%s\n')
+  [[ ${words[0]} =~ ^(test|seeds)$ ]] || missed "$1" "$known has no line for it"
+  "find_by_${words[0]}" "$1" "${words[@]:1}"
+}
+export -f missed find_by_test find_by_seeds find_bug
 
 if [[ $# -gt 0 ]]; then printf '%s\n' "$@"; else "$sim" --list-bugs; fi |
   xargs -P "$(nproc)" -I{} bash -c 'find_bug {}'

@@ -267,18 +267,21 @@ TEST_F(RoomTest, ExpiryMakesRoomForALearnerWhileThePrimaryHasRoom) {
 TEST_F(RoomTest, ReleasedLogMakesRoomWhenTwoServersSwapShards) {
   FormTwoReplicasEach(/*evicts=*/false);
   ASSERT_TRUE(PutExpiring(3000));
-  cluster_->CrashServer(0, /*power=*/false);
-  Run(kSecond);
+  for (const size_t i : {0, 2}) cluster_->CrashServer(i, /*power=*/false);
+  Run(2 * kSecond);
+  // With one replica to be, server 2 needs no former member as a stand-in.
   cluster_->coordinator().Ask([](proto::StoredState* state) {
-    state->mutable_shards(0)->set_placed(0, 3);
-    state->mutable_shards(1)->set_placed(1, 1);
+    for (const int shard : {0, 1}) {
+      state->mutable_shards(shard)->clear_placed();
+      state->mutable_shards(shard)->add_placed(shard == 0 ? 3 : 1);
+    }
     return absl::StatusOr<std::string>("");
   });
   Run(kSecond);
-  cluster_->StartServer(0);
+  for (const size_t i : {0, 2}) cluster_->StartServer(i);
   Run(20 * kSecond);
-  EXPECT_TRUE(operator_->Done());
-  EXPECT_TRUE(cluster_->IsWhole());
+  EXPECT_TRUE(operator_->Done()) << cluster_->coordinator().Warnings();
+  EXPECT_EQ(cluster_->Failure(), "");
 }
 
 }  // namespace

@@ -126,7 +126,8 @@ class SplitTest : public ClusterTest {
     PutAll(keys, std::string(1000, 'v'));
     Run(100 * kMillisecond);
     EXPECT_TRUE(Split(2).ok());
-    Run(300 * kMillisecond);
+    EXPECT_TRUE(
+        Await([this] { return Stored().split().position().below() != 0; }));
     EXPECT_EQ(Stored().split().step(), proto::SPLIT_COPY);
     return keys;
   }
@@ -139,6 +140,36 @@ class SplitTest : public ClusterTest {
                      .value = value,
                      .timeout_ns = timeout_ns},
                     [](const client::OperationResult&) {});
+  }
+
+  // `submit` sends a write. Its reply is lost, and its retry follows a split.
+  template <typename Submit>
+  void ExpectOnceWithoutReply(Submit submit) {
+    Begin(SmallCluster());
+    const std::string key = Keys(1, true)[0];
+    ASSERT_TRUE(Put(key, "old").ok());
+    std::optional<absl::Status> status;
+    submit(
+        {.type = OperationType::kPut,
+         .key = key,
+         .value = "once",
+         .timeout_ns = 20 * kSecond},
+        [&](const client::OperationResult& result) { status = result.status; });
+    for (const uint32_t server : {1U, 2U, 3U}) {
+      cluster_->network().CutLink(server, client_->node());
+    }
+    const auto deaf = std::exchange(client_, cluster_->AddClient());
+    Run(10 * kMillisecond);
+    ASSERT_EQ(Get(key).value_or(""), "once");
+    ASSERT_TRUE(Put(key, "later").ok());
+    ASSERT_TRUE(Split(2).ok());
+    ASSERT_TRUE(AwaitShards(2));
+    RestartAll();  // or the network would still deliver the first reply
+    ASSERT_FALSE(status.has_value());
+    cluster_->network().HealAllLinks();
+    ASSERT_TRUE(Await([&] { return status.has_value(); }));
+    EXPECT_EQ(status, absl::OkStatus());
+    EXPECT_EQ(Get(key).value_or(""), "later");
   }
 
   // Returns how many keys fit until the first is refused. Fewer and longer ones
@@ -278,31 +309,42 @@ TEST_F(SplitTest, BatchOfAClientWithAnOldMapWritesNeitherHalf) {
 }
 
 TEST_F(SplitTest, BatchWhoseReplyIsLostBeforeTheSplitRunsOnce) {
-  Begin(SmallCluster());
-  const std::string key = Keys(1, true)[0];
-  ASSERT_TRUE(Put(key, "old").ok());
+  ExpectOnceWithoutReply([this](const client::Operation& put, auto done) {
+    client::BatchRequest batch;
+    batch.Write(put);
+    client_->core()->SubmitBatch(batch, /*full_durability=*/false,
+                                 put.timeout_ns, done);
+    client_->Wake();
+  });
+}
+
+TEST_F(SplitTest, PutWhoseReplyIsLostBeforeTheSplitRunsOnce) {
+  ExpectOnceWithoutReply([this](const client::Operation& put, auto done) {
+    client_->Submit(put, done);
+  });
+}
+
+TEST_F(SplitTest, DeletesAndBatchesDuringTheCopyReachTheChild) {
+  const std::vector<std::string> keys = BeginSlowCopy(SmallCluster());
   client::BatchRequest batch;
-  batch.Write({.type = OperationType::kPut, .key = key, .value = "batch"});
-  std::optional<absl::Status> status;
-  client_->core()->SubmitBatch(
-      batch, /*full_durability=*/false, 20 * kSecond,
-      [&](const client::OperationResult& result) { status = result.status; });
-  client_->Wake();
-  for (const uint32_t server : {1U, 2U, 3U}) {
-    cluster_->network().CutLink(server, client_->node());
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (i % 3 == 0) {
+      batch.Write(
+          {.type = OperationType::kPut, .key = keys[i], .value = "new"});
+    } else {
+      ASSERT_TRUE(Do(OperationType::kDelete, keys[i], "").status.ok());
+    }
   }
-  const auto deaf = std::exchange(client_, cluster_->AddClient());
-  Run(10 * kMillisecond);
-  ASSERT_EQ(Get(key).value_or(""), "batch");
-  ASSERT_TRUE(Put(key, "later").ok());
-  ASSERT_TRUE(Split(2).ok());
+  client_->core()->SubmitBatch(batch, /*full_durability=*/false, kSecond,
+                               [](const client::OperationResult& result) {
+                                 EXPECT_EQ(result.status, absl::OkStatus());
+                               });
+  client_->Wake();
   ASSERT_TRUE(AwaitShards(2));
-  RestartAll();  // or the network would still deliver the first reply
-  ASSERT_FALSE(status.has_value());
-  cluster_->network().HealAllLinks();
-  ASSERT_TRUE(Await([&] { return status.has_value(); }));
-  EXPECT_EQ(status, absl::OkStatus());
-  EXPECT_EQ(Get(key).value_or(""), "later");
+  EXPECT_EQ(List().size(), keys.size() / 3);
+  for (size_t i = 0; i < keys.size(); i += 3) {
+    ASSERT_EQ(Get(keys[i]).value_or(""), "new");
+  }
 }
 
 TEST_F(SplitTest, RefusalsNameTheirCure) {
@@ -391,13 +433,15 @@ TEST_F(SplitTest, WriteThatIsCutNeverReachesTheChild) {
 
 TEST_F(SplitTest, NextPrimaryOfTheChildCopiesWhatWasNotReplicated) {
   ClusterSetup setup = SmallCluster();
+  // The cut below ends neither a connection nor the epoch.
   setup.network.retry_ns = 10 * kSecond;
+  setup.lease_us = 8'000'000;
   const std::vector<std::string> keys = BeginSlowCopy(setup);
   const uint32_t primary = Stored().shards(1).members(0);
   for (uint32_t to = 4; to <= 6; ++to) cluster_->network().CutLink(primary, to);
-  Run(1500 * kMillisecond);
+  Run(5 * kSecond);  // two reports
   cluster_->CrashServer(primary - 1, /*power=*/false);
-  Run(2 * kSecond);
+  ASSERT_TRUE(Await([&] { return Stored().shards(1).members(0) != primary; }));
   for (uint32_t to = 4; to <= 6; ++to)
     cluster_->network().HealLink(primary, to);
   cluster_->StartServer(primary - 1);

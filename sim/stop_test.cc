@@ -155,8 +155,14 @@ TEST_F(StopTest, PrimariesReturnTogether) {
   EXPECT_EQ(primaries, (std::map<size_t, int>{{0, 4}, {1, 4}, {2, 4}}));
 }
 
-TEST_F(StopTest, ServerThatHearsNothingServesNoOldValue) {
-  ASSERT_NO_FATAL_FAILURE(FormWhole(5, WithLongLease(1)));
+class DeafStopTest : public StopTest,
+                     public ::testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(FastFailover, DeafStopTest, ::testing::Bool());
+
+TEST_P(DeafStopTest, ServerThatHearsNothingServesNoOldValue) {
+  ClusterSetup setup = WithLongLease(1);
+  setup.fast_failover = GetParam();
+  ASSERT_NO_FATAL_FAILURE(FormWhole(5, setup));
   Run(kLeaseNs + kSecond);
   checkers::History history;
   Workload load(cluster_.get(),

@@ -185,8 +185,8 @@ TEST_F(VolatileCellsTest,
 // primary's log, that value follows a corrupt record.
 TEST_F(VolatileCellsTest, ValuesAfterThePrimarysCorruptRecordReturn) {
   ASSERT_NO_FATAL_FAILURE(PutAfterStoredCells(1, OnPersistentMemory(), {}));
-  const auto put_without = [this](size_t position) {
-    cluster_->network().FailLink(Member(0).node(), Member(position).node(),
+  const auto stall_and_put = [this](size_t from, size_t to) {
+    cluster_->network().FailLink(Member(from).node(), Member(to).node(),
                                  LinkFault::kStall);
     const std::string key = absl::StrCat(values_.size());
     values_.emplace_back(2000, 'n');
@@ -195,15 +195,13 @@ TEST_F(VolatileCellsTest, ValuesAfterThePrimarysCorruptRecordReturn) {
         [](const client::OperationResult&) {});
     Run(kMillisecond);
   };
-  put_without(2);
-  // The primary commits neither write, so no cell shows that it had them.
-  put_without(1);
-  Member(0).PauseUntil(world_->now_ns() + kSecond);
-  cluster_->CrashServer(members_[1], /*power=*/false);
-  cluster_->network().RepairLinks();
-  Run(5 * kMillisecond);
+  // The primary commits neither write, so no cell shows that it had them. The
+  // mirror gets the first, and the tail the metadata of both.
+  stall_and_put(1, 0);
+  stall_and_put(0, 1);
   client_ = cluster_->AddClient();  // a retry would hide the loss
   LosePowerAndCorrupt(0, 0);
+  cluster_->network().RepairLinks();
   StartFrom(0);
   Run(2 * kSecond);
   ExpectAllPuts();

@@ -15,7 +15,7 @@
 #   disks      50 kills of a disk under fio and of a libpmemobj program; ext4 in the guest
 #   vm         30 kills of a guest under `whale vm` in each setting, and further faults
 #   sanitizers all unit tests with the address and undefined-behaviour sanitizers
-#   planted    all planted bugs, also those that CI's seeds no longer find
+#   planted    all planted bugs, after each of three changes of timing
 #   models     all configurations of the protocol's models
 #   fuzzers    each fuzzer for ten minutes
 #   failover   schedules of faults on real processes; 2,000 seeds with fast failover
@@ -83,7 +83,8 @@ run_sanitizers() { WHALE_SANITIZE_ALL=1 .ci/run asan; }
 run_planted() {
   cmake --preset planted >/dev/null
   cmake --build --preset planted
-  sim/planted_bugs.sh build/planted 5000
+  local draws
+  for draws in 1 2 3; do WHALE_SIM_SHIFT=$draws sim/planted_bugs.sh build/planted; done
 }
 run_models() { docs/spec/run.sh; }
 run_fuzzers() { tests/fuzz.sh --seconds 600; }
@@ -93,11 +94,11 @@ run_failover() {
   WHALE_FAILOVER_ROUNDS=100 tests/process/fast_failover_test.py build/release/tools/whale
   bench/failover.sh build/release busy --seconds 600 --rounds 1
   WHALE_SUSPICION_SEEDS=2000 ctest --test-dir build/release --output-on-failure -R '^sim_failover_tests'
-  build/release/sim/whale_sim --seeds 3000000..3001999
+  build/release/sim/whale_sim --seeds 1..1000000 --with fast-failover --count 2000
 }
 run_links() {
   deploy/build.sh --tests
-  build/release/sim/whale_sim --seeds 2000000..2001999
+  build/release/sim/whale_sim --seeds 1..1000000 --with full-links --count 2000
 }
 run_crossing() {
   deploy/build.sh --tests

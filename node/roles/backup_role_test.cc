@@ -43,13 +43,15 @@ class BackupRoleTest : public BackupTest {
     ++in_ring_;
   }
   // The predecessor sends the values below `end`, and its cell.
-  void Forward(Lsn end) {
+  void Forward(Lsn end, Lsn relayed_from = Lsn()) {
     const Lsn begin = state_.log.begin();
     std::memcpy(state_.log.At(begin), primary_log_.At(begin), end - begin);
-    replica::StoreOwnCell(pool_.pool->Area(kShard).chain_cells,
-                          replica::ChainCell{.epoch = kEpoch.value(),
-                                             .sent_upto = end.value(),
-                                             .sequence = ++forwarded_});
+    replica::StoreOwnCell(
+        pool_.pool->Area(kShard).chain_cells,
+        replica::ChainCell{.epoch = kEpoch.value(),
+                           .sent_upto = end.value(),
+                           .sequence = ++forwarded_,
+                           .relayed_from = relayed_from.value()});
   }
   // The primary delivers a record by value. The flush is still to come.
   Lsn DeliverByValue(std::string_view key, std::string_view value) {
@@ -93,12 +95,7 @@ TEST_F(BackupRoleTest, RelayedRecordWaitsForTheDeliveriesBeforeIt) {
   const Lsn large = Append("large", "its metadata is late");
   const Lsn relayed = Append("small", "value");
   const Lsn end = primary_log_.end();
-  std::memcpy(state_.log.At(large), primary_log_.At(large), end - large);
-  replica::StoreOwnCell(pool_.pool->Area(kShard).chain_cells,
-                        replica::ChainCell{.epoch = kEpoch.value(),
-                                           .sent_upto = end.value(),
-                                           .sequence = 1,
-                                           .relayed_from = relayed.value()});
+  Forward(end, relayed);
   Turn();
   EXPECT_EQ(state_.backup_log.announced(), large);
   StoreMetadata(large);
@@ -106,6 +103,19 @@ TEST_F(BackupRoleTest, RelayedRecordWaitsForTheDeliveriesBeforeIt) {
   const auto told = Turn();
   EXPECT_EQ(told ? Lsn(told->announced) : Lsn(), end);
   EXPECT_EQ(state_.pending.size(), 2U);
+}
+
+TEST_F(BackupRoleTest, AcknowledgedRelayedRecordSurvivesAPowerLoss) {
+  const Lsn relayed = Append("key", std::string(200, 'v'));
+  const Lsn end = primary_log_.end();
+  Forward(end, relayed);
+  const auto told = Turn();
+  ASSERT_EQ(told ? Lsn(told->announced) : Lsn(), end);
+  Prng random(1);
+  pool_.memory.Crash(random);
+  EXPECT_EQ(std::memcmp(state_.log.At(relayed), primary_log_.At(relayed),
+                        end - relayed),
+            0);
 }
 
 // Other shards and the cleaner need the slots.

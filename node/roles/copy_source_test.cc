@@ -54,6 +54,7 @@ TEST_F(CopySourceTest, HandsOverNoKeysBeforeTheyAreApplied) {
 // Keys expire only below the run, so each would wait for the other.
 TEST_F(CopySourceTest, LearnerThatNeedsKeysToExpireDoesNotHoldTheRun) {
   logstore::Log& log = state_.log;
+  ASSERT_TRUE(log.AddSegment(log.SegmentOf(begin_)));
   log.Write(begin_,
             {.type = logstore::RecordType::kPut, .epoch = kEpoch, .expiry = 1},
             "key", std::string(2000, 'v'));

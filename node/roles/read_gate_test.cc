@@ -187,5 +187,14 @@ TEST_F(ReadGateTest, RefusesGrantsThatMakeNoSense) {
   EXPECT_FALSE(peer_leases_.OnMessage(ServerId(4), bytes));
 }
 
+TEST_F(ReadGateTest, PauseWithinATurnEndsTheLease) {
+  GrantLease();
+  Await();
+  Reply(Chain(3));
+  ASSERT_TRUE(gate_.IsOpen());
+  time_.now_ns += 3000 * kMs;  // the turn's own time stays
+  EXPECT_FALSE(gate_.IsOpen());
+}
+
 }  // namespace
 }  // namespace whale::node::read_gate_test

@@ -79,5 +79,19 @@ TEST_F(DurableShardTest, FloorsReachTheDiskAfterTheLogBelowThem) {
   }
 }
 
+// A peer's WRITE may have landed without its flush.
+TEST_F(DurableShardTest, ReportedRecordsSurviveAPowerLoss) {
+  const std::string value(2000, 'v');
+  logstore::Log& log = state_->log;
+  Adopt();
+  log.Write(log.Reserve(1, value.size()),
+            {.type = logstore::RecordType::kPut, .epoch = epoch_}, "k", value);
+  state_->backup_log.OnAnnouncedUpTo(log.end());
+  shard_.SaveWhole(*state_);
+  Prng random(1);
+  ASSERT_NO_FATAL_FAILURE(Restart(random));
+  EXPECT_FALSE(IsAbsent("k"));
+}
+
 }  // namespace
 }  // namespace whale::node::durable_shard_test

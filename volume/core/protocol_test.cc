@@ -20,9 +20,11 @@ namespace {
 constexpr uint64_t kPage = 4096;
 
 // Takes volume "v" over, and creates it with `bytes` if there is none.
+// With `steps`, only so many of its requests run.
 class TestWriter {
  public:
-  TestWriter(MemoryCluster* cluster, uint64_t bytes, bool discards = false)
+  TestWriter(MemoryCluster* cluster, uint64_t bytes, bool discards = false,
+ std::optional<int> steps = std::nullopt)
       : store(cluster),
         takeover_(&access, &folder,
                   {.writer = cluster->last_version + 1,
@@ -41,7 +43,8 @@ class TestWriter {
                       .loss_mark = access.loss_mark()},
                      begin);
     });
-    store.Run();
+    if (!steps) store.Run();
+    for (int i = 0; i < steps.value_or(0); ++i) store.Step();
   }
 
   void Write(uint64_t offset, const std::string& bytes) {
@@ -224,6 +227,34 @@ TEST(VolumeLateWrites, ZerosOnAnAbsentPageStopALatePut) {
   EXPECT_EQ(next.Read(0, 1).value(), std::string(1, '\0'));
 }
 
+TEST(VolumeLateWrites, CommitDuringATakeoverIsKeptOrRefused) {
+  for (int steps = 0; steps < 12; ++steps) {
+    MemoryCluster cluster;
+    TestWriter old(&cluster, kPage);
+    TestWriter next(&cluster, 0, /*discards=*/false, steps);
+    old.Write(0, "x");
+    const bool is_acknowledged = old.Commit();
+    next.store.Run();
+    EXPECT_EQ(next.Read(0, 1).value() == "x", is_acknowledged) << steps;
+  }
+}
+
+TEST(VolumeLateWrites, RecordAfterTheSealOfADeadTakeoverIsIgnored) {
+  for (int steps = 0; steps < 12; ++steps) {
+    MemoryCluster cluster;
+    TestWriter old(&cluster, kPage);
+    // Of two puts in flight, only the second arrives.
+    const MemoryCluster before = cluster;
+    old.Write(0, "x");
+    ASSERT_TRUE(old.Commit());
+    cluster.keys = before.keys;
+    old.Write(1, "y");
+    ASSERT_TRUE(old.Commit());
+    const TestWriter dead(&cluster, 0, /*discards=*/false, steps);
+    EXPECT_EQ(TestWriter(&cluster, 0).Read(0, 2).value(), std::string(2, '\0')) << steps;
+  }
+}
+
 class VolumeLosses : public ::testing::Test {
  protected:
   VolumeLosses() {
@@ -300,6 +331,23 @@ TEST(VolumeExports, ReadAgainWhatWasFoldedMeanwhile) {
   copy.store.Run();
   EXPECT_TRUE(copy.is_done);
   EXPECT_EQ(copy.tries, 1);
+  EXPECT_TRUE(copy.image == writer.Read(0, 1000 * kPage).value());
+}
+
+TEST(VolumeExports, StartOverWhenTheRingHasWrapped) {
+  MemoryCluster cluster;
+  TestWriter writer(&cluster, 1000 * kPage);
+  TestExport copy(&cluster);
+  while (copy.exporter.done_bytes() < 300 * kPage)
+    ASSERT_TRUE(copy.store.Step());
+  writer.Write(0, "a");
+  for (uint64_t i = 0; i <= Layout().slots; ++i) {
+    writer.Write(999 * kPage, "b");
+    ASSERT_TRUE(writer.Commit());
+    if (i % 256 == 0) writer.Fold();
+  }
+  copy.store.Run();
+  EXPECT_TRUE(copy.is_done);
   EXPECT_TRUE(copy.image == writer.Read(0, 1000 * kPage).value());
 }
 
