@@ -24,7 +24,7 @@ constexpr uint64_t kPage = 4096;
 class TestWriter {
  public:
   TestWriter(MemoryCluster* cluster, uint64_t bytes, bool discards = false,
- std::optional<int> steps = std::nullopt)
+             std::optional<int> steps = std::nullopt)
       : store(cluster),
         takeover_(&access, &folder,
                   {.writer = cluster->last_version + 1,
@@ -251,7 +251,8 @@ TEST(VolumeLateWrites, RecordAfterTheSealOfADeadTakeoverIsIgnored) {
     old.Write(1, "y");
     ASSERT_TRUE(old.Commit());
     const TestWriter dead(&cluster, 0, /*discards=*/false, steps);
-    EXPECT_EQ(TestWriter(&cluster, 0).Read(0, 2).value(), std::string(2, '\0')) << steps;
+    EXPECT_EQ(TestWriter(&cluster, 0).Read(0, 2).value(), std::string(2, '\0'))
+        << steps;
   }
 }
 
