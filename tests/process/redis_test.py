@@ -238,7 +238,8 @@ class RedisTest(unittest.TestCase):
         self.assertGreater(self.client.pttl("short"), 0)
         self.client.set("short", "value", px=100)
         wait_for(lambda: self.client.get("short") is None, "the key's end")
-        self.assertEqual(self.client.wait(2, 60_000), 2)
+        # A server that an earlier case has killed may still be rejoining.
+        wait_for(lambda: self.client.wait(2, 60_000) == 2, "two backups")
 
     def test_absolute_expiry_is_exact(self):
         run = self.client.execute_command
