@@ -136,7 +136,7 @@ class LargeCluster {
     const int64_t noticed_ns = world_.now_ns();
     cluster_.coordinator().CountWork();
     if (!Await([this] { return ServesWithout(1); })) return false;
-    absl::PrintF("failover: %d ms for the lease, %d ms for the changes\n",
+    absl::PrintF("failover: %d ms to notice it, %d ms for the changes\n",
                  (noticed_ns - begin_ns) / kMillisecond,
                  (world_.now_ns() - noticed_ns) / kMillisecond);
     PrintWork("these changes");
