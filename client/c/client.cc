@@ -192,4 +192,4 @@ void whale_client::Start(
        finish = lanes->OfThisThread()->Expect(std::move(result))]() mutable {
         start(std::move(finish));
       });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the task owns the result
