@@ -23,7 +23,7 @@ byte committed;
 bit restarted[N], away[N];
 byte claimed[N]; /* by the newest delivery cell, if the log ends earlier */
 byte shortened;
-byte hidden[N];  /* end of the intact records after a corrupt one */
+byte intact[N];  /* end of the intact records after a corrupt one */
 bit torn;
 byte r, at, from, least, longest, bound, reach, A;
 
@@ -33,7 +33,7 @@ byte r, at, from, least, longest, bound, reach, A;
   (!away[0] && VALUE(0, i) || !away[1] && VALUE(1, i) || !away[2] && VALUE(2, i))
 
 /* Replica r has the value after its corrupt record. */
-#define HIDES(r, i) (has[r] < (i) && (i) < hidden[r])
+#define HIDES(r, i) (has[r] < (i) && (i) < intact[r])
 /* It is excluded, and so offers such values before it overwrites them. */
 #ifdef HIDDEN_OVERWRITTEN
 #define OFFERS(r) false
@@ -77,7 +77,7 @@ inline restart() {
      claim(); has[r] = durable[r]; torn = 1
   :: shortened < SHORTENED && has[r] > 0 -> /* a corrupt record */
      shortened++;
-     hidden[r] = has[r];
+     intact[r] = has[r];
      if :: r > 0 -> claim() :: else fi;
      has[r]--;
      do :: has[r] > 0 -> has[r]-- :: break od
