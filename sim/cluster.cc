@@ -151,17 +151,20 @@ void Cluster::OnConfiguration(const proto::StoredShard& stored) {
   }
   const proto::LostWrites& lost = *stored.lost().rbegin();
   // Fences close many groups, which a disk writes one after the other.
-  const int64_t behind_ns =
-      setup_.disk_interval_ns + 32 * setup_.disk_write_ns + kMillisecond;
+  const int64_t queue_ns = 32 * setup_.disk_write_ns;
+  const int64_t behind_ns = setup_.disk_interval_ns + queue_ns + kMillisecond;
   // A server that stands still gives its disk nothing. That matters only if
   // another member's disk is gone.
   const bool pauses_count = stored.members_size() < last.members;
   int64_t first_ns = world_->now_ns();
   for (const uint32_t member : stored.members()) {
-    for (const auto& [at_ns, pause] : servers_[member - 1]->power_losses()) {
+    for (const auto& [at_ns, pause, backlog_ns] :
+         servers_[member - 1]->power_losses()) {
       if (at_ns < last.at_ns) continue;
       const bool paused = pauses_count && pause.end_ns > at_ns - behind_ns;
       first_ns = std::min(first_ns, paused ? pause.begin_ns : at_ns);
+      // A disk that cannot keep up lags by more (docs/guarantees.md).
+      first_ns = std::min(first_ns, at_ns - backlog_ns + queue_ns);
     }
   }
   power_losses_.push_back({stored.shard(),

@@ -100,7 +100,11 @@ void ServerNode::Die(bool power) {
                              power ? " loses power" : " crashes",
                              in_turn_ ? " in mid-turn" : ""));
   dead_ = true;
-  if (power) power_losses_.push_back({world_->now_ns(), last_pause_});
+  if (power) {
+    const SimDisk* disk = memory_.disk();
+    power_losses_.push_back({world_->now_ns(), last_pause_,
+                             disk == nullptr ? 0 : disk->backlog_ns()});
+  }
   last_pause_ = {};
   effects_left_ = 0;
   // What the dying process still does, in this turn and in its destructors,

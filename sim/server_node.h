@@ -112,6 +112,7 @@ class ServerNode final : public node::ControlLink {
   struct PowerLoss {
     int64_t at_ns = 0;
     Pause last_pause;  // of the process that died
+    int64_t disk_backlog_ns = 0;
   };
   const std::vector<PowerLoss>& power_losses() const { return power_losses_; }
   void PauseUntil(int64_t time_ns);

@@ -25,14 +25,12 @@ SimDisk::SimDisk(World* world, std::span<const std::byte> memory,
       on_durable_(std::move(on_durable)),
       blocks_(memory.data(), memory.size(), kBlockBytes) {}
 
-pmem::Ticket SimDisk::Fence() {
-  const pmem::Ticket ticket = blocks_.Close();
-  Turn();
-  return ticket;
-}
+pmem::Ticket SimDisk::Fence() { return Give(blocks_.Close()); }
 
-pmem::Ticket SimDisk::Start() {
-  const pmem::Ticket ticket = blocks_.current();
+pmem::Ticket SimDisk::Start() { return Give(blocks_.current()); }
+
+pmem::Ticket SimDisk::Give(pmem::Ticket ticket) {
+  if (ticket > durable()) given_at_ns_.try_emplace(ticket, world_->now_ns());
   Turn();
   return ticket;
 }
@@ -79,6 +77,7 @@ void SimDisk::Finish() {
   Store(*writing_, nullptr);
   writing_ = nullptr;
   blocks_.OnWritten();
+  given_at_ns_.erase(given_at_ns_.begin(), given_at_ns_.upper_bound(durable()));
   const auto first_late = std::stable_partition(
       waiting_.begin(), waiting_.end(),
       [this](const auto& waiting) { return waiting.first > durable(); });

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <utility>
@@ -40,6 +41,12 @@ class SimDisk {
   pmem::Ticket durable() const { return blocks_.written(); }
   bool is_behind() const { return blocks_.has_too_many(); }
   size_t waiting_groups() const { return blocks_.closed_groups(); }
+  // Returns for how long the oldest write that it was given has been waiting.
+  int64_t backlog_ns() const {
+    return given_at_ns_.empty()
+               ? 0
+               : world_->now_ns() - given_at_ns_.begin()->second;
+  }
   pmem::PersistenceDomain::Syncs syncs() const;
   // Each further write takes so much longer.
   void set_delay_ns(int64_t delay_ns) { delay_ns_ = delay_ns; }
@@ -55,6 +62,7 @@ class SimDisk {
   void Crash(Prng& random);
 
  private:
+  pmem::Ticket Give(pmem::Ticket ticket);
   void Turn();
   void FinishAfter(int64_t delay_ns);
   void Finish();
@@ -67,6 +75,7 @@ class SimDisk {
   const std::function<void()> on_durable_;
   pmem::UnwrittenBlocks blocks_;
   const pmem::BlockGroup* writing_ = nullptr;
+  std::map<pmem::Ticket, int64_t> given_at_ns_;  // of unwritten groups
   int64_t rests_until_ns_ = 0;
   int64_t delay_ns_ = 0;
   int64_t hangs_until_ns_ = 0;
