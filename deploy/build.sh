@@ -9,9 +9,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Rough processor minutes of a build without caches.
 case "${1-}" in
-  "") targets=(whale) minutes=11 ;;
-  --tests) targets=(tested) minutes=28 ;;
-  --all) targets=(all) minutes=31 ;;
+  "") targets=(whale) minutes=10 ;;
+  --tests) targets=(tested) minutes=16 ;;
+  --all) targets=(all) minutes=19 ;;
   *)
     echo "usage: $0 [--tests | --all]" >&2
     exit 2
