@@ -261,6 +261,8 @@ enum class PlantedBug : uint16_t {
   kHiddenValuesOverwritten,  // a log that ends at a corrupt record rejoins
   kReleasedLogKept,          // although a learner beside it has no space
   kExpiryAwaitsLearner,      // a learner without space holds the run
+  kChainFedByTimer,          // the last mirror forwards in bursts
+  kMetadataBeforeFence,      // metadata leaves before the primary's fence
 };
 
 struct PlantedBugName {
@@ -498,6 +500,8 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kHiddenValuesOverwritten, "hidden-values-overwritten"},
     {PlantedBug::kReleasedLogKept, "released-log-kept"},
     {PlantedBug::kExpiryAwaitsLearner, "expiry-awaits-learner"},
+    {PlantedBug::kChainFedByTimer, "chain-fed-by-timer"},
+    {PlantedBug::kMetadataBeforeFence, "metadata-before-fence"},
 };
 
 #ifdef WHALE_PLANTED_BUGS

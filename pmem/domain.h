@@ -49,6 +49,9 @@ class PersistenceDomain {
   virtual Survives survives() const = 0;
   // True where WriteBack and Fence do nothing: callers may skip both.
   virtual bool persist_is_free() const = 0;
+  // True on persistent memory: a fence or a remote flush waits for all that the
+  // host's media have queued. A disk returns a ticket instead.
+  virtual bool fence_waits() const { return false; }
   // Starts writing [data, data + length) back. Ordinary memory outside the
   // domain stays volatile.
   virtual void WriteBack(const void* data, size_t length_bytes) = 0;

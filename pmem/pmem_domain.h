@@ -22,6 +22,7 @@ class PmemDomain final : public PersistenceDomain {
   std::string_view name() const override { return "pmem"; }
   Survives survives() const override { return survives_; }
   bool persist_is_free() const override { return false; }
+  bool fence_waits() const override { return true; }
   void WriteBack(const void* data, size_t length_bytes) override;
   Ticket Fence() override;
 

@@ -25,6 +25,7 @@ class RouteChoiceTest : public testing::Test {
       const uint64_t bytes = choice_.relays() ? rates.relayed : rates.direct;
       relaying += choice_.relays() ? 1 : 0;
       totals_.committed_bytes += bytes;
+      totals_.spared_bytes += bytes;
       totals_.writes += bytes / rates.record_bytes;
       totals_.commits += bytes > 0 ? 5 : 0;
       totals_.backup_bytes += rates.backup;
@@ -55,7 +56,7 @@ TEST_F(RouteChoiceTest, AttemptsThatGainNothingBecomeRare) {
 TEST_F(RouteChoiceTest, NoAttemptWithoutAFullLinkOfItsOwn) {
   EXPECT_EQ(RunSeconds(5, {.direct = 100'000, .queues = false}), 0);
   EXPECT_EQ(RunSeconds(5, {.direct = 100'000, .backup = 200'000}), 0);
-  EXPECT_EQ(RunSeconds(5, {.direct = 100'000, .record_bytes = 160}), 0);
+  EXPECT_EQ(RunSeconds(5, {.direct = 1'000'000, .record_bytes = 160}), 0);
 }
 
 // The primary would deliver what the chain is still sending.

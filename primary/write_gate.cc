@@ -123,8 +123,10 @@ WriteGate::Load WriteGate::LoadAt(int64_t now_ns) const {
   if (now_ns - last.done_at_ns > 20 * kNsPerMs + 2 * last.took_ns) {
     return Load::kIdle;
   }
-  const bool has_several =
-      last.bytes > std::max(2 * kLoneBytes, 2 * write_bytes_);
+  // On a slow link, a dozen small records are a queue.
+  const uint64_t min_bytes =
+      last.took_ns > kNsPerMs / 2 ? kLoneBytes / 2 : 2 * kLoneBytes;
+  const bool has_several = last.bytes > std::max(min_bytes, 2 * write_bytes_);
   const bool took_long =
       4 * last.took_ns > int64_t{5} * GainOf(options_) * bound_.lone_ns();
   return has_several && took_long ? Load::kQueued : Load::kBusy;

@@ -356,6 +356,32 @@ TEST_P(PowerLossTest, KeysAreReadableOnceAllPoolsAreBack) {
   EXPECT_GT(missing, 0);
 }
 
+// On persistent memory, a round leaves in the turn that also has its fence.
+TEST_P(PowerLossTest, OnlyValuesLeaveBeforeTheFence) {
+  ClusterSetup setup;
+  setup.shards = 1;
+  setup.mirrors = GetParam();
+  setup.survives = pmem::Survives::kPower;
+  setup.network.flush_method = fabric::FlushMethod::kNativeFlush;
+  Form(1, setup);
+  Run(kSecond);
+  ASSERT_TRUE(Put("key", "old").ok());
+  Run(10 * kMillisecond);
+  ServerNode& primary = cluster_->server(0);
+  const node::Counters& counters = primary.server()->counters();
+  const node::Counters before = counters;
+  std::optional<node::Counters> at_write_back;
+  primary.memory()->set_crash_point([&] {
+    if (!at_write_back && counters.puts > before.puts) at_write_back = counters;
+  });
+  ASSERT_TRUE(Put("key", std::string(kValueBytes, 'n')).ok());
+  primary.memory()->set_crash_point(nullptr);
+  const node::Counters early = at_write_back.value_or(counters);
+  EXPECT_EQ(early.delivered_bytes > before.delivered_bytes, setup.mirrors > 0);
+  EXPECT_EQ(early.delivered_metadata, before.delivered_metadata);
+  EXPECT_GT(counters.delivered_metadata, before.delivered_metadata);
+}
+
 INSTANTIATE_TEST_SUITE_P(Mirrors, PowerLossTest, ::testing::Values(0, 1));
 
 class ExpiringHolesTest : public HolesTest {

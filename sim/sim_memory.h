@@ -60,6 +60,9 @@ class SimMemory final : public pmem::PersistenceDomain {
   bool persist_is_free() const override {
     return survives_ == pmem::Survives::kProcess;
   }
+  bool fence_waits() const override {
+    return !persist_is_free() && !make_disk_;
+  }
   // Takes what the words hold now; a store between WriteBack and Fence is not
   // covered. Ranges outside this memory (DRAM) are ignored.
   void WriteBack(const void* data, size_t length_bytes) override;

@@ -139,6 +139,28 @@ TEST(CostsTest, RowanBeatsRpcAndWriteOnMediaOf3GbPerSecond) {
   }
 }
 
+// The run is several windows long, so the chain must keep up.
+TEST(BusyPrimaryTest, WhaleSustainsTheRateOfChainReplication) {
+  Case config{.method = "chain",
+              .replicas = 5,
+              .workers = 1,
+              .shards = 1,
+              .has_one_primary = true,
+              .log_bytes = 16 << 20,
+              .workload = "w",
+              .clients = 32,
+              .keys = 8,
+              .value_bytes = 64 << 10,
+              .operations = 160,
+              .window_bytes = 4 << 20};
+  const double chain = Measure(config).operations_per_second;
+  config.method = "whale";
+  EXPECT_GE(Measure(config).operations_per_second, 0.85 * chain);
+  config.clients = 1;
+  const Result unloaded = Measure(config);
+  EXPECT_LE(unloaded.put_p99_us, 1.25 * unloaded.put_p50_us);
+}
+
 TEST(CaseTest, MixedSizesHaveAMeanOf91Bytes) {
   uint32_t percent = 0;
   uint32_t sum = 0;

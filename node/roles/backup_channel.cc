@@ -212,7 +212,11 @@ bool BackupChannel::IsWakeInVain() {
 void BackupChannel::Wake() {
   const int64_t now_ns = parts_.runtime->now_ns;
   if (now_ns - woken_at_ns_ < kWakeEveryNs || IsWakeInVain()) return;
-  woken_at_ns_ = now_ns;
+  WakeNow();
+}
+
+void BackupChannel::WakeNow() {
+  woken_at_ns_ = parts_.runtime->now_ns;
   const wire::PeerHeader message{.type = wire::PeerMessageType::kWake,
                                  .shard = parts_.state->shard.value(),
                                  .epoch = configuration_->epoch.value()};

@@ -93,6 +93,8 @@ class BackupChannel {
   // `lag_since_ns`: since when it may have had something to tell.
   bool NeedsWaking(int64_t lag_since_ns) const;
   void Wake();
+  // Wakes it, however recent the last wake-up is.
+  void WakeNow();
 
  private:
   void TimeDelivery();

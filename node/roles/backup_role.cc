@@ -20,10 +20,8 @@ constexpr int64_t kLeastBusyNs = 1'000'000;
 constexpr int64_t kMostIdleNs = 100'000'000;
 // A few microseconds' work.
 constexpr size_t kRecordsPerTurn = 16;
-// Long values take longer, so a turn has no more of them: to check, and to
-// forward.
+// Long values take longer, so a turn checks no more of them.
 constexpr uint64_t kCheckedPerTurn = 256 << 10;
-constexpr uint64_t kForwardedPerTurn = 512 << 10;
 // After a wake-up the successor is woken too, for so long.
 constexpr int64_t kWakeLastsNs = 5'000'000;
 // After relayed records a backup hurries for so long. Deliveries wake nobody,
@@ -83,6 +81,8 @@ BackupRole::BackupRole(const ShardParts& parts,
       ring_complete_at_(parts.state->backup_log.announced()),
       most_idle_ns_(MostIdleNs(parts.state->pool->domain())),
       busy_ns_(std::min(most_idle_ns_, BusyNs(*parts.runtime->fabric))),
+      chain_limits_(
+          chain::TurnLimitsOf(parts.state->pool->domain().fence_waits())),
       announcer_(
           {.epoch = configuration.epoch,
            .start = parts.state->backup_log.durable(),
@@ -370,10 +370,25 @@ bool BackupRole::TimedAnnounce() {
   return count == kRecordsPerTurn || (count > 0 && announcer_.behind());
 }
 
+void BackupRole::OnRelayedRecords() {
+  if (relayed_.begin != announcer_.relayed().begin) {
+    ++parts_.runtime->link_load.totals().ranges;
+  }
+  relayed_ = announcer_.relayed();
+  relays_until_ns_ = parts_.runtime->now_ns + kRelayLastsNs;
+}
+
+bool BackupRole::TakeSome() {
+  int takes = 0;
+  while (takes < chain_limits_.takes && TakeChain()) ++takes;
+  return takes > 0;
+}
+
 bool BackupRole::ForwardSome() {
   const uint64_t before = chain_.sent_bytes();
   bool forwards = true;
-  while (forwards && chain_.sent_bytes() - before < kForwardedPerTurn) {
+  while (forwards &&
+         chain_.sent_bytes() - before < chain_limits_.forwarded_bytes) {
     forwards = Forward();
   }
   return forwards;
@@ -478,20 +493,21 @@ bool BackupRole::TurnIfDue() {
   const Lsn applied = parts_.state->Applied();
   ReadChainCell();
   const bool more = TimedAnnounce();
-  if (relayed_end_ != announcer_.relayed().end) [[unlikely]] {
-    relayed_end_ = announcer_.relayed().end;
-    relays_until_ns_ = now_ns + kRelayLastsNs;
-  }
-  bool busy = TakeChain();
+  if (relayed_.end != announcer_.relayed().end) OnRelayedRecords();
+  bool busy = TakeSome();
   const bool more_values = busy && log.durable() < chain_sent_;
   TimedApply();
-  if (more && now_ns - whole_turn_at_ns_ < busy_ns_) {
+  // Values that wait here would leave as a burst.
+  const bool streams = busy || by_value_from_ > announced;
+  if (more && !streams && now_ns - whole_turn_at_ns_ < busy_ns_) {
     next_turn_ns_ = std::min(next_turn_ns_, now_ns);
     return true;
   }
   whole_turn_at_ns_ = now_ns;
-  parts_.runtime->link_load.totals().backup_bytes +=
-      log.announced() - std::exchange(counted_, log.announced());
+  if (chain_.has_successor()) {
+    parts_.runtime->link_load.totals().backup_bytes +=
+        log.announced() - std::exchange(counted_, log.announced());
+  }
   parts_.FollowTime();
   if (announced != log.announced()) {
     parts_.runtime->batched = announcer_.batched();

@@ -5,6 +5,7 @@
 // sent, apply what is committed, forward to the successor, tell the primary.
 // None of it is on a commit's path, so it runs by a slow timer and when woken,
 // and a few records at a time: others that share the processor may be on one.
+// Values for the chain wake it (chain/steady_flow.h).
 // Only relayed records wait for it, so it hurries while they come.
 //
 // Thread-safety: none. Lives from activation until the epoch is sealed.
@@ -16,6 +17,7 @@
 #include <optional>
 #include <span>
 
+#include "chain/steady_flow.h"
 #include "metadata_mcast/announcer.h"
 #include "metadata_mcast/segment_grants.h"
 #include "node/configuration.h"
@@ -103,6 +105,8 @@ class BackupRole final : public Role {
   bool IsRelaying() const { return parts_.runtime->now_ns < relays_until_ns_; }
   void ReadChainCell();
   bool TakeChain();
+  bool TakeSome();
+  [[gnu::noinline]] void OnRelayedRecords();
   // `begin`: of the records that were announced just now.
   [[gnu::noinline]] void PersistRelayed(Lsn begin);
   int64_t NextTurnNs(bool waits);
@@ -132,6 +136,7 @@ class BackupRole final : public Role {
   // Between two turns, without news and with them.
   const int64_t most_idle_ns_;
   const int64_t busy_ns_;
+  const chain::TurnLimits chain_limits_;
 
   metadata_mcast::Announcer announcer_;
   StoredCell stored_cell_;  // only with volatile cells
@@ -162,7 +167,7 @@ class BackupRole final : public Role {
   int64_t interval_ns_;
   int64_t whole_turn_at_ns_ = 0;
   int64_t woken_at_ns_ = 0;
-  Lsn relayed_end_;  // at the last turn
+  replica::LsnRange relayed_;  // at the last turn
   int64_t relays_until_ns_ = 0;
   int64_t told_at_ns_ = 0;
   // To report corruption, an idle backup must ask for a lease.

@@ -48,6 +48,7 @@ class ChainSender {
   // `by_value_from`: no record from there on needs the chain.
   bool Forward(Lsn end, bool wake, const WorkCookie& cookie,
                Lsn by_value_from = kMaxLsn);
+  bool has_successor() const { return successor_.has_value(); }
   // See chain::Forwarder.
   void set_relayed(replica::LsnRange range) { relayed_ = range; }
   // Returns true if the last Forward has left something for a completion, which

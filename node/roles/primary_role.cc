@@ -6,6 +6,7 @@
 #include "common/version.h"
 #include "node/grants.h"
 #include "node/read_message.h"
+#include "primary/early_delivery.h"
 
 namespace whale::node {
 namespace {
@@ -59,6 +60,8 @@ PrimaryRole::PrimaryRole(const ShardParts& parts, Refill* refill,
       eviction_(parts.state, &writes_.ordering()),
       stalled_(configuration.backups()),
       idle_commit_ns_(parts.runtime->fabric->news_delay_ns()),
+      fence_waits_(parts.state->pool->domain().fence_waits()),
+      feed_(parts.state->log.end()),
       sendable_(parts.state->log.end()),
       lag_since_ns_(parts.runtime->now_ns) {
   parts.FollowTime();
@@ -211,6 +214,7 @@ bool PrimaryRole::Turn() {
   busy |= PersistOwn();
   busy |= relayed_.exists() ? DeliverRelayed() : Deliver();
   busy |= Forward();
+  if (feed_.MayBeDue(writes_.ordering().by_value_from())) FeedChain();
   WakeWhereNeeded();
   const Lsn committed = parts_.state->committed;
   Commit();
@@ -331,6 +335,7 @@ bool PrimaryRole::PersistOwn() {
   replica::ReplicaState& state = *parts_.state;
   const Lsn end = state.log.end();
   if (end <= sendable_) return false;
+  if (fence_waits_ && !relayed_.exists()) DeliverBeforeFence(end);
   const StageTimer timer(&parts_.runtime->stages, Stage::kPersist);
   pmem::Ticket ticket = 0;
   if (!Planted(PlantedBug::kOwnNotDurable)) {
@@ -350,6 +355,18 @@ bool PrimaryRole::PersistOwn() {
     persisting_.push_back({ticket, end});
   }
   return true;
+}
+
+void PrimaryRole::DeliverBeforeFence(Lsn end) {
+  const Lsn by_value_from = writes_.ordering().by_value_from();
+  const primary::EarlyDelivery early = primary::PlanEarlyDelivery(
+      {sendable_, end, by_value_from}, configuration_.mirrors, backups_.size());
+  for (BackupChannel& backup : std::span(backups_).first(early.backups)) {
+    if (backup.is_ready() &&
+        backup.Deliver(end, early.metadata_held_from, by_value_from)) {
+      last_delivery_ns_ = parts_.runtime->now_ns;
+    }
+  }
 }
 
 // Backups persist values at the same time as this server's disk.
@@ -379,10 +396,19 @@ bool PrimaryRole::Deliver() {
 }
 
 bool PrimaryRole::Forward() {
-  return chain_.Forward(
-      std::min(sendable_, relayed_.end()),
-      writes_.committer().awaits_replication() || relayed_.exists(),
-      Cookie(WorkKind::kChain), writes_.ordering().by_value_from());
+  return chain_.Forward(std::min(sendable_, relayed_.end()),
+                        /*wake=*/true, Cookie(WorkKind::kChain),
+                        writes_.ordering().by_value_from());
+}
+
+void PrimaryRole::FeedChain() {
+  const size_t mirrors = configuration_.mirrors;
+  if (mirrors == 0 || mirrors == backups_.size()) return;
+  BackupChannel& mirror = backups_[mirrors - 1];
+  if (mirror.is_ready() && feed_.TakeStep(mirror.sender().acked(),
+                                          writes_.ordering().by_value_from())) {
+    mirror.WakeNow();
+  }
 }
 
 void PrimaryRole::WakeWhereNeeded() {
@@ -405,7 +431,10 @@ void PrimaryRole::Commit() {
   }
   const StageTimer timer(&parts_.runtime->stages, Stage::kCommit);
   primary::LinkTotals& totals = parts_.runtime->link_load.totals();
-  totals.committed_bytes += committer.committed() - parts_.state->committed;
+  const uint64_t bytes = committer.committed() - parts_.state->committed;
+  totals.committed_bytes += bytes;
+  totals.spared_bytes +=
+      bytes * static_cast<uint64_t>(std::max(RelayHops() - 1, 0));
   ++totals.commits;
   committer.Advance();
   writes_.gate().OnCommitted(parts_.runtime->now_ns);

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "chain/steady_flow.h"
 #include "common/ring_queue.h"
 #include "node/configuration.h"
 #include "node/get.h"
@@ -93,10 +94,12 @@ class PrimaryRole final : public Role {
   void PaceWriters();
   void ReportStall(proto::ShardReport* report) const;
   bool PersistOwn();
+  void DeliverBeforeFence(Lsn end);
   void TakeDurable();
   bool Deliver();
   bool Forward();
   void WakeWhereNeeded();
+  void FeedChain();
 
   // primary_route.cc
   void WatchLink();
@@ -130,6 +133,8 @@ class PrimaryRole final : public Role {
 
   // A commit watermark that no delivery carries is sent after this long.
   const int64_t idle_commit_ns_;
+  const bool fence_waits_;  // see pmem::PersistenceDomain
+  chain::MirrorFeed feed_;
   // The log below it is whole. It is on its way to be durable here, and may be
   // sent to others by value.
   Lsn sendable_;

@@ -8,13 +8,13 @@
 #include "common/rare_branch.h"
 #include "common/version.h"
 #include "node/roles/primary_role.h"
+#include "primary/relayed_rounds.h"
 
 namespace whale::node {
 namespace {
 
 // Chain backups get no deliveries that would carry the commit watermark.
 constexpr int64_t kRelayedCommitNs = 2'000'000;
-constexpr uint64_t kMinRelayedBatchBytes = 8 << 10;
 // Relayed records wait behind the values that the chain still has to carry.
 constexpr uint64_t kBacklogWindowPart = 16;
 
@@ -109,10 +109,8 @@ void PrimaryRole::TakeRelayed() {
 bool PrimaryRole::DeliverRelayed() {
   const Lsn sent = std::min(sendable_, relayed_.end());
   chain_.set_relayed({relayed_.begin(), sent});
-  // Each hop forwards a batch only once it has all of it.
-  const uint64_t batch_bytes = std::max(
-      kMinRelayedBatchBytes, (sendable_ - parts_.state->committed) /
-                                 static_cast<uint64_t>(2 * RelayHops()));
+  const primary::RelayedRounds rounds(
+      RelayHops(), writes_.committer().committed(), sendable_);
   const int64_t now_ns = parts_.runtime->now_ns;
   const bool tells_commit = now_ns - last_delivery_ns_ >= idle_commit_ns_;
   if (tells_commit) last_delivery_ns_ = now_ns + kRelayedCommitNs;
@@ -120,9 +118,12 @@ bool PrimaryRole::DeliverRelayed() {
   for (size_t b = 0; b < backups_.size(); ++b) {
     BackupChannel& backup = backups_[b];
     const bool is_mirror = configuration_.IsMirror(b + 1);
-    if (is_mirror) backup.set_relayed_from(relayed_.begin(), batch_bytes);
+    if (is_mirror)
+      backup.set_relayed_from(relayed_.begin(), rounds.max_bytes());
     const Lsn end = is_mirror ? sent : relayed_.begin();
-    while (backup.sender().posted() < end &&
+    const bool gathers = is_mirror && relayed_.is_open() &&
+                         rounds.Gathers(backup.sender().posted());
+    while (!gathers && backup.sender().posted() < end &&
            backup.Deliver(end, writes_.committer().own_durable(),
                           writes_.ordering().by_value_from())) {
       posted = true;

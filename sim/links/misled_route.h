@@ -21,6 +21,7 @@ inline primary::RouteChoice MisledRoute(bool relays) {
   primary::LinkTotals totals;
   for (const int64_t second : {1, 2}) {
     totals.committed_bytes += 1 << 20;
+    totals.spared_bytes += 1 << 20;
     totals.looks += 100;
     totals.queued_looks += relays ? 100 : 0;
     route.Turn(totals, INT64_MAX / 2 + second * kSecond);

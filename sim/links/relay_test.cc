@@ -35,6 +35,26 @@ TEST_F(RelayTest, SmallRecordsFillTheLink) {
   }
 }
 
+TEST_F(RelayTest, ThreePrimariesOfFiveReplicasRelayTogether) {
+  ClusterSetup setup = SetupOf(5, 40);
+  setup.shards = 3;
+  setup.segment_slots = 36;
+  Start(setup);
+  Run(5 * kSecond);  // the primaries are spread
+  const Writer& writer = AddWriter({.value_bytes = 1000, .keys = 192});
+  Run(kSecond);
+  EXPECT_GE(ShareOf(writer, 500 * kMillisecond), 0.78);
+}
+
+TEST_F(RelayTest, TinyRecordsAreRelayedOnSlowLinks) {
+  for (const uint32_t replicas : {3, 5}) {
+    Start(SetupOf(replicas, 40));
+    const Writer& writer = AddWriter({.value_bytes = 100, .keys = 192});
+    Run(kSecond);
+    EXPECT_GE(ShareOf(writer, 300 * kMillisecond), replicas == 3 ? 0.35 : 0.32);
+  }
+}
+
 TEST_F(RelayTest, PrimarySendsLargeBatchesOnce) {
   Start(SetupOf(3, 200));
   const Writer& writer =

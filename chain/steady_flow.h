@@ -1,0 +1,60 @@
+// Keeps values moving along the chain in small steps (protocol, section 5,
+// "Steady flow").
+//
+// Deliveries do not wake the mirror that feeds the chain. By its timer alone,
+// it would forward megabytes at once. Commits would then wait behind each such
+// burst, at one chain backup after the other.
+//
+// Thread-safety: none.
+#ifndef WHALE_CHAIN_STEADY_FLOW_H_
+#define WHALE_CHAIN_STEADY_FLOW_H_
+
+#include <algorithm>
+#include <cstdint>
+
+#include "common/ids.h"
+#include "common/planted_bug.h"
+#include "common/units.h"
+
+namespace whale::chain {
+
+// The primary's part: when to wake the last mirror.
+class MirrorFeed {
+ public:
+  static constexpr uint64_t kStepBytes = 32 * kKiB;
+
+  explicit MirrorFeed(Lsn start) : next_(start + kStepBytes) {}
+
+  // A cheap check before TakeStep. No record from `by_value_from` on needs the
+  // chain.
+  bool MayBeDue(Lsn by_value_from) const { return by_value_from >= next_; }
+  // Returns true if the mirror should be woken now. It has the log up to
+  // `delivered`.
+  bool TakeStep(Lsn delivered, Lsn by_value_from) {
+    const Lsn end = std::min(delivered, by_value_from);
+    if (end < next_ || Planted(PlantedBug::kChainFedByTimer)) return false;
+    next_ = end + kStepBytes;
+    return true;
+  }
+
+ private:
+  Lsn next_;
+};
+
+// A backup's part: what it does for the chain in one turn. Its reads and other
+// shards wait meanwhile.
+struct TurnLimits {
+  int takes = 1;  // calls of replica::BackupLog::TakeChain
+  uint64_t forwarded_bytes = 512 * kKiB;
+};
+
+// A fence on persistent memory waits for all values that have landed. So a turn
+// takes all of them, up to more than the primary's three rounds in flight.
+inline TurnLimits TurnLimitsOf(bool fence_waits) {
+  return fence_waits ? TurnLimits{.takes = 4, .forwarded_bytes = kMiB}
+                     : TurnLimits{};
+}
+
+}  // namespace whale::chain
+
+#endif  // WHALE_CHAIN_STEADY_FLOW_H_
