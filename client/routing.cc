@@ -284,6 +284,12 @@ Link* Core::Impl::ChooseReplica(const Shard& shard) {
   const size_t count = shard.members.size();
   for (size_t i = 0; i < count; ++i) {
     Link* link = shard.members[spread_++ % count];
+    // A primary that is busy with this client's writes gets fewer reads.
+    const Link& next = *shard.members[spread_ % count];
+    if (link == shard.primary && next.state == Link::State::kReady &&
+        link->unanswered > next.unanswered + 1) {
+      continue;
+    }
     // One that was lost gets a read now and then, to see whether it is back.
     if (link->failures == 0 || link->state == Link::State::kReady ||
         now_ns_ >= link->retry_at_ns) {

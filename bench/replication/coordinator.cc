@@ -16,6 +16,10 @@ Coordinator::Coordinator(const Case& config, uint32_t group, Post post,
   options.cluster.shard_count = config.ShardsOfGroup();
   options.cluster.min_segment_bytes = 4096;
   options.cluster.primaries_on = config.has_one_primary ? 1 : 0;
+  // As control/core/formation.cc places the only shard of a worker.
+  if (!config.has_one_primary && config.ShardsOfGroup() == 1) {
+    options.cluster.primaries_on = group % config.replicas + 1;
+  }
   options.cluster.mirrors = config.mirrors;
   options.cluster.by_value_max_bytes = config.by_value_max_bytes;
   options.cluster.window_bytes = config.window_bytes;

@@ -128,7 +128,10 @@ proto::StoredState FirstState(const CoreOptions& options,
     proto::StoredShard* shard = state.add_shards();
     shard->set_shard(s);
     shard->set_epoch(1);
-    for (const uint32_t id : FirstMembers(wanted, workers, s)) {
+    // One shard per worker would put all primaries on the first host. So worker
+    // `s` places its shard as it would its `s`-th.
+    const uint32_t like = shard_count == workers ? s + s * workers : s;
+    for (const uint32_t id : FirstMembers(wanted, workers, like)) {
       shard->add_members(id);
       shard->add_placed(id);
     }

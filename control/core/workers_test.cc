@@ -89,6 +89,17 @@ TEST_F(Workers, EachServerIsPrimaryOfOneShard) {
   EXPECT_THAT(cluster_.Violations(), IsEmpty());
 }
 
+TEST_F(Workers, OneShardPerWorkerSpreadsThePrimaries) {
+  for (const uint32_t host : {1, 2, 3}) {
+    cluster_.AddHost(host, kWorkers, kWorkers);
+  }
+  cluster_.Settle();
+  cluster_.Rounds(10);
+  ASSERT_EQ(cluster_.stored().shards_size(), kWorkers);
+  EXPECT_THAT(cluster_.stored_shard(0).members(), ElementsAre(101, 201, 301));
+  EXPECT_THAT(cluster_.stored_shard(1).members(), ElementsAre(202, 302, 102));
+}
+
 TEST_F(Workers, AnotherNumberOfServersOnAHostIsRefused) {
   cluster_.AddHost(1, 2, 6);
   cluster_.AddHost(2, 3, 9);
