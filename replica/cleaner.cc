@@ -110,8 +110,15 @@ bool Cleaner::RunHasManyTombstones() const {
   return bytes > PoolBytes() / kMostStuckTombstones;
 }
 
+// A fast writer needs slots while the freed ones rest. So some of these do not
+// count, as long as the pool is so empty that early cleaning copies little.
 bool Cleaner::IsShortOfRoom() const {
-  return FreeSlots() < LowWater() || IsFullOfTombstones() ||
+  constexpr size_t kMaxResting = 8;
+  constexpr uint32_t kHalfFull = 500;
+  const size_t resting = !retired_.empty() && fullness() < kHalfFull
+                             ? std::min(retired_.size(), kMaxResting)
+                             : 0;
+  return FreeSlots() < LowWater() + resting || IsFullOfTombstones() ||
          (state_->live.total().expiring > 0 && fullness() >= kMostForPuts);
 }
 
