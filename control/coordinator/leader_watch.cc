@@ -1,5 +1,6 @@
 #include "control/coordinator/leader_watch.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -60,7 +61,10 @@ void LeaderWatch::Watch(const ConfigStore::Leader& leader) {
   has_replied_ =
       !has_our_address &&
       calls_.Replies(leader.address,
-                     has_replied_ ? kPingTimeout : kPingAgainTimeout);
+                     (has_replied_ ? kPingTimeout : kPingAgainTimeout) +
+                         absl::Nanoseconds(ping_ns_));
+  if (has_replied_)
+    ping_ns_ = std::min(clock_->NowNs() - sent_ns, Deposal::kPatienceNs);
   std::unique_lock lock(mutex_);
   if (has_our_address) deposal_.Judge(leader.election);
   deposal_.OnPing(leader.election, has_replied_, sent_ns);

@@ -42,6 +42,8 @@ class LeaderWatch {
   // Used by `thread_` only.
   LeaderCalls calls_;
   bool has_replied_ = true;  // to the last ping
+  // How long the last reply took. The first ping must also connect.
+  int64_t ping_ns_ = Deposal::kPatienceNs;
 
   std::mutex mutex_;
   std::condition_variable stop_;

@@ -1,6 +1,7 @@
 #include "control/store/etcd_client.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "absl/functional/function_ref.h"
@@ -107,9 +108,10 @@ class EtcdClient::Impl {
         const size_t at = (first + i) % channels_.size();
         grpc::ClientContext context;
         const absl::Time begin = absl::Now();
-        context.set_deadline(absl::ToChronoTime(std::min(
-            deadline, begin + (writes ? TimeForWrite(begin) : kOneMember))));
+        context.set_deadline(absl::ToChronoTime(
+            std::min(deadline, begin + TimeForCall(begin, writes))));
         status = one(channels_[at]->ForCall(), &context);
+        if (status.ok()) NoteReply(absl::Now() - begin);
         if (writes)
           NoteWrite(status.ok() && absl::Now() - begin < kOneWrite, begin);
         if (status.ok()) Prefer(at);
@@ -139,9 +141,16 @@ class EtcdClient::Impl {
                                                absl::StrJoin(endpoints_, ", "),
                                                " gives no answer: ", why));
   }
-  absl::Duration TimeForWrite(absl::Time now) {
+  // A write takes up to three round trips: to a member, from there to etcd's
+  // leader, and to a quorum.
+  absl::Duration TimeForCall(absl::Time now, bool writes) {
     const std::lock_guard lock(mutex_);
-    return now - slow_since_ < kElection ? kOneWrite : kOneMember;
+    const bool hurries = writes && now - slow_since_ < kElection;
+    return (hurries ? kOneWrite : kOneMember) + 2 * std::ranges::min(replies_);
+  }
+  void NoteReply(absl::Duration took) {
+    const std::lock_guard lock(mutex_);
+    replies_[reply_count_++ % replies_.size()] = took;
   }
   void NoteWrite(bool was_prompt, absl::Time begin) {
     const std::lock_guard lock(mutex_);
@@ -160,7 +169,10 @@ class EtcdClient::Impl {
   const std::vector<std::string> endpoints_;
   std::vector<std::shared_ptr<Channel>> channels_;
   std::mutex mutex_;
-  size_t preferred_ = 0;                            // guarded by mutex_
+  std::array<absl::Duration, 4>
+      replies_;             // their last times; guarded by mutex_
+  size_t reply_count_ = 0;  // guarded by mutex_
+  size_t preferred_ = 0;    // guarded by mutex_
   absl::Time slow_since_ = absl::InfiniteFuture();  // guarded by mutex_
 };
 

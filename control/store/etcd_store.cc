@@ -15,6 +15,8 @@ namespace {
 constexpr absl::Duration kCall = absl::Seconds(3);
 constexpr absl::Duration kResign = absl::Seconds(1);
 constexpr absl::Duration kLookAgain = absl::Milliseconds(200);
+// Enough for a call to a far etcd, however little is left of a campaign.
+constexpr absl::Duration kMinAttempt = absl::Seconds(1);
 
 void CompareCreated(const std::string& key, int64_t revision,
                     etcdserverpb::TxnRequest* request) {
@@ -207,22 +209,31 @@ void EtcdStore::Resign() {
   if (lease != 0) client_->RevokeLease(lease, kResign).IgnoreError();
 }
 
+// etcd logs every transaction that has a put, even if its condition fails. So a
+// standby only reads while somebody leads.
+absl::StatusOr<etcdserverpb::TxnResponse> EtcdStore::ClaimIfVacant(
+    int64_t lease, absl::Duration timeout) {
+  etcdserverpb::TxnRequest reads;
+  for (const std::string& key : {leader_key_, state_key_, resigned_key_}) {
+    reads.add_success()->mutable_request_range()->set_key(key);
+  }
+  auto found = client_->Txn(reads, timeout);
+  if (!found.ok() || ReadOf(*found, 3).create_revision() != 0) return found;
+  etcdserverpb::TxnRequest claim;
+  CompareCreated(leader_key_, 0, &claim);  // there is none
+  AddPut(leader_key_, options_.advertise, lease, claim.add_success());
+  claim.mutable_success()->MergeFrom(reads.success());
+  *claim.mutable_failure() = reads.success();
+  return client_->Txn(claim, timeout);
+}
+
 absl::StatusOr<bool> EtcdStore::TryToLead(absl::Duration timeout,
                                           std::string* leader) {
   WHALE_RETURN_IF_ERROR(EnsureLease(timeout));
   const int64_t lease = lease_;
   if (lease == 0) return false;  // a key without a lease would stay for ever
-  etcdserverpb::TxnRequest request;
-  CompareCreated(leader_key_, 0, &request);  // there is none
-  AddPut(leader_key_, options_.advertise, lease, request.add_success());
-  for (auto* operations :
-       {request.mutable_success(), request.mutable_failure()}) {
-    for (const std::string& key : {leader_key_, state_key_, resigned_key_}) {
-      operations->Add()->mutable_request_range()->set_key(key);
-    }
-  }
   WHALE_ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse response,
-                         client_->Txn(request, timeout));
+                         ClaimIfVacant(lease, timeout));
   const etcdserverpb::KeyValue& holder = ReadOf(response, 3);
   const bool is_fast = FailsOverFast(ReadOf(response, 2));
   // Ours may be there from an attempt whose answer was lost.
@@ -253,7 +264,7 @@ absl::StatusOr<bool> EtcdStore::Campaign(absl::Duration timeout,
   const absl::Time deadline = absl::Now() + timeout;
   while (true) {
     const absl::StatusOr<bool> leads =
-        TryToLead(std::max(deadline - absl::Now(), kLookAgain), leader);
+        TryToLead(std::max(deadline - absl::Now(), kMinAttempt), leader);
     if (!leads.ok() || *leads) return leads;
     if (absl::Now() + kLookAgain >= deadline) return false;
     std::unique_lock lock(mutex_);

@@ -62,6 +62,9 @@ class EtcdStore final : public ConfigStore {
  private:
   absl::Status EnsureLease(absl::Duration timeout);
   absl::Status Register(int64_t lease, absl::Duration timeout);
+  // The reply ends with the keys of the leader, the state and the resignation.
+  absl::StatusOr<etcdserverpb::TxnResponse> ClaimIfVacant(
+      int64_t lease, absl::Duration timeout);
   // One attempt to become the leader; `leader`: who is, if it is not us.
   absl::StatusOr<bool> TryToLead(absl::Duration timeout, std::string* leader);
   // `state`: the key of the state, as it was just read.

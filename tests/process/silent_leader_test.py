@@ -6,6 +6,7 @@ follow its successor, although none of their connections breaks.
 """
 import contextlib
 import http.client
+import re
 import shutil
 import signal
 import subprocess
@@ -70,6 +71,22 @@ class SilentLeaderTest(unittest.TestCase):
         self.cluster.start(3)
         self.cluster.wait_until_served_by(*SERVERS)
         return self.cluster.log(standby).count("is deposed") > deposals
+
+    def etcd_counts(self):
+        """Entries of etcd's log, and transactions that it has served."""
+        connection = http.client.HTTPConnection("127.0.0.1", PORT + 2, timeout=60)
+        with contextlib.closing(connection):
+            connection.request("GET", "/metrics")
+            text = connection.getresponse().read().decode()
+        return [float(re.search(rf"^{name}\S* (\S+)", text, re.M)[1]) for name in (
+            "etcd_server_proposals_committed_total", 'grpc_server_started_total{grpc_method="Txn"')]
+
+    def test_idle_cluster_adds_nothing_to_the_log_of_etcd(self):
+        def log_rests_for_ten_transactions():
+            entries, transactions = self.etcd_counts()
+            wait_for("transactions", lambda: self.etcd_counts()[1] >= transactions + 10)
+            return self.etcd_counts()[0] == entries
+        wait_for("a log that rests", log_rests_for_ten_transactions)
 
     def test_standby_takes_over(self):
         # On a busy machine, etcd's lease may be first.
