@@ -32,6 +32,17 @@ int64_t Standby::takeover_after_ns() const {
          << std::min(replaced_at_ns_.size(), kMaxDoublings);
 }
 
+// An outage delays one look. A far cluster delays all of them, and the writer's
+// beats as well.
+int64_t Standby::FarLookNs() const {
+  const int64_t usual_ns = std::ranges::min(probe_ns_);
+  return usual_ns > kPromptNs / 2 ? usual_ns : 0;
+}
+
+bool Standby::IsPrompt() const {
+  return now_ns_ - began_ns_ <= kPromptNs + FarLookNs();
+}
+
 void Standby::Tick(int64_t now_ns) {
   if (now_ns - now_ns_ > kPromptNs) probed_since_ns_.reset();
   now_ns_ = now_ns;
@@ -155,10 +166,10 @@ void Standby::Watch(const Beat& beat, const Writer& writer) {
   if (now_ns_ - seen_since_ns_ < kSuspectAfterNs) {
     return EndLook(/*was_prompt=*/true);
   }
-  const bool is_prompt = now_ns_ - began_ns_ <= kPromptNs ||
-                         Planted(PlantedBug::kStandbyCountsOutage);
+  const bool is_prompt =
+      IsPrompt() || Planted(PlantedBug::kStandbyCountsOutage);
   if (is_prompt && probed_since_ns_ &&
-      now_ns_ - *probed_since_ns_ >= takeover_after_ns()) {
+      now_ns_ - *probed_since_ns_ >= takeover_after_ns() + 2 * FarLookNs()) {
     return Claim(writer);
   }
   Probe(beat);
@@ -170,6 +181,9 @@ void Standby::Probe(const Beat& beat) {
     // writer's, the next look tells.
     const bool has_succeeded =
         version.ok() || absl::IsFailedPrecondition(version.status());
+    if (has_succeeded) {
+      probe_ns_[probes_++ % probe_ns_.size()] = now_ns_ - began_ns_;
+    }
     if (has_succeeded && !probed_since_ns_) probed_since_ns_ = now_ns_;
     EndLook(has_succeeded);
     if (!probed_since_ns_) return;
@@ -187,7 +201,7 @@ void Standby::Claim(const Writer& writer) {
 }
 
 void Standby::EndLook(bool was_prompt) {
-  if ((!was_prompt || now_ns_ - began_ns_ > kPromptNs) &&
+  if ((!was_prompt || !IsPrompt()) &&
       !Planted(PlantedBug::kStandbyCountsOutage)) {
     probed_since_ns_.reset();
   }

@@ -10,6 +10,7 @@
 #ifndef WHALE_VOLUME_CORE_STANDBY_H_
 #define WHALE_VOLUME_CORE_STANDBY_H_
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -79,6 +80,9 @@ class Standby {
   void Probe(const Beat& beat);
   void Claim(const Writer& writer);
   void EndLook(bool was_prompt);
+  // Returns the usual time of a look with a probe; 0 if the cluster is near.
+  int64_t FarLookNs() const;
+  bool IsPrompt() const;
 
   void BeginTurn();
   void RaiseCounter();
@@ -107,6 +111,8 @@ class Standby {
   std::optional<Beat> seen_;
   int64_t seen_since_ns_ = 0;
   std::optional<int64_t> probed_since_ns_;
+  std::array<int64_t, 4> probe_ns_{};  // the last looks with a probe; a ring
+  size_t probes_ = 0;
   std::deque<int64_t> replaced_at_ns_;  // within the last ten minutes
 
   Beat own_;  // of this turn, or the next

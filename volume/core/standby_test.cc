@@ -26,6 +26,7 @@ struct Command {
   Standby standby;
   int64_t stalled_until_ns = 0;
   int64_t cut_off_until_ns = 0;  // its requests hang, while it ticks
+  int64_t round_trip_ms = 0;
   bool has_turn = false;
   bool has_opened = false;
 };
@@ -80,7 +81,11 @@ class Commands {
     Standby& standby = command->standby;
     standby.Tick(now_ns);
     if (now_ns < command->cut_off_until_ns) return;
-    for (uint64_t i = 1 + random.Below(3); i > 0; --i) command->store.Step();
+    if (command->round_trip_ms == 0) {
+      for (uint64_t i = 1 + random.Below(3); i > 0; --i) command->store.Step();
+    } else if (now_ns / kMs % command->round_trip_ms == 0) {
+      command->store.Step();
+    }
     if (standby.role() == Role::kReplaced) return Leave(command);
     if (standby.role() != Role::kWriter) return;
     if (!std::exchange(command->has_turn, true)) ++turns;
@@ -213,6 +218,19 @@ TEST(StandbysUnderFaults, EndWithOneWriter) {
     commands.RunFor(12'000);
     ASSERT_NE(commands.writer(), nullptr) << "seed " << seed;
   }
+}
+
+TEST(FarStandby, TakesOverOnlyFromADeadWriter) {
+  Commands commands(1);
+  Command* writer = commands.Start();
+  commands.RunFor(1000);
+  Command* far = commands.Start();
+  far->round_trip_ms = 300;
+  commands.RunFor(20'000);
+  EXPECT_EQ(commands.writer(), writer);
+  commands.Kill(writer);
+  commands.RunFor(20'000);
+  EXPECT_EQ(commands.writer(), far);
 }
 
 }  // namespace
