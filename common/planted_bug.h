@@ -263,6 +263,18 @@ enum class PlantedBug : uint16_t {
   kExpiryAwaitsLearner,      // a learner without space holds the run
   kChainFedByTimer,          // the last mirror forwards in bursts
   kMetadataBeforeFence,      // metadata leaves before the primary's fence
+  kLoneSurvivorWaits,        // no second member is refilled
+  kRestartedSource,          // a restarted survivor refills another
+  kStoredBeforeCopy,         // a refilled member joins too early
+  kRefilledInQuorum,         // a refill waits for no lease
+  kNewPoolWitness,           // an empty pool confirms an old store
+  kRefilledTailCommitted,    // a learner commits what a cut may take
+  kLogNotKept,               // a member that left must copy everything
+  kLogKeptFromWriters,       // a kept log has no bound
+  kBaselineNeverAges,        // a longer route excludes permanently
+  kRoundTripIgnored,         // timeouts and windows are those of a LAN
+  kConfirmedByLease,         // a confirmed read trusts the clock
+  kRoundUnderWay,            // a READ in flight confirms later reads
 };
 
 struct PlantedBugName {
@@ -502,6 +514,18 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kExpiryAwaitsLearner, "expiry-awaits-learner"},
     {PlantedBug::kChainFedByTimer, "chain-fed-by-timer"},
     {PlantedBug::kMetadataBeforeFence, "metadata-before-fence"},
+    {PlantedBug::kLoneSurvivorWaits, "lone-survivor-waits"},
+    {PlantedBug::kRestartedSource, "restarted-source"},
+    {PlantedBug::kStoredBeforeCopy, "stored-before-copy"},
+    {PlantedBug::kRefilledInQuorum, "refilled-in-quorum"},
+    {PlantedBug::kNewPoolWitness, "new-pool-witness"},
+    {PlantedBug::kRefilledTailCommitted, "refilled-tail-committed"},
+    {PlantedBug::kLogNotKept, "log-not-kept"},
+    {PlantedBug::kLogKeptFromWriters, "log-kept-from-writers"},
+    {PlantedBug::kBaselineNeverAges, "baseline-never-ages"},
+    {PlantedBug::kRoundTripIgnored, "round-trip-ignored"},
+    {PlantedBug::kConfirmedByLease, "confirmed-by-lease"},
+    {PlantedBug::kRoundUnderWay, "round-under-way"},
 };
 
 #ifdef WHALE_PLANTED_BUGS

@@ -313,6 +313,9 @@ class Fabric {
   // 0. A stopped or slow process, a closed window and a full link give 0, and
   // so do shared memory and dead connections. May make a system call.
   virtual int64_t UnacknowledgedNs(ConnectionId /*connection*/) { return 0; }
+  // Returns the network's round trip, without the peer's process. 0 where that
+  // is not known. May make a system call.
+  virtual int64_t RoundTripNs(ConnectionId /*connection*/) { return 0; }
   // Returns true if data waits for a full link, and some has arrived since the
   // last call. False where that is not known. May make a system call.
   virtual bool WaitsForLink(ConnectionId /*connection*/) { return false; }

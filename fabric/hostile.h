@@ -73,6 +73,9 @@ class HostileFabric final : public Fabric {
   FlushMethod flush_method(ConnectionId connection) const override {
     return provider_->flush_method(connection);
   }
+  int64_t RoundTripNs(ConnectionId connection) override {
+    return provider_->RoundTripNs(connection);
+  }
   int64_t UnacknowledgedNs(ConnectionId connection) override {
     return provider_->UnacknowledgedNs(connection);
   }

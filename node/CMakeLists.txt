@@ -2,7 +2,7 @@ whale_library(whale_node
   SOURCES answers.cc callers.cc client_port.cc client_values.cc grants.cc link_watch.cc list_queue.cc peers.cc
           reports.cc request_router.cc scrubbing.cc server.cc slot_shares.cc value_buffers.cc volatile_cells.cc
           health/disk_watch.cc health/health_watch.cc health/peer_watch.cc health/recent_median.cc
-          link_load/link_load.cc
+          copy/run_reads.cc link_load/link_load.cc
           roles/backup_channel.cc roles/backup_reads.cc roles/backup_role.cc
           roles/backup_segments.cc roles/chain_sender.cc roles/copy_source.cc
           roles/epoch_confirm.cc roles/read_gate.cc roles/leases/peer_leases.cc roles/stalled_backups.cc
@@ -18,6 +18,6 @@ whale_library(whale_node
        absl::flat_hash_set absl::any_invocable absl::strings)
 whale_test(node_tests
   SOURCES agenda_test.cc answers_test.cc client_values_test.cc roles/backup_reads_test.cc roles/backup_role_test.cc roles/chain_sender_test.cc roles/copy_source_test.cc roles/log_reads_test.cc roles/settled_copier_test.cc shard/durable_shard_test.cc shard/early_messages_test.cc shard/in_flight_test.cc
-          roles/read_gate_test.cc shard/recovery_test.cc split/range_source_test.cc
+          roles/read_gate_test.cc roles/leases/read_tickets_test.cc shard/recovery_test.cc split/range_source_test.cc
           health/recent_median_test.cc value_buffers_test.cc
   DEPS whale_node)

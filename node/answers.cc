@@ -121,7 +121,7 @@ void Answers::FoundAny(fabric::ConnectionId connection, uint64_t tag,
   if (clients_->AnswerValue(connection, MakeFound(tag, record, seen), buffer,
                             logstore::ValueOf(record))) {
     long_read_bytes_ += record.value_bytes;
-    values_->OnAnswerPosted(connection, nullptr);
+    values_->OnAnswerPosted(connection, nullptr, &record);
   }
 }
 
@@ -185,7 +185,7 @@ void Answers::LogBytes(fabric::ConnectionId connection, uint64_t tag,
     bytes = bytes.substr(0, typed_at);
   }
   if (clients_->AnswerValue(connection, reply, buffer, bytes)) {
-    values_->OnAnswerPosted(connection, nullptr);
+    values_->OnAnswerPosted(connection, nullptr, bytes.data());
   }
 }
 

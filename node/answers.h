@@ -51,8 +51,8 @@ class Answers {
   const ClientValues::FromLogs& from_logs() const {
     return values_->from_logs();
   }
-  void EndAnswersFromLogs(uint64_t posted) {
-    values_->EndAnswersFromLogs(posted);
+  void EndAnswersFrom(std::span<const std::byte> memory) {
+    values_->EndAnswersFrom(memory);
   }
   void NotFound(fabric::ConnectionId connection, uint64_t tag, Lsn seen);
   // `page`: as wire::ListPage describes it.

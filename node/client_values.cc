@@ -15,6 +15,10 @@ namespace {
 // A client may be silent for this long while others wait for its buffers. Far
 // more than a transfer takes, and little for those who wait.
 constexpr int64_t kMostSilenceNs = 50'000'000;
+// A far client gets more: TCP's slow start takes about so many round trips for
+// the largest value.
+constexpr int64_t kRoundTripsPerValue = 10;
+constexpr int64_t kMaxClientRoundTripNs = 500'000'000;
 constexpr int64_t kProbeEveryNs = 10'000'000;
 constexpr int64_t kLookAgainNs = 1'000'000;
 
@@ -179,9 +183,11 @@ std::shared_ptr<std::byte> ClientValues::Copy(fabric::ConnectionId client,
 }
 
 void ClientValues::OnAnswerPosted(fabric::ConnectionId client,
-                                  std::shared_ptr<std::byte> copy) {
+                                  std::shared_ptr<std::byte> copy,
+                                  const void* in_log) {
   Transfer transfer{std::move(copy), nullptr};
   if (transfer.buffer == nullptr) {
+    transfer.in_log = static_cast<const std::byte*>(in_log);
     transfer.from_log = ++from_logs_.posted;
     from_logs_done_.push_back(0);
   }
@@ -197,12 +203,13 @@ void ClientValues::OnFromLogDone(const Transfer& transfer) {
   }
 }
 
-void ClientValues::EndAnswersFromLogs(uint64_t posted) {
+void ClientValues::EndAnswersFrom(std::span<const std::byte> memory) {
   std::vector<fabric::ConnectionId> readers;
   for (const auto& [connection, client] : clients_) {
     if (std::any_of(client.in_flight.begin(), client.in_flight.end(),
-                    [posted](const Transfer& t) {
-                      return t.from_log != 0 && t.from_log <= posted;
+                    [memory](const Transfer& t) {
+                      return t.in_log >= memory.data() &&
+                             t.in_log < memory.data() + memory.size();
                     })) {
       readers.push_back(connection);
     }
@@ -243,19 +250,26 @@ bool ClientValues::Client::UsesBuffer() const {
                      [](const Transfer& t) { return t.buffer != nullptr; });
 }
 
+bool ClientValues::IsSilent(fabric::ConnectionId connection,
+                            const Client& client) const {
+  const int64_t over_ns =
+      runtime_->now_ns - client.silent_since_ns - kMostSilenceNs;
+  return over_ns >= 0 &&
+         over_ns >= kRoundTripsPerValue *
+                        std::min(runtime_->fabric->RoundTripNs(connection),
+                                 kMaxClientRoundTripNs);
+}
+
 bool ClientValues::EndMostSilent() {
   auto most = clients_.end();
   for (auto it = clients_.begin(); it != clients_.end(); ++it) {
-    if (!it->second.UsesBuffer()) continue;
+    if (!it->second.UsesBuffer() || !IsSilent(it->first, it->second)) continue;
     if (most == clients_.end() ||
         it->second.silent_since_ns < most->second.silent_since_ns) {
       most = it;
     }
   }
-  if (most == clients_.end() ||
-      runtime_->now_ns - most->second.silent_since_ns < kMostSilenceNs) {
-    return false;
-  }
+  if (most == clients_.end()) return false;
   RareBranch<"values: a silent client has what others need">();
   ++runtime_->counters.silent_clients;
   End(most->first);

@@ -20,6 +20,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -57,9 +58,10 @@ class ClientValues {
   std::shared_ptr<std::byte> Copy(fabric::ConnectionId client,
                                   std::string_view value);
   // ClientPort::AnswerValue has posted a WRITE from `copy`, or, if that is
-  // nullptr, from a log.
+  // nullptr, from `in_log`.
   void OnAnswerPosted(fabric::ConnectionId client,
-                      std::shared_ptr<std::byte> copy);
+                      std::shared_ptr<std::byte> copy,
+                      const void* in_log = nullptr);
   // Values that are on their way from logs: the memory of a log may be used for
   // something else once `done` has reached what `posted` was then.
   struct FromLogs {
@@ -67,9 +69,9 @@ class ClientValues {
     uint64_t done = 0;
   };
   const FromLogs& from_logs() const { return from_logs_; }
-  // Ends the connections of clients to which a value is still on its way that
-  // was among the first `posted`. Then those are done.
-  void EndAnswersFromLogs(uint64_t posted);
+  // Ends the connections of clients to which a value is still on its way from
+  // this part of the pool.
+  void EndAnswersFrom(std::span<const std::byte> memory);
 
   // A completion with WorkKind::kClientValue.
   void OnCompletion(const fabric::Event& event);
@@ -95,6 +97,7 @@ class ClientValues {
     // nullptr: the answer to a get, a probe, or not the last pieces of a put.
     std::unique_ptr<Put> put;
     uint64_t from_log = 0;  // its number among those; 0: none
+    const std::byte* in_log = nullptr;
   };
   struct Client {
     std::deque<std::unique_ptr<Put>> waiting;
@@ -124,6 +127,7 @@ class ClientValues {
   // learn whether it is silent.
   void ProbeWaiting();
   void OnFromLogDone(const Transfer& transfer);
+  bool IsSilent(fabric::ConnectionId connection, const Client& client) const;
   // Returns false if no client has been silent for long enough.
   bool EndMostSilent();
   void End(fabric::ConnectionId connection);

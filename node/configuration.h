@@ -27,6 +27,7 @@ struct Configuration {
   uint32_t min_replicas = 0;
   int64_t peer_lease_ns = 0;  // 0: the epoch has no peer leases
   bool evicts = false;        // old keys, instead of refusing puts
+  bool confirms_reads = false;
 
   ServerId primary() const { return members.front(); }
   size_t backups() const { return members.size() - 1; }
@@ -78,6 +79,7 @@ inline Configuration ConfigurationOf(const proto::ShardDirective& directive) {
   configuration.peer_lease_ns =
       static_cast<int64_t>(directive.peer_lease_us()) * 1000;
   configuration.evicts = directive.policy().evicts();
+  configuration.confirms_reads = directive.policy().confirms_reads();
   return configuration;
 }
 

@@ -24,6 +24,11 @@ constexpr int64_t kForgetLeases = 100;
 // Further reasons for one failure are reported, but not logged.
 constexpr size_t kMaxLoggedReasons = 4;
 
+// A probe carries the time of its posting in its cookie.
+uint32_t LowMicroseconds(int64_t ns) {
+  return static_cast<uint32_t>(ns / 1000);
+}
+
 }  // namespace
 
 void LinkWatch::OnDirective(const proto::Directive& directive) {
@@ -106,9 +111,18 @@ void LinkWatch::Probe(fabric::ConnectionId connection) {
   const fabric::WorkRequest probe{
       .opcode = fabric::Opcode::kWrite,
       .signaled = true,
-      .cookie = WorkCookie{.kind = WorkKind::kProbe}.Encode()};
+      .cookie = WorkCookie{.kind = WorkKind::kProbe,
+                           .epoch_low = LowMicroseconds(runtime_->now_ns)}
+                    .Encode()};
   runtime_->fabric->Post(connection, std::span(&probe, 1));
   awaited_.insert(connection);
+}
+
+void LinkWatch::OnProbeDone(const WorkCookie& cookie,
+                            const fabric::Event& event) {
+  if (cookie.index != 0 || event.outcome != fabric::Outcome::kOk) return;
+  const uint32_t took_us = LowMicroseconds(runtime_->now_ns) - cookie.epoch_low;
+  peers_->OnRoundTrip(event.connection, int64_t{took_us} * 1000);
 }
 
 bool LinkWatch::HasStalled(const Watched& link) const {
@@ -164,6 +178,7 @@ void LinkWatch::Log(Watched& link, const Peer& peer) const {
 }
 
 void LinkWatch::FillReport(proto::ServerReport* report) const {
+  report->set_round_trip_us(peers_->MaxRoundTripNs() / 1000);
   for (const auto& [id, link] : links_) {
     if (link.reason.empty()) continue;
     proto::LinkFault* fault = report->add_link_faults();

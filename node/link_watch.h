@@ -21,6 +21,7 @@
 #include "fabric/fabric.h"
 #include "node/peers.h"
 #include "node/runtime.h"
+#include "node/work_cookie.h"
 #include "proto/control.pb.h"
 
 namespace whale::node {
@@ -39,6 +40,8 @@ class LinkWatch {
   void OnCompletion(fabric::ConnectionId connection) {
     if (!awaited_.empty()) awaited_.erase(connection);
   }
+  // Measures the round trip, if the probe is one of this class.
+  void OnProbeDone(const WorkCookie& cookie, const fabric::Event& event);
   // Judges the links, and posts the next probes. Call it before each report.
   // Returns the stalled connections that it closed: nothing else tells their
   // users.

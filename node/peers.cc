@@ -281,6 +281,26 @@ Peer* Peers::Find(ServerId id) {
   return it == peers_.end() ? nullptr : &it->second;
 }
 
+const RoundTrips& Peers::RoundTripsTo(ServerId id) const {
+  static constexpr RoundTrips kUnknown;
+  const auto it = peers_.find(id);
+  return it == peers_.end() ? kUnknown : it->second.round_trips;
+}
+
+int64_t Peers::MaxRoundTripNs() const {
+  int64_t max_ns = 0;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.up()) max_ns = std::max(max_ns, peer.round_trips.recent_ns());
+  }
+  return max_ns;
+}
+
+void Peers::OnRoundTrip(fabric::ConnectionId connection, int64_t took_ns) {
+  const auto it = by_connection_.find(connection);
+  if (it != by_connection_.end())
+    peers_.at(it->second).round_trips.Add(took_ns);
+}
+
 bool Peers::DeliveryReplaced(ServerId id, fabric::ConnectionId old) const {
   const auto it = peers_.find(id);
   return it != peers_.end() && it->second.delivery_up &&

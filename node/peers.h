@@ -20,6 +20,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "common/ids.h"
+#include "node/link_load/round_trips.h"
 #include "node/runtime.h"
 #include "proto/control.pb.h"
 #include "proto/wire.h"
@@ -44,6 +45,7 @@ struct Peer {
   // believe in an epoch that has ended here.
   bool barred = false;
   std::deque<std::string> outbox;  // messages that wait for the connection
+  RoundTrips round_trips;
 
   bool up() const { return delivery_up && chain_up; }
 };
@@ -91,6 +93,11 @@ class Peers {
 
   // nullptr: not a peer (now).
   Peer* Find(ServerId id);
+  // Those of a server that is no peer are 0.
+  const RoundTrips& RoundTripsTo(ServerId id) const;
+  // The recent one of the farthest peer that is connected.
+  int64_t MaxRoundTripNs() const;
+  void OnRoundTrip(fabric::ConnectionId connection, int64_t took_ns);
   // Queues a message to `id`; lost if that incarnation goes away.
   void Send(ServerId id, std::span<const std::byte> message);
   // Sends a message that is repeated until it has an effect. It is dropped

@@ -358,9 +358,10 @@ void Server::Impl::OnCompletion(const fabric::Event& event) {
   const WorkCookie cookie = WorkCookie::Decode(event.cookie);
   runtime_.urgent |= !IsBackground(cookie.kind);
   links_.OnCompletion(event.connection);
-  if (cookie.kind == WorkKind::kProbe)
-    return health_.OnProbeDone(cookie, event);
-  if (cookie.kind == WorkKind::kClientValue) {
+  if (cookie.kind == WorkKind::kProbe) {
+    links_.OnProbeDone(cookie, event);
+    health_.OnProbeDone(cookie, event);
+  } else if (cookie.kind == WorkKind::kClientValue) {
     values_->OnCompletion(event);
   } else if (cookie.kind == WorkKind::kRangeCopy) {
     split_.OnCompletion(event);

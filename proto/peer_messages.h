@@ -7,6 +7,7 @@
 #ifndef WHALE_PROTO_PEER_MESSAGES_H_
 #define WHALE_PROTO_PEER_MESSAGES_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -51,7 +52,7 @@ enum class PeerMessageType : uint8_t {
 
 struct PeerHeader {
   PeerMessageType type;
-  uint8_t zero8;
+  uint8_t chunk;  // WantSettled, WantRange: see ChunkRequest; otherwise 0
   uint16_t shard;
   uint32_t count;  // of SegmentGrantEntry that follow
                    // WantSettled, Settled: number of the request
@@ -133,6 +134,28 @@ inline constexpr uint32_t kCopyMissing = 2;
 inline constexpr uint32_t kCopyKeys = 3;
 inline constexpr uint32_t kCopyEnd = 4;
 
+// How much a reply may have, and which buffer it uses. Releases before version
+// 14 send 0 and ignore the field, which stands for one unit in buffer 0.
+struct ChunkRequest {
+  static constexpr uint64_t kUnitBytes = 128 << 10;
+  static constexpr uint64_t kMaxUnits = 32;
+  static constexpr uint8_t kSecondBuffer = 0x80;
+
+  uint64_t bytes = kUnitBytes;
+  size_t buffer = 0;  // 0 or 1
+
+  uint8_t Encode() const {
+    const uint64_t units = (bytes + kUnitBytes - 1) / kUnitBytes;
+    return static_cast<uint8_t>(std::clamp<uint64_t>(units, 1, kMaxUnits) |
+                                (buffer * kSecondBuffer));
+  }
+  static ChunkRequest Decode(uint8_t chunk) {
+    const uint64_t units = chunk % kSecondBuffer;
+    return {std::clamp<uint64_t>(units, 1, kMaxUnits) * kUnitBytes,
+            size_t{chunk} / kSecondBuffer};
+  }
+};
+
 struct WantSettled {
   PeerHeader header;
   uint64_t below;  // LSN: records from here on come with the run
@@ -147,6 +170,15 @@ struct Settled {
   BufferGrant records;  // length 0: none
 };
 static_assert(sizeof(Settled) == 72);
+
+// The kSettled of a source that has understood the ChunkRequest. A late READ
+// may find other records in the buffer, each with a valid checksum of its own.
+struct CheckedSettled {
+  Settled settled;
+  uint32_t checksum;  // CRC-32C of the records
+  uint32_t zero32;
+};
+static_assert(sizeof(CheckedSettled) == 80);
 
 // How far the child of a split has copied its parent. All zeros: the beginning.
 struct RangePosition {

@@ -192,12 +192,12 @@ void Cleaner::Recycle(int64_t now_ns, const Readers& readers) {
   }
 }
 
-uint64_t Cleaner::OverdueReaders(int64_t now_ns, const Readers& readers) const {
-  if (retired_.empty() || readers.done >= retired_.front().readers ||
-      now_ns - retired_.front().at_ns < kReadersNs) {
-    return 0;
+void Cleaner::RecycleOverdue(absl::FunctionRef<void(uint32_t)> disconnect) {
+  while (!retired_.empty() && now_ns_ - retired_.front().at_ns >= kReadersNs) {
+    disconnect(retired_.front().slot);
+    state_->pool->Recycle(retired_.front().slot);
+    retired_.pop_front();
   }
-  return retired_.front().readers;
 }
 
 bool Cleaner::Turn(absl::FunctionRef<void()> save_committed) {
@@ -572,6 +572,22 @@ uint64_t Cleaner::KeptSegments() const {
   return (unneeded + kKeptPart - 1) / kKeptPart;
 }
 
+// Writers still have the segments that were granted ahead when the last slot
+// for them is taken. Keys expire only below the run, so with TTLs it gives way
+// well before a put is refused or a key is evicted.
+uint64_t Cleaner::SegmentsForAbsent() const {
+  if (!keeps_log_ || Planted(PlantedBug::kLogNotKept)) return 0;
+  if (Planted(PlantedBug::kLogKeptFromWriters)) return UINT64_MAX;
+  constexpr uint32_t kMaxWithTtls = 800;
+  const logstore::LiveBytes::Use& use = state_->live.total();
+  if (FreeSlots() <= kCleanerSlots || IsAboveShare() ||
+      now_ns_ < helps_until_ns_ ||
+      fullness() >= (use.expiring > 0 ? kMaxWithTtls : kMostToSpare)) {
+    return 0;
+  }
+  return (capacity() - use.live) / 2 / SlotCapacity();
+}
+
 std::optional<uint64_t> Cleaner::NextFloor() const {
   const logstore::Log& log = state_->log;
   const Lsn limit =
@@ -580,7 +596,8 @@ std::optional<uint64_t> Cleaner::NextFloor() const {
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
   uint64_t floor = last - std::min(last, KeptSegments());
   if (RunHasManyTombstones()) floor = std::max(floor, log.floor() + 1);
-  floor = std::min(floor, highest);
+  floor =
+      std::min({floor, highest, last - std::min(last, SegmentsForAbsent())});
   if (floor <= log.floor()) return std::nullopt;
   return floor;
 }

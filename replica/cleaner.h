@@ -100,9 +100,11 @@ class Cleaner {
   uint64_t capacity() const;
   // Live bytes in 1/1000 of the capacity.
   uint32_t fullness() const;
-  // Clients still read from a slot that was freed a while ago: those whose
-  // values were posted up to this number are in the way. 0: none are.
-  uint64_t OverdueReaders(int64_t now_ns, const Readers& readers) const;
+  // Frees the slots that have waited too long for readers. `disconnect` must
+  // stop those that read from the slot itself; other far clients may continue.
+  void RecycleOverdue(absl::FunctionRef<void(uint32_t slot)> disconnect);
+  // A member has just left, and will need the run from there on.
+  void set_keeps_log(bool keeps_log) { keeps_log_ = keeps_log; }
   // The server's slots, divided by its shards. Others may still have to give
   // this shard some of its share.
   void set_share(uint32_t slots) { share_ = slots; }
@@ -215,6 +217,7 @@ class Cleaner {
   bool HasRoomForNotes() const;
   // Full segments that the next floor leaves in the run.
   uint64_t KeptSegments() const;
+  uint64_t SegmentsForAbsent() const;
   std::optional<uint64_t> NextFloor() const;
   void Uncount(const Notes& notes);
 
@@ -223,6 +226,7 @@ class Cleaner {
   void Moved(const Entry& from, const logstore::RecordHeader& to);
 
   ReplicaState* const state_;
+  bool keeps_log_ = false;
   uint32_t share_ = 0;        // slots; 0: not known yet
   Lsn paced_at_;              // the log's end at the last turn that gathered
   uint64_t batch_bytes_ = 0;  // its last growth from one such turn to the next

@@ -372,9 +372,11 @@ TEST_F(CleanerTest, FreedSlotWaitsForReaders) {
     ASSERT_LT(i, 2000) << "slots are used again";
   }
   const uint32_t free = test_.pool->free_slots();
-  EXPECT_EQ(state_->cleaner.OverdueReaders(now_ns_, readers_), 5u);
+  uint32_t overdue = 0;
+  state_->cleaner.RecycleOverdue([&](uint32_t) { ++overdue; });
+  EXPECT_GT(overdue, 0u);
+  EXPECT_EQ(test_.pool->free_slots(), free + overdue);
   readers_.done = 5;
-  EXPECT_EQ(state_->cleaner.OverdueReaders(now_ns_, readers_), 0u);
   Clean();
   EXPECT_GT(test_.pool->free_slots(), free);
   EXPECT_TRUE(Append(RecordType::kPut, "key", std::string(90, 'v')));

@@ -17,7 +17,7 @@ namespace whale::replica {
 namespace {
 
 // Bounds of one call, which keep the parent's turn short. One record may be
-// longer.
+// longer. They are multiplied by RangeOrder::scale.
 constexpr size_t kMaxRangeBytes = 256 << 10;
 constexpr size_t kMaxRangeEntries = 4096;
 constexpr uint64_t kMaxScannedBytes = 1 << 20;
@@ -39,8 +39,8 @@ class RangeFiller {
     if (at_->keys.part == wire::kCopyMissing && AddLostValues()) {
       at_->keys = {.part = wire::kCopyKeys};
     }
-    for (size_t seen = 0;
-         at_->keys.part == wire::kCopyKeys && seen < kMaxRangeEntries;) {
+    for (size_t seen = 0; at_->keys.part == wire::kCopyKeys &&
+                          seen < order_.scale * kMaxRangeEntries;) {
       if (!AddPage(&seen)) return;
     }
   }
@@ -50,7 +50,8 @@ class RangeFiller {
     const Lsn begin = log.After(Lsn(at_->run), 0);
     result_.is_gone = begin < log.begin() || begin > log.After(log.end(), 0);
     if (result_.is_gone) return;
-    const Lsn end = std::min(order_.until, begin + kMaxScannedBytes);
+    const Lsn end =
+        std::min(order_.until, begin + order_.scale * kMaxScannedBytes);
     for (Lsn lsn = begin; lsn < end; lsn = log.After(Lsn(at_->run), 0)) {
       if (log.Check(lsn, state_.history) != logstore::Log::Validity::kValid) {
         result_.is_gone = true;
@@ -79,7 +80,8 @@ class RangeFiller {
 
   bool Fits(uint64_t bytes) const {
     return bytes <= buffer_.size() - result_.bytes &&
-           (result_.bytes == 0 || result_.bytes + bytes <= kMaxRangeBytes);
+           (result_.bytes == 0 ||
+            result_.bytes + bytes <= order_.scale * kMaxRangeBytes);
   }
 
   // Returns false if the record does not fit, or is corrupt.

@@ -24,6 +24,7 @@ struct RangeOrder {
   HashRange range;
   Lsn until;  // of the run; all below it is applied, and replicated
   enum class Keys { kFirst, kLast, kNone, kOnly } keys = Keys::kLast;
+  size_t scale = 1;  // a far child gets so many times as much at once
 };
 
 struct FilledRange {

@@ -15,31 +15,30 @@ namespace {
 
 using logstore::RecordHeader;
 
-// Entries that are looked at for one message: those of records that come with
-// the run cost time too.
-constexpr size_t kMostEntries = 4096;
-
-// Bytes for one message, unless one record is larger: so much is copied in one
-// turn of the source, and counts at once towards the learner's limit.
-constexpr size_t kMostBytes = 128 << 10;
+// An entry of the index counts as so many bytes of a chunk: those of records
+// that come with the run cost time too.
+constexpr size_t kBytesPerEntry = 32;
 
 class Buffer {
  public:
-  explicit Buffer(std::span<std::byte> room) : room_(room) {}
+  Buffer(std::span<std::byte> room, size_t max_bytes)
+      : room_(room), max_bytes_(max_bytes) {}
 
   // Returns false if the record does not fit.
   bool Add(const RecordHeader& record) {
     const uint64_t record_bytes = logstore::RecordBytes(record);
     if (record_bytes > room_.size() - bytes_) return false;
-    if (bytes_ > 0 && bytes_ + record_bytes > kMostBytes) return false;
+    if (bytes_ > 0 && bytes_ + record_bytes > max_bytes_) return false;
     std::memcpy(room_.data() + bytes_, &record, record_bytes);
     bytes_ += record_bytes;
     return true;
   }
   size_t bytes() const { return bytes_; }
+  size_t max_entries() const { return max_bytes_ / kBytesPerEntry; }
 
  private:
   const std::span<std::byte> room_;
+  const size_t max_bytes_;
   size_t bytes_ = 0;
 };
 
@@ -109,7 +108,7 @@ bool IsNeeded(const ReplicaState& state, Lsn below,
 bool AddKeys(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
              Buffer* buffer) {
   logstore::Index::Cursor cursor{.position = at->position, .lsn = at->after};
-  for (size_t seen = 0; !cursor.at_end() && seen < kMostEntries;) {
+  for (size_t seen = 0; !cursor.at_end() && seen < buffer->max_entries();) {
     logstore::Index::Cursor next = cursor;
     const auto page = state.index.NextPage(&next);
     for (const logstore::Index::Walked& entry : page) {
@@ -150,8 +149,8 @@ bool IsOutdated(const ReplicaState& state, const RecordHeader& record) {
 }  // namespace
 
 size_t FillCopy(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
-                std::span<std::byte> room) {
-  Buffer buffer(room);
+                std::span<std::byte> room, size_t max_bytes) {
+  Buffer buffer(room, max_bytes);
   if (at->part == wire::kCopySessions) {
     if (!AddSessions(state, below, at, &buffer)) return buffer.bytes();
     *at = {.part = wire::kCopyAnswers};

@@ -22,9 +22,10 @@ namespace whale::replica {
 // Writes whole records into `buffer`, from `*at` on, and moves `*at` behind
 // them. Returns how many bytes they take up: 0 does not mean that all is
 // copied, at the end `at->part` is kCopyEnd. REQUIRES: `buffer` has room for
-// the largest record.
+// the largest record, which may be longer than `max_bytes`.
 size_t FillCopy(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
-                std::span<std::byte> buffer);
+                std::span<std::byte> buffer,
+                size_t max_bytes = wire::ChunkRequest::kUnitBytes);
 
 enum class CopyResult : uint8_t {
   kTaken,    // durable

@@ -25,7 +25,7 @@ whale_test(sim_tests
 whale_library(whale_sim_cluster
   SOURCES bank.cc client_node.cc clock_faults.cc cluster.cc cluster_setup.cc coordinator_node.cc faults.cc final_operations.cc follower.cc lister.cc
           link_faults.cc operator.cc pool_faults.cc run.cc scenario.cc server_node.cc updater.cc workload.cc
-          failover/false_alarms.cc
+          failover/false_alarms.cc network/second_faults.cc
           lying_leases.cc piece_puts.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
   DEPS whale_sim whale_checkers whale_node whale_control_core whale_client_core)
 whale_test(sim_cluster_tests
@@ -75,4 +75,5 @@ endif()
 
 add_subdirectory(failover)
 add_subdirectory(links)
+add_subdirectory(network)
 add_subdirectory(volumes)

@@ -124,6 +124,7 @@ Cluster::Cluster(World* world, const ClusterSetup& setup)
     options.geometry = GeometryOf(setup, id, world_->random());
     if (setup.zones > 0) options.zone = absl::StrCat("z", setup.ZoneOf(id));
     options.versions = setup.server_versions;
+    options.pause_stops_clock = setup.pauses_stop_clocks;
     options.survives = setup.survives;
     options.disk_write_ns = setup.disk_write_ns;
     options.disk_interval_ns = setup.disk_interval_ns;
@@ -401,9 +402,10 @@ int64_t Cluster::Arrival(uint32_t from, uint32_t to, int64_t* last_ns) {
       world_->random().Chance(setup_.control_loss)) {
     return -1;
   }
-  *last_ns = std::max(
-      *last_ns, world_->now_ns() + world_->Between(10 * kMicrosecond,
-                                                   setup_.control_delay_ns));
+  *last_ns =
+      std::max(*last_ns,
+               world_->now_ns() + network_.links().DelayNs(from, to) +
+                   world_->Between(10 * kMicrosecond, setup_.control_delay_ns));
   return *last_ns;
 }
 

@@ -32,6 +32,7 @@ control::CoreOptions CoordinatorOptions(const ClusterSetup& setup) {
   options.cluster.copy_bytes_per_second = setup.copy_bytes_per_second;
   options.cluster.evicts = setup.evicts;
   options.cluster.waits_for_lease = !setup.fast_failover;
+  options.cluster.confirms_reads = setup.confirms_reads;
   options.cluster.key_tags = setup.key_tags;
   options.new_cluster_uuid = "sim-cluster-uuid";  // 16 bytes
   options.cluster.session_lease_us = setup.session_lease_ns / 1000;
@@ -76,7 +77,10 @@ bool HasShippedDefaults(const ClusterSetup& setup) {
 void DrawFailoverAndVersion(Prng& random, uint32_t oldest_version,
                             ClusterSetup* setup) {
   setup->fast_failover = random.Chance(0.6);
-  if (!random.Chance(0.35)) return;
+  if (!random.Chance(0.35) || oldest_version == kReleaseVersions.newest) {
+    setup->confirms_reads = random.Chance(0.4);
+    return;
+  }
   setup->server_versions.newest =
       oldest_version + static_cast<uint32_t>(random.Below(
                            kReleaseVersions.newest - oldest_version));
@@ -104,7 +108,9 @@ std::string SettingsText(const ClusterSetup& setup) {
   std::string text = absl::StrCat(
       HasShippedDefaults(setup) ? " shipped-defaults" : " other-settings",
       setup.FailsOverFast() ? " fast-failover" : " lease-failover", " version ",
-      setup.server_versions.newest);
+      setup.server_versions.newest,
+      setup.confirms_reads ? " confirmed-reads" : "",
+      setup.pauses_stop_clocks ? " stop-clocks" : "");
   if (const LinkOptions& links = setup.network.links; links.has_rate()) {
     absl::StrAppend(&text, " full-links (", links.bytes_per_second, " B/s",
                     links.takes_turns ? ")" : ", unfair)",

@@ -44,7 +44,9 @@ struct ClusterSetup {
       node::ServerOptions().scrub_bytes_per_second;
   bool key_tags = kShipped.key_tags;
   bool fast_failover = !kShipped.waits_for_lease;  // from cluster version 13 on
-  bool evicts = kShipped.evicts;  // old keys, when pools are nearly full
+  bool confirms_reads = kShipped.confirms_reads;
+  bool pauses_stop_clocks = false;  // of servers
+  bool evicts = kShipped.evicts;    // old keys, when pools are nearly full
   int64_t session_lease_ns = kShipped.session_lease_us * kMicrosecond;
   int64_t key_life_ns = 2 * kSecond;  // of tickets
   int64_t max_drift_ppm = 0;
@@ -75,8 +77,8 @@ inline constexpr double kShippedShare = 0.55;
 void UseShippedDefaults(Prng& random, ClusterSetup* setup);
 bool HasShippedDefaults(const ClusterSetup& setup);
 
-// For the other runs: some have `--failover lease`, and some the servers of an
-// earlier release, from `oldest_version` on.
+// For the other runs: some have `--failover lease` or `--reads confirmed`, and
+// some the servers of an earlier release, from `oldest_version` on.
 void DrawFailoverAndVersion(Prng& random, uint32_t oldest_version,
                             ClusterSetup* setup);
 // Gives the servers' links a rate in some runs.

@@ -24,6 +24,8 @@
 #include "sim/link_faults.h"
 #include "sim/links/reorderer.h"
 #include "sim/lister.h"
+#include "sim/network/routes.h"
+#include "sim/network/second_faults.h"
 #include "sim/operator.h"
 #include "sim/scanner.h"
 #include "sim/scenario.h"
@@ -55,6 +57,8 @@ class Run {
     clock_faults_ = std::make_unique<ClockFaults>(cluster_.get(), seed);
     operator_ = std::make_unique<Operator>(cluster_.get(), seed);
     reorderer_ = std::make_unique<Reorderer>(cluster_.get(), seed);
+    routes_ = std::make_unique<Routes>(cluster_.get(), seed);
+    second_faults_ = std::make_unique<SecondFaults>(cluster_.get(), seed);
     store_faults_ = std::make_unique<StoreFaults>(cluster_.get(), seed);
     stop_faults_ =
         std::make_unique<StopFaults>(cluster_.get(), workload_.get(), seed);
@@ -111,6 +115,9 @@ class Run {
   // The versions of the key that losses of power may have taken. `name`: as in
   // the history.
   std::vector<checkers::LostVersions> LostOf(const std::string& name);
+  bool Succeeds(const std::string& problem) {
+    return problem.empty() || Fails(Result::kLiveness, problem + State());
+  }
   bool Safety();
   bool Heal();
   bool FinalReads();
@@ -139,6 +146,8 @@ class Run {
   std::unique_ptr<StopFaults> stop_faults_;
   std::unique_ptr<FalseAlarms> false_alarms_;
   std::unique_ptr<Reorderer> reorderer_;
+  std::unique_ptr<Routes> routes_;
+  std::unique_ptr<SecondFaults> second_faults_;
   std::unique_ptr<Lister> lister_;
   std::unique_ptr<Scanner> scanner_;  // may be null
   std::unique_ptr<Follower> follower_;
@@ -313,6 +322,11 @@ std::vector<uint32_t> Run::HoldersOf(const std::string& key) {
 }
 
 bool Run::Safety() {
+  if (options_.second_faults > 0 &&
+      !Succeeds(second_faults_->Fill(options_.ballast_bytes))) {
+    return false;
+  }
+  if (options_.changes_delays) routes_->Start();
   workload_->Start();
   faults_->Start();
   pool_faults_->Start();
@@ -334,6 +348,9 @@ bool Run::Safety() {
     operator_->RecordLosses(workload_->keys(), &history_);
   }
   if (options_.faults.lose_values) operator_->StartGivingUp();
+  for (int i = 0; i < options_.second_faults; ++i) {
+    if (!Succeeds(second_faults_->RunEpisode())) return false;
+  }
   world_.RunUntil(world_.now_ns() + options_.safety_ns);
   if (!link_faults_->problem().empty()) {
     return Fails(Result::kLiveness, link_faults_->problem());
@@ -358,6 +375,7 @@ bool Run::Heal() {
   faults_->Heal();
   operator_->Stop();
   reorderer_->Stop();
+  routes_->Stop();
   store_faults_->Stop();
   if (RunUntil(kQuietNs, [this] {
         return stop_faults_->AreOver() && workload_->Quiet() &&

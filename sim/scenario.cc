@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "replica/cleaner.h"
 #include "sim/scenario_base.h"
 #include "sim/splitter.h"
 #include "sim/world.h"
@@ -17,7 +18,8 @@ bool OneMaySurvive(const ClusterSetup& cluster) {
 
 // Returns true if a checker bounds times, so that no other fault may occur.
 bool IsTimed(const ScenarioOptions& options) {
-  return options.checks_progress || options.jumps_clocks;
+  return options.checks_progress || options.jumps_clocks ||
+         options.second_faults > 0;
 }
 
 // There are more servers than replicas, and replicas move between them. Drawn
@@ -453,6 +455,59 @@ void AddClockJumps(uint64_t seed, ScenarioOptions* options) {
   options->safety_ns = 10 * kSecond;
 }
 
+// A server has a short outage, and then another one is lost.
+void AddSecondFaults(uint64_t seed, ScenarioOptions* options) {
+  Prng random(seed ^ 0x6f7574616765);
+  if (!random.Chance(0.08)) return;
+  *options = DrawQuiet(random);
+  options->second_faults = 3;
+  options->safety_ns = 0;
+  ClusterSetup& cluster = options->cluster;
+  cluster.servers = 3;
+  cluster.lease_us = kShipped.lease_us;
+  cluster.network.retry_ns =
+      Pick<int64_t>(random, {500, 10'000}) * kMillisecond;
+  if (random.Chance(0.4)) {
+    cluster.survives = pmem::Survives::kPower;
+    cluster.network.flush_method = fabric::FlushMethod::kNativeFlush;
+    cluster.disk_write_ns = Pick<int64_t>(random, {0, kMillisecond});
+  }
+  options->workload.max_value_bytes = 5000;
+  if (!random.Chance(0.5)) return;
+  cluster.shards = 1;
+  cluster.segment_slots = 32;
+  const uint32_t usable =
+      cluster.segment_slots - logstore::kCleanerSlots - replica::kWriteSlots;
+  options->ballast_bytes = usable * cluster.segment_bytes * 78 / 100;
+  options->workload.max_value_bytes = 1500;
+}
+
+// Far servers need the default leases, and tickets that last as long as theirs.
+void AddDelays(uint64_t seed, ScenarioOptions* options) {
+  Prng random(seed ^ 0x64656c617973);
+  ClusterSetup& cluster = options->cluster;
+  if (cluster.lease_us < kShipped.lease_us || options->checks_progress ||
+      options->jumps_clocks ||
+      cluster.session_lease_ns < ClusterSetup().session_lease_ns ||
+      !random.Chance(options->second_faults > 0 ? 0.6 : 0.15)) {
+    return;
+  }
+  options->changes_delays = true;
+  cluster.key_life_ns = 30 * kSecond;
+}
+
+// Only confirmed reads are safe then. TTLs would end late.
+void StopClocks(uint64_t seed, ScenarioOptions* options) {
+  Prng random(seed ^ 0x7061757365);
+  if (!options->cluster.confirms_reads || options->workload.lifetimes > 0 ||
+      IsTimed(*options) || options->replaces_store ||
+      !options->pool_faults.Names().empty() || !random.Chance(0.8)) {
+    return;
+  }
+  options->cluster.pauses_stop_clocks = true;
+  options->faults.enabled[static_cast<size_t>(Fault::kLongPause)] = true;
+}
+
 // Servers shut down gracefully, alone or beside the other faults.
 void AddStops(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x7369677465726d);
@@ -486,6 +541,7 @@ void AddExtras(uint64_t seed, bool is_shipped, const Extras& forced,
 
 uint32_t OldestVersionFor(const ScenarioOptions& options) {
   const Extras& extras = options.extras;
+  if (options.second_faults > 0) return kVersion14;
   if (extras.scans) return kVersion13;
   return extras.splits || extras.transfers || options.cluster.puts_pieces
              ? kVersion12
@@ -554,6 +610,7 @@ ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
   AddClockJumps(seed, &options);
   AddLyingLeases(seed, &options);
   AddOldStores(seed, &options);
+  AddSecondFaults(seed, &options);
   AddStops(seed, &options);
   AddFullLinks(seed, &options);
   if (is_shipped) UseShippedDefaults(random, &options.cluster);
@@ -562,6 +619,8 @@ ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
     DrawFailoverAndVersion(random, OldestVersionFor(options), &options.cluster);
   }
   AddFalseAlarms(seed, &options);
+  AddDelays(seed, &options);
+  StopClocks(seed, &options);
   if (is_shipped) StretchToLease(&options);
   return options;
 }

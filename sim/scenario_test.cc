@@ -58,6 +58,18 @@ TEST(Draw, OfRandomSeedsIsFair) {
       {{"lease-failover", "false-alarms"}});
 }
 
+TEST(Draw, HasImperfectNetworks) {
+  const auto describe = [](uint64_t seed) {
+    return Describe(DrawScenario(seed));
+  };
+  ExpectFairDraw(
+      describe,
+      {"change-delays", "second-faults", "80 % full", "splits", "scans"}, {});
+  ExpectFairDraw(describe, {"confirmed-reads", "stop-clocks", "splits"},
+                 {{"shipped-defaults", "confirmed-reads"},
+                  {"shipped-defaults", "stop-clocks"}});
+}
+
 TEST(Draw, OfTheCrossingIsFair) {
   ExpectFairDraw(DescribeCrossing,
                  {"graceful-restart", "split", "recover", "full-pool"}, {});

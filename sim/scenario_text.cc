@@ -60,6 +60,9 @@ std::string Describe(const ScenarioOptions& options) {
   if (options.checks_progress) text += " (writes must go on)";
   if (options.false_alarms) text += " false-alarms";
   if (options.stops_servers) text += " orderly-stop";
+  if (options.changes_delays) text += " change-delays";
+  if (options.second_faults > 0) text += " second-faults";
+  if (options.ballast_bytes > 0) text += " (pools 80 % full)";
   if (options.jumps_clocks) text += " jump-clock";
   if (options.faults.leases_lie) text += " lying-leases";
   if (options.replaces_store) text += " old-store";

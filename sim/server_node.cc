@@ -40,6 +40,7 @@ absl::Status ServerNode::Start() {
   if (running() || dead_) return absl::OkStatus();
   incarnation_ = Incarnation(incarnation_.value() + 1);
   clock_.ForgetReading();
+  clock_.Continue();
   world_->Trace(absl::StrCat("server ", node(), " starts, incarnation ",
                              incarnation_.value()));
   fabric_ = std::make_unique<SimFabric>(network_, node(), &memory_);
@@ -274,6 +275,7 @@ void ServerNode::PauseUntil(int64_t time_ns) {
   if (last_pause_.end_ns < now_ns) last_pause_.begin_ns = now_ns;
   last_pause_.end_ns = std::max(last_pause_.end_ns, time_ns);
   clock_.ReadBeforePause();
+  if (options_.pause_stops_clock) clock_.Stop();
   stepper_->PauseUntil(time_ns);
 }
 
@@ -314,6 +316,7 @@ void ServerNode::TakeDirectives() {
 
 int64_t ServerNode::Turn() {
   in_turn_ = true;
+  clock_.Continue();
   if (!clock_.read_before_pause()) TakeDirectives();
   if (const int64_t period_ns = network_->options().links.route_period_ns) {
     server_->link_load().route() =

@@ -32,7 +32,16 @@ class SimClock final : public Clock {
   bool read_before_pause() const { return read_before_ns_.has_value(); }
   void ForgetReading() { read_before_ns_.reset(); }
 
+  // The clock misses the time between the two calls.
+  void Stop() { stopped_at_ns_ = LocalTime(world_->now_ns()); }
+  void Continue() {
+    if (const auto at_ns = std::exchange(stopped_at_ns_, std::nullopt)) {
+      offset_ns_ -= LocalTime(world_->now_ns()) - *at_ns;
+    }
+  }
+
   int64_t LocalTime(int64_t world_ns) const {
+    if (stopped_at_ns_) return *stopped_at_ns_;
     return offset_ns_ + world_ns + world_ns / kMillion * drift_ppm_ +
            world_ns % kMillion * drift_ppm_ / kMillion;
   }
@@ -47,9 +56,10 @@ class SimClock final : public Clock {
  private:
   static constexpr int64_t kMillion = 1'000'000;
   const World* const world_;
-  const int64_t offset_ns_;
+  int64_t offset_ns_;
   const int64_t drift_ppm_;
   std::optional<int64_t> read_before_ns_;
+  std::optional<int64_t> stopped_at_ns_;  // local
 };
 
 }  // namespace whale::sim

@@ -212,6 +212,13 @@ fabric::FlushMethod SimFabric::flush_method(ConnectionId) const {
   return network_->options().flush_method;
 }
 
+int64_t SimFabric::RoundTripNs(ConnectionId connection) {
+  const HalfPtr half = Find(connection);
+  const HalfPtr peer = half == nullptr ? nullptr : half->peer.lock();
+  if (peer == nullptr) return 0;
+  return 2 * network_->links().DelayNs(half->node, peer->node);
+}
+
 int64_t SimFabric::UnacknowledgedNs(ConnectionId connection) {
   const HalfPtr half = Find(connection);
   return half == nullptr ? 0 : network_->UnacknowledgedNs(*half);

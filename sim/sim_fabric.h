@@ -69,6 +69,7 @@ class SimFabric final : public fabric::Fabric {
   fabric::Revocation Revoke(fabric::ConnectionId connection) override;
   fabric::FlushMethod flush_method(
       fabric::ConnectionId connection) const override;
+  int64_t RoundTripNs(fabric::ConnectionId connection) override;
   int64_t UnacknowledgedNs(fabric::ConnectionId connection) override;
   bool WaitsForLink(fabric::ConnectionId connection) override;
 

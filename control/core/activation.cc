@@ -75,9 +75,24 @@ int64_t ActivationDueNs(const ShardView& view) {
   return end_ns > view.now_ns() ? end_ns : INT64_MAX;
 }
 
+// A step takes a directive, a drain or a new connection, and a report.
+int64_t StepTimeoutNs(const ShardView& view) {
+  constexpr uint64_t kMaxRoundTripUs = 1'000'000;
+  uint64_t round_trip_us = 0;
+  for (const uint32_t member : view.stored().members()) {
+    if (!view.cluster.IsPresent(member)) continue;
+    round_trip_us =
+        std::max(round_trip_us,
+                 view.cluster.registry.Find(member)->report.round_trip_us());
+  }
+  return view.cluster.options.stop_timeout_ns +
+         4 * static_cast<int64_t>(std::min(round_trip_us, kMaxRoundTripUs)) *
+             1000;
+}
+
 bool TookTooLong(const ShardView& view, int64_t since_ns) {
   return view.now_ns() - since_ns >=
-         view.cluster.silence_ns + view.cluster.options.stop_timeout_ns;
+         view.cluster.silence_ns + StepTimeoutNs(view);
 }
 
 bool CanGoOnWithout(const ShardView& view,

@@ -31,6 +31,9 @@ bool OldLeasesAreOver(const ShardView& view);
 // for none. They are too short to leave that to the next tick.
 int64_t ActivationDueNs(const ShardView& view);
 
+// How long a healthy member may take for a step of a change.
+int64_t StepTimeoutNs(const ShardView& view);
+
 // Returns true if members had time enough for what they were told at
 // `since_ns`.
 bool TookTooLong(const ShardView& view, int64_t since_ns);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
+#include "control/core/activation.h"
 #include "control/core/hand_over.h"
 #include "control/core/membership.h"
 #include "control/core/plans.h"
@@ -318,8 +319,7 @@ int64_t StopTimeoutNs(const ShardView& view, const Change& change) {
   const ChainOrder& wanted = view.state.chain.wanted;
   const bool reorders = std::ranges::is_permutation(wanted, change.survivors) &&
                         !Planted(PlantedBug::kReorderRevokes);
-  return view.cluster.options.stop_timeout_ns +
-         (reorders ? 2 * view.cluster.silence_ns : 0);
+  return StepTimeoutNs(view) + (reorders ? 2 * view.cluster.silence_ns : 0);
 }
 
 // A server that is wanted as the primary and cannot lead yet stays the first

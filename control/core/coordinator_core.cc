@@ -10,6 +10,7 @@
 #include "control/core/activation.h"
 #include "control/core/cluster_map.h"
 #include "control/core/cluster_version.h"
+#include "control/core/failover/known_pools.h"
 #include "control/core/formation.h"
 #include "control/core/hand_over.h"
 #include "control/core/health/lone_source.h"
@@ -421,8 +422,9 @@ void CoordinatorCore::TakeNewPools() {
     }
     const bool counted_on = std::any_of(
         wanted.shards().begin(), wanted.shards().end(),
-        [id](const proto::StoredShard& shard) {
-          return Contains(shard.members(), id) && !IsBeingEmptied(shard);
+        [&](const proto::StoredShard& shard) {
+          return Contains(shard.members(), id) && !IsBeingEmptied(shard) &&
+                 ExpectedPool(wanted, shard, id) != server->report.pool_uuid();
         });
     if (counted_on) continue;
     state_.Edit()->mutable_servers(i)->set_pool_uuid(

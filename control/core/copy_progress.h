@@ -9,9 +9,19 @@
 #include <map>
 #include <utility>
 
+#include "control/core/shard_view.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
+
+struct Copied {
+  uint64_t bytes = 0;
+  uint64_t total_bytes = 0;
+};
+Copied CopiedBy(const ShardView& view, uint32_t learner, uint32_t source);
+// "server 3 has copied 1 of 2 MiB".
+std::string CopiedText(const ShardView& view, uint32_t learner,
+                       uint32_t source);
 
 class CopyProgress {
  public:
@@ -21,7 +31,8 @@ class CopyProgress {
 
  private:
   struct Copy {
-    uint64_t durable = 0;
+    uint64_t bytes = 0;
+    bool is_incomplete = false;  // then `bytes` is its live data, else an LSN
     int64_t since_ns = 0;
     double bytes_per_second = 0;
   };

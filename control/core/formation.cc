@@ -41,6 +41,11 @@ std::string WhyNotFormed(const ClusterOptions& options,
     if (!why.empty()) return why + ": start it with `whale serve`";
     const ServerState* server = registry.Find(id);
     if (first == nullptr) first = server;
+    if (options.confirms_reads &&
+        server->report.newest_version() < kVersion14) {
+      return absl::StrCat("--reads confirmed needs version ", kVersion14,
+                          ", which server ", id, " does not speak; upgrade it");
+    }
     if (options.key_tags && server->report.newest_version() < kVersion12) {
       return absl::StrCat("--key-tags needs version ", kVersion12,
                           ", which server ", id, " does not speak; upgrade it");

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
 #include "control/core/activation.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/health/lone_source.h"
 #include "control/core/membership.h"
 
@@ -138,6 +139,13 @@ uint32_t StalledBackup(const ShardView& view, uint64_t for_us) {
   return primary->stalled_backup();
 }
 
+bool CanRefillOverLinks(const ShardView& view,
+                        const std::vector<uint32_t>& survivors) {
+  std::vector<uint32_t> all = RefillTargets(view);
+  all.insert(all.end(), survivors.begin(), survivors.end());
+  return MayRefill(view, survivors) && LinksAmong(view.cluster, all).empty();
+}
+
 }  // namespace
 
 CutOff CutOffMembers(const ShardView& view) {
@@ -153,7 +161,8 @@ CutOff CutOffMembers(const ShardView& view) {
   });
   CutOff cut_off;
   const auto failed = std::ranges::find_if(links, &BadLink::failed);
-  if (failed != links.end()) {
+  const bool has_failed = failed != links.end();
+  if (has_failed) {
     cut_off.why = absl::StrCat("server ", failed->from, " cannot reach server ",
                                failed->to);
     cut_off.members = RemoveEnds(view, /*failed=*/true, &links);
@@ -163,13 +172,14 @@ CutOff CutOffMembers(const ShardView& view) {
   }
   // An exclusion does not help if the next link is about to fail.
   const size_t suspects = RemoveEnds(view, /*failed=*/false, &links).size();
-  if (fit.size() - cut_off.members.size() - suspects < LeastSurvivors(view)) {
-    return {};
-  }
-  // A change needs no links. The one after it may exclude the server.
   std::vector<uint32_t> rest = fit;
   std::erase_if(rest,
                 [&](uint32_t id) { return Contains(cut_off.members, id); });
+  if (rest.size() - suspects < LeastSurvivors(view) &&
+      !(has_failed && suspects == 0 && CanRefillOverLinks(view, rest))) {
+    return {};
+  }
+  // A change needs no links. The one after it may exclude the server.
   return CheckNotLoneSource(view, rest).ok() ? cut_off : CutOff{};
 }
 

@@ -26,13 +26,7 @@ uint64_t HighestKnown(const ShardView& view) {
 }
 
 bool IsBackWithOtherPool(const ShardView& view, uint32_t id) {
-  if (!view.cluster.IsPresent(id)) return false;
-  const auto& servers = view.cluster.stored.servers();
-  return std::any_of(servers.begin(), servers.end(), [&](const auto& known) {
-    return known.server_id() == id &&
-           known.pool_uuid() !=
-               view.cluster.registry.Find(id)->report.pool_uuid();
-  });
+  return view.cluster.IsPresent(id) && HasNewPool(view, id);
 }
 
 absl::Status CheckMayBeEmptied(const ShardView& view, bool discard_remains) {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/hand_over.h"
 #include "control/core/links.h"
 #include "control/core/plan/stand_ins.h"
@@ -70,7 +71,7 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
     std::erase(survivors, member);
   }
   const uint32_t least = LeastSurvivors(view);
-  if (survivors.size() >= least) return survivors;
+  if (survivors.size() >= least || MayRefill(view, survivors)) return survivors;
   return absl::UnavailableError(
       absl::StrCat(absl::StrJoin(lost, ", "), "; the shard needs ", least,
                    " replicas to go on and has ", survivors.size(),

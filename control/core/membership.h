@@ -21,7 +21,8 @@ bool HasConvicted(const ShardView& view);
 uint32_t LeastSurvivors(const ShardView& view);
 
 // The stored members that can take part in the next configuration, in stored
-// order. Errors: kUnavailable: a member is awaited, or too few are left.
+// order. Errors: kUnavailable: a member is awaited, or too few are left
+// and cannot refill others.
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view);
 
 // Returns true if `learner` lacks settled records, or those that `member` has

@@ -8,6 +8,7 @@
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "control/core/damage.h"
+#include "control/core/failover/known_pools.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
 #include "control/core/health/lone_source.h"
@@ -141,6 +142,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
   if (cut.lost) *next.add_lost() = *cut.lost;
   next.clear_consent_epoch();
   UpdateOutgoing(view.wanted(), &next);
+  RememberPools(view, change, &next);
   NoteMissing(view, cut, &next);
   AppendHistory(view, cut, &next);
   if (next.has_next_policy()) {

@@ -40,6 +40,7 @@ struct ClusterOptions {
   bool evicts = false;                   // old keys, instead of refusing puts
   std::optional<uint32_t> min_replicas;  // none: 2 when replicas >= 3, else 1
   bool waits_for_lease = false;          // --failover lease
+  bool confirms_reads = false;           // --reads confirmed
   bool key_tags = false;                 // see common/placement.h
 };
 

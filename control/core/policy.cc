@@ -30,6 +30,7 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
   policy.set_copy_bytes_per_second(options.copy_bytes_per_second);
   policy.set_evicts(options.evicts);
   if (options.waits_for_lease) policy.set_waits_for_lease(true);
+  if (options.confirms_reads) policy.set_confirms_reads(true);
   policy.set_min_replicas(
       options.min_replicas.value_or(options.replicas >= 3 ? 2 : 1));
   return policy;
@@ -115,6 +116,9 @@ proto::Policy Completed(const proto::Policy& wanted,
   if (policy.min_replicas() == 0) {
     policy.set_min_replicas(current.min_replicas());
   }
+  if (!policy.has_confirms_reads() && current.confirms_reads()) {
+    policy.set_confirms_reads(true);
+  }
   if (!policy.has_waits_for_lease() && current.waits_for_lease()) {
     policy.set_waits_for_lease(true);
   }
@@ -127,7 +131,8 @@ bool SamePolicy(const proto::Policy& a, const proto::Policy& b) {
          a.window_bytes() == b.window_bytes() && a.lease_us() == b.lease_us() &&
          a.session_lease_us() == b.session_lease_us() &&
          a.min_replicas() == b.min_replicas() && a.evicts() == b.evicts() &&
-         a.waits_for_lease() == b.waits_for_lease();
+         a.waits_for_lease() == b.waits_for_lease() &&
+         a.confirms_reads() == b.confirms_reads();
 }
 
 absl::StatusOr<proto::Policy> WithFieldsOf(
@@ -164,6 +169,7 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
        asked.copy_bytes_per_second() != stored.copy_bytes_per_second()},
       {"min-replicas", asked.min_replicas() != stored.min_replicas()},
       {"failover", asked.waits_for_lease() != stored.waits_for_lease()},
+      {"reads", asked.confirms_reads() != stored.confirms_reads()},
       {"when-full", asked.evicts() != stored.evicts()}};
   std::vector<std::string> warnings;
   for (const auto& [flag, differs] : differences) {
@@ -198,6 +204,7 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
   proto::Policy policy = Completed(request.policy(), state.policy());
   if (!request.fields().empty()) {
     proto::Policy kept = Completed(current, state.policy());
+    kept.set_confirms_reads(current.confirms_reads());
     kept.set_waits_for_lease(current.waits_for_lease());
     WHALE_ASSIGN_OR_RETURN(policy, WithFieldsOf(request, std::move(kept)));
   }
@@ -208,6 +215,14 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
     policy.set_by_value_max_bytes(ByValueMaxBytesOf(state.fabric()));
   }
   WHALE_RETURN_IF_ERROR(CheckPolicy(policy, state.replicas()));
+  if (policy.confirms_reads() && state.cluster_version() < kVersion14) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--reads confirmed needs cluster version ", kVersion14,
+        ", because an older server would still read by its lease. This cluster "
+        "has version ",
+        state.cluster_version(),
+        ": upgrade all servers, then run `whale admin raise-version`"));
+  }
   return policy;
 }
 

@@ -90,6 +90,7 @@ proto::StoredState RebuildCommon(const ClusterView& cluster,
   state.set_workers(WorkersOf(first));
   state.set_fabric(first.fabric());
   ClusterOptions options = cluster.options.cluster;
+  options.confirms_reads &= first.pool_version() >= kVersion14;
   if (remembered.replicas != 0) options.replicas = remembered.replicas;
   if (state.replicas() == 0) state.set_replicas(options.replicas);
   if (!state.has_policy()) {

@@ -11,6 +11,7 @@
 #include "control/core/chain_order.h"
 #include "control/core/damage.h"
 #include "control/core/failover/peer_leases.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/hand_over.h"
 #include "control/core/membership.h"
 #include "control/core/next_configuration.h"
@@ -42,6 +43,26 @@ void NoteCut(const ShardView& view, const Change& change, const Cut& cut,
   record->start = cut.start;
 }
 
+// Gives the change its epoch and processes. Returns what has to be stored.
+proto::StoredShard Reserve(const ShardView& view, Change* change) {
+  proto::StoredShard next = view.wanted();
+  next.set_reserved_epoch(view.NextEpoch());
+  next.clear_reserved_members();
+  for (const auto& servers : {change->survivors, change->joining}) {
+    for (const uint32_t server : servers) {
+      next.add_reserved_members(server);
+      change->processes[server] =
+          view.cluster.registry.Find(server)->incarnation();
+    }
+  }
+  change->progress.record.epoch = next.reserved_epoch();
+  return next;
+}
+
+bool NeedsRefill(const ShardView& view, const Change& change) {
+  return change.survivors.size() < LeastSurvivors(view);
+}
+
 }  // namespace
 
 void ShardMachine::BeginChange(const ShardView& view, std::string reason,
@@ -57,7 +78,8 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
   // Nobody waits for a learner when something has failed.
   const bool healthy = state_.dead_connection.empty() &&
                        state_.activation.may_serve &&
-                       WhyNotAllServe(view).empty() && !HasConvicted(view);
+                       WhyNotAllServe(view).empty() && !HasConvicted(view) &&
+                       !NeedsRefill(view, change);
   if (healthy) change.joining = Joining(view);
   if (Planted(PlantedBug::kLearnerCounts)) {
     for (const uint32_t server : std::exchange(change.joining, {})) {
@@ -72,16 +94,6 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
     }
   }
 
-  proto::StoredShard next = view.wanted();
-  next.set_reserved_epoch(view.NextEpoch());
-  next.clear_reserved_members();
-  for (const auto& servers : {change.survivors, change.joining}) {
-    for (const uint32_t server : servers) {
-      next.add_reserved_members(server);
-      change.processes[server] =
-          view.cluster.registry.Find(server)->incarnation();
-    }
-  }
   for (const uint32_t member : change.survivors)
     state_.health.idle.erase(member);
   state_.dead_connection.clear();
@@ -91,13 +103,11 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
     decision->finished.push_back(std::move(last->record));
     last.reset();
   }
-  change.progress = {.record = {.shard = shard_,
-                                .epoch = next.reserved_epoch(),
-                                .reason = std::move(reason)},
+  change.progress = {.record = {.shard = shard_, .reason = std::move(reason)},
                      .counted_until_ns = view.now_ns()};
   NoteFailover(view, change.survivors, &change.progress.record);
+  decision->store = Reserve(view, &change);
   state_.phase = std::move(change);
-  decision->store = std::move(next);
 }
 
 // REQUIRES: all members serve.
@@ -196,6 +206,7 @@ void ShardMachine::AdvanceSeal(const ShardView& view, ShardDecision* decision) {
   Change& change = std::get<Change>(state_.phase);
   Change::Sealing& sealing = std::get<Change::Sealing>(change.step);
   sealing.why_no_cut.clear();
+  sealing.refill.reset();
   std::vector<uint32_t> not_sealed;
   for (const auto& [server, incarnation] : change.processes) {
     if (!HasEnded(view, change, server, proto::SHARD_SEALED)) {
@@ -203,10 +214,44 @@ void ShardMachine::AdvanceSeal(const ShardView& view, ShardDecision* decision) {
     }
   }
   if (not_sealed.empty()) {
-    StoreCut(view, decision);
+    if (!NeedsRefill(view, change) || AdvanceRefill(view, decision)) {
+      StoreCut(view, decision);
+    }
   } else if (TookTooLong(view, sealing.since_ns) && Exclude(view, not_sealed)) {
     GiveUp(view, decision);
   }
+}
+
+bool ShardMachine::AdvanceRefill(const ShardView& view,
+                                 ShardDecision* decision) {
+  Change& change = std::get<Change>(state_.phase);
+  Change::Sealing& sealing = std::get<Change::Sealing>(change.step);
+  // An absent member has returned, or nobody is left to refill.
+  if (const auto now = Survivors(view); !now.ok() || *now != change.survivors) {
+    GiveUp(view, decision);
+    return false;
+  }
+  absl::StatusOr<Refill> refill = PlanRefill(view, change);
+  if (!change.joining.empty()) {
+    if (refill.ok() && change.joining.size() >= refill->needed &&
+        Refilled(view, *refill, change.joining) == change.joining) {
+      RareBranch<"change: a survivor has refilled a second member">();
+      return true;
+    }
+    GiveUp(view, decision);
+  } else if (!refill.ok()) {
+    sealing.why_no_cut = std::string(refill.status().message());
+  } else if (auto refilled = Refilled(view, *refill, refill->targets);
+             refilled.size() >= refill->needed) {
+    // They must seal, too, which takes an epoch that none of them has ended.
+    change.joining = std::move(refilled);
+    decision->store = Reserve(view, &change);
+    EnterStep(view, Change::Reserving{});
+  } else {
+    sealing.why_no_cut = RefillText(view, *refill);
+    sealing.refill = *std::move(refill);
+  }
+  return false;
 }
 
 void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
@@ -215,6 +260,7 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   // Since this change began, members have written and cleaned on, and the
   // learner may have restarted its copy.
   std::erase_if(change.joining, [&](uint32_t learner) {
+    if (NeedsRefill(view, change)) return false;
     return WouldOverflow(view.stored(), *view.ReportOf(learner),
                          *view.ReportOf(change.survivors.front())) ||
            std::any_of(change.survivors.begin(), change.survivors.end(),
@@ -236,6 +282,8 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   Reorder(view, change, &*cut);
   decision->store = NextConfiguration(view, change, *cut);
   NoteCut(view, change, *cut, &change.progress.record);
+  if (!change.progress.record.left_out.empty())
+    state_.member_left_ns = view.now_ns();
   // A process that has ended the old epoch uses no lease of it any more.
   decision->returned_leases = change.processes;
   if (change.hands_over && Planted(PlantedBug::kStopperNotSealed)) {

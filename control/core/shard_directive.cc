@@ -1,5 +1,7 @@
 #include "control/core/shard_directive.h"
 
+#include "control/core/failover/known_pools.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
 #include "control/core/missing.h"
@@ -34,7 +36,33 @@ const std::vector<uint32_t>* Revoked(const Change* change) {
   return storing == nullptr ? nullptr : &storing->revoke;
 }
 
+// Others connect to a member only once it has ended the epoch.
+bool IsBeingRefilled(const ShardView& view, uint32_t server) {
+  const Refill* refill = RefillUnderWay(view);
+  if (refill == nullptr || !Contains(refill->targets, server)) return false;
+  const proto::ShardReport* report = view.ReportOf(server);
+  return !view.IsMember(server) ||
+         (report != nullptr &&
+          report->ended_epoch() >= view.stored().reserved_epoch());
+}
+
+void FillRefill(const ShardView& view, uint32_t server,
+                proto::ShardDirective* directive) {
+  const Refill* refill = RefillUnderWay(view);
+  if (refill == nullptr) return;
+  if (server == refill->source) {
+    directive->set_refill_end(refill->end);
+    directive->set_refill_epoch(view.stored().epoch());
+  } else if (IsBeingRefilled(view, server)) {
+    directive->set_refill_end(refill->end);
+    directive->clear_members();
+    directive->clear_member_incarnations();
+    directive->add_members(refill->source);
+  }
+}
+
 proto::ShardStep StepFor(const ShardView& view, const ServerState& server) {
+  if (IsBeingRefilled(view, server.id())) return proto::STEP_LEARN;
   if (view.is_reserved() && IsConcerned(view, server.id())) {
     return Revoked(ReservedChange(view)) != nullptr ? proto::STEP_SEAL
                                                     : proto::STEP_STOP;
@@ -89,6 +117,8 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   directive.set_shard(view.shard);
   directive.set_step(StepFor(view, server));
   FillMembers(view, &directive);
+  FillRefill(view, server.id(), &directive);
+  directive.set_keeps_log(view.IsMember(server.id()) && KeepsLog(view));
   directive.set_committed(stored.committed());
   directive.set_start(stored.start());
   *directive.mutable_history() = stored.history();

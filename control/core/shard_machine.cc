@@ -9,6 +9,7 @@
 #include "control/core/chain_order.h"
 #include "control/core/change_reason.h"
 #include "control/core/damage.h"
+#include "control/core/failover/known_pools.h"
 #include "control/core/health/member_health.h"
 #include "control/core/links.h"
 #include "control/core/missing.h"
@@ -69,6 +70,8 @@ bool ShardMachine::NoteDeadConnection(const ClusterView& cluster,
 ShardDecision ShardMachine::Advance(const ClusterView& cluster) {
   const ShardView view = View(cluster);
   state_.heard = HeardBy(view);
+  if (!state_.store_is_confirmed)
+    state_.store_is_confirmed = PoolsConfirmStore(view);
   ShardDecision decision;
   const Change* change = view.change();
   if (change != nullptr && !change->In<Change::Storing>() &&

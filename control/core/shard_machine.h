@@ -70,6 +70,9 @@ class ShardMachine {
   void AdvanceChange(const ShardView& view, ShardDecision* decision);
   void AdvanceStop(const ShardView& view);
   void AdvanceSeal(const ShardView& view, ShardDecision* decision);
+  // For a change with too few survivors. Returns true once it has enough
+  // refilled servers, so that its cut may be stored.
+  bool AdvanceRefill(const ShardView& view, ShardDecision* decision);
   void StoreCut(const ShardView& view, ShardDecision* decision);
   void GiveUp(const ShardView& view, ShardDecision* decision);
   template <typename Step>

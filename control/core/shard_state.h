@@ -48,6 +48,14 @@ struct Stuck {
   std::string why;
 };
 
+// A sealed survivor's log on its way to other servers (second_member.h).
+struct Refill {
+  uint32_t source = 0;
+  uint64_t end = 0;  // an LSN
+  std::vector<uint32_t> targets;
+  size_t needed = 0;  // so many of them
+};
+
 // A change to the next configuration. It is given up when one of its processes
 // fails before the cut is on its way to the store.
 struct Change {
@@ -62,6 +70,7 @@ struct Change {
     int64_t since_ns = 0;
     std::vector<uint32_t> revoke;  // servers that did not acknowledge the stop
     std::string why_no_cut;        // empty: not all have ended the epoch
+    std::optional<Refill> refill;
   };
   // The cut is on its way to the store. Only the store says how that ends.
   struct Storing {
@@ -136,7 +145,9 @@ struct ShardState {
   uint32_t wanted_primary = 0;  // leads after the next change if it can; 0: any
   std::map<uint32_t, HandOverAttempts> hand_overs;  // by server
   HealthState health;
-  int64_t damaged_since_ns = 0;  // any member; 0: none is damaged
+  int64_t damaged_since_ns = 0;     // any member; 0: none is damaged
+  bool store_is_confirmed = false;  // PoolsConfirmStore has been true
+  int64_t member_left_ns = 0;       // the last time that a change excluded one
 };
 
 }  // namespace whale::control

@@ -7,12 +7,11 @@
 #include "absl/strings/str_join.h"
 #include "control/core/activation.h"
 #include "control/core/damage.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/health/suspicions.h"
 #include "control/core/membership.h"
 #include "control/core/missing.h"
 #include "control/core/plan/stand_ins.h"
-#include "control/core/split_child.h"
-#include "proto/shard_counts.h"
 
 namespace whale::control {
 namespace {
@@ -38,28 +37,22 @@ std::string TextOf(const ShardView& view, const Change& change) {
   return text;
 }
 
-// The log of a split's child begins far above the first LSN.
-uint64_t LogBegin(const ShardView& view) {
-  if (view.shard < CountsOf(view.cluster.stored).first) return view.first_lsn();
-  const uint64_t gap = kSplitGapSegments * view.cluster.stored.segment_bytes();
-  return view.stored().start() / gap * gap;
+uint32_t SourceOfCopies(const ShardView& view) {
+  const Refill* refill = RefillUnderWay(view);
+  return refill != nullptr ? refill->source : view.stored().members(0);
 }
 
 void AddComing(const ShardView& view, uint32_t server,
                const CopyProgress& progress, proto::ClusterStatus* status) {
-  const uint64_t first = LogBegin(view);
-  const proto::ShardReport* primary = view.ReportOf(view.stored().members(0));
-  const uint64_t end =
-      primary == nullptr ? first : std::max(primary->announced(), first);
+  const Copied copied = CopiedBy(view, server, SourceOfCopies(view));
   proto::ShardMove* move = status->add_moves();
   move->set_shard(view.shard);
   move->set_server_id(server);
-  move->set_total_bytes(end - first);
+  move->set_total_bytes(copied.total_bytes);
   move->set_waits_for(WhyUnfit(view, server));
   const proto::ShardReport* own = view.ReportOf(server);
   if (own == nullptr || own->phase() != proto::SHARD_LEARNING) return;
-  const uint64_t durable = std::max(own->durable(), first);
-  move->set_copied_bytes(std::min(durable - first, move->total_bytes()));
+  move->set_copied_bytes(copied.bytes);
   move->set_bytes_per_second(progress.BytesPerSecond(server, view.shard));
 }
 
@@ -80,12 +73,7 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
   const proto::ShardReport* own = view.ReportOf(server);
   const proto::ShardReport* primary = view.ReportOf(view.stored().members(0));
   if (!text.empty() || own == nullptr || primary == nullptr) return text;
-  const uint64_t begin = LogBegin(view);
-  const uint64_t gap = begin > view.first_lsn() ? begin : 0;
-  text =
-      absl::StrCat("server ", server, " has copied ",
-                   (std::max(own->durable(), gap) - gap) >> 20, " of ",
-                   (std::max(primary->announced(), gap) - gap) >> 20, " MiB");
+  text = CopiedText(view, server, SourceOfCopies(view));
   const auto add_pause = [&](const Pauses& pauses, const char* why) {
     if (!IsPaused(pauses, server, view.now_ns())) return;
     const int64_t left_ns = pauses.at(server).until_ns - view.now_ns();

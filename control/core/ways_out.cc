@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "control/core/chain_order.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
 
@@ -22,11 +23,14 @@ std::string WayOut(const ShardView& view) {
            "the data is gone, `whale admin declare-lost $ONE --confirm` lets "
            "an empty shard serve";
   }
-  if (!CannotContinue(view)) return "";
+  if (!CannotContinue(view) || RefillUnderWay(view) != nullptr) return "";
   const std::string last_resort =
       "`whale admin declare-lost $ONE --discard-remains --confirm` gives up "
       "all data and lets an empty shard serve";
-  if (view.change() != nullptr) return "as a last resort, " + last_resort;
+  if (view.change() != nullptr &&
+      view.change()->survivors.size() >= LeastSurvivors(view)) {
+    return "as a last resort, " + last_resort;
+  }
   int fit = 0;
   for (const uint32_t member : view.stored().members()) {
     if (IsFit(view, member)) {

@@ -79,6 +79,9 @@ class PairFabric : public Fabric {
   FlushMethod flush_method(ConnectionId connection) const override {
     return Owner(connection).flush_method(Inner(connection));
   }
+  int64_t RoundTripNs(ConnectionId connection) override {
+    return Owner(connection).RoundTripNs(Inner(connection));
+  }
   int64_t UnacknowledgedNs(ConnectionId connection) override {
     return Owner(connection).UnacknowledgedNs(Inner(connection));
   }

@@ -29,7 +29,8 @@ struct KernelTcpInfo {
   uint64_t bytes_acked;
   uint32_t before_notsent[4];
   uint32_t notsent_bytes;
-  uint32_t before_delivered[11];
+  uint32_t min_rtt;  // us
+  uint32_t before_delivered[10];
   uint32_t delivered;
   uint32_t before_snd_wnd[8];
   uint32_t snd_wnd;
@@ -51,6 +52,13 @@ bool WaitsAtOpenWindow(const KernelTcpInfo& info) {
 }
 
 }  // namespace
+
+// The minimum, because the mean includes delayed acknowledgements.
+int64_t Acknowledgements::RoundTripNs(int socket) {
+  KernelTcpInfo info{};
+  if (!ReadInfo(socket, &info)) return 0;
+  return int64_t{std::min(info.min_rtt, info.rtt)} * 1000;
+}
 
 int64_t Acknowledgements::UnacknowledgedNs(int socket) {
   KernelTcpInfo info{};

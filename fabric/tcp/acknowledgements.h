@@ -12,6 +12,7 @@ namespace whale::fabric::tcp {
 class Acknowledgements {
  public:
   // Always for the same socket. Returns 0 if the kernel does not tell.
+  static int64_t RoundTripNs(int socket);
   int64_t UnacknowledgedNs(int socket);
   bool WaitsForLink(int socket);
 

@@ -72,6 +72,11 @@ FlushMethod TcpFabric::flush_method(ConnectionId connection) const {
                                              : FlushMethod::kNone;
 }
 
+int64_t TcpFabric::RoundTripNs(ConnectionId connection) {
+  Connection* c = FindOpen(connection);
+  return c == nullptr ? 0 : Acknowledgements::RoundTripNs(c->stream->fd());
+}
+
 int64_t TcpFabric::UnacknowledgedNs(ConnectionId connection) {
   Connection* c = FindOpen(connection);
   return c == nullptr ? 0

@@ -68,6 +68,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   void Close(ConnectionId connection) override;
   Revocation Revoke(ConnectionId connection) override;
   FlushMethod flush_method(ConnectionId connection) const override;
+  int64_t RoundTripNs(ConnectionId connection) override;
   int64_t UnacknowledgedNs(ConnectionId connection) override;
   bool WaitsForLink(ConnectionId connection) override;
 

@@ -25,6 +25,8 @@ constexpr int64_t kTimedOutNs = 50'000'000;
 constexpr int64_t kAwaitRedialNs = 250'000'000;
 // A server that was excluded is probed for so long, and while it is slow.
 constexpr int64_t kKeepWatchingNs = 15'000'000'000;
+// Probes that are slow for so long take a longer route, which is no fault.
+constexpr int64_t kNewRouteNs = 15'000'000'000;
 
 // What the coordinator is told at once whenever it changes.
 uint64_t StepOf(int64_t unacknowledged_ns) {
@@ -71,6 +73,7 @@ void PeerWatch::Tick() {
     if (watched.probe_ns >= 0) {
       watched.probes.Add(std::exchange(watched.probe_ns, -1), now_ns);
     }
+    watched.probes.AdoptAfter(kNewRouteNs, now_ns);
     if (watched.is_shared || IsSlowBeside(watched.probes.MedianUs(now_ns),
                                           watched.probes.best_us())) {
       watched.needed_at_ns = now_ns;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/planted_bug.h"
 #include "proto/evidence.h"
 
 namespace whale::node {
@@ -20,6 +21,16 @@ void RecentMedian::Add(int64_t time_ns, int64_t now_ns) {
   const Summary recent = Summarize(now_ns);
   if (recent.count < kMinSamplesForBest) return;
   if (best_us_ == 0 || recent.median_us < best_us_) best_us_ = recent.median_us;
+}
+
+void RecentMedian::AdoptAfter(int64_t for_ns, int64_t now_ns) {
+  const uint64_t median_us = MedianUs(now_ns);
+  if (!IsSlowBeside(median_us, best_us_)) {
+    normal_at_ns_ = now_ns;
+  } else if (now_ns - normal_at_ns_ >= for_ns &&
+             !Planted(PlantedBug::kBaselineNeverAges)) {
+    best_us_ = median_us;
+  }
 }
 
 uint64_t RecentMedian::MedianUs(int64_t now_ns) const {

@@ -17,6 +17,9 @@ class RecentMedian {
 
   // At most about twelve times a second; else the window is shorter.
   void Add(int64_t time_ns, int64_t now_ns);
+  // Makes the median the best once it has been slow beside that for `for_ns`.
+  // Call it regularly.
+  void AdoptAfter(int64_t for_ns, int64_t now_ns);
 
   // Both are at least 1, or 0 if there are too few samples to tell.
   uint64_t MedianUs(int64_t now_ns) const;
@@ -40,6 +43,7 @@ class RecentMedian {
   std::array<Sample, kMaxSamples> samples_;  // a ring
   size_t added_ = 0;
   uint64_t best_us_ = 0;
+  int64_t normal_at_ns_ = 0;  // when the median was last not slow
 };
 
 }  // namespace whale::node

@@ -35,6 +35,9 @@ void BackupReads::Serve(const Get& get) {
                     (get.level == ReadLevel::kSession &&
                      parts_.state->committed >= get.least_seen);
   waiting.read_cell = weak;
+  // Else the value would be looked for twice.
+  if (parts_.gate->confirms_reads() && !weak)
+    return AwaitGate(std::move(waiting));
   Look(std::move(waiting));
 }
 

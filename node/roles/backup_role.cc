@@ -163,8 +163,6 @@ void BackupRole::AnnounceSelf() {
 
 bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
   wire::SuccessorReady successor_ready;
-  wire::WantSettled want_settled;
-  std::vector<wire::SegmentGrantEntry> entries;
   switch (HeaderOf(message).type) {
     case wire::PeerMessageType::kPrimaryReady:
       return OnPrimaryReady(from, message);
@@ -177,17 +175,9 @@ bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
       OnWake();
       return true;
     case wire::PeerMessageType::kWantSegments:
-      if (!ReadGrants(message, &entries)) return false;
-      if (parts_.news->damage.empty()) {
-        copy_source_.OnWantSegments(from, entries.front());
-      }
-      return true;
     case wire::PeerMessageType::kWantSettled:
-      if (!ReadMessage(message, &want_settled)) return false;
-      if (parts_.news->damage.empty()) {
-        copy_source_.OnWantSettled(from, want_settled);
-      }
-      return true;
+      return !parts_.news->damage.empty() ||
+             copy_source_.OnMessage(from, message);
     case wire::PeerMessageType::kOfferValues:
     case wire::PeerMessageType::kWantTime:
       return true;

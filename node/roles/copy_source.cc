@@ -4,9 +4,12 @@
 #include <string>
 #include <utility>
 
+#include "common/crc32c.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "common/version.h"
 #include "node/grants.h"
+#include "node/read_message.h"
 #include "replica/settled_copy.h"
 
 namespace whale::node {
@@ -18,15 +21,20 @@ constexpr int64_t kLearnerGoneNs = 1'000'000'000;
 constexpr int64_t kLearnerStuckNs = 500'000'000;
 // The limit for a copy whose disk is at work, for example for the cleaner.
 constexpr int64_t kSlowLearnerStuckNs = 10'000'000'000;
+// The first two grow by so many round trips. The child of a split needs four
+// between two requests, and more while TCP starts slowly.
+constexpr int64_t kGraceRoundTrips = 12;
 
 }  // namespace
 
 bool CopySource::IsHeard(const Learner& learner) const {
   return learner.id != ServerId() &&
-         parts_.runtime->now_ns - learner.heard_at_ns < kLearnerGoneNs;
+         parts_.runtime->now_ns - learner.heard_at_ns <
+             kLearnerGoneNs + grace_ns_;
 }
 
 CopySource::Learner* CopySource::PlaceOf(ServerId id) {
+  grace_ns_ = kGraceRoundTrips * parts_.peers->MaxRoundTripNs();
   Learner* free = nullptr;
   for (Learner& learner : learners_) {
     if (learner.id == id) return &learner;
@@ -55,7 +63,8 @@ Lsn CopySource::NeededFrom(bool wait) const {
   Lsn least = kMaxLsn;
   for (const Learner& learner : learners_) {
     if (!IsHeard(learner)) continue;
-    const bool is_stuck = now_ns - learner.got_on_at_ns >= kLearnerStuckNs;
+    const bool is_stuck =
+        now_ns - learner.got_on_at_ns >= kLearnerStuckNs + grace_ns_;
     // Keys expire only below the run, and the learner may need just that.
     const bool awaits_expiry =
         use.expiring > 0 && learner.capacity_bytes > 0 &&
@@ -111,6 +120,22 @@ uint32_t CopySource::FullnessOfShares() const {
   return static_cast<uint32_t>(std::min<uint64_t>(most, UINT32_MAX));
 }
 
+bool CopySource::OnMessage(ServerId from, std::span<const std::byte> message) {
+  const wire::PeerMessageType type = HeaderOf(message).type;
+  std::vector<wire::SegmentGrantEntry> entries;
+  wire::WantSettled want;
+  if (type == wire::PeerMessageType::kWantSegments &&
+      ReadGrants(message, &entries)) {
+    OnWantSegments(from, entries.front());
+    return true;
+  }
+  if (type != wire::PeerMessageType::kWantSettled ||
+      !ReadMessage(message, &want))
+    return false;
+  OnWantSettled(from, want);
+  return true;
+}
+
 void CopySource::OnWantSegments(ServerId from,
                                 const wire::SegmentGrantEntry& wanted) {
   const uint64_t first = wanted.number;
@@ -139,9 +164,10 @@ void CopySource::OnWantSegments(ServerId from,
                       ? state.backup_log.durable()
                       : std::min(state.committed, state.backup_log.durable());
   const uint64_t begin = std::max(first, log.floor());
+  const Lsn granted = std::max(end, Lsn(parts_.wanted->refill_end()));
   SendSegmentGrants(
       parts_.runtime, parts_.peers, log, from, state.shard, epoch_, begin,
-      std::min(log.SegmentOf(end), begin + wire::kMaxGrantsPerMessage - 1));
+      std::min(log.SegmentOf(granted), begin + wire::kMaxGrantsPerMessage - 1));
   wire::CopyLimit limit{};
   limit.header = {.type = wire::PeerMessageType::kCopyLimit,
                   .shard = state.shard.value(),
@@ -169,25 +195,34 @@ void CopySource::OnWantSettled(ServerId from,
     RareBranch<"learn: the primary has no buffer for one more learner">();
     return;
   }
-  const size_t place = learner - learners_.data();
+  const bool is_checked = message.header.chunk != 0 &&
+                          parts_.runtime->options.versions.Has(kVersion14);
+  const auto chunk =
+      wire::ChunkRequest::Decode(is_checked ? message.header.chunk : 0);
+  const size_t place =
+      learner - learners_.data() + chunk.buffer * Landing::kLearners;
   const auto buffer = parts_.landing->BufferForLearner(place);
   if (!buffer.ok()) {
     parts_.runtime->Warn(std::string(buffer.status().message()));
     return;
   }
-  wire::Settled answer{};
+  wire::CheckedSettled checked{};
+  wire::Settled& answer = checked.settled;
   answer.header = {.type = wire::PeerMessageType::kSettled,
                    .shard = state.shard.value(),
                    .count = message.header.count,
                    .epoch = epoch_.value()};
   answer.from = message.from;
   answer.next = message.from;
-  const size_t bytes =
-      replica::FillCopy(state, Lsn(message.below), &answer.next, *buffer);
+  const size_t bytes = replica::FillCopy(state, Lsn(message.below),
+                                         &answer.next, *buffer, chunk.bytes);
   if (bytes > 0) {
     answer.records = ToWire(parts_.landing->GrantToLearner(place, bytes));
   }
-  parts_.peers->Send(from, std::as_bytes(std::span(&answer, 1)));
+  checked.checksum = ExtendCrc32c(0, buffer->data(), bytes);
+  parts_.peers->Send(from,
+                     std::as_bytes(std::span(&checked, 1))
+                         .first(is_checked ? sizeof(checked) : sizeof(answer)));
 }
 
 }  // namespace whale::node

@@ -5,13 +5,14 @@
 // behind those that get on, so that their copies do not lose the run. Writers
 // are slowed down for a learner that would never catch up otherwise.
 //
-// Thread-safety: none. Lives as long as the member's role.
+// Thread-safety: none. Lives as long as the member's role, or the refill.
 #ifndef WHALE_NODE_ROLES_COPY_SOURCE_H_
 #define WHALE_NODE_ROLES_COPY_SOURCE_H_
 
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "common/ids.h"
 #include "node/roles/landing.h"
@@ -25,6 +26,10 @@ class CopySource {
   CopySource(const ShardParts& parts, Epoch epoch)
       : parts_(parts), epoch_(epoch) {}
 
+  Epoch epoch() const { return epoch_; }
+
+  // Returns false unless the message is one of the two requests below.
+  bool OnMessage(ServerId from, std::span<const std::byte> message);
   // A learner asks where segments are, and up to where it may copy. See
   // wire::PeerMessageType::kWantSegments.
   void OnWantSegments(ServerId from, const wire::SegmentGrantEntry& wanted);
@@ -71,6 +76,7 @@ class CopySource {
   const ShardParts parts_;
   const Epoch epoch_;
   std::array<Learner, Landing::kLearners> learners_;
+  int64_t grace_ns_ = 0;  // for far ones
 };
 
 }  // namespace whale::node

@@ -67,34 +67,38 @@ void Landing::Unpin() {
     region_ = {};
     madvise(base_, length_bytes_, MADV_DONTNEED);
   }
-  if (learners_region_.value != 0 && fabric_->TryUnpin(learners_region_)) {
-    learners_region_ = {};
-    for_learners_ = fabric::SharedMemory();
+  for (ForLearners& set : for_learners_) {
+    if (set.region.value != 0 && fabric_->TryUnpin(set.region))
+      set = ForLearners();
   }
 }
 
 Landing::~Landing() {
-  if (learners_region_.value != 0) fabric_->Deregister(learners_region_);
+  for (const ForLearners& set : for_learners_) {
+    if (set.region.value != 0) fabric_->Deregister(set.region);
+  }
   if (region_.value != 0) fabric_->Deregister(region_);
   if (base_ != nullptr) munmap(base_, length_bytes_);
 }
 
 absl::StatusOr<std::span<std::byte>> Landing::BufferForLearner(size_t learner) {
-  if (learners_region_.value == 0) {
-    WHALE_ASSIGN_OR_RETURN(for_learners_,
+  ForLearners& set = for_learners_[learner / kLearners];
+  if (set.region.value == 0) {
+    WHALE_ASSIGN_OR_RETURN(set.memory,
                            fabric::SharedMemory::Create(kLearners * hole_bytes_,
                                                         "whale-for-learners"));
     WHALE_ASSIGN_OR_RETURN(
-        learners_region_,
-        fabric_->Register(for_learners_.memory(), {.remote_read = true}));
+        set.region,
+        fabric_->Register(set.memory.memory(), {.remote_read = true}));
   }
-  return for_learners_.span().subspan(learner * hole_bytes_, hole_bytes_);
+  return set.memory.span().subspan(learner % kLearners * hole_bytes_,
+                                   hole_bytes_);
 }
 
 fabric::Grant Landing::GrantToLearner(size_t learner,
                                       uint64_t length_bytes) const {
-  return fabric_->MakeGrant(learners_region_, learner * hole_bytes_,
-                            length_bytes);
+  return fabric_->MakeGrant(for_learners_[learner / kLearners].region,
+                            learner % kLearners * hole_bytes_, length_bytes);
 }
 
 std::byte* Landing::epoch_cells(size_t slot) const {

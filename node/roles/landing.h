@@ -7,6 +7,7 @@
 #ifndef WHALE_NODE_ROLES_LANDING_H_
 #define WHALE_NODE_ROLES_LANDING_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -57,7 +58,8 @@ class Landing {
   std::byte* refill() const { return hole(kHoleSlots); }
   metadata_mcast::MetadataStaging staging(size_t backup) const;
 
-  // Memory that learners READ: room for one record for each of kLearners. It is
+  // Memory that learners READ: room for one record for each of kLearners. The
+  // numbers from kLearners on are their second buffers. Each of the two sets is
   // made when it is first asked for. Errors: as Fabric::Register.
   static constexpr size_t kLearners = 4;
   absl::StatusOr<std::span<std::byte>> BufferForLearner(size_t learner);
@@ -73,8 +75,11 @@ class Landing {
   std::byte* base_ = nullptr;
   size_t length_bytes_ = 0;
   fabric::RegionId region_;
-  fabric::SharedMemory for_learners_;
-  fabric::RegionId learners_region_;
+  struct ForLearners {
+    fabric::SharedMemory memory;
+    fabric::RegionId region;
+  };
+  std::array<ForLearners, 2> for_learners_;
 };
 
 }  // namespace whale::node

@@ -14,7 +14,6 @@
 namespace whale::node {
 namespace {
 
-constexpr uint64_t kReadBytes = 128 << 10;
 // The limit, if the policy has none.
 constexpr uint64_t kDefaultBytesPerSecond = 256 << 20;
 // While there is nothing to copy, and while no answer comes.
@@ -31,6 +30,9 @@ constexpr int64_t kGetsOnNs = 700'000'000;
 constexpr uint32_t kMaxSettledFailures = 10;
 // A learner joins when it is missing this part of the window.
 constexpr uint64_t kJoinWindowPart = 16;
+// From this round trip on, the lag that a learner sees is a third of its real
+// one: the primary's watermark and its own report are late, too.
+constexpr int64_t kFarNs = 10'000'000;
 
 using From = chain::CopySources::From;
 
@@ -52,11 +54,12 @@ LearnerRole::LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch)
     : Role(epoch),
       parts_(parts),
       source_(source),
+      refill_end_(parts.wanted->refill_end()),
+      reads_(parts, epoch),
       settled_(parts, source, epoch),
       disk_(&parts.state->pool->domain()),
       sources_(BackupsToCopyFrom(parts)),
       got_on_at_ns_(parts.runtime->now_ns),
-      read_bytes_(kReadBytes),
       had_room_at_ns_(parts.runtime->now_ns) {}
 
 void LearnerRole::Ask(Lsn damaged) {
@@ -94,7 +97,8 @@ uint64_t LearnerRole::PaceToTell() const {
   // A slow link may take long for a segment, which is all that the primary sees
   // otherwise.
   const bool gets_on = parts_.runtime->now_ns <
-                       std::max(got_on_at_ns_, YieldsUntilNs()) + kGetsOnNs;
+                       std::max(got_on_at_ns_, YieldsUntilNs()) + kGetsOnNs +
+                           4 * parts_.peers->MaxRoundTripNs();
   return gets_on ? at().value() + (race_.is_lost() ? 1 : 0) : 0;
 }
 
@@ -105,7 +109,7 @@ bool LearnerRole::OnMessage(ServerId from, std::span<const std::byte> message) {
   if (!is_primary && from != sources_.backup()) return true;
   const wire::PeerMessageType type = HeaderOf(message).type;
   wire::CopyLimit limit;
-  wire::Settled settled;
+  wire::CheckedSettled settled{};
   std::vector<wire::SegmentGrantEntry> grants;
   if (type == wire::PeerMessageType::kCopyLimit &&
       ReadMessage(message, &limit)) {
@@ -116,9 +120,13 @@ bool LearnerRole::OnMessage(ServerId from, std::span<const std::byte> message) {
       backup_segments_.ForgetBelow(parts_.state->log.SegmentOf(at()));
     }
   } else if (type == wire::PeerMessageType::kSettled &&
-             ReadMessage(message, &settled)) {
+             (ReadMessage(message, &settled) ||
+              ReadMessage(message, &settled.settled))) {
     if (stopped_ || from != settled_.source()) return true;
-    CountRead(settled_.OnSettled(settled), /*limited=*/true);
+    const auto checksum = message.size() == sizeof(settled)
+                              ? std::optional(settled.checksum)
+                              : std::nullopt;
+    CountRead(settled_.OnSettled(settled.settled, checksum), /*limited=*/true);
   } else if (type == wire::PeerMessageType::kSegmentGrants &&
              ReadGrants(message, &grants) &&
              CoverSegments(grants, parts_.state->log)) {
@@ -145,7 +153,9 @@ void LearnerRole::OnCopyLimit(const wire::CopyLimit& message) {
     return;
   }
   if (limit_ == Lsn()) new_from_ = Lsn(message.committed);
-  limit_ = std::max(limit_, Lsn(message.committed));
+  committed_ = std::max(committed_, Lsn(message.committed));
+  limit_ = std::max(committed_, refill_end_);
+  if (Planted(PlantedBug::kRefilledTailCommitted)) committed_ = limit_;
   state.limit = std::max(state.limit, Lsn(message.limit));
   segments_.ForgetBelow(state.log.SegmentOf(at()));
   ask_at_ns_ = parts_.runtime->now_ns + kAskNs;
@@ -200,8 +210,9 @@ void LearnerRole::ChooseSource() {
     ReplaceBackup();
   }
   settled_.SetSource(sources_.backup().value_or(source_));
-  const uint64_t near =
-      parts_.wanted->policy().window_bytes() / kJoinWindowPart;
+  const bool is_far = parts_.peers->RoundTripsTo(source_).base_ns() >= kFarNs;
+  const uint64_t near = parts_.wanted->policy().window_bytes() /
+                        kJoinWindowPart / (is_far ? 3 : 1);
   const bool races = at() >= new_from_ && at() + near < limit_ && note_.empty();
   race_.Turn(races ? limit_ - at() : 0, now_ns);
 }
@@ -231,26 +242,36 @@ bool LearnerRole::Copy() {
       parts_.state->log.SegmentOf(at()) != asked_segment_) {
     Ask();
   }
-  if (reading_) return busy;
   const bool has_run =
       limit_ != Lsn() && (at() >= limit_ || Planted(PlantedBug::kLearnerEarly));
   const bool done = has_run && !filling;
   if (done && !caught_up_) ++parts_.news->generation;
   caught_up_ = done;
-  // Where to read may be known before how far.
-  const From from = sources_.ForRunAt(at());
-  const auto& segments = from == From::kBackup ? backup_segments_ : segments_;
-  if (has_run || limit_ == Lsn() || from == From::kNobodyYet ||
-      !segments.Has(parts_.state->log.SegmentOf(at()))) {
+  if (!has_run && limit_ != Lsn()) return ReadRun() || busy;
+  Ask();
+  return busy;
+}
+
+bool LearnerRole::ReadRun() {
+  const replica::ReplicaState& state = *parts_.state;
+  const From from = sources_.ForRunAt(
+      reads_.empty() ? at() : reads_.NextFrom(reads_.source()));
+  const bool from_backup = from == From::kBackup;
+  const ServerId member =
+      from_backup ? sources_.backup().value_or(source_) : source_;
+  if (!reads_.MayPost(member)) return false;
+  const Lsn begin = reads_.NextFrom(member);
+  const fabric::Grant* segment = (from_backup ? backup_segments_ : segments_)
+                                     .Find(state.log.SegmentOf(begin));
+  if (from == From::kNobodyYet || begin >= limit_ || segment == nullptr) {
     Ask();
-    return busy;
+    return false;
   }
   // Records of a session that is not known yet would be ignored.
   const bool lacks_sessions =
-      filling && filling->at.part == wire::kCopySessions;
-  if (lacks_sessions || now_ns < NextRunReadNs()) return busy;
-  StartRead(from == From::kBackup);
-  return busy || reading_;
+      state.filling && state.filling->at.part == wire::kCopySessions;
+  return !lacks_sessions && parts_.runtime->now_ns >= NextRunReadNs() &&
+         StartRead(member, *segment);
 }
 
 // The primary must hear of the learner during a long READ or pause, too.
@@ -262,7 +283,10 @@ int64_t LearnerRole::NextDeadlineNs() const {
 int64_t LearnerRole::NextCopyNs() const {
   if (disk_.must_wait()) return parts_.runtime->now_ns + kAskNs;
   const int64_t settled_ns = std::max(NextReadNs(), settled_.NextDeadlineNs());
-  if (reading_) return settled_ns;
+  if (!reads_.empty()) {
+    const bool is_paced = NextRunReadNs() > parts_.runtime->now_ns;
+    return is_paced ? std::min(settled_ns, NextRunReadNs()) : settled_ns;
+  }
   return std::min(
       settled_ns,
       std::max(NextRunReadNs(),
@@ -271,7 +295,7 @@ int64_t LearnerRole::NextCopyNs() const {
 
 int64_t LearnerRole::YieldsUntilNs() const {
   const LinkLoad& load = parts_.runtime->link_load;
-  return std::max(load.YieldsUntilNs(read_from_),
+  return std::max(load.YieldsUntilNs(reads_.source()),
                   load.YieldsUntilNs(settled_.source()));
 }
 
@@ -294,61 +318,46 @@ void LearnerRole::CountRead(uint64_t bytes, bool limited) {
       parts_.runtime->now_ns - kAskNs);
 }
 
-void LearnerRole::StartRead(bool from_backup) {
+bool LearnerRole::StartRead(ServerId member, const fabric::Grant& segment) {
   note_.clear();
-  const uint64_t number = parts_.state->log.SegmentOf(at());
-  lacks_segment_ = !parts_.state->log.AddSegment(number);
+  logstore::Log& log = parts_.state->log;
+  const uint64_t number = log.SegmentOf(reads_.NextFrom(member));
+  lacks_segment_ = !log.AddSegment(number);
   if (lacks_segment_) {
     note_ = "the pool has no room for segment " + std::to_string(number);
     read_at_ns_ = parts_.runtime->now_ns + kSegmentsRetryNs;
-    return;
+    return false;
   }
-  const ServerId from =
-      from_backup ? sources_.backup().value_or(source_) : source_;
-  if (std::exchange(read_from_, from) != from) landed_ = Lsn();
-  read_limit_ = from_backup ? std::min(limit_, sources_.end()) : limit_;
-  const Peer* peer = parts_.peers->Find(read_from_);
-  const fabric::Grant* segment =
-      (from_backup ? backup_segments_ : segments_).Find(number);
-  const Lsn end = std::min(read_limit_,
-                           metadata_mcast::SegmentEnd(parts_.state->log, at()));
-  read_begin_ = at() < landed_ && landed_ < end ? landed_ : at();
-  read_end_ = std::min(end, read_begin_ + read_bytes_);
-  landed_ = Lsn();
-  const uint64_t offset = read_begin_ - parts_.state->log.SegmentStart(number);
+  const bool from_backup = member != source_;
+  const Peer* peer = parts_.peers->Find(member);
   if (peer == nullptr || !peer->up() ||
-      segment->length_bytes < parts_.state->log.segment_bytes()) {
-    if (from_backup) return ReplaceBackup();
-    note_ = "no data connection to the primary, server " +
-            std::to_string(source_.value());
-    read_at_ns_ = parts_.runtime->now_ns + kAskNs;
-    return;
+      segment.length_bytes < log.segment_bytes()) {
+    if (from_backup) {
+      ReplaceBackup();
+    } else {
+      note_ = "no data connection to the primary, server " +
+              std::to_string(source_.value());
+      read_at_ns_ = parts_.runtime->now_ns + kAskNs;
+    }
+    return false;
   }
-  link_ = Link(parts_.runtime, peer->out_delivery);
-  reading_ = link_.Post([&](fabric::WorkRequest* out, size_t room) {
-    if (room == 0) return size_t{0};
-    const WorkCookie cookie{
-        .kind = WorkKind::kCopy,
-        .shard = parts_.state->shard,
-        .epoch_low = static_cast<uint32_t>(epoch().value())};
-    *out = {.opcode = fabric::Opcode::kRead,
-            .signaled = true,
-            .local = parts_.state->log.At(read_begin_),
-            .length_bytes = static_cast<uint32_t>(read_end_ - read_begin_),
-            .remote_key = segment->key,
-            .remote_address = segment->address + offset,
-            .cookie = cookie.Encode()};
-    return size_t{1};
-  });
-  read_posted_ns_ = parts_.runtime->now_ns;
-  if (reading_) CountRead(read_end_ - read_begin_, at() < new_from_);
+  const Lsn limit = from_backup ? std::min(limit_, sources_.end()) : limit_;
+  // A backup that was asked anew may have less than what has landed from it.
+  if (reads_.NextFrom(member) >= limit) {
+    reads_.Abandon();
+    return false;
+  }
+  const bool is_limited = at() < new_from_;
+  const uint64_t bytes = reads_.Post(*peer, segment, limit, is_limited);
+  CountRead(bytes, is_limited);
+  return bytes > 0;
 }
 
 // The source is gone, or has a new connection: where segments lie is asked
 // again.
 void LearnerRole::AskAnew() {
-  if (read_from_ == sources_.backup()) return ReplaceBackup();
-  if (read_from_ != source_) return;
+  if (reads_.source() == sources_.backup()) return ReplaceBackup();
+  if (reads_.source() != source_) return;
   RareBranch<"learn: primary is gone in the middle of a copy">();
   segments_ = {};
   ask_at_ns_ = parts_.runtime->now_ns + kAskNs;
@@ -356,44 +365,31 @@ void LearnerRole::AskAnew() {
 
 void LearnerRole::OnConnectionLost(fabric::ConnectionId connection) {
   settled_.OnConnectionLost(connection);
-  if (!reading_ || connection != link_.connection()) return;
-  reading_ = false;
-  AskAnew();
+  if (reads_.OnConnectionLost(connection)) AskAnew();
 }
 
 void LearnerRole::OnCompletion(const WorkCookie& cookie,
                                const fabric::Event& event) {
   if (cookie.kind == WorkKind::kSettledCopy) {
-    settled_.OnCompletion(event);
+    settled_.OnCompletion(cookie.index, event);
     return;
   }
-  if (!reading_ || event.connection != link_.connection()) return;
-  reading_ = false;
-  if (stopped_) return;
+  const std::optional<RunReads::Read> read = reads_.OnCompletion(event);
+  if (!read || stopped_) return;
   if (event.outcome != fabric::Outcome::kOk) return AskAnew();
-  if (at() < new_from_) {
-    parts_.runtime->link_load.OnCopyRead(read_from_, read_end_ - read_begin_,
-                                         read_posted_ns_,
-                                         parts_.runtime->now_ns);
-  }
-  landed_ = read_end_;
-  if (LearnUpTo(read_end_)) {
-    read_bytes_ = kReadBytes;
+  if (LearnUpTo(read->end)) {
     got_on_at_ns_ = parts_.runtime->now_ns;
-  } else if (read_end_ < read_limit_ &&
-             read_end_ < metadata_mcast::SegmentEnd(parts_.state->log, at())) {
+  } else if (!read->ends_record) {
     RareBranch<"learn: record larger than a READ">();
-    read_bytes_ *= 2;
-  } else {
-    OnNotWhole();
   }
+  if (read->ends_record && at() < read->end) OnNotWhole();
 }
 
 // The source checks its record, and reports it if it is corrupt.
 void LearnerRole::OnNotWhole() {
-  landed_ = Lsn();
-  if (read_from_ != source_) {
-    AskOne(read_from_, at());
+  reads_.Abandon();
+  if (reads_.source() != source_) {
+    AskOne(reads_.source(), at());
     AskAnew();
     return;
   }
@@ -407,10 +403,13 @@ bool LearnerRole::LearnUpTo(Lsn end) {
   const logstore::Log& log = parts_.state->log;
   const Lsn begin = at();
   Lsn lsn = metadata_mcast::SkipImplicitPad(log, begin, end);
-  while (lsn < end && log.Check(lsn, parts_.state->history) ==
-                          logstore::RecordValidity::kValid) {
+  while (lsn + sizeof(logstore::RecordHeader) <= end) {
     const uint64_t bytes = logstore::RecordBytes(log.HeaderAt(lsn));
-    if (!metadata_mcast::FitsBelow(log, lsn, bytes, end)) break;
+    if (!metadata_mcast::FitsBelow(log, lsn, bytes, end) ||
+        log.Check(lsn, parts_.state->history) !=
+            logstore::RecordValidity::kValid) {
+      break;
+    }
     lsn = std::min(log.After(lsn, bytes), end);
   }
   if (lsn == begin) return false;
@@ -426,7 +425,7 @@ bool LearnerRole::LearnUpTo(Lsn end) {
   }
   parts_.state->committed =
       std::max(parts_.state->committed,
-               std::min(limit_, parts_.state->backup_log.announced()));
+               std::min(committed_, parts_.state->backup_log.announced()));
   parts_.state->Apply();
   return true;
 }

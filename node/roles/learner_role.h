@@ -7,6 +7,9 @@
 // member. Its CPU only answers where segments are; nobody writes to a learner.
 // The copy survives a restart, and copying goes on from there.
 //
+// In a refill, a sealed survivor takes the primary's place, and the copy also
+// has the records that it does not know to be committed.
+//
 // Thread-safety: none. Lives for one primary in one epoch.
 #ifndef WHALE_NODE_ROLES_LEARNER_ROLE_H_
 #define WHALE_NODE_ROLES_LEARNER_ROLE_H_
@@ -19,7 +22,7 @@
 #include "chain/copy_sources.h"
 #include "common/ids.h"
 #include "metadata_mcast/segment_grants.h"
-#include "node/link.h"
+#include "node/copy/run_reads.h"
 #include "node/roles/disk_pace.h"
 #include "node/roles/role.h"
 #include "node/roles/settled_copier.h"
@@ -35,10 +38,11 @@ class LearnerRole final : public Role {
   LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch);
 
   ServerId source() const { return source_; }
+  Lsn refill_end() const { return refill_end_; }
   bool is_stopped() const { return stopped_; }
   // Returns true if nothing can land in the log any more. REQUIRES: Stop was
   // called.
-  bool is_idle() const { return !reading_ && settled_.idle(); }
+  bool is_idle() const { return reads_.empty() && settled_.idle(); }
   // The primary has cleaned records that this server lacks. Nothing of the log
   // is of use: the copy must begin with an empty one, whose run begins here.
   std::optional<Lsn> must_restart_at() const { return must_restart_at_; }
@@ -76,8 +80,10 @@ class LearnerRole final : public Role {
   uint64_t PaceToTell() const;
   // Returns true if there was anything to do.
   bool Copy();
-  void StartRead(bool from_backup);
-  // The READ has brought no whole record.
+  // Both return true if a READ was posted.
+  bool ReadRun();
+  bool StartRead(ServerId member, const fabric::Grant& segment);
+  // The next record has landed, and is not whole.
   void OnNotWhole();
   void ChooseSource();
   void ReplaceBackup();
@@ -92,7 +98,9 @@ class LearnerRole final : public Role {
 
   const ShardParts parts_;
   const ServerId source_;
+  const Lsn refill_end_;  // see proto::ShardDirective
 
+  RunReads reads_;
   SettledCopier settled_;
   DiskPace disk_;
   std::optional<Lsn> must_restart_at_;
@@ -100,24 +108,15 @@ class LearnerRole final : public Role {
   chain::CopySources sources_;
   metadata_mcast::SegmentGrants backup_segments_;
   chain::CopyRace race_;
-  Lsn limit_;  // the commit watermark that the primary told; 0: none yet
+  Lsn committed_;  // as the primary told
+  Lsn limit_;      // up to where it may copy; 0: not known yet
   // Records from here on were written since the copy began. They do not count
   // for its speed: a copy that is slower than the writes would never end.
   Lsn new_from_;
   uint64_t asked_segment_ = 0;
-  Link link_;
-  bool reading_ = false;
   bool stopped_ = false;
   bool caught_up_ = false;  // has all below limit_
-  ServerId read_from_;
-  int64_t read_posted_ns_ = 0;
-  Lsn read_begin_;
-  Lsn read_end_;
-  // The last READ has brought the next record up to here; 0: nothing of it.
-  Lsn landed_;
-  Lsn read_limit_;  // the source had all records below it
   int64_t got_on_at_ns_ = 0;
-  uint64_t read_bytes_;
   int64_t ask_at_ns_ = 0;
   int64_t asked_at_ns_ = 0;
   int64_t read_at_ns_ = 0;  // after an error

@@ -94,7 +94,6 @@ size_t PrimaryRole::ReadyBackups() const {
 bool PrimaryRole::OnMessage(ServerId from, std::span<const std::byte> message) {
   const wire::PeerMessageType type = HeaderOf(message).type;
   wire::SuccessorReady successor_ready;
-  wire::WantSettled want_settled;
   std::vector<wire::SegmentGrantEntry> grants;
   switch (type) {
     case wire::PeerMessageType::kBackupReady:
@@ -105,13 +104,9 @@ bool PrimaryRole::OnMessage(ServerId from, std::span<const std::byte> message) {
     case wire::PeerMessageType::kSegmentGrants:
       return ReadGrants(message, &grants) && OnSegmentGrants(from, grants);
     case wire::PeerMessageType::kWantSegments:
-      if (!ReadGrants(message, &grants)) return false;
-      copy_source_.OnWantSegments(from, grants.front());
-      PaceWriters();
-      return true;
     case wire::PeerMessageType::kWantSettled:
-      if (!ReadMessage(message, &want_settled)) return false;
-      copy_source_.OnWantSettled(from, want_settled);
+      if (!copy_source_.OnMessage(from, message)) return false;
+      PaceWriters();
       return true;
     case wire::PeerMessageType::kOfferValues:
       // Offered again and again, so a message that makes no sense does no harm.
@@ -258,6 +253,10 @@ void PrimaryRole::RaiseLimit() {
   const logstore::Log& log = state.log;
   Lsn limit = std::min(writes_.committer().replicated(), state.committed);
   if (log.SegmentOf(limit) <= log.SegmentOf(state.limit)) return;
+  // A member that leaves keeps only what it knows to be committed.
+  for (size_t b = 0; b < backups_.size(); ++b) {
+    limit = std::min(limit, writes_.committer().progress().applied(b));
+  }
   limit = std::min(limit, copy_source_.NeededFrom(state.cleaner.IsScarce()));
   const uint64_t segment = log.SegmentOf(limit);
   if (segment <= log.SegmentOf(state.limit)) return;

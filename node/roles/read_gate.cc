@@ -19,7 +19,10 @@ void ReadGate::Stop() {
 }
 
 void ReadGate::Await(Done done) {
-  if (peer_leases_->exist()) {
+  if (confirms_reads()) {
+    waiting_.push_back(
+        {.done = std::move(done), .ticket = peer_leases_->TakeTicket()});
+  } else if (peer_leases_->exist()) {
     waiting_.push_back({runtime_->clock->NowNs(), std::move(done)});
     peer_leases_->Want();
   } else if (confirm_ != nullptr) {
@@ -47,6 +50,7 @@ void ReadGate::Await(const Refusal& refusal, absl::AnyInvocable<void()> serve) {
 // A READ that was posted after a request arrived counts for that request,
 // however long it took.
 void ReadGate::Release() {
+  if (confirms_reads()) return ReleaseConfirmed();
   peer_leases_->NoteRead();
   const int64_t now_ns = runtime_->clock->NowNs();
   const int64_t fresh_ns = peer_leases_->FreshSinceNs(now_ns);
@@ -56,6 +60,15 @@ void ReadGate::Release() {
   }
   const FreshCells& cells = peer_leases_->cells();
   if (cells.MayGetAll() || (cells.MayGetQuorum() && HasLease(now_ns))) return;
+  while (!waiting_.empty()) FinishFirst(false);
+}
+
+void ReadGate::ReleaseConfirmed() {
+  while (!waiting_.empty() &&
+         peer_leases_->tickets().IsConfirmed(waiting_.front().ticket)) {
+    FinishFirst(true);
+  }
+  if (peer_leases_->cells().MayGetAll()) return;
   while (!waiting_.empty()) FinishFirst(false);
 }
 

@@ -5,7 +5,8 @@
 // first report that was sent after the shard was activated, and not at all once
 // a directive has named a newer epoch (see node/lease.h). With peer leases, the
 // proof is the epoch cells of all other members, or that lease and the cells of
-// so many that each change has one of them as a survivor.
+// so many that each change has one of them as a survivor. With `--reads
+// confirmed`, the gate is never open, and each request waits for all cells.
 //
 // Thread-safety: none. Lives as long as the replica; gets, lists, scans, reads
 // of the log and writes without effect all pass it.
@@ -56,6 +57,7 @@ class ReadGate {
   void Stop();
 
   // --- Requests ---
+  bool confirms_reads() const { return peer_leases_->confirms_reads(); }
   // Returns true if requests that have arrived by now may be served, now or
   // later.
   bool IsOpen() {
@@ -87,6 +89,7 @@ class ReadGate {
   struct Waiting {
     int64_t since_ns = 0;
     Done done;
+    uint64_t ticket = 0;  // instead of the time, if reads are confirmed
   };
 
   // Returns true if READs that were posted from `since_ns` on are proof enough.
@@ -101,6 +104,7 @@ class ReadGate {
             peer_leases_->exist());
   }
   void Release();
+  void ReleaseConfirmed();
   void FinishFirst(bool may_serve);
 
   Runtime* const runtime_;

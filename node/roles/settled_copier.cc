@@ -2,14 +2,19 @@
 
 #include <span>
 
+#include "common/crc32c.h"
 #include "common/rare_branch.h"
+#include "common/version.h"
 #include "node/work_cookie.h"
 #include "replica/settled_copy.h"
 
 namespace whale::node {
 namespace {
 
+// A request is repeated after this time and two round trips. That doubles with
+// every few failures, in case the round trip is not known yet.
 constexpr int64_t kAnswerNs = 100'000'000;
+constexpr uint32_t kFailuresPerDoubling = 5;
 // The cleaner makes room meanwhile.
 constexpr int64_t kLacksRoomNs = 1'000'000;
 
@@ -19,117 +24,188 @@ void SettledCopier::SetSource(ServerId source) {
   if (source == source_) return;
   source_ = source;
   requests_ = 0;
-  if (step_ != Step::kWaits) return;
-  step_ = Step::kAsks;
-  due_at_ns_ = 0;
+  has_two_buffers_ = false;
+  ask_at_ns_ = 0;
+  for (Chunk& chunk : chunks_) {
+    if (chunk.step == Step::kAsked) chunk = {};
+  }
+}
+
+std::optional<size_t> SettledCopier::BufferToAsk() const {
+  if (!parts_.state->filling || lacks_room_) return std::nullopt;
+  if (Has(Step::kAsked)) return chunks_[0].step == Step::kAsked ? 0 : 1;
+  if (!Has(Step::kFree)) return std::nullopt;
+  const size_t buffer = chunks_[0].step == Step::kFree ? 0 : 1;
+  const Chunk& other = chunks_[1 - buffer];
+  const bool may_follow = has_two_buffers_ &&
+                          window_.bytes() > chain::CopyWindow::kMinBytes &&
+                          other.from == parts_.state->filling->at &&
+                          other.next.part != wire::kCopyEnd;
+  if (other.step == Step::kFree || may_follow) return buffer;
+  return std::nullopt;
 }
 
 bool SettledCopier::Turn() {
-  if (!parts_.state->filling || step_ == Step::kReads ||
-      parts_.runtime->now_ns < due_at_ns_) {
-    return false;
-  }
-  if (step_ == Step::kLacksRoom) {
-    Take();
+  const int64_t now_ns = parts_.runtime->now_ns;
+  if (lacks_room_ && now_ns >= take_at_ns_) {
+    TakeLanded();
     return true;
   }
+  const std::optional<size_t> buffer = BufferToAsk();
+  if (!buffer || now_ns < ask_at_ns_) return false;
+  Ask(*buffer);
+  return true;
+}
+
+void SettledCopier::Ask(size_t buffer) {
+  const Runtime& runtime = *parts_.runtime;
+  const Chunk& other = chunks_[1 - buffer];
+  chunks_[buffer] = {.step = Step::kAsked,
+                     .from = other.step == Step::kFree
+                                 ? parts_.state->filling->at
+                                 : other.next,
+                     .since_ns = runtime.now_ns};
   // No other copy of this shard asks in this turn.
-  request_ = static_cast<uint32_t>(parts_.runtime->counters.turns);
-  const wire::WantSettled message{
+  request_ = static_cast<uint32_t>(runtime.counters.turns);
+  wire::WantSettled message{
       .header = {.type = wire::PeerMessageType::kWantSettled,
                  .shard = parts_.state->shard.value(),
                  .count = request_,
                  .epoch = epoch_.value()},
       .below = parts_.state->filling->below.value(),
-      .from = parts_.state->filling->at};
+      .from = chunks_[buffer].from};
+  if (runtime.options.versions.Has(kVersion14)) {
+    message.header.chunk = wire::ChunkRequest{window_.bytes(), buffer}.Encode();
+  }
   parts_.peers->SendRepeated(source_, std::as_bytes(std::span(&message, 1)));
-  step_ = Step::kWaits;
-  ++requests_;
-  due_at_ns_ = parts_.runtime->now_ns + kAnswerNs;
-  return true;
+  const uint32_t doublings = std::min(requests_++ / kFailuresPerDoubling, 4U);
+  ask_at_ns_ =
+      runtime.now_ns + (kAnswerNs << doublings) +
+      2 * std::max(reply_ns_, parts_.peers->RoundTripsTo(source_).recent_ns());
 }
 
 int64_t SettledCopier::NextDeadlineNs() const {
-  return parts_.state->filling && step_ != Step::kReads ? due_at_ns_
-                                                        : INT64_MAX;
+  if (lacks_room_) return take_at_ns_;
+  return BufferToAsk() ? ask_at_ns_ : INT64_MAX;
 }
 
-uint64_t SettledCopier::OnSettled(const wire::Settled& message) {
+uint64_t SettledCopier::OnSettled(const wire::Settled& message,
+                                  std::optional<uint32_t> checksum) {
   // An earlier request may have been for another part of the log. And the
   // source has used the buffer again since. Earlier releases do not number
   // answers.
   const uint32_t request = message.header.count;
   const bool is_late = request != request_ && request != 0;
-  if (!parts_.state->filling || step_ != Step::kWaits || is_late ||
-      message.from != parts_.state->filling->at ||
-      message.records.length_bytes > parts_.landing->hole_bytes()) {
+  const size_t buffer = chunks_[0].step == Step::kAsked ? 0 : 1;
+  Chunk& chunk = chunks_[buffer];
+  const uint64_t bytes = message.records.length_bytes;
+  if (!parts_.state->filling || chunk.step != Step::kAsked || is_late ||
+      message.from != chunk.from || bytes > parts_.landing->hole_bytes() ||
+      (bytes > 0 && !PostRead(buffer, message.records))) {
     return 0;
   }
-  next_ = message.next;
-  bytes_ = message.records.length_bytes;
-  if (bytes_ == 0) {
-    Take();
-    return 0;
-  }
-  const Peer* peer = parts_.peers->Find(source_);
-  if (peer == nullptr || !peer->up()) return 0;  // asked again
-  link_ = Link(parts_.runtime, peer->out_delivery);
-  const bool posted = link_.Post([&](fabric::WorkRequest* out, size_t room) {
-    if (room == 0) return size_t{0};
-    const WorkCookie cookie{.kind = WorkKind::kSettledCopy,
-                            .shard = parts_.state->shard,
-                            .epoch_low = static_cast<uint32_t>(epoch_.value())};
-    *out = {.opcode = fabric::Opcode::kRead,
-            .signaled = true,
-            .local = parts_.landing->hole(0),
-            .length_bytes = static_cast<uint32_t>(bytes_),
-            .remote_key = message.records.key,
-            .remote_address = message.records.address,
-            .cookie = cookie.Encode()};
-    return size_t{1};
-  });
-  if (!posted) return 0;
-  step_ = Step::kReads;
-  posted_ns_ = parts_.runtime->now_ns;
-  return bytes_;
+  reply_ns_ = parts_.runtime->now_ns - chunk.since_ns;
+  has_two_buffers_ = checksum.has_value();
+  ask_at_ns_ = 0;
+  chunk.step = bytes == 0 ? Step::kLanded : Step::kReads;
+  chunk.next = message.next;
+  chunk.bytes = bytes;
+  chunk.checksum = checksum;
+  chunk.since_ns = parts_.runtime->now_ns;
+  if (bytes == 0) TakeLanded();
+  return bytes;
 }
 
-void SettledCopier::OnCompletion(const fabric::Event& event) {
-  if (step_ != Step::kReads || event.connection != link_.connection()) return;
-  step_ = Step::kAsks;
-  due_at_ns_ = 0;
-  if (event.outcome != fabric::Outcome::kOk || !parts_.state->filling) return;
-  parts_.runtime->link_load.OnCopyRead(source_, bytes_, posted_ns_,
-                                       parts_.runtime->now_ns);
-  Take();
+bool SettledCopier::PostRead(size_t buffer, const wire::BufferGrant& records) {
+  const Peer* peer = parts_.peers->Find(source_);
+  if (peer == nullptr || !peer->up()) return false;
+  const WorkCookie cookie{.kind = WorkKind::kSettledCopy,
+                          .shard = parts_.state->shard,
+                          .index = static_cast<uint8_t>(buffer),
+                          .epoch_low = static_cast<uint32_t>(epoch_.value())};
+  const fabric::WorkRequest read{
+      .opcode = fabric::Opcode::kRead,
+      .signaled = true,
+      .local = parts_.landing->hole(buffer),
+      .length_bytes = static_cast<uint32_t>(records.length_bytes),
+      .remote_key = records.key,
+      .remote_address = records.address,
+      .cookie = cookie.Encode()};
+  chunks_[buffer].connection = peer->out_delivery;
+  return parts_.runtime->fabric->Post(peer->out_delivery,
+                                      std::span(&read, 1)) ==
+         fabric::PostResult::kOk;
+}
+
+void SettledCopier::OnCompletion(size_t buffer, const fabric::Event& event) {
+  Chunk& chunk = chunks_[buffer];
+  if (chunk.step != Step::kReads || event.connection != chunk.connection)
+    return;
+  if (event.outcome == fabric::Outcome::kOk) {
+    const int64_t now_ns = parts_.runtime->now_ns;
+    parts_.runtime->link_load.OnCopyRead(source_, chunk.bytes, chunk.since_ns,
+                                         now_ns);
+    window_.OnRead(
+        {.in_flight_bytes = chunk.bytes,
+         .took_ns = now_ns - chunk.since_ns,
+         .round_trip_ns = parts_.peers->RoundTripsTo(source_).base_ns(),
+         .bytes_per_second = parts_.wanted->policy().copy_bytes_per_second()});
+    chunk.step = Step::kLanded;
+  } else {
+    chunk = {};
+  }
+  TakeLanded();
 }
 
 void SettledCopier::OnConnectionLost(fabric::ConnectionId connection) {
-  if (step_ != Step::kReads || connection != link_.connection()) return;
-  step_ = Step::kAsks;
-  due_at_ns_ = parts_.runtime->now_ns + kAnswerNs;
+  for (Chunk& chunk : chunks_) {
+    if (chunk.step != Step::kReads || connection != chunk.connection) continue;
+    chunk = {};
+    ask_at_ns_ = parts_.runtime->now_ns + kAnswerNs;
+    TakeLanded();
+  }
 }
 
-void SettledCopier::Take() {
-  step_ = Step::kAsks;
-  due_at_ns_ = 0;
-  switch (replica::TakeCopy(std::span(parts_.landing->hole(0), bytes_),
-                            parts_.state)) {
+// In the order of the copy. A chunk whose predecessor has failed is dropped.
+void SettledCopier::TakeLanded() {
+  const auto& filling = parts_.state->filling;
+  lacks_room_ = false;
+  for (const size_t buffer : {0, 1, 0}) {
+    const Chunk& chunk = chunks_[buffer];
+    if (filling && chunk.step == Step::kLanded && chunk.from == filling->at)
+      Take(buffer);
+    if (lacks_room_) return;
+  }
+  if (Has(Step::kReads)) return;
+  for (Chunk& chunk : chunks_) {
+    if (chunk.step == Step::kLanded) chunk = {};
+  }
+}
+
+void SettledCopier::Take(size_t buffer) {
+  Chunk& chunk = chunks_[buffer];
+  const std::span records(parts_.landing->hole(buffer), chunk.bytes);
+  const bool is_intact =
+      !chunk.checksum ||
+      chunk.checksum == ExtendCrc32c(0, records.data(), records.size());
+  switch (is_intact ? replica::TakeCopy(records, parts_.state)
+                    : replica::CopyResult::kDamaged) {
     case replica::CopyResult::kTaken:
       requests_ = 0;
-      parts_.state->filling->at = next_;
-      if (next_.part == wire::kCopyEnd) parts_.state->filling.reset();
-      return;
+      parts_.state->filling->at = chunk.next;
+      if (chunk.next.part == wire::kCopyEnd) parts_.state->filling.reset();
+      break;
     case replica::CopyResult::kDamaged:
       RareBranch<"learn: settled records came damaged">();
-      due_at_ns_ = parts_.runtime->now_ns + kAnswerNs;
-      return;
+      ask_at_ns_ = parts_.runtime->now_ns + kAnswerNs;
+      break;
     case replica::CopyResult::kNoRoom:
       RareBranch<"learn: no slot for settled records">();
-      step_ = Step::kLacksRoom;
-      due_at_ns_ = parts_.runtime->now_ns + kLacksRoomNs;
+      lacks_room_ = true;
+      take_at_ns_ = parts_.runtime->now_ns + kLacksRoomNs;
       return;
   }
+  chunk = {};
 }
 
 }  // namespace whale::node

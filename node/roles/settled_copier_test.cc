@@ -42,5 +42,15 @@ TEST_F(SettledCopierTest, LateAnswerToAnEarlierCopyDoesNotEndThisOne) {
   EXPECT_FALSE(state_.filling);
 }
 
+TEST_F(SettledCopierTest, ChunkWithAnotherChecksumIsAskedForAgain) {
+  state_.BeginCopy(state_.log.SegmentStart(2));
+  SettledCopier copier(parts_, kPrimary, kEpoch);
+  copier.OnSettled(NoRecords(Ask(&copier)), /*checksum=*/1);
+  EXPECT_TRUE(state_.filling);
+  runtime_.now_ns = copier.NextDeadlineNs();
+  copier.OnSettled(NoRecords(Ask(&copier)), /*checksum=*/0);
+  EXPECT_FALSE(state_.filling);
+}
+
 }  // namespace
 }  // namespace whale::node::settled_copier_test

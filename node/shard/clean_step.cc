@@ -29,10 +29,10 @@ bool Replica::Clean() {
   const replica::Cleaner::Readers readers{.posted = answers_.from_logs().posted,
                                           .done = answers_.from_logs().done};
   cleaner.Recycle(runtime_->now_ns, readers);
-  if (const uint64_t overdue =
-          cleaner.OverdueReaders(runtime_->now_ns, readers)) {
-    answers_.EndAnswersFromLogs(overdue);
-  }
+  cleaner.RecycleOverdue([this](uint32_t slot) {
+    answers_.EndAnswersFrom(
+        {runtime_->pool->SlotBase(slot), state_.log.segment_bytes()});
+  });
   if (!cleaner.NeedsRoom()) return false;
   if (const std::optional<uint64_t> floor = cleaner.WantedFloor()) {
     cleaner.RaiseFloor(*floor, [&] { durable_.SetFloor(*floor); });

@@ -115,7 +115,7 @@ void DurableShard::Adopt(const proto::ShardDirective& directive,
     RareBranch<"adopt: keeps the ring before the last">();
   }
   ring_is_complete_ = false;
-  has_adopted_ = true;
+  adopted_epoch_ = Epoch(directive.epoch());
   BeginEpoch(directive, state);
   saved_.announced = std::min(state.backup_log.announced(), saved_.start);
   saved_.durable = std::min(state.backup_log.durable(), saved_.start);

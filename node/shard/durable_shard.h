@@ -36,7 +36,8 @@ class DurableShard {
   }
 
   // Returns true if this process has adopted a configuration.
-  bool has_adopted() const { return has_adopted_; }
+  bool has_adopted() const { return adopted_epoch_ != Epoch(); }
+  Epoch adopted_epoch() const { return adopted_epoch_; }
 
   // Takes part in no epoch below `ended` any more.
   void EndEpochs(Epoch ended);
@@ -83,7 +84,7 @@ class DurableShard {
   int64_t floors_saved_at_ns_ = 0;
   pmem::Ticket floors_ticket_ = 0;  // of the last periodic save
   bool ring_is_complete_ = true;
-  bool has_adopted_ = false;
+  Epoch adopted_epoch_;
 };
 
 }  // namespace whale::node

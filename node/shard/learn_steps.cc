@@ -23,7 +23,8 @@ bool Replica::Learn() {
   const ServerId source(wanted_.members(0));
   const LearnerRole* learner = this->learner();
   if (learner != nullptr && learner->epoch() == wanted_epoch() &&
-      learner->source() == source) {
+      learner->source() == source &&
+      learner->refill_end() == Lsn(wanted_.refill_end())) {
     if (!learner->is_stopped()) return RestartCopy();
     // An earlier directive ended the copy while a READ was in flight. A stopped
     // role never resumes, so a new one takes its place.
@@ -105,7 +106,8 @@ bool Replica::GiveUpReleasedLog() {
 // middle must not take the rest for a log whose beginning was cleaned.
 void Replica::FreeLog() {
   durable_.Disown();
-  answers_.EndAnswersFromLogs(answers_.from_logs().posted);
+  const logstore::Mapping& pool = runtime_->pool->mapping();
+  answers_.EndAnswersFrom({pool.base, pool.length_bytes});
   runtime_->pool->FreeAll(shard_);
   std::destroy_at(&state_);
   std::construct_at(&state_, runtime_->pool, shard_);
@@ -154,7 +156,9 @@ void Replica::BeginCopy() {
         "replica is copied again; check the other servers' disks"));
     FreeLog();
   }
-  const Lsn keep = std::max(state_.log.begin(), known_end());
+  // Records after a hole are read again, and a late READ may bring other bytes.
+  const Lsn keep = std::max(state_.log.begin(),
+                            std::min(known_end(), state_.backup_log.durable()));
   state_.Discard(keep);
   state_.history = history;
   durable_.BeginCopy(wanted_, state_);

@@ -16,6 +16,7 @@ namespace {
 constexpr int64_t kRepairTimeoutNs = 100'000'000;
 constexpr size_t kMaxPartBytes =
     fabric::kMaxMessageBytes - sizeof(wire::RecordPart);
+constexpr size_t kPartsInFlight = 16;
 
 }  // namespace
 
@@ -29,19 +30,35 @@ void Repair::Turn(const proto::ShardDirective& wanted) {
   // Perhaps nobody has this record. The other gaps must not wait for it.
   std::rotate(gaps_.begin(), gaps_.end() - 1, gaps_.end());
   record_.clear();
-  ask_at_ns_ = runtime_->now_ns + kRepairTimeoutNs;
+  ask_at_ns_ =
+      runtime_->now_ns + kRepairTimeoutNs + 4 * peers_->MaxRoundTripNs();
   for (const uint32_t member : wanted.members()) {
-    if (ServerId(member) != runtime_->options.id) Ask(ServerId(member));
+    if (ServerId(member) != runtime_->options.id) Ask(ServerId(member), 0);
   }
 }
 
-void Repair::Ask(ServerId member) {
+void Repair::Ask(ServerId member, uint64_t offset) {
   const wire::RecordPart wanted{
       .header = {.type = wire::PeerMessageType::kWantRecord,
                  .shard = state_->shard.value()},
       .lsn = gaps_.back().begin.value(),
-      .offset = record_.size()};
-  peers_->SendRepeated(member, std::as_bytes(std::span(&wanted, 1)));
+      .offset = offset};
+  const auto message = std::as_bytes(std::span(&wanted, 1));
+  if (offset == 0) return peers_->SendRepeated(member, message);
+  peers_->Send(member, message);
+}
+
+// The first part tells the length. Each later one makes room for one more.
+void Repair::AskForRest(ServerId member) {
+  if (record_.empty()) return Ask(member, 0);
+  const uint64_t last = record_.size() + (kPartsInFlight - 1) * kMaxPartBytes;
+  const uint64_t bytes = logstore::TransferBytes(
+      LoadRemote<logstore::RecordHeader>(record_.data()));
+  for (uint64_t offset = record_.size() <= kMaxPartBytes ? record_.size()
+                                                         : last;
+       offset <= last && offset < bytes; offset += kMaxPartBytes) {
+    Ask(member, offset);
+  }
 }
 
 bool Repair::OnMessage(ServerId from, std::span<const std::byte> message) {
@@ -65,8 +82,9 @@ bool Repair::OnMessage(ServerId from, std::span<const std::byte> message) {
   } else if (record_.empty()) {
     return false;
   }
-  ask_at_ns_ = runtime_->now_ns + kRepairTimeoutNs;
-  Ask(from);
+  ask_at_ns_ =
+      runtime_->now_ns + kRepairTimeoutNs + 4 * peers_->MaxRoundTripNs();
+  AskForRest(from);
   return false;
 }
 
@@ -96,7 +114,9 @@ void Repair::SendPart(ServerId to, const wire::RecordPart& wanted) {
   std::array<std::byte, fabric::kMaxMessageBytes> message;
   std::memcpy(message.data(), &part, sizeof(part));
   std::memcpy(&message[sizeof(part)], log.At(lsn) + wanted.offset, bytes);
-  peers_->SendRepeated(to, std::span(message).first(sizeof(part) + bytes));
+  const auto reply = std::span(message).first(sizeof(part) + bytes);
+  if (wanted.offset == 0) return peers_->SendRepeated(to, reply);
+  peers_->Send(to, reply);
 }
 
 bool Repair::TakePart(ServerId from, const wire::RecordPart& part,

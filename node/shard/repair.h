@@ -44,7 +44,8 @@ class Repair {
   bool OnMessage(ServerId from, std::span<const std::byte> message);
 
  private:
-  void Ask(ServerId member);
+  void Ask(ServerId member, uint64_t offset);
+  void AskForRest(ServerId member);
   void SendPart(ServerId to, const wire::RecordPart& wanted);
   // Returns true if `record_` is complete.
   bool TakePart(ServerId from, const wire::RecordPart& part,

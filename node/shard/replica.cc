@@ -125,6 +125,13 @@ void Replica::SetPhase(Phase phase) {
 void Replica::OnDirective(const proto::ShardDirective& directive) {
   SetDue();
   wanted_ = directive;
+  state_.cleaner.set_keeps_log(wanted_.keeps_log());
+  const Epoch refill_epoch(wanted_.refill_epoch());
+  if (refill_epoch == Epoch()) {
+    sealed_source_.reset();
+  } else if (!sealed_source_ || sealed_source_->epoch() != refill_epoch) {
+    sealed_source_.emplace(parts_, refill_epoch);
+  }
   state_.drop.Follow(Lsn(wanted_.handover_lsn()));
   std::vector<uint64_t> missed;
   for (const auto& value : wanted_.missing()) missed.push_back(value.lsn());
@@ -270,6 +277,11 @@ void Replica::OnPeerMessage(ServerId from, std::span<const std::byte> message) {
     if (phase_ == Phase::kSealed && repair_.OnMessage(from, message)) {
       FinishRepair();
     }
+    return;
+  }
+  if (sealed_source_ && phase_ == Phase::kSealed &&
+      Epoch(header.epoch) == sealed_source_->epoch() &&
+      sealed_source_->OnMessage(from, message)) {
     return;
   }
   const uint64_t epoch = RoleWorks() ? role()->epoch().value() : 0;

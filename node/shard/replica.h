@@ -253,7 +253,8 @@ class Replica final {
   ValueOffers offers_;
   Refill refill_;
   Repair repair_;
-  Lsn claimed_;  // see proto::ShardReport::claimed
+  std::optional<CopySource> sealed_source_;  // while it refills another server
+  Lsn claimed_;                              // see proto::ShardReport::claimed
   // The cleaner had nothing to do. It rests until then, or until the limit
   // rises above this one.
   int64_t clean_at_ns_ = 0;

@@ -15,6 +15,8 @@ namespace {
 
 // Clients of the upper half wait while the child copies what is left.
 constexpr uint64_t kMaxLagBytes = 1 << 20;
+// What is on the wire between far servers counts as lag, too.
+constexpr uint64_t kNsPerLagByte = 64;
 constexpr int64_t kTellCaughtUpNs = 20'000'000;
 
 bool AreImportable(std::span<const std::byte> records) {
@@ -133,7 +135,8 @@ void RangeImport::FinishReply(const SplitParts& child) {
   ShardNews& news = *child.shard->news;
   const bool caught_up =
       position_.keys.part == wire::kCopyEnd &&
-      reply_.lag_bytes + child.writes->ordering().WindowBytes() < kMaxLagBytes;
+      reply_.lag_bytes + child.writes->ordering().WindowBytes() <
+          kMaxLagBytes + child.shard->peers->MaxRoundTripNs() / kNsPerLagByte;
   const int64_t now_ns = child.shard->runtime->now_ns;
   if (caught_up && !news.split_copy.caught_up() && now_ns >= tell_at_ns_) {
     tell_at_ns_ = now_ns + kTellCaughtUpNs;

@@ -39,7 +39,7 @@ HashRange RangeOfChild(const SplitParts& parent, const wire::WantRange& want) {
 }
 
 // Puts records into the buffer `place`. Returns false if that fails.
-bool FillReply(const SplitParts& parent, const replica::RangeOrder& order,
+bool FillReply(const SplitParts& parent, replica::RangeOrder order,
                size_t place, ServedRange* served) {
   const auto buffer = parent.shard->landing->BufferForLearner(place);
   if (!buffer.ok()) {
@@ -47,6 +47,8 @@ bool FillReply(const SplitParts& parent, const replica::RangeOrder& order,
     return false;
   }
   wire::Range& reply = served->reply;
+  order.scale = wire::ChunkRequest::Decode(reply.header.chunk).bytes /
+                wire::ChunkRequest::kUnitBytes;
   const replica::FilledRange filled =
       replica::FillRange(*parent.shard->state, order, &reply.next, *buffer);
   if (filled.corrupt) {

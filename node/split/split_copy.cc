@@ -12,9 +12,9 @@ namespace {
 
 // A request is repeated after this time, which doubles up to the second. It is
 // short at first: a new primary of the parent drops requests until it is
-// active, and clients wait meanwhile.
+// active, and clients wait meanwhile. Two round trips come on top.
 constexpr int64_t kMinPatienceNs = 4'000'000;
-constexpr int64_t kMaxPatienceNs = 250'000'000;
+constexpr int64_t kMaxPatienceNs = 400'000'000;
 // Between requests that bring nothing, and between looks at the child's log.
 constexpr int64_t kSplitPollNs = 1'000'000;
 // So much of the limit of copying may be saved up.
@@ -175,7 +175,6 @@ void SplitCopy::Ask(const SplitParts& child) {
     patience_ns_ = std::min(2 * patience_ns_, kMaxPatienceNs);
   }
   step_ = Step::kWaits;
-  ask_at_ns_ = now_ns + patience_ns_;
   const ServerId primary(split_->parent_primary());
   const std::optional<ServerId> backup =
       BackupForKeys(*split_, import_->position());
@@ -189,8 +188,11 @@ void SplitCopy::Ask(const SplitParts& child) {
       now_ns < keys_at_ns;
   asked_ = backup && is_turn_of_keys_ && !is_limited ? *backup : primary;
   if (asked_ != primary) backups_->OnAsked(now_ns);
+  ask_at_ns_ =
+      now_ns + patience_ns_ + 2 * peers_->RoundTripsTo(asked_).recent_ns();
   const wire::WantRange want{
       .header = {.type = wire::PeerMessageType::kWantRange,
+                 .chunk = wire::ChunkRequest{window_.bytes()}.Encode(),
                  .shard = static_cast<uint16_t>(split_->parent()),
                  .count = ++request_,
                  .epoch = split_->parent_epoch()},
@@ -200,6 +202,7 @@ void SplitCopy::Ask(const SplitParts& child) {
   if (asked_ != runtime_->options.id) {
     peers_->SendRepeated(asked_, std::as_bytes(std::span(&want, 1)));
   } else if (const std::optional<ServedRange> served = Serve(want)) {
+    read_posted_ns_ = now_ns;
     Take(child, served->reply, served->records);
   }
 }
@@ -280,6 +283,16 @@ void SplitCopy::Take(const SplitParts& child, wire::Range reply,
   }
   runtime_->counters.copied_bytes += records.size();
   const uint64_t rate = child.shard->wanted->policy().copy_bytes_per_second();
+  if (!records.empty()) {
+    // Keys from a near backup also wait for the turns of a far primary.
+    const ServerId primary(split_->parent_primary());
+    window_.OnRead(
+        {.in_flight_bytes = records.size(),
+         .took_ns = now_ns - read_posted_ns_,
+         .round_trip_ns = std::max(peers_->RoundTripsTo(asked_).base_ns(),
+                                   peers_->RoundTripsTo(primary).base_ns()),
+         .bytes_per_second = rate});
+  }
   if (has_keys && rate != 0) {
     runtime_->link_load.ChargeCopy(records.size(), rate,
                                    now_ns - kCopyCreditNs);

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "chain/copy_sources.h"
+#include "chain/copy_window.h"
 #include "common/ids.h"
 #include "fabric/fabric.h"
 #include "node/peers.h"
@@ -79,6 +80,7 @@ class SplitCopy {
   std::optional<RangeImport> import_;
   std::unique_ptr<chain::CopySources> backups_;  // of the parent's epoch
   ServerId asked_;                               // by the last request
+  chain::CopyWindow window_;                     // sizes the requests
   bool is_turn_of_keys_ = false;
   uint64_t lag_bytes_ = 0;  // as the primary said last
   int64_t read_posted_ns_ = 0;

@@ -8,6 +8,7 @@
 #ifndef WHALE_SIM_LINKS_LINK_QUEUES_H_
 #define WHALE_SIM_LINKS_LINK_QUEUES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <list>
@@ -44,8 +45,14 @@ class LinkQueues {
   }
   uint64_t sent_bytes(uint32_t server) { return links_[server].sent_bytes; }
 
+  // From now on, all that the node sends or receives takes so much longer.
+  void SetDistance(uint32_t node, int64_t one_way_ns) {
+    distances_ns_[node] = one_way_ns;
+  }
   int64_t DelayNs(uint32_t from, uint32_t to) const {
-    return from != to && IsServer(from) && IsServer(to) ? options_.delay_ns : 0;
+    if (from == to) return 0;
+    return (IsServer(from) && IsServer(to) ? options_.delay_ns : 0) +
+           std::max(DistanceNs(from), DistanceNs(to));
   }
 
   void Transmit(uint32_t node, fabric::ConnectionId connection,
@@ -73,6 +80,10 @@ class LinkQueues {
 
   // Coordinators and clients have higher numbers.
   static bool IsServer(uint32_t node) { return node < 1000; }
+  int64_t DistanceNs(uint32_t node) const {
+    const auto found = distances_ns_.find(node);
+    return found == distances_ns_.end() ? 0 : found->second;
+  }
   int64_t RateOf(const Link& link) const;
   void Queue(Link& link, int64_t ready_ns, uint64_t bytes) const;
   void Refill(Link& link);
@@ -80,6 +91,7 @@ class LinkQueues {
   World* const world_;
   const LinkOptions options_;
   std::map<uint32_t, Link> links_;
+  std::map<uint32_t, int64_t> distances_ns_;
 };
 
 }  // namespace whale::sim

@@ -293,7 +293,7 @@ class Session {
     header.type = static_cast<wire::PeerMessageType>(
         1 + static_cast<int>(header.type) % 6);
     header.shard = 0;
-    header.zero8 = 0;
+    header.chunk = 0;
     if (header.epoch % 8 != 0) header.epoch = kEpoch;
     std::string message(input.TakeString());
     using Type = wire::PeerMessageType;

@@ -31,6 +31,7 @@ struct PolicyFlags {
   bool evicts = false;
   bool waits_for_lease = false;
   bool balances_load = false;
+  bool confirms_reads = false;
 };
 
 using NumberParser = absl::StatusOr<uint64_t> (*)(std::string_view text);
@@ -163,6 +164,12 @@ absl::StatusOr<proto::AdminReply> SendPolicy(
     control::ClusterClient& client) {
   auto reply = client.SetPolicy(request, flags.timeout);
   if (absl::IsUnimplemented(reply.status()) &&
+      request.policy().confirms_reads()) {
+    return absl::FailedPreconditionError(
+        "the coordinator's release has no --reads confirmed; upgrade the "
+        "cluster");
+  }
+  if (absl::IsUnimplemented(reply.status()) &&
       std::ranges::count(request.fields(), kByValueIsChosen) == 0) {
     return SetWholePolicies(request, flags.timeout, client);
   }
@@ -190,6 +197,10 @@ int RunSetPolicy(const PolicyFlags& flags) {
   if (flags.common.options->Given("failover")) {
     request.mutable_policy()->set_waits_for_lease(flags.waits_for_lease);
     request.add_fields("waits_for_lease");
+  }
+  if (flags.common.options->Given("reads")) {
+    request.mutable_policy()->set_confirms_reads(flags.confirms_reads);
+    request.add_fields("confirms_reads");
   }
   if (flags.common.options->Given("balance")) {
     request.mutable_policy()->set_balances_load(flags.balances_load);
@@ -224,6 +235,7 @@ void RegisterSetPolicy(Program& program) {
   }
   AddWhenFull(&options, &flags->evicts, kUnchanged);
   AddFailover(&options, &flags->waits_for_lease, kUnchanged);
+  AddReads(&options, &flags->confirms_reads, kUnchanged);
   AddBalance(&options, &flags->balances_load, kUnchanged);
   options.Add(
       "shards", "A[,B..]", "", "shards to change; default: all",

@@ -35,6 +35,7 @@ std::string PolicyText(const proto::Policy& policy) {
       policy.replace_after_us() == 0 ? ""
                                      : ", failed servers are replaced after " +
                                            HumanTime(policy.replace_after_us()),
+      policy.confirms_reads() ? ", confirmed reads" : "",
       policy.balances_load() ? ", balanced by load" : "",
       policy.evicts() ? ", old keys are deleted when full" : "");
 }

@@ -77,6 +77,21 @@ void AddFailover(Options* options, bool* waits_for_lease, const char* shown) {
       });
 }
 
+void AddReads(Options* options, bool* confirms_reads, const char* shown) {
+  options->Add("reads", "leased|confirmed", shown,
+               "how a replica proves that a linearizable read is current: by a "
+               "lease, which trusts its clock, or by a round trip to all other "
+               "replicas, which is also safe in a paused VM",
+               [confirms_reads](std::string_view text) -> absl::Status {
+                 if (text != "leased" && text != "confirmed") {
+                   return absl::InvalidArgumentError(
+                       "it must be `leased` or `confirmed`");
+                 }
+                 *confirms_reads = text == "confirmed";
+                 return absl::OkStatus();
+               });
+}
+
 void AddBalance(Options* options, bool* balances_load, const char* shown) {
   options->Add(
       "balance", "count|load", shown,
@@ -124,6 +139,7 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
   AddMicroseconds(options, "lease", "2s", &cluster->lease_us,
                   "a server that is silent for this time is excluded");
   AddFailover(options, &cluster->waits_for_lease);
+  AddReads(options, &cluster->confirms_reads, "leased");
   options->Add("replace-after", "TIME|never", "never", kReplaceAfterHelp,
                [cluster](std::string_view text) -> absl::Status {
                  WHALE_ASSIGN_OR_RETURN(cluster->replace_after_us,
@@ -192,6 +208,9 @@ std::vector<std::string> FormationArguments(
   }
   if (cluster.balances_load) {
     arguments.insert(arguments.end(), {"--balance", "load"});
+  }
+  if (cluster.confirms_reads) {
+    arguments.insert(arguments.end(), {"--reads", "confirmed"});
   }
   if (cluster.waits_for_lease) {
     arguments.insert(arguments.end(), {"--failover", "lease"});

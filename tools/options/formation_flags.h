@@ -38,6 +38,9 @@ void AddFailover(Options* options, bool* waits_for_lease,
 // Adds the flag --balance. `shown`: its default in the help.
 void AddBalance(Options* options, bool* balances_load, const char* shown);
 
+// --reads leased|confirmed.
+void AddReads(Options* options, bool* confirms_reads, const char* shown);
+
 // A time in microseconds, or 0 for "never".
 absl::StatusOr<uint64_t> ParseReplaceAfter(std::string_view text);
 inline constexpr char kReplaceAfterHelp[] =

@@ -48,9 +48,12 @@ bool AllHaveEnded(const ShardView& view, const Change& change) {
 }
 
 // Returns true if each quorum of cells has a survivor's. The operator may have
-// permitted fewer survivors than the members count on.
+// permitted fewer survivors than the members count on. A refilled server
+// does not count, because no member has read its cell.
 bool MeetsEachQuorum(const proto::StoredShard& old, const Change& change) {
   if (old.peer_lease_us() == 0) return Planted(PlantedBug::kRaiseSkipsWait);
+  if (Planted(PlantedBug::kRefilledInQuorum) && !change.joining.empty())
+    return true;
   return Planted(PlantedBug::kForcedChangeSkips) ||
          change.survivors.size() >=
              std::min<size_t>(old.policy().min_replicas(), old.members_size());

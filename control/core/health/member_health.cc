@@ -4,7 +4,9 @@
 
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
+#include "control/core/failover/known_pools.h"
 #include "control/core/failover/mode.h"
+#include "control/core/failover/second_member.h"
 #include "control/core/hand_over.h"
 #include "control/core/health/lone_source.h"
 #include "control/core/health/suspicions.h"
@@ -12,15 +14,6 @@
 
 namespace whale::control {
 namespace {
-
-const std::string& StoredPool(const proto::StoredState& stored,
-                              uint32_t server) {
-  for (const proto::StoredServer& entry : stored.servers()) {
-    if (entry.server_id() == server) return entry.pool_uuid();
-  }
-  static const std::string kNone;
-  return kNone;
-}
 
 // Returns true if this process did not do in time what it was told, and has not
 // done it since.
@@ -71,8 +64,11 @@ size_t WantedBesideSlow(const ShardView& view) {
 bool CanSpare(const ShardView& view, uint32_t server, Cause cause) {
   const auto& members = view.stored().members();
   if (!view.IsMember(server)) {
+    const auto present = std::ranges::count_if(members, [&](uint32_t member) {
+      return OwnCause(view, member) == Cause::kNone;
+    });
     return cause != Cause::kSlow ||
-           static_cast<size_t>(members.size()) >= WantedBesideSlow(view);
+           static_cast<size_t>(present) >= WantedBesideSlow(view);
   }
   std::vector<uint32_t> rest;
   for (const uint32_t other : members) {
@@ -84,7 +80,10 @@ bool CanSpare(const ShardView& view, uint32_t server, Cause cause) {
     const proto::ShardReport* report = view.ReportOf(other);
     if (report != nullptr && !report->damaged()) rest.push_back(other);
   }
-  if (rest.size() < LeastSurvivors(view)) return false;
+  // A refill waits out the lease anyway, which never ends for a hung disk.
+  if (rest.size() < LeastSurvivors(view)) {
+    return cause == Cause::kDiskHung && MayRefill(view, rest);
+  }
   if (cause != Cause::kSlow) return CheckNotLoneSource(view, rest).ok();
   return rest.size() >= WantedBesideSlow(view) &&
          rest.size() + 1 >= view.cluster.stored.replicas() &&
@@ -155,7 +154,8 @@ void NoteFailover(const ShardView& view, const std::vector<uint32_t>& survivors,
 bool HasNewPool(const ShardView& view, uint32_t server) {
   const ServerState* state = view.cluster.registry.Find(server);
   return state != nullptr &&
-         state->report.pool_uuid() != StoredPool(view.cluster.stored, server);
+         state->report.pool_uuid() !=
+             ExpectedPool(view.cluster.stored, view.stored(), server);
 }
 
 bool LeaseIsOver(const ShardView& view, uint32_t server) {

@@ -16,6 +16,8 @@ namespace {
 constexpr int64_t kRenewForNs = 1'000'000'000;
 // After a send queue was full.
 constexpr int64_t kPostAgainNs = 1'000'000;
+// A READ for waiting reads is late after this time and two round trips.
+constexpr int64_t kLateReadNs = 2'000'000;
 constexpr uint32_t kEpochCellsBytes = 2 * logstore::kCellBytes;
 
 }  // namespace
@@ -23,11 +25,15 @@ constexpr uint32_t kEpochCellsBytes = 2 * logstore::kCellBytes;
 void PeerLeases::Begin(const Configuration& configuration) {
   Stop();
   cells_ = FreshCells();
-  if (configuration.peer_lease_ns == 0) return;
+  confirms_reads_ =
+      configuration.confirms_reads && !Planted(PlantedBug::kConfirmedByLease);
+  tickets_ = ReadTickets(configuration.backups());
+  if (configuration.peer_lease_ns == 0 && !confirms_reads_) return;
   epoch_ = configuration.epoch;
   length_ns_ = configuration.peer_lease_ns;
   valid_ns_ = length_ns_ - length_ns_ / Lease::kDriftDivisor;
   cells_ = FreshCells(configuration.members.size(), configuration.min_replicas);
+  if (confirms_reads_) cells_.Close();
   const wire::EpochCells grant{
       .header = {.type = wire::PeerMessageType::kEpochCells,
                  .shard = shard_.value(),
@@ -48,6 +54,7 @@ void PeerLeases::Stop() {
   if (exist()) cells_.Close();
   members_.clear();
   length_ns_ = 0;
+  confirms_reads_ = false;
   renews_until_ns_ = 0;
   due_ns_ = INT64_MAX;
 }
@@ -68,7 +75,14 @@ bool PeerLeases::OnMessage(ServerId from, std::span<const std::byte> message) {
 // ------------------------------------------------------------------ renewals
 
 void PeerLeases::SetDue() {
-  if (renews_until_ns_ != 0) due_ns_ = 0;
+  if (renews_until_ns_ != 0 || confirms_reads_) due_ns_ = 0;
+}
+
+// The READs wait for the shard's turn, so that a batch of reads shares them.
+uint64_t PeerLeases::TakeTicket() {
+  runtime_->agenda.SetDue(shard_);
+  SetDue();
+  return tickets_.Take();
 }
 
 void PeerLeases::Want() {
@@ -79,6 +93,13 @@ void PeerLeases::Want() {
 
 void PeerLeases::Renew() {
   const int64_t now_ns = runtime_->clock->NowNs();
+  if (confirms_reads_) {
+    due_ns_ = INT64_MAX;
+    for (size_t member = 0; member < members_.size(); ++member) {
+      due_ns_ = std::min(due_ns_, ConfirmAt(member, now_ns));
+    }
+    return;
+  }
   if (std::exchange(was_read_, false)) renews_until_ns_ = now_ns + kRenewForNs;
   if (now_ns >= renews_until_ns_) {
     renews_until_ns_ = 0;
@@ -109,6 +130,28 @@ int64_t PeerLeases::RenewAt(size_t member, int64_t now_ns) {
   }
   if (!delivery.in_flight && now_ns >= delivery.due_ns) {
     Read(member, delivery, now_ns);
+  }
+  return std::min(chain.in_flight ? INT64_MAX : chain.due_ns,
+                  delivery.in_flight ? INT64_MAX : delivery.due_ns);
+}
+
+int64_t PeerLeases::ConfirmAt(size_t member, int64_t now_ns) {
+  if (!members_[member].cells || cells_.IsLost(member) ||
+      !tickets_.IsAwaited(member)) {
+    return INT64_MAX;
+  }
+  Lane& chain = members_[member].chain;
+  Lane& delivery = members_[member].delivery;
+  if (!chain.in_flight) {
+    Read(member, chain, now_ns);
+    if (chain.in_flight) {
+      delivery.due_ns = now_ns + kLateReadNs +
+                        2 * peers_->RoundTripsTo(members_[member].id).base_ns();
+    }
+  }
+  if (!delivery.in_flight && now_ns >= delivery.due_ns) {
+    Read(member, delivery, now_ns);
+    if (delivery.in_flight) delivery.due_ns = now_ns;
   }
   return std::min(chain.in_flight ? INT64_MAX : chain.due_ns,
                   delivery.in_flight ? INT64_MAX : delivery.due_ns);
@@ -152,7 +195,7 @@ bool PeerLeases::Post(size_t member, Lane& lane, int64_t now_ns) {
     return false;
   }
   ++runtime_->counters.epoch_cell_reads;
-  *free = {lane.link.connection(), epoch_, member, now_ns};
+  *free = {lane.link.connection(), epoch_, member, now_ns, tickets_.newest()};
   return true;
 }
 
@@ -182,6 +225,7 @@ void PeerLeases::TakeCell(const Slot& slot, const std::byte* cells) {
     cells_.Lose(slot.member);
     return;
   }
+  if (confirms_reads_) return tickets_.Confirm(slot.member, slot.ticket);
   const int64_t now_ns = runtime_->clock->NowNs();
   cells_.Confirm(slot.member, Planted(PlantedBug::kPeerLeaseFromCompletion)
                                   ? now_ns

@@ -5,6 +5,9 @@
 // wait for a disk. If it is late there, because the chain has a backlog, a
 // second one takes the delivery connection.
 //
+// With `--reads confirmed`, a cell is never fresh. It is READ when reads wait,
+// and confirms their tickets.
+//
 // Thread-safety: none. Lives as long as the replica, because READs of an epoch
 // may land after its end.
 #ifndef WHALE_NODE_ROLES_LEASES_PEER_LEASES_H_
@@ -24,6 +27,7 @@
 #include "node/roles/landing.h"
 #include "node/roles/leases/fresh_cells.h"
 #include "node/roles/leases/min_round_trip.h"
+#include "node/roles/leases/read_tickets.h"
 #include "node/runtime.h"
 #include "node/work_cookie.h"
 
@@ -39,7 +43,12 @@ class PeerLeases {
   // members are up.
   void Begin(const Configuration& configuration);
   void Stop();
-  bool exist() const { return length_ns_ != 0; }
+  bool exist() const { return length_ns_ != 0 || confirms_reads_; }
+
+  bool confirms_reads() const { return confirms_reads_; }
+  const ReadTickets& tickets() const { return tickets_; }
+  // Returns the ticket of a read that waits from now on.
+  uint64_t TakeTicket();
 
   const FreshCells& cells() const { return cells_; }
   // A READ that was posted from then on is a valid lease at `now_ns`.
@@ -86,10 +95,12 @@ class PeerLeases {
     Epoch epoch;
     size_t member = 0;
     int64_t posted_ns = 0;
+    uint64_t ticket = 0;
   };
 
   // Returns when the member is due again.
   int64_t RenewAt(size_t member, int64_t now_ns);
+  int64_t ConfirmAt(size_t member, int64_t now_ns);
   void Read(size_t member, Lane& lane, int64_t now_ns);
   bool Post(size_t member, Lane& lane, int64_t now_ns);
   void TakeCell(const Slot& slot, const std::byte* cells);
@@ -100,6 +111,7 @@ class PeerLeases {
   FreshCells cells_;
   int64_t valid_ns_ = 0;  // `length_ns_` less the drift of clocks
   bool was_read_ = false;
+  bool confirms_reads_ = false;
   int64_t due_ns_ = INT64_MAX;
 
   Runtime* const runtime_;
@@ -110,6 +122,7 @@ class PeerLeases {
   int64_t length_ns_ = 0;
   int64_t renews_until_ns_ = 0;
   int64_t round_trip_ns_ = 0;
+  ReadTickets tickets_{0};
   std::vector<Member> members_;  // the others
   std::array<Slot, Landing::kEpochSlots> slots_;
 };

@@ -1,0 +1,35 @@
+// The pools that a shard counts on: those of its members, and of former members
+// that are to return.
+//
+// Thread-safety: pure functions.
+#ifndef WHALE_CONTROL_CORE_FAILOVER_KNOWN_POOLS_H_
+#define WHALE_CONTROL_CORE_FAILOVER_KNOWN_POOLS_H_
+
+#include <cstdint>
+#include <string>
+
+#include "control/core/shard_view.h"
+
+namespace whale::control {
+
+// Returns the uuid of the pool that `shard` expects at the server.
+const std::string& ExpectedPool(const proto::StoredState& state,
+                                const proto::StoredShard& shard,
+                                uint32_t server);
+
+// Fills in the pools of the configuration that `change` stores.
+void RememberPools(const ShardView& view, const Change& change,
+                   proto::StoredShard* next);
+
+// Returns true if this leader has reports from `min_replicas` pools that have
+// been members of the shard. One of them would know a configuration that is
+// newer than the store. Any other pool says nothing about that, even if the
+// store has accepted it.
+bool PoolsConfirmStore(const ShardView& view);
+
+// Returns true if the members should keep their logs for one that has left.
+bool KeepsLog(const ShardView& view);
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_CORE_FAILOVER_KNOWN_POOLS_H_
