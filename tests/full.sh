@@ -20,6 +20,7 @@
 #   fuzzers    each fuzzer for ten minutes
 #   failover   schedules of faults on real processes; 2,000 seeds with fast failover
 #   links      2,000 seeds with full links
+#   network    real processes behind delay, loss and 100 outages, as root; 2,000 such seeds
 #   crossing   all readers and writers against all events, and pairs of them
 #   upgrade    a rolling upgrade from each release under load, with its clients,
 #              and the raise of the version; builds them from git, unless
@@ -34,7 +35,7 @@ exec </dev/null
 export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
-  fuzzers failover links crossing upgrade soak redis)
+  fuzzers failover links network crossing upgrade soak redis)
 readonly LAST_RELEASE=7ad75a8c RELEASE_OF_VERSION_12=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 
 run_tests() {
@@ -99,6 +100,14 @@ run_failover() {
 run_links() {
   deploy/build.sh --tests
   build/release/sim/whale_sim --seeds 1..1000000 --with full-links --count 2000
+}
+run_network() {
+  deploy/build.sh --tests
+  WHALE_OUTAGES=100 tests/network/network_test.py build/release/tools/whale
+  local feature
+  for feature in change-delays second-faults; do
+    build/release/sim/whale_sim --seeds 1..1000000 --with "$feature" --count 1000
+  done
 }
 run_crossing() {
   deploy/build.sh --tests
