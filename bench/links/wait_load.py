@@ -2,7 +2,8 @@
 
   wait_load.py HOST REPLICAS VALUE_BYTES IN_FLIGHT SECONDS
 
-Four connections each send their part of the SETs, and one WAIT after them.
+Four connections each send their part of the SETs, and one WAIT after them. Keys have
+23 bytes, like those that YCSB gives Whale.
 """
 import socket
 import sys
@@ -29,7 +30,7 @@ def connect(host: str) -> socket.socket:
 
 
 def measure(host: str, replicas: int, size: int, sets: int, seconds: float) -> float:
-    request = b"".join(encode(b"SET", b"key%d" % i, b"v" * size) for i in range(sets))
+    request = b"".join(encode(b"SET", b"user%019d" % i, b"v" * size) for i in range(sets))
     request += encode(b"WAIT", b"%d" % replicas, b"0")
     expected = b"+OK\r\n" * sets + b":%d\r\n" % replicas
     with connect(host) as connection, connection.makefile("rb") as replies:

@@ -94,6 +94,8 @@ int Main(int argc, char** argv) {
   app.add_option("--pipeline", flags.run.pipeline,
                  "operations in flight, each on a connection of its own")
       ->check(CLI::Range(1, 4096));
+  app.add_option("--rate", flags.run.rate,
+                 "operations per second; 0: a closed loop");
   app.add_option("--value-bytes", flags.run.value_bytes);
   app.add_option("--json", flags.json_file, "- prints it");
   CLI11_PARSE(app, argc, argv);

@@ -2,8 +2,7 @@
 
 def name:
   if .method != "whale" then .method
-  elif .cluster_version == 11 then "whale, version 11"
-  elif .one_primary and .window_bytes == 4194304 then "whale, window of 4 MiB"
+  elif .workers == 24 and .shards == 24 then "whale, one shard per worker"
   elif .mirrors > 1 then "whale, all mirrors"
   else "whale" end;
 
@@ -13,6 +12,8 @@ def fixed($digits):
 
 def rate: .operations_per_second / 1e6 | fixed(1);
 def p50: .put_p50_us | fixed(1);
+def p99: .put_p99_us | fixed(1);
+def gigabytes: .operations_per_second * .value_bytes / 1e9;
 
 def row: "| \(join(" | ")) |";
 def header: row, "|\(map("---|") | add)";
@@ -28,10 +29,10 @@ def curves(x; y):
   by_method | (.[0] | name | tojson), (.[] | [x, y] | @tsv), "", "";
 
 def headline:
-  (["method", "unloaded put, us", "3 GB/s: M/s", "put, us", "6 GB/s: M/s", "put, us",
+  (["method", "unloaded put, us", "3 GB/s: M/s", "p50, p99", "6 GB/s: M/s", "p50, p99",
     "amplification"] | header),
   (by_method | [(.[0] | name), (at("load-6"; 24) | p50),
-    (at("load-3", "load-6"; 192) | rate, p50),
+    (at("load-3", "load-6"; 192) | rate, "\(p50), \(p99)"),
     (at("load-6"; 192).amplification | fixed(2))] | row);
 
 def against_paper:
@@ -40,7 +41,7 @@ def against_paper:
   | map(select(.method == "rowan")) as $rowan
   | (["Rowan's advantage over", "128 B, 3 GB/s", "6 GB/s", "mixed, 3 GB/s", "6 GB/s",
       "published"] | header),
-    (by_method | select(.[0] | .method != "rowan" and .cluster_version != 11) | . as $other
+    (by_method | select(.[0] | .method != "rowan" and name == .method) | . as $other
      | [(.[0] | name),
         (("fitting-3", "fitting-6", "load-3", "load-6") as $run | ($rowan | at($run; 192)) as $r
          | $other | at($run; 192)
@@ -63,17 +64,17 @@ def assumptions:
                 | if . == null then "" else rate end)] | row);
 
 def shards:
-  map(select(name == "whale"))
+  map(select(.method == "whale"))
   | (["workers, shards", (.[] | "\(.workers), \(.shards)")] | header),
     (["Whale's amplification", (.[].amplification | fixed(2))] | row);
 
-def one_primary:
-  (["GB/s, us", "3 replicas, 4 KiB", "64 KiB", "5 replicas, 4 KiB", "64 KiB"] | header),
-  (by_method | [(.[0] | name),
-    ((3, 5) as $replicas | (4096, 65536) as $bytes
-     | "primary-\($replicas)-\($bytes)" as $run
-     | "\(at($run; 32).operations_per_second * $bytes / 1e9 | fixed(1)), \(
-         at($run; 2) | p50)")] | row);
+def one_primary($title; cell):
+  ([$title, "3 replicas, 4 KiB", "64 KiB", "5 replicas, 4 KiB", "64 KiB"] | header),
+  (by_method | [(.[0] | name), (.[] | cell)] | row);
+
+def sustained:
+  one_primary("GB/s, p99 in us"; "\(gigabytes | fixed(2)), \(.put_p99_us | round)");
+def unloaded: one_primary("p50, p99 in us"; "\(p50), \(p99)");
 
 def by_value:
   group_by(.by_value_max_bytes)

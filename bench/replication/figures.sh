@@ -53,16 +53,11 @@ run_all() { # name operations flag...
   run "$1+whale" "${@:2}" --method whale
 }
 
-run_versions() { # name operations flag...
-  run_all "$@"
-  run "$1+whale11" "${@:2}" --method whale --cluster-version 11
-}
-
 # Prints the results of the runs with these names, each with its name as `run`.
 results() { # name...
   local name file
   for name in "$@"; do
-    for file in "$data/$name.json" "$data/$name"+whale{,11,_window,_mirrors}.json; do
+    for file in "$data/$name.json" "$data/$name"+whale{,_layout,_mirrors}.json; do
       [[ ! -f $file ]] || jq --arg run "$name" '.[] | .run = $run' "$file"
     done
   done | jq -s .
@@ -96,15 +91,17 @@ plot for [i=0:$(($(grep -c '^"' "$work/curves") - 1))] "$work/curves" index i \
 END
 }
 
-paper=(--shards 144 --keys 128)
+paper=(--shards 72 --keys 128)
 # Few workers, since the simulator holds all logs of the run.
 sized=(--workers 8 --workload w --keys 32 --window-bytes $((1 << 20)))
 
 load_curves() {
   local media
   for media in 3 6; do
-    run_versions "load-$media" 20000 "${paper[@]}" --media-gb-per-s "$media" \
+    run_all "load-$media" 20000 "${paper[@]}" --media-gb-per-s "$media" \
       --clients 24,96,192,384
+    run "load-$media+whale_layout" 20000 --method whale --shards 24 --keys 128 \
+      --by-value-max-bytes 1024 --media-gb-per-s "$media" --clients 24,96,192,384
     results "load-$media" | query 'curves(.operations_per_second / 1e6; .put_p50_us)' |
       plot "load-$media" "Throughput against latency, media of $media GB/s" \
         "million operations/s" "median put, us" 'set xrange [0:*]; set yrange [0:40]'
@@ -135,7 +132,7 @@ shards() {
     names+=("shards-${shape#*:}")
     local flags=(--workers "$workers" --shards "${shape#*:}" --workload w
       --clients $((4 * workers)) --keys $((2400 / workers)))
-    others=rpc,write,batch,rowan,hermes run_versions "${names[-1]}" 5000 "${flags[@]}"
+    others=rpc,write,batch,rowan,hermes run_all "${names[-1]}" 5000 "${flags[@]}"
   done
   results "${names[@]}" | query 'curves(.shards; .amplification)' |
     plot shards "Write amplification against shards" shards amplification \
@@ -152,27 +149,34 @@ sizes() {
       'set logscale x 2; set xtics (64,256,1024,4096,16384,65536); set xrange [50:80000]; set yrange [0:*]'
 }
 
-# Whale's chain may lag by a window. Runs that are longer than the default one do
-# not fit into memory, so there is a burst, and a run with a small window.
+busy_primary=(--workers 2 --shards 2 --one-primary --workload w --keys 8
+  --log-bytes $((64 << 20)) --segment-bytes $((8 << 20)))
+
+# The runs with 32 clients are so long that all logs wrap and are cleaned.
 one_primary() {
-  local replicas size
+  local replicas size load
   for replicas in 3 5; do
-    for size in 4096:8000 65536:600; do
-      local name=primary-$replicas-${size%:*} operations=${size#*:}
-      local flags=(--workers 2 --shards 2 --one-primary --replicas "$replicas" --workload w
-        --keys 8 --clients "2,32" --value-bytes "${size%:*}" --log-bytes $((30 << 20))
-        --segment-bytes $((8 << 20)))
-      others=rpc,write,rowan,chain run_all "$name" $((operations / 2)) "${flags[@]}"
-      flags+=(--method whale)
-      run "$name+whale_window" "$operations" "${flags[@]}" --window-bytes $((4 << 20))
-      run "$name+whale_mirrors" $((operations / 2)) "${flags[@]}" --mirrors $((replicas - 1))
+    for size in 4096:80000 65536:5000; do
+      for load in "32:${size#*:}" "2:$((${size#*:} / 8))"; do
+        local name=primary-$replicas-${size%:*}-${load%:*} operations=${load#*:}
+        local flags=("${busy_primary[@]}" --replicas "$replicas" --clients "${load%:*}"
+          --value-bytes "${size%:*}")
+        others=rpc,rowan,chain run_all "$name" "$operations" "${flags[@]}"
+        run "$name+whale_mirrors" "$operations" "${flags[@]}" --method whale \
+          --mirrors $((replicas - 1))
+      done
     done
   done
-  results primary-{3,5}-{4096,65536} | query one_primary | table primary
-  results primary-{3,5}-{4096,65536} | query 'map(select(.value_bytes == 65536 and .clients == 32))
-      | curves(.replicas; .operations_per_second * .value_bytes / 1e9)' |
-    plot replicas "One primary, values of 64 KiB" replicas "GB/s of values" \
-      'set xrange [2.8:5.2]; set xtics (3,5); set yrange [0:*]'
+  results primary-{3,5}-{4096,65536}-32 | query sustained | table sustained
+  results primary-{3,5}-{4096,65536}-2 | query unloaded | table unloaded
+}
+
+claim() {
+  others=rowan,chain run_all claim 1000 "${busy_primary[@]}" --replicas 5 --value-bytes 65536 \
+    --clients 2,3,4,6,8,12 --window-bytes $((4 << 20))
+  results claim | query 'curves(gigabytes; .put_p50_us)' |
+    plot claim "Five replicas, one primary, values of 64 KiB" "GB/s of values" \
+      "median put, us" 'set xrange [0:*]; set yrange [0:*]'
 }
 
 by_value() {
@@ -210,6 +214,7 @@ real_processes() {
 if [[ $real -eq 1 ]]; then
   real_processes
 else
+  claim
   load_curves
   assumptions
   shards
