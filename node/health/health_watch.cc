@@ -23,7 +23,8 @@ constexpr uint64_t kBytesOfARequest = 64;
 uint64_t MovedBytes(const Runtime& runtime) {
   const Counters& counters = runtime.counters;
   return runtime.link_load.totals().committed_bytes +
-         runtime.link_load.totals().backup_bytes + counters.bytes_written +
+         runtime.link_load.totals().backup_bytes +
+         runtime.link_load.totals().tail_bytes + counters.bytes_written +
          counters.bytes_read + counters.copied_bytes +
          kBytesOfARequest * (counters.gets + counters.scanned_keys);
 }

@@ -494,10 +494,9 @@ bool BackupRole::TurnIfDue() {
     return true;
   }
   whole_turn_at_ns_ = now_ns;
-  if (chain_.has_successor()) {
-    parts_.runtime->link_load.totals().backup_bytes +=
-        log.announced() - std::exchange(counted_, log.announced());
-  }
+  primary::LinkTotals& totals = parts_.runtime->link_load.totals();
+  (chain_.has_successor() ? totals.backup_bytes : totals.tail_bytes) +=
+      log.announced() - std::exchange(counted_, log.announced());
   parts_.FollowTime();
   if (announced != log.announced()) {
     parts_.runtime->batched = announcer_.batched();

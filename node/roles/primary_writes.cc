@@ -8,6 +8,7 @@ namespace whale::node {
 namespace {
 
 constexpr int64_t kKeepTimeNs = 100'000'000;
+constexpr uint64_t kSortedTimeMs = 1000;
 // From this lead over the coordinator's clock on, the time is kept in the log.
 constexpr int64_t kFarAheadMs = 2000;
 
@@ -202,13 +203,20 @@ void PrimaryWrites::SetPaced(bool is_paced) {
   is_paced_ = is_paced;
 }
 
-// While slots are running out, keys have to expire that nobody reads. A clock
-// that is far ahead is known only from the log after a restart.
+// While slots are running out, or a sorted copy exists, keys have to expire
+// that nobody reads. A clock that is far ahead is known only from the log after
+// a restart.
 void PrimaryWrites::KeepTime() {
   const replica::ReplicaState& state = *parts_.state;
   if (state.live.total().expiring == 0 ||
-      parts_.runtime->now_ns < time_at_ns_ ||
-      (!state.cleaner.NeedsRoom() && parts_.ClockAheadMs() < kFarAheadMs)) {
+      parts_.runtime->now_ns < time_at_ns_) {
+    return;
+  }
+  const bool frees_sorted =
+      state.sorted != nullptr && state.live.min_expiry() <= parts_.NowMs() &&
+      parts_.NowMs() > state.time.ordered_ms() + kSortedTimeMs;
+  if (!state.cleaner.NeedsRoom() && !frees_sorted &&
+      parts_.ClockAheadMs() < kFarAheadMs) {
     return;
   }
   time_at_ns_ = parts_.runtime->now_ns + kKeepTimeNs;

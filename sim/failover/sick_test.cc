@@ -141,16 +141,13 @@ TEST_F(SlowServerTest, StarvedProcessIsExcluded) {
   EXPECT_TRUE(BecomesWhole(15 * kSecond));
 }
 
-TEST_F(SlowServerTest, LinkThatBecomesSlowIsExcluded) {
+TEST_F(SlowServerTest, LinkThatBecomesSlowIsExcludedForAWhile) {
   StartAndWrite(Usual());
   cluster_->network().SetSlowness(2, 200);
   WriteFor(8 * kSecond);
   EXPECT_FALSE(IsMember(2));
-  Run(40 * kSecond);
-  EXPECT_FALSE(IsMember(2));
   EXPECT_THAT(Warnings(), HasSubstr("server 2 is slow: a round trip"));
-  cluster_->network().SetSlowness(2, 1);
-  EXPECT_TRUE(BecomesWhole(15 * kSecond));
+  EXPECT_TRUE(BecomesWhole(40 * kSecond));
 }
 
 TEST_F(SlowServerTest, FullLinkIsNoFault) {
