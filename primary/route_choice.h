@@ -22,6 +22,7 @@ struct LinkTotals {
   uint64_t large_bytes = 0;      // ordered, and left to the chain anyway
   uint64_t spared_bytes = 0;     // copies that relaying spares its primaries
   uint64_t backup_bytes = 0;     // announced by its backups with a successor
+  uint64_t tail_bytes = 0;       // by the others
   uint64_t ranges = 0;           // that other primaries began to relay to it
   uint64_t writes = 0;           // of clients
   // Regular looks at primaries that could relay and are not idle, and those at

@@ -203,6 +203,10 @@ std::shared_ptr<ClientNode> Cluster::AddClient(VersionRange versions) {
   options.clock_drift_ppm =
       world_->Between(-setup_.max_drift_ppm, setup_.max_drift_ppm);
   options.inline_value_max_bytes = 64 << world_->random().Below(6);
+  if (setup_.has_shipped_inline_limit) {
+    options.inline_value_max_bytes =
+        client::CoreOptions().inline_value_max_bytes;
+  }
   options.puts_pieces = setup_.puts_pieces;
   options.versions = versions;
   auto client = std::make_shared<ClientNode>(

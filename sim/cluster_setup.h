@@ -52,6 +52,9 @@ struct ClusterSetup {
   int64_t max_drift_ppm = 0;
   VersionRange server_versions = SpokenVersions();
   bool puts_pieces = false;  // as in ClientNodeOptions
+  // Else clients draw a lower limit for values in messages, so that the small
+  // values of a short run are fetched, too.
+  bool has_shipped_inline_limit = false;
   double control_loss = 0.0;
   int64_t control_delay_ns = 500 * kMicrosecond;
   int64_t stream_end_delay_ns = 50 * kMillisecond;  // until it is noticed

@@ -225,8 +225,9 @@ TEST_F(SplitTest, WatchOfAClientWithAnOldMapGetsEachChangeOnceAndInOrder) {
   ASSERT_TRUE(AwaitShards(2));
   ASSERT_EQ(reader->core()->map().shards_size(), 1);
   client::LogWaits waits;
-  const auto watcher = std::make_shared<client::Watcher>(
-      reader->core(), &waits, WatchOptions(), 10 * kSecond);
+  client::SharedReads reads(reader->core(), &waits, 10 * kSecond);
+  const auto watcher =
+      std::make_shared<client::Watcher>(reader->core(), &reads, WatchOptions());
   std::optional<absl::Status> status;
   const auto keep = [&](const absl::Status& result) { status = result; };
   const auto ends_well = [&] {

@@ -206,9 +206,6 @@ real_processes() {
     run "real-$fabric" 50000 --on "$fabric" --clients 1,32 --keys 10000
   done
   results real-shm real-tcp | query real | table real
-  "$here/calibrate.sh" --out "$work/costs" --operations $((200 * percent)) "$build" \
-    >"$work/calibration"
-  table calibration <"$work/calibration"
 }
 
 if [[ $real -eq 1 ]]; then

@@ -101,6 +101,7 @@ class LinkTest : public ClusterTest {
     ClusterSetup setup;
     setup.servers = replicas;
     setup.shards = 1;
+    setup.has_shipped_inline_limit = true;
     setup.segment_bytes = 1 << 20;
     setup.segment_slots = 24;
     setup.ring_slots = 1024;
