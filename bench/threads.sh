@@ -6,7 +6,7 @@
 #   bench/threads.sh PROGRAM [--write] [--percent N] BUILD_DIRECTORY
 #
 #   PROGRAM      such as valkey-server; its best number of I/O threads counts
-#   --write      also puts the tables into docs/performance.md and README.md
+#   --write      also puts the table into docs/performance.md
 #   --percent N  only this share of the puts; below 20 also of the repetitions
 set -euo pipefail
 peer=
@@ -76,7 +76,6 @@ default_rows() {
   row "Whale over TCP" tcp
   row "Whale over shared memory" shm
 }
-default_rows >"$work/readme"
 {
   echo "\`bench/threads.sh ${peer##*/}$percent_flag build/release\`, $repetitions repetitions:"
   echo
@@ -84,5 +83,4 @@ default_rows >"$work/readme"
   row "Whale over TCP, \`--primaries-on 1\`" tcp-one
   row "Whale over shared memory, \`--primaries-on 1\`" shm-one
 } >"$work/table"
-publish "$work/readme" README.md threads
 publish "$work/table" docs/performance.md threads

@@ -56,13 +56,8 @@ absl::StatusOr<Shard*> Core::Impl::ShardOfKeys(
     const PendingOperation& operation) {
   std::string_view key = operation.key;
   if (operation.type == wire::RequestType::kBatch) {
-    const std::string_view bytes =
-        operation.range == nullptr
-            ? operation.value
-            : std::string_view(
-                  reinterpret_cast<const char*>(buffer_.Data(*operation.range)),
-                  operation.value_bytes);
-    WHALE_RETURN_IF_ERROR(CheckKeysOfBatch(bytes, placement_, &key));
+    WHALE_RETURN_IF_ERROR(
+        CheckKeysOfBatch(ValueOf(operation), placement_, &key));
   }
   return shards_[placement_.ShardOf(key, HashKey(key)).value()].get();
 }

@@ -26,11 +26,18 @@ namespace whale::client {
 
 struct BufferArena;
 
+// What one shard holds.
+struct BufferShare {
+  uint64_t held_bytes = 0;
+  int64_t moved_ns = 0;  // when it last freed a range, or took its first
+};
+
 struct BufferRange {
   BufferArena* arena = nullptr;
   uint64_t offset = 0;  // in the registered region
   uint64_t length_bytes = 0;
   uint32_t references = 0;
+  BufferShare* share = nullptr;
 };
 
 class ClientBuffer {

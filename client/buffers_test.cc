@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "client/testing/core_fixture.h"
+#include "common/hash.h"
+#include "common/placement.h"
 #include "common/units.h"
 
 namespace whale::client::buffers_test {
@@ -208,6 +210,57 @@ TEST_F(LargeValueTest, ValueBeyondTheBufferIsRefusedWithTheCure) {
   auto get = Get("key");
   ReplyTooSmall(TakeOne(), 100'000);
   EXPECT_EQ((*get)->status.code(), absl::StatusCode::kResourceExhausted);
+}
+
+TEST_F(LargeValueTest, SmallValuesDoNotPassALargeOneThatWaits) {
+  StartCore({.buffer_bytes = 4 * kMiB});
+  Ready();
+  Put("first", std::string(kMiB, 'x'));
+  const SentRequest first = TakeOne();
+  Get("large");
+  ReplyTooSmall(TakeOne(), 4 * kMiB);
+  Get("small");
+  ReplyTooSmall(TakeOne(), 10'000);
+  Put("later", std::string(10'000, 'x'));
+  EXPECT_TRUE(Take().empty());
+  Reply(first, Result::kOk, 16);
+  EXPECT_EQ(TakeOne().key, "large");
+}
+
+std::string KeyOfShard(uint32_t shard) {
+  std::string key = "k";
+  while (KeyPlacement{.shards = 3}.ShardOf(key, HashKey(key)).value() != shard)
+    key += 'k';
+  return key;
+}
+
+TEST_F(LargeValueTest, SilentShardsLeaveSpaceForTheLargestValue) {
+  core_->OnMap(MakeMap(1, 1, {1, 2, 3}, /*shards=*/3));
+  GiveTicket();
+  for (uint32_t i = 0; i < 20; ++i)
+    Put(KeyOfShard(i % 2), std::string(2 * kMiB, 'x'));
+  EXPECT_EQ(Take().size(), 6U);
+  Advance(300 * kMs);
+  Put(KeyOfShard(2), std::string(kMaxValueBytes, 'y'));
+  EXPECT_EQ(TakeOne().header.shard, 2);
+}
+
+TEST_F(LargeValueTest, ShardThatWaitsGivesItsSpaceBackAndKeepsItsValue) {
+  StartCore({.buffer_bytes = 4 * kMiB});
+  core_->OnMap(MakeMap(1, 1, {1, 2, 3}, /*shards=*/3));
+  GiveTicket();
+  const std::string value(3 * kMiB, 'x');
+  Put(KeyOfShard(0), value);
+  Reply(TakeOne(), Result::kWrongEpoch);
+  proto::ClusterMap map = MakeMap(2, 1, {1, 2, 3}, /*shards=*/3);
+  map.mutable_shards(0)->set_active(false);
+  core_->OnMap(map);
+  Put(KeyOfShard(1), std::string(3 * kMiB, 'y'));
+  Reply(TakeRetry(), Result::kOk, 16);
+  core_->OnMap(MakeMap(3, 2, {1, 2, 3}, /*shards=*/3));
+  const SentRequest retry = TakeRetry();
+  EXPECT_EQ(retry.key, KeyOfShard(0));
+  EXPECT_TRUE(fabric_.ReadGrant(*retry.grant) == value);
 }
 
 TEST(ClientBufferTest, FreedRangesGrowTogetherAgain) {

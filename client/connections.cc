@@ -161,6 +161,9 @@ void Core::Impl::ReleaseAttempts(Link* link) {
   WHALE_CHECK(link->unanswered == 0);
   link->lists = 0;
   ResumeScans(link);
+  // A server ends a client's earlier connection before it serves the next.
+  link->abandoned = {};
+  ResumeWrites(link);
 }
 
 void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
@@ -216,8 +219,9 @@ void Core::Impl::DropSilentLink(Link* link) {
   for (const Attempt* a = oldest;
        a != nullptr && now_ns_ - a->sent_ns >= kSilenceNs && !hoards;
        a = link->attempts.Next(a)) {
-    hoards = a->operation == nullptr && a->range != nullptr &&
-             !buffer_queue_.empty();
+    hoards = a->operation == nullptr &&
+             (!link->held_writes.empty() ||
+              (a->range != nullptr && !waiting_shards_.empty()));
   }
   if (hoards && now_ns_ - oldest->sent_ns >= kSilenceNs) {
     LoseLink(link, "it has stopped answering");

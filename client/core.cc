@@ -285,13 +285,15 @@ void Core::Impl::SubmitWait(Shard* shard, int64_t timeout_ns, Done done) {
 }
 
 int64_t Core::Impl::DeadlineAfter(int64_t timeout_ns) const {
-  return clock_->NowNs() + std::clamp<int64_t>(timeout_ns, 0, kMaxTimeoutNs);
+  return clock_->NowNs() + std::clamp<int64_t>(timeout_ns, 0, kMaxTimeoutNs) -
+         caller_.waited_ns;
 }
 
 // Nearly always the timeouts are equal, so that the place is the end.
 void Core::Impl::StartDeadline(PendingOperation* operation,
                                int64_t deadline_ns) {
   operation->deadline_ns = deadline_ns;
+  operation->caller = caller_.name;
   PendingOperation* before = deadlines_.back();
   while (before != nullptr && before->deadline_ns > deadline_ns) {
     before = deadlines_.Previous(before);
@@ -369,7 +371,9 @@ size_t Core::Impl::Step() {
   now_ns_ = clock_->NowNs();
   if (now_ns_ >= check_at_ns_) [[unlikely]]
     CatchUp();
-  PumpLinks();
+  // What is overdue takes a reply that has come, but is never sent.
+  if (deadlines_.empty() || deadlines_.front()->deadline_ns > now_ns_)
+    PumpLinks();
   TakeEvents();
   RunTimers();
   const size_t callbacks = RunCallbacks();
@@ -421,6 +425,10 @@ void Core::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                    int64_t timeout_ns, Done&& done, uint64_t wait_ms) {
   impl_->ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, std::move(done));
 }
+void Core::OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit) {
+  impl_->OnBehalfOf(caller, submit);
+}
+void Core::Cancel(const void* name) { impl_->Cancel(name); }
 void Core::Sleep(int64_t duration_ns, Done&& done) {
   impl_->Sleep(duration_ns, std::move(done));
 }
@@ -431,6 +439,7 @@ size_t Core::Step() { return impl_->Step(); }
 int64_t Core::NextDeadlineNs() const { return impl_->NextDeadlineNs(); }
 size_t Core::in_flight() const { return impl_->in_flight(); }
 void Core::OnMap(const proto::ClusterMap& map) { impl_->OnMap(map); }
+void Core::RefreshMap() { impl_->WantMap(); }
 void Core::OnMapError(const absl::Status& status) { impl_->OnMapError(status); }
 void Core::OnTicket(const proto::TicketReply& reply) { impl_->OnTicket(reply); }
 const proto::ClusterMap& Core::map() const { return impl_->map(); }

@@ -19,6 +19,7 @@
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/rollback/footprint.h"
@@ -123,6 +124,12 @@ struct CoreOptions {
   VersionRange versions = SpokenVersions();
 };
 
+// Whose operations these are.
+struct Caller {
+  const void* name = nullptr;  // for Core::Cancel
+  int64_t waited_ns = 0;       // since the call; it counts for the timeout
+};
+
 class Core {
  public:
   // It may take the result. What it leaves is the core's to use again.
@@ -156,6 +163,11 @@ class Core {
   // As whale::Client::Scan; the timeout is that of all its requests together.
   // `done`: as above.
   void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
+  // The operations that `submit` starts are the caller's.
+  void OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit);
+  // The caller's unfinished operations are not sent any more, and end with
+  // kCancelled in the next Step.
+  void Cancel(const void* name);
   // Runs `done` after this time, as that of an operation.
   void Sleep(int64_t duration_ns, Done&& done);
   int64_t NowNs() const;
@@ -170,6 +182,8 @@ class Core {
   // The answer to RequestMap. A map that is not newer than the known one only
   // ends the request, unless the coordinator keeps to it for seconds.
   void OnMap(const proto::ClusterMap& map);
+  // Asks for a newer map. An idle client does not hear of one by itself.
+  void RefreshMap();
   // The request for a map or a ticket failed.
   void OnMapError(const absl::Status& status);
   void OnTicket(const proto::TicketReply& reply);

@@ -4,6 +4,8 @@
 //   routing.cc      reads the map and chooses a server for each operation
 //   connections.cc  connects to servers and handles lost connections
 //   requests.cc     sends operations as messages
+//   buffer_waits.cc shares the buffer for large values
+//   abandoning.cc   cancels calls, and holds later writes of their keys back
 //   pieces.cc       puts values that stay in the program's memory
 //   batches.cc      sends batches
 //   scans.cc        runs ordered scans, and sends requests for pages of keys
@@ -24,6 +26,8 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
+#include "client/abandoned_writes.h"
 #include "client/buffers.h"
 #include "client/core.h"
 #include "client/operation.h"
@@ -60,6 +64,8 @@ struct Link {
   AttemptList attempts;
   uint32_t lists = 0;         // attempts of type kList
   OperationQueue held_scans;  // wait until there are fewer of those
+  AbandonedWrites abandoned;
+  OperationQueue held_writes;  // wait for one of those
 };
 
 // One shard of the newest map, and this client's session in it.
@@ -86,6 +92,9 @@ struct Shard {
   uint32_t writes_in_flight = 0;  // numbered writes of all sessions
   RequestWindow window;
   OperationQueue turn;  // writes that have no number yet
+
+  BufferShare share;
+  OperationQueue buffer_waiters;
 
   uint64_t seen_lsn = 0;        // session reads must include all below it
   uint64_t written_lsn = 0;     // all acknowledged writes are below it
@@ -155,12 +164,15 @@ class Core::Impl {
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                int64_t timeout_ns, uint64_t wait_ms, Done&& done);
   void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
+  void OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit);
+  void Cancel(const void* name);
   void Sleep(int64_t duration_ns, Done&& done);
   int64_t NowNs() const { return clock_->NowNs(); }
   size_t Step();
   int64_t NextDeadlineNs() const;
   size_t in_flight() const { return in_flight_; }
   void OnMap(const proto::ClusterMap& map);
+  void WantMap() { map_wanted_ = true; }
   void OnMapError(const absl::Status& status);
   void OnTicket(const proto::TicketReply& reply);
   const proto::ClusterMap& map() const { return map_; }
@@ -215,7 +227,6 @@ class Core::Impl {
   Link* ChooseReplica(const Shard& shard);
   void Disperse(Link* link);
   void ToLink(PendingOperation* operation);
-  void WantMap() { map_wanted_ = true; }
 
   // connections.cc
   void Connect(Link* link);
@@ -234,11 +245,9 @@ class Core::Impl {
   // requests.cc
   void PumpLinks();
   void PumpLink(Link* link);
-  enum class SendResult : uint8_t { kSent, kLinkBlocked, kNoBuffer, kFailed };
+  enum class SendResult : uint8_t { kSent, kLinkBlocked, kNoBuffer };
   SendResult Send(Link* link, PendingOperation* operation);
   SendResult PrepareBuffer(PendingOperation* operation, BufferRange** range);
-  // Returns false if the buffer has no space for the operation's `value`.
-  bool MoveToBuffer(PendingOperation* operation);
   // Notes that the operation is being sent. The attempt takes a hold of
   // `range`.
   [[gnu::always_inline]] Attempt* BeginAttempt(Link* link,
@@ -273,8 +282,33 @@ class Core::Impl {
   Attempt* NewAttempt();
   void ReleaseAttempt(Attempt* attempt);
   void DetachAttempt(PendingOperation* operation);
+
+  // buffer_waits.cc
+  // Returns true if the shard may take space without passing a waiter.
+  bool IsNextForBuffer(const Shard& shard) const {
+    return !buffer_is_promised_ && shard.buffer_waiters.empty();
+  }
+  // The shard's next range must end below this offset.
+  uint64_t BufferLimitOf(const Shard& shard) const;
+  // Returns nullptr if there is no space for this shard.
+  BufferRange* TakeRange(Shard* shard, uint64_t bytes);
   void ReleaseRange(BufferRange* range);
-  void PumpBufferQueue();
+  // Moves the value into the buffer, or takes `room_bytes` for the reply.
+  // Returns false if there is no space.
+  bool GiveRange(PendingOperation* operation);
+  // The client's copy of the value, wherever it is.
+  std::string_view ValueOf(const PendingOperation& operation) const;
+  void WaitForBuffer(PendingOperation* operation);
+  [[gnu::noinline]] void ServeBufferWaiters();
+  void ReclaimBuffer();
+
+  // abandoning.cc
+  void EndCanceled();
+  [[gnu::noinline]] void NoteAbandoned(const PendingOperation& operation,
+                                       const Attempt& attempt);
+  // Returns true if the operation has left the link's queue to wait.
+  [[gnu::noinline]] bool HoldsBack(Link* link, PendingOperation* operation);
+  static void ResumeWrites(Link* link);
 
   // pieces.cc
   SendResult SendPieces(Link* link, PendingOperation* operation);
@@ -409,11 +443,16 @@ class Core::Impl {
   std::vector<PendingOperation*> free_operations_;
   DeadlineList deadlines_;  // earliest first
   OperationQueue without_map_;
-  OperationQueue buffer_queue_;
   OperationQueue finished_;
   Timers timers_;
   // Operations whose callback has not run, without internal ones.
   size_t in_flight_ = 0;
+  Caller caller_;
+  absl::flat_hash_set<const void*> canceled_;  // since the last step
+
+  std::vector<Shard*> waiting_shards_;  // may have waiters for the buffer
+  uint64_t buffer_turns_ = 0;
+  bool buffer_is_promised_ = false;  // what becomes free is for a waiter
 
   std::vector<std::unique_ptr<Attempt>> attempts_;  // by index
   std::vector<Attempt*> free_attempts_;

@@ -127,6 +127,15 @@ std::string CoordinatorText(const absl::Status& error) {
   return error.ok() ? "it has not answered" : std::string(error.message());
 }
 
+const char* LargeValueHint(const PendingOperation& operation) {
+  return operation.failure.reason == Reason::kPoolFull &&
+                 operation.value_bytes >= kMiB
+             ? ". Values of this size leave up to half of each segment unused: "
+               "store them in parts of up to 512 KiB, or create the cluster "
+               "with --segment-bytes 64MiB"
+             : "";
+}
+
 }  // namespace
 
 absl::Status CheckLifetime(const Operation& operation) {
@@ -282,7 +291,7 @@ std::string Core::Impl::Describe(const PendingOperation& operation) const {
                  : absl::StrCat("shard ", operation.shard->number,
                                 " has no primary in the cluster's map");
     case Obstacle::kAnswered:
-      return AnswerText(operation.failure);
+      return AnswerText(operation.failure) + LargeValueHint(operation);
     case Obstacle::kConnectionLost:
     case Obstacle::kNone:
       break;

@@ -125,7 +125,7 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
   Shard* shard = nullptr;        // nullptr: no map yet
   Link* link = nullptr;          // in kLink and kSent
   Attempt* attempt = nullptr;    // in kSent
-  BufferRange* range = nullptr;  // puts: holds a large value
+  BufferRange* range = nullptr;  // a large value, or space for a reply
   uint64_t room_bytes = 0;  // gets, kReadLog: buffer offered for the answer
   uint64_t key_hash = 0;    // kList, kReadLog: the shard's number
   uint64_t argument = 0;
@@ -135,7 +135,9 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
   uint64_t number = 0;  // 0: none yet
   int64_t deadline_ns = 0;
   int64_t timeout_ns = 0;
-  Timers::iterator timer;  // in kTimer
+  const void* caller = nullptr;  // Caller::name
+  uint64_t buffer_turn = 0;      // in kBuffer
+  Timers::iterator timer;        // in kTimer
 
   RequestBytes bytes;  // the key and then the value, as they are sent
   std::string_view key;

@@ -96,8 +96,9 @@ void Core::Impl::SubmitPieces(const Operation& operation,
 
 Core::Impl::SendResult Core::Impl::SendPieces(Link* link,
                                               PendingOperation* operation) {
-  if (!operation->value.empty() && !MoveToBuffer(operation)) {
-    return buffer_.status().ok() ? SendResult::kNoBuffer : SendResult::kFailed;
+  if (!operation->value.empty() &&
+      (!IsNextForBuffer(*operation->shard) || !GiveRange(operation))) {
+    return SendResult::kNoBuffer;
   }
   const std::span pieces(operation->pieces->pieces);
   const size_t size = sizeof(wire::Request) + operation->key.size() +

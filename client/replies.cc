@@ -140,6 +140,7 @@ void Core::Impl::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
       reply.result != Result::kOk) {
     attempt->link->shown_key = 0;  // again
   }
+  if (attempt->link->abandoned.OnReply(reply.tag)) ResumeWrites(attempt->link);
   ReleaseAttempt(attempt);
 }
 

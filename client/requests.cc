@@ -24,6 +24,12 @@ void Core::Impl::PumpLinks() {
   for (const auto& link : links_) {
     if (!link->queue.empty()) PumpLink(link.get());
   }
+  if (!waiting_shards_.empty()) [[unlikely]] {
+    ServeBufferWaiters();
+    for (const auto& link : links_) {
+      if (!link->queue.empty()) PumpLink(link.get());
+    }
+  }
   if (unflushed_) fabric_->FlushMessages();
   unflushed_ = false;
 }
@@ -40,6 +46,7 @@ void Core::Impl::PumpLink(Link* link) {
   link->send_queue_full = false;
   while (PendingOperation* operation = link->queue.front()) {
     if (link->unanswered >= link->credits) return;
+    if (!link->abandoned.empty() && HoldsBack(link, operation)) continue;
     switch (Send(link, operation)) {
       case SendResult::kSent:
         break;
@@ -47,12 +54,7 @@ void Core::Impl::PumpLink(Link* link) {
         link->send_queue_full = true;
         return;
       case SendResult::kNoBuffer:
-        OperationQueue::Remove(operation);
-        operation->stage = Stage::kBuffer;
-        buffer_queue_.PushBack(operation);
-        break;
-      case SendResult::kFailed:
-        Finish(operation, buffer_.status());
+        WaitForBuffer(operation);
         break;
     }
   }
@@ -70,8 +72,12 @@ void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
                             std::string_view expected, std::string_view value) {
   const size_t length = expected.size() + value.size();
   operation->value_bytes = static_cast<uint32_t>(length);
-  if (!FitsInline(key.size(), length) && buffer_queue_.empty()) {
-    operation->range = buffer_.Allocate(length);
+  if (!FitsInline(key.size(), length) && has_map_) [[unlikely]] {
+    Shard* shard =
+        shards_[placement_.ShardOf(key, operation->key_hash).value()].get();
+    if (shard->active && IsNextForBuffer(*shard)) {
+      operation->range = TakeRange(shard, length);
+    }
   }
   if (operation->range == nullptr) return operation->Keep(key, expected, value);
   operation->Keep(key, {}, {});
@@ -79,37 +85,28 @@ void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
   CopyBytes(value, CopyBytes(expected, out));
 }
 
-bool Core::Impl::MoveToBuffer(PendingOperation* operation) {
-  operation->range = buffer_.Allocate(operation->value.size());
-  if (operation->range == nullptr) return false;
-  std::memcpy(buffer_.Data(*operation->range), operation->value.data(),
-              operation->value.size());
-  operation->value = {};
-  return true;
-}
-
 // What the request grants; the attempt's own hold on it.
 Core::Impl::SendResult Core::Impl::PrepareBuffer(PendingOperation* operation,
                                                  BufferRange** range) {
   *range = nullptr;
-  const bool large_put =
-      operation->range != nullptr ||
-      !FitsInline(operation->key.size(), operation->value.size());
-  if (large_put) {
-    if (operation->range == nullptr) MoveToBuffer(operation);
-    *range = operation->range;
-    if (*range != nullptr) buffer_.Hold(*range);
-  } else if (operation->room_bytes > 0) {
-    *range = buffer_.Allocate(operation->room_bytes);
-    if (*range == nullptr && operation->room_is_guess) {
+  if (operation->range == nullptr) {
+    if (operation->room_bytes == 0 &&
+        FitsInline(operation->key.size(), operation->value.size())) {
+      return SendResult::kSent;
+    }
+    if (!IsNextForBuffer(*operation->shard) || !GiveRange(operation)) {
+      if (!operation->room_is_guess) return SendResult::kNoBuffer;
       operation->room_bytes = 0;  // do without; the answer tells the size
       return SendResult::kSent;
     }
-  } else {
-    return SendResult::kSent;
   }
-  if (*range != nullptr) return SendResult::kSent;
-  return buffer_.status().ok() ? SendResult::kNoBuffer : SendResult::kFailed;
+  *range = operation->range;
+  if (operation->room_bytes == 0) {
+    buffer_.Hold(*range);
+  } else {
+    operation->range = nullptr;  // each attempt has its own space for a reply
+  }
+  return SendResult::kSent;
 }
 
 Core::Impl::SendResult Core::Impl::Send(Link* link,
@@ -194,6 +191,7 @@ void Core::Impl::DetachAttempt(PendingOperation* operation) {
   Attempt* attempt = std::exchange(operation->attempt, nullptr);
   attempt->operation = nullptr;
   operation->in_doubt |= operation->is_write;
+  if (operation->is_write) NoteAbandoned(*operation, *attempt);
 }
 
 Attempt* Core::Impl::FindAttempt(Link* link, uint64_t tag) {
@@ -202,26 +200,6 @@ Attempt* Core::Impl::FindAttempt(Link* link, uint64_t tag) {
   Attempt* attempt = attempts_[index].get();
   if (TagOf(*attempt) != tag || attempt->link != link) return nullptr;
   return attempt;
-}
-
-void Core::Impl::ReleaseRange(BufferRange* range) {
-  buffer_.Release(range);
-  PumpBufferQueue();
-}
-
-// Sends as many of those that wait for room, in order, back to their
-// connections as will probably find it.
-void Core::Impl::PumpBufferQueue() {
-  uint64_t room_bytes = buffer_.LargestFreeBytes();
-  while (PendingOperation* operation = buffer_queue_.front()) {
-    const uint64_t need =
-        std::max<uint64_t>(operation->room_bytes, operation->value.size());
-    if (need > room_bytes) return;
-    room_bytes -= need;
-    buffer_queue_.PopFront();
-    operation->stage = Stage::kFree;
-    Place(operation);
-  }
 }
 
 }  // namespace whale::client

@@ -54,7 +54,9 @@ void Core::Impl::CatchUp() {
     if (TakeEvents() == 0) break;
   }
   if (now_ns_ - keep_alive_at_ns_ > KeepAlivePauseNs()) DoubtSessions();
+  if (!canceled_.empty()) EndCanceled();
   CheckLinks();
+  if (!waiting_shards_.empty()) ReclaimBuffer();
 }
 
 void Core::Impl::RunTimers() {

@@ -8,6 +8,7 @@
 #include "client/conversions.h"
 #include "client/sdk_connect.h"
 #include "client/sdk_impl.h"
+#include "client/shared/no_cancel.h"
 #include "common/placement.h"
 #include "common/status_macros.h"
 #include "common/version.h"
@@ -31,6 +32,9 @@ client::Operation MakeWaitReplicated(absl::Duration timeout) {
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(
     const ClientOptions& options) {
+  const client::NoCancel no_cancel;
+  WHALE_RETURN_IF_ERROR(client::GrpcUse::CheckDescriptors());
+  const client::GrpcUse grpc;
   WHALE_ASSIGN_OR_RETURN(client::Connected connected,
                          client::ConnectToCluster(options));
   return std::unique_ptr<Client>(
@@ -38,7 +42,10 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Connect(
 }
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Client::~Client() = default;
+Client::~Client() {
+  const client::NoCancel no_cancel;
+  impl_.reset();
+}
 
 absl::StatusOr<ReadResult> Client::Get(std::string_view key,
                                        const ReadOptions& options) {

@@ -25,8 +25,10 @@
 #include "client/coordinator_link.h"
 #include "client/core.h"
 #include "client/gathering.h"
+#include "client/grpc_use.h"
 #include "client/intrusive_list.h"
 #include "client/readers/log_waits.h"
+#include "client/readers/shared_reads.h"
 #include "client/sdk_connect.h"
 #include "common/adaptive_spin.h"
 #include "common/clock.h"
@@ -49,7 +51,7 @@ class Client::Impl {
   }
   client::Core& core() { return core_; }
   int64_t timeout_ns() const { return timeout_ns_; }
-  client::LogWaits& log_waits() { return log_waits_; }
+  client::SharedReads& shared_reads() { return shared_reads_; }
 
   // These start an operation with the client's timeout.
   void Submit(client::Operation&& operation, Done&& done) {
@@ -135,6 +137,7 @@ class Client::Impl {
   void Gather(int64_t until_ns);
   size_t RunCallbacks();
 
+  const client::GrpcUse grpc_;
   const int64_t timeout_ns_;
   BootClock clock_;
   CoarseBootClock core_clock_;  // timeouts
@@ -148,6 +151,7 @@ class Client::Impl {
   size_t finished_count_ = 0;
   size_t in_flight_ = 0;
   client::LogWaits log_waits_;
+  client::SharedReads shared_reads_{&core_, &log_waits_, timeout_ns_};
   std::atomic<bool> is_woken_ = false;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
   client::Core core_;  // last: its callbacks know the rest

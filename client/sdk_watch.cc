@@ -26,7 +26,7 @@ class Watch::State {
     }
     Client::Impl& impl = *client->impl_;
     watcher_ = std::make_shared<client::Watcher>(
-        &impl.current_core(), &impl.log_waits(), options_, impl.timeout_ns());
+        &impl.current_core(), &impl.shared_reads(), options_);
     watcher_->Begin(WithStatus(std::move(done)));
   }
 

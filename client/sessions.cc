@@ -55,7 +55,7 @@ void Core::Impl::OpenSession(Shard* shard) {
   shard->opening = SendInternal(
       shard,
       is_new ? wire::RequestType::kOpenSession : wire::RequestType::kKeepAlive,
-      DeadlineAfter(kOpenTimeoutNs));
+      NowNs() + kOpenTimeoutNs);
 }
 
 // The client has not stepped for long. Its sessions and its ticket may have

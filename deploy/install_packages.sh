@@ -29,7 +29,7 @@ packages=(
 )
 # Programs that the tests run.
 test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf python3-yaml
-               prometheus-redis-exporter curl git iproute2 procps xz-utils)
+               prometheus-redis-exporter curl git iproute2 procps xz-utils gunicorn python3-gevent)
 # Only one of Debian 12 and 13 has each.
 is_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
 if is_debian_12; then test_packages+=(grpc-proto); else test_packages+=(promtool); fi

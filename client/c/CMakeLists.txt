@@ -22,6 +22,8 @@ whale_soname(grpc grpc_library)
 whale_soname(protobuf protobuf_library)
 
 add_library(whale_c SHARED library.cc)
+# With exceptions, a destructor would need libstdc++.
+target_compile_options(whale_c PRIVATE -fno-exceptions)
 add_dependencies(whale_c whale_c_module)
 target_include_directories(whale_c PUBLIC ../include)
 target_compile_definitions(whale_c PRIVATE

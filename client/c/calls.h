@@ -122,6 +122,7 @@ struct Calls {
   const TransactionCalls* transactions;
   const WatchCalls* watches;
   whale_status (*shutdown)(whale_client* client, Message* why);
+  void (*cancel)(whale_client* client, const void* context);
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module

@@ -3,6 +3,9 @@
 #include <string>
 #include <utility>
 
+#include "client/internals.h"
+#include "common/clock.h"
+
 namespace whale::c {
 namespace {
 
@@ -100,6 +103,16 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
   }
 }
 
+// The same for an operation that whale_cancel() can end.
+template <typename AnyFinish>
+void StartNamed(whale_client* client, const Request& request, AnyFinish finish,
+                int64_t waited_ns = 0) {
+  ClientInternals::CoreOf(*client->driven)
+      .OnBehalfOf({finish.result->context, waited_ns}, [&] {
+        StartOn(client->driven, request, client->timeout, std::move(finish));
+      });
+}
+
 }  // namespace
 }  // namespace whale::c
 
@@ -158,16 +171,16 @@ void whale_client::Run(const whale::c::Request& request,
 void whale_client::Start(const whale::c::Request& request,
                          std::unique_ptr<whale::c::Result> result) {
   if (sharing == nullptr) {
-    whale::c::StartOn(driven, request, timeout,
-                      whale::c::Finish{this, std::move(result)});
+    whale::c::StartNamed(this, request,
+                         whale::c::Finish{this, std::move(result)});
     return;
   }
   whale::c::Lane::Finish finish =
       lanes->OfThisThread()->Expect(std::move(result));
   if (!request.pieces.empty()) {
     // Only the client knows which pieces to copy. A failure is in the result.
-    const auto start = [&](whale::Client* client) {
-      whale::c::StartOn(client, request, timeout, std::move(finish));
+    const auto start = [&](whale::Client*) {
+      whale::c::StartNamed(this, request, std::move(finish));
       return absl::OkStatus();
     };
     sharing->Call<absl::Status>(start).IgnoreError();
@@ -175,8 +188,10 @@ void whale_client::Start(const whale::c::Request& request,
   }
   sharing->combiner().Post(
       [this, owned = std::make_unique<whale::c::OwnedRequest>(request),
+       called_ns = whale::BootClock().NowNs(),
        finish = std::move(finish)]() mutable {
-        whale::c::StartOn(driven, owned->request(), timeout, std::move(finish));
+        whale::c::StartNamed(this, owned->request(), std::move(finish),
+                             whale::BootClock().NowNs() - called_ns);
       });
 }
 

@@ -3,12 +3,15 @@
 #include <dlfcn.h>
 #include <link.h>
 
+#include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <climits>
 #include <cstdio>
 #include <cstring>
 
 #include "client/c/calls.h"
+#include "client/shared/no_cancel.h"
 
 namespace {
 
@@ -63,9 +66,14 @@ whale_status Load() {
   std::snprintf(path, sizeof(path), "%s/whale/client.so", folder);
   void* const module = dlopen(path, RTLD_NOW | RTLD_LOCAL | DeepBinding());
   if (module == nullptr) {
+    const char* const why = dlerror();
+    if (std::strstr(why, std::strerror(EMFILE)) != nullptr) {
+      return Fail(WHALE_RESOURCE_EXHAUSTED,
+                  "%s; close some, or raise `ulimit -n`", why);
+    }
     return Fail(WHALE_UNIMPLEMENTED,
                 "libwhale cannot load its module; install whale again: %s",
-                dlerror());
+                why);
   }
   auto* const get = reinterpret_cast<whale::c::GetCalls*>(
       dlsym(module, whale::c::kCallsSymbol));
@@ -80,10 +88,27 @@ whale_status Load() {
   return WHALE_OK;
 }
 
-// A client exists, so the module is loaded.
-const Calls& Module() { return *calls.load(std::memory_order_relaxed); }
+// Calls through it are not ended by pthread_cancel.
+template <typename Table>
+struct Uncanceled {
+  const Table* operator->() const { return table; }
 
-const whale::c::VolumeCalls& Volumes() { return *Module().volumes; }
+  const Table* table;
+  whale::client::NoCancel no_cancel = {};
+};
+
+// A client exists, so the module is loaded.
+Uncanceled<Calls> Module() { return {calls.load(std::memory_order_relaxed)}; }
+
+// For calls that wait. Their start is a cancellation point.
+Uncanceled<Calls> Waiting() {
+  pthread_testcancel();
+  return Module();
+}
+
+Uncanceled<whale::c::VolumeCalls> Volumes() {
+  return {calls.load(std::memory_order_relaxed)->volumes};
+}
 
 whale_status IsNull(const char* what) {
   return Fail(WHALE_INVALID_ARGUMENT, "`%s` is NULL, which it must not be",
@@ -104,16 +129,16 @@ whale_status whale_connect(const char* const* options, whale_client** client) {
   *client = nullptr;
   const whale_status loaded = Load();
   if (loaded != WHALE_OK) return loaded;
-  return Module().connect(options, client, &last_message);
+  return Waiting()->connect(options, client, &last_message);
 }
 
 void whale_close(whale_client* client) {
-  if (client != nullptr) Module().close(client);
+  if (client != nullptr) Module()->close(client);
 }
 
 whale_status whale_shutdown(whale_client* client) {
   if (client == nullptr) return NoClient();
-  return Module().shutdown(client, &last_message);
+  return Module()->shutdown(client, &last_message);
 }
 
 const char* whale_message(void) { return last_message.text; }
@@ -124,11 +149,11 @@ whale_status whale_run(whale_client* client, const whale_operation* operation,
                        whale_result** result) {
   if (result != nullptr) *result = nullptr;
   if (client == nullptr) return NoClient();
-  return Module().run(client, operation, nullptr, result, &last_message);
+  return Waiting()->run(client, operation, nullptr, result, &last_message);
 }
 
 void whale_free(whale_result* result) {
-  if (result != nullptr) Module().free(result);
+  if (result != nullptr) Module()->free(result);
 }
 
 whale_status whale_put(whale_client* client, const void* key, size_t key_bytes,
@@ -141,7 +166,7 @@ whale_status whale_put(whale_client* client, const void* key, size_t key_bytes,
                                .key_bytes = key_bytes,
                                .value = value,
                                .value_bytes = value_bytes};
-  return Module().run(client, &put, version, nullptr, &last_message);
+  return Waiting()->run(client, &put, version, nullptr, &last_message);
 }
 
 whale_status whale_get(whale_client* client, const void* key, size_t key_bytes,
@@ -163,14 +188,14 @@ whale_status whale_delete(whale_client* client, const void* key,
 }
 
 const whale_details* whale_details_of(const whale_result* result) {
-  return result != nullptr ? Module().details_of(result) : nullptr;
+  return result != nullptr ? Module()->details_of(result) : nullptr;
 }
 
 whale_status whale_write(whale_client* client, const whale_mutation* mutation,
                          whale_result** result) {
   if (result != nullptr) *result = nullptr;
   if (client == nullptr) return NoClient();
-  return Module().write(client, mutation, nullptr, result, &last_message);
+  return Waiting()->write(client, mutation, nullptr, result, &last_message);
 }
 
 whale_status whale_increment(whale_client* client, const void* key,
@@ -182,7 +207,7 @@ whale_status whale_increment(whale_client* client, const void* key,
                                     .key = key,
                                     .key_bytes = key_bytes,
                                     .amount = amount};
-  return Module().write(client, &increment, number, nullptr, &last_message);
+  return Waiting()->write(client, &increment, number, nullptr, &last_message);
 }
 
 whale_status whale_append(whale_client* client, const void* key,
@@ -195,19 +220,19 @@ whale_status whale_append(whale_client* client, const void* key,
                                  .key_bytes = key_bytes,
                                  .value = suffix,
                                  .value_bytes = suffix_bytes};
-  return Module().write(client, &append, length, nullptr, &last_message);
+  return Waiting()->write(client, &append, length, nullptr, &last_message);
 }
 
 whale_status whale_register(whale_client* client, const void* data,
                             size_t bytes, int fd, uint64_t fd_offset) {
   if (client == nullptr) return NoClient();
-  return Module().register_memory(client, data, bytes, fd, fd_offset,
-                                  &last_message);
+  return Module()->register_memory(client, data, bytes, fd, fd_offset,
+                                   &last_message);
 }
 
 whale_status whale_unregister(whale_client* client, const void* data) {
   if (client == nullptr) return NoClient();
-  return Module().unregister(client, data, &last_message);
+  return Module()->unregister(client, data, &last_message);
 }
 
 whale_status whale_read_changes(whale_client* client, uint32_t shard,
@@ -222,8 +247,8 @@ whale_status whale_wait_changes(whale_client* client, uint32_t shard,
   if (changes == nullptr) return IsNull("changes");
   *changes = nullptr;
   if (client == nullptr) return NoClient();
-  return Module().read_changes(client, shard, from, flags, wait_ms, changes,
-                               &last_message);
+  return Waiting()->read_changes(client, shard, from, flags, wait_ms, changes,
+                                 &last_message);
 }
 
 whale_status whale_watch_open(whale_client* client, const void* prefix,
@@ -232,8 +257,8 @@ whale_status whale_watch_open(whale_client* client, const void* prefix,
   if (watch == nullptr) return IsNull("watch");
   *watch = nullptr;
   if (client == nullptr) return NoClient();
-  return Module().watches->open(client, prefix, prefix_bytes, flags, watch,
-                                &last_message);
+  return Module()->watches->open(client, prefix, prefix_bytes, flags, watch,
+                                 &last_message);
 }
 
 whale_status whale_watch_next(whale_watch* watch, uint32_t wait_ms,
@@ -241,11 +266,21 @@ whale_status whale_watch_next(whale_watch* watch, uint32_t wait_ms,
   if (changes == nullptr) return IsNull("changes");
   *changes = nullptr;
   if (watch == nullptr) return IsNull("watch");
-  return Module().watches->next(watch, wait_ms, changes, &last_message);
+  // In slices, so that a long wait can be canceled.
+  while (true) {
+    const uint32_t slice_ms = std::min(wait_ms, 1000U);
+    const whale_status status =
+        Waiting()->watches->next(watch, slice_ms, changes, &last_message);
+    wait_ms -= slice_ms;
+    if (status != WHALE_OK || (*changes)->count > 0 || wait_ms == 0)
+      return status;
+    whale_free_changes(*changes);
+    *changes = nullptr;
+  }
 }
 
 void whale_watch_close(whale_watch* watch) {
-  if (watch != nullptr) Module().watches->close(watch);
+  if (watch != nullptr) Module()->watches->close(watch);
 }
 
 whale_status whale_start_watch(whale_client* client, const void* prefix,
@@ -255,21 +290,21 @@ whale_status whale_start_watch(whale_client* client, const void* prefix,
   if (watch == nullptr) return IsNull("watch");
   *watch = nullptr;
   if (client == nullptr) return NoClient();
-  return Module().watches->start(client, prefix, prefix_bytes, flags, watch,
-                                 done, context, &last_message);
+  return Module()->watches->start(client, prefix, prefix_bytes, flags, watch,
+                                  done, context, &last_message);
 }
 
 whale_status whale_start_watch_wait(whale_watch* watch, uint32_t wait_ms,
                                     whale_done* done, void* context) {
   if (watch == nullptr) return IsNull("watch");
-  return Module().watches->start_wait(watch, wait_ms, done, context,
-                                      &last_message);
+  return Module()->watches->start_wait(watch, wait_ms, done, context,
+                                       &last_message);
 }
 
 int whale_same_group(whale_client* client, const void* a, size_t a_bytes,
                      const void* b, size_t b_bytes) {
   if (client == nullptr || a == nullptr || b == nullptr) return 0;
-  return static_cast<int>(Module().transactions->same_group(
+  return static_cast<int>(Module()->transactions->same_group(
       client, static_cast<const char*>(a), a_bytes, static_cast<const char*>(b),
       b_bytes));
 }
@@ -278,17 +313,17 @@ whale_status whale_commit(whale_client* client, const whale_batch* batch,
                           whale_result** result) {
   if (result != nullptr) *result = nullptr;
   if (client == nullptr) return NoClient();
-  return Module().commit(client, batch, result, &last_message);
+  return Waiting()->commit(client, batch, result, &last_message);
 }
 
 whale_status whale_start_commit(whale_client* client, const whale_batch* batch,
                                 whale_done* done, void* context) {
   if (client == nullptr) return NoClient();
-  return Module().start_commit(client, batch, done, context, &last_message);
+  return Module()->start_commit(client, batch, done, context, &last_message);
 }
 
 whale_transaction* whale_transaction_begin(whale_client* client) {
-  return client != nullptr ? Module().transactions->begin(client) : nullptr;
+  return client != nullptr ? Module()->transactions->begin(client) : nullptr;
 }
 
 whale_status whale_transaction_get(whale_transaction* transaction,
@@ -296,80 +331,84 @@ whale_status whale_transaction_get(whale_transaction* transaction,
                                    whale_result** result) {
   if (result != nullptr) *result = nullptr;
   if (transaction == nullptr) return IsNull("transaction");
-  return Module().transactions->get(transaction, key, key_bytes, result,
-                                    &last_message);
+  return Waiting()->transactions->get(transaction, key, key_bytes, result,
+                                      &last_message);
 }
 
 whale_status whale_transaction_write(whale_transaction* transaction,
                                      const whale_mutation* mutation) {
   if (transaction == nullptr) return IsNull("transaction");
-  return Module().transactions->write(transaction, mutation, &last_message);
+  return Module()->transactions->write(transaction, mutation, &last_message);
 }
 
 whale_status whale_transaction_commit(whale_transaction* transaction,
                                       uint32_t flags, whale_result** result) {
   if (result != nullptr) *result = nullptr;
   if (transaction == nullptr) return IsNull("transaction");
-  return Module().transactions->commit(transaction, flags, result,
-                                       &last_message);
+  return Waiting()->transactions->commit(transaction, flags, result,
+                                         &last_message);
 }
 
 void whale_transaction_free(whale_transaction* transaction) {
-  if (transaction != nullptr) Module().transactions->free(transaction);
+  if (transaction != nullptr) Module()->transactions->free(transaction);
 }
 
 void whale_free_changes(whale_changes* changes) {
-  if (changes != nullptr) Module().free_changes(changes);
+  if (changes != nullptr) Module()->free_changes(changes);
 }
 
 const whale_cluster_info* whale_cluster(whale_client* client) {
-  return client != nullptr ? Module().cluster(client) : nullptr;
+  return client != nullptr ? Module()->cluster(client) : nullptr;
 }
 
 whale_status whale_start_write(whale_client* client,
                                const whale_mutation* mutation, whale_done* done,
                                void* context) {
   if (client == nullptr) return NoClient();
-  return Module().start_write(client, mutation, done, context, &last_message);
+  return Module()->start_write(client, mutation, done, context, &last_message);
 }
 
 whale_status whale_start(whale_client* client, const whale_operation* operation,
                          whale_done* done, void* context) {
   if (client == nullptr) return NoClient();
-  return Module().start(client, operation, done, context, &last_message);
+  return Module()->start(client, operation, done, context, &last_message);
+}
+
+void whale_cancel(whale_client* client, const void* context) {
+  if (client != nullptr) Module()->cancel(client, context);
 }
 
 size_t whale_poll(whale_client* client, int64_t wait_us) {
-  return client != nullptr ? Module().poll(client, wait_us) : 0;
+  return client != nullptr ? Waiting()->poll(client, wait_us) : 0;
 }
 
 size_t whale_take(whale_client* client, int64_t wait_us,
                   const whale_result** results, size_t most) {
   if (client == nullptr || results == nullptr) return 0;
-  return Module().take(client, wait_us, results, most);
+  return Waiting()->take(client, wait_us, results, most);
 }
 
 size_t whale_in_flight(const whale_client* client) {
-  return client != nullptr ? Module().in_flight(client) : 0;
+  return client != nullptr ? Module()->in_flight(client) : 0;
 }
 
 void whale_wake(whale_client* client) {
-  if (client != nullptr) Module().wake(client);
+  if (client != nullptr) Module()->wake(client);
 }
 
 int whale_descriptor(const whale_client* client) {
-  return client != nullptr ? Module().descriptor(client) : -1;
+  return client != nullptr ? Module()->descriptor(client) : -1;
 }
 
 int64_t whale_prepare_wait(whale_client* client) {
-  return client != nullptr ? Module().prepare_wait(client) : 0;
+  return client != nullptr ? Module()->prepare_wait(client) : 0;
 }
 
 whale_status whale_volume_create(const char* const* options, const char* name,
                                  uint64_t bytes) {
   const whale_status loaded = LoadFor(name);
   if (loaded != WHALE_OK) return loaded;
-  return Volumes().create(options, name, bytes, &last_message);
+  return Volumes()->create(options, name, bytes, &last_message);
 }
 
 whale_status whale_volume_open(const char* const* options, const char* name,
@@ -378,13 +417,13 @@ whale_status whale_volume_open(const char* const* options, const char* name,
   *volume = nullptr;
   const whale_status loaded = LoadFor(name);
   if (loaded != WHALE_OK) return loaded;
-  return Volumes().open(options, name, bytes, volume, &last_message);
+  return Volumes()->open(options, name, bytes, volume, &last_message);
 }
 
 whale_status whale_volume_delete(const char* const* options, const char* name) {
   const whale_status loaded = LoadFor(name);
   if (loaded != WHALE_OK) return loaded;
-  return Volumes().remove(options, name, &last_message);
+  return Volumes()->remove(options, name, &last_message);
 }
 
 whale_status whale_volume_list(const char* const* options,
@@ -392,45 +431,45 @@ whale_status whale_volume_list(const char* const* options,
   if (visit == nullptr) return IsNull("visit");
   const whale_status loaded = Load();
   if (loaded != WHALE_OK) return loaded;
-  return Volumes().list(options, visit, context, &last_message);
+  return Volumes()->list(options, visit, context, &last_message);
 }
 
 void whale_volume_close(whale_volume* volume) {
-  if (volume != nullptr) Volumes().close(volume);
+  if (volume != nullptr) Volumes()->close(volume);
 }
 
 const whale_volume_info* whale_volume_describe(const whale_volume* volume) {
-  return volume != nullptr ? Volumes().describe(volume) : nullptr;
+  return volume != nullptr ? Volumes()->describe(volume) : nullptr;
 }
 
 whale_status whale_volume_write(whale_volume* volume, uint64_t offset,
                                 const void* data, size_t bytes) {
   if (volume == nullptr) return IsNull("volume");
   if (data == nullptr && bytes != 0) return IsNull("data");
-  return Volumes().write(volume, offset, data, bytes, &last_message);
+  return Volumes()->write(volume, offset, data, bytes, &last_message);
 }
 
 whale_status whale_volume_zero(whale_volume* volume, uint64_t offset,
                                uint64_t bytes) {
   if (volume == nullptr) return IsNull("volume");
-  return Volumes().write(volume, offset, nullptr, bytes, &last_message);
+  return Volumes()->write(volume, offset, nullptr, bytes, &last_message);
 }
 
 whale_status whale_volume_commit(whale_volume* volume, uint64_t* number) {
   if (volume == nullptr) return IsNull("volume");
   uint64_t unwanted = 0;
-  return Volumes().commit(volume, number != nullptr ? number : &unwanted,
-                          &last_message);
+  return Volumes()->commit(volume, number != nullptr ? number : &unwanted,
+                           &last_message);
 }
 
 whale_status whale_volume_wait(whale_volume* volume, uint64_t number) {
   if (volume == nullptr) return IsNull("volume");
-  return Volumes().wait(volume, number, &last_message);
+  return Volumes()->wait(volume, number, &last_message);
 }
 
 whale_status whale_volume_read(whale_volume* volume, uint64_t offset,
                                void* buffer, size_t bytes) {
   if (volume == nullptr) return IsNull("volume");
   if (buffer == nullptr && bytes != 0) return IsNull("buffer");
-  return Volumes().read(volume, offset, buffer, bytes, &last_message);
+  return Volumes()->read(volume, offset, buffer, bytes, &last_message);
 }

@@ -10,6 +10,7 @@
 #include "client/c/options.h"
 #include "client/c/request.h"
 #include "client/c/result.h"
+#include "client/internals.h"
 #include "common/status_macros.h"
 #include "google/protobuf/generated_message_reflection.h"
 #include "whale/client.h"
@@ -175,6 +176,16 @@ whale_status Shutdown(whale_client* client, Message* why) {
   });
 }
 
+void Cancel(whale_client* client, const void* context) {
+  Message ignored;
+  CallSdk(&ignored, [&] {
+    return client->Call<absl::Status>([context](Client* sdk) {
+      ClientInternals::CoreOf(*sdk).Cancel(context);
+      return absl::OkStatus();
+    });
+  });
+}
+
 // Returns null if the client is not shared, or memory has run out.
 std::shared_ptr<Lane> LaneOf(const whale_client* client) {
   std::shared_ptr<Lane> lane;
@@ -316,7 +327,8 @@ constexpr Calls kCalls = {.run = Run,
                           .start_commit = Start<whale_batch>,
                           .transactions = &kTransactionCalls,
                           .watches = &kWatchCalls,
-                          .shutdown = Shutdown};
+                          .shutdown = Shutdown,
+                          .cancel = Cancel};
 
 }  // namespace
 }  // namespace whale::c

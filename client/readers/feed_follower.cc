@@ -60,6 +60,17 @@ uint64_t CommittedOf(const FeedFollower::Reply& reply) {
   return reply.result.version + 1;
 }
 
+FeedFollower::Parsed ParseReply(const FeedFollower::Reply& reply, uint64_t from,
+                                const proto::Handover* split) {
+  FeedFollower::Parsed parsed{.part = LogPart(from, CommittedOf(reply))};
+  parsed.part.EndAt(split);
+  parsed.status = parsed.part.Read(reply.result.value,
+                                   [&parsed](const RecordHeader& record) {
+                                     parsed.records.push_back(&record);
+                                   });
+  return parsed;
+}
+
 }  // namespace
 
 FeedFollower::FeedFollower(const proto::ClusterMap& map)
@@ -92,7 +103,8 @@ FeedFollower::Read FeedFollower::NextRead(size_t index) const {
   return {.shard = feed.shard,
           .from = feed.position,
           .max_bytes = feed.max_bytes,
-          .may_wait = feed.position != 0 && feed.max_bytes == 0};
+          .may_wait = feed.position != 0 && feed.max_bytes == 0,
+          .may_be_shared = feed.position != 0};
 }
 
 absl::StatusOr<FeedFollower::Progress> FeedFollower::Take(size_t index,
@@ -204,13 +216,13 @@ absl::StatusOr<FeedFollower::Progress> FeedFollower::Follow(Feed* feed,
     return Missed(feed->shard,
                   "the shard was split, and a recovery has lost the place");
   }
-  LogPart part(feed->position, CommittedOf(reply));
-  part.EndAt(split);
-  const absl::Status status =
-      part.Read(reply.result.value, [&](const RecordHeader& record) {
-        feed->last_write = record;
-        visit(record);
-      });
+  std::optional<Parsed> own;
+  std::optional<Parsed>& parsed =
+      split == nullptr && reply.parsed != nullptr ? *reply.parsed : own;
+  if (!parsed) parsed.emplace(ParseReply(reply, feed->position, split));
+  const auto& [part, status, records] = *parsed;
+  for (const RecordHeader* record : records) visit(*record);
+  if (!records.empty()) feed->last_write = *records.back();
   Progress progress{.has_moved = part.next() != feed->position ||
                                  part.needed_bytes() > feed->max_bytes,
                     .is_current = part.next() == CommittedOf(reply),

@@ -24,6 +24,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/core.h"
+#include "client/log_part.h"
 #include "logstore/record.h"
 #include "proto/control.pb.h"
 
@@ -35,14 +36,23 @@ class FeedFollower {
   struct Read {
     uint32_t shard = 0;
     uint64_t from = 0;
-    uint64_t max_bytes = 0;  // 0: one message is enough
-    bool may_wait = false;   // the feed was at its end
+    uint64_t max_bytes = 0;      // 0: one message is enough
+    bool may_wait = false;       // the feed was at its end
+    bool may_be_shared = false;  // the reply to an earlier equal read will do
+  };
+  // The records of a reply. They point into it.
+  struct Parsed {
+    LogPart part;
+    absl::Status status = {};
+    std::vector<const logstore::RecordHeader*> records = {};
   };
   struct Reply {
     const OperationResult& result;
     const proto::ClusterMap& map;  // the core's, when the reply came
     uint64_t source = 0;           // Core::SourceOf the shard, likewise
     int64_t now_ns = 0;
+    // Followers that share the reply keep their common work here.
+    std::optional<Parsed>* parsed = nullptr;
   };
   struct Progress {
     bool has_moved = false;     // the next read is another one

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "client/readers/changes.h"
-#include "proto/wire.h"
+#include "common/outage.h"
 
 namespace whale::client {
 namespace {
@@ -17,19 +17,19 @@ constexpr int64_t kAbsenceNs = 200'000'000;
 constexpr int64_t kMaxAlarmNs = 1'000'000'000;
 constexpr int64_t kMaxWatchWaitNs = int64_t{365} * 86'400 * 1'000'000'000;
 
-bool IsPassing(const absl::Status& status) {
-  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
-         absl::IsResourceExhausted(status);
+// Under load, the log has always grown a little since a read began.
+constexpr uint64_t kBehindBytes = 64 << 10;
+
+uint64_t CommittedAfter(const FeedFollower::Reply& reply, uint64_t position) {
+  return std::max(reply.result.version, position) - position;
 }
 
 }  // namespace
 
-Watcher::Watcher(Core* core, LogWaits* waits, WatchOptions options,
-                 int64_t timeout_ns)
+Watcher::Watcher(Core* core, SharedReads* reads, WatchOptions options)
     : core_(core),
-      waits_(waits),
+      reads_(reads),
       options_(std::move(options)),
-      timeout_ns_(timeout_ns),
       follower_(core->map()) {}
 
 void Watcher::Begin(Done done) {
@@ -71,31 +71,23 @@ void Watcher::Advance() {
 
 void Watcher::StartRead(size_t feed) {
   readers_[feed].read_at_ns = INT64_MAX;
-  const FeedFollower::Read read = follower_.NextRead(feed);
-  const bool waits = read.may_wait && waits_->Begin();
-  core_->ReadLog(
-      read.shard, read.from, read.max_bytes, timeout_ns_,
-      [self = shared_from_this(), feed, waits,
-       sent_ns = core_->NowNs()](const OperationResult& result) {
-        if (waits) self->waits_->End();
-        if (self->end_.ok()) self->OnReply(feed, sent_ns, result);
-        self->Advance();
-      },
-      waits ? wire::kMaxLogWaitMs : 0);
+  reads_->Read(follower_.NextRead(feed), [self = shared_from_this(), feed](
+                                             const FeedFollower::Reply& reply,
+                                             int64_t sent_ns) {
+    const bool is_busy = self->end_.ok() && self->OnReply(feed, sent_ns, reply);
+    self->Advance();
+    return is_busy;
+  });
 }
 
-void Watcher::OnReply(size_t feed, int64_t sent_ns,
-                      const OperationResult& result) {
+bool Watcher::OnReply(size_t feed, int64_t sent_ns,
+                      const FeedFollower::Reply& reply) {
   const uint32_t shard = follower_.shard(feed);
   ChangeCollector collector{.prefix = options_.prefix,
                             .with_reserved = options_.with_reserved,
-                            .shard_ms = result.lifetime_ms};
+                            .shard_ms = reply.result.lifetime_ms};
   const absl::StatusOr<FeedFollower::Progress> progress = follower_.Take(
-      feed,
-      {.result = result,
-       .map = core_->map(),
-       .source = core_->SourceOf(shard),
-       .now_ns = core_->NowNs()},
+      feed, reply,
       [&](const logstore::RecordHeader& record) { collector.Add(record); });
   Reader& reader = readers_[feed];
   reader.read_at_ns =
@@ -107,6 +99,9 @@ void Watcher::OnReply(size_t feed, int64_t sent_ns,
                         .resumed = resumed});
   }
   if (!progress.ok()) OnFailure(feed, sent_ns, progress.status());
+  return !results_.empty() ||
+         (progress.ok() &&
+          CommittedAfter(reply, follower_.position(feed)) > kBehindBytes);
 }
 
 void Watcher::OnFailure(size_t feed, int64_t sent_ns,
@@ -115,7 +110,7 @@ void Watcher::OnFailure(size_t feed, int64_t sent_ns,
     end_ = absl::FailedPreconditionError(
         "the coordinator now serves another cluster; connect a new client, "
         "start a new watch, and read all keys again");
-  } else if (on_begun_ != nullptr || !IsPassing(status)) {
+  } else if (on_begun_ != nullptr || !IsOutage(status)) {
     end_ = status;
   } else if (sent_ns >= returned_ns_) {  // else the caller used up the timeout
     readers_[feed].is_stalled = true;

@@ -20,7 +20,7 @@
 #include "absl/status/statusor.h"
 #include "client/core.h"
 #include "client/readers/feed_follower.h"
-#include "client/readers/log_waits.h"
+#include "client/readers/shared_reads.h"
 #include "whale/watch.h"
 
 namespace whale::client {
@@ -29,9 +29,8 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
  public:
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
 
-  // `timeout_ns`: of each read. `waits`: of the core; it lives as long.
-  Watcher(Core* core, LogWaits* waits, WatchOptions options,
-          int64_t timeout_ns);
+  // `reads`: of the core; it lives as long.
+  Watcher(Core* core, SharedReads* reads, WatchOptions options);
 
   // `done` of these two runs once, inside the call or inside Core::Step.
   //
@@ -58,15 +57,15 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
 
   void Advance();
   void StartRead(size_t feed);
-  void OnReply(size_t feed, int64_t sent_ns, const OperationResult& result);
+  // Returns what a SharedReads::Done does.
+  bool OnReply(size_t feed, int64_t sent_ns, const FeedFollower::Reply& reply);
   void OnFailure(size_t feed, int64_t sent_ns, const absl::Status& status);
   void EndWaits();
   void SetAlarm();
 
   Core* const core_;
-  LogWaits* const waits_;
+  SharedReads* const reads_;
   const WatchOptions options_;
-  const int64_t timeout_ns_;
   FeedFollower follower_;
   std::vector<Reader> readers_;  // by feed
   Done on_begun_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/shared/forks.h"
+#include "client/shared/no_cancel.h"
 
 namespace whale::client {
 namespace {
@@ -21,6 +22,7 @@ bool HasPassed(Combiner::Deadline deadline) {
 }  // namespace
 
 Combiner::~Combiner() {
+  const NoCancel no_cancel;
   Lock lock(mutex_);
   Close(&lock);
   changed_.wait(lock, [this] { return callers_ == 0; });
@@ -48,6 +50,8 @@ void Combiner::Signal(Seat* seat) {
 absl::Status Combiner::Wait(Seat* seat, Deadline deadline, Task* task) {
   // Another thread may have held the mutex at the fork.
   if (HasInheritedClients()) return absl::UnavailableError(kForkedMessage);
+  pthread_testcancel();
+  const NoCancel no_cancel;
   Lock lock(mutex_);
   if (task != nullptr && state_ == State::kOpen) {
     queue_.push_back(std::move(*task));
@@ -155,6 +159,7 @@ void Combiner::Rouse(Seat* seat) {
 }
 
 void Combiner::Close() {
+  const NoCancel no_cancel;
   Lock lock(mutex_);
   ++callers_;
   Close(&lock);

@@ -26,6 +26,9 @@
 // fork(): close all clients before, and open new ones in each process. If a
 // client is open, all calls of the child fail.
 //
+// pthread_cancel(): a thread ends at the start of a call that waits, or within
+// a second in whale_watch_next(). The client remains usable.
+//
 // Ownership: each call copies its arguments before it returns, except for the
 // pieces of a value that lie in registered memory (see whale_register()). Free
 // results of whale_run(), whale_write() and whale_get() with whale_free().
@@ -579,6 +582,13 @@ whale_status whale_start_watch(whale_client *client, const void *prefix,
 // Finishes when whale_watch_next() need not wait, or after `wait_ms`.
 whale_status whale_start_watch_wait(whale_watch *watch, uint32_t wait_ms,
                                     whale_done *done, void *context);
+
+// Cancels the unfinished operations that whale_start(), whale_start_write() or
+// whale_start_commit() has started with this `context`, unless it is NULL. They
+// are not sent or retried any more, and finish with WHALE_CANCELLED. A write
+// that was already sent may take effect, but not after this client's next write
+// of the same key.
+void whale_cancel(whale_client *client, const void *context);
 
 // Sends and receives, then runs the callbacks of finished operations. If there
 // are none, it first waits up to `wait_us` microseconds for one, or until

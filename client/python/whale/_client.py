@@ -6,6 +6,7 @@ from types import TracebackType
 from typing import (Any, Callable, Dict, Iterable, Iterator, List, Mapping,
                     Optional, Sequence, Set, Type, TypeVar, Union)
 
+from . import _green as green
 from . import _library as lib
 from . import _mutations as mutations
 from . import _reads as reads
@@ -19,7 +20,7 @@ from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
 from ._requests import Data, Entry, Request, Time
 from ._scans import ScanEntry, ScanPage
-from ._session import Session, options_of, outcome
+from ._session import KEPT_BYTES, Session, options_of, outcome
 from ._transactions import BatchResult, Member, Transaction
 from ._watch import Watch
 
@@ -43,7 +44,10 @@ class Client:
 
     A signal handler may use or close the client, also during another call. The
     interrupted call continues when the handler returns. Its operation and those
-    of the handler may take effect in any order.
+    of the handler may take effect in any order. A write that an exception ends,
+    such as KeyboardInterrupt, is not sent or retried afterwards.
+
+    With gevent's monkey patches, other greenlets run while a call waits.
 
     Arguments of several methods:
       ttl          seconds or a timedelta, after which the key disappears. By
@@ -65,6 +69,7 @@ class Client:
         self._callers: Set[int] = set()  # threads that are in a call
         self._is_closed = False
         self._numbers = itertools.count(1)
+        self._greenlets = green.Greenlets(self._session, self._numbers)
 
     def put(self, key: Data, value: Data, *, ttl: Optional[Time] = None,
             keep_ttl: bool = False, replicated: bool = False) -> int:
@@ -251,15 +256,14 @@ class Client:
         `child`. Without `follows_splits`, it raises FailedPrecondition instead.
 
         Signal handlers and Ctrl-C wait for this call, up to the timeout."""
-        return self._call(
-            lambda session: session.read_changes(shard, position, with_reserved,
-                                                 wait, follows_splits))
+        return self._call(lambda session: green.aside(
+            lambda: session.read_changes(shard, position, with_reserved, wait, follows_splits)))
 
     def watch(self, prefix: Data = b"") -> Watch:
         """Returns an endless iterator over the changes, from now on, of keys
         that begin with `prefix`. Those of one key come in order. It follows all
         shards, across failovers and splits."""
-        return Watch(self._call, requests.to_bytes(prefix))
+        return Watch(self._call, self._run, requests.to_bytes(prefix))
 
     def cluster(self) -> ClusterInfo:
         """Describes the cluster without asking it. The result is at least as
@@ -322,17 +326,33 @@ class Client:
         return self._call(lambda session: self._gather(session, all_requests))
 
     def _exchange(self, session: Session, request: "Request[T]") -> T:
+        if green.is_patched():
+            return self._greenlets.run([request])[0]
         number = next(self._numbers)
-        session.start(request, number)
-        while True:
-            count, results = session.take(_SLICE_US)
-            # Others belong to calls that Ctrl-C has ended.
-            for i in range(count):
-                result = results[i].contents
-                if result.context == number:
-                    return outcome(request, result)
+        result = None
+        try:
+            session.start(request, number)
+            while result is None:
+                count, results = session.take(_SLICE_US)
+                # Others belong to calls that Ctrl-C has ended.
+                for i in range(count):
+                    each = results[i].contents
+                    if each.context == number:
+                        result = each
+        except BaseException:
+            session.cancel(number)
+            session.take(0)
+            session.free_results()
+            raise
+        try:
+            return outcome(request, result)
+        finally:
+            if count > 1 or result.key_count or result.value_bytes > KEPT_BYTES:
+                session.free_results()
 
     def _gather(self, session: Session, all_requests: "List[Request[T]]") -> List[T]:
+        if green.is_patched():
+            return self._greenlets.run(all_requests)
         places = {next(self._numbers): place for place in range(len(all_requests))}
         for number, place in places.items():
             session.start(all_requests[place], number)
@@ -348,6 +368,7 @@ class Client:
                     values[place] = outcome(all_requests[place], result)
                 except Exception as failure:  # raised once all have ended
                     error = failure
+        session.free_results()
         if error is not None:
             raise error
         return values

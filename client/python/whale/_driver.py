@@ -10,6 +10,19 @@ from ._session import MOST_RESULTS, Session, outcome
 T = TypeVar("T")
 
 
+class _Call(asyncio.Future):  # type: ignore[type-arg]
+    """A callback would learn of cancel() only after the turn that sends the call."""
+
+    __slots__ = ("session", "number")
+    session: Session
+    number: int
+
+    def cancel(self, *arguments: Any, **keywords: Any) -> bool:
+        if not self.done():
+            self.session.cancel(self.number)
+        return super().cancel(*arguments, **keywords)
+
+
 class Driver:
     """The loop refers to the driver and not to the user's client. So the
     client can be collected while the loop runs, and then calls abandon()."""
@@ -62,15 +75,19 @@ class Driver:
         if self._is_starting:
             raise RuntimeError("a signal handler has interrupted a call; use "
                                "the loop's add_signal_handler()")
+        future = _Call(loop=loop)
+        future.session, future.number = self._session, 0
         try:
             self._is_starting = True
-            self._number = number = self._number + 1
+            future.number = self._number = number = self._number + 1
             self._session.start(request, number)
+            self._waiting[number] = (request, future)
+            self._turn_soon()
+        except BaseException:
+            future.cancel()
+            raise
         finally:
             self._is_starting = False
-        future: "asyncio.Future[T]" = loop.create_future()
-        self._waiting[number] = (request, future)
-        self._turn_soon()
         return future
 
     def call(self, function: Callable[[Session], None]) -> None:
@@ -92,6 +109,8 @@ class Driver:
         count, results = self._session.take(0)
         for i in range(count):
             result = results[i].contents
+            if result.context not in self._waiting:  # start() was interrupted
+                continue
             request, future = self._waiting.pop(result.context)
             if future.done():  # cancelled
                 continue

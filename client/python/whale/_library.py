@@ -150,6 +150,7 @@ _LATER = {
     "free_changes": (_brief, None, POINTER(Changes)),
     "cluster": (_waits, POINTER(ClusterInfo), c_void_p),
     "shutdown": (_waits, c_int, c_void_p),
+    "cancel": (_waits, None, c_void_p, c_void_p),
     "watch_open": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
                    POINTER(c_void_p)),
     "watch_next": (_waits, c_int, c_void_p, c_uint32, POINTER(POINTER(Changes))),
@@ -178,3 +179,4 @@ def details_of(result: Result) -> Any:
 # Servers give an older library no typed values.
 KNOWS_TYPES = hasattr(_brief, "whale_details_of")
 CAN_SHARE = hasattr(_brief, "whale_shutdown")
+CAN_CANCEL = hasattr(_brief, "whale_cancel")

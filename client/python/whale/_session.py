@@ -16,6 +16,8 @@ _FAILED_PRECONDITION = 9
 
 # Results that one call returns at most.
 MOST_RESULTS = 256
+# A thread that idles keeps its last value only up to this size.
+KEPT_BYTES = 16384
 
 
 class _Buffers(threading.local):
@@ -58,6 +60,8 @@ class Session:
             operation.value = value
             operation.value_bytes = len(value)
             status = lib.start(self._handle, operation, None, number)
+            if len(value) > KEPT_BYTES:
+                operation.value = b""
         elif isinstance(asked, lib.Mutation):
             status = lib.later("start_write")(self._handle, asked, None, number)
         elif isinstance(asked, lib.Batch):
@@ -122,6 +126,15 @@ class Session:
         are valid until the next call."""
         results = self._buffers.results
         return lib.take(self._handle, wait_us, results, MOST_RESULTS), results
+
+    def free_results(self) -> None:
+        """Frees what this thread's last take() has returned."""
+        lib.take(self._handle, 0, self._buffers.results, 0)
+
+    def cancel(self, number: int) -> None:
+        """The operation is not sent any more. Its result still comes."""
+        if lib.CAN_CANCEL:
+            lib.later("cancel")(self._handle, number)
 
     def prepare_wait(self) -> int:
         return lib.prepare_wait(self._handle)  # type: ignore[no-any-return]

@@ -4,6 +4,7 @@ from collections import deque
 from ctypes import POINTER, byref, c_void_p
 from typing import Any, Callable, Deque
 
+from . import _green as green
 from . import _library as lib
 from ._changes import Change, changes_of
 from ._errors import error_of
@@ -44,7 +45,7 @@ class Feed:
             return int(lib.later("start_watch_wait")(self._handle, _LONG_WAIT_MS, None, number))
         return lambda _: None, RAISES, start
 
-    def fetch(self, session: Session, wait_ms: int = _SLICE_MS) -> None:
+    def fetch(self, session: Session, wait_ms: int) -> None:
         session.handle()  # the watch is of no use without it
         if not self._reply:
             status = lib.later("watch_next")(self._handle, wait_ms, byref(self._reply))
@@ -69,11 +70,12 @@ class Watch:
     is another cluster) end it. Then start a new watch, and read all keys."""
 
     def __init__(self, call: Callable[[Callable[[Session], None]], None],
-                 prefix: bytes) -> None:
+                 run: Callable[[Request[None]], None], prefix: bytes) -> None:
         self._call = call
+        self._run = run
         self._lock = threading.RLock()
         self._feed = Feed(prefix)
-        call(self._feed.open)
+        call(lambda session: green.aside(lambda: self._feed.open(session)))
 
     def __iter__(self) -> "Watch":
         return self
@@ -81,5 +83,14 @@ class Watch:
     def __next__(self) -> Change:
         with self._lock:
             while not self._feed.pending:
-                self._call(self._feed.fetch)
+                self._fetch()
             return self._feed.pending.popleft()
+
+    def _fetch(self) -> None:
+        wait_ms = _SLICE_MS
+        if green.is_patched():
+            self._run(self._feed.wait_request())
+            wait_ms = 0
+        elif lib.CAN_SHARE and threading.current_thread() is not threading.main_thread():
+            wait_ms = _LONG_WAIT_MS  # it gets no signals
+        self._call(lambda session: self._feed.fetch(session, wait_ms))
