@@ -56,6 +56,9 @@ class ClientStore final : public ClusterStore {
     }
     return std::max(members - 1, 0);
   }
+  void RefreshMembers() override {
+    ClientInternals::CoreOf(*client_).RefreshMap();
+  }
   uint64_t cluster_hash() const override {
     return HashKey(map().cluster_uuid());
   }

@@ -55,6 +55,7 @@ struct Facts {
   // A client's further commands wait while it has this many unread bytes.
   size_t max_reply_bytes = 1 << 20;
   bool refuses_cross_group = false;
+  bool merges_writes = true;  // that wait for the same key
   // CPU time of a script, and of a draft on a worker's own thread.
   absl::Duration script_timeout = absl::Seconds(1);
   absl::Duration quick_time = absl::Milliseconds(2);

@@ -91,8 +91,8 @@ TEST_F(GroupsTest, ScriptDoesNotReplyAnErrorFromReadsOfTwoMoments) {
   EXPECT_EQ(Receive(), ":1\r\n");
 }
 
-TEST_F(GroupsTest, ScriptsOnTheSameKeysShareABatchAndFailAlone) {
-  for (const char* declared : {"0", "2"}) {
+TEST_F(GroupsTest, ScriptsOnTheSameKeysWriteAndFailAlone) {
+  for (const char* declared : {"0", "1", "2"}) {
     Say("mset a 0 b 0");
     store_.gets = store_.batches = 0;
     const auto add = [declared](const std::string& then) {
@@ -101,12 +101,61 @@ TEST_F(GroupsTest, ScriptsOnTheSameKeysShareABatchAndFailAlone) {
     };
     std::vector<std::string> scripts(16, add("redis.call('incr', 'b')"));
     Together(scripts);
-    EXPECT_EQ(store_.batches, 1);
-    EXPECT_LE(store_.gets, 2);
+    EXPECT_EQ(store_.batches, 16);
+    EXPECT_LE(store_.gets, 2 * 16);
     scripts[7] = add("redis.call('flushall')");
     EXPECT_THAT(Together(scripts), HasSubstr("-CROSSSLOT"));
     EXPECT_EQ(Say("mget a b"), "*2\r\n$2\r\n31\r\n$2\r\n31\r\n");
   }
+}
+
+TEST_F(GroupsTest, StepsOnOneKeyMergeUnlessThatIsTurnedOff) {
+  for (const char* line : {"INCR n\r\n", "SET s v\r\n", "HINCRBY h f 1\r\n"}) {
+    for (const bool merges : {true, false}) {
+      facts_.merges_writes = merges;
+      store_.writes = 0;
+      Together(std::vector<std::string>(10, line));
+      EXPECT_EQ(store_.writes < 10, merges) << line;
+    }
+  }
+}
+
+TEST_F(GroupsTest, GatewayWithABacklogLetsAnotherOneWrite) {
+  const std::string script =
+      Encode({"eval", "redis.call('incr', 'a') return redis.call('incr', 'b')",
+              "2", "a", "b"});
+  std::vector<std::unique_ptr<Session>> backlog(200);
+  for (auto& client : backlog) client = Other(script, &database_);
+  Database elsewhere(&store_);
+  const auto late = Other(script, &elsewhere);
+  while (store_.RunFirst()) {
+  }
+  EXPECT_LT(std::stoi(late->output().substr(1)), 20);
+  EXPECT_EQ(store_.values["a"].value, "201");
+}
+
+TEST_F(GroupsTest, WatchNoticesAKeyThatCameAndWentInOneTransaction) {
+  for (const char* create : {"set k 5", "incr k", "sadd k m"}) {
+    Say("watch k");
+    OtherSays(absl::StrCat("multi\r\n", create, "\r\ndel k\r\nexec"));
+    EXPECT_EQ(Exec({"set other 1"}), "*-1\r\n") << create;
+  }
+  Say("watch k");
+  OtherSays("multi\r\ndel k\r\ndel k\r\nexec");
+  EXPECT_EQ(Exec({"set other 1"}), "*1\r\n+OK\r\n");
+}
+
+TEST_F(GroupsTest, TimeOfAScriptIsNotBeforeWhatItReads) {
+  Say("set declared 1");
+  Send(Encode({"eval",
+               "local t = redis.call('time') return t[1] * 1e6 + t[2] >= "
+               "tonumber(redis.call('get', 'at') or 0)",
+               "1", "declared"}));
+  ASSERT_TRUE(store_.RunOne());
+  absl::SleepFor(absl::Milliseconds(1));
+  store_.values["at"] = {absl::StrCat(absl::ToUnixMicros(absl::Now())),
+                         ++store_.last_version};
+  EXPECT_EQ(Receive(), ":1\r\n");
 }
 
 TEST_F(GroupsTest, FullPoolRefusesOnlyTheStepsThatNeedSpace) {
@@ -138,7 +187,7 @@ TEST_F(GroupsTest, ScriptRepeatsItsRandomChoicesAndTimes) {
       Eval("redis.call('get', math.random(1e9) .. redis.call('time')[2]) "
            "return redis.call('del', unpack(redis.call('spop', 's', 9)))"),
       ":9\r\n");
-  EXPECT_LE(store_.gets, 12);
+  EXPECT_LE(store_.gets, 13);  // each round that finds keys renews the time
 }
 
 TEST_F(GroupsTest, AllRunsOfAScriptShareItsTime) {

@@ -71,6 +71,8 @@ class ClusterStore : public Store {
   virtual KeyPlacement placement() const = 0;
   // Of the shard with the fewest replicas, without its primary.
   virtual int64_t min_backups() const { return INT64_MAX; }
+  // Later calls of min_backups know of replicas that have joined.
+  virtual void RefreshMembers() {}
   // Differs between clusters.
   virtual uint64_t cluster_hash() const { return 0; }
 };

@@ -59,6 +59,7 @@ void RunWait(Call& call) {
   const int64_t wait_ms =
       *timeout_ms == 0 ? kLongestWaitMs : std::min(*timeout_ms, kLongestWaitMs);
   ClusterStore& cluster = call.session().database()->cluster();
+  if (cluster.min_backups() < *replicas) cluster.RefreshMembers();
   cluster.WaitReplicated(
       absl::Milliseconds(wait_ms),
       [&call, &cluster, wanted = *replicas](const absl::Status& status) {

@@ -17,6 +17,22 @@ constexpr int kMaxSharedLosses = 3;
 // One run of all steps holds up its thread for so many times `quick_time`.
 constexpr int kQuickTimesPerRun = 4;
 
+// A lone step keeps its place for so many losses. Then the others get a try.
+constexpr int kLossesPerPlace = 64;
+
+bool HasOwnWrite(const Step& step) {
+  return step.uses_several_keys || step.plan.keys.size() > 1 ||
+         !step.call.facts().merges_writes;
+}
+
+// A gateway with a backlog would always be a step ahead of the others, and
+// cannot see them lose. So it pauses now and then, and rarely for long enough
+// for far ones.
+int RoundTripsToYield(uint32_t streak) {
+  if (streak == 0 || streak % 16 != 0) return 0;
+  return streak % 256 == 0 ? 64 : 4;
+}
+
 bool FitsInBatch(const Batch& batch) {
   constexpr size_t kEntryBytes = 64;  // see kMaxBatchBytes
   const size_t entries = batch.conditions.size() + batch.mutations.size();
@@ -46,7 +62,20 @@ void Attempt::Start(Executor* executor, Step& first) {
   attempt->Take(first);
   attempt->TakeWaiting();
   attempt->early_steps_ = attempt->steps_.size();
-  attempt->Read();
+  int round_trips = 0;
+  for (const KeyQueue* const queue : first.queues) {
+    round_trips = std::max(round_trips, RoundTripsToYield(queue->streak));
+  }
+  attempt->Yield(round_trips);
+}
+
+void Attempt::Yield(int round_trips) {
+  if (round_trips == 0) return Read();
+  database_.cluster().Observe(queues_.front()->key,
+                              [self = shared_from_this(), round_trips](
+                                  const absl::StatusOr<Observation>& read) {
+                                self->Yield(read.ok() ? round_trips - 1 : 0);
+                              });
 }
 
 void Attempt::Take(Step& step) {
@@ -91,7 +120,8 @@ void Attempt::TakeWaiting() {
 
 bool Attempt::MayTake(const Step& step) const {
   return !first().runs_alone && !first().is_slow && !step.runs_alone &&
-         !step.is_slow && std::ssize(steps_) < kMaxCallsTogether &&
+         !step.is_slow && !HasOwnWrite(first()) && !HasOwnWrite(step) &&
+         std::ssize(steps_) < kMaxCallsTogether &&
          planned_keys_ + step.plan.keys.size() <= kMaxBatchEntries / 2 &&
          (step.losses < kMaxSharedLosses ||
           (first().losses > 0 &&
@@ -119,6 +149,7 @@ void Attempt::Read() {
   ObserveKeys(
       &database_.cluster(), draft_.keys.TakeWanted(),
       [this](Observation observation) {
+        if (observation.found) draft_.times.clear();
         draft_.keys.Add(std::move(observation));
         return !draft_.keys.has_read_more_than(SIZE_MAX);
       },
@@ -158,7 +189,10 @@ void Attempt::RunSteps() {
   for (Step* const step : steps_) {
     left -= Draft::RunStep(step, &draft_);
     ++steps_run_;
-    if (step->effects.stop != Stop::kNone || left < absl::ZeroDuration()) break;
+    if (step->effects.stop != Stop::kNone || step->uses_several_keys ||
+        left < absl::ZeroDuration()) {
+      break;
+    }
   }
 }
 
@@ -177,12 +211,13 @@ void Attempt::OnRun() {
   }
   const Stop stop = last.effects.stop;
   last.is_slow |= stop == Stop::kTooSlow;
-  const bool leaves = stop != Stop::kNone && steps_run_ > 1;
+  const bool leaves =
+      (stop != Stop::kNone || last.uses_several_keys) && steps_run_ > 1;
   KeepFirst(leaves ? steps_run_ - 1 : steps_run_);
   if (leaves || stop == Stop::kTooSlow) return Run();
   // Also an error waits for the check: it may come from reads of two moments.
   batch_ = draft_.keys.ToBatch(
-      /*writes=*/stop == Stop::kNone,
+      /*writes=*/stop == Stop::kNone, draft_.has_batches,
       /*has_any_version=*/first().spans_groups ||
           database_.cluster().cluster_version() >= kVersion13);
   if (!batch_.mutations.empty() || steps_.size() <= early_steps_) {
@@ -212,7 +247,8 @@ void Attempt::Commit() {
                                           std::optional<size_t> failed) {
     self->OnCommitted(status, failed);
   };
-  if (IsOneWrite(batch_)) {
+  if (IsOneWrite(batch_) &&
+      !(draft_.has_batches && draft_.keys.NeedsTombstone())) {
     return CommitAsWrite(&database_.cluster(), batch_, std::move(done));
   }
   if (!FitsInBatch(batch_)) return OnTooLarge();
@@ -235,6 +271,9 @@ void Attempt::OnCommitted(const absl::Status& status,
 
 // Meanwhile the queues stay taken, so the clients' next calls wait together.
 void Attempt::Conclude() {
+  for (KeyQueue* const queue : queues_) {
+    queue->streak = HasOwnWrite(first()) ? queue->streak + 1 : 0;
+  }
   for (Step* const step : steps_) step->Conclude();
   Release(/*are_done=*/true);
   executor_.Continue();
@@ -254,7 +293,12 @@ void Attempt::OnTooLarge() {
 
 // A step that has used the key goes to the end of its queues, and of that
 // key's. Unless later calls of its client wait after it: then it stays first.
+// So does a lone step for a while, which would else wait for all others again.
 void Attempt::OnLost(const std::string& key) {
+  const bool stays =
+      HasOwnWrite(first()) && (first().losses + 1) % kLossesPerPlace != 0 &&
+      std::ranges::count(first().queues, key, &KeyQueue::key) > 0;
+  for (KeyQueue* const queue : queues_) queue->streak = 0;
   Release(/*are_done=*/false);
   std::vector<Step*> given_up;
   for (Step* const step : steps_) {
@@ -266,8 +310,8 @@ void Attempt::OnLost(const std::string& key) {
     if (!NoteLoss(*step, key) && !step->is_watch_broken) {
       executor_.queues().Leave(*step);
       given_up.push_back(step);
-    } else if (step->call.runs_alone() || step->plan.keys.size() > 1 ||
-               step->queues.empty()) {
+    } else if (!stays && (step->call.runs_alone() ||
+                          step->plan.keys.size() > 1 || step->queues.empty())) {
       executor_.queues().Leave(*step);
       executor_.queues().Join(*step);
     }

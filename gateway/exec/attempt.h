@@ -5,6 +5,9 @@
 // All replies wait for that. If another writer was faster, the steps return to
 // their queues. That writer's chance is the pause in which they read again.
 //
+// Only steps on one key share a write. A step on several keys has its own, so
+// that the change feed shows it.
+//
 // A step that stops leaves with all later ones, and the others run again
 // without it. So a failure undoes only its own writes.
 //
@@ -44,6 +47,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   // `are_done`: the steps leave their queues. Else they are first again.
   void Release(bool are_done);
 
+  // Lets so many round trips pass, and then reads.
+  void Yield(int round_trips);
   void Read();
   void OnRead();
   void Run();

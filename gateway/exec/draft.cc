@@ -13,6 +13,8 @@ namespace {
 constexpr size_t kMaxDraftReplyBytes = 64 << 20;
 // A longer list is copied on the side thread.
 constexpr size_t kMaxQuickListedKeys = 1000;
+// More runs than this are the likely cause of a timeout.
+constexpr int kManyRuns = 16;
 
 // A script that needs all of its time can still run twice: once to find its
 // keys, and once to use them.
@@ -59,6 +61,7 @@ Draft::Draft(Step* step, Shared* shared)
 absl::Duration Draft::RunStep(Step* step, Shared* shared) {
   Reply& reply = step->call.reply();
   reply.Clear();
+  ++step->runs;
   step->effects.Reset(step->call.database());
   Draft draft(step, shared);
   if (!step->spans_groups && !step->plan.IsOneGroupIn(shared->placement)) {
@@ -106,6 +109,7 @@ void Draft::Run(const Command& command,
 DraftKeys::Slot& Draft::SlotOf(int database, std::string_view key, KeyUse use) {
   std::string stored = StoredKey(database, key);
   if (group_.empty()) group_ = stored;
+  step_.uses_several_keys |= stored != group_;
   if (!step_.spans_groups && !shared_.placement.SameGroup(group_, stored)) {
     Fail(SecondGroupError(shared_.has_batches));
   }
@@ -132,6 +136,7 @@ Entry& Draft::mutable_entry(int database, std::string_view key,
 
 void Draft::CountWrittenBytes() {
   for (DraftKeys::Slot* const slot : uncounted_) {
+    slot->has_existed |= slot->entry().exists();
     const size_t bytes = slot->entry().value_bytes();
     shared_.written_bytes += bytes - std::exchange(slot->counted_bytes, bytes);
   }
@@ -188,7 +193,13 @@ bool Draft::CheckTime() {
         "ERR the script has reached its time limit of ",
         absl::FormatDuration(facts().script_timeout),
         " (--script-timeout), or twice that in all its runs; nothing was "
-        "written"));
+        "written",
+        step_.runs < kManyRuns
+            ? ""
+            : absl::StrCat(". It ran ", step_.runs,
+                           " times, once more for each key that it learned "
+                           "from another key's value and for each conflict; "
+                           "declare its keys in KEYS")));
   }
   return !has_stopped();
 }

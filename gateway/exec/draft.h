@@ -44,7 +44,9 @@ class Draft {
     DraftKeys keys;
     KeyPlacement placement;
     bool has_batches = false;  // and numbered databases
-    // What TIME has replied. The next run gets the same, in the same order.
+    // What TIME has replied. The next run gets the same, in the same order, so
+    // it names the same keys. A value that is read later ends that: it may be
+    // newer.
     std::vector<absl::Time> times;
     size_t next_time = 0;
     size_t written_bytes = 0;

@@ -10,13 +10,15 @@ namespace {
 
 // Returns nullopt if the key stays as it is.
 std::optional<Mutation> MutationOf(const std::string& key,
-                                   const DraftKeys::Slot& slot) {
+                                   const DraftKeys::Slot& slot,
+                                   bool has_batches) {
   if (!slot.is_changed()) return std::nullopt;
   const Entry& entry = slot.entry();
   const bool was_absent =
       slot.use != KeyUse::kNothing && slot.read && !slot.read->exists();
   if (!entry.exists()) {
-    if (was_absent) return std::nullopt;
+    if (was_absent && !(has_batches && slot.came_and_went()))
+      return std::nullopt;
     return DeleteOf(key);
   }
   Mutation put{.key = key,
@@ -91,10 +93,17 @@ bool DraftKeys::Expect(const Condition& watched, bool has_batches, Step* step) {
   return true;
 }
 
-Batch DraftKeys::ToBatch(bool writes, bool has_any_version) const {
+bool DraftKeys::NeedsTombstone() const {
+  return std::ranges::any_of(
+      slots_, [](const auto& slot) { return slot.second.came_and_went(); });
+}
+
+Batch DraftKeys::ToBatch(bool writes, bool has_batches,
+                         bool has_any_version) const {
   Batch batch{.conditions = watched_};
   for (const auto& [key, slot] : slots_) {
-    const auto mutation = writes ? MutationOf(key, slot) : std::nullopt;
+    const auto mutation =
+        writes ? MutationOf(key, slot, has_batches) : std::nullopt;
     if (mutation) batch.Add(*mutation);
   }
   AddChecksOfReads(has_any_version, &batch);

@@ -37,6 +37,11 @@ class DraftKeys {
   struct Slot {
     const Entry& entry() const;
     bool is_changed() const { return written && written->is_changed(); }
+    // Only a tombstone tells a WATCH of the absent key about this.
+    bool came_and_went() const {
+      return has_existed && is_changed() && !entry().exists() &&
+             !(use != KeyUse::kNothing && read && read->exists());
+    }
 
     std::optional<Entry> read;
     uint64_t absent_since = 0;
@@ -45,6 +50,7 @@ class DraftKeys {
     std::optional<Entry> written;
     KeyUse use = KeyUse::kNothing;  // of `read`
     bool is_replaced = false;       // `written` does not depend on `read`
+    bool has_existed = false;       // after some write
     size_t counted_bytes = 0;
     const Step* last_user = nullptr;
   };
@@ -71,7 +77,10 @@ class DraftKeys {
   size_t used() const { return used_; }
 
   // Has the run's writes if `writes`. Is empty if the replies stand without it.
-  Batch ToBatch(bool writes, bool has_any_version) const;
+  Batch ToBatch(bool writes, bool has_batches, bool has_any_version) const;
+  // Returns true if the writes need a batch, whose deletes leave tombstones of
+  // absent keys.
+  bool NeedsTombstone() const;
   // The step whose WATCH is this condition of the batch; or null.
   Step* WatcherAt(size_t condition) const {
     return condition < watchers_.size() ? watchers_[condition] : nullptr;

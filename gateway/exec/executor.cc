@@ -120,6 +120,7 @@ void Executor::Write(Call* call, std::string_view key, bool needs_read) {
 ptrdiff_t Executor::CountDirect(const KeyQueue& queue) {
   const KeyQueue::Waiter& first = queue.waiters.front();
   if (!first.is_direct) return 0;
+  if (!first.call->facts().merges_writes) return 1;
   const Mutation& mutation = first.call->mutation();
   const ptrdiff_t max = std::min(std::ssize(queue.waiters), kMaxCallsTogether);
   int64_t sum = AmountOf(mutation);

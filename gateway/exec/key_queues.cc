@@ -30,6 +30,7 @@ std::pair<KeyQueue*, bool> KeyQueues::Open(int database, std::string_view key) {
 }
 
 void KeyQueues::Close(KeyQueue* queue) {
+  queue->streak = 0;
   const auto found = queues_.find(queue);
   if (spare_.size() < kMaxSpareQueues &&
       queue->waiters.capacity() <= kKeptWaiters) {

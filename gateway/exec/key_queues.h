@@ -10,6 +10,7 @@
 #define WHALE_GATEWAY_EXEC_KEY_QUEUES_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -39,6 +40,7 @@ struct KeyQueue {
   ptrdiff_t taken = 0;               // so many of the first ones are at work
   const Attempt* attempt = nullptr;  // that has taken them, unless direct
   bool is_due = false;
+  uint32_t streak = 0;  // commits of lone steps in a row, without a loss
 };
 
 class KeyQueues {

@@ -110,6 +110,9 @@ struct Step {
   absl::Duration cpu_time;  // of all runs
   bool is_slow = false;     // it runs alone, on the side thread
   bool runs_alone = false;
+  // A run has used several keys, so watches must see its write by itself.
+  bool uses_several_keys = false;
+  int runs = 0;
 
   absl::InlinedVector<KeyQueue*, 2> queues;  // in which it waits
   // Keys that others have changed under it, the latest last.

@@ -88,6 +88,9 @@ void RegisterRedis(Program& program) {
                   "clients that may write may also delete all keys at once "
                   "(FLUSHALL, FLUSHDB)");
   AddCrossGroupFlag(&options, &gateway.refuses_cross_group);
+  options.AddFlag("no-merge-writes", &gateway.keeps_writes_apart,
+                  "store each write by itself, so that watches see every value "
+                  "of a hot key; this slows such keys down");
   options.AddDuration(
       "script-timeout", &gateway.script_timeout,
       "CPU time after which a Lua script is ended, with nothing written");
