@@ -62,7 +62,7 @@ def table(points: list[Point]) -> str:
     lines += [f"| {p.sites} | {p.k} | {p.copy.checkpoint_mib:.1f} | {p.copy.pause_ms:.0f} ms "
               f"| {p.zero_copy.pause_ms:.0f} ms | {p.copy.pages_per_second:,.0f} "
               f"| {p.zero_copy.pages_per_second:,.0f} | {p.gain_percent():+.0f} % |"
-              for p in points]
+              for p in points if p.k == max(point.k for point in points)]
     return "\n".join(lines) + "\n"
 
 

@@ -81,7 +81,8 @@ void Turns::Run() {
           leaving && HasTurn(standby_.role())) {
         standby_.Leave(*leaving);
       }
-      state_ = {standby_.role(), standby_.beat(), standby_.status()};
+      state_ = {standby_.role(), standby_.beat(), standby_.status(),
+                standby_.outage()};
       if (is_last_turn_ && state_.role != Standby::Role::kLeaving) break;
     }
     standby_.Tick(clock.NowNs());

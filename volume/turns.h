@@ -26,6 +26,7 @@ class Turns {
     Standby::Role role = Standby::Role::kLooking;
     Beat beat;
     absl::Status status;
+    absl::Status outage = {};
   };
 
   // Errors: those of CheckName, Client::Connect and Session::CheckCluster.

@@ -77,13 +77,16 @@ absl::StatusOr<TurnEnd> RunVmTurn(const VmFlags& flags, const Turn& turn) {
   VmReport report(flags.report, turn.is_replaced);
   const absl::StatusOr<vm::Ending> ending = vm::RunGuest(run, &report);
   if (flags.standby.is_on && report.ShouldStop() &&
-      (absl::IsAborted(ending.status()) || turn.is_replaced())) {
+      (absl::IsAborted(ending.status()) ||
+       (IsOutage(ending.status()) && !report.has_started()) ||
+       turn.is_replaced())) {
     return TurnEnd{TurnEnd::kStopped, kExitOk};
   }
   if (!ending.ok()) {
     if (!report.has_started()) return ending.status();
     return absl::Status(
-        ending.status().code(),
+        IsOutage(ending.status()) ? absl::StatusCode::kInternal
+                                  : ending.status().code(),
         absl::StrCat(ending.status().message(),
                      ". The guest no longer runs here; whale vm run resumes "
                      "it from its last checkpoint"));
@@ -118,14 +121,14 @@ absl::StatusOr<int> RunVm(VmFlags* flags) {
 
   daemon::BlockSignals();
   WarnOfIdleVmFlags(*flags);
-  if (flags->standby.is_on) {
+  const auto check = [&] {
+    if (!flags->standby.is_on) return absl::OkStatus();
     // QEMU's ports and files may be the writer's, if they share a host.
     run.tries_first = flags->standby.takes_over;
     VmReport report(flags->report, [] { return false; });
     const absl::Status status = vm::CheckGuest(run, &report);
-    if (report.ShouldStop()) return kExitOk;
-    WHALE_RETURN_IF_ERROR(status);
-  }
+    return report.ShouldStop() ? absl::CancelledError() : status;
+  };
   return TakeTurns(
       flags->standby,
       {.client = run.client,
@@ -135,6 +138,7 @@ absl::StatusOr<int> RunVm(VmFlags* flags) {
            [](absl::Duration wait) {
              return daemon::AsksToStop(daemon::WaitForSignal(wait));
            },
+       .check = check,
        .run = [flags](const Turn& turn) { return RunVmTurn(*flags, turn); }});
 }
 

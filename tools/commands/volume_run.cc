@@ -238,7 +238,9 @@ absl::StatusOr<TurnEnd> RunMirroredTurn(const MirroredRunFlags& flags,
   }
   const int code = child.exit_code();
   if (state.has_failed) {  // that process has told why
-    return TurnEnd{TurnEnd::kFailed, code == 0 ? kExitError : code};
+    return TurnEnd{state.has_met_outage && !is_asked_to_end ? TurnEnd::kOutage
+                                                            : TurnEnd::kFailed,
+                   code == 0 ? kExitError : code};
   }
   if (state.opens == 0) {
     if (code == 0) return absl::FailedPreconditionError(NothingMirrored(flags));
@@ -261,12 +263,17 @@ absl::StatusOr<int> RunMirrored(const MirroredRunFlags& flags) {
   WHALE_RETURN_IF_ERROR(Preload(&options.environment, library));
 
   const sigset_t signals = BlockSignalsOfProgram();
-  WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the fix
-  // The file may be the writer's, which is busy with it, if they share a host.
-  if (flags.standby.is_on && (flags.standby.takes_over ||
-                              !volume::pmem::PoolIsInUse(settings.pool_path))) {
-    WHALE_RETURN_IF_ERROR(volume::pmem::CheckPool(settings));
-  }
+  const auto check = [&]() -> absl::Status {
+    WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the fix
+    // The file may be the writer's, which is busy with it, if they share a
+    // host.
+    if (flags.standby.is_on &&
+        (flags.standby.takes_over ||
+         !volume::pmem::PoolIsInUse(settings.pool_path))) {
+      WHALE_RETURN_IF_ERROR(volume::pmem::CheckPool(settings));
+    }
+    return absl::OkStatus();
+  };
   return TakeTurns(flags.standby,
                    {.client = settings.client,
                     .volume = flags.volume,
@@ -275,6 +282,7 @@ absl::StatusOr<int> RunMirrored(const MirroredRunFlags& flags) {
                         [&](absl::Duration wait) {
                           return AwaitEndingSignal(signals, wait);
                         },
+                    .check = check,
                     .run =
                         [&](const Turn& turn) {
                           return RunMirroredTurn(flags, settings, options,

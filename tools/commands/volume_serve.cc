@@ -112,8 +112,10 @@ absl::StatusOr<TurnEnd> EndOfNbdkit(const ChildProcess& nbdkit) {
       return TurnEnd{TurnEnd::kFailed, kExitError};
     case volume::nbd::kPluginReplaced:
       return TurnEnd{TurnEnd::kReplaced, kExitError};
+    case volume::nbd::kPluginOutage:
+      return TurnEnd{TurnEnd::kOutage, kExitError};
     default:
-      return absl::UnavailableError(
+      return absl::InternalError(
           absl::StrCat("nbdkit has ended with ", nbdkit.HowItEnded(),
                        "; the volume has all flushed writes"));
   }
@@ -192,10 +194,11 @@ absl::StatusOr<int> ServeDisk(const NbdFlags& flags) {
   ChildOptions options = {.environment = OwnEnvironment()};
   WHALE_ASSIGN_OR_RETURN(options.arguments, NbdkitCommandLine(flags));
   daemon::BlockSignals();
-  WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the fix
-  if (flags.standby.is_on) {
-    WHALE_RETURN_IF_ERROR(CheckDiskStandby(flags, client));
-  }
+  const auto check = [&]() -> absl::Status {
+    WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the fix
+    return flags.standby.is_on ? CheckDiskStandby(flags, client)
+                               : absl::OkStatus();
+  };
   return TakeTurns(
       flags.standby,
       {.client = client,
@@ -204,6 +207,7 @@ absl::StatusOr<int> ServeDisk(const NbdFlags& flags) {
            [](absl::Duration wait) {
              return daemon::AsksToStop(daemon::WaitForSignal(wait));
            },
+       .check = check,
        .run =
            [&](const Turn& turn) {
              return ServeDiskTurn(flags, {client, flags.volume}, options, turn);

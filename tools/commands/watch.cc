@@ -24,6 +24,7 @@
 #include "gateway/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
+#include "tools/outlast.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/records/records.h"
@@ -110,7 +111,13 @@ void ShowStalls(const WatchResult& result, std::set<uint32_t>* stalled) {
 absl::Status FollowChanges(const WatchFlags& flags, Client* client) {
   const std::string prefix = gateway::StoredKey(flags.database, flags.prefix);
   Watch watch(client, {.prefix = prefix, .with_reserved = flags.database != 0});
-  WHALE_RETURN_IF_ERROR(watch.Start());
+  const auto must_stop = [](absl::Duration wait) {
+    absl::SleepFor(wait);
+    return watch_must_stop.load();
+  };
+  WHALE_ASSIGN_OR_RETURN(const bool has_begun,
+                         Outlast([&] { return watch.Start(); }, must_stop));
+  if (!has_begun) return absl::OkStatus();
   if (!flags.quiet) PrintNote("watch: following changes from now on");
   std::set<uint32_t> stalled;
   // Program says what is wrong with standard output.

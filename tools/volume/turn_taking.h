@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "absl/time/time.h"
 #include "common/status_macros.h"
 #include "tools/options/options.h"
+#include "tools/outlast.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "volume/session.h"
@@ -45,6 +47,7 @@ struct TurnEnd {
     kStopped,   // by a signal
     kFailed,
     kReplaced,  // an error without --standby
+    kOutage,    // the volume could not be opened; likewise
   };
   Kind kind = kFailed;
   int exit_code = 0;
@@ -56,7 +59,9 @@ struct TurnTaker {
   bool is_quiet = false;
   // Waits up to this long, and returns true if a signal asks to stop.
   std::function<bool(absl::Duration)> is_asked_to_stop;
-  // kAborted stands for kReplaced.
+  // Finds mistakes before the first turn. kCancelled: a signal has ended it.
+  std::function<absl::Status()> check;
+  // kAborted stands for kReplaced, and an outage for kOutage.
   std::function<absl::StatusOr<TurnEnd>(const Turn&)> run;
 };
 
@@ -67,6 +72,7 @@ using StandbyRole = volume::Standby::Role;
 inline constexpr absl::Duration kRoleInterval = absl::Milliseconds(10);
 
 inline absl::StatusOr<int> TakeOneTurn(const TurnTaker& taker) {
+  WHALE_RETURN_IF_ERROR(taker.check());
   const Turn turn = {
       .owner = volume::NewOwner(volume::RandomWord(), /*is_standby=*/false),
       .is_replaced = [] { return false; }};
@@ -108,6 +114,13 @@ inline absl::StatusOr<std::optional<int>> TakeTurn(const TurnTaker& taker,
                : absl::IsAborted(end.status()) || turn.is_replaced()) {
     PrintNote(absl::StrCat("standby: another writer has volume ", taker.volume,
                            "; this one has stopped, and stands by"));
+    turns->StandBy();
+    return std::optional<int>();
+  }
+  // Another standby may reach the cluster, so this one gives the turn up.
+  if (end.ok() ? end->kind == TurnEnd::kOutage : IsOutage(end.status())) {
+    TellOutage(end.ok() ? absl::UnavailableError("the volume cannot be opened")
+                        : end.status());
     turns->StandBy();
     return std::optional<int>();
   }
@@ -156,18 +169,31 @@ inline absl::StatusOr<int> TakeTurns(const StandbyFlags& flags,
   if (flags.takeover_after > absl::Hours(24)) {
     return absl::InvalidArgumentError("give --takeover-after at most 24h");
   }
-  WHALE_ASSIGN_OR_RETURN(
-      const auto turns,
-      volume::Turns::Start(
-          taker.client, taker.volume,
-          {.takeover_after_ns = absl::ToInt64Nanoseconds(flags.takeover_after),
-           .takes_over_now = flags.takes_over}));
+  std::unique_ptr<volume::Turns> turns;
+  const auto start = [&]() -> absl::Status {
+    WHALE_RETURN_IF_ERROR(taker.check());
+    WHALE_ASSIGN_OR_RETURN(
+        turns, volume::Turns::Start(
+                   taker.client, taker.volume,
+                   {.takeover_after_ns =
+                        absl::ToInt64Nanoseconds(flags.takeover_after),
+                    .takes_over_now = flags.takes_over}));
+    return absl::OkStatus();
+  };
+  const absl::StatusOr<bool> has_started =
+      Outlast(start, taker.is_asked_to_stop);
+  if (absl::IsCancelled(has_started.status()) || !has_started.value_or(true))
+    return kExitOk;
+  WHALE_RETURN_IF_ERROR(has_started.status());
+  bool was_reachable = true;
   using turn_taking::StandbyRole;
   StandbyRole told = StandbyRole::kLooking;
   while (!taker.is_asked_to_stop(turn_taking::kRoleInterval)) {
     const volume::Turns::State state = turns->state();
     if (std::exchange(told, state.role) != state.role)
       turn_taking::TellRole(taker, told);
+    if (std::exchange(was_reachable, state.outage.ok()) && !was_reachable)
+      TellOutage(state.outage);
     if (state.role == StandbyRole::kFailed) return state.status;
     if (state.role == StandbyRole::kFinished) return kExitOk;
     if (state.role == StandbyRole::kReplaced) turns->StandBy();

@@ -73,6 +73,7 @@ void Standby::Read(const std::string& key,
     if (absl::IsNotFound(stored.status())) return done(Stored());
     if (absl::IsDataLoss(stored.status())) return done(Stored{.is_lost = true});
     NoteError(stored.status());
+    outage_ = stored.status();
     done(std::nullopt);
   });
 }
@@ -124,6 +125,7 @@ void Standby::Look() {
 }
 
 void Standby::Decide(const std::optional<Beat>& beat, const Writer& writer) {
+  outage_ = absl::OkStatus();
   if (!std::exchange(has_looked_, true)) first_ = beat;
   if (beat != seen_) {
     seen_ = beat;

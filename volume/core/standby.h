@@ -56,6 +56,8 @@ class Standby {
   Role role() const { return role_; }
   const Beat& beat() const { return own_; }
   const absl::Status& status() const { return status_; }
+  // Why the last read has failed; OK once a look is complete.
+  const absl::Status& outage() const { return outage_; }
   // For how long its writes must succeed before it takes over.
   int64_t takeover_after_ns() const;
 
@@ -98,6 +100,7 @@ class Standby {
   Prng random_;
   Role role_ = Role::kLooking;
   absl::Status status_;
+  absl::Status outage_;
   int64_t now_ns_ = 0;
 
   bool is_busy_ = false;             // a look or a beat is on its way

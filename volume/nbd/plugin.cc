@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "common/outage.h"
 #include "common/status_macros.h"
 #include "volume/handover/handover.h"
 #include "volume/handover/retrier.h"
@@ -203,7 +204,10 @@ constinit nbdkit::Plugin plugin = {
     .can_fast_zero = Yes,
     .after_fork =
         [] {
-          if (Reply(OpenDisk()) != 0) _exit(kPluginFailed);
+          const absl::Status opened = OpenDisk();
+          if (Reply(opened) != 0) {
+            _exit(IsOutage(opened) ? kPluginOutage : kPluginFailed);
+          }
           return 0;
         },
 };

@@ -15,6 +15,7 @@ inline constexpr char kPluginFile[] = "nbdkit-whale-plugin.so";
 // The volume did not open, or writes may be lost.
 inline constexpr int kPluginFailed = 2;
 inline constexpr int kPluginReplaced = 3;
+inline constexpr int kPluginOutage = 4;  // it could not open the volume
 
 struct PluginState {
   // These two are set before nbdkit starts.

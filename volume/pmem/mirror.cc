@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/outage.h"
 #include "common/units.h"
 #include "volume/handover/handover.h"
 #include "volume/handover/retrier.h"
@@ -45,6 +46,8 @@ RunState* run_state = nullptr;
 
 void Check(const absl::Status& status) {
   if (status.ok()) return;
+  if (IsOutage(status) && run_state != nullptr)
+    run_state->has_met_outage = true;
   if (!absl::IsAborted(status) || run_state == nullptr) {
     Fail(std::string(status.message()));
   }

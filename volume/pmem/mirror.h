@@ -34,8 +34,9 @@ struct RunState {
   std::atomic<uint64_t> equal_position;  // see KnownEqual
   std::atomic<uint64_t> equal_inode;
   std::atomic<bool> volume_has_pool;
-  std::atomic<bool> has_failed;   // a process has ended with kMirrorFailed
-  std::atomic<bool> is_replaced;  // because another run has the volume
+  std::atomic<bool> has_failed;      // a process has ended with kMirrorFailed
+  std::atomic<bool> is_replaced;     // because another run has the volume
+  std::atomic<bool> has_met_outage;  // is why it has failed
   std::atomic<uint64_t> opens;
   std::atomic<uint64_t> transactions;  // of libpmemobj, that changed something
   // Commits for which threads have waited while the pool was in use.

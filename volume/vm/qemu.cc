@@ -200,10 +200,10 @@ absl::Status Qemu::Continue() {
 absl::Status Qemu::Explain(const absl::Status& status) {
   if (!absl::IsAborted(status)) return status;
   if (!process_.WaitFor(kExitTime)) {
-    return absl::UnavailableError("QEMU has closed its control socket");
+    return absl::InternalError("QEMU has closed its control socket");
   }
   if (process_.exit_code() == 0) return absl::CancelledError("QEMU has quit");
-  return absl::UnavailableError(
+  return absl::InternalError(
       absl::StrCat("QEMU has ended with ", process_.HowItEnded()));
 }
 
