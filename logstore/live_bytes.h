@@ -29,6 +29,7 @@ class LiveBytes {
     uint64_t tombstones = 0;    // bytes of them
     uint64_t expiring = 0;      // records with a lifetime, tombstones excluded
     uint64_t deleted_keys = 0;  // tombstones that are in the index
+    uint64_t large = 0;         // bytes of records above large_bytes()
   };
 
   // Keys with the reserved prefix, tombstones excluded.
@@ -41,6 +42,7 @@ class LiveBytes {
   explicit LiveBytes(const Pool& pool)
       : base_(pool.SlotBase(0)),
         shift_(std::countr_zero(pool.geometry().segment_bytes)),
+        large_bytes_(pool.geometry().segment_bytes / 64),
         slots_(pool.geometry().segment_slots) {}
 
   // The record, which is in a slot of the shard, counts from now on.
@@ -53,12 +55,14 @@ class LiveBytes {
     total_.live -= slots_[slot].live;
     total_.tombstones -= slots_[slot].tombstones;
     total_.deleted_keys -= slots_[slot].deleted_keys;
+    total_.large -= slots_[slot].large;
     slots_[slot] = {};
   }
 
   const Use& Of(uint32_t slot) const { return slots_[slot]; }
   // The sum over all slots.
   const Use& total() const { return total_; }
+  uint64_t large_bytes() const { return large_bytes_; }
   const Reserved& reserved() const { return reserved_; }
   // No record that counts expires before this time.
   uint64_t min_expiry() const { return min_expiry_; }
@@ -86,6 +90,10 @@ class LiveBytes {
     const auto bytes = sign * static_cast<int64_t>(OwnBytes(record));
     use.live += bytes;
     total_.live += bytes;
+    if (OwnBytes(record) > large_bytes_) [[unlikely]] {
+      use.large += bytes;
+      total_.large += bytes;
+    }
     if (record.key_bytes != 0 && KeyOf(record)[0] == kReservedPrefix[0]) {
       CountReserved(record, sign);
     }
@@ -107,6 +115,7 @@ class LiveBytes {
 
   const std::byte* const base_;
   const int shift_;
+  const uint64_t large_bytes_;
   std::vector<Use> slots_;
   Use total_;
   Reserved reserved_;

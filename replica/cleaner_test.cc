@@ -404,6 +404,22 @@ TEST(CleanerOfLargeSlotsTest, FullPoolGoesOnAfterAnyRestart) {
   }
 }
 
+TEST(CleanerOfLargeSlotsTest, OneLargeValueCostsLittleCapacity) {
+  TestStore store(40, 64 << 10);
+  const uint64_t capacity = store.state_->cleaner.capacity();
+  ASSERT_TRUE(store.Put("large", std::string(30 << 10, 'v')));
+  const std::string value(400, 'v');
+  int keys = 0;
+  while (store.state_->cleaner.fullness() < 850)
+    ASSERT_TRUE(store.Put(TestStore::Key(keys++), value));
+  Prng prng(1);
+  for (int i = 0; i < 30'000; ++i) {
+    store.Clean();
+    ASSERT_TRUE(store.Put(TestStore::Key(prng.Below(keys)), value));
+    ASSERT_GT(store.state_->cleaner.capacity(), capacity * 96 / 100) << i;
+  }
+}
+
 // Returns the mean bytes of the turns that copy, while so many puts come at
 // once.
 uint64_t BytesPerTurn(int batch) {

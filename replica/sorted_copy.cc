@@ -1,7 +1,10 @@
 #include "replica/sorted_copy.h"
 
+#include <algorithm>
+#include <utility>
 #include <vector>
 
+#include "common/hash.h"
 #include "common/planted_bug.h"
 #include "common/prefetch.h"
 #include "common/reserved_keys.h"
@@ -11,6 +14,16 @@ namespace whale::replica {
 namespace {
 
 constexpr size_t kBlocksFreedPerTurn = 512;
+constexpr size_t kBucketsFreedPerTurn = 16;
+// A bucket gets about the product of these two.
+constexpr uint32_t kKeysPerSample = 128;
+constexpr size_t kSamplesPerBucket = 8;
+constexpr size_t kBoundsPerTurn = 512;
+constexpr size_t kMinKeysForBuckets = 50'000;
+constexpr size_t kKeysSweptPerTurn = 256;
+// Unless the copy grows, sweeps take about a hundredth of the time.
+constexpr int64_t kSweepPauseNsPerKey = 20'000;
+constexpr int64_t kMinSweepPauseNs = 1'000'000'000;
 
 // Of a volume only the head has a name that anybody looks for.
 bool IsSorted(std::string_view key) {
@@ -26,8 +39,10 @@ SortedCopy::SortedCopy(const ReplicaState* state, uint64_t* all_bytes,
 
 uint32_t SortedCopy::percent_built() const {
   if (!has_keys()) return 0;
-  return static_cast<uint32_t>(uint64_t{built_.position} * 100 /
-                               wire::kListEnd);
+  if (phase_ == Phase::kReady) return 100;
+  const auto walked =
+      static_cast<uint32_t>(uint64_t{built_.position} * 100 / wire::kListEnd);
+  return buckets_ ? (walked + buckets_->percent_taken()) / 2 : walked;
 }
 
 uint64_t SortedCopy::LiveKeys() const {
@@ -37,7 +52,7 @@ uint64_t SortedCopy::LiveKeys() const {
 void SortedCopy::OnScan(int64_t now_ns) {
   if (!has_keys()) return;
   scanned_at_ns_ = now_ns;
-  if (built_ == logstore::Index::Cursor()) BuildPage();
+  if (built_ == logstore::Index::Cursor()) Build();
 }
 
 bool SortedCopy::Turn(int64_t now_ns, bool may_be_primary) {
@@ -48,14 +63,41 @@ bool SortedCopy::Turn(int64_t now_ns, bool may_be_primary) {
     phase_ = Phase::kUnused;
     Count();
   }
-  if (phase_ == Phase::kReady) return false;
+  if (phase_ == Phase::kReady) return Sweep(now_ns);
   if (phase_ == Phase::kBuilding) {
-    BuildPage();
+    Build();
     return true;
   }
+  if (buckets_ && buckets_->EraseSome(kBucketsFreedPerTurn)) return true;
   if (keys_.EraseSome(kBlocksFreedPerTurn)) return true;
   if (phase_ == Phase::kUnused) phase_ = Phase::kGone;
   return false;
+}
+
+void SortedCopy::Build() {
+  if (built_.at_end() && buckets_) {
+    buckets_->TakeLast([this](auto keys) { keys_.InsertSorted(keys); });
+    if (buckets_->size() == 0) buckets_.reset();
+  } else if (!buckets_ && state_->index.size() >= kMinKeysForBuckets &&
+             built_.position >= wire::kListEnd / kKeysPerSample) {
+    ChooseBounds();
+  } else {
+    BuildPage();
+  }
+  if (has_keys()) CheckMemory();
+  if (built_.at_end() && !buckets_ && has_keys()) phase_ = Phase::kReady;
+}
+
+// The index is in the order of hashes, so the keys so far are a random sample.
+void SortedCopy::ChooseBounds() {
+  auto at = keys_.Seek(bounds_.empty() ? std::string_view() : bounds_.back());
+  for (size_t i = 0; i <= kBoundsPerTurn * kSamplesPerBucket; ++i, at.Next()) {
+    if (at.at_end()) {
+      buckets_.emplace(std::exchange(bounds_, {}));
+      return;
+    }
+    if (i > 0 && i % kSamplesPerBucket == 0) bounds_.emplace_back(at.key());
+  }
 }
 
 void SortedCopy::BuildPage() {
@@ -65,10 +107,43 @@ void SortedCopy::BuildPage() {
     Prefetch(entry.record);
     Prefetch(reinterpret_cast<const std::byte*>(entry.record) + 64);
   }
+  std::vector<std::string_view> keys;
+  keys.reserve(page.size());
   for (const auto& entry : page) {
-    if (!IsDead(*entry.record)) Insert(logstore::KeyOf(*entry.record));
+    const std::string_view key = logstore::KeyOf(*entry.record);
+    if (!IsDead(*entry.record) && IsSorted(key)) keys.push_back(key);
   }
-  if (built_.at_end() && phase_ == Phase::kBuilding) phase_ = Phase::kReady;
+  if (buckets_) return buckets_->Add(keys);
+  for (const std::string_view key : keys) keys_.Insert(key);
+}
+
+bool SortedCopy::Sweep(int64_t now_ns) {
+  // It must be faster than the writers.
+  size_t left = kKeysSweptPerTurn + 4 * std::exchange(inserts_, 0);
+  if (!sweep_from_) {
+    const bool may_have_dead =
+        has_deleted_keys_ ||
+        state_->live.min_expiry() <= state_->time.committed_ms();
+    if (!may_have_dead ||
+        (now_ns < sweep_at_ns_ && counted_bytes_ < sweep_at_bytes_))
+      return false;
+    has_deleted_keys_ = false;
+    left = kKeysSweptPerTurn;
+  }
+  std::vector<std::string> dead;
+  auto at = keys_.Seek(sweep_from_.value_or(""));
+  for (; left > 0 && !at.at_end(); --left, at.Next()) {
+    const logstore::RecordHeader* record =
+        state_->index.Find(HashKey(at.key()), at.key());
+    if (record == nullptr || IsDead(*record)) dead.emplace_back(at.key());
+  }
+  sweep_from_.reset();
+  if (!at.at_end()) sweep_from_ = at.key();
+  for (const std::string& key : dead) Erase(key);
+  sweep_at_ns_ = now_ns + kMinSweepPauseNs +
+                 kSweepPauseNsPerKey * static_cast<int64_t>(LiveKeys());
+  sweep_at_bytes_ = counted_bytes_ + counted_bytes_ / 4;
+  return sweep_from_.has_value();
 }
 
 bool SortedCopy::IsDead(const logstore::RecordHeader& record) const {
@@ -92,9 +167,17 @@ void SortedCopy::OnApplied(const logstore::RecordHeader& record,
 void SortedCopy::Insert(std::string_view key) {
   if (!has_keys() || !IsSorted(key)) return;
   keys_.Insert(key);
+  ++inserts_;
+  CheckMemory();
+}
+
+void SortedCopy::CheckMemory() {
   Count();
   if (*all_bytes_ <= max_bytes_) return;
-  phase_ = Phase::kTooLarge;
+  // A new copy has no expired keys, and may fit.
+  const bool may_fit = phase_ == Phase::kReady &&
+                       state_->live.min_expiry() <= state_->time.committed_ms();
+  phase_ = may_fit ? Phase::kUnused : Phase::kTooLarge;
   too_many_keys_ = LiveKeys();
   Count();
 }
@@ -102,11 +185,15 @@ void SortedCopy::Insert(std::string_view key) {
 void SortedCopy::Erase(std::string_view key) {
   if (!has_keys()) return;
   keys_.Erase(key);
+  has_deleted_keys_ |= buckets_.has_value();
   Count();
 }
 
 void SortedCopy::Count() {
-  const uint64_t bytes = has_keys() ? keys_.memory_bytes() : 0;
+  const uint64_t bytes =
+      has_keys()
+          ? keys_.memory_bytes() + (buckets_ ? buckets_->memory_bytes() : 0)
+          : 0;
   *all_bytes_ += bytes - counted_bytes_;
   counted_bytes_ = bytes;
 }

@@ -4,16 +4,23 @@
 // It has at least the live keys, and only their names: the index decides what
 // exists. So overwrites and the cleaner's moves cost nothing here. It is built
 // and freed in short steps, between which the server does its other work.
+// The first keys of a large shard are a sample, by which the others are sorted
+// in bulk. Keys expire without a record, so a sweep looks for them now and
+// then.
 //
 // Thread-safety: none. Pure but for the pool's memory.
 #ifndef WHALE_REPLICA_SORTED_COPY_H_
 #define WHALE_REPLICA_SORTED_COPY_H_
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "logstore/index.h"
 #include "logstore/record.h"
+#include "replica/key_buckets.h"
 #include "replica/replica_state.h"
 #include "replica/sorted_keys.h"
 
@@ -70,7 +77,12 @@ class SortedCopy {
     return phase_ == Phase::kBuilding || phase_ == Phase::kReady;
   }
   uint64_t LiveKeys() const;
+  void Build();
   void BuildPage();
+  void ChooseBounds();
+  // Returns true if the sweep continues.
+  bool Sweep(int64_t now_ns);
+  void CheckMemory();
   void Insert(std::string_view key);
   // Brings `*all_bytes_` up to date. What is being freed does not count.
   void Count();
@@ -82,6 +94,13 @@ class SortedCopy {
   Phase phase_ = Phase::kBuilding;
   logstore::Index::Cursor built_;
   SortedKeys keys_;
+  std::vector<std::string> bounds_;  // for `buckets_`, while they are chosen
+  std::optional<KeyBuckets> buckets_;
+  bool has_deleted_keys_ = false;          // that were in a bucket
+  std::optional<std::string> sweep_from_;  // during a sweep
+  size_t inserts_ = 0;                     // since the last turn
+  int64_t sweep_at_ns_ = 0;
+  uint64_t sweep_at_bytes_ = 0;
   int64_t scanned_at_ns_ = 0;   // the last scan that was not refused for memory
   uint64_t too_many_keys_ = 0;  // in kTooLarge
 };

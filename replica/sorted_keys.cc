@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <utility>
+#include <vector>
 
 namespace whale::replica {
 namespace {
@@ -112,6 +113,52 @@ void SortedKeys::Insert(std::string_view key) {
     StoreKey(key, &keys[offset]);
     return;
   }
+}
+
+void SortedKeys::InsertSorted(std::span<const std::string_view> keys) {
+  std::vector<std::string_view> merged;
+  while (!keys.empty()) {
+    const auto block = BlockOf(keys.front());
+    const std::string old = block->second;
+    const auto take_below = [&](std::string_view bound) {
+      const size_t count =
+          bound.empty() ? keys.size()
+                        : std::ranges::lower_bound(keys, bound) - keys.begin();
+      std::ranges::copy(keys.first(count), std::back_inserter(merged));
+      keys = keys.subspan(count);
+    };
+    merged.clear();
+    for (size_t at = 0; at < old.size(); at += StoredBytes(merged.back())) {
+      take_below(KeyAt(old, at));
+      merged.push_back(KeyAt(old, at));
+    }
+    const auto next = std::next(block);
+    take_below(next == blocks_.end() ? std::string_view() : next->first);
+    merged.erase(std::unique(merged.begin(), merged.end()), merged.end());
+    Refill(block, merged);
+  }
+}
+
+// Full blocks would all split at their next key.
+void SortedKeys::Refill(Blocks::iterator block,
+                        std::span<const std::string_view> keys) {
+  constexpr size_t kFilledBytes = kBlockCapacity * 7 / 8;
+  std::string bound = block->first;
+  RemoveBlock(block);
+  std::string bytes;
+  for (size_t i = 0, first = 0; i < keys.size(); ++i) {
+    const size_t stored = StoredBytes(keys[i]);
+    if (i >= first + 2 && (bytes.size() >= kFilledBytes ||
+                           bytes.size() + stored > kBlockCapacity)) {
+      AddBlock(bound, bytes);
+      bound = Separator(keys[i - 1], keys[i]);
+      bytes.clear();
+      first = i;
+    }
+    bytes.resize(bytes.size() + stored);
+    StoreKey(keys[i], &bytes[bytes.size() - stored]);
+  }
+  AddBlock(bound, bytes);
 }
 
 // Keys that come in ascending order leave full blocks behind.

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -48,6 +49,8 @@ class SortedKeys {
   // kMaxKeyBytes bytes, and is no view of this set.
   void Insert(std::string_view key);
   void Erase(std::string_view key);
+  // As Insert for each, and much faster for neighbors. REQUIRES: they ascend.
+  void InsertSorted(std::span<const std::string_view> keys);
   // Erases the keys of the last `blocks` blocks. Returns false once all are
   // gone.
   bool EraseSome(size_t blocks);
@@ -60,6 +63,8 @@ class SortedKeys {
  private:
   Blocks::iterator BlockOf(std::string_view key);
   void AddBlock(std::string_view bound, std::string_view keys);
+  // Replaces the block by as many as the ascending keys need.
+  void Refill(Blocks::iterator block, std::span<const std::string_view> keys);
   void RemoveBlock(Blocks::iterator block);
   // `is_appended`: the key that needs the space follows all keys of the set.
   // REQUIRES: the block has two keys or more.

@@ -8,6 +8,7 @@
 
 #include "common/prng.h"
 #include "common/units.h"
+#include "replica/key_buckets.h"
 
 namespace whale::replica::sorted_keys_test {
 namespace {
@@ -97,6 +98,33 @@ TEST(SortedKeysTest, IsFreedInSteps) {
   EXPECT_GE(steps, 5);
   EXPECT_TRUE(keys.Seek("").at_end());
   EXPECT_EQ(keys.memory_bytes(), empty_bytes);
+}
+
+TEST(SortedKeysTest, TakesBucketsBesideKeysThatItHas) {
+  for (uint64_t seed = 0; seed < 30; ++seed) {
+    Prng random(seed);
+    const auto next = [&] {
+      return seed % 2 == 0 && random.Chance(0.95)
+                 ? YcsbKey(random)
+                 : RandomKey(random, 1 + seed * 130);
+    };
+    SortedKeys keys;
+    std::set<std::string> model;
+    while (model.size() < seed) keys.Insert(*model.insert(next()).first);
+    KeyBuckets buckets({model.begin(), model.end()});
+    for (int i = 0; i < 1000; ++i) {
+      const std::string_view key = *model.insert(next()).first;
+      buckets.Add({&key, 1});
+    }
+    while (buckets.size() > 0) {
+      buckets.TakeLast([&](auto sorted) { keys.InsertSorted(sorted); });
+      keys.Insert(*model.insert(next()).first);
+    }
+    ASSERT_EQ(From(keys, ""), std::vector(model.begin(), model.end())) << seed;
+    for (const std::string& key : model) keys.Erase(key);
+    EXPECT_EQ(keys.memory_bytes() + buckets.memory_bytes(),
+              SortedKeys().memory_bytes());
+  }
 }
 
 }  // namespace
