@@ -61,9 +61,11 @@ CoordinatorLoop::~CoordinatorLoop() { Stop(); }
 
 void CoordinatorLoop::Start(
     absl::AnyInvocable<void(const SendDirective&)> send,
-    absl::AnyInvocable<void(const ChangeRecord&)> on_change) {
+    absl::AnyInvocable<void(const ChangeRecord&)> on_change,
+    std::function<void(const std::string&)> on_warning) {
   send_ = std::move(send);
   on_change_ = std::move(on_change);
+  on_warning_ = std::move(on_warning);
   thread_ = std::thread([this] { Run(); });
 }
 
@@ -442,11 +444,22 @@ void CoordinatorLoop::SetPolicy(proto::SetPolicyRequest request,
       (*shared)(status);
       return;
     }
+    std::vector<std::string> warnings = std::exchange(effects->warnings, {});
+    for (std::string& warning : warnings) {
+      if (request.fields().empty())
+        warning += "; a request without `fields` replaces the whole policy";
+      if (on_warning_) on_warning_(warning);
+    }
+    auto warn = [shared, warnings](absl::StatusOr<proto::AdminReply> reply) {
+      if (reply.ok())
+        reply->mutable_warnings()->Add(warnings.begin(), warnings.end());
+      (*shared)(std::move(reply));
+    };
     proto::CheckPlanRequest check;
     *check.mutable_policy() = request;
     policy_waits_.push_back({std::move(check),
                              now_ns + std::min(wait_ns, kMaxWaitNs),
-                             std::move(*shared)});
+                             std::move(warn)});
   });
   if (!taken) (*shared)(Stopping());
 }

@@ -12,6 +12,7 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -45,7 +46,8 @@ class CoordinatorLoop {
   // `send` delivers a directive, or drops it; `on_change` is told of every
   // change that is over.
   void Start(absl::AnyInvocable<void(const SendDirective&)> send,
-             absl::AnyInvocable<void(const ChangeRecord&)> on_change = {});
+             absl::AnyInvocable<void(const ChangeRecord&)> on_change = {},
+             std::function<void(const std::string&)> on_warning = {});
   // `amend` adds to each status what the core cannot know. Call before Start.
   void AmendStatus(absl::AnyInvocable<void(proto::ClusterStatus*)> amend) {
     amend_status_ = std::move(amend);
@@ -152,6 +154,7 @@ class CoordinatorLoop {
   Gateways gateways_;
   absl::AnyInvocable<void(const SendDirective&)> send_;
   absl::AnyInvocable<void(const ChangeRecord&)> on_change_;
+  std::function<void(const std::string&)> on_warning_;
   absl::AnyInvocable<void(proto::ClusterStatus*)> amend_status_;
   std::vector<MapWait> map_waits_;
   std::vector<PlanWait> plan_waits_;

@@ -111,7 +111,8 @@ absl::Status CoordinatorServer::Lead() {
   loop->Start([rpc](const SendDirective& directive) { rpc->Send(directive); },
               [this](const ChangeRecord& record) {
                 if (options_.on_change) options_.on_change(record);
-              });
+              },
+              options_.on_warning);
   rpc->Serve(loop, "");
   const std::lock_guard lock(mutex_);
   loop_ = std::move(loop);

@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "common/hash_range.h"
 #include "common/unit_text.h"
+#include "common/units.h"
 #include "common/version.h"
 #include "control/core/workers.h"
 
@@ -87,6 +88,13 @@ std::string CapacityAdvice(const proto::StoredState& plan,
   if (!capacity.idle_servers().empty()) {
     absl::StrAppend(&advice, "; no replica is on ",
                     NamedServers(capacity.idle_servers()));
+  }
+  // A record never crosses the end of a segment.
+  if (plan.segment_bytes() == 2 * kMaxValueBytes) {
+    absl::StrAppend(
+        &advice,
+        ". Values of 4 MiB can use only half of the space: store them in parts "
+        "of up to 512 KiB, or create the cluster with --segment-bytes 64MiB");
   }
   return advice;
 }

@@ -17,6 +17,7 @@
 #include "control/core/plan/misfits.h"
 #include "control/core/plan/progress.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/plan/weaker_policy.h"
 #include "control/core/plans.h"
 #include "control/core/policy.h"
 #include "control/core/shard_status.h"
@@ -73,6 +74,9 @@ absl::StatusOr<std::string> CoordinatorCore::Change(Plan plan, int64_t now_ns,
   for (int s = 0; s < std::min(before.shards_size(), planned.shards_size());
        ++s) {
     UpdateOutgoing(before.shards(s), planned.mutable_shards(s));
+  }
+  for (const std::string& warning : WeakerGuarantees(before, planned)) {
+    effects->warnings.push_back(warning);
   }
   leases_.NoteConfigured(planned.longest_lease_us());
   *state_.Edit() = std::move(planned);

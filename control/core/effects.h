@@ -39,6 +39,7 @@ struct Effects {
   std::vector<SendDirective> directives;
   std::optional<StoreState> store;
   std::vector<TicketIssued> tickets;
+  std::vector<std::string> warnings;  // for the log
 };
 
 }  // namespace whale::control

@@ -77,6 +77,16 @@ class AdminApiTest(unittest.TestCase):
         return services.ClusterStub(self.channel).GetMap(
             pb.GetMapRequest(), metadata=bearer("read-only")).shards
 
+    def test_lower_durability_is_told_and_logged(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        request = pb.SetPolicyRequest(policy=pb.Policy(lease_us=20_000_000))
+        first, second = (str(services.AdminStub(self.channel).UpdatePolicy(
+            request, metadata=bearer("admin")).warnings) for _ in range(2))
+        self.assertIn("mirrors falls from 1 to 0", first)
+        self.assertNotIn("falls", second)
+        self.assertIn("mirrors falls from 1 to 0", self.cluster.log(COORDINATOR))
+
     def test_example_replaces_a_member(self):
         self.cluster.start(1, 2, 3)
         wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
