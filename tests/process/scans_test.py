@@ -44,6 +44,27 @@ class ScansTest(unittest.TestCase):
     def lines(self, *words):
         return self.cluster.tool(*words).stdout.splitlines()
 
+    def test_printed_keys_continue_a_scan(self):
+        self.start()
+        for key in (b"a\\b", b"a\\c", b"b\0", b"b\tc", b"c"):
+            self.client.put(key, "")
+        printed = self.lines("scan", "--keys-only")
+        for at in (0, 1, 3):
+            self.assertEqual(self.lines("scan", "--keys-only", "--after-escaped",
+                                        printed[at].decode()), printed[at + 1:])
+        self.assertEqual(self.lines("scan", "--keys-only", "--after-base64", "YgA="), printed[3:])
+        self.assertIn(b"--after-escaped",
+                      self.cluster.tool("scan", "--after", printed[0].decode()).stderr)
+
+    def test_bulk_sort_has_all_keys_and_loses_the_expired(self):
+        self.start()
+        keys = sorted(self.load(b"k", 110_000))
+        self.assertTrue(self.lines("scan", "--keys-only") == keys)
+        before = self.metric("scan_memory_bytes")
+        for i in range(2000):
+            self.client.put(b"x%d" % i + b"x" * 1000, "", ttl=0.1)
+        wait_for("the sweep", lambda: self.metric("scan_memory_bytes") < before + 10_000)
+
     def test_python_and_the_command_return_ranges_in_order(self):
         self.start()
         keys = self.load(b"k", 2500)

@@ -3,6 +3,8 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "common/key_order.h"
 #include "gateway/database_keys.h"
 #include "tools/commands/operation.h"
@@ -18,6 +20,8 @@ struct ScanFlags {
   ClusterFlags cluster;
   ScanOptions scan;
   std::string after;
+  std::string after_escaped;
+  std::string after_base64;
   int database = 0;
   bool json = false;
 };
@@ -67,7 +71,39 @@ void PrintEntry(const ScanEntry& entry, bool is_first, const ScanFlags& flags) {
                                             entry.value, 0, entry.typed));
 }
 
-int RunScan(const ScanFlags& flags) {
+absl::Status TakeEscapedKey(ScanFlags* flags) {
+  const absl::StatusOr<std::string> meant = UnescapeField(flags->after);
+  if (meant.ok() && *meant != flags->after) {
+    PrintNote(
+        "whale: warning: --after takes its backslashes literally; for a key as "
+        "whale scan has printed it, use --after-escaped");
+  }
+  if (flags->after_escaped.empty() && flags->after_base64.empty())
+    return absl::OkStatus();
+  if (!flags->after.empty() ||
+      (!flags->after_escaped.empty() && !flags->after_base64.empty())) {
+    return absl::InvalidArgumentError(
+        "give only one of --after, --after-escaped and --after-base64");
+  }
+  if (!flags->after_base64.empty()) {
+    return absl::Base64Unescape(flags->after_base64, &flags->after)
+               ? absl::OkStatus()
+               : absl::InvalidArgumentError(
+                     "--after-base64 is not base64; for a plain key, use "
+                     "--after");
+  }
+  absl::StatusOr<std::string> key = UnescapeField(flags->after_escaped);
+  if (!key.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--after-escaped: ", key.status().message()));
+  }
+  flags->after = *std::move(key);
+  return absl::OkStatus();
+}
+
+int RunScan(ScanFlags flags) {
+  if (const absl::Status taken = TakeEscapedKey(&flags); !taken.ok())
+    return PrintError(taken);
   const absl::StatusOr<ScanOptions> options = ScanOptionsOf(flags);
   if (!options.ok()) return PrintError(options.status());
   const auto client = ConnectTo(flags.cluster);
@@ -91,14 +127,18 @@ void RegisterScan(Program& program) {
       "scan", "Prints a range of keys in order, with their values",
       "One line for each key, in ascending byte order: the key, a tab and the "
       "value, escaped as whale\ndump does, without TTLs. It is no snapshot. "
-      "The first scan makes each primary sort its keys,\nwhich takes a few "
-      "seconds for each million; raise --timeout if that is too long.");
+      "The first scan makes each primary sort its keys,\nwhich takes up to a "
+      "second for each million; raise --timeout if that is too long.");
   auto flags = std::make_shared<ScanFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
   command.options.AddString("start", &flags->scan.start, "the first key");
-  command.options.AddString("after", &flags->after,
-                            "begin after this key, such as the last one of an "
-                            "earlier scan");
+  command.options.AddString("after", &flags->after, "begin after this key");
+  command.options.AddString("after-escaped", &flags->after_escaped,
+                            "the same for a key as this command prints it, "
+                            "such as the last one of a page");
+  command.options.AddString(
+      "after-base64", &flags->after_base64,
+      "the same in base64, for keys that a shell cannot pass");
   command.options.AddString("end", &flags->scan.end, "stop before this key");
   command.options.AddString("prefix", &flags->scan.prefix,
                             "only keys that begin with this");
