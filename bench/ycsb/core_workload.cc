@@ -19,7 +19,7 @@ constexpr uint64_t kMaxScanLength = 10'000'000;
 
 void ReadCounts(PropertyReader& in, RunOptions* run) {
   run->records =
-      in.Count("recordcount", 1, kMaxRecordCount).value_or(run->records);
+      in.Count("recordcount", 0, kMaxRecordCount).value_or(run->records);
   run->threads = static_cast<uint32_t>(
       in.Count("threadcount", 1, 1024).value_or(run->threads));
   if (const auto rate = in.Count("target", 0, 1'000'000'000)) {
@@ -40,7 +40,8 @@ void ReadRecords(PropertyReader& in, RunOptions* run) {
   RecordRange& range = run->range;
   range.first = in.Count("insertstart", 0, kMaxRecordCount).value_or(0);
   range.count = in.Count("insertcount", 1, kMaxRecordCount).value_or(0);
-  if (range.first >= run->records || range.first + range.count > run->records) {
+  if ((range.first != 0 && range.first >= run->records) ||
+      range.first + range.count > run->records) {
     in.Fail({"insertstart", "insertcount"},
             absl::StrCat("the records from insertstart on, and insertcount of "
                          "them, must be among the ",
@@ -183,13 +184,17 @@ absl::StatusOr<CoreWorkload> ReadCoreWorkload(const Properties& properties,
                                               const RunOptions& base) {
   PropertyReader in(properties);
   CoreWorkload core{.run = base};
-  if (!absl::EndsWith(in.Text("workload").value_or(".CoreWorkload"),
-                      ".CoreWorkload")) {
+  const std::string name = in.Text("workload").value_or("core");  // of go-ycsb
+  if (name != "core" && !absl::EndsWith(name, ".CoreWorkload")) {
     in.Fail({"workload"}, "only site.ycsb.workloads.CoreWorkload can be run");
   }
   ReadCounts(in, &core.run);
   ReadRecords(in, &core.run);
   ReadMix(in, &core.run.workload);
+  if (core.run.records == 0 && core.run.workload.inserts != 1) {
+    in.Fail({"recordcount"},
+            "without records, only inserts can run; give at least 1");
+  }
   ReadDistribution(in, &core.run.workload);
   ReadScans(in, &core.run.workload);
   ReadFields(in, &core.run);

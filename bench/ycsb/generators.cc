@@ -16,11 +16,18 @@ constexpr double kScrambledZeta = 26.46902820178302;
 
 // Terms first + 1 .. last of zeta(last, theta).
 double ZetaTerms(uint64_t first, uint64_t last, double theta) {
+  // After so many terms, the integral is exact to ten digits.
+  constexpr uint64_t kSummedTerms = 10'000;
+  const uint64_t summed = first + std::min(last - first, kSummedTerms);
   double sum = 0;
-  for (uint64_t i = first + 1; i <= last; ++i) {
+  for (uint64_t i = first + 1; i <= summed; ++i) {
     sum += std::pow(static_cast<double>(i), -theta);
   }
-  return sum;
+  if (summed == last) return sum;
+  const auto integral = [theta](uint64_t term) {
+    return std::pow(static_cast<double>(term) + 0.5, 1 - theta) / (1 - theta);
+  };
+  return sum + integral(last) - integral(summed);
 }
 
 constexpr std::string_view kKeyPrefix = "user";

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "bench/monotonic.h"
 
 namespace whale::bench::ycsb {
@@ -197,9 +198,15 @@ void Worker::OnRead(uint32_t slot, const absl::StatusOr<std::string>& value) {
   Slot& s = slots_[slot];
   const bool ok = Count(OperationKind::kRead, value.status(), s.start_ns);
   if (ok && !values_.Matches(s.number, *value)) {
-    CountWrongValue(OperationKind::kRead,
-                    "the bytes read under " + std::string(keys_.Of(s.number)) +
-                        " were never written under that key");
+    const std::string key(keys_.Of(s.number));
+    CountWrongValue(
+        OperationKind::kRead,
+        value->size() == values_.value_bytes()
+            ? "the bytes read under " + key +
+                  " were never written under that key"
+            : absl::StrCat("the value of ", key, " has ", value->size(),
+                           " bytes, and is none that this run would write; "
+                           "give the fieldcount and fieldlength of the load"));
   }
   if (s.kind == OperationKind::kRead) {
     Finish(slot);

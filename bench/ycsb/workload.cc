@@ -115,6 +115,7 @@ Chooser::Chooser(const Workload& workload, InsertSequence* sequence,
               ? Lengths::Skewed(workload.min_scan_length,
                                 workload.max_scan_length)
               : Lengths(workload.min_scan_length, workload.max_scan_length)) {
+  if (workload.inserts == 1 && count_ == 0) return;  // it chooses no record
   WHALE_CHECK(count_ > 0);
   if (workload.distribution == Distribution::kLatest) {
     latest_.emplace(sequence->stored());

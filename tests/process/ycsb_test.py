@@ -44,6 +44,15 @@ class YcsbTest(unittest.TestCase):
                                    "--pipeline", 16, "-p", "dataintegrity=true")["phases"]
             self.assertEqual((sorted(phase["kinds"]), phase["operations"]), (kinds.split(), 300))
 
+    def test_properties_mean_what_they_do_in_ycsb_or_warn(self):
+        def run(text, code=0):
+            return self.ycsb("--phase", "run", *(f"-p{word}" for word in text.split()), code=code)
+        inserts = "recordcount=0 insertproportion=1 readproportion=0 updateproportion=0"
+        self.assertIn(b"[INSERT], Return=OK, 1000", run(inserts).stdout)
+        self.assertIn(b"only inserts", run("recordcount=0", code=2).stderr)
+        self.assertIn(b"readproportion=0.95", run("workload=core").stderr)
+        self.assertIn(b"fieldlength", run("fieldlength=50 updateproportion=0", code=2).stderr)
+
     def test_properties_take_effect_or_are_named(self):
         file = self.directory / "workload"
         file.write_bytes(WORKLOAD.encode())

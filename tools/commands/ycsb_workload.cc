@@ -78,6 +78,13 @@ absl::StatusOr<ycsb::CoreWorkload> ResolveYcsbWorkload(
         " has no property of YCSB's core workload; is it a workload file? "
         "Its lines look like recordcount=1000"));
   }
+  if (flags.files.empty() && !options.Given("workload") &&
+      properties.contains("workload")) {
+    core.warnings.emplace_back(
+        "without -P, properties that are not given are those of --workload a: "
+        "50 % reads, zipfian. YCSB's CoreWorkload has readproportion=0.95, "
+        "updateproportion=0.05 and requestdistribution=uniform");
+  }
   // Unlike the property, the flag may ask for no operations.
   if (options.Given("operations")) core.run.operations = run.operations;
   return core;
