@@ -106,6 +106,7 @@ CLI::App* Program::AppOf(const std::string& words) {
     if (nested) outer->require_subcommand(1);
     app = outer->add_subcommand(nested ? words.substr(blank + 1) : words);
     app->footer(kFooter);
+    app->group(nested ? "Subcommands" : topic_);
   }
   return app;
 }

@@ -44,6 +44,8 @@ class Program {
 
   // Says what the commands that begin with `words` have in common.
   void Group(const std::string& words, const std::string& summary);
+  // `whale --help` lists the commands that are added next under this heading.
+  void BeginTopic(const std::string& heading) { topic_ = heading; }
 
   // Returns the exit code: kExitError also if output could not be written.
   int Main(int argc, const char* const* argv, const Environment& environment);
@@ -70,6 +72,7 @@ class Program {
   std::unique_ptr<CLI::App> app_;
   std::map<std::string, CLI::App*> apps_;  // by words; owned by app_
   std::deque<Command> commands_;
+  std::string topic_ = "Subcommands";
 };
 
 // Runs the command that the arguments name; returns the exit code.

@@ -39,17 +39,19 @@ LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
 
 
 def help_rows(text: str) -> Iterator[tuple[str, str]]:
-    """Yields the heading and the left column of each row of a help text."""
+    """Yields the heading and the left column of each row of a help text, in the
+    form of releases before version 14: one heading for commands, and =DEFAULT."""
     heading = ""
-    for line in text.splitlines():
+    for entry in re.split(r"\n(?!   )", text):
+        line = entry.partition("\n")[0]
         if not line.startswith(" "):
-            heading = line
-        elif re.fullmatch(r"  --\S+ \S+", line):
-            yield heading, line.strip()
-        elif line[2] != " ":
-            has_text = line[DESCRIPTION_COLUMN - 1:].startswith(" ")
-            yield heading, (line[:DESCRIPTION_COLUMN] if has_text
-                            else line).strip()
+            heading = "Subcommands:" if line.startswith("Commands ") else line
+            continue
+        has_text = line[DESCRIPTION_COLUMN - 1:].startswith(" ")
+        if has_text and not re.fullmatch(r"  --\S+ \S+", line):
+            line = line[:DESCRIPTION_COLUMN]
+        default = re.search(r"\(default: (.*)\)$", " ".join(entry.split()))
+        yield heading, line.strip() + (f"={default[1]}" if default else "")
 
 
 def command_line(whale: str, *words: str) -> Iterator[str]:

@@ -5,10 +5,12 @@ namespace whale::tools {
 
 int RunWhale(int argc, char** argv) {
   Program program;
+  program.BeginTopic("Commands that run a cluster");
   RegisterDev(program);
   RegisterServe(program);
   RegisterCoordinator(program);
   RegisterRedis(program);
+  program.BeginTopic("Commands for keys");
   RegisterPut(program);
   RegisterGet(program);
   RegisterDelete(program);
@@ -17,21 +19,25 @@ int RunWhale(int argc, char** argv) {
   RegisterList(program);
   RegisterScan(program);
   RegisterWatch(program);
+  program.BeginTopic("Commands for operators");
   RegisterStatus(program);
   RegisterAdmin(program);
-  RegisterVolume(program);
-  RegisterVolumeServe(program);
-  RegisterVolumeRun(program);
-  RegisterVm(program);
+  RegisterDoctor(program);
+  RegisterLog(program);
+  program.BeginTopic("Commands for files and backups");
   RegisterLoad(program);
   RegisterDump(program);
   RegisterBackup(program);
   RegisterRestore(program);
+  program.BeginTopic("Commands for volumes");
+  RegisterVolume(program);
+  RegisterVolumeServe(program);
+  RegisterVolumeRun(program);
+  RegisterVm(program);
+  program.BeginTopic("Commands for measuring");
   RegisterBenchYcsb(program);
   RegisterBenchPersist(program);
   RegisterBenchMirror(program);
-  RegisterDoctor(program);
-  RegisterLog(program);
   return program.Main(argc, argv, ProcessEnvironment());
 }
 

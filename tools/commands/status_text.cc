@@ -165,6 +165,24 @@ std::string DisksText(const proto::ClusterStatus& status) {
   return text;
 }
 
+std::string VerdictLine(const proto::ClusterStatus& status) {
+  const auto& shards = status.map().shards();
+  if (shards.empty()) return "unavailable: no shard serves\n";
+  const auto stopped =
+      std::ranges::count(shards, false, &proto::ShardEntry::active);
+  if (stopped > 0)
+    return absl::StrCat("unavailable: ", stopped, " of ", shards.size(),
+                        " shards cannot serve\n");
+  if (!status.not_whole().empty()) {
+    return absl::StrCat(
+        "degraded: every shard serves, but replicas or values are missing in ",
+        status.not_whole_size(), " of ", shards.size(), "\n");
+  }
+  return absl::StrCat(
+      "healthy: every shard serves with all its replicas",
+      status.warnings().empty() ? "" : "; see the notices below", "\n");
+}
+
 std::string TroublesText(const proto::ClusterStatus& status) {
   std::string text;
   for (const std::string& warning : status.warnings()) {
@@ -244,7 +262,7 @@ std::string_view SurvivesText(std::string_view survives) {
 std::string StatusText(const proto::ClusterStatus& status) {
   const proto::ClusterMap& map = status.map();
   std::string text = absl::StrCat(
-      TroublesText(status), "cluster ",
+      VerdictLine(status), TroublesText(status), "cluster ",
       map.cluster_uuid().empty() ? "not formed yet"
                                  : absl::BytesToHexString(map.cluster_uuid()),
       ", ", status.coordinator(), "\n", VersionText(status), "\n");

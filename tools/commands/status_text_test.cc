@@ -166,5 +166,15 @@ TEST(StatusWaits, AreSummedByReason) {
           "\nwrite waits since the servers started: pacing 4, window 8\n"));
 }
 
+TEST(StatusVerdictTest, IsTheFirstLine) {
+  proto::ClusterStatus status = Sample();
+  EXPECT_THAT(StatusText({}), testing::StartsWith("unavailable: no shard"));
+  EXPECT_THAT(StatusText(status), testing::StartsWith("unavailable: 1 of 1"));
+  status.mutable_map()->mutable_shards(0)->set_active(true);
+  EXPECT_THAT(StatusText(status), testing::StartsWith("healthy: "));
+  status.add_not_whole(0);
+  EXPECT_THAT(StatusText(status), testing::StartsWith("degraded: "));
+}
+
 }  // namespace
 }  // namespace whale::tools::status_text_test

@@ -71,17 +71,20 @@ class WrappingFormatter : public CLI::Formatter {
   }
   std::string make_option(const CLI::Option* option,
                           bool is_positional) const override {
+    const std::string value = option->get_default_str();
     return HelpRow(
         make_option_name(option, is_positional) + make_option_opts(option),
-        make_option_desc(option));
+        make_option_desc(option) +
+            (value.empty() ? "" : " (default: " + value + ")"));
   }
   std::string make_subcommand(const CLI::App* command) const override {
     return HelpRow(command->get_name(), command->get_description());
   }
   std::string make_option_opts(const CLI::Option* option) const override {
     const std::string value = option->get_default_str();
+    if (value.empty()) return CLI::Formatter::make_option_opts(option);
     return absl::StrReplaceAll(CLI::Formatter::make_option_opts(option),
-                               {{" [" + value + "] ", "=" + value}});
+                               {{" [" + value + "] ", ""}, {"=" + value, ""}});
   }
   std::string make_footer(const CLI::App* /*app*/) const override { return ""; }
 };

@@ -20,6 +20,11 @@ class HelpPage:
     footer: str = ""
 
 
+def _with_default(name: str, description: str) -> Row:
+    text, found, default = description.rpartition(" (default: ")
+    return (f"{name}={default[:-1]}", text) if found else (name, description)
+
+
 def _parse_rows(lines: list[str]) -> list[Row]:
     description_column = 30
     rows: list[Row] = []
@@ -32,7 +37,7 @@ def _parse_rows(lines: list[str]) -> list[Row]:
                          line[description_column:]))
         else:
             rows.append((line.strip(), ""))
-    return rows
+    return [_with_default(*row) for row in rows]
 
 
 def _parse(words: list[str], text: str) -> HelpPage:
@@ -44,11 +49,13 @@ def _parse(words: list[str], text: str) -> HelpPage:
         title, *lines = blocks[0].split("\n")
         if not lines or not title.endswith(":"):
             break
+        if title.startswith("Commands "):
+            title = "Subcommands:"
         # A footer may begin with a list, too.
         if title not in ("Positionals:", "Subcommands:") \
                 and not lines[0].startswith("  -"):
             break
-        page.sections[title[:-1]] = _parse_rows(lines)
+        page.sections.setdefault(title[:-1], []).extend(_parse_rows(lines))
         del blocks[0]
     page.footer = "\n\n".join(blocks)
     return page

@@ -18,6 +18,10 @@ class HelpTest(unittest.TestCase):
     def test_nested_commands_are_found(self):
         self.assertLessEqual({"", "dev", "admin", "admin drain"}, set(PAGES))
 
+    def test_commands_are_grouped_and_defaults_named(self):
+        self.assertRegex(PAGES[""].text, r"Commands for keys:\n  put ")
+        self.assertRegex(PAGES["dev"].text, r"--port N +port .* \(default: 7400\)")
+
     def test_lines_fit(self):
         long = [f"{name}: {line}" for name, page in PAGES.items()
                 for line in page.text.splitlines() if len(line) > 100]
