@@ -74,7 +74,9 @@ file(CONFIGURE OUTPUT readme_example.cc CONTENT "#include <cstdlib>\n${example}"
 add_executable(process_test_readme ${CMAKE_CURRENT_BINARY_DIR}/readme_example.cc)
 target_link_libraries(process_test_readme PRIVATE whale_client)
 set(readme_test_arguments process_test_readme)
+set(python_examples_test_arguments process_test_examples_cpp process_test_examples_c)
 set(in_place_test_arguments process_test_in_place_writer)
+set(python_mixed_test_arguments process_test_check_histories)
 set(redis_test_arguments process_test_check_histories)
 set(c_client_test_arguments process_test_c_client whale_c process_test_other_grpc process_test_cpp_sdk)
 
@@ -112,6 +114,16 @@ if(NOT WHALE_SANITIZE)
   add_library(process_test_other_grpc MODULE process/other_grpc.c)
   add_library(process_test_cpp_sdk MODULE process/cpp_sdk.cc)
   target_link_libraries(process_test_cpp_sdk PRIVATE whale_client)
+  foreach(language cpp c)
+    add_custom_command(OUTPUT examples.${language}
+      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/examples.py ${language} examples.${language}
+      DEPENDS support/examples.py ${PROJECT_SOURCE_DIR}/docs/clients.md)
+    add_executable(process_test_examples_${language} ${CMAKE_CURRENT_BINARY_DIR}/examples.${language})
+  endforeach()
+  target_link_libraries(process_test_examples_cpp PRIVATE whale_client)
+  target_link_libraries(process_test_examples_c PRIVATE whale_c)
+  add_executable(process_test_canceled_thread process/programs/canceled_thread.c)
+  target_link_libraries(process_test_canceled_thread PRIVATE whale_c)
   set_tests_properties(volume_disk_test volume_pmem_test PROPERTIES COST 100)
   set_tests_properties(python_test python_transactions_test python_restart_test python_split_test
     python_split_data_test PROPERTIES ENVIRONMENT
