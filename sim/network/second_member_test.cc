@@ -115,6 +115,7 @@ TEST_F(SecondMemberTest, CopiedTailIsCutIfItsSourceIsLost) {
   cluster_->set_report_filter(nullptr);
   cluster_->network().KillConnectionsOf(2);
   Run(kSecond);
+  EXPECT_LT(ReportOf(3).committed(), end);
   PlugAll();
   ASSERT_TRUE(Serves()) << WhyNot();
   EXPECT_LT(Shard().start(), end);
