@@ -61,8 +61,8 @@ class ProgramsTest(unittest.TestCase):
         run(ROOT / "deploy/make_access.sh", access, "localhost")
         tls = ["--tls-ca", access / "ca.pem", "--tls-cert", access / "cert.pem",
                "--tls-key", access / "key.pem"]
-        self.cluster.coordinator_flags += tls
-        self.cluster.server_flags += tls
+        self.cluster.coordinator_flags += [*tls, "--tokens", access / "tokens"]
+        self.cluster.server_flags += [*tls, "--token-file", access / "server.token"]
         self.cluster.use_tcp()
         self.cluster.start()
         for kind in ("sync", "gthread --threads 4", "gevent"):

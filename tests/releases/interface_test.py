@@ -38,7 +38,7 @@ class InterfaceTest(unittest.TestCase):
     def test_changed_command_line_is_found(self):
         changed = self.work / "whale"
         changed.write_text(f"""#!/bin/sh
-{shlex.quote(WHALE)} "$@" | sed 's/^  --prefix /  --begins /; s/N=256 /N=512 /'
+{shlex.quote(WHALE)} "$@" | sed 's/^  --prefix /  --begins /; s/ 256)/ 512)/'
 """)
         changed.chmod(0o755)
         facts = [*interface.command_line(str(changed), "list"),

@@ -37,7 +37,7 @@ class HelpTest(unittest.TestCase):
         for name, page in PAGES.items():
             described = {flag.split()[0] for rows in page.sections.values()
                          for flag, description in rows if description}
-            flags = re.findall(r"^  (--[a-z-]+)", page.text, re.MULTILINE)
+            flags = re.findall(r"^  (--[a-z0-9-]+)", page.text, re.MULTILINE)
             self.assertLessEqual(set(flags), described, name)
 
 

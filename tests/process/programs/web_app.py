@@ -4,13 +4,15 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import whale
 
 
 def connect() -> whale.Client:
     return whale.connect(os.environ["ADDRESS"], timeout=60, tls_ca="ca.pem",
-                         tls_cert="cert.pem", tls_key="key.pem")
+                         tls_cert="cert.pem", tls_key="key.pem",
+                         token=Path("read-write.token").read_text().strip())
 
 
 with connect() as loading:
