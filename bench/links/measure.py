@@ -146,7 +146,8 @@ def plot(path: Path, sizes: list[int], columns: dict[str, list[float]], title: s
     subprocess.run(["gnuplot"], text=True, check=True, input=(
         f"set terminal svg size 640,400 background 'white'; set output '{path}'\n"
         f"set title '{title}'; set logscale x; set yrange [0:*]; set grid; set key below\n"
-        f"set xlabel 'bytes of a value'; set ylabel 'utilization of one link'\nplot {curves}\n{data}"))
+        "set xlabel 'bytes of a value'; set ylabel 'utilization of one link'\n"
+        f"plot {curves}\n{data}"))
 
 
 def numbers(text: str) -> list[int]:
