@@ -105,7 +105,8 @@ def main() -> int:
     chosen = samples(flags.build)
     stale = 0
     with ThreadPoolExecutor(2) as pool:
-        for sample, measured in zip(chosen, pool.map(lambda one: one.measure(), chosen)):
+        for sample, future in [(one, pool.submit(one.measure)) for one in chosen]:
+            measured = future.result()
             cell = cell_of((flags.docs / f"{sample.page}.md").read_text(), sample)
             is_right = agrees(cell, measured)
             stale += not is_right

@@ -36,6 +36,7 @@ BufferRange* Core::Impl::TakeRange(Shard* shard, uint64_t bytes) {
   if (range == nullptr) return nullptr;
   if (range->offset + range->length_bytes > BufferLimitOf(*shard)) {
     buffer_.Release(range);
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): one reference
     return nullptr;
   }
   range->share = &shard->share;
