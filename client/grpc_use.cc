@@ -1,11 +1,21 @@
 #include "client/grpc_use.h"
 
+#include <dlfcn.h>
+#include <fcntl.h>
 #include <grpc/grpc.h>
 #include <pthread.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #include <array>
 #include <atomic>
+#include <filesystem>
+#include <fstream>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <system_error>
 
 #include "absl/time/clock.h"
 #include "client/shared/no_cancel.h"
@@ -33,6 +43,50 @@ void AwaitEndOfGrpc() {
   grpc_is_ending = false;
 }
 
+bool IsInGrpc(const void* address) {
+  Dl_info info;
+  return dladdr(address, &info) != 0 &&
+         std::string_view(info.dli_fname).find("/libgrpc.so") !=
+             std::string_view::npos;
+}
+
+// gRPC 1.51 keeps its epoll set after its shutdown. Forked processes would
+// share it, and crash on each other's events. The set is recognized by its
+// eventfd, whose data points into the library.
+void UnshareEpollOfGrpc() {
+  std::error_code error;
+  for (std::filesystem::directory_iterator file("/proc/self/fdinfo", error),
+       end;
+       file != end; file.increment(error)) {
+    std::ifstream info(file->path());
+    for (std::string word; info >> word;) {
+      if (word != "tfd:") continue;
+      int wake_fd = -1;
+      uint32_t events = 0;
+      void* data = nullptr;
+      info >> std::dec >> wake_fd >> word >> std::hex >> events >> word >> data;
+      if (!info || !IsInGrpc(data)) continue;
+      const FileDescriptor set(epoll_create1(EPOLL_CLOEXEC));
+      const FileDescriptor wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+      if (!set.valid() || !wake.valid()) return;
+      dup3(wake.get(), wake_fd, O_CLOEXEC);
+      epoll_event event{.events = events, .data = {.ptr = data}};
+      epoll_ctl(set.get(), EPOLL_CTL_ADD, wake_fd, &event);
+      dup3(set.get(), std::stoi(file->path().filename()), O_CLOEXEC);
+      return;
+    }
+  }
+}
+
+void AdoptGrpcAfterFork() {
+  static std::atomic<pid_t> owner = getpid();
+  if (owner == getpid()) return;
+  static std::mutex mutex;
+  const std::lock_guard lock(mutex);
+  if (owner != getpid() && grpc_is_initialized() == 0) UnshareEpollOfGrpc();
+  owner = getpid();
+}
+
 }  // namespace
 
 absl::Status GrpcUse::CheckDescriptors() {
@@ -54,6 +108,7 @@ GrpcUse::GrpcUse() {
     return pthread_atfork(AwaitEndOfGrpc, nullptr, nullptr);
   }();
   static_cast<void>(once);
+  AdoptGrpcAfterFork();
   ++grpc_uses;
   grpc_init();
 }

@@ -38,9 +38,22 @@ def in_child(function: Callable[[], object]) -> None:
 
 
 def forks() -> None:
+    def polled_by_parent() -> int:
+        count = 0
+        for entry in os.scandir(f"/proc/{os.getppid()}/fdinfo"):
+            with contextlib.suppress(OSError), open(entry) as info:
+                count += info.read().count("tfd:")
+        return count
+
+    def put() -> None:
+        before = polled_by_parent()
+        with connect() as client:
+            client.put("child", "")
+            assert polled_by_parent() <= before, "the child shares an epoll set"
+
     for _ in range(8):
         connect().close()
-        in_child(lambda: connect().put("child", ""))
+        in_child(put)
 
 
 def few_descriptors() -> None:
