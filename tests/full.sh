@@ -103,7 +103,7 @@ run_links() {
 }
 run_network() {
   deploy/build.sh --tests
-  WHALE_OUTAGES=100 tests/network/network_test.py build/release/tools/whale
+  WHALE_OUTAGES=100 tests/network/bad_links.py build/release/tools/whale
   local feature
   for feature in change-delays second-faults; do
     build/release/sim/whale_sim --seeds 1..1000000 --with "$feature" --count 1000

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Real processes with default flags, behind delay, loss and outages. Needs root.
 
-  tests/network/network_test.py WHALE [unittest's arguments]
+  tests/network/bad_links.py WHALE [unittest's arguments]
 
 WHALE_OUTAGES is the number of outages (10).
 """
