@@ -62,8 +62,9 @@ void Core::Impl::Connect(Link* link) {
   link->asked = MakeHello(*link);
   link->secret = pass_.secret;
   link->shown_key = pass_.ticket.key;
-  link->connection = fabric_->Connect(
-      link->address, std::as_bytes(std::span(&link->asked, 1)));
+  link->connection =
+      fabric_->Connect(link->target.For(link->address),
+                       std::as_bytes(std::span(&link->asked, 1)));
   link->state = Link::State::kConnecting;
   link->retry_at_ns = now_ns_ + kConnectTimeoutNs;
   links_by_connection_[link->connection.value] = link;
@@ -167,6 +168,9 @@ void Core::Impl::ReleaseAttempts(Link* link) {
 }
 
 void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
+  if (link->state == Link::State::kConnecting) {
+    link->target.OnFailed(link->target.by_name, error);
+  }
   // Those that were sent go first, in the order they were sent.
   std::vector<PendingOperation*> homeless;
   for (Attempt* a = link->attempts.front(); a; a = link->attempts.Next(a)) {

@@ -32,6 +32,7 @@
 #include "client/core.h"
 #include "client/operation.h"
 #include "client/request_window.h"
+#include "common/dial_target.h"
 #include "common/placement.h"
 #include "common/prng.h"
 #include "common/units.h"
@@ -47,6 +48,7 @@ struct Link {
   uint32_t server = 0;
   uint64_t incarnation = 0;
   std::string address;  // empty if the newest map lacks the server
+  DialTarget target;
   State state = State::kIdle;
   fabric::ConnectionId connection;
   wire::Hello asked = {};  // kConnecting: the hello that awaits an answer

@@ -168,11 +168,13 @@ void Core::Impl::UpdateLinks() {
     link->address = entry.fabric_address();
     link->incarnation = entry.incarnation();
     if (same_life) continue;
+    link->target = {.ip = entry.fabric_ip()};
     link->retry_at_ns = 0;
     if (link->state != Link::State::kIdle) moved.push_back(link);
   }
   for (Link* link : moved) {
     LoseLink(link, "the server was restarted");
+    link->target.by_name = false;
     link->retry_at_ns = 0;
   }
 }

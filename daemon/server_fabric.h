@@ -24,6 +24,7 @@ struct FabricOptions {
   // tcp: HOST or HOST:PORT that peers and clients are told. Empty: as `listen`,
   // or the address that faces the coordinator if that is a wildcard.
   std::string advertise;
+  std::string ip;  // that the name in `advertise` has now
   // tcp: the same for clients alone. Empty: they are told what peers are.
   std::string advertise_clients;
   // HOST:PORT where clients connect, if they have a fabric of their own

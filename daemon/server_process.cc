@@ -154,6 +154,7 @@ absl::Status ServerProcess::StartServer() {
   server.incarnation = NewIncarnation();
   server.zone = options_.zone.empty() ? MachineName() : options_.zone;
   server.http_address = options_.http.Text();
+  if (fabric_.fabric->name() == "tcp") server.fabric_ip = options_.fabric.ip;
   server.release = Version();
   WHALE_ASSIGN_OR_RETURN(server.client_address,
                          ClientAddress(options_.fabric, fabric_));

@@ -133,6 +133,7 @@ Json ServerJson(const proto::ClusterStatus& status,
                {"incarnation", server.incarnation()},
                {"fabric", server.fabric()},
                {"fabric_address", server.fabric_address()},
+               {"fabric_ip", server.fabric_ip()},
                {"http_address", server.http_address()}};
   const auto [report, age_us] = ReportOf(status, server.server_id());
   if (report == nullptr) return json;

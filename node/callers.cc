@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/dial_target.h"
+
 namespace whale::node {
 
 absl::StatusOr<tickets::Secret> Callers::Check(const fabric::Event& event,
@@ -30,12 +32,12 @@ absl::StatusOr<tickets::Secret> Callers::Check(const fabric::Event& event,
     return refuse("not a hello of this protocol");
   }
   if (hello->to_server != runtime_->options.id.value()) {
-    return refuse("meant for another server");
+    return refuse(std::string(kMeantForAnother) + "server");
   }
   if (std::memcmp(hello->cluster_uuid,
                   runtime_->pool->geometry().cluster_uuid.data(),
                   sizeof(hello->cluster_uuid)) != 0) {
-    return refuse("meant for another cluster");
+    return refuse(std::string(kMeantForAnother) + "cluster");
   }
   if (hello->to_incarnation != runtime_->options.incarnation.value()) {
     return refuse("meant for an earlier life of this server");

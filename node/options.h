@@ -29,6 +29,7 @@ struct ServerOptions {
   std::string zone;         // machines in it may fail together
   // Where clients reach the fabric; empty: where other servers do.
   std::string client_address;
+  std::string fabric_ip;      // see ServerReport
   std::string http_address;   // for status only
   std::string fabric_detail;  // the same: device, path, flush method
   std::string release;        // the same: of this program

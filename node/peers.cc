@@ -60,7 +60,8 @@ std::vector<fabric::ConnectionId> Peers::Reconcile(
     Drop(peer, &closed);
     peer = Peer{.id = id,
                 .incarnation = Incarnation(wanted.incarnation()),
-                .address = wanted.fabric_address()};
+                .address = wanted.fabric_address(),
+                .target = {.ip = wanted.fabric_ip()}};
     Dial(peer);
   }
   ForgetGone(directive);
@@ -102,9 +103,10 @@ fabric::ConnectionId Peers::Call(Peer& peer, wire::Purpose purpose) {
                         runtime_->options.id.value());
   tickets::Prove(pass, &hello);
   const fabric::ConnectionId connection =
-      runtime_->fabric->Connect(peer.address, BytesOf(hello));
+      runtime_->fabric->Connect(peer.target.For(peer.address), BytesOf(hello));
   by_connection_[connection] = peer.id;
-  asked_[connection] = {.hello = hello, .secret = pass.secret};
+  asked_[connection] = {
+      .hello = hello, .secret = pass.secret, .by_name = peer.target.by_name};
   return connection;
 }
 
@@ -219,7 +221,9 @@ bool Peers::OnConnectionEvent(const fabric::Event& event) {
                               : PrintableDetail(event.detail);
     peer.dial_failed |= event.kind != fabric::EventKind::kDisconnected;
   }
-  asked_.erase(event.connection);
+  if (const auto asked = asked_.extract(event.connection)) {
+    peer.target.OnFailed(asked.mapped().by_name, peer.why_down);
+  }
   by_connection_.erase(it);
   OnDown(peer, event.connection);
   return true;

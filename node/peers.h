@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "common/dial_target.h"
 #include "common/ids.h"
 #include "node/link_load/round_trips.h"
 #include "node/runtime.h"
@@ -32,6 +33,7 @@ struct Peer {
   ServerId id;
   Incarnation incarnation;
   std::string address;
+  DialTarget target;
   fabric::ConnectionId out_delivery;
   fabric::ConnectionId out_chain;
   fabric::ConnectionId in_delivery;
@@ -139,6 +141,7 @@ class Peers {
   struct Asked {
     wire::Hello hello;
     tickets::Secret secret;
+    bool by_name = false;
   };
   absl::flat_hash_map<fabric::ConnectionId, Asked> asked_;
   uint64_t nonce_ = 0;  // of the last of them

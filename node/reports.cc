@@ -95,6 +95,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_pool_uuid(BytesOf(geometry.pool_uuid));
   report->set_fabric(std::string(runtime_->fabric->name()));
   report->set_fabric_address(runtime_->fabric->address());
+  report->set_fabric_ip(runtime_->options.fabric_ip);
   report->set_client_address(runtime_->options.client_address);
   report->set_fabric_detail(runtime_->options.fabric_detail);
   report->set_http_address(runtime_->options.http_address);

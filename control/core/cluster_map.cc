@@ -17,6 +17,9 @@ void AddServers(const Registry& registry, int64_t silence_ns, int64_t now_ns,
     entry->set_fabric_address(server.report.client_address().empty()
                                   ? server.report.fabric_address()
                                   : server.report.client_address());
+    if (server.report.client_address().empty()) {
+      entry->set_fabric_ip(server.report.fabric_ip());
+    }
     entry->set_http_address(server.report.http_address());
     entry->set_alive(registry.Present(id, silence_ns, now_ns));
     entry->set_disk_may_lag(DiskMayLag(server.report));

@@ -32,6 +32,7 @@ std::vector<proto::Peer> ConnectablePeers(const ClusterView& cluster,
     entry.set_server_id(id);
     entry.set_incarnation(peer.incarnation());
     entry.set_fabric_address(peer.report.fabric_address());
+    entry.set_fabric_ip(peer.report.fabric_ip());
   }
   return peers;
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/dial_target.h"
 #include "fabric/shm/test_support.h"
 #include "fabric/tcp/tcp_fabric.h"
 #include "gmock/gmock.h"
@@ -78,6 +79,26 @@ TEST(TcpAddress, PortInUseIsNamed) {
       CreateTcpFabric({.listen_address = first->address()}).status();
   EXPECT_EQ(second.code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(std::string(second.message()), HasSubstr("is in use"));
+}
+
+TEST(TcpAddress, ReportedIpNeedsNoNameServer) {
+  Party server(Open(
+      {.listen_address = "[::1]:0", .advertised_address = "server.invalid:0"}));
+  const DialTarget target{.ip = "::1"};
+  EXPECT_EQ(ConnectTo(target.For(server.fabric().address()), &server),
+            "connected");
+}
+
+TEST(TcpAddress, NameIsTriedUnlessTheIpLedToTheRightServer) {
+  DialTarget target{.ip = "10.0.0.7"};
+  target.OnFailed(false, "tcp: a:1 refused: try again");
+  EXPECT_EQ(target.For("a:1"), "a:1@10.0.0.7");
+  for (int connection = 0; connection < 2; ++connection) {
+    target.OnFailed(false, "tcp: a:1 refused: meant for another server");
+    EXPECT_EQ(target.For("a:1"), "a:1");
+  }
+  target.OnFailed(true, "tcp: connect to a:1: Connection refused");
+  EXPECT_EQ(target.For("a:1"), "a:1@10.0.0.7");
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/clock.h"
+#include "common/dial_target.h"
 #include "fabric/tcp/fabric_impl.h"
 #include "fabric/tcp/sockets.h"
 
@@ -34,16 +35,19 @@ ConnectionId TcpFabric::Connect(const std::string& address,
     return id;
   }
   Connection& c = NewConnection(/*has_place=*/true);
-  c.name = address;
+  const size_t at = address.find(kAtIp);
+  c.name = address.substr(0, at);
   c.hello.assign(reinterpret_cast<const char*>(hello.data()), hello.size());
   ++handshakes_;
-  const auto name = ParseHostPort(address);
+  const auto name = ParseHostPort(c.name);
   if (!name.ok()) {
     Die(c, Outcome::kRemoteError,
         absl::StrCat("tcp: connect: ", std::string(name.status().message())));
     return c.id;
   }
-  auto numeric = ResolveAddress(*name, AI_NUMERICHOST);
+  const std::string host =
+      at == std::string::npos ? name->host : address.substr(at + 1);
+  auto numeric = ResolveAddress({host, name->port}, AI_NUMERICHOST);
   if (numeric.ok()) {
     c.addresses = *std::move(numeric);
     Dial(c);
@@ -143,7 +147,7 @@ void TcpFabric::ReadGreeting(Connection& c) {
     if (c.greeting.kind() == FrameKind::kReject) {
       return Die(
           c, Outcome::kRemoteError,
-          absl::StrCat("tcp: ", c.name, " refused: ", c.greeting.text()));
+          absl::StrCat("tcp: ", c.name, kRefusedBecause, c.greeting.text()));
     }
   }
   Die(c, Outcome::kRemoteError,

@@ -156,9 +156,9 @@ void RegisterDev(Program& program) {
   AddKeyLifeFlag(&options, &flags->dev.key_life);
   AddFormationFlags(&options, &flags->dev.cluster);
   AddServeFlags(&options, &flags->dev.server);
-  options.IgnoredIf({"fabric-advertise", "fabric-advertise-clients"},
-                    "the cluster is only for this machine",
-                    [] { return true; });
+  options.IgnoredIf(
+      {"fabric-advertise", "fabric-ip", "fabric-advertise-clients"},
+      "the cluster is only for this machine", [] { return true; });
   options.IgnoredIf({"dir"}, "it is empty, so the data is deleted at the end",
                     [flags] { return flags->dev.dir.empty(); });
   options.IgnoredIf({"fabric-listen"}, "the fabric is shm", [flags] {

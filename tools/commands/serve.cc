@@ -141,7 +141,8 @@ void RegisterServe(Program& program) {
   });
   options.IgnoredIf({"fabric-listen"}, "the fabric is shm",
                     [flags] { return FabricOf(*flags) == "shm"; });
-  options.IgnoredIf({"fabric-advertise"}, "it is for the fabric tcp",
+  options.IgnoredIf({"fabric-advertise", "fabric-ip"},
+                    "it is for the fabric tcp",
                     [flags] { return FabricOf(*flags) != "tcp"; });
   options.IgnoredIf({"verbs"}, "the fabric is not verbs", [flags] {
     return !flags->server.fabric.verbs.empty() &&

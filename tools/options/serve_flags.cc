@@ -1,6 +1,9 @@
 #include "tools/options/serve_flags.h"
 
+#include <netdb.h>
+
 #include "absl/strings/str_cat.h"
+#include "common/socket_address.h"
 #include "tools/options/choice.h"
 #include "tools/options/security_flags.h"
 
@@ -63,6 +66,20 @@ void AddServeFlags(Options* options, daemon::ServerOptions* server) {
       "fabric-advertise", &server->fabric.advertise,
       "HOST or HOST:PORT that others use to reach --fabric-listen over tcp, if "
       "it differs, as with containers or NAT");
+  options->Add(
+      "fabric-ip", "IP", "",
+      "present IP address of the name in --fabric-advertise; others try it "
+      "first, so that a new address need not wait for DNS",
+      [server](std::string_view text) {
+        const auto host = ParseHost(text);
+        if (!host.ok() || !ResolveAddress({*host, 1}, AI_NUMERICHOST).ok()) {
+          return absl::InvalidArgumentError(
+              "it must be an IP address without a port, such as 10.0.0.7; a "
+              "name belongs in --fabric-advertise");
+        }
+        server->fabric.ip = *host;
+        return absl::OkStatus();
+      });
   options->AddString("fabric-advertise-clients",
                      &server->fabric.advertise_clients,
                      "as --fabric-advertise, for clients that need another "
