@@ -275,6 +275,7 @@ enum class PlantedBug : uint16_t {
   kRoundTripIgnored,         // timeouts and windows are those of a LAN
   kConfirmedByLease,         // a confirmed read trusts the clock
   kRoundUnderWay,            // a READ in flight confirms later reads
+  kUnreachedLearnerJoins,    // a learner joins before members reach it
 };
 
 struct PlantedBugName {
@@ -526,6 +527,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kRoundTripIgnored, "round-trip-ignored"},
     {PlantedBug::kConfirmedByLease, "confirmed-by-lease"},
     {PlantedBug::kRoundUnderWay, "round-under-way"},
+    {PlantedBug::kUnreachedLearnerJoins, "unreached-learner-joins"},
 };
 
 #ifdef WHALE_PLANTED_BUGS

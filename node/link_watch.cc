@@ -180,6 +180,12 @@ void LinkWatch::Log(Watched& link, const Peer& peer) const {
 void LinkWatch::FillReport(proto::ServerReport* report) const {
   report->set_round_trip_us(peers_->MaxRoundTripNs() / 1000);
   for (const auto& [id, link] : links_) {
+    const Peer* peer = peers_->Find(id);
+    if (peer != nullptr && peer->up()) {
+      proto::Peer* reached = report->add_reached();
+      reached->set_server_id(id.value());
+      reached->set_incarnation(peer->incarnation.value());
+    }
     if (link.reason.empty()) continue;
     proto::LinkFault* fault = report->add_link_faults();
     fault->set_server_id(id.value());

@@ -245,6 +245,7 @@ bool Peers::IsProved(const fabric::Event& event) {
 
 void Peers::OnProved(Peer& peer, fabric::ConnectionId connection) {
   runtime_->fabric->TrustPeer(connection);
+  const bool was_up = peer.up();
   if (connection == peer.out_delivery || connection == peer.out_chain) {
     peer.dial_failed = false;
   }
@@ -253,6 +254,8 @@ void Peers::OnProved(Peer& peer, fabric::ConnectionId connection) {
     peer.chain_up = true;
     SendOutbox(peer);
   }
+  // A learner may wait for this report.
+  if (!was_up && peer.up()) ++runtime_->generation;
 }
 
 void Peers::OnDown(Peer& peer, fabric::ConnectionId connection) {

@@ -27,6 +27,7 @@ void FakeServer::Restart(uint64_t incarnation) {
   base.set_incarnation(incarnation);
   base.set_sequence(0);
   base.clear_dead_peers();
+  base.clear_reached();
   base.clear_leaving();
   base.clear_stopping();
   base.clear_rival();
@@ -83,6 +84,7 @@ bool FakeServer::Obey(const proto::Directive& directive) {
   const uint32_t key = tickets::KeyRing(directive.ticket_keys()).newest();
   bool changed = fresh || key != base.ticket_key();
   base.set_ticket_key(key);
+  if (dials) *base.mutable_reached() = directive.peers();
   for (const proto::ShardDirective& shard : directive.shards()) {
     changed |= ObeyShard(shard);
   }

@@ -37,6 +37,7 @@ class FakeServer {
   proto::ServerReport base;  // what stays the same from report to report
   bool alive = true;
   bool deaf = false;  // takes no directive
+  bool dials = true;  // connects to new peers
   uint64_t lease_until_sequence = 0;
   std::string refused;
   std::string warning;

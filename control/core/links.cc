@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
+#include "common/version.h"
 #include "control/core/activation.h"
 #include "control/core/failover/second_member.h"
 #include "control/core/health/lone_source.h"
@@ -197,6 +198,21 @@ bool HasLinkFault(const ShardView& view, uint32_t server) {
                                 view.stored().members().end());
   servers.push_back(server);
   return CountBadPeers(LinksAmong(view.cluster, servers), server) > 0;
+}
+
+bool IsReachedByMembers(const ShardView& view, uint32_t server) {
+  if (view.cluster.stored.cluster_version() < kVersion14 ||
+      Planted(PlantedBug::kUnreachedLearnerJoins)) {
+    return true;
+  }
+  const Registry& registry = view.cluster.registry;
+  const auto is_it = [&](const proto::Peer& peer) {
+    return peer.server_id() == server &&
+           peer.incarnation() == registry.Find(server)->incarnation();
+  };
+  return std::ranges::all_of(FitMembers(view), [&](uint32_t member) {
+    return std::ranges::any_of(registry.Find(member)->report.reached(), is_it);
+  });
 }
 
 bool PlacedWorkTogether(const ShardView& view) {

@@ -33,6 +33,10 @@ bool ShouldRestartForLinks(const ShardView& view, const Change& change);
 // Returns true if a link between `server` and a member is failed or suspected.
 bool HasLinkFault(const ShardView& view, uint32_t server);
 
+// Returns true if all fit members have connections to the present process of
+// `server`. Always true below version 14, whose servers may not report that.
+bool IsReachedByMembers(const ShardView& view, uint32_t server);
+
 // Returns true if no link between the servers that the plan has the shard on is
 // failed or suspected, and none of these servers is a stalled backup.
 bool PlacedWorkTogether(const ShardView& view);

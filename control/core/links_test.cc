@@ -93,5 +93,16 @@ TEST_F(LinksTest, ServersOfEarlierReleasesGetTheUnreachableOneExcluded) {
   EXPECT_THAT(cluster_.stored_shard(0).reserved_members(), ElementsAre(1, 2));
 }
 
+TEST_F(LinksTest, LearnerJoinsOnceAllMembersHaveReachedItsProcess) {
+  cluster_.server(2).dials = false;
+  Report(1, 3, /*failed=*/true);
+  cluster_.Restart(3);
+  AwaitMembers(3);
+  EXPECT_THAT(Members(), ElementsAre(1, 2));
+  cluster_.server(2).dials = true;
+  AwaitMembers(3);
+  EXPECT_THAT(Members(), ElementsAre(1, 2, 3));
+}
+
 }  // namespace
 }  // namespace whale::control::links_test

@@ -121,7 +121,8 @@ std::vector<uint32_t> Joining(const ShardView& view) {
   for (const uint32_t server : Learners(view)) {
     const MemberHealth health = HealthOf(view, server);
     if (!health.is_fit() || view.now_ns() < health.may_join_at_ns ||
-        IsStopping(view.cluster, server) || HasLinkFault(view, server)) {
+        IsStopping(view.cluster, server) || HasLinkFault(view, server) ||
+        !IsReachedByMembers(view, server)) {
       continue;
     }
     if (HasCaughtUp(view, server)) joining.push_back(server);
