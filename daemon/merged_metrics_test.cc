@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "common/prng.h"
 #include "gtest/gtest.h"
 
 namespace whale::daemon::merged_metrics_test {
@@ -25,6 +26,20 @@ TEST(MergeMetrics, SamplesOfOneMetricAreTogether) {
 TEST(MergeMetrics, NothingIsNoPage) {
   EXPECT_EQ(MergeMetrics({}), "");
   EXPECT_EQ(MergeMetrics(std::vector<std::string>{"", "noise\n"}), "");
+}
+
+TEST(MergeMetrics, RandomPagesAreMergedWithinTheirSize) {
+  const std::vector<std::string> pieces = {
+      "\r\n", "\n", " ", "-1", "# HELP ", "# TYPE", "m ", "\xff", {'\0'}};
+  Prng prng(2);
+  for (int i = 0; i < 5000; ++i) {
+    std::string page;
+    for (uint64_t left = prng.Below(12); left > 0; --left) {
+      page += pieces[prng.Below(pieces.size())];
+    }
+    const std::vector<std::string> pages(2, page);
+    ASSERT_LE(MergeMetrics(pages).size(), 2 * (page.size() + 1));
+  }
 }
 
 }  // namespace

@@ -9,10 +9,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "common/socket_address.h"
 #include "common/status_macros.h"
-#include "common/units.h"
 
 namespace whale::daemon {
 namespace {
@@ -59,40 +57,6 @@ absl::StatusOr<sockaddr_un> AddressOfPath(const std::string& path) {
   return address;
 }
 
-// `server`: for the header and for messages.
-absl::StatusOr<HttpAnswer> Get(const FileDescriptor& socket,
-                               const std::string& server,
-                               const std::string& path,
-                               absl::Duration timeout) {
-  const absl::Time deadline = absl::Now() + timeout;
-  const std::string request =
-      absl::StrCat("GET ", path, " HTTP/1.1\r\nHost: ", server,
-                   "\r\nConnection: close\r\n\r\n");
-  if (send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL) !=
-      static_cast<ssize_t>(request.size())) {
-    return IoError(server);
-  }
-  std::string text;
-  char buffer[16 * kKiB];
-  while (text.size() <= kMaxHttpReplyBytes) {
-    // A server that trickles bytes must not extend the time.
-    const absl::Duration left = deadline - absl::Now();
-    if (left < absl::Microseconds(1)) {
-      return absl::DeadlineExceededError(server + ": the reply is too slow");
-    }
-    SetTimeout(socket.get(), left);
-    const ssize_t got = recv(socket.get(), buffer, sizeof(buffer), 0);
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return IoError(server);
-    if (got == 0) break;
-    text.append(buffer, static_cast<size_t>(got));
-  }
-  absl::StatusOr<HttpAnswer> answer = ParseHttpReply(text);
-  if (answer.ok()) return answer;
-  return absl::Status(answer.status().code(),
-                      absl::StrCat(server, ": ", answer.status().message()));
-}
-
 }  // namespace
 
 absl::Status CheckPortIsFree(const HostPort& address) {
@@ -106,21 +70,17 @@ absl::Status CheckReachable(const HostPort& server, absl::Duration timeout) {
 absl::StatusOr<HttpAnswer> HttpGet(const HostPort& server,
                                    const std::string& path,
                                    absl::Duration timeout) {
-  WHALE_ASSIGN_OR_RETURN(const FileDescriptor socket, Connect(server, timeout));
-  return Get(socket, server.Text(), path, timeout);
+  return control::HttpClient().Call(
+      {.url = absl::StrCat("http://", server.Text(), path),
+       .timeout = timeout});
 }
 
 absl::StatusOr<HttpAnswer> HttpGetFromSocket(const std::string& socket_path,
                                              const std::string& path,
                                              absl::Duration timeout) {
-  WHALE_ASSIGN_OR_RETURN(const sockaddr_un address, AddressOfPath(socket_path));
-  const FileDescriptor line(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  SetTimeout(line.get(), timeout);
-  if (connect(line.get(), reinterpret_cast<const sockaddr*>(&address),
-              sizeof(address)) != 0) {
-    return IoError(socket_path);
-  }
-  return Get(line, "localhost", path, timeout);
+  return control::HttpClient().Call({.url = "http://localhost" + path,
+                                     .socket_path = socket_path,
+                                     .timeout = timeout});
 }
 
 absl::StatusOr<FileDescriptor> ListenAtPath(const std::string& path) {

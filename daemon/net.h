@@ -10,9 +10,11 @@
 #include "absl/time/time.h"
 #include "common/address.h"
 #include "common/file_descriptor.h"
-#include "daemon/http_reply.h"
+#include "control/store/http_client.h"
 
 namespace whale::daemon {
+
+using control::HttpAnswer;
 
 // Returns ok if ListenOn (common/socket_address.h) would succeed. gRPC alone
 // would share the port with another coordinator and say nothing.
@@ -21,8 +23,7 @@ absl::Status CheckPortIsFree(const HostPort& address);
 // OK when somebody accepts a connection there. Errors: as HttpGet.
 absl::Status CheckReachable(const HostPort& server, absl::Duration timeout);
 
-// One GET. `timeout` limits the connecting, and then the whole reply.
-// Errors: kUnavailable (nobody answers), kDeadlineExceeded; as ParseHttpReply.
+// One GET. Errors: as HttpClient::Call.
 absl::StatusOr<HttpAnswer> HttpGet(const HostPort& server,
                                    const std::string& path,
                                    absl::Duration timeout);

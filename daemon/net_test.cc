@@ -192,8 +192,8 @@ TEST(HttpGet, LongReplyIsIntactOrAnError) {
     return [bytes] { return HttpResponse{.body = std::string(bytes, 'x')}; };
   };
   const auto endpoint = HttpEndpoint::Start(
-      address,
-      {{"/long", page(3 << 20)}, {"/too-long", page(kMaxHttpReplyBytes)}});
+      address, {{"/long", page(3 << 20)},
+                {"/too-long", page(control::kMaxHttpReplyBytes + 1)}});
   ASSERT_TRUE(endpoint.ok()) << endpoint.status();
   const auto intact = HttpGet(address, "/long", absl::Seconds(60));
   ASSERT_TRUE(intact.ok()) << intact.status();
