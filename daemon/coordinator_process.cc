@@ -69,6 +69,8 @@ void WarnOfUnusedFlags(const CoordinatorOptions& options) {
        "has no effect without --http-port");
   warn("advertise", options.store.starts_with("file:"),
        "has no effect with a store that has only one coordinator");
+  warn("service-account", !options.store.starts_with("kubernetes:"),
+       "has no effect without --store kubernetes:NAME");
   warn("mirrors", cluster.mirrors >= cluster.replicas,
        absl::StrCat("counts as ", cluster.replicas - 1,
                     ", because --replicas is ", cluster.replicas));
@@ -135,6 +137,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
           {.listen = options.listen.Text(),
            .store = options.store,
            .store_prefix = options.store_prefix,
+           .service_account = options.service_account,
            .advertise = options.advertise,
            .security = options.security,
            .store_tls = options.security.tls,

@@ -21,6 +21,7 @@ struct CoordinatorOptions {
   HostPort listen = {"127.0.0.1", 7400};
   std::string store;
   std::string store_prefix = control::kDefaultStorePrefix;
+  std::string service_account = control::kDefaultServiceAccount;
   std::string advertise;
   control::ServerSecurity security;
   control::ClusterOptions cluster;

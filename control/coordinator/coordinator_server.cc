@@ -52,6 +52,7 @@ absl::StatusOr<std::unique_ptr<CoordinatorServer>> CoordinatorServer::Start(
   StoreOptions store;
   store.clock = &server->clock_;
   store.prefix = options.store_prefix;
+  store.service_account = options.service_account;
   store.advertise =
       options.advertise.empty() ? options.listen : options.advertise;
   store.security.tls = options.store_tls;

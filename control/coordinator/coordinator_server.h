@@ -35,9 +35,10 @@ class LeaderWatch;
 class RpcServer;
 
 struct CoordinatorServerOptions {
-  std::string listen = "127.0.0.1:7400";  // port 0: any free one
-  std::string store;  // "file:DIR" or "etcd:http://HOST:PORT,..."
+  std::string listen = "127.0.0.1:7400";           // port 0: any free one
+  std::string store;                               // see OpenConfigStore
   std::string store_prefix = kDefaultStorePrefix;  // of the keys in etcd
+  std::string service_account = kDefaultServiceAccount;
   std::string advertise;  // where clients reach it; empty: `listen`
   ServerSecurity security;
   TlsFiles store_tls;      // for https to etcd

@@ -11,6 +11,7 @@ namespace whale::control {
 namespace {
 
 constexpr std::chrono::milliseconds kPingEvery{100};
+constexpr int64_t kHurriedPings = 20;
 // Long enough for a far zone, and for a leader that is merely busy.
 constexpr absl::Duration kPingTimeout = absl::Nanoseconds(Deposal::kPatienceNs);
 // After a ping has failed, so that a complaint need not wait for the next.
@@ -66,6 +67,9 @@ void LeaderWatch::Watch(const ConfigStore::Leader& leader) {
   if (has_replied_)
     ping_ns_ = std::min(clock_->NowNs() - sent_ns, Deposal::kPatienceNs);
   std::unique_lock lock(mutex_);
+  // A leader that never replies to this one must not load the store.
+  missed_pings_ = has_replied_ ? 0 : missed_pings_ + 1;
+  if (!has_replied_ && missed_pings_ <= kHurriedPings) store_->OnLeaderSilent();
   if (has_our_address) deposal_.Judge(leader.election);
   deposal_.OnPing(leader.election, has_replied_, sent_ns);
   if (stopping_ || !deposal_.IsDue(leader.election, clock_->NowNs())) return;

@@ -42,6 +42,7 @@ class LeaderWatch {
   // Used by `thread_` only.
   LeaderCalls calls_;
   bool has_replied_ = true;  // to the last ping
+  int64_t missed_pings_ = 0;
   // How long the last reply took. The first ping must also connect.
   int64_t ping_ns_ = Deposal::kPatienceNs;
 

@@ -11,7 +11,7 @@ whale_library(whale_control_core
           health/cause.cc health/evidence.cc health/gone.cc health/health_status.cc health/member_health.cc
           health/replacement.cc health/sick.cc health/slowness.cc health/suspicions.cc
           health/lone_source.cc plan/misfits.cc plan/progress.cc plan/stand_ins.cc plan/unused_input.cc recovery/loss_mark.cc
-          failover/known_pools.cc failover/peer_leases.cc failover/second_member.cc
+          failover/election.cc failover/known_pools.cc failover/peer_leases.cc failover/second_member.cc
           load/balancer.cc load/moves.cc load/rates.cc
           split_child.cc split_machine.cc split_messages.cc split_plan.cc split_rebuild.cc split_space.cc
   DEPS whale_tickets whale_logstore whale_proto whale_common)
@@ -26,6 +26,6 @@ whale_test(control_core_tests
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
           health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
-          failover/deposal_test.cc failover/peer_leases_test.cc
+          failover/deposal_test.cc failover/election_test.cc failover/peer_leases_test.cc
           capacity_test.cc membership_test.cc
   DEPS whale_control_testing)

@@ -6,9 +6,10 @@
 // the kind of store.
 //
 // Thread-safety: one thread at a time, except LeadershipEndNs,
-// DeposableLeader and Depose. Durability: what
-// CompareAndSwap has accepted survives a crash of process and machine. Failure:
-// a damaged state is never taken for an empty one and never overwritten.
+// DeposableLeader, OnLeaderSilent, Depose, Coordinators and Members.
+// Durability: what CompareAndSwap has accepted survives a crash of process and
+// machine. Failure: a damaged state is never taken for an empty one and never
+// overwritten.
 #ifndef WHALE_CONTROL_CORE_CONFIG_STORE_H_
 #define WHALE_CONTROL_CORE_CONFIG_STORE_H_
 
@@ -28,7 +29,7 @@ class ConfigStore {
  public:
   virtual ~ConfigStore() = default;
 
-  // Waits until this process leads on the store, at most `timeout`. False: it
+  // Tries to lead on the store, and waits at most `timeout` for that. False: it
   // does not yet; `*leader` is who does, as it advertises itself, or empty. A
   // store whose opener leads says true. Errors: as Load.
   virtual absl::StatusOr<bool> Campaign(absl::Duration timeout,
@@ -45,7 +46,9 @@ class ConfigStore {
   // The other coordinator that led at the last campaign that got a reply, if
   // the cluster fails over fast.
   virtual std::optional<Leader> DeposableLeader() const { return std::nullopt; }
-  // Ends that leadership, so that the next campaign can win. Errors: as Load.
+  // That leader has missed a ping, so it may have resigned.
+  virtual void OnLeaderSilent() {}
+  // Lets the next campaign win against that leader. Errors: as Load.
   virtual absl::Status Depose(int64_t election) { return absl::OkStatus(); }
   // Lets another coordinator lead at once. REQUIRES: this one has stopped.
   virtual void Resign() {}

@@ -65,15 +65,11 @@ EtcdStore::EtcdStore(std::unique_ptr<EtcdClient> client,
       resigned_key_(options.prefix + "/resigned"),
       coordinators_key_(options.prefix + "/coordinators/"),
       term_(absl::ToInt64Nanoseconds(options.term)),
-      keeper_([this] { KeepLeading(); }) {}
+      keeper_(options.term / 4,
+              [this] { Renew(options_.term / 2).IgnoreError(); }) {}
 
 EtcdStore::~EtcdStore() {
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  stop_.notify_all();
-  keeper_.join();
+  keeper_.Stop();
   Resign();
 }
 
@@ -144,16 +140,6 @@ absl::Status EtcdStore::Renew(absl::Duration timeout) {
   return status;
 }
 
-void EtcdStore::KeepLeading() {
-  const auto interval = absl::ToChronoNanoseconds(options_.term / 4);
-  std::unique_lock lock(mutex_);
-  while (!stop_.wait_for(lock, interval, [this] { return stopping_; })) {
-    lock.unlock();
-    Renew(options_.term / 2).IgnoreError();  // the term runs out then
-    lock.lock();
-  }
-}
-
 absl::Status EtcdStore::EnsureLease(absl::Duration timeout) {
   if (lease_ != 0) return absl::OkStatus();
   WHALE_ASSIGN_OR_RETURN(
@@ -166,10 +152,7 @@ absl::Status EtcdStore::EnsureLease(absl::Duration timeout) {
 }
 
 absl::Status EtcdStore::Register(int64_t lease, absl::Duration timeout) {
-  proto::StoredCoordinator own;
-  own.set_address(options_.advertise);
-  own.set_oldest_version(options_.versions.oldest);
-  own.set_newest_version(options_.versions.newest);
+  proto::StoredCoordinator own = options_.Self();
   etcdserverpb::TxnRequest request;
   AddPut(absl::StrCat(coordinators_key_, lease), own.SerializeAsString(), lease,
          request.add_success());

@@ -28,12 +28,12 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/clock.h"
 #include "control/core/config_store.h"
 #include "control/core/term.h"
+#include "control/rpc/repeater.h"
 #include "control/store/etcd_client.h"
 #include "control/store/open_store.h"
 
@@ -74,7 +74,6 @@ class EtcdStore final : public ConfigStore {
       const etcdserverpb::RangeResponse& response);
   // Keeps the lease alive, and prolongs the term if there is one.
   absl::Status Renew(absl::Duration timeout);
-  void KeepLeading();
 
   const std::unique_ptr<EtcdClient> client_;
   const StoreOptions options_;
@@ -96,9 +95,7 @@ class EtcdStore final : public ConfigStore {
   int64_t deposable_lease_ = 0;      // guarded by mutex_
   bool has_deposed_ = false;  // since the last attempt; guarded by mutex_
   std::condition_variable deposed_;
-  std::condition_variable stop_;
-  bool stopping_ = false;  // guarded by mutex_
-  std::thread keeper_;
+  Repeater keeper_;  // if it fails, the term runs out
 };
 
 }  // namespace whale::control

@@ -11,6 +11,7 @@
 #include "common/status_macros.h"
 #include "control/store/etcd_store.h"
 #include "control/store/file_store.h"
+#include "control/store/kubernetes/secret_store.h"
 
 namespace whale::control {
 namespace {
@@ -44,25 +45,38 @@ absl::StatusOr<std::unique_ptr<ConfigStore>> OpenEtcd(
 
 }  // namespace
 
+proto::StoredCoordinator StoreOptions::Self() const {
+  proto::StoredCoordinator own;
+  own.set_address(advertise);
+  own.set_oldest_version(versions.oldest);
+  own.set_newest_version(versions.newest);
+  return own;
+}
+
 absl::StatusOr<std::unique_ptr<ConfigStore>> OpenConfigStore(
     std::string_view spec, const StoreOptions& options) {
   constexpr std::string_view kFile = "file:";
   constexpr std::string_view kEtcd = "etcd:";
+  constexpr std::string_view kKubernetes = "kubernetes:";
+  if (!spec.starts_with(kEtcd) && options.prefix != kDefaultStorePrefix) {
+    return absl::InvalidArgumentError(
+        "--store-prefix applies only to etcd; give each cluster a directory or "
+        "Secret of its own");
+  }
+  if (spec.starts_with(kKubernetes)) {
+    return OpenSecretStore(std::string(spec.substr(kKubernetes.size())),
+                           options);
+  }
   if (spec.substr(0, kFile.size()) == kFile) {
-    if (options.prefix != kDefaultStorePrefix) {
-      return absl::InvalidArgumentError(
-          "--store-prefix applies only to etcd; give each cluster a directory "
-          "of its own");
-    }
     return FileStore::Open(std::string(spec.substr(kFile.size())));
   }
   if (spec.substr(0, kEtcd.size()) == kEtcd) {
     return OpenEtcd(spec.substr(kEtcd.size()), std::string(spec), options);
   }
-  return absl::InvalidArgumentError(
-      absl::StrCat("'", std::string(spec),
-                   "' is no configuration store; use file:DIR or "
-                   "etcd:http://HOST:PORT,..."));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "'", std::string(spec),
+      "' is no configuration store; use file:DIR, kubernetes:NAME or "
+      "etcd:http://HOST:PORT,..."));
 }
 
 }  // namespace whale::control

@@ -16,6 +16,8 @@
 namespace whale::control {
 
 inline constexpr char kDefaultStorePrefix[] = "/whale";
+inline constexpr char kDefaultServiceAccount[] =
+    "/var/run/secrets/kubernetes.io/serviceaccount";
 
 // Options of stores that several coordinators share.
 struct StoreOptions {
@@ -25,11 +27,15 @@ struct StoreOptions {
   VersionRange versions = SpokenVersions();  // that this coordinator speaks
   absl::Duration term = absl::Seconds(5);  // the leadership's, if not prolonged
   ClientSecurity security;                 // its certificates
+  std::string service_account = kDefaultServiceAccount;  // a directory
+
+  // What the other coordinators learn of this one.
+  proto::StoredCoordinator Self() const;
 };
 
-// `spec`: "file:DIR" or "etcd:http(s)://host:port,...". Errors:
-// kInvalidArgument: no such kind; kFailedPrecondition: another coordinator
-// leads on it, and it can have no other; others as Load.
+// `spec`: "file:DIR", "kubernetes:NAME" or "etcd:http(s)://host:port,...".
+// Errors: kInvalidArgument: no such kind; kFailedPrecondition: another
+// coordinator leads on it, and it can have no other; others as Load.
 absl::StatusOr<std::unique_ptr<ConfigStore>> OpenConfigStore(
     std::string_view spec, const StoreOptions& options);
 

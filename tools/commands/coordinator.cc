@@ -13,7 +13,8 @@ namespace {
 int RunCoordinatorCommand(const daemon::CoordinatorOptions& options) {
   if (options.store.empty()) {
     return PrintError(absl::InvalidArgumentError(
-        "no configuration store is named; give --store file:DIR or "
+        "no configuration store is named; give --store file:DIR, --store "
+        "kubernetes:NAME or "
         "--store etcd:http://HOST:PORT,..."));
   }
   const absl::Status status = daemon::RunCoordinator(options);
@@ -31,10 +32,14 @@ void RegisterCoordinator(Program& program) {
       "the flags under \"New cluster\" but --primaries-on are ignored: use "
       "whale admin set-policy.");
   auto flags = std::make_shared<daemon::CoordinatorOptions>();
-  command.options.AddString("store", &flags->store,
-                            "configuration store: file:DIR, or "
-                            "etcd:http(s)://HOST:PORT,... for several "
-                            "coordinators");
+  command.options.AddString(
+      "store", &flags->store,
+      "configuration store: file:DIR, or for several coordinators "
+      "etcd:http(s)://HOST:PORT,... or kubernetes:NAME (a Secret in the pod's "
+      "namespace)");
+  command.options.AddString("service-account", &flags->service_account,
+                            "directory with the files token, ca.crt and "
+                            "namespace for the Kubernetes API");
   command.options.AddString("store-prefix", &flags->store_prefix,
                             "prefix of this cluster's keys in etcd; clusters "
                             "that share an etcd need different ones");
