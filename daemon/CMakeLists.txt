@@ -16,7 +16,7 @@ add_dependencies(whale_version whale_commit)
 
 # The coordinator's page, as it is in page/, within the program.
 set(page_files index.html style.css main.js chains.js dom.js gateways.js numbers.js rates.js servers.js tables.js units.js
-               verdict.js icon.svg)
+               coordinators.js verdict.js icon.svg)
 include(embed.cmake)
 embed_files(page_source page ${page_files})
 

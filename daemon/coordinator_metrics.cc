@@ -53,6 +53,32 @@ void AddHealth(const proto::ClusterStatus& status, MetricFamilies* families) {
       static_cast<double>(status.false_alarms()));
 }
 
+void AddControlPlane(const proto::ControlPlane& plane,
+                     MetricFamilies* families) {
+  AddOne(families, "coordinator_survives_host_loss",
+         "Whether the cluster goes on by itself if any one host is lost",
+         plane.survives_host_loss());
+  AddOne(families, "coordinator_store_has_one_member",
+         "Whether an etcd of one member serves several hosts",
+         plane.store_has_one_member());
+  AddOne(families, "coordinator_stores_differ",
+         "Whether a server was given coordinators of different stores",
+         plane.stores_differ());
+  MetricFamily& peers = families->Family(
+      "coordinator_peer_up", "Whether a coordinator runs and reaches the store",
+      MetricType::Gauge);
+  for (const proto::CoordinatorStatus& one : plane.coordinators()) {
+    MetricFamilies::Add(peers, one.alive(), {{"address", one.address()}});
+  }
+  if (plane.store_members().empty()) return;
+  MetricFamily& members =
+      families->Family("coordinator_store_member_up",
+                       "Whether a member of etcd replies", MetricType::Gauge);
+  for (const proto::StoreMember& one : plane.store_members()) {
+    MetricFamilies::Add(members, one.alive(), {{"member", one.name()}});
+  }
+}
+
 void AddStatus(const proto::ClusterStatus& status, MetricFamilies* families) {
   const proto::ClusterMap& map = status.map();
   const auto alive =
@@ -131,6 +157,7 @@ std::string CoordinatorMetrics::Text(
   if (status.ok()) {
     AddStatus(*status, &families);
     AddHealth(*status, &families);
+    AddControlPlane(status->control_plane(), &families);
   }
   const std::lock_guard<std::mutex> lock(mutex_);
   MetricFamily& changes = families.Family(

@@ -139,6 +139,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .store_prefix = options.store_prefix,
            .service_account = options.service_account,
            .advertise = options.advertise,
+           .machine = options.machine.empty() ? MachineName() : options.machine,
            .security = options.security,
            .store_tls = options.security.tls,
            .cluster = options.cluster,

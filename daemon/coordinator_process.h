@@ -23,6 +23,7 @@ struct CoordinatorOptions {
   std::string store_prefix = control::kDefaultStorePrefix;
   std::string service_account = control::kDefaultServiceAccount;
   std::string advertise;
+  std::string machine;  // empty: MachineName()
   control::ServerSecurity security;
   control::ClusterOptions cluster;
   std::set<std::string> given_flags;

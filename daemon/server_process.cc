@@ -152,7 +152,8 @@ absl::Status ServerProcess::StartServer() {
   node::ServerOptions server;
   server.id = ServerId(options_.id);
   server.incarnation = NewIncarnation();
-  server.zone = options_.zone.empty() ? MachineName() : options_.zone;
+  server.machine = options_.machine.empty() ? MachineName() : options_.machine;
+  server.zone = options_.zone.empty() ? server.machine : options_.zone;
   server.http_address = options_.http.Text();
   if (fabric_.fabric->name() == "tcp") server.fabric_ip = options_.fabric.ip;
   server.release = Version();

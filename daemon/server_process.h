@@ -30,6 +30,7 @@ struct ServerOptions {
   // Servers in one zone may fail together. Empty: the zone of all servers on
   // this machine.
   std::string zone;
+  std::string machine;  // empty: MachineName()
   std::vector<std::string> coordinators = {"127.0.0.1:7400"};
   control::ClientSecurity security;
   HostPort http = {"127.0.0.1", 7410};  // of /metrics, /healthz, /readyz

@@ -142,6 +142,7 @@ Json ServerJson(const proto::ClusterStatus& status,
   json["newest_version"] = report->newest_version();
   json["pool_version"] = report->pool_version();
   json["zone"] = report->zone();
+  json["machine"] = report->machine();
   json["fabric_detail"] = report->fabric_detail();
   json["domain"] = report->domain();
   json["survives"] = report->survives();
@@ -242,6 +243,25 @@ Json GatewayJson(const proto::GatewayStatus& gateway) {
   return json;
 }
 
+void AddControlPlaneJson(const proto::ControlPlane& plane, Json& json) {
+  json["survives_host_loss"] = plane.survives_host_loss();
+  json["host_loss_risks"] = plane.why_not();
+  json["coordinators"] = Json::array();
+  for (const proto::CoordinatorStatus& one : plane.coordinators()) {
+    json["coordinators"].push_back({{"address", one.address()},
+                                    {"machine", one.machine()},
+                                    {"alive", one.alive()},
+                                    {"leads", one.leads()}});
+  }
+  json["store_members"] = Json::array();
+  for (const proto::StoreMember& one : plane.store_members()) {
+    json["store_members"].push_back({{"name", one.name()},
+                                     {"host", one.host()},
+                                     {"alive", one.alive()},
+                                     {"votes", one.votes()}});
+  }
+}
+
 }  // namespace
 
 std::string ForecastJson(const proto::ForecastReply& reply) {
@@ -291,6 +311,9 @@ std::string StatusJson(const proto::ClusterStatus& status) {
     json["changes"].push_back(ChangeJson(change));
   }
   AddHealthJson(status, json);
+  if (status.has_control_plane()) {
+    AddControlPlaneJson(status.control_plane(), json);
+  }
   for (const std::string& w : status.warnings()) json["warnings"].push_back(w);
   for (const auto& server : map.servers()) {
     json["servers"].push_back(ServerJson(status, server));

@@ -26,7 +26,8 @@ class ControlLink {
 struct ServerOptions {
   ServerId id;
   Incarnation incarnation;  // differs from all earlier lives
-  std::string zone;         // machines in it may fail together
+  std::string machine;
+  std::string zone;  // machines in it may fail together
   // Where clients reach the fabric; empty: where other servers do.
   std::string client_address;
   std::string fabric_ip;      // see ServerReport

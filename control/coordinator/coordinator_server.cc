@@ -11,6 +11,7 @@
 #include "common/status_macros.h"
 #include "control/coordinator/leader_watch.h"
 #include "control/coordinator/rpc_server.h"
+#include "control/coordinator/survey.h"
 #include "control/core/policy.h"
 #include "control/core/refusals.h"
 #include "control/rpc/certificate_warnings.h"
@@ -55,6 +56,8 @@ absl::StatusOr<std::unique_ptr<CoordinatorServer>> CoordinatorServer::Start(
   store.service_account = options.service_account;
   store.advertise =
       options.advertise.empty() ? options.listen : options.advertise;
+  store.machine = options.machine;
+  WHALE_RETURN_IF_ERROR(FillRandom(&store.id, sizeof(store.id)));
   store.security.tls = options.store_tls;
   // etcd's own addresses are its operator's affair.
   store.security.allow_plaintext = true;
@@ -79,9 +82,12 @@ absl::StatusOr<std::unique_ptr<CoordinatorServer>> CoordinatorServer::Start(
         store.advertise, options.on_warning);
     on_complaint = [watch = server->watch_.get()] { watch->OnComplaint(); };
   }
+  server->survey_ = std::make_unique<Survey>(server->store_.get(),
+                                             &server->clock_, store.Self());
+  auto roster = [survey = server->survey_.get()] { return survey->Roster(); };
   WHALE_ASSIGN_OR_RETURN(server->rpc_,
                          RpcServer::Listen(options.listen, options.security,
-                                           std::move(on_complaint)));
+                                           std::move(on_complaint), roster));
   if (!options.security.tls.empty()) {
     WHALE_ASSIGN_OR_RETURN(server->tls_, TlsSource::Open(options.security.tls));
   }
@@ -104,7 +110,8 @@ absl::Status CoordinatorServer::Lead() {
       options_.on_warning(warning);
     }
   }
-  loop->AmendStatus([tls = tls_](proto::ClusterStatus* status) {
+  loop->AmendStatus([this, tls = tls_](proto::ClusterStatus* status) {
+    survey_->AddTo(status);
     const auto own = tls == nullptr ? nullptr : tls->Current();
     AddExpiryWarnings(own.get(), absl::Now(), status);
   });
@@ -233,6 +240,7 @@ void CoordinatorServer::Stop() {
   if (rpc_ == nullptr) return;
   // First nobody waits any more, then nobody is connected.
   StepDown("");
+  store_->Resign();
   rpc_->Shutdown();
 }
 

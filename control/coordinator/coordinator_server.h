@@ -33,6 +33,7 @@ class TlsSource;
 
 class LeaderWatch;
 class RpcServer;
+class Survey;
 
 struct CoordinatorServerOptions {
   std::string listen = "127.0.0.1:7400";           // port 0: any free one
@@ -40,6 +41,7 @@ struct CoordinatorServerOptions {
   std::string store_prefix = kDefaultStorePrefix;  // of the keys in etcd
   std::string service_account = kDefaultServiceAccount;
   std::string advertise;  // where clients reach it; empty: `listen`
+  std::string machine;    // that runs it
   ServerSecurity security;
   TlsFiles store_tls;      // for https to etcd
   ClusterOptions cluster;  // for a cluster that is to be formed
@@ -92,6 +94,7 @@ class CoordinatorServer {
   std::shared_ptr<ConfigStore> store_;
   std::shared_ptr<TlsSource> tls_;      // null: plaintext
   std::unique_ptr<LeaderWatch> watch_;  // null: nobody shares the store
+  std::unique_ptr<Survey> survey_;
   std::unique_ptr<RpcServer> rpc_;
 
   std::string warned_;  // last; used by `thread_` only

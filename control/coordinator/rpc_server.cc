@@ -106,6 +106,9 @@ struct Front {
     const grpc::Status status =
         guard.Check(*context, is_complaint ? Role::kServer : Role::kReadOnly);
     const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
+    if (status.ok() && roster) {
+      for (const uint64_t id : roster()) reply->add_roster(id);
+    }
     if (status.ok() && loop != nullptr && loop->Leads()) {
       reply->set_leader_term(loop->term());
       reply->set_leads(reply->leader_term() != 0);
@@ -117,9 +120,10 @@ struct Front {
     return reactor;
   }
 
-  // Both are constant once the server listens.
+  // These three are constant once the server listens.
   Guard guard;
   std::function<void()> on_complaint;
+  RpcServer::Roster roster;
   Desk desk;
 };
 
@@ -537,7 +541,7 @@ class AdminService final : public proto::Admin::CallbackService {
 
 class RpcServer::Impl {
  public:
-  Impl(Guard guard, std::function<void()> on_complaint)
+  Impl(Guard guard, std::function<void()> on_complaint, Roster roster)
       : front_(std::move(guard)),
         streams_(std::make_shared<Streams>()),
         control_(&front_, streams_),
@@ -545,6 +549,7 @@ class RpcServer::Impl {
         admin_(&front_),
         standard_(&front_.guard) {
     front_.on_complaint = std::move(on_complaint);
+    front_.roster = std::move(roster);
   }
 
   absl::Status Listen(const std::string& address) {
@@ -607,9 +612,10 @@ class RpcServer::Impl {
 
 absl::StatusOr<std::unique_ptr<RpcServer>> RpcServer::Listen(
     const std::string& address, const ServerSecurity& security,
-    std::function<void()> on_complaint) {
+    std::function<void()> on_complaint, Roster roster) {
   WHALE_ASSIGN_OR_RETURN(Guard guard, Guard::Create(security, address));
-  auto impl = std::make_unique<Impl>(std::move(guard), std::move(on_complaint));
+  auto impl = std::make_unique<Impl>(std::move(guard), std::move(on_complaint),
+                                     std::move(roster));
   WHALE_RETURN_IF_ERROR(impl->Listen(address));
   return std::unique_ptr<RpcServer>(new RpcServer(std::move(impl)));
 }

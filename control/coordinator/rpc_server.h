@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "control/coordinator/coordinator_loop.h"
@@ -24,12 +25,15 @@ namespace whale::control {
 
 class RpcServer {
  public:
+  // Returns LeaderReply.roster, on any thread.
+  using Roster = std::function<std::vector<uint64_t>()>;
+
   // Stands by. kUnavailable: the address cannot be listened on;
   // kInvalidArgument: security that makes no sense. `on_complaint` runs on any
   // thread when a server says that its leader does not reply.
   static absl::StatusOr<std::unique_ptr<RpcServer>> Listen(
       const std::string& address, const ServerSecurity& security,
-      std::function<void()> on_complaint = nullptr);
+      std::function<void()> on_complaint = nullptr, Roster roster = nullptr);
   ~RpcServer();
 
   // From now on calls go to `loop`; null: to nobody, and `leader` is who leads,

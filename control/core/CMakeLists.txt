@@ -9,7 +9,7 @@ whale_library(whale_control_core
           capacity.cc capacity_text.cc forecast.cc pool_fit.cc
           coordinator_recovery.cc lost_shard.cc rebuild.cc rebuild_shard.cc store_check.cc unique_numbers.cc volume_rules.cc ways_out.cc
           health/cause.cc health/evidence.cc health/gone.cc health/health_status.cc health/member_health.cc
-          health/replacement.cc health/sick.cc health/slowness.cc health/suspicions.cc
+          health/host_loss.cc health/replacement.cc health/sick.cc health/slowness.cc health/suspicions.cc
           health/lone_source.cc plan/misfits.cc plan/progress.cc plan/stand_ins.cc plan/unused_input.cc recovery/loss_mark.cc
           failover/election.cc failover/known_pools.cc failover/peer_leases.cc failover/second_member.cc
           load/balancer.cc load/moves.cc load/rates.cc
@@ -25,7 +25,7 @@ whale_test(control_core_tests
           chain_order_test.cc formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
-          health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
+          health/host_loss_test.cc health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
           failover/deposal_test.cc failover/election_test.cc failover/peer_leases_test.cc
           capacity_test.cc membership_test.cc
   DEPS whale_control_testing)

@@ -57,6 +57,10 @@ class ConfigStore {
   virtual absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators() {
     return std::vector<proto::StoredCoordinator>();
   }
+  // The servers of the store, if it has any to watch. Errors: as Load.
+  virtual absl::StatusOr<std::vector<proto::StoreMember>> Members() {
+    return std::vector<proto::StoreMember>();
+  }
 
   // The stored state; none: nothing was ever stored. Errors: kDataLoss: the
   // state is damaged; kUnimplemented: of a version that this process does not

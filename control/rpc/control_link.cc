@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
 #include "control/rpc/channel.h"
+#include "control/rpc/coordinator_probes.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/leader_search.h"
 #include "control/rpc/local_user.h"
@@ -48,6 +49,7 @@ class ControlClient::Impl {
         maker_(ChannelMaker::Create(options.security)),
         on_directive_(std::move(on_directive)),
         backoff_(options.jitter_seed, options.min_pause, options.max_pause),
+        probes_(options.coordinators, options.security),
         search_(options.coordinators.size() < 2
                     ? nullptr
                     : std::make_unique<LeaderSearch>(
@@ -214,6 +216,7 @@ class ControlClient::Impl {
       proto::ServerReport report = report_;
       const uint64_t version = version_;
       lock.unlock();
+      probes_.AddTo(&report);
       if (const auto certificates = maker_->certificates()) {
         report.set_certificate_expiry_s(
             absl::ToUnixSeconds(certificates->expiry));
@@ -252,6 +255,7 @@ class ControlClient::Impl {
   uint64_t term_ = 0;              // the highest of all directives
   grpc::ClientContext* context_ = nullptr;
 
+  CoordinatorProbes probes_;
   const std::unique_ptr<LeaderSearch> search_;  // null: there is one address
   std::thread thread_;                          // last: uses all of the above
 };

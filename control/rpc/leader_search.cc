@@ -89,10 +89,12 @@ uint64_t LeaderCalls::TermOf(const std::string& address, bool complains,
                                                        : 0;
 }
 
-bool LeaderCalls::Replies(const std::string& address, absl::Duration timeout) {
-  proto::LeaderReply reply;
+bool LeaderCalls::Replies(const std::string& address, absl::Duration timeout,
+                          proto::LeaderReply* reply) {
+  proto::LeaderReply unused;
   const grpc::StatusCode code =
-      impl_->Call(address, /*complains=*/false, timeout, &reply);
+      impl_->Call(address, /*complains=*/false, timeout,
+                  reply != nullptr ? reply : &unused);
   return code != grpc::StatusCode::UNAVAILABLE &&
          code != grpc::StatusCode::DEADLINE_EXCEEDED &&
          code != grpc::StatusCode::CANCELLED;

@@ -17,6 +17,7 @@
 
 #include "absl/time/time.h"
 #include "control/rpc/security.h"
+#include "proto/control.pb.h"
 
 namespace whale::control {
 
@@ -35,7 +36,8 @@ class LeaderCalls {
   uint64_t TermOf(const std::string& address, bool complains,
                   absl::Duration timeout);
   // Returns true if the coordinator replies, be it with a refusal.
-  bool Replies(const std::string& address, absl::Duration timeout);
+  bool Replies(const std::string& address, absl::Duration timeout,
+               proto::LeaderReply* reply = nullptr);
   // Ends the call under way, and all later ones.
   void Cancel();
 

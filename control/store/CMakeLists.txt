@@ -2,7 +2,7 @@
 find_package(nlohmann_json REQUIRED)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET GLOBAL libcurl>=7.85)
 whale_library(whale_control_store
-  SOURCES etcd_client.cc etcd_store.cc file_store.cc http_client.cc open_store.cc
+  SOURCES etcd_client.cc etcd_members.cc etcd_store.cc file_store.cc http_client.cc open_store.cc
           kubernetes/api.cc kubernetes/heartbeats.cc kubernetes/secret_store.cc
   DEPS whale_control_rpc whale_control_core PkgConfig::CURL nlohmann_json::nlohmann_json)
 

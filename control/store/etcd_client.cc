@@ -254,6 +254,17 @@ absl::StatusOr<int64_t> EtcdClient::KeepLease(int64_t id,
   return response.ttl();
 }
 
+absl::StatusOr<etcdserverpb::MemberListResponse> EtcdClient::MemberList(
+    absl::Duration timeout) {
+  etcdserverpb::MemberListResponse response;
+  WHALE_RETURN_IF_ERROR(
+      impl_->Call(timeout, [&](const auto& channel, auto* context) {
+        return etcdserverpb::Cluster::NewStub(channel)->MemberList(context, {},
+                                                                   &response);
+      }));
+  return response;
+}
+
 absl::Status EtcdClient::RevokeLease(int64_t id, absl::Duration timeout) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);

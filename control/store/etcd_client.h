@@ -51,6 +51,8 @@ class EtcdClient {
   // positive reply proves nothing: etcd may send it without its quorum.
   absl::StatusOr<int64_t> KeepLease(int64_t id, absl::Duration timeout);
   absl::Status RevokeLease(int64_t id, absl::Duration timeout);
+  absl::StatusOr<etcdserverpb::MemberListResponse> MemberList(
+      absl::Duration timeout);
 
  private:
   class Impl;

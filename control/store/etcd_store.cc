@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "common/status_macros.h"
 #include "control/core/failover/mode.h"
+#include "control/store/etcd_members.h"
 #include "control/store/file_store.h"
 
 namespace whale::control {
@@ -152,7 +153,7 @@ absl::Status EtcdStore::EnsureLease(absl::Duration timeout) {
 }
 
 absl::Status EtcdStore::Register(int64_t lease, absl::Duration timeout) {
-  proto::StoredCoordinator own = options_.Self();
+  const proto::StoredCoordinator own = options_.Self();
   etcdserverpb::TxnRequest request;
   AddPut(absl::StrCat(coordinators_key_, lease), own.SerializeAsString(), lease,
          request.add_success());
@@ -176,6 +177,11 @@ EtcdStore::Coordinators() {
     }
   }
   return coordinators;
+}
+
+absl::StatusOr<std::vector<proto::StoreMember>> EtcdStore::Members() {
+  WHALE_ASSIGN_OR_RETURN(const auto list, client_->MemberList(kCall));
+  return ProbeMembers(list, options_.security.tls, &http_);
 }
 
 void EtcdStore::Resign() {

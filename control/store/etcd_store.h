@@ -35,6 +35,7 @@
 #include "control/core/term.h"
 #include "control/rpc/repeater.h"
 #include "control/store/etcd_client.h"
+#include "control/store/http_client.h"
 #include "control/store/open_store.h"
 
 namespace whale::control {
@@ -53,6 +54,7 @@ class EtcdStore final : public ConfigStore {
   absl::Status Depose(int64_t election) override;
   void Resign() override;
   absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators() override;
+  absl::StatusOr<std::vector<proto::StoreMember>> Members() override;
   absl::StatusOr<std::optional<proto::StoredState>> Load() override;
   absl::Status CompareAndSwap(uint64_t expected_revision,
                               const proto::StoredState& next) override;
@@ -82,6 +84,7 @@ class EtcdStore final : public ConfigStore {
   const std::string state_key_;
   const std::string resigned_key_;
   const std::string coordinators_key_;  // before the lease of each
+  HttpClient http_;
 
   std::atomic<int64_t> lease_ = 0;  // 0: none
   int64_t leader_since_ = 0;        // create revision of our leader key

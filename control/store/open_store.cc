@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "control/store/etcd_members.h"
 #include "control/store/etcd_store.h"
 #include "control/store/file_store.h"
 #include "control/store/kubernetes/secret_store.h"
@@ -30,7 +31,7 @@ absl::Status CheckPrefix(const std::string& prefix) {
 }
 
 absl::StatusOr<std::unique_ptr<ConfigStore>> OpenEtcd(
-    std::string_view addresses, std::string name, const StoreOptions& options) {
+    std::string_view addresses, std::string name, StoreOptions options) {
   WHALE_RETURN_IF_ERROR(CheckPrefix(options.prefix));
   if (options.prefix != kDefaultStorePrefix) {
     absl::StrAppend(&name, " under ", options.prefix);
@@ -39,6 +40,7 @@ absl::StatusOr<std::unique_ptr<ConfigStore>> OpenEtcd(
                          ParseEtcdAddress(addresses));
   WHALE_ASSIGN_OR_RETURN(std::unique_ptr<EtcdClient> client,
                          EtcdClient::Create(address, options.security));
+  options.only_store_host = OnlyStoreHost(address);
   return std::make_unique<EtcdStore>(std::move(client), options,
                                      std::move(name));
 }
@@ -50,6 +52,9 @@ proto::StoredCoordinator StoreOptions::Self() const {
   own.set_address(advertise);
   own.set_oldest_version(versions.oldest);
   own.set_newest_version(versions.newest);
+  own.set_machine(machine);
+  own.set_id(id);
+  own.set_only_store_host(only_store_host);
   return own;
 }
 

@@ -28,6 +28,10 @@ struct StoreOptions {
   absl::Duration term = absl::Seconds(5);  // the leadership's, if not prolonged
   ClientSecurity security;                 // its certificates
   std::string service_account = kDefaultServiceAccount;  // a directory
+  // As in StoredCoordinator.
+  std::string machine;
+  uint64_t id = 0;
+  std::string only_store_host;
 
   // What the other coordinators learn of this one.
   proto::StoredCoordinator Self() const;

@@ -2,6 +2,7 @@
 
 import {Chains} from './chains.js';
 import {byId, element, setProse, setText, showList} from './dom.js';
+import {showCoordinators} from './coordinators.js';
 import {showGateways} from './gateways.js';
 import {showNumbers} from './numbers.js';
 import {Rates} from './rates.js';
@@ -73,6 +74,7 @@ function show(status) {
   }
   showCapacity(status.capacity);
   showServers(byId('servers'), status, rates);
+  showCoordinators(byId('host-loss'), byId('coordinators'), status);
   byId('redis').hidden = status.gateways.length === 0;
   showGateways(byId('gateways'), status, rates);
 }

@@ -126,3 +126,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its TLS files"
           description: The process keeps its earlier certificates, and would not start again. Its log names the cause.
+      - alert: WhaleCoordinatorGone
+        expr: max by (address) (whale_coordinator_peer_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The coordinator at {{ $labels.address }} is gone"
+          description: Start it, or read its log. It may be unable to reach the store.
+      - alert: WhaleStoreMemberDown
+        expr: max by (member) (whale_coordinator_store_member_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The etcd member {{ $labels.member }} is down"
+          description: Start it, or replace it if it has lost its data. See operations.md.
+      - alert: WhaleStoreHasOneMember
+        expr: max(whale_coordinator_store_has_one_member) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "An etcd of one member serves several hosts"
+          description: No failover is possible without its host. Add two members.
+      - alert: WhaleStoresDiffer
+        expr: max(whale_coordinator_stores_differ) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Coordinators use different stores"
+          description: They cannot replace each other. `whale status` names them.

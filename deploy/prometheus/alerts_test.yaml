@@ -280,3 +280,55 @@ tests:
             exp_annotations:
               summary: a cannot use its TLS files
               description: The process keeps its earlier certificates, and would not start again. Its log names the cause.
+  - name: from minute 5, the coordinator at a is gone
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_peer_up{address="a"}', values: 1x4 0x5}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WhaleCoordinatorGone}
+      - eval_time: 8m
+        alertname: WhaleCoordinatorGone
+        exp_alerts:
+          - exp_labels: {severity: warning, address: a}
+            exp_annotations:
+              summary: The coordinator at a is gone
+              description: Start it, or read its log. It may be unable to reach the store.
+  - name: from minute 5, the etcd member a is down
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_store_member_up{member="a"}', values: 1x4 0x5}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WhaleStoreMemberDown}
+      - eval_time: 8m
+        alertname: WhaleStoreMemberDown
+        exp_alerts:
+          - exp_labels: {severity: warning, member: a}
+            exp_annotations:
+              summary: The etcd member a is down
+              description: Start it, or replace it if it has lost its data. See operations.md.
+  - name: from minute 5, an etcd of one member serves several hosts
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_store_has_one_member', values: 0x4 1x5}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WhaleStoreHasOneMember}
+      - eval_time: 8m
+        alertname: WhaleStoreHasOneMember
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: An etcd of one member serves several hosts
+              description: No failover is possible without its host. Add two members.
+  - name: from minute 5, coordinators use different stores
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_stores_differ', values: 0x4 1x5}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WhaleStoresDiffer}
+      - eval_time: 8m
+        alertname: WhaleStoresDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Coordinators use different stores
+              description: They cannot replace each other. `whale status` names them.

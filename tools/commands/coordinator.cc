@@ -46,6 +46,7 @@ void RegisterCoordinator(Program& program) {
   command.options.AddAddress("advertise", &flags->advertise,
                              "address at which clients and servers reach this "
                              "coordinator; default: the address it listens on");
+  AddMachineFlag(&command.options, &flags->machine);
   AddServerSecurityFlags(&command.options, &flags->security);
   AddKeyLifeFlag(&command.options, &flags->key_life);
   command.options.AddHost("host", &flags->listen.host, "address to listen on");

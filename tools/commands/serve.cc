@@ -125,6 +125,7 @@ void RegisterServe(Program& program) {
                 WHALE_ASSIGN_OR_RETURN(server.zone, ParseZone(text));
                 return absl::OkStatus();
               });
+  AddMachineFlag(&options, &server.machine);
   options.AddAddresses("coordinator", &server.coordinators,
                        "coordinators of the cluster");
   options.AddHost("http-host", &server.http.host,

@@ -9,6 +9,7 @@
 #include "control/rpc/cluster_client.h"
 #include "daemon/status_json.h"
 #include "tools/commands/admin_common.h"
+#include "tools/commands/control_plane_text.h"
 #include "tools/commands/gateways_text.h"
 #include "tools/commands/status_text.h"
 #include "tools/options/cluster_flags.h"
@@ -27,6 +28,7 @@ struct StatusFlags {
   bool json = false;
   bool stages = false;
   bool wait_whole = false;
+  bool check_host_loss = false;
 };
 
 absl::Status PrintOnce(control::ClusterClient& client,
@@ -64,6 +66,23 @@ int WaitUntilWhole(control::ClusterClient& client, const StatusFlags& flags) {
   }
 }
 
+int CheckHostLoss(control::ClusterClient& client, const StatusFlags& flags) {
+  if (flags.watch || flags.wait_whole || flags.stages) {
+    return PrintError(
+        absl::InvalidArgumentError("--check-host-loss cannot be combined with "
+                                   "--watch, --wait-whole or --stages"));
+  }
+  const auto status = client.GetStatus(flags.timeout);
+  if (!status.ok()) return PrintError(WithCure(status.status()));
+  if (!status->has_control_plane()) {
+    return PrintError(absl::UnimplementedError(
+        "the leading coordinator is too old for this check; upgrade it"));
+  }
+  Print(Printable(flags.json ? daemon::StatusJson(*status)
+                             : HostLossLine(status->control_plane())));
+  return status->control_plane().survives_host_loss() ? kExitOk : kExitNo;
+}
+
 void WarnOfUnusedStatusFlags(const StatusFlags& flags, bool has_interval) {
   WarnIfUnused(flags.wait_whole && flags.watch, "watch", "with --wait-whole");
   WarnIfUnused(flags.wait_whole && flags.json, "json", "with --wait-whole");
@@ -75,6 +94,7 @@ void WarnOfUnusedStatusFlags(const StatusFlags& flags, bool has_interval) {
 int RunStatus(const StatusFlags& flags) {
   const auto client = OpenCoordinators(flags.cluster, flags.security);
   if (!client.ok()) return PrintError(client.status());
+  if (flags.check_host_loss) return CheckHostLoss(**client, flags);
   if (flags.wait_whole) return WaitUntilWhole(**client, flags);
   while (true) {
     const absl::Status status = PrintOnce(**client, flags);
@@ -110,6 +130,9 @@ void RegisterStatus(Program& program) {
   command.options.AddFlag("wait-whole", &flags->wait_whole,
                           "wait until all replicas serve and have all values, "
                           "so that another server may be stopped");
+  command.options.AddFlag("check-host-loss", &flags->check_host_loss,
+                          "only say whether the cluster survives the loss of "
+                          "any one host now; exit code 1 if not");
   command.options.AddFlag("stages", &flags->stages,
                           "show instead how long the stages of puts and gets "
                           "take at each server (--json always has them)");

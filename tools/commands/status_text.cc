@@ -11,6 +11,7 @@
 #include "common/unit_text.h"
 #include "control/core/capacity_text.h"
 #include "daemon/status_lookup.h"
+#include "tools/commands/control_plane_text.h"
 #include "tools/commands/moves_text.h"
 #include "tools/table.h"
 
@@ -270,6 +271,9 @@ std::string StatusText(const proto::ClusterStatus& status) {
     absl::StrAppend(&text, "its memory survives ",
                     std::string(SurvivesText(status.survives())), " (",
                     status.survives(), ")\n");
+  }
+  if (status.has_control_plane()) {
+    text += ControlPlaneText(status.control_plane());
   }
   if (map.shards_size() > 0) {
     absl::StrAppend(&text, "policy: ", PolicyText(map.shards(0).policy()),

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/socket_address.h"
+#include "common/status_macros.h"
 #include "tools/options/choice.h"
 #include "tools/options/security_flags.h"
 
@@ -139,6 +140,15 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
   }
   if (server.pool.allow_non_dax) arguments.emplace_back("--allow-non-dax");
   return arguments;
+}
+
+void AddMachineFlag(Options* options, std::string* machine) {
+  options->Add("machine", "NAME", "its host name",
+               "the machine that runs this process, as whale status names it",
+               [machine](std::string_view text) -> absl::Status {
+                 WHALE_ASSIGN_OR_RETURN(*machine, ParseHost(text));
+                 return absl::OkStatus();
+               });
 }
 
 void AddLogFlags(Options* options, daemon::LogOptions* log) {

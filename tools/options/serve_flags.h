@@ -21,6 +21,8 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server);
 
 void AddLogFlags(Options* options, daemon::LogOptions* log);
 
+void AddMachineFlag(Options* options, std::string* machine);
+
 }  // namespace whale::tools
 
 #endif  // WHALE_TOOLS_OPTIONS_SERVE_FLAGS_H_

@@ -1,0 +1,65 @@
+#include "control/coordinator/survey.h"
+
+#include <utility>
+
+#include "control/core/health/host_loss.h"
+
+namespace whale::control {
+namespace {
+
+constexpr absl::Duration kSurveyPause = absl::Seconds(2);
+// Then a coordinator counts as retired, unless a server still lists it.
+constexpr int64_t kRetiredAfterNs = 3'600'000'000'000;
+
+}  // namespace
+
+Survey::Survey(ConfigStore* store, Clock* clock, proto::StoredCoordinator self)
+    : store_(store),
+      clock_(clock),
+      self_(std::move(self)),
+      by_address_{{self_.address(), {self_}}},
+      repeater_(kSurveyPause, [this] { Look(); }) {}
+
+void Survey::Look() {
+  auto coordinators = store_->Coordinators();
+  auto members = coordinators.ok() ? store_->Members() : coordinators.status();
+  const std::lock_guard lock(mutex_);
+  roster_.clear();
+  trouble_ = std::string(members.status().message());
+  if (!members.ok()) return;
+  members_ = *std::move(members);
+  looked_ns_ = clock_->NowNs();
+  // A shared store lists this one once it has campaigned.
+  if (store_->LeadershipEndNs() == INT64_MAX) coordinators->push_back(self_);
+  for (const proto::StoredCoordinator& one : *coordinators) {
+    by_address_[one.address()] = {one, looked_ns_};
+    if (one.id() != 0) roster_.push_back(one.id());
+  }
+  by_address_[self_.address()].at_ns = looked_ns_;
+  std::erase_if(by_address_, [this](const auto& entry) {
+    return looked_ns_ - entry.second.at_ns > kRetiredAfterNs;
+  });
+}
+
+std::vector<uint64_t> Survey::Roster() const {
+  const std::lock_guard lock(mutex_);
+  return roster_;
+}
+
+void Survey::AddTo(proto::ClusterStatus* status) const {
+  proto::ControlPlane* plane = status->mutable_control_plane();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [address, seen] : by_address_) {
+    proto::CoordinatorStatus* one = plane->add_coordinators();
+    one->set_address(address);
+    one->set_machine(seen.coordinator.machine());
+    one->set_only_store_host(seen.coordinator.only_store_host());
+    one->set_alive(seen.at_ns == looked_ns_);
+    one->set_leads(address == self_.address());
+  }
+  plane->mutable_store_members()->Add(members_.begin(), members_.end());
+  if (!trouble_.empty()) plane->add_why_not(trouble_);
+  JudgeHostLoss(status);
+}
+
+}  // namespace whale::control

@@ -1,0 +1,53 @@
+// Watches the other coordinators and the store's members, for the status.
+// Standbys do so too, so that a new leader knows who is missing.
+//
+// Thread-safety: all functions from any thread. Ownership: `store` and `clock`
+// outlive it.
+#ifndef WHALE_CONTROL_COORDINATOR_SURVEY_H_
+#define WHALE_CONTROL_COORDINATOR_SURVEY_H_
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "common/clock.h"
+#include "control/core/config_store.h"
+#include "control/rpc/repeater.h"
+
+namespace whale::control {
+
+class Survey {
+ public:
+  Survey(ConfigStore* store, Clock* clock, proto::StoredCoordinator self);
+
+  // See LeaderReply.roster.
+  std::vector<uint64_t> Roster() const;
+  // Adds the control plane, and its warnings. REQUIRES: this coordinator leads.
+  void AddTo(proto::ClusterStatus* status) const;
+
+ private:
+  struct Seen {
+    proto::StoredCoordinator coordinator;
+    int64_t at_ns = 0;
+  };
+  void Look();
+
+  ConfigStore* const store_;
+  Clock* const clock_;
+  const proto::StoredCoordinator self_;
+
+  mutable std::mutex mutex_;
+  // All guarded by mutex_.
+  std::map<std::string, Seen> by_address_;
+  int64_t looked_ns_ = 0;
+  std::vector<uint64_t> roster_;
+  std::vector<proto::StoreMember> members_;
+  std::string trouble_ = "the store has not been asked yet";
+  Repeater repeater_;  // last: uses all of the above
+};
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_COORDINATOR_SURVEY_H_
