@@ -241,7 +241,10 @@ absl::Status ServerProcess::RunToEnd() {
   Log(LogLevel::kInfo, "stopping", {{"signal", strsignal(signal)}});
   watch.Stop();
   http_.reset();
-  if (control_->connected() && !fabric_has_failed_) {
+  // Of several coordinators, another may be taking over just now.
+  const bool may_get_reply =
+      control_->connected() || options_.coordinators.size() > 1;
+  if (may_get_reply && !fabric_has_failed_) {
     loop_->HandOverAndStop();
   } else {
     loop_->Stop();
