@@ -45,15 +45,13 @@ absl::Status CheckOptions(const ClientOptions& options) {
   return absl::OkStatus();
 }
 
-absl::Status NoAnswer(const ClientOptions& options, std::string_view what,
-                      const absl::Status& status) {
+absl::Status NoAnswer(std::string_view what, const absl::Status& status) {
   return absl::Status(
       status.code() == absl::StatusCode::kDeadlineExceeded
           ? absl::StatusCode::kUnavailable
           : status.code(),
-      absl::StrCat("no ", std::string(what), " from the coordinators ",
-                   absl::StrJoin(options.coordinators, ", "), ": ",
-                   std::string(status.message())));
+      absl::StrCat("no ", std::string(what),
+                   " from the coordinators: ", std::string(status.message())));
 }
 
 absl::Duration Left(absl::Time until) {
@@ -69,7 +67,7 @@ absl::StatusOr<proto::ClusterMap> FirstMap(const ClientOptions& options,
     const absl::Duration left = Left(until);
     absl::StatusOr<proto::ClusterMap> map =
         coordinator.GetMap(known_version, std::min(left, kFirstMapWait), left);
-    if (!map.ok()) return NoAnswer(options, "map", map.status());
+    if (!map.ok()) return NoAnswer("map", map.status());
     if (map->shards_size() > 0 && map->servers_size() > 0) return map;
     if (left <= kFirstMapWait) {
       return absl::UnavailableError(absl::StrCat(
@@ -148,7 +146,7 @@ absl::StatusOr<Connected> ConnectToCluster(const ClientOptions& options) {
                          ChooseFabric(options, connected.map));
   absl::StatusOr<proto::TicketReply> ticket =
       coordinator.GetTicket({}, Left(until));
-  if (!ticket.ok()) return NoAnswer(options, "ticket", ticket.status());
+  if (!ticket.ok()) return NoAnswer("ticket", ticket.status());
   connected.ticket = *std::move(ticket);
   WHALE_ASSIGN_OR_RETURN(connected.fabric, OpenFabric(fabric, options));
   return connected;

@@ -30,10 +30,15 @@ absl::Duration TimeForOne(absl::Duration left, absl::Duration wait,
   return std::min(left, wait + std::max(left / 4, absl::Seconds(1)));
 }
 
-// Returns true if a coordinator shows a certificate that --tls-ca did not sign.
-// gRPC gives no code for that and would try for ever.
+bool LacksName(const absl::Status& status) {
+  return absl::StrContains(status.message(), "is not in peer certificate");
+}
+
+// Returns true if a coordinator shows a certificate that --tls-ca did not sign,
+// or one for other names. gRPC gives no code for that and would try for ever.
 bool IsUntrusted(const absl::Status& status) {
-  return absl::StrContains(status.message(), "certificate verify failed");
+  return absl::StrContains(status.message(), "certificate verify failed") ||
+         LacksName(status);
 }
 
 }  // namespace
@@ -209,9 +214,14 @@ class ClusterClient::Impl {
   // Includes `said`, so that a dead coordinator does not hide the reason that a
   // live one gave.
   absl::Status NoAnswer(const absl::Status& last, const std::string& said) {
+    if (!said.empty()) {
+      return absl::Status(last.code(), "the coordinator cannot serve: " + said);
+    }
     std::string why(last.message());
-    if (!said.empty() && said != why) {
-      absl::StrAppend(&why, "; the last answer was: ", said);
+    if (LacksName(last)) {
+      why +=
+          "; give --cluster a name that the certificate has, or issue one with "
+          "this name (chart: tls.extraNames)";
     }
     std::lock_guard lock(mutex_);
     return absl::Status(

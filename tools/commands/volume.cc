@@ -164,9 +164,7 @@ int RunVolumeAction(VolumeAction action, const VolumeCommandFlags& flags) {
       client.ok() ? action(flags, *client) : client.status();
   if (status.ok()) return kExitOk;
   if (absl::IsNotFound(status)) return PrintOutcome(status);
-  const bool has_no_cluster =
-      status.message().find("from the coordinators") != absl::string_view::npos;
-  return PrintError(has_no_cluster ? WithCure(status) : status);
+  return PrintError(WithCure(status));
 }
 
 // Adds the flags that all have. They live as long as the command.

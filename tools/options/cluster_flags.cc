@@ -96,7 +96,11 @@ absl::StatusOr<std::unique_ptr<control::ClusterClient>> OpenCoordinators(
 }
 
 absl::Status WithCure(const absl::Status& status) {
-  if (!absl::IsUnavailable(status)) return status;
+  if (!absl::IsUnavailable(status) ||
+      !absl::StrContains(status.message(), "gives no answer") ||
+      absl::StrContains(status.message(), "certificate")) {
+    return status;
+  }
   // What gRPC reports when a coordinator with TLS drops a client without.
   if (absl::StrContains(status.message(), "Socket closed") ||
       absl::StrContains(status.message(), "Connection reset")) {
