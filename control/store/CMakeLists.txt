@@ -7,5 +7,6 @@ whale_library(whale_control_store
   DEPS whale_control_rpc whale_control_core PkgConfig::CURL nlohmann_json::nlohmann_json)
 
 whale_test(file_store_test SOURCES file_store_test.cc DEPS whale_control_store)
+whale_test(store_conformance_test SOURCES conformance_test.cc DEPS whale_control_store)
 whale_test(etcd_client_test SOURCES etcd_client_test.cc
   DEPS whale_control_store LABEL process)

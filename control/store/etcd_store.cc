@@ -266,6 +266,7 @@ absl::StatusOr<std::optional<proto::StoredState>> EtcdStore::Take(
     const etcdserverpb::RangeResponse& response) {
   if (response.kvs().empty()) {
     state_revision_ = 0;
+    seen_revision_ = 0;
     return std::optional<proto::StoredState>();
   }
   auto state = DecodeStateFile(response.kvs(0).value());
@@ -275,6 +276,7 @@ absl::StatusOr<std::optional<proto::StoredState>> EtcdStore::Take(
                                      std::string(state.status().message())));
   }
   state_revision_ = response.kvs(0).mod_revision();
+  seen_revision_ = state->revision();
   return std::optional<proto::StoredState>(*std::move(state));
 }
 
@@ -291,7 +293,10 @@ absl::Status EtcdStore::CompareAndSwap(uint64_t expected_revision,
   const std::string bytes = EncodeStateFile(next);
   etcdserverpb::TxnRequest request;
   CompareCreated(leader_key_, leader_since_, &request);
-  CompareModified(state_key_, state_revision_, &request);
+  // With another revision, only a write that has happened already succeeds.
+  CompareModified(state_key_,
+                  expected_revision == seen_revision_ ? state_revision_ : -1,
+                  &request);
   AddPut(state_key_, bytes, 0, request.add_success());
   for (auto* operations :
        {request.mutable_success(), request.mutable_failure()}) {
@@ -302,6 +307,7 @@ absl::Status EtcdStore::CompareAndSwap(uint64_t expected_revision,
   const etcdserverpb::KeyValue& found = ReadOf(response, 1);
   if (response.succeeded() || found.value() == bytes) {
     state_revision_ = found.mod_revision();
+    seen_revision_ = next.revision();
     return absl::OkStatus();
   }
   return absl::AbortedError(

@@ -90,6 +90,7 @@ class EtcdStore final : public ConfigStore {
   int64_t leader_since_ = 0;        // create revision of our leader key
   int64_t state_revision_ = 0;      // mod revision of the state last seen
   int64_t judged_revision_ = 0;     // the same, by FailsOverFast
+  uint64_t seen_revision_ = 0;      // in the state last seen
   bool fails_over_fast_ = false;
 
   mutable std::mutex mutex_;

@@ -11,7 +11,6 @@
 namespace whale::control {
 namespace {
 
-constexpr char kStoreLabel[] = "whale-store";
 constexpr int64_t kForgetTerms = 100;
 
 }  // namespace

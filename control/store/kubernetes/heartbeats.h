@@ -17,6 +17,9 @@
 
 namespace whale::control {
 
+// The label of all objects of a store. Its value is the name of the Secret.
+inline constexpr char kStoreLabel[] = "whale-store";
+
 class Heartbeats {
  public:
   Heartbeats(KubernetesApi* api, const std::string& store,

@@ -155,7 +155,8 @@ absl::StatusOr<Api::Object> SecretStore::Observe(const Api::Object* claim) {
 absl::StatusOr<Api::Object> SecretStore::ClaimIfDue() {
   WHALE_ASSIGN_OR_RETURN(Api::Object secret, Observe());
   if (secret.is_null()) {
-    WHALE_RETURN_IF_ERROR(api_->Apply(Api::kSecret, name_, {}).status());
+    secret["metadata"]["labels"][kStoreLabel] = name_;
+    WHALE_RETURN_IF_ERROR(api_->Apply(Api::kSecret, name_, secret).status());
     WHALE_ASSIGN_OR_RETURN(secret, Observe());
   }
   if (!secret["data"].empty() && !secret["data"].contains("election") &&
