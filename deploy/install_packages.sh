@@ -10,6 +10,7 @@
 #   deploy/install_packages.sh --redis-clients  only for `tests/full.sh redis`, without the build
 #   deploy/install_packages.sh --tests  also for tests/run.sh
 #   deploy/install_packages.sh --machine  only for tests/fresh_machine.sh
+#   deploy/install_packages.sh --kubernetes  only for `tests/full.sh kubernetes`
 #   deploy/install_packages.sh --list   prints the names and installs nothing
 #
 # Does nothing if all packages are installed. Downloads new package lists only if a
@@ -28,7 +29,7 @@ packages=(
   libssl-dev openssl dpkg-dev file redis-tools
 )
 # Programs that the tests run.
-test_packages=(etcd-server jq python3-redis python3-grpcio python3-protobuf python3-yaml
+test_packages=(etcd-server etcd-client jq python3-redis python3-grpcio python3-protobuf python3-yaml
                prometheus-redis-exporter curl git iproute2 procps xz-utils gunicorn python3-gevent)
 # Only one of Debian 12 and 13 has each.
 is_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
@@ -48,8 +49,11 @@ case "${1-}" in
                   python3-wheel shellcheck flake8 eslint "${guest_packages[@]}" "${volume_packages[@]}") ;;
   --guest) packages=("${guest_packages[@]}") ;;
   --volumes) packages=("${volume_packages[@]}") ;;
+  --kubernetes) packages=(buildah busybox-static containerd containernetworking-plugins runc
+                          debootstrap etcd-server iproute2 iptables jq openssl podman
+                          podman-compose aardvark-dns netavark) ;;
   --machine) packages=(debootstrap git) ;;
-  --bench) packages+=("${test_packages[@]}" redis-server etcd-client gnuplot-nox fio) ;;
+  --bench) packages+=("${test_packages[@]}" redis-server gnuplot-nox fio) ;;
   --browser) packages=(chromium-driver curl jq) ;;
   --redis-clients) packages=(gcc libhiredis-dev php-cli php-redis python3-django-redis
                              python3-limits redis-tools docker-registry) ;;
