@@ -61,7 +61,7 @@ class Client:
     """
 
     def __init__(self, options: Dict[str, str]) -> None:
-        self._session = Session({**options, "shared": "true"} if lib.CAN_SHARE else options)
+        self._session = green.aside(lambda: Session({**options, "shared": "true"} if lib.CAN_SHARE else options))
         # With an older library, threads take turns. A signal handler runs on a
         # thread that may hold a lock.
         self._turn: Any = contextlib.nullcontext() if lib.CAN_SHARE else threading.RLock()
@@ -354,21 +354,25 @@ class Client:
         if green.is_patched():
             return self._greenlets.run(all_requests)
         places = {next(self._numbers): place for place in range(len(all_requests))}
-        for number, place in places.items():
-            session.start(all_requests[place], number)
         values: List[Any] = [None] * len(all_requests)
         error = None
-        while places:
-            count, results = session.take(_SLICE_US)
-            for result in (results[i].contents for i in range(count)):
-                if result.context not in places:
-                    continue
-                place = places.pop(result.context)
-                try:
-                    values[place] = outcome(all_requests[place], result)
-                except Exception as failure:  # raised once all have ended
-                    error = failure
-        session.free_results()
+        try:
+            for number, place in places.items():
+                session.start(all_requests[place], number)
+            while places:
+                count, results = session.take(_SLICE_US)
+                for result in (results[i].contents for i in range(count)):
+                    if result.context not in places:
+                        continue
+                    place = places.pop(result.context)
+                    try:
+                        values[place] = outcome(all_requests[place], result)
+                    except Exception as failure:  # raised once all have ended
+                        error = failure
+        finally:
+            for number in places:
+                session.cancel(number)
+            session.free_results()
         if error is not None:
             raise error
         return values

@@ -17,11 +17,9 @@ _BUSY_WAIT_US = 300
 _MIN_PAUSE = 0.001
 _MAX_PAUSE = 0.02
 
-
 def is_patched() -> bool:
     is_module_patched = getattr(sys.modules.get("gevent.monkey"), "is_module_patched", None)
     return is_module_patched is not None and bool(is_module_patched("threading"))
-
 
 def aside(function: Callable[[], T]) -> T:
     """Makes a call that blocks its thread."""
@@ -39,7 +37,6 @@ def aside(function: Callable[[], T]) -> T:
     if error is not None:
         raise error
     return result
-
 
 class _Poller:
 
@@ -87,7 +84,6 @@ class _Poller:
             self._session.free_results()
         return count > 0
 
-
 class Greenlets:
     """The greenlets that use one session."""
 
@@ -111,8 +107,8 @@ class Greenlets:
             poller.wake()
             return [reply.get() for reply in replies.values()]
         finally:
-            unfinished = [number for number in replies if poller.waiting.pop(number, None)]
-            if unfinished:  # several are gets, which do no harm
-                self._session.cancel(unfinished[0])
+            for number in replies:
+                if poller.waiting.pop(number, None):
+                    self._session.cancel(number)
             if not poller.waiting and self._pollers.get(id(hub)) is poller:
                 del self._pollers[id(hub)]

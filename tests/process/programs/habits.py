@@ -89,6 +89,15 @@ def interrupts() -> None:
         client.put("other", "")
         assert client.get("job") == b"done"
 
+        setattr(client._session, "take", interrupt)
+        with contextlib.suppress(KeyboardInterrupt):
+            client.get_many(["job", "other"])
+        codes: list[int] = []
+        while len(codes) < 2:
+            count, results = client._session.take(100_000)
+            codes += [results[i].contents.status for i in range(count)]
+        assert codes == [1, 1], codes  # WHALE_CANCELLED
+
 
 def cancels() -> None:
     async def main() -> None:
