@@ -53,7 +53,7 @@ bool IsInGrpc(const void* address) {
 // gRPC 1.51 keeps its epoll set after its shutdown. Forked processes would
 // share it, and crash on each other's events. The set is recognized by its
 // eventfd, whose data points into the library.
-void UnshareEpollOfGrpc() {
+bool UnshareEpollOfGrpc() {
   std::error_code error;
   for (std::filesystem::directory_iterator file("/proc/self/fdinfo", error),
        end;
@@ -68,38 +68,48 @@ void UnshareEpollOfGrpc() {
       if (!info || !IsInGrpc(data)) continue;
       const FileDescriptor set(epoll_create1(EPOLL_CLOEXEC));
       const FileDescriptor wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-      if (!set.valid() || !wake.valid()) return;
-      dup3(wake.get(), wake_fd, O_CLOEXEC);
       epoll_event event{.events = events, .data = {.ptr = data}};
-      epoll_ctl(set.get(), EPOLL_CTL_ADD, wake_fd, &event);
-      dup3(set.get(), std::stoi(file->path().filename()), O_CLOEXEC);
-      return;
+      return dup3(wake.get(), wake_fd, O_CLOEXEC) >= 0 &&
+             epoll_ctl(set.get(), EPOLL_CTL_ADD, wake_fd, &event) == 0 &&
+             dup3(set.get(), std::stoi(file->path().filename()), O_CLOEXEC) >=
+                 0;
     }
   }
+  return error != std::errc::too_many_files_open;
 }
 
-void AdoptGrpcAfterFork() {
+bool AdoptGrpcAfterFork() {
   static std::atomic<pid_t> owner = getpid();
-  if (owner == getpid()) return;
+  if (owner == getpid()) return true;
   static std::mutex mutex;
   const std::lock_guard lock(mutex);
-  if (owner != getpid() && grpc_is_initialized() == 0) UnshareEpollOfGrpc();
+  if (owner != getpid() && grpc_is_initialized() == 0 &&
+      !UnshareEpollOfGrpc()) {
+    return false;
+  }
   owner = getpid();
+  return true;
+}
+
+bool HasFreeDescriptors() {
+  std::array<FileDescriptor, kMinFreeDescriptors> trials;
+  for (FileDescriptor& trial : trials) {
+    trial = FileDescriptor(eventfd(0, EFD_CLOEXEC));
+    if (!trial.valid()) return false;
+  }
+  return true;
 }
 
 }  // namespace
 
-absl::Status GrpcUse::CheckDescriptors() {
-  if (grpc_uses > 0) return absl::OkStatus();
-  std::array<FileDescriptor, kMinFreeDescriptors> trials;
-  for (FileDescriptor& trial : trials) {
-    trial = FileDescriptor(eventfd(0, EFD_CLOEXEC));
-    if (trial.valid()) continue;
-    return absl::ResourceExhaustedError(
-        "this process has too few free file descriptors for a client; close "
-        "some files, or raise `ulimit -n`");
+absl::Status GrpcUse::Prepare() {
+  if (HasInheritedClients()) return absl::UnavailableError(kForkedMessage);
+  if (grpc_uses > 0 || (HasFreeDescriptors() && AdoptGrpcAfterFork())) {
+    return absl::OkStatus();
   }
-  return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      "this process has too few free file descriptors for a client; close some "
+      "files, or raise `ulimit -n`");
 }
 
 GrpcUse::GrpcUse() {
@@ -108,7 +118,6 @@ GrpcUse::GrpcUse() {
     return pthread_atfork(AwaitEndOfGrpc, nullptr, nullptr);
   }();
   static_cast<void>(once);
-  AdoptGrpcAfterFork();
   ++grpc_uses;
   grpc_init();
 }

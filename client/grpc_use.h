@@ -9,19 +9,24 @@
 #define WHALE_CLIENT_GRPC_USE_H_
 
 #include "absl/status/status.h"
+#include "client/shared/forks.h"
 
 namespace whale::client {
 
 // gRPC runs while one exists.
 class GrpcUse {
  public:
-  // Errors: kResourceExhausted.
-  static absl::Status CheckDescriptors();
+  // Call it before a new client. Errors: kResourceExhausted: too few
+  // descriptors; kUnavailable: this process has inherited a client.
+  static absl::Status Prepare();
 
   GrpcUse();
   ~GrpcUse();
   GrpcUse(const GrpcUse&) = delete;
   GrpcUse& operator=(const GrpcUse&) = delete;
+
+ private:
+  const OpenClient open_;
 };
 
 }  // namespace whale::client

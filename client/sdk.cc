@@ -33,7 +33,7 @@ client::Operation MakeWaitReplicated(absl::Duration timeout) {
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(
     const ClientOptions& options) {
   const client::NoCancel no_cancel;
-  WHALE_RETURN_IF_ERROR(client::GrpcUse::CheckDescriptors());
+  WHALE_RETURN_IF_ERROR(client::GrpcUse::Prepare());
   const client::GrpcUse grpc;
   WHALE_ASSIGN_OR_RETURN(client::Connected connected,
                          client::ConnectToCluster(options));

@@ -2,6 +2,7 @@
 #include "whale/shared_client.h"
 
 #include <signal.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "absl/base/config.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/prng.h"
 #include "gtest/gtest.h"
@@ -200,6 +202,22 @@ TEST(SharedClientTest, RepeatedCommitNeverSucceedsWithoutItsWork) {
   EXPECT_TRUE(transaction.Commit().value().versions.empty());
   EXPECT_EQ(client->Get("{a}1").value().value, "other");
   EXPECT_EQ(client->Get("{a}2").value().value, "new");
+}
+
+TEST(SharedClientTest, ChildOfAPlainClientIsRefusedInsteadOfHanging) {
+  Cluster cluster({"--shards", "1"});
+  ASSERT_NO_FATAL_FAILURE(cluster.Start());
+  const auto client = cluster.Connect();
+  const pid_t child = fork();
+  if (child == 0) {
+    alarm(60);
+    const auto second =
+        Client::Connect({.coordinators = {cluster.coordinator()}});
+    _exit(absl::StrContains(second.status().message(), "forked") ? 0 : 1);
+  }
+  int status = -1;
+  waitpid(child, &status, 0);
+  EXPECT_EQ(status, 0);
 }
 
 }  // namespace
