@@ -78,6 +78,12 @@ class ProgramsTest(unittest.TestCase):
                 finally:
                     web.terminate()
 
+    def test_watch_waits_for_its_cluster(self):
+        self.cluster.spawn("watch", "watch", "--timeout", "2s")
+        wait_for("a warning", lambda: "waiting for the cluster" in self.cluster.log("watch"))
+        self.start()
+        wait_for("the watch", lambda: "from now on" in self.cluster.log("watch"))
+
     @unittest.skipUnless(shutil.which("nbdkit"), "nbdkit is not installed")
     def test_standbys_outlast_the_coordinator(self):
         def standby(name):

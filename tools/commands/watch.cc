@@ -108,15 +108,18 @@ void ShowStalls(const WatchResult& result, std::set<uint32_t>* stalled) {
   }
 }
 
+bool WatchStopsAfter(absl::Duration wait) {
+  absl::SleepFor(wait);
+  return watch_must_stop;
+}
+
 absl::Status FollowChanges(const WatchFlags& flags, Client* client) {
   const std::string prefix = gateway::StoredKey(flags.database, flags.prefix);
   Watch watch(client, {.prefix = prefix, .with_reserved = flags.database != 0});
-  const auto must_stop = [](absl::Duration wait) {
-    absl::SleepFor(wait);
-    return watch_must_stop.load();
-  };
-  WHALE_ASSIGN_OR_RETURN(const bool has_begun,
-                         Outlast([&] { return watch.Start(); }, must_stop));
+
+  WHALE_ASSIGN_OR_RETURN(
+      const bool has_begun,
+      Outlast([&] { return watch.Start(); }, WatchStopsAfter));
   if (!has_begun) return absl::OkStatus();
   if (!flags.quiet) PrintNote("watch: following changes from now on");
   std::set<uint32_t> stalled;
@@ -131,8 +134,15 @@ absl::Status FollowChanges(const WatchFlags& flags, Client* client) {
 
 int RunWatch(const WatchFlags& flags) {
   StopWatchOnSignal();
-  const auto client = ConnectTo(flags.cluster);
-  if (!client.ok()) return PrintError(client.status());
+  absl::StatusOr<std::unique_ptr<Client>> client;
+  const absl::StatusOr<bool> is_connected = Outlast(
+      [&] {
+        client = ConnectTo(flags.cluster);
+        return client.status();
+      },
+      WatchStopsAfter);
+  if (!is_connected.ok()) return PrintError(is_connected.status());
+  if (!*is_connected) return kExitOk;
   const absl::Status status = FollowChanges(flags, client->get());
   return status.ok() ? kExitOk : PrintError(status);
 }
