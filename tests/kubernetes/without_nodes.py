@@ -12,7 +12,7 @@ import time
 import unittest
 from pathlib import Path
 
-from kube import CHART, Namespace, run, until
+from kube import CHART, ROOT, Namespace, run, until
 
 DB = Namespace("db")
 CLUSTER = "127.0.0.1:7401,127.0.0.1:7402"
@@ -34,6 +34,10 @@ class Chart(unittest.TestCase):
             DB.kubectl(apply, stdin=manifest)
             self.assertEqual(render(values), manifest)
         self.assertIn("IPC_LOCK", DB.kubectl(apply, stdin=render("rdma.resource=a/b"), fails=True))
+
+    def test_released_manifest_is_accepted(self):
+        Namespace("default").kubectl("create --dry-run=server --warnings-as-errors -f",
+                                     ROOT / "deploy/kubernetes/whale.yaml")
 
     def test_bad_values_are_named(self):
         for values, cure in (("image=", "--set image="), ("servers=2", "raise servers"),

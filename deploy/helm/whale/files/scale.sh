@@ -1,0 +1,38 @@
+# shellcheck shell=bash
+# Makes servers 1 to $SERVERS those of the cluster. It can be repeated at any time.
+# Before an upgrade it leaves a cluster that is down alone, so that the upgrade can
+# repair it. With WAITS it waits for the cluster instead.
+has_cluster() {
+  whale status --json --timeout 10s >status.json && jq -e '.shards != []' status.json >/dev/null
+}
+
+until has_cluster; do
+  if [[ -z ${WAITS-} ]]; then
+    pods=$(api GET "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME" | jq .spec.replicas)
+    [[ ${pods:-0} -le $SERVERS ]] || fail "the cluster does not reply, so its data cannot" \
+      "move; keep servers=$pods until it does"
+    echo "there is no cluster to change yet"
+    exit 0
+  fi
+  sleep 1
+done
+
+for id in $(seq "$SERVERS"); do whale admin add-server "$id"; done
+mapfile -t leaving < <(jq '[.servers[].server, .shards[].placed[], .drained[], .draining[]]
+  | unique[] | select(. > (env.SERVERS | tonumber))' status.json)
+
+undo() {
+  for id in "${leaving[@]}"; do whale admin add-server "$id"; done
+  fail "servers ${leaving[*]} could not be drained, and stay; see above, and raise servers," \
+    "poolSize or drainTimeoutSeconds"
+}
+trap undo TERM
+# All at once, so that nothing moves to a server that leaves next.
+for id in "${leaving[@]}"; do whale admin drain "$id" || undo; done
+end=$((SECONDS + DRAIN_SECONDS))
+for id in "${leaving[@]}"; do
+  timeout $((end > SECONDS ? end - SECONDS : 1)) whale admin drain "$id" --wait &
+  wait $! || undo
+done
+trap - TERM
+for id in "${leaving[@]}"; do whale admin remove-server "$id" --wait; done

@@ -1,0 +1,112 @@
+{{- /* A pod's template, up to its volumes. Takes a dict: root, component, the key of its
+token if it has one, and optionally a service account and a claim. */}}
+{{- define "whale.pod" -}}
+{{- $values := .root.Values -}}
+metadata:
+  labels: {{ include "whale.labels" (list .root .component) }}
+  annotations: {{ toJson $values.podAnnotations }}
+spec:
+  {{- /* Their variables would look like flags: WHALE_PORT. */}}
+  enableServiceLinks: false
+  {{- if .account }}
+  serviceAccountName: {{ include "whale.name" .root }}-{{ .account }}
+  {{- else }}
+  automountServiceAccountToken: false
+  {{- end }}
+  securityContext: {{ toJson $values.podSecurityContext }}
+  {{- range list "imagePullSecrets" "nodeSelector" "tolerations" }}
+  {{- if get $values . }}
+  {{ . }}: {{ toJson (get $values .) }}
+  {{- end }}
+  {{- end }}
+  volumes:
+    - {name: tmp, emptyDir: {medium: Memory}}
+    {{- with .claim }}
+    - {name: data, persistentVolumeClaim: {claimName: {{ quote . }}}}
+    {{- end }}
+    {{- if .token }}
+    - name: access
+      projected:
+        defaultMode: 0440
+        sources:
+          - secret: {name: {{ include "whale.tlsSecret" .root | quote }}}
+          - secret:
+              name: {{ include "whale.tokensSecret" .root | quote }}
+              items: [{key: {{ .token }}, path: token}]
+    {{- end }}
+{{- end }}
+
+{{- /* A container. Takes the same dict, and optionally a script of files/. It ends with
+`env`, to which the caller can add. */}}
+{{- define "whale.container" -}}
+{{- $isServer := eq .component "server" -}}
+- name: {{ .component }}
+  image: {{ quote .root.Values.image }}
+  imagePullPolicy: {{ .root.Values.imagePullPolicy }}
+  terminationMessagePolicy: FallbackToLogsOnError
+  securityContext:
+    allowPrivilegeEscalation: false
+    readOnlyRootFilesystem: true
+    capabilities: {drop: [ALL]{{ if and $isServer .root.Values.rdma.resource }}, add: [IPC_LOCK]{{ end }}}
+  {{- if .script }}
+  command:
+    - bash
+    - -c
+    - |
+      {{- print (.root.Files.Get "files/api.sh") (.root.Files.Get (print "files/" .script)) | nindent 6 }}
+  resources: {requests: {cpu: 10m, memory: 64Mi}}
+  {{- end }}
+  volumeMounts:
+    - {name: tmp, mountPath: /tmp}
+    {{- if .token }}
+    - {name: access, mountPath: /etc/whale, readOnly: true}
+    {{- end }}
+    {{- if or $isServer .claim }}
+    - {name: data, mountPath: /var/lib/whale}
+    {{- end }}
+  env:
+    - {name: NAME, value: {{ include "whale.name" .root }}}
+    - {name: NAMESPACE, value: {{ quote .root.Release.Namespace }}}
+    - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    - {name: WHALE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+    {{- if .token }}
+    - {name: WHALE_CLUSTER, value: {{ include "whale.coordinators" .root | quote }}}
+    - {name: WHALE_TLS_CA, value: /etc/whale/ca.crt}
+    - {name: WHALE_TLS_CERT, value: /etc/whale/tls.crt}
+    - {name: WHALE_TLS_KEY, value: /etc/whale/tls.key}
+    - {name: WHALE_{{ eq .token "tokens" | ternary "TOKENS" "TOKEN_FILE" }}, value: /etc/whale/token}
+    {{- end }}
+{{- end }}
+
+{{- /* One pod of the component on each node, and as many zones as possible. */}}
+{{- define "whale.spread" -}}
+{{- $labels := include "whale.labels" (list .root .component) -}}
+{{- if not .root.Values.oneNode -}}
+affinity:
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ $labels }}}}
+    {{- with .root.Values.zoneLabel }}
+    preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm: {topologyKey: {{ quote . }}, labelSelector: {matchLabels: {{ $labels }}}}
+    {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "whale.budget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "whale.name" .root }}-{{ .component }}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {{ include "whale.labels" (list .root .component) }}}
+{{- end }}
+
+{{- /* Annotations. Takes a list: the events and the weight. */}}
+{{- define "whale.hook" -}}
+{{ dict "helm.sh/hook" (first .) "helm.sh/hook-weight" (last . | toString)
+        "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
+        "helm.sh/hook-output-log-policy" "hook-failed" | toJson }}
+{{- end }}

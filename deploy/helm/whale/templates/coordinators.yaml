@@ -1,0 +1,69 @@
+{{- $name := print (include "whale.name" .) "-coordinator" }}
+{{- $labels := include "whale.labels" (list . "coordinator") }}
+{{- $pod := dict "root" . "component" "coordinator" "token" "tokens" "account" (and (not .Values.etcd.endpoints) "coordinator") }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  selector: {{ $labels }}
+  ports: [{name: control, port: 7400}, {name: http, port: 7409}]
+{{- range until (int .Values.coordinators) }}
+---
+# Its IP outlives the pod, so no cache of DNS can delay the way to a coordinator.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ add1 . }}
+  labels: {{ $labels }}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: {{ $name }}-{{ add1 . }}}
+  ports: [{name: control, port: 7400}, {name: http, port: 7409}]
+{{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ .Values.coordinators }}
+  ordinals: {start: 1}
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {{ $labels }}}
+  template:
+    {{- include "whale.pod" $pod | nindent 4 }}
+      {{- include "whale.spread" $pod | nindent 6 }}
+      containers:
+        {{- include "whale.container" $pod | nindent 8 }}
+          args:
+            - coordinator
+            {{- with .Values.etcd.endpoints }}
+            - --store=etcd:{{ join "," . }}
+            - --store-prefix=/whale-$(NAMESPACE)/$(NAME)
+            {{- else }}
+            - --store=kubernetes:$(NAME)-state
+            {{- end }}
+            - --host=0.0.0.0
+            - --advertise=$(POD).{{ include "whale.domain" . }}:7400
+            - --http-host=0.0.0.0
+            - --http-port=7409
+            - --replicas={{ .Values.replicas }}
+            - --reads={{ .Values.reads }}
+            {{- if .Values.keyTags }}
+            - --key-tags
+            {{- end }}
+            {{- range .Values.coordinator.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          ports: [{name: control, containerPort: 7400}, {name: http, containerPort: 7409}]
+          # /healthz does not depend on the store. /readyz is only true of the leader.
+          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}
+          # The delay gives its service time to get a route, before an upgrade stops the next pod.
+          readinessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, periodSeconds: 2, initialDelaySeconds: 5}
+          resources: {{ toJson .Values.coordinator.resources }}
+---
+{{ include "whale.budget" $pod }}
