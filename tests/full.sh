@@ -21,6 +21,7 @@
 #   failover   schedules of faults on real processes; 2,000 seeds with fast failover
 #   links      2,000 seeds with full links
 #   network    real processes behind delay, loss and 100 outages, as root; 2,000 such seeds
+#   kubernetes the image, Compose, and the chart on five nodes; needs root and micromamba
 #   crossing   all readers and writers against all events, and pairs of them
 #   upgrade    a rolling upgrade from each release under load, with its clients,
 #              and the raise of the version; builds them from git, unless
@@ -35,7 +36,7 @@ exec </dev/null
 export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
-  fuzzers failover links network crossing upgrade soak redis)
+  fuzzers failover links network kubernetes crossing upgrade soak redis)
 readonly LAST_RELEASE=7ad75a8c RELEASE_OF_VERSION_12=fcaa507c RELEASE_OF_VERSION_11=d7ee058
 
 run_tests() {
@@ -109,6 +110,7 @@ run_network() {
     build/release/sim/whale_sim --seeds 1..1000000 --with "$feature" --count 1000
   done
 }
+run_kubernetes() { tests/kubernetes/run.sh; }
 run_crossing() {
   deploy/build.sh --tests
   build/release/sim/whale_sim --crossing --seeds 1..2000
