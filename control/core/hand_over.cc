@@ -120,7 +120,14 @@ bool NeedsStopping(const ShardView& view, const ServerState& server) {
   if (view.change() != nullptr && view.change()->Has(server.id())) {
     return !WaitsForOperator(view);
   }
-  if (view.IsMember(server.id())) return CanLeaveSoon(view, server);
+  // A new leader may hear of the stopping server first.
+  const auto is_expected = [&](uint32_t id) {
+    return view.cluster.registry.Find(id) == nullptr && !LeaseIsOver(view, id);
+  };
+  if (view.IsMember(server.id())) {
+    return CanLeaveSoon(view, server) ||
+           std::ranges::any_of(view.stored().members(), is_expected);
+  }
   // Until the members have all values, this server is a source of them.
   const auto& members = view.stored().members();
   return AttemptsOf(view, server) > 0 &&

@@ -67,6 +67,20 @@ TEST(HandOver, NewCoordinatorDoesNotWaitForLeasesThatWereGivenBack) {
   EXPECT_TRUE(cluster.AllActive());
 }
 
+TEST(HandOver, NewCoordinatorKeepsTheServerUntilTheOthersHaveReported) {
+  FakeCluster cluster(WithLongLease(1));
+  cluster.Form();
+  cluster.lost_reports = {2, 3};
+  cluster.RestartCoordinator();
+  Stop(cluster, {1});
+  EXPECT_EQ(cluster.directive(1).hand_over(), proto::HAND_OVER_WAIT);
+  cluster.lost_reports.clear();
+  for (const uint32_t id : {2, 3}) cluster.Say(id);
+  cluster.Settle();
+  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3));
+  EXPECT_TRUE(cluster.AllActive());
+}
+
 TEST(HandOver, NoShardGoesBelowMinReplicas) {
   FakeCluster cluster(WithLongLease(1));
   cluster.Form();
