@@ -436,6 +436,7 @@ class Core::Impl {
   bool ticket_wanted_ = true;
   int64_t ticket_ask_at_ns_ = 0;
   int64_t renew_at_ns_ = INT64_MAX;
+  int64_t renew_after_ns_ = 0;
   uint64_t nonce_ = 0;  // of the last hello
   int64_t session_lease_ns_ = 0;
   int64_t keep_alive_at_ns_ = INT64_MAX;

@@ -53,7 +53,12 @@ void Core::Impl::CatchUp() {
   for (int polls = 0; polls < kMaxCatchUpPolls; ++polls) {
     if (TakeEvents() == 0) break;
   }
-  if (now_ns_ - keep_alive_at_ns_ > KeepAlivePauseNs()) DoubtSessions();
+  // With a short --key-life, the ticket ends before the sessions do.
+  const bool has_missed_renewal =
+      !ticket_wanted_ && now_ns_ - renew_at_ns_ > renew_after_ns_;
+  if (has_missed_renewal || now_ns_ - keep_alive_at_ns_ > KeepAlivePauseNs()) {
+    DoubtSessions();
+  }
   if (!canceled_.empty()) EndCanceled();
   CheckLinks();
   if (!waiting_shards_.empty()) ReclaimBuffer();

@@ -138,6 +138,14 @@ TEST_F(PausedClientTest, ShortPauseCostsNoRoundTrip) {
   EXPECT_EQ(TakeOne().header.type, RequestType::kPut);
 }
 
+TEST_F(PausedClientTest, WriteIsNotSentWithATicketThatMayHaveEnded) {
+  renew_after_ns_ = kSecond / 2;
+  GiveTicket();
+  clock_.Advance(2 * kSecond);
+  auto put = Put("key", "value");
+  EXPECT_EQ(TakeOne().header.type, RequestType::kKeepAlive);
+}
+
 TEST_F(PausedClientTest, WritesWaitInOrderUntilTheSessionIsConfirmed) {
   clock_.Advance(15 * kSecond);
   for (const char* key : {"a", "b"}) {

@@ -24,7 +24,8 @@ void Core::Impl::OnTicket(const proto::TicketReply& reply) {
   }
   const wire::Ticket before = pass_.ticket;
   pass_ = *pass;
-  renew_at_ns_ = now_ns_ + static_cast<int64_t>(reply.renew_after_us()) * 1000;
+  renew_after_ns_ = static_cast<int64_t>(reply.renew_after_us()) * 1000;
+  renew_at_ns_ = now_ns_ + renew_after_ns_;
   session_lease_ns_ = static_cast<int64_t>(reply.session_lease_us()) * 1000;
   keep_alive_at_ns_ = std::min(keep_alive_at_ns_, now_ns_ + KeepAlivePauseNs());
   if (before.holder != pass_.ticket.holder ||

@@ -45,7 +45,7 @@ void CoreTest::GiveTicket(uint64_t client, wire::Role role, uint32_t key) {
   tickets::PutPass(tickets::MakePass(FakeFabric::KeyOf(key), role, client),
                    &reply);
   reply.set_session_lease_us(60'000'000);
-  reply.set_renew_after_us(kRenewAfterNs / 1000);
+  reply.set_renew_after_us(renew_after_ns_ / 1000);
   core_->OnTicket(reply);
   Run();
 }

@@ -40,6 +40,7 @@ class CoreTest : public ::testing::Test {
   static constexpr uint64_t kClient = 77;
   static constexpr uint64_t kSession = wire::SessionOf(kClient, 1);
   static constexpr int64_t kRenewAfterNs = 900 * kSecond;
+  int64_t renew_after_ns_ = kRenewAfterNs;
 
   CoreTest() { StartCore(CoreOptions()); }
 

@@ -46,7 +46,10 @@ bool SecondFaults::PutAll(const std::string& prefix, uint64_t count,
                      .timeout_ns = kServiceNs},
                     [&](const client::OperationResult& result) {
                       ++ended;
-                      all_succeed &= result.status.ok();
+                      if (result.status.ok()) return;
+                      all_succeed = false;
+                      cluster_->world().Trace(
+                          absl::StrCat(prefix, ": ", result.status.message()));
                     });
   }
   while (ended < count) RunFor(10, 10);
