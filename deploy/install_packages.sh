@@ -51,7 +51,7 @@ case "${1-}" in
   --volumes) packages=("${volume_packages[@]}") ;;
   --kubernetes) packages=(buildah busybox-static containerd containernetworking-plugins runc
                           debootstrap etcd-server iproute2 iptables jq openssl podman
-                          podman-compose aardvark-dns netavark) ;;
+                          podman-compose aardvark-dns netavark crun) ;;
   --machine) packages=(debootstrap git) ;;
   --bench) packages+=("${test_packages[@]}" redis-server gnuplot-nox fio) ;;
   --browser) packages=(chromium-driver curl jq) ;;

@@ -14,10 +14,14 @@ fi
 mount --bind "$2" /var/lib
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs /dev/shm
+# crun refuses a machine that has both versions of cgroups.
+umount /sys/fs/cgroup/unified 2>/dev/null || true
 ip link set lo up
 export CONTAINERS_CONF=/run/containers.conf
 cat >$CONTAINERS_CONF <<END
 [containers]
+# So that the containers stay in the cgroup of this script.
+cgroups = "disabled"
 default_ulimits = ["nofile=1024:$(ulimit -Hn)", "nproc=4096:4096"]
 [network]
 network_backend = "netavark"
@@ -25,7 +29,7 @@ network_config_dir = "/run/networks"
 [engine]
 cgroup_manager = "cgroupfs"
 events_logger = "none"
-runtime = "runc"
+runtime = "crun"
 END
 compose() { podman-compose -f "$here/../../deploy/compose.yaml" "$@"; }
 whale() { podman exec deploy_coordinator_1 timeout 180 whale "$@" --timeout 120s; }

@@ -238,14 +238,14 @@ class Trials(unittest.TestCase):
         self.check("uninstall and install", ())
 
     def test_12_backup_into_a_second_release(self):
-        keys = {line for line in whale("dump").splitlines() if "/" in line}
+        keys = {line for line in whale("dump -").splitlines() if "/" in line}
         DB.kubectl("create job backup --from cronjob/whale-backup")
         DB.kubectl("wait job/backup --for condition=Complete --timeout 3m")
         DB.kubectl("delete job backup")
         deploy("restore.claim=backups", "servers=4", "poolSize=512Mi", release="copy")
         self.addCleanup(remove, "copy")
         self.assertGreater(len(keys), 20)
-        self.assertEqual(len(keys - set(whale("dump", "copy-whale-4").splitlines())), 0)
+        self.assertEqual(len(keys - set(whale("dump -", "copy-whale-4").splitlines())), 0)
         self.check("backup and restore")
 
     def test_13_bad_input(self):
