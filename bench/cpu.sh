@@ -9,22 +9,10 @@
 #   --write      also puts the tables into docs/performance.md
 #   --percent N  only this share of the operations; below 20 also of the repetitions
 set -euo pipefail
-peer=
-[[ ${1--} == -* ]] || { peer=$1 && shift; }
-# shellcheck source=bench/tables.sh
-source "$(dirname "${BASH_SOURCE[0]}")/tables.sh"
-# shellcheck source=bench/peers/redis_server.sh
-source "$root/bench/peers/redis_server.sh"
-command -v "$peer" >/dev/null || { usage >&2 && exit 2; }
+# shellcheck source=bench/beside_peer.sh
+source "$(dirname "${BASH_SOURCE[0]}")/beside_peer.sh"
 readonly RATE=10000
-port=${PORT:-17400}
-pids=() servers=() driver=()
-
-stop() {
-  [[ ${#pids[@]} -eq 0 ]] || { kill -INT "${pids[@]}" && wait "${pids[@]}"; } || true
-  pids=()
-}
-trap 'stop; rm -rf "$work"' EXIT
+servers=() driver=()
 
 drive() { # flags of the driver...
   "${driver[@]}" --records 10000 --value-bytes 100 --distribution uniform \
@@ -32,14 +20,7 @@ drive() { # flags of the driver...
 }
 
 start_whale() { # flags of whale dev...
-  rm -f "$work/ready"
-  "$build/tools/whale" dev --port "$port" --redis-port 0 --ready-file "$work/ready" "$@" \
-    >"$work/dev.log" 2>&1 &
-  pids+=($!)
-  until [[ -e $work/ready ]]; do
-    kill -0 "${pids[-1]}" || { cat "$work/dev.log" >&2 && exit 2; }
-    sleep 0.1
-  done
+  start_dev "$@"
   mapfile -t servers < <(pgrep -P "${pids[-1]}")
   driver=("$build/tools/whale" bench ycsb --cluster "127.0.0.1:$port" --quiet)
   drive --phase load --pipeline 32

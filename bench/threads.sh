@@ -9,35 +9,9 @@
 #   --write      also puts the table into docs/performance.md
 #   --percent N  only this share of the puts; below 20 also of the repetitions
 set -euo pipefail
-peer=
-[[ ${1--} == -* ]] || { peer=$1 && shift; }
-# shellcheck source=bench/tables.sh
-source "$(dirname "${BASH_SOURCE[0]}")/tables.sh"
-# shellcheck source=bench/peers/redis_server.sh
-source "$root/bench/peers/redis_server.sh"
-command -v "$peer" >/dev/null || { usage >&2 && exit 2; }
-port=${PORT:-17400}
-pids=()
-data=$(mktemp -d -p /dev/shm whale-test.XXXXXX)
+# shellcheck source=bench/beside_peer.sh
+source "$(dirname "${BASH_SOURCE[0]}")/beside_peer.sh"
 
-stop() {
-  [[ ${#pids[@]} -eq 0 ]] || { kill -INT "${pids[@]}" && wait "${pids[@]}"; } || true
-  pids=()
-}
-trap 'stop; rm -rf "$work" "$data"' EXIT
-
-start_whale() { # flags of whale dev...
-  rm -rf "${data:?}/cluster" "$work/ready"
-  "$build/tools/whale" dev --port "$port" --redis-port 0 --dir "$data/cluster" \
-    --ready-file "$work/ready" "$@" >"$work/dev.log" 2>&1 &
-  pids+=($!)
-  until [[ -e $work/ready ]]; do
-    kill -0 "${pids[-1]}" || { cat "$work/dev.log" >&2 && exit 2; }
-    sleep 0.1
-  done
-}
-
-# Adds a rate to the file NAME.THREADS for each number of threads, and stops the servers.
 measure() { # NAME STORE PUTS THREADS...
   local threads
   for threads in "${@:4}"; do
@@ -53,9 +27,9 @@ for ((run = 0; run < repetitions; ++run)); do
     measure "peer$io" redis 50000 1 32 256
   done
   for fabric in tcp shm; do
-    start_whale --fabric "$fabric"
+    start_dev --fabric "$fabric"
     measure "$fabric" shared 200000 1 32 256
-    start_whale --fabric "$fabric" --primaries-on 1
+    start_dev --fabric "$fabric" --primaries-on 1
     measure "$fabric-one" shared 200000 1 32 256
   done
 done
