@@ -70,6 +70,10 @@ void AddControlPlane(const proto::ControlPlane& plane,
   for (const proto::CoordinatorStatus& one : plane.coordinators()) {
     MetricFamilies::Add(peers, one.alive(), {{"address", one.address()}});
   }
+  AddOne(families, "coordinator_store_members_down",
+         "Members of etcd that do not reply",
+         static_cast<double>(std::ranges::count(plane.store_members(), false,
+                                                &proto::StoreMember::alive)));
   if (plane.store_members().empty()) return;
   MetricFamily& members =
       families->Family("coordinator_store_member_up",

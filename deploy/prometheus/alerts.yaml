@@ -134,11 +134,11 @@ groups:
           summary: "The coordinator at {{ $labels.address }} is gone"
           description: Start it, or read its log. It may be unable to reach the store.
       - alert: WhaleStoreMemberDown
-        expr: max by (member) (whale_coordinator_store_member_up) == 0
+        expr: max(whale_coordinator_store_members_down) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The etcd member {{ $labels.member }} is down"
+          summary: A member of etcd is down
           description: Start it, or replace it if it has lost its data. See operations.md.
       - alert: WhaleStoreHasOneMember
         expr: max(whale_coordinator_store_has_one_member) > 0

@@ -293,18 +293,18 @@ tests:
             exp_annotations:
               summary: The coordinator at a is gone
               description: Start it, or read its log. It may be unable to reach the store.
-  - name: from minute 5, the etcd member a is down
+  - name: from minute 5, a member of etcd is down
     interval: 1m
     input_series:
-      - {series: 'whale_coordinator_store_member_up{member="a"}', values: 1x4 0x5}
+      - {series: 'whale_coordinator_store_members_down', values: 0x4 1x5}
     alert_rule_test:
       - {eval_time: 6m, alertname: WhaleStoreMemberDown}
       - eval_time: 8m
         alertname: WhaleStoreMemberDown
         exp_alerts:
-          - exp_labels: {severity: warning, member: a}
+          - exp_labels: {severity: warning}
             exp_annotations:
-              summary: The etcd member a is down
+              summary: A member of etcd is down
               description: Start it, or replace it if it has lost its data. See operations.md.
   - name: from minute 5, an etcd of one member serves several hosts
     interval: 1m
