@@ -24,10 +24,8 @@ DOMAIN = f"{DB.name}.svc.cluster.local"
 SERVERS = "-l app.kubernetes.io/instance=whale,app.kubernetes.io/component=server"
 needs_rig = unittest.skipUnless(RIG, "needs cluster.sh")
 
-
 def rig(*words):
     run(HERE / "cluster.sh", RIG, *words)
-
 
 def deploy(*values, release="whale", **options):
     if release == "whale":
@@ -35,35 +33,27 @@ def deploy(*values, release="whale", **options):
     return DB.helm(f"upgrade --install --wait {release}", CHART, "--set",
                    ",".join((f"image={IMAGE}", *values)), **options)
 
-
 def whale(words, pod="whale-1", **options):
     return DB.kubectl(f"exec {pod} -c server -- whale {words}", **options)
-
 
 def status():
     return json.loads(whale("status --json"))
 
-
 def holders():
     return {replica["server"] for shard in status()["shards"] for replica in shard["replicas"]}
-
 
 def leader():
     return DB.secret("whale-state")["leader"].decode().split(".")[0]
 
-
 def node_of(pod):
     return DB.get(f"pod {pod}")["spec"]["nodeName"]
-
 
 def processes():
     return {state["containerID"] for pod in DB.get("pods")["items"]
             for state in pod["status"].get("containerStatuses", []) if "running" in state["state"]}
 
-
 def load_report():
     return json.loads(APP.kubectl("exec load -- curl -sS --max-time 120 127.0.0.1:8000"))
-
 
 def start_load(node):
     APP.kubectl("delete pod load --ignore-not-found --now")
@@ -80,12 +70,10 @@ def start_load(node):
             "volumeMounts": [{"name": "access", "mountPath": "/etc/whale"}]}]})
     until(load_report, 60)
 
-
 def remove(release):
     DB.helm(f"uninstall --wait {release}")
-    DB.kubectl(f"delete pvc,jobs -l app.kubernetes.io/instance={release}")
+    DB.kubectl(f"delete pvc,jobs,pods -l app.kubernetes.io/instance={release}")
     DB.kubectl(f"delete secrets,leases -l whale-store={release}-whale-state")
-
 
 class Trials(unittest.TestCase):
     @classmethod
@@ -115,7 +103,7 @@ class Trials(unittest.TestCase):
         return report
 
     def test_01_install(self):
-        DB.helm("test whale")
+        self.assertIn("it survives the loss", DB.helm("test whale --logs"))
         self.assertIn("confirmed", whale(f"status --cluster whale-coordinator.{DB.name}:7400"))
         until(lambda: status()["warnings"] == [], 30)
         for server in status()["servers"]:
@@ -188,8 +176,11 @@ class Trials(unittest.TestCase):
         servers = {pod["status"]["containerStatuses"][0]["containerID"]
                    for pod in DB.get(f"pods {SERVERS}")["items"]}
         self.assertEqual(len(servers & before), 4)
+        # No node is left for the fifth.
+        DB.helm("upgrade whale --reuse-values --set servers=5,replicas=3", CHART)
         deploy()
-        self.check("a drain fails")
+        self.assertEqual(status()["moves"], [])
+        self.check("a drain fails, and a pod finds no node")
 
     @needs_rig
     def test_08_api_server_is_away(self):
@@ -225,6 +216,7 @@ class Trials(unittest.TestCase):
         self.assertNotIn("whale dev", error)
         until(lambda: len(processes()) == 8)
         before = processes()
+        DB.kubectl("delete secret whale-tls")
         deploy("tls.extraNames={%s}" % ",".join(names))
         for name in names:
             until(lambda: whale(f"status --cluster {name}:7400"))
@@ -255,12 +247,25 @@ class Trials(unittest.TestCase):
             self.assertRegex(deploy(value, release="bad", fails=True), cause)
             remove("bad")
 
-    def test_14_one_node(self):
-        deploy("oneNode=true", "poolSize=256Mi", "server.cpu=100m", "zoneLabel=",
-               "tokens.existingSecret=whale-tokens",
-               rf"nodeSelector.kubernetes\.io/hostname={self.nodes[0]}", release="small")
+    def test_14_one_node_with_its_own_etcd_and_secrets_grows_its_pools(self):
+        url = "http://0.0.0.0:2379"
+        APP.kubectl(f"run etcd --image {IMAGE} --image-pull-policy Never --port 2379 --expose "
+                    f"--command -- etcd --data-dir /tmp/etcd --listen-client-urls {url} "
+                    f"--advertise-client-urls {url}")
+        self.addCleanup(APP.kubectl, "delete pod,service etcd")
+        values = ["oneNode=true", "poolSize=256Mi", "server.cpu=100m", "zoneLabel=",
+                  "tokens.existingSecret=whale-tokens",
+                  f"etcd.endpoints[0]=http://etcd.{APP.name}:2379",
+                  rf"nodeSelector.kubernetes\.io/hostname={self.nodes[0]}"]
+        deploy(*values, release="small")
         self.addCleanup(remove, "small")
+        values += ["poolSize=512Mi", "tls.existingSecret=small-whale-tls"]
+        self.assertIn("--cascade=orphan", deploy(*values, release="small", fails=True))
+        DB.kubectl("delete statefulset small-whale --cascade=orphan")
+        deploy(*values, release="small")
         DB.helm("test small")
+        for server in json.loads(whale("status --json", "small-whale-1"))["servers"]:
+            self.assertGreater(server["pool_segments"] * server["segment_bytes"], 256 << 20)
 
     def test_15_released_manifest(self):
         plain = Namespace("whale-trial-plain").create()
@@ -281,7 +286,6 @@ class Trials(unittest.TestCase):
         plain.kubectl("delete pvc data-whale-coordinator-3 --wait=false")
         plain.kubectl("delete pod whale-coordinator-3")
         until(lambda: "is down" in plain.kubectl("exec whale-1 -- whale status"))
-
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -18,7 +18,7 @@ DB = Namespace("db")
 CLUSTER = "127.0.0.1:7401,127.0.0.1:7402"
 
 def setUpModule():
-    DB.create("restricted")
+    DB.create("restricted").apply("ServiceAccount", "default")
 
 def render(values, *more, **options):
     return DB.helm("template whale", CHART, "--set", f"image=whale,{values}", *more, **options)
@@ -60,6 +60,9 @@ class Proxy(http.server.BaseHTTPRequestHandler):
             self.puts.append((fault, time.monotonic()))
         if fault == "label":
             DB.kubectl("label secret whale-state foreign=yes")
+        if fault == "large":
+            body = body.replace(b'"data":{', b'"data":{"more":"%s",' % (b"A" * 1_400_000))
+            del self.headers["Content-Length"]
         code, reply = 429, b""
         if fault != "busy":
             api = http.client.HTTPSConnection(
@@ -149,6 +152,12 @@ class Store(unittest.TestCase):
         whale("admin set-policy --window-bytes 16MiB")
         at = [fault for fault, _ in Proxy.puts].index("busy")
         self.assertGreaterEqual(Proxy.puts[at + 1][1] - Proxy.puts[at][1], 2)
+
+    def test_4_too_large_a_state_is_named(self):
+        Proxy.faults += ["large"] * 10_000
+        until(lambda: whale("admin rotate-key", fails=True) and "holds 1 MiB" in whale("status"))
+        Proxy.faults.clear()
+        until(lambda: "holds 1 MiB" not in whale("status"))
 
     def test_5_frozen_leader_is_replaced(self):
         old = DB.secret("whale-state")["leader"]

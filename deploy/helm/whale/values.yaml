@@ -34,8 +34,7 @@ coordinator:
 storage:
   # Default: that of the Kubernetes cluster.
   className: ""
-  # Default: the pool, plus a tenth and 512Mi. Kubernetes allows no change of it, so
-  # set it if the pool may grow.
+  # Default: the pool, plus a tenth and 512Mi. More lets the pool grow by an upgrade alone.
   size: ""
   # Untested: the volumes are persistent memory, mounted with DAX.
   dax: false

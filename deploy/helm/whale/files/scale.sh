@@ -6,9 +6,18 @@ has_cluster() {
   whale status --json --timeout 10s >status.json && jq -e '.shards != []' status.json >/dev/null
 }
 
+if [[ -z ${WAITS-} ]]; then
+  api GET "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME" >set.json
+  volume=$(jq -r '.spec.volumeClaimTemplates[0].spec.resources.requests.storage' set.json)
+  [[ -z $volume || $(numfmt --from=auto "$volume") -eq $((VOLUME_MIB << 20)) ]] ||
+    fail "an upgrade cannot change the volumes from $volume to ${VOLUME_MIB}Mi; keep poolSize" \
+      "and storage.size, or first expand the claims and run:" \
+      "kubectl delete statefulset $NAME --cascade=orphan"
+fi
+
 until has_cluster; do
   if [[ -z ${WAITS-} ]]; then
-    pods=$(api GET "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME" | jq .spec.replicas)
+    pods=$(jq .spec.replicas set.json)
     [[ ${pods:-0} -le $SERVERS ]] || fail "the cluster does not reply, so its data cannot" \
       "move; keep servers=$pods until it does"
     echo "there is no cluster to change yet"

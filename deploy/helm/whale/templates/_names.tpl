@@ -29,3 +29,8 @@
 {{- define "whale.mib" -}}
 {{ mul (regexFind "[0-9]+" .) (ternary 1024 1 (hasSuffix "Gi" .)) }}
 {{- end }}
+
+{{- define "whale.volumeMib" -}}
+{{- $pool := include "whale.mib" .Values.poolSize -}}
+{{ include "whale.mib" .Values.storage.size | int64 | default (add $pool (div $pool 10) 512) }}
+{{- end }}

@@ -4,6 +4,7 @@
   containers:
     {{- include "whale.container" . | nindent 4 }}
         - {name: SERVERS, value: {{ quote .root.Values.servers }}}
+        - {name: VOLUME_MIB, value: {{ include "whale.volumeMib" .root | quote }}}
         - {name: DRAIN_SECONDS, value: {{ int .root.Values.drainTimeoutSeconds | quote }}}
 {{- end }}
 {{- $pod := dict "root" . "component" "scale" "token" "admin" "script" "scale.sh" }}

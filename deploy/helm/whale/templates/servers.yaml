@@ -83,6 +83,6 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size | default (print (add $pool (div $pool 10) 512) "Mi") }}}
+          requests: {storage: {{ include "whale.volumeMib" . }}Mi}
 ---
 {{ include "whale.budget" $pod }}
