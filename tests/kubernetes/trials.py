@@ -24,8 +24,10 @@ DOMAIN = f"{DB.name}.svc.cluster.local"
 SERVERS = "-l app.kubernetes.io/instance=whale,app.kubernetes.io/component=server"
 needs_rig = unittest.skipUnless(RIG, "needs cluster.sh")
 
+
 def rig(*words):
     run(HERE / "cluster.sh", RIG, *words)
+
 
 def deploy(*values, release="whale", **options):
     if release == "whale":
@@ -33,27 +35,35 @@ def deploy(*values, release="whale", **options):
     return DB.helm(f"upgrade --install --wait {release}", CHART, "--set",
                    ",".join((f"image={IMAGE}", *values)), **options)
 
+
 def whale(words, pod="whale-1", **options):
     return DB.kubectl(f"exec {pod} -c server -- whale {words}", **options)
+
 
 def status():
     return json.loads(whale("status --json"))
 
+
 def holders():
     return {replica["server"] for shard in status()["shards"] for replica in shard["replicas"]}
+
 
 def leader():
     return DB.secret("whale-state")["leader"].decode().split(".")[0]
 
+
 def node_of(pod):
     return DB.get(f"pod {pod}")["spec"]["nodeName"]
+
 
 def processes():
     return {state["containerID"] for pod in DB.get("pods")["items"]
             for state in pod["status"].get("containerStatuses", []) if "running" in state["state"]}
 
+
 def load_report():
     return json.loads(APP.kubectl("exec load -- curl -sS --max-time 120 127.0.0.1:8000"))
+
 
 def start_load(node):
     APP.kubectl("delete pod load --ignore-not-found --now")
@@ -70,10 +80,12 @@ def start_load(node):
             "volumeMounts": [{"name": "access", "mountPath": "/etc/whale"}]}]})
     until(load_report, 60)
 
+
 def remove(release):
     DB.helm(f"uninstall --wait {release}")
     DB.kubectl(f"delete pvc,jobs,pods -l app.kubernetes.io/instance={release}")
     DB.kubectl(f"delete secrets,leases -l whale-store={release}-whale-state")
+
 
 class Trials(unittest.TestCase):
     @classmethod
@@ -286,6 +298,7 @@ class Trials(unittest.TestCase):
         plain.kubectl("delete pvc data-whale-coordinator-3 --wait=false")
         plain.kubectl("delete pod whale-coordinator-3")
         until(lambda: "is down" in plain.kubectl("exec whale-1 -- whale status"))
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

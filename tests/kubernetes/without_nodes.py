@@ -17,11 +17,14 @@ from kube import CHART, ROOT, Namespace, run, until
 DB = Namespace("db")
 CLUSTER = "127.0.0.1:7401,127.0.0.1:7402"
 
+
 def setUpModule():
     DB.create("restricted").apply("ServiceAccount", "default")
 
+
 def render(values, *more, **options):
     return DB.helm("template whale", CHART, "--set", f"image=whale,{values}", *more, **options)
+
 
 class Chart(unittest.TestCase):
     def test_is_accepted_as_restricted_and_renders_alike_each_time(self):
@@ -45,6 +48,7 @@ class Chart(unittest.TestCase):
                              ("storage.size=1Gi", "raise storage.size"), ("servres=4", "servres"),
                              ("poolSize=64Mi", "at least 256Mi"), ("poolSize=1GB", "poolSize")):
             self.assertIn(cure, render(values, fails=True))
+
 
 class Proxy(http.server.BaseHTTPRequestHandler):
     """Before the API server. Each PUT suffers the next of `faults`."""
@@ -79,6 +83,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_PUT = do_PATCH = do_DELETE = forward  # noqa: N815
 
+
 def start_proxy():
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 6444), Proxy)
     server.handle_error = lambda *_: None
@@ -88,16 +93,20 @@ def start_proxy():
                                         do_handshake_on_connect=False)
     threading.Thread(target=server.serve_forever, daemon=True).start()
 
+
 def whale(words, **options):
     timeout = "1s" if options else "60s"
     return run("whale", *words.split(), "--cluster", CLUSTER, "--timeout", timeout, **options)
+
 
 def use_token_of(account):
     Path("account/new").write_text(DB.kubectl(f"create token {account}"))
     Path("account/new").replace("account/token")
 
+
 def election():
     return DB.secret("whale-state")["election"]
+
 
 class Store(unittest.TestCase):
     """One cluster, with the chart's permissions. The cases run in order."""
@@ -184,5 +193,6 @@ class Store(unittest.TestCase):
         until(lambda: "whale admin recover" in whale("status"))
         until(lambda: whale("admin recover --confirm"))
         self.assertEqual(whale("get a").strip(), "2")
+
 
 unittest.main(verbosity=2, failfast=True)

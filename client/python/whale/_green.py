@@ -17,9 +17,11 @@ _BUSY_WAIT_US = 300
 _MIN_PAUSE = 0.001
 _MAX_PAUSE = 0.02
 
+
 def is_patched() -> bool:
     is_module_patched = getattr(sys.modules.get("gevent.monkey"), "is_module_patched", None)
     return is_module_patched is not None and bool(is_module_patched("threading"))
+
 
 def aside(function: Callable[[], T]) -> T:
     """Makes a call that blocks its thread."""
@@ -37,6 +39,7 @@ def aside(function: Callable[[], T]) -> T:
     if error is not None:
         raise error
     return result
+
 
 class _Poller:
 
@@ -83,6 +86,7 @@ class _Poller:
         if count:
             self._session.free_results()
         return count > 0
+
 
 class Greenlets:
     """The greenlets that use one session."""

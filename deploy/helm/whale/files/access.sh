@@ -30,9 +30,9 @@ require() { # VALUE SECRET DIRECTORY KEY...
 }
 
 lacking_names() {
-  for name in "$@"; do
-    [[ $(openssl x509 -in tls/tls.crt -noout -checkhost "$name") == *"does match"* ]] ||
-      printf '%s ' "$name"
+  for host in "$@"; do
+    [[ $(openssl x509 -in tls/tls.crt -noout -checkhost "$host") == *"does match"* ]] ||
+      printf '%s ' "$host"
   done
 }
 
