@@ -32,11 +32,29 @@ std::atomic<int> grpc_uses = 0;
 std::atomic<bool> grpc_is_ending = false;
 std::atomic<bool> program_uses_grpc = false;  // so it may never end
 
+// gRPC does not join these threads, and they take locks of Abseil as they exit.
+bool GrpcThreadsAreExiting() {
+  std::error_code error;
+  for (std::filesystem::directory_iterator task("/proc/self/task", error), end;
+       task != end; task.increment(error)) {
+    std::string id;
+    std::string name;
+    std::string state;
+    std::ifstream(task->path() / "stat") >> id >> name >> state;
+    // Those that sleep may belong to another copy of gRPC.
+    const bool runs =
+        state != "S" && (name == "(event_engine)" || name == "(timer_manager)");
+    if (runs || name == "(grpc_shutdown)") return true;
+  }
+  return false;
+}
+
 void AwaitEndOfGrpc() {
   if (!grpc_is_ending) return;
   const NoCancel no_cancel;
   const absl::Time until = absl::Now() + kMaxGrpcEnd;
-  while (grpc_uses == 0 && !program_uses_grpc && grpc_is_initialized() != 0) {
+  while (grpc_uses == 0 && !program_uses_grpc &&
+         (grpc_is_initialized() != 0 || GrpcThreadsAreExiting())) {
     absl::SleepFor(absl::Milliseconds(1));
     program_uses_grpc = absl::Now() > until;
   }
