@@ -179,8 +179,16 @@ whale_status Shutdown(whale_client* client, Message* why) {
 void Cancel(whale_client* client, const void* context) {
   Message ignored;
   CallSdk(&ignored, [&] {
-    return client->Call<absl::Status>([context](Client* sdk) {
-      ClientInternals::CoreOf(*sdk).Cancel(context);
+    const auto cancel = [client, context] {
+      ClientInternals::CoreOf(*client->driven).Cancel(context);
+    };
+    // A call would send the operations that the program cancels next.
+    if (client->sharing != nullptr &&
+        client->sharing->combiner().PostIfIdle(cancel)) {
+      return absl::OkStatus();
+    }
+    return client->Call<absl::Status>([&](Client*) {
+      cancel();
       return absl::OkStatus();
     });
   });

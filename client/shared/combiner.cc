@@ -41,6 +41,13 @@ void Combiner::Post(Task task) {
   if (state_ == State::kOpen) queue_.push_back(std::move(task));
 }
 
+bool Combiner::PostIfIdle(Task task) {
+  const Lock lock(mutex_);
+  if (has_driver_ || state_ != State::kOpen) return false;
+  queue_.push_back(std::move(task));
+  return true;
+}
+
 void Combiner::Signal(Seat* seat) {
   const Lock lock(mutex_);
   seat->is_signaled_ = true;

@@ -65,6 +65,9 @@ class Combiner {
   // Queues the task, which runs once some thread waits. After Close, it is
   // destroyed instead.
   void Post(Task task);
+  // As Post if no thread drives, so that the task runs before the next Poll of
+  // the engine. Otherwise it does nothing, and returns false.
+  bool PostIfIdle(Task task);
   // Waits until the seat is signaled or the deadline has passed. Errors as Run.
   absl::Status Await(Seat* seat, Deadline deadline);
   // Ends the seat's wait, now or the next one. Only for tasks and the engine.

@@ -91,12 +91,12 @@ def interrupts() -> None:
 
         setattr(client._session, "take", interrupt)
         with contextlib.suppress(KeyboardInterrupt):
-            client.get_many(["job", "other"])
+            client.get_many(["job"] * 200)
         codes: list[int] = []
-        while len(codes) < 2:
+        while len(codes) < 200:
             count, results = client._session.take(100_000)
             codes += [results[i].contents.status for i in range(count)]
-        assert codes == [1, 1], codes  # WHALE_CANCELLED
+        assert set(codes) == {1}, codes  # WHALE_CANCELLED
 
 
 def cancels() -> None:
