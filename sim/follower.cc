@@ -11,7 +11,6 @@ namespace whale::sim {
 namespace {
 
 constexpr int64_t kMostBetweenReadsNs = 10 * kMillisecond;
-constexpr int64_t kChangesTimeoutNs = 500 * kMillisecond;
 // The least that a client asks for, so that parts end inside records.
 constexpr uint64_t kLeastBytes = 8 << 10;
 
@@ -35,7 +34,7 @@ void Follower::ReadNext() {
   const size_t shard = random_.Below(shards_.size());
   const client::FeedFollower::Read read = feeds_.NextRead(shard);
   client_->core()->ReadLog(
-      read.shard, read.from, most_bytes_, kChangesTimeoutNs,
+      read.shard, read.from, most_bytes_, cluster_->setup().PageTimeoutNs(),
       [this, shard, asked = workload_->Stamp(),
        alive = alive_](const client::OperationResult& result) {
         if (!*alive) return;

@@ -11,7 +11,6 @@ namespace {
 
 constexpr int64_t kMostBetweenListsNs = 20 * kMillisecond;
 constexpr int64_t kMostBetweenPagesNs = kMillisecond;
-constexpr int64_t kPageTimeoutNs = 500 * kMillisecond;
 
 }  // namespace
 
@@ -38,7 +37,7 @@ void Lister::AskForPage() {
   operation.type = client::OperationType::kList;
   operation.value = cursor_;
   operation.most_keys = random_.Below(8);  // 0: as many as fit
-  operation.timeout_ns = kPageTimeoutNs;
+  operation.timeout_ns = cluster_->setup().PageTimeoutNs();
   client_->Submit(operation, [this, asked = workload_->Stamp(), alive = alive_](
                                  const client::OperationResult& result) {
     if (*alive) TakePage(asked, result);

@@ -34,7 +34,7 @@ void Scanner::Ask() {
     client_ = cluster_->AddClient();
   }
   options_.limit = random_.Chance(0.3) ? 0 : 1 + random_.Below(8);
-  client_->core()->Scan(options_, 500 * kMillisecond,
+  client_->core()->Scan(options_, cluster_->setup().PageTimeoutNs(),
                         [this, invoked = workload_->Stamp(), alive = alive_](
                             const absl::StatusOr<ScanResult>& result) {
                           if (*alive) Take(invoked, result);
