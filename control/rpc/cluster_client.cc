@@ -34,11 +34,10 @@ bool LacksName(const absl::Status& status) {
   return absl::StrContains(status.message(), "is not in peer certificate");
 }
 
-// Returns true if a coordinator shows a certificate that --tls-ca did not sign,
-// or one for other names. gRPC gives no code for that and would try for ever.
+// Returns true if a coordinator shows a certificate that --tls-ca did not sign.
+// gRPC gives no code for that and would try for ever.
 bool IsUntrusted(const absl::Status& status) {
-  return absl::StrContains(status.message(), "certificate verify failed") ||
-         LacksName(status);
+  return absl::StrContains(status.message(), "certificate verify failed");
 }
 
 }  // namespace
@@ -211,7 +210,7 @@ class ClusterClient::Impl {
     return absl::CancelledError("the client is being closed");
   }
 
-  // Includes `said`, so that a dead coordinator does not hide the reason that a
+  // Prefers `said`, so that a dead coordinator does not hide the reason that a
   // live one gave.
   absl::Status NoAnswer(const absl::Status& last, const std::string& said) {
     if (!said.empty()) {

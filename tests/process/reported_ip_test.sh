@@ -25,9 +25,15 @@ serve 3 good 10.89.0.1
 until_ok "the servers do not reach each other" has_members 3
 for key in {1..12}; do client put "key-$key" value >/dev/null || fail "a client does not reach a server"; done
 
-error=$(on 4 whale get key --cluster 10.89.0.1:7400 --timeout 60s 2>&1)
-[[ $error == *"a name that the certificate has"* && $error != *"whale dev"* &&
-  $error != *:7400*:7400*"gives no"* ]] || fail "$error"
+names_the_cure() {
+  error=$(on 4 whale get key --cluster 10.89.0.1:7400 --timeout 2s 2>&1)
+  [[ $error == *"a name that the certificate has"* ]]
+}
+until_ok "no cure for a name that the certificate lacks" names_the_cure
+[[ $error != *"whale dev"* && $error != *:7400*:7400*"gives no"* ]] || fail "$error"
+# A new certificate can end that outage.
+start 4 watch whale watch --cluster 10.89.0.1:7400 --timeout 2s
+until_ok "a watch does not wait" grep "waiting for the cluster" "$work/log-watch"
 
 coordinate 2
 has_warning() { client status | grep "host1:7400 and host2:7400, which use different stores"; }
