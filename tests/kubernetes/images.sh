@@ -22,8 +22,9 @@ if ! "${buildah[@]}" inspect debian:12-slim &>/dev/null; then
     >base/etc/apt/apt.conf.d/host
   printf 'FROM scratch\nCOPY . /\n' | build debian:12 --tag debian:12-slim -f - base
 fi
-build whale --volume "$PWD/ccache:/root/.cache/ccache" -f "$source/deploy/Dockerfile" \
-  --ignorefile "$source/deploy/Dockerfile.dockerignore" "$source"
+echo "cache_dir = /ccache" >ccache.conf
+build whale --volume "$PWD/ccache:/ccache" --volume "$PWD/ccache.conf:/etc/ccache.conf" \
+  -f "$source/deploy/Dockerfile" --ignorefile "$source/deploy/Dockerfile.dockerignore" "$source"
 
 mkdir -p small
 cp /bin/busybox small
