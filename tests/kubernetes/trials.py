@@ -197,13 +197,14 @@ class Trials(unittest.TestCase):
     @needs_rig
     def test_08_api_server_is_away(self):
         until(lambda: len(processes()) == 8)
-        before = processes()
+        # The API server would learn of a restart only later.
+        pids = ("pgrep", "-f", "^/usr/bin/whale (serve|coordinator|redis) ")
+        before = run(*pids)
         rig("stop-api")
         time.sleep(120)
         rig("start-api")
         self.check("no API server", ("sdk", "gateway"))
-        time.sleep(20)  # until the kubelets have reported
-        self.assertEqual(processes(), before)
+        self.assertEqual(run(*pids), before)
 
     @needs_rig
     def test_09_leader_is_frozen(self):
