@@ -61,7 +61,8 @@ class Client:
     """
 
     def __init__(self, options: Dict[str, str]) -> None:
-        self._session = green.aside(lambda: Session({**options, "shared": "true"} if lib.CAN_SHARE else options))
+        self._session = green.aside(
+            lambda: Session({**options, "shared": "true"} if lib.CAN_SHARE else options))
         # With an older library, threads take turns. A signal handler runs on a
         # thread that may hold a lock.
         self._turn: Any = contextlib.nullcontext() if lib.CAN_SHARE else threading.RLock()
