@@ -29,7 +29,7 @@ struct VersionRange {
 
 // This release reads and writes these versions. CONTRIBUTING.md says when they
 // are raised.
-inline constexpr VersionRange kReleaseVersions = {.oldest = 11, .newest = 14};
+inline constexpr VersionRange kReleaseVersions = {.oldest = 11, .newest = 15};
 
 // Adds values in pieces and typed values (proto/wire.h), batches
 // (proto/batch.h), key tags (common/placement.h) and volatile delivery cells
@@ -40,14 +40,18 @@ inline constexpr uint32_t kVersion12 = 12;
 // (docs/internals/formats.md).
 inline constexpr uint32_t kVersion13 = 13;
 
+// Adds confirmed reads, and the refill of a member that has a new pool.
+inline constexpr uint32_t kVersion14 = 14;
+
 // No release has it yet, so it may change. docs/internals/formats.md says what
 // it adds.
-inline constexpr uint32_t kVersion14 = 14;
+inline constexpr uint32_t kVersion15 = 15;
 
 // What earlier releases speak. Tests of upgrades limit a program to these.
 inline constexpr VersionRange kOnlyVersion11 = {.oldest = 11, .newest = 11};
 inline constexpr VersionRange kUpToVersion12 = {.oldest = 11, .newest = 12};
 inline constexpr VersionRange kUpToVersion13 = {.oldest = 11, .newest = 13};
+inline constexpr VersionRange kUpToVersion14 = {.oldest = 11, .newest = 14};
 
 // Versions that this process speaks: those of the release, except in tests.
 VersionRange SpokenVersions();
