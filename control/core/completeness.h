@@ -1,12 +1,10 @@
-// Whether a replica has all records that may have been committed (protocol,
-// section 8, step 4).
+// How far the log of a replica reaches, read against the stored history.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_COMPLETENESS_H_
 #define WHALE_CONTROL_CORE_COMPLETENESS_H_
 
 #include <cstdint>
-#include <string>
 
 #include "proto/control.pb.h"
 
@@ -31,12 +29,6 @@ uint64_t AnnouncedInHistory(const proto::ShardReport& report,
 // Below it, the replica has all records of the stored history, durably.
 uint64_t WholeBelow(const proto::ShardReport& report,
                     const proto::StoredShard& stored, uint64_t first_lsn);
-
-// Why a member is damaged or incomplete; empty: it is neither.
-// `known_committed`: the highest commit watermark that any member knows.
-std::string WhyNotComplete(const SealedMember& member,
-                           const proto::StoredShard& stored, uint64_t first_lsn,
-                           uint64_t known_committed);
 
 }  // namespace whale::control
 

@@ -9,54 +9,11 @@
 #include "common/rare_branch.h"
 #include "common/status_macros.h"
 #include "control/core/holding.h"
+#include "control/core/recovery/pool_judgment.h"
 #include "control/core/short_logs.h"
 
 namespace whale::control {
 namespace {
-
-absl::Status CheckStoreIsNewest(const proto::StoredShard& stored,
-                                const std::vector<SealedMember>& members) {
-  for (const SealedMember& member : members) {
-    if (member.report->epoch() <= stored.epoch()) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "server ", member.server, " has adopted epoch ", member.report->epoch(),
-        ", but the configuration store knows only ", stored.epoch(),
-        ": the store is older than the cluster. Bring back the newest store"));
-  }
-  return absl::OkStatus();
-}
-
-uint64_t KnownCommitted(const std::vector<SealedMember>& members) {
-  uint64_t committed = 0;
-  for (const SealedMember& member : members) {
-    // A damaged member's watermark is not believed.
-    if (member.report->damaged()) continue;
-    committed = std::max(committed, member.report->committed());
-  }
-  return committed;
-}
-
-// Returns why a member does not count for the cut; empty if it does.
-std::string WhyNotCounted(const SealedMember& member,
-                          const proto::StoredShard& stored,
-                          const std::vector<SealedMember>& members,
-                          uint64_t first_lsn, uint64_t known_committed) {
-  std::string why = WhyNotComplete(member, stored, first_lsn, known_committed);
-  if (!why.empty() || !member.restarted) return why;
-  if (HasOldPool(member, members, stored, first_lsn)) {
-    return absl::StrCat("server ", member.server, " has an old copy of its ",
-                        "pool, from epoch ", member.report->epoch());
-  }
-  // A corrupt value looks like one that is still to come. But nobody can send
-  // what lies below the limit.
-  const uint64_t whole_below = WholeBelow(*member.report, stored, first_lsn);
-  for (const SealedMember& other : members) {
-    if (other.report->limit() <= whole_below) continue;
-    return absl::StrCat("server ", member.server, " has lost the value at LSN ",
-                        whole_below);
-  }
-  return "";
-}
 
 absl::Status TooFewCount(const std::vector<std::string>& unfit, size_t counted,
                          const proto::StoredShard& stored,
@@ -84,19 +41,24 @@ absl::Status TooFewCount(const std::vector<std::string>& unfit, size_t counted,
 absl::StatusOr<std::vector<Holding>> CountedHoldings(
     const proto::StoredShard& stored, const std::vector<SealedMember>& members,
     const CutRules& rules, Cut* cut) {
-  const uint64_t known_committed =
-      std::max(KnownCommitted(members), rules.heard_committed);
+  LogFacts facts = FactsFrom(members, stored, rules.first_lsn);
+  facts.committed = std::max(facts.committed, rules.heard_committed);
   std::vector<Holding> holdings;
   std::vector<std::string> unfit;
   for (const SealedMember& member : members) {
-    if (HasOldPool(member, members, stored, rules.first_lsn)) {
+    if (HasOldPool(member, stored, facts)) {
       cut->old_pools.push_back(member.server);
     }
-    std::string why = WhyNotCounted(member, stored, members, rules.first_lsn,
-                                    known_committed);
-    if (!why.empty()) {
+    PoolJudgment judgment = JudgePool(member, stored, facts);
+    if (judgment.state == PoolState::kAhead) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(judgment.why,
+                       ": the store is older than the cluster. Bring back the "
+                       "newest store"));
+    }
+    if (!judgment.is_complete()) {
       RareBranch<"cut: member is not whole">();
-      unfit.push_back(std::move(why));
+      unfit.push_back(std::move(judgment.why));
       continue;
     }
     holdings.emplace_back(
@@ -106,7 +68,7 @@ absl::StatusOr<std::vector<Holding>> CountedHoldings(
   }
   if (holdings.empty()) return TooFewCount(unfit, 0, stored, rules);
   cut->committed = ReachOfCommits(holdings, members, stored, rules.first_lsn,
-                                  known_committed);
+                                  facts.committed);
   std::erase_if(holdings, [&](const Holding& holding) {
     if (holding.announced() >= cut->committed) return false;
     RareBranch<"cut: a restarted member has a short log">();
@@ -187,7 +149,6 @@ absl::Status EachLacksValues(uint32_t leader, size_t replicas) {
 absl::StatusOr<Cut> ComputeCut(const proto::StoredShard& stored,
                                const std::vector<SealedMember>& members,
                                const CutRules& rules) {
-  WHALE_RETURN_IF_ERROR(CheckStoreIsNewest(stored, members));
   Cut cut;
   WHALE_ASSIGN_OR_RETURN(std::vector<Holding> holdings,
                          CountedHoldings(stored, members, rules, &cut));
@@ -213,7 +174,8 @@ absl::StatusOr<Cut> ComputeCut(const proto::StoredShard& stored,
   cut.start = primary.RunEnd(committed);
   if (Planted(PlantedBug::kCutTooLow)) {
     cut.start = cut.committed =
-        std::max(stored.committed(), KnownCommitted(members));
+        std::max(stored.committed(),
+                 FactsFrom(members, stored, rules.first_lsn).committed);
   }
   cut.members = InOrder(holdings, primary.server(), rules.wanted_primary);
   const bool all_fit = holdings.size() == members.size();

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/completeness.h"
 #include "control/core/membership.h"
+#include "control/core/recovery/pool_judgment.h"
 
 namespace whale::control {
 namespace {
@@ -34,13 +35,7 @@ uint32_t WholeMembers(const ShardView& view) {
   const auto& members = view.stored().members();
   return static_cast<uint32_t>(
       std::count_if(members.begin(), members.end(), [&](uint32_t member) {
-        const proto::ShardReport* report = view.ReportOf(member);
-        // A member announces everything that was committed in this epoch when
-        // the epoch ends. Only what was committed before it may be missing.
-        return report != nullptr && IsFit(view, member) &&
-               WhyNotComplete({member, report}, view.stored(), view.first_lsn(),
-                              /*known_committed=*/0)
-                   .empty();
+        return IsFit(view, member) && JudgeMember(view, member).is_complete();
       }));
 }
 

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "control/core/options.h"
+#include "control/core/recovery/pool_judgment.h"
 #include "control/core/server_list.h"
 
 namespace whale::control {
@@ -69,8 +70,14 @@ void AddMembers(const std::vector<SealedMember>& reports, uint64_t first_lsn,
     shard.add_members(holder.server);
     const uint64_t end = AnnouncedInHistory(*holder.report, shard, first_lsn);
     rebuilt->longest_log = std::max(rebuilt->longest_log, end);
-    rebuilt->is_complete |=
-        !holder.report->damaged() && end >= shard.committed();
+    // A process that kept running may not have announced the last commits yet.
+    const bool may_be_short = holder.report->has_adopted() ||
+                              holder.report->restored() ||
+                              holder.report->phase() == proto::SHARD_ACTIVE;
+    const LogFacts facts{
+        .first_lsn = first_lsn,
+        .committed = may_be_short ? 0 : rebuilt->known_committed};
+    rebuilt->is_complete |= JudgePool(holder, shard, facts).is_complete();
   }
 }
 
@@ -115,6 +122,11 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   *shard.mutable_lost() = old.lost();
   shard.set_proven_loss_epoch(old.proven_loss_epoch());
   TakeNewestEpoch(reports, first_lsn, &rebuilt);
+  uint64_t highest = std::max(shard.epoch(), old.reserved_epoch());
+  for (const SealedMember& holder : reports) {
+    highest = std::max(highest, holder.report->ended_epoch());
+  }
+  shard.set_reserved_epoch(highest + 1);
 
   const std::vector<SealedMember> best = BestFirst(reports);
   const uint64_t epoch = shard.epoch();
@@ -139,15 +151,12 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   }
 
   rebuilt.holders.assign(shard.members().begin(), shard.members().end());
-  uint64_t highest = std::max(epoch, old.reserved_epoch());
   for (const SealedMember& holder : best) {
-    highest = std::max(highest, holder.report->ended_epoch());
     if (holder.report->epoch() != 0 &&
         !Contains(rebuilt.holders, holder.server)) {
       rebuilt.holders.push_back(holder.server);
     }
   }
-  shard.set_reserved_epoch(highest + 1);
   return rebuilt;
 }
 

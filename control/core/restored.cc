@@ -8,6 +8,7 @@
 #include "common/rare_branch.h"
 #include "control/core/holding.h"
 #include "control/core/membership.h"
+#include "control/core/recovery/pool_judgment.h"
 #include "logstore/history_message.h"
 
 namespace whale::control {
@@ -17,9 +18,8 @@ namespace {
 constexpr uint64_t kSegmentsBeyondWindow = 2;
 
 bool IsWhole(const ShardView& view, const SealedMember& member) {
-  return WhyNotComplete(member, view.stored(), view.first_lsn(),
-                        /*known_committed=*/0)
-      .empty();
+  return JudgePool(member, view.stored(), {.first_lsn = view.first_lsn()})
+      .is_complete();
 }
 
 uint64_t MostUnwritten(const ShardView& view) {

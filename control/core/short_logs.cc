@@ -49,19 +49,6 @@ uint64_t ReachOfMetadata(const std::vector<SealedMember>& members,
 
 }  // namespace
 
-// No record is appended in an epoch before all members have adopted it.
-bool HasOldPool(const SealedMember& member,
-                const std::vector<SealedMember>& members,
-                const proto::StoredShard& stored, uint64_t first_lsn) {
-  const uint64_t start = std::max(stored.start(), first_lsn);
-  return member.restarted && member.report->epoch() < stored.epoch() &&
-         std::any_of(members.begin(), members.end(),
-                     [&](const SealedMember& other) {
-                       return other.report->epoch() == stored.epoch() &&
-                              other.report->announced() > start;
-                     });
-}
-
 uint64_t ReachOfCommits(const std::vector<Holding>& complete,
                         const std::vector<SealedMember>& members,
                         const proto::StoredShard& stored, uint64_t first_lsn,

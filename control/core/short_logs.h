@@ -18,12 +18,6 @@
 
 namespace whale::control {
 
-// Returns true if `member` restarted with a pool from before the stored epoch,
-// although that epoch has served. Its log may contain records that were cut.
-bool HasOldPool(const SealedMember& member,
-                const std::vector<SealedMember>& members,
-                const proto::StoredShard& stored, uint64_t first_lsn);
-
 // Returns A: all records that may have committed and that one of `complete` has
 // announced are below it. `complete`: those of `members` that are intact and
 // complete; at least one. `known_committed`: all below it has committed.

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "control/core/recovery/pool_judgment.h"
 #include "control/core/refusals.h"
 #include "control/core/split_rebuild.h"
 
@@ -24,13 +25,9 @@ std::string NewerEpoch(const proto::ServerReport& report,
     if (own.shard() >= static_cast<uint32_t>(state.shards_size())) continue;
     const proto::StoredShard& shard =
         state.shards(static_cast<int>(own.shard()));
-    if (own.epoch() > shard.epoch() ||
-        own.ended_epoch() > std::max(shard.epoch(), shard.reserved_epoch())) {
-      return absl::StrCat("server ", report.server_id(), " knows epoch ",
-                          std::max(own.epoch(), own.ended_epoch()),
-                          " of shard ", own.shard(), ", the store only ",
-                          shard.epoch());
-    }
+    PoolJudgment judgment = JudgePool({report.server_id(), &own}, shard,
+                                      {.first_lsn = state.segment_bytes()});
+    if (judgment.state == PoolState::kAhead) return std::move(judgment.why);
   }
   return "";
 }

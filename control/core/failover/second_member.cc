@@ -14,6 +14,7 @@
 #include "control/core/membership.h"
 #include "control/core/next_configuration.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/recovery/pool_judgment.h"
 
 namespace whale::control {
 namespace {
@@ -28,8 +29,8 @@ bool CanTakePartInRefill(const ClusterView& cluster, uint32_t server) {
 // themselves.
 bool MayBeRefillSource(const ShardView& view, uint32_t member) {
   const proto::ShardReport* report = view.ReportOf(member);
-  return report != nullptr && !report->damaged() && !report->restored() &&
-         CanTakePartInRefill(view.cluster, member) &&
+  return report != nullptr && JudgeMember(view, member).is_complete() &&
+         !report->restored() && CanTakePartInRefill(view.cluster, member) &&
          (report->adopted_epoch() == view.stored().epoch() ||
           view.TakesPart(*view.cluster.registry.Find(member)) ||
           Planted(PlantedBug::kRestartedSource));

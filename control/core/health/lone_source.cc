@@ -5,7 +5,7 @@
 #include "control/core/completeness.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
-#include "control/core/short_logs.h"
+#include "control/core/recovery/pool_judgment.h"
 
 namespace whale::control {
 namespace {
@@ -25,10 +25,11 @@ std::vector<SealedMember> SourcesAmong(const ShardView& view,
     members.push_back(
         {.server = server, .report = report, .restarted = !kept_running});
   }
+  const LogFacts facts = FactsFrom(members, view.stored(), view.first_lsn());
   std::vector<SealedMember> sources;
   for (const SealedMember& member : members) {
     if (!member.report->damaged() && !member.report->restored() &&
-        !HasOldPool(member, members, view.stored(), view.first_lsn())) {
+        !HasOldPool(member, view.stored(), facts)) {
       sources.push_back(member);
     }
   }
