@@ -267,6 +267,7 @@ enum class PlantedBug : uint16_t {
   kRestartedSource,           // a restarted survivor refills another
   kStoredBeforeCopy,          // a refilled member joins too early
   kRefilledInQuorum,          // a refill waits for no lease
+  kRefillDeclaredLost,        // declare-lost empties a shard that is refilled
   kNewPoolWitness,            // an empty pool confirms an old store
   kRefilledTailCommitted,     // a learner commits what a cut may take
   kLogNotKept,                // a member that left must copy everything
@@ -520,6 +521,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kRestartedSource, "restarted-source"},
     {PlantedBug::kStoredBeforeCopy, "stored-before-copy"},
     {PlantedBug::kRefilledInQuorum, "refilled-in-quorum"},
+    {PlantedBug::kRefillDeclaredLost, "refill-declared-lost"},
     {PlantedBug::kNewPoolWitness, "new-pool-witness"},
     {PlantedBug::kRefilledTailCommitted, "refilled-tail-committed"},
     {PlantedBug::kLogNotKept, "log-not-kept"},

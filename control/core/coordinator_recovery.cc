@@ -115,9 +115,8 @@ absl::StatusOr<std::string> CoordinatorCore::DeclareShardLost(
   if (!state_.is_settled()) return absl::UnavailableError(StorePending());
   const ClusterView cluster = View(now_ns);
   ShardMachine& machine = shards_[request.shard()];
-  WHALE_ASSIGN_OR_RETURN(
-      proto::StoredShard next,
-      EmptyShard(machine.View(cluster), request.discard_remains()));
+  WHALE_ASSIGN_OR_RETURN(proto::StoredShard next,
+                         EmptyShard(machine.View(cluster), request));
   std::string answer = absl::StrCat(
       "all data of shard ", request.shard(),
       " is declared lost; its versions continue at ", next.start());

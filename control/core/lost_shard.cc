@@ -7,6 +7,7 @@
 #include "common/status_macros.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/membership.h"
+#include "control/core/recovery/pool_judgment.h"
 
 namespace whale::control {
 namespace {
@@ -29,7 +30,8 @@ bool IsBackWithOtherPool(const ShardView& view, uint32_t id) {
   return view.cluster.IsPresent(id) && HasNewPool(view, id);
 }
 
-absl::Status CheckMayBeEmptied(const ShardView& view, bool discard_remains) {
+absl::Status CheckMayBeEmptied(const ShardView& view,
+                               const proto::DeclareLostRequest& request) {
   if (!CannotContinue(view)) {
     return absl::FailedPreconditionError(absl::StrCat(
         "shard ", view.shard, " can continue with its data; see whale status"));
@@ -39,7 +41,13 @@ absl::Status CheckMayBeEmptied(const ShardView& view, bool discard_remains) {
     return absl::UnavailableError(
         absl::StrCat("server ", member, " may still have a lease"));
   }
-  if (discard_remains || HasLostAllPools(view)) return absl::OkStatus();
+  if (request.spare_complete() && !HasNoCompletePool(view)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("a running server has all data of shard ", view.shard,
+                     "; see whale status"));
+  }
+  if (request.discard_remains() || HasLostAllPools(view))
+    return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("some pool may still have data of shard ", view.shard,
                    "; --discard-remains gives that up, too"));
@@ -65,13 +73,21 @@ bool CannotContinue(const ShardView& view) {
   const Change* change = view.change();
   const auto* sealing =
       change == nullptr ? nullptr : std::get_if<Change::Sealing>(&change->step);
+  if (sealing != nullptr && sealing->refill &&
+      !Planted(PlantedBug::kRefillDeclaredLost)) {
+    return false;
+  }
   return (sealing != nullptr && !sealing->why_no_cut.empty()) ||
          HasLostAllPools(view);
 }
 
-absl::StatusOr<proto::StoredShard> EmptyShard(const ShardView& view,
-                                              bool discard_remains) {
-  WHALE_RETURN_IF_ERROR(CheckMayBeEmptied(view, discard_remains));
+bool HasNoCompletePool(const ShardView& view) {
+  return CannotContinue(view) && CompleteMembers(view).empty();
+}
+
+absl::StatusOr<proto::StoredShard> EmptyShard(
+    const ShardView& view, const proto::DeclareLostRequest& request) {
+  WHALE_RETURN_IF_ERROR(CheckMayBeEmptied(view, request));
   proto::StoredShard next;
   next.set_shard(view.shard);
   InheritPeerLeases(view.wanted(), &next);

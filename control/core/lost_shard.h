@@ -31,11 +31,15 @@ bool HasLostAllPools(const ShardView& view);
 // Returns true if the shard needs a change that cannot end as things are.
 bool CannotContinue(const ShardView& view);
 
+// Returns true if, in addition, it is complete at no running member. Only then
+// does the status advise to discard its data.
+bool HasNoCompletePool(const ShardView& view);
+
 // The configuration of the empty shard. Errors: kFailedPrecondition: it can
 // continue, or may have data and not `discard_remains`; kUnavailable: a lease
 // is not over yet.
-absl::StatusOr<proto::StoredShard> EmptyShard(const ShardView& view,
-                                              bool discard_remains);
+absl::StatusOr<proto::StoredShard> EmptyShard(
+    const ShardView& view, const proto::DeclareLostRequest& request);
 
 // The next value of StoredShard::reached. It changes rarely.
 uint64_t ReachedToStore(const ShardView& view);

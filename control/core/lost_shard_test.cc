@@ -51,7 +51,7 @@ TEST_F(LostShard, ServesAgainAboveAllVersionsThatNobodyRemembers) {
   EXPECT_TRUE(absl::IsUnavailable(Declare(0)));  // leases
   cluster_.Rounds(8);
   EXPECT_THAT(Warnings(),
-              HasSubstr("`whale admin declare-lost all --confirm`"));
+              HasSubstr("`whale admin declare-lost 0,1 --confirm`"));
   ASSERT_EQ(Declare(0), absl::OkStatus());
   // The old pools may still come back for the other shard.
   EXPECT_FALSE(cluster_.entry(1).active());
@@ -74,7 +74,7 @@ TEST_F(LostShard, RemainsAreDiscardedOnlyOnRequest) {
               HasSubstr("set-policy --min-replicas 1 --shards 0,1`"));
   cluster_.LosePool(1);
   cluster_.Rounds(10);
-  EXPECT_THAT(Warnings(), HasSubstr("declare-lost all --discard-remains"));
+  EXPECT_THAT(Warnings(), HasSubstr("declare-lost 0,1 --discard-remains"));
   EXPECT_THAT(Declare(0).ToString(), HasSubstr("may still have data"));
   ASSERT_EQ(Declare(0, /*discard_remains=*/true), absl::OkStatus());
   ASSERT_EQ(Declare(1, /*discard_remains=*/true), absl::OkStatus());

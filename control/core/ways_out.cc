@@ -12,42 +12,57 @@
 #include "control/core/failover/second_member.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
+#include "control/core/recovery/pool_judgment.h"
 
 namespace whale::control {
 namespace {
 
-// $LIST stands for the shards that have this way out, $ONE for any of them.
+std::string LastResort(const ShardView& view) {
+  if (std::ranges::none_of(view.stored().placed(), [&](uint32_t id) {
+        return view.cluster.IsPresent(id);
+      })) {
+    return "none of its servers runs. Start them, with empty directories only "
+           "if their pools are lost";
+  }
+  const bool has_remains = std::ranges::any_of(
+      view.cluster.registry.servers(), [&](const auto& server) {
+        const proto::ShardReport* report = view.ReportOf(server.first);
+        return view.cluster.IsPresent(server.first) && report != nullptr &&
+               report->epoch() != 0;
+      });
+  return absl::StrCat(
+      "if no replica can come back, ",
+      has_remains ? "rescue what the pools have with `whale dump --salvage "
+                    "--pool POOL,... FILE`; then "
+                  : "",
+      "`whale admin declare-lost $LIST --discard-remains --confirm` gives up "
+      "all data and lets an empty shard serve");
+}
+
+// $LIST stands for the shards that have this way out.
 std::string WayOut(const ShardView& view) {
   if (HasLostAllPools(view)) {
     return "all replicas came back empty. If their directories are right and "
-           "the data is gone, `whale admin declare-lost $ONE --confirm` lets "
+           "the data is gone, `whale admin declare-lost $LIST --confirm` lets "
            "an empty shard serve";
   }
-  if (!CannotContinue(view) || RefillUnderWay(view) != nullptr) return "";
-  const std::string last_resort =
-      "`whale admin declare-lost $ONE --discard-remains --confirm` gives up "
-      "all data and lets an empty shard serve";
-  if (view.change() != nullptr &&
-      view.change()->survivors.size() >= LeastSurvivors(view)) {
-    return "as a last resort, " + last_resort;
-  }
-  int fit = 0;
+  if (!CannotContinue(view)) return "";
   for (const uint32_t member : view.stored().members()) {
-    if (IsFit(view, member)) {
-      ++fit;
-    } else if (!LeaseIsOver(view, member)) {
-      return "";  // time may be enough
-    } else if (IsBeingEmptied(view.stored()) &&
-               view.cluster.IsPresent(member)) {
+    if (IsFit(view, member)) continue;
+    if (!LeaseIsOver(view, member)) return "";  // time may be enough
+    if (IsBeingEmptied(view.stored()) && view.cluster.IsPresent(member)) {
       return "waits until the other shards of its servers are declared lost, "
              "or continue without their old pools";
     }
   }
-  if (fit == 0) return "if no replica can come back, " + last_resort;
+  const std::vector<uint32_t> complete = CompleteMembers(view);
+  if (complete.empty()) return LastResort(view);
+  // With enough of them, the change says itself what it waits for.
+  if (complete.size() >= LeastSurvivors(view)) return "";
   return absl::StrCat(
       "if the other replicas cannot come back, `whale admin set-policy "
       "--min-replicas ",
-      fit, " --shards $LIST` continues with those that are there");
+      complete.size(), " --shards $LIST` continues with those that are there");
 }
 
 void AddForShards(const ClusterView& cluster,
@@ -57,6 +72,7 @@ void AddForShards(const ClusterView& cluster,
   for (const ShardMachine& shard : shards) {
     const ShardView view = shard.View(cluster);
     if (HasLostAllPools(view)) status->add_without_pools(view.shard);
+    if (HasNoCompletePool(view)) status->add_without_complete_pool(view.shard);
     const std::string way = WayOut(view);
     if (!way.empty()) shards_by_way[way].push_back(view.shard);
   }
@@ -64,9 +80,7 @@ void AddForShards(const ClusterView& cluster,
     const bool is_one = numbers.size() == 1;
     status->add_warnings(absl::StrCat(
         is_one ? "shard " : "shards ", absl::StrJoin(numbers, ", "), ": ",
-        absl::StrReplaceAll(
-            way, {{"$LIST", absl::StrJoin(numbers, ",")},
-                  {"$ONE", is_one ? absl::StrCat(numbers[0]) : "all"}})));
+        absl::StrReplaceAll(way, {{"$LIST", absl::StrJoin(numbers, ",")}})));
   }
 }
 

@@ -88,7 +88,7 @@ expect "the coordinator's log" 0 'store is empty' cat "$work/log-c"
 stop 1 2 3
 rm -r "$work"/[123]
 serve 1 2 3
-await "lost pools" 'whale admin declare-lost all --confirm'
+await "lost pools" 'whale admin declare-lost 0,1 --confirm'
 expect "a look at the shards" 0 'Nothing was changed' "$whale" admin declare-lost all
 expect "declared lost" 0 'shard 1 is declared lost' "$whale" admin declare-lost all --confirm
 whole "the empty cluster"

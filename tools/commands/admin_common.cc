@@ -1,16 +1,20 @@
 #include "tools/commands/admin_common.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/workers.h"
+#include "control/core/options.h"
 #include "control/core/server_list.h"
 #include "tools/commands/moves_text.h"
 #include "tools/commands/status_text.h"
+#include "tools/options/value_parse.h"
 #include "tools/output.h"
 
 namespace whale::tools {
@@ -80,6 +84,20 @@ void AddIfEpoch(Options* options, uint64_t* if_epoch) {
   options->AddCount("if-epoch", if_epoch,
                     "change nothing unless all shards concerned are in this "
                     "epoch; 0: in any epoch");
+}
+
+absl::StatusOr<std::vector<uint32_t>> ParseShards(const std::string& text) {
+  std::set<uint32_t> shards;
+  const std::vector<std::string> words = absl::StrSplit(text, ',');
+  for (const std::string& word : words) {
+    const auto shard = ParseCount(word, 0, control::kMaxShards - 1);
+    if (!shard.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("SHARD: ", shard.status().message()));
+    }
+    shards.insert(static_cast<uint32_t>(*shard));
+  }
+  return std::vector<uint32_t>(shards.begin(), shards.end());
 }
 
 void WarnIfUnused(bool is_unused, const std::string& flag,

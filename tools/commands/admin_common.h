@@ -31,6 +31,9 @@ void AddAdminFlags(Options* options, AdminFlags* flags);
 void AddWaitFlags(Options* options, AdminFlags* flags);
 void AddIfEpoch(Options* options, uint64_t* if_epoch);
 
+// The argument SHARD, such as "0,2". Returns at least one, and none twice.
+absl::StatusOr<std::vector<uint32_t>> ParseShards(const std::string& text);
+
 // Prints that --`flag` has no effect, if `is_unused`. `when`: "without --wait".
 void WarnIfUnused(bool is_unused, const std::string& flag,
                   const std::string& when);

@@ -17,6 +17,7 @@
 #include "control/core/options.h"
 #include "control/core/server_list.h"
 #include "control/rpc/cluster_client.h"
+#include "tools/commands/admin_common.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
@@ -169,6 +170,7 @@ absl::Status DeclareShardLost(const LostFlags& flags,
     request.set_shard(shard);
     request.set_whole_shard(true);
     request.set_discard_remains(flags.discard_remains);
+    request.set_spare_complete(flags.shard == "all");
     WHALE_ASSIGN_OR_RETURN(const proto::AdminReply reply,
                            client.DeclareLost(request, flags.timeout));
     text = reply.message();
@@ -192,9 +194,9 @@ absl::StatusOr<std::vector<uint32_t>> ShardsOf(
     const LostFlags& flags, const proto::ClusterStatus& status) {
   std::vector<uint32_t> shards;
   for (const proto::ShardEntry& entry : status.map().shards()) {
-    if (flags.discard_remains
-            ? !entry.active()
-            : control::Contains(status.without_pools(), entry.shard())) {
+    if (control::Contains(status.without_pools(), entry.shard()) ||
+        (flags.discard_remains &&
+         control::Contains(status.without_complete_pool(), entry.shard()))) {
       shards.push_back(entry.shard());
     }
   }
@@ -207,12 +209,7 @@ absl::StatusOr<std::vector<uint32_t>> ShardsOf(
 absl::Status DeclareLost(const LostFlags& flags) {
   std::vector<uint32_t> shards;
   if (flags.shard != "all") {
-    const auto shard = ParseCount(flags.shard, 0, control::kMaxShards - 1);
-    if (!shard.ok()) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("SHARD: ", shard.status().message()));
-    }
-    shards.push_back(static_cast<uint32_t>(*shard));
+    WHALE_ASSIGN_OR_RETURN(shards, ParseShards(flags.shard));
   }
   WHALE_ASSIGN_OR_RETURN(const auto client,
                          OpenCoordinators(flags.cluster, flags.security));
@@ -223,6 +220,8 @@ absl::Status DeclareLost(const LostFlags& flags) {
   }
   for (const uint32_t shard : shards) {
     WHALE_RETURN_IF_ERROR(CheckShard(status, shard));
+  }
+  for (const uint32_t shard : shards) {
     const bool is_whole_shard =
         flags.discard_remains ||
         control::Contains(status.without_pools(), shard);
@@ -259,9 +258,10 @@ void RegisterDeclareLost(Program& program) {
                   "discard all data of a shard that cannot continue, even if "
                   "corrupt or absent pools still have some");
   options.AddFlag("json", &flags->json, "print JSON");
-  options.AddArgument(
-      "SHARD", &flags->shard,
-      "number; or all: every shard that has lost all its pools");
+  options.AddArgument("SHARD", &flags->shard,
+                      "numbers, separated by commas; or all: every shard that "
+                      "has lost all its pools, and with --discard-remains also "
+                      "those that are complete at no running server");
   command.run = [flags] { return RunDeclareLost(*flags); };
 }
 
