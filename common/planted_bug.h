@@ -268,6 +268,7 @@ enum class PlantedBug : uint16_t {
   kStoredBeforeCopy,          // a refilled member joins too early
   kRefilledInQuorum,          // a refill waits for no lease
   kRefillDeclaredLost,        // declare-lost empties a shard that is refilled
+  kLearnerMarkForgotten,      // a half-copied pool passes for a replica
   kNewPoolWitness,            // an empty pool confirms an old store
   kRefilledTailCommitted,     // a learner commits what a cut may take
   kLogNotKept,                // a member that left must copy everything
@@ -522,6 +523,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kStoredBeforeCopy, "stored-before-copy"},
     {PlantedBug::kRefilledInQuorum, "refilled-in-quorum"},
     {PlantedBug::kRefillDeclaredLost, "refill-declared-lost"},
+    {PlantedBug::kLearnerMarkForgotten, "learner-mark-forgotten"},
     {PlantedBug::kNewPoolWitness, "new-pool-witness"},
     {PlantedBug::kRefilledTailCommitted, "refilled-tail-committed"},
     {PlantedBug::kLogNotKept, "log-not-kept"},

@@ -89,6 +89,9 @@ struct ShardState {
   // The log came from a disk that may have been behind, and the shard has taken
   // part in no epoch since.
   bool restored = false;
+  // The log is a learner's copy, which may end anywhere. Stored from version 15
+  // on.
+  bool is_learner = false;
 };
 
 // Addresses within one shard's area, all in registered, persistent memory.

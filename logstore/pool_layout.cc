@@ -74,6 +74,7 @@ ShardState StateOf(const StatePage& page) {
       .floor = page.floor,
       .incomplete = page.incomplete != 0,
       .restored = page.restored != 0,
+      .is_learner = page.is_learner != 0,
   };
 }
 
@@ -329,6 +330,7 @@ void FillState(ShardId shard, const ShardState& state, uint64_t generation,
   page->ring = static_cast<uint8_t>(state.ring);
   page->incomplete = state.incomplete ? 1 : 0;
   page->restored = state.restored ? 1 : 0;
+  page->is_learner = state.is_learner ? 1 : 0;
   const auto entries = state.history.entries();
   page->history_count = static_cast<uint32_t>(entries.size());
   for (size_t i = 0; i < entries.size(); ++i) {

@@ -82,7 +82,7 @@ struct StatePage {
   uint8_t ring;
   uint8_t incomplete;
   uint8_t restored;
-  uint8_t zero;
+  uint8_t is_learner;  // from version 15 on
   uint32_t history_count;
   struct Entry {
     uint64_t epoch;

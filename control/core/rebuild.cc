@@ -228,7 +228,7 @@ void AddLost(uint64_t epoch, uint64_t begin, uint64_t end,
 // Each acknowledged write is known to `min_replicas` pools. So some pool that
 // is there knows it, unless that many are missing.
 bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
-                       const Remembered& remembered, const Rebuilt& rebuilt) {
+                       const Rebuilt& rebuilt) {
   const proto::StoredState& state = rebuilt.state;
   const uint32_t number = shard.shard.shard();
   auto missing = static_cast<size_t>(
@@ -236,8 +236,8 @@ bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
         return !Contains(rebuilt.servers, server.server_id()) &&
                CanHold(state, server.server_id(), number);
       }));
-  if (remembered.servers.empty() && shard.holders.size() < state.replicas()) {
-    missing = std::max(missing, state.replicas() - shard.holders.size());
+  if (shard.witnesses < state.replicas()) {
+    missing = std::max<size_t>(missing, state.replicas() - shard.witnesses);
   }
   uint32_t min_replicas = shard.shard.policy().min_replicas();
   if (number < cluster.wanted.shard_count()) {
@@ -360,8 +360,12 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
           "shard ", s, " is in ", shard.holders.size(), " of ",
           state.replicas(), " pools, and no server remembers the others"));
     }
-    if (MayHaveLostWrites(cluster, shard, remembered, rebuilt)) {
+    if (MayHaveLostWrites(cluster, shard, rebuilt)) {
       rebuilt.lossy_shards.push_back(s);
+      if (rebuilt.risks.empty()) {
+        rebuilt.risks.push_back(absl::StrCat("too many pools of shard ", s,
+                                             " are empty or half copied"));
+      }
     }
   }
   const RecoveredMark mark = RecoverMark(cluster.wanted, pools);

@@ -34,12 +34,15 @@ void TakeNewestEpoch(const std::vector<SealedMember>& reports,
   shard.set_committed(std::min(committed, shard.start()));
 }
 
-// A running server says what it is. A log that was found after a restart may
-// be a learner's: the cut lets no such log count against a longer one.
+// Below version 15, a log that was found after a restart may be a learner's:
+// the cut lets no such log count against a longer one.
 bool MayBeMember(const proto::ShardReport& report,
                  const RebuiltShard& rebuilt) {
   const uint64_t epoch = rebuilt.shard.epoch();
-  if (report.epoch() == 0 || report.incomplete()) return false;
+  if (report.epoch() == 0 || report.incomplete() ||
+      (report.is_learner() && report.epoch() == epoch)) {
+    return false;
+  }
   switch (report.phase()) {
     case proto::SHARD_RECOVERED:
       return report.epoch() == epoch &&
@@ -105,6 +108,21 @@ std::vector<SealedMember> BestFirst(std::vector<SealedMember> reports) {
   return reports;
 }
 
+// A learner's copy shows that its server has adopted no later epoch, but not
+// where the log ends. Only a member that kept running makes up for that.
+uint32_t CountWitnesses(const std::vector<SealedMember>& reports,
+                        const proto::StoredShard& shard) {
+  const bool end_is_known =
+      std::ranges::any_of(reports, [&](const auto& holder) {
+        return holder.report->adopted_epoch() == shard.epoch();
+      });
+  return static_cast<uint32_t>(
+      std::ranges::count_if(reports, [&](const auto& holder) {
+        return holder.report->epoch() != 0 &&
+               (end_is_known || !holder.report->is_learner());
+      }));
+}
+
 }  // namespace
 
 RebuiltShard RebuildShard(const proto::StoredShard& old,
@@ -157,6 +175,7 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
       rebuilt.holders.push_back(holder.server);
     }
   }
+  rebuilt.witnesses = CountWitnesses(reports, shard);
   return rebuilt;
 }
 

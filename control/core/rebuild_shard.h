@@ -24,6 +24,8 @@ struct RebuiltShard {
   std::vector<uint32_t> holders;
   // Some member has all that is known to be committed.
   bool is_complete = false;
+  // Pools that would show it if their servers had acknowledged later writes.
+  uint32_t witnesses = 0;
   uint64_t known_committed = 0;
   uint64_t longest_log = 0;  // its end
 };

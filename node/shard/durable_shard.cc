@@ -6,6 +6,7 @@
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "common/status_macros.h"
+#include "common/version.h"
 #include "logstore/metadata_record.h"
 #include "replica/cells.h"
 
@@ -28,6 +29,14 @@ absl::Status DurableShard::Load() {
     Save();
   }
   return absl::OkStatus();
+}
+
+void DurableShard::Save() {
+  const bool is_learner = saved_.is_learner;
+  saved_.is_learner &= pool_->version() >= kVersion15 &&
+                       !Planted(PlantedBug::kLearnerMarkForgotten);
+  pool_->StoreState(shard_, saved_);
+  saved_.is_learner = is_learner;
 }
 
 void DurableShard::StoreEpochCell(Epoch active) {
@@ -102,6 +111,7 @@ void DurableShard::BeginEpoch(const proto::ShardDirective& directive,
   saved_.start = Lsn(directive.start());
   saved_.history = state.history;
   saved_.restored = false;
+  saved_.is_learner = directive.step() == proto::STEP_LEARN;
 }
 
 void DurableShard::Adopt(const proto::ShardDirective& directive,

@@ -74,7 +74,7 @@ class DurableShard {
   void BeginEpoch(const proto::ShardDirective& directive,
                   const replica::ReplicaState& state);
   void PersistLog(const replica::ReplicaState& state);
-  void Save() { pool_->StoreState(shard_, saved_); }
+  void Save();
   void StoreEpochCell(Epoch active);
 
   logstore::Pool* const pool_;

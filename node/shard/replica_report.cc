@@ -91,6 +91,7 @@ void Replica::FillReport(proto::ShardReport* report) const {
   report->set_claimed(claimed_.value());
   report->set_incomplete(durable_.saved().incomplete);
   report->set_has_adopted(durable_.has_adopted());
+  report->set_is_learner(durable_.saved().is_learner);
   report->set_adopted_epoch(durable_.adopted_epoch().value());
   report->set_restored(durable_.saved().restored);
   report->set_fullness(state_.cleaner.fullness());

@@ -28,7 +28,10 @@ std::vector<SealedMember> SourcesAmong(const ShardView& view,
   const LogFacts facts = FactsFrom(members, view.stored(), view.first_lsn());
   std::vector<SealedMember> sources;
   for (const SealedMember& member : members) {
-    if (!member.report->damaged() && !member.report->restored() &&
+    const bool is_copy =
+        member.report->is_learner() &&
+        JudgePool(member, view.stored(), facts).state == PoolState::kPartial;
+    if (!is_copy && !member.report->damaged() && !member.report->restored() &&
         !HasOldPool(member, view.stored(), facts)) {
       sources.push_back(member);
     }

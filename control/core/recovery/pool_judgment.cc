@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "control/core/health/member_health.h"
+#include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_view.h"
 #include "logstore/history_message.h"
 
@@ -28,6 +29,19 @@ PoolJudgment JudgeEpoch(const SealedMember& pool,
   return Judged(PoolState::kAhead, pool.server, " knows epoch ", newest,
                 " of shard ", stored.shard(), ", the store only ",
                 stored.epoch());
+}
+
+// A learner of an earlier epoch may have joined the stored one, and not have
+// adopted it yet. After a recovery that has named a loss, any copy is better
+// than none.
+bool IsUnfinishedCopy(const proto::ShardReport& report,
+                      const proto::StoredShard& stored) {
+  if (report.incomplete() && !Planted(PlantedBug::kLearnerIncomplete))
+    return true;
+  return report.is_learner() && report.epoch() == stored.epoch() &&
+         std::ranges::none_of(stored.lost(), [&](const auto& lost) {
+           return lost.epoch() > stored.epoch() && IsLoss(lost);
+         });
 }
 
 PoolJudgment JudgeLength(const SealedMember& pool,
@@ -99,6 +113,10 @@ PoolJudgment JudgePool(const SealedMember& pool,
   if (report.damaged() && !Planted(PlantedBug::kDamagedCounts)) {
     return Judged(PoolState::kCorrupt, pool.server, " is damaged: ",
                   report.damage().empty() ? "no cause given" : report.damage());
+  }
+  if (IsUnfinishedCopy(report, stored)) {
+    return Judged(PoolState::kPartial, pool.server,
+                  " has not finished its copy of the log");
   }
   return JudgeLength(pool, stored, facts);
 }
