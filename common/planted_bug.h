@@ -252,32 +252,33 @@ enum class PlantedBug : uint16_t {
   kLoadMoveUndone,     // primaries are spread by count, whatever load chose
   kLoadMovesUndamped,  // a shard that was moved by load does not rest
   kReaderOldMap,       // readers keep to the map that they began with
-  kSplitMembersSkipped,       // the copy steps over the members of a batch
-  kSplitTypeLost,             // the copy loses the type of a value
-  kSplitBatchNotMoved,        // only a batch's first write can get kMoved
-  kSplitBatchMovedEarly,      // a batch gets kMoved before the session is asked
-  kSplitMissingSkipped,       // an expired missing value leaves no tombstone
-  kSplitLostSkipped,          // lost records are not copied
-  kHiddenValuesOverwritten,   // a log that ends at a corrupt record rejoins
-  kReleasedLogKept,           // although a learner beside it has no space
-  kExpiryAwaitsLearner,       // a learner without space holds the run
-  kChainFedByTimer,           // the last mirror forwards in bursts
-  kMetadataBeforeFence,       // metadata leaves before the primary's fence
-  kLoneSurvivorWaits,         // no second member is refilled
-  kRestartedSource,           // a restarted survivor refills another
-  kStoredBeforeCopy,          // a refilled member joins too early
-  kRefilledInQuorum,          // a refill waits for no lease
-  kRefillDeclaredLost,        // declare-lost empties a shard that is refilled
-  kLearnerMarkForgotten,      // a half-copied pool passes for a replica
-  kNewPoolWitness,            // an empty pool confirms an old store
-  kRefilledTailCommitted,     // a learner commits what a cut may take
-  kLogNotKept,                // a member that left must copy everything
-  kLogKeptFromWriters,        // a kept log has no bound
-  kBaselineNeverAges,         // a longer route excludes permanently
-  kRoundTripIgnored,          // timeouts and windows are those of a LAN
-  kConfirmedByLease,          // a confirmed read trusts the clock
-  kRoundUnderWay,             // a READ in flight confirms later reads
-  kUnreachedLearnerJoins,     // a learner joins before members reach it
+  kSplitMembersSkipped,      // the copy steps over the members of a batch
+  kSplitTypeLost,            // the copy loses the type of a value
+  kSplitBatchNotMoved,       // only a batch's first write can get kMoved
+  kSplitBatchMovedEarly,     // a batch gets kMoved before the session is asked
+  kSplitMissingSkipped,      // an expired missing value leaves no tombstone
+  kSplitLostSkipped,         // lost records are not copied
+  kHiddenValuesOverwritten,  // a log that ends at a corrupt record rejoins
+  kReleasedLogKept,          // although a learner beside it has no space
+  kExpiryAwaitsLearner,      // a learner without space holds the run
+  kChainFedByTimer,          // the last mirror forwards in bursts
+  kMetadataBeforeFence,      // metadata leaves before the primary's fence
+  kLoneSurvivorWaits,        // no second member is refilled
+  kRestartedSource,          // a restarted survivor refills another
+  kStoredBeforeCopy,         // a refilled member joins too early
+  kRefilledInQuorum,         // a refill waits for no lease
+  kRefillDeclaredLost,       // declare-lost empties a shard that is refilled
+  kLearnerMarkForgotten,     // a half-copied pool passes for a replica
+  kHiderNotAsked,            // a member that cannot be spared overwrites values
+  kNewPoolWitness,           // an empty pool confirms an old store
+  kRefilledTailCommitted,    // a learner commits what a cut may take
+  kLogNotKept,               // a member that left must copy everything
+  kLogKeptFromWriters,       // a kept log has no bound
+  kBaselineNeverAges,        // a longer route excludes permanently
+  kRoundTripIgnored,         // timeouts and windows are those of a LAN
+  kConfirmedByLease,         // a confirmed read trusts the clock
+  kRoundUnderWay,            // a READ in flight confirms later reads
+  kUnreachedLearnerJoins,    // a learner joins before members reach it
   kRestoredElectionBelieved,  // an old record of an election counts
 };
 
@@ -524,6 +525,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kRefilledInQuorum, "refilled-in-quorum"},
     {PlantedBug::kRefillDeclaredLost, "refill-declared-lost"},
     {PlantedBug::kLearnerMarkForgotten, "learner-mark-forgotten"},
+    {PlantedBug::kHiderNotAsked, "hider-not-asked"},
     {PlantedBug::kNewPoolWitness, "new-pool-witness"},
     {PlantedBug::kRefilledTailCommitted, "refilled-tail-committed"},
     {PlantedBug::kLogNotKept, "log-not-kept"},

@@ -216,6 +216,10 @@ struct Range {
 };
 static_assert(sizeof(Range) == 104);
 
+// The `count` of a kWantRecord that also asks for a record after the end of the
+// log. A kRecordPart without bytes replies that there is none.
+inline constexpr uint32_t kAnyIntactRecord = 1;
+
 struct RecordPart {
   PeerHeader header;
   uint64_t lsn;

@@ -111,11 +111,17 @@ bool FakeServer::ObeyShard(const proto::ShardDirective& directive) {
         own.set_announced(own.announced() +
                           std::exchange(delivered_[directive.shard()], 0));
       }
+      if (directive.fetch_from() == 0) {
+        own.clear_fetched_from();
+      } else if (own.fetched_from().empty()) {
+        own.add_fetched_from(directive.fetch_from());  // it had none of them
+      }
       if (directive.empty_epoch() > own.epoch()) {
         own.set_epoch(directive.empty_epoch());
         own.set_announced(directive.start());
         own.set_durable(directive.start());
         own.set_limit(directive.start());
+        own.clear_is_learner();
         own.clear_damaged();
       }
       break;
@@ -135,6 +141,7 @@ bool FakeServer::ObeyShard(const proto::ShardDirective& directive) {
       if (epoch < own.epoch()) break;
       own.set_ended_epoch(std::max(own.ended_epoch(), epoch));
       own.set_phase(proto::SHARD_LEARNING);
+      own.set_is_learner(true);
       own.set_epoch(epoch);
       own.set_announced(directive.start());
       own.set_durable(directive.start());
@@ -175,6 +182,7 @@ void FakeServer::Adopt(const proto::ShardDirective& directive,
   }
   own->set_phase(proto::SHARD_ADOPTED);
   own->set_has_adopted(true);
+  own->clear_is_learner();
   own->set_epoch(directive.epoch());
   // The primary fetches what is missing, and delivers it again.
   own->set_announced(directive.start());

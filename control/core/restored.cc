@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "common/version.h"
 #include "control/core/holding.h"
 #include "control/core/membership.h"
 #include "control/core/recovery/pool_judgment.h"
@@ -137,6 +138,23 @@ bool MayHideValues(const ShardView& view, uint32_t server, const Cut& cut) {
          primary.LackedBytesBelow(cut.committed) >
              primary.LackedBytesBelow(report.announced()) &&
          !Planted(PlantedBug::kHiddenValuesOverwritten);
+}
+
+uint32_t UnaskedHider(const ShardView& view, const Cut& cut) {
+  const auto can_fetch = [&](uint32_t server) {
+    return view.cluster.registry.Find(server)->report.newest_version() >=
+           kVersion15;
+  };
+  const uint32_t primary = cut.members.front();
+  for (const uint32_t server : cut.rejoining) {
+    if (MayHideValues(view, server, cut) && can_fetch(server) &&
+        can_fetch(primary) &&
+        !Contains(view.ReportOf(primary)->fetched_from(), server) &&
+        !Planted(PlantedBug::kHiderNotAsked)) {
+      return server;
+    }
+  }
+  return 0;
 }
 
 std::vector<uint32_t> Rejoining(const ShardView& view, const Change& change,

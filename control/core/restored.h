@@ -41,6 +41,10 @@ bool WouldLoseValues(const ShardView& view, uint32_t server, const Cut& cut);
 // overwrite them, while an excluded server offers them first.
 bool MayHideValues(const ShardView& view, uint32_t server, const Cut& cut);
 
+// Returns such a server that stays a member, and that the primary of `cut` has
+// not asked for those values yet; 0: none.
+uint32_t UnaskedHider(const ShardView& view, const Cut& cut);
+
 // Returns survivors that are not in the cut and lack only a part of the window.
 // They can be members again at once, as learners that have caught up.
 std::vector<uint32_t> Rejoining(const ShardView& view, const Change& change,

@@ -15,6 +15,7 @@
 #include "control/core/hand_over.h"
 #include "control/core/membership.h"
 #include "control/core/next_configuration.h"
+#include "control/core/restored.h"
 #include "control/core/shard_machine.h"
 
 namespace whale::control {
@@ -207,6 +208,7 @@ void ShardMachine::AdvanceSeal(const ShardView& view, ShardDecision* decision) {
   Change::Sealing& sealing = std::get<Change::Sealing>(change.step);
   sealing.why_no_cut.clear();
   sealing.refill.reset();
+  sealing.fetch_from = 0;
   std::vector<uint32_t> not_sealed;
   for (const auto& [server, incarnation] : change.processes) {
     if (!HasEnded(view, change, server, proto::SHARD_SEALED)) {
@@ -270,7 +272,11 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
                        });
   });
   absl::StatusOr<Cut> cut = CutOf(view, change);
-  if (!cut.ok()) {
+  if (cut.ok()) {
+    sealing.fetcher = cut->members.front();
+    sealing.fetch_from = UnaskedHider(view, *cut);
+  }
+  if (!cut.ok() || sealing.fetch_from != 0) {
     sealing.why_no_cut = std::string(cut.status().message());
     // A server that has more may have come back meanwhile.
     const auto survivors = Survivors(view);

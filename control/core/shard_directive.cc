@@ -130,6 +130,10 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   FillMissing(view, &directive);
   if (directive.step() == proto::STEP_SEAL) {
     if (IsBeingEmptied(stored)) directive.set_empty_epoch(stored.epoch());
+    const auto* sealing = std::get_if<Change::Sealing>(&view.change()->step);
+    if (sealing != nullptr && sealing->fetcher == server.id()) {
+      directive.set_fetch_from(sealing->fetch_from);
+    }
     for (const uint32_t peer : *Revoked(view.change())) {
       if (peer != server.id()) directive.add_revoke(peer);
     }

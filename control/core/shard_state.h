@@ -71,6 +71,9 @@ struct Change {
     std::vector<uint32_t> revoke;  // servers that did not acknowledge the stop
     std::string why_no_cut;        // empty: not all have ended the epoch
     std::optional<Refill> refill;
+    // The cut waits until this server has fetched values from that one.
+    uint32_t fetcher = 0;
+    uint32_t fetch_from = 0;
   };
   // The cut is on its way to the store. Only the store says how that ends.
   struct Storing {

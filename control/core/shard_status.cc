@@ -24,6 +24,10 @@ std::string TextOf(const ShardView& view, const Change& change) {
   if (!sealing->why_no_cut.empty()) {
     return absl::StrCat("waits: ", sealing->why_no_cut);
   }
+  if (sealing->fetch_from != 0) {
+    absl::StrAppend(&text, "; server ", sealing->fetcher,
+                    " fetches values from server ", sealing->fetch_from);
+  }
   for (const auto& [server, incarnation] : change.processes) {
     const proto::ShardReport* report = view.ReportOf(server);
     if (report != nullptr && report->ended_epoch() == change.epoch() &&

@@ -29,6 +29,8 @@ void Replica::EndEpochs(Epoch ended) {
   }
   if (phase_ != Phase::kStopping) reported_while_stopping_ = phase_;
   phase_ = Phase::kStopping;
+  fetch_.Begin({});
+  fetched_from_.clear();
   durable_.EndEpochs(ended);
 }
 

@@ -23,6 +23,14 @@ constexpr size_t kPartsInFlight = 16;
 void Repair::Begin(std::vector<replica::LsnRange> gaps) {
   gaps_ = std::move(gaps);
   record_.clear();
+  only_source_ = ServerId();
+}
+
+void Repair::BeginWithHoles(ServerId member) {
+  Begin({});
+  state_->backup_log.ForEachHole(
+      [this](replica::LsnRange hole) { gaps_.push_back(hole); });
+  only_source_ = member;
 }
 
 void Repair::Turn(const proto::ShardDirective& wanted) {
@@ -32,6 +40,7 @@ void Repair::Turn(const proto::ShardDirective& wanted) {
   record_.clear();
   ask_at_ns_ =
       runtime_->now_ns + kRepairTimeoutNs + 4 * peers_->MaxRoundTripNs();
+  if (only_source_ != ServerId()) return Ask(only_source_, 0);
   for (const uint32_t member : wanted.members()) {
     if (ServerId(member) != runtime_->options.id) Ask(ServerId(member), 0);
   }
@@ -40,7 +49,9 @@ void Repair::Turn(const proto::ShardDirective& wanted) {
 void Repair::Ask(ServerId member, uint64_t offset) {
   const wire::RecordPart wanted{
       .header = {.type = wire::PeerMessageType::kWantRecord,
-                 .shard = state_->shard.value()},
+                 .shard = state_->shard.value(),
+                 .count =
+                     only_source_ == ServerId() ? 0 : wire::kAnyIntactRecord},
       .lsn = gaps_.back().begin.value(),
       .offset = offset};
   const auto message = std::as_bytes(std::span(&wanted, 1));
@@ -66,21 +77,25 @@ bool Repair::OnMessage(ServerId from, std::span<const std::byte> message) {
   wire::RecordPart part;
   std::memcpy(&part, message.data(), sizeof(part));
   if (part.header.type == wire::PeerMessageType::kWantRecord) {
-    SendPart(from, part);
+    if (!SendPart(from, part) && part.header.count == wire::kAnyIntactRecord) {
+      part.header.type = wire::PeerMessageType::kRecordPart;
+      part.header.count = 0;
+      peers_->SendRepeated(from, std::as_bytes(std::span(&part, 1)));
+    }
     return false;
   }
   if (gaps_.empty() || Lsn(part.lsn) != gaps_.back().begin ||
       part.offset != record_.size() || (part.offset > 0 && from != source_)) {
     return false;
   }
-  if (TakePart(from, part, message.subspan(sizeof(part)))) {
-    const bool stored = Store();
+  const bool is_complete = TakePart(from, part, message.subspan(sizeof(part)));
+  if (is_complete || record_.empty()) {
+    const bool stored = is_complete && Store();
     record_.clear();
-    if (!stored) return false;
+    if (!stored && from != only_source_) return false;
+    if (!stored) gaps_.pop_back();
     SkipIntactRecords();
     if (gaps_.empty()) return true;
-  } else if (record_.empty()) {
-    return false;
   }
   ask_at_ns_ =
       runtime_->now_ns + kRepairTimeoutNs + 4 * peers_->MaxRoundTripNs();
@@ -90,22 +105,24 @@ bool Repair::OnMessage(ServerId from, std::span<const std::byte> message) {
 
 // The receiver checks the whole record, so only the first part pays for a check
 // here.
-void Repair::SendPart(ServerId to, const wire::RecordPart& wanted) {
+bool Repair::SendPart(ServerId to, const wire::RecordPart& wanted) {
   const logstore::Log& log = state_->log;
   const Lsn lsn(wanted.lsn);
-  if (lsn < log.begin() || lsn >= state_->backup_log.announced() ||
+  if (lsn < log.begin() ||
+      (lsn >= state_->backup_log.announced() &&
+       wanted.header.count != wire::kAnyIntactRecord) ||
       !log.HasSegment(log.SegmentOf(lsn)) ||
       lsn.value() % logstore::kRecordAlignment != 0 ||
       log.segment_bytes() - log.segments().OffsetIn(lsn) <
           sizeof(logstore::RecordHeader) ||
       !log.segments().Belongs(lsn, log.HeaderAt(lsn), state_->history)) {
-    return;
+    return false;
   }
   const uint64_t record_bytes = logstore::TransferBytes(log.HeaderAt(lsn));
   if (wanted.offset >= record_bytes ||
       (wanted.offset == 0 &&
        log.Check(lsn, state_->history) != logstore::Log::Validity::kValid)) {
-    return;
+    return false;
   }
   const size_t bytes = std::min(kMaxPartBytes, record_bytes - wanted.offset);
   wire::RecordPart part = wanted;
@@ -115,8 +132,12 @@ void Repair::SendPart(ServerId to, const wire::RecordPart& wanted) {
   std::memcpy(message.data(), &part, sizeof(part));
   std::memcpy(&message[sizeof(part)], log.At(lsn) + wanted.offset, bytes);
   const auto reply = std::span(message).first(sizeof(part) + bytes);
-  if (wanted.offset == 0) return peers_->SendRepeated(to, reply);
-  peers_->Send(to, reply);
+  if (wanted.offset == 0) {
+    peers_->SendRepeated(to, reply);
+  } else {
+    peers_->Send(to, reply);
+  }
+  return true;
 }
 
 bool Repair::TakePart(ServerId from, const wire::RecordPart& part,

@@ -3,7 +3,9 @@
 //
 // A change normally excludes a corrupt replica, which then copies the whole
 // log. Repair is for a shard that has too few intact replicas for that: its
-// members stay sealed, and fill each other's gaps.
+// members stay sealed, and fill each other's gaps. In the same way, the next
+// primary fetches values that follow a corrupt record at the end of another
+// log.
 //
 // Thread-safety: none. Ownership: all arguments outlive it. Durability: records
 // are written back as they arrive.
@@ -33,6 +35,10 @@ class Repair {
   // `gaps`: ranges of the run that must contain records and do not.
   void Begin(std::vector<replica::LsnRange> gaps);
   bool has_gaps() const { return !gaps_.empty(); }
+  // Instead of Begin: the gaps are the holes of the log, and only `member` is
+  // asked. A hole stays if it does not have the value.
+  void BeginWithHoles(ServerId member);
+  ServerId only_source() const { return only_source_; }
 
   // All of the following REQUIRE that nobody writes to the log.
 
@@ -46,7 +52,8 @@ class Repair {
  private:
   void Ask(ServerId member, uint64_t offset);
   void AskForRest(ServerId member);
-  void SendPart(ServerId to, const wire::RecordPart& wanted);
+  // Returns false if the log does not have the record.
+  bool SendPart(ServerId to, const wire::RecordPart& wanted);
   // Returns true if `record_` is complete.
   bool TakePart(ServerId from, const wire::RecordPart& part,
                 std::span<const std::byte> bytes);
@@ -60,6 +67,7 @@ class Repair {
   std::vector<replica::LsnRange> gaps_;  // the last one is being filled
   std::vector<std::byte> record_;        // its first record, as far as it came
   ServerId source_;                      // of `record_`
+  ServerId only_source_;
   int64_t ask_at_ns_ = 0;
 };
 

@@ -52,7 +52,8 @@ Replica::Replica(Runtime* runtime, Peers* peers, ClientPort* clients,
              .wanted = &wanted_},
       offers_(runtime, peers, &state_),
       refill_(parts_),
-      repair_(runtime, peers, &state_) {
+      repair_(runtime, peers, &state_),
+      fetch_(runtime, peers, &state_) {
   runtime->agenda.Add(shard);
 }
 
@@ -104,6 +105,23 @@ void Replica::FinishRepair() {
   std::construct_at(&state_, runtime_->pool, shard_);
   ReadLog();
   if (!repair_.has_gaps()) durable_.SaveWhole(state_);
+  ++news_.generation;
+}
+
+void Replica::FetchHoles() {
+  const ServerId member(wanted_.fetch_from());
+  if (member == ServerId()) return fetch_.Begin({});
+  if (member != fetch_.only_source()) {
+    fetch_.BeginWithHoles(member);
+    if (!fetch_.has_gaps()) FinishFetch();
+  }
+  fetch_.Turn(wanted_);
+}
+
+void Replica::FinishFetch() {
+  state_.TakeLanded();
+  durable_.SaveWhole(state_);
+  fetched_from_.push_back(fetch_.only_source().value());
   ++news_.generation;
 }
 
@@ -274,7 +292,10 @@ void Replica::OnPeerMessage(ServerId from, std::span<const std::byte> message) {
   const wire::PeerHeader header = HeaderOf(message);
   if (header.type == wire::PeerMessageType::kWantRecord ||
       header.type == wire::PeerMessageType::kRecordPart) {
-    if (phase_ == Phase::kSealed && repair_.OnMessage(from, message)) {
+    if (phase_ != Phase::kSealed) return;
+    if (fetch_.has_gaps()) {
+      if (fetch_.OnMessage(from, message)) FinishFetch();
+    } else if (repair_.OnMessage(from, message)) {
       FinishRepair();
     }
     return;
@@ -359,7 +380,10 @@ bool Replica::Turn() {
   const bool goes_on = phase_ == Phase::kActive || phase_ == Phase::kLearning ||
                        Planted(PlantedBug::kFencedServes);
   if (role == nullptr || !goes_on) {
-    if (phase_ == Phase::kSealed) repair_.Turn(wanted_);
+    if (phase_ == Phase::kSealed) {
+      repair_.Turn(wanted_);
+      FetchHoles();
+    }
     return sorts;
   }
   gate_.Turn();
@@ -382,7 +406,8 @@ Agenda::Next Replica::NextTurn() const {
     return {std::min(deadline_ns, role->NextLookNs()), deadline_ns};
   }
   if (phase_ == Phase::kSealed) {
-    deadline_ns = std::min(deadline_ns, repair_.NextDeadlineNs());
+    deadline_ns = std::min(
+        {deadline_ns, repair_.NextDeadlineNs(), fetch_.NextDeadlineNs()});
   }
   // A change waits for connections. They are tried again by the peers, and have
   // no event here.

@@ -177,6 +177,9 @@ class Replica final {
   void ReadLog();
   // Reads the log again, now that its gaps are filled.
   void FinishRepair();
+  // Asks the member that the directive names for the values of all holes.
+  void FetchHoles();
+  void FinishFetch();
 
   // Every event asks for a turn this way.
   void SetDue() { runtime_->agenda.SetDue(shard_); }
@@ -253,6 +256,8 @@ class Replica final {
   ValueOffers offers_;
   Refill refill_;
   Repair repair_;
+  Repair fetch_;                             // of holes
+  std::vector<uint32_t> fetched_from_;       // see proto::ShardReport
   std::optional<CopySource> sealed_source_;  // while it refills another server
   Lsn claimed_;                              // see proto::ShardReport::claimed
   // The cleaner had nothing to do. It rests until then, or until the limit

@@ -124,6 +124,7 @@ void Replica::FillReport(proto::ShardReport* report) const {
   }
   ReportHoles(state_.backup_log, report);
   if (phase_ == Phase::kActive) ReportMissing(state_.missing, report);
+  for (const uint32_t peer : fetched_from_) report->add_fetched_from(peer);
   for (const ServerId peer : unreached_) report->add_unreached(peer.value());
   if (const Role* role = this->role()) role->FillReport(report);
 }
