@@ -158,6 +158,12 @@ bool MayConnect(const ShardView& view, const ServerState& server) {
                             report->phase() == proto::SHARD_RELEASED ||
                             report->phase() == proto::SHARD_ABSENT);
   if (outside && !IsConcerned(view, server.id())) return true;
+  // A restarted process believes in no epoch. A shard that waits does not make
+  // it end one, and must not keep it from its other shards.
+  if (report != nullptr && report->phase() <= proto::SHARD_RECOVERED &&
+      std::holds_alternative<Stuck>(view.state.phase)) {
+    return true;
+  }
   // It has never had a part in a shard that a split has made.
   if ((report == nullptr || (outside && ended == 0)) &&
       view.shard >= server.report.shard_count() &&
