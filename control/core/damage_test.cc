@@ -45,6 +45,7 @@ TEST(Damage, TooFewUndamagedMembersMakeTheShardWait) {
     cluster.server(id).shard(0).set_damage("segment 4 fails its checksum");
     cluster.Restart(id);
   }
+  cluster.Restart(1);  // or it would refill one of them
   cluster.Rounds(20);
   EXPECT_THAT(cluster.entry(0).why_not(),
               HasSubstr("server 2 is damaged: segment 4 fails its checksum"));

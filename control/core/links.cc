@@ -142,7 +142,7 @@ uint32_t StalledBackup(const ShardView& view, uint64_t for_us) {
 
 bool CanRefillOverLinks(const ShardView& view,
                         const std::vector<uint32_t>& survivors) {
-  std::vector<uint32_t> all = RefillTargets(view);
+  std::vector<uint32_t> all = RefillTargets(view, survivors);
   all.insert(all.end(), survivors.begin(), survivors.end());
   return MayRefill(view, survivors) && LinksAmong(view.cluster, all).empty();
 }

@@ -70,6 +70,12 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
   for (const uint32_t member : CutOffMembers(view).members) {
     std::erase(survivors, member);
   }
+  // A member that is not complete takes part at first, because it may repair
+  // its log or be missing only a little.
+  if (view.state.uncut_epoch == view.stored().epoch()) {
+    std::vector<uint32_t> sources = SourcesForRefill(view, survivors);
+    if (!sources.empty()) return sources;
+  }
   const uint32_t least = LeastSurvivors(view);
   if (survivors.size() >= least || MayRefill(view, survivors)) return survivors;
   return absl::UnavailableError(

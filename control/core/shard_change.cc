@@ -278,6 +278,12 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   }
   if (!cut.ok() || sealing.fetch_from != 0) {
     sealing.why_no_cut = std::string(cut.status().message());
+    if (!cut.ok() && view.now_ns() - sealing.since_ns >= StepTimeoutNs(view)) {
+      state_.uncut_epoch = view.stored().epoch();
+    }
+    if (!cut.ok() && !SourcesForRefill(view, change.survivors).empty()) {
+      sealing.why_no_cut.clear();  // no operator is needed
+    }
     // A server that has more may have come back meanwhile.
     const auto survivors = Survivors(view);
     if (survivors.ok() && *survivors != change.survivors) {

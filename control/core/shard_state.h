@@ -150,7 +150,9 @@ struct ShardState {
   HealthState health;
   int64_t damaged_since_ns = 0;     // any member; 0: none is damaged
   bool store_is_confirmed = false;  // PoolsConfirmStore has been true
-  int64_t member_left_ns = 0;       // the last time that a change excluded one
+  uint64_t uncut_epoch =
+      0;  // a change has found no cut in it, and no repair helped
+  int64_t member_left_ns = 0;  // the last time that a change excluded one
 };
 
 }  // namespace whale::control

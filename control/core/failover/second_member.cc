@@ -38,7 +38,8 @@ bool MayBeRefillSource(const ShardView& view, uint32_t member) {
 
 }  // namespace
 
-std::vector<uint32_t> RefillTargets(const ShardView& view) {
+std::vector<uint32_t> RefillTargets(const ShardView& view,
+                                    const std::vector<uint32_t>& survivors) {
   const ClusterView& cluster = view.cluster;
   std::vector<uint32_t> targets = Learners(view);
   std::erase_if(targets, [&](uint32_t id) { return IsConvicted(view, id); });
@@ -53,22 +54,52 @@ std::vector<uint32_t> RefillTargets(const ShardView& view) {
            (HasNewPool(view, id) &&
             cluster.stored.cluster_version() < kVersion14);
   });
+  // The copy overwrites what is left of their logs. It must not pass for the
+  // member's log after a restart, which takes the mark of version 15.
+  if (cluster.stored.cluster_version() < kVersion15) return targets;
+  for (const uint32_t id : view.stored().members()) {
+    if (survivors.size() + targets.size() >= LeastSurvivors(view)) break;
+    if (!Contains(survivors, id) && !HasNewPool(view, id) &&
+        CanTakePartInRefill(cluster, id) &&
+        cluster.suspicions.Of(id).verdict().cause == Cause::kNone &&
+        !JudgeMember(view, id).is_complete()) {
+      targets.push_back(id);
+    }
+  }
   return targets;
 }
 
-bool MayRefill(const ShardView& view, const std::vector<uint32_t>& survivors) {
+bool HasRefillSource(const ShardView& view,
+                     const std::vector<uint32_t>& survivors) {
   const proto::StoredShard& stored = view.stored();
   return view.state.store_is_confirmed && !stored.lacks_values() &&
          !IsBeingEmptied(stored) && !Planted(PlantedBug::kLoneSurvivorWaits) &&
-         std::ranges::any_of(
-             survivors,
-             [&](uint32_t id) { return MayBeRefillSource(view, id); }) &&
-         survivors.size() + RefillTargets(view).size() >= LeastSurvivors(view);
+         std::ranges::any_of(survivors, [&](uint32_t id) {
+           return MayBeRefillSource(view, id);
+         });
+}
+
+bool MayRefill(const ShardView& view, const std::vector<uint32_t>& survivors) {
+  return HasRefillSource(view, survivors) &&
+         survivors.size() + RefillTargets(view, survivors).size() >=
+             LeastSurvivors(view);
+}
+
+std::vector<uint32_t> SourcesForRefill(const ShardView& view,
+                                       std::vector<uint32_t> members) {
+  const size_t dropped = std::erase_if(members, [&](uint32_t id) {
+    return !JudgeMember(view, id).is_complete();
+  });
+  if (dropped == 0 || members.size() >= LeastSurvivors(view) ||
+      !MayRefill(view, members)) {
+    members.clear();
+  }
+  return members;
 }
 
 absl::StatusOr<Refill> PlanRefill(const ShardView& view, const Change& change) {
   Change with_all = change;
-  with_all.joining = RefillTargets(view);
+  with_all.joining = RefillTargets(view, change.survivors);
   WHALE_ASSIGN_OR_RETURN(const Cut cut, CutOf(view, with_all));
   const auto source = std::ranges::find_if(cut.members, [&](uint32_t id) {
     return MayBeRefillSource(view, id) &&

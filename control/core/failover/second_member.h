@@ -19,9 +19,20 @@
 
 namespace whale::control {
 
-// The servers that could be refilled: learners, and members that are back with
-// another pool.
-std::vector<uint32_t> RefillTargets(const ShardView& view);
+// The servers that `survivors` could refill: learners, and members that are
+// back with another pool. If these are too few, also members whose pools are
+// not complete.
+std::vector<uint32_t> RefillTargets(const ShardView& view,
+                                    const std::vector<uint32_t>& survivors);
+
+// Returns `members` without those whose pools are not complete, if the rest can
+// refill others. Otherwise returns nothing.
+std::vector<uint32_t> SourcesForRefill(const ShardView& view,
+                                       std::vector<uint32_t> members);
+
+// Returns true if `survivors` could refill a server, if there were one.
+bool HasRefillSource(const ShardView& view,
+                     const std::vector<uint32_t>& survivors);
 
 // Returns true if a change may begin with these few survivors.
 bool MayRefill(const ShardView& view, const std::vector<uint32_t>& survivors);
