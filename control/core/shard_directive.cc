@@ -128,6 +128,11 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   directive.set_free(directive.step() == proto::STEP_RELEASE &&
                      MayFreeLogs(view));
   FillMissing(view, &directive);
+  if (IsBeingRefilled(view, server.id())) {
+    // The source has all values, so this log need not be kept.
+    directive.clear_missing();
+    directive.set_missing_is_complete(true);
+  }
   if (directive.step() == proto::STEP_SEAL) {
     if (IsBeingEmptied(stored)) directive.set_empty_epoch(stored.epoch());
     const auto* sealing = std::get_if<Change::Sealing>(&view.change()->step);

@@ -122,6 +122,9 @@ void Replica::FillReport(proto::ShardReport* report) const {
   if (phase_ == Phase::kActive && news_.split_epoch == durable_.epoch()) {
     *report->mutable_split_copy() = news_.split_copy;
   }
+  report->set_has_all_values(state_.missing.missing_count() == 0 &&
+                             state_.Applied() >=
+                                 durable_.saved().committed_start);
   ReportHoles(state_.backup_log, report);
   if (phase_ == Phase::kActive) ReportMissing(state_.missing, report);
   for (const uint32_t peer : fetched_from_) report->add_fetched_from(peer);

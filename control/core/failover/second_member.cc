@@ -30,7 +30,9 @@ bool CanTakePartInRefill(const ClusterView& cluster, uint32_t server) {
 bool MayBeRefillSource(const ShardView& view, uint32_t member) {
   const proto::ShardReport* report = view.ReportOf(member);
   return report != nullptr && JudgeMember(view, member).is_complete() &&
-         !report->restored() && CanTakePartInRefill(view.cluster, member) &&
+         !report->restored() &&
+         (!view.stored().lacks_values() || report->has_all_values()) &&
+         CanTakePartInRefill(view.cluster, member) &&
          (report->adopted_epoch() == view.stored().epoch() ||
           view.TakesPart(*view.cluster.registry.Find(member)) ||
           Planted(PlantedBug::kRestartedSource));
@@ -72,8 +74,8 @@ std::vector<uint32_t> RefillTargets(const ShardView& view,
 bool HasRefillSource(const ShardView& view,
                      const std::vector<uint32_t>& survivors) {
   const proto::StoredShard& stored = view.stored();
-  return view.state.store_is_confirmed && !stored.lacks_values() &&
-         !IsBeingEmptied(stored) && !Planted(PlantedBug::kLoneSurvivorWaits) &&
+  return view.state.store_is_confirmed && !IsBeingEmptied(stored) &&
+         !Planted(PlantedBug::kLoneSurvivorWaits) &&
          std::ranges::any_of(survivors, [&](uint32_t id) {
            return MayBeRefillSource(view, id);
          });
