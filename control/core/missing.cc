@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/rare_branch.h"
 #include "control/core/membership.h"
+#include "control/core/plan/stand_ins.h"
 
 namespace whale::control {
 namespace {
@@ -18,6 +19,21 @@ bool AnyMemberMisses(const ShardView& view) {
     const proto::ShardReport* report = view.ReportOf(member);
     return report != nullptr && report->missing_values() > 0;
   });
+}
+
+// A server that has never come has no log, so nothing can be missing there.
+bool AllHoldersAreWhole(const ShardView& view) {
+  const proto::StoredShard& stored = view.stored();
+  if (!AwaitsPlaced(stored)) return AllPlacedAreWhole(view);
+  return stored.members_size() >= stored.placed_size() &&
+         std::ranges::all_of(stored.placed(),
+                             [&](uint32_t id) {
+                               return view.IsMember(id) ||
+                                      !HasEverCome(view.cluster.stored, id);
+                             }) &&
+         std::ranges::all_of(stored.members(), [&](uint32_t id) {
+           return view.ReportOf(id)->durable() >= stored.start();
+         });
 }
 
 }  // namespace
@@ -60,7 +76,7 @@ std::optional<proto::StoredShard> SettleMissing(const ShardView& view) {
       std::any_of(given_up.begin(), given_up.end(),
                   [&](uint64_t lsn) { return missing.by_lsn.count(lsn) != 0; });
   // A server that is away may miss values that those here have.
-  const bool none = missing.by_lsn.empty() && AllPlacedAreWhole(view);
+  const bool none = missing.by_lsn.empty() && AllHoldersAreWhole(view);
   if (open || (!none && given_up.empty())) return std::nullopt;
   RareBranch<"missing: settled">();
   proto::StoredShard next = view.wanted();

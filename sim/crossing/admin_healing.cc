@@ -24,27 +24,13 @@ bool Serves(ServerNode& server, const proto::ShardEntry& shard) {
          report.durable() >= report.history().rbegin()->start();
 }
 
-// The stored flag stays while a planned server is absent, even if no value is
-// missing any more.
-bool AwaitsValues(Cluster& cluster) {
-  if (!cluster.store().lacks_values()) return false;
-  const auto status = cluster.coordinator().Status();
-  if (!status) return true;
-  const auto is_absent = [&](const auto& move) {
-    return move.server_id() > cluster.server_count();
-  };
-  return std::ranges::none_of(status->moves(), is_absent) ||
-         std::ranges::any_of(status->missing(), [](const auto& shard) {
-           return shard.values() > 0;
-         });
-}
-
 }  // namespace
 
 bool Admin::HasAllReplicas() const {
   Cluster& cluster = stage_->cluster();
   const proto::ClusterMap* map = cluster.coordinator().map();
-  if (map == nullptr || map->shards().empty() || AwaitsValues(cluster)) {
+  if (map == nullptr || map->shards().empty() ||
+      cluster.store().lacks_values()) {
     return false;
   }
   const auto is_complete = [&](const proto::ShardEntry& shard) {

@@ -11,17 +11,17 @@
 namespace whale::control {
 namespace {
 
-bool HasEverCome(const proto::StoredState& state, uint32_t id) {
-  return std::ranges::any_of(state.servers(), [id](const auto& server) {
-    return server.server_id() == id && !server.pool_uuid().empty();
-  });
-}
-
 bool IsOutgoing(const proto::StoredShard& shard, uint32_t server) {
   return Contains(shard.outgoing(), server) && AwaitsPlaced(shard);
 }
 
 }  // namespace
+
+bool HasEverCome(const proto::StoredState& state, uint32_t id) {
+  return std::ranges::any_of(state.servers(), [id](const auto& server) {
+    return server.server_id() == id && !server.pool_uuid().empty();
+  });
+}
 
 bool AwaitsPlaced(const proto::StoredShard& shard) {
   return std::ranges::any_of(shard.placed(), [&](uint32_t server) {

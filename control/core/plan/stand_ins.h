@@ -32,6 +32,9 @@ bool IsNeeded(const proto::StoredState& state, uint32_t server);
 std::vector<uint32_t> Learners(const ShardView& view);
 bool IsLearner(const ShardView& view, uint32_t server);
 
+// Returns false for a server that was added and has not reported yet.
+bool HasEverCome(const proto::StoredState& state, uint32_t id);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_PLAN_STAND_INS_H_
