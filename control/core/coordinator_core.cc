@@ -185,7 +185,7 @@ void CoordinatorCore::OnTick(int64_t now_ns, Effects* effects) {
   const auto carry_out = [&](Plan plan) {
     return Change(plan, now_ns, effects).status();
   };
-  replacement_.Turn(View(now_ns), carry_out);
+  replacement_.Turn(View(now_ns), shards_, carry_out);
   load_balancer_.Turn(View(now_ns), IsAtRest(View(now_ns)), carry_out);
 }
 

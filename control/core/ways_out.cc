@@ -10,6 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "control/core/chain_order.h"
 #include "control/core/failover/second_member.h"
+#include "control/core/failover/spare_server.h"
 #include "control/core/lost_shard.h"
 #include "control/core/membership.h"
 #include "control/core/recovery/pool_judgment.h"
@@ -57,6 +58,13 @@ std::string WayOut(const ShardView& view) {
   }
   const std::vector<uint32_t> complete = CompleteMembers(view);
   if (complete.empty()) return LastResort(view);
+  if (const auto move = MoveToSpare(view)) {
+    return absl::StrCat("`whale admin move-shard ", view.shard, " ",
+                        move->from_server_id(), " ", move->to_server_id(),
+                        "` lets server ", complete.front(), " refill server ",
+                        move->to_server_id(),
+                        ", and the shard continues with all its data");
+  }
   // With enough of them, the change says itself what it waits for.
   if (complete.size() >= LeastSurvivors(view)) return "";
   return absl::StrCat(

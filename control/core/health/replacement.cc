@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "control/core/failover/spare_server.h"
 #include "control/core/health/suspicions.h"
 #include "control/core/plans.h"
 
@@ -57,13 +58,37 @@ absl::StatusOr<std::string> PlanReplacement(const ClusterView& cluster,
   return answer;
 }
 
+// A shard that waits cannot exclude its absent members, so none would be due.
+bool IsDueForSpare(const ShardView& view, const proto::MoveShardRequest& move) {
+  const int64_t since_ns =
+      view.cluster.suspicions.Of(move.from_server_id()).failed_since_ns;
+  return since_ns != 0 &&
+         static_cast<uint64_t>(view.now_ns() - since_ns) / 1000 >=
+             view.stored().policy().replace_after_us();
+}
+
 }  // namespace
 
 void Replacement::Turn(const ClusterView& cluster,
+                       const std::vector<ShardMachine>& shards,
                        absl::FunctionRef<absl::Status(Plan)> carry_out) {
   if (cluster.now_ns < next_ns_) return;
   next_ns_ = cluster.now_ns + kReplaceEveryNs;
   warning_.clear();
+  std::vector<proto::MoveShardRequest> moves;
+  for (const ShardMachine& shard : shards) {
+    const ShardView view = shard.View(cluster);
+    if (view.stored().policy().replace_after_us() == 0) continue;
+    const auto move = MoveToSpare(view);
+    if (move && IsDueForSpare(view, *move)) moves.push_back(*move);
+  }
+  for (const proto::MoveShardRequest& move : moves) {
+    const absl::Status status = carry_out(
+        [&](proto::StoredState* state) { return PlanMoveShard(move, state); });
+    if (status.ok()) continue;
+    warning_ = absl::StrCat("--replace-after cannot move shard ", move.shard(),
+                            ": ", status.message());
+  }
   for (const proto::StoredServer& server : cluster.wanted.servers()) {
     if (!IsDueForReplacement(cluster, server)) continue;
     const uint32_t id = server.server_id();

@@ -7,9 +7,11 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "control/core/shard_machine.h"
 #include "control/core/shard_view.h"
 #include "proto/control.pb.h"
 
@@ -22,7 +24,7 @@ class Replacement {
 
   // Replaces one server at most. `carry_out` checks and stores a plan, as for
   // an operator.
-  void Turn(const ClusterView& cluster,
+  void Turn(const ClusterView& cluster, const std::vector<ShardMachine>& shards,
             absl::FunctionRef<absl::Status(Plan)> carry_out);
   // Why a server that is due stays; empty: none is due.
   const std::string& warning() const { return warning_; }
