@@ -270,6 +270,8 @@ enum class PlantedBug : uint16_t {
   kRefillDeclaredLost,       // declare-lost empties a shard that is refilled
   kLearnerMarkForgotten,     // a half-copied pool passes for a replica
   kHiderNotAsked,            // a member that cannot be spared overwrites values
+  kEpochIdIgnored,           // two branches with one epoch number merge
+  kCutCommitsDropped,        // a returning pool gives up what old pools cut
   kNewPoolWitness,           // an empty pool confirms an old store
   kRefilledTailCommitted,    // a learner commits what a cut may take
   kLogNotKept,               // a member that left must copy everything
@@ -526,6 +528,8 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kRefillDeclaredLost, "refill-declared-lost"},
     {PlantedBug::kLearnerMarkForgotten, "learner-mark-forgotten"},
     {PlantedBug::kHiderNotAsked, "hider-not-asked"},
+    {PlantedBug::kEpochIdIgnored, "epoch-id-ignored"},
+    {PlantedBug::kCutCommitsDropped, "cut-commits-dropped"},
     {PlantedBug::kNewPoolWitness, "new-pool-witness"},
     {PlantedBug::kRefilledTailCommitted, "refilled-tail-committed"},
     {PlantedBug::kLogNotKept, "log-not-kept"},

@@ -29,6 +29,7 @@
 #include "common/placement.h"
 #include "common/workers.h"
 #include "logstore/history.h"
+#include "logstore/lineage.h"
 #include "logstore/record.h"
 #include "pmem/domain.h"
 
@@ -92,6 +93,9 @@ struct ShardState {
   // The log is a learner's copy, which may end anywhere. Stored from version 15
   // on.
   bool is_learner = false;
+  // Of `epoch`. Its oldest entries are not stored while the history needs their
+  // space.
+  Lineage lineage;
 };
 
 // Addresses within one shard's area, all in registered, persistent memory.

@@ -56,6 +56,28 @@ ShardCounts CountsOfPage(const SuperblockPage& page) {
           .kept = page.kept_shards};
 }
 
+Lineage LineageOf(const StatePage& page) {
+  Lineage lineage;
+  for (size_t i = 0; i < page.lineage_count; ++i) {
+    const StatePage::Entry* pair = &page.history[page.history_count + 2 * i];
+    lineage.push_back(
+        {Epoch(pair[0].epoch), pair[1].epoch, Lsn(pair[0].start)});
+  }
+  return lineage;
+}
+
+// REQUIRES: `page` has its history.
+void AddLineage(std::span<const EpochId> lineage, StatePage* page) {
+  size_t at = page->history_count;
+  const size_t count =
+      std::min(lineage.size(), (History::kMaxEntries - at) / 2);
+  page->lineage_count = static_cast<uint16_t>(count);
+  for (const EpochId& entry : lineage.last(count)) {
+    page->history[at++] = {entry.first_epoch.value(), entry.start.value()};
+    page->history[at++] = {entry.id, 0};
+  }
+}
+
 ShardState StateOf(const StatePage& page) {
   std::vector<EpochStart> entries(page.history_count);
   for (uint32_t i = 0; i < page.history_count; ++i) {
@@ -75,13 +97,16 @@ ShardState StateOf(const StatePage& page) {
       .incomplete = page.incomplete != 0,
       .restored = page.restored != 0,
       .is_learner = page.is_learner != 0,
+      .lineage = LineageOf(page),
   };
 }
 
 bool IsWholeState(const StatePage& page, ShardId shard) {
   return page.magic == kStateMagic && page.shard == shard.value() &&
          page.checksum == PageChecksum(&page) && page.ring < 2 &&
-         page.floor > 0 && page.history_count <= History::kMaxEntries;
+         page.floor > 0 &&
+         page.history_count + size_t{2} * page.lineage_count <=
+             History::kMaxEntries;
 }
 
 absl::Status Bad(const char* what, uint64_t value, const char* allowed) {
@@ -332,10 +357,11 @@ void FillState(ShardId shard, const ShardState& state, uint64_t generation,
   page->restored = state.restored ? 1 : 0;
   page->is_learner = state.is_learner ? 1 : 0;
   const auto entries = state.history.entries();
-  page->history_count = static_cast<uint32_t>(entries.size());
+  page->history_count = static_cast<uint16_t>(entries.size());
   for (size_t i = 0; i < entries.size(); ++i) {
     page->history[i] = {entries[i].epoch.value(), entries[i].start.value()};
   }
+  AddLineage(state.lineage, page);
   page->checksum = PageChecksum(page);
 }
 

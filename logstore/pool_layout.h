@@ -83,7 +83,9 @@ struct StatePage {
   uint8_t incomplete;
   uint8_t restored;
   uint8_t is_learner;  // from version 15 on
-  uint32_t history_count;
+  uint16_t history_count;
+  // From version 15 on. Each takes two entries after those of the history.
+  uint16_t lineage_count;
   struct Entry {
     uint64_t epoch;
     uint64_t start;

@@ -6,6 +6,7 @@
 #include "control/core/cluster_version.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/policy.h"
+#include "control/core/recovery/epoch_ids.h"
 #include "control/core/workers.h"
 
 namespace whale::control {
@@ -148,6 +149,7 @@ proto::StoredState FirstState(const CoreOptions& options,
     entry->set_start(shard->start());
     *shard->mutable_policy() = state.policy();
     SetFirstPeerLeases(state, shard);
+    SetFirstEpochId(state, shard);
   }
   return state;
 }

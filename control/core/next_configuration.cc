@@ -14,6 +14,7 @@
 #include "control/core/health/lone_source.h"
 #include "control/core/membership.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/recovery/epoch_ids.h"
 #include "control/core/recovery/epoch_starts.h"
 #include "control/core/restored.h"
 #include "logstore/history_message.h"
@@ -145,6 +146,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
   RememberPools(view, change, &next);
   NoteMissing(view, cut, &next);
   AppendHistory(view, cut, &next);
+  SetNextEpochId(view, cut, &next);
   if (next.has_next_policy()) {
     next.mutable_policy()->Swap(next.mutable_next_policy());
     next.clear_next_policy();

@@ -19,6 +19,7 @@ void TakeNewestEpoch(const std::vector<SealedMember>& reports,
     if (report.epoch() <= shard.epoch() || report.history().empty()) continue;
     shard.set_epoch(report.epoch());
     *shard.mutable_history() = report.history();
+    *shard.mutable_lineage() = report.lineage();
     shard.set_start(report.history().rbegin()->start());
   }
   uint64_t committed = std::max(shard.committed(), first_lsn);
@@ -136,6 +137,7 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   shard.set_start(old.start());
   shard.set_reached(old.reached());
   *shard.mutable_history() = old.history();
+  *shard.mutable_lineage() = old.lineage();
   *shard.mutable_policy() = old.policy();
   *shard.mutable_lost() = old.lost();
   shard.set_proven_loss_epoch(old.proven_loss_epoch());

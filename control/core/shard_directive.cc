@@ -122,6 +122,7 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   directive.set_committed(stored.committed());
   directive.set_start(stored.start());
   *directive.mutable_history() = stored.history();
+  *directive.mutable_lineage() = stored.lineage();
   *directive.mutable_lost() = stored.lost();
   *directive.mutable_policy() = stored.policy();
   directive.set_peer_lease_us(stored.peer_lease_us());

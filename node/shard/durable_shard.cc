@@ -7,6 +7,7 @@
 #include "common/rare_branch.h"
 #include "common/status_macros.h"
 #include "common/version.h"
+#include "logstore/lineage_message.h"
 #include "logstore/metadata_record.h"
 #include "replica/cells.h"
 
@@ -110,6 +111,7 @@ void DurableShard::BeginEpoch(const proto::ShardDirective& directive,
   saved_.committed_start = Lsn(directive.committed());
   saved_.start = Lsn(directive.start());
   saved_.history = state.history;
+  saved_.lineage = logstore::LineageFrom(directive.lineage());
   saved_.restored = false;
   saved_.is_learner = directive.step() == proto::STEP_LEARN;
 }

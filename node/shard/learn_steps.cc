@@ -9,6 +9,7 @@
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "logstore/history_message.h"
+#include "logstore/lineage_message.h"
 #include "node/shard/replica.h"
 
 namespace whale::node {
@@ -141,6 +142,13 @@ void Replica::BeginCopy() {
   };
   if (HasLostWrites(known_end())) {
     RareBranch<"learn: has writes that were lost">();
+    FreeLog();
+  }
+  // Nothing shows that this log is an ancestor: its branch was rejected, or the
+  // lineage has forgotten it.
+  if (logstore::IdOf(durable_.saved().lineage, durable_.epoch()) !=
+      logstore::IdOf(logstore::LineageFrom(wanted_.lineage()),
+                     durable_.epoch())) {
     FreeLog();
   }
   const logstore::History history = logstore::HistoryFrom(wanted_.history());

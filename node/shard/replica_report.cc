@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "logstore/history_message.h"
+#include "logstore/lineage_message.h"
 #include "node/shard/replica.h"
 
 namespace whale::node {
@@ -117,6 +118,7 @@ void Replica::FillReport(proto::ShardReport* report) const {
   // Rounded up, because 0 stands for unknown.
   report->set_peer_round_trip_us((peer_leases_.round_trip_ns() + 999) / 1000);
   logstore::FillHistory(durable_.saved().history, report->mutable_history());
+  logstore::FillLineage(durable_.saved().lineage, report->mutable_lineage());
   report->set_has_moved_keys(phase_ == Phase::kActive &&
                              state_.keys.is_serving() && state_.HasMovedKeys());
   if (phase_ == Phase::kActive && news_.split_epoch == durable_.epoch()) {
