@@ -199,6 +199,10 @@ void Server::Impl::OnDirective(const proto::Directive& directive) {
       runtime_.Warn(std::string(kWithoutCoordinator) + why_ignored_);
     }
   }
+  for (const proto::ShardDirective& stop : directive.stops()) {
+    if (stop.shard() < replicas_.size())
+      replicas_[stop.shard()]->OnDirective(stop);
+  }
   if (!why.empty() || IsOfEarlierTerm(directive)) return;
   reports_.OnDirective(directive);
   // Leases are counted at once; the rest waits for the turn.

@@ -19,6 +19,7 @@
 #include "control/core/policy.h"
 #include "control/core/pool_fit.h"
 #include "control/core/recovery/epoch_starts.h"
+#include "control/core/recovery/forks.h"
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_status.h"
 #include "control/core/split_messages.h"
@@ -145,8 +146,14 @@ void CoordinatorCore::OnReport(const proto::ServerReport& report,
   if (answer.verdict == Registry::Verdict::kIgnored) return;
   if (std::string why = WhyToRecover(now_ns); !why.empty()) {
     effects->directives.push_back(Warning(report, std::move(why)));
+    AddStops(report, registry_, &effects->directives.back().directive);
   } else if (state_.exists()) {
     SkipUsedNumbers(report);
+    for (const uint32_t shard : NoteForks(report, &state_)) {
+      effects->warnings.push_back(
+          absl::StrCat("shard ", shard, " stops: server ", report.server_id(),
+                       " has another branch of it; see whale status"));
+    }
     NoteLosses(report, &state_);
   }
   progress_.Note(report, now_ns);

@@ -31,6 +31,11 @@ proto::RecoverReply ReplyFor(const Rebuilt& rebuilt) {
     *entry->mutable_members() = shard.members();
     *entry->mutable_placed() = shard.placed();
     *entry->mutable_policy() = shard.policy();
+    if (shard.has_fork()) {
+      entry->set_why_not(
+          "has two branches, and stays stopped until you choose one; whale "
+          "status then lists them");
+    }
   }
   return reply;
 }

@@ -56,7 +56,7 @@ absl::Status CheckMayBeEmptied(const ShardView& view,
 }  // namespace
 
 bool HasLostAllPools(const ShardView& view) {
-  if (IsBeingEmptied(view.wanted())) return false;
+  if (IsBeingEmptied(view.wanted()) || view.is_held()) return false;
   for (const uint32_t member : view.stored().members()) {
     if (!IsBackWithOtherPool(view, member)) return false;
   }
@@ -69,6 +69,7 @@ bool HasLostAllPools(const ShardView& view) {
 }
 
 bool CannotContinue(const ShardView& view) {
+  if (view.is_held()) return false;
   if (std::holds_alternative<Stuck>(view.state.phase)) return true;
   const Change* change = view.change();
   const auto* sealing =

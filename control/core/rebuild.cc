@@ -15,6 +15,7 @@
 #include "control/core/formation.h"
 #include "control/core/policy.h"
 #include "control/core/rebuild_shard.h"
+#include "control/core/recovery/forks.h"
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/refusals.h"
 #include "control/core/split_rebuild.h"
@@ -186,7 +187,10 @@ RebuiltShard RebuildOne(const ClusterView& cluster, uint32_t number,
     const proto::ShardReport* report = cluster.registry.FindShard(id, number);
     if (report != nullptr) reports.push_back({id, report});
   }
-  return RebuildShard(old, reports, rebuilt.state.segment_bytes());
+  RebuiltShard shard =
+      RebuildShard(old, reports, rebuilt.state.segment_bytes());
+  NoteForksAmong(reports, old, &shard.shard);
+  return shard;
 }
 
 // On those that have the shard, then on servers that are there and hold least.
@@ -310,8 +314,10 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
     stored.add_missing_at(holder);
   }
   if (stored.members().empty()) AwaitAPool(first_lsn, &stored);
-  const bool has_risks =
-      !rebuilt->risks.empty() || (disks_lag && MayBeSkipping(shard, first_lsn));
+  // A fork rejects nothing before the operator has chosen.
+  disks_lag &= !stored.has_fork();
+  const bool has_risks = (!rebuilt->risks.empty() && !stored.has_fork()) ||
+                         (disks_lag && MayBeSkipping(shard, first_lsn));
   if (has_risks) {
     AllowForLoss(first_lsn, Contains(rebuilt->lossy_shards, stored.shard()),
                  &shard);
@@ -351,6 +357,7 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
     AddLostHandovers(s, std::max(shard.longest_log, shard.known_committed),
                      pools, &state);
     if (state.has_split() && s == state.split().child()) continue;  // restarts
+    if (shard.shard.has_fork()) continue;
     if (!shard.is_complete) {
       rebuilt.risks.push_back(
           absl::StrCat("shard ", s, " is complete in no pool"));

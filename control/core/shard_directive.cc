@@ -62,6 +62,14 @@ void FillRefill(const ShardView& view, uint32_t server,
 }
 
 proto::ShardStep StepFor(const ShardView& view, const ServerState& server) {
+  if (view.stored().has_fork() || view.wanted().has_fork()) {
+    // No log is cut, overwritten or freed.
+    const proto::ShardReport* report = view.ReportOf(server.id());
+    return view.stored().has_fork() && report != nullptr &&
+                   report->phase() != proto::SHARD_ABSENT
+               ? proto::STEP_STOP
+               : proto::STEP_NONE;
+  }
   if (IsBeingRefilled(view, server.id())) return proto::STEP_LEARN;
   if (view.is_reserved() && IsConcerned(view, server.id())) {
     return Revoked(ReservedChange(view)) != nullptr ? proto::STEP_SEAL

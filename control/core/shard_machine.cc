@@ -69,6 +69,11 @@ bool ShardMachine::NoteDeadConnection(const ClusterView& cluster,
 
 ShardDecision ShardMachine::Advance(const ClusterView& cluster) {
   const ShardView view = View(cluster);
+  if (view.is_held()) {
+    // A change that was under way is forgotten, as by a new leader.
+    state_ = {.phase = Stuck{}};
+    return {};
+  }
   state_.heard = HeardBy(view);
   if (!state_.store_is_confirmed)
     state_.store_is_confirmed = PoolsConfirmStore(view);

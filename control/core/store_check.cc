@@ -18,6 +18,13 @@ constexpr char kWaysToAStore[] =
     ". Nothing changes until you restart the coordinator with the current "
     "store, or start all servers and run `whale admin recover`";
 
+bool WasEverAdded(uint32_t id, const proto::StoredState& state) {
+  return Contains(state.removed_servers(), id) ||
+         std::any_of(
+             state.servers().begin(), state.servers().end(),
+             [id](const auto& known) { return known.server_id() == id; });
+}
+
 // Returns what the report knows of epochs that `state` does not; or empty.
 std::string NewerEpoch(const proto::ServerReport& report,
                        const proto::StoredState& state) {
@@ -27,16 +34,14 @@ std::string NewerEpoch(const proto::ServerReport& report,
         state.shards(static_cast<int>(own.shard()));
     PoolJudgment judgment = JudgePool({report.server_id(), &own}, shard,
                                       {.first_lsn = state.segment_bytes()});
-    if (judgment.state == PoolState::kAhead) return std::move(judgment.why);
+    // A fork stops only its shard, but an unknown server would be refused.
+    if (judgment.state == PoolState::kAhead ||
+        (judgment.state == PoolState::kForked &&
+         !WasEverAdded(report.server_id(), state))) {
+      return std::move(judgment.why);
+    }
   }
   return "";
-}
-
-bool WasEverAdded(uint32_t id, const proto::StoredState& state) {
-  return Contains(state.removed_servers(), id) ||
-         std::any_of(
-             state.servers().begin(), state.servers().end(),
-             [id](const auto& known) { return known.server_id() == id; });
 }
 
 }  // namespace

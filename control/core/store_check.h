@@ -58,9 +58,9 @@ class StoreCheck {
 std::string WhyStoreIsLost(const Registry& registry, int64_t silence_ns,
                            int64_t now_ns);
 
-// Returns true if a newer configuration would have been noticed by now: some
-// survivor of each possible change has reported, or all had time to. A new
-// leader grants no lease and issues no client number before.
+// Returns true if some survivor of each possible change but a refill has
+// reported, or all had time to. A new leader grants no lease and issues no
+// client number before.
 bool HasHeardEnough(const ClusterView& cluster);
 
 }  // namespace whale::control

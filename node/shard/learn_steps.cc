@@ -14,6 +14,16 @@
 
 namespace whale::node {
 
+// The coordinator stops the shard at the next report. It may have directed this
+// server by an older one.
+bool Replica::HasOtherBranch() const {
+  if (phase_ == Phase::kAbsent) return false;
+  const logstore::LogTip tip{
+      durable_.saved().lineage, durable_.epoch(),
+      std::min(state_.committed, state_.backup_log.announced())};
+  return logstore::ForkFrom(tip, wanted_).has_value();
+}
+
 bool Replica::Learn() {
   if (wanted_epoch() < durable_.epoch() || wanted_.members().empty()) {
     news_.note =
@@ -31,7 +41,7 @@ bool Replica::Learn() {
     // role never resumes, so a new one takes its place.
     RareBranch<"learn: is wanted again while the copy ends">();
   }
-  if (!EndMembership()) return false;
+  if (!EndMembership() || HasOtherBranch()) return false;
   if (MustKeepLog()) {
     news_.note =
         "values that others lack may be in this log: it is kept until that "
@@ -71,7 +81,10 @@ bool Replica::MustKeepLog() const {
 }
 
 bool Replica::Release() {
-  if (wanted_epoch() < durable_.epoch() || !EndMembership()) return false;
+  if (wanted_epoch() < durable_.epoch() || !EndMembership() ||
+      HasOtherBranch()) {
+    return false;
+  }
   EndRole();
   in_flight_.Forget();
   const bool holds =
@@ -94,7 +107,7 @@ bool Replica::IsOutOfRoom() const {
 bool Replica::GiveUpReleasedLog() {
   if (phase_ != Phase::kReleased || wanted_.step() != proto::STEP_RELEASE ||
       wanted_epoch() < durable_.epoch() || wanted_.lacks_values() ||
-      Planted(PlantedBug::kReleasedLogKept)) {
+      HasOtherBranch() || Planted(PlantedBug::kReleasedLogKept)) {
     return false;
   }
   RareBranch<"pool: a released log makes room for a learner">();

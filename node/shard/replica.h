@@ -207,6 +207,7 @@ class Replica final {
   // Returns false while the copy of the last epoch's log is under way.
   bool EndCopy();
   bool HasLostWrites(Lsn end) const;
+  bool HasOtherBranch() const;
   void BeginCopy();
   // Begins the copy with an empty log, if the learner must.
   bool RestartCopy();

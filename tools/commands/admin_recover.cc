@@ -44,7 +44,8 @@ std::string RecoveryJson(const proto::RecoverReply& reply) {
     json["shards"].push_back({{"shard", shard.shard()},
                               {"epoch", shard.epoch()},
                               {"members", shard.members()},
-                              {"placed", shard.placed()}});
+                              {"placed", shard.placed()},
+                              {"why_not", shard.why_not()}});
   }
   return json.dump() + "\n";
 }
@@ -65,6 +66,10 @@ std::string RecoveryText(const proto::RecoverReply& reply) {
       "\n\n", table.Text(), "\n");
   for (const std::string& risk : reply.risks()) {
     absl::StrAppend(&text, "writes may be lost: ", risk, "\n");
+  }
+  for (const proto::ShardEntry& shard : reply.shards()) {
+    if (shard.why_not().empty()) continue;
+    absl::StrAppend(&text, "shard ", shard.shard(), " ", shard.why_not(), "\n");
   }
   if (!reply.lossy_shards().empty()) {
     absl::StrAppend(&text, "too many pools of shard ",

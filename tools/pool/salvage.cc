@@ -36,6 +36,24 @@ struct PoolCopy {
 };
 using PoolCopies = std::vector<PoolCopy>;
 
+absl::Status CheckOneBranch(const PoolCopies& copies, ShardId shard) {
+  const auto tip = [](const PoolCopy& copy) {
+    const ShardView& view = copy.view;
+    return logstore::LogTip{view.state.lineage, view.state.epoch,
+                            std::min(view.committed, view.walk.end)};
+  };
+  for (const PoolCopy& a : copies) {
+    for (const PoolCopy& b : copies) {
+      if (!logstore::ForkOf(tip(a), tip(b))) continue;
+      return absl::InvalidArgumentError(
+          absl::StrCat(a.pool->path(), " and ", b.pool->path(),
+                       " have different branches of shard ", shard.value(),
+                       "; dump the pools of each branch separately"));
+    }
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<PoolCopies> FindCopies(std::span<const PoolView* const> pools,
                                       ShardId shard) {
   PoolCopies copies;
@@ -63,6 +81,7 @@ absl::StatusOr<PoolCopies> FindCopies(std::span<const PoolView* const> pools,
     }
   }
   if (copies.empty()) return error;
+  WHALE_RETURN_IF_ERROR(CheckOneBranch(copies, shard));
   return copies;
 }
 

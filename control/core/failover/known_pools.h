@@ -22,9 +22,9 @@ void RememberPools(const ShardView& view, const Change& change,
                    proto::StoredShard* next);
 
 // Returns true if this leader has reports from `min_replicas` pools that have
-// been members of the shard. One of them would know a configuration that is
-// newer than the store. Any other pool says nothing about that, even if the
-// store has accepted it.
+// been members of the shard. One of them would know a newer configuration,
+// unless a refill has led to it (recovery/forks.h). Any other pool says nothing
+// about that, even if the store has accepted it.
 bool PoolsConfirmStore(const ShardView& view);
 
 // Returns true if the members should keep their logs for one that has left.

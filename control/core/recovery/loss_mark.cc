@@ -38,8 +38,8 @@ std::optional<uint64_t> MarkKnownTo(const proto::ServerReport& report) {
 bool HasCutCommits(const proto::ShardReport& own,
                    const proto::StoredShard& shard) {
   const uint64_t newest = std::max(shard.epoch(), shard.reserved_epoch());
-  if (own.damaged() || own.epoch() == 0 || own.epoch() >= newest ||
-      own.epoch() < LostEpochOf(shard)) {
+  if (shard.has_fork() || own.damaged() || own.epoch() == 0 ||
+      own.epoch() >= newest || own.epoch() < LostEpochOf(shard)) {
     return false;
   }
   const uint64_t committed = std::min(own.committed(), own.announced());

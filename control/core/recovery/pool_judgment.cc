@@ -8,6 +8,7 @@
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_view.h"
 #include "logstore/history_message.h"
+#include "logstore/lineage_message.h"
 
 namespace whale::control {
 namespace {
@@ -20,12 +21,19 @@ PoolJudgment Judged(PoolState state, uint32_t server, const Words&... words) {
 PoolJudgment JudgeEpoch(const SealedMember& pool,
                         const proto::StoredShard& stored) {
   const proto::ShardReport& report = *pool.report;
+  if (logstore::ForkFrom(logstore::TipOf(report), stored)) {
+    return Judged(PoolState::kForked, pool.server,
+                  " has another branch of shard ", stored.shard());
+  }
   if (report.epoch() <= stored.epoch() &&
       report.ended_epoch() <=
           std::max(stored.epoch(), stored.reserved_epoch())) {
     return {};
   }
   const uint64_t newest = std::max(report.epoch(), report.ended_epoch());
+  if (newest < stored.chosen_epoch()) {
+    return Judged(PoolState::kOutdated, pool.server, " has a rejected branch");
+  }
   return Judged(PoolState::kAhead, pool.server, " knows epoch ", newest,
                 " of shard ", stored.shard(), ", the store only ",
                 stored.epoch());

@@ -26,6 +26,7 @@ enum class PoolState : uint8_t {
   kOutdated,  // an earlier state of the log
   kNew,       // has no log
   kAhead,     // knows an epoch that the store does not
+  kForked,    // of another branch than the store
 };
 
 struct PoolJudgment {
