@@ -235,6 +235,17 @@ absl::StatusOr<proto::RecoverReply> CoordinatorNode::Recover(
   return reply;
 }
 
+absl::StatusOr<std::string> CoordinatorNode::ChooseBranch(
+    const proto::ChooseBranchRequest& request) {
+  if (!running() || world_->now_ns() < paused_until_ns_) {
+    return absl::UnavailableError("the coordinator does not answer");
+  }
+  control::Effects effects;
+  auto reply = core_->ChooseBranch(request, clock_->NowNs(), &effects);
+  Apply(std::move(effects));
+  return reply;
+}
+
 std::optional<proto::ClusterStatus> CoordinatorNode::Status() const {
   if (core_ == nullptr) return std::nullopt;
   return core_->Status(clock_->NowNs());

@@ -66,6 +66,8 @@ class CoordinatorNode {
   bool DeclareLost(const proto::DeclareLostRequest& request);
   absl::StatusOr<proto::RecoverReply> Recover(
       const proto::RecoverRequest& request);
+  absl::StatusOr<std::string> ChooseBranch(
+      const proto::ChooseBranchRequest& request);
   // None: the coordinator is away.
   std::optional<proto::ClusterStatus> Status() const;
   // For people: what an operator would be warned of.

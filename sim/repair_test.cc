@@ -125,6 +125,11 @@ class OldPoolTest : public ClusterTest {
   void ExpectOnceBothAreBack(const std::string& value, bool has_lost) {
     cluster_->StartServer(1);
     Run(5 * kSecond);
+    proto::ChooseBranchRequest keep;
+    keep.set_server_id(1);
+    keep.set_confirm(true);
+    EXPECT_EQ(cluster_->coordinator().ChooseBranch(keep).ok(), has_lost);
+    Run(5 * kSecond);
     ASSERT_TRUE(cluster_->IsWhole()) << cluster_->coordinator().Warnings();
     for (uint32_t server = 1; server <= 2; ++server) {
       EXPECT_EQ(Get("key", server).value_or(""), value);

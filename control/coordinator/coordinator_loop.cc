@@ -407,6 +407,15 @@ void CoordinatorLoop::Recover(proto::RecoverRequest request,
       });
 }
 
+void CoordinatorLoop::ChooseBranch(proto::ChooseBranchRequest request,
+                                   Callback<proto::AdminReply> done) {
+  Request(
+      [this, request = std::move(request)](int64_t now_ns, Effects* effects) {
+        return core_.ChooseBranch(request, now_ns, effects);
+      },
+      std::move(done));
+}
+
 void CoordinatorLoop::RotateKey(Callback<proto::AdminReply> done) {
   Request([this](int64_t now_ns,
                  Effects* effects) { return core_.RotateKey(now_ns, effects); },

@@ -102,6 +102,8 @@ class CoordinatorLoop {
   void Recover(proto::RecoverRequest request,
                Callback<proto::RecoverReply> done);
   // Answers when the new key is stored.
+  void ChooseBranch(proto::ChooseBranchRequest request,
+                    Callback<proto::AdminReply> done);
   void RotateKey(Callback<proto::AdminReply> done);
   void Split(proto::SplitRequest request, Callback<proto::AdminReply> done);
   // Answers when the cluster's new version is stored.

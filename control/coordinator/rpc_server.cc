@@ -491,6 +491,15 @@ class AdminService final : public proto::Admin::CallbackService {
                             loop.Recover(*request, AnswerTo(reactor, response));
                           });
   }
+  grpc::ServerUnaryReactor* ChooseBranch(
+      grpc::CallbackServerContext* context,
+      const proto::ChooseBranchRequest* request,
+      proto::AdminReply* response) override {
+    return front_->Handle(
+        context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
+          loop.ChooseBranch(*request, AnswerTo(reactor, *request, response));
+        });
+  }
   grpc::ServerUnaryReactor* RotateKey(grpc::CallbackServerContext* context,
                                       const proto::RotateKeyRequest*,
                                       proto::AdminReply* response) override {

@@ -128,6 +128,11 @@ class CoordinatorCore {
   // Errors: kFailedPrecondition: it is neither, or consent is missing.
   absl::StatusOr<proto::RecoverReply> Recover(
       const proto::RecoverRequest& request, int64_t now_ns, Effects* effects);
+  // Continues a forked shard. Errors: kNotFound; kFailedPrecondition: it has no
+  // fork; others as KeepBranchOf.
+  absl::StatusOr<std::string> ChooseBranch(
+      const proto::ChooseBranchRequest& request, int64_t now_ns,
+      Effects* effects);
   // Makes a new key for tickets.
   absl::StatusOr<std::string> RotateKey(int64_t now_ns, Effects* effects);
 
@@ -159,6 +164,7 @@ class CoordinatorCore {
   int64_t SilenceNs() const;
   std::string WhyNoCluster(int64_t now_ns) const;
   absl::Status CheckLeads(int64_t now_ns) const;
+  absl::Status CheckShardExists(uint32_t shard) const;
 
   // Cause and cure if the store is lost or older than the pools; or empty.
   std::string WhyToRecover(int64_t now_ns) const;

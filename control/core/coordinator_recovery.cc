@@ -11,6 +11,7 @@
 #include "control/core/coordinator_core.h"
 #include "control/core/lost_shard.h"
 #include "control/core/rebuild.h"
+#include "control/core/recovery/branch_choice.h"
 #include "control/core/ticket_keys.h"
 #include "control/core/unique_numbers.h"
 
@@ -112,6 +113,35 @@ absl::StatusOr<proto::RecoverReply> CoordinatorCore::Recover(
   Settle(now_ns, 0, effects);
   reply.set_stored(true);
   return reply;
+}
+
+absl::StatusOr<std::string> CoordinatorCore::ChooseBranch(
+    const proto::ChooseBranchRequest& request, int64_t now_ns,
+    Effects* effects) {
+  WHALE_RETURN_IF_ERROR(CheckLeads(now_ns));
+  WHALE_RETURN_IF_ERROR(CheckShardExists(request.shard()));
+  if (!state_.is_settled()) return absl::UnavailableError(StorePending());
+  if (now_ns - leases_.leading_since_ns() < options_.register_grace_ns) {
+    return absl::UnavailableError("the servers are still registering");
+  }
+  const ClusterView cluster = View(now_ns);
+  const ShardView view = shards_[request.shard()].View(cluster);
+  if (!view.stored().has_fork()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("shard ", request.shard(),
+                     " has one history; there is nothing to choose"));
+  }
+  WHALE_ASSIGN_OR_RETURN(BranchChoice choice,
+                         KeepBranchOf(view, request.server_id()));
+  if (!request.confirm()) {
+    return absl::StrCat("Nothing was changed. With --confirm, ", choice.loss,
+                        ". To rescue a branch first, stop its servers and run "
+                        "`whale dump --pool POOL,... FILE`");
+  }
+  effects->warnings.push_back(choice.loss);
+  state_.Replace(std::move(choice.state));
+  Settle(now_ns, 0, effects);
+  return choice.loss;
 }
 
 absl::StatusOr<std::string> CoordinatorCore::DeclareShardLost(

@@ -49,6 +49,13 @@ absl::Status CoordinatorCore::CheckLeads(int64_t now_ns) const {
   return absl::OkStatus();
 }
 
+absl::Status CoordinatorCore::CheckShardExists(uint32_t shard) const {
+  if (shard < shards_.size()) return absl::OkStatus();
+  return absl::NotFoundError(absl::StrCat("there is no shard ", shard,
+                                          "; the shards are 0 to ",
+                                          shards_.size() - 1));
+}
+
 absl::Status CoordinatorCore::GetTicket(uint64_t token,
                                         const proto::GetTicketRequest& request,
                                         wire::Role role, int64_t now_ns,
@@ -130,11 +137,7 @@ absl::StatusOr<std::string> CoordinatorCore::DeclareLost(
     const proto::DeclareLostRequest& request, int64_t now_ns,
     Effects* effects) {
   WHALE_RETURN_IF_ERROR(CheckLeads(now_ns));
-  if (request.shard() >= shards_.size()) {
-    return absl::NotFoundError(
-        absl::StrCat("there is no shard ", request.shard(),
-                     "; the shards are 0 to ", shards_.size() - 1));
-  }
+  WHALE_RETURN_IF_ERROR(CheckShardExists(request.shard()));
   if (request.whole_shard()) return DeclareShardLost(request, now_ns, effects);
   if (request.lsns().empty()) {
     return absl::InvalidArgumentError(

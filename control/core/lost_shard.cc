@@ -7,6 +7,7 @@
 #include "common/status_macros.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/membership.h"
+#include "control/core/recovery/branch_choice.h"
 #include "control/core/recovery/pool_judgment.h"
 
 namespace whale::control {
@@ -69,7 +70,8 @@ bool HasLostAllPools(const ShardView& view) {
 }
 
 bool CannotContinue(const ShardView& view) {
-  if (view.is_held()) return false;
+  if (view.is_held())
+    return view.wanted().has_fork() && !HasCompleteBranch(view);
   if (std::holds_alternative<Stuck>(view.state.phase)) return true;
   const Change* change = view.change();
   const auto* sealing =

@@ -221,14 +221,6 @@ void AwaitAPool(uint64_t first_lsn, proto::StoredShard* shard) {
   entry->set_start(shard->start());
 }
 
-void AddLost(uint64_t epoch, uint64_t begin, uint64_t end,
-             proto::StoredShard* shard) {
-  proto::LostWrites* lost = shard->add_lost();
-  lost->set_epoch(epoch);
-  lost->set_begin(begin);
-  lost->set_end(end);
-}
-
 // Each acknowledged write is known to `min_replicas` pools. So some pool that
 // is there knows it, unless that many are missing.
 bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
@@ -252,20 +244,6 @@ bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
   }
   return !shard.is_complete || missing >= min_replicas ||
          (Planted(PlantedBug::kLossInvented) && !rebuilt.risks.empty());
-}
-
-// Absent servers may have later writes. The versions that these can have are
-// skipped, as after a loss of power.
-void AllowForLoss(uint64_t segment_bytes, bool is_lossy,
-                  RebuiltShard* rebuilt) {
-  proto::StoredShard& shard = rebuilt->shard;
-  shard.set_reserved_epoch(shard.reserved_epoch() + kEpochsSkipped);
-  AddLost(shard.reserved_epoch(), rebuilt->known_committed,
-          std::max(
-              {rebuilt->longest_log, rebuilt->known_committed, shard.start()}) +
-              shard.policy().window_bytes() + 2 * segment_bytes,
-          &shard);
-  shard.mutable_lost()->rbegin()->set_only_skipped(!is_lossy);
 }
 
 // After a loss of power an epoch skips versions, and only the store knew how

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "control/core/options.h"
+#include "control/core/recovery/loss_mark.h"
 #include "control/core/recovery/pool_judgment.h"
 #include "control/core/server_list.h"
 
@@ -179,6 +180,26 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   }
   rebuilt.witnesses = CountWitnesses(reports, shard);
   return rebuilt;
+}
+
+void AddLost(uint64_t epoch, uint64_t begin, uint64_t end,
+             proto::StoredShard* shard) {
+  proto::LostWrites* lost = shard->add_lost();
+  lost->set_epoch(epoch);
+  lost->set_begin(begin);
+  lost->set_end(end);
+}
+
+void AllowForLoss(uint64_t segment_bytes, bool is_lossy,
+                  RebuiltShard* rebuilt) {
+  proto::StoredShard& shard = rebuilt->shard;
+  shard.set_reserved_epoch(shard.reserved_epoch() + kEpochsSkipped);
+  AddLost(shard.reserved_epoch(), rebuilt->known_committed,
+          std::max(
+              {rebuilt->longest_log, rebuilt->known_committed, shard.start()}) +
+              shard.policy().window_bytes() + 2 * segment_bytes,
+          &shard);
+  shard.mutable_lost()->rbegin()->set_only_skipped(!is_lossy);
 }
 
 }  // namespace whale::control

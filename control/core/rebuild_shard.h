@@ -36,6 +36,13 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
                           const std::vector<SealedMember>& reports,
                           uint64_t first_lsn);
 
+void AddLost(uint64_t epoch, uint64_t begin, uint64_t end,
+             proto::StoredShard* shard);
+
+// Other pools may have later writes. The epochs and versions that these can
+// have are skipped, as after a loss of power.
+void AllowForLoss(uint64_t segment_bytes, bool is_lossy, RebuiltShard* rebuilt);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_REBUILD_SHARD_H_

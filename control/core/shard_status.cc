@@ -12,6 +12,7 @@
 #include "control/core/membership.h"
 #include "control/core/missing.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/recovery/branch_choice.h"
 
 namespace whale::control {
 namespace {
@@ -97,6 +98,8 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
 }  // namespace
 
 std::string WhyNotServing(const ShardView& view) {
+  if (view.wanted().has_fork()) return ForkText(view);
+  if (view.is_held()) return "continues once the decision is stored";
   if (view.change() != nullptr) return TextOf(view, *view.change());
   if (const Stuck* stuck = std::get_if<Stuck>(&view.state.phase)) {
     return stuck->why;

@@ -398,6 +398,12 @@ absl::StatusOr<proto::AdminReply> ClusterClient::Split(
                                    absl::ZeroDuration(), timeout);
 }
 
+absl::StatusOr<proto::AdminReply> ClusterClient::ChooseBranch(
+    const proto::ChooseBranchRequest& request, absl::Duration timeout) {
+  return impl_->Call<proto::Admin>(&proto::Admin::Stub::ChooseBranch, request,
+                                   absl::ZeroDuration(), timeout);
+}
+
 absl::StatusOr<proto::AdminReply> ClusterClient::RotateKey(
     absl::Duration timeout) {
   return impl_->Call<proto::Admin>(&proto::Admin::Stub::RotateKey,

@@ -74,6 +74,8 @@ class ClusterClient {
 
   absl::StatusOr<proto::RecoverReply> Recover(
       const proto::RecoverRequest& request, absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> ChooseBranch(
+      const proto::ChooseBranchRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> RotateKey(absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Split(const proto::SplitRequest& request,
                                           absl::Duration timeout);

@@ -58,6 +58,7 @@ int FinishRequest(const absl::StatusOr<proto::AdminReply>& reply,
                   const proto::CheckPlanRequest& plan, const AdminFlags& flags,
                   control::ClusterClient& client);
 
+void RegisterChooseBranch(Program& program);
 void RegisterSetChain(Program& program);
 void RegisterSetPolicy(Program& program);
 

@@ -1,0 +1,194 @@
+#include "control/core/recovery/branch_choice.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "control/core/failover/mode.h"
+#include "control/core/failover/peer_leases.h"
+#include "control/core/lost_shard.h"
+#include "control/core/plan/stand_ins.h"
+#include "control/core/rebuild_shard.h"
+#include "control/core/recovery/loss_mark.h"
+#include "logstore/lineage_message.h"
+
+namespace whale::control {
+namespace {
+
+struct Branch {
+  std::vector<SealedMember> pools;  // the newest first, then its ancestors
+  std::vector<uint32_t> servers;    // of the pools that fit no other branch
+  RebuiltShard rebuilt;
+};
+
+std::vector<SealedMember> RunningPoolsNewestFirst(const ShardView& view) {
+  std::vector<SealedMember> pools;
+  for (const auto& [id, server] : view.cluster.registry.servers()) {
+    const proto::ShardReport* report = view.ReportOf(id);
+    if (view.cluster.IsPresent(id) && report != nullptr &&
+        !report->lineage().empty() &&
+        !logstore::IsRejected(Epoch(report->epoch()), view.wanted())) {
+      pools.push_back({id, report});
+    }
+  }
+  std::stable_sort(
+      pools.begin(), pools.end(), [](const auto& a, const auto& b) {
+        return std::pair(a.report->epoch(), a.report->committed()) >
+               std::pair(b.report->epoch(), b.report->committed());
+      });
+  return pools;
+}
+
+std::vector<Branch> BranchesOf(const ShardView& view) {
+  std::vector<Branch> branches;
+  for (const SealedMember& pool : RunningPoolsNewestFirst(view)) {
+    std::vector<Branch*> fitting;
+    for (Branch& branch : branches) {
+      if (!logstore::ForkOf(logstore::TipOf(*pool.report),
+                            logstore::TipOf(*branch.pools.front().report))) {
+        fitting.push_back(&branch);
+      }
+    }
+    if (fitting.empty()) fitting.push_back(&branches.emplace_back());
+    for (Branch* branch : fitting) branch->pools.push_back(pool);
+    if (fitting.size() == 1) fitting.front()->servers.push_back(pool.server);
+  }
+  proto::StoredShard blank;
+  blank.set_shard(view.shard);
+  blank.set_reserved_epoch(view.wanted().reserved_epoch());
+  for (Branch& branch : branches) {
+    std::ranges::sort(branch.servers);
+    branch.rebuilt = RebuildShard(blank, branch.pools, view.first_lsn());
+  }
+  return branches;
+}
+
+std::string HoldersText(const std::vector<uint32_t>& servers) {
+  return absl::StrCat(servers.size() == 1 ? "server " : "servers ",
+                      absl::StrJoin(servers, ", "));
+}
+
+std::string BranchText(const ShardView& view, const Branch& branch) {
+  const proto::ShardReport& tip = *branch.pools.front().report;
+  const uint64_t end = std::max(branch.rebuilt.longest_log, tip.announced());
+  return absl::StrCat("the branch of ", HoldersText(branch.servers), " (epoch ",
+                      tip.epoch(), ", ",
+                      end - std::min(end, view.wanted().fork().begin()),
+                      " bytes of log since the fork)");
+}
+
+std::vector<uint32_t> UnreachableHolders(const ShardView& view) {
+  std::vector<uint32_t> servers;
+  for (const uint32_t id : view.wanted().fork().servers()) {
+    if (!view.cluster.IsPresent(id)) servers.push_back(id);
+  }
+  return servers;
+}
+
+// No version of a rejected write is used again. A branch that was declared lost
+// is so far ahead that it would take too long to skip.
+void SkipOtherBranches(const ShardView& view, RebuiltShard* kept) {
+  const uint64_t segment_bytes = view.cluster.stored.segment_bytes();
+  const uint64_t too_far =
+      kept->longest_log + kSegmentsSkipped / 2 * segment_bytes;
+  const auto skip = [&](uint64_t lsn) {
+    if (lsn < too_far) kept->longest_log = std::max(kept->longest_log, lsn);
+  };
+  skip(view.wanted().fork().end());
+  skip(view.wanted().start());
+  for (const SealedMember& pool : RunningPoolsNewestFirst(view)) {
+    skip(pool.report->announced());
+  }
+  AllowForLoss(segment_bytes, /*is_lossy=*/true, kept);
+  // An empty range at the beginning makes all other servers copy everything.
+  AddLost(kept->shard.reserved_epoch(), view.first_lsn(), view.first_lsn(),
+          &kept->shard);
+}
+
+proto::StoredShard ConfigurationOf(const ShardView& view, RebuiltShard kept) {
+  const proto::StoredShard& old = view.wanted();
+  proto::StoredShard& shard = kept.shard;
+  *shard.mutable_policy() =
+      old.has_next_policy() ? old.next_policy() : old.policy();
+  *shard.mutable_placed() = old.placed();
+  *shard.mutable_fixed_chain() = old.fixed_chain();
+  *shard.mutable_reserved_members() = shard.members();
+  for (const uint32_t id : shard.members()) {
+    proto::ServerPool* pool = shard.add_member_pools();
+    pool->set_server_id(id);
+    pool->set_pool_uuid(view.cluster.registry.Find(id)->report.pool_uuid());
+  }
+  UpdateOutgoing(old, &shard);
+  // Until the members say otherwise, the logs of others are kept.
+  shard.set_lacks_values(true);
+  shard.set_older_peer_lease_us(kMaxPeerLeaseUs);
+  SkipOtherBranches(view, &kept);
+  shard.set_chosen_epoch(shard.reserved_epoch());
+  return shard;
+}
+
+}  // namespace
+
+std::string ForkText(const ShardView& view) {
+  std::string text = absl::StrCat(
+      "is stopped, because an old copy of the store or of pools has forked its "
+      "history at version ",
+      view.wanted().fork().begin());
+  if (const auto absent = UnreachableHolders(view); !absent.empty()) {
+    absl::StrAppend(&text, "; start ", HoldersText(absent),
+                    " to see all branches");
+  }
+  for (const Branch& branch : BranchesOf(view)) {
+    if (branch.rebuilt.is_complete) {
+      absl::StrAppend(&text, "; `whale admin choose-branch ", view.shard, " ",
+                      branch.pools.front().server, "` keeps only ",
+                      BranchText(view, branch));
+    } else {
+      absl::StrAppend(&text, "; ", BranchText(view, branch),
+                      " is corrupt or half copied");
+    }
+  }
+  return text;
+}
+
+bool HasCompleteBranch(const ShardView& view) {
+  return std::ranges::any_of(BranchesOf(view), [](const Branch& branch) {
+    return branch.rebuilt.is_complete;
+  });
+}
+
+absl::StatusOr<BranchChoice> KeepBranchOf(const ShardView& view,
+                                          uint32_t server) {
+  const std::vector<Branch> branches = BranchesOf(view);
+  const auto kept = std::ranges::find_if(branches, [&](const Branch& branch) {
+    return Contains(branch.servers, server);
+  });
+  if (kept == branches.end() || !kept->rebuilt.is_complete) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "server ", server, " does not run with a complete branch. Shard ",
+        view.shard, " ", ForkText(view)));
+  }
+  BranchChoice choice{.state = view.cluster.wanted};
+  *choice.state.mutable_shards(static_cast<int>(view.shard)) =
+      ConfigurationOf(view, kept->rebuilt);
+  RaiseLossMark(LossMarkOf(view.cluster.wanted) + 1, &choice.state);
+
+  choice.loss =
+      absl::StrCat("shard ", view.shard, " keeps ", BranchText(view, *kept),
+                   ", and loses all other writes from version ",
+                   view.wanted().fork().begin(), " on");
+  for (const Branch& other : branches) {
+    if (&other != &*kept)
+      absl::StrAppend(&choice.loss, "; lost: ", BranchText(view, other));
+  }
+  if (const auto absent = UnreachableHolders(view); !absent.empty()) {
+    absl::StrAppend(&choice.loss, "; lost: what is only at the unreachable ",
+                    HoldersText(absent));
+  }
+  absl::StrAppend(&choice.loss, ". All volumes report data loss");
+  return choice;
+}
+
+}  // namespace whale::control
