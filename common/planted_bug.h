@@ -272,6 +272,7 @@ enum class PlantedBug : uint16_t {
   kHiderNotAsked,            // a member that cannot be spared overwrites values
   kEpochIdIgnored,           // two branches with one epoch number merge
   kCutCommitsDropped,        // a returning pool gives up what old pools cut
+  kRestoredStoreTrusted,     // two members confirm a restored store
   kNewPoolWitness,           // an empty pool confirms an old store
   kRefilledTailCommitted,    // a learner commits what a cut may take
   kLogNotKept,               // a member that left must copy everything
@@ -530,6 +531,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kHiderNotAsked, "hider-not-asked"},
     {PlantedBug::kEpochIdIgnored, "epoch-id-ignored"},
     {PlantedBug::kCutCommitsDropped, "cut-commits-dropped"},
+    {PlantedBug::kRestoredStoreTrusted, "restored-store-trusted"},
     {PlantedBug::kNewPoolWitness, "new-pool-witness"},
     {PlantedBug::kRefilledTailCommitted, "refilled-tail-committed"},
     {PlantedBug::kLogNotKept, "log-not-kept"},

@@ -17,6 +17,7 @@
 #include "control/core/chain_order.h"
 #include "control/core/plan/unused_input.h"
 #include "control/core/plans.h"
+#include "control/core/recovery/restored_store.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/quiet_log.h"
@@ -499,6 +500,11 @@ class AdminService final : public proto::Admin::CallbackService {
         context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
           loop.ChooseBranch(*request, AnswerTo(reactor, *request, response));
         });
+  }
+  grpc::ServerUnaryReactor* TrustStore(grpc::CallbackServerContext* context,
+                                       const proto::TrustStoreRequest* request,
+                                       proto::AdminReply* response) override {
+    return Change(context, PlanTrustStore, request, response);
   }
   grpc::ServerUnaryReactor* RotateKey(grpc::CallbackServerContext* context,
                                       const proto::RotateKeyRequest*,

@@ -11,7 +11,7 @@ whale_library(whale_control_core
           health/cause.cc health/evidence.cc health/gone.cc health/health_status.cc health/member_health.cc
           health/host_loss.cc health/replacement.cc health/sick.cc health/slowness.cc health/suspicions.cc
           health/lone_source.cc plan/misfits.cc plan/progress.cc plan/stand_ins.cc plan/unused_input.cc
-          recovery/loss_mark.cc recovery/branch_choice.cc recovery/forks.cc recovery/epoch_ids.cc recovery/pool_judgment.cc
+          recovery/loss_mark.cc recovery/restored_store.cc recovery/branch_choice.cc recovery/forks.cc recovery/epoch_ids.cc recovery/pool_judgment.cc
           failover/election.cc failover/known_pools.cc failover/peer_leases.cc failover/second_member.cc failover/spare_server.cc
           load/balancer.cc load/moves.cc load/rates.cc
           split_child.cc split_machine.cc split_messages.cc split_plan.cc split_rebuild.cc split_space.cc

@@ -21,6 +21,7 @@
 #include "control/core/recovery/epoch_starts.h"
 #include "control/core/recovery/forks.h"
 #include "control/core/recovery/loss_mark.h"
+#include "control/core/recovery/restored_store.h"
 #include "control/core/shard_status.h"
 #include "control/core/split_messages.h"
 #include "control/core/ticket_keys.h"
@@ -356,6 +357,11 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
     if (const uint64_t reached = ReachedToStore(view);
         reached != view.wanted().reached()) {
       state_.Edit()->mutable_shards(static_cast<int>(s))->set_reached(reached);
+    }
+    if (view.wanted().is_unconfirmed() && UnheardMembers(view).empty()) {
+      state_.Edit()
+          ->mutable_shards(static_cast<int>(s))
+          ->clear_is_unconfirmed();
     }
     if (HasStaleConsent(view)) {
       state_.Edit()->mutable_shards(static_cast<int>(s))->clear_consent_epoch();

@@ -9,6 +9,7 @@
 #include "control/core/membership.h"
 #include "control/core/recovery/branch_choice.h"
 #include "control/core/recovery/pool_judgment.h"
+#include "control/core/shard_status.h"
 
 namespace whale::control {
 namespace {
@@ -33,6 +34,10 @@ bool IsBackWithOtherPool(const ShardView& view, uint32_t id) {
 
 absl::Status CheckMayBeEmptied(const ShardView& view,
                                const proto::DeclareLostRequest& request) {
+  if (view.is_held() && !CannotContinue(view)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("shard ", view.shard, " ", WhyNotServing(view)));
+  }
   if (!CannotContinue(view)) {
     return absl::FailedPreconditionError(absl::StrCat(
         "shard ", view.shard, " can continue with its data; see whale status"));

@@ -13,6 +13,7 @@
 #include "control/core/missing.h"
 #include "control/core/plan/stand_ins.h"
 #include "control/core/recovery/branch_choice.h"
+#include "control/core/recovery/restored_store.h"
 
 namespace whale::control {
 namespace {
@@ -99,6 +100,7 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
 
 std::string WhyNotServing(const ShardView& view) {
   if (view.wanted().has_fork()) return ForkText(view);
+  if (view.wanted().is_unconfirmed()) return UnconfirmedText(view);
   if (view.is_held()) return "continues once the decision is stored";
   if (view.change() != nullptr) return TextOf(view, *view.change());
   if (const Stuck* stuck = std::get_if<Stuck>(&view.state.phase)) {

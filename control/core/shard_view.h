@@ -61,8 +61,11 @@ struct ShardView {
   bool serves() const {
     return std::holds_alternative<Serving>(state.phase) && !is_reserved();
   }
-  // No step is taken before an operator decides.
-  bool is_held() const { return stored().has_fork() || wanted().has_fork(); }
+  // No step is taken while the stored configuration is in doubt.
+  bool is_held() const {
+    return stored().has_fork() || wanted().has_fork() ||
+           stored().is_unconfirmed();
+  }
   // An epoch is reserved: its members end all epochs below it.
   bool is_reserved() const { return stored().reserved_epoch() != 0; }
 

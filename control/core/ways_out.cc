@@ -42,6 +42,10 @@ std::string LastResort(const ShardView& view) {
 
 // $LIST stands for the shards that have this way out.
 std::string WayOut(const ShardView& view) {
+  if (view.wanted().is_unconfirmed() && !view.wanted().has_fork()) {
+    return "if those pools are lost, `whale admin trust-store $LIST` continues "
+           "without them, and without the writes that only they have";
+  }
   if (HasLostAllPools(view)) {
     return "all replicas came back empty. If their directories are right and "
            "the data is gone, `whale admin declare-lost $LIST --confirm` lets "

@@ -404,6 +404,12 @@ absl::StatusOr<proto::AdminReply> ClusterClient::ChooseBranch(
                                    absl::ZeroDuration(), timeout);
 }
 
+absl::StatusOr<proto::AdminReply> ClusterClient::TrustStore(
+    const proto::TrustStoreRequest& request, absl::Duration timeout) {
+  return impl_->Call<proto::Admin>(&proto::Admin::Stub::TrustStore, request,
+                                   absl::ZeroDuration(), timeout);
+}
+
 absl::StatusOr<proto::AdminReply> ClusterClient::RotateKey(
     absl::Duration timeout) {
   return impl_->Call<proto::Admin>(&proto::Admin::Stub::RotateKey,

@@ -76,6 +76,8 @@ class ClusterClient {
       const proto::RecoverRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> ChooseBranch(
       const proto::ChooseBranchRequest& request, absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> TrustStore(
+      const proto::TrustStoreRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> RotateKey(absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Split(const proto::SplitRequest& request,
                                           absl::Duration timeout);

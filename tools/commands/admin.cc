@@ -199,6 +199,7 @@ void RegisterAdmin(Program& program) {
   RegisterRaiseVersion(program);
   RegisterDeclareLost(program);
   RegisterRecover(program);
+  RegisterRestoreStore(program);
   RegisterChooseBranch(program);
 }
 

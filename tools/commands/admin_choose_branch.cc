@@ -1,11 +1,11 @@
 // whale admin choose-branch: continues a shard whose history has forked.
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
 #include "control/core/options.h"
-#include "nlohmann/json.hpp"
 #include "tools/commands/admin_common.h"
 #include "tools/options/value_parse.h"
 #include "tools/output.h"

@@ -59,6 +59,7 @@ int FinishRequest(const absl::StatusOr<proto::AdminReply>& reply,
                   control::ClusterClient& client);
 
 void RegisterChooseBranch(Program& program);
+void RegisterRestoreStore(Program& program);
 void RegisterSetChain(Program& program);
 void RegisterSetPolicy(Program& program);
 

@@ -9,16 +9,20 @@ namespace whale::tools {
 namespace {
 
 void AddTls(Options* options, control::TlsFiles* tls, bool* allow_plaintext) {
-  options->AddString(
-      "tls-ca", &tls->ca,
-      "certificate (PEM) of the CA that signed the peers' certificates");
-  options->AddString("tls-cert", &tls->certificate, "own certificate (PEM)");
-  options->AddString("tls-key", &tls->key, "private key (PEM) of --tls-cert");
+  AddTlsFlags(options, tls);
   options->AddFlag("allow-plaintext", allow_plaintext,
                    "allow connections without TLS to other machines");
 }
 
 }  // namespace
+
+void AddTlsFlags(Options* options, control::TlsFiles* tls) {
+  options->AddString(
+      "tls-ca", &tls->ca,
+      "certificate (PEM) of the CA that signed the peers' certificates");
+  options->AddString("tls-cert", &tls->certificate, "own certificate (PEM)");
+  options->AddString("tls-key", &tls->key, "private key (PEM) of --tls-cert");
+}
 
 void AddSecurityFlags(Options* options, SecurityFlags* flags) {
   const Options::Section section(options, "Security");

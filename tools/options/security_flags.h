@@ -21,6 +21,7 @@ struct SecurityFlags {
   bool allow_plaintext = false;
 };
 
+void AddTlsFlags(Options* options, control::TlsFiles* tls);
 void AddSecurityFlags(Options* options, SecurityFlags* flags);
 // kInvalidArgument: the token's file cannot be read.
 absl::StatusOr<control::ClientSecurity> ClientSecurityOf(
