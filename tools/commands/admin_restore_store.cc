@@ -48,11 +48,14 @@ absl::StatusOr<MaybeState> ReadCopy(const std::string& path) {
 absl::Status Lead(control::ConfigStore& store, absl::Duration timeout) {
   const absl::Time until = absl::Now() + timeout;
   std::string leader;
+  absl::StatusOr<bool> leads;
   do {
-    WHALE_ASSIGN_OR_RETURN(const bool leads,
-                           store.Campaign(absl::Seconds(1), &leader));
-    if (leads) return absl::OkStatus();
+    leads = store.Campaign(absl::Seconds(1), &leader);
+    if (leads.value_or(false)) return absl::OkStatus();
+    if (!leads.ok() && !absl::IsUnavailable(leads.status())) break;
+    absl::SleepFor(absl::Milliseconds(100));
   } while (absl::Now() < until);
+  WHALE_RETURN_IF_ERROR(leads.status());
   return absl::FailedPreconditionError(
       absl::StrCat("the coordinator at ", leader,
                    " leads on this store: stop all coordinators first"));
