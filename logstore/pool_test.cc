@@ -40,6 +40,7 @@ ShardState SomeState(uint64_t salt) {
   state.committed = Lsn(4992 + salt);
   state.floor = 1 + salt;
   state.incomplete = salt % 3 == 1;
+  state.is_learner = salt % 2 == 1;
   return state;
 }
 
@@ -55,6 +56,7 @@ void ExpectSame(const ShardState& a, const ShardState& b) {
   EXPECT_EQ(a.committed, b.committed);
   EXPECT_EQ(a.floor, b.floor);
   EXPECT_EQ(a.incomplete, b.incomplete);
+  EXPECT_EQ(a.is_learner, b.is_learner);
 }
 
 std::vector<uint64_t> Numbers(const Pool& pool, ShardId shard) {

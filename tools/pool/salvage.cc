@@ -85,6 +85,14 @@ absl::StatusOr<PoolCopies> FindCopies(std::span<const PoolView* const> pools,
   return copies;
 }
 
+// Returns true if only learners know the newest epoch.
+bool EndsInAnUnfinishedCopy(const PoolCopies& copies) {
+  const auto rank = [](const PoolCopy& copy) {
+    return std::pair(copy.view.state.epoch, !copy.view.state.is_learner);
+  };
+  return std::ranges::max_element(copies, {}, rank)->view.state.is_learner;
+}
+
 // Sets the end of each copy, and returns that of the log.
 //
 // After a crash, writes may have been acknowledged although no pool says that
@@ -253,6 +261,9 @@ absl::StatusOr<SalvagedShard> SalvageShard(
   SalvagedShard salvaged;
   FindLostRanges(copies, SetEnds(&copies), &salvaged.lost);
   FindLostSettled(copies, &salvaged.lost);
+  if (EndsInAnUnfinishedCopy(copies)) {
+    salvaged.lost.emplace_back("the writes after an unfinished copy");
+  }
   replica::MissingValues missing;
   uint64_t time_ms = now_ms;
   for (PoolCopy& copy : copies) {

@@ -37,6 +37,7 @@ struct Replica {
   std::vector<size_t> cleaned;  // records that are marked dead
   size_t known_committed = kWrites.size();
   ShardCounts counts;
+  bool is_learner = false;
 };
 
 class SalvageTest : public testing::Test {
@@ -68,6 +69,7 @@ class SalvageTest : public testing::Test {
     }
     logstore::ShardState state;
     state.epoch = kEpoch;
+    state.is_learner = replica.is_learner;
     state.history.Add(kEpoch, log.begin());
     state.committed = lsns[replica.known_committed];
     if (replica.settled) {
@@ -119,6 +121,13 @@ class SalvageTest : public testing::Test {
   std::vector<std::unique_ptr<PoolView>> views_;
   SalvagedShard salvaged_;
 };
+
+TEST_F(SalvageTest, UnfinishedCopyAloneIsNotTheShard) {
+  Salvage({{.is_learner = true}});
+  EXPECT_THAT(salvaged_.lost,
+              ElementsAre(testing::HasSubstr("unfinished copy")));
+  ExpectEverything({{.is_learner = true}, {}});
+}
 
 TEST_F(SalvageTest, ParentOfASplitHasOnlyTheKeysThatItKeeps) {
   const auto all = Salvage({{}});
