@@ -1,0 +1,103 @@
+#!/usr/bin/python3 -B
+"""The commands for a restored store and for a forked shard.
+
+  branches_test.py WHALE [TEST...]
+"""
+import json
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import (  # noqa: E402
+    COORDINATOR, SERVERS, Cluster, accepts, reserve_ports, run, wait_for)
+
+WHALE = str(Path(sys.argv.pop(1)).resolve())
+PORT = reserve_ports()
+
+
+class BranchesTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT))
+        self.cluster.start()
+        self.cluster.wait_until_served_by(*SERVERS)
+        self.cluster.tool("put", "key", "first")
+        self.store = f"file:{self.directory}/coordinator"
+        self.copy = shutil.copy(self.directory / "coordinator/state", self.directory / "copy")
+
+    def stop(self):
+        self.cluster.kill(COORDINATOR)
+        self.cluster.stop(*self.cluster.processes)
+
+    def await_status(self, text):
+        wait_for(text, lambda: text.encode() in self.cluster.tool("status", code=None).stdout)
+
+    def restore(self, *words, code=0):
+        done = run(WHALE, "admin", "restore-store", "--store", self.store, *words, code=code)
+        return (done.stdout + done.stderr).decode()
+
+    def test_a_restored_store_waits_and_a_fork_loses_only_the_rejected_branch(self):
+        cluster = self.cluster
+        self.restore(self.copy, "--overwrite", code=2)  # a coordinator runs
+        self.stop()
+        old = {server: self.directory / f"old-{server}" for server in (1, 3)}
+        for server, path in old.items():
+            run("cp", "-a", self.directory / f"server-{server}", path)
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        cluster.tool("put", "key", "second")
+        self.stop()
+        for server, path in old.items():
+            cluster.wipe(server)
+            path.rename(self.directory / f"server-{server}")
+
+        self.assertIn("--overwrite", self.restore(self.copy, code=2))
+        self.assertIn("no intact copy", self.restore(__file__, "--overwrite", code=2))
+        self.assertEqual(json.loads(self.restore(self.copy, "--overwrite", "--json"))["shards"], 1)
+        cluster.start(COORDINATOR, 1, 3)
+        self.await_status("the pool of server 2 may know")
+        cluster.tool("admin", "trust-store", "0,1", code=2)
+        cluster.tool("admin", "trust-store", 0)
+        cluster.tool("put", "key", "forked")
+
+        cluster.start(2)
+        self.await_status("`whale admin choose-branch 0 2`")
+        self.assertIn(b"different branches", run(
+            WHALE, "dump", "--pool", ",".join(cluster.pools()), "-", code=2).stderr)
+        self.assertIn(b"lost: the branch of servers 1, 3",
+                      cluster.tool("admin", "choose-branch", 0, 2).stdout)
+        self.assertFalse(cluster.status().get("all_active"))
+        cluster.tool("admin", "choose-branch", 0, 2, "--confirm")
+        cluster.wait_until_served_by(*SERVERS)
+        for server in SERVERS:
+            self.assertEqual(cluster.tool("get", "key", "--replica", server).stdout.strip(),
+                             b"second")
+
+    @unittest.skipUnless(shutil.which("etcd"), "needs etcd")
+    def test_a_copy_is_restored_into_etcd(self):
+        self.stop()
+        url, peer_url = (f"http://127.0.0.1:{PORT + offset}" for offset in (2, 3))
+        etcd = self.enterContext(subprocess.Popen(
+            ["etcd", "--data-dir", self.directory / "etcd", "--listen-client-urls", url,
+             "--advertise-client-urls", url, "--listen-peer-urls", peer_url],
+            stderr=subprocess.DEVNULL))
+        self.addCleanup(etcd.kill)
+        wait_for("etcd", lambda: accepts(PORT + 2))
+        self.store = f"etcd:{url}"
+        self.assertIn("the store is empty", self.restore(code=2))
+        self.restore(self.directory / "coordinator/state")
+        self.restore()
+        self.cluster.spawn("coordinator", "coordinator", "--port", PORT, "--store", self.store,
+                           "--http-port", PORT + 4)
+        self.cluster.start(1, 2)
+        self.await_status("the pool of server 3 may know")
+        self.cluster.start(3)
+        self.assertEqual(self.cluster.tool("get", "key").stdout.strip(), b"first")
+
+
+if __name__ == "__main__":
+    unittest.main()
