@@ -75,8 +75,7 @@ bool HasLostAllPools(const ShardView& view) {
 }
 
 bool CannotContinue(const ShardView& view) {
-  if (view.is_held())
-    return view.wanted().has_fork() && !HasCompleteBranch(view);
+  if (view.is_held()) return view.wanted().has_fork() && !HasUsableBranch(view);
   if (std::holds_alternative<Stuck>(view.state.phase)) return true;
   const Change* change = view.change();
   const auto* sealing =

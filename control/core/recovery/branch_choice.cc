@@ -12,6 +12,7 @@
 #include "control/core/plan/stand_ins.h"
 #include "control/core/rebuild_shard.h"
 #include "control/core/recovery/loss_mark.h"
+#include "control/core/recovery/pool_judgment.h"
 #include "logstore/lineage_message.h"
 
 namespace whale::control {
@@ -20,6 +21,7 @@ namespace {
 struct Branch {
   std::vector<SealedMember> pools;  // the newest first, then its ancestors
   std::vector<uint32_t> servers;    // of the pools that fit no other branch
+  // Without members if none of the pools can lead a cut.
   RebuiltShard rebuilt;
 };
 
@@ -41,6 +43,36 @@ std::vector<SealedMember> RunningPoolsNewestFirst(const ShardView& view) {
   return pools;
 }
 
+// If the newest pools are corrupt or half copied, an earlier state is what is
+// left.
+RebuiltShard RebuildBranch(const ShardView& view,
+                           std::vector<SealedMember> pools) {
+  proto::StoredShard blank;
+  blank.set_shard(view.shard);
+  blank.set_reserved_epoch(view.wanted().reserved_epoch());
+  for (const size_t all = pools.size(); !pools.empty();
+       pools.erase(pools.begin())) {
+    RebuiltShard rebuilt = RebuildShard(blank, pools, view.first_lsn());
+    rebuilt.is_complete &=
+        pools.size() == all &&
+        rebuilt.known_committed >= pools.front().report->committed();
+    RebuiltShard chosen = rebuilt;
+    AllowForLoss(view.first_lsn(), /*is_lossy=*/true, &chosen);
+    const bool can_lead =
+        std::ranges::any_of(pools, [&](const SealedMember& pool) {
+          return Contains(chosen.shard.members(), pool.server) &&
+                 JudgePool(pool, chosen.shard, {.first_lsn = view.first_lsn()})
+                     .is_complete();
+        });
+    if (can_lead) return rebuilt;
+  }
+  return {};
+}
+
+bool CanBeKept(const Branch& branch) {
+  return !branch.rebuilt.shard.members().empty();
+}
+
 std::vector<Branch> BranchesOf(const ShardView& view) {
   std::vector<Branch> branches;
   for (const SealedMember& pool : RunningPoolsNewestFirst(view)) {
@@ -55,12 +87,9 @@ std::vector<Branch> BranchesOf(const ShardView& view) {
     for (Branch* branch : fitting) branch->pools.push_back(pool);
     if (fitting.size() == 1) fitting.front()->servers.push_back(pool.server);
   }
-  proto::StoredShard blank;
-  blank.set_shard(view.shard);
-  blank.set_reserved_epoch(view.wanted().reserved_epoch());
   for (Branch& branch : branches) {
     std::ranges::sort(branch.servers);
-    branch.rebuilt = RebuildShard(blank, branch.pools, view.first_lsn());
+    branch.rebuilt = RebuildBranch(view, branch.pools);
   }
   return branches;
 }
@@ -73,10 +102,11 @@ std::string HoldersText(const std::vector<uint32_t>& servers) {
 std::string BranchText(const ShardView& view, const Branch& branch) {
   const proto::ShardReport& tip = *branch.pools.front().report;
   const uint64_t end = std::max(branch.rebuilt.longest_log, tip.announced());
-  return absl::StrCat("the branch of ", HoldersText(branch.servers), " (epoch ",
-                      tip.epoch(), ", ",
-                      end - std::min(end, view.wanted().fork().begin()),
-                      " bytes of log since the fork)");
+  return absl::StrCat(
+      "the branch of ", HoldersText(branch.servers), " (epoch ", tip.epoch(),
+      ", ", end - std::min(end, view.wanted().fork().begin()),
+      " bytes of log since the fork",
+      branch.rebuilt.is_complete ? ")" : ", corrupt or half copied)");
 }
 
 std::vector<uint32_t> UnreachableHolders(const ShardView& view) {
@@ -141,22 +171,19 @@ std::string ForkText(const ShardView& view) {
                     " to see all branches");
   }
   for (const Branch& branch : BranchesOf(view)) {
-    if (branch.rebuilt.is_complete) {
+    if (CanBeKept(branch)) {
       absl::StrAppend(&text, "; `whale admin choose-branch ", view.shard, " ",
                       branch.pools.front().server, "` keeps only ",
                       BranchText(view, branch));
     } else {
-      absl::StrAppend(&text, "; ", BranchText(view, branch),
-                      " is corrupt or half copied");
+      absl::StrAppend(&text, "; ", BranchText(view, branch), " cannot be kept");
     }
   }
   return text;
 }
 
-bool HasCompleteBranch(const ShardView& view) {
-  return std::ranges::any_of(BranchesOf(view), [](const Branch& branch) {
-    return branch.rebuilt.is_complete;
-  });
+bool HasUsableBranch(const ShardView& view) {
+  return std::ranges::any_of(BranchesOf(view), CanBeKept);
 }
 
 absl::StatusOr<BranchChoice> KeepBranchOf(const ShardView& view,
@@ -165,9 +192,9 @@ absl::StatusOr<BranchChoice> KeepBranchOf(const ShardView& view,
   const auto kept = std::ranges::find_if(branches, [&](const Branch& branch) {
     return Contains(branch.servers, server);
   });
-  if (kept == branches.end() || !kept->rebuilt.is_complete) {
+  if (kept == branches.end() || !CanBeKept(*kept)) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "server ", server, " does not run with a complete branch. Shard ",
+        "server ", server, " does not run with a usable branch. Shard ",
         view.shard, " ", ForkText(view)));
   }
   BranchChoice choice{.state = view.cluster.wanted};
@@ -175,10 +202,11 @@ absl::StatusOr<BranchChoice> KeepBranchOf(const ShardView& view,
       ConfigurationOf(view, kept->rebuilt);
   RaiseLossMark(LossMarkOf(view.cluster.wanted) + 1, &choice.state);
 
-  choice.loss =
-      absl::StrCat("shard ", view.shard, " keeps ", BranchText(view, *kept),
-                   ", and loses all other writes from version ",
-                   view.wanted().fork().begin(), " on");
+  choice.loss = absl::StrCat(
+      "shard ", view.shard, " keeps ", BranchText(view, *kept),
+      ", and loses all other writes from version ",
+      std::min(view.wanted().fork().begin(), kept->rebuilt.known_committed),
+      " on");
   for (const Branch& other : branches) {
     if (&other != &*kept)
       absl::StrAppend(&choice.loss, "; lost: ", BranchText(view, other));

@@ -17,8 +17,8 @@ namespace whale::control {
 // For the status: who holds which branch, and the commands that choose.
 std::string ForkText(const ShardView& view);
 
-// Returns true if running servers have some branch completely.
-bool HasCompleteBranch(const ShardView& view);
+// Returns true if some branch can be kept.
+bool HasUsableBranch(const ShardView& view);
 
 struct BranchChoice {
   // Rebuilt from the pools of the branch. Its epoch may be below the stored
@@ -28,7 +28,7 @@ struct BranchChoice {
 };
 
 // Keeps the branch of `server`. Errors: kFailedPrecondition: it does not run,
-// is from before the fork, or its branch is complete at no running server.
+// is from before the fork, or no running server can continue its branch.
 absl::StatusOr<BranchChoice> KeepBranchOf(const ShardView& view,
                                           uint32_t server);
 
