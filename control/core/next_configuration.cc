@@ -65,6 +65,19 @@ void NoteMissing(const ShardView& view, const Cut& cut,
   }
 }
 
+// A corrupt member does not count for the cut, but it knows what had committed.
+void NoteCutCommits(const ShardView& view, const Cut& cut,
+                    proto::StoredShard* next) {
+  for (const uint32_t member : view.stored().members()) {
+    const proto::ShardReport* report = view.ReportOf(member);
+    if (report != nullptr && report->damaged() &&
+        report->epoch() == view.stored().epoch() &&
+        std::min(report->committed(), report->announced()) > cut.start) {
+      next->set_proven_loss_epoch(next->epoch());
+    }
+  }
+}
+
 // Excludes up to `spare` members, so that a few keys never stop the shard.
 void ExcludeHiders(const ShardView& view, size_t spare, Cut* cut) {
   std::vector<uint32_t> staying;
@@ -145,6 +158,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
   UpdateOutgoing(view.wanted(), &next);
   RememberPools(view, change, &next);
   NoteMissing(view, cut, &next);
+  NoteCutCommits(view, cut, &next);
   AppendHistory(view, cut, &next);
   SetNextEpochId(view, cut, &next);
   if (next.has_next_policy()) {
