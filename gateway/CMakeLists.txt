@@ -9,7 +9,7 @@ whale_library(whale_gateway_commands
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
           script_cache.cc session.cc stats.cc transaction.cc words.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
-          exec/key_lists.cc exec/key_queues.cc exec/step.cc
+          exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc
           lua/redis_library.cc lua/sandbox.cc
           commands/bitmaps.cc commands/connection.cc commands/copies.cc commands/counters.cc commands/fanout.cc
@@ -28,7 +28,7 @@ whale_library(whale_gateway
 whale_test(gateway_tests
   SOURCES collections_test.cc commands_test.cc databases_test.cc groups_test.cc
           lua/pattern_trial_test.cc request_parser_test.cc scripts_test.cc
-          session_test.cc text_test.cc transactions_test.cc
+          overload_test.cc session_test.cc text_test.cc transactions_test.cc
   DEPS whale_gateway_commands)
 whale_test(gateway_property_test
   SOURCES property_test.cc testing/collections_model.cc

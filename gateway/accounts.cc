@@ -1,6 +1,7 @@
 #include "gateway/accounts.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,11 +15,17 @@ constexpr size_t kMostAccounts = 16;
 }  // namespace
 
 void Opener::Open(std::string token, Done done) {
-  thread_.Add(
-      [this, token = std::move(token), done = std::move(done)]() mutable {
-        options_.token = token;
-        done(Client::Connect(options_));
-      });
+  const auto queued = std::chrono::steady_clock::now();
+  thread_.Add([this, queued, token = std::move(token),
+               done = std::move(done)]() mutable {
+    if (absl::FromChrono(std::chrono::steady_clock::now() - queued) >
+        options_.timeout) {
+      return done(absl::UnavailableError(
+          "the login waited for other logins until the gateway's --timeout"));
+    }
+    options_.token = token;
+    done(Client::Connect(options_));
+  });
 }
 
 Account* Accounts::Find(const std::string& token) const {

@@ -32,6 +32,8 @@ class Opener {
 
   explicit Opener(ClientOptions options) : options_(std::move(options)) {}
 
+  // Errors: as Client::Connect; kUnavailable if it could not begin within the
+  // timeout.
   void Open(std::string token, Done done);
 
  private:

@@ -53,6 +53,8 @@ class Call {
     bool is_deferred = false;
     uint32_t timed_for = 0;  // calls that its time stands for; 0: not timed
     int64_t started_ns = 0;
+    // By Stats::now_ns. Until then, calls of its own client held it back.
+    int64_t ready_ns = 0;
     size_t argument_bytes = 0;
     size_t held_bytes = 0;  // by Hold
   };

@@ -77,6 +77,8 @@ class GatewayImpl final : public Gateway {
     facts_.refuses_cross_group = options.refuses_cross_group;
     facts_.merges_writes = !options.keeps_writes_apart;
     facts_.script_timeout = options.script_timeout;
+    facts_.max_wait_ns = absl::ToInt64Nanoseconds(
+        std::min(options.cluster.timeout, absl::Hours(24 * 365)));
     if (options.log) facts_.log = options.log;
   }
 

@@ -82,6 +82,7 @@ void Session::Run() {
   if (is_running_ || has_nothing) return;
   is_running_ = true;
   while (Call* const call = replies_.Resume()) {
+    call->state().ready_ns = stats_->now_ns();
     replies_.is_abandoned() ? call->Finish() : Dispatch(*call);
   }
   uint64_t started = 0;
@@ -186,6 +187,7 @@ void Session::Start() {
   if (!common_mode_) TrackKeysOf(call);
   call.reply().Start(protocol_version);
   call.state().database = selected_;
+  call.state().ready_ns = stats_->now_ns();
   if (!Check(call)) return;
   call.state().has_run = true;
   Counter& calls = stats_->commands[IndexOf(call.command())].calls;

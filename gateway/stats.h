@@ -47,11 +47,17 @@ class Stats {
   void CountError(std::string_view command, std::string_view code);
   void AddErrorsTo(ErrorCounts* sum) const;
 
+  // When the thread's loop last read its clock. Commands are timed by this,
+  // which costs them no clock read.
+  int64_t now_ns() const { return now_ns_.load(std::memory_order_relaxed); }
+  void set_now_ns(int64_t ns) { now_ns_.store(ns, std::memory_order_relaxed); }
+
   std::vector<CommandStats> commands;  // by IndexOf
   Counter hits, misses;                // keys that reads have asked for
   Counter received_bytes, sent_bytes;
 
  private:
+  std::atomic<int64_t> now_ns_ = 0;
   mutable std::mutex mutex_;
   ErrorCounts errors_;  // guarded by mutex_
 };

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/epoll_wait.h"
+#include "gateway/exec/deadlines.h"
 
 namespace whale::gateway {
 namespace {
@@ -128,21 +129,23 @@ void Worker::Authenticate(
     done(known);
     return;
   }
-  opener_->Open(token,
-                [this, token, done = std::move(done)](
-                    absl::StatusOr<std::unique_ptr<Client>> client) mutable {
-                  if (client.ok()) monitor_->Watch(token);
-                  Post([this, token, done = std::move(done),
-                        client = std::move(client)]() mutable {
-                    if (!client.ok()) return done(client.status());
-                    absl::StatusOr<Account*> account = accounts_.Find(token);
-                    if (*account == nullptr) {
-                      account = accounts_.Add(token, *std::move(client));
-                      if (account.ok()) Watch(**account);
-                    }
-                    done(account);
-                  });
-                });
+  if (!logins_.Join(token, stats_->now_ns(), std::move(done))) return;
+  opener_->Open(token, [this, token](auto client) {
+    if (client.ok()) monitor_->Watch(token);
+    Post([this, token, client = std::move(client)]() mutable {
+      logins_.Finish(token, stats_->now_ns(),
+                     AccountOf(token, std::move(client)));
+    });
+  });
+}
+
+absl::StatusOr<Account*> Worker::AccountOf(
+    const std::string& token, absl::StatusOr<std::unique_ptr<Client>> client) {
+  if (!client.ok()) return client.status();
+  if (Account* const known = accounts_.Find(token)) return known;
+  absl::StatusOr<Account*> account = accounts_.Add(token, *std::move(client));
+  if (account.ok()) Watch(**account);
+  return account;
 }
 
 void Worker::RunAside(absl::AnyInvocable<void()> job,
@@ -156,6 +159,7 @@ void Worker::RunAside(absl::AnyInvocable<void()> job,
 void Worker::Run() {
   while (true) {
     const int64_t begin_ns = clock_.NowNs();
+    AdvanceTime(begin_ns);
     bool has_worked = LookAtSockets(0);
     has_worked |= ServeListed(begin_ns);
     for (const auto& account : accounts_.all()) {
@@ -186,11 +190,24 @@ void Worker::Sleep(int64_t now_ns) {
   for (const auto& account : accounts_.all()) {
     most_ns = std::min(
         most_ns, absl::ToInt64Nanoseconds(account->client->PrepareWait()));
+    if (!account->database.executor().queues().empty()) {
+      most_ns = std::min(most_ns, sweep_at_ns_ - now_ns);
+    }
   }
   if (most_ns > 0) LookAtSockets(most_ns);
 }
 
+void Worker::AdvanceTime(int64_t now_ns) {
+  stats_->set_now_ns(now_ns);
+  if (now_ns < sweep_at_ns_) return;
+  sweep_at_ns_ = now_ns + SweepIntervalNs(*facts_);
+  for (const auto& account : accounts_.all()) {
+    FailOverdueCalls(account->database.executor(), now_ns);
+  }
+}
+
 bool Worker::TakeTasks() {
+  AdvanceTime(clock_.NowNs());  // the thread may have slept
   std::vector<absl::AnyInvocable<void()>> tasks;
   {
     const std::lock_guard lock(mutex_);

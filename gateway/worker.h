@@ -23,6 +23,7 @@
 #include "fabric/tcp/stream.h"
 #include "gateway/accounts.h"
 #include "gateway/connection.h"
+#include "gateway/logins.h"
 #include "gateway/monitor.h"
 #include "gateway/session.h"
 #include "gateway/side_thread.h"
@@ -89,6 +90,8 @@ class Worker {
  private:
   void Run();
   bool IsDone(int64_t now_ns) const;
+  // Sets the time of commands, and fails those that are overdue.
+  void AdvanceTime(int64_t now_ns);
   bool TakeTasks();
   bool LookAtSockets(int64_t timeout_ns);
   void ListDelayed();
@@ -99,6 +102,8 @@ class Worker {
   void LimitMemory();
   void Remove(Connection* connection);
   void Watch(const Account& account);
+  absl::StatusOr<Account*> AccountOf(
+      const std::string& token, absl::StatusOr<std::unique_ptr<Client>> client);
 
   const WorkerOptions options_;
   Facts* const facts_;
@@ -114,6 +119,7 @@ class Worker {
   std::atomic<size_t> clients_ = 0;
 
   Accounts accounts_;
+  Logins logins_;
   Account* own_ = nullptr;  // of the gateway
   absl::flat_hash_map<Connection*, std::unique_ptr<Connection>> connections_;
   std::vector<Connection*> listed_;
@@ -122,6 +128,7 @@ class Worker {
   int64_t delayed_until_ns_ = INT64_MAX;
   size_t held_bytes_ = 0;  // by all connections
   int64_t tick_at_ns_ = 0;
+  int64_t sweep_at_ns_ = 0;
   int64_t stop_at_ns_ = INT64_MAX;  // the thread ends then at the latest
 
   BootClock clock_;

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/version.h"
+#include "gateway/exec/deadlines.h"
 #include "gateway/exec/key_by_key.h"
 #include "gateway/session.h"
 
@@ -174,12 +175,25 @@ void Attempt::OnRead() {
 void Attempt::Run() {
   draft_.placement = database_.placement();
   draft_.has_batches = database_.has_numbered();
-  if (first().is_slow) {
-    return first().call.session().RunAside(
-        [this] { RunSteps(); }, [self = shared_from_this()] { self->OnRun(); });
-  }
+  if (first().is_slow) return RunAside();
   RunSteps();
   OnRun();
+}
+
+void Attempt::RunAside() {
+  Session& session = first().call.session();
+  const Stats& stats = session.stats();
+  const int64_t deadline_ns = stats.now_ns() + session.facts().max_wait_ns;
+  steps_run_ = 0;
+  session.RunAside(
+      [this, &stats, deadline_ns] {
+        if (stats.now_ns() <= deadline_ns || first().has_written()) RunSteps();
+      },
+      [self = shared_from_this()] {
+        if (self->steps_run_ > 0) return self->OnRun();
+        self->OnError(WaitedTooLongFor("other slow scripts"),
+                      /*may_be_of_one=*/false);
+      });
 }
 
 void Attempt::RunSteps() {

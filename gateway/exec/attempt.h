@@ -52,6 +52,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void Read();
   void OnRead();
   void Run();
+  void RunAside();
   void RunSteps();
   void OnRun();
   void Commit();

@@ -67,7 +67,11 @@ void Executor::Continue() {
 }
 
 void Executor::Advance(KeyQueue* queue) {
-  if (queue->waiters.empty()) return queues_.Close(queue);
+  if (queue->waiters.empty()) {
+    // An attempt that has dropped a step still refers to that step's queues.
+    if (queue->attempt == nullptr) queues_.Close(queue);
+    return;
+  }
   if (queue->taken > 0) return;
   if (const ptrdiff_t count = CountDirect(*queue); count > 0) {
     return SendDirect(queue, count);

@@ -39,7 +39,7 @@ class Executor {
   // For a step that its call has, and that waits in no queue.
   void Submit(Step& step);
 
-  // --- For attempts ---
+  // --- For attempts and deadlines ---
   KeyQueues& queues() { return queues_; }
   // Starts what is due.
   void Continue();

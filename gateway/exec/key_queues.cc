@@ -77,6 +77,14 @@ bool KeyQueues::IsNext(const Step& step, const Attempt* attempt) {
   });
 }
 
+std::vector<KeyQueue*> KeyQueues::WithBacklog() const {
+  std::vector<KeyQueue*> found;
+  for (const auto& [key, queue] : queues_) {
+    if (queue->taken < std::ssize(queue->waiters)) found.push_back(queue.get());
+  }
+  return found;
+}
+
 void KeyQueues::MarkDue(KeyQueue* queue) {
   if (!std::exchange(queue->is_due, true)) due_.push_back(queue);
 }

@@ -57,6 +57,10 @@ class KeyQueues {
   // Returns true if only calls that `attempt` has taken are before the step.
   static bool IsNext(const Step& step, const Attempt* attempt);
 
+  bool empty() const { return queues_.empty(); }
+  // The queues in which a call is not at work.
+  std::vector<KeyQueue*> WithBacklog() const;
+
   // Queues whose first call may be able to start. TakeDue returns null at last.
   void MarkDue(KeyQueue* queue);
   KeyQueue* TakeDue();

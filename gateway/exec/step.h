@@ -92,6 +92,7 @@ struct Step {
   virtual void Fail(const absl::Status& status) {
     call.FinishWithError(status);
   }
+  virtual bool has_written() const { return false; }
   // Counts and logs what the last run has done.
   void Record() const;
 
@@ -127,6 +128,7 @@ struct StepInParts : Step {
   using Step::Step;
   void Conclude() override;
   void Fail(const absl::Status& status) override;
+  bool has_written() const override { return parts > 0; }
   // What the client must know then.
   virtual std::string_view progress() const = 0;
 

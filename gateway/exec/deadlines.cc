@@ -1,0 +1,73 @@
+#include "gateway/exec/deadlines.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "absl/strings/str_cat.h"
+#include "gateway/exec/step.h"
+
+namespace whale::gateway {
+namespace {
+
+constexpr int64_t kSweepsPerTimeout = 50;
+
+void RestartHeldBack(const KeyQueue& queue, int64_t now_ns) {
+  absl::flat_hash_set<const Session*> ahead;
+  for (ptrdiff_t i = 0; i < std::ssize(queue.waiters); ++i) {
+    Call& call = *queue.waiters[i].call;
+    if (!ahead.insert(&call.session()).second && i >= queue.taken) {
+      call.state().ready_ns = now_ns;
+    }
+  }
+}
+
+bool IsOverdue(const Call& call, int64_t now_ns) {
+  const Facts& facts = call.facts();
+  const int64_t late_ns = now_ns + SweepIntervalNs(facts) -
+                          call.state().ready_ns - facts.max_wait_ns;
+  const Step* const step = call.step();
+  if (late_ns <= 0 || step == nullptr) return late_ns > 0;
+  // One that has lost a conflict began in time.
+  return !step->has_written() &&
+         (step->losses == 0 ||
+          absl::Nanoseconds(late_ns) > facts.max_losing_time);
+}
+
+}  // namespace
+
+int64_t SweepIntervalNs(const Facts& facts) {
+  return facts.max_wait_ns / kSweepsPerTimeout;
+}
+
+void FailOverdueCalls(Executor& executor, int64_t now_ns) {
+  const std::vector<KeyQueue*> queues = executor.queues().WithBacklog();
+  for (const KeyQueue* const queue : queues) RestartHeldBack(*queue, now_ns);
+  std::vector<Step*> overdue;
+  for (KeyQueue* const queue : queues) {
+    const auto leaves = [&](const KeyQueue::Waiter& waiter) {
+      if (!IsOverdue(*waiter.call, now_ns)) return false;
+      Step& step = Executor::StepOf(*waiter.call, queue);
+      if (step.queues.front() == queue) overdue.push_back(&step);
+      executor.queues().MarkDue(queue);
+      return true;
+    };
+    auto& waiters = queue->waiters;
+    waiters.erase(
+        std::remove_if(waiters.begin() + queue->taken, waiters.end(), leaves),
+        waiters.end());
+  }
+  // Only now, because their clients' next calls join the queues.
+  for (Step* const step : overdue) {
+    step->Fail(WaitedTooLongFor("other commands on its keys"));
+  }
+  executor.Continue();
+}
+
+absl::Status WaitedTooLongFor(const char* what) {
+  return absl::UnavailableError(
+      absl::StrCat("nothing was written: the command waited for ", what,
+                   " until the gateway's --timeout"));
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,127 @@
+// Commands and logins that wait for those of other clients.
+#include <gmock/gmock.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gateway/exec/deadlines.h"
+#include "gateway/logins.h"
+#include "gateway/testing/session_fixture.h"
+
+namespace whale::gateway::overload_test {
+namespace {
+
+using ::testing::StartsWith;
+
+constexpr int64_t kSecond = 1'000'000'000;
+constexpr char kOrder[] =
+    "eval \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 "
+    "hot own\r\n";
+
+class DeadlineTest : public SessionTest {
+ protected:
+  DeadlineTest() { store_.groups = {.shards = 1}; }
+
+  void At(int64_t seconds) {
+    stats().set_now_ns(seconds * kSecond);
+    FailOverdueCalls(database_.executor(), stats().now_ns());
+  }
+  void RunAside(absl::AnyInvocable<void()> job,
+                absl::AnyInvocable<void()> done) override {
+    stats().set_now_ns(stats().now_ns() + side_wait_ns_);
+    SessionTest::RunAside(std::move(job), std::move(done));
+  }
+
+  int64_t side_wait_ns_ = 0;
+};
+
+TEST_F(DeadlineTest, OverdueCommandsOfEachKindNeverRun) {
+  Send("incr hot\r\n");
+  std::vector<std::unique_ptr<Session>> others;
+  for (const char* request :
+       {kOrder, "incr hot\r\n", "set hot 9\r\n", "setrange hot 0 9\r\n",
+        "eval \"return redis.call('incr', 'hot')\" 0\r\n",
+        "multi\r\nincr hot\r\nset own 1\r\nexec\r\n"}) {
+    others.push_back(Other(request, &database_));
+    others.back()->output().clear();
+  }
+  At(4);
+  for (const auto& other : others) EXPECT_EQ(other->output(), "");
+  At(5);
+  for (const auto& other : others) {
+    EXPECT_THAT(other->output(), StartsWith("-TRYAGAIN nothing was written"));
+  }
+  EXPECT_EQ(Receive(), ":1\r\n");
+  EXPECT_EQ(Say("mget hot own"), "*2\r\n$1\r\n1\r\n$-1\r\n");
+  EXPECT_TRUE(database_.executor().queues().empty());
+}
+
+TEST_F(DeadlineTest, OverdueCommandFreesItsOtherKeys) {
+  const auto stuck = Other("incr hot\r\n", &database_);
+  const auto overdue = Other(kOrder, &database_);
+  At(3);
+  Send("incr own\r\n");
+  At(5);
+  store_.RunOne();
+  EXPECT_EQ(session_->output(), ":1\r\n");
+}
+
+TEST_F(DeadlineTest, ClosingNeitherCancelsNorExtends) {
+  Send("incr hot\r\n");
+  const auto early = Other("incrby hot 10\r\n", &database_);
+  At(3);
+  const auto late = Other("incrby hot 100\r\n", &database_);
+  early->Abandon();
+  late->Abandon();
+  At(5);
+  EXPECT_TRUE(early->is_idle());
+  Receive();
+  EXPECT_EQ(Say("get hot"), "$3\r\n101\r\n");
+}
+
+TEST_F(DeadlineTest, OwnPipelineDoesNotCount) {
+  facts_.merges_writes = false;
+  Send(std::string("incr hot\r\nincr hot\r\nincr hot\r\n") + kOrder);
+  for (int64_t seconds = 4; store_.RunFirst(); seconds += 4) At(seconds);
+  EXPECT_EQ(Receive(), ":1\r\n:2\r\n:3\r\n:1\r\n");
+}
+
+TEST_F(DeadlineTest, CommandThatHasWrittenAPartIsCompleted) {
+  store_.groups = {.shards = 3};
+  Say("sadd from member");
+  const auto stuck = Other("sadd to other\r\n", &database_);
+  Send("smove from to member\r\n");
+  while (store_.values.contains("from")) ASSERT_TRUE(store_.RunOne());
+  At(60);
+  EXPECT_EQ(Receive(), ":1\r\n");
+}
+
+TEST_F(DeadlineTest, SlowScriptDoesNotWaitForEver) {
+  facts_.quick_time = absl::ZeroDuration();
+  const std::vector<std::string> slow = {
+      "eval", "for i = 1, 1e5 do end return redis.call('incr', 'n')", "0"};
+  side_wait_ns_ = 6 * kSecond;
+  EXPECT_THAT(Do(slow), StartsWith("-TRYAGAIN nothing was written"));
+  side_wait_ns_ = 4 * kSecond;
+  EXPECT_EQ(Do(slow), ":1\r\n");
+}
+
+TEST(LoginsTest, EqualTokensShareAnAttemptAndARefusal) {
+  Logins logins;
+  int replies = 0;
+  const auto done = [&replies](const auto&) { ++replies; };
+  EXPECT_TRUE(logins.Join("a", 0, done));
+  EXPECT_FALSE(logins.Join("a", 0, done));
+  EXPECT_TRUE(logins.Join("b", 0, done));
+  logins.Finish("a", 0, absl::UnauthenticatedError("unknown"));
+  EXPECT_EQ(replies, 2);
+  EXPECT_FALSE(logins.Join("a", kSecond - 1, done));
+  EXPECT_EQ(replies, 3);
+  EXPECT_TRUE(logins.Join("a", kSecond, done));
+  logins.Finish("b", kSecond, absl::UnavailableError("no coordinator"));
+  EXPECT_TRUE(logins.Join("b", kSecond, done));
+}
+
+}  // namespace
+}  // namespace whale::gateway::overload_test
