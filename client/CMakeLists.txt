@@ -1,6 +1,6 @@
 # The core needs no gRPC and no particular fabric: the simulator runs it, too.
 whale_library(whale_client_core
-  SOURCES abandoning.cc buffer_waits.cc readers/shared_reads.cc
+  SOURCES abandoning.cc buffer_waits.cc credit_queue.cc readers/shared_reads.cc
           batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
           readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watcher.cc
@@ -40,7 +40,7 @@ if(WHALE_BUILD_TESTS)
   whale_test(client_core_tests
     SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
             readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
-            abandoning_test.cc readers/list_walk_test.cc
+            abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc
     DEPS whale_client_testing whale_logstore)
   whale_test(client_sdk_test SOURCES sdk_test.cc DEPS whale_client)
   add_test(NAME client_languages_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/languages_test.py)

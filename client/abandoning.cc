@@ -71,7 +71,8 @@ void Core::Impl::EndCanceled() {
 void Core::Impl::NoteAbandoned(const PendingOperation& operation,
                                const Attempt& attempt) {
   if (attempt.link->state != Link::State::kReady) return;
-  for (const uint64_t hash : WrittenKeys(operation, ValueOf(operation))) {
+  for (const uint64_t hash :
+       WrittenKeys(operation, buffer_waits_.ValueOf(operation))) {
     attempt.link->abandoned.Add(
         hash, WriteOf(operation, attempt.epoch, TagOf(attempt)));
   }
@@ -83,18 +84,14 @@ bool Core::Impl::HoldsBack(Link* link, PendingOperation* operation) {
     return link->abandoned.Holds(hash,
                                  WriteOf(*operation, operation->shard->epoch));
   };
-  if (std::ranges::none_of(WrittenKeys(*operation, ValueOf(*operation)),
-                           is_held)) {
+  if (std::ranges::none_of(
+          WrittenKeys(*operation, buffer_waits_.ValueOf(*operation)),
+          is_held)) {
     return false;
   }
   OperationQueue::Remove(operation);
   link->held_writes.PushBack(operation);
   return true;
-}
-
-void Core::Impl::ResumeWrites(Link* link) {
-  link->held_writes.TakeAll(link->queue);
-  link->queue.TakeAll(link->held_writes);
 }
 
 }  // namespace whale::client

@@ -57,7 +57,7 @@ absl::StatusOr<Shard*> Core::Impl::ShardOfKeys(
   std::string_view key = operation.key;
   if (operation.type == wire::RequestType::kBatch) {
     WHALE_RETURN_IF_ERROR(
-        CheckKeysOfBatch(ValueOf(operation), placement_, &key));
+        CheckKeysOfBatch(buffer_waits_.ValueOf(operation), placement_, &key));
   }
   return shards_[placement_.ShardOf(key, HashKey(key)).value()].get();
 }

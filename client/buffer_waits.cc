@@ -1,14 +1,11 @@
-// Who gets space in the client's buffer.
-//
-// Waiters are served in their order, so small values do not starve a large one.
-// A shard that does not reply keeps what it holds, so each has a limited share,
-// and nobody waits for space that only such shards could free.
+#include "client/buffer_waits.h"
+
 #include <algorithm>
 #include <span>
 #include <string>
 #include <utility>
 
-#include "client/core_impl.h"
+#include "client/shard.h"
 
 namespace whale::client {
 namespace {
@@ -16,121 +13,124 @@ namespace {
 // A shard that frees nothing for so long may be stuck.
 constexpr int64_t kBufferStallNs = 250'000'000;
 
-bool MayFreeSoon(const Shard& shard, int64_t now_ns) {
-  return shard.share.held_bytes > 0 &&
-         now_ns - shard.share.moved_ns < kBufferStallNs;
+bool MayFreeSoon(const BufferShare& share, int64_t now_ns) {
+  return share.held_bytes > 0 && now_ns - share.moved_ns < kBufferStallNs;
 }
 
 }  // namespace
 
-// The last quarter is for shards that hold nothing, and stays in one piece
-// however the ranges of a stuck shard are scattered.
-uint64_t Core::Impl::BufferLimitOf(const Shard& shard) const {
-  const uint64_t capacity = buffer_.capacity_bytes();
-  if (shards_.size() == 1 || shard.share.held_bytes == 0) return capacity;
-  return shard.share.held_bytes < capacity / 2 ? capacity - capacity / 4 : 0;
+void BufferWaits::SetShards(size_t count) {
+  while (shares_.size() < count) shares_.emplace_back();
 }
 
-BufferRange* Core::Impl::TakeRange(Shard* shard, uint64_t bytes) {
+BufferRange* BufferWaits::TryTake(uint16_t shard, uint64_t bytes,
+                                  int64_t now_ns) {
+  return IsNext(shard) ? Take(shard, bytes, now_ns) : nullptr;
+}
+
+bool BufferWaits::TryGive(PendingOperation* operation, int64_t now_ns) {
+  return IsNext(operation->shard->number) && Give(operation, now_ns);
+}
+
+// The last quarter is for shards that hold nothing, and stays in one piece
+// however the ranges of a stuck shard are scattered.
+uint64_t BufferWaits::LimitOf(const BufferShare& share) const {
+  const uint64_t capacity = buffer_.capacity_bytes();
+  if (shares_.size() == 1 || share.held_bytes == 0) return capacity;
+  return share.held_bytes < capacity / 2 ? capacity - capacity / 4 : 0;
+}
+
+BufferRange* BufferWaits::Take(uint16_t shard, uint64_t bytes, int64_t now_ns) {
+  BufferShare* const share = &shares_[shard];
   BufferRange* const range = buffer_.Allocate(bytes);
   if (range == nullptr) return nullptr;
-  if (range->offset + range->length_bytes > BufferLimitOf(*shard)) {
+  if (range->offset + range->length_bytes > LimitOf(*share)) {
     buffer_.Release(range);
     // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): one reference
     return nullptr;
   }
-  range->share = &shard->share;
-  if (shard->share.held_bytes == 0) shard->share.moved_ns = now_ns_;
-  shard->share.held_bytes += range->length_bytes;
+  range->share = share;
+  if (share->held_bytes == 0) share->moved_ns = now_ns;
+  share->held_bytes += range->length_bytes;
   return range;
 }
 
-void Core::Impl::ReleaseRange(BufferRange* range) {
+void BufferWaits::Release(BufferRange* range, int64_t now_ns) {
   if (range->references == 1) {
     range->share->held_bytes -= range->length_bytes;
-    range->share->moved_ns = now_ns_;
+    range->share->moved_ns = now_ns;
   }
   buffer_.Release(range);
 }
 
-bool Core::Impl::GiveRange(PendingOperation* operation) {
+bool BufferWaits::Give(PendingOperation* operation, int64_t now_ns) {
   const std::string_view value = operation->value;
-  operation->range = TakeRange(
-      operation->shard, value.empty() ? operation->room_bytes : value.size());
+  operation->range =
+      Take(operation->shard->number,
+           value.empty() ? operation->room_bytes : value.size(), now_ns);
   if (operation->range == nullptr) return false;
   CopyBytes(value, reinterpret_cast<char*>(buffer_.Data(*operation->range)));
   operation->value = {};
   return true;
 }
 
-std::string_view Core::Impl::ValueOf(const PendingOperation& operation) const {
+std::string_view BufferWaits::ValueOf(const PendingOperation& operation) const {
   if (operation.pieces != nullptr) return operation.pieces->copied;
   if (operation.range == nullptr) return operation.value;
   return {reinterpret_cast<const char*>(buffer_.Data(*operation.range)),
           operation.value_bytes};
 }
 
-void Core::Impl::WaitForBuffer(PendingOperation* operation) {
+void BufferWaits::Wait(PendingOperation* operation) {
   OperationQueue::Remove(operation);
   operation->stage = Stage::kBuffer;
-  operation->buffer_turn = ++buffer_turns_;
-  operation->shard->buffer_waiters.PushBack(operation);
-  if (std::ranges::count(waiting_shards_, operation->shard) == 0) {
-    waiting_shards_.push_back(operation->shard);
+  operation->buffer_turn = ++turns_;
+  BufferShare* const share = &shares_[operation->shard->number];
+  share->waiters.PushBack(operation);
+  if (std::ranges::count(waiting_, share) == 0) {
+    waiting_.push_back(share);
   }
-  buffer_is_promised_ = true;
+  is_promised_ = true;
 }
 
-void Core::Impl::ServeBufferWaiters() {
-  const auto first_turn = [](const Shard* shard) {
-    const PendingOperation* const first = shard->buffer_waiters.front();
+void BufferWaits::Serve(int64_t now_ns,
+                        absl::FunctionRef<void(PendingOperation*)> end_wait) {
+  const auto first_turn = [](const BufferShare* share) {
+    const PendingOperation* const first = share->waiters.front();
     return first == nullptr ? UINT64_MAX : first->buffer_turn;
   };
-  const auto may_free = [this](const auto& shard) {
-    return MayFreeSoon(*shard, now_ns_);
+  const auto may_free = [now_ns](const BufferShare& share) {
+    return MayFreeSoon(share, now_ns);
   };
-  buffer_is_promised_ = false;
+  is_promised_ = false;
   // Shards that are passed over move to the front, out of `open`.
-  for (std::span open(waiting_shards_);
-       !open.empty() && !buffer_is_promised_;) {
+  for (std::span open(waiting_); !open.empty() && !is_promised_;) {
     std::swap(open.front(), *std::ranges::min_element(open, {}, first_turn));
-    const Shard* const shard = open.front();
-    PendingOperation* const operation = shard->buffer_waiters.front();
+    const BufferShare* const share = open.front();
+    PendingOperation* const operation = share->waiters.front();
     if (operation == nullptr) break;
-    if (GiveRange(operation)) {
-      Unplace(operation);
-      Place(operation);
-    } else if (!buffer_.status().ok()) {
-      Finish(operation, buffer_.status());
+    if (Give(operation, now_ns) || !buffer_.status().ok()) {
+      end_wait(operation);
     } else {
-      buffer_is_promised_ = shard->share.held_bytes == 0
-                                ? std::ranges::any_of(shards_, may_free)
-                                : may_free(shard) && BufferLimitOf(*shard) > 0;
+      is_promised_ = share->held_bytes == 0
+                         ? std::ranges::any_of(shares_, may_free)
+                         : may_free(*share) && LimitOf(*share) > 0;
       open = open.subspan(1);
     }
   }
-  std::erase_if(waiting_shards_, [](const Shard* shard) {
-    return shard->buffer_waiters.empty();
+  std::erase_if(waiting_, [](const BufferShare* share) {
+    return share->waiters.empty();
   });
 }
 
-// Values that cannot be sent at present wait on the heap instead.
-void Core::Impl::ReclaimBuffer() {
-  for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
-       operation = deadlines_.Next(operation)) {
-    const Link* const link = operation->link;
-    if (operation->range == nullptr || operation->range->references > 1 ||
-        (operation->stage == Stage::kLink &&
-         link->state == Link::State::kReady)) {
-      continue;
-    }
-    if (operation->pieces != nullptr) {
-      operation->value = ValueOf(*operation);
-    } else {
-      operation->Keep(std::string(operation->key), {}, ValueOf(*operation));
-    }
-    ReleaseRange(std::exchange(operation->range, nullptr));
+void BufferWaits::Reclaim(PendingOperation* operation, int64_t now_ns) {
+  if (operation->range == nullptr || operation->range->references > 1) return;
+  if (operation->pieces != nullptr) {
+    operation->value = ValueOf(*operation);
+  } else {
+    operation->Keep(std::string(operation->key), {}, ValueOf(*operation));
   }
+  Release(std::exchange(operation->range, nullptr), now_ns);
 }
 
 }  // namespace whale::client

@@ -25,12 +25,7 @@
 namespace whale::client {
 
 struct BufferArena;
-
-// What one shard holds.
-struct BufferShare {
-  uint64_t held_bytes = 0;
-  int64_t moved_ns = 0;  // when it last freed a range, or took its first
-};
+struct BufferShare;
 
 struct BufferRange {
   BufferArena* arena = nullptr;

@@ -124,9 +124,8 @@ void Core::Impl::OnConnected(Link* link, const fabric::Event& event) {
     return;
   }
   link->state = Link::State::kReady;
-  link->credits = std::min(hello.credits, kMaxCredits);
+  link->queue.SetCredits(std::min(hello.credits, kMaxCredits));
   link->features = hello.features;
-  link->unanswered = 0;
 }
 
 // Ends the connection, so that the peer can touch no buffer any more.
@@ -159,12 +158,12 @@ void Core::Impl::ReleaseAttempts(Link* link) {
     if (attempt->operation != nullptr) DetachAttempt(attempt->operation);
     ReleaseAttempt(attempt);
   }
-  WHALE_CHECK(link->unanswered == 0);
+  WHALE_CHECK(link->queue.used() == 0);
   link->lists = 0;
-  ResumeScans(link);
+  link->queue.PushFront(link->held_scans);
   // A server ends a client's earlier connection before it serves the next.
   link->abandoned = {};
-  ResumeWrites(link);
+  link->queue.PushFront(link->held_writes);
 }
 
 void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
@@ -179,7 +178,7 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
   // It may have refused the ticket.
   if (link->state == Link::State::kConnecting) ticket_wanted_ = true;
   EndConnection(link, alive);
-  while (PendingOperation* operation = link->queue.PopFront()) {
+  while (PendingOperation* operation = link->queue.All().PopFront()) {
     homeless.push_back(operation);
   }
   link->error = std::move(error);
@@ -197,7 +196,7 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
 
 // For reasons that waiting does not cure.
 void Core::Impl::FailQueue(Link* link, const absl::Status& why) {
-  while (PendingOperation* operation = link->queue.front()) {
+  while (PendingOperation* operation = link->queue.All().front()) {
     if (operation->is_internal) {
       Shard* shard = operation->shard;
       const bool opening = shard->opening == operation;
@@ -218,14 +217,13 @@ void Core::Impl::FailQueue(Link* link, const absl::Status& why) {
 void Core::Impl::DropSilentLink(Link* link) {
   const Attempt* oldest = link->attempts.front();
   if (oldest == nullptr) return;
-  bool hoards = oldest->operation == nullptr && !link->queue.empty() &&
-                link->unanswered >= link->credits;
+  bool hoards = oldest->operation == nullptr && link->queue.IsStarved();
   for (const Attempt* a = oldest;
        a != nullptr && now_ns_ - a->sent_ns >= kSilenceNs && !hoards;
        a = link->attempts.Next(a)) {
     hoards = a->operation == nullptr &&
              (!link->held_writes.empty() ||
-              (a->range != nullptr && !waiting_shards_.empty()));
+              (a->range != nullptr && buffer_waits_.may_have_waiters()));
   }
   if (hoards && now_ns_ - oldest->sent_ns >= kSilenceNs) {
     LoseLink(link, "it has stopped answering");
@@ -240,7 +238,7 @@ int64_t Core::Impl::LinkDeadlineNs(const Link& link) const {
   if (link.state == Link::State::kIdle) {
     return has_ticket() ? link.retry_at_ns : INT64_MAX;
   }
-  if (link.unanswered >= link.credits) return INT64_MAX;
+  if (!link.queue.MayAdvance()) return INT64_MAX;
   return link.send_queue_full ? now_ns_ + kSendRetryNs : now_ns_;
 }
 

@@ -344,7 +344,7 @@ void Core::Impl::Finish(PendingOperation* operation, absl::Status status) {
   DeadlineList::Remove(operation);
   if (operation->number != 0) ReleaseNumber(operation);
   if (operation->range != nullptr) {
-    ReleaseRange(std::exchange(operation->range, nullptr));
+    buffer_waits_.Release(std::exchange(operation->range, nullptr), now_ns_);
   }
   operation->result.status = std::move(status);
   operation->stage = Stage::kFinished;

@@ -4,7 +4,6 @@
 //   routing.cc      reads the map and chooses a server for each operation
 //   connections.cc  connects to servers and handles lost connections
 //   requests.cc     sends operations as messages
-//   buffer_waits.cc shares the buffer for large values
 //   abandoning.cc   cancels calls, and holds later writes of their keys back
 //   pieces.cc       puts values that stay in the program's memory
 //   batches.cc      sends batches
@@ -14,6 +13,8 @@
 //   sessions.cc     opens sessions and numbers requests
 //   retries.cc      handles back-off, deadlines and timers
 //   messages.cc     writes error messages
+//
+// Flow control is in credit_queue.h, buffer_waits.h and request_window.h.
 #ifndef WHALE_CLIENT_CORE_IMPL_H_
 #define WHALE_CLIENT_CORE_IMPL_H_
 
@@ -28,10 +29,12 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "client/abandoned_writes.h"
+#include "client/buffer_waits.h"
 #include "client/buffers.h"
 #include "client/core.h"
+#include "client/credit_queue.h"
 #include "client/operation.h"
-#include "client/request_window.h"
+#include "client/shard.h"
 #include "common/dial_target.h"
 #include "common/placement.h"
 #include "common/prng.h"
@@ -54,53 +57,18 @@ struct Link {
   wire::Hello asked = {};  // kConnecting: the hello that awaits an answer
   tickets::Secret secret = {};
   uint32_t shown_key = 0;  // key of the newest ticket shown to the server
-  uint32_t credits = 0;    // most requests that may be unanswered
   uint32_t features = 0;   // of the server's hello
-  uint32_t unanswered = 0;
   bool send_queue_full = false;
   bool has_sent_pieces = false;  // so its end must revoke the server's access
   int64_t retry_at_ns = 0;       // kIdle: next attempt; kConnecting: time-out
   uint32_t failures = 0;         // since the last reply
   std::string error;             // why the last connection was lost
-  OperationQueue queue;
+  CreditQueue queue;
   AttemptList attempts;
   uint32_t lists = 0;         // attempts of type kList
   OperationQueue held_scans;  // wait until there are fewer of those
   AbandonedWrites abandoned;
   OperationQueue held_writes;  // wait for one of those
-};
-
-// One shard of the newest map, and this client's session in it.
-struct Shard {
-  // kUnsure: was open before a pause of the client. kOpening: the primary is
-  // asked to open the session, or whether an unsure one still exists.
-  enum class Session : uint8_t { kNone, kUnsure, kOpening, kOpen };
-
-  uint16_t number = 0;
-  uint64_t epoch = 0;
-  bool active = false;
-  // It has given keys up that its child has not taken over yet. Readers of its
-  // log wait until the map says where the changes continue.
-  bool hands_over = false;
-  std::string why_not;
-  Link* primary = nullptr;
-  std::vector<Link*> members;
-
-  Session session_state = Session::kNone;
-  PendingOperation* opening = nullptr;  // the request that opens it
-  uint64_t session = 0;
-  uint64_t sessions_used = 0;  // number of the client's newest session
-  int64_t session_used_ns = 0;
-  uint32_t writes_in_flight = 0;  // numbered writes of all sessions
-  RequestWindow window;
-  OperationQueue turn;  // writes that have no number yet
-
-  BufferShare share;
-  OperationQueue buffer_waiters;
-
-  uint64_t seen_lsn = 0;        // session reads must include all below it
-  uint64_t written_lsn = 0;     // all acknowledged writes are below it
-  uint64_t replicated_lsn = 0;  // every replica has all values below it
 };
 
 // These say which of an operation's members must be checked against its type.
@@ -220,6 +188,7 @@ class Core::Impl {
   // Returns true if `map` is to take the place of the known one.
   bool Replaces(const proto::ClusterMap& map);
   void UpdateLinks();
+  void UpdateShares();
   void ToShard(PendingOperation* operation);
   void RouteWaiting();
   bool UpdateShard(const proto::ShardEntry& entry, Shard* shard);
@@ -263,7 +232,8 @@ class Core::Impl {
     attempt->epoch = operation->shard->epoch;
     attempt->sent_ns = now_ns_;
     unflushed_ = true;
-    ++link->unanswered;
+    attempt->shard = operation->shard->number;
+    link->queue.Spend(attempt->shard);
     link->attempts.PushBack(attempt);
     OperationQueue::Remove(operation);
     operation->attempt = attempt;
@@ -284,23 +254,6 @@ class Core::Impl {
   Attempt* NewAttempt();
   void ReleaseAttempt(Attempt* attempt);
   void DetachAttempt(PendingOperation* operation);
-
-  // buffer_waits.cc
-  // Returns true if the shard may take space without passing a waiter.
-  bool IsNextForBuffer(const Shard& shard) const {
-    return !buffer_is_promised_ && shard.buffer_waiters.empty();
-  }
-  // The shard's next range must end below this offset.
-  uint64_t BufferLimitOf(const Shard& shard) const;
-  // Returns nullptr if there is no space for this shard.
-  BufferRange* TakeRange(Shard* shard, uint64_t bytes);
-  void ReleaseRange(BufferRange* range);
-  // Moves the value into the buffer, or takes `room_bytes` for the reply.
-  // Returns false if there is no space.
-  bool GiveRange(PendingOperation* operation);
-  // The client's copy of the value, wherever it is.
-  std::string_view ValueOf(const PendingOperation& operation) const;
-  void WaitForBuffer(PendingOperation* operation);
   [[gnu::noinline]] void ServeBufferWaiters();
   void ReclaimBuffer();
 
@@ -310,7 +263,6 @@ class Core::Impl {
                                        const Attempt& attempt);
   // Returns true if the operation has left the link's queue to wait.
   [[gnu::noinline]] bool HoldsBack(Link* link, PendingOperation* operation);
-  static void ResumeWrites(Link* link);
 
   // pieces.cc
   SendResult SendPieces(Link* link, PendingOperation* operation);
@@ -331,7 +283,6 @@ class Core::Impl {
   // is malformed.
   [[gnu::noinline]] std::optional<wire::Result> TakeListReply(
       const Attempt& attempt, const fabric::Event& event, wire::Result result);
-  static void ResumeScans(Link* link);
 
   // replies.cc. Rare paths are not inlined: they would take the common one's
   // registers.
@@ -412,6 +363,7 @@ class Core::Impl {
   int64_t now_ns_ = 0;  // when this step began
   Prng prng_;
   ClientBuffer buffer_;
+  BufferWaits buffer_waits_{&buffer_};
   ProgramMemory program_memory_;
 
   // The newest map, and the servers and shards in it.
@@ -452,10 +404,6 @@ class Core::Impl {
   size_t in_flight_ = 0;
   Caller caller_;
   absl::flat_hash_set<const void*> canceled_;  // since the last step
-
-  std::vector<Shard*> waiting_shards_;  // may have waiters for the buffer
-  uint64_t buffer_turns_ = 0;
-  bool buffer_is_promised_ = false;  // what becomes free is for a waiter
 
   std::vector<std::unique_ptr<Attempt>> attempts_;  // by index
   std::vector<Attempt*> free_attempts_;

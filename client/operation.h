@@ -156,6 +156,7 @@ struct Attempt : ListNode<OfLink> {
   Link* link = nullptr;
   BufferRange* range = nullptr;
   wire::RequestType type = wire::RequestType::kGet;
+  uint16_t shard = 0;  // whose credit it holds
   uint64_t epoch = 0;
   int64_t sent_ns = 0;
 };

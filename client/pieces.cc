@@ -96,8 +96,7 @@ void Core::Impl::SubmitPieces(const Operation& operation,
 
 Core::Impl::SendResult Core::Impl::SendPieces(Link* link,
                                               PendingOperation* operation) {
-  if (!operation->value.empty() &&
-      (!IsNextForBuffer(*operation->shard) || !GiveRange(operation))) {
+  if (!operation->value.empty() && !buffer_waits_.TryGive(operation, now_ns_)) {
     return SendResult::kNoBuffer;
   }
   const std::span pieces(operation->pieces->pieces);

@@ -140,7 +140,9 @@ void Core::Impl::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
       reply.result != Result::kOk) {
     attempt->link->shown_key = 0;  // again
   }
-  if (attempt->link->abandoned.OnReply(reply.tag)) ResumeWrites(attempt->link);
+  if (attempt->link->abandoned.OnReply(reply.tag)) {
+    attempt->link->queue.PushFront(attempt->link->held_writes);
+  }
   ReleaseAttempt(attempt);
 }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "client/core_impl.h"
-#include "common/check.h"
 
 namespace whale::client {
 namespace {
@@ -24,7 +23,7 @@ void Core::Impl::PumpLinks() {
   for (const auto& link : links_) {
     if (!link->queue.empty()) PumpLink(link.get());
   }
-  if (!waiting_shards_.empty()) [[unlikely]] {
+  if (buffer_waits_.may_have_waiters()) [[unlikely]] {
     ServeBufferWaiters();
     for (const auto& link : links_) {
       if (!link->queue.empty()) PumpLink(link.get());
@@ -44,8 +43,7 @@ void Core::Impl::PumpLink(Link* link) {
   }
   if (link->state != Link::State::kReady) return;
   link->send_queue_full = false;
-  while (PendingOperation* operation = link->queue.front()) {
-    if (link->unanswered >= link->credits) return;
+  while (PendingOperation* operation = link->queue.Next()) {
     if (!link->abandoned.empty() && HoldsBack(link, operation)) continue;
     switch (Send(link, operation)) {
       case SendResult::kSent:
@@ -54,8 +52,27 @@ void Core::Impl::PumpLink(Link* link) {
         link->send_queue_full = true;
         return;
       case SendResult::kNoBuffer:
-        WaitForBuffer(operation);
+        buffer_waits_.Wait(operation);
         break;
+    }
+  }
+}
+
+void Core::Impl::ServeBufferWaiters() {
+  buffer_waits_.Serve(now_ns_, [this](PendingOperation* operation) {
+    if (operation->range == nullptr) return Finish(operation, buffer_.status());
+    Unplace(operation);
+    Place(operation);
+  });
+}
+
+// Values that cannot be sent at present wait on the heap instead.
+void Core::Impl::ReclaimBuffer() {
+  for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
+       operation = deadlines_.Next(operation)) {
+    if (operation->stage != Stage::kLink ||
+        operation->link->state != Link::State::kReady) {
+      buffer_waits_.Reclaim(operation, now_ns_);
     }
   }
 }
@@ -75,8 +92,8 @@ void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
   if (!FitsInline(key.size(), length) && has_map_) [[unlikely]] {
     Shard* shard =
         shards_[placement_.ShardOf(key, operation->key_hash).value()].get();
-    if (shard->active && IsNextForBuffer(*shard)) {
-      operation->range = TakeRange(shard, length);
+    if (shard->active) {
+      operation->range = buffer_waits_.TryTake(shard->number, length, now_ns_);
     }
   }
   if (operation->range == nullptr) return operation->Keep(key, expected, value);
@@ -94,7 +111,7 @@ Core::Impl::SendResult Core::Impl::PrepareBuffer(PendingOperation* operation,
         FitsInline(operation->key.size(), operation->value.size())) {
       return SendResult::kSent;
     }
-    if (!IsNextForBuffer(*operation->shard) || !GiveRange(operation)) {
+    if (!buffer_waits_.TryGive(operation, now_ns_)) {
       if (!operation->room_is_guess) return SendResult::kNoBuffer;
       operation->room_bytes = 0;  // do without; the answer tells the size
       return SendResult::kSent;
@@ -126,7 +143,7 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
                       operation->key.size() + operation->value.size();
   std::byte* out = fabric_->BeginMessage(link->connection, size);
   if (out == nullptr) {
-    if (range != nullptr) ReleaseRange(range);
+    if (range != nullptr) buffer_waits_.Release(range, now_ns_);
     return SendResult::kLinkBlocked;
   }
   const Attempt* attempt = BeginAttempt(link, operation, range);
@@ -174,15 +191,14 @@ Attempt* Core::Impl::NewAttempt() {
 
 // The server has answered or can do so no more.
 void Core::Impl::ReleaseAttempt(Attempt* attempt) {
-  WHALE_CHECK(attempt->link->unanswered > 0);
-  --attempt->link->unanswered;
+  attempt->link->queue.Refund(attempt->shard);
   AttemptList::Remove(attempt);
   BufferRange* range = std::exchange(attempt->range, nullptr);
   attempt->operation = nullptr;
   attempt->link = nullptr;
   ++attempt->generation;  // its tag is void
   free_attempts_.push_back(attempt);
-  if (range != nullptr) ReleaseRange(range);
+  if (range != nullptr) buffer_waits_.Release(range, now_ns_);
 }
 
 // The operation no longer waits for this attempt; the server may still act on

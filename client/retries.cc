@@ -61,7 +61,7 @@ void Core::Impl::CatchUp() {
   }
   if (!canceled_.empty()) EndCanceled();
   CheckLinks();
-  if (!waiting_shards_.empty()) ReclaimBuffer();
+  if (buffer_waits_.may_have_waiters()) ReclaimBuffer();
 }
 
 void Core::Impl::RunTimers() {

@@ -134,7 +134,19 @@ void Core::Impl::OnMap(const proto::ClusterMap& map) {
     if (entry.shard() >= shards_.size()) continue;
     changed[entry.shard()] = UpdateShard(entry, shards_[entry.shard()].get());
   }
+  UpdateShares();
   RerouteOperations(changed);
+}
+
+void Core::Impl::UpdateShares() {
+  buffer_waits_.SetShards(shards_.size());
+  absl::flat_hash_map<const Link*, uint32_t> served;
+  for (const auto& shard : shards_) {
+    for (const Link* member : shard->members) ++served[member];
+  }
+  for (const auto& link : links_) {
+    link->queue.SetShards(shards_.size(), served[link.get()]);
+  }
 }
 
 void Core::Impl::OnMapError(const absl::Status& status) {
@@ -289,7 +301,7 @@ Link* Core::Impl::ChooseReplica(const Shard& shard) {
     // A primary that is busy with this client's writes gets fewer reads.
     const Link& next = *shard.members[spread_ % count];
     if (link == shard.primary && next.state == Link::State::kReady &&
-        link->unanswered > next.unanswered + 1) {
+        link->queue.used() > next.queue.used() + 1) {
       continue;
     }
     // One that was lost gets a read now and then, to see whether it is back.
@@ -337,7 +349,7 @@ void Core::Impl::ToLink(PendingOperation* operation) {
 // The server has left the map: its queue looks for another way.
 void Core::Impl::Disperse(Link* link) {
   OperationQueue queue;
-  queue.TakeAll(link->queue);
+  queue.TakeAll(link->queue.All());
   while (PendingOperation* operation = queue.PopFront()) {
     operation->stage = Stage::kFree;
     Place(operation);

@@ -204,16 +204,10 @@ Core::Impl::SendResult Core::Impl::SendList(Link* link,
   return SendResult::kSent;
 }
 
-// They have waited longest, so they go first.
-void Core::Impl::ResumeScans(Link* link) {
-  link->held_scans.TakeAll(link->queue);
-  link->queue.TakeAll(link->held_scans);
-}
-
 std::optional<wire::Result> Core::Impl::TakeListReply(
     const Attempt& attempt, const fabric::Event& event, wire::Result result) {
   --attempt.link->lists;
-  ResumeScans(attempt.link);
+  attempt.link->queue.PushFront(attempt.link->held_scans);
   const PendingOperation* const operation = attempt.operation;
   if (result != wire::Result::kOk || operation == nullptr) return result;
   const std::string_view bytes(

@@ -72,8 +72,7 @@ wire::Hello Core::Impl::MakeHello(const Link& link) {
 void Core::Impl::ShowTickets() {
   for (const auto& link : links_) {
     if (link->state == Link::State::kReady &&
-        link->shown_key != pass_.ticket.key &&
-        link->unanswered < link->credits) {
+        link->shown_key != pass_.ticket.key && link->queue.has_credit()) {
       ShowTicket(link.get());
     }
   }
@@ -98,7 +97,8 @@ void Core::Impl::ShowTicket(Link* link) {
   std::memcpy(out + sizeof(request), &hello, sizeof(hello));
   fabric_->EndMessage(link->connection, sizeof(request) + sizeof(hello));
   unflushed_ = true;
-  ++link->unanswered;
+  attempt->shard = 0;  // any will do: the reply waits for no shard
+  link->queue.Spend(attempt->shard);
   link->attempts.PushBack(attempt);
   link->shown_key = pass_.ticket.key;
 }
