@@ -1,5 +1,6 @@
 #include "replica/pending_table.h"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -17,11 +18,16 @@ void PendingTable::Resize(uint64_t capacity) {
   std::vector<Entry> old = std::move(entries_);
   mask_ = capacity - 1;
   entries_.assign(capacity, Entry{});
-  heads_.assign(capacity, 0);
+  heads_ = std::vector<uint64_t>(capacity);
   for (uint64_t number = first_; number < next_; ++number) {
     At(number).record = old[number & old_mask].record;
     Link(number, &At(number));
   }
+}
+
+void PendingTable::ShrinkToFit() {
+  const uint64_t needed = std::max(least_capacity_, std::bit_ceil(size()));
+  if (needed < capacity()) Resize(needed);
 }
 
 // Slots are used in turn, all of them: what a burst made large would push

@@ -104,6 +104,8 @@ class PendingTable {
   void ForHash(uint64_t hash, Visitor&& visit) const;
   // A cut: removes all records at or above `lsn`.
   void DropFrom(Lsn lsn);
+  // Frees at once the memory that the present records do not need.
+  void ShrinkToFit();
   // For planted bugs only: ForHash finds the present records of this hash no
   // more.
   void Forget(uint64_t hash) { Head(hash) = 0; }

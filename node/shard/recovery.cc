@@ -18,6 +18,9 @@ using logstore::MetadataEntry;
 using logstore::ShardState;
 using replica::DeliveryCell;
 
+// The walk applies what it has learned after so many records, or a segment.
+constexpr size_t kMaxRecordsPerApply = 4096;
+
 // For a planted bug.
 logstore::RecordHeader WithoutRequest(logstore::RecordHeader header) {
   if (logstore::IsKeyed(header)) header.session = 0;
@@ -104,21 +107,35 @@ bool HasAll(const std::vector<MetadataEntry>& ring,
   });
 }
 
-// Learns whole records and holes in the order of their LSNs.
+// Learns whole records and holes in the order of their LSNs. Applies most of
+// those below `committed` on the way, so that memory does not follow the length
+// of the log.
 logstore::RecoveryResult LearnAll(const std::vector<MetadataEntry>& metadata,
                                   const std::vector<logstore::Hole>& holes,
                                   const logstore::RecoveryFloors& floors,
-                                  replica::ReplicaState* state) {
+                                  Lsn committed, replica::ReplicaState* state) {
   auto hole = holes.begin();
   const auto learn_holes_below = [&](Lsn lsn) {
     for (; hole != holes.end() && hole->lsn < lsn; ++hole) {
       state->Learn(hole->lsn, hole->header, hole->hash, false);
     }
   };
+  size_t learned = 0;
+  uint64_t segment = 0;
+  const auto apply_if_due = [&](Lsn lsn) {
+    if (++learned < kMaxRecordsPerApply && state->log.SegmentOf(lsn) == segment)
+      return;
+    learned = 0;
+    segment = state->log.SegmentOf(lsn);
+    // The final watermark may be as low as the first hole or the log's end.
+    state->committed = std::min(committed, state->backup_log.durable());
+    state->Apply();
+  };
   logstore::RecoveryResult result = logstore::Recover(
       state->log, state->history, metadata, state->log.begin(), floors,
       [&](Lsn lsn, const logstore::RecordHeader& header) {
         learn_holes_below(lsn);
+        apply_if_due(lsn);
         const uint64_t hash = logstore::KeyHashOf(header);
         if (Planted(PlantedBug::kSessionsNotRecovered)) {
           state->Learn(lsn, WithoutRequest(header), hash, true);
@@ -170,18 +187,19 @@ RecoveredLog RecoverLog(const ShardState& saved, replica::ReplicaState* state) {
                            [](Lsn, const logstore::RecordHeader&) {})
                 .holes;
   }
-  state->committed = KnownCommitted(area, saved);
+  const Lsn committed = KnownCommitted(area, saved);
   const logstore::RecoveryResult result =
-      LearnAll(metadata, holes, floors, state);
+      LearnAll(metadata, holes, floors, committed, state);
   if (result.end > state->backup_log.announced()) {
     state->backup_log.OnAnnouncedUpTo(result.end);
   }
-  state->committed = std::min(state->committed, result.end);
+  state->committed = std::min(committed, result.end);
   // A later cut may remove what lies behind a hole.
   if (saved.restored) {
     state->committed = std::min(state->committed, state->backup_log.durable());
   }
   state->Apply();
+  state->pending.ShrinkToFit();
   if (!result.damage.empty() && !Planted(PlantedBug::kRotIgnored)) {
     recovered.damaged_places = result.damage.size();
     recovered.damage = absl::StrCat(

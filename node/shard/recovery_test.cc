@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstring>
+#include <string>
 
 #include "replica/cells.h"
 #include "replica/test_store.h"
@@ -64,6 +65,27 @@ TEST_F(RecoveryTest, PrimarysCommitCellProvesItsRecords) {
 TEST_F(RecoveryTest, CellsProveNothingWhereTheDiskLagged) {
   EXPECT_EQ(Recover(/*restored=*/true).damage, "");
   EXPECT_NE(state_->index.Find(HashKey("key"), "key"), nullptr);
+}
+
+class LongLogTest : public testing::Test, protected replica::TestStore {};
+
+TEST_F(LongLogTest, WalkAppliesNothingThatIsUncommitted) {
+  const std::string value(100, 'v');
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(Put(std::to_string(i), value));
+  ASSERT_TRUE(PassTime(10));
+  const Lsn committed = state_->log.end();
+  ASSERT_TRUE(PassTime(20));
+  for (int i = 100; i < 180; ++i) ASSERT_TRUE(Put(std::to_string(i), value));
+  state_.reset();
+  test_.Reopen();
+  saved_.committed = committed;
+  replica::ReplicaState state(test_.pool.get(), kShard);
+  state.history = saved_.history;
+  EXPECT_EQ(RecoverLog(saved_, &state).damage, "");
+  EXPECT_EQ(state.committed, committed);
+  EXPECT_EQ(state.index.size(), 100U);
+  EXPECT_EQ(state.pending.size(), 80U);
+  EXPECT_EQ(state.time.committed_ms(), 10U);
 }
 
 }  // namespace
