@@ -5,6 +5,7 @@
 """
 import json
 import shutil
+import struct
 import sys
 import tempfile
 from pathlib import Path
@@ -32,6 +33,22 @@ def name_running_servers(manifest_path, cluster):
     manifest = json.loads(manifest_path.read_text())
     manifest["backup"]["shards"][0]["incarnations"] = [
         server["incarnation"] for server in cluster.status()["servers"]]
+    store(manifest_path, manifest)
+
+
+def expire_entries(backup):
+    """As if the next backup's clock were far ahead of the cluster's."""
+    data, at = bytearray((backup / "shard-0").read_bytes()), 0
+    while at < len(data):
+        struct.pack_into("<q", data, at + 16, 1)
+        at += 24 + sum(struct.unpack_from("<IH", data, at))
+    (backup / "shard-0").write_bytes(data)
+    manifest = json.loads((backup / "manifest.json").read_text())
+    manifest["backup"]["shards"][0]["crc32c"] = crc32c(data)
+    store(backup / "manifest.json", manifest)
+
+
+def store(manifest_path, manifest):
     compact = json.dumps(manifest["backup"], separators=(",", ":"))
     manifest["crc32c"] = crc32c(compact.encode())
     manifest_path.write_text(json.dumps(manifest))
@@ -88,6 +105,18 @@ def main(whale, work):
                 cluster.tool("delete", key.decode())
             cluster.tool("restore", backups, "--backup", number)
             check(keys(), state)
+
+        # Keys that have expired only for the backup are no sign of a rollback.
+        skewed = work / "skewed"
+        for key in "large", "other":
+            cluster.tool("put", key, "v", "--ttl", "24h")
+        cluster.tool("backup", skewed)
+        expire_entries(skewed / "000001")
+        cluster.stop_all()
+        start()
+        check(json.loads(cluster.tool("backup", "--json", skewed).stdout)["forked_shards"], 0)
+        restored = cluster.tool("restore", "--json", "--overwrite", skewed)
+        check(json.loads(restored.stdout)["keys"], 2)
 
         with open(backups / "000006" / "shard-0", "r+b") as file:
             file.seek(1000)

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/backup/earlier_state.h"
 #include "tools/backup/folder.h"
 #include "tools/backup/shard_state.h"
 
@@ -40,7 +41,7 @@ class BackupTest : public testing::Test {
     EXPECT_TRUE(file->Commit().ok());
     lsn_ += 100;
     return (*backup)->Commit({.cluster = cluster,
-                              .time = "now",
+                              .time = "1970-01-01T00:00:01Z",
                               .shards = {{.lsn = lsn_,
                                           .names_all_keys = names_all_keys,
                                           .file = file->summary()}}});
@@ -96,6 +97,35 @@ TEST_F(BackupTest, EachBackupHasItsOwnState) {
   EXPECT_EQ(*KeysOf(3), (Keys{{bytes, bytes}, {"b", "again"}, {"e", "e"}}));
   EXPECT_EQ(*KeysOf(4),
             (Keys{{"a", "back"}, {bytes, bytes}, {"b", "again"}, {"e", "e"}}));
+}
+
+Entry Until(int64_t expires_ms, const std::string& key, uint64_t version) {
+  return {
+      .version = version, .expires_ms = expires_ms, .key = key, .value = "t"};
+}
+
+TEST_F(BackupTest, ExpiredEntryHidesAllOlderVersions) {
+  ASSERT_TRUE(Add(true, {Put("a", 16, "old"), Until(5, "saved", 32)}).ok());
+  ASSERT_TRUE(
+      Add(false, {Until(5, "a", 112), Until(5, "b", 144), Put("b", 128, "old"),
+                  Put("saved", 160, "new"), Until(1001, "later", 176)})
+          .ok());
+  ASSERT_TRUE(Add(false, {Put("a", 48, "relocated")}).ok());
+  EXPECT_EQ(*KeysOf(1), (Keys{{"a", "old"}}));
+  EXPECT_EQ(*KeysOf(2), (Keys{{"saved", "new"}, {"later", "t"}}));
+  EXPECT_EQ(*KeysOf(3), *KeysOf(2));
+}
+
+TEST_F(BackupTest, NextBackupRemembersOnlyTheLastExpiredWrite) {
+  ASSERT_TRUE(
+      Add(true, {Put("a", 16, "a"), Until(5000, "c", 48), Until(5000, "b", 32)})
+          .ok());
+  const auto earlier = EarlierState::Read(*BackupFolder::Open(dir_), 0);
+  EXPECT_NE(earlier->Find("a", 16), nullptr);
+  EXPECT_EQ(earlier->Find("b", 32), nullptr);
+  EXPECT_NE(earlier->Find("c", earlier->newest_version()), nullptr);
+  EXPECT_TRUE(earlier->MayHaveExpired(32));
+  EXPECT_FALSE(earlier->MayHaveExpired(64));
 }
 
 TEST_F(BackupTest, VersionThatCameAgainHasItsNewerValue) {

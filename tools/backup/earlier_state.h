@@ -1,6 +1,6 @@
 // What the backups so far have of one shard, for the next one to build on.
 //
-// Holds all keys of the shard in memory, with a hash of each value.
+// Holds the unexpired keys of the shard in memory, with a hash of each value.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_BACKUP_EARLIER_STATE_H_
@@ -36,12 +36,18 @@ class EarlierState {
   uint64_t lsn() const { return lsn_; }
   // Returns nullptr unless the key had this version.
   const Key* Find(const std::string& key, uint64_t version) const;
+  // Returns true if Find may miss this version because it has expired. The
+  // cluster has another clock, and may still have the key.
+  bool MayHaveExpired(uint64_t version) const {
+    return version <= newest_expired_version_;
+  }
   // The highest version of all keys; 0: there is no key.
   uint64_t newest_version() const { return newest_version_; }
 
  private:
   uint64_t lsn_ = 0;
   uint64_t newest_version_ = 0;
+  uint64_t newest_expired_version_ = 0;
   absl::flat_hash_map<std::string, Key> keys_;
 };
 

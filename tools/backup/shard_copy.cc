@@ -141,12 +141,12 @@ absl::Status ShardCopy::CopyAll() {
 
 absl::Status ShardCopy::ReadValue(ListedKey listed) {
   if (options_.trusts_versions && listed.version < earlier_lsn()) {
-    if (options_.earlier->Find(listed.key, listed.version) == nullptr) {
-      return Forked();
+    if (options_.earlier->Find(listed.key, listed.version) != nullptr) {
+      return output_->Write({.kind = EntryKind::kUnchanged,
+                             .version = listed.version,
+                             .key = std::move(listed.key)});
     }
-    return output_->Write({.kind = EntryKind::kUnchanged,
-                           .version = listed.version,
-                           .key = std::move(listed.key)});
+    if (!options_.earlier->MayHaveExpired(listed.version)) return Forked();
   }
   const uint64_t bytes = listed.value_bytes;
   while (
@@ -183,6 +183,10 @@ absl::Status ShardCopy::WriteValue(Entry entry) {
   if (entry.version < earlier_lsn()) {
     const EarlierState::Key* known =
         options_.earlier->Find(entry.key, entry.version);
+    if (known == nullptr && entry.expires_ms != 0 &&
+        options_.earlier->MayHaveExpired(entry.version)) {
+      return output_->Write(entry);
+    }
     if (known == nullptr || !known->HasValue(entry.value)) return Forked();
     if (std::abs(known->expires_ms - entry.expires_ms) <= kExpiryToleranceMs) {
       entry.kind = EntryKind::kUnchanged;
