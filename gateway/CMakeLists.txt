@@ -7,13 +7,13 @@ whale_library(whale_collection SOURCES collection.cc DEPS whale_common absl::fla
 whale_library(whale_gateway_commands
   SOURCES arguments.cc call.cc database.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
-          script_cache.cc session.cc stats.cc transaction.cc words.cc
+          script_cache.cc session.cc slow_log.cc stats.cc transaction.cc words.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
           exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc
           lua/redis_library.cc lua/sandbox.cc
           commands/bitmaps.cc commands/connection.cc commands/copies.cc commands/counters.cc commands/fanout.cc
-          commands/info.cc commands/introspection.cc commands/keys.cc commands/lifetimes.cc
+          commands/diagnostics.cc commands/info.cc commands/introspection.cc commands/keys.cc commands/lifetimes.cc
           commands/listing.cc commands/missing_types.cc commands/scripts.cc commands/several_keys.cc
           commands/collections.cc commands/hashes.cc commands/sets.cc commands/several_sets.cc
           commands/sort.cc commands/strings.cc commands/table.cc commands/transactions.cc
@@ -26,7 +26,7 @@ whale_library(whale_gateway
   DEPS whale_gateway_commands whale_client whale_control_rpc whale_fabric)
 
 whale_test(gateway_tests
-  SOURCES collections_test.cc commands_test.cc databases_test.cc groups_test.cc
+  SOURCES collections_test.cc commands_test.cc databases_test.cc diagnostics_test.cc groups_test.cc
           lua/pattern_trial_test.cc request_parser_test.cc scripts_test.cc
           overload_test.cc session_test.cc text_test.cc transactions_test.cc
   DEPS whale_gateway_commands)

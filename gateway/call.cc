@@ -89,6 +89,10 @@ void Call::OnKeyFound(std::string_view key) {
 
 void Call::Finish() {
   if (draft_ != nullptr) return;
+  const int64_t now_ns = session_->stats().now_ns();
+  if (now_ns - state_.ready_ns >= facts().slow_ns) [[unlikely]] {
+    facts().slow_log.Add(*this, now_ns);
+  }
   step_.reset();
   session_->OnFinished(*this);
 }
@@ -214,6 +218,7 @@ void Call::Recycle() {
   state_.is_exclusive = state_.is_queued = state_.has_run = state_.is_admitted =
       state_.is_large_write = state_.is_finished = false;
   state_.timed_for = 0;
+  state_.written_key = nullptr;
 }
 
 }  // namespace whale::gateway

@@ -55,6 +55,8 @@ class Call {
     int64_t started_ns = 0;
     // By Stats::now_ns. Until then, calls of its own client held it back.
     int64_t ready_ns = 0;
+    // For the slow log, while a direct write is being finished.
+    const std::string* written_key = nullptr;
     size_t argument_bytes = 0;
     size_t held_bytes = 0;  // by Hold
   };
@@ -76,6 +78,7 @@ class Call {
     return state_.arguments;
   }
   void KeepArguments();
+  bool has_kept_arguments() const { return has_kept_; }
   // Returns true if argument `i` is this word, in any case.
   bool Is(size_t i, std::string_view word) const;
 

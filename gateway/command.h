@@ -78,6 +78,7 @@ std::span<const Command> BitmapCommands();
 std::span<const Command> ConnectionCommands();
 std::span<const Command> CopyCommands();
 std::span<const Command> CounterCommands();
+std::span<const Command> DiagnosticCommands();
 std::span<const Command> HashCommands();
 std::span<const Command> InfoCommands();
 std::span<const Command> IntrospectionCommands();
@@ -91,6 +92,8 @@ std::span<const Command> SeveralSetsCommands();
 std::span<const Command> SortCommands();
 std::span<const Command> StringCommands();
 std::span<const Command> TransactionCommands();
+
+void RunClientList(Call& call);
 
 // All of them.
 std::span<const Command* const> Commands();

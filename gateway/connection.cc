@@ -59,6 +59,14 @@ void Connection::Authenticate(
   });
 }
 
+bool Connection::HasValidToken() const {
+  return account_ != nullptr && worker_->IsValid(*account_);
+}
+
+void Connection::ListClients(ClientsDone done) {
+  worker_->ListClients(std::move(done));
+}
+
 void Connection::RunAside(absl::AnyInvocable<void()> job,
                           absl::AnyInvocable<void()> done) {
   worker_->RunAside(std::move(job), std::move(done));

@@ -45,6 +45,7 @@ class Connection final : public Session::Host {
   // The client was told everything, and need only close.
   bool is_leaving() const { return is_leaving_; }
   size_t held_bytes() const { return session_.held_bytes() + sending_.size(); }
+  std::string Describe() const { return session_.Describe(); }
 
   bool is_listed = false;    // for Worker
   bool is_delayed = false;   // for Worker
@@ -53,6 +54,8 @@ class Connection final : public Session::Host {
   Facts& facts() override;
   Stats& stats() override;
   void OnProgress() override;
+  bool HasValidToken() const override;
+  void ListClients(ClientsDone done) override;
   void Authenticate(
       std::string token,
       absl::AnyInvocable<void(absl::StatusOr<Database*>)> done) override;

@@ -15,6 +15,7 @@
 
 #include "absl/time/time.h"
 #include "gateway/script_cache.h"
+#include "gateway/slow_log.h"
 #include "gateway/stats.h"
 
 namespace whale::gateway {
@@ -65,6 +66,7 @@ struct Facts {
   absl::Duration max_losing_time = absl::Seconds(5);
   // TTLs are told by this machine's clock if the cluster's is so little behind.
   absl::Duration max_clock_lag = absl::Milliseconds(10);
+  int64_t slow_ns = INT64_MAX;  // commands that take so long enter `slow_log`
   Logger log = [](Severity, std::string_view, const std::string&) {};
 
   std::atomic<uint64_t> clients = 0;
@@ -77,6 +79,7 @@ struct Facts {
   std::atomic<int64_t> count_pauses_until_s = 0;
   std::vector<Stats> stats;  // one for each thread
   ScriptCache scripts;
+  SlowLog slow_log;
 };
 
 }  // namespace whale::gateway

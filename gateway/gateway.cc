@@ -79,6 +79,7 @@ class GatewayImpl final : public Gateway {
     facts_.script_timeout = options.script_timeout;
     facts_.max_wait_ns = absl::ToInt64Nanoseconds(
         std::min(options.cluster.timeout, absl::Hours(24 * 365)));
+    facts_.slow_ns = absl::ToInt64Nanoseconds(options.slowlog_threshold);
     if (options.log) facts_.log = options.log;
   }
 
@@ -135,7 +136,8 @@ class GatewayImpl final : public Gateway {
           Worker::Shared{.facts = &facts_,
                          .stats = &facts_.stats[i],
                          .opener = opener_.get(),
-                         .monitor = &monitor_},
+                         .monitor = &monitor_,
+                         .workers = &workers_},
           needs_token ? nullptr : *std::move(client), has_tokens_));
       if (!needs_token) monitor_.Watch(options_.cluster.token);
     }

@@ -33,6 +33,7 @@ struct GatewayOptions {
   bool allow_flush = false;          // FLUSHALL and FLUSHDB
   bool refuses_cross_group = false;  // commands that would not be atomic
   absl::Duration script_timeout = absl::Seconds(1);  // of CPU time
+  absl::Duration slowlog_threshold = absl::Milliseconds(100);
   bool keeps_writes_apart = false;
   Logger log;            // may be empty
   WorkerOptions worker;  // `buffer_bytes` is for all workers together

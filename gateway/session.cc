@@ -93,6 +93,8 @@ void Session::Run() {
   }
   is_running_ = false;
   if (started > 0) {
+    commands_ += started;
+    active_ns_ = stats_->now_ns();
     facts().commands.fetch_add(started, std::memory_order_relaxed);
   }
 }
@@ -335,6 +337,23 @@ void Session::Authenticate(std::string token,
 bool Session::AdmitCrossGroup(Call& call) {
   return std::exchange(call.state().is_admitted, true) ||
          facts_->AdmitCrossGroup(call.command().name);
+}
+
+std::string Session::Describe() const {
+  const auto seconds_since = [this](int64_t ns) {
+    return (stats_->now_ns() - ns) / 1'000'000'000;
+  };
+  const char* const flags = is_over_                    ? "c"
+                            : transaction_.is_queuing() ? "x"
+                                                        : "N";
+  return absl::StrCat(
+      "id=", id_, " addr=", address_, " name=", name,
+      " age=", seconds_since(connected_ns_),
+      " idle=", seconds_since(active_ns_), " flags=", flags, " db=", selected_,
+      " tot-mem=", held_bytes(), " cmd=",
+      std::string(last_command_ == nullptr ? "NULL" : last_command_->name),
+      " resp=", protocol_version, " tot-cmds=", commands_,
+      " running=", replies_.running(), "\n");
 }
 
 void Session::Reset() {

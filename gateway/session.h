@@ -48,6 +48,12 @@ class Session {
     virtual void Authenticate(
         std::string token,
         absl::AnyInvocable<void(absl::StatusOr<Database*>)> done) = 0;
+    // Returns false once the coordinator refuses the client's token.
+    virtual bool HasValidToken() const { return true; }
+    // Gives `done` the Describe of all sessions that the host knows of, now or
+    // later.
+    using ClientsDone = absl::AnyInvocable<void(const std::string&)>;
+    virtual void ListClients(ClientsDone done) { done(""); }
     // Runs `job` where it holds up no other session, and then `done` on the
     // session's thread.
     virtual void RunAside(absl::AnyInvocable<void()> job,
@@ -87,7 +93,11 @@ class Session {
            transaction_.held_bytes();
   }
 
+  // Its line in CLIENT LIST.
+  std::string Describe() const;
+
   // --- For commands ---
+  Host& host() { return *host_; }
   Facts& facts() { return *facts_; }
   Stats& stats() { return *stats_; }
   uint64_t id() const { return id_; }
@@ -168,6 +178,10 @@ class Session {
   // Clients repeat their commands. The name is as they have sent it.
   std::string last_name_;
   const Command* last_command_ = nullptr;
+
+  const int64_t connected_ns_ = stats_->now_ns();
+  int64_t active_ns_ = connected_ns_;  // when a command last started
+  uint64_t commands_ = 0;
 
   bool is_running_ = false;  // Run is on the stack
   bool is_over_ = false;

@@ -33,6 +33,7 @@ Worker::Worker(const WorkerOptions& options, const Shared& shared,
       stats_(shared.stats),
       opener_(shared.opener),
       monitor_(shared.monitor),
+      workers_(*shared.workers),
       has_tokens_(has_tokens),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
@@ -146,6 +147,19 @@ absl::StatusOr<Account*> Worker::AccountOf(
   absl::StatusOr<Account*> account = accounts_.Add(token, *std::move(client));
   if (account.ok()) Watch(**account);
   return account;
+}
+
+void Worker::ListClients(Session::Host::ClientsDone done, size_t next,
+                         std::string lines) {
+  Worker* const worker = next < workers_.size() ? workers_[next].get() : this;
+  worker->Post([this, worker, next, done = std::move(done),
+                lines = std::move(lines)]() mutable {
+    if (next == workers_.size()) return done(lines);
+    for (const auto& [connection, owner] : worker->connections_) {
+      lines += connection->Describe();
+    }
+    ListClients(std::move(done), next + 1, std::move(lines));
+  });
 }
 
 void Worker::RunAside(absl::AnyInvocable<void()> job,

@@ -55,6 +55,8 @@ class Worker {
     Stats* stats;  // this worker's
     Opener* opener;
     Monitor* monitor;
+    // Complete before the first client is admitted.
+    const std::vector<std::unique_ptr<Worker>>* workers;
   };
   // `client`: with the gateway's own rights; null: it has none.
   Worker(const WorkerOptions& options, const Shared& shared,
@@ -84,6 +86,12 @@ class Worker {
   void Authenticate(const std::string& token,
                     absl::AnyInvocable<void(absl::StatusOr<Account*>)> done);
   // See Session::Host.
+  bool IsValid(const Account& account) const {
+    return account.token.empty() || monitor_->IsValid(account.token);
+  }
+  // `lines`: those of the workers before number `next`.
+  void ListClients(Session::Host::ClientsDone done, size_t next = 0,
+                   std::string lines = "");
   void RunAside(absl::AnyInvocable<void()> job,
                 absl::AnyInvocable<void()> done);
 
@@ -110,6 +118,7 @@ class Worker {
   Stats* const stats_;
   Opener* const opener_;
   Monitor* const monitor_;
+  const std::vector<std::unique_ptr<Worker>>& workers_;
   const bool has_tokens_;
   const FileDescriptor epoll_;
   const FileDescriptor wake_;  // eventfd

@@ -137,6 +137,7 @@ void RunAuth(Call& call) {
 // ---------------------------------------------------------------------- CLIENT
 
 void RunClient(Call& call) {
+  if (call.Is(1, "list")) return RunClientList(call);
   Session& session = call.session();
   if (call.Is(1, "setinfo") && call.size() == 4) {
     call.reply().Ok();
@@ -160,7 +161,7 @@ void RunClient(Call& call) {
   } else {
     return call.FinishWithError(absl::StrCat(
         "ERR unknown subcommand '", std::string(call[1].substr(0, 128)),
-        "'. Try CLIENT SETINFO, SETNAME, GETNAME, ID or INFO."));
+        "'. Try CLIENT SETINFO, SETNAME, GETNAME, ID, INFO or LIST."));
   }
   call.Finish();
 }

@@ -42,7 +42,7 @@ constexpr std::string_view kOtherMissing =
     "bitpos cluster debug dump failover fcall fcall_ro "
     "lastsave latency lcs lolwut migrate module monitor move object psync "
     "readonly readwrite replconf replicaof restore role save shutdown slaveof "
-    "slowlog swapdb sync ";
+    "swapdb sync ";
 
 // Returns the name as the lists have it, or what no list has.
 std::string ListedName(std::string_view name) {

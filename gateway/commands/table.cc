@@ -17,7 +17,7 @@ std::vector<Command> AllCommands() {
   std::vector<Command> all;
   for (const std::span<const Command> group :
        {BitmapCommands(), ConnectionCommands(), CopyCommands(),
-        CounterCommands(), HashCommands(), InfoCommands(),
+        CounterCommands(), DiagnosticCommands(), HashCommands(), InfoCommands(),
         IntrospectionCommands(), KeyCommands(), LifetimeCommands(),
         ListingCommands(), ScriptCommands(), SetCommands(),
         SeveralKeysCommands(), SeveralSetsCommands(), SortCommands(),

@@ -183,6 +183,7 @@ void Executor::OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result) {
 void Executor::FinishDirect(KeyQueue* queue, const absl::Status& status) {
   for (ptrdiff_t i = 0; i < queue->taken; ++i) {
     Call& call = *queue->waiters[i].call;
+    call.state().written_key = &queue->key;
     status.ok() ? call.Finish() : call.FinishWithError(status);
   }
   queue->DropTaken();

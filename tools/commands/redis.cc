@@ -94,6 +94,8 @@ void RegisterRedis(Program& program) {
   options.AddDuration(
       "script-timeout", &gateway.script_timeout,
       "CPU time after which a Lua script is ended, with nothing written");
+  options.AddDuration("slowlog-threshold", &gateway.slowlog_threshold,
+                      "SLOWLOG records commands that take at least this long");
   options.AddHost("metrics-host", &flags->metrics.host, "address of /metrics");
   options.AddCount("metrics-port", &flags->metrics.port,
                    "port of /metrics; 0: none");
