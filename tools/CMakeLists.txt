@@ -50,7 +50,7 @@ whale_library(whale_stream_commands
 whale_library(whale_bulk_commands
   SOURCES commands/backup.cc commands/bench_persist.cc commands/dump.cc commands/dump_cluster.cc commands/dump_pools.cc
           commands/list.cc commands/log.cc commands/persist_senders.cc commands/restore.cc
-          commands/scan.cc commands/volume.cc
+          commands/delete_prefix.cc commands/key_selection.cc commands/scan.cc commands/usage.cc commands/volume.cc
   DEPS whale_tools whale_bench_cluster)
 
 # A library, so that a test can run the commands as the next release would.

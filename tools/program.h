@@ -104,6 +104,7 @@ void RegisterRedis(Program& program);
 void RegisterServe(Program& program);
 void RegisterStatus(Program& program);
 void RegisterTtl(Program& program);
+void RegisterUsage(Program& program);
 void RegisterVm(Program& program);
 void RegisterVolume(Program& program);
 void RegisterVolumeRun(Program& program);

@@ -18,6 +18,7 @@ int RunWhale(int argc, char** argv) {
   RegisterTtl(program);
   RegisterList(program);
   RegisterScan(program);
+  RegisterUsage(program);
   RegisterWatch(program);
   program.BeginTopic("Commands for operators");
   RegisterStatus(program);
