@@ -37,7 +37,8 @@ export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
   fuzzers failover links network kubernetes crossing upgrade soak redis)
-readonly LAST_RELEASE=7ad75a8c RELEASE_OF_VERSION_12=fcaa507c RELEASE_OF_VERSION_11=d7ee058
+# Of versions 14, 13, 12 and 11.
+readonly RELEASES=(47ab039a 7ad75a8c fcaa507c d7ee058)
 
 run_tests() {
   tests/run.sh
@@ -140,7 +141,7 @@ build_release() { # commit
 run_upgrade() {
   local commit old
   deploy/build.sh --tests
-  for commit in "$LAST_RELEASE" "$RELEASE_OF_VERSION_12" "$RELEASE_OF_VERSION_11"; do
+  for commit in "${RELEASES[@]}"; do
     old=${OLD_WHALE:-$(build_release "$commit")}
     tests/releases/rolling_upgrade.py "$old" build/release/tools/whale
     # Version 11 has no volumes.

@@ -193,6 +193,9 @@ class SamplesTest(unittest.TestCase):
     def test_format13_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(13)
 
+    def test_format14_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(14)
+
     def serve_raise_and_restore(self, version):
         name = f"format{version}"
         cluster = self.unpack(name)
@@ -223,6 +226,9 @@ class SamplesTest(unittest.TestCase):
 
     def test_format13_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format13-crash")
+
+    def test_format14_is_served_after_failovers_cleaning_and_a_crash(self):
+        self.serve_and_restore("format14-crash")
 
     def serve_and_restore(self, sample):
         backups = self.serve(sample, shards=1)
