@@ -1,5 +1,11 @@
 cmake_minimum_required(VERSION 3.25)
-project(whale VERSION 0.1.0 LANGUAGES CXX DESCRIPTION "Chain-replicated, log-structured key-value store for RDMA and persistent memory")
+
+set(version_header ${CMAKE_CURRENT_SOURCE_DIR}/client/include/whale/version.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${version_header})
+file(STRINGS ${version_header} whale_release REGEX "^#define WHALE_VERSION_(MAJOR|MINOR|PATCH) ")
+list(TRANSFORM whale_release REPLACE ".* " "")
+list(JOIN whale_release . whale_release)
+project(whale VERSION ${whale_release} LANGUAGES CXX DESCRIPTION "Chain-replicated, log-structured key-value store for RDMA and persistent memory")
 
 # What peers may see of each other's memory is reasoned from x86's order of stores
 # (docs/internals/memory_model.md).

@@ -31,7 +31,8 @@ set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/whale)
 install(EXPORT whaleTargets NAMESPACE whale:: DESTINATION ${package_dir})
 configure_package_config_file(whaleConfig.cmake.in ${CMAKE_CURRENT_BINARY_DIR}/whaleConfig.cmake
   INSTALL_DESTINATION ${package_dir})
+# The SDK only grows, so it suits programs that ask for an earlier release.
 write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/whaleConfigVersion.cmake
-  COMPATIBILITY SameMinorVersion)
+  COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/whaleConfig.cmake
   ${CMAKE_CURRENT_BINARY_DIR}/whaleConfigVersion.cmake DESTINATION ${package_dir})
