@@ -2,6 +2,7 @@
 # Installs missing packages and builds the release.
 #
 #   deploy/build.sh          builds the program `whale`
+#   deploy/build.sh --sdk    also the libraries for C++, C and Python: all that is installed
 #   deploy/build.sh --tests  builds what the tests need
 #   deploy/build.sh --all    builds everything: also SDK, tests and benchmarks
 set -euo pipefail
@@ -10,10 +11,11 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Rough processor minutes of a build without caches.
 case "${1-}" in
   "") targets=(whale) minutes=10 ;;
+  --sdk) targets=(whale whale_client whale_volume whale_c) minutes=11 ;;
   --tests) targets=(tested) minutes=16 ;;
   --all) targets=(all) minutes=19 ;;
   *)
-    echo "usage: $0 [--tests | --all]" >&2
+    echo "usage: $0 [--sdk | --tests | --all]" >&2
     exit 2
     ;;
 esac

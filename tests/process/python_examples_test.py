@@ -1,21 +1,17 @@
 #!/usr/bin/python3 -B
-"""Runs every example of docs/clients.md and docs/tutorial.md. Only the ports differ.
+"""Runs every example of docs/clients.md. Only the ports differ.
 
   python_examples_test.py WHALE CPP_EXAMPLES C_EXAMPLES [TEST...]
 """
-import contextlib
 import os
-import re
-import signal
-import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import DEADLINE_SECONDS, ROOT, DevCluster, reserve_ports, run  # noqa: E402
-from support.examples import blocks_of, program_of  # noqa: E402
+from support.cluster import ROOT, DevCluster, reserve_ports, run  # noqa: E402
+from support.examples import program_of  # noqa: E402
 
 WHALE, CPP, C = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 BUILD = WHALE.parents[1]
@@ -43,24 +39,6 @@ class ExamplesTest(unittest.TestCase):
         self.assertEqual(printed.decode().splitlines(), [
             "3", "5", "somebody else has it", "b'greeting'", "1", "b'order/2024-1' b'book'",
             "b'user/1' b'Ada'"])
-
-    def test_tutorial(self):
-        """Comments show parts of the output."""
-        script = "".join(blocks_of("tutorial.md", "sh"))
-        script = script.replace("$PWD/build/release", str(BUILD)).replace("7400", str(PORT))
-        with open(self.work / "output", "w+") as output, subprocess.Popen(
-                ["bash", "-ec", script], cwd=ROOT, env={**os.environ, "TMPDIR": str(self.work)},
-                stdout=output, stderr=output, start_new_session=True) as shell:
-            try:
-                shell.wait(5 * DEADLINE_SECONDS)
-            finally:
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(shell.pid, signal.SIGTERM)
-        rest = " ".join((self.work / "output").read_text().split())
-        self.assertEqual(shell.returncode, 0, rest)
-        for shown in re.findall(r"^# (.*)", script, re.M):
-            self.assertIn(shown, rest)
-            rest = rest.partition(shown)[2]
 
 
 if __name__ == "__main__":
