@@ -38,6 +38,8 @@ if(WHALE_BUILD_BENCH)
   whale_program(whale_blocking_threads SOURCES threads/main.cc
                 DEPS whale_bench_peers whale_client CLI11::CLI11)
 
+  add_subdirectory(deployed)
+
   # What shared memory and TCP allow.
   pkg_check_modules(LIBPMEM REQUIRED IMPORTED_TARGET libpmem)
   whale_library(whale_bench_floor

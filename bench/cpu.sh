@@ -6,7 +6,7 @@
 #   bench/cpu.sh PROGRAM [--write] [--percent N] BUILD_DIRECTORY
 #
 #   PROGRAM      such as valkey-server
-#   --write      also puts the tables into docs/performance.md
+#   --write      also puts the table of reads into docs/performance.md
 #   --percent N  only this share of the operations; below 20 also of the repetitions
 set -euo pipefail
 # shellcheck source=bench/beside_peer.sh
@@ -77,7 +77,7 @@ cpu_row() { # TITLE
   start_peer
   cpu_row "$(redis_title "$peer"), puts with \`WAIT 2\`"
 } >"$work/cpu"
-publish "$work/cpu" docs/performance.md cpu
+cat "$work/cpu"
 
 {
   echo '| gets | one at a time, µs | 32 in flight, k/s |'

@@ -1,0 +1,25 @@
+# What run.py needs besides `whale`.
+find_package(OpenSSL REQUIRED COMPONENTS SSL)
+
+whale_library(whale_bench_schedule SOURCES driver/schedule.cc DEPS whale_bench_ycsb)
+whale_test(bench_schedule_test SOURCES driver/schedule_test.cc DEPS whale_bench_schedule)
+
+# Valkey cannot preload a library with a sanitizer.
+if(WHALE_SANITIZE)
+  return()
+endif()
+
+whale_program(whale_deployed_driver
+  SOURCES driver/etcd_connection.cc driver/floor.cc driver/load.cc driver/main.cc
+          driver/resp_connection.cc driver/sdk_connection.cc driver/tls_stream.cc
+  DEPS whale_bench_schedule whale_client whale_proto_grpc OpenSSL::SSL)
+add_library(whale_no_delay MODULE no_delay.cc)
+target_link_options(whale_no_delay PRIVATE -Wl,--as-needed)
+add_dependencies(whale_deployed_driver whale_no_delay)
+
+if(WHALE_BUILD_TESTS)
+  add_dependencies(tested whale_deployed_driver)
+  add_test(NAME bench_deployed_test
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/deployed_test.py ${PROJECT_BINARY_DIR})
+  set_tests_properties(bench_deployed_test PROPERTIES LABELS process TIMEOUT 1200)
+endif()
