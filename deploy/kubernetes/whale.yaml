@@ -9,6 +9,12 @@
 #   kubectl exec whale-1 -- whale status
 #
 # Replace the image `whale` by the name under which your registry has it.
+#
+# Prefer the Helm chart (docs/kubernetes.md). This cluster serves only its own namespace, its
+# restarts wait for DNS, and an etcd member that loses its volume must be replaced by hand.
+# To add server 4, set the replicas of the StatefulSet `whale` to 4, and run
+# `whale admin add-server 4`. To upgrade, use `kubectl set image` on that StatefulSet, then on
+# both containers of `whale-coordinator`; `kubectl rollout undo` rolls back.
 apiVersion: v1
 kind: Service
 metadata:
