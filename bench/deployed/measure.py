@@ -13,6 +13,7 @@ RECORD_OVERHEAD_BYTES = 56 + 14  # header and key
 MIN_CLEANING, MAX_FRESH_CLEANING = 0.01, 0.05
 MAX_RUNS = 3  # of one rate, until the cleaner has worked
 SATURATED_CYCLES = 3  # free segments would carry a shorter burst
+MAX_CATCH_UP_REPORTS = 10  # a longer backlog counts against Whale
 FILL_TOLERANCE = 0.02
 WARM_UP_PUTS = 30  # per client, which connects to a server when it first needs it
 
@@ -50,12 +51,11 @@ def fill_pools(store: Whale) -> None:
 def age_pools(store: Whale) -> None:
     """Overwrites the pools' size at random, and lets the cleaner catch up."""
     store.put((store.conditions.pool_mib << 20) // record_bytes(store))
-
-    def cleaner_is_idle() -> bool:
+    for _ in range(MAX_CATCH_UP_REPORTS):
         before = copied_bytes(store)
         store.refresh_metrics()
-        return copied_bytes(store) == before
-    store.processes.wait_for("the cleaner to catch up", cleaner_is_idle)
+        if copied_bytes(store) == before:
+            break
 
 
 def timed_run(store: Store, operation: str, rate: int, seconds: float, count: int = 1) -> Run:
@@ -102,7 +102,7 @@ def steps(setup: Setup, conditions: Conditions) -> list[tuple[str, int, float]]:
             ("put", SATURATED, seconds)]
 
 
-def measure_round(setup: Setup, conditions: Conditions, host: Host,
+def measure_round(setup: Setup, conditions: Conditions, host: Host, say: Callable[[str], None],
                   on_run: Callable[[Run], None]) -> tuple[str, list[Run]]:
     """Returns the system's version, and the runs."""
     with Processes(host.disk if setup.group == DISK else processes.MEMORY) as running:
@@ -111,7 +111,9 @@ def measure_round(setup: Setup, conditions: Conditions, host: Host,
         whale = store if isinstance(store, Whale) else None
         if whale:
             if setup.cleaned:
+                say("  filling the pools")
                 fill_pools(whale)
+                say(f"  overwriting {whale.keys:,} keys")
                 age_pools(whale)
             whale.wait_until_healthy()
             epochs = whale.metric("whale_shard_epoch")

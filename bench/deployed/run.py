@@ -86,7 +86,7 @@ def measure_all(names: list[str], results: Results, host: Host,
                 break
             say(f"{name} ({place} of {len(sequence)})")
             try:
-                version, runs = measure_round(SETUPS[name], results.conditions, host, show)
+                version, runs = measure_round(SETUPS[name], results.conditions, host, say, show)
             except (Failure, OSError) as error:
                 say(f"{name} failed: {error}")
                 continue
