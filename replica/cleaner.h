@@ -5,6 +5,8 @@
 // the slots are free then. Nothing is sent, no version and no LSN changes:
 // where a settled record lies is each replica's own business.
 //
+// cleaner.cc has the turns and reads slots. Each job has a file cleaner_*.cc.
+//
 // Thread-safety: none. Work is done in small steps, a few for each turn of the
 // server. Pure but for the pool's memory.
 #ifndef WHALE_REPLICA_CLEANER_H_
@@ -155,6 +157,11 @@ class Cleaner {
     uint64_t hash;
   };
   static constexpr size_t kGroup = 16;
+  // Dead records are read much faster than live ones are copied.
+  static constexpr int kGroupsPerTurn = 32;
+  // Dead records are marked once tombstones that cannot go take up this part of
+  // the pool.
+  static constexpr uint64_t kMostStuckTombstones = 64;
 
   // Marks or gathers a little, if there is anything to gain.
   bool Clean(absl::FunctionRef<void()> save_committed);

@@ -1,0 +1,192 @@
+// The cleaner empties a slot: it chooses one, and copies its live records.
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <vector>
+
+#include "common/planted_bug.h"
+#include "common/prefetch.h"
+#include "common/rare_branch.h"
+#include "logstore/missing.h"
+#include "replica/cleaner.h"
+#include "replica/replica_state.h"
+#include "replica/sorted_copy.h"
+
+namespace whale::replica {
+namespace {
+
+using logstore::RecordHeader;
+using logstore::RecordType;
+using logstore::SettledLog;
+
+// Emptying a fuller slot wins nothing.
+constexpr double kMostLive = 0.97;
+
+}  // namespace
+
+Cleaner::Oldest Cleaner::FindOldest() const {
+  Oldest oldest;
+  for (const SettledLog::Slot& slot : state_->settled.slots()) {
+    oldest.second =
+        std::min(oldest.second, std::max(oldest.first, slot.clean_since));
+    oldest.first = std::min(oldest.first, slot.clean_since);
+  }
+  return oldest;
+}
+
+bool Cleaner::ChooseVictim() {
+  const std::vector<SettledLog::Slot>& slots = state_->settled.slots();
+  const Oldest oldest = FindOldest();
+  const double capacity = static_cast<double>(SlotCapacity());
+  const SettledLog::Slot* best = nullptr;
+  double best_score = 0;
+  const bool only_for_tombstones = !IsShortOfRoom();
+  for (const SettledLog::Slot& slot : slots) {
+    const logstore::LiveBytes::Use use = state_->live.Of(slot.slot);
+    // The tombstones of a slot hide records in other slots only.
+    const bool tombstones_go =
+        !state_->filling && slot.newest < oldest.OfOthers(slot);
+    const uint64_t needed = use.live - (tombstones_go ? use.tombstones : 0);
+    const double share = static_cast<double>(needed) / capacity;
+    if (share > kMostLive) continue;
+    // While there is room, a slot must not cost more copies than it has
+    // tombstones.
+    if (only_for_tombstones && needed >= use.tombstones) continue;
+    // Cost and benefit as in LFS (Rosenblum and Ousterhout, TOCS 1992). Old
+    // records tend to stay, so the room that they leave stays useful for
+    // longer.
+    const double age =
+        static_cast<double>(state_->backup_log.announced() - slot.newest) + 1;
+    const double score = (1 - share) / (1 + share) * std::sqrt(age);
+    if (score > best_score) {
+      best = &slot;
+      best_score = score;
+    }
+  }
+  if (best == nullptr) {
+    tombstones_stay_until_ =
+        state_->backup_log.announced() + state_->log.segment_bytes() / 8;
+    return false;
+  }
+  victim_ = Scan{.slot = *best};
+  clean_since_ = state_->settled.CleanSince(best->slot);
+  return true;
+}
+
+void Cleaner::Gather(uint64_t most_bytes,
+                     absl::FunctionRef<void()> save_committed) {
+  const uint64_t until = counters_.copied_bytes + most_bytes;
+  for (int i = 0; i < kGroupsPerTurn && counters_.copied_bytes < until; ++i) {
+    Scan next = *victim_;
+    const std::span<const Entry> group =
+        ReadGroup(&next, until - counters_.copied_bytes);
+    if (damage_) break;
+    if (group.empty()) {
+      FinishVictim(save_committed);
+      return;
+    }
+    // Records that were moved before the slots ran out are not live here any
+    // more.
+    if (!GatherGroup(group)) break;
+    victim_ = next;
+  }
+  if (!Planted(PlantedBug::kCopiesNotPublished)) state_->settled.Publish();
+}
+
+// The value of a live record is fetched while the record before it is copied.
+bool Cleaner::GatherGroup(std::span<const Entry> group) {
+  const Entry* fetched = nullptr;
+  for (const Entry& entry : group) {
+    if (!IsLive(entry)) continue;
+    PrefetchForRead(entry.record, logstore::OwnBytes(*entry.record));
+    if (fetched != nullptr && !GatherLive(*fetched)) return false;
+    fetched = &entry;
+  }
+  return fetched == nullptr || GatherLive(*fetched);
+}
+
+bool Cleaner::GatherLive(const Entry& entry) {
+  const RecordHeader& record = *entry.record;
+  state_->expired_keys.Retire(record);
+  if (logstore::IsTombstone(record) && MayDrop(entry)) {
+    state_->live.Remove(record);
+    state_->index.Replace(entry.hash, &record, nullptr);
+    if (state_->sorted != nullptr) state_->sorted->OnDropped(record);
+    ++counters_.dropped_tombstones;
+    RareBranch<"clean: a tombstone is dropped">();
+    return true;
+  }
+  bool damaged = false;
+  const RecordHeader* copy = CopyOf(record, &damaged);
+  if (copy == nullptr) return false;
+  if (damaged) {
+    damage_ = Lsn(record.lsn);
+    return false;
+  }
+  counters_.copied_bytes += logstore::OwnBytes(*copy);
+  state_->live.Add(*copy);
+  state_->live.Remove(record);
+  Moved(entry, *copy);
+  return true;
+}
+
+const RecordHeader* Cleaner::CopyOf(const RecordHeader& record, bool* damaged) {
+  const Lsn applied = state_->Applied();
+  const bool expired =
+      logstore::IsKeyed(record) && (record.flags & logstore::kFlagExpired) != 0;
+  // A damaged one is copied with its bytes, so that the caller finds out.
+  if (!expired || logstore::ChecksumInPlace(reinterpret_cast<const std::byte*>(
+                      &record)) != record.checksum) {
+    return state_->settled.Append(record, applied, damaged);
+  }
+  alignas(RecordHeader) std::array<std::byte, logstore::kMaxTombstoneBytes>
+      room;
+  return state_->settled.Append(*logstore::TombstoneOf(record, room.data()),
+                                applied, damaged);
+}
+
+void Cleaner::Moved(const Entry& from, const RecordHeader& to) {
+  switch (to.type) {
+    case RecordType::kMissing:
+    case RecordType::kLost:
+      state_->missing.Move(*from.record, to);
+      return;
+    case RecordType::kTime:
+    case RecordType::kSessionNote:
+    case RecordType::kAnswerNote:
+      notes_[NoteKeyOf(to)] = &to;
+      return;
+    default:
+      state_->index.Replace(from.hash, from.record, &to);
+  }
+}
+
+void Cleaner::OnOthersMiss(std::span<const uint64_t> lsns, bool complete) {
+  if (complete) others_miss_.clear();
+  others_miss_.insert(lsns.begin(), lsns.end());
+}
+
+// An older put of the key may lie in another slot. A restart would find that
+// put and not the tombstone.
+bool Cleaner::MayDrop(const Entry& entry) const {
+  if (state_->filling && !Planted(PlantedBug::kFillingForgotten)) return false;
+  if (others_miss_.contains(entry.record->lsn)) return false;
+  const bool hides_nothing = Lsn(entry.record->lsn) < clean_since_ ||
+                             Planted(PlantedBug::kTombstoneTooEarly);
+  return hides_nothing && (!state_->missing.HasHash(entry.hash) ||
+                           Planted(PlantedBug::kMissingUncovered));
+}
+
+void Cleaner::FinishVictim(absl::FunctionRef<void()> save_committed) {
+  RareBranch<"clean: a slot is free again">();
+  if (!Planted(PlantedBug::kCopiesNotPublished)) state_->settled.Publish();
+  KeepOrder(save_committed);
+  state_->settled.Retire(victim_->slot.slot);
+  state_->live.Clear(victim_->slot.slot);
+  retired_.push_back(
+      {.slot = victim_->slot.slot, .readers = posted_, .at_ns = now_ns_});
+  victim_.reset();
+  ++counters_.freed_slots;
+}
+
+}  // namespace whale::replica

@@ -1,0 +1,146 @@
+// The cleaner's accounts: how full a shard is, and when it needs cleaning.
+#include <algorithm>
+
+#include "common/planted_bug.h"
+#include "replica/cleaner.h"
+#include "replica/replica_state.h"
+
+namespace whale::replica {
+namespace {
+
+using logstore::kCleanerSlots;
+using logstore::SettledLog;
+
+// Another replica counts as full for so long after the last such news.
+constexpr int64_t kHelpNs = 1'000'000'000;
+// Cleaning begins when only this part of the slots is free. Each slot that
+// stays free makes the others fuller, and fuller slots cost more to clean.
+constexpr uint32_t kLowWaterPart = 40;
+// Tombstones count as live data and have entries in the index. So they are
+// dropped once they take up this part of the pool, even if slots are free.
+constexpr uint64_t kMostTombstones = 32;
+
+}  // namespace
+
+uint32_t Cleaner::FreeSlots() const {
+  return state_->pool->free_slots(state_->shard) +
+         static_cast<uint32_t>(retired_.size());
+}
+
+uint32_t Cleaner::UsedSlots() const {
+  return state_->pool->quota(state_->shard) - FreeSlots();
+}
+
+uint32_t Cleaner::LowWater() const {
+  return kWriteSlots +
+         std::max(kCleanerSlots,
+                  state_->pool->quota(state_->shard) / kLowWaterPart);
+}
+
+bool Cleaner::IsScarce() const {
+  return FreeSlots() < kCleanerSlots + kWriteSlots;
+}
+
+bool Cleaner::NeedsRoom() const {
+  return IsShortOfRoom() || HasManyTombstones() || now_ns_ < helps_until_ns_;
+}
+
+void Cleaner::OnOtherReplicaIsFull() {
+  if (state_->live.total().expiring > 0) helps_until_ns_ = now_ns_ + kHelpNs;
+}
+
+bool Cleaner::HasManyTombstones() const {
+  return state_->live.total().tombstones > PoolBytes() / kMostTombstones &&
+         state_->backup_log.announced() >= tombstones_stay_until_;
+}
+
+// Only settled tombstones can be dropped.
+bool Cleaner::RunHasManyTombstones() const {
+  if (!HasManyTombstones()) return false;
+  uint64_t bytes = state_->live.total().tombstones;
+  for (const SettledLog::Slot& slot : state_->settled.slots()) {
+    bytes -= state_->live.Of(slot.slot).tombstones;
+  }
+  return bytes > PoolBytes() / kMostStuckTombstones;
+}
+
+// A fast writer needs slots while the freed ones rest. So some of these do not
+// count, as long as the pool is so empty that early cleaning copies little.
+bool Cleaner::IsShortOfRoom() const {
+  constexpr size_t kMaxResting = 8;
+  constexpr uint32_t kHalfFull = 500;
+  const size_t resting = !retired_.empty() && fullness() < kHalfFull
+                             ? std::min(retired_.size(), kMaxResting)
+                             : 0;
+  return FreeSlots() < LowWater() + resting || IsFullOfTombstones() ||
+         (state_->live.total().expiring > 0 && fullness() >= kMostForPuts);
+}
+
+bool Cleaner::IsAboveShare() const {
+  return share_ != 0 && state_->pool->quota(state_->shard) > share_;
+}
+
+// A replica that works has taken its write slots already. In a small share, it
+// never has so many more that are free.
+bool Cleaner::CanSpareSlot() const {
+  const bool must_shrink =
+      IsAboveShare() && !Planted(PlantedBug::kWriteSlotsTwice);
+  return state_->pool->free_slots(state_->shard) >=
+             kCleanerSlots + (must_shrink ? 1 : kWriteSlots) &&
+         state_->live.total().live <
+             (capacity() - SlotCapacity()) / 1000 * kMostToSpare;
+}
+
+bool Cleaner::MayMakeRoom() const {
+  return fullness() >= kMostForPuts &&
+         (state_->expired_keys.may_make_room() || IsFullOfTombstones());
+}
+
+bool Cleaner::IsFullOfTombstones() const {
+  const logstore::LiveBytes::Use& use = state_->live.total();
+  const uint64_t most = capacity() * kMostForPuts / 1000;
+  const uint64_t staying = 2 * PoolBytes() / kMostTombstones;
+  return use.live >= most && use.live - use.tombstones + staying < most;
+}
+
+uint64_t Cleaner::PoolBytes() const {
+  return uint64_t{state_->pool->quota(state_->shard)} *
+         state_->log.segment_bytes();
+}
+
+uint64_t Cleaner::SlotCapacity() const {
+  const uint64_t bytes = state_->log.segment_bytes();
+  const uint64_t waste = state_->settled.waste_bytes();
+  const logstore::LiveBytes& live = state_->live;
+  if (waste <= live.large_bytes()) return bytes - waste;
+  // A record wastes less than its own length, so a few large ones among many
+  // small ones say little about the other slots.
+  const uint64_t slots = std::max<uint64_t>(live.total().live / bytes, 1);
+  return bytes - std::min({bytes / 2, waste,
+                           live.large_bytes() + live.total().large / slots});
+}
+
+uint64_t Cleaner::CapacityOf(uint32_t slots) const {
+  const uint32_t overhead = kCleanerSlots + kWriteSlots;
+  return (slots > overhead ? slots - overhead : 1) * SlotCapacity();
+}
+
+uint64_t Cleaner::capacity() const {
+  return CapacityOf(state_->pool->quota(state_->shard));
+}
+
+uint64_t Cleaner::share_capacity() const {
+  return share_ == 0 ? 0 : CapacityOf(share_);
+}
+
+uint32_t Cleaner::fullness() const {
+  return static_cast<uint32_t>(state_->live.total().live * 1000 / capacity());
+}
+
+uint32_t Cleaner::fullness_of_share() const {
+  const uint64_t room =
+      share_ == 0 ? capacity() : std::min(capacity(), share_capacity());
+  return static_cast<uint32_t>(state_->live.total().live * 1000 / room);
+}
+
+}  // namespace whale::replica
