@@ -67,13 +67,6 @@ struct ClusterSetup {
   uint32_t ZoneOf(uint32_t server) const {
     return zones == 0 ? server : server % zones;
   }
-
-  // For a page of a scan, a list or the feed. A confirmed read takes two round
-  // trips of up to 300 ms, and a scan may need several. So those get the SDK's
-  // default.
-  int64_t PageTimeoutNs() const {
-    return (confirms_reads ? 5000 : 500) * kMillisecond;
-  }
 };
 
 control::CoreOptions CoordinatorOptions(const ClusterSetup& setup);

@@ -6,6 +6,7 @@
 
 #include "common/hash.h"
 #include "common/placement.h"
+#include "sim/network/page_timeout.h"
 
 namespace whale::sim {
 namespace {
@@ -34,7 +35,7 @@ void Follower::ReadNext() {
   const size_t shard = random_.Below(shards_.size());
   const client::FeedFollower::Read read = feeds_.NextRead(shard);
   client_->core()->ReadLog(
-      read.shard, read.from, most_bytes_, cluster_->setup().PageTimeoutNs(),
+      read.shard, read.from, most_bytes_, PageTimeoutNs(*cluster_),
       [this, shard, asked = workload_->Stamp(),
        alive = alive_](const client::OperationResult& result) {
         if (!*alive) return;

@@ -4,6 +4,7 @@
 
 #include "client/key_list.h"
 #include "sim/bank.h"
+#include "sim/network/page_timeout.h"
 #include "sim/updater.h"
 
 namespace whale::sim {
@@ -37,7 +38,7 @@ void Lister::AskForPage() {
   operation.type = client::OperationType::kList;
   operation.value = cursor_;
   operation.most_keys = random_.Below(8);  // 0: as many as fit
-  operation.timeout_ns = cluster_->setup().PageTimeoutNs();
+  operation.timeout_ns = PageTimeoutNs(*cluster_);
   client_->Submit(operation, [this, asked = workload_->Stamp(), alive = alive_](
                                  const client::OperationResult& result) {
     if (*alive) TakePage(asked, result);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/key_order.h"
+#include "sim/network/page_timeout.h"
 
 namespace whale::sim {
 
@@ -34,7 +35,7 @@ void Scanner::Ask() {
     client_ = cluster_->AddClient();
   }
   options_.limit = random_.Chance(0.3) ? 0 : 1 + random_.Below(8);
-  client_->core()->Scan(options_, cluster_->setup().PageTimeoutNs(),
+  client_->core()->Scan(options_, PageTimeoutNs(*cluster_),
                         [this, invoked = workload_->Stamp(), alive = alive_](
                             const absl::StatusOr<ScanResult>& result) {
                           if (*alive) Take(invoked, result);

@@ -54,6 +54,12 @@ class LinkQueues {
     return (IsServer(from) && IsServer(to) ? options_.delay_ns : 0) +
            std::max(DistanceNs(from), DistanceNs(to));
   }
+  // Between any two nodes, besides the usual delays and the queues.
+  int64_t MaxRoundTripNs() const {
+    int64_t max_ns = 0;
+    for (const auto& [node, ns] : distances_ns_) max_ns = std::max(max_ns, ns);
+    return 2 * (options_.delay_ns + max_ns);
+  }
 
   void Transmit(uint32_t node, fabric::ConnectionId connection,
                 int64_t ready_ns, uint64_t payload_bytes, OnLeaving on_leaving);
