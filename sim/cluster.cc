@@ -154,6 +154,11 @@ void Cluster::OnConfiguration(const proto::StoredShard& stored) {
   // Fences close many groups, which a disk writes one after the other.
   const int64_t queue_ns = 32 * setup_.disk_write_ns;
   const int64_t behind_ns = setup_.disk_interval_ns + queue_ns + kMillisecond;
+  // Each slot may be freed and taken once without a look at the disk, for four
+  // syncs. A longer backlog is the server's fault.
+  const int64_t max_backlog_ns =
+      setup_.disk_interval_ns / 2 + queue_ns +
+      4 * setup_.disk_write_ns * setup_.segment_slots;
   // A server that stands still gives its disk nothing. That matters only if
   // another member's disk is gone.
   const bool pauses_count = stored.members_size() < last.members;
@@ -165,7 +170,8 @@ void Cluster::OnConfiguration(const proto::StoredShard& stored) {
       const bool paused = pauses_count && pause.end_ns > at_ns - behind_ns;
       first_ns = std::min(first_ns, paused ? pause.begin_ns : at_ns);
       // A disk that cannot keep up lags by more (docs/guarantees.md).
-      first_ns = std::min(first_ns, at_ns - backlog_ns + queue_ns);
+      first_ns = std::min(
+          first_ns, at_ns - std::min(backlog_ns, max_backlog_ns) + queue_ns);
     }
   }
   power_losses_.push_back({stored.shard(),
