@@ -73,7 +73,14 @@ bool WriteGate::Admit(size_t shards) {
     return true;
   }
   const size_t count = waiting_.size();
+  // With all of a small bound in one round, the link would idle until that is
+  // acknowledged, and the next round would be the same. Only disks gain from
+  // large rounds. The caller comes again in its next turn.
+  const bool staggers = !options_.commits_wait_for_disk && shards <= 1 &&
+                        max_bytes_ <= 2 * kMinBytes;
+  const Lsn round_end = staggers ? state_->log.end() + kMinBytes / 2 : kMaxLsn;
   while (!waiting_.empty() && !ordering_->has_deferred() &&
+         state_->log.end() < round_end &&
          Fits(BytesOf(waiting_.front()), std::max<size_t>(shards, 1))) {
     OrderFirst();
   }

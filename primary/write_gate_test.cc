@@ -149,6 +149,17 @@ TEST_F(WriteGateTest, EachOfManyShardsMayOrderOneRecord) {
   EXPECT_LT(state_.log.end() - state_.committed, 2 * kLarge);
 }
 
+TEST_F(WriteGateTest, SmallBoundIsFilledInTwoRounds) {
+  MeasureQueueAndFillIt();
+  for (int i = 0; i < 3; ++i) Put(1, kLarge);
+  CommitAfter(8'000'000);
+  for (const uint64_t records : {1, 2}) {
+    EXPECT_TRUE(gate_->Admit(1));
+    EXPECT_EQ((state_.log.end() - state_.committed) / kLarge, records);
+  }
+  EXPECT_FALSE(gate_->Admit(1));
+}
+
 TEST_F(WriteGateTest, WaitIsCountedAsPacing) {
   MeasureQueueAndFillIt();
   waits_.clear();

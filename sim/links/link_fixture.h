@@ -118,9 +118,9 @@ class LinkTest : public ClusterTest {
     return setup;
   }
 
-  void Start(const ClusterSetup& setup) {
+  void Start(const ClusterSetup& setup, uint64_t seed = 1) {
     writers_.clear();
-    Form(1, setup);
+    Form(seed, setup);
     ASSERT_TRUE(Await(20 * kSecond, [this] { return cluster_->IsWhole(); }));
     Run(100 * kMillisecond);
   }

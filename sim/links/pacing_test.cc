@@ -11,14 +11,17 @@ namespace {
 using PacingTest = LinkTest;
 
 TEST_F(PacingTest, SmallPutPassesAnotherClientsLargeOnes) {
-  Start(SetupOf(3, 200));
-  const Writer& large = AddWriter({.value_bytes = 64 << 10, .in_flight = 48});
-  Run(500 * kMillisecond);
-  Writer& small = AddWriter({.value_bytes = 100, .gap_ns = 10 * kMillisecond});
-  // The utilization settles near 0.85 or 0.94, depending on the seed.
-  EXPECT_GE(ShareOf(large, 2 * kSecond), 0.8);
-  EXPECT_LE(small.TakeMedianNs(), 13 * kMillisecond);
-  EXPECT_EQ(large.failures() + small.failures(), 0U);
+  for (const uint64_t seed : {1, 2, 3}) {
+    SCOPED_TRACE(seed);
+    Start(SetupOf(3, 200), seed);
+    const Writer& large = AddWriter({.value_bytes = 64 << 10, .in_flight = 48});
+    Run(500 * kMillisecond);
+    Writer& small =
+        AddWriter({.value_bytes = 100, .gap_ns = 10 * kMillisecond});
+    EXPECT_GE(ShareOf(large, 2 * kSecond), 0.9);
+    EXPECT_LE(small.TakeMedianNs(), 13 * kMillisecond);
+    EXPECT_EQ(large.failures() + small.failures(), 0U);
+  }
 }
 
 TEST_F(PacingTest, ClientsGetEqualBytes) {
