@@ -55,7 +55,11 @@ void DiskDomain::Turn() {
     asked_ = blocks_.current();
   }
   if (MayRest()) return;
-  if (const BlockGroup* group = blocks_.Take()) writer_.Start(group);
+  const BlockGroup* group = blocks_.Take();
+  const bool next_group_waits = blocks_.current() > blocks_.written() + 1;
+  if (next_group_waits || (group != nullptr && is_crowded_))
+    writer_.AskForRest();
+  if (group != nullptr) writer_.Start(group);
 }
 
 Ticket DiskDomain::Fence() {

@@ -65,6 +65,25 @@ TEST_F(DiskDomainTest, MemoryOutsideTheDomainStaysVolatile) {
   EXPECT_EQ(domain.written().page_bytes, kDiskBlockBytes);
 }
 
+TEST_F(DiskDomainTest, LoneWriteWakesItsCallerOnce) {
+  constexpr int kWrites = 20;
+  std::atomic<int> calls = 0;
+  {
+    UnwrittenBlocks blocks(memory_.data(), kBytes);
+    DiskWriter writer(file_.get(), nullptr, kOffset, "image", {},
+                      [&calls] { ++calls; });
+    for (int i = 0; i < kWrites; ++i) {
+      blocks.Mark(memory_.data(), 8);
+      writer.Start(blocks.Take());
+      writer.Wait();
+      ASSERT_TRUE(writer.Finish());
+      EXPECT_FALSE(writer.is_resting());
+      blocks.OnWritten();
+    }
+  }
+  EXPECT_EQ(calls, kWrites);
+}
+
 TEST_F(DiskDomainTest, NothingIsDurableAfterAnError) {
   const FileDescriptor full(open("/dev/full", O_RDWR | O_CLOEXEC));
   ASSERT_TRUE(full.valid());

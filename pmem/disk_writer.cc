@@ -111,7 +111,7 @@ void DiskWriter::Run() {
     syncs_ = {.finished = syncs_.finished + 1,
               .last_ns = std::chrono::nanoseconds(end - begin).count(),
               .last_bytes = group.bytes.size()};
-    is_resting_ = true;
+    is_resting_ = wants_rest_.exchange(false) || rest_.count() > 0;
     state_ = status.ok() ? State::kFinished : State::kFailed;
     status_ = std::move(status);
     changed_.notify_all();

@@ -29,10 +29,10 @@ class DiskWriter {
  public:
   // The memory's byte 0 is at `offset_bytes` of the file, whose `path` errors
   // name. After the beginning of each group, the writer rests for `rest`. If
-  // that is 0, it rests after the end of each group, for as long as the group
-  // took but at most a millisecond. `on_finished` runs on the writer's thread
-  // after each group, after each rest and after an error. Without
-  // `direct`, the page cache writes. The descriptor outlives this.
+  // that is 0, it rests only if asked to, after the end of the group, for as
+  // long as the group took but at most a millisecond. `on_finished` runs on the
+  // writer's thread after each group, after each rest and after an error.
+  // Without `direct`, the page cache writes. The descriptor outlives this.
   DiskWriter(int fd, std::unique_ptr<DirectWriter> direct,
              uint64_t offset_bytes, std::string path,
              std::chrono::nanoseconds rest, std::function<void()> on_finished);
@@ -44,6 +44,9 @@ class DiskWriter {
   // Starts writing. REQUIRES: the group before has finished. The group must
   // stay as it is until then.
   void Start(const BlockGroup* group);
+  // Asks for a rest after the group that is being written, or else the next.
+  // The end of a rest wakes two threads, so a lone write asks for none.
+  void AskForRest() { wants_rest_.store(true, std::memory_order_relaxed); }
   // Returns true once for each group that has been written. Takes no lock.
   bool Finish();
   // Returns true while nothing is urgent. A group can be started all the same.
@@ -75,6 +78,7 @@ class DiskWriter {
   // The thread reads them under the lock. Its one caller takes none to read.
   std::atomic<State> state_ = State::kIdle;
   std::atomic<bool> is_resting_ = false;
+  std::atomic<bool> wants_rest_ = false;
   Clock::time_point rest_until_;
   Clock::time_point started_at_;    // of the newest group
   PersistenceDomain::Syncs syncs_;  // without `running_ns`
