@@ -71,6 +71,10 @@ enum class PlantedBug : uint16_t {
   kOldBytesBelieved,      // a restart takes old bytes behind a copy for its end
   kTombstoneTooEarly,     // dropped while older puts of the key are in the pool
   kCopiesNotPublished,    // a slot is freed before its copies are durable
+  kPublishedUnfenced,     // the table may name copies that are not durable
+  kPublishedEachTurn,     // every step of a copy costs a disk three syncs
+  kRefillUnpublished,     // a learner's last settled records are not durable
+  kBacklogIgnored,        // background work queues ahead of puts at a disk
   kFloorAboveLimit,       // a replica lets go of what others may lack
   kNotesForgotten,        // outcomes go with the records that had them
   kLearnerBelowLimit,  // taken in though members have let go of what it lacks
@@ -195,6 +199,7 @@ enum class PlantedBug : uint16_t {
   kCommitNotGiven,      // the primary's disk lacks what is committed
   kFloorsBeforeLog,     // floors reach the disk before the log below them
   kCleanedBeforeDisk,   // a record goes before the disk has a newer one
+  kMarkedBeforeDisk,    // marked as dead before the disk has a newer record
   kCleanedBeforeKnown,  // a record goes before the newer one is known to stay
   // Batches:
   kBatchMembersUnchecked,  // a head is valid without its members
@@ -343,6 +348,10 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kOldBytesBelieved, "old-bytes-believed"},
     {PlantedBug::kTombstoneTooEarly, "tombstone-too-early"},
     {PlantedBug::kCopiesNotPublished, "copies-not-published"},
+    {PlantedBug::kPublishedUnfenced, "published-unfenced"},
+    {PlantedBug::kPublishedEachTurn, "published-each-turn"},
+    {PlantedBug::kRefillUnpublished, "refill-unpublished"},
+    {PlantedBug::kBacklogIgnored, "backlog-ignored"},
     {PlantedBug::kFloorAboveLimit, "floor-above-limit"},
     {PlantedBug::kNotesForgotten, "notes-forgotten"},
     {PlantedBug::kLearnerBelowLimit, "learner-below-limit"},
@@ -457,6 +466,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kCommitNotGiven, "commit-not-given"},
     {PlantedBug::kFloorsBeforeLog, "floors-before-log"},
     {PlantedBug::kCleanedBeforeDisk, "cleaned-before-disk"},
+    {PlantedBug::kMarkedBeforeDisk, "marked-before-disk"},
     {PlantedBug::kCleanedBeforeKnown, "cleaned-before-known"},
     {PlantedBug::kBatchMembersUnchecked, "batch-members-unchecked"},
     {PlantedBug::kBatchEpochUnchecked, "batch-epoch-unchecked"},

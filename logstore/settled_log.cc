@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "common/check.h"
 #include "common/planted_bug.h"
@@ -39,7 +40,7 @@ void SettledLog::ReopenSlot() {
     return;
   }
   open_ = *emptiest;
-  published_ = emptiest->bytes;
+  published_ = written_back_ = emptiest->bytes;
   slots_.erase(emptiest);
 }
 
@@ -49,7 +50,7 @@ bool SettledLog::OpenSlot(Lsn applied, uint32_t spared) {
                                            : std::nullopt;
   if (!slot) return false;
   open_ = Slot{.slot = *slot, .clean_since = applied};
-  published_ = 0;
+  published_ = written_back_ = 0;
   return true;
 }
 
@@ -75,14 +76,36 @@ const RecordHeader* SettledLog::Append(const RecordHeader& record, Lsn applied,
   std::byte* copy = pool_->SlotBase(open_->slot) + open_->bytes;
   if (CopyRecord(record, copy) != record.checksum) *damaged = true;
   open_->bytes += bytes;
+  uncounted_ += bytes;
   open_->newest = std::max(open_->newest, Lsn(record.lsn));
   return reinterpret_cast<const RecordHeader*>(copy);
 }
 
+void SettledLog::WriteBack(const Slot& open) {
+  if (written_back_ == open.bytes) return;
+  pool_->domain().WriteBack(pool_->SlotBase(open.slot) + written_back_,
+                            open.bytes - written_back_);
+  written_back_ = open.bytes;
+}
+
+void SettledLog::StartWriting(pmem::Background kind) {
+  if (Planted(PlantedBug::kPublishedEachTurn)) return Publish();
+  // An idle disk begins a sync at once, which the next put has to wait for.
+  constexpr uint64_t kMinBytesForDisk = 64 << 10;
+  pmem::PersistenceDomain& domain = pool_->domain();
+  if (!open_ || written_back_ == open_->bytes ||
+      (!domain.fence_waits() && uncounted_ < kMinBytesForDisk)) {
+    return;
+  }
+  WriteBack(*open_);
+  domain.CountBackground(kind, std::exchange(uncounted_, 0));
+  domain.Start();
+}
+
 void SettledLog::Publish() {
   if (!open_ || published_ == open_->bytes) return;
-  pool_->domain().Persist(pool_->SlotBase(open_->slot) + published_,
-                          open_->bytes - published_);
+  WriteBack(*open_);
+  if (!Planted(PlantedBug::kPublishedUnfenced)) pool_->domain().Fence();
   pool_->StoreGathered(open_->slot, open_->bytes);
   published_ = open_->bytes;
 }

@@ -22,6 +22,7 @@
 #include "common/ids.h"
 #include "logstore/pool.h"
 #include "logstore/record.h"
+#include "pmem/background.h"
 
 namespace whale::logstore {
 
@@ -58,6 +59,11 @@ class SettledLog {
   // returned.
   const RecordHeader* Append(const RecordHeader& record, Lsn applied,
                              bool* damaged, uint32_t spared = 0);
+  // Starts writing the copies back, so that Publish has little left to write.
+  // It closes no group of a disk, and promises nothing.
+  void StartWriting(pmem::Background kind);
+  // Costs a disk three syncs, unless nothing is new. A slot that is full is
+  // published by itself.
   void Publish();
 
   // Gives a slot back. It is not used again before RecycleRetired says so.
@@ -88,12 +94,15 @@ class SettledLog {
  private:
   bool OpenSlot(Lsn applied, uint32_t spared);
   void CloseSlot();
+  void WriteBack(const Slot& open);
 
   Pool* const pool_;
   const ShardId shard_;
   std::vector<Slot> slots_;
   std::optional<Slot> open_;
-  uint64_t published_ = 0;  // bytes of the open slot
+  uint64_t published_ = 0;     // bytes of the open slot
+  uint64_t written_back_ = 0;  // the same; no fewer
+  uint64_t uncounted_ = 0;     // bytes appended since StartWriting last counted
   uint64_t waste_bytes_ = 0;
 };
 

@@ -91,6 +91,12 @@ bool DiskDomain::is_behind() const {
          (lags() && unwritten().age_ns > interval_.count());
 }
 
+uint64_t DiskDomain::BacklogBytes(Background kind) {
+  if (lags()) return 0;
+  Turn();
+  return blocks_.BacklogBytes(kind);
+}
+
 absl::Status DiskDomain::Await(Ticket ticket) {
   blocks_.Close();
   while (durable() < ticket) {

@@ -60,6 +60,10 @@ class DiskDomain final : public PersistenceDomain {
   ImageReader* image_reader() override { return &reader_; }
 
   bool is_behind() const override;
+  void CountBackground(Background kind, uint64_t bytes) override {
+    blocks_.CountBackground(kind, bytes);
+  }
+  uint64_t BacklogBytes(Background kind) override;
   std::chrono::nanoseconds interval() const override { return interval_; }
   Unwritten unwritten() const override;
   Syncs syncs() const override { return writer_.syncs(); }

@@ -24,6 +24,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "pmem/background.h"
 
 namespace whale::pmem {
 
@@ -95,6 +96,11 @@ class PersistenceDomain {
   virtual Syncs syncs() const { return {}; }
   // So much waits for the disk that work in the background should wait, too.
   virtual bool is_behind() const { return false; }
+  // So many bytes that go with the next Start or Fence are background work.
+  virtual void CountBackground(Background, uint64_t /*bytes*/) {}
+  // Returns those that a commit would now wait for: none without a disk, or if
+  // it may lag.
+  virtual uint64_t BacklogBytes(Background) { return 0; }
   // The error after which nothing becomes durable any more.
   virtual absl::Status status() const { return absl::OkStatus(); }
   // Called on any thread when durable() or status() may have changed by itself.

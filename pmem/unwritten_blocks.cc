@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/planted_bug.h"
 #include "common/remote_memory.h"
 #include "common/units.h"
 
@@ -61,11 +62,20 @@ void UnwrittenBlocks::Mark(const void* data, size_t length_bytes) {
   }
 }
 
+uint64_t UnwrittenBlocks::BacklogBytes(Background kind) const {
+  if (Planted(PlantedBug::kBacklogIgnored)) return 0;
+  const auto index = static_cast<size_t>(kind);
+  uint64_t bytes = marked_.empty() ? 0 : marked_background_[index];
+  for (const auto& group : closed_) bytes += group->background_bytes[index];
+  return bytes;
+}
+
 uint64_t UnwrittenBlocks::Close() {
   if (marked_.empty()) return last_closed_;
   auto group =
       spare_ != nullptr ? std::move(spare_) : std::make_unique<BlockGroup>();
   group->number = ++last_closed_;
+  group->background_bytes = std::exchange(marked_background_, {});
   Copy(group.get());
   closed_bytes_ += group->bytes.size();
   closed_.push_back(std::move(group));

@@ -10,12 +10,15 @@
 #ifndef WHALE_PMEM_UNWRITTEN_BLOCKS_H_
 #define WHALE_PMEM_UNWRITTEN_BLOCKS_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <memory>
 #include <new>
 #include <vector>
+
+#include "pmem/background.h"
 
 namespace whale::pmem {
 
@@ -50,6 +53,7 @@ struct BlockGroup {
   std::vector<Run> runs;
   // The runs' bytes, one run behind the other.
   BlockBytes bytes;
+  std::array<uint64_t, kBackgroundKinds> background_bytes{};
 };
 
 class UnwrittenBlocks {
@@ -66,6 +70,12 @@ class UnwrittenBlocks {
   }
   // [data, data + length_bytes) has changed. REQUIRES: it lies in the memory.
   void Mark(const void* data, size_t length_bytes);
+  // So many bytes of the group that still grows are background work.
+  void CountBackground(Background kind, uint64_t bytes) {
+    marked_background_[static_cast<size_t>(kind)] += bytes;
+  }
+  // Returns those of all groups that are not on the disk.
+  uint64_t BacklogBytes(Background kind) const;
 
   // Closes the group of all that is marked. Returns the number of the group
   // with which all that was marked so far is written.
@@ -110,6 +120,7 @@ class UnwrittenBlocks {
   std::vector<uint64_t> is_marked_;  // a bit for each block
   std::deque<std::unique_ptr<BlockGroup>> closed_;  // the oldest is written
   std::unique_ptr<BlockGroup> spare_;  // keeps its memory for the next group
+  std::array<uint64_t, kBackgroundKinds> marked_background_{};
   uint64_t closed_bytes_ = 0;
   uint64_t last_closed_ = 0;
   uint64_t written_ = 0;

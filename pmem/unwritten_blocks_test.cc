@@ -45,6 +45,23 @@ class UnwrittenBlocksTest : public ::testing::Test {
                           kBytes};
 };
 
+TEST_F(UnwrittenBlocksTest, BacklogHasOnlyUnwrittenBytesOfItsKind) {
+  Store(0, 1);
+  blocks_.CountBackground(Background::kCleaning, 100);
+  blocks_.Close();
+  Store(kDiskBlockBytes, 2);
+  blocks_.CountBackground(Background::kCleaning, 20);
+  blocks_.CountBackground(Background::kRefill, 3);
+  EXPECT_EQ(blocks_.BacklogBytes(Background::kCleaning), 120u);
+  ASSERT_TRUE(WriteOne());
+  EXPECT_EQ(blocks_.BacklogBytes(Background::kCleaning), 20u);
+  EXPECT_EQ(blocks_.BacklogBytes(Background::kRefill), 3u);
+  ASSERT_TRUE(WriteOne());
+  Store(0, 3);
+  blocks_.Close();
+  EXPECT_EQ(blocks_.BacklogBytes(Background::kCleaning), 0u);
+}
+
 TEST_F(UnwrittenBlocksTest, NothingMarkedNothingToWrite) {
   EXPECT_EQ(blocks_.Close(), 0u);
   EXPECT_EQ(blocks_.current(), 0u);

@@ -23,6 +23,12 @@ constexpr int64_t kReadersNs = 50'000'000;
 constexpr uint64_t kLeastPace = 512;
 constexpr uint64_t kMostPace = 4 << 10;
 constexpr uint32_t kMostDoublings = 4;
+// A put waits for about so many bytes of cleaning at a disk. It doubles, too.
+constexpr uint64_t kMaxBacklogBytes = 128 << 10;
+constexpr int64_t kTakeTimeNs = 250'000'000;
+// Cleaning may end in the middle of a slot. Its copies are published after this
+// time, because the scrubber checks no others.
+constexpr int64_t kPublishIdleNs = 1'000'000'000;
 // Index lines are fetched for so many records ahead, and headers for twice as
 // many. Longer records count as kMostBytesAhead together: short ones may
 // follow.
@@ -37,6 +43,10 @@ Cleaner::~Cleaner() {
 
 void Cleaner::Recycle(int64_t now_ns, const Readers& readers) {
   now_ns_ = now_ns;
+  if (victim_ && !state_->filling &&
+      now_ns - gathered_at_ns_ >= kPublishIdleNs) {
+    state_->settled.Publish();
+  }
   posted_ = Planted(PlantedBug::kReadersIgnored) ? 0 : readers.posted;
   while (!retired_.empty() && readers.done >= retired_.front().readers &&
          now_ns - retired_.front().at_ns >= kGraceNs) {
@@ -55,20 +65,41 @@ void Cleaner::RecycleOverdue(absl::FunctionRef<void(uint32_t)> disconnect) {
 
 bool Cleaner::Turn(absl::FunctionRef<void()> save_committed) {
   if (damage_ || state_->pool->domain().is_behind()) return false;
-  bool more = false;
-  if (state_->live.total().expiring > 0) {
-    if (!state_->expired_keys.has_newest_time()) {
-      KeepOrder(save_committed);
-      state_->expired_keys.TakeTime();
-    }
-    more = state_->expired_keys.Turn(now_ns_, fullness() >= kMostForPuts);
+  const bool more = state_->live.total().expiring > 0 && Expire(save_committed);
+  return (!YieldsToPuts() && Clean(save_committed)) || more;
+}
+
+// A new time costs a disk that lags three syncs, and any read of an expired key
+// may bring one. So it is taken seldom, unless puts wait for the space.
+bool Cleaner::Expire(absl::FunctionRef<void()> save_committed) {
+  const bool is_full = fullness() >= kMostForPuts;
+  if (!state_->expired_keys.has_newest_time() &&
+      (now_ns_ >= take_time_at_ns_ || is_full || now_ns_ < helps_until_ns_)) {
+    KeepOrder(save_committed);
+    state_->expired_keys.TakeTime();
+    if (state_->pool->domain().lags()) take_time_at_ns_ = now_ns_ + kTakeTimeNs;
   }
-  return Clean(save_committed) || more;
+  return state_->expired_keys.Turn(now_ns_, is_full);
+}
+
+uint32_t Cleaner::Urgency() const {
+  return std::min(LowWater() - std::min(LowWater(), FreeSlots()),
+                  kMostDoublings);
+}
+
+bool Cleaner::YieldsToPuts() const {
+  const uint64_t backlog_bytes =
+      state_->pool->domain().BacklogBytes(pmem::Background::kCleaning);
+  if (backlog_bytes < kMaxBacklogBytes << Urgency()) return false;
+  // Puts that are in their last segment gain nothing from a pause.
+  const logstore::Log& log = state_->log;
+  return FreeSlots() > logstore::kCleanerSlots ||
+         log.HasSegment(log.SegmentOf(state_->backup_log.announced()) + 1);
 }
 
 bool Cleaner::Clean(absl::FunctionRef<void()> save_committed) {
   if (marking_ || ChooseToMark()) {
-    MarkDeadRecords(save_committed);
+    if (MarkDeadRecords(&*marking_, save_committed)) marking_.reset();
     return true;
   }
   // Else a quick cleaner takes each slot as soon as it may be used again, and
@@ -78,7 +109,8 @@ bool Cleaner::Clean(absl::FunctionRef<void()> save_committed) {
                            (HasRoomForNotes() || !NextFloor()));
   if (!victim_ && (!may_begin || !ChooseVictim())) return false;
   const uint64_t offset = victim_->offset;
-  Gather(Pace(), save_committed);
+  Gather(&*victim_, Pace(), save_committed);
+  gathered_at_ns_ = now_ns_;
   // A pool without a slot for the copies must not keep the worker busy.
   return !victim_ || victim_->offset != offset || !retired_.empty();
 }
@@ -89,9 +121,7 @@ uint64_t Cleaner::Pace() {
   const Lsn end = state_->backup_log.announced();
   if (end > paced_at_) batch_bytes_ = end - paced_at_;
   paced_at_ = end;
-  const uint32_t short_of = LowWater() - std::min(LowWater(), FreeSlots());
-  return std::clamp(batch_bytes_ / 2, kLeastPace, kMostPace)
-         << std::min(short_of, kMostDoublings);
+  return std::clamp(batch_bytes_ / 2, kLeastPace, kMostPace) << Urgency();
 }
 
 void Cleaner::FetchAhead(Scan* scan, uint64_t until) const {

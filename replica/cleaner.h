@@ -20,6 +20,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
@@ -145,7 +146,12 @@ class Cleaner {
     logstore::SettledLog::Slot slot;
     uint64_t offset = 0;
     uint64_t fetched = 0;  // FetchAhead has seen the records below this offset
-    Lsn since;             // applied when it began
+  };
+  // A slot whose dead records are first found, and then marked.
+  struct Marking {
+    Scan scan;
+    Lsn since;  // applied when it began
+    bool is_read = false;
   };
   struct Retired {
     uint32_t slot;
@@ -167,6 +173,12 @@ class Cleaner {
   bool Clean(absl::FunctionRef<void()> save_committed);
   // Returns the bytes to copy in this turn.
   uint64_t Pace();
+  // Returns how often the bounds of a turn and of the backlog are doubled.
+  uint32_t Urgency() const;
+  // Returns true if puts would wait for too much of the cleaners' writes.
+  bool YieldsToPuts() const;
+  // Returns true if more should follow at once.
+  bool Expire(absl::FunctionRef<void()> save_committed);
 
   uint32_t FreeSlots() const;
   uint32_t LowWater() const;
@@ -201,7 +213,8 @@ class Cleaner {
   // end of the slot, or where it is damaged.
   std::span<const Entry> ReadGroup(Scan* scan, uint64_t most_bytes);
   // Copies live records until `most_bytes` have been copied.
-  void Gather(uint64_t most_bytes, absl::FunctionRef<void()> save_committed);
+  void Gather(Scan* victim, uint64_t most_bytes,
+              absl::FunctionRef<void()> save_committed);
   // Both return false if no slot is free, or if a record is damaged.
   bool GatherGroup(std::span<const Entry> group);
   bool GatherLive(const Entry& entry);
@@ -210,8 +223,11 @@ class Cleaner {
   const logstore::RecordHeader* CopyOf(const logstore::RecordHeader& record,
                                        bool* damaged);
   void KeepOrder(absl::FunctionRef<void()> save_committed);
-  void FinishVictim(absl::FunctionRef<void()> save_committed);
-  void MarkDeadRecords(absl::FunctionRef<void()> save_committed);
+  void FinishVictim(uint32_t slot, absl::FunctionRef<void()> save_committed);
+  // Both take a step, and return true if it was the slot's last.
+  bool FindDeadRecords(Scan* scan);
+  bool MarkDeadRecords(Marking* marking,
+                       absl::FunctionRef<void()> save_committed);
 
   // By type and `session` of their records.
   using NoteKey = std::pair<logstore::RecordType, uint64_t>;
@@ -239,7 +255,10 @@ class Cleaner {
   uint64_t batch_bytes_ = 0;  // its last growth from one such turn to the next
   std::optional<Scan> victim_;
   Lsn clean_since_;  // of all slots but the victim
-  std::optional<Scan> marking_;
+  int64_t gathered_at_ns_ = 0;
+  int64_t take_time_at_ns_ = 0;  // see Expire
+  std::optional<Marking> marking_;
+  std::vector<uint32_t> unmarked_;  // offsets of dead records in that slot
   // Slots are being marked that are clean since before this LSN; 0: none are.
   Lsn mark_before_;
   // No slot was worth emptying. Searching in each turn would be slow.

@@ -73,24 +73,25 @@ bool Cleaner::ChooseVictim() {
   return true;
 }
 
-void Cleaner::Gather(uint64_t most_bytes,
+void Cleaner::Gather(Scan* victim, uint64_t most_bytes,
                      absl::FunctionRef<void()> save_committed) {
   const uint64_t until = counters_.copied_bytes + most_bytes;
   for (int i = 0; i < kGroupsPerTurn && counters_.copied_bytes < until; ++i) {
-    Scan next = *victim_;
+    Scan next = *victim;
     const std::span<const Entry> group =
         ReadGroup(&next, until - counters_.copied_bytes);
     if (damage_) break;
     if (group.empty()) {
-      FinishVictim(save_committed);
+      FinishVictim(next.slot.slot, save_committed);
       return;
     }
     // Records that were moved before the slots ran out are not live here any
     // more.
     if (!GatherGroup(group)) break;
-    victim_ = next;
+    *victim = next;
   }
-  if (!Planted(PlantedBug::kCopiesNotPublished)) state_->settled.Publish();
+  // The victim has the originals until FinishVictim has published the copies.
+  state_->settled.StartWriting(pmem::Background::kCleaning);
 }
 
 // The value of a live record is fetched while the record before it is copied.
@@ -177,14 +178,14 @@ bool Cleaner::MayDrop(const Entry& entry) const {
                            Planted(PlantedBug::kMissingUncovered));
 }
 
-void Cleaner::FinishVictim(absl::FunctionRef<void()> save_committed) {
+void Cleaner::FinishVictim(uint32_t slot,
+                           absl::FunctionRef<void()> save_committed) {
   RareBranch<"clean: a slot is free again">();
   if (!Planted(PlantedBug::kCopiesNotPublished)) state_->settled.Publish();
   KeepOrder(save_committed);
-  state_->settled.Retire(victim_->slot.slot);
-  state_->live.Clear(victim_->slot.slot);
-  retired_.push_back(
-      {.slot = victim_->slot.slot, .readers = posted_, .at_ns = now_ns_});
+  state_->settled.Retire(slot);
+  state_->live.Clear(slot);
+  retired_.push_back({.slot = slot, .readers = posted_, .at_ns = now_ns_});
   victim_.reset();
   ++counters_.freed_slots;
 }

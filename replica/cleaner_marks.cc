@@ -15,6 +15,9 @@ using logstore::RecordType;
 using logstore::SettledLog;
 
 constexpr uint64_t kMarkedGroupBytes = 64 << 10;
+constexpr int kMarksPerTurn = 128;
+// A disk writes at least a sector for each mark.
+constexpr uint64_t kBytesPerMark = 512;
 
 }  // namespace
 
@@ -47,35 +50,56 @@ bool Cleaner::ChooseToMark() {
     mark_before_ = Lsn();
     return false;
   }
-  marking_ = Scan{.slot = *oldest, .since = state_->Applied()};
+  marking_ = Marking{.scan = {.slot = *oldest}, .since = state_->Applied()};
   return true;
 }
 
-void Cleaner::MarkDeadRecords(absl::FunctionRef<void()> save_committed) {
-  pmem::PersistenceDomain& domain = state_->pool->domain();
-  KeepOrder(save_committed);
-  bool at_end = false;
-  for (int i = 0; i < kGroupsPerTurn && !at_end; ++i) {
-    const std::span<const Entry> group =
-        ReadGroup(&*marking_, kMarkedGroupBytes);
-    at_end = group.empty();
+bool Cleaner::FindDeadRecords(Scan* scan) {
+  const std::byte* base = state_->pool->SlotBase(scan->slot.slot);
+  for (int i = 0; i < kGroupsPerTurn; ++i) {
+    const std::span<const Entry> group = ReadGroup(scan, kMarkedGroupBytes);
+    if (group.empty()) return true;
     for (const Entry& entry : group) {
       // A tombstone also hides missing records of its key.
       const bool has_key = logstore::IsKeyed(*entry.record) ||
                            entry.record->type == RecordType::kMissing;
       if (!has_key || IsLive(entry)) continue;
-      auto* record = const_cast<RecordHeader*>(entry.record);
-      logstore::MarkDead(record);
-      domain.WriteBack(record, sizeof(uint64_t));
+      unmarked_.push_back(static_cast<uint32_t>(
+          reinterpret_cast<const std::byte*>(entry.record) - base));
     }
   }
-  domain.Fence();
-  if (!at_end) return;
-  if (!damage_) {
-    RareBranch<"clean: dead records of a slot are marked">();
-    state_->settled.Find(marking_->slot.slot)->clean_since = marking_->since;
+  return false;
+}
+
+// A mark must not be durable before the newer record is, and must be before a
+// tombstone goes. All are found first, so a slot needs each order only once.
+bool Cleaner::MarkDeadRecords(Marking* marking,
+                              absl::FunctionRef<void()> save_committed) {
+  if (!marking->is_read) {
+    if (!FindDeadRecords(&marking->scan) || damage_) return false;
+    marking->is_read = true;
+    if (!unmarked_.empty() && !Planted(PlantedBug::kMarkedBeforeDisk)) {
+      KeepOrder(save_committed);
+    }
   }
-  marking_.reset();
+  pmem::PersistenceDomain& domain = state_->pool->domain();
+  const uint32_t slot = marking->scan.slot.slot;
+  for (int i = 0; i < kMarksPerTurn && !unmarked_.empty(); ++i) {
+    auto* record = reinterpret_cast<RecordHeader*>(
+        state_->pool->SlotBase(slot) + unmarked_.back());
+    unmarked_.pop_back();
+    logstore::MarkDead(record);
+    domain.WriteBack(record, sizeof(uint64_t));
+    domain.CountBackground(pmem::Background::kCleaning, kBytesPerMark);
+  }
+  if (!unmarked_.empty()) {
+    domain.Start();
+    return false;
+  }
+  domain.Fence();
+  RareBranch<"clean: dead records of a slot are marked">();
+  state_->settled.Find(slot)->clean_since = marking->since;
+  return true;
 }
 
 }  // namespace whale::replica

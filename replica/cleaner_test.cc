@@ -330,6 +330,18 @@ TEST_F(CleanerTest, ExpiredKeysGoOnlyOnceTheTimeIsCommitted) {
   EXPECT_FALSE(logstore::IsTombstone(*record));
 }
 
+TEST_F(CleanerTest, DiskThatLagsIsNotFencedForEachNewTime) {
+  test_.memory.set_interval(std::chrono::seconds(1));
+  ASSERT_TRUE(PutUntil(5000, Key(1), "value"));
+  int saves = 0;
+  for (int ms = 10; ms <= 1000; ms += 10) {
+    ASSERT_TRUE(PassTime(ms));
+    state_->cleaner.Recycle(ms * 1'000'000, {});
+    state_->cleaner.Turn([&saves] { ++saves; });
+  }
+  EXPECT_EQ(saves, 4);
+}
+
 // Puts would wait at this replica for room that another one lacks.
 TEST_F(CleanerTest, OnlyAFullPoolPromisesRoom) {
   int keys = 0;
@@ -418,6 +430,22 @@ TEST(CleanerOfLargeSlotsTest, OneLargeValueCostsLittleCapacity) {
     ASSERT_TRUE(store.Put(TestStore::Key(prng.Below(keys)), value));
     ASSERT_GT(store.state_->cleaner.capacity(), capacity * 96 / 100) << i;
   }
+}
+
+// The scrubber checks only published copies.
+TEST(CleanerOfLargeSlotsTest, CopiesArePublishedIfCleaningEndsWithinASlot) {
+  TestStore store(10, 128 << 10);
+  Cleaner& cleaner = store.state_->cleaner;
+  for (int i = 0; cleaner.counters().copied_bytes == 0; ++i) {
+    ASSERT_TRUE(store.Put(TestStore::Key(i / 2), std::string(1000, 'v')));
+    store.Clean();
+  }
+  const auto published_bytes = [&store] {
+    return store.test_.pool->GatheredSlots(TestStore::kShard).at(0).bytes;
+  };
+  const uint64_t before = published_bytes();
+  cleaner.Recycle(store.now_ns_ + 1'000'000'000, {});
+  EXPECT_EQ(published_bytes(), before + cleaner.counters().copied_bytes);
 }
 
 // Returns the mean bytes of the turns that copy, while so many puts come at

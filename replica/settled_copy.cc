@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/hash.h"
+#include "common/planted_bug.h"
 #include "logstore/missing.h"
 #include "logstore/session_note.h"
 #include "replica/request_answers.h"
@@ -189,15 +190,17 @@ CopyResult TakeCopy(std::span<const std::byte> records, ReplicaState* state) {
     bool damaged = false;
     const RecordHeader* copy =
         state->settled.Append(*record, state->Applied(), &damaged);
-    if (copy == nullptr) {
-      state->settled.Publish();
-      return CopyResult::kNoRoom;
-    }
+    if (copy == nullptr) return CopyResult::kNoRoom;
     if (damaged) return CopyResult::kDamaged;  // changed since it was checked
     state->cleaner.ApplySettled(*copy);
   }
-  state->settled.Publish();
+  state->settled.StartWriting(pmem::Background::kRefill);
   return CopyResult::kTaken;
+}
+
+void FinishCopy(ReplicaState* state) {
+  if (!Planted(PlantedBug::kRefillUnpublished)) state->settled.Publish();
+  state->filling.reset();
 }
 
 }  // namespace whale::replica

@@ -28,13 +28,16 @@ size_t FillCopy(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
                 size_t max_bytes = wire::ChunkRequest::kUnitBytes);
 
 enum class CopyResult : uint8_t {
-  kTaken,    // durable
+  kTaken,    // durable only after FinishCopy
   kDamaged,  // nothing was taken
   kNoRoom,   // no slot is free: try again later, with the same records
 };
 // Takes the records that FillCopy has written. `state` is that of a learner
 // whose run begins at the LSN below which they lie.
 CopyResult TakeCopy(std::span<const std::byte> records, ReplicaState* state);
+// All records are taken. They become durable before anything that is stored
+// later. A restart before that discards the whole copy anyway.
+void FinishCopy(ReplicaState* state);
 
 }  // namespace whale::replica
 

@@ -49,7 +49,8 @@ void SimDisk::Turn() {
     });
   }
   started_at_ns_ = world_->now_ns();
-  FinishAfter(world_->Between(10 * kMicrosecond, max_write_ns_) + delay_ns_);
+  FinishAfter(world_->Between(10 * kMicrosecond, max_write_ns_) + delay_ns_ +
+              ns_per_byte_ * std::ssize(writing_->bytes));
 }
 
 void SimDisk::FinishAfter(int64_t delay_ns) {

@@ -40,6 +40,13 @@ class SimDisk {
   pmem::Ticket Start();
   pmem::Ticket durable() const { return blocks_.written(); }
   bool is_behind() const { return blocks_.has_too_many(); }
+  void CountBackground(pmem::Background kind, uint64_t bytes) {
+    blocks_.CountBackground(kind, bytes);
+  }
+  uint64_t BacklogBytes(pmem::Background kind) const {
+    return blocks_.BacklogBytes(kind);
+  }
+  uint64_t unwritten_bytes() const { return blocks_.unwritten_bytes(); }
   size_t waiting_groups() const { return blocks_.closed_groups(); }
   // Returns for how long the oldest write that it was given has been waiting.
   int64_t backlog_ns() const {
@@ -50,6 +57,8 @@ class SimDisk {
   pmem::PersistenceDomain::Syncs syncs() const;
   // Each further write takes so much longer.
   void set_delay_ns(int64_t delay_ns) { delay_ns_ = delay_ns; }
+  // And so much longer for each of its bytes.
+  void set_ns_per_byte(int64_t ns_per_byte) { ns_per_byte_ = ns_per_byte; }
   // No write finishes before this time.
   void HangUntil(int64_t time_ns) { hangs_until_ns_ = time_ns; }
   // Writes everything now: the simulator has no time in which to wait.
@@ -78,6 +87,7 @@ class SimDisk {
   std::map<pmem::Ticket, int64_t> given_at_ns_;  // of unwritten groups
   int64_t rests_until_ns_ = 0;
   int64_t delay_ns_ = 0;
+  int64_t ns_per_byte_ = 0;
   int64_t hangs_until_ns_ = 0;
   int64_t started_at_ns_ = 0;             // of `writing_`
   pmem::PersistenceDomain::Syncs syncs_;  // without `running_ns`

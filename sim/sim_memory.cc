@@ -90,6 +90,14 @@ bool SimMemory::is_behind() const {
   return disk_ != nullptr && disk_->is_behind();
 }
 
+void SimMemory::CountBackground(pmem::Background kind, uint64_t bytes) {
+  if (disk_ != nullptr) disk_->CountBackground(kind, bytes);
+}
+
+uint64_t SimMemory::BacklogBytes(pmem::Background kind) {
+  return disk_ == nullptr || lags() ? 0 : disk_->BacklogBytes(kind);
+}
+
 absl::Status SimMemory::Await(pmem::Ticket) {
   if (disk_ != nullptr) disk_->WriteAll();
   return absl::OkStatus();

@@ -71,6 +71,8 @@ class SimMemory final : public pmem::PersistenceDomain {
   pmem::Ticket newest() override;
   pmem::Ticket durable() override;
   bool is_behind() const override;
+  void CountBackground(pmem::Background kind, uint64_t bytes) override;
+  uint64_t BacklogBytes(pmem::Background kind) override;
   Syncs syncs() const override { return disk_ ? disk_->syncs() : Syncs(); }
   absl::Status Await(pmem::Ticket ticket) override;
 

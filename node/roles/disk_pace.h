@@ -2,12 +2,14 @@
 //
 // A copy is usually faster than a disk. Without a pause, all of it would wait
 // in memory, and the cleaner, which yields to the disk, would free no slot.
+// Puts of other shards would wait behind it.
 //
 // Thread-safety: none. Lives as long as the learner role.
 #ifndef WHALE_NODE_ROLES_DISK_PACE_H_
 #define WHALE_NODE_ROLES_DISK_PACE_H_
 
 #include <cstdint>
+#include <utility>
 
 #include "common/ids.h"
 #include "common/planted_bug.h"
@@ -19,10 +21,17 @@ class DiskPace {
  public:
   explicit DiskPace(pmem::PersistenceDomain* domain) : domain_(domain) {}
 
-  // `copied`: the end of the copy in memory.
-  void Turn(Lsn copied, int64_t now_ns) {
-    const bool is_behind =
-        domain_->is_behind() && !Planted(PlantedBug::kLearnerIgnoresDisk);
+  // `copied`: the end of the copy in memory. `member_bytes`: all that was
+  // written to the shards of which this server is a member.
+  void Turn(Lsn copied, uint64_t member_bytes, int64_t now_ns) {
+    if (std::exchange(member_bytes_, member_bytes) != member_bytes) {
+      shared_until_ns_ = now_ns + kSharedNs;
+    }
+    const bool delays_puts =
+        now_ns < shared_until_ns_ &&
+        domain_->BacklogBytes(pmem::Background::kRefill) >= kMaxBacklogBytes;
+    const bool is_behind = (delays_puts || domain_->is_behind()) &&
+                           !Planted(PlantedBug::kLearnerIgnoresDisk);
     if (is_behind) slow_until_ns_ = now_ns + kSlowNs;
     const bool is_slow = now_ns < slow_until_ns_;
     const pmem::Ticket durable = is_slow ? domain_->durable() : ticket_;
@@ -45,6 +54,9 @@ class DiskPace {
   Lsn on_disk() const { return on_disk_; }
 
  private:
+  // Of old records, while other shards use the disk: for so long after a write.
+  static constexpr uint64_t kMaxBacklogBytes = 1 << 20;
+  static constexpr int64_t kSharedNs = 1'000'000'000;
   // A disk counts as slow for so long after it was behind.
   static constexpr int64_t kSlowNs = 2'000'000'000;
   // A disk that finishes no write for so long hangs. Nobody waits for it.
@@ -55,6 +67,8 @@ class DiskPace {
   pmem::Ticket durable_ = 0;
   Lsn marked_;
   Lsn on_disk_;
+  uint64_t member_bytes_ = 0;
+  int64_t shared_until_ns_ = 0;
   int64_t slow_until_ns_ = 0;
   int64_t written_at_ns_ = 0;
   bool must_wait_ = false;

@@ -222,7 +222,10 @@ bool LearnerRole::Copy() {
   const int64_t now_ns = parts_.runtime->now_ns;
   const auto& filling = parts_.state->filling;
   ChooseSource();
-  disk_.Turn(at(), now_ns);
+  const primary::LinkTotals& totals = parts_.runtime->link_load.totals();
+  disk_.Turn(at(),
+             totals.committed_bytes + totals.backup_bytes + totals.tail_bytes,
+             now_ns);
   if (disk_.must_wait()) {
     RareBranch<"learn: waits for the disk">();
     // The cleaner waits, too. It will make room if the live data fit.
@@ -413,6 +416,10 @@ bool LearnerRole::LearnUpTo(Lsn end) {
     lsn = std::min(log.After(lsn, bytes), end);
   }
   if (lsn == begin) return false;
+  if (begin < new_from_) {
+    parts_.state->pool->domain().CountBackground(pmem::Background::kRefill,
+                                                 lsn - begin);
+  }
   log.Persist(begin, lsn);
   for (Lsn next = metadata_mcast::SkipImplicitPad(log, begin, end);
        next < lsn;) {

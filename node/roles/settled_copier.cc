@@ -193,7 +193,7 @@ void SettledCopier::Take(size_t buffer) {
     case replica::CopyResult::kTaken:
       requests_ = 0;
       parts_.state->filling->at = chunk.next;
-      if (chunk.next.part == wire::kCopyEnd) parts_.state->filling.reset();
+      if (chunk.next.part == wire::kCopyEnd) replica::FinishCopy(parts_.state);
       break;
     case replica::CopyResult::kDamaged:
       RareBranch<"learn: settled records came damaged">();
