@@ -18,6 +18,9 @@ constexpr uint64_t kMaxLagBytes = 1 << 20;
 // What is on the wire between far servers counts as lag, too.
 constexpr uint64_t kNsPerLagByte = 64;
 constexpr int64_t kTellCaughtUpNs = 20'000'000;
+// Of keys that are not committed, besides those on the wire at 500 MB/s.
+constexpr uint64_t kMaxKeyBacklogBytes = 1 << 20;
+constexpr uint64_t kNsPerBacklogByte = 2;
 
 bool AreImportable(std::span<const std::byte> records) {
   for (size_t at = 0; at < records.size();) {
@@ -126,11 +129,17 @@ bool RangeImport::AppendRecords(const SplitParts& child) {
 void RangeImport::FinishReply(const SplitParts& child) {
   has_reply_ = false;
   is_over_ = reply_.end != 0;
+  uint64_t key_bytes = reply_.next.keys != position_.keys ? records_.size() : 0;
   position_ = reply_.next;
   const Lsn end = child.shard->state->log.end();
-  if (!marks_.empty() && marks_.back().end == end) marks_.pop_back();
-  marks_.push_back(
-      {.end = end, .position = position_, .parent_end = reply_.end});
+  if (!marks_.empty() && marks_.back().end == end) {
+    key_bytes = marks_.back().key_bytes;
+    marks_.pop_back();
+  }
+  marks_.push_back({.end = end,
+                    .position = position_,
+                    .parent_end = reply_.end,
+                    .key_bytes = key_bytes});
 
   ShardNews& news = *child.shard->news;
   const bool caught_up =
@@ -144,6 +153,20 @@ void RangeImport::FinishReply(const SplitParts& child) {
   }
   news.split_copy.set_caught_up(caught_up);
   news.split_copy.clear_waits_for();
+}
+
+bool RangeImport::HasBacklog(const SplitParts& child) const {
+  const replica::ReplicaState& state = *child.shard->state;
+  pmem::PersistenceDomain& domain = state.pool->domain();
+  const bool commits_wait_for_disk = !domain.lags() && domain.newest() != 0;
+  if (!commits_wait_for_disk || Planted(PlantedBug::kBacklogIgnored))
+    return false;
+  uint64_t bytes = 0;
+  for (const Mark& mark : marks_) {
+    if (mark.end > state.committed) bytes += mark.key_bytes;
+  }
+  return bytes >= kMaxKeyBacklogBytes +
+                      child.shard->peers->MaxRoundTripNs() / kNsPerBacklogByte;
 }
 
 void RangeImport::ReportReplicated(const SplitParts& child) {

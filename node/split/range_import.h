@@ -30,6 +30,9 @@ class RangeImport {
   bool wants_more() const { return !has_reply_ && !is_over_; }
   // Returns true if Turn has work, or waits for the child's backups.
   bool is_at_work() const { return has_reply_ || !marks_.empty(); }
+  // Returns true if more keys would only queue at the disks of the child's
+  // members, ahead of the puts of other shards.
+  bool HasBacklog(const SplitParts& child) const;
 
   // Takes the reply to a request at position(), and a copy of its records.
   // Corrupt ones are ignored. REQUIRES: wants_more().
@@ -44,6 +47,7 @@ class RangeImport {
     Lsn end;
     wire::RangePosition position;
     uint64_t parent_end = 0;
+    uint64_t key_bytes = 0;  // of its reply, unless that had only the run
   };
 
   void Restart(const SplitParts& child, const char* why);

@@ -185,7 +185,7 @@ void SplitCopy::Ask(const SplitParts& child) {
                runtime_->link_load.YieldsUntilNs(backup.value_or(primary)));
   const bool is_limited =
       runtime_->pool->shard_counts().named <= split_->child() &&
-      now_ns < keys_at_ns;
+      (now_ns < keys_at_ns || import_->HasBacklog(child));
   asked_ = backup && is_turn_of_keys_ && !is_limited ? *backup : primary;
   if (asked_ != primary) backups_->OnAsked(now_ns);
   ask_at_ns_ =
