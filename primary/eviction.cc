@@ -20,6 +20,9 @@ constexpr size_t kSample = 8;
 // the largest record. Puts wait if they need more before all replicas have
 // reported their fullness.
 constexpr uint64_t kFreePart = 16;
+// A round of deletes costs each disk a sync, which the next put waits for. So
+// on disks, a round may free this part of the pool ahead of need.
+constexpr uint64_t kAheadPart = 128;
 
 }  // namespace
 
@@ -27,7 +30,12 @@ uint32_t Eviction::Turn(const Ordering::Room& room) {
   const uint64_t wanted = std::max(state_->log.segment_bytes(),
                                    state_->cleaner.capacity() / kFreePart);
   const uint64_t expected = room.for_puts + ExpectedBytes(room);
-  return expected >= wanted ? 0 : EvictFromNextPage(wanted - expected);
+  if (expected >= wanted) return 0;
+  const pmem::PersistenceDomain& domain = state_->pool->domain();
+  const uint64_t ahead = domain.name() == "disk" && !domain.lags()
+                             ? state_->cleaner.capacity() / kAheadPart
+                             : 0;
+  return EvictFromNextPage(wanted - expected + ahead);
 }
 
 uint64_t Eviction::ExpectedBytes(const Ordering::Room& room) {
