@@ -73,6 +73,7 @@ if(WHALE_BUILD_TESTS)
   endif()
 endif()
 
+add_subdirectory(disks)
 add_subdirectory(failover)
 add_subdirectory(links)
 add_subdirectory(network)

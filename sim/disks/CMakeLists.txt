@@ -1,0 +1,2 @@
+whale_test(sim_disks_tests SOURCES background_test.cc power_cut_test.cc
+  DEPS whale_sim_cluster SHARDS 2)
