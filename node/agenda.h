@@ -4,7 +4,8 @@
 // A replica is due after an event for it, and at the time that it named after
 // its last turn. Some changes have no event of their own: another shard frees a
 // slot, or room in a send queue. So all replicas get a turn in each sweep, and
-// a server that has worked does not sleep through the next one.
+// a server that has worked does not sleep through the next one. Where wake-ups
+// are costly, it may after routine work: the next request brings the sweep.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_AGENDA_H_
@@ -37,7 +38,11 @@ class Agenda {
     look_ns_ = 0;
   }
   // The server did something that may concern any replica.
-  void OnWork() { owes_sweep_ = true; }
+  void OnWork() { owed_at_ns_ = sweep_ns_; }
+  // The same, but hardly any replica waits for what it did.
+  void OnRoutineWork() {
+    owed_at_ns_ = std::min(owed_at_ns_, sweep_ns_ + kLateSweepNs);
+  }
 
   // Calls `visit(size_t shard)` for those that had an event or have work left.
   template <typename Visitor>
@@ -52,7 +57,7 @@ class Agenda {
   void Run(int64_t now_ns, uint64_t round, const Turn& turn);
 
   int64_t NextDeadlineNs() const {
-    int64_t deadline_ns = owes_sweep_ ? sweep_ns_ : INT64_MAX;
+    int64_t deadline_ns = owed_at_ns_;
     for (const Next& next : next_) {
       deadline_ns = std::min(deadline_ns, next.deadline_ns);
     }
@@ -64,13 +69,14 @@ class Agenda {
   // take 1 or 2 % of a busy core.
   static constexpr int64_t kSweepNs = 1'000'000;
   static constexpr size_t kShardsPerSweep = 64;
+  static constexpr int64_t kLateSweepNs = 32'000'000;
 
   void BeginSweep(int64_t now_ns) {
     const auto interval_ns =
         kSweepNs * static_cast<int64_t>(1 + next_.size() / kShardsPerSweep);
     // At a whole multiple, when the timers of backups are due, too.
     sweep_ns_ = now_ns - now_ns % interval_ns + interval_ns;
-    owes_sweep_ = false;
+    owed_at_ns_ = INT64_MAX;
     std::fill(next_.begin(), next_.end(), Next{});
     look_ns_ = 0;
   }
@@ -78,7 +84,7 @@ class Agenda {
   std::vector<Next> next_;  // by shard
   int64_t look_ns_ = 0;     // no replica is due before
   int64_t sweep_ns_ = 0;
-  bool owes_sweep_ = false;
+  int64_t owed_at_ns_ = INT64_MAX;  // the server wakes up for a sweep
 };
 
 template <typename Turn>

@@ -60,6 +60,14 @@ TEST_F(AgendaTest, WorkIsFollowedByOneSweep) {
   EXPECT_EQ(agenda_.NextDeadlineNs(), kResting.deadline_ns);
 }
 
+TEST_F(AgendaTest, SweepAfterRoutineWorkIsLateUnlessOtherWorkNeedsIt) {
+  agenda_.OnRoutineWork();
+  EXPECT_EQ(agenda_.NextDeadlineNs(), 34 * kMs);
+  agenda_.OnWork();
+  agenda_.OnRoutineWork();
+  EXPECT_EQ(agenda_.NextDeadlineNs(), 2 * kMs);
+}
+
 TEST_F(AgendaTest, AnEventDuringATurnIsNotLost) {
   agenda_.SetDue(ShardId(1));
   agenda_.Run(kMs, /*round=*/0, [&](size_t) {

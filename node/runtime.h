@@ -36,6 +36,10 @@ struct Runtime {
   const VolatileCells* volatile_cells = nullptr;  // null: the server has none
   // Clients or peers wait for what this turn does.
   bool urgent = false;
+  // Each message costs system calls and a wake-up at both ends, so news for
+  // which nobody waits is sent late. From version 15 on: older backups do not
+  // say that they have readers.
+  bool delays_news = false;
   // The last writes that a backup got came in batches.
   bool batched = false;
   int64_t now_ns = 0;          // read once per turn

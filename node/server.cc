@@ -57,6 +57,11 @@ class Server::Impl {
   // A turn that copied more bytes of values makes the next ones take fewer
   // events.
   static constexpr uint64_t kMostCopied = 256 << 10;
+  // A fabric that holds news back for so long has costly messages.
+  static constexpr int64_t kCostlyNewsNs = 1'000'000;
+  // After a peer's message or a change of connections, work is not routine for
+  // so long. Steps of changes and copies may wait for a sweep.
+  static constexpr int64_t kUnsettledNs = 20'000'000;
 
   Impl()
       : peers_(&runtime_),
@@ -91,6 +96,8 @@ class Server::Impl {
   void OnConnectionGone(const fabric::Event& event);
   void Report();
   void CheckDisk();
+  void Unsettle() { routine_from_ns_ = runtime_.now_ns + kUnsettledNs; }
+  void OweSweep();
 
   Runtime runtime_;
   std::unique_ptr<VolatileCells> volatile_cells_;
@@ -109,6 +116,7 @@ class Server::Impl {
   std::optional<Scrubbing> scrubbing_;
 
   bool disk_lags_ = false;
+  int64_t routine_from_ns_ = 0;
   bool has_directive_ = false;
   proto::Directive directive_;
   std::string why_over_;
@@ -242,6 +250,8 @@ bool Server::Impl::TakeVersion(uint32_t version) {
                                    {version, version});
     return false;
   }
+  runtime_.delays_news = version >= kVersion15 &&
+                         runtime_.fabric->news_delay_ns() >= kCostlyNewsNs;
   if (version <= runtime_.pool->version()) return true;
   runtime_.pool->RaiseVersion(version);
   reports_.SendNow();
@@ -315,6 +325,7 @@ inline void Server::Impl::OnMessage(size_t index) {
   if (clients_.IsClient(event.connection)) {  // most are
     requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
+    Unsettle();
     if (split_.OnMessage(peer->id, {event.data, event.length_bytes})) return;
     if (runtime_.link_load.TakeCopyPace(
             peer->id, {event.data, event.length_bytes}, runtime_.now_ns)) {
@@ -387,6 +398,7 @@ inline void Server::Impl::Dispatch(size_t index) {
 }
 
 void Server::Impl::OnOtherEvent(const fabric::Event& event) {
+  Unsettle();
   switch (event.kind) {
     case fabric::EventKind::kCompleted:
     case fabric::EventKind::kReceived:
@@ -488,6 +500,15 @@ bool Server::Impl::TurnReplicas() {
   return busy;
 }
 
+inline void Server::Impl::OweSweep() {
+  if (runtime_.delays_news && runtime_.urgent &&
+      runtime_.now_ns >= routine_from_ns_) {
+    runtime_.agenda.OnRoutineWork();
+  } else {
+    runtime_.agenda.OnWork();
+  }
+}
+
 bool Server::Impl::Step() {
   runtime_.now_ns = runtime_.clock->NowNs();
   ++runtime_.counters.turns;
@@ -521,7 +542,7 @@ bool Server::Impl::Step() {
     runtime_.fabric->FlushMessages();
     busy = true;
   }
-  if (busy) runtime_.agenda.OnWork();
+  if (busy) OweSweep();
   return busy || clients_.has_closed();
 }
 

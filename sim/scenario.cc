@@ -340,6 +340,10 @@ void AddCostlyMessages(uint64_t seed, ScenarioOptions* options) {
   Prng random(seed ^ 0x746370);
   if (!random.Chance(0.3)) return;
   options->cluster.network.news_delay_ns = kMillisecond;
+  // Commits are told late only until a backup has its first reader.
+  WorkloadOptions& workload = options->workload;
+  if (workload.lifetimes > 0 || !random.Chance(0.4)) return;
+  workload.any_replica = workload.pinned_replica = 0.002;
 }
 
 // Some servers share a zone, where there are more servers than replicas. Drawn

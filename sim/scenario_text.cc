@@ -46,6 +46,7 @@ std::string Describe(const ScenarioOptions& options) {
       options.extras.transfers ? "; transfers" : "",
       options.extras.splits ? "; splits" : "",
       options.extras.scans ? "; scans" : "",
+      c.network.news_delay_ns >= kMillisecond ? "; messages are costly" : "",
       c.puts_pieces ? "; values in pieces" : "",
       c.evicts ? "; old keys are evicted" : "", "; settings:", SettingsText(c),
       "; faults:");

@@ -14,6 +14,8 @@ constexpr int64_t kWakeEveryNs = 200'000;
 constexpr int64_t kMaxWakeGapNs = 50'000'000;
 // A backup that told nothing for so long while others lack records sleeps.
 constexpr int64_t kSilentNs = 5'000'000;
+// A backup that has readers says so again much sooner.
+constexpr int64_t kReadersStayNs = 70'000'000'000;
 // A batch has what the link carries in this time, and at least so many bytes.
 constexpr int64_t kDeliveryBatchNs = 250'000'000;
 constexpr uint64_t kMinDeliveryBatchBytes = 256 << 10;
@@ -94,6 +96,10 @@ void BackupChannel::OnSegmentGrants(
       early_grants_.push_back(entry);
     }
   }
+}
+
+void BackupChannel::OnReaders() {
+  readers_until_ns_ = parts_.runtime->now_ns + kReadersStayNs;
 }
 
 // ------------------------------------------------------------------ delivery

@@ -40,6 +40,12 @@ class BackupChannel {
                const wire::BufferGrant& volatile_cells);
   void OnSegmentGrants(std::span<const wire::SegmentGrantEntry> grants);
 
+  // The backup serves reads, so it needs commit watermarks early.
+  void OnReaders();
+  bool has_readers() const {
+    return parts_.runtime->now_ns < readers_until_ns_;
+  }
+
   bool is_ready() const { return sender_.has_value(); }
   // REQUIRES: is_ready().
   const metadata_mcast::DeliverySender& sender() const { return *sender_; }
@@ -115,6 +121,7 @@ class BackupChannel {
   uint32_t fullness_ = 0;
   uint32_t fullness_of_share_ = 0;
   bool may_make_room_ = false;
+  int64_t readers_until_ns_ = 0;
   int64_t told_at_ns_ = 0;
   int64_t woken_at_ns_ = 0;
   Lsn acked_at_wake_;

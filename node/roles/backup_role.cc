@@ -7,6 +7,7 @@
 
 #include "common/check.h"
 #include "common/planted_bug.h"
+#include "common/rare_branch.h"
 #include "common/version.h"
 #include "node/grants.h"
 #include "node/read_message.h"
@@ -28,6 +29,8 @@ constexpr int64_t kWakeLastsNs = 5'000'000;
 // so the mirror that feeds the chain looks for them this often.
 constexpr int64_t kRelayLastsNs = 50'000'000;
 constexpr int64_t kRelayLookNs = 200'000;
+// A backup that has readers tells the primary so this often.
+constexpr int64_t kAskCommitsNs = 10'000'000'000;
 // Which connection was drained, in the cookie.
 constexpr uint8_t kChainDrain = 0;
 constexpr uint8_t kProgressDrain = 1;
@@ -103,6 +106,7 @@ BackupRole::BackupRole(const ShardParts& parts,
       copy_source_(parts, configuration.epoch),
       by_value_from_(ring_complete_at_),
       interval_ns_(busy_ns_),
+      pace_(busy_ns_, parts.state->log.segment_bytes()),
       counted_(ring_complete_at_),
       lag_since_ns_(parts.runtime->now_ns) {
   parts.state->committed =
@@ -176,6 +180,7 @@ bool BackupRole::OnMessage(ServerId from, std::span<const std::byte> message) {
       return true;
     case wire::PeerMessageType::kWantSegments:
     case wire::PeerMessageType::kWantSettled:
+      OnCopier();
       return !parts_.news->damage.empty() ||
              copy_source_.OnMessage(from, message);
     case wire::PeerMessageType::kOfferValues:
@@ -233,8 +238,27 @@ void BackupRole::WantTime() {
                              std::as_bytes(std::span(&message, 1)));
 }
 
+// A primary that is not ready would drop the message.
+void BackupRole::AskForCommits() {
+  if (parts_.runtime->now_ns < ask_commits_at_ns_ || !primary_ready_) return;
+  RareBranch<"read: a backup asks for early commits">();
+  ask_commits_at_ns_ = parts_.runtime->now_ns + kAskCommitsNs;
+  const wire::PeerHeader message{.type = wire::PeerMessageType::kWake,
+                                 .shard = parts_.state->shard.value(),
+                                 .epoch = epoch().value()};
+  parts_.peers->Send(configuration_.primary(),
+                     std::as_bytes(std::span(&message, 1)));
+}
+
+void BackupRole::OnCopier() {
+  OnReader();
+  if (pace_.is_slow()) next_turn_ns_ = 0;
+  pace_.OnAwaited(parts_.runtime->now_ns);
+}
+
 void BackupRole::OnWake() {
   woken_at_ns_ = parts_.runtime->now_ns;
+  pace_.OnAwaited(woken_at_ns_);
   next_turn_ns_ = 0;
 }
 
@@ -442,10 +466,7 @@ void BackupRole::TellProgress() {
     cell.fullness_of_share = parts_.state->cleaner.fullness_of_share() / 5 * 5;
   }
   cell.may_make_room = parts_.state->cleaner.MayMakeRoom() ? 1 : 0;
-  if (HasDurableProgress() && !progress_.in_flight()) {
-    progress_.Tell(untold_->cell, Cookie(WorkKind::kProgress));
-    untold_.reset();
-  }
+  TellDurableProgress();
   pmem::PersistenceDomain& domain = parts_.state->pool->domain();
   if (!untold_) {
     const pmem::Ticket ticket = domain.newest();
@@ -460,6 +481,12 @@ void BackupRole::TellProgress() {
   if (!is_mirror_ && !announcer_.relayed().empty() && domain.lags()) {
     progress_.TellAnnounced(cell.announced, Cookie(WorkKind::kProgress));
   }
+}
+
+void BackupRole::TellDurableProgress() {
+  if (!HasDurableProgress() || progress_.in_flight()) return;
+  progress_.Tell(untold_->cell, Cookie(WorkKind::kProgress));
+  untold_.reset();
 }
 
 bool BackupRole::HasDurableProgress() const {
@@ -477,6 +504,15 @@ bool BackupRole::TurnIfDue() {
   if (now_ns < next_turn_ns_ && !HasDurableProgress() &&
       !(IsRelaying() && is_mirror_ && announcer_.HasNewCell())) {
     return false;
+  }
+  if (pace_.is_slow()) {
+    if (now_ns < next_turn_ns_) {
+      // Only the disk has finished. A whole turn would wait for it again.
+      TellDurableProgress();
+      return false;
+    }
+    // The one progress cell after a long rest must cover all that has come.
+    if (whole_turn_at_ns_ < next_turn_ns_) whole_turn_at_ns_ = now_ns;
   }
   const replica::BackupLog& log = parts_.state->backup_log;
   const Lsn announced = log.announced();
@@ -519,15 +555,28 @@ bool BackupRole::TurnIfDue() {
   const bool waits = busy || announcer_.behind() || progress_.in_flight() ||
                      untold_ || log.hole_count() > 0 ||
                      chain_sent_ < resent_end_;
+  if (parts_.runtime->delays_news) AdaptPace(streams || more_to_send, more);
   const int64_t next_ns = NextTurnNs(waits);
   next_turn_ns_ = more || more_values || more_to_send ? now_ns : next_ns;
   return busy;
 }
 
+void BackupRole::AdaptPace(bool streams, bool has_more) {
+  const replica::BackupLog& log = parts_.state->backup_log;
+  if (streams || log.hole_count() > 0 || chain_sent_ < resent_end_ ||
+      IsRelaying() || parts_.state->pool->domain().lags()) {
+    pace_.OnAwaited(parts_.runtime->now_ns);
+  } else if (!has_more) {
+    pace_.OnCaughtUp(log.announced(), parts_.runtime->now_ns);
+  }
+}
+
 int64_t BackupRole::NextTurnNs(bool waits) {
+  if (waits && pace_.is_slow())
+    RareBranch<"backup: rests although records come">();
   const int64_t now_ns = parts_.runtime->now_ns;
   interval_ns_ = waits || IsRelaying()
-                     ? busy_ns_
+                     ? pace_.rest_ns()
                      : std::min(interval_ns_ * 2, most_idle_ns_);
   return NextTick(now_ns,
                   IsRelaying() && is_mirror_ ? kRelayLookNs : interval_ns_);

@@ -23,6 +23,7 @@
 #include "node/configuration.h"
 #include "node/get.h"
 #include "node/link.h"
+#include "node/roles/backup_pace.h"
 #include "node/roles/backup_reads.h"
 #include "node/roles/backup_segments.h"
 #include "node/roles/chain_sender.h"
@@ -46,9 +47,13 @@ class BackupRole final : public Role {
   // Announces all that has been delivered. To be called before a batch of
   // Serve.
   void Announce();
-  void Serve(const Get& get) { reads_.Serve(get); }
+  void Serve(const Get& get) {
+    OnReader();
+    reads_.Serve(get);
+  }
 
   SplitParts ForSplit() {
+    OnCopier();
     return {&parts_, &configuration_, nullptr, &copy_source_};
   }
 
@@ -100,7 +105,16 @@ class BackupRole final : public Role {
   bool OnPrimaryReady(ServerId from, std::span<const std::byte> message);
   bool OnSegmentGrants(ServerId from, std::span<const std::byte> message);
 
+  // Somebody needs to see commits here soon.
+  void OnReader() {
+    if (parts_.runtime->delays_news) AskForCommits();
+  }
+  [[gnu::noinline]] void AskForCommits();
+  // A learner or a split's child copies what is applied here.
+  void OnCopier();
+
   bool TurnIfDue();
+  void AdaptPace(bool streams, bool has_more);
   void ReportDamage();
   bool IsRelaying() const { return parts_.runtime->now_ns < relays_until_ns_; }
   void ReadChainCell();
@@ -121,6 +135,7 @@ class BackupRole final : public Role {
   void GiveToDisk(const metadata_mcast::Announced& record);
   Lsn DurableToTell() const;
   void TellProgress();
+  void TellDurableProgress();
   // Returns true if the disk has what a cell says that was not told yet.
   bool HasDurableProgress() const;
   WorkCookie Cookie(WorkKind kind, uint8_t index = 0) const;
@@ -165,6 +180,8 @@ class BackupRole final : public Role {
   Lsn by_value_from_;  // announced records from here on do not need the chain
   int64_t next_turn_ns_ = 0;
   int64_t interval_ns_;
+  BackupPace pace_;
+  int64_t ask_commits_at_ns_ = 0;
   int64_t whole_turn_at_ns_ = 0;
   int64_t woken_at_ns_ = 0;
   replica::LsnRange relayed_;  // at the last turn

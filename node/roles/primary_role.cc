@@ -6,6 +6,7 @@
 #include "common/version.h"
 #include "node/grants.h"
 #include "node/read_message.h"
+#include "node/roles/backup_pace.h"
 #include "primary/early_delivery.h"
 
 namespace whale::node {
@@ -19,6 +20,10 @@ constexpr int64_t kReadIdleNs = 1'000'000;
 // nobody does.
 constexpr int64_t kAwaitedNs = 200'000;
 constexpr int64_t kUnawaitedNs = 1'000'000;
+// While the backups may rest: the same, and when a commit watermark that no
+// delivery has carried is sent to a backup without readers.
+constexpr int64_t kLateTurnNs = 10'000'000;
+constexpr int64_t kLateCommitNs = 50'000'000;
 // An idle primary must notice that it need not relay any more.
 constexpr int64_t kIdleRelayNs = 20'000'000;
 // From this fullness on, even puts that add no live data are refused. The
@@ -116,6 +121,7 @@ bool PrimaryRole::OnMessage(ServerId from, std::span<const std::byte> message) {
       writes_.ordering().OrderTime();
       return true;
     case wire::PeerMessageType::kWake:
+      if (BackupChannel* backup = Find(from)) backup->OnReaders();
       return true;
     case wire::PeerMessageType::kPrimaryReady:
     case wire::PeerMessageType::kCopyLimit:
@@ -378,6 +384,33 @@ void PrimaryRole::TakeDurable() {
   }
 }
 
+// Records that go by value are replicated once their deliveries complete,
+// unless a disk lags.
+bool PrimaryRole::CompletionsSuffice() const {
+  const primary::Ordering& ordering = writes_.ordering();
+  const primary::Committer& committer = writes_.committer();
+  if (!writes_.is_open() || relayed_.exists() || ordering.has_deferred() ||
+      committer.replicated() <
+          std::max(ordering.by_value_from(), committer.committed())) {
+    return false;
+  }
+  // More is a burst, which will soon need the backup's next segment.
+  const uint64_t max_bytes =
+      4 * BackupPace::MaxBytes(parts_.state->log.segment_bytes());
+  for (size_t b = 0; b < backups_.size(); ++b) {
+    if (committer.progress().announced(b) + max_bytes < sendable_) return false;
+    // No completion will bring the turn that posts the rest.
+    const metadata_mcast::DeliverySender& sender = backups_[b].sender();
+    if (sender.posted() < sendable_ && sender.in_flight() == 0) return false;
+  }
+  return true;
+}
+
+inline int64_t PrimaryRole::CommitDueNs(const BackupChannel& backup) const {
+  const bool is_late = MayBackupsRest() && !backup.has_readers();
+  return last_delivery_ns_ + (is_late ? kLateCommitNs : idle_commit_ns_);
+}
+
 bool PrimaryRole::Deliver() {
   bool posted = false;
   for (BackupChannel& backup : backups_) {
@@ -387,7 +420,7 @@ bool PrimaryRole::Deliver() {
                        writes_.ordering().by_value_from())) {
       last_delivery_ns_ = parts_.runtime->now_ns;
       posted = true;
-    } else if (parts_.runtime->now_ns - last_delivery_ns_ >= idle_commit_ns_) {
+    } else if (parts_.runtime->now_ns >= CommitDueNs(backup)) {
       backup.TellCommitted();
     }
   }
@@ -415,8 +448,10 @@ void PrimaryRole::WakeWhereNeeded() {
   const bool everybody =
       writes_.committer().awaits_replication() || ordering.has_deferred() ||
       ordering.WindowBytes() * 2 > configuration_.window_bytes;
+  const int64_t lag_since_ns =
+      MayBackupsRest() ? parts_.runtime->now_ns : lag_since_ns_;
   for (BackupChannel& backup : backups_) {
-    if (backup.is_ready() && (everybody || backup.NeedsWaking(lag_since_ns_))) {
+    if (backup.is_ready() && (everybody || backup.NeedsWaking(lag_since_ns))) {
       backup.Wake();
     }
   }
@@ -446,11 +481,10 @@ int64_t PrimaryRole::NextDeadlineNs() const {
   const int64_t now_ns = parts_.runtime->now_ns;
   int64_t deadline =
       std::max(writes_.next_session_scan_ns(), now_ns + 1'000'000);
-  const bool commit_untold =
-      std::any_of(backups_.begin(), backups_.end(),
-                  [](const auto& backup) { return backup.owes_commit(); });
-  if (commit_untold) {
-    deadline = std::min(deadline, last_delivery_ns_ + idle_commit_ns_);
+  for (const BackupChannel& backup : backups_) {
+    if (backup.owes_commit()) {
+      deadline = std::min(deadline, CommitDueNs(backup));
+    }
   }
   const primary::Committer& committer = writes_.committer();
   if (relayed_.exists()) deadline = std::min(deadline, now_ns + kIdleRelayNs);
@@ -458,7 +492,8 @@ int64_t PrimaryRole::NextDeadlineNs() const {
       (relayed_.exists() && parts_.state->committed < sendable_)) {
     deadline = std::min(deadline, now_ns + kAwaitedNs);
   } else if (committer.replicated() < sendable_) {
-    deadline = std::min(deadline, now_ns + kUnawaitedNs);
+    deadline = std::min(
+        deadline, now_ns + (MayBackupsRest() ? kLateTurnNs : kUnawaitedNs));
   }
   return std::min(deadline, log_reads_.NextDeadlineNs());
 }

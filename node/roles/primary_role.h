@@ -96,6 +96,13 @@ class PrimaryRole final : public Role {
   bool PersistOwn();
   void DeliverBeforeFence(Lsn end);
   void TakeDurable();
+  // Returns true if nobody waits for a turn of any backup, and turns are
+  // costly.
+  bool MayBackupsRest() const {
+    return parts_.runtime->delays_news && CompletionsSuffice();
+  }
+  [[gnu::noinline]] bool CompletionsSuffice() const;
+  int64_t CommitDueNs(const BackupChannel& backup) const;
   bool Deliver();
   bool Forward();
   void WakeWhereNeeded();
@@ -131,7 +138,8 @@ class PrimaryRole final : public Role {
   primary::RelayedRange relayed_;
   uint64_t counted_large_bytes_ = 0;  // in LinkLoad::totals
 
-  // A commit watermark that no delivery carries is sent after this long.
+  // A commit watermark that no delivery carries is sent after this long, if
+  // somebody may wait for it.
   const int64_t idle_commit_ns_;
   const bool fence_waits_;  // see pmem::PersistenceDomain
   chain::MirrorFeed feed_;
