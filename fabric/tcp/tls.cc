@@ -104,7 +104,7 @@ class TlsStream final : public Stream {
 
   Moved Receive(std::span<std::byte> room) override {
     if (state_ != State::kOpen && !Handshake()) return Stalled();
-    transport_.LookAgain();
+    transport_.BeginReads();
     Moved moved;
     while (moved.bytes < room.size() && !moved.is_blocked) {
       const ssize_t part = gnutls_record_recv(
@@ -120,6 +120,7 @@ class TlsStream final : public Stream {
       moved.is_blocked = transport_.is_drained() &&
                          gnutls_record_check_pending(session_.get()) == 0;
     }
+    transport_.EndReads();
     return moved;
   }
 
@@ -169,11 +170,12 @@ class TlsStream final : public Stream {
   // Continues the handshake. Returns true if it has succeeded.
   bool Handshake() {
     if (state_ == State::kFailed) return false;
-    transport_.LookAgain();
+    transport_.BeginReads();
     int result;
     do {
       result = gnutls_handshake(session_.get());
     } while (result == GNUTLS_E_AGAIN && !transport_.is_drained());
+    transport_.EndReads();
     transport_.Flush();  // the next Read reports a broken socket
     if (result == GNUTLS_E_SUCCESS) {
       state_ = State::kOpen;

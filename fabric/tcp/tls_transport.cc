@@ -1,6 +1,7 @@
 #include "fabric/tcp/tls_transport.h"
 
 #include <algorithm>
+#include <array>
 
 namespace whale::fabric::tcp {
 
@@ -8,9 +9,14 @@ Moved TlsTransport::Read(std::span<std::byte> room) {
   if (is_drained()) return {.is_blocked = true};
   Moved moved;
   if (unread_.empty()) {
-    buffer_ = std::make_unique_for_overwrite<std::byte[]>(kReadAheadBytes);
-    moved = socket_->Receive({buffer_.get(), kReadAheadBytes});
-    unread_ = {buffer_.get(), moved.bytes};
+    static thread_local std::array<std::byte, kReadAheadBytes> borrowed;
+    // A further read probably leaves a rest, which EndReads would have to copy.
+    if (!std::exchange(may_borrow_, false)) {
+      buffer_ = std::make_unique_for_overwrite<std::byte[]>(kReadAheadBytes);
+    }
+    std::byte* const to = buffer_ != nullptr ? buffer_.get() : borrowed.data();
+    moved = socket_->Receive({to, kReadAheadBytes});
+    unread_ = {to, moved.bytes};
     is_socket_empty_ = moved.is_blocked;
   }
   moved.bytes = std::min(room.size(), unread_.size());
@@ -19,6 +25,14 @@ Moved TlsTransport::Read(std::span<std::byte> room) {
   if (unread_.empty()) buffer_.reset();
   moved.is_blocked = is_drained();
   return moved;
+}
+
+void TlsTransport::EndReads() {
+  may_borrow_ = false;
+  if (unread_.empty() || buffer_ != nullptr) return;
+  buffer_ = std::make_unique_for_overwrite<std::byte[]>(unread_.size());
+  std::copy_n(unread_.begin(), unread_.size(), buffer_.get());
+  unread_ = {buffer_.get(), unread_.size()};
 }
 
 size_t TlsTransport::Write(std::span<const iovec> pieces) {

@@ -3,7 +3,8 @@
 // The library asks for a record's header and its body one by one. The transport
 // reads ahead, so that many records share a system call. Writes never block:
 // the transport keeps the bytes that the socket does not take. So the library
-// never has to resume a write. An idle transport has no buffer.
+// never has to resume a write. An idle transport has no buffer, and a short
+// read needs none: it uses that of the thread.
 //
 // Thread-safety: none. Ownership: the transport owns the stream.
 #ifndef WHALE_FABRIC_TCP_TLS_TRANSPORT_H_
@@ -30,7 +31,12 @@ class TlsTransport {
   // Returns true if Read has returned all bytes that had arrived.
   bool is_drained() const { return unread_.empty() && is_socket_empty_; }
   // More bytes may have arrived since the last Read.
-  void LookAgain() { is_socket_empty_ = false; }
+  void BeginReads() {
+    is_socket_empty_ = false;
+    may_borrow_ = unread_.empty();
+  }
+  // Must follow the Reads before the thread uses another transport.
+  void EndReads();
 
   // Takes all bytes, and returns their number. Flush reports errors.
   size_t Write(std::span<const iovec> pieces);
@@ -45,7 +51,8 @@ class TlsTransport {
 
   const std::unique_ptr<Stream> socket_;
   Buffer buffer_;
-  std::span<std::byte> unread_;  // in buffer_
+  std::span<std::byte> unread_;  // in buffer_, or else in the thread's
+  bool may_borrow_ = false;
   bool is_socket_empty_ = false;
   std::string unsent_;
 };
