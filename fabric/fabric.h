@@ -345,6 +345,9 @@ class Fabric {
   // Fills `events`; returns how many. Frees the receive buffers that earlier
   // calls handed out. Never blocks.
   virtual size_t Poll(std::span<Event> events) = 0;
+  // The caller will wait if the next Poll finds nothing. So that Poll may spare
+  // a system call, and leave what has come in the last millisecond to the wait.
+  virtual void SkipNextLook() {}
   // Sleeps until Poll would find something, Wake is called, or the time on
   // CLOCK_BOOTTIME reaches `deadline_ns`. One-sided WRITEs without immediate
   // by peers end it only if served() grows.

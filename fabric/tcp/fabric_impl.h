@@ -80,6 +80,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   void EndMessage(ConnectionId connection, size_t length_bytes) override;
   void FlushMessages() override;
   size_t Poll(std::span<Event> events) override;
+  void SkipNextLook() override { skips_look_ = true; }
   void Wait(int64_t deadline_ns) override;
   void Wake() override;
   int descriptor() const override { return epoll_.get(); }
@@ -267,6 +268,9 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   uint64_t served_ = 0;
   uint32_t polls_ = 0;
   int64_t last_tick_ns_ = 0;
+  // The last look at the sockets may stand in for the next until then.
+  int64_t look_lasts_until_ns_ = 0;
+  bool skips_look_ = false;
   bool is_woken_ = false;
 
   std::map<StreamId, AppendStream> streams_;

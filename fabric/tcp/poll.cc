@@ -13,10 +13,12 @@
 namespace whale::fabric::tcp {
 namespace {
 
-// Reading the clock costs as much as an idle Poll.
 constexpr uint32_t kPollsPerTick = 32;
 constexpr int64_t kTickNs = 1'000'000;
 constexpr int64_t kLongestSleepNs = 3'600'000'000'000;
+// A caller that was paused for longer must see what has come meanwhile, before
+// it acts on its timeouts.
+constexpr int64_t kLookLastsNs = 1'000'000;
 // From all peers together in one turn; then the caller's own code runs.
 constexpr size_t kMostTakenAtOnce = 256 * 1024;
 // Callers in one turn: each may cost a TLS handshake. Epoll reports the others
@@ -29,7 +31,10 @@ size_t TcpFabric::Poll(std::span<Event> events) {
   FlushMessages();
   ReleaseHandedOut();
   if (++polls_ % kPollsPerTick == 0) Tick();
-  LookAtSockets(0);
+  if (!std::exchange(skips_look_, false) ||
+      BootClock().NowNs() >= look_lasts_until_ns_) {
+    LookAtSockets(0);
+  }
   // kConnected comes before the first message. If not all that is queued finds
   // room, there is none for messages either.
   size_t count = TakeQueued(events);
@@ -116,6 +121,9 @@ void TcpFabric::List(Connection& c) {
 void TcpFabric::LookAtSockets(int64_t timeout_ns) {
   epoll_event events[64];
   const int count = EpollWait(epoll_.get(), events, timeout_ns);
+  ++traffic_.looks;
+  const bool saw_all = count >= 0 && count < std::ssize(events);
+  look_lasts_until_ns_ = saw_all ? BootClock().NowNs() + kLookLastsNs : 0;
   int callers = 0;
   for (int i = 0; i < count; ++i) {
     const uint64_t tag = events[i].data.u64;
@@ -208,7 +216,8 @@ void TcpFabric::Wait(int64_t deadline_ns) {
     ServeListed();
     SendHeld();
     if (std::exchange(is_woken_, false) || needs_poll_ || !queue_.empty() ||
-        served_ != served || now_ns >= deadline_ns) {
+        served_ != served || clock.NowNs() >= deadline_ns) {
+      SkipNextLook();
       return;
     }
   }

@@ -12,6 +12,7 @@ namespace whale::fabric {
 struct Traffic {
   uint64_t batches = 0;  // that Fabric::Post took
   uint64_t sends = 0;    // system calls that sent them
+  uint64_t looks = 0;    // system calls that asked which sockets are ready
 };
 
 // A Fabric that counts its traffic. Only `tcp` does: the others need no system

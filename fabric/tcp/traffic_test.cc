@@ -1,9 +1,12 @@
 #include "fabric/tcp/traffic.h"
 
+#include <poll.h>
+
 #include <array>
 #include <memory>
 #include <utility>
 
+#include "common/clock.h"
 #include "fabric/shm/test_support.h"
 #include "fabric/tcp/tcp_fabric.h"
 #include "gmock/gmock.h"
@@ -90,6 +93,47 @@ TEST(TcpTraffic, AnswerToAWriteEndsWaitAndCountsAsServed) {
   sender.fabric().FlushMessages();
   receiver.Wait(INT64_MAX);
   EXPECT_EQ(receiver.served(), 1u);
+  backup.party.Poll();
+  EXPECT_EQ(receiver.served(), 1u);
+}
+
+// A pause of this thread may bring a look, but not each time.
+TEST(TcpTraffic, OnlyThePollAfterAWaitOrAHintSkipsItsLook) {
+  Party party(Open({}));
+  std::array<Event, 4> events;
+  const auto looks_of_poll = [&] {
+    const uint64_t before = TrafficOf(party).looks;
+    party.fabric().Poll(events);
+    return TrafficOf(party).looks - before;
+  };
+  constexpr uint64_t kRounds = 1000;
+  uint64_t looks = 0;
+  for (uint64_t round = 0; round < kRounds; ++round) {
+    party.fabric().Wait(0);
+    looks += looks_of_poll();
+    ASSERT_EQ(looks_of_poll(), 1u);
+    party.fabric().SkipNextLook();
+    looks += looks_of_poll();
+  }
+  EXPECT_LT(looks, kRounds / 2);
+}
+
+TEST(TcpTraffic, OldLookDoesNotStandInForANewOne) {
+  Party sender(Open({}));
+  Backup backup;
+  Connect(sender, backup);
+  Fabric& receiver = backup.party.fabric();
+  backup.party.Poll();
+  const int64_t old_at_ns = BootClock().NowNs() + 1'000'000;
+  WorkRequest write = sender.Write(backup.party.grant(), 0, 256, 1);
+  write.signaled = true;
+  ASSERT_EQ(sender.fabric().Post(backup.connection, {&write, 1}),
+            PostResult::kOk);
+  sender.fabric().FlushMessages();
+  pollfd source{.fd = receiver.descriptor(), .events = POLLIN};
+  ASSERT_EQ(poll(&source, 1, 600'000), 1);
+  while (BootClock().NowNs() < old_at_ns) sender.Poll();
+  receiver.SkipNextLook();
   backup.party.Poll();
   EXPECT_EQ(receiver.served(), 1u);
 }
