@@ -8,4 +8,8 @@ client::Core& ClientInternals::CoreOf(Client& client) {
   return client.impl_->core();
 }
 
+bool ClientInternals::UsesSockets(const Client& client) {
+  return client.impl_->uses_sockets();
+}
+
 }  // namespace whale

@@ -12,6 +12,7 @@ namespace whale {
 class ClientInternals {
  public:
   static client::Core& CoreOf(Client& client);
+  static bool UsesSockets(const Client& client);
 };
 
 }  // namespace whale

@@ -11,6 +11,8 @@ namespace {
 
 constexpr absl::Duration kMaxPollWait = absl::Hours(24);
 constexpr size_t kMaxCopiedValueBytes = 512;
+// More than a server's wake-up is worth, since the caller waits for each one.
+constexpr int64_t kCallerWakeNs = 3 * SpinBudget::kSocketWakeNs;
 
 client::CoreOptions CoreOptionsFor(const ClientOptions& options) {
   client::CoreOptions core;
@@ -33,11 +35,12 @@ absl::StatusOr<ReadResult> ReadResultOf(client::OperationResult& result) {
 Client::Impl::Impl(const ClientOptions& options, client::Connected connected)
     : timeout_ns_(absl::ToInt64Nanoseconds(options.timeout)),
       fabric_(std::move(connected.fabric)),
-      gathers_(fabric_->name() == "tcp"),
+      uses_sockets_(fabric_->name() == "tcp"),
       coordinator_(options.coordinators, client::SecurityOf(options),
                    fabric_.get(), connected.map),
       core_(CoreOptionsFor(options), fabric_.get(), &core_clock_,
             &coordinator_) {
+  if (uses_sockets_) spin_.SpinOnlyWhileItPays(kCallerWakeNs);
   core_.OnMap(connected.map);
   core_.OnTicket(connected.ticket);
 }
@@ -67,7 +70,7 @@ size_t Client::Impl::Poll(absl::Duration wait) {
   StepUntil(
       [this] { return !finished_.empty() || in_flight_ == 0 || TakeWake(); },
       until_ns);
-  if (gathers_ && !finished_.empty()) Gather(until_ns);
+  if (uses_sockets_ && !finished_.empty()) Gather(until_ns);
   return RunCallbacks();
 }
 
@@ -95,6 +98,7 @@ void Client::Impl::Wake() {
 }
 
 absl::Duration Client::Impl::PrepareWait() {
+  fabric_->SkipNextLook();
   Step();
   if (!finished_.empty()) return absl::ZeroDuration();
   const int64_t until_ns =

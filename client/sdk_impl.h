@@ -109,6 +109,8 @@ class Client::Impl {
   absl::Duration PrepareWait();
   size_t in_flight() const { return in_flight_; }
 
+  bool uses_sockets() const { return uses_sockets_; }
+
  private:
   // An asynchronous call whose callback has not run yet. It has one of the
   // three. The first two need no wrapper, which would be allocated.
@@ -142,7 +144,7 @@ class Client::Impl {
   BootClock clock_;
   CoarseBootClock core_clock_;  // timeouts
   std::unique_ptr<fabric::Fabric> fabric_;
-  const bool gathers_;  // where each packet costs system calls
+  const bool uses_sockets_;  // so each packet costs system calls
   client::Gathering gathering_;
   client::CoordinatorLink coordinator_;
   std::deque<Call> calls_;

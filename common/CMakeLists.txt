@@ -4,5 +4,5 @@ whale_library(whale_common
   DEPS absl::time absl::status absl::statusor absl::str_format absl::strings)
 whale_test(common_tests
   SOURCES adaptive_spin_test.cc address_test.cc child_process_test.cc clock_test.cc cluster_clock_test.cc crc32c_test.cc files_test.cc hash_range_test.cc huge_pages_test.cc
-          mappable_test.cc memory_loss_test.cc printable_test.cc range_allocator_test.cc rare_branch_test.cc stage_costs_test.cc unit_text_test.cc version_test.cc
+          mappable_test.cc memory_loss_test.cc printable_test.cc range_allocator_test.cc rare_branch_test.cc spin_budget_test.cc stage_costs_test.cc unit_text_test.cc version_test.cc
   DEPS whale_common)

@@ -33,6 +33,7 @@ void Pause() {
 }  // namespace
 
 void AdaptiveSpin::OnWork(int64_t now_ns) {
+  if (budget_) budget_->OnWork();
   if (slept_) Adapt(now_ns - idle_since_ns_);
   slept_ = false;
   idle_ = false;
@@ -60,6 +61,7 @@ bool AdaptiveSpin::KeepLooking(int64_t now_ns) {
     idle_since_ns_ = now_ns;
   }
   const int64_t idle_ns = now_ns - idle_since_ns_;
+  if (budget_ && !budget_->MayLook(now_ns)) return false;
   if (slept_ || idle_ns >= window_ns_) return false;
   if (!crowded_ && idle_ns < kKeepNs) {
     Pause();

@@ -27,6 +27,7 @@
 #include <optional>
 
 #include "common/clock.h"
+#include "common/spin_budget.h"
 
 namespace whale {
 
@@ -38,6 +39,12 @@ class AdaptiveSpin {
   AdaptiveSpin(Clock* clock, int64_t most_ns)
       : clock_(clock), most_ns_(most_ns), window_ns_(most_ns) {}
 
+  // From now on it also needs the credit of a SpinBudget. For threads that wait
+  // for sockets.
+  void SpinOnlyWhileItPays(int64_t wake_ns = SpinBudget::kSocketWakeNs) {
+    if (!budget_) budget_.emplace(wake_ns);
+  }
+
   // There was work that somebody waited for: an idle time is over.
   void OnWork(int64_t now_ns);
   // There was only work that nobody waited for. Returns true if the processor
@@ -48,8 +55,15 @@ class AdaptiveSpin {
   // and say so.
   bool KeepLooking(int64_t now_ns);
   // Until the next OnWork there is no more looking.
-  void OnSleep() { slept_ = true; }
+  void OnSleep() {
+    slept_ = true;
+    if (budget_) budget_->OnSleep();
+  }
 
+  // Returns true if the next idle time will probably begin with a sleep.
+  bool sleeps_at_once() const {
+    return window_ns_ == 0 || (budget_ && !budget_->has_credit());
+  }
   int64_t window_ns() const { return window_ns_; }
 
  private:
@@ -59,6 +73,7 @@ class AdaptiveSpin {
   Clock* const clock_;
   const int64_t most_ns_;
   int64_t window_ns_;
+  std::optional<SpinBudget> budget_;
   int64_t worked_ns_ = 0;                       // the last OnWork
   std::optional<int64_t> background_since_ns_;  // without a break
   int64_t idle_since_ns_ = 0;

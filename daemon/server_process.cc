@@ -138,6 +138,9 @@ absl::Status ServerProcess::OpenFabric() {
 absl::Status ServerProcess::StartServer() {
   loop_ = std::make_unique<WorkerLoop>(fabric_.fabric.get(), &clock_,
                                        absl::ToInt64Nanoseconds(options_.spin));
+  if (!options_.is_spin_explicit && fabric_.fabric->name() == "tcp") {
+    loop_->SpinOnlyWhileItPays();
+  }
   loop_->snapshots().set_verbs(fabric_.verbs);
   control::ControlClientOptions control;
   control.coordinators = options_.coordinators;

@@ -50,6 +50,9 @@ struct ServerOptions {
   // cover the round trip of a batch over TCP with TLS, wake-ups included.
   // Otherwise servers that have slept once sleep after each batch.
   absl::Duration spin = absl::Microseconds(500);
+  // The operator chose `spin`, so the worker spins even where that does not
+  // pay.
+  bool is_spin_explicit = false;
   LogOptions log;
 };
 

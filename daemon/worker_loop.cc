@@ -1,6 +1,7 @@
 #include "daemon/worker_loop.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "daemon/logging.h"
@@ -24,6 +25,7 @@ WorkerLoop::WorkerLoop(fabric::Fabric* fabric, Clock* clock,
 std::string WorkerLoop::Run(node::Server* server) {
   int64_t begin_ns = clock_->NowNs();
   uint64_t served = 0;
+  bool has_slept = false;
   while (!stop_.load(std::memory_order_relaxed)) {
     TakeDirectives(server);
     snapshots_.PublishIfWanted(*server, turns_.summary());
@@ -36,14 +38,17 @@ std::string WorkerLoop::Run(node::Server* server) {
       served = count;
       spin_.OnWork(now_ns);
     }
+    const bool was_woken = std::exchange(has_slept, false);
     if (worked && server->urgent()) {
       spin_.OnWork(now_ns);
+      if (was_woken && spin_.sleeps_at_once()) fabric_->SkipNextLook();
       if (!placement_.OnWork(now_ns)) continue;
     } else if (worked) {
       if (!spin_.OnBackgroundWork(now_ns, server->batched())) continue;
     } else if (!spin_.KeepLooking(now_ns)) {
       spin_.OnSleep();
       fabric_->Wait(server->NextDeadlineNs());
+      has_slept = true;
     }
     begin_ns = clock_->NowNs();
   }

@@ -32,6 +32,9 @@ class WorkerLoop {
  public:
   WorkerLoop(fabric::Fabric* fabric, Clock* clock, int64_t most_spin_ns);
 
+  // See AdaptiveSpin. Call it before Run.
+  void SpinOnlyWhileItPays() { spin_.SpinOnlyWhileItPays(); }
+
   // Runs until Stop, and then shuts the server down. Returns an empty string,
   // or why the server could not go on (Server::why_over).
   std::string Run(node::Server* server);

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/internals.h"
 #include "common/epoll_wait.h"
 #include "gateway/exec/deadlines.h"
 
@@ -66,7 +67,10 @@ bool Worker::IsDone(int64_t now_ns) const {
 
 // Its descriptor ends the worker's sleep.
 void Worker::Watch(const Account& account) {
-  epoll_event event{.events = EPOLLIN, .data = {.ptr = nullptr}};
+  if (ClientInternals::UsesSockets(*account.client)) {
+    spin_.SpinOnlyWhileItPays();
+  }
+  epoll_event event{.events = EPOLLIN, .data = {.ptr = &accounts_}};
   epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, account.client->descriptor(), &event);
 }
 
@@ -171,10 +175,12 @@ void Worker::RunAside(absl::AnyInvocable<void()> job,
 }
 
 void Worker::Run() {
+  bool sleep_found_work = false;
   while (true) {
     const int64_t begin_ns = clock_.NowNs();
     AdvanceTime(begin_ns);
-    bool has_worked = LookAtSockets(0);
+    bool has_worked =
+        std::exchange(sleep_found_work, false) || LookAtSockets(0);
     has_worked |= ServeListed(begin_ns);
     for (const auto& account : accounts_.all()) {
       for (int i = 0; i < kMostPolls && account->client->Poll() > 0; ++i) {
@@ -192,6 +198,7 @@ void Worker::Run() {
     } else if (!spin_.KeepLooking(now_ns)) {
       spin_.OnSleep();
       Sleep(now_ns);
+      sleep_found_work = !listed_.empty();
     }
   }
 }
@@ -237,6 +244,7 @@ bool Worker::LookAtSockets(int64_t timeout_ns) {
   const int count = EpollWait(epoll_.get(), events, timeout_ns);
   bool has_worked = false;
   for (int i = 0; i < count; ++i) {
+    if (events[i].data.ptr == &accounts_) continue;  // each turn polls them
     auto* const connection = static_cast<Connection*>(events[i].data.ptr);
     if (connection == nullptr) {
       eventfd_t wakes;

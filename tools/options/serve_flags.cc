@@ -44,8 +44,15 @@ void AddPoolFlags(Options* options, daemon::ServerOptions* server) {
       "allow-non-dax", &server->pool.allow_non_dax,
       "allow domain pmem on a file system without DAX; persists by msync, "
       "which is slow, and survives power loss only on a disk");
-  options->AddDuration("spin", &server->spin,
-                       "max time that an idle worker polls before it sleeps");
+  options->Add("spin", "TIME", absl::FormatDuration(server->spin),
+               "max time that an idle worker polls before it sleeps. Over tcp "
+               "without this flag, it polls only while that costs less than "
+               "the wake-ups it saves",
+               [server](std::string_view text) -> absl::Status {
+                 WHALE_ASSIGN_OR_RETURN(server->spin, ParseDuration(text));
+                 server->is_spin_explicit = true;
+                 return absl::OkStatus();
+               });
 }
 
 void AddServeFlags(Options* options, daemon::ServerOptions* server) {
@@ -120,8 +127,6 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
       server.pool.persist,
       "--socket-group",
       server.fabric.socket_group,
-      "--spin",
-      absl::FormatDuration(server.spin),
       "--log-level",
       server.log.level,
       "--log-format",
@@ -137,6 +142,10 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
                                        server.fabric.listen_clients.empty()
                                            ? "127.0.0.1:0"
                                            : server.fabric.listen_clients});
+  }
+  if (server.is_spin_explicit) {
+    arguments.insert(arguments.end(),
+                     {"--spin", absl::FormatDuration(server.spin)});
   }
   if (server.pool.allow_non_dax) arguments.emplace_back("--allow-non-dax");
   return arguments;
