@@ -42,6 +42,10 @@ void SetRequest(CURL* curl, const HttpRequest& request) {
   set(CURLOPT_SSLKEY, request.tls.key);
   set(CURLOPT_UNIX_SOCKET_PATH, request.socket_path);
   curl_easy_setopt(curl, CURLOPT_CAPATH, nullptr);  // not the system's CAs
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+  // Otherwise a CA that is added to the file counts only after a day.
+  curl_easy_setopt(curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+#endif
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
   curl_easy_setopt(curl, CURLOPT_PROXY, "");
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
