@@ -158,6 +158,7 @@ enum class PlantedBug : uint16_t {
   kPlanTakenForFact,   // a plan counts as done when nothing moves
   // Suspicion:
   kLoneAccuserBelieved,  // the evidence of one member excludes another
+  kStallIsSilence,       // a stalled coordinator blames its servers
   kRollCallSkipped,      // a host that replies to the coordinator is lost
   kFalseAlarmUndamped,   // a host that returns gets no more patience
   kHungDiskKept,         // a member whose disk hangs stays
@@ -429,6 +430,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kPlanDropsReplica, "plan-drops-replica"},
     {PlantedBug::kPlanTakenForFact, "plan-taken-for-fact"},
     {PlantedBug::kLoneAccuserBelieved, "lone-accuser-believed"},
+    {PlantedBug::kStallIsSilence, "stall-is-silence"},
     {PlantedBug::kRollCallSkipped, "roll-call-skipped"},
     {PlantedBug::kFalseAlarmUndamped, "false-alarm-undamped"},
     {PlantedBug::kHungDiskKept, "hung-disk-kept"},

@@ -47,6 +47,7 @@ void CoordinatorNode::Crash() {
   core_.reset();
   writes_under_way_ = 0;
   inputs_.clear();
+  delayed_since_ns_.reset();
   tickets_.clear();
 }
 
@@ -93,6 +94,9 @@ void CoordinatorNode::PauseUntil(int64_t time_ns) {
 
 void CoordinatorNode::Drain() {
   while (!inputs_.empty() && world_->now_ns() >= paused_until_ns_) {
+    if (const auto since_ns = std::exchange(delayed_since_ns_, std::nullopt)) {
+      core_->OnDelay(*since_ns, clock_->NowNs());
+    }
     Input input = std::move(inputs_.front());
     inputs_.pop_front();
     control::Effects effects;
@@ -107,6 +111,7 @@ void CoordinatorNode::Drain() {
 }
 
 void CoordinatorNode::Feed(Input input) {
+  if (inputs_.empty()) delayed_since_ns_ = clock_->NowNs();
   inputs_.push_back(std::move(input));
   Drain();
 }
@@ -145,7 +150,8 @@ void CoordinatorNode::Store(control::StoreState write) {
     work_->written_bytes += write.state.ByteSizeLong();
   }
   if (store_lost_) return;
-  const int64_t there = world_->Between(kMicrosecond, 3 * kMillisecond);
+  const int64_t there =
+      store_delay_ns_ + world_->Between(kMicrosecond, 3 * kMillisecond);
   world_->After(there, [this, life = life_, write = std::move(write)] {
     // A crash meanwhile: the write may have left, or not.
     if (life != life_ && world_->random().Chance(0.5)) return;

@@ -48,6 +48,9 @@ class CoordinatorNode {
   // Takes no event until then; they come late, in order.
   void PauseUntil(int64_t time_ns);
 
+  // Each write to the store takes so much longer from now on.
+  void SetStoreDelay(int64_t delay_ns) { store_delay_ns_ = delay_ns; }
+
   // The time of day of its machine is wrong by so much from now on.
   void SetClockError(int64_t error_ms) { clock_error_ms_ = error_ms; }
 
@@ -114,6 +117,8 @@ class CoordinatorNode {
   uint64_t life_ = 0;  // events of earlier lives are dropped
   bool store_lost_ = false;
   int64_t paused_until_ns_ = 0;
+  std::optional<int64_t> delayed_since_ns_;  // by its own clock
+  int64_t store_delay_ns_ = 0;
   int64_t due_ns_ = 0;  // of the last tick that the core has asked for
   int64_t clock_error_ms_ = 0;
   std::deque<Input> inputs_;

@@ -63,6 +63,10 @@ class CoordinatorCore {
                     Effects* effects);
   // At least every 100 ms, or after QuietNs.
   void OnTick(int64_t now_ns, Effects* effects);
+  // The caller could deliver no event from `from_ns` until now.
+  void OnDelay(int64_t from_ns, int64_t now_ns) {
+    registry_.OnDelay(from_ns, now_ns);
+  }
   // Returns for how long no tick is needed unless an event comes: the cluster
   // is healthy, and no server can become silent meanwhile. Otherwise 0.
   int64_t QuietNs(int64_t now_ns) const;
@@ -138,6 +142,7 @@ class CoordinatorCore {
 
   // Why what was asked is not stored yet; empty: it is.
   std::string StorePending() const;
+  const StateWriter& state() const { return state_; }
   // What is wrong with the store, and the cure; empty: nothing is.
   std::string Trouble(int64_t now_ns) const;
 

@@ -50,7 +50,7 @@ Registry::Answer Registry::OnReport(const proto::ServerReport& report,
     return {Verdict::kAccepted, ""};
   }
   const bool holder_lives =
-      state.attached && now_ns - state.heard_ns <= silence_ns;
+      state.attached && ListenedNs(state.heard_ns, now_ns) <= silence_ns;
   if (holder_lives) return OnRival(state, report);
   state = ServerState();
   Accept(state, report, now_ns);
@@ -138,9 +138,9 @@ Cause Registry::Absence(uint32_t server, int64_t silence_ns,
   if (state == nullptr) return Cause::kUnregistered;
   if (!state->attached) return Cause::kAway;
   if (state->report.leaving()) return Cause::kLeaving;
-  if (now_ns - state->heard_ns > silence_ns) return Cause::kSilent;
+  if (ListenedNs(state->heard_ns, now_ns) > silence_ns) return Cause::kSilent;
   const bool counts_turns = state->progress != 0;
-  return counts_turns && now_ns - state->progress_ns > silence_ns
+  return counts_turns && ListenedNs(state->progress_ns, now_ns) > silence_ns
              ? Cause::kThreadsStalled
              : Cause::kNone;
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "control/core/health/cause.h"
+#include "control/core/health/stalls.h"
 #include "control/core/options.h"
 #include "proto/control.pb.h"
 
@@ -60,6 +61,15 @@ class Registry {
   // The stream of this process is closed; one that waits for its id has it now.
   void OnGone(uint32_t server, uint64_t incarnation, int64_t now_ns);
 
+  // The coordinator took no report in this time; see Stalls.
+  void OnDelay(int64_t from_ns, int64_t to_ns) {
+    stalls_.NoteDelay(from_ns, to_ns);
+  }
+  // For how long the coordinator has been able to take reports since then.
+  int64_t ListenedNs(int64_t since_ns, int64_t now_ns) const {
+    return now_ns - since_ns - stalls_.SinceNs(since_ns);
+  }
+
   // Forgets servers that are not in the cluster any more.
   void Keep(const proto::StoredState& stored);
 
@@ -87,6 +97,7 @@ class Registry {
   Answer OnRival(ServerState& state, const proto::ServerReport& report);
 
   std::map<uint32_t, ServerState> servers_;
+  Stalls stalls_;
   // Processes that lost against a rival; they are told so again if they ask.
   std::map<std::pair<uint32_t, uint64_t>, std::string> rejected_;
 };

@@ -27,7 +27,8 @@ bool IgnoresRollCall(const ClusterView& cluster, uint32_t id) {
   const Suspect& suspect = cluster.suspicions.Of(id);
   return suspect.called_at_ns != 0 &&
          server->report.sequence() == suspect.called_after_sequence &&
-         cluster.now_ns - suspect.called_at_ns >= kRollCallNs;
+         cluster.registry.ListenedNs(suspect.called_at_ns, cluster.now_ns) >=
+             kRollCallNs;
 }
 
 int64_t PatienceNs(const Suspect& suspect, int64_t now_ns) {

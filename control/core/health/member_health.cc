@@ -160,12 +160,17 @@ bool HasNewPool(const ShardView& view, uint32_t server) {
 
 bool LeaseIsOver(const ShardView& view, uint32_t server) {
   const ClusterView& cluster = view.cluster;
-  if (cluster.now_ns < cluster.leases.FreeAtNs(view.shard, {server})) {
+  const ServerState* state = cluster.registry.Find(server);
+  const int64_t heard_ns =
+      state == nullptr ? cluster.leases.leading_since_ns() : state->heard_ns;
+  // A long stall of the coordinator breaks streams, and lets all leases expire.
+  // The server keeps the time that it had left to come back.
+  const int64_t listened_ns =
+      cluster.registry.ListenedNs(heard_ns, cluster.now_ns);
+  if (heard_ns + listened_ns < cluster.leases.FreeAtNs(view.shard, {server})) {
     return false;
   }
-  return cluster.registry.Find(server) != nullptr ||
-         cluster.now_ns - cluster.leases.leading_since_ns() >=
-             cluster.options.register_grace_ns;
+  return state != nullptr || listened_ns >= cluster.options.register_grace_ns;
 }
 
 }  // namespace whale::control
