@@ -170,6 +170,7 @@ void Monitor::Report(Caller* caller, bool is_leaving) {
   report.set_uptime_us(absl::ToInt64Microseconds(
       std::max(absl::Now() - facts_->started, absl::ZeroDuration())));
   report.set_clients(facts_->clients);
+  report.set_max_clients(facts_->max_clients);
   report.set_refused_connections(facts_->refused_connections);
   report.set_commands(facts_->commands);
   report.set_leaving(is_leaving);

@@ -84,6 +84,7 @@ bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
 bool ClientPort::HasRoom(size_t reserved, std::string* why_not) const {
   const size_t all = runtime_->fabric->max_connections();
   const size_t for_clients = all - std::min(reserved, all / 2);
+  runtime_->counters.max_connections = for_clients;
   if (clients_.size() < for_clients) return true;
   *why_not = absl::StrCat(
       "all ", for_clients,

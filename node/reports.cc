@@ -120,6 +120,8 @@ void Reports::Fill(const Replicas& replicas,
   report->set_loss_mark(runtime_->pool->loss_mark());
   SetShardCounts(runtime_->pool->shard_counts(), report);
   report->set_old_clients(old_clients_);
+  report->set_refuses_clients(runtime_->counters.connections >=
+                              runtime_->counters.max_connections);
   report->set_workers(geometry.workers);
   report->set_stopping(stopping_);
   report->set_leaving(leaving_);

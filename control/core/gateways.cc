@@ -29,6 +29,7 @@ proto::GatewayReport BoundedCopy(const proto::GatewayReport& report) {
   copy.set_release(ShortAndPrintable(report.release()));
   copy.set_uptime_us(report.uptime_us());
   copy.set_clients(report.clients());
+  copy.set_max_clients(report.max_clients());
   copy.set_refused_connections(report.refused_connections());
   copy.set_commands(report.commands());
   copy.set_refused_commands(report.refused_commands());
