@@ -6,7 +6,7 @@
 // the kind of store.
 //
 // Thread-safety: one thread at a time, except LeadershipEndNs,
-// DeposableLeader, OnLeaderSilent, Depose, Coordinators and Members.
+// DeposableLeader, OnLeaderSilent, Depose, Coordinators, Members and Revision.
 // Durability: what CompareAndSwap has accepted survives a crash of process and
 // machine. Failure: a damaged state is never taken for an empty one and never
 // overwritten.
@@ -67,6 +67,11 @@ class ConfigStore {
   // speak; kUnavailable: the store cannot be reached or read.
   virtual absl::StatusOr<std::optional<proto::StoredState>> Load() = 0;
 
+  // The revision of the stored state; 0: there is none. Errors: as Load.
+  virtual absl::StatusOr<uint64_t> Revision() {
+    return absl::UnimplementedError("nobody else can change this store");
+  }
+
   // Replaces the state if its revision is `expected_revision` (0: nothing
   // stored). REQUIRES: next.revision() == expected_revision + 1. Errors:
   // kAborted: it has another revision, somebody else leads; else as Load, and
@@ -81,6 +86,14 @@ class ConfigStore {
 
   // For people: "file:/var/lib/whale".
   virtual std::string Name() const = 0;
+
+ protected:
+  static absl::StatusOr<uint64_t> RevisionOf(
+      const absl::StatusOr<std::optional<proto::StoredState>>& loaded) {
+    if (!loaded.ok()) return loaded.status();
+    const std::optional<proto::StoredState>& state = *loaded;
+    return state ? state->revision() : 0;
+  }
 };
 
 }  // namespace whale::control

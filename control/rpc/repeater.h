@@ -4,6 +4,7 @@
 #ifndef WHALE_CONTROL_RPC_REPEATER_H_
 #define WHALE_CONTROL_RPC_REPEATER_H_
 
+#include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <mutex>
@@ -16,11 +17,18 @@ namespace whale::control {
 
 class Repeater {
  public:
-  Repeater(absl::Duration pause, std::function<void()> work)
-      : thread_([this, pause, work = std::move(work)] {
+  // From when a pause counts. With kBegin, slow work shortens it.
+  enum class From { kEnd, kBegin };
+
+  Repeater(absl::Duration pause, std::function<void()> work,
+           From from = From::kEnd)
+      : thread_([this, pause, from, work = std::move(work)] {
+          Time since;
           do {
+            since = Time::clock::now();
             work();
-          } while (!StopsWithin(pause));
+            if (from == From::kEnd) since = Time::clock::now();
+          } while (!StopsBy(since + absl::ToChronoNanoseconds(pause)));
         }) {}
   ~Repeater() { Stop(); }
 
@@ -35,10 +43,11 @@ class Repeater {
   }
 
  private:
-  bool StopsWithin(absl::Duration time) {
+  using Time = std::chrono::steady_clock::time_point;
+
+  bool StopsBy(Time time) {
     std::unique_lock lock(mutex_);
-    return stop_.wait_for(lock, absl::ToChronoNanoseconds(time),
-                          [this] { return stopping_; });
+    return stop_.wait_until(lock, time, [this] { return stopping_; });
   }
 
   std::mutex mutex_;

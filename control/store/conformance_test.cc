@@ -51,7 +51,10 @@ bool Await(ConfigStore& store, const std::string& other = "") {
 uint64_t Revision(ConfigStore& store) {
   const auto state = store.Load();
   EXPECT_TRUE(state.ok()) << state.status();
-  return state.value_or(std::nullopt).value_or(State(0)).revision();
+  const uint64_t revision =
+      state.value_or(std::nullopt).value_or(State(0)).revision();
+  EXPECT_EQ(store.Revision().value_or(UINT64_MAX), revision);
+  return revision;
 }
 
 class AnyStore : public ::testing::TestWithParam<std::string> {

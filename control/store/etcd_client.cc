@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "absl/functional/function_ref.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -15,13 +14,10 @@
 #include "common/status_macros.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
-#include "proto/etcd.grpc.pb.h"
+#include "control/store/etcd_attempts.h"
 
 namespace whale::control {
 namespace {
-
-using etcdserverpb::KV;
-using etcdserverpb::Lease;
 
 // A member that does not answer must not use up the time for the others.
 constexpr absl::Duration kOneMember = absl::Milliseconds(700);
@@ -49,9 +45,7 @@ absl::Status FromEtcd(const grpc::Status& status) {
     return FromGrpc(status);
   }
   return absl::ResourceExhaustedError(absl::StrCat(
-      "etcd is out of space (", status.error_message(),
-      "); run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm "
-      "disarm`, and start etcd with --auto-compaction-retention"));
+      "etcd is out of space (", status.error_message(), "); ", kFullEtcdFix));
 }
 
 }  // namespace
@@ -88,48 +82,71 @@ absl::StatusOr<EtcdAddress> ParseEtcdAddress(std::string_view text) {
 
 class EtcdClient::Impl {
  public:
-  explicit Impl(std::vector<std::string> endpoints)
-      : endpoints_(std::move(endpoints)) {}
+  explicit Impl(EtcdAddress address) : address_(std::move(address)) {}
 
   void Add(std::shared_ptr<Channel> channel) {
     channels_.push_back(std::move(channel));
   }
 
-  using Try = absl::FunctionRef<grpc::Status(
-      const std::shared_ptr<grpc::Channel>& channel,
-      grpc::ClientContext* context)>;
-  absl::Status Call(absl::Duration timeout, Try one, bool writes = false) {
+  template <typename Reply>
+  absl::StatusOr<Reply> Call(const char* method,
+                             const google::protobuf::MessageLite& request,
+                             absl::Duration timeout, bool writes = false) {
     const absl::Time deadline = absl::Now() + timeout;
-    grpc::Status status;
-    std::string said;  // latest reason from a member that was reached
-    while (true) {
-      const size_t first = preferred();
-      for (size_t i = 0; i < channels_.size(); ++i) {
-        const size_t at = (first + i) % channels_.size();
-        grpc::ClientContext context;
-        const absl::Time begin = absl::Now();
-        context.set_deadline(absl::ToChronoTime(
-            std::min(deadline, begin + TimeForCall(begin, writes))));
-        status = one(channels_[at]->ForCall(), &context);
-        if (status.ok()) NoteReply(absl::Now() - begin);
-        if (writes)
-          NoteWrite(status.ok() && absl::Now() - begin < kOneWrite, begin);
-        if (status.ok()) Prefer(at);
-        if (status.ok() || !MayTryAnother(status)) return FromEtcd(status);
-        // The next call must not spend its time on this member first.
-        Prefer((at + 1) % channels_.size());
-        if (status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED &&
-            channels_[at]->IsConnected()) {
-          said = status.error_message();
-        }
-        if (absl::Now() >= deadline) return NoAnswer(status, said);
-      }
-      if (absl::Now() + kPause >= deadline) return NoAnswer(status, said);
-      absl::SleepFor(kPause);
+    EtcdAttempts attempts(method, request, deadline);
+    Reply reply;
+    WHALE_RETURN_IF_ERROR(Try(attempts, deadline, writes, &reply));
+    return reply;
+  }
+
+  std::vector<EndpointStatus> StatusOfEach(absl::Duration timeout) {
+    EtcdAttempts attempts("Maintenance/Status", etcdserverpb::StatusRequest(),
+                          absl::Now() + timeout);
+    std::vector<EndpointStatus> all(channels_.size());
+    for (size_t at = 0; at < all.size(); ++at) {
+      all[at].url =
+          (address_.tls ? "https://" : "http://") + address_.endpoints[at];
+      attempts.Start(at, channels_[at]->ForCall());
     }
+    for (size_t left = all.size(); left > 0; --left) {
+      const auto* ended = attempts.Next(absl::InfiniteFuture());
+      if (ended == nullptr) break;
+      auto& reply = all[ended->endpoint].reply;
+      const grpc::Status status = ended->Parse(&reply.emplace());
+      if (!status.ok()) reply = FromEtcd(status);
+    }
+    return all;
   }
 
  private:
+  absl::Status Try(EtcdAttempts& attempts, absl::Time deadline, bool writes,
+                   google::protobuf::MessageLite* reply) {
+    grpc::Status status(grpc::StatusCode::DEADLINE_EXCEEDED,
+                        "Deadline Exceeded");
+    std::string said;  // latest reason from a member that was reached
+    const size_t first = preferred();
+    for (size_t i = 0; absl::Now() < deadline; ++i) {
+      const size_t at = (first + i) % channels_.size();
+      const size_t next = (at + 1) % channels_.size();
+      const auto* newest = attempts.Start(at, channels_[at]->ForCall());
+      absl::Time until = newest->begin + TimeForCall(newest->begin, writes);
+      while (const auto* ended = attempts.Next(std::min(until, deadline))) {
+        status = ended->Parse(reply);
+        if (status.ok()) NoteReply(*ended, writes);
+        if (status.ok() || !MayTryAnother(status)) return FromEtcd(status);
+        if (status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED &&
+            channels_[ended->endpoint]->IsConnected()) {
+          said = status.error_message();
+        }
+        if (ended != newest) continue;
+        until = absl::Now() + (next == first ? kPause : absl::ZeroDuration());
+      }
+      if (writes) NoteWrite(/*was_prompt=*/false, newest->begin);
+      // The next call must not spend its time on this member first.
+      Prefer(next);
+    }
+    return NoAnswer(status, said);
+  }
   // Includes `said`, so that a dead member does not hide a live one's reason.
   absl::Status NoAnswer(const grpc::Status& last,
                         const std::string& said) const {
@@ -137,9 +154,9 @@ class EtcdClient::Impl {
     if (!said.empty() && said != why) {
       absl::StrAppend(&why, "; the last answer was: ", said);
     }
-    return absl::UnavailableError(absl::StrCat("etcd at ",
-                                               absl::StrJoin(endpoints_, ", "),
-                                               " gives no answer: ", why));
+    return absl::UnavailableError(
+        absl::StrCat("etcd at ", absl::StrJoin(address_.endpoints, ", "),
+                     " gives no answer: ", why));
   }
   // A write takes up to three round trips: to a member, from there to etcd's
   // leader, and to a quorum.
@@ -148,7 +165,10 @@ class EtcdClient::Impl {
     const bool hurries = writes && now - slow_since_ < kElection;
     return (hurries ? kOneWrite : kOneMember) + 2 * std::ranges::min(replies_);
   }
-  void NoteReply(absl::Duration took) {
+  void NoteReply(const EtcdAttempts::Attempt& attempt, bool writes) {
+    const absl::Duration took = absl::Now() - attempt.begin;
+    if (writes) NoteWrite(took < kOneWrite, attempt.begin);
+    Prefer(attempt.endpoint);
     const std::lock_guard lock(mutex_);
     replies_[reply_count_++ % replies_.size()] = took;
   }
@@ -166,7 +186,7 @@ class EtcdClient::Impl {
     preferred_ = at;
   }
 
-  const std::vector<std::string> endpoints_;
+  const EtcdAddress address_;
   std::vector<std::shared_ptr<Channel>> channels_;
   std::mutex mutex_;
   std::array<absl::Duration, 4>
@@ -189,7 +209,7 @@ absl::StatusOr<std::unique_ptr<EtcdClient>> EtcdClient::Create(
         "https needs --tls-ca, --tls-cert and --tls-key");
   }
   WHALE_ASSIGN_OR_RETURN(const ChannelMaker maker, ChannelMaker::Create(own));
-  auto impl = std::make_unique<Impl>(address.endpoints);
+  auto impl = std::make_unique<Impl>(address);
   for (const std::string& endpoint : address.endpoints) {
     WHALE_ASSIGN_OR_RETURN(auto channel, maker.OpenLasting(endpoint));
     impl->Add(std::move(channel));
@@ -199,35 +219,22 @@ absl::StatusOr<std::unique_ptr<EtcdClient>> EtcdClient::Create(
 
 absl::StatusOr<etcdserverpb::RangeResponse> EtcdClient::Range(
     const etcdserverpb::RangeRequest& request, absl::Duration timeout) {
-  etcdserverpb::RangeResponse response;
-  WHALE_RETURN_IF_ERROR(
-      impl_->Call(timeout, [&](const auto& channel, auto* context) {
-        return KV::NewStub(channel)->Range(context, request, &response);
-      }));
-  return response;
+  return impl_->Call<etcdserverpb::RangeResponse>("KV/Range", request, timeout);
 }
 
 absl::StatusOr<etcdserverpb::TxnResponse> EtcdClient::Txn(
     const etcdserverpb::TxnRequest& request, absl::Duration timeout) {
-  etcdserverpb::TxnResponse response;
-  WHALE_RETURN_IF_ERROR(impl_->Call(
-      timeout,
-      [&](const auto& channel, auto* context) {
-        return KV::NewStub(channel)->Txn(context, request, &response);
-      },
-      /*writes=*/true));
-  return response;
+  return impl_->Call<etcdserverpb::TxnResponse>("KV/Txn", request, timeout,
+                                                /*writes=*/true);
 }
 
 absl::StatusOr<etcdserverpb::LeaseGrantResponse> EtcdClient::GrantLease(
     int64_t seconds, absl::Duration timeout) {
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(seconds);
-  etcdserverpb::LeaseGrantResponse response;
-  WHALE_RETURN_IF_ERROR(
-      impl_->Call(timeout, [&](const auto& channel, auto* context) {
-        return Lease::NewStub(channel)->LeaseGrant(context, request, &response);
-      }));
+  WHALE_ASSIGN_OR_RETURN(auto response,
+                         impl_->Call<etcdserverpb::LeaseGrantResponse>(
+                             "Lease/LeaseGrant", request, timeout));
   if (response.error().empty()) return response;
   return absl::UnavailableError("etcd gives no lease: " + response.error());
 }
@@ -236,46 +243,31 @@ absl::StatusOr<int64_t> EtcdClient::KeepLease(int64_t id,
                                               absl::Duration timeout) {
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(id);
-  etcdserverpb::LeaseKeepAliveResponse response;
-  WHALE_RETURN_IF_ERROR(
-      impl_->Call(timeout, [&](const auto& channel, auto* context) {
-        const auto stub = Lease::NewStub(channel);
-        const auto stream = stub->LeaseKeepAlive(context);
-        const bool answered = stream->Write(request) && stream->Read(&response);
-        stream->WritesDone();
-        // The stream has done its work; how it ends does not matter.
-        if (answered) context->TryCancel();
-        const grpc::Status status = stream->Finish();
-        if (answered || !status.ok()) return answered ? grpc::Status() : status;
-        // Not the same as a lease that is gone, which is an answer.
-        return grpc::Status(grpc::StatusCode::UNAVAILABLE,
-                            "it ended the call without an answer");
-      }));
+  // On the wire, a stream of one request is the same as a plain call.
+  WHALE_ASSIGN_OR_RETURN(const auto response,
+                         impl_->Call<etcdserverpb::LeaseKeepAliveResponse>(
+                             "Lease/LeaseKeepAlive", request, timeout));
   return response.ttl();
 }
 
 absl::StatusOr<etcdserverpb::MemberListResponse> EtcdClient::MemberList(
     absl::Duration timeout) {
-  etcdserverpb::MemberListResponse response;
-  WHALE_RETURN_IF_ERROR(
-      impl_->Call(timeout, [&](const auto& channel, auto* context) {
-        return etcdserverpb::Cluster::NewStub(channel)->MemberList(context, {},
-                                                                   &response);
-      }));
-  return response;
+  return impl_->Call<etcdserverpb::MemberListResponse>(
+      "Cluster/MemberList", etcdserverpb::MemberListRequest(), timeout);
+}
+
+std::vector<EtcdClient::EndpointStatus> EtcdClient::StatusOfEach(
+    absl::Duration timeout) {
+  return impl_->StatusOfEach(timeout);
 }
 
 absl::Status EtcdClient::RevokeLease(int64_t id, absl::Duration timeout) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);
-  etcdserverpb::LeaseRevokeResponse response;
-  return impl_->Call(
-      timeout,
-      [&](const auto& channel, auto* context) {
-        return Lease::NewStub(channel)->LeaseRevoke(context, request,
-                                                    &response);
-      },
-      /*writes=*/true);
+  return impl_
+      ->Call<etcdserverpb::LeaseRevokeResponse>("Lease/LeaseRevoke", request,
+                                                timeout, /*writes=*/true)
+      .status();
 }
 
 }  // namespace whale::control

@@ -2,7 +2,8 @@
 // store needs, with all its members as endpoints.
 //
 // A call tries the members in turn, beginning with the one that answered last,
-// until its time is over.
+// until its time is over. An attempt that is late stays open beside the next
+// one, so a slow etcd is still heard. A request may thus run more than once.
 //
 // Thread-safety: all functions from any thread. Errors of all: kUnavailable and
 // kDeadlineExceeded: no member answered, or they have no quorum: it is unknown
@@ -32,6 +33,10 @@ struct EtcdAddress {
 // "http://host:port,http://host:port,..." or https. kInvalidArgument.
 absl::StatusOr<EtcdAddress> ParseEtcdAddress(std::string_view text);
 
+inline constexpr char kFullEtcdFix[] =
+    "run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm "
+    "disarm`, and start etcd with --auto-compaction-retention";
+
 class EtcdClient {
  public:
   // `security`: certificates for https; its token is not used. Errors:
@@ -53,6 +58,12 @@ class EtcdClient {
   absl::Status RevokeLease(int64_t id, absl::Duration timeout);
   absl::StatusOr<etcdserverpb::MemberListResponse> MemberList(
       absl::Duration timeout);
+  struct EndpointStatus {
+    std::string url;
+    absl::StatusOr<etcdserverpb::StatusResponse> reply;
+  };
+  // Asks each endpoint once, all at the same time.
+  std::vector<EndpointStatus> StatusOfEach(absl::Duration timeout);
 
  private:
   class Impl;

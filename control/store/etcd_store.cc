@@ -1,13 +1,13 @@
 #include "control/store/etcd_store.h"
 
 #include <algorithm>
+#include <future>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/status_macros.h"
 #include "control/core/failover/mode.h"
-#include "control/store/etcd_members.h"
 #include "control/store/file_store.h"
 
 namespace whale::control {
@@ -16,8 +16,8 @@ namespace {
 constexpr absl::Duration kCall = absl::Seconds(3);
 constexpr absl::Duration kResign = absl::Seconds(1);
 constexpr absl::Duration kLookAgain = absl::Milliseconds(200);
-// Enough for a call to a far etcd, however little is left of a campaign.
-constexpr absl::Duration kMinAttempt = absl::Seconds(1);
+// Enough for a call to a slow etcd, however little is left of a campaign.
+constexpr absl::Duration kMinAttempt = absl::Milliseconds(2500);
 
 void CompareCreated(const std::string& key, int64_t revision,
                     etcdserverpb::TxnRequest* request) {
@@ -65,9 +65,11 @@ EtcdStore::EtcdStore(std::unique_ptr<EtcdClient> client,
       state_key_(options.prefix + "/state"),
       resigned_key_(options.prefix + "/resigned"),
       coordinators_key_(options.prefix + "/coordinators/"),
+      members_(client_.get(), options.security.tls),
       term_(absl::ToInt64Nanoseconds(options.term)),
-      keeper_(options.term / 4,
-              [this] { Renew(options_.term / 2).IgnoreError(); }) {}
+      keeper_(
+          options.term / 4, [this] { Renew(options_.term / 2).IgnoreError(); },
+          Repeater::From::kBegin) {}
 
 EtcdStore::~EtcdStore() {
   keeper_.Stop();
@@ -112,6 +114,17 @@ bool EtcdStore::FailsOverFast(const etcdserverpb::KeyValue& state) {
   return fails_over_fast_;
 }
 
+absl::StatusOr<Term::Reply> EtcdStore::IsStillElected(
+    int64_t election, absl::Duration timeout) const {
+  if (election == 0) return Term::Reply::kNone;
+  etcdserverpb::RangeRequest request;  // linearizable, as is etcd's default
+  request.set_key(leader_key_);
+  WHALE_ASSIGN_OR_RETURN(const auto found, client_->Range(request, timeout));
+  return !found.kvs().empty() && found.kvs(0).create_revision() == election
+             ? Term::Reply::kYes
+             : Term::Reply::kNo;
+}
+
 absl::Status EtcdStore::Renew(absl::Duration timeout) {
   int64_t lease = lease_;
   if (lease == 0) return absl::OkStatus();
@@ -119,26 +132,21 @@ absl::Status EtcdStore::Renew(absl::Duration timeout) {
   Term::Renewal renewal{.election = term_.election(),
                         .asked_ns = options_.clock->NowNs()};
   lock.unlock();
-  WHALE_ASSIGN_OR_RETURN(const int64_t seconds,
-                         client_->KeepLease(lease, timeout));
-  renewal.lease_lives = seconds > 0 ? Term::Reply::kYes : Term::Reply::kNo;
-  absl::Status status;
-  if (seconds <= 0) {
-    lease_.compare_exchange_strong(lease, 0);
-  } else if (renewal.election != 0) {
-    etcdserverpb::RangeRequest request;  // linearizable, as is etcd's default
-    request.set_key(leader_key_);
-    const auto found = client_->Range(request, timeout);
-    status = found.status();
-    if (found.ok()) {
-      const bool is_ours = !found->kvs().empty() &&
-                           found->kvs(0).create_revision() == renewal.election;
-      renewal.still_elected = is_ours ? Term::Reply::kYes : Term::Reply::kNo;
-    }
+  // Side by side, because two renewals must fit into a term. Both replies count
+  // from `asked_ns`, so their order does not matter.
+  auto read = std::async(
+      renewal.election == 0 ? std::launch::deferred : std::launch::async,
+      &EtcdStore::IsStillElected, this, renewal.election, timeout);
+  const absl::StatusOr<int64_t> seconds = client_->KeepLease(lease, timeout);
+  const absl::StatusOr<Term::Reply> elected = read.get();
+  renewal.still_elected = elected.value_or(Term::Reply::kNone);
+  if (seconds.ok()) {
+    renewal.lease_lives = *seconds > 0 ? Term::Reply::kYes : Term::Reply::kNo;
+    if (*seconds <= 0) lease_.compare_exchange_strong(lease, 0);
   }
   lock.lock();
   term_.OnRenewal(renewal);
-  return status;
+  return seconds.ok() ? elected.status() : seconds.status();
 }
 
 absl::Status EtcdStore::EnsureLease(absl::Duration timeout) {
@@ -180,8 +188,7 @@ EtcdStore::Coordinators() {
 }
 
 absl::StatusOr<std::vector<proto::StoreMember>> EtcdStore::Members() {
-  WHALE_ASSIGN_OR_RETURN(const auto list, client_->MemberList(kCall));
-  return ProbeMembers(list, options_.security.tls, &http_);
+  return members_.Probe();
 }
 
 void EtcdStore::Resign() {
@@ -262,11 +269,14 @@ absl::StatusOr<bool> EtcdStore::Campaign(absl::Duration timeout,
   }
 }
 
-absl::StatusOr<std::optional<proto::StoredState>> EtcdStore::Take(
-    const etcdserverpb::RangeResponse& response) {
+absl::StatusOr<std::optional<proto::StoredState>> EtcdStore::Read(
+    int64_t* mod_revision) const {
+  etcdserverpb::RangeRequest request;
+  request.set_key(state_key_);
+  WHALE_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse response,
+                         client_->Range(request, kCall));
   if (response.kvs().empty()) {
-    state_revision_ = 0;
-    seen_revision_ = 0;
+    *mod_revision = 0;
     return std::optional<proto::StoredState>();
   }
   auto state = DecodeStateFile(response.kvs(0).value());
@@ -275,17 +285,19 @@ absl::StatusOr<std::optional<proto::StoredState>> EtcdStore::Take(
                         absl::StrCat(state_key_, " in ", name_, ": ",
                                      std::string(state.status().message())));
   }
-  state_revision_ = response.kvs(0).mod_revision();
-  seen_revision_ = state->revision();
+  *mod_revision = response.kvs(0).mod_revision();
   return std::optional<proto::StoredState>(*std::move(state));
 }
 
 absl::StatusOr<std::optional<proto::StoredState>> EtcdStore::Load() {
-  etcdserverpb::RangeRequest request;
-  request.set_key(state_key_);
-  WHALE_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse response,
-                         client_->Range(request, kCall));
-  return Take(response);
+  auto state = Read(&state_revision_);
+  WHALE_ASSIGN_OR_RETURN(seen_revision_, RevisionOf(state));
+  return state;
+}
+
+absl::StatusOr<uint64_t> EtcdStore::Revision() {
+  int64_t unused = 0;
+  return RevisionOf(Read(&unused));
 }
 
 absl::Status EtcdStore::CompareAndSwap(uint64_t expected_revision,

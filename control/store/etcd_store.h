@@ -35,7 +35,7 @@
 #include "control/core/term.h"
 #include "control/rpc/repeater.h"
 #include "control/store/etcd_client.h"
-#include "control/store/http_client.h"
+#include "control/store/etcd_members.h"
 #include "control/store/open_store.h"
 
 namespace whale::control {
@@ -56,6 +56,7 @@ class EtcdStore final : public ConfigStore {
   absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators() override;
   absl::StatusOr<std::vector<proto::StoreMember>> Members() override;
   absl::StatusOr<std::optional<proto::StoredState>> Load() override;
+  absl::StatusOr<uint64_t> Revision() override;
   absl::Status CompareAndSwap(uint64_t expected_revision,
                               const proto::StoredState& next) override;
   int64_t LeadershipEndNs() const override;
@@ -71,9 +72,12 @@ class EtcdStore final : public ConfigStore {
   absl::StatusOr<bool> TryToLead(absl::Duration timeout, std::string* leader);
   // `state`: the key of the state, as it was just read.
   bool FailsOverFast(const etcdserverpb::KeyValue& state);
-  // Takes what a read of the state key brought.
-  absl::StatusOr<std::optional<proto::StoredState>> Take(
-      const etcdserverpb::RangeResponse& response);
+  // Also returns etcd's revision of the state's key.
+  absl::StatusOr<std::optional<proto::StoredState>> Read(
+      int64_t* mod_revision) const;
+  // Asks etcd's quorum.
+  absl::StatusOr<Term::Reply> IsStillElected(int64_t election,
+                                             absl::Duration timeout) const;
   // Keeps the lease alive, and prolongs the term if there is one.
   absl::Status Renew(absl::Duration timeout);
 
@@ -84,7 +88,7 @@ class EtcdStore final : public ConfigStore {
   const std::string state_key_;
   const std::string resigned_key_;
   const std::string coordinators_key_;  // before the lease of each
-  HttpClient http_;
+  EtcdMembers members_;
 
   std::atomic<int64_t> lease_ = 0;  // 0: none
   int64_t leader_since_ = 0;        // create revision of our leader key

@@ -9,8 +9,8 @@
 // all that follows it (4 B), length of the state (8 B), the state (protobuf
 // StoredState). Nothing may follow.
 //
-// Thread-safety: none. Failure: a damaged file is refused, with what to do; it
-// is never reset.
+// Thread-safety: as ConfigStore. Failure: a damaged file is refused, with what
+// to do; it is never reset.
 #ifndef WHALE_CONTROL_STORE_FILE_STORE_H_
 #define WHALE_CONTROL_STORE_FILE_STORE_H_
 
@@ -41,6 +41,7 @@ class FileStore final : public ConfigStore {
   ~FileStore() override;
 
   absl::StatusOr<std::optional<proto::StoredState>> Load() override;
+  absl::StatusOr<uint64_t> Revision() override { return RevisionOf(Load()); }
   absl::Status CompareAndSwap(uint64_t expected_revision,
                               const proto::StoredState& next) override;
   int64_t LeadershipEndNs() const override { return INT64_MAX; }

@@ -49,9 +49,14 @@ class SecretStore final : public ConfigStore {
         options_(std::move(options)),
         heartbeats_(api_.get(), name_, &options_),
         election_(absl::ToInt64Nanoseconds(options_.term)),
-        keeper_(options_.term / 4, [this] { KeepAlive(); }) {}
+        keeper_(
+            options_.term / 4, [this] { RenewTerm(); }, Repeater::From::kBegin),
+        heart_(
+            options_.term / 4, [this] { SendHeartbeat(); },
+            Repeater::From::kBegin) {}
   ~SecretStore() override {
     keeper_.Stop();
+    heart_.Stop();
     Resign();
   }
 
@@ -81,8 +86,12 @@ class SecretStore final : public ConfigStore {
   void Resign() override;
   absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators() override;
   absl::StatusOr<std::optional<proto::StoredState>> Load() override {
+    WHALE_ASSIGN_OR_RETURN(last_seen_, Get());
+    return StateOf(last_seen_);
+  }
+  absl::StatusOr<uint64_t> Revision() override {
     WHALE_ASSIGN_OR_RETURN(const Api::Object secret, Get());
-    return StateOf(secret);
+    return RevisionOf(StateOf(secret));
   }
   absl::Status CompareAndSwap(uint64_t expected_revision,
                               const proto::StoredState& next) override;
@@ -113,13 +122,18 @@ class SecretStore final : public ConfigStore {
   // not; those of `change`.
   absl::Status Update(const std::string& election,
                       absl::FunctionRef<absl::Status(Api::Object*)> change);
-  void KeepAlive();
+  void RenewTerm();
+  void SendHeartbeat();
 
   const std::unique_ptr<Api> api_;
   const std::string name_;
   const StoreOptions options_;
   Heartbeats heartbeats_;
   std::atomic<bool> has_lease_ = false;  // its last heartbeat has arrived
+  std::atomic<bool> can_read_ = true;    // its last renewal got a reply
+  // By Load or Update, to spare the next Update a read. May be null or
+  // outdated.
+  Api::Object last_seen_;
 
   std::mutex observing_;  // keeps reads in order; taken before mutex_
   mutable std::mutex mutex_;
@@ -127,7 +141,9 @@ class SecretStore final : public ConfigStore {
   std::optional<Leader> deposable_;  // guarded by mutex_
   absl::Duration pause_;  // before the next campaign; guarded by mutex_
   std::condition_variable hurried_;
-  Repeater keeper_;  // last: uses all of the above
+  // Last: they use all of the above. Apart, so that a renewal takes one call.
+  Repeater keeper_;
+  Repeater heart_;
 };
 
 absl::StatusOr<std::optional<proto::StoredState>> SecretStore::StateOf(
@@ -206,25 +222,36 @@ absl::StatusOr<bool> SecretStore::Campaign(absl::Duration timeout,
   return election_.term().EndNs(NowNs()) > NowNs();
 }
 
-void SecretStore::KeepAlive() {
-  const bool is_elected = !OwnElection().empty();
+void SecretStore::RenewTerm() {
+  can_read_ = OwnElection().empty() || Observe().ok();
+}
+
+void SecretStore::SendHeartbeat() {
+  const std::string election = OwnElection();
   // A leader that cannot read the Secret must not keep others from claiming it.
-  if (is_elected && !Observe().ok()) return;
-  if (is_elected || has_lease_)
-    has_lease_ = heartbeats_.Send(OwnElection()).ok();
+  if (election.empty() ? has_lease_ : can_read_) {
+    has_lease_ = heartbeats_.Send(election).ok();
+  }
 }
 
 absl::Status SecretStore::Update(
     const std::string& election,
     absl::FunctionRef<absl::Status(Api::Object*)> change) {
+  const auto prepare = [&](Api::Object* secret) {
+    return !election.empty() && RecordOf(*secret).id == election
+               ? change(secret)
+               : absl::AbortedError(Name() + ": the leadership is lost");
+  };
   // A conflict may be no more than somebody's label.
   for (int attempt = 0; attempt < kMaxConflicts; ++attempt) {
-    WHALE_ASSIGN_OR_RETURN(Api::Object secret, Get());
-    if (election.empty() || RecordOf(secret).id != election) {
-      return absl::AbortedError(Name() + ": the leadership is lost");
+    Api::Object secret = std::exchange(last_seen_, nullptr);
+    if (!prepare(&secret).ok()) {
+      WHALE_ASSIGN_OR_RETURN(secret, Get());
+      WHALE_RETURN_IF_ERROR(prepare(&secret));
     }
-    WHALE_RETURN_IF_ERROR(change(&secret));
-    absl::Status status = api_->Replace(Api::kSecret, secret).status();
+    absl::StatusOr<Api::Object> written = api_->Replace(Api::kSecret, secret);
+    absl::Status status = written.status();
+    if (written.ok()) last_seen_ = *std::move(written);
     if (!absl::IsAborted(status) && !absl::IsNotFound(status)) return status;
   }
   return absl::UnavailableError(

@@ -2,7 +2,7 @@
 //
 // The Secret has the keys "state" (as the file of file_store.h), "leader" (an
 // address), "election" (a random token) and "resigned". Each write replaces the
-// version that was just read, so it checks state and election at once.
+// version that was last seen, so it checks state and election at once.
 // control/core/failover/election.h says who leads. A background thread prolongs
 // the term by reads, so an idle cluster does not write the Secret.
 #ifndef WHALE_CONTROL_STORE_KUBERNETES_SECRET_STORE_H_
