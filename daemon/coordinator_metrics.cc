@@ -4,6 +4,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/health/cluster_verdict.h"
 #include "daemon/metric_families.h"
 
 namespace whale::daemon {
@@ -15,6 +16,23 @@ using prometheus::MetricType;
 void AddOne(MetricFamilies* families, const char* name, const char* help,
             double value) {
   MetricFamilies::Add(families->Family(name, help, MetricType::Gauge), value);
+}
+
+void AddVerdict(const proto::ClusterVerdict& verdict,
+                MetricFamilies* families) {
+  MetricFamily& levels = families->Family(
+      "coordinator_verdict",
+      "1 for the level that whale status shows, and 0 for the others",
+      MetricType::Gauge);
+  for (const char* level : control::kVerdictLevels) {
+    MetricFamilies::Add(levels, verdict.level() == level, {{"level", level}});
+  }
+  // Apart, so that a change of the cause does not restart an alert's timer.
+  MetricFamilies::Add(
+      families->Family("coordinator_verdict_cause",
+                       "1, with the cause of the verdict as its label",
+                       MetricType::Gauge),
+      1, {{"cause", verdict.cause()}});
 }
 
 // Each cause has a series from the start, so that its first failover is a rise.
@@ -159,6 +177,7 @@ std::string CoordinatorMetrics::Text(
   AddOne(&families, "coordinator_leads", "Whether this coordinator leads",
          status.ok());
   if (status.ok()) {
+    AddVerdict(control::VerdictOf(*status), &families);
     AddStatus(*status, &families);
     AddHealth(*status, &families);
     AddControlPlane(status->control_plane(), &families);

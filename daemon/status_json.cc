@@ -6,6 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/strip.h"
+#include "control/core/health/cluster_verdict.h"
 #include "daemon/coordinator_metrics.h"
 #include "daemon/status_lookup.h"
 
@@ -26,6 +27,14 @@ Json CapacityJson(const proto::Capacity& capacity) {
           {"assumed_servers", capacity.assumed_servers()}};
 }
 
+Json VerdictJson(const proto::ClusterVerdict& verdict) {
+  return {{"level", verdict.level()},
+          {"cause", verdict.cause()},
+          {"summary", verdict.summary()},
+          {"shards", verdict.shards()},
+          {"servers", verdict.servers()}};
+}
+
 Json ReplicaJson(const proto::ClusterStatus& status,
                  const proto::ShardEntry& shard, int position) {
   const uint32_t server = shard.members(position);
@@ -39,6 +48,7 @@ Json ReplicaJson(const proto::ClusterStatus& status,
     return json;
   }
   json["state"] = PhaseName(report->phase());
+  json["report_age_us"] = ReportOf(status, server).age_us;
   json["epoch"] = report->epoch();
   json["announced"] = report->announced();
   json["committed"] = report->committed();
@@ -293,6 +303,7 @@ std::string StatusJson(const proto::ClusterStatus& status) {
                {"map_version", map.version()},
                {"coordinator", status.coordinator()},
                {"survives", status.survives()},
+               {"verdict", VerdictJson(control::VerdictOf(status))},
                {"all_active", WhyNotReady(status).empty()},
                {"not_whole", status.not_whole()},
                {"warnings", Json::array()},

@@ -107,9 +107,7 @@ struct Front {
     const grpc::Status status =
         guard.Check(*context, is_complaint ? Role::kServer : Role::kReadOnly);
     const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
-    if (status.ok() && roster) {
-      for (const uint64_t id : roster()) reply->add_roster(id);
-    }
+    if (status.ok() && roster) *reply = roster();
     if (status.ok() && loop != nullptr && loop->Leads()) {
       reply->set_leader_term(loop->term());
       reply->set_leads(reply->leader_term() != 0);

@@ -25,8 +25,8 @@ namespace whale::control {
 
 class RpcServer {
  public:
-  // Returns LeaderReply.roster, on any thread.
-  using Roster = std::function<std::vector<uint64_t>()>;
+  // Returns a reply with only `roster` and `access`, on any thread.
+  using Roster = std::function<proto::LeaderReply()>;
 
   // Stands by. kUnavailable: the address cannot be listened on;
   // kInvalidArgument: security that makes no sense. `on_complaint` runs on any

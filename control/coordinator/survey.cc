@@ -41,9 +41,19 @@ void Survey::Look() {
   });
 }
 
-std::vector<uint64_t> Survey::Roster() const {
+proto::LeaderReply Survey::Roster() const {
   const std::lock_guard lock(mutex_);
-  return roster_;
+  proto::LeaderReply reply;
+  reply.mutable_roster()->Add(roster_.begin(), roster_.end());
+  proto::CoordinatorAccess* access = reply.mutable_access();
+  access->set_id(self_.id());
+  if (!trouble_.empty()) return reply;
+  for (const proto::StoreMember& member : members_) {
+    if (!member.is_reached() || !member.alive()) continue;
+    access->add_store_members(member.id());
+    if (member.is_local()) access->add_local_members(member.id());
+  }
+  return reply;
 }
 
 void Survey::AddTo(proto::ClusterStatus* status) const {
@@ -52,6 +62,7 @@ void Survey::AddTo(proto::ClusterStatus* status) const {
   for (const auto& [address, seen] : by_address_) {
     proto::CoordinatorStatus* one = plane->add_coordinators();
     one->set_address(address);
+    one->set_id(seen.coordinator.id());
     one->set_machine(seen.coordinator.machine());
     one->set_only_store_host(seen.coordinator.only_store_host());
     one->set_alive(seen.at_ns == looked_ns_);

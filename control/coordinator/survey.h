@@ -22,8 +22,8 @@ class Survey {
  public:
   Survey(ConfigStore* store, Clock* clock, proto::StoredCoordinator self);
 
-  // See LeaderReply.roster.
-  std::vector<uint64_t> Roster() const;
+  // Sets only `roster` and `access`.
+  proto::LeaderReply Roster() const;
   // Adds the control plane, and its warnings. REQUIRES: this coordinator leads.
   void AddTo(proto::ClusterStatus* status) const;
 

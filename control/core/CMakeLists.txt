@@ -8,7 +8,7 @@ whale_library(whale_control_core
           term.cc zone_status.cc zones.cc
           capacity.cc capacity_text.cc forecast.cc pool_fit.cc
           coordinator_recovery.cc lost_shard.cc rebuild.cc rebuild_shard.cc store_check.cc unique_numbers.cc volume_rules.cc ways_out.cc
-          health/cause.cc health/evidence.cc health/gone.cc health/health_status.cc health/member_health.cc
+          health/cause.cc health/cluster_verdict.cc health/leader_loss.cc health/evidence.cc health/gone.cc health/health_status.cc health/member_health.cc
           health/host_loss.cc health/replacement.cc health/sick.cc health/slowness.cc health/suspicions.cc
           health/lone_source.cc plan/misfits.cc plan/progress.cc plan/stand_ins.cc plan/unused_input.cc
           recovery/loss_mark.cc recovery/restored_store.cc recovery/branch_choice.cc recovery/forks.cc recovery/epoch_ids.cc recovery/pool_judgment.cc
@@ -26,7 +26,7 @@ whale_test(control_core_tests
           chain_order_test.cc formation_test.cc gateways_test.cc hand_over_test.cc leader_test.cc leases_test.cc links_test.cc missing_test.cc plans_test.cc policy_test.cc
           refusals_test.cc restart_test.cc restored_test.cc short_logs_test.cc stored_state_test.cc tickets_test.cc workers_test.cc zones_test.cc
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
-          health/host_loss_test.cc health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
+          health/cluster_verdict_test.cc health/host_loss_test.cc health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
           failover/deposal_test.cc failover/election_test.cc failover/peer_leases_test.cc
           capacity_test.cc membership_test.cc
   DEPS whale_control_testing)

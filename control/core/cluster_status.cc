@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "control/core/clocks.h"
+#include "control/core/health/cluster_verdict.h"
 #include "control/core/links.h"
 #include "control/core/membership.h"
 #include "control/core/plan/misfits.h"
@@ -22,9 +23,6 @@ namespace {
 
 constexpr std::array<std::string_view, 3> kSurvives = {"process", "interval",
                                                        "power"};
-
-// Live data in 1/1000 of what a replica can hold, from which to warn.
-constexpr uint32_t kNearlyFull = 800;
 
 size_t Rank(std::string_view survives) {
   const auto it = std::find(kSurvives.begin(), kSurvives.end(), survives);

@@ -46,6 +46,8 @@ class CoordinatorProbes {
       if (replies) missed_.erase(probe.address());
       probe.set_is_silent(!replies && !missed_.insert(probe.address()).second);
       *probe.mutable_roster() = reply.roster();
+      // One missed probe says nothing yet.
+      if (replies) *probe.mutable_access() = reply.access();
     }
     const std::lock_guard lock(mutex_);
     probes_.swap(probes);

@@ -2,7 +2,7 @@
 // values travel.
 
 import {createGauge, element, setAttribute, setText, showList} from './dom.js';
-import {bytes, exact, roughly} from './units.js';
+import {ago, bytes, exact, roughly} from './units.js';
 
 // More shards than this are small tiles. Chains then show only the shard that
 // was chosen and those in trouble.
@@ -74,9 +74,9 @@ function createStation() {
     gauge.set(station.copied ?? 1);
     setText(where, copies ? station.progress :
                 station.durable === undefined ? 'log position unknown' :
-                `log at byte ${exact(station.durable)}`);
+                `log at byte ${exact(station.durable)}\n${ago(station.report_age_us)}`);
     setAttribute(where, 'title', copies ?
-        '' : 'The server has everything up to this byte of the log');
+        '' : 'At its last report, the server had the log up to this byte');
   };
   return {node, update};
 }

@@ -9,7 +9,7 @@ import {Rates} from './rates.js';
 import {lightServers, showServers} from './servers.js';
 import {showChanges, showWatermarks} from './tables.js';
 import {bytes, capitalized, roughly} from './units.js';
-import {judge} from './verdict.js';
+import {explain} from './verdict.js';
 
 const INTERVAL_MS = 1000;
 const TIMEOUT_MS = 3000;
@@ -22,10 +22,11 @@ const rates = new Rates();
 const chains = new Chains(byId('chains'), byId('tiles'));
 let heard_at;  // when the last status came; undefined: never
 
-function showVerdict({level, title, text, cure}, warnings = []) {
+function showVerdict({level, title, line = '', text, cure}, warnings = []) {
   byId('verdict').className = level;
   setText(byId('verdict-mark'), MARKS[level]);
   setText(byId('verdict-title'), title);
+  setText(byId('verdict-line'), line);
   setProse(byId('verdict-text'), text);
   setProse(byId('verdict-cure'), cure);
   showList(byId('warnings'), warnings, (_, i) => i,
@@ -47,6 +48,7 @@ function showCapacity(capacity) {
   setText(byId('capacity-text'),
           `${bytes(capacity.live_bytes)} of live data, and space for ${
               bytes(capacity.free_bytes)} more. ${capitalized(capacity.limit)}.`);
+  byId('capacity-advice').hidden = capacity.live_bytes < capacity.free_bytes;
   setProse(byId('capacity-advice'), `For more, ${capacity.advice}.`);
 }
 
@@ -55,7 +57,7 @@ function show(status) {
   heard_at = now_ms;
   document.body.classList.remove('old');
   rates.add(status, now_ms);
-  showVerdict(judge(status), status.warnings);
+  showVerdict(explain(status), status.warnings);
   setText(byId('live'), 'live');
   setText(byId('cluster'), status.cluster_uuid === '' ?
               status.coordinator :

@@ -1,7 +1,7 @@
 // Recent changes of the shards' servers, and all watermarks.
 
 import {element, setText, showList} from './dom.js';
-import {bytes, capitalized, duration, exact, named, percent, roughly} from './units.js';
+import {ago, bytes, capitalized, duration, exact, named, percent, roughly} from './units.js';
 
 function wordsOf({shards, joined, excluded}) {
   const parts = [];
@@ -33,7 +33,7 @@ export function showChanges(list, status) {
 }
 
 function createRow() {
-  const cells = Array.from({length: 10}, () => element('td', {}));
+  const cells = Array.from({length: 11}, () => element('td', {}));
   return {
     node: element('tr', {}, ...cells),
     update: ({shard, replica}) => {
@@ -43,6 +43,7 @@ function createRow() {
         position(replica.committed), position(replica.durable),
         position(replica.applied), bytes(replica.lag_bytes ?? 0),
         position(replica.keys), percent(replica.live_ratio ?? 0),
+        replica.report_age_us === undefined ? '–' : ago(replica.report_age_us),
       ];
       texts.forEach((text, i) => setText(cells[i], String(text)));
     },

@@ -42,6 +42,11 @@ export function roughly(seconds) {
   return `${Math.round(seconds / 86400)} days`;
 }
 
+// "0.3 s ago".
+export function ago(us) {
+  return `${us < 1e7 ? `${(us / 1e6).toFixed(1)} s` : roughly(us / 1e6)} ago`;
+}
+
 export function percent(ratio) {
   return `${Math.floor(ratio * 100)} %`;
 }

@@ -105,8 +105,9 @@ expect "three shards with their roles" \
 expect "a new key is counted" 'Keys 1 ' "$(text_of numbers)"
 "$whale" delete key --cluster "127.0.0.1:$port" >/dev/null || fail "cannot delete"
 expect "a deleted key is not counted" 'Keys 0 ' "$(text_of numbers)"
-expect "the capacity is shown" 'space for [0-9.]+ MiB more.*--pool-bytes' "$(text_of capacity)"
-expect "positions have a label" 'Server 1 log at byte [0-9]' "$(text_of chains)"
+expect "the capacity is shown" 'space for [0-9.]+ MiB more' "$(text_of capacity)"
+expect "an empty cluster gets no advice" '^true$' 'document.getElementById("capacity-advice").hidden'
+expect "positions have a label and an age" 'Server 1 log at byte [^a-z]+ s ago' "$(text_of chains)"
 expect "servers show the measure of the headline" 'Fullest replica: [0-9]+ % live data' \
   "$(text_of servers)"
 
@@ -143,6 +144,7 @@ expect "the gateway leaves" '^true$' 'document.getElementById("redis").hidden'
 kill -KILL "${process[server-2]}"
 expect "a dead server is away" "Server 2 is away" "$TITLE"
 expect "shards continue with two servers" "primary mirror away" "$ROLES"
+expect "the verdict is that of the status" '^degraded: every shard serves' "$(text_of verdict-line)"
 expect "the change is listed" "server 2 left" 'document.getElementById("changes").innerText'
 start_server 2
 expect "the server returned" "All is well" "$TITLE"
@@ -152,7 +154,7 @@ admin() { "$whale" admin "$@" --cluster "127.0.0.1:$port" >/dev/null || fail "ad
 admin set-policy --copy-bytes-per-second 256KiB
 admin split --shards 4 --end-old-clients
 expect "a split shows its progress" \
-  'Splitting to 4 shards Shard 3 takes half of shard 0. It has copied [0-9.]+ [KM]iB of about' \
+  'Splitting to 4 shards .* Shard 3 takes half of shard 0. It has copied [0-9.]+ [KM]iB of about' \
   'document.body.innerText.replace(/\s+/g, " ")'
 admin set-policy --copy-bytes-per-second 256MiB
 expect "four shards" '^(primary mirror tail; ){3}primary mirror tail$' "$ROLES"

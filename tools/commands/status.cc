@@ -1,9 +1,11 @@
 // whale status: servers, shards, roles, epochs, watermarks, lag. Also waits
 // until the next server may be stopped.
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/printable.h"
 #include "control/rpc/cluster_client.h"
@@ -23,6 +25,7 @@ struct StatusFlags {
   std::vector<std::string> cluster = {"127.0.0.1:7400"};
   absl::Duration timeout = absl::Seconds(5);
   absl::Duration interval = absl::Seconds(1);
+  absl::Duration max_wait;  // 0: no limit
   SecurityFlags security;
   bool watch = false;
   bool json = false;
@@ -46,9 +49,14 @@ absl::Status PrintOnce(control::ClusterClient& client,
 
 // Coordinators may be away meanwhile: they are upgraded, too.
 int WaitUntilWhole(control::ClusterClient& client, const StatusFlags& flags) {
+  const absl::Time deadline = flags.max_wait == absl::ZeroDuration()
+                                  ? absl::InfiniteFuture()
+                                  : absl::Now() + flags.max_wait;
   std::string said;
   while (true) {
-    const auto status = client.GetStatus(flags.timeout);
+    // The last poll is at the deadline, and needs time for its reply.
+    const auto status = client.GetStatus(std::min(
+        flags.timeout, std::max(deadline - absl::Now(), absl::Seconds(1))));
     const bool may_return = absl::IsUnavailable(status.status()) ||
                             absl::IsDeadlineExceeded(status.status());
     if (!status.ok() && !may_return) {
@@ -61,8 +69,14 @@ int WaitUntilWhole(control::ClusterClient& client, const StatusFlags& flags) {
     if (line != said) Print(PrintableLine(line) + "\n");
     if (is_whole) return kExitOk;
     if (!FlushOutput().ok()) return kExitError;
+    if (absl::Now() >= deadline) {
+      PrintError(absl::DeadlineExceededError(absl::StrCat(
+          "--max-wait of ", absl::FormatDuration(flags.max_wait),
+          " is over, and the replicas are not known to be in sync")));
+      return status.ok() ? kExitNo : kExitError;
+    }
     said = std::move(line);
-    absl::SleepFor(flags.interval);
+    absl::SleepFor(std::min(flags.interval, deadline - absl::Now()));
   }
 }
 
@@ -87,6 +101,8 @@ void WarnOfUnusedStatusFlags(const StatusFlags& flags, bool has_interval) {
   WarnIfUnused(flags.wait_whole && flags.watch, "watch", "with --wait-whole");
   WarnIfUnused(flags.wait_whole && flags.json, "json", "with --wait-whole");
   WarnIfUnused(flags.wait_whole && flags.stages, "stages", "with --wait-whole");
+  WarnIfUnused(flags.max_wait != absl::ZeroDuration() && !flags.wait_whole,
+               "max-wait", "without --wait-whole");
   WarnIfUnused(has_interval && !flags.wait_whole && !flags.watch, "interval",
                "without --watch or --wait-whole");
 }
@@ -118,11 +134,13 @@ void RegisterStatus(Program& program) {
       "FULL: live data, as a share of the replica's capacity; puts are "
       "refused "
       "from 92 % on.\n"
-      "LAG: bytes, and age of the oldest of them, that a replica is missing.");
+      "LAG: bytes, and age of the oldest of them, that a replica is missing.\n"
+      "AS OF: servers report at different times, so under load the rows of a "
+      "shard differ.");
   auto flags = std::make_shared<StatusFlags>();
   AddCoordinatorsFlag(&command.options, &flags->cluster);
   command.options.AddDuration("timeout", &flags->timeout,
-                              "time to wait for the reply");
+                              "time to wait for each reply");
   AddSecurityFlags(&command.options, &flags->security);
   command.options.AddFlag("watch", &flags->watch, "repeat until interrupted");
   command.options.AddDuration("interval", &flags->interval,
@@ -130,6 +148,10 @@ void RegisterStatus(Program& program) {
   command.options.AddFlag("wait-whole", &flags->wait_whole,
                           "wait until all replicas serve and have all values, "
                           "so that another server may be stopped");
+  command.options.AddDuration(
+      "max-wait", &flags->max_wait,
+      "with --wait-whole: fail after this time, with exit code 1 if a "
+      "coordinator replies; 0: no limit");
   command.options.AddFlag("check-host-loss", &flags->check_host_loss,
                           "only say whether the cluster survives the loss of "
                           "any one host now; exit code 1 if not");

@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "common/unit_text.h"
 #include "control/core/capacity_text.h"
+#include "control/core/health/cluster_verdict.h"
 #include "daemon/status_lookup.h"
 #include "tools/commands/control_plane_text.h"
 #include "tools/commands/moves_text.h"
@@ -59,10 +60,12 @@ std::string VersionText(const proto::ClusterStatus& status) {
 
 std::string CapacityLines(const proto::Capacity& capacity) {
   const std::string assumption = control::AssumptionText(capacity);
+  const bool is_half_full = capacity.live_bytes() >= capacity.free_bytes();
   return absl::StrCat("capacity: ", control::CapacityText(capacity),
                       "\n  limit: ", capacity.limit(),
                       assumption.empty() ? "" : "; ", assumption,
-                      "\n  for more: ", capacity.advice(), "\n");
+                      is_half_full ? "\n  for more: " + capacity.advice() : "",
+                      "\n");
 }
 
 std::string WaitsLine(const proto::ClusterStatus& status) {
@@ -115,14 +118,14 @@ std::string ServersText(const proto::ClusterStatus& status) {
 void AddReplica(const proto::ClusterStatus& status,
                 const proto::ShardEntry& shard, int position, Table* table) {
   const uint32_t server = shard.members(position);
-  const proto::ShardReport* report =
-      ShardOf(ReportOf(status, server).report, shard.shard());
+  const auto [of_server, age_us] = ReportOf(status, server);
+  const proto::ShardReport* report = ShardOf(of_server, shard.shard());
   const std::string first = position == 0 ? absl::StrCat(shard.shard()) : "";
   const std::string role(
       RoleName(position, shard.members_size(), shard.policy().mirrors()));
   if (report == nullptr) {
     table->Add({first, absl::StrCat(server), role, "unknown", "-", "-", "-",
-                "-", "-", "-", "-", "-", "-"});
+                "-", "-", "-", "-", "-", "-", "-"});
     return;
   }
   table->Add({first, absl::StrCat(server), role,
@@ -132,13 +135,14 @@ void AddReplica(const proto::ClusterStatus& status,
               absl::StrCat(report->durable()), absl::StrCat(report->applied()),
               absl::StrCat(report->records()),
               absl::StrCat(report->fullness() / 10, " %"),
-              HumanBytes(report->lag_bytes()), HumanTime(report->lag_us())});
+              HumanBytes(report->lag_bytes()), HumanTime(report->lag_us()),
+              HumanTime(age_us) + " ago"});
 }
 
 std::string ShardsText(const proto::ClusterStatus& status) {
   Table table({"SHARD", "SERVER", "ROLE", "STATE", "EPOCH", "ANNOUNCED",
                "COMMITTED", "DURABLE", "APPLIED", "KEYS", "FULL", "LAG",
-               "LAG TIME"});
+               "LAG TIME", "AS OF"});
   for (const proto::ShardEntry& shard : status.map().shards()) {
     for (int i = 0; i < shard.members_size(); ++i) {
       AddReplica(status, shard, i, &table);
@@ -167,21 +171,8 @@ std::string DisksText(const proto::ClusterStatus& status) {
 }
 
 std::string VerdictLine(const proto::ClusterStatus& status) {
-  const auto& shards = status.map().shards();
-  if (shards.empty()) return "unavailable: no shard serves\n";
-  const auto stopped =
-      std::ranges::count(shards, false, &proto::ShardEntry::active);
-  if (stopped > 0)
-    return absl::StrCat("unavailable: ", stopped, " of ", shards.size(),
-                        " shards cannot serve\n");
-  if (!status.not_whole().empty()) {
-    return absl::StrCat(
-        "degraded: every shard serves, but replicas or values are missing in ",
-        status.not_whole_size(), " of ", shards.size(), "\n");
-  }
-  return absl::StrCat(
-      "healthy: every shard serves with all its replicas",
-      status.warnings().empty() ? "" : "; see the notices below", "\n");
+  const proto::ClusterVerdict verdict = control::VerdictOf(status);
+  return absl::StrCat(verdict.level(), ": ", verdict.summary(), "\n");
 }
 
 std::string TroublesText(const proto::ClusterStatus& status) {

@@ -166,6 +166,20 @@ TEST(StatusWaits, AreSummedByReason) {
           "\nwrite waits since the servers started: pacing 4, window 8\n"));
 }
 
+TEST(StatusText, EachReplicaShowsTheAgeOfItsFigures) {
+  EXPECT_THAT(StatusText(Sample()),
+              testing::ContainsRegex("1.7 ms +1.5 ms ago"));
+}
+
+TEST(StatusText, AdvisesOnGrowingFromHalfFullOn) {
+  proto::ClusterStatus status = Sample();
+  status.mutable_capacity()->set_free_bytes(100);
+  status.mutable_capacity()->set_live_bytes(99);
+  EXPECT_THAT(StatusText(status), testing::Not(HasSubstr("for more")));
+  status.mutable_capacity()->set_live_bytes(100);
+  EXPECT_THAT(StatusText(status), HasSubstr("for more"));
+}
+
 TEST(StatusVerdictTest, IsTheFirstLine) {
   proto::ClusterStatus status = Sample();
   EXPECT_THAT(StatusText({}), testing::StartsWith("unavailable: no shard"));

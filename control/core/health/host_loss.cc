@@ -9,11 +9,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "control/core/health/leader_loss.h"
 
 namespace whale::control {
 namespace {
-
-using LiveReports = std::map<uint32_t, const proto::ServerReport*>;
 
 LiveReports ReportsOfLiveServers(const proto::ClusterStatus& status) {
   LiveReports reports;
@@ -131,19 +130,12 @@ void AddWhatServersSee(const LiveReports& reports,
 std::string WhyCoordinatorsNeedAHost(const proto::ControlPlane& plane,
                                      const LiveReports& reports) {
   std::multiset<std::string> machines;
-  std::set<std::string> store_hosts;
   for (const proto::CoordinatorStatus& one : plane.coordinators()) {
     if (!one.alive()) continue;
     machines.insert(one.machine());
-    store_hosts.insert(one.only_store_host());
   }
   if (machines.size() < 2) return "only one coordinator runs";
   if (LeftAfterLoss(machines) == 0) return "all coordinators are on one host";
-  if (store_hosts.size() == 1 &&
-      std::ranges::count(plane.store_members(), *store_hosts.begin(),
-                         &proto::StoreMember::host) > 0) {
-    return "all coordinators reach etcd only at " + *store_hosts.begin();
-  }
   for (const auto& [id, report] : reports) {
     if (!report->coordinators().empty() &&
         std::ranges::count(report->coordinators(), false,
@@ -183,6 +175,18 @@ void JudgeStoreMembers(const LiveReports& reports,
       "two with `etcdctl member add`");
 }
 
+// Each failover writes the store.
+void JudgeStoreWrites(proto::ClusterStatus* status) {
+  proto::ControlPlane* plane = status->mutable_control_plane();
+  for (const proto::StoreMember& member : plane->store_members()) {
+    if (member.trouble().empty() || !status->store_trouble().empty()) continue;
+    status->set_store_trouble(member.trouble());
+    status->add_warnings(member.trouble());
+  }
+  if (!status->store_trouble().empty())
+    plane->add_why_not(status->store_trouble());
+}
+
 }  // namespace
 
 void JudgeHostLoss(proto::ClusterStatus* status) {
@@ -199,6 +203,10 @@ void JudgeHostLoss(proto::ClusterStatus* status) {
   std::string why = WhyCoordinatorsNeedAHost(*plane, reports);
   if (!why.empty()) plane->add_why_not(std::move(why));
   JudgeStoreMembers(reports, status);
+  JudgeStoreWrites(status);
+  // The reasons above are easier to read, and this one would repeat them.
+  why = plane->why_not().empty() ? WhyLeaderNeedsAHost(*plane, reports) : "";
+  if (!why.empty()) plane->add_why_not(std::move(why));
   plane->set_survives_host_loss(plane->why_not().empty());
 }
 

@@ -32,24 +32,35 @@ class HostLossTest : public ::testing::Test {
           status_.mutable_reports(0)->add_coordinators();
       probe->set_address(host);
       probe->add_roster(7);
+      probe->mutable_access()->set_id(id);
+      probe->mutable_access()->add_store_members(10 + id);
+      probe->mutable_access()->add_local_members(10 + id);
       proto::CoordinatorStatus* coordinator = plane_->add_coordinators();
       coordinator->set_address(host);
       coordinator->set_machine(host);
+      coordinator->set_id(id);
       coordinator->set_alive(true);
       proto::StoreMember* member = plane_->add_store_members();
       member->set_host(host);
+      member->set_id(10 + id);
       member->set_alive(true);
       member->set_votes(true);
     }
   }
   std::string WhyNot() {
     judged_ = status_;
+    for (auto& report : *judged_.mutable_reports()) {
+      *report.mutable_coordinators() = Probes();
+    }
     JudgeHostLoss(&judged_);
     const proto::ControlPlane& plane = judged_.control_plane();
     EXPECT_EQ(plane.survives_host_loss(), plane.why_not().empty());
     return absl::StrJoin(plane.why_not(), "; ");
   }
-  auto& Probes() { return *status_.mutable_reports(0)->mutable_coordinators(); }
+  // Of every server.
+  google::protobuf::RepeatedPtrField<proto::CoordinatorProbe>& Probes() {
+    return *status_.mutable_reports(0)->mutable_coordinators();
+  }
 
   proto::ClusterStatus status_;
   proto::ClusterStatus judged_;
@@ -94,10 +105,45 @@ TEST_F(HostLossTest, ListsOfAddressesCount) {
   EXPECT_THAT(judged_.warnings(), ElementsAre(HasSubstr("host1 and host3")));
   Probes().DeleteSubrange(1, 2);
   EXPECT_THAT(WhyNot(), HasSubstr("server 1 reaches only one"));
-  for (auto& one : *plane_->mutable_coordinators()) {
-    one.set_only_store_host("host2");
+}
+
+TEST_F(HostLossTest, CoordinatorsThatShareAMemberNeedItsHost) {
+  for (const int other : {1, 2}) {
+    EXPECT_EQ(WhyNot(), "");
+    Probes()[other].mutable_access()->set_store_members(0, 11);
+    Probes()[other].mutable_access()->clear_local_members();
   }
-  EXPECT_THAT(WhyNot(), HasSubstr("etcd only at host2"));
+  EXPECT_THAT(WhyNot(), HasSubstr("without host1 and etcd at host1, no coord"));
+  Probes()[2].mutable_access()->add_store_members(12);
+  EXPECT_EQ(WhyNot(), "");
+}
+
+TEST_F(HostLossTest, MemberOnAnUnknownMachineMayBeLostWithAnyCoordinator) {
+  Probes().RemoveLast();
+  EXPECT_EQ(WhyNot(), "");
+  for (auto& probe : Probes()) probe.mutable_access()->clear_local_members();
+  EXPECT_THAT(WhyNot(), HasSubstr("without host1 and etcd at host2"));
+}
+
+TEST_F(HostLossTest, AddressesOfOneProcessOrMachineCountOnce) {
+  Probes()[0].mutable_access()->add_local_members(12);
+  EXPECT_THAT(WhyNot(), HasSubstr("etcd would lose its majority"));
+  plane_->clear_store_members();
+  EXPECT_EQ(WhyNot(), "");
+  for (auto& probe : Probes()) probe.mutable_access()->set_id(1);
+  EXPECT_THAT(WhyNot(), HasSubstr("without host1, server 2 is not known"));
+}
+
+TEST_F(HostLossTest, NothingIsPromisedOfOlderReleases) {
+  for (auto& probe : Probes()) probe.clear_access();
+  EXPECT_THAT(WhyNot(), HasSubstr("older releases"));
+}
+
+TEST_F(HostLossTest, StoreMustAcceptWrites) {
+  plane_->mutable_store_members(1)->set_trouble("out of space");
+  EXPECT_EQ(WhyNot(), "out of space");
+  EXPECT_EQ(judged_.store_trouble(), "out of space");
+  EXPECT_THAT(judged_.warnings(), ElementsAre("out of space"));
 }
 
 }  // namespace
