@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "common/cluster_clock.h"
 #include "common/status_macros.h"
+#include "control/core/health/cluster_verdict.h"
 #include "control/core/policy.h"
 #include "control/core/stored_state.h"
 
@@ -66,6 +67,11 @@ void CoordinatorLoop::Start(
   send_ = std::move(send);
   on_change_ = std::move(on_change);
   on_warning_ = std::move(on_warning);
+  worker_ = std::make_unique<StoreWorker>(
+      store_.get(), core_.state().stored_revision(),
+      [this](const absl::Status& status) {
+        Post([this, status](int64_t, Effects*) { OnStateChecked(status); });
+      });
   thread_ = std::thread([this] { Run(); });
 }
 
@@ -76,6 +82,7 @@ void CoordinatorLoop::Stop() {
   }
   posted_.notify_one();
   if (thread_.joinable()) thread_.join();
+  if (worker_ != nullptr) worker_->Stop();
 }
 
 std::string CoordinatorLoop::Trouble() const {
@@ -99,6 +106,7 @@ void CoordinatorLoop::Run() {
   Event<> start = [this](int64_t now_ns, Effects* effects) {
     core_.Start(now_ns, effects);
   };
+  listened_ns_ = clock_->NowNs();
   RunEvent(start);
   int64_t due_ns = clock_->NowNs() + kTickNs;
   for (bool stopping = false; !stopping;) {
@@ -112,6 +120,7 @@ void CoordinatorLoop::Run() {
       stopping = stopped_;
       trouble_ = core_.Trouble(clock_->NowNs());
     }
+    listened_ns_ = std::max(listened_ns_, std::min(due_ns, clock_->NowNs()));
     for (Event<>& event : events) RunEvent(event);
     int64_t ticked_ns = 0;
     Event<> tick = [this, &ticked_ns](int64_t now_ns, Effects* effects) {
@@ -141,6 +150,7 @@ void CoordinatorLoop::RunEvent(Event<>& event) {
   const int64_t now_ns = clock_->NowNs();
   if (end_ns <= now_ns) leads_ = false;
   core_.OnLeadership(end_ns);
+  core_.OnDelay(std::exchange(listened_ns_, now_ns), now_ns);
   Effects effects;
   event(now_ns, &effects);
   Execute(std::move(effects));
@@ -148,38 +158,73 @@ void CoordinatorLoop::RunEvent(Event<>& event) {
 }
 
 void CoordinatorLoop::Execute(Effects effects) {
-  for (bool more = true; more;) {
-    Effects next;
-    for (SendDirective& directive : effects.directives) {
-      // A coordinator that cannot direct a server does not set its clock.
-      if (directive.directive.warning().empty()) {
-        directive.directive.set_time_ms(ClusterTimeMs());
-      }
-      send_(directive);
+  if (!leads_) return;
+  if (effects.store) Store(*std::move(effects.store));
+  for (SendDirective& directive : effects.directives) {
+    // A coordinator that cannot direct a server does not set its clock.
+    if (directive.directive.warning().empty()) {
+      directive.directive.set_time_ms(ClusterTimeMs());
     }
-    for (const ChangeRecord& record : effects.changes) {
-      if (on_change_) on_change_(record);
-    }
-    for (TicketIssued& issued : effects.tickets) {
-      const auto it = ticket_waits_.find(issued.token);
-      if (it == ticket_waits_.end()) continue;
-      it->second(std::move(issued.reply));
-      ticket_waits_.erase(it);
-    }
-    more = effects.store.has_value();
-    if (more) StoreNow(*effects.store, &next);
-    effects = std::move(next);
+    send_(directive);
+  }
+  for (const ChangeRecord& record : effects.changes) {
+    if (on_change_) on_change_(record);
+  }
+  for (TicketIssued& issued : effects.tickets) {
+    const auto it = ticket_waits_.find(issued.token);
+    if (it == ticket_waits_.end()) continue;
+    it->second(std::move(issued.reply));
+    ticket_waits_.erase(it);
   }
 }
 
-void CoordinatorLoop::StoreNow(const StoreState& store, Effects* effects) {
-  const absl::Status status =
-      store_->CompareAndSwap(store.expected_revision, store.state);
-  if (status.ok()) {
-    core_.OnStored(store.state.revision(), clock_->NowNs(), effects);
-  } else {
-    core_.OnStoreFailed(status, clock_->NowNs(), effects);
+void CoordinatorLoop::Store(StoreState write) {
+  const uint64_t revision = write.state.revision();
+  worker_->Write(
+      std::move(write), [this, revision](const absl::Status& status) {
+        Post([this, revision, status](int64_t now_ns, Effects* effects) {
+          if (status.ok()) {
+            core_.OnStored(revision, now_ns, effects);
+          } else {
+            core_.OnStoreFailed(status, now_ns, effects);
+          }
+        });
+      });
+}
+
+// The next leader compares a replaced state with the pools, as any old copy.
+void CoordinatorLoop::OnStateChecked(const absl::Status& status) {
+  const std::string why(status.message());
+  if (!absl::IsAborted(status)) {
+    corruption_ = why;
+  } else if (leads_.exchange(false) && on_warning_) {
+    on_warning_(why);
   }
+}
+
+absl::StatusOr<proto::ClusterStatus> CoordinatorLoop::StatusAt(int64_t now_ns) {
+  if (core_.term() == 0 && core_.state().exists() &&
+      core_.Trouble(now_ns).empty()) {
+    return absl::UnavailableError(
+        "this coordinator is taking over, and waits for its store");
+  }
+  proto::ClusterStatus status = core_.Status(now_ns);
+  // Without a term, the core vouches for no shard of its map.
+  if (core_.term() == 0) {
+    for (const proto::ShardEntry& shard : status.map().shards()) {
+      status.add_not_whole(shard.shard());
+    }
+  }
+  status.set_store_trouble(core_.term() == 0 ? core_.Trouble(now_ns)
+                                             : core_.state().trouble());
+  if (status.store_trouble().empty() && !corruption_.empty()) {
+    status.set_store_trouble(corruption_);
+    status.add_warnings(corruption_);
+  }
+  if (amend_status_) amend_status_(&status);
+  gateways_.FillStatus(now_ns, &status);
+  *status.mutable_verdict() = VerdictOf(status);
+  return status;
 }
 
 void CoordinatorLoop::AnswerWaiting(bool stopping) {
@@ -212,7 +257,7 @@ bool CoordinatorLoop::AnswerMap(MapWait& wait, bool stopping) {
 }
 
 bool CoordinatorLoop::AnswerPlan(PlanWait& wait, bool stopping) {
-  if (core_.StorePending().empty()) {
+  if (IsStored(wait.revision)) {
     proto::AdminReply reply;
     reply.set_message(wait.message);
     wait.done(std::move(reply));
@@ -241,7 +286,7 @@ bool CoordinatorLoop::AnswerPolicy(PolicyWait& wait, bool stopping) {
     wait.done(Stopping());
   } else if (now_ns < wait.until_ns) {
     return false;
-  } else if (!core_.StorePending().empty()) {
+  } else if (!IsStored(wait.revision)) {
     wait.done(absl::UnavailableError(core_.StorePending()));
   } else {
     reply.set_message(
@@ -306,10 +351,7 @@ void CoordinatorLoop::GetStatus(Callback<proto::ClusterStatus> done) {
   auto shared =
       std::make_shared<Callback<proto::ClusterStatus>>(std::move(done));
   const bool taken = Post([this, shared](int64_t now_ns, Effects*) {
-    proto::ClusterStatus status = core_.Status(now_ns);
-    if (amend_status_) amend_status_(&status);
-    gateways_.FillStatus(now_ns, &status);
-    (*shared)(std::move(status));
+    (*shared)(StatusAt(now_ns));
   });
   if (!taken) (*shared)(Stopping());
 }
@@ -358,7 +400,8 @@ void CoordinatorLoop::Request(Event<absl::StatusOr<std::string>> request,
       (*shared)(message.status());
       return;
     }
-    plan_waits_.push_back({*std::move(message), std::move(*shared)});
+    plan_waits_.push_back({core_.state().wanted_revision(), *std::move(message),
+                           std::move(*shared)});
   });
   if (!taken) (*shared)(Stopping());
 }
@@ -433,13 +476,22 @@ void CoordinatorLoop::Split(proto::SplitRequest request,
 
 void CoordinatorLoop::RaiseVersion(proto::RaiseVersionRequest request,
                                    Callback<proto::AdminReply> done) {
-  Request(
-      [this, request = std::move(request)](
-          int64_t now_ns, Effects* effects) -> absl::StatusOr<std::string> {
-        WHALE_ASSIGN_OR_RETURN(const auto coordinators, store_->Coordinators());
-        return core_.RaiseVersion(request, coordinators, now_ns, effects);
-      },
-      std::move(done));
+  auto shared = std::make_shared<Callback<proto::AdminReply>>(std::move(done));
+  auto raise = [this, request = std::move(request),
+                shared](ConfigStore* store) {
+    if (store == nullptr) return (*shared)(Stopping());
+    const auto coordinators = store->Coordinators();
+    if (!coordinators.ok()) return (*shared)(coordinators.status());
+    Request(
+        [this, request, coordinators](int64_t now_ns, Effects* effects) {
+          return core_.RaiseVersion(request, *coordinators, now_ns, effects);
+        },
+        std::move(*shared));
+  };
+  // By way of the loop's thread, which ends before the worker does.
+  const bool taken =
+      Post([this, raise](int64_t, Effects*) { worker_->Call(raise); });
+  if (!taken) (*shared)(Stopping());
 }
 
 void CoordinatorLoop::SetPolicy(proto::SetPolicyRequest request,
@@ -466,7 +518,7 @@ void CoordinatorLoop::SetPolicy(proto::SetPolicyRequest request,
     };
     proto::CheckPlanRequest check;
     *check.mutable_policy() = request;
-    policy_waits_.push_back({std::move(check),
+    policy_waits_.push_back({core_.state().wanted_revision(), std::move(check),
                              now_ns + std::min(wait_ns, kMaxWaitNs),
                              std::move(warn)});
   });

@@ -1,9 +1,10 @@
 // The thread that owns a coordinator's core: takes events from a queue, gives
 // the core the time, and executes its effects on the configuration store and
-// on the sender of directives. Knows nothing of gRPC.
+// on the sender of directives. It never waits for the store, and knows
+// nothing of gRPC.
 //
 // Thread-safety: all functions may be called from any thread; callbacks run on
-// the loop's thread, or on the caller's after Stop, and must not block.
+// the loop's thread, or on another once Stop has begun, and must not block.
 // Ownership: `clock` outlives the loop.
 #ifndef WHALE_CONTROL_COORDINATOR_COORDINATOR_LOOP_H_
 #define WHALE_CONTROL_COORDINATOR_COORDINATOR_LOOP_H_
@@ -25,6 +26,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/clock.h"
+#include "control/coordinator/store_worker.h"
 #include "control/core/config_store.h"
 #include "control/core/coordinator_core.h"
 #include "control/core/gateways.h"
@@ -52,7 +54,8 @@ class CoordinatorLoop {
   void AmendStatus(absl::AnyInvocable<void(proto::ClusterStatus*)> amend) {
     amend_status_ = std::move(amend);
   }
-  // False once another coordinator leads, or the leadership has run out.
+  // False once another coordinator leads, the leadership has run out, or the
+  // stored state was replaced. The loop then directs nobody and stores nothing.
   bool Leads() const {
     return leads_ && clock_->NowNs() < store_->LeadershipEndNs();
   }
@@ -65,6 +68,7 @@ class CoordinatorLoop {
   // See CoordinatorCore::Trouble.
   std::string Trouble() const;
   // Answers everybody who waits with kUnavailable, and from now on at once.
+  // Waits for the write that is under way.
   void Stop();
 
   // `done` runs when the report has been worked on: the time to read the next.
@@ -78,6 +82,8 @@ class CoordinatorLoop {
   // For a client that may have this role; see CoordinatorCore::GetTicket.
   void GetTicket(proto::GetTicketRequest request, wire::Role role,
                  Callback<proto::TicketReply> done);
+  // kUnavailable while its term is being stored: it knows nothing of shards
+  // yet.
   void GetStatus(Callback<proto::ClusterStatus> done);
   void ReportGateway(proto::GatewayReport report,
                      Callback<proto::GatewayReply> done);
@@ -119,10 +125,12 @@ class CoordinatorLoop {
     Callback<proto::ClusterMap> done;
   };
   struct PlanWait {
+    uint64_t revision;
     std::string message;
     Callback<proto::AdminReply> done;
   };
   struct PolicyWait {
+    uint64_t revision;
     proto::CheckPlanRequest check;
     int64_t until_ns;
     Callback<proto::AdminReply> done;
@@ -140,7 +148,12 @@ class CoordinatorLoop {
   int64_t NextTickNs(int64_t ticked_ns) const;
   void RunEvent(Event<>& event);
   void Execute(Effects effects);
-  void StoreNow(const StoreState& store, Effects* effects);
+  void Store(StoreState write);
+  void OnStateChecked(const absl::Status& status);
+  bool IsStored(uint64_t revision) const {
+    return core_.state().stored_revision() >= revision;
+  }
+  absl::StatusOr<proto::ClusterStatus> StatusAt(int64_t now_ns);
   void AnswerWaiting(bool stopping);
   bool AnswerMap(MapWait& wait, bool stopping);
   bool AnswerPlan(PlanWait& wait, bool stopping);
@@ -161,6 +174,8 @@ class CoordinatorLoop {
   std::vector<MapWait> map_waits_;
   std::vector<PlanWait> plan_waits_;
   std::vector<PolicyWait> policy_waits_;
+  int64_t listened_ns_ = 0;  // when it was last ready for an event
+  std::string corruption_;   // of the stored state
   uint64_t next_token_ = 1;
   std::map<uint64_t, Callback<proto::TicketReply>> ticket_waits_;
 
@@ -170,8 +185,9 @@ class CoordinatorLoop {
   mutable std::mutex mutex_;
   std::string trouble_;  // guarded by mutex_
   std::condition_variable posted_;
-  std::deque<Event<>> events_;  // guarded by mutex_
-  bool stopped_ = false;        // guarded by mutex_
+  std::deque<Event<>> events_;           // guarded by mutex_
+  bool stopped_ = false;                 // guarded by mutex_
+  std::unique_ptr<StoreWorker> worker_;  // set by Start
   std::thread thread_;
 };
 

@@ -3,6 +3,8 @@
 
 #include "control/coordinator/coordinator_loop.h"
 
+#include <atomic>
+#include <condition_variable>
 #include <future>
 #include <mutex>
 #include <set>
@@ -11,6 +13,7 @@
 
 #include "common/version.h"
 #include "control/core/fake_cluster.h"
+#include "control/core/policy.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -19,26 +22,70 @@ namespace {
 
 using ::testing::HasSubstr;
 
-// A store in memory that outlives the loop.
+// A store in memory that outlives the loop. Its writes, and its list of
+// coordinators, wait while it is held.
 class MemoryStore final : public ConfigStore {
  public:
-  explicit MemoryStore(std::optional<proto::StoredState>* state)
-      : state_(state) {}
   absl::StatusOr<std::optional<proto::StoredState>> Load() override {
-    return *state_;
+    const std::lock_guard lock(mutex_);
+    return state_;
   }
+  absl::StatusOr<uint64_t> Revision() override { return RevisionOf(Load()); }
   absl::Status CompareAndSwap(uint64_t expected_revision,
                               const proto::StoredState& next) override {
-    const uint64_t revision = *state_ ? (*state_)->revision() : 0;
+    const auto lock = Enter();
+    const uint64_t revision = state_ ? state_->revision() : 0;
     if (revision != expected_revision) return absl::AbortedError("revision");
-    *state_ = next;
+    state_ = next;
     return absl::OkStatus();
   }
-  int64_t LeadershipEndNs() const override { return INT64_MAX; }
+  absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators()
+      override {
+    const auto lock = Enter();
+    return ConfigStore::Coordinators();
+  }
+  int64_t LeadershipEndNs() const override { return end_ns_; }
   std::string Name() const override { return "memory"; }
 
+  void EndTerm() { end_ns_ = 0; }
+  void PutBack(std::optional<proto::StoredState> state) {
+    const std::lock_guard lock(mutex_);
+    state_ = std::move(state);
+  }
+  void Hold(bool is_held) {
+    const std::lock_guard lock(mutex_);
+    is_held_ = is_held;
+    changed_.notify_all();
+  }
+  void AwaitCall() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return has_call_; });
+  }
+
  private:
-  std::optional<proto::StoredState>* const state_;
+  std::unique_lock<std::mutex> Enter() {
+    std::unique_lock lock(mutex_);
+    has_call_ = true;
+    changed_.notify_all();
+    changed_.wait(lock, [this] { return !is_held_; });
+    has_call_ = false;
+    return lock;
+  }
+
+  std::atomic<int64_t> end_ns_ = INT64_MAX;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  // All guarded by mutex_.
+  std::optional<proto::StoredState> state_;
+  bool is_held_ = false;
+  bool has_call_ = false;
+};
+
+// Jumps, as the clock of a process that was paused.
+class JumpingClock final : public Clock {
+ public:
+  int64_t NowNs() override { return BootClock().NowNs() + ahead_ns; }
+  std::atomic<int64_t> ahead_ns = 0;
 };
 
 // Waits for the answer of an asynchronous call.
@@ -46,14 +93,15 @@ template <typename T>
 class Answer {
  public:
   CoordinatorLoop::Callback<T> Callback() {
-    return [this](absl::StatusOr<T> answer) {
-      promise_.set_value(std::move(answer));
+    return [promise = std::move(promise_)](absl::StatusOr<T> answer) mutable {
+      promise.set_value(std::move(answer));
     };
   }
-  absl::StatusOr<T> Get() { return promise_.get_future().get(); }
+  absl::StatusOr<T> Get() { return future_.get(); }
 
  private:
   std::promise<absl::StatusOr<T>> promise_;
+  std::future<absl::StatusOr<T>> future_ = promise_.get_future();
 };
 
 class CoordinatorLoopTest : public ::testing::Test {
@@ -68,23 +116,32 @@ class CoordinatorLoopTest : public ::testing::Test {
   }
 
   ~CoordinatorLoopTest() override {
+    store_->Hold(false);
     if (loop_) loop_->Stop();
   }
 
   void Start() {
-    auto loop = CoordinatorLoop::Create(
-        options_, std::make_unique<MemoryStore>(&state_), &clock_);
+    auto loop = CoordinatorLoop::Create(options_, store_, &clock_);
     ASSERT_TRUE(loop.ok()) << loop.status();
     loop_ = *std::move(loop);
     // Runs on the loop's thread: the answer of a server is a new event.
-    loop_->Start([this](const SendDirective& send) {
-      FakeServer& server = *servers_[send.server.value() - 1];
-      std::unique_lock lock(mutex_);
-      if (!server.Obey(send.directive)) return;
-      proto::ServerReport report = server.Report();
-      lock.unlock();
-      loop_->Report(std::move(report), [] {});
-    });
+    loop_->Start(
+        [this](const SendDirective& send) {
+          FakeServer& server = *servers_[send.server.value() - 1];
+          std::unique_lock lock(mutex_);
+          if (send.directive.lease_us() != 0) ++leases_;
+          for (const auto& shard : send.directive.shards()) {
+            if (shard.epoch() > told_epoch_) told_epoch_ = shard.epoch();
+          }
+          if (!server.Obey(send.directive)) return;
+          proto::ServerReport report = server.Report();
+          lock.unlock();
+          loop_->Report(std::move(report), [] {});
+        },
+        {},
+        [this](const std::string& text) {
+          if (on_warning_) on_warning_(text);
+        });
   }
   void Attach() {
     for (auto& server : servers_) {
@@ -105,10 +162,33 @@ class CoordinatorLoopTest : public ::testing::Test {
       known = map.version();
     }
   }
+  // All earlier events have been handled when it returns.
+  proto::ClusterStatus Status() {
+    Answer<proto::ClusterStatus> answer;
+    loop_->GetStatus(answer.Callback());
+    return answer.Get().value();
+  }
+  void Form() {
+    Start();
+    Attach();
+    WaitForActive();
+  }
+  // Begins a change of each shard, whose first write hangs.
+  void ChangeWithHeldStore(Answer<proto::AdminReply>* answer) {
+    store_->Hold(true);
+    proto::SetPolicyRequest request;
+    request.mutable_policy()->set_window_bytes(1 << 20);
+    request.add_fields("window_bytes");
+    loop_->SetPolicy(request, answer->Callback());
+    store_->AwaitCall();
+  }
 
-  BootClock clock_;
+  std::function<void(const std::string&)> on_warning_;  // set before Start
+  std::atomic<int> leases_ = 0;
+  std::atomic<uint64_t> told_epoch_ = 0;
+  JumpingClock clock_;
   CoreOptions options_;
-  std::optional<proto::StoredState> state_;
+  const std::shared_ptr<MemoryStore> store_ = std::make_shared<MemoryStore>();
   std::mutex mutex_;
   std::vector<std::unique_ptr<FakeServer>> servers_;  // guarded by mutex_
   std::unique_ptr<CoordinatorLoop> loop_;  // last: its thread uses the others
@@ -195,12 +275,111 @@ TEST_F(CoordinatorLoopTest, AnotherLoopGoesOnFromTheStore) {
   EXPECT_EQ(after.shards(0).epoch(), 1u);
 }
 
+TEST_F(CoordinatorLoopTest, LeasesAreGrantedWhileTheStoreHangs) {
+  Form();
+  for (const bool writes : {true, false}) {
+    store_->Hold(true);
+    Answer<proto::AdminReply> answer;
+    if (writes) {
+      loop_->Change([](proto::StoredState*) { return "stored"; },
+                    answer.Callback());
+    } else {
+      loop_->RaiseVersion({}, answer.Callback());
+    }
+    store_->AwaitCall();
+    const int before = leases_;
+    Attach();
+    EXPECT_EQ(Status().verdict().level(), "healthy");
+    EXPECT_GE(leases_, before + 3);
+    store_->Hold(false);
+    EXPECT_EQ(answer.Get().status(), absl::OkStatus());
+  }
+}
+
+TEST_F(CoordinatorLoopTest, NobodyIsToldWhatIsNotStored) {
+  Form();
+  Answer<proto::AdminReply> answer;
+  ChangeWithHeldStore(&answer);
+  Attach();
+  Status();
+  EXPECT_EQ(told_epoch_, 1U);
+  store_->Hold(false);
+  EXPECT_EQ(answer.Get().value().message(), "the policy is in force");
+  EXPECT_EQ(told_epoch_, 2U);
+}
+
+TEST_F(CoordinatorLoopTest, WriteThatOutlastsTheTermDirectsNobody) {
+  Form();
+  store_->Hold(true);
+  proto::SetPolicyRequest request;
+  request.mutable_policy()->set_mirrors(0);
+  Answer<proto::AdminReply> answer;
+  loop_->Change(
+      [&](proto::StoredState* state) { return PlanPolicy(request, state); },
+      answer.Callback());
+  store_->AwaitCall();
+  store_->EndTerm();
+  store_->Hold(false);
+  EXPECT_EQ(answer.Get().status(), absl::OkStatus());
+  EXPECT_FALSE(loop_->Leads());
+  EXPECT_EQ(told_epoch_, 1U);
+}
+
+TEST_F(CoordinatorLoopTest, StopRepliesBeforeItWaitsForTheStore) {
+  Form();
+  Answer<proto::AdminReply> writing, queued;
+  ChangeWithHeldStore(&writing);
+  loop_->RaiseVersion({}, queued.Callback());
+  std::thread stopper([this] { loop_->Stop(); });
+  EXPECT_EQ(writing.Get().status().code(), absl::StatusCode::kUnavailable);
+  store_->Hold(false);
+  stopper.join();
+  EXPECT_EQ(queued.Get().status().code(), absl::StatusCode::kUnavailable);
+}
+
+TEST_F(CoordinatorLoopTest, SuccessorHasNoVerdictBeforeItsTermIsStored) {
+  Form();
+  loop_->Stop();
+  store_->Hold(true);
+  Start();
+  Attach();
+  Answer<proto::ClusterStatus> answer;
+  loop_->GetStatus(answer.Callback());
+  EXPECT_EQ(answer.Get().status().code(), absl::StatusCode::kUnavailable);
+  store_->Hold(false);
+  EXPECT_EQ(WaitForActive().shards(0).epoch(), 1U);
+}
+
+TEST_F(CoordinatorLoopTest, PauseOfTheProcessIsNoSilence) {
+  Form();
+  clock_.ahead_ns = 2 * int64_t{kMaxLeaseUs} * 1000;
+  Attach();
+  EXPECT_EQ(Status().verdict().level(), "healthy");
+  EXPECT_EQ(WaitForActive().shards(0).epoch(), 1U);
+}
+
+TEST_F(CoordinatorLoopTest, StateThatIsPutBackEndsTheLeadership) {
+  std::promise<std::string> warning;
+  std::future<std::string> warned = warning.get_future();
+  on_warning_ = [&](const std::string& text) { warning.set_value(text); };
+  Form();
+  const auto copy = store_->Load().value();
+  Answer<proto::AdminReply> answer;
+  loop_->Change([](proto::StoredState*) { return "stored"; },
+                answer.Callback());
+  EXPECT_EQ(answer.Get().status(), absl::OkStatus());
+  store_->PutBack(copy);
+  EXPECT_THAT(warned.get(), HasSubstr("was replaced"));
+  EXPECT_FALSE(loop_->Leads());
+  loop_->Stop();
+}
+
 TEST_F(CoordinatorLoopTest, DamagedStateIsNotServed) {
-  state_.emplace();
-  state_->set_cluster_version(kReleaseVersions.newest);
-  state_->set_revision(3);
-  const auto loop = CoordinatorLoop::Create(
-      options_, std::make_unique<MemoryStore>(&state_), &clock_);
+  proto::StoredState state;
+  state.set_cluster_version(kReleaseVersions.newest);
+  state.set_revision(3);
+  store_->PutBack(state);
+  const auto loop = CoordinatorLoop::Create(options_, store_, &clock_);
   EXPECT_EQ(loop.status().code(), absl::StatusCode::kDataLoss);
   EXPECT_THAT(std::string(loop.status().message()),
               HasSubstr("contradicts itself"));

@@ -12,7 +12,7 @@ std::string StateWriter::WhyPending() const {
 
 std::optional<StoreState> StateWriter::Write() {
   if (!changed_ || is_writing()) return std::nullopt;
-  const uint64_t expected = stored_ ? stored_->revision() : 0;
+  const uint64_t expected = stored_revision();
   wanted_.set_revision(expected + 1);
   if (stored_ && !is_replaced_) CheckSuccessor(*stored_, wanted_);
   is_replaced_ = false;

@@ -43,6 +43,13 @@ class StateWriter {
     is_replaced_ = true;
   }
 
+  // 0: nothing is stored.
+  uint64_t stored_revision() const { return stored_ ? stored_->revision() : 0; }
+  // The first revision that has all that is wanted now.
+  uint64_t wanted_revision() const {
+    return stored_revision() + (is_writing() ? 1 : 0) + (changed_ ? 1 : 0);
+  }
+
   bool is_writing() const { return in_flight_.has_value(); }
   // Returns true if all that is wanted is stored.
   bool is_settled() const { return !changed_ && !is_writing(); }

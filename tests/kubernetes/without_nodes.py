@@ -55,9 +55,28 @@ class Proxy(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     faults = []
     puts = []
+    delay_seconds = 0
+    context = None
+
+    @classmethod
+    def present(cls, certificate, key):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        cls.context = context
+
+    def setup(self):
+        self.request = self.context.wrap_socket(self.request, server_side=True)
+        super().setup()
+
+    def finish(self):
+        super().finish()
+        self.request.close()
 
     def forward(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.request.context is not self.context:
+            raise ConnectionAbortedError("the certificate has changed")
+        time.sleep(self.delay_seconds)
         fault = None
         if self.command == "PUT":
             fault = self.faults.pop(0) if self.faults else None
@@ -87,10 +106,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
 def start_proxy():
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 6444), Proxy)
     server.handle_error = lambda *_: None
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain("ca.crt", "key.pem")
-    server.socket = context.wrap_socket(server.socket, server_side=True,
-                                        do_handshake_on_connect=False)
+    Proxy.present("ca.crt", "key.pem")
     threading.Thread(target=server.serve_forever, daemon=True).start()
 
 
@@ -106,6 +122,11 @@ def use_token_of(account):
 
 def election():
     return DB.secret("whale-state")["election"]
+
+
+def epochs():
+    whale("status --wait-whole")
+    return [shard["epoch"] for shard in json.loads(whale("status --json"))["shards"]]
 
 
 class Store(unittest.TestCase):
@@ -168,6 +189,28 @@ class Store(unittest.TestCase):
         Proxy.faults.clear()
         until(lambda: "holds 1 MiB" not in whale("status"))
 
+    def test_4_slow_api_server_ends_no_term_and_changes_no_shard(self):
+        def term_outlasts_writes():
+            before = election()
+            for mebibytes in range(1, 6):  # together longer than a term
+                whale(f"admin set-policy --copy-bytes-per-second {mebibytes}MiB")
+            return election() == before
+        before = epochs()
+        Proxy.delay_seconds = 1.5
+        until(term_outlasts_writes)  # a busy machine adds to the delay
+        self.assertEqual(epochs(), before)
+        whale("admin set-policy --window-bytes 8MiB")
+        until(lambda: epochs() != before)
+        Proxy.delay_seconds = 0
+
+    def test_4_new_ca_is_read(self):
+        run(*"openssl req -x509 -newkey rsa:2048 -nodes -keyout new.pem -out new.crt "
+            "-subj /CN=new -addext subjectAltName=IP:127.0.0.1".split())
+        Path("account/new").write_text(Path("ca.crt").read_text() + Path("new.crt").read_text())
+        Path("account/new").replace("account/ca.crt")
+        Proxy.present("new.crt", "new.pem")
+        whale("admin set-policy --window-bytes 24MiB")
+
     def test_5_frozen_leader_is_replaced(self):
         old = DB.secret("whale-state")["leader"]
         self.coordinators[old].send_signal(signal.SIGSTOP)
@@ -193,6 +236,14 @@ class Store(unittest.TestCase):
         until(lambda: "whale admin recover" in whale("status"))
         until(lambda: whale("admin recover --confirm"))
         self.assertEqual(whale("get a").strip(), "2")
+
+    def test_8_old_state_that_is_put_back_in_place_is_noticed(self):
+        old = {"data": {"state": DB.get("secret whale-state")["data"]["state"]}}
+        before = epochs()
+        whale("admin set-policy --window-bytes 4MiB")
+        until(lambda: epochs() != before)
+        DB.kubectl("patch secret whale-state --type merge -p", json.dumps(old))
+        until(lambda: "whale admin recover" in whale("status"))
 
 
 unittest.main(verbosity=2, failfast=True)

@@ -1,0 +1,104 @@
+#!/usr/bin/python3 -B
+"""Text, JSON, the page's data and the metrics have one verdict, and a cluster that
+refuses writes or clients is not healthy.
+
+  verdict_test.py WHALE
+"""
+import contextlib
+import http.client
+import json
+import resource
+import socket
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import COORDINATOR, Cluster, reserve_ports, wait_for  # noqa: E402
+
+WHALE = str(Path(sys.argv.pop(1)).resolve())
+PORT = reserve_ports()
+# A server that may open so few files takes at most so many clients.
+OPEN_FILES, MAX_CLIENTS = 272, 8
+
+
+class VerdictTest(unittest.TestCase):
+    def setUp(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        self.cluster.coordinator_flags += ["--replicas", "1"]
+        self.cluster.use_tcp()
+        self.cluster.start(COORDINATOR)
+        self.expect("unavailable", "forming")
+        self.cluster.start(1)
+        self.expect("healthy", "none")
+
+    def verdict_of_page(self):
+        port = self.cluster.http_port(COORDINATOR)
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, 60)) as page:
+            with contextlib.suppress(ConnectionRefusedError):
+                page.request("GET", "/status.json")
+                return json.load(page.getresponse()).get("verdict", {})
+        return {}
+
+    def expect(self, level, cause):
+        def all_agree():
+            verdict = self.verdict_of_page()
+            if (verdict.get("level"), verdict.get("cause")) != (level, cause):
+                return False
+            text = self.cluster.tool("status").stdout.decode()
+            metrics = {line for line in self.cluster.metrics(COORDINATOR).splitlines()
+                       if line.startswith("whale_coordinator_verdict") and line.endswith(" 1")}
+            return (self.cluster.status()["verdict"] == verdict
+                    and text.startswith(f"{level}: {verdict['summary']}\n")
+                    and metrics == {f'whale_coordinator_verdict{{level="{level}"}} 1',
+                                    f'whale_coordinator_verdict_cause{{cause="{cause}"}} 1'})
+        wait_for(f"the verdict {level}, {cause}", all_agree)
+
+    def test_full_pool_is_degraded_and_still_whole(self):
+        self.cluster.tool("bench", "ycsb", "--phase", "load", "--value-bytes", 500_000,
+                          "--records", 150, code=None)
+        self.expect("degraded", "pool_full")
+        self.cluster.tool("status", "--wait-whole", "--max-wait", "100s")
+
+    def test_server_that_refuses_clients(self):
+        clients = [self.cluster.spawn(f"watch-{i}", "watch", "--timeout", "100s")
+                   for i in range(MAX_CLIENTS)]
+        self.expect("degraded", "clients_refused")
+        clients[0].kill()
+        self.expect("healthy", "none")
+
+    def test_gateway_that_refuses_clients(self):
+        self.cluster.start_gateway(PORT + 1, "--max-clients", 2)
+        with contextlib.ExitStack() as clients:
+            def is_full():
+                clients.enter_context(socket.create_connection(("127.0.0.1", PORT + 1)))
+                return self.verdict_of_page().get("cause") == "clients_refused"
+            wait_for("a full gateway", is_full)
+            self.expect("degraded", "clients_refused")
+        self.expect("healthy", "none")
+
+    def test_wait_ends_at_its_deadline(self):
+        wait = ("status", "--wait-whole", "--max-wait", "100ms")
+        self.cluster.kill(1)
+        self.expect("unavailable", "shards_stopped")
+        wait_for("a reply in time", lambda: self.cluster.tool(*wait, code=None).returncode == 1)
+        self.cluster.kill(COORDINATOR)
+        self.assertIn(b"--max-wait of 100ms is over", self.cluster.tool(*wait, code=2).stderr)
+
+    def test_state_that_is_corrupted_or_put_back_under_the_leader(self):
+        state = self.cluster.directory / "coordinator/state"
+        copy = state.read_bytes()
+        self.cluster.tool("admin", "set-policy", "--window-bytes", "16MiB")
+        self.expect("healthy", "none")
+        state.write_bytes(b"corrupt")
+        self.expect("degraded", "store_unusable")
+        state.write_bytes(copy)
+        self.expect("unavailable", "store_unusable")
+        self.assertIn(b"whale admin recover", self.cluster.tool("status").stdout)
+
+
+if __name__ == "__main__":
+    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
+    unittest.main()
