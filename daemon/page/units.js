@@ -42,9 +42,9 @@ export function roughly(seconds) {
   return `${Math.round(seconds / 86400)} days`;
 }
 
-// "0.3 s ago".
+// "312.5 ms ago". Under load, milliseconds explain why replicas differ.
 export function ago(us) {
-  return `${us < 1e7 ? `${(us / 1e6).toFixed(1)} s` : roughly(us / 1e6)} ago`;
+  return `${us < 1e7 ? duration(us * 1e3) : roughly(us / 1e6)} ago`;
 }
 
 export function percent(ratio) {

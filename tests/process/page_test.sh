@@ -107,7 +107,7 @@ expect "a new key is counted" 'Keys 1 ' "$(text_of numbers)"
 expect "a deleted key is not counted" 'Keys 0 ' "$(text_of numbers)"
 expect "the capacity is shown" 'space for [0-9.]+ MiB more' "$(text_of capacity)"
 expect "an empty cluster gets no advice" '^true$' 'document.getElementById("capacity-advice").hidden'
-expect "positions have a label and an age" 'Server 1 log at byte [^a-z]+ s ago' "$(text_of chains)"
+expect "positions have a label and an age" 'Server 1 log at byte [0-9][^ ]* [0-9.]+ [^ ]*s ago' "$(text_of chains)"
 expect "servers show the measure of the headline" 'Fullest replica: [0-9]+ % live data' \
   "$(text_of servers)"
 
