@@ -167,6 +167,9 @@ void CoordinatorLoop::Execute(Effects effects) {
     }
     send_(directive);
   }
+  for (const std::string& warning : effects.warnings) {
+    if (on_warning_) on_warning_(warning);
+  }
   for (const ChangeRecord& record : effects.changes) {
     if (on_change_) on_change_(record);
   }

@@ -72,6 +72,7 @@ class BranchesTest(unittest.TestCase):
                       cluster.tool("admin", "choose-branch", 0, 2).stdout)
         self.assertFalse(cluster.status().get("all_active"))
         cluster.tool("admin", "choose-branch", 0, 2, "--confirm")
+        wait_for("the log", lambda: "lost: the branch of" in cluster.log(COORDINATOR))
         cluster.wait_until_served_by(*SERVERS)
         for server in SERVERS:
             self.assertEqual(cluster.tool("get", "key", "--replica", server).stdout.strip(),
