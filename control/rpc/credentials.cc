@@ -72,7 +72,7 @@ absl::StatusOr<std::shared_ptr<grpc::Channel>> ChannelMaker::Open(
   const std::shared_ptr<const Certificates> current = certificates();
   if (current == nullptr) {
     return OpenChannel(parsed.Text(), grpc::InsecureChannelCredentials(),
-                       kConnectMs);
+                       has_slow_peer_ ? kTlsConnectMs : kConnectMs);
   }
   const fabric::TcpTls& pem = current->pem;
   return OpenChannel(parsed.Text(),

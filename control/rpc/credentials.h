@@ -32,6 +32,9 @@ class ChannelMaker {
   // together or have expired.
   static absl::StatusOr<ChannelMaker> Create(const ClientSecurity& security);
 
+  // Gives plaintext connections as much time as those with TLS.
+  void AllowForSlowPeer() { has_slow_peer_ = true; }
+
   // For a single call, or for callbacks, whose threads keep polling. The
   // channel keeps the certificates of this moment.
   // Errors: kInvalidArgument: plaintext beyond loopback.
@@ -47,6 +50,7 @@ class ChannelMaker {
  private:
   ClientSecurity security_;
   std::shared_ptr<TlsSource> source_;  // null: plaintext
+  bool has_slow_peer_ = false;
 };
 
 // Credentials of a server to which every peer with a certificate may connect;

@@ -208,7 +208,8 @@ absl::StatusOr<std::unique_ptr<EtcdClient>> EtcdClient::Create(
     return absl::InvalidArgumentError(
         "https needs --tls-ca, --tls-cert and --tls-key");
   }
-  WHALE_ASSIGN_OR_RETURN(const ChannelMaker maker, ChannelMaker::Create(own));
+  WHALE_ASSIGN_OR_RETURN(ChannelMaker maker, ChannelMaker::Create(own));
+  maker.AllowForSlowPeer();
   auto impl = std::make_unique<Impl>(address);
   for (const std::string& endpoint : address.endpoints) {
     WHALE_ASSIGN_OR_RETURN(auto channel, maker.OpenLasting(endpoint));

@@ -28,7 +28,7 @@ PROXY, ETCD, PEER = PORT + 1, PORT + 2, PORT + 3
 
 
 class Proxy:
-    """Delays all that etcd sends after its greeting, and keeps the order."""
+    """Delays all that etcd sends, and keeps the order."""
     delay_seconds = 0
 
     @classmethod
@@ -39,7 +39,6 @@ class Proxy:
             writer.write(data)
         last = asyncio.create_task(asyncio.sleep(0))
         with contextlib.closing(writer), contextlib.suppress(OSError):
-            writer.write(await reader.read(1 << 16))
             while data := await reader.read(1 << 16):
                 due = time.monotonic() + is_reply * cls.delay_seconds
                 last = asyncio.create_task(send(data, due, last))
