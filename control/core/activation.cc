@@ -91,7 +91,7 @@ int64_t StepTimeoutNs(const ShardView& view) {
 }
 
 bool TookTooLong(const ShardView& view, int64_t since_ns) {
-  return view.now_ns() - since_ns >=
+  return view.cluster.registry.ListenedNs(since_ns, view.now_ns()) >=
          view.cluster.silence_ns + StepTimeoutNs(view);
 }
 
