@@ -8,10 +8,10 @@
 
 namespace whale::sim {
 
-// A confirmed read takes two round trips, and a scan may need several reads.
-// With round trips of 300 ms, this is the SDK's default of 5 s.
+// A scan gets large values in a second round trip. With confirmed reads, each
+// of its reads takes two; at 300 ms, that gives the default of the SDK, 5 s.
 inline int64_t PageTimeoutNs(Cluster& cluster) {
-  const int64_t round_trips = cluster.setup().confirms_reads ? 15 : 0;
+  const int64_t round_trips = cluster.setup().confirms_reads ? 15 : 1;
   return 500 * kMillisecond +
          round_trips * cluster.network().links().MaxRoundTripNs();
 }
