@@ -51,7 +51,8 @@ class Watch(Row):
         super().__init__(stage)
         self.process = None
         self.is_following = False
-        self.next = {}  # by key: the first write that may still come
+        # By key: each write that may be the first still to come. Deletes look alike.
+        self.next = {}
         self.state = {}
 
     @property
@@ -83,7 +84,8 @@ class Watch(Row):
     def missed(self, key, end):
         """Returns the writes before `end` that had to come, and have not."""
         writes = self.judge.writes[key]
-        return [number for number in range(self.next.get(key, 0), end)
+        first = max(n for n in self.next.get(key, [0]) if n <= end)
+        return [number for number in range(first, end)
                 if writes[number].outcome == Outcome.CHANGED
                 and writes[number].begin > self.followed_at
                 and not self.judge.holds({Excuse.LOSS, Excuse.ROLLBACK}, writes[number].begin)]
@@ -93,11 +95,11 @@ class Watch(Row):
                    if found == (None if write.is_delete else number) and write.end >= self.origin
                    and write.outcome in (Outcome.UNKNOWN, Outcome.CHANGED)]
         self.state[key] = found
-        number = next((n for n in fitting if n >= self.next.get(key, 0)), None)
-        if number is not None:
-            if missed := self.missed(key, number):
-                self.wrong(f"it has skipped the writes {missed} of {key}")
-            self.next[key] = number + 1
+        if numbers := [n for n in fitting if n >= min(self.next.get(key, [0]))]:
+            possible = [n + 1 for n in numbers if not self.missed(key, n)]
+            if not possible:
+                self.wrong(f"it has skipped the writes {self.missed(key, numbers[0])} of {key}")
+            self.next[key] = possible or [numbers[0] + 1]
         elif not any(self.judge.writes[key][n].outcome == Outcome.UNKNOWN for n in fitting):
             self.wrong(f"write {found} of {key} comes out of order, or twice")
 
