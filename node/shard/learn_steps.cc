@@ -65,8 +65,17 @@ bool Replica::EndMembership() {
   return false;
 }
 
+// It is not if its branch was rejected, or the lineage has forgotten it.
+bool Replica::IsKnownAncestor() const {
+  return logstore::IdOf(durable_.saved().lineage, durable_.epoch()) ==
+         logstore::IdOf(logstore::LineageFrom(wanted_.lineage()),
+                        durable_.epoch());
+}
+
 bool Replica::MustKeepLog() const {
-  if (!news_.damage.empty()) return offers_.MayHold(wanted_, Lsn());
+  if (!news_.damage.empty() || !IsKnownAncestor()) {
+    return offers_.MayHold(wanted_, Lsn());
+  }
   if (state_.backup_log.hole_count() == 0 &&
       Planted(PlantedBug::kOnlyValueDropped)) {
     return false;
@@ -157,13 +166,7 @@ void Replica::BeginCopy() {
     RareBranch<"learn: has writes that were lost">();
     FreeLog();
   }
-  // Nothing shows that this log is an ancestor: its branch was rejected, or the
-  // lineage has forgotten it.
-  if (logstore::IdOf(durable_.saved().lineage, durable_.epoch()) !=
-      logstore::IdOf(logstore::LineageFrom(wanted_.lineage()),
-                     durable_.epoch())) {
-    FreeLog();
-  }
+  if (!IsKnownAncestor()) FreeLog();
   const logstore::History history = logstore::HistoryFrom(wanted_.history());
   // All survivors of a cut may have had short logs, too. Other records then
   // have the versions of these.

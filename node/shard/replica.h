@@ -208,6 +208,7 @@ class Replica final {
   bool EndCopy();
   bool HasLostWrites(Lsn end) const;
   bool HasOtherBranch() const;
+  bool IsKnownAncestor() const;
   void BeginCopy();
   // Begins the copy with an empty log, if the learner must.
   bool RestartCopy();
