@@ -1,20 +1,37 @@
 #include "fabric/tcp/tls_transport.h"
 
 #include <algorithm>
-#include <array>
+#include <utility>
 
 namespace whale::fabric::tcp {
+namespace {
+
+// Not an array, which every thread of the program would pay for. The pointer
+// outlives its owner, for reads in later destructors.
+std::byte* BufferOfThread(size_t bytes) {
+  static thread_local std::byte* buffer = nullptr;
+  struct Owner {
+    ~Owner() { delete[] std::exchange(buffer, nullptr); }
+  };
+  if (buffer == nullptr) {
+    static thread_local Owner owner;
+    buffer = new std::byte[bytes];
+  }
+  return buffer;
+}
+
+}  // namespace
 
 Moved TlsTransport::Read(std::span<std::byte> room) {
   if (is_drained()) return {.is_blocked = true};
   Moved moved;
   if (unread_.empty()) {
-    static thread_local std::array<std::byte, kReadAheadBytes> borrowed;
     // A further read probably leaves a rest, which EndReads would have to copy.
     if (!std::exchange(may_borrow_, false)) {
       buffer_ = std::make_unique_for_overwrite<std::byte[]>(kReadAheadBytes);
     }
-    std::byte* const to = buffer_ != nullptr ? buffer_.get() : borrowed.data();
+    std::byte* const to =
+        buffer_ != nullptr ? buffer_.get() : BufferOfThread(kReadAheadBytes);
     moved = socket_->Receive({to, kReadAheadBytes});
     unread_ = {to, moved.bytes};
     is_socket_empty_ = moved.is_blocked;
