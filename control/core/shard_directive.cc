@@ -109,6 +109,16 @@ void FillMembers(const ShardView& view, proto::ShardDirective* directive) {
   }
 }
 
+// Only to begin an epoch, or to check a log before it is overwritten or freed.
+// The lineage of an old cluster is much longer than the rest of a directive.
+bool NeedsLineage(proto::ShardStep step, const proto::ShardReport* report) {
+  const proto::ShardPhase phase =
+      report == nullptr ? proto::SHARD_ABSENT : report->phase();
+  return step == proto::STEP_ADOPT || step == proto::STEP_LEARN ||
+         (step == proto::STEP_ACTIVATE && phase < proto::SHARD_ADOPTED) ||
+         (step == proto::STEP_RELEASE && phase != proto::SHARD_ABSENT);
+}
+
 // Returns true if nobody needs the log of a former member any more.
 bool MayFreeLogs(const ShardView& view) {
   return view.change() == nullptr && !view.is_reserved() &&
@@ -130,7 +140,9 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   directive.set_committed(stored.committed());
   directive.set_start(stored.start());
   *directive.mutable_history() = stored.history();
-  *directive.mutable_lineage() = stored.lineage();
+  if (NeedsLineage(directive.step(), view.ReportOf(server.id()))) {
+    *directive.mutable_lineage() = stored.lineage();
+  }
   *directive.mutable_lost() = stored.lost();
   *directive.mutable_policy() = stored.policy();
   directive.set_peer_lease_us(stored.peer_lease_us());
