@@ -46,7 +46,8 @@ bool IsUnfinishedCopy(const proto::ShardReport& report,
                       const proto::StoredShard& stored) {
   if (report.incomplete() && !Planted(PlantedBug::kLearnerIncomplete))
     return true;
-  return report.is_learner() && report.epoch() == stored.epoch() &&
+  return report.is_learner() && !Planted(PlantedBug::kLearnerCounts) &&
+         report.epoch() == stored.epoch() &&
          std::ranges::none_of(stored.lost(), [&](const auto& lost) {
            return lost.epoch() > stored.epoch() && IsLoss(lost);
          });
