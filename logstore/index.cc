@@ -2,6 +2,7 @@
 
 #include <sys/mman.h>
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 
@@ -59,7 +60,7 @@ inline bool IsNewer(const RecordHeader& a, const RecordHeader& b) {
 struct Index::Chunk {
   static constexpr size_t kPages = kChunkBytes / sizeof(Page) - 1;
   PageInfo infos[kPages];
-  uint32_t used;
+  uint32_t used;  // pages that were ever touched
   bool huge;
   Page pages[kPages];
 };
@@ -71,13 +72,14 @@ Index::~Index() { FreeAll(); }
 void Index::FreeAll() {
   for (Chunk* chunk : chunks_) munmap(chunk, kChunkBytes);
   chunks_.clear();
+  pages_ = 0;
 }
 
 void Index::Clear() {
   FreeAll();
   overflow_.clear();
   size_ = 0;
-  directory_.assign(1, NewPage(0));
+  directory_.assign(1, NewPage(0, 0));
 }
 
 Index::PageInfo& Index::InfoOf(const Page* page) {
@@ -87,8 +89,8 @@ Index::PageInfo& Index::InfoOf(const Page* page) {
   return chunk->infos[page - chunk->pages];
 }
 
-Index::Page* Index::NewPage(uint16_t depth) {
-  if (chunks_.empty() || chunks_.back()->used == Chunk::kPages) {
+Index::Page* Index::NewPage(uint16_t depth, uint32_t low) {
+  if (pages_ == chunks_.size() * Chunk::kPages) {
     const bool huge = chunks_.size() >= kSmallChunks;
     auto* chunk = static_cast<Chunk*>(MapChunk(huge));
     chunk->huge = huge;
@@ -100,9 +102,38 @@ Index::Page* Index::NewPage(uint16_t depth) {
       earlier->huge = true;
     }
   }
-  Page* page = &chunks_.back()->pages[chunks_.back()->used++];
-  InfoOf(page).depth = depth;
-  return page;
+  Chunk* const chunk = chunks_[pages_ / Chunk::kPages];
+  const auto number = static_cast<uint32_t>(pages_++ % Chunk::kPages);
+  chunk->used = std::max(chunk->used, number + 1);
+  chunk->infos[number] = {.entries = 0, .depth = depth, .low = low};
+  return &chunk->pages[number];
+}
+
+// The last page takes its place, so that whole chunks become free.
+void Index::FreePage(Page* page) {
+  // Else a steady number of keys could map and unmap a chunk all the time.
+  constexpr size_t kSparePages = 64;
+  --pages_;
+  Page* const last =
+      &chunks_[pages_ / Chunk::kPages]->pages[pages_ % Chunk::kPages];
+  if (page != last) {
+    *page = *last;
+    InfoOf(page) = InfoOf(last);
+    Link(page);
+  }
+  std::memset(last, 0, sizeof(*last));
+  if (pages_ + kSparePages <= (chunks_.size() - 1) * Chunk::kPages) {
+    munmap(chunks_.back(), kChunkBytes);
+    chunks_.pop_back();
+  }
+}
+
+void Index::Link(Page* page) {
+  const PageInfo info = InfoOf(page);
+  for (size_t i = info.low; i < directory_.size();
+       i += size_t{1} << info.depth) {
+    directory_[i] = page;
+  }
 }
 
 uint64_t Index::memory_bytes() const {
@@ -289,13 +320,10 @@ void Index::Split(uint32_t bits) {
     directory_.reserve(2 * directory_.size());
     directory_.insert(directory_.end(), directory_.begin(), directory_.end());
   }
-  Page* upper = NewPage(depth + 1);
-  InfoOf(page) = {.entries = 0, .depth = static_cast<uint16_t>(depth + 1)};
-  const uint32_t low = bits & ((1u << depth) - 1);
-  for (size_t i = low | 1u << depth; i < directory_.size();
-       i += size_t{2} << depth) {
-    directory_[i] = upper;
-  }
+  Page* upper = NewPage(depth + 1, InfoOf(page).low | 1u << depth);
+  InfoOf(page).entries = 0;
+  ++InfoOf(page).depth;
+  Link(upper);
   const Page old = *page;
   std::memset(page, 0, sizeof(*page));
   for (const auto& line : old.lines) {
@@ -306,6 +334,30 @@ void Index::Split(uint32_t bits) {
       ++InfoOf(target).entries;
     }
   }
+}
+
+bool Index::Merge(uint32_t bits) {
+  // The directory never shrinks, and all links to a page must be rewritten.
+  constexpr size_t kMaxLinks = 256;
+  const uint16_t depth = InfoOf(PageOf(bits)).depth;
+  if (depth == 0 || directory_.size() >> depth >= kMaxLinks) return false;
+  const uint32_t bit = 1u << (depth - 1);
+  Page* const lower = PageOf(bits & ~bit);
+  Page* const upper = PageOf(bits | bit);
+  const size_t entries = size_t{InfoOf(lower).entries} + InfoOf(upper).entries;
+  if (InfoOf(lower).depth != InfoOf(upper).depth || entries > kMergeAt) {
+    return false;
+  }
+  for (const auto& line : upper->lines) {
+    for (const Entry entry : line) {
+      if (entry != 0) Place(lower, entry);
+    }
+  }
+  InfoOf(lower).entries = static_cast<uint16_t>(entries);
+  --InfoOf(lower).depth;
+  Link(lower);
+  FreePage(upper);
+  return true;
 }
 
 void Index::Remove(uint64_t hash, Entry* entry) {
@@ -322,6 +374,8 @@ void Index::Remove(uint64_t hash, Entry* entry) {
   TakeOut(page->lines[line], entry);
   if (was_full) PullBack(page, line);
   --InfoOf(page).entries;
+  while (Merge(StoredBits(hash))) {
+  }
 }
 
 void Index::TakeOut(Entry* line, Entry* entry) {

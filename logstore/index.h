@@ -3,8 +3,9 @@
 // Extendible hashing (Fagin et al., TODS 1979) over pages of 4 KiB with 8-byte
 // entries: 28 bits of the key's hash and the record's place in the pool (36
 // bits of 16-byte units: pools up to 1 TiB). A page splits alone when it is
-// full, without reading the log, so growing never stalls. LSN and version are
-// in the record itself. DRAM only; recovery rebuilds it from the log.
+// full, without reading the log, so growing never stalls. Its halves merge
+// again when keys are removed. LSN and version are in the record itself. DRAM
+// only; recovery rebuilds it from the log.
 //
 // Of the 28 bits the low ones choose the page (directory) and the top 6 the
 // home cache line in it; a record that finds its line full goes to the next.
@@ -107,6 +108,7 @@ class Index {
   // In a fuller page, a search that finds nothing reads many lines. The cleaner
   // makes such a search for each dead record.
   static constexpr size_t kSplitAt = kPageEntries * 8 / 10;
+  static constexpr size_t kMergeAt = kPageEntries * 7 / 10;  // of both halves
 
   // Entry: hash bits << 36 | place; 0: free (no record lies at place 0).
   // A line's entries lie at its front.
@@ -117,6 +119,7 @@ class Index {
   struct PageInfo {
     uint16_t entries;
     uint16_t depth;  // so many low bits are the same in all its hashes
+    uint32_t low;    // these bits
   };
   struct Chunk;  // pages and their infos
 
@@ -156,13 +159,19 @@ class Index {
   static void TakeOut(Entry* line, Entry* entry);
   static void PullBack(Page* page, size_t line);
   void Split(uint32_t bits);
-  Page* NewPage(uint16_t depth);
+  // Merges the page with its other half, and returns true, if they fit.
+  bool Merge(uint32_t bits);
+  // Points the directory to the page, as its info says.
+  void Link(Page* page);
+  Page* NewPage(uint16_t depth, uint32_t low);
+  void FreePage(Page* page);
   void FreeAll();
 
   const std::byte* const pool_base_;
   std::vector<Page*> directory_;  // a power of two of them
   uint64_t size_ = 0;
   std::vector<Chunk*> chunks_;
+  size_t pages_ = 0;  // in use: the first ones of the chunks
   // By the whole hash. Mutable: FindEntry gives entries of either kind.
   mutable std::unordered_multimap<uint64_t, Entry> overflow_;
 };

@@ -59,6 +59,33 @@ TEST(IndexTest, FindsWhatWasApplied) {
   EXPECT_EQ(index.size(), 1u);
 }
 
+TEST(IndexTest, ShrinksUnderAWalkThatRemovesKeys) {
+  constexpr uint64_t kKeys = 250'000;
+  Records records(64 * (kKeys + 1));
+  Index index(records.base());
+  std::vector<const RecordHeader*> all(kKeys);
+  for (uint64_t i = 0; i < kKeys; ++i) all[i] = records.Add(Key(i), i + 1);
+  for (const uint64_t kept_part : {4, 1000}) {
+    for (const auto* record : all) index.Apply(HashKey(KeyOf(*record)), record);
+    ASSERT_EQ(index.size(), kKeys);
+    const uint64_t full_bytes = index.memory_bytes();
+    uint64_t visited = 0;
+    for (Index::Cursor cursor; !cursor.at_end();) {
+      for (const auto& [position, record] : index.NextPage(&cursor)) {
+        ++visited;
+        if (record->lsn % kept_part == 0) continue;
+        ASSERT_TRUE(index.Replace(HashKey(KeyOf(*record)), record, nullptr));
+      }
+    }
+    EXPECT_EQ(visited, kKeys);
+    EXPECT_LT(index.memory_bytes(), full_bytes * 6 / 10);
+    for (const RecordHeader* record : all) {
+      ASSERT_EQ(index.Find(HashKey(KeyOf(*record)), KeyOf(*record)),
+                record->lsn % kept_part == 0 ? record : nullptr);
+    }
+  }
+}
+
 TEST(IndexTest, NewestVersionWinsInAnyOrder) {
   Records records(4096);
   Index index(records.base());
