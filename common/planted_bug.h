@@ -84,6 +84,8 @@ enum class PlantedBug : uint16_t {
   kExpiredReturned,    // a backup does not ask for the shard's time
   kRenewalMissed,      // a fetched value expires though a newer one came first
   kTimeForgotten,      // the shard's time goes with the records that had it
+  kSweepForgetsKeys,   // a sweep forgets when the remaining keys expire
+  kEvictsLiveFirst,    // eviction goes by age, although keys have expired
   kExpiredKeepRoom,    // expired keys stay until something replaces them
   kZonesIgnored,       // replicas are placed by load only
   kListSkips,          // a list goes on too far behind a page that is full
@@ -362,6 +364,8 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kExpiredReturned, "expired-returned"},
     {PlantedBug::kRenewalMissed, "renewal-missed"},
     {PlantedBug::kTimeForgotten, "time-forgotten"},
+    {PlantedBug::kSweepForgetsKeys, "sweep-forgets-keys"},
+    {PlantedBug::kEvictsLiveFirst, "evicts-live-first"},
     {PlantedBug::kExpiredKeepRoom, "expired-keep-room"},
     {PlantedBug::kZonesIgnored, "zones-ignored"},
     {PlantedBug::kListSkips, "list-skips"},

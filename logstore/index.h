@@ -96,6 +96,9 @@ class Index {
   // moves it behind them. Tombstones are entries, too. REQUIRES:
   // !cursor->at_end().
   std::vector<Walked> NextPage(Cursor* cursor) const;
+  static uint32_t PositionOfHash(uint64_t hash) {
+    return PositionOf(StoredBits(hash));
+  }
 
  private:
   static constexpr int kHashBits = 28;

@@ -4,6 +4,11 @@
 // A tombstone is live while it is the newest record of its key. Tombstones are
 // counted apart as well: most can go once nothing older of their keys is left.
 //
+// A sweep walks over the index, and makes the records of expired keys count
+// with the bytes of tombstones. It writes nothing, so it also covers the run.
+// Whether a record is swept follows from its expiry time and its key's position
+// in the walk. Swept records still count as `expiring` keys.
+//
 // Thread-safety: none.
 #ifndef WHALE_LOGSTORE_LIVE_BYTES_H_
 #define WHALE_LOGSTORE_LIVE_BYTES_H_
@@ -12,11 +17,13 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <vector>
 
 #include "common/ids.h"
 #include "common/reserved_keys.h"
+#include "logstore/index.h"
 #include "logstore/pool.h"
 #include "logstore/record.h"
 
@@ -65,7 +72,16 @@ class LiveBytes {
   uint64_t large_bytes() const { return large_bytes_; }
   const Reserved& reserved() const { return reserved_; }
   // No record that counts expires before this time.
-  uint64_t min_expiry() const { return min_expiry_; }
+  uint64_t min_expiry() const { return std::min(min_swept_, next_expiry()); }
+  // The same for keys that are not swept.
+  uint64_t next_expiry() const { return std::min(min_unseen_, min_seen_); }
+
+  // REQUIRES: the last sweep has ended, and its time was not later.
+  void BeginSweep(uint64_t time_ms);
+  // Takes the next page of the walk, which ends at `next`. Returns how many
+  // records it has swept.
+  size_t SweepPage(std::span<const Index::Walked> page, Index::Cursor next);
+  bool IsSwept(const RecordHeader& record) const;
 
  private:
   void Count(const RecordHeader& record, int64_t sign) {
@@ -99,10 +115,19 @@ class LiveBytes {
     }
     if (ExpiryOf(record) == 0) return;
     total_.expiring += sign;
-    min_expiry_ = total_.expiring == 0
-                      ? UINT64_MAX
-                      : std::min(min_expiry_, ExpiryOf(record));
+    if (ExpiryOf(record) <= sweep_ms_) [[unlikely]] {
+      CountExpired(record, sign);
+    } else if (sign > 0) {
+      min_seen_ = std::min(min_seen_, ExpiryOf(record));
+    }
+    if (sign < 0 && total_.expiring == 0) {
+      min_swept_ = min_unseen_ = min_seen_ = UINT64_MAX;
+    }
   }
+
+  [[gnu::noinline]] void CountExpired(const RecordHeader& record, int64_t sign);
+  // Replaces the record's bytes by those of its tombstone, or undoes that.
+  void CountAsTombstone(const RecordHeader& record, int64_t sign);
 
   [[gnu::noinline]] void CountReserved(const RecordHeader& record,
                                        int64_t sign) {
@@ -119,7 +144,16 @@ class LiveBytes {
   std::vector<Use> slots_;
   Use total_;
   Reserved reserved_;
-  uint64_t min_expiry_ = UINT64_MAX;
+  // Keys before `position_` are swept up to `sweep_ms_`, the others up to
+  // `swept_ms_`.
+  uint64_t sweep_ms_ = 0;
+  uint64_t swept_ms_ = 0;
+  uint32_t position_ = 0;
+  // Lower bounds of expiry times: of records that were added or passed since
+  // the last sweep began, of those that it has yet to pass, and of all others.
+  uint64_t min_seen_ = UINT64_MAX;
+  uint64_t min_unseen_ = UINT64_MAX;
+  uint64_t min_swept_ = UINT64_MAX;
 };
 
 }  // namespace whale::logstore

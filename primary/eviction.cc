@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "common/planted_bug.h"
 #include "common/prefetch.h"
 #include "common/rare_branch.h"
 #include "common/reserved_keys.h"
@@ -26,16 +27,25 @@ constexpr uint64_t kAheadPart = 128;
 
 }  // namespace
 
-uint32_t Eviction::Turn(const Ordering::Room& room) {
-  const uint64_t wanted = std::max(state_->log.segment_bytes(),
-                                   state_->cleaner.capacity() / kFreePart);
+uint32_t Eviction::Turn(const Ordering::Room& room, uint64_t now_ms) {
+  if (Planted(PlantedBug::kEvictsLiveFirst)) now_ms = 0;
+  const uint64_t capacity = state_->cleaner.capacity();
+  // A sweep may use half of the free part to get ahead, so no put waits for it.
+  const bool awaits_sweep = state_->live.next_expiry() <= now_ms;
+  const uint64_t wanted =
+      std::max(state_->log.segment_bytes(),
+               capacity / kFreePart / (awaits_sweep ? 2 : 1));
   const uint64_t expected = room.for_puts + ExpectedBytes(room);
   if (expected >= wanted) return 0;
   const pmem::PersistenceDomain& domain = state_->pool->domain();
-  const uint64_t ahead = domain.name() == "disk" && !domain.lags()
-                             ? state_->cleaner.capacity() / kAheadPart
-                             : 0;
-  return EvictFromNextPage(wanted - expected + ahead);
+  const uint64_t ahead =
+      domain.name() == "disk" && !domain.lags() ? capacity / kAheadPart : 0;
+  // If only another replica is short, its sweep may be behind this one's.
+  const bool has_own_room =
+      state_->cleaner.fullness_of_share() * capacity / 1000 + wanted <
+      replica::kMostForPuts * capacity / 1000;
+  return Evict(NextVictims(now_ms, /*with_swept=*/has_own_room),
+               wanted - expected + ahead);
 }
 
 uint64_t Eviction::ExpectedBytes(const Ordering::Room& room) {
@@ -47,31 +57,42 @@ uint64_t Eviction::ExpectedBytes(const Ordering::Room& room) {
   return bytes;
 }
 
-uint32_t Eviction::EvictFromNextPage(uint64_t wanted_bytes) {
+std::vector<logstore::Index::Walked> Eviction::NextVictims(uint64_t now_ms,
+                                                           bool with_swept) {
   std::vector<logstore::Index::Walked> page = state_->index.NextPage(&cursor_);
   if (cursor_.at_end()) cursor_ = {};
   for (const auto& entry : page) Prefetch(entry.record);
-  std::erase_if(page, [this](const auto& entry) {
+  std::erase_if(page, [&](const auto& entry) {
+    if (!with_swept && state_->live.IsSwept(*entry.record)) return true;
     // The coordinator may not have known of a volume that was just created.
     return logstore::IsTombstone(*entry.record) ||
            IsVolumeKey(logstore::KeyOf(*entry.record)) ||
            !state_->keys.Serves(logstore::KeyOf(*entry.record),
                                 logstore::KeyHashOf(*entry.record));
   });
-  if (page.empty()) return 0;
-  const auto oldest_end =
-      page.begin() +
-      static_cast<ptrdiff_t>((page.size() + kSample - 1) / kSample);
+  const auto expired_end =
+      std::partition(page.begin(), page.end(), [now_ms](const auto& entry) {
+        return logstore::HasExpired(*entry.record, now_ms);
+      });
+  const auto oldest_end = std::max(
+      expired_end, page.begin() + static_cast<ptrdiff_t>(
+                                      (page.size() + kSample - 1) / kSample));
   std::partial_sort(
-      page.begin(), oldest_end, page.end(), [](const auto& a, const auto& b) {
+      expired_end, oldest_end, page.end(), [](const auto& a, const auto& b) {
         return logstore::VersionOf(*a.record) < logstore::VersionOf(*b.record);
       });
+  page.erase(oldest_end, page.end());
+  return page;
+}
+
+uint32_t Eviction::Evict(std::span<const logstore::Index::Walked> victims,
+                         uint64_t wanted_bytes) {
   uint64_t freed = 0;
   uint32_t count = 0;
-  for (auto entry = page.begin(); entry != oldest_end && freed < wanted_bytes;
-       ++entry) {
-    const uint64_t bytes = logstore::RecordBytes(*entry->record);
-    if (!ordering_->Evict(*entry->record)) continue;
+  for (const logstore::Index::Walked& entry : victims) {
+    if (freed >= wanted_bytes) break;
+    const uint64_t bytes = logstore::RecordBytes(*entry.record);
+    if (!ordering_->Evict(*entry.record)) continue;
     RareBranch<"order: an old key is evicted">();
     freed += bytes;
     ++count;

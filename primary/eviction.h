@@ -3,7 +3,8 @@
 //
 // An evicted key was written long ago, compared with the keys beside it in the
 // index. Their order depends on their hashes only, so they are a fair sample.
-// Reads do not make a key younger.
+// Reads do not make a key younger. Expired keys that no sweep has reached go
+// first.
 //
 // Pure but for the log's memory. Thread-safety: none.
 #ifndef WHALE_PRIMARY_EVICTION_H_
@@ -11,6 +12,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <span>
+#include <vector>
 
 #include "common/ids.h"
 #include "logstore/index.h"
@@ -27,7 +30,8 @@ class Eviction {
 
   // Orders deletes until the largest record will fit. Looks at one page of the
   // index at most. `room`: the newest one. Returns how many keys it evicted.
-  uint32_t Turn(const Ordering::Room& room);
+  // `now_ms`: the shard's clock, if it is known.
+  uint32_t Turn(const Ordering::Room& room, uint64_t now_ms = 0);
 
  private:
   struct Deletes {
@@ -37,7 +41,11 @@ class Eviction {
 
   // Bytes that evictions will free, and that `room` does not include yet.
   uint64_t ExpectedBytes(const Ordering::Room& room);
-  uint32_t EvictFromNextPage(uint64_t wanted_bytes);
+  // Returns the keys of the next page that may go, the best first.
+  std::vector<logstore::Index::Walked> NextVictims(uint64_t now_ms,
+                                                   bool with_swept);
+  uint32_t Evict(std::span<const logstore::Index::Walked> victims,
+                 uint64_t wanted_bytes);
 
   const replica::ReplicaState* const state_;
   Ordering* const ordering_;

@@ -25,7 +25,6 @@ constexpr uint64_t kMostPace = 4 << 10;
 constexpr uint32_t kMostDoublings = 4;
 // A put waits for about so many bytes of cleaning at a disk. It doubles, too.
 constexpr uint64_t kMaxBacklogBytes = 128 << 10;
-constexpr int64_t kTakeTimeNs = 250'000'000;
 // Cleaning may end in the middle of a slot. Its copies are published after this
 // time, because the scrubber checks no others.
 constexpr int64_t kPublishIdleNs = 1'000'000'000;
@@ -65,21 +64,23 @@ void Cleaner::RecycleOverdue(absl::FunctionRef<void(uint32_t)> disconnect) {
 
 bool Cleaner::Turn(absl::FunctionRef<void()> save_committed) {
   if (damage_ || state_->pool->domain().is_behind()) return false;
-  const bool more = state_->live.total().expiring > 0 && Expire(save_committed);
-  return (!YieldsToPuts() && Clean(save_committed)) || more;
+  return !YieldsToPuts() && Clean(save_committed);
 }
 
-// A new time costs a disk that lags three syncs, and any read of an expired key
-// may bring one. So it is taken seldom, unless puts wait for the space.
 bool Cleaner::Expire(absl::FunctionRef<void()> save_committed) {
-  const bool is_full = fullness() >= kMostForPuts;
-  if (!state_->expired_keys.has_newest_time() &&
-      (now_ns_ >= take_time_at_ns_ || is_full || now_ns_ < helps_until_ns_)) {
-    KeepOrder(save_committed);
-    state_->expired_keys.TakeTime();
-    if (state_->pool->domain().lags()) take_time_at_ns_ = now_ns_ + kTakeTimeNs;
+  using Need = ExpiredKeys::Need;
+  Need need = Need::kNone;
+  if (state_->live.total().expiring > 0) {
+    if (damage_ || state_->pool->domain().is_behind()) return false;
+    if (NeedsExpiry()) {
+      need = fullness() >= kMostForPuts ? Need::kNow : Need::kSoon;
+    }
   }
-  return state_->expired_keys.Turn(now_ns_, is_full);
+  const ExpiredKeys::Progress progress = state_->expired_keys.Turn(
+      now_ns_, need, [&] { KeepOrder(save_committed); });
+  // These tombstones have come although the log has not grown.
+  if (progress.has_swept) tombstones_stay_until_ = Lsn();
+  return progress.has_more;
 }
 
 uint32_t Cleaner::Urgency() const {

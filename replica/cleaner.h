@@ -74,6 +74,11 @@ class Cleaner {
   // committed. Where the disk lags, this must be there before an older record
   // of a key goes. Else a loss of power could take the newer one, too.
   bool Turn(absl::FunctionRef<void()> save_committed);
+  // Takes a step of the sweep for expired keys, however much space is free.
+  // Returns true if more should follow at once.
+  bool Expire(absl::FunctionRef<void()> save_committed);
+  // Cleaning or eviction is near, so expired keys should go without delay.
+  bool NeedsExpiry() const;
 
   // Gives back the room of notes that nobody can ask for any more. The next
   // floor would do that, too, but no floor rises while puts are refused.
@@ -125,7 +130,7 @@ class Cleaner {
   // Slots are running out, tombstones are many, or a full pool may soon have
   // room.
   bool NeedsRoom() const;
-  // Lets keys expire for a while, although this pool has room. A smaller pool
+  // Hurries expiry for a while, although this pool has room. A smaller pool
   // needs the primary's time, and a learner its count of live data.
   void OnOtherReplicaIsFull();
   // Other replicas miss the records at these LSNs, so no tombstone among them
@@ -177,8 +182,6 @@ class Cleaner {
   uint32_t Urgency() const;
   // Returns true if puts would wait for too much of the cleaners' writes.
   bool YieldsToPuts() const;
-  // Returns true if more should follow at once.
-  bool Expire(absl::FunctionRef<void()> save_committed);
 
   uint32_t FreeSlots() const;
   uint32_t LowWater() const;
@@ -256,7 +259,6 @@ class Cleaner {
   std::optional<Scan> victim_;
   Lsn clean_since_;  // of all slots but the victim
   int64_t gathered_at_ns_ = 0;
-  int64_t take_time_at_ns_ = 0;  // see Expire
   std::optional<Marking> marking_;
   std::vector<uint32_t> unmarked_;  // offsets of dead records in that slot
   // Slots are being marked that are clean since before this LSN; 0: none are.

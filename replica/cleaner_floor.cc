@@ -59,8 +59,8 @@ uint64_t Cleaner::KeptSegments() const {
 }
 
 // Writers still have the segments that were granted ahead when the last slot
-// for them is taken. Keys expire only below the run, so with TTLs it gives way
-// well before a put is refused or a key is evicted.
+// for them is taken. Expired keys are dropped only below the run, so with TTLs
+// it gives way well before a put is refused or a key is evicted.
 uint64_t Cleaner::SegmentsForAbsent() const {
   if (!keeps_log_ || Planted(PlantedBug::kLogNotKept)) return 0;
   if (Planted(PlantedBug::kLogKeptFromWriters)) return UINT64_MAX;

@@ -45,6 +45,11 @@ bool Cleaner::NeedsRoom() const {
   return IsShortOfRoom() || HasManyTombstones() || now_ns_ < helps_until_ns_;
 }
 
+bool Cleaner::NeedsExpiry() const {
+  constexpr uint32_t kNearEviction = 750;
+  return fullness_of_share() >= kNearEviction || NeedsRoom();
+}
+
 void Cleaner::OnOtherReplicaIsFull() {
   if (state_->live.total().expiring > 0) helps_until_ns_ = now_ns_ + kHelpNs;
 }

@@ -319,6 +319,28 @@ TEST_F(CleanerTest, ExpiredKeysMakeRoomAndStayAbsent) {
   }
 }
 
+TEST(SweepTest, AccountsStayExactWhileKeysChangeUnderASweep) {
+  TestStore store(/*slots=*/24, /*segment_bytes=*/32 << 10);
+  Prng prng(3);
+  for (uint64_t now = 1; now < 400 && !HasFatalFailure(); ++now) {
+    for (int i = 0; i < 50; ++i) {
+      ASSERT_TRUE(store.PutUntil(now + prng.Below(80),
+                                 "short" + std::to_string(prng.Below(2000)),
+                                 std::string(prng.Below(100), 'v')));
+    }
+    ASSERT_TRUE(store.PassTime(now));
+    store.now_ns_ += 200'000'000;
+    store.Clean();
+    store.Compare();
+  }
+  ASSERT_TRUE(store.PassTime(1000));
+  for (int i = 0; i < 600; ++i) store.Clean();
+  const logstore::LiveBytes& live = store.state_->live;
+  EXPECT_EQ(live.next_expiry(), UINT64_MAX);
+  EXPECT_LE(live.total().live - live.total().tombstones,
+            TestStore::kMostNoteBytes);
+}
+
 TEST_F(CleanerTest, ExpiredKeysGoOnlyOnceTheTimeIsCommitted) {
   while (!state_->cleaner.NeedsRoom()) {
     ASSERT_TRUE(PutUntil(100, Key(1), std::string(100, 'v')));
@@ -335,9 +357,11 @@ TEST_F(CleanerTest, DiskThatLagsIsNotFencedForEachNewTime) {
   ASSERT_TRUE(PutUntil(5000, Key(1), "value"));
   int saves = 0;
   for (int ms = 10; ms <= 1000; ms += 10) {
+    ASSERT_TRUE(PutUntil(ms, Key(2), "value"));
     ASSERT_TRUE(PassTime(ms));
     state_->cleaner.Recycle(ms * 1'000'000, {});
-    state_->cleaner.Turn([&saves] { ++saves; });
+    state_->cleaner.OnOtherReplicaIsFull();
+    state_->cleaner.Expire([&saves] { ++saves; });
   }
   EXPECT_EQ(saves, 4);
 }
@@ -353,23 +377,29 @@ TEST_F(CleanerTest, OnlyAFullPoolPromisesRoom) {
 }
 
 TEST_F(CleanerTest, FullPoolIsSearchedOnceForEachTime) {
+  ASSERT_TRUE(PutUntil(500, "early", ""));
   for (int keys = 0; state_->cleaner.fullness() < kMostForPuts; ++keys) {
     ASSERT_TRUE(PutUntil(1000, Key(keys), std::string(400, 'e')));
   }
   ExpiredKeys& expired = state_->expired_keys;
   const auto busy_turns = [&](int turns) {
     int busy = 0;
-    while (turns-- > 0) busy += expired.Turn(now_ns_ += 100'000, true);
+    while (turns-- > 0) {
+      busy += expired.Turn(now_ns_ += 100'000, ExpiredKeys::Need::kNow, [] {})
+                  .has_more;
+    }
     return busy;
   };
   busy_turns(10);
   EXPECT_EQ(busy_turns(100), 0);
   ASSERT_TRUE(PassTime(500));
-  expired.TakeTime();
   EXPECT_EQ(busy_turns(100), 1);
   EXPECT_TRUE(expired.may_make_room());
   EXPECT_EQ(busy_turns(2000), 0);
   EXPECT_FALSE(expired.may_make_room());
+  now_ns_ += 1'000'000'000;  // asleep
+  busy_turns(1);
+  EXPECT_TRUE(expired.may_make_room());
 }
 
 // Clients may read a value from the log while its slot is emptied.

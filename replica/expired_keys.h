@@ -1,9 +1,8 @@
 // Gives the room of expired keys back (docs/internals/protocol.md, section 14).
 //
-// Nothing is written when a key expires. So this walks over the index while the
-// shard runs out of free slots, and turns the records of expired keys into
-// tombstones, in their places. Their bytes do not count as live any more, and
-// the cleaner does the rest.
+// Nothing is written when a key expires. So this sweeps the index whenever the
+// shard's time has passed a key's expiry time (logstore/live_bytes.h). Expired
+// keys then count as tombstones, and the cleaner does the rest.
 //
 // Thread-safety: none. Pure but for the pool's memory.
 #ifndef WHALE_REPLICA_EXPIRED_KEYS_H_
@@ -11,6 +10,7 @@
 
 #include <cstdint>
 
+#include "absl/functional/function_ref.h"
 #include "logstore/index.h"
 #include "logstore/record.h"
 
@@ -25,14 +25,21 @@ class ExpiredKeys {
   ExpiredKeys(const ExpiredKeys&) = delete;
   ExpiredKeys& operator=(const ExpiredKeys&) = delete;
 
-  // Keys expire here by the time that was taken last. REQUIRES: no loss of
-  // power takes the committed time back.
-  void TakeTime();
-  bool has_newest_time() const;
+  enum class Need : uint8_t {
+    kNone,  // sweeps are slow, with rests between them
+    kSoon,  // no rests, and no pause after a page with many expired keys
+    kNow,   // the pool is full, and puts wait for the result
+  };
+  struct Progress {
+    bool has_more = false;  // the next turn should follow at once
+    bool has_swept = false;
+  };
 
-  // Looks at some keys. `is_full`: puts wait for the result, so it does not
-  // pause while it may find more. Returns true if more should follow at once.
-  bool Turn(int64_t now_ns, bool is_full);
+  // Looks at one page of the index, if that is due. `keep_time` is called
+  // before a sweep: afterwards, no loss of power takes the committed time back.
+  Progress Turn(int64_t now_ns, Need need, absl::FunctionRef<void()> keep_time);
+  // Returns true if only a need would begin a sweep now.
+  bool IsResting(int64_t now_ns) const { return now_ns < rests_until_ns_; }
   // Returns true if a full pool may soon have room: no whole walk has ended
   // since it became full.
   bool may_make_room() const;
@@ -42,21 +49,21 @@ class ExpiredKeys {
   bool Retire(const logstore::RecordHeader& record);
 
  private:
-  // Decides which records a walk retires. Another walk with the same reach is
-  // not worth any hurry.
-  struct Reach {
-    uint64_t time_ms = 0;
-    uint64_t floor = 0;
-    bool operator==(const Reach&) const = default;
-  };
+  bool MayBegin(int64_t now_ns, Need need) const;
+  // Returns true if many of its keys had expired.
+  bool SweepPage();
+  void EndSweep(int64_t now_ns);
 
   ReplicaState* const state_;
   uint64_t time_ms_ = 0;
   logstore::Index::Cursor cursor_;
-  Reach walking_;  // when the present walk began
-  Reach walked_;   // when the last whole walk began
-  int64_t due_at_ns_ = 0;
-  int64_t began_at_ns_ = 0;  // the present walk
+  // Of the present or last sweep.
+  int64_t began_at_ns_ = 0;
+  int64_t pages_ = 0;
+  uint64_t swept_ = 0;
+  int64_t due_at_ns_ = 0;  // its next page
+  int64_t rests_until_ns_ = 0;
+  int64_t turned_at_ns_ = 0;
   int64_t full_since_ns_ = 0;
   bool searched_ = false;  // since then
 };

@@ -102,7 +102,7 @@ bool AddMissing(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
 bool IsNeeded(const ReplicaState& state, Lsn below,
               const RecordHeader& record) {
   if (Lsn(record.lsn) >= below) return false;
-  return !logstore::IsTombstone(record) ||
+  return !(logstore::IsTombstone(record) || state.live.IsSwept(record)) ||
          state.missing.HasHash(HashKey(logstore::KeyOf(record)));
 }
 

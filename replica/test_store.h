@@ -169,6 +169,12 @@ class TestStore {
   void Clean() {
     now_ns_ += 5'000'000;
     state_->cleaner.Recycle(now_ns_, readers_);
+    const auto save_committed = [this] {
+      saved_.committed = state_->Applied();
+      test_.pool->domain().Fence();
+      test_.pool->StoreState(kShard, saved_);
+    };
+    state_->cleaner.Expire(save_committed);
     if (!state_->cleaner.NeedsRoom()) return;
     if (const auto floor = state_->cleaner.WantedFloor()) {
       state_->cleaner.RaiseFloor(*floor, [&] {
@@ -176,11 +182,7 @@ class TestStore {
         test_.pool->StoreState(kShard, saved_);
       });
     }
-    state_->cleaner.Turn([this] {
-      saved_.committed = state_->Applied();
-      test_.pool->domain().Fence();
-      test_.pool->StoreState(kShard, saved_);
-    });
+    state_->cleaner.Turn(save_committed);
   }
 
   // Loses what was not persisted, and reads the pool again. Where the disk
@@ -233,12 +235,19 @@ class TestStore {
   }
 
   void Compare() {
-    logstore::LiveBytes counted(*test_.pool);
-    state_->index.ForEach(
-        [&](const logstore::RecordHeader& record) { counted.Add(record); });
+    logstore::LiveBytes unswept(*test_.pool);
+    uint64_t swept_bytes = 0;
+    state_->index.ForEach([&](const logstore::RecordHeader& record) {
+      if (state_->live.IsSwept(record)) {
+        swept_bytes += logstore::RecordBytes(record.key_bytes, 0);
+      } else {
+        unswept.Add(record);
+      }
+    });
     const uint64_t live = state_->live.total().live;
-    ASSERT_GE(live, counted.total().live);
-    ASSERT_LE(live, counted.total().live + kMostNoteBytes);
+    ASSERT_GE(live, unswept.total().live + swept_bytes);
+    ASSERT_LE(live, unswept.total().live + swept_bytes + kMostNoteBytes);
+    ASSERT_LE(state_->live.next_expiry(), unswept.next_expiry());
     for (const auto& [key, expected] : model_) {
       const logstore::RecordHeader* found =
           state_->index.Find(HashKey(key), key);

@@ -84,7 +84,7 @@ TEST_F(LifetimesTest, WeakReadsDoNotServeAnExpiredKey) {
        {client::ReadLevel::kSession, client::ReadLevel::kStale}) {
     for (const uint32_t replica : {1, 3}) {
       PutAll({"key"}, "secret", /*lifetime_ms=*/100);
-      Run(kSecond);
+      Run(150 * kMillisecond);  // before the primary orders the time by itself
       const client::OperationResult result =
           Do({.key = "key", .read_level = level, .replica = replica});
       EXPECT_TRUE(absl::IsNotFound(result.status)) << result.status;

@@ -306,7 +306,8 @@ void PrimaryRole::UpdateRoom() {
   for (const BackupChannel& backup : backups_) {
     fullness = std::max(fullness, backup.fullness_of_share());
   }
-  parts_.runtime->counters.evicted += eviction_.Turn(room_above(fullness));
+  parts_.runtime->counters.evicted +=
+      eviction_.Turn(room_above(fullness), parts_.NowMs());
 }
 
 // Also keeps the shard's clock up to date, paces writers for learners, and

@@ -8,6 +8,7 @@ namespace whale::node {
 namespace {
 
 constexpr int64_t kKeepTimeNs = 100'000'000;
+constexpr int64_t kCheckTimeNs = 1'000'000;
 constexpr uint64_t kSortedTimeMs = 1000;
 // From this lead over the coordinator's clock on, the time is kept in the log.
 constexpr int64_t kFarAheadMs = 2000;
@@ -185,7 +186,10 @@ bool PrimaryWrites::Turn() {
   if (ordering_.has_deferred()) ordering_.RetryDeferred();
   const bool admitted = (gate_.has_waiting() || is_paced_) && AdmitWaiting();
   ExpireSessions();
-  KeepTime();
+  if (parts_.state->live.total().expiring > 0 &&
+      parts_.runtime->now_ns >= time_at_ns_) {
+    KeepTime();
+  }
   return admitted;
 }
 
@@ -203,23 +207,43 @@ void PrimaryWrites::SetPaced(bool is_paced) {
   is_paced_ = is_paced;
 }
 
-// While slots are running out, or a sorted copy exists, keys have to expire
-// that nobody reads. A clock that is far ahead is known only from the log after
-// a restart.
-void PrimaryWrites::KeepTime() {
+// Keys that nobody reads expire only by these time records. A clock that is far
+// ahead is known only from the log after a restart.
+bool PrimaryWrites::WantsTime() const {
   const replica::ReplicaState& state = *parts_.state;
-  if (state.live.total().expiring == 0 ||
-      parts_.runtime->now_ns < time_at_ns_) {
-    return;
+  if (parts_.ClockAheadMs() >= kFarAheadMs) return true;
+  // Sweeps do not see when missing values expire.
+  if (!state.missing.empty() && state.cleaner.NeedsRoom()) return true;
+  const uint64_t now_ms = parts_.NowMs();
+  if (state.live.next_expiry() > now_ms) return false;
+  const uint64_t ordered_ms = state.time.ordered_ms();
+  return state.cleaner.NeedsExpiry() ||
+         (state.sorted != nullptr && now_ms > ordered_ms + kSortedTimeMs) ||
+         (state.live.next_expiry() > ordered_ms &&
+          !state.expired_keys.IsResting(parts_.runtime->now_ns));
+}
+
+// By itself, the record costs each disk a sync, which the next put would wait
+// for. So it waits a while for a turn with writes, unless writes are held up.
+void PrimaryWrites::KeepTime() {
+  const int64_t now_ns = parts_.runtime->now_ns;
+  const Lsn end = parts_.state->log.end();
+  if (time_waits_at_ == Lsn()) {
+    if (!WantsTime()) {
+      time_at_ns_ = now_ns + kCheckTimeNs;
+      return;
+    }
+    time_waits_at_ = end;
+    time_at_ns_ = now_ns;
   }
-  const bool frees_sorted =
-      state.sorted != nullptr && state.live.min_expiry() <= parts_.NowMs() &&
-      parts_.NowMs() > state.time.ordered_ms() + kSortedTimeMs;
-  if (!state.cleaner.NeedsRoom() && !frees_sorted &&
+  if (end == time_waits_at_ && now_ns - time_at_ns_ < kKeepTimeNs &&
+      !ordering_.has_deferred() &&
+      parts_.state->cleaner.fullness() < replica::kMostForPuts &&
       parts_.ClockAheadMs() < kFarAheadMs) {
     return;
   }
-  time_at_ns_ = parts_.runtime->now_ns + kKeepTimeNs;
+  time_waits_at_ = Lsn();
+  time_at_ns_ = now_ns + kKeepTimeNs;
   ordering_.OrderTime();
 }
 

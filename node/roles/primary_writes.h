@@ -64,7 +64,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   [[gnu::noinline]] bool AdmitWaiting();
   void SetPaced(bool is_paced);
   void ExpireSessions();
-  void KeepTime();
+  [[gnu::noinline]] void KeepTime();
+  bool WantsTime() const;
   // Replies with the answer that is stored with the record.
   [[gnu::noinline]] void AnswerFromRecord(const primary::WaitingReply& reply,
                                           uint32_t copies);
@@ -98,6 +99,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   bool is_open_ = false;
   int64_t session_scan_at_ns_ = 0;
   int64_t time_at_ns_ = 0;
+  // The log's end when a time record began to wait for a write; 0: none waits.
+  Lsn time_waits_at_;
   uint64_t window_high_water_ = 0;
 };
 

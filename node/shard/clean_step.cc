@@ -33,7 +33,9 @@ bool Replica::Clean() {
     answers_.EndAnswersFrom(
         {runtime_->pool->SlotBase(slot), state_.log.segment_bytes()});
   });
-  if (!cleaner.NeedsRoom()) return false;
+  const auto save_committed = [this] { durable_.SaveCommitted(state_); };
+  const bool sweeps = cleaner.Expire(save_committed);
+  if (!cleaner.NeedsRoom()) return sweeps;
   if (const std::optional<uint64_t> floor = cleaner.WantedFloor()) {
     cleaner.RaiseFloor(*floor, [&] { durable_.SetFloor(*floor); });
   }
@@ -44,7 +46,7 @@ bool Replica::Clean() {
     return true;
   }
   const uint64_t copied_bytes = cleaner.counters().copied_bytes;
-  const bool busy = cleaner.Turn([this] { durable_.SaveCommitted(state_); });
+  const bool busy = cleaner.Turn(save_committed) || sweeps;
   if (cleaner.counters().copied_bytes - copied_bytes > kLongBytes) {
     runtime_->long_clean_turn = turn;
   }
