@@ -8,6 +8,7 @@
 #include "client/key_list.h"
 #include "common/check.h"
 #include "common/hash.h"
+#include "common/version.h"
 #include "proto/request_traits.h"
 
 namespace whale::client {
@@ -214,7 +215,8 @@ void Core::Impl::SubmitList(const Operation& operation, Done done) {
 }
 
 void Core::Impl::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-                         int64_t timeout_ns, uint64_t wait_ms, Done&& done) {
+                         int64_t timeout_ns, uint64_t wait_ms,
+                         std::string_view filter, Done&& done) {
   PendingOperation* pending = NewOperation();
   pending->type = wire::RequestType::kReadLog;
   pending->lifetime_ms = std::min(wait_ms, wire::kMaxLogWaitMs);
@@ -224,6 +226,10 @@ void Core::Impl::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
   pending->key_hash = shard;
   pending->argument = lsn;
   pending->room_bytes = most_bytes;
+  // Older servers take a filter for a malformed request.
+  if (!filter.empty() && map_.cluster_version() >= kVersion15) {
+    pending->Keep(filter, {}, {});
+  }
   pending->timeout_ns = timeout_ns;
   pending->done = std::move(done);
   ++in_flight_;
@@ -422,8 +428,10 @@ absl::Status Core::Unregister(const void* data) {
   return impl_->Unregister(data);
 }
 void Core::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-                   int64_t timeout_ns, Done&& done, uint64_t wait_ms) {
-  impl_->ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, std::move(done));
+                   int64_t timeout_ns, Done&& done, uint64_t wait_ms,
+                   std::string_view filter) {
+  impl_->ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, filter,
+                 std::move(done));
 }
 void Core::OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit) {
   impl_->OnBehalfOf(caller, submit);

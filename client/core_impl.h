@@ -132,7 +132,8 @@ class Core::Impl {
     return program_memory_.Unregister(data);
   }
   void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-               int64_t timeout_ns, uint64_t wait_ms, Done&& done);
+               int64_t timeout_ns, uint64_t wait_ms, std::string_view filter,
+               Done&& done);
   void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
   void OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit);
   void Cancel(const void* name);

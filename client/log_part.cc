@@ -1,10 +1,12 @@
 #include "client/log_part.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "absl/strings/str_cat.h"
 #include "common/crc32c.h"
 #include "common/planted_bug.h"
+#include "logstore/log_filter.h"
 
 namespace whale::client {
 namespace {
@@ -12,11 +14,19 @@ namespace {
 using logstore::RecordHeader;
 using logstore::RecordType;
 
-// Returns true if this can be the next record. The first one of an answer may
-// come behind the end of a segment.
-bool Belongs(const RecordHeader& header, uint64_t lsn, bool is_first) {
+// The first record of an answer may come behind the end of a segment.
+bool IsAt(const RecordHeader& header, uint64_t lsn, bool is_first) {
   const uint64_t most_skipped = is_first ? sizeof(RecordHeader) - 1 : 0;
-  return header.lsn >= lsn && header.lsn - lsn <= most_skipped &&
+  return header.lsn >= lsn && header.lsn - lsn <= most_skipped;
+}
+
+bool IsGap(const RecordHeader& header) {
+  return static_cast<uint8_t>(header.type) == logstore::LogGap::kType;
+}
+
+// Returns true if this can be the next record.
+bool Belongs(const RecordHeader& header, uint64_t lsn, bool is_first) {
+  return IsAt(header, lsn, is_first) && !IsGap(header) &&
          (header.type == RecordType::kPad ||
           logstore::RecordBytes(header) <= logstore::kMaxRecordBytes);
 }
@@ -78,6 +88,26 @@ const proto::Handover* NextHandover(const proto::ClusterMap& map,
 LogPart::LogPart(uint64_t from, uint64_t committed)
     : next_(from == 0 ? committed : from), committed_(committed) {}
 
+bool LogPart::PassGap(const RecordHeader& header, bool is_first) {
+  const auto gap = std::bit_cast<logstore::LogGap>(header);
+  if (!IsAt(header, next_, is_first) || gap.checksum != gap.Checksum() ||
+      gap.end <= gap.lsn || gap.end > committed_) {
+    return false;
+  }
+  next_ =
+      Planted(PlantedBug::kGapPassesSplit) ? gap.end : std::min(gap.end, end_);
+  const auto keep = [&](uint64_t lsn, uint32_t checksum,
+                        std::optional<RecordHeader>* kept) {
+    if (lsn < gap.lsn || lsn >= next_) return;
+    RecordHeader& passed = kept->emplace();
+    passed.lsn = lsn;
+    passed.checksum = checksum;
+  };
+  keep(gap.last_lsn, gap.last_checksum, &last_);
+  keep(gap.write_lsn, gap.write_checksum, &last_write_);
+  return true;
+}
+
 absl::Status LogPart::Read(std::string_view bytes,
                            absl::FunctionRef<void(const RecordHeader&)> visit) {
   // A server sends less than a header only from inside a record.
@@ -86,10 +116,18 @@ absl::Status LogPart::Read(std::string_view bytes,
     return NoRecordAt(next_);
   }
   if (bytes.empty()) next_ = std::max(next_, std::min(committed_, end_));
+  const auto take = [&](const RecordHeader& write) {
+    last_write_ = write;
+    visit(write);
+  };
   for (bool is_first = true;
        bytes.size() >= sizeof(RecordHeader) && next_ < end_; is_first = false) {
     // Records are aligned in the log, and the answer begins with one.
     const auto& header = *reinterpret_cast<const RecordHeader*>(bytes.data());
+    if (IsGap(header) && PassGap(header, is_first)) {
+      bytes.remove_prefix(sizeof(header));
+      continue;
+    }
     const bool is_batch = header.type == RecordType::kBatch &&
                           !Planted(PlantedBug::kBatchChangesSplit);
     const uint64_t record_bytes =
@@ -126,9 +164,9 @@ absl::Status LogPart::Read(std::string_view bytes,
     }
     // A relocated record repeats an earlier change, which may be superseded.
     if (logstore::IsKeyed(header) && header.type != RecordType::kRelocated) {
-      visit(header);
+      take(header);
     }
-    if (is_batch) logstore::ForEachMember(header, visit);
+    if (is_batch) logstore::ForEachMember(header, take);
     last_ = header;
     next_ = header.lsn + record_bytes;
     bytes.remove_prefix(std::min<uint64_t>(record_bytes, bytes.size()));

@@ -52,11 +52,18 @@ class LogPart {
   // How many bytes the first record has, if the answer has no whole one; else
   // 0. Then ask for so many.
   uint64_t needed_bytes() const { return needed_bytes_; }
-  // The header of the last record that was passed.
+  // The headers of the last record and the last write that were passed. Those
+  // from a gap have only LSN and checksum.
   const std::optional<logstore::RecordHeader>& last() const { return last_; }
+  const std::optional<logstore::RecordHeader>& last_write() const {
+    return last_write_;
+  }
 
  private:
-  std::optional<logstore::RecordHeader> last_;
+  // Returns false if `header` is no valid gap (logstore/log_filter.h).
+  bool PassGap(const logstore::RecordHeader& header, bool is_first);
+
+  std::optional<logstore::RecordHeader> last_, last_write_;
   uint64_t next_;
   const uint64_t committed_;
   uint64_t end_ = UINT64_MAX;

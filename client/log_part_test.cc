@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/units.h"
+#include "logstore/log_filter.h"
 #include "logstore/record.h"
 
 namespace whale::client::log_part_test {
@@ -58,6 +59,38 @@ class LogPartTest : public testing::Test {
 };
 
 using Keys = std::vector<std::string>;
+
+std::string GapUpTo(uint64_t end) {
+  logstore::LogGap gap{.last_lsn = end - 64,
+                       .write_lsn = kBegin,
+                       .lsn = kBegin,
+                       .end = end,
+                       .last_checksum = 7,
+                       .write_checksum = 8};
+  gap.checksum = gap.Checksum();
+  return {reinterpret_cast<const char*>(&gap), sizeof(gap)};
+}
+
+TEST_F(LogPartTest, GapEndsAtASplit) {
+  proto::Handover split;
+  split.set_parent_lsn(kBegin + 128);
+  LogPart part(kBegin, kBegin + 640);
+  part.EndAt(&split);
+  ASSERT_TRUE(part.Read(GapUpTo(kBegin + 640), [](const auto&) {}).ok());
+  EXPECT_EQ(part.next(), kBegin + 128);
+  EXPECT_FALSE(part.last().has_value());
+  EXPECT_EQ(part.last_write().value_or(RecordHeader()).checksum, 8U);
+}
+
+TEST_F(LogPartTest, BadGapSkipsNothing) {
+  std::string corrupt = GapUpTo(kBegin + 64);
+  corrupt.back() ^= 1;
+  for (const auto& gap : {corrupt, GapUpTo(kBegin), GapUpTo(kBegin + 704)}) {
+    LogPart part(kBegin, kBegin + 640);
+    EXPECT_FALSE(part.Read(gap, [](const auto&) {}).ok());
+    EXPECT_EQ(part.next(), kBegin);
+  }
+}
 
 TEST_F(LogPartTest, AnswerThatEndsInsideARecordHasTheOnesBefore) {
   Add(RecordType::kPut, "a", "value");

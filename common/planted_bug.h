@@ -259,6 +259,8 @@ enum class PlantedBug : uint16_t {
   kLateWritesKept,     // writes to an excluded member leave from a reused slot
   kLoadMoveUndone,     // primaries are spread by count, whatever load chose
   kLoadMovesUndamped,  // a shard that was moved by load does not rest
+  kFilterSkipsBatch,   // a watch's filter sees only the first key of a batch
+  kGapPassesSplit,     // a reader follows a filter's gap beyond a split
   kReaderOldMap,       // readers keep to the map that they began with
   kSplitMembersSkipped,      // the copy steps over the members of a batch
   kSplitTypeLost,            // the copy loses the type of a value
@@ -526,6 +528,8 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kLateWritesKept, "late-writes-kept"},
     {PlantedBug::kLoadMoveUndone, "load-move-undone"},
     {PlantedBug::kLoadMovesUndamped, "load-moves-undamped"},
+    {PlantedBug::kFilterSkipsBatch, "filter-skips-batch"},
+    {PlantedBug::kGapPassesSplit, "gap-passes-split"},
     {PlantedBug::kReaderOldMap, "reader-old-map"},
     {PlantedBug::kSplitMembersSkipped, "split-members-skipped"},
     {PlantedBug::kSplitTypeLost, "split-type-lost"},

@@ -1,5 +1,5 @@
 whale_library(whale_logstore
-  SOURCES history.cc index.cc index_walk.cc lineage.cc live_bytes.cc log.cc pool.cc pool_areas.cc pool_layout.cc pool_shares.cc record.cc
+  SOURCES filtered_log.cc history.cc index.cc index_walk.cc lineage.cc live_bytes.cc log.cc pool.cc pool_areas.cc pool_layout.cc pool_shares.cc record.cc
           recovery.cc scrubber.cc segment_map.cc session_note.cc session_table.cc settled_log.cc
   DEPS whale_pmem whale_proto absl::function_ref)
 whale_test(logstore_tests

@@ -164,17 +164,41 @@ void Answers::Listed(fabric::ConnectionId connection, uint64_t tag,
   clients_->Answer(connection, reply, page);
 }
 
-void Answers::LogBytes(fabric::ConnectionId connection, uint64_t tag,
-                       const wire::BufferGrant& buffer, std::string_view bytes,
-                       Lsn committed) {
+wire::Reply Answers::MakeLogReply(uint64_t tag, Lsn committed) const {
   wire::Reply reply = Make(wire::RequestType::kReadLog, tag, wire::Result::kOk);
   reply.version = committed.value() - 1;
   reply.lsn = committed.value();
   // With it, the client converts the expiry times in the records.
   reply.lifetime_ms = time_->ClockMs(runtime_->ClusterNowMs());
-  const uint64_t room = std::max<uint64_t>(
-      buffer.length_bytes, fabric::kMaxMessageBytes - sizeof(reply));
-  bytes = bytes.substr(0, room);
+  return reply;
+}
+
+uint64_t Answers::LogRoom(const wire::BufferGrant& buffer) {
+  return std::max<uint64_t>(buffer.length_bytes,
+                            fabric::kMaxMessageBytes - sizeof(wire::Reply));
+}
+
+bool Answers::FilteredLogBytes(fabric::ConnectionId connection, uint64_t tag,
+                               const wire::BufferGrant& buffer,
+                               std::string_view bytes, Lsn committed) {
+  std::shared_ptr<std::byte> copy;
+  if (!ClientPort::FitsIntoAnswer(bytes.size())) {
+    copy = values_->Copy(connection, bytes);
+    if (copy == nullptr) return false;
+    bytes = {reinterpret_cast<const char*>(copy.get()), bytes.size()};
+  }
+  if (clients_->AnswerValue(connection, MakeLogReply(tag, committed), buffer,
+                            bytes)) {
+    values_->OnAnswerPosted(connection, std::move(copy));
+  }
+  return true;
+}
+
+void Answers::LogBytes(fabric::ConnectionId connection, uint64_t tag,
+                       const wire::BufferGrant& buffer, std::string_view bytes,
+                       Lsn committed) {
+  const wire::Reply reply = MakeLogReply(tag, committed);
+  bytes = bytes.substr(0, LogRoom(buffer));
   if (!clients_->KnowsTypes(connection)) {
     const size_t typed_at = FindTyped(bytes);
     if (typed_at == 0) {

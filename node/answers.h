@@ -63,8 +63,15 @@ class Answers {
   void LogBytes(fabric::ConnectionId connection, uint64_t tag,
                 const wire::BufferGrant& buffer, std::string_view bytes,
                 Lsn committed);
+  // The same with a copy of all `bytes`, which fit into LogRoom. Returns false,
+  // and sends nothing, if there is no memory for the copy.
+  bool FilteredLogBytes(fabric::ConnectionId connection, uint64_t tag,
+                        const wire::BufferGrant& buffer, std::string_view bytes,
+                        Lsn committed);
+  static uint64_t LogRoom(const wire::BufferGrant& buffer);
 
  private:
+  wire::Reply MakeLogReply(uint64_t tag, Lsn committed) const;
   wire::Reply Make(wire::RequestType type, uint64_t tag,
                    wire::Result result) const;
   // Returns true if the client cannot take the value, and was told so.

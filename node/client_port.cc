@@ -47,7 +47,10 @@ bool LengthsAreValid(const wire::Request& header) {
       wire::Is<wire::kKeyed>(header.type)
           ? header.key_bytes >= 1 && header.key_bytes <= kMaxKeyBytes
           : header.key_bytes == 0 && wire::Is<wire::kKnown>(header.type);
-  if (!key_fits) return false;
+  if (!key_fits && (header.type != wire::RequestType::kReadLog ||
+                    header.key_bytes > kMaxKeyBytes)) {
+    return false;
+  }
   return header.value_bytes <= kMaxValueBytes &&
          (wire::Is<wire::kValued>(header.type) ||
           header.value_bytes == header.expected_bytes);

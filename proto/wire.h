@@ -100,7 +100,8 @@ enum class RequestType : uint8_t {
                         // ListPosition; argument: most keys, 0: all that fit
   kIncrement = 12,      // argument: the number to add, as int64
   kAppend = 13,         // the value goes behind that of the key
-  kReadLog = 14,        // no key; argument: LSN, 0: the commit watermark
+  kReadLog = 14,        // argument: LSN, 0: the commit watermark; the key, if
+                        // any, is a filter (logstore/log_filter.h)
   kBatch = 15,          // no key; the value is described in proto/batch.h
 };
 

@@ -104,7 +104,8 @@ FeedFollower::Read FeedFollower::NextRead(size_t index) const {
           .from = feed.position,
           .max_bytes = feed.max_bytes,
           .may_wait = feed.position != 0 && feed.max_bytes == 0,
-          .may_be_shared = feed.position != 0};
+          .may_be_shared = feed.position != 0,
+          .may_be_filtered = feed.position != 0};
 }
 
 absl::StatusOr<FeedFollower::Progress> FeedFollower::Take(size_t index,
@@ -222,7 +223,7 @@ absl::StatusOr<FeedFollower::Progress> FeedFollower::Follow(Feed* feed,
   if (!parsed) parsed.emplace(ParseReply(reply, feed->position, split));
   const auto& [part, status, records] = *parsed;
   for (const RecordHeader* record : records) visit(*record);
-  if (!records.empty()) feed->last_write = *records.back();
+  if (part.last_write().has_value()) feed->last_write = part.last_write();
   Progress progress{.has_moved = part.next() != feed->position ||
                                  part.needed_bytes() > feed->max_bytes,
                     .is_current = part.next() == CommittedOf(reply),

@@ -39,6 +39,7 @@ class FeedFollower {
     uint64_t max_bytes = 0;      // 0: one message is enough
     bool may_wait = false;       // the feed was at its end
     bool may_be_shared = false;  // the reply to an earlier equal read will do
+    bool may_be_filtered = false;
   };
   // The records of a reply. They point into it.
   struct Parsed {

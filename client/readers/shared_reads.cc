@@ -16,7 +16,7 @@ constexpr int64_t kIdleWatchPauseNs = 2'000'000;
 }  // namespace
 
 void SharedReads::Read(const FeedFollower::Read& read, Done done) {
-  const Key key{read.shard, read.from, read.max_bytes,
+  const Key key{read.shard, read.from, read.max_bytes, filter_.Generation(),
                 read.may_be_shared ? 0 : ++lone_reads_};
   Group& group = groups_[key];
   group.members.push_back(std::move(done));
@@ -37,7 +37,8 @@ void SharedReads::Send(const Key& key) {
         if (waits) waits_->End();
         OnReply(key, result, sent_ns);
       },
-      waits ? wire::kMaxLogWaitMs : 0);
+      waits ? wire::kMaxLogWaitMs : 0,
+      read.may_be_filtered ? filter_.Current() : std::string_view());
 }
 
 void SharedReads::OnReply(const Key& key, const OperationResult& result,

@@ -15,6 +15,7 @@
 #include "client/core.h"
 #include "client/readers/feed_follower.h"
 #include "client/readers/log_waits.h"
+#include "client/readers/watch_filter.h"
 
 namespace whale::client {
 
@@ -28,12 +29,16 @@ class SharedReads {
   SharedReads(Core* core, LogWaits* waits, int64_t timeout_ns)
       : core_(core), waits_(waits), timeout_ns_(timeout_ns) {}
 
+  // Replies may leave out the keys of other prefixes than these.
+  WatchFilter& filter() { return filter_; }
+
   // `done` runs once, inside Core::Step.
   void Read(const FeedFollower::Read& read, Done done);
 
  private:
-  // Shard, position, max bytes, and a number unless the read may be shared.
-  using Key = std::tuple<uint32_t, uint64_t, uint64_t, uint64_t>;
+  // Shard, position, max bytes, the filter's generation, and a number unless
+  // the read may be shared.
+  using Key = std::tuple<uint32_t, uint64_t, uint64_t, uint64_t, uint64_t>;
   struct Group {
     FeedFollower::Read read;
     std::vector<Done> members;
@@ -51,6 +56,7 @@ class SharedReads {
   Core* const core_;
   LogWaits* const waits_;
   const int64_t timeout_ns_;
+  WatchFilter filter_;
   uint64_t lone_reads_ = 0;
   std::map<Key, Group> groups_;
   std::map<uint32_t, Gate> gates_;  // by shard

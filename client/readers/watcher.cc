@@ -30,6 +30,7 @@ Watcher::Watcher(Core* core, SharedReads* reads, WatchOptions options)
     : core_(core),
       reads_(reads),
       options_(std::move(options)),
+      prefix_(reads->filter().Add(options_.prefix)),
       follower_(core->map()) {}
 
 void Watcher::Begin(Done done) {

@@ -66,6 +66,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   Core* const core_;
   SharedReads* const reads_;
   const WatchOptions options_;
+  const WatchFilter::Hold prefix_;
   FeedFollower follower_;
   std::vector<Reader> readers_;  // by feed
   Done on_begun_;

@@ -15,24 +15,37 @@ constexpr uint64_t kMostBytes = logstore::kMaxRecordBytes;
 
 }  // namespace
 
-void LogReads::Serve(const LogRead& read) {
-  if (read.wait_ms == 0 || read.from < parts_.state->committed) {
+void LogReads::Serve(LogRead read) {
+  if (!logstore::IsValidFilter(read.filter)) {
+    parts_.answers->Refuse(read.connection, wire::RequestType::kReadLog,
+                           read.tag, wire::Result::kInvalid);
+    return;
+  }
+  if (read.wait_ms == 0 || !MayWait(&read)) {
     ServeNow(read);
     return;
   }
   const auto wait_ns = static_cast<int64_t>(read.wait_ms) * 1'000'000;
-  waiting_.push_back({read, parts_.runtime->now_ns + wait_ns});
+  waiting_.push_back({std::move(read), parts_.runtime->now_ns + wait_ns});
+}
+
+bool LogReads::MayWait(LogRead* read) {
+  const Lsn committed = parts_.state->committed;
+  if (std::max(read->from, Lsn(read->skipped.end)) >= committed) return true;
+  return !read->filter.empty() && read->from >= parts_.state->log.begin() &&
+         filtered_.SkipAll({read->filter, read->from, committed},
+                           &read->skipped);
 }
 
 void LogReads::ServeWaiting() {
   for (size_t i = 0; i < waiting_.size();) {
-    if (waiting_[i].read.from >= parts_.state->committed &&
+    if (MayWait(&waiting_[i].read) &&
         waiting_[i].until_ns > parts_.runtime->now_ns) {
       ++i;
       continue;
     }
-    const LogRead read = waiting_[i].read;
-    waiting_[i] = waiting_.back();
+    std::swap(waiting_[i], waiting_.back());
+    const LogRead read = std::move(waiting_.back().read);
     waiting_.pop_back();
     ServeNow(read);
   }
@@ -68,6 +81,15 @@ void LogReads::ServeNow(const LogRead& read) {
                      [this, read] { Answer(read); });
 }
 
+bool LogReads::AnswerFiltered(const LogRead& read, Lsn committed) {
+  const std::string bytes =
+      filtered_.Collect({read.filter, read.from, committed}, read.skipped,
+                        Answers::LogRoom(read.buffer));
+  return !bytes.empty() &&
+         parts_.answers->FilteredLogBytes(read.connection, read.tag,
+                                          read.buffer, bytes, committed);
+}
+
 void LogReads::Answer(const LogRead& read) {
   const logstore::Log& log = parts_.state->log;
   const Lsn committed = Planted(PlantedBug::kUncommittedTold)
@@ -81,6 +103,7 @@ void LogReads::Answer(const LogRead& read) {
                              read.tag, wire::Result::kNotFound);
       return;
     }
+    if (!read.filter.empty() && AnswerFiltered(read, committed)) return;
     // No record begins in the last bytes of a segment.
     const Lsn from = log.After(read.from, 0);
     const Lsn end =

@@ -2,8 +2,8 @@
 // section 18): what is committed, as far back as the run goes. Conditions are
 // those for reads of keys.
 //
-// The server looks at the records only for clients that do not know typed
-// values. So a read costs it the same, however many records there are.
+// The server looks at the records only for reads with a filter, and for clients
+// that do not know typed values.
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_ROLES_LOG_READS_H_
@@ -11,9 +11,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "common/ids.h"
+#include "logstore/filtered_log.h"
 #include "node/client_port.h"
 #include "node/roles/shard_parts.h"
 #include "proto/wire.h"
@@ -27,6 +29,8 @@ struct LogRead {
   Lsn from;  // 0: the commit watermark
   wire::BufferGrant buffer{};
   uint64_t wait_ms = 0;
+  std::string filter = {};        // empty: all records
+  logstore::LogGap skipped = {};  // while it has waited
 };
 
 inline LogRead LogReadOf(const ClientRequest& request) {
@@ -34,14 +38,16 @@ inline LogRead LogReadOf(const ClientRequest& request) {
           .tag = request.header.tag,
           .from = Lsn(request.header.argument),
           .buffer = request.buffer,
-          .wait_ms = std::min(request.header.lifetime_ms, wire::kMaxLogWaitMs)};
+          .wait_ms = std::min(request.header.lifetime_ms, wire::kMaxLogWaitMs),
+          .filter = std::string(request.key)};
 }
 
 class LogReads {
  public:
-  explicit LogReads(const ShardParts& parts) : parts_(parts) {}
+  explicit LogReads(const ShardParts& parts)
+      : parts_(parts), filtered_(&parts.state->log) {}
 
-  void Serve(const LogRead& read);
+  void Serve(LogRead read);
   // Answers the waiting reads that have records now, or whose time is over.
   void Turn() {
     if (!waiting_.empty()) ServeWaiting();
@@ -57,11 +63,16 @@ class LogReads {
     int64_t until_ns = 0;
   };
 
+  // Returns true if nothing is committed that the reader should hear of.
+  bool MayWait(LogRead* read);
   void ServeWaiting();
   void ServeNow(const LogRead& read);
   void Answer(const LogRead& read);
+  // Returns false if the reader must get all records.
+  bool AnswerFiltered(const LogRead& read, Lsn committed);
 
   const ShardParts parts_;
+  logstore::FilteredLog filtered_;
   std::vector<Waiting> waiting_;  // bounded by the clients' credits
 };
 

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/readers/feed_follower.h"
+#include "client/readers/watch_filter.h"
 #include "sim/crossing/row.h"
 
 namespace whale::sim::crossing {
@@ -49,9 +50,12 @@ class WatchRow final : public Row {
     const client::FeedFollower::Read read = feeds_->NextRead(feed);
     client().core()->ReadLog(
         read.shard, read.from, std::max(read.max_bytes, kMinPartBytes),
-        kTimeoutNs, [this, feed](const client::OperationResult& result) {
+        kTimeoutNs,
+        [this, feed](const client::OperationResult& result) {
           OnReply(feed, result);
-        });
+        },
+        /*wait_ms=*/0,
+        read.may_be_filtered ? filter_.Current() : std::string_view());
     client().Wake();
   }
 
@@ -125,6 +129,8 @@ class WatchRow final : public Row {
     }
   }
 
+  client::WatchFilter filter_;
+  const client::WatchFilter::Hold prefix_ = filter_.Add(kKeyPrefix);
   std::optional<client::FeedFollower> feeds_;
   int64_t origin_ns_ = 0;
   int64_t followed_ns_ = INT64_MAX;       // all later writes must come
