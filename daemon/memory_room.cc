@@ -159,4 +159,27 @@ std::optional<MemoryRoom> FindMemoryRoom(const std::string& root) {
   return room;
 }
 
+uint64_t MemoryNeed::GrowthBytes() const {
+  constexpr uint64_t kUntakenReplyBytes = 64 * kMiB;
+  return (scan_bytes != 0 ? scan_bytes : pool_bytes / 2) + value_buffer_bytes +
+         kUntakenReplyBytes;
+}
+
+uint64_t MemoryNeed::PeakBytes(uint64_t keys) const {
+  constexpr uint64_t kProcessBytes = 128 * kMiB;
+  return pool_bytes + keys * kBytesPerKey + kProcessBytes + GrowthBytes();
+}
+
+std::string PeakWarning(const MemoryNeed& need, uint32_t servers,
+                        const std::optional<MemoryRoom>& room) {
+  const uint64_t growth_bytes = need.GrowthBytes() * servers;
+  if (!room || growth_bytes <= room->bytes) return "";
+  return absl::StrCat(
+      "memory may run out: ordered scans and buffers can take ",
+      HumanBytes(growth_bytes), " more, and each new key ",
+      MemoryNeed::kBytesPerKey, " bytes, but only ", room->Text(), "; ",
+      room->limit_file.empty() ? "free some memory" : "raise that limit",
+      ", or give a smaller --scan-memory-bytes");
+}
+
 }  // namespace whale::daemon

@@ -1,4 +1,5 @@
-// How much more memory this process can take before the kernel ends it.
+// How much more memory this process can take before the kernel ends it, and how
+// much a server needs.
 //
 // In a container, /proc/meminfo is the host's. So the limits of the process's
 // cgroup and of that group's parents count too, in cgroup v1 and v2.
@@ -27,6 +28,25 @@ struct MemoryRoom {
 // Returns nothing if no figure can be read. `root` is put before each path, for
 // tests.
 std::optional<MemoryRoom> FindMemoryRoom(const std::string& root = "");
+
+// The terms of a server's peak memory (docs/deploy.md, "Size"). The Helm chart
+// has the same formula.
+struct MemoryNeed {
+  static constexpr uint64_t kBytesPerKey = 22;
+
+  uint64_t pool_bytes = 0;
+  uint64_t scan_bytes = 0;  // 0: half the pool
+  uint64_t value_buffer_bytes = 64 << 20;
+
+  // What a server may still take after its start, besides more keys.
+  uint64_t GrowthBytes() const;
+  uint64_t PeakBytes(uint64_t keys) const;
+};
+
+// Returns a warning if `room` is too small for `servers` that have just
+// started; else an empty string.
+std::string PeakWarning(const MemoryNeed& need, uint32_t servers,
+                        const std::optional<MemoryRoom>& room);
 
 }  // namespace whale::daemon
 

@@ -8,6 +8,8 @@
 #include <fstream>
 #include <string>
 
+#include "common/units.h"
+
 namespace whale::daemon::memory_room_test {
 namespace {
 
@@ -101,6 +103,22 @@ TEST_F(MemoryRoomTest, Version1ContainerSeesOnlyItsOwnGroup) {
 
 TEST_F(MemoryRoomTest, NothingIsKnownWithoutFiles) {
   EXPECT_FALSE(FindMemoryRoom(root_ + "/nowhere").has_value());
+}
+
+TEST(MemoryNeedTest, PeakIsThatOfTheManual) {
+  MemoryNeed need{.pool_bytes = 1024 * kMiB};
+  EXPECT_EQ(need.PeakBytes(kMiB), (1024 + 22 + 512 + 256) * kMiB);
+  need.scan_bytes = 32 * kMiB;
+  EXPECT_EQ(need.PeakBytes(0), (1024 + 32 + 256) * kMiB);
+}
+
+TEST(MemoryNeedTest, StartWarnsIfScansOfAllWorkersMayNotFit) {
+  const MemoryNeed need{.pool_bytes = 1024 * kMiB};
+  const MemoryRoom room{.bytes = 700 * kMiB, .limit_file = "/memory.max"};
+  EXPECT_EQ(PeakWarning(need, 1, room), "");
+  EXPECT_EQ(PeakWarning(need, 2, std::nullopt), "");
+  EXPECT_THAT(PeakWarning(need, 2, room),
+              ::testing::HasSubstr("/memory.max; raise that limit"));
 }
 
 }  // namespace

@@ -15,6 +15,7 @@
 #include "daemon/certificate_watch.h"
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
+#include "daemon/memory_room.h"
 #include "daemon/net.h"
 #include "daemon/pool_watch.h"
 #include "daemon/private_directory.h"
@@ -182,6 +183,12 @@ absl::Status ServerProcess::StartServer() {
       {{"ms", absl::StrCat((clock_.NowNs() - start_ns) / 1'000'000)},
        {"incarnation", absl::StrCat(server.incarnation.value())},
        {"zone", server.zone}});
+  const std::string warning =
+      PeakWarning({.pool_bytes = store_.file->length(),
+                   .scan_bytes = options_.scan_memory_bytes,
+                   .value_buffer_bytes = options_.value_buffer_bytes},
+                  options_.pool.workers, FindMemoryRoom());
+  if (!warning.empty()) Log(LogLevel::kWarning, warning);
   return absl::OkStatus();
 }
 

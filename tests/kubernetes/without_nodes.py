@@ -42,6 +42,20 @@ class Chart(unittest.TestCase):
         Namespace("default").kubectl("create --dry-run=server --warnings-as-errors -f",
                                      ROOT / "deploy/kubernetes/whale.yaml")
 
+    def test_memory_follows_the_formula(self):
+        for values, memory, scans in (
+                ("servers=3", "2048Mi", None), ("storage.dax=true", "1024Mi", None),
+                ("poolSize=16Gi,server.keys=104857600", "27032Mi", None),
+                ("server.memory=2Gi", "2Gi", None), ("server.memory=1280Mi", "1280Mi", "32MiB"),
+                ("server.memory=1536Mi,server.keys=null", "1536Mi", "128MiB"),
+                ("server.memory=1536Mi,server.keys=1048576", "1536Mi", "234MiB"),
+                ("server.memory=1280Mi,server.extraArgs={--scan-memory-bytes=1}", "1280Mi", "1")):
+            manifest = render(values)
+            self.assertIn(f"limits: {{memory: {memory}}}", manifest)
+            self.assertEqual(manifest.count("--scan-memory-bytes"), 1 if scans else 0, values)
+            if scans:
+                self.assertIn(f"--scan-memory-bytes={scans}", manifest)
+
     def test_bad_values_are_named(self):
         for values, cure in (("image=", "--set image="), ("servers=2", "raise servers"),
                              ("server.memory=1Gi", "at least 1280Mi, or lower poolSize"),

@@ -70,12 +70,24 @@ Finding CheckSharedMemory() {
           ""};
 }
 
-Finding CheckMemory() {
+Finding CheckMemory(const DoctorFlags& flags) {
   const auto available = daemon::FindMemoryRoom();
   if (!available) {
     return {"memory", Verdict::kNote, "/proc/meminfo cannot be read", ""};
   }
-  return {"memory", Verdict::kOk, available->Text(), ""};
+  const daemon::MemoryNeed need{.pool_bytes = flags.pool_bytes};
+  const uint64_t peak_bytes = need.PeakBytes(/*keys=*/0);
+  const bool fits = peak_bytes * flags.replicas <= available->bytes;
+  return {
+      "memory", fits ? Verdict::kOk : Verdict::kNote,
+      absl::StrCat(available->Text(), "; a server with a pool of ",
+                   HumanBytes(flags.pool_bytes), " in RAM takes up to ",
+                   HumanBytes(peak_bytes), ", and ",
+                   daemon::MemoryNeed::kBytesPerKey, " bytes per key"),
+      fits ? ""
+           : absl::StrCat("to start ", flags.replicas,
+                          " of them here, add memory, or give them a smaller "
+                          "--pool-bytes or --scan-memory-bytes")};
 }
 
 Finding CheckPort(int port) {
@@ -109,9 +121,10 @@ std::string LineIn(const std::string& path) {
 }
 
 void CheckHost(const DoctorFlags& flags, Findings* findings) {
-  for (Finding& finding : Findings{
-           CheckKernel(), CheckProcessor(), CheckMemory(), CheckSharedMemory(),
-           CheckPools(flags), CheckPort(7400), CheckPort(7410)}) {
+  for (Finding& finding :
+       Findings{CheckKernel(), CheckProcessor(), CheckMemory(flags),
+                CheckSharedMemory(), CheckPools(flags), CheckPort(7400),
+                CheckPort(7410)}) {
     findings->push_back(std::move(finding));
   }
 }

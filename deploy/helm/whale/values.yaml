@@ -23,7 +23,10 @@ reads: confirmed
 
 server:
   cpu: 500m
-  # Default: one and a half times the pool, plus 512Mi.
+  # The max number of keys on one server, for its memory. 0: 12 million.
+  keys: 0
+  # Default: one and a half times the pool, 22 bytes per key, and 256Mi.
+  # With less, ordered scans get less.
   memory: ""
   # Flags of `whale serve`, such as [--spin=0us].
   extraArgs: []

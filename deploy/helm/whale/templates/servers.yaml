@@ -3,7 +3,7 @@
 {{- $pod := dict "root" . "component" "server" "token" "server" "account" (and .Values.zoneLabel "server") }}
 {{- $host := printf "$(POD).%s.%s" $name (include "whale.domain" .) }}
 {{- $pool := include "whale.mib" .Values.poolSize }}
-{{- $memory := .Values.server.memory | default (print (add (ternary 0 $pool .Values.storage.dax) (div $pool 2) 512) "Mi") }}
+{{- $memory := .Values.server.memory | default (print (include "whale.peakMib" .) "Mi") }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -48,6 +48,9 @@ spec:
             - --dir=/var/lib/whale/server
             - --domain={{ ternary "pmem" "disk" .Values.storage.dax }}
             - --pool-bytes={{ $pool }}MiB
+            {{- with include "whale.scanMib" . }}
+            - --scan-memory-bytes={{ . }}MiB
+            {{- end }}
             - --shards={{ .Values.shards }}
             - --coordinator=$(WHALE_CLUSTER)
             - --http-host=0.0.0.0
