@@ -68,13 +68,14 @@ bool Cleaner::Turn(absl::FunctionRef<void()> save_committed) {
 }
 
 bool Cleaner::Expire(absl::FunctionRef<void()> save_committed) {
+  if (state_->live.total().expiring == 0 || damage_ ||
+      state_->pool->domain().is_behind()) {
+    return false;
+  }
   using Need = ExpiredKeys::Need;
   Need need = Need::kNone;
-  if (state_->live.total().expiring > 0) {
-    if (damage_ || state_->pool->domain().is_behind()) return false;
-    if (NeedsExpiry()) {
-      need = fullness() >= kMostForPuts ? Need::kNow : Need::kSoon;
-    }
+  if (NeedsExpiry()) {
+    need = fullness() >= kMostForPuts ? Need::kNow : Need::kSoon;
   }
   const ExpiredKeys::Progress progress = state_->expired_keys.Turn(
       now_ns_, need, [&] { KeepOrder(save_committed); });
