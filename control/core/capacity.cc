@@ -62,6 +62,19 @@ ShardData DataOfShard(const proto::StoredState& now, uint32_t shard,
   return data;
 }
 
+// A shard without a report looks empty.
+bool AllShardsReport(const proto::StoredState& now, const Registry& registry) {
+  for (uint32_t shard = 0; shard < CountsOf(now).kept; ++shard) {
+    const auto& members = now.shards(static_cast<int>(shard)).members();
+    if (std::none_of(members.begin(), members.end(), [&](uint32_t member) {
+          return registry.FindShard(member, shard) != nullptr;
+        })) {
+      return false;
+    }
+  }
+  return true;
+}
+
 // By shard of `plan`. Splits divide data as they divide hashes.
 std::vector<ShardData> DataOfPlan(const proto::StoredState& now,
                                   const proto::StoredState& plan,
@@ -277,8 +290,15 @@ std::optional<proto::Capacity> PredictCapacity(const proto::StoredState& now,
       capacity.add_idle_servers(server.server_id());
     }
   }
-  capacity.set_limit(LimitText(replicas, first, plan.segment_bytes()));
-  capacity.set_advice(CapacityAdvice(plan, replicas, capacity));
+  const std::string skew =
+      AllShardsReport(now, registry) ? SkewText(replicas) : "";
+  capacity.set_limit(LimitText(replicas, first, plan.segment_bytes()) + skew);
+  capacity.set_advice(absl::StrCat(
+      skew.empty()
+          ? ""
+          : "find the {tag} or the large keys of the skewed shard with `whale "
+            "usage`, and spread them, which no split does; or ",
+      CapacityAdvice(plan, replicas, capacity)));
   return capacity;
 }
 

@@ -103,6 +103,19 @@ TEST_F(CapacityTest, NamesTheSmallPoolAndTheLargeShard) {
               HasSubstr("restart server 2 with a larger --pool-bytes"));
 }
 
+TEST_F(CapacityTest, NamesASkewedShard) {
+  ASSERT_NO_FATAL_FAILURE(Form(3, 3));
+  SetLive(1, 0.01);  // too little to matter
+  EXPECT_THAT(Status().capacity().limit(), Not(HasSubstr("skewed")));
+  SetLive(1, 0.18);
+  SetLive(2, 0.12);
+  EXPECT_THAT(Status().capacity().limit(),
+              HasSubstr("shard 1 is skewed: it has 60 % of the data for 33 %"));
+  EXPECT_THAT(Status().capacity().advice(), HasSubstr("`whale usage`"));
+  SetLive(0, 0.1);
+  EXPECT_THAT(Status().capacity().limit(), Not(HasSubstr("skewed")));
+}
+
 TEST_F(CapacityTest, IdleServersAreNamedWithTheSplit) {
   ASSERT_NO_FATAL_FAILURE(Form(1, 5));
   const proto::Capacity capacity = Status().capacity();

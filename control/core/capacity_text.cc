@@ -1,6 +1,7 @@
 #include "control/core/capacity_text.h"
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 #include <vector>
 
@@ -97,6 +98,33 @@ std::string CapacityAdvice(const proto::StoredState& plan,
         "of up to 512 KiB, or create the cluster with --segment-bytes 64MiB");
   }
   return advice;
+}
+
+std::string SkewText(std::span<const PlannedReplica> replicas) {
+  const auto density = [](const PlannedReplica& replica) {
+    return static_cast<double>(replica.live_bytes) / replica.part;
+  };
+  const PlannedReplica* densest = nullptr;
+  std::set<uint32_t> shards;
+  double all_bytes = 0;
+  for (const PlannedReplica& replica : replicas) {
+    if (shards.insert(replica.shard).second) {
+      all_bytes += static_cast<double>(replica.live_bytes);
+    }
+    if (replica.live_bytes > replica.capacity_bytes / 10 &&
+        (densest == nullptr || density(replica) > density(*densest))) {
+      densest = &replica;
+    }
+  }
+  if (densest == nullptr || shards.size() < 2) return "";
+  const auto own_bytes = static_cast<double>(densest->live_bytes);
+  if (density(*densest) < 2 * (all_bytes - own_bytes) / (1 - densest->part)) {
+    return "";
+  }
+  return absl::StrCat("; shard ", densest->shard, " is skewed: it has ",
+                      std::lround(100 * own_bytes / all_bytes),
+                      " % of the data for ", std::lround(100 * densest->part),
+                      " % of the hashes");
 }
 
 std::string CapacityText(const proto::Capacity& capacity) {

@@ -22,6 +22,11 @@ std::string CapacityAdvice(const proto::StoredState& plan,
                            std::span<const PlannedReplica> replicas,
                            const proto::Capacity& capacity);
 
+// Returns "; shard 1 is skewed: ..." for the shard with the most data per hash,
+// if that is at least twice as much as the others have, and fills a tenth of a
+// replica. Otherwise returns "".
+std::string SkewText(std::span<const PlannedReplica> replicas);
+
 // "1 GiB of live data, and space for 3 GiB more"
 std::string CapacityText(const proto::Capacity& capacity);
 
