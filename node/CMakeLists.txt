@@ -12,10 +12,12 @@ whale_library(whale_node
           shard/change_steps.cc shard/clean_step.cc shard/durable_shard.cc shard/early_messages.cc shard/empty_step.cc
           shard/in_flight.cc shard/learn_steps.cc shard/missing_records.cc
           shard/recovery.cc shard/repair.cc shard/replica.cc shard/replica_report.cc
+          sampling/load_sampler.cc sampling/load_window.cc
           split/range_import.cc split/range_source.cc split/split_copy.cc
   DEPS whale_primary whale_chain whale_metadata_mcast whale_replica whale_logstore whale_pmem
        whale_fabric whale_tickets whale_proto whale_common absl::flat_hash_map
        absl::flat_hash_set absl::any_invocable absl::strings)
+whale_test(node_sampling_test SOURCES sampling/load_sampler_test.cc DEPS whale_node)
 whale_test(node_tests
   SOURCES agenda_test.cc answers_test.cc client_values_test.cc roles/backup_reads_test.cc roles/backup_role_test.cc roles/chain_sender_test.cc roles/copy_source_test.cc roles/log_reads_test.cc roles/settled_copier_test.cc shard/durable_shard_test.cc shard/early_messages_test.cc shard/in_flight_test.cc
           roles/read_gate_test.cc roles/leases/read_tickets_test.cc shard/recovery_test.cc split/range_source_test.cc

@@ -7,6 +7,7 @@
 
 #include "common/cluster_clock.h"
 #include "common/remote_memory.h"
+#include "node/sampling/load_sampler.h"
 
 namespace whale::node {
 namespace {
@@ -32,6 +33,13 @@ size_t FindTyped(std::string_view log) {
 
 }  // namespace
 
+inline void Answers::Sample(fabric::ConnectionId connection, uint64_t tag,
+                            uint64_t value_bytes) const {
+  if (LoadSampler* const sampler = runtime_->sampler) {
+    sampler->OnReply(connection, tag, value_bytes);
+  }
+}
+
 inline wire::Reply Answers::Make(wire::RequestType type, uint64_t tag,
                                  wire::Result result) const {
   wire::Reply reply{};
@@ -45,6 +53,7 @@ inline wire::Reply Answers::Make(wire::RequestType type, uint64_t tag,
 
 void Answers::Refuse(fabric::ConnectionId connection, wire::RequestType type,
                      uint64_t tag, wire::Result result, wire::Reason reason) {
+  Sample(connection, tag);
   wire::Reply reply = Make(type, tag, result);
   reply.detail = static_cast<uint32_t>(reason);
   switch (reason) {
@@ -65,6 +74,7 @@ void Answers::Refuse(fabric::ConnectionId connection, wire::RequestType type,
 
 void Answers::Written(const primary::WaitingReply& waiting, uint32_t copies,
                       std::string_view answer) {
+  Sample(waiting.connection, waiting.tag);
   const bool is_unknown = waiting.result == wire::Result::kWrongType &&
                           !clients_->KnowsTypes(waiting.connection);
   clients_->AnswerWith(waiting.connection, answer, [&] {
@@ -104,6 +114,7 @@ void Answers::Found(fabric::ConnectionId connection, uint64_t tag,
     return;
   }
   const std::string_view value = logstore::ValueOf(record);
+  Sample(connection, tag, value.size());
   runtime_->counters.bytes_read += value.size();
   clients_->AnswerWith(connection, value, [&] {
     wire::Reply reply = Make(wire::RequestType::kGet, tag, wire::Result::kOk);
@@ -118,6 +129,7 @@ void Answers::FoundAny(fabric::ConnectionId connection, uint64_t tag,
                        const wire::BufferGrant& buffer,
                        const logstore::RecordHeader& record, Lsn seen) {
   if (RefuseTyped(connection, tag, record)) return;
+  Sample(connection, tag, record.value_bytes);
   if (clients_->AnswerValue(connection, MakeFound(tag, record, seen), buffer,
                             logstore::ValueOf(record))) {
     long_read_bytes_ += record.value_bytes;
@@ -141,6 +153,7 @@ void Answers::FoundElsewhere(fabric::ConnectionId connection, uint64_t tag,
     Refuse(connection, wire::RequestType::kGet, tag, wire::Result::kNotServing);
     return;
   }
+  Sample(connection, tag, value.size());
   if (clients_->AnswerValue(
           connection, MakeFound(tag, record, seen), buffer,
           {reinterpret_cast<const char*>(copy.get()), value.size()})) {
@@ -150,6 +163,7 @@ void Answers::FoundElsewhere(fabric::ConnectionId connection, uint64_t tag,
 
 void Answers::NotFound(fabric::ConnectionId connection, uint64_t tag,
                        Lsn seen) {
+  Sample(connection, tag);
   wire::Reply reply =
       Make(wire::RequestType::kGet, tag, wire::Result::kNotFound);
   reply.lsn = seen.value();
@@ -158,6 +172,7 @@ void Answers::NotFound(fabric::ConnectionId connection, uint64_t tag,
 
 void Answers::Listed(fabric::ConnectionId connection, uint64_t tag,
                      std::string_view page, Lsn seen) {
+  Sample(connection, tag, page.size());
   wire::Reply reply = Make(wire::RequestType::kList, tag, wire::Result::kOk);
   reply.value_bytes = static_cast<uint32_t>(page.size());
   reply.lsn = seen.value();

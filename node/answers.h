@@ -72,6 +72,9 @@ class Answers {
 
  private:
   wire::Reply MakeLogReply(uint64_t tag, Lsn committed) const;
+  // Every reply to a request that the sampler times must pass here.
+  void Sample(fabric::ConnectionId connection, uint64_t tag,
+              uint64_t value_bytes = 0) const;
   wire::Reply Make(wire::RequestType type, uint64_t tag,
                    wire::Result result) const;
   // Returns true if the client cannot take the value, and was told so.

@@ -1,6 +1,8 @@
 #include "node/request_router.h"
 
 #include <cstring>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -12,6 +14,15 @@ namespace {
 bool MayGoOn(const ClientRequest& request) {
   return request.is_permitted ||
          request.header.type == wire::RequestType::kWaitReplicated;
+}
+
+wire::Reply ReplyFor(const ClientRequest& request, wire::Result result) {
+  wire::Reply reply{};
+  reply.type = request.header.type;
+  reply.result = result;
+  reply.shard = request.header.shard;
+  reply.tag = request.header.tag;
+  return reply;
 }
 
 }  // namespace
@@ -65,13 +76,22 @@ void RequestRouter::PrefetchRecords(size_t begin, size_t end) const {
 
 void RequestRouter::Refuse(const ClientRequest& request, wire::Result result,
                            wire::Reason reason) {
-  wire::Reply reply{};
-  reply.type = request.header.type;
-  reply.result = result;
-  reply.shard = request.header.shard;
-  reply.tag = request.header.tag;
+  wire::Reply reply = ReplyFor(request, result);
   reply.detail = static_cast<uint32_t>(reason);
+  if (is_sampling()) sampler_.OnReply(request.connection, reply.tag, 0);
   clients_->Answer(request.connection, reply);
+}
+
+void RequestRouter::SendSample(const ClientRequest& request) {
+  const std::optional<std::string> sample =
+      sampler_.Look(request.connection, request.header.lifetime_ms);
+  if (!sample) {
+    Refuse(request, wire::Result::kResourceExhausted, wire::Reason::kQueueFull);
+    return;
+  }
+  wire::Reply reply = ReplyFor(request, wire::Result::kOk);
+  reply.value_bytes = static_cast<uint32_t>(sample->size());
+  clients_->Answer(request.connection, reply, *sample);
 }
 
 void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
@@ -85,6 +105,7 @@ void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
     OnStray(polled);
     return;
   }
+  if (is_sampling()) sampler_.OnRequest(request);
   if (!polled.replica->Admit(request)) return;
   if (type == wire::RequestType::kList || type == wire::RequestType::kReadLog) {
     OnListOrLogRead(polled);
@@ -99,11 +120,16 @@ void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kAppend);
     polled.replica->Write(request, polled.hash);
+    if (is_sampling()) sampler_.OnHandedOver(request);
   }
 }
 
 void RequestRouter::OnStray(const Polled& polled) {
   const ClientRequest& request = polled.request;
+  if (request.is_permitted && wire::AsksForSample(request.header)) {
+    SendSample(request);
+    return;
+  }
   if (MayGoOn(request)) {
     Refuse(request, wire::Result::kInvalid);
     return;
@@ -143,9 +169,11 @@ void RequestRouter::OnListOrLogRead(const Polled& polled) {
 void RequestRouter::OrderPut(const ClientRequest& request,
                              const primary::ValueOwner& value) {
   Replica* replica = Find(request.header.shard);
+  if (is_sampling()) sampler_.OnValueFetched(request);
   if (!replica->Admit(request)) return;
   const StageTimer timer(&runtime_->stages, Stage::kAppend);
   replica->Write(request, HashKey(request.key), &value);
+  if (is_sampling()) sampler_.OnHandedOver(request);
 }
 
 void RequestRouter::ServeReads() {
@@ -156,10 +184,12 @@ void RequestRouter::ServeReads() {
     if (get->replica != announced) get->replica->AnnounceForReads();
     announced = get->replica;
   }
+  if (is_sampling()) sampler_.SkipWaits();
   for (const Polled* get : gets_) {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kLookup);
     get->replica->Serve(GetOf(get->request, get->hash));
+    if (is_sampling()) sampler_.OnHandedOver(get->request);
   }
   gets_.clear();
 }

@@ -20,6 +20,7 @@
 #include "node/get.h"
 #include "node/list_queue.h"
 #include "node/runtime.h"
+#include "node/sampling/load_sampler.h"
 #include "node/shard/replica.h"
 
 namespace whale::node {
@@ -32,7 +33,8 @@ class RequestRouter {
       : runtime_(runtime),
         clients_(clients),
         values_(values),
-        replicas_(replicas) {}
+        replicas_(replicas),
+        sampler_(runtime) {}
 
   // Returns nullptr if there is no such shard.
   Replica* Find(uint16_t shard) const {
@@ -58,8 +60,11 @@ class RequestRouter {
   void ServeReads();
   // Makes pages of lists and scans. Returns false if nobody waits for any.
   bool ServeList();
+  // Takes the kConnectRequest of a client that was accepted.
+  void OnClient(const fabric::Event& event) { sampler_.OnClient(event); }
   void OnConnectionLost(fabric::ConnectionId connection) {
     lists_.OnConnectionLost(connection);
+    sampler_.OnConnectionLost(connection);
   }
 
  private:
@@ -78,6 +83,8 @@ class RequestRouter {
   [[gnu::noinline]] void OnStray(const Polled& polled);
   [[gnu::noinline]] void OnListOrLogRead(const Polled& polled);
   [[gnu::noinline]] void OnKeyNotServed(const Polled& polled);
+  void SendSample(const ClientRequest& request);
+  bool is_sampling() const { return runtime_->sampler != nullptr; }
   void CountQueued();
 
   Runtime* const runtime_;
@@ -94,6 +101,7 @@ class RequestRouter {
   // them was announced.
   std::vector<const Polled*> gets_;
   ListQueue lists_;
+  LoadSampler sampler_;
 };
 
 }  // namespace whale::node

@@ -21,6 +21,7 @@
 
 namespace whale::node {
 
+class LoadSampler;
 class VolatileCells;
 
 struct Runtime {
@@ -47,6 +48,7 @@ struct Runtime {
   Agenda agenda;
   uint64_t generation = 1;  // see ShardNews
   Counters counters;
+  LoadSampler* sampler = nullptr;  // null: nobody looks
   LinkLoad link_load;
   uint64_t fetched_bytes = 0;  // of values that clients put
   uint64_t copied_before = 0;  // see CopiedBytes

@@ -412,6 +412,7 @@ void Server::Impl::OnOtherEvent(const fabric::Event& event) {
       return;
     case fabric::EventKind::kConnectRequest:
       callers_.OnConnectRequest(event);
+      if (clients_.IsClient(event.connection)) requests_->OnClient(event);
       return;
     case fabric::EventKind::kConnected:
       OnConnectionEvent(event);

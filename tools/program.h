@@ -105,6 +105,7 @@ void RegisterServe(Program& program);
 void RegisterStatus(Program& program);
 void RegisterTtl(Program& program);
 void RegisterUsage(Program& program);
+void RegisterTop(Program& program);
 void RegisterVm(Program& program);
 void RegisterVolume(Program& program);
 void RegisterVolumeRun(Program& program);

@@ -22,6 +22,7 @@ int RunWhale(int argc, char** argv) {
   RegisterWatch(program);
   program.BeginTopic("Commands for operators");
   RegisterStatus(program);
+  RegisterTop(program);
   RegisterAdmin(program);
   RegisterDoctor(program);
   RegisterLog(program);
