@@ -1,0 +1,40 @@
+"""200 incremental backups, each after 1,000 keys have expired.
+
+The last must need at most twice the memory of the second.
+"""
+import json
+import os
+from pathlib import Path
+
+from support.cluster import SERVERS, Cluster
+
+
+def back_up(cluster: Cluster, number: int) -> tuple[float, float]:
+    """Returns the peak memory in MiB, and the CPU time in seconds."""
+    name = f"backup-{number}"
+    process = cluster.spawn(name, "backup", cluster.directory / "backups", "--quiet", "--json",
+                            "--timeout", "60s")
+    _, status, usage = os.wait4(process.pid, 0)
+    process.returncode = os.waitstatus_to_exitcode(status)
+    output = cluster.log(name)
+    # A backup that lists all keys forgets the history, which is what this row measures.
+    if process.returncode != 0 or (
+            number > 0 and json.loads(output[output.index("{"):])["listed_shards"]):
+        raise RuntimeError(f"{name} has failed, or is not incremental: {output}")
+    return usage.ru_maxrss / 1024, usage.ru_utime + usage.ru_stime
+
+
+def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str, float]:
+    with Cluster(whale, directory, port) as cluster:
+        cluster.server_flags = ["--shards", "1", "--pool-bytes", "200MiB"]
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        costs = []
+        for number in range(round(200 * fraction)):
+            cluster.tool("load", "-", "--format", "tsv", stdin=b"".join(
+                b"session:%d:%024d\tdata\t\\@1\n" % (number, i) for i in range(1000)))
+            costs.append(back_up(cluster, number))
+    (second_mib, second_cpu), (last_mib, last_cpu) = costs[1], costs[-1]
+    assert last_mib <= 2 * second_mib, f"{last_mib:.0f} MiB at last, {second_mib:.0f} MiB at first"
+    return {"memory of the second, MiB": second_mib, "memory of the last, MiB": last_mib,
+            "CPU time of the second, s": second_cpu, "CPU time of the last, s": last_cpu}
