@@ -67,7 +67,7 @@ TopFrame SampleLinks::NextFrame() {
 
 void SampleLinks::FollowMap() {
   auto map = coordinator_.GetMap(0, absl::ZeroDuration(), kTopCoordinatorWait);
-  if (map.ok() && map->servers_size() > 0) cluster_.map = *std::move(map);
+  if (map.ok() && map->servers_size() > 0) cluster_.map = *map;
   const auto current_pass = [this] {
     return tickets::PassOf(cluster_.ticket).value_or(tickets::Pass());
   };
