@@ -4,9 +4,21 @@ The last must need at most twice the memory of the second.
 """
 import json
 import os
+import socket
 from pathlib import Path
 
 from support.cluster import SERVERS, Cluster
+
+KEYS = 1000
+
+
+def write_expiring_keys(port: int, number: int) -> None:
+    with socket.create_connection(("127.0.0.1", port), 60) as gateway, \
+            gateway.makefile("rb") as replies:
+        gateway.sendall(b"".join(b"set session:%d:%024d data px 1\r\n" % (number, i)
+                                 for i in range(KEYS)))
+        if errors := {replies.readline() for _ in range(KEYS)} - {b"+OK\r\n"}:
+            raise RuntimeError(f"the gateway replied {errors}")
 
 
 def back_up(cluster: Cluster, number: int) -> tuple[float, float]:
@@ -29,10 +41,10 @@ def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str
         cluster.server_flags = ["--shards", "1", "--pool-bytes", "200MiB"]
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
+        cluster.start_gateway(port + 1, "--timeout", "60s")
         costs = []
         for number in range(round(200 * fraction)):
-            cluster.tool("load", "-", "--format", "tsv", stdin=b"".join(
-                b"session:%d:%024d\tdata\t\\@1\n" % (number, i) for i in range(1000)))
+            write_expiring_keys(port + 1, number)
             costs.append(back_up(cluster, number))
     (second_mib, second_cpu), (last_mib, last_cpu) = costs[1], costs[-1]
     assert last_mib <= 2 * second_mib, f"{last_mib:.0f} MiB at last, {second_mib:.0f} MiB at first"
