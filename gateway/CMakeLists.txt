@@ -9,7 +9,7 @@ whale_library(whale_gateway_commands
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
           script_cache.cc session.cc slow_log.cc stats.cc transaction.cc words.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
-          exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/step.cc
+          exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/overload.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc
           lua/redis_library.cc lua/sandbox.cc
           commands/bitmaps.cc commands/connection.cc commands/copies.cc commands/counters.cc commands/fanout.cc

@@ -107,6 +107,84 @@ TEST_F(DeadlineTest, SlowScriptDoesNotWaitForEver) {
   EXPECT_EQ(Do(slow), ":1\r\n");
 }
 
+// Clients on one key, in ticks of 10 ms. The key serves one of them per tick.
+class StormTest : public DeadlineTest {
+ protected:
+  struct Client {
+    std::unique_ptr<Session> session;
+    int sent_at = 0;
+  };
+  StormTest() { facts_.merges_writes = false; }
+  void TearDown() override {
+    while (store_.RunFirst()) {
+    }
+  }
+
+  void Arrive(int count) {
+    for (; count > 0; --count) {
+      waiting_.push_back({Other("incr hot\r\n", &database_), tick_});
+    }
+  }
+  void Run(int ticks, int arrivals_per_tick, bool is_stalled = false) {
+    in_time_ = refused_ = 0;
+    for (const int end = tick_ + ticks; tick_ < end;) {
+      stats().set_now_ns(++tick_ * kSecond / 100);
+      Arrive(arrivals_per_tick);
+      if (!is_stalled) store_.RunFirst();
+      if (tick_ % 10 == 0) {
+        FailOverdueCalls(database_.executor(), stats().now_ns());
+      }
+      std::erase_if(waiting_, [this](const Client& c) { return TakeReply(c); });
+    }
+  }
+  bool TakeReply(const Client& client) {
+    const std::string& reply = client.session->output();
+    if (reply.starts_with("-TRYAGAIN nothing was written")) {
+      ++refused_;
+    } else if (!reply.empty()) {
+      // So no refused command has run, and none has passed another.
+      EXPECT_EQ(reply, ":" + std::to_string(++served_) + "\r\n");
+      EXPECT_EQ(&client, &waiting_.front());
+      if (tick_ - client.sent_at <= 50) ++in_time_;
+    }
+    return !reply.empty();
+  }
+
+  std::vector<Client> waiting_;
+  int tick_ = 0;
+  int served_ = 0;
+  int in_time_ = 0;  // of the last Run: served within 0.5 s
+  int refused_ = 0;
+};
+
+TEST_F(StormTest, OverloadedKeyServesInTimeAndRecovers) {
+  Run(200, 20);
+  Run(100, 20);
+  EXPECT_EQ(in_time_, 100);
+  Run(200, 1);
+  Arrive(300);
+  Run(400, 0);
+  EXPECT_EQ(refused_, 0);
+  EXPECT_TRUE(waiting_.empty());
+}
+
+TEST_F(StormTest, BurstGetsTheWholeTimeout) {
+  Arrive(1000);
+  Run(480, 0);
+  EXPECT_EQ(refused_, 0);
+}
+
+TEST_F(StormTest, QueueThatIsServedInTimeMayGrow) {
+  Arrive(260);
+  Run(200, 2);
+  EXPECT_EQ(refused_, 0);
+}
+
+TEST_F(StormTest, StallIsNoOverload) {
+  Run(400, 3, /*is_stalled=*/true);
+  EXPECT_EQ(refused_, 0);
+}
+
 TEST(LoginsTest, EqualTokensShareAnAttemptAndARefusal) {
   Logins logins;
   int replies = 0;

@@ -11,8 +11,15 @@ namespace whale::gateway {
 namespace {
 
 constexpr int64_t kSweepsPerTimeout = 50;
+// Refused clients return at once, so a shorter wait costs more CPU time.
+constexpr int64_t kSweepsUntilShed = 2;
+// They keep an overloaded key busy until the refused clients are back.
+constexpr ptrdiff_t kNeverShed = 64;
 
-void RestartHeldBack(const KeyQueue& queue, int64_t now_ns) {
+using CallSet = absl::flat_hash_set<const Call*>;
+
+// Returns the number of clients in the queue.
+int64_t RestartHeldBack(const KeyQueue& queue, int64_t now_ns) {
   absl::flat_hash_set<const Session*> ahead;
   for (ptrdiff_t i = 0; i < std::ssize(queue.waiters); ++i) {
     Call& call = *queue.waiters[i].call;
@@ -20,6 +27,39 @@ void RestartHeldBack(const KeyQueue& queue, int64_t now_ns) {
       call.state().ready_ns = now_ns;
     }
   }
+  return std::ssize(ahead);
+}
+
+void ChooseToShed(const KeyQueue& queue, int64_t now_ns, CallSet* shed) {
+  for (ptrdiff_t i = queue.taken; i + kNeverShed < std::ssize(queue.waiters);
+       ++i) {
+    const Call& call = *queue.waiters[i].call;
+    const Step* const step = call.step();
+    const bool has_begun =
+        step != nullptr && (step->has_written() || step->losses > 0);
+    if (!has_begun && now_ns - call.state().ready_ns >
+                          kSweepsUntilShed * SweepIntervalNs(call.facts())) {
+      shed->insert(&call);
+    }
+  }
+}
+
+// Restarts the time of calls that are held back, and returns those to shed.
+CallSet JudgeQueues(const std::vector<KeyQueue*>& queues, int64_t now_ns) {
+  std::vector<const KeyQueue*> overloaded;
+  for (KeyQueue* const queue : queues) {
+    const KeyOverload::Sweep sweep{.now_ns = now_ns,
+                                   .clients = RestartHeldBack(*queue, now_ns),
+                                   .served = queue->served,
+                                   .failed = queue->failed};
+    const Facts& facts = queue->waiters.back().call->facts();
+    if (queue->overload.OnSweep(sweep, facts.max_wait_ns)) {
+      overloaded.push_back(queue);
+    }
+  }
+  CallSet shed;
+  for (const KeyQueue* queue : overloaded) ChooseToShed(*queue, now_ns, &shed);
+  return shed;
 }
 
 bool IsOverdue(const Call& call, int64_t now_ns) {
@@ -42,11 +82,14 @@ int64_t SweepIntervalNs(const Facts& facts) {
 
 void FailOverdueCalls(Executor& executor, int64_t now_ns) {
   const std::vector<KeyQueue*> queues = executor.queues().WithBacklog();
-  for (const KeyQueue* const queue : queues) RestartHeldBack(*queue, now_ns);
+  const CallSet shed = JudgeQueues(queues, now_ns);
   std::vector<Step*> overdue;
   for (KeyQueue* const queue : queues) {
     const auto leaves = [&](const KeyQueue::Waiter& waiter) {
-      if (!IsOverdue(*waiter.call, now_ns)) return false;
+      if (!IsOverdue(*waiter.call, now_ns) && !shed.contains(waiter.call)) {
+        return false;
+      }
+      ++queue->failed;
       Step& step = Executor::StepOf(*waiter.call, queue);
       if (step.queues.front() == queue) overdue.push_back(&step);
       executor.queues().MarkDue(queue);
@@ -59,7 +102,11 @@ void FailOverdueCalls(Executor& executor, int64_t now_ns) {
   }
   // Only now, because their clients' next calls join the queues.
   for (Step* const step : overdue) {
-    step->Fail(WaitedTooLongFor("other commands on its keys"));
+    step->Fail(shed.contains(&step->call)
+                   ? absl::UnavailableError(
+                         "nothing was written: more clients wait for its key "
+                         "than can be served in time; retry after a pause")
+                   : WaitedTooLongFor("other commands on its keys"));
   }
   executor.Continue();
 }

@@ -6,6 +6,9 @@
 // that does not wait nothing. Each fails the calls that would be overdue at the
 // next one, so none starts late.
 //
+// At an overloaded key (overload.h), a sweep also fails the calls that the last
+// two have seen, except for the newest. The others keep their order.
+//
 // Thread-safety: as the executor.
 #ifndef WHALE_GATEWAY_EXEC_DEADLINES_H_
 #define WHALE_GATEWAY_EXEC_DEADLINES_H_

@@ -12,6 +12,8 @@ namespace {
 // So many queues stay for later use, if they hold little memory.
 constexpr size_t kMaxSpareQueues = 1024;
 constexpr size_t kKeptWaiters = 16;
+// So no other key inherits an overload.
+static_assert(kKeptWaiters < KeyOverload::kMinClients);
 
 }  // namespace
 

@@ -19,6 +19,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "gateway/call.h"
+#include "gateway/exec/overload.h"
 
 namespace whale::gateway {
 
@@ -31,6 +32,7 @@ struct KeyQueue {
   };
   // Removes the calls that are at work. They may be gone already.
   void DropTaken() {
+    served += taken;
     waiters.erase(waiters.begin(), waiters.begin() + std::exchange(taken, 0));
   }
 
@@ -41,6 +43,9 @@ struct KeyQueue {
   const Attempt* attempt = nullptr;  // that has taken them, unless direct
   bool is_due = false;
   uint32_t streak = 0;  // commits of lone steps in a row, without a loss
+  int64_t served = 0;   // as in KeyOverload::Sweep
+  int64_t failed = 0;
+  KeyOverload overload;
 };
 
 class KeyQueues {
