@@ -16,6 +16,7 @@ from support.cluster import SERVERS, Cluster
 SCRIPT = b"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])"
 PATIENCE_SECONDS = 0.5
 TIMEOUT_SECONDS = 5  # the gateway's default
+OUTCOMES = ("served", "refused", "given up")
 CALM_SECONDS, STORM_SECONDS = 3, 20
 
 
@@ -64,15 +65,17 @@ class Crowd:
         for client in range(clients):
             self.connect(client)
         while (now := time.monotonic()) < began + seconds:
-            for ready, _ in self.selector.select(0.01):
+            for ready, _ in self.selector.select(next(iter(self.waiting.values()))[1] - now):
                 self.receive(ready.data)
-            while self.waiting[oldest := next(iter(self.waiting))][1] < now:
+            # One at a time, so that no reply lies unread while others connect.
+            if self.waiting[oldest := next(iter(self.waiting))][1] < now:
+                self.counts["given up"] += 1
                 self.leave(oldest)
                 self.connect(oldest)
         for client in range(clients):
             self.leave(client)
         self.selector.close()
-        return {name: self.counts[name] / (now - began) for name in ("served", "refused")}
+        return {name: self.counts[name] / (now - began) for name in OUTCOMES}
 
 
 def seconds_to_drain(operator: socket.socket) -> float:
@@ -101,4 +104,5 @@ def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str
     assert calm["served"] > 0, "not even 20 clients were served"
     assert seconds <= TIMEOUT_SECONDS, f"a backlog was left {seconds:.1f} s after the clients"
     return {"served per s": storm["served"], "served per s with 20 clients": calm["served"],
-            "refused per s": storm["refused"], "until the backlog is gone, s": seconds}
+            "refused per s": storm["refused"], "given up per s": storm["given up"],
+            "until the backlog is gone, s": seconds}
