@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
 #include "common/check.h"
@@ -46,6 +47,13 @@ std::string HelloFault(const wire::Hello& hello, const Link& link,
   }
   if (hello.credits == 0) return "it grants no credits";
   return "";
+}
+
+// A server that is dead or full fails all its clients again and again. They
+// must not ask the coordinator for a ticket each time.
+bool MayBeAboutTicket(const std::string& connect_error) {
+  return !absl::StrContains(connect_error, "Connection refused") &&
+         !absl::StrContains(connect_error, " are in use");
 }
 
 bool HasGrants(const Link& link) {
@@ -175,8 +183,9 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
   for (Attempt* a = link->attempts.front(); a; a = link->attempts.Next(a)) {
     if (a->operation != nullptr) homeless.push_back(a->operation);
   }
-  // It may have refused the ticket.
-  if (link->state == Link::State::kConnecting) ticket_wanted_ = true;
+  if (link->state == Link::State::kConnecting && MayBeAboutTicket(error)) {
+    ticket_wanted_ = true;
+  }
   EndConnection(link, alive);
   while (PendingOperation* operation = link->queue.All().PopFront()) {
     homeless.push_back(operation);

@@ -25,11 +25,12 @@ void CoordinatorLink::Arrive(std::optional<absl::StatusOr<T>>* slot,
   fabric_->Wake();
 }
 
-CoordinatorLink::CoordinatorLink(const std::vector<std::string>& coordinators,
-                                 const control::ClientSecurity& security,
-                                 fabric::Fabric* fabric,
-                                 const proto::ClusterMap& first_map)
-    : fabric_(fabric), coordinator_(coordinators, security) {
+CoordinatorLink::CoordinatorLink(
+    const std::vector<std::string>& coordinators,
+    const control::ClientSecurity& security,
+    std::unique_ptr<control::ClusterClient> connected, fabric::Fabric* fabric,
+    const proto::ClusterMap& first_map)
+    : fabric_(fabric), coordinator_(std::move(connected)) {
   if (first_map.cluster_version() >= SpokenVersions().newest) return;
   version_watch_.emplace(
       coordinators, security, first_map, [this](proto::ClusterMap map) {

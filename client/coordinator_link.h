@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -28,6 +29,7 @@ class CoordinatorLink final : public MapSource {
   // Also brings the map in which the cluster version of `first_map` is raised.
   CoordinatorLink(const std::vector<std::string>& coordinators,
                   const control::ClientSecurity& security,
+                  std::unique_ptr<control::ClusterClient> connected,
                   fabric::Fabric* fabric, const proto::ClusterMap& first_map);
 
   // Does nothing while an earlier request of the same kind is unanswered.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
@@ -21,6 +22,7 @@ namespace {
 
 // Of one question for a map; the coordinator answers sooner if it changes.
 constexpr absl::Duration kFirstMapWait = absl::Milliseconds(200);
+constexpr uint32_t kMinVerbsConnections = 64;
 
 absl::Status CheckOptions(const ClientOptions& options) {
   if (options.coordinators.empty()) {
@@ -103,14 +105,15 @@ absl::StatusOr<std::string> ChooseFabric(const ClientOptions& options,
 }
 
 absl::StatusOr<std::unique_ptr<fabric::Fabric>> OpenFabric(
-    const std::string& name, const ClientOptions& options) {
-  // A client has one connection to each server.
-  constexpr uint32_t kMostConnections = 64;
+    const std::string& name, const ClientOptions& options, uint32_t servers) {
   fabric::OpenOptions open;
   open.name = name;
   WHALE_ASSIGN_OR_RETURN(open.verbs, fabric::ParseVerbsOptions(options.verbs));
-  open.verbs.max_connections =
-      std::min(open.verbs.max_connections, kMostConnections);
+  // A client has one connection to each server. The completion queue is locked
+  // memory of a fixed size, so it leaves room for the cluster to double.
+  if (!absl::StrContains(options.verbs, "connections=")) {
+    open.verbs.max_connections = std::max(kMinVerbsConnections, 2 * servers);
+  }
   open.make_exchange = [&options](const std::string&) {
     return control::MakeSetupExchange({.security = SecurityOf(options)});
   };
@@ -118,7 +121,7 @@ absl::StatusOr<std::unique_ptr<fabric::Fabric>> OpenFabric(
     fabric::TcpOptions tcp;
     WHALE_ASSIGN_OR_RETURN(tcp.tls, control::TcpTlsOf(SecurityOf(options).tls));
     tcp.allow_plaintext = options.allow_plaintext;
-    tcp.max_connections = kMostConnections;
+    tcp.max_connections = fabric::kMaxTcpConnections;
     return tcp;
   };
   WHALE_ASSIGN_OR_RETURN(fabric::Opened opened, fabric::Open(open));
@@ -138,7 +141,9 @@ control::ClientSecurity SecurityOf(const ClientOptions& options) {
 absl::StatusOr<Connected> ConnectToCluster(const ClientOptions& options) {
   WHALE_RETURN_IF_ERROR(CheckOptions(options));
   Connected connected;
-  control::ClusterClient coordinator(options.coordinators, SecurityOf(options));
+  connected.coordinator = std::make_unique<control::ClusterClient>(
+      options.coordinators, SecurityOf(options));
+  control::ClusterClient& coordinator = *connected.coordinator;
   const absl::Time until = absl::Now() + options.timeout;
   WHALE_ASSIGN_OR_RETURN(connected.map, FirstMap(options, coordinator, until));
   WHALE_RETURN_IF_ERROR(CheckVersion(connected.map));
@@ -148,7 +153,10 @@ absl::StatusOr<Connected> ConnectToCluster(const ClientOptions& options) {
       coordinator.GetTicket({}, Left(until));
   if (!ticket.ok()) return NoAnswer("ticket", ticket.status());
   connected.ticket = *std::move(ticket);
-  WHALE_ASSIGN_OR_RETURN(connected.fabric, OpenFabric(fabric, options));
+  WHALE_ASSIGN_OR_RETURN(
+      connected.fabric,
+      OpenFabric(fabric, options,
+                 static_cast<uint32_t>(connected.map.servers_size())));
   return connected;
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
+#include "control/rpc/cluster_client.h"
 #include "control/rpc/security.h"
 #include "fabric/fabric.h"
 #include "proto/control.pb.h"
@@ -20,6 +21,8 @@ struct Connected {
   proto::ClusterMap map;
   proto::TicketReply ticket;
   std::unique_ptr<fabric::Fabric> fabric;
+  // Kept, or all clients would connect to the coordinator during a failover.
+  std::unique_ptr<control::ClusterClient> coordinator;
 };
 
 // Errors: those of Client::Connect.

@@ -37,7 +37,8 @@ Client::Impl::Impl(const ClientOptions& options, client::Connected connected)
       fabric_(std::move(connected.fabric)),
       uses_sockets_(fabric_->name() == "tcp"),
       coordinator_(options.coordinators, client::SecurityOf(options),
-                   fabric_.get(), connected.map),
+                   std::move(connected.coordinator), fabric_.get(),
+                   connected.map),
       core_(CoreOptionsFor(options), fabric_.get(), &core_clock_,
             &coordinator_) {
   if (uses_sockets_) spin_.SpinOnlyWhileItPays(kCallerWakeNs);

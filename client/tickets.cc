@@ -5,6 +5,8 @@
 #include <optional>
 
 #include "client/core_impl.h"
+#include "client/operator_mode.h"
+#include "proto/operator_hello.h"
 
 namespace whale::client {
 namespace {
@@ -60,6 +62,7 @@ wire::Hello Core::Impl::MakeHello(const Link& link) {
   hello.purpose = wire::Purpose::kClient;
   // Also at version 11, because the connection outlasts an upgrade.
   if (options_.versions.Has(kVersion12)) hello.features = wire::kKnowsTypes;
+  if (is_operator_process) hello.features |= wire::kIsOperator;
   std::memcpy(hello.cluster_uuid, map_.cluster_uuid().data(),
               sizeof(hello.cluster_uuid));
   hello.to_server = link.server;

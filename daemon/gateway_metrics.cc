@@ -1,6 +1,7 @@
 #include "daemon/gateway_metrics.h"
 
 #include "daemon/metric_families.h"
+#include "gateway/accounts.h"
 
 namespace whale::daemon {
 
@@ -22,6 +23,16 @@ std::string GatewayMetricsText(const gateway::Facts& facts) {
           "atomic; refused ones included",
           MetricType::Counter),
       static_cast<double>(facts.cross_group_commands));
+  MetricFamilies::Add(
+      families.Family("gateway_refused_connections_total",
+                      "Redis clients that found no free connection",
+                      MetricType::Counter),
+      static_cast<double>(facts.refused_connections));
+  MetricFamilies::Add(
+      families.Family("gateway_refused_tokens_total",
+                      "Logins refused because too many tokens were in use",
+                      MetricType::Counter),
+      static_cast<double>(gateway::Accounts::refusals()));
   return families.Text();
 }
 

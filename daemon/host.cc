@@ -22,6 +22,7 @@
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "daemon/memory_room.h"
+#include "fabric/tcp/tcp_fabric.h"
 
 namespace whale::daemon {
 namespace {
@@ -31,7 +32,6 @@ constexpr rlim_t kMostOpenFiles = 1 << 20;
 // handed over, the processes of other servers.
 constexpr uint64_t kOtherOpenFiles = 256;
 constexpr uint64_t kLeastConnections = 16;
-constexpr uint64_t kMostConnections = 1024;
 
 }  // namespace
 
@@ -120,8 +120,11 @@ uint64_t RaiseOpenFileLimit() {
 
 uint32_t ConnectionsFor(uint64_t open_files) {
   const uint64_t left = open_files - std::min(open_files, kOtherOpenFiles);
-  return static_cast<uint32_t>(
-      std::clamp<uint64_t>(left, kLeastConnections, kMostConnections));
+  // A larger server also has more peers that are connecting or leaving.
+  const uint64_t in_transit =
+      (left - std::min<uint64_t>(left, kEnoughConnections)) / 8;
+  return static_cast<uint32_t>(std::clamp<uint64_t>(
+      left - in_transit, kLeastConnections, fabric::kMaxTcpConnections));
 }
 
 std::string HostText() {

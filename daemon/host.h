@@ -26,9 +26,13 @@ absl::Status CheckSpace(const std::string& path, uint64_t needed_bytes);
 // Raises the limit of open files to the most that this process may have, and
 // returns it. For processes that others connect to.
 uint64_t RaiseOpenFileLimit();
-// Connections that a server on shared memory can have under such a limit, with
-// descriptors left for everything else.
+// Connections that a server can have under such a limit, with descriptors left
+// for everything else.
 uint32_t ConnectionsFor(uint64_t open_files);
+// With fewer, `whale doctor` calls the limit a problem.
+inline constexpr uint32_t kEnoughConnections = 1024;
+// Each takes up to 8 of the 65,530 mappings that Linux allows by default.
+inline constexpr uint32_t kMaxShmConnections = 4096;
 
 // A name that all processes on this machine get, also in containers: its host
 // name. Containers have host names of their own. There the name contains the

@@ -53,7 +53,8 @@ absl::StatusOr<fabric::ShmOptions> ListenOnShm(
     }
   }
   options.listen_path = absl::StrCat(run_dir, "/server-", server, ".sock");
-  options.max_connections = ConnectionsFor(RaiseOpenFileLimit());
+  options.max_connections =
+      std::min(ConnectionsFor(RaiseOpenFileLimit()), kMaxShmConnections);
   return options;
 }
 

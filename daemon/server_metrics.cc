@@ -78,6 +78,9 @@ void AddCounters(const node::Server::Counters& c, Families* families) {
   counter("silent_clients_total",
           "Stalled clients disconnected to free their buffers",
           c.silent_clients);
+  counter("refused_clients_total",
+          "Attempts to connect that found all connections for clients in use",
+          c.refused_clients);
   counter("damaged_records_total", "Records with a wrong checksum",
           c.damaged_records);
   counter("scrubbed_bytes_total", "Stored bytes that the scrubber has checked",
@@ -105,6 +108,7 @@ void AddCounters(const node::Server::Counters& c, Families* families) {
                   static_cast<double>(value));
   };
   gauge("connections", "Open data connections", c.connections);
+  gauge("peers", "Other servers that this one connects to", c.peers);
 }
 
 void AddTraffic(const fabric::Traffic& traffic, Families* families) {

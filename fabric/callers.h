@@ -14,7 +14,9 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <list>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -32,16 +34,21 @@ class Callers {
     Line line;
   };
 
+  // It has at least kMost places.
+  explicit Callers(size_t places = kMost) : places_(std::max(places, kMost)) {}
+
   bool empty() const { return callers_.empty(); }
 
   // Calls `give_up(Caller&)` for the one that loses its place, if one does.
   template <typename GiveUp>
   void Add(Caller caller, GiveUp give_up) {
+    ++by_origin_[caller.origin];
     callers_.push_back(std::move(caller));
-    if (callers_.size() <= kMost) return;
+    by_number_[callers_.back().number] = std::prev(callers_.end());
+    if (callers_.size() <= places_) return;
     const auto victim = OldestOfTheMost();
     give_up(*victim);
-    callers_.erase(victim);
+    Erase(victim);
   }
   // Returns null if nobody of that number waits. Valid until Remove, or the
   // next Add or GiveUpBefore.
@@ -51,14 +58,14 @@ class Callers {
   }
   void Remove(uint64_t number) {
     const auto found = Place(number);
-    if (found != callers_.end()) callers_.erase(found);
+    if (found != callers_.end()) Erase(found);
   }
   // Gives up all that have been silent since before `time_ns`.
   template <typename GiveUp>
   void GiveUpBefore(int64_t time_ns, GiveUp give_up) {
     while (!callers_.empty() && callers_.front().since_ns < time_ns) {
       give_up(callers_.front());
-      callers_.pop_front();
+      Erase(callers_.begin());
     }
   }
 
@@ -66,25 +73,26 @@ class Callers {
   using List = std::list<Caller>;  // the oldest first
 
   typename List::iterator Place(uint64_t number) {
-    return std::find_if(callers_.begin(), callers_.end(),
-                        [&](const Caller& c) { return c.number == number; });
+    const auto found = by_number_.find(number);
+    return found == by_number_.end() ? callers_.end() : found->second;
   }
   typename List::iterator OldestOfTheMost() {
-    auto chosen = callers_.begin();
-    ptrdiff_t most = 0;
-    for (auto it = callers_.begin(); it != callers_.end(); ++it) {
-      const ptrdiff_t same = std::count_if(
-          it, callers_.end(),
-          [&](const Caller& c) { return c.origin == it->origin; });
-      if (same > most) {
-        most = same;
-        chosen = it;
-      }
-    }
-    return chosen;
+    size_t max = 0;
+    for (const auto& origin : by_origin_) max = std::max(max, origin.second);
+    return std::find_if(callers_.begin(), callers_.end(), [&](const Caller& c) {
+      return by_origin_.at(c.origin) == max;
+    });
+  }
+  void Erase(typename List::iterator caller) {
+    if (--by_origin_.at(caller->origin) == 0) by_origin_.erase(caller->origin);
+    by_number_.erase(caller->number);
+    callers_.erase(caller);
   }
 
+  size_t places_;
   List callers_;
+  std::map<uint64_t, typename List::iterator> by_number_;
+  std::map<std::string, size_t> by_origin_;  // how many wait
 };
 
 }  // namespace whale::fabric

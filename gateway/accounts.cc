@@ -1,6 +1,7 @@
 #include "gateway/accounts.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <utility>
 
@@ -11,6 +12,8 @@ namespace {
 
 // Each has a connection to every server, two threads and a buffer.
 constexpr size_t kMostAccounts = 16;
+
+std::atomic<uint64_t> refused_accounts = 0;
 
 }  // namespace
 
@@ -28,6 +31,8 @@ void Opener::Open(std::string token, Done done) {
   });
 }
 
+uint64_t Accounts::refusals() { return refused_accounts; }
+
 Account* Accounts::Find(const std::string& token) const {
   for (const auto& account : all_) {
     if (account->token == token) return account.get();
@@ -43,6 +48,7 @@ absl::StatusOr<Account*> Accounts::Add(std::string token,
           return account->users == 0 && account->client->in_flight() == 0;
         });
     if (unused == all_.end()) {
+      ++refused_accounts;
       return absl::ResourceExhaustedError(absl::StrCat(
           "clients of this gateway use ", kMostAccounts,
           " different tokens already; start another gateway for others"));

@@ -65,6 +65,8 @@ class Accounts {
                                std::unique_ptr<Client> client);
 
   const std::vector<std::unique_ptr<Account>>& all() const { return all_; }
+  // How often that has happened in this process. From any thread.
+  static uint64_t refusals();
 
  private:
   std::vector<std::unique_ptr<Account>> all_;

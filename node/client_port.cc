@@ -9,6 +9,7 @@
 #include "common/planted_bug.h"
 #include "common/units.h"
 #include "common/version.h"
+#include "proto/operator_hello.h"
 #include "proto/request_traits.h"
 
 namespace whale::node {
@@ -16,6 +17,11 @@ namespace {
 
 // Bad clients are counted each, but written about no more often than this.
 constexpr int64_t kWarnEveryNs = 1'000'000'000;
+// Refused clients try again for as long as they have work.
+constexpr int64_t kWarnOfRefusalsNs = 60'000'000'000;
+// Of the connections that are not for servers: one in 16, and at most 16.
+constexpr size_t kOperatorShare = 16;
+constexpr size_t kMaxForOperators = 16;
 
 uint64_t TotalBytes(const std::deque<std::string>& messages) {
   uint64_t bytes = 0;
@@ -84,19 +90,35 @@ bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
 
 // Those of the servers must not be taken by clients: the cluster would come to
 // a halt. A fabric that has too few for both serves each with half of them.
-bool ClientPort::HasRoom(size_t reserved, std::string* why_not) const {
+bool ClientPort::HasRoom(size_t reserved, bool is_operator,
+                         std::string* why_not) const {
   const size_t all = runtime_->fabric->max_connections();
-  const size_t for_clients = all - std::min(reserved, all / 2);
+  const size_t rest = all - std::min(reserved, all / 2);
+  const size_t for_operators =
+      std::min({rest / kOperatorShare + 1, kMaxForOperators, rest / 2});
+  const size_t for_clients = rest - for_operators;
   runtime_->counters.max_connections = for_clients;
-  if (clients_.size() < for_clients) return true;
+  if (clients_.size() < (is_operator ? rest : for_clients)) return true;
   *why_not = absl::StrCat(
       "all ", for_clients,
-      " connections of the server that are for clients "
-      "are in use (",
-      all - for_clients,
-      " more are for servers); end clients, "
-      "or let the server have more (verbs: --verbs connections=N)");
+      " connections of the server that are for clients are in use (",
+      all - rest, " more are for servers, and ", for_operators,
+      " for operators' commands", is_operator ? ", which are in use too" : "",
+      "); close clients, share them between threads, or ",
+      runtime_->fabric->name() == "verbs"
+          ? "start the server with a larger --verbs connections=N"
+          : "raise the server's limit of open files (tcp takes at most 32768 "
+            "connections, shm 4096)");
   return false;
+}
+
+void ClientPort::Refuse(fabric::ConnectionId connection,
+                        const std::string& why) {
+  runtime_->fabric->Reject(connection, why);
+  ++runtime_->counters.refused_clients;
+  if (runtime_->now_ns < warn_of_refusals_ns_) return;
+  warn_of_refusals_ns_ = runtime_->now_ns + kWarnOfRefusalsNs;
+  runtime_->Warn("refused a client: " + why);
 }
 
 ClientPort::Client ClientPort::ClientWith(const wire::Ticket& ticket) {
@@ -110,10 +132,8 @@ ClientPort::Client ClientPort::ClientWith(const wire::Ticket& ticket) {
 // must not take effect (protocol, section 9).
 void ClientPort::CloseEarlier(uint64_t client_number) {
   if (Planted(PlantedBug::kEarlierServed)) return;
-  const auto earlier = std::find_if(
-      clients_.begin(), clients_.end(),
-      [&](const auto& entry) { return entry.second.number == client_number; });
-  if (earlier != clients_.end()) Close(earlier->first);
+  const auto earlier = by_number_.find(client_number);
+  if (earlier != by_number_.end()) Close(earlier->second);
 }
 
 void ClientPort::OnConnectRequest(const fabric::Event& event,
@@ -129,13 +149,15 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
     return;
   }
   CloseEarlier(hello.ticket.holder);
-  if (std::string why_not; !HasRoom(reserved, &why_not)) {
-    runtime_->fabric->Reject(event.connection, why_not);
+  const bool is_operator = (hello.features & wire::kIsOperator) != 0;
+  if (std::string why_not; !HasRoom(reserved, is_operator, &why_not)) {
+    Refuse(event.connection, why_not);
     return;
   }
   Client client = ClientWith(hello.ticket);
   client.version = hello.version;
   client.knows_types = (hello.features & wire::kKnowsTypes) != 0;
+  by_number_[client.number] = event.connection;
   found_connection_ = event.connection;
   found_ = &clients_.emplace(event.connection, client).first->second;
   runtime_->counters.connections = clients_.size();
@@ -201,7 +223,9 @@ void ClientPort::OnConnectionEvent(const fabric::Event& event) {
 }
 
 void ClientPort::Forget(fabric::ConnectionId connection) {
-  clients_.erase(connection);
+  if (const auto client = clients_.extract(connection)) {
+    by_number_.erase(client.mapped().number);
+  }
   found_connection_ = connection;
   found_ = nullptr;
   const auto backlog = overflow_.find(connection);

@@ -148,7 +148,8 @@ class ClientPort {
   template <typename Predicate>
   void CloseIf(Predicate has_ended);
   void CloseEarlier(uint64_t client_number);
-  bool HasRoom(size_t reserved, std::string* why_not) const;
+  bool HasRoom(size_t reserved, bool is_operator, std::string* why_not) const;
+  void Refuse(fabric::ConnectionId connection, const std::string& why);
   // Returns nullptr if the connection is not that of a client.
   Client* Find(fabric::ConnectionId connection) const {
     return connection == found_connection_ ? found_ : FindOther(connection);
@@ -178,6 +179,8 @@ class ClientPort {
   int64_t warn_again_ns_ = 0;
   std::map<fabric::ConnectionId, Backlog> overflow_;  // ordered: it is iterated
   uint64_t overflow_bytes_ = 0;
+  absl::flat_hash_map<uint64_t, fabric::ConnectionId> by_number_;
+  int64_t warn_of_refusals_ns_ = 0;
 };
 
 inline bool ClientPort::Take(fabric::ConnectionId connection,

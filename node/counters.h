@@ -24,6 +24,8 @@ struct Counters {
   uint64_t stored_cells = 0;    // by backups whose delivery cells are volatile
   uint64_t fetched_pieces = 0;  // of values that clients put in pieces
   uint64_t bad_messages = 0, damaged_records = 0;
+  uint64_t refused_clients = 0;  // because all connections were in use
+  uint64_t peers = 0;            // servers that it connects to, at present
   uint64_t scrubbed_bytes = 0;
   uint64_t disk_written_bytes = 0, disk_page_bytes = 0;  // at the last report
   uint64_t repaired_records = 0;  // from memory, or from another replica

@@ -278,16 +278,17 @@ TEST_F(BackupTest, TheChainSaysNothingOfWhatIsStillToBeDelivered) {
   EXPECT_EQ(Report().shards(0).durable(), end);
 }
 
-// With one peer 12 of the 24 connections are for servers.
+// With one peer 12 of the 24 connections are for servers, and one for
+// operators.
 TEST_F(BackupTest, ClientsDoNotTakeTheConnectionsOfServers) {
   Neighbour clients(&world_, &network_, 101);
   std::vector<ConnectionId> connections;
-  for (uint64_t client = 1; client <= 12; ++client) {
+  for (uint64_t client = 1; client <= 11; ++client) {
     connections.push_back(clients.Connect(2, TestClientHello(server_, client)));
   }
   const wire::Hello hello = TestClientHello(server_, 13);
   EXPECT_THAT(clients.Refusal(2, BytesOf(hello)),
-              AllOf(HasSubstr("all 12 connections"),
+              AllOf(HasSubstr("all 11 connections"),
                     HasSubstr("12 more are for servers")));
   // One that ends makes room for another.
   clients.Close(connections.back());

@@ -1,4 +1,9 @@
 // The `whale` program.
+#include <algorithm>
+#include <iterator>
+#include <string_view>
+
+#include "client/operator_mode.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
@@ -7,4 +12,16 @@ __attribute__((section(".preinit_array"),
                used)) static void (*const reserve)() =
     &whale::tools::ReserveStandardDescriptors;
 
-int main(int argc, char** argv) { return whale::tools::RunWhale(argc, argv); }
+// They may take the connections that servers reserve for operators. Commands
+// that serve applications, or run without end, may not.
+constexpr std::string_view kOperatorCommands[] = {
+    "backup", "cas",     "delete", "doctor", "dump", "get",  "list",
+    "put",    "restore", "scan",   "top",    "ttl",  "usage"};
+
+int main(int argc, char** argv) {
+  whale::client::is_operator_process =
+      argc > 1 &&
+      std::find(std::begin(kOperatorCommands), std::end(kOperatorCommands),
+                argv[1]) != std::end(kOperatorCommands);
+  return whale::tools::RunWhale(argc, argv);
+}

@@ -39,10 +39,13 @@ void AsyncClusterClient::Lane::Run() {
 AsyncClusterClient::AsyncClusterClient(
     const std::vector<std::string>& coordinators,
     const ClientSecurity& security)
-    : client_(coordinators, security) {}
+    : client_(std::make_unique<ClusterClient>(coordinators, security)) {}
+
+AsyncClusterClient::AsyncClusterClient(std::unique_ptr<ClusterClient> client)
+    : client_(std::move(client)) {}
 
 AsyncClusterClient::~AsyncClusterClient() {
-  client_.Cancel();
+  client_->Cancel();
   maps_.Finish();
   others_.Finish();
 }
@@ -52,7 +55,7 @@ void AsyncClusterClient::GetMap(
     absl::AnyInvocable<void(absl::StatusOr<proto::ClusterMap>)> done) {
   maps_.Add(
       [this, known_version, wait, timeout, done = std::move(done)]() mutable {
-        done(client_.GetMap(known_version, wait, timeout));
+        done(client_->GetMap(known_version, wait, timeout));
       });
 }
 
@@ -61,7 +64,7 @@ void AsyncClusterClient::GetTicket(
     absl::AnyInvocable<void(absl::StatusOr<proto::TicketReply>)> done) {
   others_.Add([this, request = std::move(request), timeout,
                done = std::move(done)]() mutable {
-    done(client_.GetTicket(request, timeout));
+    done(client_->GetTicket(request, timeout));
   });
 }
 
@@ -69,7 +72,7 @@ void AsyncClusterClient::GetStatus(
     absl::Duration timeout,
     absl::AnyInvocable<void(absl::StatusOr<proto::ClusterStatus>)> done) {
   others_.Add([this, timeout, done = std::move(done)]() mutable {
-    done(client_.GetStatus(timeout));
+    done(client_->GetStatus(timeout));
   });
 }
 
@@ -78,7 +81,7 @@ void AsyncClusterClient::SetPolicy(
     absl::AnyInvocable<void(absl::StatusOr<proto::AdminReply>)> done) {
   others_.Add([this, request = std::move(request), timeout,
                done = std::move(done)]() mutable {
-    done(client_.SetPolicy(request, timeout));
+    done(client_->SetPolicy(request, timeout));
   });
 }
 

@@ -99,6 +99,8 @@ class AsyncClusterClient {
  public:
   explicit AsyncClusterClient(const std::vector<std::string>& coordinators,
                               const ClientSecurity& security = {});
+  // Takes over the connections of `client`.
+  explicit AsyncClusterClient(std::unique_ptr<ClusterClient> client);
   // Calls not yet finished are cancelled; their callbacks run before this
   // returns.
   ~AsyncClusterClient();
@@ -135,7 +137,7 @@ class AsyncClusterClient {
     std::thread thread_;
   };
 
-  ClusterClient client_;
+  const std::unique_ptr<ClusterClient> client_;
   Lane maps_;
   Lane others_;
 };

@@ -33,9 +33,9 @@ class PairFabric : public Fabric {
   std::string_view name() const override { return name_; }  // "verbs+tcp"
   // Where servers connect to.
   std::string address() const override { return servers_->address(); }
-  // Each fabric refuses what goes beyond its own part.
+  // Clients are admitted by this, and cannot use the other fabric's places.
   size_t max_connections() const override {
-    return servers_->max_connections() + clients_->max_connections();
+    return clients_->max_connections();
   }
   size_t events_at_once() const override {
     return std::max(servers_->events_at_once(), clients_->events_at_once());

@@ -61,7 +61,10 @@ std::unique_ptr<Stream> TcpFabric::MakeStream(FileDescriptor socket) {
 void TcpFabric::AddCaller(FileDescriptor socket, const SocketAddress& from) {
   SetUpSocket(socket.get(), options_.dead_peer_us);
   std::unique_ptr<Stream> stream = MakeStream(std::move(socket));
-  const uint64_t number = kFirstCallerTag + last_caller_++ % kCallerTags;
+  uint64_t number = 0;
+  do {
+    number = kFirstCallerTag + last_caller_++ % kCallerTags;
+  } while (callers_.Find(number) != nullptr);
   epoll_event event{.events = EPOLLIN | EPOLLRDHUP, .data = {.u64 = number}};
   if (stream == nullptr ||
       epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, stream->fd(), &event) != 0) {

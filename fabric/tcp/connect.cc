@@ -172,6 +172,11 @@ void TcpFabric::Open(Connection& c, const Greeting& greeting) {
 }
 
 void TcpFabric::LimitHandshakes(int64_t now_ns) {
+  // The walk takes a small share of the time, however many connections there
+  // are.
+  constexpr int64_t kPausePerSlotNs = 2000;
+  if (now_ns < limit_handshakes_at_ns_) return;
+  limit_handshakes_at_ns_ = now_ns + std::ssize(connections_) * kPausePerSlotNs;
   const int64_t most_ns = options_.handshake_us * 1000;
   for (const auto& c : connections_) {
     if (c == nullptr || !(IsConnecting(c->state) || c->is_refusing)) continue;

@@ -1,7 +1,6 @@
 // The connections of a tcp fabric, and how they end.
 #include <sys/epoll.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -27,12 +26,16 @@ Connection* TcpFabric::FindOpen(ConnectionId id) const {
 }
 
 Connection& TcpFabric::NewConnection(bool has_place) {
-  const auto free =
-      std::find(connections_.begin(), connections_.end(), nullptr);
-  WHALE_CHECK_MSG(free != connections_.end(), "as many as are counted");
-  *free = std::make_unique<Connection>(&buffers_);
-  Connection& c = **free;
-  c.slot = static_cast<uint32_t>(free - connections_.begin());
+  if (free_slots_.empty()) {
+    WHALE_CHECK(connections_.size() < options_.max_connections + kMostRequests);
+    free_slots_.push_back(static_cast<uint32_t>(connections_.size()));
+    connections_.emplace_back();
+  }
+  const uint32_t slot = free_slots_.back();
+  free_slots_.pop_back();
+  connections_[slot] = std::make_unique<Connection>(&buffers_);
+  Connection& c = *connections_[slot];
+  c.slot = slot;
   c.has_place = has_place;
   ++(has_place ? places_taken_ : requests_);
   c.since_ns = BootClock().NowNs();
@@ -141,6 +144,7 @@ void TcpFabric::Detach(Connection& c) {
 
 void TcpFabric::Remove(Connection& c) {
   --(c.has_place ? places_taken_ : requests_);
+  free_slots_.push_back(c.slot);
   connections_[c.slot].reset();
 }
 

@@ -14,12 +14,11 @@ namespace tcp {
 namespace {
 
 absl::Status CheckOptions(const TcpOptions& options) {
-  constexpr uint32_t kMostConnections = 32768;
   if (options.max_connections == 0 ||
-      options.max_connections > kMostConnections) {
+      options.max_connections > kMaxTcpConnections) {
     return absl::InvalidArgumentError(
         absl::StrCat("tcp: max_connections is ", options.max_connections,
-                     "; use 1 to ", kMostConnections));
+                     "; use 1 to ", kMaxTcpConnections));
   }
   if (options.send_queue_depth == 0 ||
       options.send_queue_depth > kMostRequestsAtOnce) {
@@ -55,7 +54,7 @@ TcpFabric::TcpFabric(const TcpOptions& options)
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       spare_(open("/dev/null", O_RDONLY | O_CLOEXEC)),
-      connections_(options.max_connections + kMostRequests) {}
+      callers_(options.max_connections / kConnectionsPerCaller) {}
 
 absl::StatusOr<std::unique_ptr<Fabric>> TcpFabric::Create(
     const TcpOptions& options) {

@@ -108,6 +108,8 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   // Requests that nobody has answered yet have places of their own, so that
   // many at once do not keep a server from one of max_connections.
   static constexpr uint32_t kMostRequests = 64;
+  // After a failover, all clients begin their TLS handshakes at once.
+  static constexpr uint32_t kConnectionsPerCaller = 16;
 
   explicit TcpFabric(const TcpOptions& options);
   absl::Status Init();
@@ -275,6 +277,9 @@ class TcpFabric final : public Fabric, public TrafficCounter {
 
   std::map<StreamId, AppendStream> streams_;
   uint64_t last_stream_ = 0;
+
+  std::vector<uint32_t> free_slots_;  // of connections_
+  int64_t limit_handshakes_at_ns_ = 0;
 };
 
 }  // namespace whale::fabric::tcp

@@ -32,6 +32,9 @@ struct TcpTls {
   std::function<std::shared_ptr<const TcpTls>()> renewed;
 };
 
+// A fabric takes memory only for the connections that it has.
+inline constexpr uint32_t kMaxTcpConnections = 32768;
+
 struct TcpOptions {
   // HOST:PORT to listen on, port 0 for any free one. Empty: only connects.
   std::string listen_address;

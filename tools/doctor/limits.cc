@@ -58,13 +58,14 @@ Finding CheckOpenFiles(const DoctorFlags& flags) {
   const std::string text = most == RLIM_INFINITY
                                ? "unlimited"
                                : absl::StrCat("at most ", most, " per process");
-  if (connections == daemon::ConnectionsFor(RLIM_INFINITY)) {
-    return {"open files", Verdict::kOk, text, ""};
+  if (connections >= daemon::kEnoughConnections) {
+    return {"open files", Verdict::kOk,
+            absl::StrCat(text, "; ", connections, " connections over tcp"), ""};
   }
   return {"open files", Verdict::kProblem,
-          absl::StrCat(text, "; a server on shared memory then takes ",
-                       connections, " connections instead of ",
-                       daemon::ConnectionsFor(RLIM_INFINITY)),
+          absl::StrCat(text, "; a server then takes ", connections,
+                       " connections instead of ", daemon::kEnoughConnections,
+                       " or more"),
           "in the unit: LimitNOFILE=65536; for logins: ulimit -Hn 65536 as "
           "root, or /etc/security/limits.conf"};
 }
