@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/core/health/cluster_verdict.h"
+#include "control/rpc/listener.h"
 #include "daemon/metric_families.h"
 
 namespace whale::daemon {
@@ -197,6 +198,11 @@ std::string CoordinatorMetrics::Text(
                       "members serve",
                       MetricType::Summary),
       done_, seconds_);
+  MetricFamilies::Add(
+      families.Family("coordinator_refused_connections_total",
+                      "Connections refused at the limit of open files",
+                      MetricType::Counter),
+      static_cast<double>(control::Listener::refusals()));
   MetricFamily& steps = families.Family(
       "coordinator_change_step_seconds",
       "Time of each step of configuration changes", MetricType::Summary);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <optional>
 #include <utility>
 
@@ -26,6 +27,17 @@ uint64_t ClusterTimeMs() {
   const int64_t unix_ms = absl::ToUnixMillis(absl::Now());
   return static_cast<uint64_t>(
       std::max<int64_t>(unix_ms - kClusterTimeBeginsMs, 0));
+}
+
+// Calls that wait for a stalled store outlive their deadlines, and clients
+// repeat them.
+constexpr size_t kMaxWaitsForStore = 16384;
+
+absl::Status TooManyWait() {
+  return absl::UnavailableError(
+      absl::StrCat(kMaxWaitsForStore,
+                   " calls of clients wait for the coordinator's store; "
+                   "`whale status` says why"));
 }
 
 absl::Status Stopping() {
@@ -148,6 +160,7 @@ int64_t CoordinatorLoop::NextTickNs(int64_t ticked_ns) const {
 void CoordinatorLoop::RunEvent(Event<>& event) {
   const int64_t end_ns = store_->LeadershipEndNs();
   const int64_t now_ns = clock_->NowNs();
+  core_.OnBacklog(backlog_.DelayNs(now_ns));
   if (end_ns <= now_ns) leads_ = false;
   core_.OnLeadership(end_ns);
   core_.OnDelay(std::exchange(listened_ns_, now_ns), now_ns);
@@ -320,6 +333,19 @@ void CoordinatorLoop::Gone(ServerId server, Incarnation incarnation) {
   });
 }
 
+void CoordinatorLoop::MeasureBacklog(const std::function<void()>& call) {
+  backlog_.OnProbeSent(clock_->NowNs());
+  call();
+  std::promise<void> reached;
+  const std::future<void> done = reached.get_future();
+  const bool taken =
+      Post([reached = std::move(reached)](int64_t, Effects*) mutable {
+        reached.set_value();
+      });
+  if (taken) done.wait();
+  backlog_.OnProbeDone(clock_->NowNs());
+}
+
 void CoordinatorLoop::GetMap(uint64_t known_version, uint64_t wait_us,
                              Callback<proto::ClusterMap> done) {
   const int64_t wait_ns = static_cast<int64_t>(
@@ -327,6 +353,9 @@ void CoordinatorLoop::GetMap(uint64_t known_version, uint64_t wait_us,
   auto shared = std::make_shared<Callback<proto::ClusterMap>>(std::move(done));
   const bool taken = Post([this, known_version, wait_ns, shared](int64_t now_ns,
                                                                  Effects*) {
+    if (core_.map().version() == 0 && map_waits_.size() >= kMaxWaitsForStore) {
+      return (*shared)(TooManyWait());
+    }
     map_waits_.push_back({known_version, now_ns + wait_ns, std::move(*shared)});
   });
   if (!taken) (*shared)(Stopping());
@@ -338,6 +367,9 @@ void CoordinatorLoop::GetTicket(proto::GetTicketRequest request,
   auto shared = std::make_shared<Callback<proto::TicketReply>>(std::move(done));
   const bool taken = Post([this, request = std::move(request), role, shared](
                               int64_t now_ns, Effects* effects) {
+    if (ticket_waits_.size() >= kMaxWaitsForStore) {
+      return (*shared)(TooManyWait());
+    }
     const uint64_t token = next_token_++;
     const absl::Status status =
         core_.GetTicket(token, request, role, now_ns, effects);

@@ -30,6 +30,7 @@
 #include "control/core/config_store.h"
 #include "control/core/coordinator_core.h"
 #include "control/core/gateways.h"
+#include "control/rpc/backlog.h"
 
 namespace whale::control {
 
@@ -74,6 +75,9 @@ class CoordinatorLoop {
   // `done` runs when the report has been worked on: the time to read the next.
   void Report(proto::ServerReport report, absl::AnyInvocable<void()> done);
   void Gone(ServerId server, Incarnation incarnation);
+  // Runs `call`, which takes the way of a report up to the loop, and waits for
+  // the loop. That time is not held against servers. One caller at a time.
+  void MeasureBacklog(const std::function<void()>& call);
 
   // Answers when the map's version differs from `known_version`, or after
   // `wait_us` (at most 10 s).
@@ -181,6 +185,7 @@ class CoordinatorLoop {
 
   std::atomic<bool> leads_ = true;
   std::atomic<uint64_t> term_ = 0;
+  Backlog backlog_;
 
   mutable std::mutex mutex_;
   std::string trouble_;  // guarded by mutex_

@@ -85,9 +85,10 @@ absl::StatusOr<std::unique_ptr<CoordinatorServer>> CoordinatorServer::Start(
   server->survey_ = std::make_unique<Survey>(server->store_.get(),
                                              &server->clock_, store.Self());
   auto roster = [survey = server->survey_.get()] { return survey->Roster(); };
-  WHALE_ASSIGN_OR_RETURN(server->rpc_,
-                         RpcServer::Listen(options.listen, options.security,
-                                           std::move(on_complaint), roster));
+  WHALE_ASSIGN_OR_RETURN(
+      server->rpc_,
+      RpcServer::Listen(options.listen, options.security,
+                        std::move(on_complaint), roster, options.on_warning));
   if (!options.security.tls.empty()) {
     WHALE_ASSIGN_OR_RETURN(server->tls_, TlsSource::Open(options.security.tls));
   }

@@ -20,7 +20,9 @@
 #include "control/core/recovery/restored_store.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
+#include "control/rpc/listener.h"
 #include "control/rpc/quiet_log.h"
+#include "control/rpc/self_probe.h"
 #include "control/rpc/server_limits.h"
 #include "proto/control.grpc.pb.h"
 
@@ -89,6 +91,7 @@ struct Front {
   template <typename Work>
   grpc::ServerUnaryReactor* Handle(grpc::CallbackServerContext* context,
                                    Role needed, Work work) const {
+    probe.NoteLoad();
     grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
     std::shared_ptr<CoordinatorLoop> loop;
     const grpc::Status status = Admit(context, needed, &loop);
@@ -124,6 +127,7 @@ struct Front {
   std::function<void()> on_complaint;
   RpcServer::Roster roster;
   Desk desk;
+  mutable SelfProbe probe;
 };
 
 using ProcessKey = std::pair<ServerId, Incarnation>;
@@ -565,8 +569,17 @@ class RpcServer::Impl {
     front_.roster = std::move(roster);
   }
 
-  absl::Status Listen(const std::string& address) {
+  absl::Status Listen(const std::string& address, Listener::Warn warn) {
     QuietLog();
+    auto listener = Listener::Open(address);
+    if (!listener.ok()) {
+      return absl::UnavailableError(absl::StrCat(
+          "the coordinator cannot listen on ", address,
+          ": the port is in use, or the address is not of this machine"));
+    }
+    listener_ = *std::move(listener);
+    port_ = listener_->port();
+    if (address.ends_with(":0")) front_.guard.SetPort(port_);
     grpc::ServerBuilder builder;
     SetServerLimits(&builder, kPingMs, kPingTimeoutMs);
     builder.AddChannelArgument(
@@ -574,19 +587,24 @@ class RpcServer::Impl {
         kMinPingIntervalMs);
     builder.SetMaxReceiveMessageSize(kMaxMessageBytes);
     builder.SetMaxSendMessageSize(kMaxMessageBytes);
-    builder.AddListeningPort(address, front_.guard.credentials(), &port_);
+    acceptor_ = builder.experimental().AddExternalConnectionAcceptor(
+        grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD,
+        front_.guard.credentials());
     builder.RegisterService(&control_);
     builder.RegisterService(&cluster_);
     builder.RegisterService(&admin_);
     builder.RegisterCallbackGenericService(&standard_);
     server_ = builder.BuildAndStart();
-    if (server_ != nullptr && port_ != 0) {
-      if (address.ends_with(":0")) front_.guard.SetPort(port_);
-      return absl::OkStatus();
+    if (server_ == nullptr) {
+      return absl::UnavailableError(
+          "gRPC cannot start a server; check the TLS files");
     }
-    return absl::UnavailableError(absl::StrCat(
-        "the coordinator cannot listen on ", address,
-        ": the port is in use, or the address is not of this machine"));
+    front_.probe.Start(server_.get(), [this](const auto& call) {
+      if (const auto loop = front_.desk.loop()) loop->MeasureBacklog(call);
+    });
+    listener_->Start([this](int from, int socket) { Take(from, socket); },
+                     std::move(warn));
+    return absl::OkStatus();
   }
 
   int port() const { return port_; }
@@ -606,6 +624,8 @@ class RpcServer::Impl {
 
   void Shutdown() {
     if (server_ == nullptr) return;
+    listener_.reset();
+    front_.probe.Stop();
     // Calls under way are cancelled at once.
     server_->Shutdown(std::chrono::system_clock::now());
     server_->Wait();
@@ -613,6 +633,16 @@ class RpcServer::Impl {
   }
 
  private:
+  using Acceptor = grpc::experimental::ExternalConnectionAcceptor;
+
+  void Take(int listener, int socket) {
+    front_.probe.NoteLoad();
+    Acceptor::NewConnectionParameters connection;
+    connection.listener_fd = listener;
+    connection.fd = socket;
+    acceptor_->HandleNewConnection(&connection);
+  }
+
   Front front_;
   const std::shared_ptr<Streams> streams_;
   ControlService control_;
@@ -621,15 +651,18 @@ class RpcServer::Impl {
   StandardServices standard_;
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
+  std::unique_ptr<Acceptor> acceptor_;
+  std::unique_ptr<Listener> listener_;
 };
 
 absl::StatusOr<std::unique_ptr<RpcServer>> RpcServer::Listen(
     const std::string& address, const ServerSecurity& security,
-    std::function<void()> on_complaint, Roster roster) {
+    std::function<void()> on_complaint, Roster roster,
+    std::function<void(const std::string&)> on_warning) {
   WHALE_ASSIGN_OR_RETURN(Guard guard, Guard::Create(security, address));
   auto impl = std::make_unique<Impl>(std::move(guard), std::move(on_complaint),
                                      std::move(roster));
-  WHALE_RETURN_IF_ERROR(impl->Listen(address));
+  WHALE_RETURN_IF_ERROR(impl->Listen(address, std::move(on_warning)));
   return std::unique_ptr<RpcServer>(new RpcServer(std::move(impl)));
 }
 

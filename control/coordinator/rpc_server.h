@@ -33,7 +33,8 @@ class RpcServer {
   // thread when a server says that its leader does not reply.
   static absl::StatusOr<std::unique_ptr<RpcServer>> Listen(
       const std::string& address, const ServerSecurity& security,
-      std::function<void()> on_complaint = nullptr, Roster roster = nullptr);
+      std::function<void()> on_complaint = nullptr, Roster roster = nullptr,
+      std::function<void(const std::string&)> on_warning = nullptr);
   ~RpcServer();
 
   // From now on calls go to `loop`; null: to nobody, and `leader` is who leads,

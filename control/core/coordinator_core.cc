@@ -94,9 +94,9 @@ void CoordinatorCore::Start(int64_t now_ns, Effects* effects) {
 }
 
 int64_t CoordinatorCore::SilenceNs() const {
-  return Leases::AllowanceNs(state_.exists()
-                                 ? state_.stored().policy().lease_us()
-                                 : options_.cluster.lease_us);
+  return backlog_ns_ + Leases::AllowanceNs(
+                           state_.exists() ? state_.stored().policy().lease_us()
+                                           : options_.cluster.lease_us);
 }
 
 ClusterView CoordinatorCore::View(int64_t now_ns) const {

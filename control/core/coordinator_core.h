@@ -75,6 +75,9 @@ class CoordinatorCore {
   // The store's leadership ends then, if it is not prolonged. INT64_MAX, the
   // default: it does not end.
   void OnLeadership(int64_t until_ns) { leases_.SetLeadershipEnd(until_ns); }
+  // Reports now wait so long behind the work for clients. Servers get that much
+  // more time before they count as silent or late.
+  void OnBacklog(int64_t delay_ns) { backlog_ns_ = delay_ns; }
   // An earlier leader may grant leases until then. Call it before Start.
   void OnPredecessor(int64_t until_ns) { leases_.SetPredecessorEnd(until_ns); }
 
@@ -208,6 +211,7 @@ class CoordinatorCore {
   bool is_recovering_ = false;  // the write under way is a rebuilt state
   std::vector<ShardMachine> shards_;
   bool term_stored_ = false;
+  int64_t backlog_ns_ = 0;
   Processes founders_;  // of the first configuration of a cluster being formed
 
   Suspicions suspicions_;
