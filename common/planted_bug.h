@@ -169,6 +169,7 @@ enum class PlantedBug : uint16_t {
   kSlowRejoinsAtOnce,    // the wait of a slow server does not grow
   // Links, clocks and free space:
   kComplainerExcluded,  // a server that reports a bad link is excluded for it
+  kFormerMemberCutOff,  // a server that still has a log is not a needed peer
   kStallUnnoticed,      // only the fabric judges a link
   kStalledBackupKept,   // a backup without progress stays a member
   kExpiredWithoutRoom,  // a key lives on if no time record fits
@@ -444,6 +445,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kFarZoneIsSlow, "far-zone-is-slow"},
     {PlantedBug::kSlowRejoinsAtOnce, "slow-rejoins-at-once"},
     {PlantedBug::kComplainerExcluded, "complainer-excluded"},
+    {PlantedBug::kFormerMemberCutOff, "former-member-cut-off"},
     {PlantedBug::kStallUnnoticed, "stall-unnoticed"},
     {PlantedBug::kStalledBackupKept, "stalled-backup-kept"},
     {PlantedBug::kExpiredWithoutRoom, "expired-without-room"},

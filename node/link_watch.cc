@@ -32,6 +32,12 @@ uint32_t LowMicroseconds(int64_t ns) {
 }  // namespace
 
 void LinkWatch::OnDirective(const proto::Directive& directive) {
+  for (const uint32_t id : directive.unneeded_peers()) {
+    if (const auto link = links_.extract(ServerId(id))) {
+      awaited_.erase(link.mapped().delivery.connection);
+      awaited_.erase(link.mapped().chain.connection);
+    }
+  }
   uint64_t lease_us = UINT64_MAX;
   for (const proto::ShardDirective& shard : directive.shards()) {
     // The child of a canceled split has none.

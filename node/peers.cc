@@ -64,7 +64,11 @@ std::vector<fabric::ConnectionId> Peers::Reconcile(
                 .target = {.ip = wanted.fabric_ip()}};
     Dial(peer);
   }
+  for (const uint32_t id : directive.unneeded_peers()) {
+    if (Peer* peer = Find(ServerId(id))) Drop(*peer, &closed);
+  }
   ForgetGone(directive);
+  runtime_->counters.peers = peers_.size();
   return closed;
 }
 

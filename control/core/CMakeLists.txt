@@ -2,7 +2,7 @@
 whale_library(whale_control_core
   SOURCES activation.cc balance.cc chain_order.cc change_reason.cc clocks.cc cluster_map.cc cluster_status.cc cluster_version.cc completeness.cc coordinator_core.cc
           coordinator_requests.cc copy_progress.cc cut.cc damage.cc dead_connections.cc directives.cc
-          formation.cc gateways.cc hand_over.cc holding.cc leases.cc links.cc membership.cc missing.cc next_configuration.cc placement.cc plans.cc
+          formation.cc gateways.cc hand_over.cc holding.cc leases.cc links.cc membership.cc missing.cc needed_peers.cc next_configuration.cc placement.cc plans.cc
           policy.cc recent_changes.cc refusals.cc registry.cc restored.cc shard_change.cc shard_directive.cc shard_machine.cc
           shard_status.cc short_logs.cc state_writer.cc stored_state.cc ticket_issuer.cc ticket_keys.cc
           term.cc zone_status.cc zones.cc
@@ -28,5 +28,5 @@ whale_test(control_core_tests
           lost_shard_test.cc recovery_test.cc term_test.cc volume_rules_test.cc
           health/cluster_verdict_test.cc health/host_loss_test.cc health/lone_source_test.cc plan/progress_test.cc recovery/loss_mark_test.cc
           failover/deposal_test.cc failover/election_test.cc failover/peer_leases_test.cc
-          capacity_test.cc membership_test.cc
+          capacity_test.cc membership_test.cc scale_test.cc
   DEPS whale_control_testing)

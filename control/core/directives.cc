@@ -7,6 +7,7 @@
 #include "control/core/clocks.h"
 #include "control/core/hand_over.h"
 #include "control/core/health/suspicions.h"
+#include "control/core/needed_peers.h"
 #include "control/core/plan/stand_ins.h"
 #include "control/core/shard_directive.h"
 #include "control/core/split_messages.h"
@@ -37,6 +38,20 @@ std::vector<proto::Peer> ConnectablePeers(const ClusterView& cluster,
   return peers;
 }
 
+void NamePeers(const std::vector<proto::Peer>& connectable,
+               const NeededPeers& needed, const ServerState& server,
+               proto::Directive* directive) {
+  for (const proto::Peer& peer : connectable) {
+    if (peer.server_id() != server.id() &&
+        needed.NeedEachOther(server.id(), peer.server_id())) {
+      *directive->add_peers() = peer;
+    }
+  }
+  for (const uint32_t peer : needed.UnneededBy(server)) {
+    directive->add_unneeded_peers(peer);
+  }
+}
+
 proto::HandOverStep HandOverStepFor(const ClusterView& cluster,
                                     const Shards& shards,
                                     const ServerState& server) {
@@ -57,7 +72,6 @@ proto::HandOverStep HandOverStepFor(const ClusterView& cluster,
 proto::Directive DirectiveOfAll(const ClusterView& cluster,
                                 const Shards& shards,
                                 const proto::TicketKeys& keys,
-                                const std::vector<proto::Peer>& peers,
                                 const ServerState& server) {
   proto::Directive directive;
   directive.set_version(cluster.stored.cluster_version());
@@ -70,9 +84,6 @@ proto::Directive DirectiveOfAll(const ClusterView& cluster,
     *directive.add_shards() = DirectiveFor(shard.View(cluster), server);
   }
   AddSplits(cluster.stored, &directive);
-  for (const proto::Peer& peer : peers) {
-    if (peer.server_id() != server.id()) *directive.add_peers() = peer;
-  }
   *directive.mutable_ticket_keys() = keys;
   directive.set_hand_over(HandOverStepFor(cluster, shards, server));
   const Suspect& suspect = cluster.suspicions.Of(server.id());
@@ -88,16 +99,18 @@ proto::Directive DirectiveOfAll(const ClusterView& cluster,
 std::string SummaryOfDirectives(const ClusterView& cluster,
                                 const Shards& shards,
                                 const proto::TicketKeys& keys,
-                                const std::vector<proto::Peer>& peers) {
+                                const std::vector<proto::Peer>& peers,
+                                const NeededPeers& needed) {
   if (cluster.registry.servers().size() <=
           size_t{2} * cluster.stored.replicas() ||
       AnyIsStopping(cluster)) {
     return "";
   }
   std::string summary =
-      DirectiveOfAll(cluster, shards, keys, peers, ServerState())
-          .SerializeAsString();
-  absl::StrAppend(&summary, cluster.suspicions.calls());
+      DirectiveOfAll(cluster, shards, keys, ServerState()).SerializeAsString();
+  for (const proto::Peer& peer : peers) peer.AppendToString(&summary);
+  needed.Summarize(&summary);
+  absl::StrAppend(&summary, " ", cluster.suspicions.calls());
   for (const ShardMachine& shard : shards) {
     const ShardView view = shard.View(cluster);
     const auto add = [&](uint32_t id) {
@@ -145,7 +158,9 @@ std::vector<SendDirective> Directives::Compose(
     const proto::TicketKeys& keys, uint32_t answer_to, Leases* leases) {
   std::vector<SendDirective> sends;
   const std::vector<proto::Peer> peers = ConnectablePeers(cluster, shards);
-  std::string summary = SummaryOfDirectives(cluster, shards, keys, peers);
+  const NeededPeers needed(cluster);
+  std::string summary =
+      SummaryOfDirectives(cluster, shards, keys, peers, needed);
   const bool has_news = summary.empty() || summary != summary_;
   summary_ = std::move(summary);
   for (const auto& [id, server] : cluster.registry.servers()) {
@@ -155,8 +170,8 @@ std::vector<SendDirective> Directives::Compose(
         sent.incarnation == server.incarnation()) {
       continue;
     }
-    proto::Directive directive =
-        DirectiveOfAll(cluster, shards, keys, peers, server);
+    proto::Directive directive = DirectiveOfAll(cluster, shards, keys, server);
+    NamePeers(peers, needed, server, &directive);
     std::string text = directive.SerializeAsString();
     const bool known =
         sent.incarnation == server.incarnation() && sent.directive == text;
