@@ -13,6 +13,7 @@
 #include <atomic>
 #include <cerrno>
 #include <climits>
+#include <deque>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -35,6 +36,11 @@ int OpenFileLimit() {
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
   return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, INT_MAX));
+}
+
+bool HasEvent(int descriptor, int16_t events) {
+  pollfd watched{descriptor, events, 0};
+  return poll(&watched, 1, 0) > 0;
 }
 
 // Either wildcard stands for both families, if the machine has them.
@@ -98,21 +104,36 @@ void Listener::Run() {
   }
 }
 
+// The newest caller goes first. In a crowd, the oldest are about to time out
+// and call again, so in their order nobody would ever get in.
 bool Listener::Accept(int listener) {
-  const int socket =
-      accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-  if (socket < 0) return errno == EAGAIN || errno == ECONNABORTED;
-  // The kernel hands out the lowest free number, so all below it are in use.
   const int limit = OpenFileLimit();
-  if (socket >= limit - std::min(kReservedFiles, limit / 4)) {
-    close(socket);
-    OnFull(limit);
-    return true;
+  std::deque<int> waiting;
+  bool may_continue = true;
+  while (!HasEvent(stop_.get(), POLLIN)) {
+    const int socket =
+        accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    may_continue = socket >= 0 || errno == EAGAIN || errno == ECONNABORTED;
+    // The kernel hands out the lowest free number, so all below it are in use.
+    if (socket >= limit - std::min(kReservedFiles, limit / 4)) {
+      close(socket);
+      OnFull(limit);
+    } else if (socket >= 0) {
+      waiting.push_back(socket);
+      continue;
+    }
+    for (; !waiting.empty() && HasEvent(waiting.front(), POLLRDHUP);
+         waiting.pop_front()) {
+      close(waiting.front());
+    }
+    if (waiting.empty()) break;
+    const int on = 1;
+    setsockopt(waiting.back(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    take_(listener, waiting.back());
+    waiting.pop_back();
   }
-  const int on = 1;
-  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-  take_(listener, socket);
-  return true;
+  for (const int socket : waiting) close(socket);
+  return may_continue;
 }
 
 void Listener::OnFull(int open_files) {

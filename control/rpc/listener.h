@@ -47,8 +47,8 @@ class Listener {
   void OnFull(int open_files);
   void CloseIfIdle(int descriptor) const;
 
-  std::vector<FileDescriptor> sockets_;
-  FileDescriptor stop_;  // eventfd
+  std::vector<whale::FileDescriptor> sockets_;
+  whale::FileDescriptor stop_;  // eventfd
   uint16_t port_ = 0;
   Take take_;
   Warn warn_;
