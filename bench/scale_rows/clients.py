@@ -1,6 +1,6 @@
 """4,000 SDK clients over TCP, and 1,000 with TLS; the primary is killed
 
-All clients connect at once, and all write at once after the kill. The cluster has
+64 clients connect at a time, and all write at once after the kill. The cluster has
 the default lease. This file is also the program of the clients' processes.
 """
 import json
@@ -10,6 +10,7 @@ import resource
 import secrets
 import subprocess
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -20,6 +21,7 @@ from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,  #
                              import_sdk, run)
 
 PROCESSES = 8
+CONNECTING_PER_PROCESS = 8
 
 
 def run_clients(whale: str, count: int, options: dict[str, str]) -> None:
@@ -29,6 +31,7 @@ def run_clients(whale: str, count: int, options: dict[str, str]) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
     sdk = import_sdk(whale)
     clients: dict[int, Any] = {}
+    connecting = threading.Semaphore(CONNECTING_PER_PROCESS)
 
     def serve(number: int, value: bytes) -> int:
         key = f"{os.getpid()}/{number}"
@@ -37,7 +40,8 @@ def run_clients(whale: str, count: int, options: dict[str, str]) -> None:
         while True:
             try:
                 if number not in clients:
-                    clients[number] = sdk.connect(**options)
+                    with connecting:
+                        clients[number] = sdk.connect(**options)
                 clients[number].put(key, value)
                 assert clients[number].get(key) == value
                 return failures
@@ -120,8 +124,11 @@ def fail_over(cluster: CrowdedCluster, serve: Callable[[bytes], int]) -> dict[st
 
 def measure_crowd(whale: str, directory: Path, port: int, count: int,
                   tls: bool) -> dict[str, float]:
-    with CrowdedCluster(whale, directory, port) as cluster:
+    cluster = CrowdedCluster(whale, directory, port)
+    with cluster:
         cluster.use_tcp()
+        if not tls:  # as between hosts, where nobody asks the kernel who is calling
+            cluster.coordinator_flags.append("--allow-plaintext")
         options = {"cluster": cluster.address, **(cluster.use_tls() if tls else {})}
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)

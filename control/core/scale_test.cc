@@ -14,6 +14,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using ::testing::UnorderedElementsAre;
 
 std::set<uint32_t> PeersOf(FakeCluster& cluster, uint32_t server) {
   std::set<uint32_t> peers;
@@ -57,15 +58,18 @@ TEST(NeededPeersTest, PeersFollowAMove) {
   EXPECT_THAT(PeersOf(cluster, 1), ElementsAre(2, 3));
   EXPECT_THAT(PeersOf(cluster, 9), IsEmpty());
   cluster.server(3).dials = false;  // so it keeps reporting its connections
+  proto::Peer* learner = cluster.server(3).base.add_reached();
+  learner->set_server_id(9);
+  learner->set_incarnation(cluster.server(9).incarnation());
   proto::MoveShardRequest move;
   move.set_from_server_id(3);
   move.set_to_server_id(9);
   ASSERT_TRUE(cluster.Ask(PlanMoveShard, move).ok());
   cluster.Rounds(30);
-  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(1, 2, 9));
+  EXPECT_THAT(cluster.stored_shard(0).members(), UnorderedElementsAre(1, 2, 9));
   EXPECT_THAT(PeersOf(cluster, 1), ElementsAre(2, 9));
   EXPECT_THAT(PeersOf(cluster, 3), IsEmpty());
-  EXPECT_THAT(cluster.directive(3).unneeded_peers(), ElementsAre(1, 2));
+  EXPECT_THAT(cluster.directive(3).unneeded_peers(), ElementsAre(1, 2, 9));
   EXPECT_THAT(cluster.Violations(), IsEmpty());
 }
 

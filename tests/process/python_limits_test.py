@@ -78,7 +78,7 @@ class LimitsTest(unittest.TestCase):
         self.start_with_open_files(1024)
         resource.prlimit(self.cluster.processes[COORDINATOR].pid, resource.RLIMIT_NOFILE, (64, 64))
         clients = [self.connect() for _ in range(48)]
-        self.assertGreater(sum(self.metric(COORDINATOR, "coordinator_refused_connections_total")), 0)
+        self.assertTrue(any(self.metric(COORDINATOR, "coordinator_refused_connections_total")))
         wait_for("the warning", lambda: "limit of 64 open files" in self.cluster.log(COORDINATOR))
         # The store still gets descriptors, and the first client a new map.
         self.cluster.tool("admin", "set-policy", "--by-value-max-bytes", 512, "--wait")
@@ -100,7 +100,8 @@ class LimitsTest(unittest.TestCase):
             return all(self.metric(host, "peers") == [2, 2] for host in SERVERS)
         wait_for("two peers each", have_two_peers)
         # Shard 0 is at the first workers, and its child at the second.
-        cluster.tool("admin", "split", "--shards", 4, "--wait", "--interval", "100ms")
+        cluster.tool("admin", "split", "--shards", 4, "--end-old-clients", "--wait",
+                     "--interval", "100ms")
         self.assertEqual([client.get(f"key{i}") for i in range(100)], [b"value"] * 100)
         wait_for("two peers each again", have_two_peers)
         wait_for("no link fault", lambda: "cannot reach" not in str(cluster.status()["warnings"]))
