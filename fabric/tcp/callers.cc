@@ -15,9 +15,10 @@
 namespace whale::fabric::tcp {
 namespace {
 
-// Bounds one turn's work for callers, whose TLS handshakes take about a
-// millisecond each. The rest stays with the listener.
+// Bound one turn's work for callers. The rest stays with the listener. TLS
+// handshakes take milliseconds, and long turns make peers call a server slow.
 constexpr int kCallersAtOnce = 16;
+constexpr int kTlsCallersAtOnce = 1;
 
 FileDescriptor AcceptFrom(int listener, SocketAddress* from) {
   from->length_bytes = sizeof(from->storage);
@@ -30,7 +31,8 @@ FileDescriptor AcceptFrom(int listener, SocketAddress* from) {
 
 void TcpFabric::AcceptCallers() {
   callers_wait_ = true;  // until the listener has no more
-  for (int i = 0; i < kCallersAtOnce; ++i) {
+  const int count = tls_ == nullptr ? kCallersAtOnce : kTlsCallersAtOnce;
+  for (int i = 0; i < count; ++i) {
     // Tick goes on when a request is answered or a descriptor is free.
     if (requests_ == kMostRequests || !spare_.valid()) return;
     SocketAddress from;

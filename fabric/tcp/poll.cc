@@ -24,6 +24,7 @@ constexpr size_t kMostTakenAtOnce = 256 * 1024;
 // Callers in one turn: each may cost a TLS handshake. Epoll reports the others
 // again.
 constexpr int kCallersReadAtOnce = 16;
+constexpr int kTlsCallersReadAtOnce = 2;
 
 }  // namespace
 
@@ -137,7 +138,8 @@ void TcpFabric::LookAtSockets(int64_t timeout_ns) {
     } else if (tag == kResolverTag) {
       OnResolved();
     } else if (tag <= kSlotMask) {
-      if (callers++ < kCallersReadAtOnce) ReadCaller(tag);
+      const int max = tls_ ? kTlsCallersReadAtOnce : kCallersReadAtOnce;
+      if (callers++ < max) ReadCaller(tag);
     } else if (Connection* c = Find(ConnectionId{tag}); c != nullptr) {
       OnSocket(*c, events[i].events);
     }
