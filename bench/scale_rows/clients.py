@@ -27,6 +27,7 @@ CONNECTING_PER_PROCESS = 8
 def run_clients(whale: str, count: int, options: dict[str, str]) -> None:
     """For each line of input, every client writes and reads a key. Then this
     prints how many calls have failed on the way."""
+    os.nice(19)  # they stand for other machines, and must leave the CPU to the servers
     max_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
     sdk = import_sdk(whale)
