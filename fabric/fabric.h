@@ -212,7 +212,7 @@ struct Event {
   const std::byte* data = nullptr;
   uint32_t length_bytes = 0;
   // kConnectFailed, kDisconnected: names peer, verb and error. Valid until the
-  // next Poll.
+  // next Poll. kConnectRequest: the caller's address or process, or null.
   const char* detail = nullptr;
 };
 

@@ -73,6 +73,10 @@ size_t ShmFabric::TakeQueued(std::span<Event> events) {
     }
     const bool last = event.kind == EventKind::kDisconnected ||
                       event.kind == EventKind::kConnectFailed;
+    if (event.kind == EventKind::kConnectRequest && c != nullptr) {
+      payloads_.push_back(std::make_unique<std::string>(c->name));
+      event.detail = payloads_.back()->c_str();
+    }
     if (queued.payload != nullptr) {
       outstanding_ = true;
       payloads_.push_back(

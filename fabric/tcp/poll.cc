@@ -71,6 +71,10 @@ size_t TcpFabric::TakeQueued(std::span<Event> events) {
     event = queued.event;
     const bool is_last = event.kind == EventKind::kDisconnected ||
                          event.kind == EventKind::kConnectFailed;
+    if (event.kind == EventKind::kConnectRequest && c != nullptr) {
+      payloads_.push_back(std::make_unique<std::string>(c->name));
+      event.detail = payloads_.back()->c_str();
+    }
     if (queued.payload != nullptr) {
       payloads_.push_back(std::move(queued.payload));
       const std::string& text = *payloads_.back();

@@ -61,6 +61,10 @@ void VerbsFabricImpl::TakeQueued(Output* out) {
   if (queued.buffer != kNoBuffer) {
     handed_out_.push_back({event.connection, queued.buffer});
   }
+  if (event.kind == EventKind::kConnectRequest && c != nullptr) {
+    payloads_.push_back(std::make_unique<std::string>(c->name));
+    event.detail = payloads_.back()->c_str();
+  }
   if (queued.payload != nullptr) {
     payloads_.push_back(std::move(queued.payload));
     const std::string& text = *payloads_.back();

@@ -106,6 +106,7 @@ void SampleLinks::Connect(const proto::ServerEntry& server,
   hello.to_server = server.server_id();
   hello.to_incarnation = server.incarnation();
   hello.nonce = ++nonce_;
+  hello.features = wire::kIsOperator;
   tickets::Prove(pass, &hello);
   link->secret = pass.secret;
   link->target.ip = server.fabric_ip();
