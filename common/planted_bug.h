@@ -50,6 +50,7 @@ enum class PlantedBug : uint16_t {
   // Ours, one per rule.
   kCommitAnyBackup,       // committed when one backup has it
   kOwnNotDurable,         // the primary does not persist its own log
+  kDoubtCalledRefusal,    // a write in doubt is reported as not applied
   kRetryRunsAgain,        // a retry is ordered as a new request
   kForgottenRunsAgain,    // a request is ordered although it was forgotten
   kNotesUnbounded,        // no session ends although notes are too long
@@ -159,6 +160,7 @@ enum class PlantedBug : uint16_t {
   kPlanDropsReplica,   // a replica that is to move is not used once it has left
   kPlanTakenForFact,   // a plan counts as done when nothing moves
   // Suspicion:
+  kLinkDeathsForgotten,  // a redial clears the faults of a link
   kLoneAccuserBelieved,  // the evidence of one member excludes another
   kStallIsSilence,       // a stalled coordinator blames its servers
   kRollCallSkipped,      // a host that replies to the coordinator is lost
@@ -333,6 +335,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kMissingAnswersOlder, "missing-answers-older"},
     {PlantedBug::kCommitAnyBackup, "commit-any-backup"},
     {PlantedBug::kOwnNotDurable, "own-not-durable"},
+    {PlantedBug::kDoubtCalledRefusal, "doubt-called-refusal"},
     {PlantedBug::kRetryRunsAgain, "retry-runs-again"},
     {PlantedBug::kForgottenRunsAgain, "forgotten-runs-again"},
     {PlantedBug::kNotesUnbounded, "notes-unbounded"},
@@ -436,6 +439,7 @@ inline constexpr PlantedBugName kPlantedBugNames[] = {
     {PlantedBug::kOldCopyWins, "old-copy-wins"},
     {PlantedBug::kPlanDropsReplica, "plan-drops-replica"},
     {PlantedBug::kPlanTakenForFact, "plan-taken-for-fact"},
+    {PlantedBug::kLinkDeathsForgotten, "link-deaths-forgotten"},
     {PlantedBug::kLoneAccuserBelieved, "lone-accuser-believed"},
     {PlantedBug::kStallIsSilence, "stall-is-silence"},
     {PlantedBug::kRollCallSkipped, "roll-call-skipped"},
