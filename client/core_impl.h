@@ -307,6 +307,7 @@ class Core::Impl {
   // tickets.cc
   bool has_ticket() const { return pass_.ticket.holder != 0; }
   void BecomeAnother();
+  void StopAwaitingTicket();
   wire::Hello MakeHello(const Link& link);
   void ShowTickets();
   void ShowTicket(Link* link);
@@ -390,7 +391,8 @@ class Core::Impl {
   int64_t ticket_ask_at_ns_ = 0;
   int64_t renew_at_ns_ = INT64_MAX;
   int64_t renew_after_ns_ = 0;
-  uint64_t nonce_ = 0;  // of the last hello
+  int64_t await_ticket_until_ns_ = INT64_MAX;  // max: writes do not wait
+  uint64_t nonce_ = 0;                         // of the last hello
   int64_t session_lease_ns_ = 0;
   int64_t keep_alive_at_ns_ = INT64_MAX;
 

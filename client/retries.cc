@@ -17,6 +17,8 @@ constexpr int64_t kCheckNs = 100'000'000;
 constexpr int kMaxCatchUpPolls = 16;
 // A question to the coordinator is put again after this.
 constexpr int64_t kAskAgainNs = 1'000'000'000;
+// Writes wait so long for an overdue ticket. Then they try the old one.
+constexpr int64_t kAwaitTicketNs = 300'000'000;
 
 // A server that holds back a read of its log, as it was asked to, is not
 // silent.
@@ -56,6 +58,11 @@ void Core::Impl::CatchUp() {
   // With a short --key-life, the ticket ends before the sessions do.
   const bool has_missed_renewal =
       !ticket_wanted_ && now_ns_ - renew_at_ns_ > renew_after_ns_;
+  if (has_missed_renewal) {
+    await_ticket_until_ns_ = now_ns_ + kAwaitTicketNs;
+  } else if (now_ns_ >= await_ticket_until_ns_) {
+    StopAwaitingTicket();
+  }
   if (has_missed_renewal || now_ns_ - keep_alive_at_ns_ > KeepAlivePauseNs()) {
     DoubtSessions();
   }

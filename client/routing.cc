@@ -154,6 +154,7 @@ void Core::Impl::OnMapError(const absl::Status& status) {
   map_ask_at_ns_ = now_ns_ + kMapPauseNs;
   ticket_ask_at_ns_ = now_ns_ + kMapPauseNs;
   coordinator_error_ = status;
+  if (await_ticket_until_ns_ != INT64_MAX) StopAwaitingTicket();
   if (!IsFinal(status)) return;
   const absl::Status why(
       status.code(),

@@ -43,7 +43,7 @@ void Core::Impl::PumpTurn(Shard* shard) {
 
 void Core::Impl::OpenSession(Shard* shard) {
   if (shard->session_state == Shard::Session::kOpening) return;
-  if (!has_ticket()) return;
+  if (!has_ticket() || await_ticket_until_ns_ != INT64_MAX) return;
   const bool is_new = shard->session_state == Shard::Session::kNone;
   if (is_new) {
     // Unique: numbers come again only after 2^24 sessions.

@@ -42,6 +42,14 @@ void Core::Impl::OnTicket(const proto::TicketReply& reply) {
   }
   ticket_wanted_ = false;
   ticket_ask_at_ns_ = now_ns_ + kTicketPauseNs;
+  StopAwaitingTicket();
+}
+
+// An overdue renewal may bring another number, while a server still takes the
+// old ticket for a moment. Writes sent in between could not be retried, so they
+// have waited.
+void Core::Impl::StopAwaitingTicket() {
+  await_ticket_until_ns_ = INT64_MAX;
   for (const auto& shard : shards_) PumpTurn(shard.get());
 }
 

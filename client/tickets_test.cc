@@ -122,6 +122,27 @@ TEST_F(TicketsTest, OldTicketServesWhileTheCoordinatorIsAway) {
   }
 }
 
+TEST_F(TicketsTest, WriteWaitsForAnOverdueRenewal) {
+  Ready();
+  clock_.Advance(3 * kRenewAfterNs);
+  auto put = Put("key", "value");
+  EXPECT_TRUE(Take().empty());
+  GiveTicket(kClient + 1);
+  const SentRequest sent = TakeRetry();
+  EXPECT_EQ(wire::ClientOf(sent.header.session), kClient + 1);
+  Reply(sent, Result::kOk, 16);
+  ASSERT_TRUE(put->has_value());
+  EXPECT_TRUE((*put)->status.ok());
+}
+
+TEST_F(TicketsTest, SilentCoordinatorDelaysAWriteOnlyBriefly) {
+  Ready();
+  clock_.Advance(3 * kRenewAfterNs);
+  auto put = Put("key", "value");
+  Advance(400 * kMs);
+  EXPECT_EQ(TakeOne().header.session, kSession);
+}
+
 TEST_F(TicketsTest, RefusedConnectionAsksForAnotherTicket) {
   Ready();
   fabric_.server(1).accepts = false;
