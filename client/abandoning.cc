@@ -58,13 +58,7 @@ void Core::Impl::EndCanceled() {
   canceled_.clear();
   for (PendingOperation* operation : ended) {
     if (operation->stage == Stage::kFinished) continue;
-    const bool was_sent = operation->in_doubt || operation->attempt != nullptr;
-    Finish(operation,
-           absl::CancelledError(
-               operation->is_write && was_sent
-                   ? "outcome unknown: the write was canceled after it was "
-                     "sent; read the key to learn it"
-                   : "the call was canceled, and nothing happened"));
+    Finish(operation, CanceledStatus(*operation));
   }
 }
 

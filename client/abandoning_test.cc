@@ -6,6 +6,7 @@
 
 #include "client/batch_request.h"
 #include "client/testing/core_fixture.h"
+#include "whale/write_outcome.h"
 
 namespace whale::client::abandoning_test {
 namespace {
@@ -50,11 +51,26 @@ TEST_F(AbandoningTest, CanceledCallIsNeitherSentNorRetried) {
   Start("sent");  // under the same name
   Run();
   EXPECT_EQ(TakeOne().key, "sent");
+  EXPECT_EQ(WriteOutcomeOf(status_), WriteOutcome::kNotApplied);
   core_->Cancel(this);
   core_->OnMap(MakeMap(2, 2, {2, 3}));
   Run();
   EXPECT_TRUE(Take().empty());
   EXPECT_TRUE(absl::IsCancelled(status_)) << status_;
+  EXPECT_EQ(WriteOutcomeOf(status_), WriteOutcome::kUnknown);
+}
+
+TEST_F(AbandoningTest, LostValueLeavesOnlyARetriedWriteInDoubt) {
+  Start("first");
+  Run();
+  Reply(TakeOne(), wire::Result::kDataLoss);
+  EXPECT_EQ(WriteOutcomeOf(status_), WriteOutcome::kNotApplied);
+  Start("retried");
+  Run();
+  Reply(TakeOne(), wire::Result::kEpochEnded);
+  Reply(TakeRetry(), wire::Result::kDataLoss);
+  EXPECT_TRUE(absl::IsDataLoss(status_)) << status_;
+  EXPECT_EQ(WriteOutcomeOf(status_), WriteOutcome::kUnknown);
 }
 
 TEST_F(AbandoningTest, NextWritesOfTheKeyWaitForTheReply) {

@@ -116,6 +116,13 @@ inline bool HasLifetime(const Operation& operation) {
   return request;
 }
 
+// Errors of operations that need no state of the client, in messages.cc.
+absl::Status CheckList(const Operation& operation);
+absl::Status NoEffectStatus(const PendingOperation& operation,
+                            const wire::Reply& reply);
+absl::Status DataLossStatus(const PendingOperation& operation);
+absl::Status CanceledStatus(const PendingOperation& operation);
+
 class Core::Impl {
  public:
   Impl(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
@@ -349,9 +356,6 @@ class Core::Impl {
            !HasConditions(operation) && !HasLifetime(operation);
   }
   absl::Status CheckLimits(const Operation& operation) const;
-  absl::Status CheckList(const Operation& operation) const;
-  static absl::Status NoEffectStatus(const PendingOperation& operation,
-                                     const wire::Reply& reply);
   absl::Status ExpiredStatus(const PendingOperation& operation) const;
   std::string Describe(const PendingOperation& operation) const;
   std::string DescribeTurn(const Shard& shard) const;

@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
 #include "client/key_list.h"
+#include "client/outcome_payload.h"
+#include "common/planted_bug.h"
 #include "common/units.h"
 
 namespace whale::client {
@@ -123,6 +125,12 @@ absl::Status CheckConditions(const Operation& operation) {
   return absl::OkStatus();
 }
 
+bool MayHaveWritten(const PendingOperation& operation) {
+  return operation.is_write &&
+         (operation.attempt != nullptr ||
+          (operation.in_doubt && !Planted(PlantedBug::kDoubtCalledRefusal)));
+}
+
 std::string CoordinatorText(const absl::Status& error) {
   return error.ok() ? "it has not answered" : std::string(error.message());
 }
@@ -157,7 +165,7 @@ absl::Status CheckLifetime(const Operation& operation) {
   return absl::OkStatus();
 }
 
-absl::Status Core::Impl::CheckList(const Operation& operation) const {
+absl::Status CheckList(const Operation& operation) {
   if (operation.key.size() > kMaxKeyBytes) {
     return absl::InvalidArgumentError(
         absl::StrCat("the prefix has ", operation.key.size(),
@@ -207,8 +215,8 @@ absl::Status Core::Impl::CheckLimits(const Operation& operation) const {
 }
 
 // Why a write had no effect. The answer is one of those that depend on the key.
-absl::Status Core::Impl::NoEffectStatus(const PendingOperation& operation,
-                                        const wire::Reply& reply) {
+absl::Status NoEffectStatus(const PendingOperation& operation,
+                            const wire::Reply& reply) {
   switch (reply.result) {
     case Result::kNotANumber:
       return absl::FailedPreconditionError(
@@ -248,6 +256,35 @@ absl::Status Core::Impl::NoEffectStatus(const PendingOperation& operation,
   }
   return absl::FailedPreconditionError(absl::StrCat(
       "the key's version is ", reply.version, ", not ", operation.argument));
+}
+
+absl::Status DataLossStatus(const PendingOperation& operation) {
+  if (operation.failure.reason == Reason::kAnswerLost) {
+    return WithOutcome(
+        WriteOutcome::kApplied,
+        absl::DataLossError(
+            "the write took effect, but its answer was lost with a "
+            "server; get the key to see what it has"));
+  }
+  // The lost value may be the one that an earlier attempt wrote.
+  return WithOutcome(MayHaveWritten(operation) ? WriteOutcome::kUnknown
+                                               : WriteOutcome::kNotApplied,
+                     absl::DataLossError(absl::StrCat(
+                         "server ", operation.failure.server,
+                         ": the value of this key was lost with a server, "
+                         "and the operator has given it up; put the key "
+                         "again, or delete it")));
+}
+
+absl::Status CanceledStatus(const PendingOperation& operation) {
+  if (MayHaveWritten(operation)) {
+    return absl::CancelledError(
+        "outcome unknown: the write was canceled after it was "
+        "sent; read the key to learn it");
+  }
+  return WithOutcome(
+      WriteOutcome::kNotApplied,
+      absl::CancelledError("the call was canceled, and nothing happened"));
 }
 
 // Why writes without a number have none yet.
@@ -316,8 +353,7 @@ absl::Status Core::Impl::ExpiredStatus(
   const std::string time =
       absl::StrCat("within ", operation.timeout_ns / 1'000'000, " ms");
   const std::string why = Describe(operation);
-  if (operation.is_write &&
-      (operation.in_doubt || operation.attempt != nullptr)) {
+  if (MayHaveWritten(operation)) {
     return absl::DeadlineExceededError(absl::StrCat(
         "outcome unknown: the write was sent, but no final answer came ", time,
         "; read the key to learn it (", why, ")"));

@@ -247,18 +247,7 @@ void Core::Impl::OnOutcome(PendingOperation* operation,
       Finish(operation, NoEffectStatus(*operation, reply));
       break;
     default:
-      if (operation->failure.reason == wire::Reason::kAnswerLost) {
-        Finish(operation,
-               absl::DataLossError(
-                   "the write took effect, but its answer was lost with a "
-                   "server; get the key to see what it has"));
-        return;
-      }
-      Finish(operation, absl::DataLossError(absl::StrCat(
-                            "server ", operation->failure.server,
-                            ": the value of this key was lost with a server, "
-                            "and the operator has given it up; put the key "
-                            "again, or delete it")));
+      Finish(operation, DataLossStatus(*operation));
   }
 }
 

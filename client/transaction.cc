@@ -6,24 +6,6 @@
 #include "whale/shared_client.h"
 
 namespace whale {
-namespace {
-
-bool HasWrittenNothing(const absl::Status& status) {
-  switch (status.code()) {
-    case absl::StatusCode::kFailedPrecondition:
-    case absl::StatusCode::kInvalidArgument:
-    case absl::StatusCode::kPermissionDenied:
-    case absl::StatusCode::kResourceExhausted:
-    case absl::StatusCode::kUnauthenticated:
-    case absl::StatusCode::kUnavailable:
-    case absl::StatusCode::kUnimplemented:
-      return true;
-    default:
-      return false;
-  }
-}
-
-}  // namespace
 
 std::optional<absl::StatusOr<ReadResult>> Transaction::Known(
     std::string_view key) const {
@@ -133,7 +115,7 @@ absl::StatusOr<std::shared_ptr<Transaction::Attempt>> Transaction::BeginAttempt(
 
 void Transaction::EndAttempt(const absl::Status& status, Attempt* attempt) {
   attempt->status = status;
-  attempt->may_repeat = HasWrittenNothing(status);
+  attempt->may_repeat = WriteOutcomeOf(status) == WriteOutcome::kNotApplied;
   if (!attempt->may_repeat) attempt->batch = {};
 }
 

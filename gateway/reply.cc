@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "whale/write_outcome.h"
 
 namespace whale::gateway {
 namespace {
@@ -16,9 +17,11 @@ constexpr std::string_view kLineEnd = "\r\n";
 constexpr size_t kMaxErrorBytes = 1024;
 
 std::string_view ErrorCode(const absl::Status& status, bool is_write) {
+  if (is_write && WriteOutcomeOf(status) != WriteOutcome::kNotApplied) {
+    return "UNCERTAIN";
+  }
   switch (status.code()) {
     case absl::StatusCode::kDeadlineExceeded:
-      return is_write ? "UNCERTAIN" : "TRYAGAIN";
     case absl::StatusCode::kUnavailable:
       return "TRYAGAIN";
     case absl::StatusCode::kResourceExhausted:
@@ -26,11 +29,6 @@ std::string_view ErrorCode(const absl::Status& status, bool is_write) {
     case absl::StatusCode::kPermissionDenied:
     case absl::StatusCode::kUnauthenticated:
       return "NOPERM";
-    case absl::StatusCode::kDataLoss:
-      // Only the message tells a lost reply from a lost value.
-      return absl::StartsWith(status.message(), "the write took effect")
-                 ? "UNCERTAIN"
-                 : "ERR";
     default:
       return "ERR";
   }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/outcome_payload.h"
 #include "common/units.h"
 #include "gateway/testing/session_fixture.h"
 
@@ -344,6 +345,15 @@ TEST_F(UpdatesTest, UnknownOutcomeIsSaidAndNotTriedAgain) {
   EXPECT_EQ(Say("incr n"), ":12\r\n");
   store_.next_write_answer = absl::DeadlineExceededError("outcome unknown");
   EXPECT_EQ(Say("set n 1"), "-UNCERTAIN outcome unknown\r\n");
+}
+
+TEST_F(UpdatesTest, LostReplyDiffersFromALostValueByItsOutcome) {
+  const absl::Status lost = absl::DataLossError("lost");
+  store_.next_write_answer = client::WithOutcome(WriteOutcome::kApplied, lost);
+  EXPECT_EQ(Say("incr n"), "-UNCERTAIN lost\r\n");
+  store_.next_write_answer =
+      client::WithOutcome(WriteOutcome::kNotApplied, lost);
+  EXPECT_EQ(Say("incr n"), "-ERR lost\r\n");
 }
 
 TEST_F(UpdatesTest, AnswerWithoutAWriteIsReadAfterTheCommandCame) {

@@ -9,6 +9,7 @@
 #include "common/integer_text.h"
 #include "common/placement.h"
 #include "logstore/record.h"
+#include "whale/write_outcome.h"
 
 namespace whale::sim {
 namespace {
@@ -140,7 +141,9 @@ void Bank::Transfer(size_t teller) {
     Write(read->keys[2], read->numbers[2] + amount, &read->batch);
     Send(client, read->batch, [this, teller, again](const absl::Status& sent) {
       if (sent.ok()) ++transfers_.tellers[teller].acknowledged;
-      if (absl::IsDeadlineExceeded(sent)) ++transfers_.tellers[teller].unknown;
+      if (WriteOutcomeOf(sent) == WriteOutcome::kUnknown) {
+        ++transfers_.tellers[teller].unknown;
+      }
       Later(again);
     });
   });

@@ -6,6 +6,7 @@
 #include "absl/strings/str_format.h"
 #include "common/integer_text.h"
 #include "common/units.h"
+#include "whale/write_outcome.h"
 
 namespace whale::sim {
 namespace {
@@ -106,13 +107,11 @@ void Updater::Finish(size_t key, size_t number,
         update.number /= checkers::kPieceBytes;
       }
       break;
-    case absl::StatusCode::kDataLoss:
-      update.lost_answer = true;
-      break;
-    case absl::StatusCode::kDeadlineExceeded:
-      break;  // unknown
     default:
-      update.answer = Answer::kRefused;
+      const WriteOutcome outcome = WriteOutcomeOf(result.status);
+      update.lost_answer = outcome == WriteOutcome::kApplied;
+      if (outcome == WriteOutcome::kNotApplied)
+        update.answer = Answer::kRefused;
   }
   cluster_->world().Note(key << 32 | number, result.version);
   if (cluster_->world().tracing()) {

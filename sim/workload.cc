@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
+#include "whale/write_outcome.h"
 
 namespace whale::sim {
 
@@ -225,17 +226,15 @@ void Workload::Finish(size_t number, const OperationResult& result) {
       record.answer = conditional ? Answer::kCompareFailed : Answer::kRefused;
       record.version = conditional ? result.version : 0;
       break;
-    case absl::StatusCode::kUnavailable:
-    case absl::StatusCode::kResourceExhausted:
-    case absl::StatusCode::kInvalidArgument:
-    case absl::StatusCode::kAborted:
-      record.answer = Answer::kRefused;
-      break;
-    case absl::StatusCode::kDataLoss:
-      record.answer = is_get ? Answer::kLost : Answer::kUnknown;
-      break;
     default:
-      record.answer = is_get ? Answer::kRefused : Answer::kUnknown;
+      if (is_get) {
+        record.answer =
+            absl::IsDataLoss(result.status) ? Answer::kLost : Answer::kRefused;
+      } else if (WriteOutcomeOf(result.status) == WriteOutcome::kNotApplied) {
+        record.answer = Answer::kRefused;
+      } else {
+        record.answer = Answer::kUnknown;
+      }
   }
   if (record.answer != Answer::kUnknown) record.answered = Stamp();
   if (record.answer == Answer::kOk || record.answer == Answer::kNotFound ||

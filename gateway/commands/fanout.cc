@@ -44,7 +44,9 @@ void Fanout::NoteWrite(const absl::Status& status) {
 
 void Fanout::Fail(const absl::Status& status) {
   // An unknown outcome outweighs all refusals.
-  if (error_.ok() || absl::IsDeadlineExceeded(status)) error_ = status;
+  if (error_.ok() || WriteOutcomeOf(status) != WriteOutcome::kNotApplied) {
+    error_ = status;
+  }
   Stop();
 }
 

@@ -82,7 +82,7 @@ void Step::Conclude() {
 void StepInParts::Conclude() {
   if (effects.stop != Stop::kNone) {
     const std::string& error = call.reply().text();
-    return Fail(absl::AbortedError(error.substr(1, error.size() - 3)));
+    return Fail(absl::InvalidArgumentError(error.substr(1, error.size() - 3)));
   }
   if (!continues) return Step::Conclude();
   Record();

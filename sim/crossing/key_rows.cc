@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/batch_request.h"
 #include "sim/crossing/row.h"
+#include "whale/write_outcome.h"
 
 namespace whale::sim::crossing {
 namespace {
@@ -15,9 +16,9 @@ constexpr uint64_t kMaxPaddingBytes = 600;
 Ledger::Outcome OutcomeOf(const absl::Status& status) {
   if (status.ok()) return Ledger::Outcome::kChanged;
   if (absl::IsNotFound(status)) return Ledger::Outcome::kUnchanged;
-  // Only a timeout leaves the outcome unknown.
-  return absl::IsDeadlineExceeded(status) ? Ledger::Outcome::kUnknown
-                                          : Ledger::Outcome::kRefused;
+  return WriteOutcomeOf(status) != WriteOutcome::kNotApplied
+             ? Ledger::Outcome::kUnknown
+             : Ledger::Outcome::kRefused;
 }
 
 class PutRow final : public Row {

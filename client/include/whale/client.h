@@ -65,8 +65,9 @@
 //                          find out.
 //     kDataLoss            the value was lost with a server, and the operator
 //                          has given it up. Write or delete the key to use it
-//                          again. A write with an answer: the message says if
-//                          only the answer was lost.
+//                          again. Or a write took effect, and only its answer
+//                          was lost.
+//   WriteOutcomeOf(status) tells for every error whether the write happened.
 #ifndef WHALE_CLIENT_H_
 #define WHALE_CLIENT_H_
 
@@ -84,6 +85,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "whale/scan.h"
+#include "whale/write_outcome.h"
 
 namespace whale {
 
