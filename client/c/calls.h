@@ -20,6 +20,7 @@ namespace whale::c {
 // Why a call failed. Longer texts are cut off.
 struct Message {
   char text[1024];
+  whale_write_outcome outcome;
 };
 
 // As Calls, for the functions whale_volume_*. Pointers to write to are never

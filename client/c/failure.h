@@ -12,11 +12,22 @@
 #include "absl/status/status.h"
 #include "client/c/calls.h"
 #include "client/shared/forks.h"
+#include "whale/write_outcome.h"
 
 namespace whale::c {
 
-inline whale_status Explain(whale_status status, std::string_view text,
-                            Message* why) {
+static_assert(static_cast<int>(WriteOutcome::kNotApplied) ==
+                  WHALE_OUTCOME_NOT_APPLIED &&
+              static_cast<int>(WriteOutcome::kApplied) ==
+                  WHALE_OUTCOME_APPLIED);
+inline whale_write_outcome OutcomeOf(const absl::Status& status) {
+  return static_cast<whale_write_outcome>(WriteOutcomeOf(status));
+}
+
+inline whale_status Explain(
+    whale_status status, std::string_view text, Message* why,
+    whale_write_outcome outcome = WHALE_OUTCOME_UNKNOWN) {
+  why->outcome = outcome;
   const size_t size = std::min(text.size(), sizeof(why->text) - 1);
   std::memcpy(why->text, text.data(), size);
   why->text[size] = 0;
@@ -24,11 +35,13 @@ inline whale_status Explain(whale_status status, std::string_view text,
 }
 inline whale_status Explain(const absl::Status& status, Message* why) {
   return Explain(static_cast<whale_status>(status.code()),
-                 {status.message().data(), status.message().size()}, why);
+                 {status.message().data(), status.message().size()}, why,
+                 OutcomeOf(status));
 }
 
 inline whale_status Forked(Message* why) {
-  return Explain(WHALE_UNAVAILABLE, client::kForkedMessage, why);
+  return Explain(WHALE_UNAVAILABLE, client::kForkedMessage, why,
+                 WHALE_OUTCOME_NOT_APPLIED);
 }
 
 // Runs the function. An exception, such as for lack of memory, becomes a

@@ -25,6 +25,7 @@ whale_status Fail(whale_status status, const char* format,
                   Arguments... arguments) {
   std::snprintf(last_message.text, sizeof(last_message.text), format,
                 arguments...);
+  last_message.outcome = WHALE_OUTCOME_NOT_APPLIED;
   return status;
 }
 
@@ -142,6 +143,8 @@ whale_status whale_shutdown(whale_client* client) {
 }
 
 const char* whale_message(void) { return last_message.text; }
+
+whale_write_outcome whale_failure_outcome(void) { return last_message.outcome; }
 
 const char* whale_version(void) { return WHALE_VERSION; }
 

@@ -61,7 +61,8 @@ whale_status RunAny(whale_client* client, const Given* given,
     const auto finish = [&](Result* answer) {
       client->Run(*request, answer);
       if (answer->status != WHALE_OK) {
-        Explain(answer->status, answer->message, why);
+        Explain(answer->status, answer->message, why,
+                answer->details().outcome);
       } else {
         on_success(*answer);
       }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
+#include "client/c/failure.h"
 
 namespace whale::c {
 namespace {
@@ -21,6 +22,7 @@ void Result::Set(absl::Status answer) {
   if (answer.ok()) return;
   message_text_.assign(answer.message().data(), answer.message().size());
   message = message_text_.c_str();
+  details_.outcome = OutcomeOf(answer);
   details_.wrong_type = IsWrongType(answer);
   details_.failed_condition = FailedCondition(answer).value_or(0);
 }

@@ -44,7 +44,7 @@ class Result : public whale_result {
  private:
   void SetValue(std::string value);
 
-  whale_details details_ = {};
+  whale_details details_ = {.outcome = WHALE_OUTCOME_APPLIED};
   bool counts_keys_ = false;
   bool omits_values_ = false;
   std::string message_text_;

@@ -24,7 +24,9 @@ whale_status Deliver(Reply reply, whale_result** result, Message* why) {
   auto made = std::make_unique<Result>(nullptr, nullptr);
   made->Set(std::move(reply));
   const whale_status status = made->status;
-  if (status != WHALE_OK) Explain(status, made->message, why);
+  if (status != WHALE_OK) {
+    Explain(status, made->message, why, made->details().outcome);
+  }
   if (result != nullptr && (status == WHALE_OK || status == WHALE_NOT_FOUND ||
                             status == WHALE_FAILED_PRECONDITION)) {
     *result = made.release();

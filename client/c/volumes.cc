@@ -23,7 +23,10 @@ whale_status Call(Message* why, Function function) {
   if (HasInheritedClients()) return Forked(why);
   return Guarded(why, [&] {
     const absl::Status status = function();
-    return status.ok() ? WHALE_OK : Explain(status, why);
+    if (status.ok()) return WHALE_OK;
+    const whale_status code = Explain(status, why);
+    why->outcome = WHALE_OUTCOME_UNKNOWN;  // a transaction may be half sent
+    return code;
   });
 }
 

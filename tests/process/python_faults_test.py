@@ -92,8 +92,11 @@ class CommitTest(ClusterTest):
         self.cluster.kill(*SERVERS)
         self.assertRaises(whale.Unavailable, repeated.commit)
         self.assertRaises(whale.Unavailable, repeated.commit)
-        self.assertRaises(whale.Unavailable, refilled.commit)
+        with self.assertRaises(whale.Unavailable) as refused:
+            refilled.commit()
+        self.assertIs(refused.exception.outcome, whale.WriteOutcome.NOT_APPLIED)
         self.assertEqual(library.whale_transaction_commit(of_c, 0, None), 14)
+        self.assertEqual(library.whale_failure_outcome(), whale.WriteOutcome.NOT_APPLIED.value)
         with handled:
             handled.put("handled", value)
             self.assertRaises(whale.Unavailable, handled.commit)
@@ -129,8 +132,9 @@ class CommitTest(ClusterTest):
                 await asyncio.sleep(0)
                 first.cancel()
                 await asyncio.wait([first])
-                with self.assertRaisesRegex(whale.DeadlineExceeded, "outcome unknown"):
+                with self.assertRaisesRegex(whale.DeadlineExceeded, "outcome unknown") as second:
                     await transaction.commit()
+                self.assertIs(second.exception.outcome, whale.WriteOutcome.UNKNOWN)
         asyncio.run(commit_twice())
 
     def test_version_is_no_position(self):

@@ -124,6 +124,17 @@ whale_status whale_shutdown(whale_client *client);
 // Valid until the thread's next call. "" if no call has failed.
 const char *whale_message(void);
 
+// Whether a write or a commit of keys happened, whatever its status.
+typedef enum whale_write_outcome {
+  WHALE_OUTCOME_UNKNOWN = 0,      // it may have, or may still; read the key
+  WHALE_OUTCOME_NOT_APPLIED = 1,  // it changed nothing; safe to repeat
+  WHALE_OUTCOME_APPLIED = 2       // once, even if its reply was lost
+} whale_write_outcome;
+
+// Of the failed call that whale_message() explains. For a result, see
+// whale_details.
+whale_write_outcome whale_failure_outcome(void);
+
 // Version of the library, such as "0.1.0".
 const char *whale_version(void);
 
@@ -298,6 +309,7 @@ typedef struct whale_details {
   const uint64_t *versions;
   size_t version_count;
   size_t failed_condition;
+  whale_write_outcome outcome;  // writes and commits
 } whale_details;
 
 // `result` is a pointer from the library, not the address of a copy. The

@@ -16,7 +16,8 @@ from ._errors import (Aborted, AlreadyExists, Conflict, DataLoss,
                       DeadlineExceeded, Error,
                       FailedPrecondition, Internal, InvalidArgument, NotFound,
                       OutOfRange, PermissionDenied, ResourceExhausted,
-                      Unauthenticated, Unavailable, Unimplemented, WrongType)
+                      Unauthenticated, Unavailable, Unimplemented, WriteOutcome,
+                      WrongType)
 from ._library import version as _version
 from ._mutations import (Append, Delete, Increment, Mutation, Put, SetTtl,
                          WriteResult)
@@ -39,5 +40,6 @@ __all__ = [
     "PermissionDenied", "Put", "ReadResult", "ResourceExhausted",
     "ScanEntry", "ScanPage", "SetTtl",
     "Transaction", "Unauthenticated", "Unavailable", "Unimplemented", "Volume",
-    "VolumeInfo", "Watch", "WriteResult", "WrongType", "connect", "connect_with"
+    "VolumeInfo", "Watch", "WriteOutcome", "WriteResult", "WrongType",
+    "connect", "connect_with"
 ]

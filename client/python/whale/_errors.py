@@ -1,13 +1,23 @@
 """One class for each status that is a failure."""
-from typing import Dict, Type
+import enum
+from typing import Dict, Optional, Type
+
+
+class WriteOutcome(enum.Enum):
+    """Whether the write or commit that raised an Error happened."""
+    UNKNOWN = 0      # it may have taken effect, or may still; read the key
+    NOT_APPLIED = 1  # it changed nothing, so it is safe to repeat
+    APPLIED = 2      # it took effect once, and only its reply was lost
 
 
 class Error(Exception):
     """The base of all errors of this package. Its text names cause and cure."""
+    outcome: WriteOutcome = WriteOutcome.UNKNOWN
 
 
 class InvalidArgument(Error, ValueError):
     """An argument is outside its limits. Nothing was written."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class DeadlineExceeded(Error, TimeoutError):
@@ -17,21 +27,25 @@ class DeadlineExceeded(Error, TimeoutError):
 
 class PermissionDenied(Error, PermissionError):
     """The token does not permit the operation."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class Unauthenticated(Error, PermissionError):
     """The cluster needs a token, or does not know this one."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class ResourceExhausted(Error):
     """The servers' pools are full, or the replicas are behind. Nothing was
     written."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class FailedPrecondition(Error):
     """The value to increment is no integer. Or the cluster speaks another
     version of the protocol, or cannot keep volumes. Or a volume has another
     size."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class Conflict(FailedPrecondition):
@@ -46,6 +60,7 @@ class WrongType(FailedPrecondition):
 
 class Unimplemented(Error):
     """This version of the library or of the cluster cannot do this."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class Internal(Error):
@@ -54,15 +69,18 @@ class Internal(Error):
 
 class Unavailable(Error, ConnectionError):
     """A server or the value cannot be reached. Nothing was written."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class DataLoss(Error):
     """The value was lost with a server, and the operator has given it up. Write
-    or delete the key to use it again."""
+    or delete the key to use it again. But first look at `outcome`: a write may
+    have taken effect, and have lost only its reply."""
 
 
 class NotFound(Error, LookupError):
     """There is no volume of this name."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 class AlreadyExists(Error):
@@ -77,6 +95,7 @@ class OutOfRange(Error, IndexError):
     """A sum, an appended value or an old value is too large, or the bytes end
     after the volume: nothing was written. Or the changes are not in the log any
     more, or are undone."""
+    outcome = WriteOutcome.NOT_APPLIED
 
 
 _CLASSES: Dict[int, Type[Error]] = {
@@ -97,5 +116,8 @@ _CLASSES: Dict[int, Type[Error]] = {
 }
 
 
-def error_of(status: int, message: bytes) -> Error:
-    return _CLASSES.get(status, Error)(message.decode("utf-8", "replace"))
+def error_of(status: int, message: bytes, outcome: Optional[int] = None) -> Error:
+    error = _CLASSES.get(status, Error)(message.decode("utf-8", "replace"))
+    if outcome is not None:
+        error.outcome = WriteOutcome(outcome)
+    return error

@@ -68,7 +68,7 @@ class Details(Structure):
                 ("live_bytes", c_uint64), ("capacity_bytes", c_uint64),
                 ("typed", c_int), ("wrong_type", c_int), ("watermark", c_uint64),
                 ("versions", POINTER(c_uint64)), ("version_count", c_size_t),
-                ("failed_condition", c_size_t)]
+                ("failed_condition", c_size_t), ("outcome", c_int)]
 
 
 class Change(Structure):
@@ -149,6 +149,7 @@ _LATER = {
                      c_uint32, POINTER(POINTER(Changes))),
     "free_changes": (_brief, None, POINTER(Changes)),
     "cluster": (_waits, POINTER(ClusterInfo), c_void_p),
+    "failure_outcome": (_brief, c_int),
     "shutdown": (_waits, c_int, c_void_p),
     "cancel": (_waits, None, c_void_p, c_void_p),
     "watch_open": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
@@ -180,3 +181,4 @@ def details_of(result: Result) -> Any:
 KNOWS_TYPES = hasattr(_brief, "whale_details_of")
 CAN_SHARE = hasattr(_brief, "whale_shutdown")
 CAN_CANCEL = hasattr(_brief, "whale_cancel")
+KNOWS_OUTCOMES = hasattr(_brief, "whale_failure_outcome")

@@ -87,7 +87,8 @@ class Session:
         result = POINTER(lib.Result)()
         status = run(self._handle, asked, byref(result))
         if not result:
-            raise error_of(status, lib.message())
+            raise error_of(status, lib.message(),
+                           lib.later("failure_outcome")() if lib.KNOWS_OUTCOMES else None)
         try:
             return outcome(request, result.contents)
         finally:
@@ -171,7 +172,8 @@ def outcome(request: "Request[T]", result: Any) -> T:
         status == _FAILED_PRECONDITION and b"not an integer" not in result.message)
     if is_answer and request[1] is not RAISES:
         return request[1]
-    raise error_of(status, result.message)
+    raise error_of(status, result.message,
+                   lib.details_of(result).outcome if lib.KNOWS_OUTCOMES else None)
 
 
 def options_of(cluster: Union[str, Sequence[str]], timeout: Time,

@@ -46,11 +46,6 @@ def commit(mutations: Iterable[Member], conditions: Iterable[Condition],
         (lib.Mutation * len(writes))(*writes), len(writes))
 
 
-# After these, a commit has written nothing.
-_HARMLESS = (errors.FailedPrecondition, errors.ResourceExhausted, errors.Unavailable,
-             errors.Unimplemented, PermissionError, TypeError, ValueError)
-
-
 @dataclasses.dataclass
 class _Attempt:
     """A commit that has not succeeded."""
@@ -120,7 +115,10 @@ class _Collector:
         attempt.may_repeat = False
         try:
             yield attempt
-        except _HARMLESS:
+        except errors.Error as error:
+            attempt.may_repeat = error.outcome is errors.WriteOutcome.NOT_APPLIED
+            raise
+        except (TypeError, ValueError):  # of an argument, before anything is sent
             attempt.may_repeat = True
             raise
         if self._failed is attempt:

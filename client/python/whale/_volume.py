@@ -11,7 +11,7 @@ from typing import (Any, Iterator, List, NamedTuple, Optional, Sequence, Type,
                     Union)
 
 from . import _library as lib
-from ._errors import Error, InvalidArgument, Unimplemented, error_of
+from ._errors import Error, InvalidArgument, Unimplemented, WriteOutcome, error_of
 from ._requests import Data, to_bytes
 from ._session import options_of
 
@@ -68,7 +68,7 @@ def _function(name: str) -> Any:
 def _call(name: str, *arguments: Any) -> None:
     status = _function(name)(*arguments)
     if status:
-        raise error_of(status, lib.message())
+        raise error_of(status, lib.message(), WriteOutcome.UNKNOWN.value)
 
 
 def _options(cluster: Cluster, *, timeout: Any = 5.0,
