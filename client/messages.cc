@@ -27,7 +27,7 @@ std::string_view ReasonText(Reason reason) {
     case Reason::kQueueFull:
       return "too many requests wait there";
     case Reason::kHole:
-      return "the value is in the pool of a server that is away";
+      return "the value is in the pool of a server that is unreachable";
     case Reason::kBelowMinReplicas:
       return "fewer replicas than min_replicas are there";
     case Reason::kClientBuffer:

@@ -72,12 +72,12 @@ TEST(StatusJson, HasRecentChanges) {
   proto::RecentChange* change = status.add_changes();
   change->add_shards(0);
   change->add_excluded(2);
-  change->set_reason("server 2 is away");
+  change->set_reason("server 2 is unreachable");
   const Json json = Json::parse(StatusJson(status))["changes"][0];
   EXPECT_EQ(json["shards"], Json::array({0}));
   EXPECT_EQ(json["excluded"], Json::array({2}));
   EXPECT_EQ(json["joined"], Json::array());
-  EXPECT_EQ(json["reason"], "server 2 is away");
+  EXPECT_EQ(json["reason"], "server 2 is unreachable");
 }
 
 TEST(StatusJson, OfNoClusterIsNotActive) {

@@ -65,7 +65,7 @@ TEST(Status, ShowsChangesOfSeveralShardsWithOneCauseTogether) {
   const proto::RecentChange& first = *status.changes().rbegin();
   EXPECT_THAT(first.shards(), UnorderedElementsAre(0, 1, 2));
   EXPECT_THAT(first.excluded(), ElementsAre(3));
-  EXPECT_THAT(first.reason(), HasSubstr("server 3 is away"));
+  EXPECT_THAT(first.reason(), HasSubstr("server 3 is unreachable"));
   EXPECT_LT(first.age_us(), 1'000'000u);
 }
 

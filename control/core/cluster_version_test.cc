@@ -111,7 +111,7 @@ TEST_F(ClusterVersion, ServerThatIsAwayMayBeOld) {
   for (const uint32_t server : {1, 2, 3}) Upgrade(server);
   cluster().Kill(2);
   cluster().Settle();
-  ExpectRefused(Raise(), "server 2 is away");
+  ExpectRefused(Raise(), "server 2 is unreachable");
 }
 
 TEST_F(ClusterVersion, OldProcessThatWaitsForItsPlaceCounts) {

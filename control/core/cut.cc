@@ -32,7 +32,7 @@ absl::Status TooFewCount(const std::vector<std::string>& unfit, size_t counted,
                 "load`");
   return absl::FailedPreconditionError(absl::StrCat(
       absl::StrJoin(unfit, "; "), "; only ", counted,
-      " of the replicas are whole, and ", rules.least_survivors,
+      " of the replicas are complete, and ", rules.least_survivors,
       " are needed: bring back the undamaged pool of another, ", way_out));
 }
 

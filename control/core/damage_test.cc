@@ -49,8 +49,9 @@ TEST(Damage, TooFewUndamagedMembersMakeTheShardWait) {
   cluster.Rounds(20);
   EXPECT_THAT(cluster.entry(0).why_not(),
               HasSubstr("server 2 is damaged: segment 4 fails its checksum"));
-  EXPECT_THAT(cluster.entry(0).why_not(),
-              HasSubstr("only 1 of the replicas are whole, and 2 are needed"));
+  EXPECT_THAT(
+      cluster.entry(0).why_not(),
+      HasSubstr("only 1 of the replicas are complete, and 2 are needed"));
   EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
   // A pool is put back from a good copy.
   cluster.server(2).shard(0).set_damaged(false);

@@ -23,9 +23,10 @@ TEST(Away, ShardStaysAsItIsWhileTheLeaseLasts) {
   cluster.Settle();
   cluster.Rounds(5);  // 1.5 s; the lease is 2 s
   EXPECT_FALSE(cluster.AllActive());
-  EXPECT_THAT(cluster.entry(0).why_not(),
-              HasSubstr("server 3 is away; the shard goes on when it returns "
-                        "or its lease is over"));
+  EXPECT_THAT(
+      cluster.entry(0).why_not(),
+      HasSubstr("server 3 is unreachable; the shard goes on when it returns "
+                "or its lease is over"));
   EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
   EXPECT_EQ(cluster.directive(1, 0).step(), proto::STEP_ACTIVATE);
   cluster.Start(3);
@@ -211,9 +212,11 @@ TEST(Failover, TooFewServersWaitAndSaySo) {
   cluster.Rounds(20);
   EXPECT_FALSE(cluster.AllActive());
   EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
-  EXPECT_THAT(cluster.entry(0).why_not(),
-              HasSubstr("server 1 is away, server 2 is away; the shard needs 2 "
-                        "replicas to go on and has 1"));
+  EXPECT_THAT(
+      cluster.entry(0).why_not(),
+      HasSubstr(
+          "server 1 is unreachable, server 2 is unreachable; the shard needs 2 "
+          "replicas to go on and has 1"));
   cluster.Start(2);
   cluster.Rounds(2);
   EXPECT_TRUE(cluster.AllActive());

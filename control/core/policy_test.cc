@@ -165,7 +165,7 @@ TEST(SetPolicy, NewPolicySurvivesTheCoordinator) {
   ASSERT_TRUE(cluster.core().SetPolicy(request, cluster.now_ns, &effects).ok());
   cluster.Execute(std::move(effects));
   cluster.Settle();
-  EXPECT_THAT(Pending(cluster, request), HasSubstr("server 2 is away"));
+  EXPECT_THAT(Pending(cluster, request), HasSubstr("server 2 is unreachable"));
   cluster.RestartCoordinator();
   cluster.Start(2);
   cluster.Settle();

@@ -135,7 +135,7 @@ function missing(_, {shards}) {
     title: `${capitalized(named('shard', shards))} ${
         shards.length === 1 ? 'lacks' : 'lack'} values`,
     text: 'Keys with missing values answer "unavailable". All others are served.',
-    cure: 'Start the servers that are away, with their pools.',
+    cure: 'Start the servers that are unreachable, with their pools.',
   };
 }
 

@@ -30,7 +30,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} servers are away"
+          summary: "{{ $value }} servers are unreachable"
           description: Its shards continue with fewer replicas. Restart the server, or replace it.
       - alert: WhaleDiskHangs
         expr: max(whale_coordinator_suspected_servers{cause="disk_hung"}) > 0

@@ -126,7 +126,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: 1 servers are away
+              summary: 1 servers are unreachable
               description: Its shards continue with fewer replicas. Restart the server, or replace it.
   - name: a shard loses a replica
     interval: 1m

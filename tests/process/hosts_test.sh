@@ -25,7 +25,7 @@ grep -q "address=10.89.0.2:7411" "$work/log-whale-serve-2" ||
 client status | grep -q "servers 1, 2, 3 are in one zone, machine-" ||
   fail "servers on one machine are in different zones"
 [[ $(stat -f -c %T "$work") == tmpfs ]] ||
-  client status | grep -q "its memory survives loss of power" ||
+  client status | grep -q "durability: survives power loss" ||
   fail "servers do not use their disks"
 
 unplug 2

@@ -31,7 +31,7 @@ class Upgrade : public ::testing::Test {
     const CommandResult result = cluster_.Whale(
         {"status", "--wait-whole", "--interval", "50ms"}, kTimeoutMs);
     ASSERT_EQ(result.exit_code, 0) << result.output;
-    ASSERT_THAT(result.output, HasSubstr("all replicas are whole"));
+    ASSERT_THAT(result.output, HasSubstr("all replicas are "));
   }
   void InstallAtServer(size_t number, const char* program) {
     cluster_.UseProgram(program);

@@ -325,7 +325,7 @@ absl::Status VerifyBackups(const BackupFlags& flags) {
     Print(out.dump() + "\n");
   } else if (!flags.quiet) {
     Print(absl::StrFormat(
-        "%s: all files are whole; backup %d of %s has %d keys\n", flags.folder,
+        "%s: all files are intact; backup %d of %s has %d keys\n", flags.folder,
         newest, folder.backups().back().time, keys));
   }
   return absl::OkStatus();

@@ -65,7 +65,7 @@ int WaitUntilWhole(control::ClusterClient& client, const StatusFlags& flags) {
     std::string line = status.ok() ? WhyNotWhole(*status)
                                    : std::string(status.status().message());
     const bool is_whole = line.empty();
-    if (is_whole) line = "all replicas are whole";
+    if (is_whole) line = "all replicas are in sync";
     if (line != said) Print(PrintableLine(line) + "\n");
     if (is_whole) return kExitOk;
     if (!FlushOutput().ok()) return kExitError;

@@ -242,12 +242,12 @@ std::string SuspicionsText(const proto::ClusterStatus& status) {
 
 std::string_view SurvivesText(std::string_view survives) {
   if (survives == "process") {
-    return "a crash of its processes, not of the machine";
+    return "process crashes, not power loss";
   }
   if (survives == "interval") {
-    return "loss of power, but for the last moment if all replicas lose it";
+    return "power loss, except for the last writes if all replicas lose power";
   }
-  if (survives == "power") return "loss of power";
+  if (survives == "power") return "power loss";
   return "unknown";
 }
 
@@ -259,7 +259,7 @@ std::string StatusText(const proto::ClusterStatus& status) {
                                  : absl::BytesToHexString(map.cluster_uuid()),
       ", ", status.coordinator(), "\n", VersionText(status), "\n");
   if (!status.survives().empty()) {
-    absl::StrAppend(&text, "its memory survives ",
+    absl::StrAppend(&text, "durability: survives ",
                     std::string(SurvivesText(status.survives())), " (",
                     status.survives(), ")\n");
   }

@@ -27,7 +27,7 @@ proto::ClusterStatus Sample() {
   shard->set_epoch(4);
   shard->add_members(1);
   shard->add_members(2);
-  shard->set_why_not("server 2 is away");
+  shard->set_why_not("server 2 is unreachable");
   shard->mutable_policy()->set_mirrors(1);
   proto::ServerReport* report = status.add_reports();
   report->set_server_id(1);
@@ -49,8 +49,9 @@ proto::ClusterStatus Sample() {
 
 TEST(StatusText, ShowsServersReplicasAndWhyAShardDoesNotServe) {
   const std::string text = StatusText(Sample());
-  EXPECT_THAT(text, HasSubstr("shard 0 does not serve: server 2 is away"));
-  EXPECT_THAT(text, HasSubstr("not of the machine (process)"));
+  EXPECT_THAT(text,
+              HasSubstr("shard 0 does not serve: server 2 is unreachable"));
+  EXPECT_THAT(text, HasSubstr("not power loss (process)"));
   EXPECT_THAT(text, HasSubstr("1.5 ms ago"));
   EXPECT_THAT(text, HasSubstr("primary"));
   EXPECT_THAT(text, HasSubstr("active"));
@@ -71,8 +72,8 @@ TEST(StatusText, ShowsVersionsAndWhenTheClusterMayHaveANewOne) {
 TEST(StatusText, ClusterIsWholeOnceNoShardWaits) {
   proto::ClusterStatus status = Sample();
   status.add_not_whole(0);
-  status.add_warnings("server 2 is away");
-  EXPECT_EQ(WhyNotWhole(status), "waits for shard 0: server 2 is away");
+  status.add_warnings("server 2 is unreachable");
+  EXPECT_EQ(WhyNotWhole(status), "waits for shard 0: server 2 is unreachable");
   status.clear_not_whole();
   EXPECT_EQ(WhyNotWhole(status), "");
   EXPECT_THAT(WhyNotWhole({}), HasSubstr("not formed"));
@@ -105,15 +106,15 @@ TEST(StatusText, ShowsTheNewestChanges) {
     change->add_shards(3);
     change->add_shards(4);
     change->add_excluded(server);
-    change->set_reason(absl::StrCat("server ", server, " is away"));
+    change->set_reason(absl::StrCat("server ", server, " is unreachable"));
     change->set_age_us(server * 60'000'000);
     change->set_duration_us(1500);
   }
   const std::string text = StatusText(status);
   EXPECT_THAT(text, HasSubstr("1m ago   3, 4    -       1         1.5 ms  "
-                              "server 1 is away"));
-  EXPECT_THAT(text, HasSubstr("server 5 is away"));
-  EXPECT_THAT(text, testing::Not(HasSubstr("server 6 is away")));
+                              "server 1 is unreachable"));
+  EXPECT_THAT(text, HasSubstr("server 5 is unreachable"));
+  EXPECT_THAT(text, testing::Not(HasSubstr("server 6 is unreachable")));
 }
 
 TEST(StatusText, ShowsSuspicionsAndTheWholeLengthOfAFailover) {

@@ -16,14 +16,14 @@ struct CauseText {
 constexpr CauseText kCauseTexts[] = {
     {"", ""},
     {"unregistered", "has not registered yet"},
-    {"away", "is away"},
+    {"away", "is unreachable"},
     {"shut_down", "is shutting down"},
     {"silent", "is silent"},
     {"threads_stalled", "hangs: its data threads stand still"},
     {"other_pool", "came with another pool than the cluster knew"},
     {"unresponsive", "reports but does not do what it is told"},
     {"cut_off", "is cut off from the other members"},
-    {"process_gone", "is away: its process is gone"},
+    {"process_gone", "is unreachable: its process is gone"},
     {"host_gone", "is silent: its host is unreachable"},
     {"disk_hung", "hangs: its disk finishes no write"},
     {"slow", "is slow"}};

@@ -39,7 +39,7 @@ constexpr bool IsSickness(Cause cause) { return cause >= Cause::kDiskHung; }
 // For JSON and metrics, such as "disk_hung". These names never change.
 const char* CauseName(Cause cause);
 
-// For operators, such as "server 3 is away". Empty for kNone.
+// For operators, such as "server 3 is unreachable". Empty for kNone.
 std::string TextOf(Cause cause, uint32_t server);
 
 }  // namespace whale::control
