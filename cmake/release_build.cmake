@@ -11,6 +11,7 @@ set(whale_test_directories "^(tests|tools/reference)(/|$)")
 # Loads and dumps spend their time there.
 set(whale_warm_targets whale_tools_records)
 set(whale_unoptimized_targets whale_commands whale_tools_options
+  whale_example_event_loop whale_example_transfer whale_example_watch
   whale_control_testing whale_example whale_fabric_hostile whale_scale
   whale_shm_test_support whale_sim_program whale_tcp_test_certificates whale_volume_example)
 

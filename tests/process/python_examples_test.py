@@ -4,6 +4,7 @@
   python_examples_test.py WHALE CPP_EXAMPLES C_EXAMPLES [TEST...]
 """
 import os
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -39,6 +40,23 @@ class ExamplesTest(unittest.TestCase):
         self.assertEqual(printed.decode().splitlines(), [
             "3", "5", "somebody else has it", "b'greeting'", "1", "b'order/2024-1' b'book'",
             "b'user/1' b'Ada'"])
+        self.check_complete_programs(cluster)
+
+    def check_complete_programs(self, cluster):
+        def command(name):
+            return BUILD / f"client/whale_example_{name}", f"127.0.0.1:{PORT}"
+
+        for _ in range(2):
+            self.assertEqual(run(*command("transfer")).stdout, b"transferred\n")
+        self.assertEqual(cluster.tool("get", "{bank}bob").stdout, b"20")
+        self.assertEqual(run(*command("event_loop")).stdout, b"100 puts acknowledged\n")
+        watch = self.enterContext(subprocess.Popen(command("watch"), stdout=subprocess.PIPE))
+        self.addCleanup(watch.kill)
+        self.assertEqual(watch.stdout.readline(), b"watching\n")
+        cluster.tool("put", "config/color", "blue")
+        self.assertEqual(watch.stdout.readline(), b"config/color = blue\n")
+        cluster.tool("put", "config/stop", "now")
+        self.assertEqual(watch.wait(), 0)
 
 
 if __name__ == "__main__":
