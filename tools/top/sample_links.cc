@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/version.h"
+#include "proto/operator_hello.h"
 
 namespace whale::tools {
 namespace {
