@@ -143,6 +143,9 @@ TEST_F(PausedClientTest, WriteIsNotSentWithATicketThatMayHaveEnded) {
   GiveTicket();
   clock_.Advance(2 * kSecond);
   auto put = Put("key", "value");
+  EXPECT_TRUE(Take().empty());
+  core_->OnMapError(absl::UnavailableError("unreachable"));
+  Run();
   EXPECT_EQ(TakeOne().header.type, RequestType::kKeepAlive);
 }
 
