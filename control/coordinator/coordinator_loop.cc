@@ -316,18 +316,34 @@ bool CoordinatorLoop::AnswerPolicy(PolicyWait& wait, bool stopping) {
 
 // ------------------------------------------------------------------- events
 
-void CoordinatorLoop::Report(proto::ServerReport report,
-                             absl::AnyInvocable<void()> done) {
-  auto shared = std::make_shared<absl::AnyInvocable<void()>>(std::move(done));
-  const bool taken = Post([this, report = std::move(report), shared](
-                              int64_t now_ns, Effects* effects) {
-    core_.OnReport(report, now_ns, effects);
-    (*shared)();
+bool CoordinatorLoop::Report(proto::ServerReport report) {
+  const std::pair process(report.server_id(), report.incarnation());
+  const auto newest = std::make_shared<proto::ServerReport>(std::move(report));
+  {
+    const std::lock_guard lock(mutex_);
+    std::weak_ptr<proto::ServerReport>& slot = waiting_reports_[process];
+    if (const auto earlier = slot.lock()) {
+      if (earlier->sequence() < newest->sequence()) earlier->Swap(newest.get());
+      return true;
+    }
+    slot = newest;
+  }
+  Post([this, process, newest](int64_t now_ns, Effects* effects) {
+    {
+      const std::lock_guard lock(mutex_);
+      waiting_reports_.erase(process);
+    }
+    core_.OnReport(*newest, now_ns, effects);
   });
-  if (!taken) (*shared)();
+  return false;
 }
 
 void CoordinatorLoop::Gone(ServerId server, Incarnation incarnation) {
+  {
+    // The reports of its next stream must come after this event.
+    const std::lock_guard lock(mutex_);
+    waiting_reports_.erase({server.value(), incarnation.value()});
+  }
   Post([this, server, incarnation](int64_t now_ns, Effects* effects) {
     core_.OnServerGone(server, incarnation, now_ns, effects);
   });

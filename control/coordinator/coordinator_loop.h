@@ -20,6 +20,7 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -72,8 +73,9 @@ class CoordinatorLoop {
   // Waits for the write that is under way.
   void Stop();
 
-  // `done` runs when the report has been worked on: the time to read the next.
-  void Report(proto::ServerReport report, absl::AnyInvocable<void()> done);
+  // Returns true if it has replaced an earlier report of that process, which
+  // was still waiting. A queue would let a busy loop fall behind for good.
+  bool Report(proto::ServerReport report);
   void Gone(ServerId server, Incarnation incarnation);
   // Runs `call`, which takes the way of a report up to the loop, and waits for
   // the loop. That time is not held against servers. One caller at a time.
@@ -190,7 +192,10 @@ class CoordinatorLoop {
   mutable std::mutex mutex_;
   std::string trouble_;  // guarded by mutex_
   std::condition_variable posted_;
-  std::deque<Event<>> events_;           // guarded by mutex_
+  std::deque<Event<>> events_;  // guarded by mutex_
+  // Each belongs to a waiting event. Guarded by mutex_, with their contents.
+  std::map<std::pair<uint32_t, uint64_t>, std::weak_ptr<proto::ServerReport>>
+      waiting_reports_;
   bool stopped_ = false;                 // guarded by mutex_
   std::unique_ptr<StoreWorker> worker_;  // set by Start
   std::thread thread_;

@@ -136,7 +136,7 @@ class CoordinatorLoopTest : public ::testing::Test {
           if (!server.Obey(send.directive)) return;
           proto::ServerReport report = server.Report();
           lock.unlock();
-          loop_->Report(std::move(report), [] {});
+          loop_->Report(std::move(report));
         },
         {},
         [this](const std::string& text) {
@@ -148,7 +148,7 @@ class CoordinatorLoopTest : public ::testing::Test {
       std::unique_lock lock(mutex_);
       proto::ServerReport report = server->Report();
       lock.unlock();
-      loop_->Report(std::move(report), [] {});
+      loop_->Report(std::move(report));
     }
   }
   proto::ClusterMap WaitForActive() {
@@ -257,9 +257,25 @@ TEST_F(CoordinatorLoopTest, StopAnswersWhoWaitsAndWhoComesLater) {
   loop_->GetMap(0, 0, later.Callback());
   EXPECT_EQ(waiting.Get().status().code(), absl::StatusCode::kUnavailable);
   EXPECT_EQ(later.Get().status().code(), absl::StatusCode::kUnavailable);
-  bool read_on = false;
-  loop_->Report({}, [&] { read_on = true; });
-  EXPECT_TRUE(read_on);
+  EXPECT_FALSE(loop_->Report({}));
+}
+
+TEST_F(CoordinatorLoopTest, BusyLoopKeepsOneReportOfEachStream) {
+  Start();
+  std::promise<void> done;
+  // The callback occupies the loop's thread.
+  loop_->ReportGateway({}, [&](const absl::StatusOr<proto::GatewayReply>&) {
+    FakeServer& server = *servers_[0];
+    EXPECT_FALSE(loop_->Report(server.Report()));
+    EXPECT_TRUE(loop_->Report(server.Report()));
+    EXPECT_FALSE(loop_->Report(servers_[1]->Report()));
+    loop_->Gone(ServerId(1), Incarnation(11));
+    EXPECT_FALSE(loop_->Report(server.Report()));
+    EXPECT_FALSE(loop_->Report(servers_[2]->Report()));
+    done.set_value();
+  });
+  done.get_future().wait();
+  EXPECT_EQ(WaitForActive().servers_size(), 3);
 }
 
 TEST_F(CoordinatorLoopTest, AnotherLoopGoesOnFromTheStore) {

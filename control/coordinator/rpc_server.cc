@@ -160,7 +160,7 @@ class Streams {
   std::map<ProcessKey, std::shared_ptr<AttachStream>> streams_;
 };
 
-// One Attach call. Reads form one chain (read, let the loop work on it, read
+// One Attach call. Reads form one chain (read, pass it to the loop, read
 // again), and only that chain finishes the call; a write that is under way puts
 // the finish off until it is done. So neither is ever started on a call that
 // is over.
@@ -206,10 +206,8 @@ class AttachStream final
           grpc::StatusCode::INVALID_ARGUMENT,
           "a stream carries the reports of one server process only"));
     }
-    loop_->Report(std::move(report_), [self = self_] {
-      self->report_.Clear();
-      self->StartRead(&self->report_);
-    });
+    if (loop_->Report(std::exchange(report_, {}))) front_->probe.NoteLoad();
+    StartRead(&report_);
   }
 
   void OnWriteDone(bool ok) override {
