@@ -17,7 +17,7 @@ whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_clien
 
 whale_library(whale_client
   SOURCES conversions.cc coordinator_link.cc grpc_use.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
-          sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
+          map_pool.cc sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
 target_compile_features(whale_client PUBLIC cxx_std_20)
@@ -46,7 +46,7 @@ if(WHALE_BUILD_TESTS)
             readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
             abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc
     DEPS whale_client_testing whale_logstore)
-  whale_test(client_sdk_test SOURCES sdk_test.cc DEPS whale_client)
+  whale_test(client_sdk_test SOURCES map_pool_test.cc sdk_test.cc DEPS whale_client)
   add_test(NAME client_languages_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/languages_test.py)
   set_tests_properties(client_languages_test PROPERTIES LABELS unit)
 endif()

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "common/version.h"
 
@@ -11,6 +13,13 @@ namespace {
 // How long the coordinator may keep a question until it has a newer map.
 constexpr absl::Duration kMapWait = absl::Milliseconds(500);
 constexpr absl::Duration kTimeout = absl::Seconds(2);
+
+std::string PoolName(const std::vector<std::string>& coordinators,
+                     const control::ClientSecurity& security) {
+  return absl::StrCat(absl::StrJoin(coordinators, ","), "\n", security.tls.ca,
+                      "\n", security.tls.certificate, "\n", security.tls.key,
+                      "\n", security.token);
+}
 
 }  // namespace
 
@@ -30,7 +39,9 @@ CoordinatorLink::CoordinatorLink(
     const control::ClientSecurity& security,
     std::unique_ptr<control::ClusterClient> connected, fabric::Fabric* fabric,
     const proto::ClusterMap& first_map)
-    : fabric_(fabric), coordinator_(std::move(connected)) {
+    : fabric_(fabric),
+      pool_(MapPool::Of(PoolName(coordinators, security))),
+      coordinator_(std::move(connected)) {
   if (first_map.cluster_version() >= SpokenVersions().newest) return;
   version_watch_.emplace(
       coordinators, security, first_map, [this](proto::ClusterMap map) {
@@ -41,10 +52,16 @@ CoordinatorLink::CoordinatorLink(
 void CoordinatorLink::RequestMap(uint64_t known_version) {
   if (asking_map_) return;
   asking_map_ = true;
-  coordinator_.GetMap(known_version, kMapWait, kTimeout,
-                      [this](absl::StatusOr<proto::ClusterMap> map) {
-                        Arrive(&map_, std::move(map));
-                      });
+  const auto done = [this](const MapPool::Reply& map) { Arrive(&map_, map); };
+  if (known_version == 0) {
+    // It wants the map of this moment, which an earlier request may not bring.
+    coordinator_.GetMap(0, kMapWait, kTimeout, done);
+  } else if (pool_->Join(this, known_version, done)) {
+    coordinator_.GetMap(known_version, kMapWait, kTimeout,
+                        [this, known_version](const MapPool::Reply& map) {
+                          pool_->Finish(known_version, map);
+                        });
+  }
 }
 
 void CoordinatorLink::RequestTicket(const proto::GetTicketRequest& request) {

@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/core.h"
+#include "client/map_pool.h"
 #include "client/version_watch.h"
 #include "control/rpc/cluster_client.h"
 #include "fabric/fabric.h"
@@ -31,6 +32,7 @@ class CoordinatorLink final : public MapSource {
                   const control::ClientSecurity& security,
                   std::unique_ptr<control::ClusterClient> connected,
                   fabric::Fabric* fabric, const proto::ClusterMap& first_map);
+  ~CoordinatorLink() override { pool_->Leave(this); }
 
   // Does nothing while an earlier request of the same kind is unanswered.
   void RequestMap(uint64_t known_version) override;
@@ -47,6 +49,7 @@ class CoordinatorLink final : public MapSource {
   void Arrive(std::optional<absl::StatusOr<T>>* slot, absl::StatusOr<T> answer);
 
   fabric::Fabric* const fabric_;
+  const std::shared_ptr<MapPool> pool_;
   bool asking_map_ = false;
   bool asking_ticket_ = false;
 
