@@ -1,14 +1,22 @@
+#include <system_error>
 #include <utility>
 
 #include "control/rpc/cluster_client.h"
 
 namespace whale::control {
 
-AsyncClusterClient::Lane::Lane() : thread_([this] { Run(); }) {}
+AsyncClusterClient::Lane::Lane() = default;
 
+// Most clients make no call for a long time, and need no thread until then.
 void AsyncClusterClient::Lane::Add(absl::AnyInvocable<void()> call) {
   {
-    std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
+    try {
+      if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+    } catch (const std::system_error&) {
+      lock.unlock();
+      return call();  // at the limit of threads, waiting is better than failing
+    }
     calls_.push_back(std::move(call));
   }
   added_.notify_one();
@@ -20,7 +28,7 @@ void AsyncClusterClient::Lane::Finish() {
     finishing_ = true;
   }
   added_.notify_one();
-  thread_.join();
+  if (thread_.joinable()) thread_.join();
 }
 
 void AsyncClusterClient::Lane::Run() {
