@@ -15,6 +15,8 @@ namespace {
 constexpr int64_t kConnectTimeoutNs = 2'000'000'000;
 constexpr int64_t kReconnectBaseNs = 1'000'000;
 constexpr int64_t kReconnectMostNs = 500'000'000;
+// After a refusal, pauses begin at 128 ms.
+constexpr uint32_t kFailuresOfRefusal = 7;
 // A connection without answers for this long is given up when its credits or
 // buffers are all held by operations that have long expired.
 constexpr int64_t kSilenceNs = 2'000'000'000;
@@ -49,11 +51,9 @@ std::string HelloFault(const wire::Hello& hello, const Link& link,
   return "";
 }
 
-// A server that is dead or full fails all its clients again and again. They
-// must not ask the coordinator for a ticket each time.
-bool MayBeAboutTicket(const std::string& connect_error) {
-  return !absl::StrContains(connect_error, "Connection refused") &&
-         !absl::StrContains(connect_error, " are in use");
+bool IsDeadOrFull(const std::string& connect_error) {
+  return absl::StrContains(connect_error, "Connection refused") ||
+         absl::StrContains(connect_error, " are in use");
 }
 
 bool HasGrants(const Link& link) {
@@ -183,8 +183,14 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
   for (Attempt* a = link->attempts.front(); a; a = link->attempts.Next(a)) {
     if (a->operation != nullptr) homeless.push_back(a->operation);
   }
-  if (link->state == Link::State::kConnecting && MayBeAboutTicket(error)) {
-    ticket_wanted_ = true;
+  // A server that is dead, full or overloaded fails all its clients at once.
+  // They must neither hammer it, nor ask for a ticket each time.
+  if (link->state == Link::State::kConnecting) {
+    if (IsDeadOrFull(error)) {
+      link->failures = std::max(link->failures, kFailuresOfRefusal);
+    } else if (!alive || now_ns_ < link->retry_at_ns) {
+      ticket_wanted_ = true;
+    }
   }
   EndConnection(link, alive);
   while (PendingOperation* operation = link->queue.All().PopFront()) {

@@ -333,8 +333,11 @@ class Client:
         result = None
         try:
             session.start(request, number)
+            wait_us = _SLICE_US
             while result is None:
-                count, results = session.take(_SLICE_US)
+                count, results = session.take(wait_us)
+                if not count and threading.current_thread() is not threading.main_thread():
+                    wait_us = 10 * _SLICE_US  # no signal handler runs here
                 # Others belong to calls that Ctrl-C has ended.
                 for i in range(count):
                     each = results[i].contents
