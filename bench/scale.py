@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 import traceback
-from concurrent.futures import ProcessPoolExecutor, wait
+from multiprocessing import Pipe, Process
 from pathlib import Path
 from typing import TypedDict
 
@@ -68,11 +68,16 @@ def run_row(row: str, whale: str, port: int, fraction: float) -> Result:
 def measure(row: str, size: str, whale: str, port: int) -> Result:
     note(f"{row}, {size}: {title(row)}")
     began = time.monotonic()
-    with ProcessPoolExecutor(1) as process:
-        running = process.submit(run_row, row, whale, port, SIZES[size])
-        while not wait([running], timeout=15).done:
+    reader, writer = Pipe(duplex=False)
+    process = Process(target=lambda: writer.send(run_row(row, whale, port, SIZES[size])))
+    process.start()
+    writer.close()
+    try:
+        while not reader.poll(15):
             note(f"{row}, {size}: running for {time.monotonic() - began:.0f} s")
-        result = running.result()
+        result: Result = reader.recv()
+    finally:
+        process.join()
     verdict = f"FAILS: {result['failure']}" if result["failure"] else "holds"
     note(f"{row}, {size}: {verdict} ({time.monotonic() - began:.0f} s)")
     return result
