@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "node/health/large_probe.h"
 #include "node/work_cookie.h"
 
 namespace whale::node {
@@ -21,6 +23,8 @@ constexpr int64_t kOneLaneFactor = 3;
 constexpr int kMaxStalls = 6;
 // After so many leases, earlier stalls and peers that are gone are forgotten.
 constexpr int64_t kForgetLeases = 100;
+// All links get large probes at most once in so many leases.
+constexpr int64_t kLargeProbeLeases = 2;
 // Further reasons for one failure are reported, but not logged.
 constexpr size_t kMaxLoggedReasons = 4;
 
@@ -67,19 +71,30 @@ std::vector<fabric::ConnectionId> LinkWatch::Check() {
   const int64_t elapsed_ns = std::min(since_ns, lease_ns_ / 3);
   ForgetGone();
   for (auto& [id, link] : links_) {
-    Peer* peer = peers_->Find(id);
-    const bool is_known =
-        peer != nullptr && peer->incarnation == link.incarnation;
-    if (!is_known) {
-      Measure(link.delivery, {}, /*up=*/false, elapsed_ns);
-      Measure(link.chain, {}, /*up=*/false, elapsed_ns);
-      continue;
-    }
-    Measure(link.delivery, peer->out_delivery, peer->delivery_up, elapsed_ns);
-    Measure(link.chain, peer->out_chain, peer->chain_up, elapsed_ns);
-    Judge(link, *peer, &closed);
+    Peer* peer = PeerOf(id, link);
+    Follow(link, peer);
+    Measure(link.delivery, elapsed_ns);
+    Measure(link.chain, elapsed_ns);
+    if (peer != nullptr) Judge(link, *peer, &closed);
   }
   return closed;
+}
+
+Peer* LinkWatch::PeerOf(ServerId id, const Watched& link) const {
+  Peer* peer = peers_->Find(id);
+  return peer != nullptr && peer->incarnation == link.incarnation ? peer
+                                                                  : nullptr;
+}
+
+void LinkWatch::OnConnectionEvent() {
+  for (auto& [id, link] : links_) Follow(link, PeerOf(id, link));
+}
+
+bool LinkWatch::OnMessage(std::span<const std::byte> message) {
+  bool spreads = false;
+  if (!ReadLargeProbe(message, &spreads)) return false;
+  if (spreads) ProbeAllWithLarge(/*spreads=*/false);
+  return true;
 }
 
 void LinkWatch::ForgetGone() {
@@ -94,20 +109,64 @@ void LinkWatch::ForgetGone() {
   });
 }
 
-void LinkWatch::Measure(Lane& lane, fabric::ConnectionId connection, bool up,
-                        int64_t elapsed_ns) {
-  if (!up || connection != lane.connection) {
-    awaited_.erase(lane.connection);
-    lane.connection = up ? connection : fabric::ConnectionId();
+void LinkWatch::Follow(Watched& link, const Peer* peer) {
+  constexpr fabric::ConnectionId kDown;
+  const bool is_known = peer != nullptr;
+  Follow(link.delivery,
+         is_known && peer->delivery_up ? peer->out_delivery : kDown);
+  Follow(link.chain, is_known && peer->chain_up ? peer->out_chain : kDown);
+  const uint32_t deaths = is_known ? peer->incoming_deaths : 0;
+  if (std::exchange(link.incoming_deaths, deaths) < deaths) {
+    link.deaths.OnDied(runtime_->now_ns, lease_ns_);
   }
-  if (up && !awaited_.contains(connection)) {
-    lane.silent_ns = 0;
+}
+
+void LinkWatch::Follow(Lane& lane, fabric::ConnectionId connection) {
+  if (connection == lane.connection) return;
+  if (lane.connection.value != 0) {
+    if (awaited_.erase(lane.connection) == 0) lane.redials.OnCompleted();
+    lane.redials.OnDied();
+    lane.connection = {};
+  }
+  if (connection.value != 0 && lane.redials.is_unproven()) {
+    ProbeAllWithLarge(/*spreads=*/true);
+    SendLargeProbe(runtime_->fabric, connection, /*spreads=*/true);
     Probe(connection);
-  } else if (up && runtime_->fabric->WaitsForLink(connection) &&
+  }
+  lane.connection = connection;
+  lane.is_new = true;
+}
+
+void LinkWatch::Measure(Lane& lane, int64_t elapsed_ns) {
+  const bool up = lane.connection.value != 0;
+  const bool is_new = std::exchange(lane.is_new, false);
+  if (up && !awaited_.contains(lane.connection)) {
+    lane.silent_ns = 0;
+    lane.redials.OnCompleted();
+    Probe(lane.connection);
+  } else if (up && runtime_->fabric->WaitsForLink(lane.connection) &&
              !Planted(PlantedBug::kFullLinkIsStall)) {
     lane.silent_ns = 0;
   } else {
-    lane.silent_ns += elapsed_ns;
+    lane.silent_ns = up && is_new ? 0 : lane.silent_ns + elapsed_ns;
+    lane.redials.Elapse(elapsed_ns);
+    if (up && lane.silent_ns >= lease_ns_ / 4)
+      ProbeAllWithLarge(/*spreads=*/true);
+  }
+}
+
+// Most links carry only small packets. The coordinator needs to know of all
+// that drop large ones, or it may exclude the healthy end of the first.
+void LinkWatch::ProbeAllWithLarge(bool spreads) {
+  int64_t& due_ns = spreads ? spreading_probes_at_ns_ : large_probes_at_ns_;
+  if (runtime_->now_ns < due_ns) return;
+  due_ns = runtime_->now_ns + kLargeProbeLeases * lease_ns_;
+  large_probes_at_ns_ = due_ns;
+  for (const auto& [id, link] : links_) {
+    for (const Lane* lane : {&link.delivery, &link.chain}) {
+      if (lane->connection.value == 0 || lane->silent_ns > 0) continue;
+      SendLargeProbe(runtime_->fabric, lane->connection, spreads);
+    }
   }
 }
 
@@ -138,6 +197,15 @@ bool LinkWatch::HasStalled(const Watched& link) const {
   return min_ns >= patience_ns || max_ns >= kOneLaneFactor * patience_ns;
 }
 
+LinkVerdict LinkWatch::JudgeDeaths(const Watched& link,
+                                   int64_t silent_ns) const {
+  if (Planted(PlantedBug::kLinkDeathsForgotten)) return LinkVerdict::kWorks;
+  const bool is_doubted = link.failed || silent_ns >= lease_ns_ / 4;
+  return std::max({link.delivery.redials.Judge(lease_ns_, is_doubted),
+                   link.chain.redials.Judge(lease_ns_, is_doubted),
+                   link.deaths.Judge(runtime_->now_ns, lease_ns_)});
+}
+
 // A link is suspected well before it has failed. So when the first link fails,
 // the coordinator knows all that have the same cause.
 void LinkWatch::Judge(Watched& link, Peer& peer,
@@ -146,7 +214,9 @@ void LinkWatch::Judge(Watched& link, Peer& peer,
   const int64_t silent_ns =
       std::max(link.delivery.silent_ns, link.chain.silent_ns);
   link.was_up |= peer.up();
-  if (silent_ns < lease_ns_ / 2) {
+  const bool is_silent = silent_ns >= lease_ns_ / 2;
+  const LinkVerdict deaths = JudgeDeaths(link, silent_ns);
+  if (!is_silent && deaths == LinkVerdict::kWorks) {
     if (now_ns - link.suspected_at_ns > kForgetLeases * lease_ns_) {
       link.stalls = 0;
     }
@@ -156,16 +226,23 @@ void LinkWatch::Judge(Watched& link, Peer& peer,
     return;
   }
   link.suspected_at_ns = now_ns;
-  if (peer.up()) {
-    link.failed = HasStalled(link);
-    link.reason = "the connection is open, but requests do not complete";
-  } else {
-    link.failed = silent_ns >= lease_ns_ + (link.was_up ? 0 : kFirstConnectNs);
+  const bool has_stalled = peer.up() && HasStalled(link);
+  const bool stays_down =
+      !peer.up() &&
+      silent_ns >= lease_ns_ + (link.was_up ? 0 : kFirstConnectNs);
+  link.failed = has_stalled || stays_down || deaths == LinkVerdict::kFailed;
+  if (!peer.up() && (is_silent || peer.dial_failed)) {
     link.reason = peer.why_down.empty() ? "no reply" : peer.why_down;
+  } else if (deaths != LinkVerdict::kWorks) {
+    link.reason =
+        "connections open, but keep dying, as when the path drops large "
+        "packets (MTU) or RDMA packets";
+  } else {
+    link.reason = "the connection is open, but requests do not complete";
   }
   if (!link.failed) return;
   Log(link, peer);
-  if (!peer.up()) return;
+  if (!has_stalled) return;
   RareBranch<"links: stalled connections are closed">();
   link.stalls = std::min(link.stalls + 1, kMaxStalls);
   peers_->HangUp(peer, link.reason, closed);

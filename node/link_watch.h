@@ -5,6 +5,8 @@
 // moves nothing. So each outgoing connection gets a probe, a WRITE of no bytes,
 // about four times per lease. Requests complete in order, so the probe also
 // waits behind a delivery, a chain write or a progress cell that is stuck.
+// A connection that replaces another begins with a large probe, and the link
+// counts as working only once that has arrived.
 //
 // Thread-safety: none. Ownership: runtime and peers outlive it.
 #ifndef WHALE_NODE_LINK_WATCH_H_
@@ -12,6 +14,7 @@
 
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +22,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "common/ids.h"
 #include "fabric/fabric.h"
+#include "node/health/link_deaths.h"
 #include "node/peers.h"
 #include "node/runtime.h"
 #include "node/work_cookie.h"
@@ -36,10 +40,16 @@ class LinkWatch {
 
   // Watches the peers that the directive names, by the lease of its shards.
   void OnDirective(const proto::Directive& directive);
-  // Any completion shows that its connection moves, however slowly.
-  void OnCompletion(fabric::ConnectionId connection) {
-    if (!awaited_.empty()) awaited_.erase(connection);
+  // Any success shows that its connection moves, however slowly.
+  void OnCompletion(const fabric::Event& event) {
+    if (!awaited_.empty() && event.outcome == fabric::Outcome::kOk) {
+      awaited_.erase(event.connection);
+    }
   }
+  // Call it after Peers has taken the event, and before work is posted.
+  void OnConnectionEvent();
+  // Returns false if the peer's message is no large probe.
+  bool OnMessage(std::span<const std::byte> message);
   // Measures the round trip, if the probe is one of this class.
   void OnProbeDone(const WorkCookie& cookie, const fabric::Event& event);
   // Judges the links, and posts the next probes. Call it before each report.
@@ -53,12 +63,16 @@ class LinkWatch {
   struct Lane {
     fabric::ConnectionId connection;  // 0 while it is down
     int64_t silent_ns = 0;            // down, or without a sign of life
+    bool is_new = false;              // since the last check
+    FutileRedials redials;
   };
   struct Watched {
     Incarnation incarnation;
     int64_t named_at_ns = 0;  // by a directive
     Lane delivery;
     Lane chain;
+    DeathSeries deaths;
+    uint32_t incoming_deaths = 0;  // of the Peer, as last seen
     bool was_up = false;
     // Each stall doubles the patience, so that a slow peer gets enough time.
     int stalls = 0;
@@ -68,8 +82,14 @@ class LinkWatch {
     std::vector<std::string> logged;  // reasons, since the link last worked
   };
 
-  void Measure(Lane& lane, fabric::ConnectionId connection, bool up,
-               int64_t elapsed_ns);
+  // Returns nullptr unless the watched process is a peer.
+  Peer* PeerOf(ServerId id, const Watched& link) const;
+  void Follow(Watched& link, const Peer* peer);
+  // `connection`: none while the lane is down.
+  void Follow(Lane& lane, fabric::ConnectionId connection);
+  void Measure(Lane& lane, int64_t elapsed_ns);
+  void ProbeAllWithLarge(bool spreads);
+  LinkVerdict JudgeDeaths(const Watched& link, int64_t silent_ns) const;
   void Probe(fabric::ConnectionId connection);
   bool HasStalled(const Watched& link) const;
   void Judge(Watched& link, Peer& peer,
@@ -84,6 +104,9 @@ class LinkWatch {
   int64_t lease_ns_ = 0;
   int64_t directive_at_ns_ = 0;
   int64_t checked_at_ns_ = 0;
+  // When all links may get large probes again, and ones that spread.
+  int64_t large_probes_at_ns_ = 0;
+  int64_t spreading_probes_at_ns_ = 0;
 };
 
 }  // namespace whale::node

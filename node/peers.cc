@@ -190,6 +190,7 @@ void Peers::OnConnectRequest(const fabric::Event& event,
   if (place.value != 0) {
     by_connection_.erase(place);
     unfenced_.push_back(place);
+    ++peer.incoming_deaths;
   }
   place = event.connection;
   by_connection_[event.connection] = peer.id;
@@ -273,6 +274,7 @@ void Peers::OnDown(Peer& peer, fabric::ConnectionId connection) {
     if (connection == peer.in_delivery) peer.in_delivery = {};
     if (connection == peer.in_chain) peer.in_chain = {};
     unfenced_.push_back(connection);
+    ++peer.incoming_deaths;
   }
 }
 

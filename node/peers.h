@@ -43,6 +43,7 @@ struct Peer {
   int64_t retry_at_ns = 0;
   bool dial_failed = false;  // since an outgoing one last came up
   std::string why_down;      // the last failure of an outgoing one; printable
+  uint32_t incoming_deaths = 0;  // without those that this server revoked
   // Nothing is let in until the coordinator names the peer again: it may still
   // believe in an epoch that has ended here.
   bool barred = false;

@@ -325,6 +325,7 @@ inline void Server::Impl::OnMessage(size_t index) {
   if (clients_.IsClient(event.connection)) {  // most are
     requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
+    if (links_.OnMessage({event.data, event.length_bytes})) return;
     Unsettle();
     if (split_.OnMessage(peer->id, {event.data, event.length_bytes})) return;
     if (runtime_.link_load.TakeCopyPace(
@@ -358,6 +359,7 @@ void Server::Impl::TellOfClosedPeers() {
 
 void Server::Impl::OnConnectionEvent(const fabric::Event& event) {
   if (peers_.OnConnectionEvent(event)) {
+    links_.OnConnectionEvent();
     health_.OnConnectionEvent();
   } else {
     clients_.OnConnectionEvent(event);
@@ -372,7 +374,7 @@ void Server::Impl::OnConnectionGone(const fabric::Event& event) {
 void Server::Impl::OnCompletion(const fabric::Event& event) {
   const WorkCookie cookie = WorkCookie::Decode(event.cookie);
   runtime_.urgent |= !IsBackground(cookie.kind);
-  links_.OnCompletion(event.connection);
+  links_.OnCompletion(event);
   if (cookie.kind == WorkKind::kProbe) {
     links_.OnProbeDone(cookie, event);
     health_.OnProbeDone(cookie, event);

@@ -305,10 +305,7 @@ void SimNetwork::FenceOff(const HalfPtr& half) {
 void SimNetwork::Send(const HalfPtr& half, std::shared_ptr<Work> work) {
   HalfPtr peer = half->peer.lock();
   const uint32_t to = peer == nullptr ? half->node : peer->node;
-  const size_t bytes = work->is_message ? work->data.size()
-                       : CarriesBytes(work->request.opcode)
-                           ? work->request.length_bytes
-                           : 0;
+  const size_t bytes = work->sent_bytes();
   const int64_t delay_ns = Delay(half->node, to);
   // The adapter reads local memory at once, or only when it must.
   const bool now = work->is_message || work->request.inline_data ||
@@ -367,7 +364,7 @@ void SimNetwork::Pump(const HalfPtr& half) {
       SchedulePump(half, work->ready_ns);
       return;
     }
-    if (peer == nullptr || LinkIsCut(half->node, peer->node)) {
+    if (peer == nullptr || Drops(half->node, peer->node, work->sent_bytes())) {
       return Stuck(half, kLinkRetryNs, "the peer does not answer");
     }
     if (IsStalled(*half, *peer)) {
@@ -394,7 +391,7 @@ void SimNetwork::Pump(const HalfPtr& half) {
 }
 
 bool SimNetwork::IsBlocked(const Half& half, const Half& peer) const {
-  return LinkIsCut(half.node, peer.node) || LinkIsCut(peer.node, half.node) ||
+  return Drops(half.node, peer.node, 0) || Drops(peer.node, half.node, 0) ||
          IsStalled(half, peer) || IsStalled(peer, half);
 }
 
@@ -471,7 +468,9 @@ void SimNetwork::Finish(const HalfPtr& from, const std::shared_ptr<Work>& work,
   if (from->fabric == nullptr || from->state != Half::State::kOpen) return;
   const HalfPtr peer = from->peer.lock();
   const bool stalled = peer != nullptr && IsStalled(*peer, *from);
-  if (stalled || LinkIsCut(answering_node, from->node)) {
+  const bool fetches = work->request.opcode == Opcode::kRead;
+  if (stalled ||
+      Drops(answering_node, from->node, fetches ? work->data.size() : 0)) {
     if (!stalled && world_->now_ns() - since_ns >= options_.retry_ns) {
       from->fabric->Kill(from, Outcome::kRemoteError,
                          "the peer does not answer");
@@ -482,7 +481,6 @@ void SimNetwork::Finish(const HalfPtr& from, const std::shared_ptr<Work>& work,
     });
     return;
   }
-  const bool fetches = work->request.opcode == Opcode::kRead;
   if (outcome == Outcome::kOk && fetches && !work->data.empty()) {
     std::memcpy(work->request.local, work->data.data(), work->data.size());
   }

@@ -91,13 +91,16 @@ struct Region {
 
 // Ways in which the link from one node to another fails for a longer time.
 enum class LinkFault : uint8_t {
-  kCut,           // as CutLink
-  kStall,         // nothing moves in this direction, and no connection dies
-  kRefuseDials,   // connections that the first node dials die, or are refused
-  kStallDials,    // nothing moves on them, in either direction
-  kStallExisting  // the same, but new connections work
+  kCut,            // as CutLink
+  kStall,          // nothing moves in this direction, and no connection dies
+  kRefuseDials,    // connections that the first node dials die, or are refused
+  kStallDials,     // nothing moves on them, in either direction
+  kStallExisting,  // the same, but new connections work
+  kDropAll,    // connections open, as over a second network, but carry nothing
+  kDropLarge,  // they carry only requests of up to kSmallPacketBytes
 };
-inline constexpr size_t kLinkFaultKinds = 5;
+inline constexpr size_t kLinkFaultKinds = 7;
+inline constexpr size_t kSmallPacketBytes = 1024;
 
 // One posted request or message, until it is completed.
 struct Work {
@@ -110,6 +113,11 @@ struct Work {
   int64_t ready_ns = kUnsent;   // received not before
   bool done = false;
   fabric::Outcome outcome = fabric::Outcome::kOk;
+
+  size_t sent_bytes() const {
+    if (is_message) return data.size();
+    return CarriesBytes(request.opcode) ? request.length_bytes : 0;
+  }
 };
 
 struct Half;
@@ -248,6 +256,12 @@ class SimNetwork {
   bool HasFault(uint32_t from, uint32_t to, LinkFault fault) const {
     const auto it = failed_.find({from, to});
     return it != failed_.end() && it->second.fault == fault;
+  }
+  // Returns true if a request or a reply with so many bytes is lost.
+  bool Drops(uint32_t from, uint32_t to, size_t bytes) const {
+    return LinkIsCut(from, to) || HasFault(from, to, LinkFault::kDropAll) ||
+           (bytes > kSmallPacketBytes &&
+            HasFault(from, to, LinkFault::kDropLarge));
   }
   // Returns true if what `from` sends to `to` waits, without any time limit.
   bool IsStalled(const Half& from, const Half& to) const;
