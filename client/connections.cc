@@ -78,6 +78,19 @@ void Core::Impl::Connect(Link* link) {
   links_by_connection_[link->connection.value] = link;
 }
 
+// If the server's kernel has accepted, the request waits in a queue. A new one
+// would go to its end, so that in a crowd nobody ever got in. TCP's fabric has
+// its own, longer limit.
+void Core::Impl::OnConnectLate(Link* link) {
+  if (fabric_->name() == "tcp" && fabric_->RoundTripNs(link->connection) > 0) {
+    link->retry_at_ns = now_ns_ + kConnectTimeoutNs;
+    link->error = "it has not answered the connection request yet";
+    WantMap();
+  } else {
+    LoseLink(link, "it does not answer the connection request");
+  }
+}
+
 Link* Core::Impl::LinkOf(fabric::ConnectionId connection) {
   if (last_heard_ == nullptr || last_heard_->state == Link::State::kIdle ||
       last_heard_->connection.value != connection.value) {

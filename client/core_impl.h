@@ -209,6 +209,7 @@ class Core::Impl {
 
   // connections.cc
   void Connect(Link* link);
+  void OnConnectLate(Link* link);
   Link* LinkOf(fabric::ConnectionId connection);
   void OnEvent(const fabric::Event& event);
   [[gnu::noinline]] void OnConnected(Link* link, const fabric::Event& event);

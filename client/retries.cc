@@ -119,7 +119,7 @@ void Core::Impl::CheckLinks() {
   for (const auto& link : links_) {
     if (link->state == Link::State::kConnecting &&
         now_ns_ >= link->retry_at_ns) {
-      LoseLink(link.get(), "it does not answer the connection request");
+      OnConnectLate(link.get());
       continue;
     }
     const Attempt* oldest = link->attempts.front();

@@ -1,6 +1,7 @@
 // Peers that connect to a tcp fabric, until they are accepted. Every byte of
 // them may come from somebody hostile.
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/epoll.h>
 
 #include <cerrno>
@@ -25,6 +26,11 @@ FileDescriptor AcceptFrom(int listener, SocketAddress* from) {
   return FileDescriptor(
       accept4(listener, reinterpret_cast<sockaddr*>(&from->storage),
               &from->length_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC));
+}
+
+bool HasHungUp(int socket) {
+  pollfd watched{socket, POLLRDHUP, 0};
+  return poll(&watched, 1, 0) > 0;
 }
 
 }  // namespace
@@ -61,6 +67,7 @@ std::unique_ptr<Stream> TcpFabric::MakeStream(FileDescriptor socket) {
 }
 
 void TcpFabric::AddCaller(FileDescriptor socket, const SocketAddress& from) {
+  if (tls_ != nullptr && HasHungUp(socket.get())) return;  // saves a handshake
   SetUpSocket(socket.get(), options_.dead_peer_us);
   std::unique_ptr<Stream> stream = MakeStream(std::move(socket));
   uint64_t number = 0;

@@ -177,14 +177,16 @@ void TcpFabric::LimitHandshakes(int64_t now_ns) {
   constexpr int64_t kPausePerSlotNs = 2000;
   if (now_ns < limit_handshakes_at_ns_) return;
   limit_handshakes_at_ns_ = now_ns + std::ssize(connections_) * kPausePerSlotNs;
-  const int64_t most_ns = options_.handshake_us * 1000;
   for (const auto& c : connections_) {
     if (c == nullptr || !(IsConnecting(c->state) || c->is_refusing)) continue;
+    const int64_t most_ns = c->state == State::kGreeting
+                                ? GreetingNs()
+                                : options_.handshake_us * 1000;
     const int64_t waited_ns = now_ns - c->since_ns;
     if (waited_ns > most_ns) {
       Die(*c, Outcome::kRemoteError,
           absl::StrCat("tcp: ", c->name, " has not answered within ",
-                       options_.handshake_us / 1000,
+                       most_ns / 1'000'000,
                        " ms; is its process stopped or busy, or does a "
                        "firewall drop packets?"));
     } else if (c->state == State::kDialing && !c->addresses.empty() &&

@@ -76,8 +76,10 @@ FlushMethod TcpFabric::flush_method(ConnectionId connection) const {
 }
 
 int64_t TcpFabric::RoundTripNs(ConnectionId connection) {
-  Connection* c = FindOpen(connection);
-  return c == nullptr ? 0 : Acknowledgements::RoundTripNs(c->stream->fd());
+  Connection* c = Find(connection);
+  const bool is_reached = c != nullptr && (c->state == State::kOpen ||
+                                           c->state == State::kGreeting);
+  return is_reached ? Acknowledgements::RoundTripNs(c->stream->fd()) : 0;
 }
 
 int64_t TcpFabric::UnacknowledgedNs(ConnectionId connection) {

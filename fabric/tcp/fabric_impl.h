@@ -221,6 +221,10 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   size_t TakeQueued(std::span<Event> events);
   void ServeListed();
   void List(Connection& c);
+  // Handshakes of TLS queue up when a crowd connects.
+  int64_t GreetingNs() const {
+    return options_.handshake_us * 1000 * (tls_ == nullptr ? 1 : 4);
+  }
   // Handles what epoll reports. `timeout_ns`: how long it may wait for that.
   void LookAtSockets(int64_t timeout_ns);
   void OnSocket(Connection& c, uint32_t reported);

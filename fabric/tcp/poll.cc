@@ -189,10 +189,9 @@ void TcpFabric::Tick() {
   last_tick_ns_ = now_ns;
   if (handshakes_ + refusals_ > 0) LimitHandshakes(now_ns);
   if (!callers_.empty()) {
-    callers_.GiveUpBefore(
-        now_ns - options_.handshake_us * 1000, [this](Caller& caller) {
-          Refuse(std::move(caller.line.stream), "no hello came");
-        });
+    callers_.GiveUpBefore(now_ns - GreetingNs(), [this](Caller& caller) {
+      Refuse(std::move(caller.line.stream), "no hello came");
+    });
   }
   departing_.Sweep(now_ns);
   if (!spare_.valid()) {
