@@ -157,6 +157,22 @@ TEST_F(TicketsTest, RefusedConnectionAsksForAnotherTicket) {
   EXPECT_TRUE((*get)->status.ok());
 }
 
+TEST_F(TicketsTest, BackloggedServerCostsNoRedialAndNoTicket) {
+  Ready();
+  fabric_.provider = "tcp";
+  fabric_.round_trip_ns = kMs;
+  fabric_.server(1).is_backlogged = true;
+  fabric_.Disconnect(1);
+  const int asked = maps_.tickets_asked;
+  auto get = Get("key", 60 * kSecond);
+  for (int i = 0; i < 100; ++i) Advance(100 * kMs);
+  EXPECT_EQ(fabric_.server(1).connects, 2u);
+  fabric_.round_trip_ns = 0;  // not even its kernel replies
+  for (int i = 0; i < 30; ++i) Advance(100 * kMs);
+  EXPECT_GT(fabric_.server(1).connects, 2u);
+  EXPECT_EQ(maps_.tickets_asked, asked);
+}
+
 TEST_F(TicketsTest, AnotherNumberMeansNewSessionsAndConnections) {
   Ready();
   auto in_doubt = Put("sent", "value");

@@ -125,6 +125,7 @@ fabric::ConnectionId FakeFabric::Connect(const std::string& address,
     return id;
   }
   ++server.connects;
+  if (server.is_backlogged) return id;
   WHALE_CHECK(hello.size() == sizeof(wire::Hello));
   std::memcpy(&server.last_caller, hello.data(), hello.size());
   connections_[id.value] = server.id;

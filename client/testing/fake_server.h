@@ -44,15 +44,19 @@ struct SentRequest {
 struct FakeServer {
   uint32_t id = 0;
   bool accepts = true;
-  bool forbids = false;    // the client may not connect at all
-  bool proves = true;      // knows the keys of tickets
-  wire::Hello hello = {};  // its answer, without the proof
+  bool is_backlogged = false;  // its kernel accepts, and it never answers
+  bool forbids = false;        // the client may not connect at all
+  bool proves = true;          // knows the keys of tickets
+  wire::Hello hello = {};      // its answer, without the proof
   uint32_t connects = 0;
   wire::Hello last_caller = {};
 };
 
 class FakeFabric final : public fabric::Fabric {
  public:
+  std::string_view provider = "fake";
+  int64_t round_trip_ns = 0;
+
   // A server with this id and address "fake:ID" that grants `credits`.
   FakeServer& AddServer(uint32_t id, uint64_t incarnation, uint32_t credits,
                         std::string_view cluster_uuid);
@@ -80,7 +84,8 @@ class FakeFabric final : public fabric::Fabric {
   std::vector<fabric::ConnectionId> revoked;
   std::vector<fabric::ConnectionId> closed;
 
-  std::string_view name() const override { return "fake"; }
+  std::string_view name() const override { return provider; }
+  int64_t RoundTripNs(fabric::ConnectionId) override { return round_trip_ns; }
   std::string address() const override { return ""; }
   size_t max_connections() const override { return SIZE_MAX; }
   absl::StatusOr<fabric::RegionId> Register(
