@@ -19,8 +19,8 @@ from support.cluster import COORDINATOR, Cluster, reserve_ports, wait_for  # noq
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
-# A server that may open so few files takes at most so many clients.
-OPEN_FILES, MAX_CLIENTS = 272, 8
+# A server that may open so few files takes at most so many clients, and one operator.
+OPEN_FILES, MAX_CLIENTS = 272, 7
 
 
 class VerdictTest(unittest.TestCase):
