@@ -44,7 +44,7 @@ function forming(status) {
 
 function areAway(servers) {
   return `${capitalized(named('server', servers))} ${
-      servers.length === 1 ? 'is' : 'are'} away`;
+      servers.length === 1 ? 'is' : 'are'} unreachable`;
 }
 
 function paused(status, {servers: gone}) {

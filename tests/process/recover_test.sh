@@ -42,7 +42,7 @@ serve() { # ID...
 await() { # NAME REGEX: until the status says so
   expect_sh "$1" 0 "$2" "until $whale status | grep -E -- '$2'; do sleep 0.1; done"
 }
-whole() { expect "$1" 0 'whole' "$whale" status --wait-whole --interval 100ms; }
+whole() { expect "$1" 0 'in sync' "$whale" status --wait-whole --interval 100ms; }
 
 coordinator
 serve 1 2 3
