@@ -125,10 +125,10 @@ fabric::ConnectionId FakeFabric::Connect(const std::string& address,
     return id;
   }
   ++server.connects;
-  if (server.is_backlogged) return id;
   WHALE_CHECK(hello.size() == sizeof(wire::Hello));
   std::memcpy(&server.last_caller, hello.data(), hello.size());
   connections_[id.value] = server.id;
+  if (server.is_backlogged) return id;
   wire::Hello answer = server.hello;
   const wire::Ticket& ticket = server.last_caller.ticket;
   const tickets::Key key = KeyOf(server.proves ? ticket.key : ticket.key + 1);
