@@ -12,7 +12,7 @@ class WriteOutcome(enum.Enum):
 
 class Error(Exception):
     """The base of all errors of this package. Its text names cause and cure."""
-    outcome: WriteOutcome = WriteOutcome.UNKNOWN
+    outcome = WriteOutcome.UNKNOWN
 
 
 class InvalidArgument(Error, ValueError):
