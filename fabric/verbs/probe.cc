@@ -26,7 +26,8 @@ absl::StatusOr<Event> AwaitEvent(Fabric& fabric, EventKind kind,
     Event event;
     if (fabric.Poll(std::span(&event, 1)) == 0) {
       fabric.Wait(until_ns);
-    } else if (event.detail != nullptr) {
+    } else if (event.kind == EventKind::kConnectFailed ||
+               event.kind == EventKind::kDisconnected) {
       why = event.detail;
       break;
     } else if (event.kind == kind && event.outcome == Outcome::kOk) {
