@@ -58,25 +58,6 @@ absl::StatusOr<fabric::ShmOptions> ListenOnShm(
   return options;
 }
 
-// Where peers set connections up, port 0 for any: as given, or on the address
-// `host` of the GID.
-absl::StatusOr<std::string> ListenAddress(const std::string& given,
-                                          const std::string& host) {
-  if (!given.empty()) return given;
-  if (host.empty()) {
-    return absl::InvalidArgumentError(
-        "verbs on InfiniBand: name the address at which peers set connections "
-        "up: --fabric-listen HOST:PORT");
-  }
-  if (absl::StartsWith(host, "fe80:")) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the best GID has the link-local address ", host,
-        "; give its network interface another one, or name an address of this "
-        "machine: --fabric-listen HOST:PORT"));
-  }
-  return HostPort{host, 0}.Text();
-}
-
 // How others reach this machine.
 struct OwnHost {
   std::string listen;     // an address of this machine, or all of them
@@ -118,7 +99,8 @@ bool HaveClientsTheirOwn(const std::string& fabric) {
   return fabric::ForClients(fabric) != fabric;
 }
 
-// Where the fabric tcp listens, and what others are told.
+// Where the fabric tcp or the set-up of verbs listens, and what others are
+// told.
 struct TcpPlace {
   std::string listen;
   std::string advertise;
@@ -133,29 +115,67 @@ TcpPlace TcpPlaceOf(const FabricOptions& options) {
   return {options.listen, options.advertise, "--fabric-listen"};
 }
 
-absl::StatusOr<fabric::TcpOptions> TcpOptionsOf(
-    const FabricOptions& options, const std::vector<std::string>& coordinators,
-    const control::ClientSecurity& security, pmem::PersistenceDomain* domain) {
-  const TcpPlace place = TcpPlaceOf(options);
-  fabric::TcpOptions tcp;
-  tcp.listen_address = place.listen;
+bool IsWildcard(const std::string& host) {
+  return host == "::" || host == "0.0.0.0";
+}
+
+// Fills in what was not given. In the result, `advertise` is HOST:PORT, or
+// empty for the address listened on. Its port 0 stands for the port listened
+// on.
+absl::StatusOr<TcpPlace> WithDefaults(
+    TcpPlace place, uint16_t port,
+    const std::vector<std::string>& coordinators) {
   if (place.listen.empty()) {
     WHALE_ASSIGN_OR_RETURN(const OwnHost own,
                            FindOwnHost(coordinators, place.flag));
-    tcp.listen_address = HostPort{own.listen, options.tcp_port}.Text();
+    place.listen = HostPort{own.listen, port}.Text();
   }
   WHALE_ASSIGN_OR_RETURN(const HostPort listen,
-                         ParseHostPort(tcp.listen_address, /*least_port=*/0));
+                         ParseHostPort(place.listen, /*least_port=*/0));
   if (!place.advertise.empty()) {
-    // Without a port, peers are told the one that the fabric listens on.
     const auto host = ParseHost(place.advertise);
-    tcp.advertised_address =
-        host.ok() ? HostPort{*host, 0}.Text() : place.advertise;
-  } else if (listen.host == "::" || listen.host == "0.0.0.0") {
+    if (host.ok()) place.advertise = HostPort{*host, 0}.Text();
+  } else if (IsWildcard(listen.host)) {
     WHALE_ASSIGN_OR_RETURN(const OwnHost own,
                            FindOwnHost(coordinators, place.flag));
-    tcp.advertised_address = HostPort{own.advertise, 0}.Text();
+    place.advertise = HostPort{own.advertise, 0}.Text();
   }
+  return place;
+}
+
+// `gid_host`: the address of the chosen GID, empty on InfiniBand.
+absl::StatusOr<control::SetupExchangeOptions> ExchangeOptionsOf(
+    const FabricOptions& options, const std::vector<std::string>& coordinators,
+    const std::string& gid_host) {
+  TcpPlace place{options.listen, options.advertise, "--fabric-listen"};
+  if (place.listen.empty() && !gid_host.empty()) {
+    if (absl::StartsWith(gid_host, "fe80:")) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "the best GID has the link-local address ", gid_host,
+          "; give its network interface another one, or name an address of "
+          "this machine: --fabric-listen HOST:PORT"));
+    }
+    place.listen = HostPort{gid_host, 0}.Text();
+  }
+  WHALE_ASSIGN_OR_RETURN(place, WithDefaults(place, /*port=*/0, coordinators));
+  control::SetupExchangeOptions exchange{.listen_address = place.listen};
+  if (place.advertise.empty()) return exchange;
+  WHALE_ASSIGN_OR_RETURN(const HostPort told,
+                         ParseHostPort(place.advertise, /*least_port=*/0));
+  exchange.advertised_host = told.host;
+  exchange.advertised_port = told.port;
+  return exchange;
+}
+
+absl::StatusOr<fabric::TcpOptions> TcpOptionsOf(
+    const FabricOptions& options, const std::vector<std::string>& coordinators,
+    const control::ClientSecurity& security, pmem::PersistenceDomain* domain) {
+  WHALE_ASSIGN_OR_RETURN(
+      const TcpPlace place,
+      WithDefaults(TcpPlaceOf(options), options.tcp_port, coordinators));
+  fabric::TcpOptions tcp;
+  tcp.listen_address = place.listen;
+  tcp.advertised_address = place.advertise;
   WHALE_RETURN_IF_ERROR(control::CheckSecurity(security, tcp.listen_address));
   WHALE_ASSIGN_OR_RETURN(tcp.tls, control::TcpTlsOf(security.tls));
   tcp.allow_plaintext = security.allow_plaintext;
@@ -253,10 +273,10 @@ absl::StatusOr<fabric::Opened> OpenServerFabric(
   open.verbs.inform = [](std::string_view text) { Log(LogLevel::kInfo, text); };
   open.make_exchange = [&](const std::string& host)
       -> absl::StatusOr<std::unique_ptr<fabric::Exchange>> {
-    WHALE_ASSIGN_OR_RETURN(const std::string address,
-                           ListenAddress(options.listen, host));
-    return control::MakeSetupExchange(
-        {.listen_address = address, .security = security});
+    WHALE_ASSIGN_OR_RETURN(control::SetupExchangeOptions exchange,
+                           ExchangeOptionsOf(options, coordinators, host));
+    exchange.security = security;
+    return control::MakeSetupExchange(exchange);
   };
   open.tcp = [&] {
     return TcpOptionsOf(options, coordinators, security, domain);

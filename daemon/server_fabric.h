@@ -18,11 +18,11 @@ inline constexpr uint16_t kTcpPort = 7411;
 
 struct FabricOptions {
   std::string name = "auto";  // see FabricNamed
-  // HOST:PORT where peers connect. Empty: on verbs any port on the address of
-  // the chosen GID; on tcp kTcpPort on the address that faces the coordinator.
+  // HOST:PORT where peers connect. Empty: the address that faces the
+  // coordinator, or on RoCE that of the chosen GID; kTcpPort, or on verbs any.
   std::string listen;
-  // tcp: HOST or HOST:PORT that peers and clients are told. Empty: as `listen`,
-  // or the address that faces the coordinator if that is a wildcard.
+  // HOST or HOST:PORT that peers and clients are told. Empty: as `listen`, or
+  // the address that faces the coordinator if that is a wildcard.
   std::string advertise;
   std::string ip;  // that the name in `advertise` has now
   // tcp: the same for clients alone. Empty: they are told what peers are.

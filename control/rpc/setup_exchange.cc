@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
+#include "common/dial_target.h"
 #include "common/status_macros.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
@@ -308,6 +309,29 @@ class SetupService final : public proto::FabricSetup::CallbackService {
   const std::shared_ptr<SetupInbox> inbox_;
 };
 
+// Opens a TLS channel to `target`, whose certificate must have `name`. The
+// other settings have the reasons that OpenChannel gives.
+std::shared_ptr<grpc::Channel> OpenForName(const std::string& target,
+                                           const HostPort& name,
+                                           const fabric::TcpTls& pem) {
+  constexpr std::pair<const char*, int> kSettings[] = {
+      {GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 50},
+      {GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kTlsConnectMs},
+      {GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000},
+      {GRPC_ARG_KEEPALIVE_TIME_MS, kServerPingMs},
+      {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kServerPingTimeoutMs},
+      {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},
+      {GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1},
+      {GRPC_ARG_ENABLE_HTTP_PROXY, 0}};
+  grpc::ChannelArguments arguments;
+  for (const auto& [key, value] : kSettings) arguments.SetInt(key, value);
+  arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, name.Text());
+  arguments.SetSslTargetNameOverride(name.host);
+  return grpc::CreateCustomChannel(
+      target, grpc::SslCredentials({pem.ca, pem.key, pem.certificate}),
+      arguments);
+}
+
 class GrpcExchange final : public Exchange {
  public:
   explicit GrpcExchange(ChannelMaker maker)
@@ -353,6 +377,7 @@ class GrpcExchange final : public Exchange {
     if (!options.advertised_host.empty()) {
       address.host = options.advertised_host;
     }
+    if (options.advertised_port != 0) address.port = options.advertised_port;
     address_ = address.Text();
     return absl::OkStatus();
   }
@@ -369,7 +394,7 @@ class GrpcExchange final : public Exchange {
     }
     std::shared_ptr<grpc::Channel>& channel = channels_[address];
     if (channel == nullptr) {
-      auto opened = maker_.Open(address);
+      auto opened = Open(address);
       // Calls on a channel without credentials fail, and say so.
       channel = opened.ok() ? *std::move(opened)
                             : OpenChannel(address, nullptr, kConnectMs);
@@ -387,6 +412,20 @@ class GrpcExchange final : public Exchange {
   bool Take(Event* event) override { return inbox_->Take(event); }
 
  private:
+  // `address` is NAME:PORT, or NAME:PORT@IP (common/dial_target.h).
+  absl::StatusOr<std::shared_ptr<grpc::Channel>> Open(
+      const std::string& address) const {
+    const size_t at = address.find(kAtIp);
+    if (at == std::string::npos) return maker_.Open(address);
+    WHALE_ASSIGN_OR_RETURN(const HostPort name,
+                           ParseHostPort(address.substr(0, at)));
+    const std::string target =
+        HostPort{address.substr(at + 1), name.port}.Text();
+    if (certificates_ == nullptr) return maker_.Open(target);
+    WHALE_RETURN_IF_ERROR(ParseHostPort(target).status());
+    return OpenForName(target, name, certificates_->pem);
+  }
+
   const ChannelMaker maker_;
   const std::shared_ptr<SetupInbox> inbox_;
   SetupService service_;

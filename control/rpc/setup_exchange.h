@@ -8,6 +8,7 @@
 #ifndef WHALE_CONTROL_RPC_SETUP_EXCHANGE_H_
 #define WHALE_CONTROL_RPC_SETUP_EXCHANGE_H_
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -22,6 +23,7 @@ struct SetupExchangeOptions {
   std::string listen_address;
   // Told to peers instead of the host listened on; empty: that host.
   std::string advertised_host;
+  uint16_t advertised_port = 0;  // the same; 0: the port listened on
   // For both directions. Peers need a certificate that fits; what they may do,
   // their tickets say. The token is not used: a false server would learn it.
   ClientSecurity security;

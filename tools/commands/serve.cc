@@ -143,8 +143,8 @@ void RegisterServe(Program& program) {
   options.IgnoredIf({"fabric-listen"}, "the fabric is shm",
                     [flags] { return FabricOf(*flags) == "shm"; });
   options.IgnoredIf({"fabric-advertise", "fabric-ip"},
-                    "it is for the fabric tcp",
-                    [flags] { return FabricOf(*flags) != "tcp"; });
+                    "it is for the fabrics tcp and verbs",
+                    [flags] { return FabricOf(*flags).starts_with("shm"); });
   options.IgnoredIf({"verbs"}, "the fabric is not verbs", [flags] {
     return !flags->server.fabric.verbs.empty() &&
            !FabricOf(*flags).starts_with("verbs");

@@ -68,11 +68,12 @@ void AddServeFlags(Options* options, daemon::ServerOptions* server) {
       "fabric-listen", &server->fabric.listen,
       "address at which peers connect over tcp, or set up verbs connections; "
       "port 0: any free port. Default: the address of this machine that faces "
-      "the coordinator, port 7411; on verbs the address of the chosen GID",
+      "the coordinator, port 7411; on verbs any port, and on RoCE the address "
+      "of the chosen GID",
       /*least_port=*/0);
   options->AddString(
       "fabric-advertise", &server->fabric.advertise,
-      "HOST or HOST:PORT that others use to reach --fabric-listen over tcp, if "
+      "HOST or HOST:PORT that others use to reach --fabric-listen, if "
       "it differs, as with containers or NAT");
   options->Add(
       "fabric-ip", "IP", "",
