@@ -83,7 +83,7 @@ if(IBVERBS_FOUND AND WHALE_BUILD_TESTS)
   add_library(whale_mock_verbs_objects OBJECT ${mock_sources})
   set_target_properties(whale_mock_verbs_objects PROPERTIES POSITION_INDEPENDENT_CODE ON)
   target_link_libraries(whale_mock_verbs_objects PUBLIC ${ibverbs} Threads::Threads)
-  add_library(whale_mock_verbs MODULE)
+  add_library(whale_mock_verbs MODULE verbs/mock/stop_calls.cc)
   target_link_libraries(whale_mock_verbs PRIVATE whale_mock_verbs_objects)
   whale_test(verbs_mock_test SOURCES verbs/devices_test.cc verbs/verbs_conformance_test.cc
     DEPS whale_mock_verbs_objects whale_fabric_conformance whale_fabric_verbs TIMEOUT 600)

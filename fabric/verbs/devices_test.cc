@@ -359,9 +359,9 @@ TEST_F(MockDevices, LateFlushesLoseNoReceiveBuffer) {
 
 TEST_F(MockDevices, ProbeSaysWhatWillNotWork) {
   mock::UseProfile(Named("grh,nosrq"));
-  const auto abilities = verbs::ProbeDevice({});
+  const auto abilities = verbs::ProbeDevice({.max_connections = 1000});
   ASSERT_TRUE(abilities.ok()) << abilities.status();
-  EXPECT_EQ(abilities->max_connections, 127u);
+  EXPECT_EQ(abilities->max_connections, 512u);
   EXPECT_FALSE(abilities->on_demand_paging.ok());
   mock::UseProfile(WithKeys({0x7fff}));
   EXPECT_THAT(std::string(verbs::ProbeDevice({}).status().message()),

@@ -71,6 +71,7 @@ const char* ibv_get_device_name(ibv_device* /*device*/) { return "mock0"; }
 ibv_context* ibv_open_device(ibv_device* device) {
   const Profile profile = CurrentProfile();
   const Lock lock;
+  JoinNetwork();
   const auto index = TakeEntry(TheNetwork().devices);
   if (!index) return NoObject(ENOMEM);
   Device& entry = TheNetwork().devices[*index];
@@ -86,6 +87,7 @@ ibv_context* ibv_open_device(ibv_device* device) {
   context->own_device = *device;
   context->device = &context->own_device;
   context->async_fd = entry.doorbell.reading_fd;
+  context->num_comp_vectors = 4;
   SetOperations(&context->ops);
   return context;
 }
@@ -136,6 +138,7 @@ ssize_t _ibv_query_gid_table(ibv_context* context, ibv_gid_entry* entries,
   if (max_entries < 2) return -EINVAL;
   const Lock lock;
   const Profile& profile = DeviceOf(context).profile;
+  if (!profile.has_address) return 0;
   entries[0] = GidEntry(profile);
   if (!profile.has_foreign_gid) return 1;
   // Reserved for documentation (RFC 5737), so no interface here has it.
@@ -159,12 +162,14 @@ int ibv_query_pkey(ibv_context* context, uint8_t /*port_num*/, int index,
 // Never blocks.
 int ibv_get_async_event(ibv_context* context, ibv_async_event* event) {
   const bool must_fail = IsToldToFail();
+  const std::optional<uint32_t> drops_from = ToldToDropFrom();
   const Lock lock;
   Device& device = DeviceOf(context);
   if (device.is_unplugged) {
     errno = EIO;
     return -1;
   }
+  if (drops_from) device.profile.drops_from_bytes = *drops_from;
   if (must_fail && !device.has_failed) FailDevice(device);
   if (device.events.size > 0) {
     *event = device.events.Pop();

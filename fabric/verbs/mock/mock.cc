@@ -176,7 +176,10 @@ std::vector<PairInfo> Pairs() {
          .domain = pair.domain,
          .access = pair.attributes.qp_access_flags,
          .partition_key = profile.partition_keys[pair.attributes.pkey_index],
-         .posted_receives = pair.receives.size});
+         .posted_receives = pair.receives.size,
+         .number = pair.number,
+         .completion_vector =
+             TheNetwork().completion_queues[pair.send_completions].vector});
   }
   return pairs;
 }

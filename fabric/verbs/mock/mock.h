@@ -12,6 +12,7 @@
 //   MOCK_VERBS_DIR  a directory. Processes with the same one reach each other.
 //                   The mock notes each queue pair and region in its file
 //                   `log`. A file `fatal-PID` makes that process's device fail.
+//                   A file `drop-PID` has its `drops_from_bytes`, as text.
 //
 // The names lack WHALE_, since `whale dev` keeps such variables from its
 // children.
@@ -30,6 +31,8 @@
 #include <vector>
 
 namespace whale::fabric::verbs::mock {
+
+inline constexpr uint32_t kDropsNothing = UINT32_MAX;
 
 // A device with one port.
 struct Profile {
@@ -52,6 +55,10 @@ struct Profile {
   uint16_t lid = 7;
   std::array<uint16_t, 4> partition_keys = {0xffff};
   uint64_t max_pinned_bytes = UINT64_MAX;  // of the process
+  // The switch drops packets to this port that carry at least so many bytes.
+  // Their sender repeats them as its queue pair says, while it is polled.
+  uint32_t drops_from_bytes = kDropsNothing;
+  bool has_address = true;  // else the port has no GID
 };
 
 // Names with commas between them: infiniband, grh (implies infiniband), pkeys
@@ -94,6 +101,8 @@ struct PairInfo {
   unsigned access = 0;
   uint16_t partition_key = 0;
   uint32_t posted_receives = 0;
+  uint32_t number = 0;
+  int completion_vector = 0;
 };
 std::vector<PairInfo> Pairs();
 

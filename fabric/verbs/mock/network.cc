@@ -8,9 +8,11 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <vector>
 
 namespace whale::fabric::verbs::mock {
@@ -56,13 +58,9 @@ Network* Attach() {
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
   if (!path.empty()) {
     network_file = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    struct flock own = LockOf(getpid());
     Require(network_file >= 0 && flock(network_file, LOCK_EX) == 0 &&
-                ftruncate(network_file, sizeof(Network)) == 0 &&
-                fcntl(network_file, F_SETLK, &own) == 0,
+                ftruncate(network_file, sizeof(Network)) == 0,
             "mock verbs: the network's file");
-    // The other processes of the test copy from and to this one.
-    prctl(PR_SET_PTRACER, PR_SET_PTRACER_ANY);
     flags = MAP_SHARED;
   }
   void* memory = mmap(nullptr, sizeof(Network), PROT_READ | PROT_WRITE, flags,
@@ -78,6 +76,20 @@ iovec RangeOf(uint64_t address, size_t length_bytes) {
           .iov_len = length_bytes};
 }
 
+void FreeEntriesOf(pid_t process) {
+  const auto free_in = [process](auto& table) {
+    for (auto& entry : table) {
+      if (entry.process == process) entry.process = 0;
+    }
+  };
+  Network& network = TheNetwork();
+  free_in(network.pairs);
+  free_in(network.shared_queues);
+  free_in(network.completion_queues);
+  free_in(network.regions);
+  free_in(network.devices);
+}
+
 }  // namespace
 
 Network& TheNetwork() {
@@ -85,13 +97,46 @@ Network& TheNetwork() {
   return *network;
 }
 
+// A waiter that is woken and then stopped wakes no other, so all look again.
 Lock::Lock() {
-  if (pthread_mutex_lock(&TheNetwork().mutex) == EOWNERDEAD) {
-    pthread_mutex_consistent(&TheNetwork().mutex);
+  constexpr int64_t kLookNs = 10'000'000, kSecondNs = 1'000'000'000;
+  pthread_mutex_t* const mutex = &TheNetwork().mutex;
+  int error = network_file < 0 ? pthread_mutex_lock(mutex) : ETIMEDOUT;
+  while (error == ETIMEDOUT) {
+    timespec until = {};
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += (until.tv_nsec + kLookNs) / kSecondNs;
+    until.tv_nsec = (until.tv_nsec + kLookNs) % kSecondNs;
+    error = pthread_mutex_timedlock(mutex, &until);
   }
+  if (error == EOWNERDEAD) pthread_mutex_consistent(mutex);
 }
 
 Lock::~Lock() { pthread_mutex_unlock(&TheNetwork().mutex); }
+
+void JoinNetwork() {
+  if (network_file < 0) return;
+  static pid_t joined = 0;  // a forked child has another id, and no file lock
+  if (joined != getpid()) {
+    joined = getpid();
+    FreeEntriesOf(joined);  // an earlier process with this id
+    struct flock own = LockOf(joined);
+    Require(fcntl(network_file, F_SETLK, &own) == 0, "mock verbs: a file lock");
+    // The other processes of the test copy from and to this one.
+    prctl(PR_SET_PTRACER, PR_SET_PTRACER_ANY);
+  }
+  for (const Device& device : TheNetwork().devices) {
+    if (device.process != 0 && !IsAlive(device.process)) {
+      FreeEntriesOf(device.process);
+    }
+  }
+}
+
+int64_t NowNs() {
+  return std::chrono::nanoseconds(
+             std::chrono::steady_clock::now().time_since_epoch())
+      .count();
+}
 
 bool IsAlive(pid_t process) {
   if (process == 0) return false;
@@ -171,6 +216,18 @@ void Note(const std::string& line) {
   const std::string text = std::to_string(getpid()) + " " + line + "\n";
   Require(write(fd, text.data(), text.size()) > 0, "mock verbs: the log");
   close(fd);
+}
+
+std::optional<uint32_t> ToldToDropFrom() {
+  const std::string path = PathOf("drop-" + std::to_string(getpid()));
+  if (path.empty()) return std::nullopt;
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return kDropsNothing;
+  char text[16] = {};
+  const bool has_text = read(fd, text, sizeof(text) - 1) > 0;
+  close(fd);
+  return has_text ? static_cast<uint32_t>(std::strtoul(text, nullptr, 10))
+                  : kDropsNothing;
 }
 
 bool IsToldToFail() {

@@ -4,7 +4,7 @@
 // 0 is free. Pages are taken only when they are used.
 //
 // Thread-safety: everything is guarded by the Lock, except CompletionQueue's
-// `needs_look`.
+// `needs_look` and `resend_at_ns`.
 #ifndef WHALE_FABRIC_VERBS_MOCK_NETWORK_H_
 #define WHALE_FABRIC_VERBS_MOCK_NETWORK_H_
 
@@ -24,7 +24,7 @@ namespace whale::fabric::verbs::mock {
 
 inline constexpr uint32_t kMaxPairRequests = 512;
 inline constexpr uint32_t kMaxSharedReceives = 16384;
-inline constexpr uint32_t kMaxCompletions = 32767;
+inline constexpr uint32_t kMaxCompletions = 131072;
 inline constexpr uint32_t kMaxInline = 64;
 
 template <typename T, uint32_t kMax>
@@ -35,7 +35,12 @@ struct Ring {
   }
   bool full() const { return size == capacity; }
   T& operator[](uint32_t i) { return items[(first + i) % capacity]; }
-  void Push(const T& item) { (*this)[size++] = item; }
+  // A process that is killed in here must not leave half an item.
+  void Push(const T& item) {
+    (*this)[size] = item;
+    std::atomic_signal_fence(std::memory_order_seq_cst);
+    ++size;
+  }
   T Pop() {
     const T item = (*this)[0];
     first = --size == 0 ? 0 : (first + 1) % capacity;
@@ -53,6 +58,21 @@ struct Ring {
   uint32_t first;
   uint32_t size;
   std::array<T, kMax> items;
+};
+
+// Iteration covers only the entries that were ever used, to touch few pages.
+template <typename T, uint32_t kMax>
+struct Table {
+  constexpr size_t size() const { return kMax; }
+  T& operator[](size_t i) { return entries[i]; }
+  const T& operator[](size_t i) const { return entries[i]; }
+  T* begin() { return entries.data(); }
+  T* end() { return begin() + used; }
+  const T* begin() const { return entries.data(); }
+  const T* end() const { return begin() + used; }
+
+  uint32_t used;
+  std::array<T, kMax> entries;
 };
 
 // A pipe whose reading end a process waits for.
@@ -83,7 +103,9 @@ struct CompletionQueue {
   Doorbell doorbell;  // of its channel; `process` 0: it has none
   bool is_armed;
   uint32_t polls_until_flush;  // of late receives; 0: there are none
+  int vector;
   std::atomic<bool> needs_look;
+  std::atomic<int64_t> resend_at_ns;  // of dropped packets; 0: there are none
   Ring<ibv_wc, kMaxCompletions> entries;
 };
 
@@ -116,6 +138,7 @@ struct Pair {
   ibv_qp_attr attributes;
   // Posted since the last signaled request that has completed.
   uint32_t used_slots;
+  int64_t dropped_since_ns;  // of the first send; 0: it was not dropped
   Ring<Send, kMaxPairRequests> sends;  // that wait for the peer
   Ring<Receive, kMaxPairRequests> receives;
 };
@@ -124,11 +147,11 @@ struct Network {
   pthread_mutex_t mutex;
   bool is_ready;
   uint32_t serial;  // makes keys and numbers unique
-  std::array<Device, 64> devices;
-  std::array<Region, 4096> regions;
-  std::array<CompletionQueue, 64> completion_queues;
-  std::array<SharedQueue, 32> shared_queues;
-  std::array<Pair, 512> pairs;
+  Table<Device, 512> devices;
+  Table<Region, 16384> regions;
+  Table<CompletionQueue, 512> completion_queues;
+  Table<SharedQueue, 32> shared_queues;
+  Table<Pair, 8192> pairs;
 };
 
 Network& TheNetwork();
@@ -146,6 +169,10 @@ Profile CurrentProfile();
 ibv_gid GidOf(const Profile& profile);
 // Blocks as the resolution of an address that nobody has.
 void ResolveInVain();
+
+// Frees the entries of processes that have ended, and marks this one as alive.
+void JoinNetwork();
+int64_t NowNs();
 
 // Returns false for a process that has ended, even if its id is in use again.
 bool IsAlive(pid_t process);
@@ -165,6 +192,9 @@ void Report(Device& device, const ibv_async_event& event);
 void Note(const std::string& line);
 // Returns true if the file `fatal-PID` of this process exists.
 bool IsToldToFail();
+// Returns the number in the file `drop-PID` of this process, or kDropsNothing
+// without that file. Returns nothing if there is no directory.
+std::optional<uint32_t> ToldToDropFrom();
 
 }  // namespace whale::fabric::verbs::mock
 

@@ -28,10 +28,11 @@ inline Device& DeviceOf(const ibv_context* context) {
 }
 
 // Takes a free entry of `table` for this process, and returns its index.
-template <typename Table>
-std::optional<uint32_t> TakeEntry(Table& table) {
+template <typename T, uint32_t kMax>
+std::optional<uint32_t> TakeEntry(Table<T, kMax>& table) {
   for (uint32_t index = 0; index < table.size(); ++index) {
     if (table[index].process != 0) continue;
+    if (index == table.used) ++table.used;
     table[index].process = getpid();
     return index;
   }

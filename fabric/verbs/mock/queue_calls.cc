@@ -24,6 +24,11 @@ Pair& PairOf(const ibv_qp* qp) { return TheNetwork().pairs[qp->handle]; }
 
 int PollQueue(ibv_cq* cq, int max, ibv_wc* completions) {
   CompletionQueue& queue = TheNetwork().completion_queues[cq->handle];
+  if (const int64_t at_ns = queue.resend_at_ns;
+      at_ns != 0 && NowNs() >= at_ns) {
+    const Lock lock;
+    ResendDropped(cq->handle);
+  }
   if (!queue.needs_look.load(std::memory_order_acquire)) return 0;
   const Lock lock;
   if (queue.polls_until_flush > 0 && --queue.polls_until_flush == 0) {
@@ -166,6 +171,9 @@ void TakeStep(Pair& pair, const ibv_qp_attr& next, int mask) {
   }
   if (Has(mask, IBV_QP_AV)) now.ah_attr = next.ah_attr;
   if (Has(mask, IBV_QP_DEST_QPN)) now.dest_qp_num = next.dest_qp_num;
+  if (Has(mask, IBV_QP_PATH_MTU)) now.path_mtu = next.path_mtu;
+  if (Has(mask, IBV_QP_TIMEOUT)) now.timeout = next.timeout;
+  if (Has(mask, IBV_QP_RETRY_CNT)) now.retry_cnt = next.retry_cnt;
   if (Has(mask, IBV_QP_RQ_PSN)) now.rq_psn = next.rq_psn;
   if (Has(mask, IBV_QP_SQ_PSN)) now.sq_psn = next.sq_psn;
   if (next.qp_state == IBV_QPS_ERR) {
@@ -242,8 +250,9 @@ int ibv_get_cq_event(ibv_comp_channel* channel, ibv_cq** cq,
 void ibv_ack_cq_events(ibv_cq* /*cq*/, unsigned /*nevents*/) {}
 
 ibv_cq* ibv_create_cq(ibv_context* context, int cqe, void* cq_context,
-                      ibv_comp_channel* channel, int /*comp_vector*/) {
-  if (cqe < 1 || cqe > static_cast<int>(kMaxCompletions)) {
+                      ibv_comp_channel* channel, int comp_vector) {
+  if (cqe < 1 || cqe > static_cast<int>(kMaxCompletions) || comp_vector < 0 ||
+      comp_vector >= context->num_comp_vectors) {
     return NoObject(EINVAL);
   }
   const Lock lock;
@@ -261,6 +270,8 @@ ibv_cq* ibv_create_cq(ibv_context* context, int cqe, void* cq_context,
   queue.doorbell = {};
   queue.is_armed = false;
   queue.polls_until_flush = 0;
+  queue.vector = comp_vector;
+  queue.resend_at_ns = 0;
   queue.entries.Reset(static_cast<uint32_t>(cqe));
   if (channel != nullptr) {
     static_cast<Channel*>(channel)->queue = cq;
@@ -322,7 +333,9 @@ ibv_qp* ibv_create_qp(ibv_pd* pd, ibv_qp_init_attr* qp_init_attr) {
   qp->handle = *index;
   // 24 bits, and never 0.
   qp->qp_num = static_cast<uint32_t>(
-      (++TheNetwork().serial % 32767 + 1) * pairs.size() + *index);
+      (++TheNetwork().serial % ((1 << 24) / pairs.size() - 1) + 1) *
+          pairs.size() +
+      *index);
   Pair& pair = pairs[*index];
   pair.device = IndexOf(pd->context);
   pair.domain = pd->handle;
@@ -334,6 +347,7 @@ ibv_qp* ibv_create_qp(ibv_pd* pd, ibv_qp_init_attr* qp_init_attr) {
   pair.object = qp;
   pair.attributes = {};
   pair.used_slots = 0;
+  pair.dropped_since_ns = 0;
   pair.sends.Reset(wanted.cap.max_send_wr);
   pair.receives.Reset(is_shared ? 1 : wanted.cap.max_recv_wr);
   return qp;

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstring>
 #include <optional>
 
@@ -208,6 +209,29 @@ class Transfer {
   const ibv_send_wr& request_;
 };
 
+// The data travels one way, and an empty request or acknowledgement the other.
+bool IsDropped(const Pair& pair, const Pair& peer, const Send& send) {
+  const uint32_t bytes =
+      std::min(send.piece.length, 128U << pair.attributes.path_mtu);
+  const bool is_read = send.request.opcode == IBV_WR_RDMA_READ;
+  return (is_read ? 0 : bytes) >= DeviceOf(peer).profile.drops_from_bytes ||
+         (is_read ? bytes : 0) >= DeviceOf(pair).profile.drops_from_bytes;
+}
+
+Result RetryLater(Pair& pair) {
+  const int64_t now_ns = NowNs();
+  const int64_t timeout_ns = int64_t{4096} << pair.attributes.timeout;
+  if (pair.dropped_since_ns == 0) pair.dropped_since_ns = now_ns;
+  if (now_ns - pair.dropped_since_ns >=
+      timeout_ns * (pair.attributes.retry_cnt + 1)) {
+    return IBV_WC_RETRY_EXC_ERR;
+  }
+  CompletionQueue& queue =
+      TheNetwork().completion_queues[pair.send_completions];
+  if (queue.resend_at_ns == 0) queue.resend_at_ns = now_ns + timeout_ns;
+  return std::nullopt;
+}
+
 Result Execute(Pair& pair, const Send& send) {
   const ibv_wr_opcode opcode = send.request.opcode;
   const bool lands_here = opcode == IBV_WR_RDMA_READ;
@@ -226,6 +250,8 @@ Result Execute(Pair& pair, const Send& send) {
       peer->attributes.rq_psn != pair.attributes.sq_psn) {
     return IBV_WC_RETRY_EXC_ERR;
   }
+  if (IsDropped(pair, *peer, send)) return RetryLater(pair);
+  pair.dropped_since_ns = 0;
   return Transfer(pair, *peer, send).Run();
 }
 
@@ -250,6 +276,16 @@ void Transmit(Pair& pair) {
 void LetPeerTransmit(const Pair& pair) {
   Pair* const peer = FindPeer(pair);
   if (peer != nullptr && peer->sends.size > 0) Transmit(*peer);
+}
+
+void ResendDropped(uint32_t completion_queue) {
+  TheNetwork().completion_queues[completion_queue].resend_at_ns = 0;
+  for (Pair& pair : TheNetwork().pairs) {
+    if (pair.process != 0 && pair.send_completions == completion_queue &&
+        pair.sends.size > 0) {
+      Transmit(pair);
+    }
+  }
 }
 
 void Break(Pair& pair) {

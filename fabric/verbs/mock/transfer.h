@@ -14,6 +14,8 @@ namespace whale::fabric::verbs::mock {
 void Transmit(Pair& pair);
 // Does that for the queue pair that `pair` is connected to.
 void LetPeerTransmit(const Pair& pair);
+// Does that for the queue pairs of this queue whose packets were dropped.
+void ResendDropped(uint32_t completion_queue);
 
 // Moves `pair` to the state ERR, and flushes its requests.
 void Break(Pair& pair);
