@@ -1,6 +1,4 @@
 // How connections of the verbs provider begin and end.
-#include <sys/random.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -11,21 +9,9 @@
 #include "common/check.h"
 #include "common/clock.h"
 #include "common/status_macros.h"
-#include "fabric/verbs/buffer_layout.h"
 #include "fabric/verbs/fabric_impl.h"
 
 namespace whale::fabric::verbs {
-namespace {
-
-// Nobody may guess it: a packet with the right one is taken for the peer's.
-uint32_t RandomPacketSequence() {
-  uint32_t value = 0;
-  const ssize_t got = getrandom(&value, sizeof(value), 0);
-  WHALE_CHECK(got == sizeof(value));
-  return value & 0xffffff;
-}
-
-}  // namespace
 
 Connection* VerbsFabricImpl::Find(ConnectionId id) const {
   const uint64_t slot = id.value & kSlotMask;
@@ -61,107 +47,6 @@ std::string VerbsFabricImpl::AllInUse() const {
                       " connections are in use; raise connections (--verbs)");
 }
 
-absl::Status VerbsFabricImpl::Equip(Connection& c) {
-  WHALE_RETURN_IF_ERROR(Revive());
-  QueuePairConfig config = adapter_->ConfigFor(c.is_client);
-  if (c.stream != nullptr) c.stream->Attach(&config);
-  WHALE_ASSIGN_OR_RETURN(
-      c.buffers,
-      SharedMemory::CreatePrivate(kReceiveBuffersAt +
-                                  config.receive_requests * kMaxMessageBytes));
-  c.buffer_handle.reset(ibv_reg_mr(config.domain, c.buffers.data(),
-                                   c.buffers.size(), IBV_ACCESS_LOCAL_WRITE));
-  if (c.buffer_handle == nullptr) {
-    return VerbsError("register a connection's buffers", errno);
-  }
-  WHALE_ASSIGN_OR_RETURN(c.pair, MakeQueuePair(config));
-  if (c.stream != nullptr) c.stream->AddSender(c.pair->qp_num, c.id);
-  c.regions = &adapter_->RegionsFor(c.is_client);
-  c.partition = config.choice.first_partition();
-  c.packet_sequence = RandomPacketSequence();
-  c.ring.Reset(c.buffers.data());
-  c.receives.Reset(
-      c.buffers.span().subspan(kReceiveBuffersAt,
-                               config.receive_requests * kMaxMessageBytes),
-      c.buffer_handle->lkey, c.slot, c.generation);
-  c.sent.Reset(config.send_requests);
-  c.list.requests.resize(config.send_requests);
-  c.list.pieces.resize(config.send_requests);
-  c.list.bodies.resize(config.send_requests);
-  return absl::OkStatus();
-}
-
-absl::Status VerbsFabricImpl::ConnectToPeer(Connection& c) {
-  const std::vector<Partition>& partitions = adapter_->choice().partitions;
-  if (const auto shared = MatchPartition(partitions, c.peer.partition_key)) {
-    c.partition = *shared;
-  } else if (c.is_dialed) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "verbs: ", c.name, " uses the P_Key ",
-        PartitionsText({Partition{.key = c.peer.partition_key}}),
-        ", and this port has ", PartitionsText(partitions),
-        "; both need one partition with a full member: name it (--verbs "
-        "pkey=...), or ask the subnet's administrator"));
-  }
-  c.credits = c.stream == nullptr && c.append_bytes == 0 ? c.peer.credits : 0;
-  c.flush = ChooseFlush(adapter_->flush(),
-                        DecodeFlushCapabilities(c.peer.flush_capabilities));
-  if (c.flush.impossible) {
-    return absl::FailedPreconditionError(
-        "verbs: the peer insists on native flush, which not both adapters, "
-        "libibverbs and its memory have; let it choose (--verbs flush=auto)");
-  }
-  if (c.flush.unsafe && options_.inform) {
-    options_.inform(
-        absl::StrCat("verbs: UNSAFE by the peer's override: flush method ",
-                     std::string(FlushMethodName(c.flush.method)), " towards ",
-                     c.name, " does not make durable what is acknowledged"));
-  }
-  c.state = State::kConnecting;
-  connector_->Start(
-      GidOf(c.peer),
-      {.connection = c.id,
-       .pair = std::move(c.pair),
-       .connect = [config = adapter_->ConfigFor(c.is_client),
-                   options = options_, peer = c.peer, partition = c.partition,
-                   sequence = c.packet_sequence](ibv_qp* pair) {
-         return ConnectQueuePair(pair, config, options, peer, partition,
-                                 sequence);
-       }});
-  return absl::OkStatus();
-}
-
-// A connection that has ended meanwhile has sent neither kAccept nor kReady, so
-// its peer has posted nothing. Its queue pair goes with the job.
-void VerbsFabricImpl::OnPairConnected(Connector::Job job) {
-  Connection* const c = Find(job.connection);
-  if (c == nullptr || c->state != State::kConnecting) return;
-  c->pair = std::move(job.pair);
-  if (job.result.ok() && c->stream == nullptr) {
-    const int error = c->receives.Post(c->pair.get());
-    if (error != 0) job.result = VerbsError("post receive buffers", error);
-  }
-  if (!job.result.ok()) {
-    FailSetup(*c, job.result);
-  } else if (c->is_dialed) {
-    exchange_->Send(c->call, EncodeSetup(MakeSetup(SetupKind::kReady, *c), ""));
-    Opened(*c);
-  } else {
-    c->state = State::kAccepted;
-    exchange_->Send(
-        c->call, EncodeSetup(MakeSetup(SetupKind::kAccept, *c), c->own_hello));
-  }
-}
-
-void VerbsFabricImpl::FailSetup(Connection& c, const absl::Status& why) {
-  const std::string text(why.message());
-  if (!c.is_dialed) {
-    exchange_->Send(c.call, EncodeSetup(MakeSetup(SetupKind::kReject, c),
-                                        text.substr(0, kMaxHelloBytes)));
-  }
-  Die(c, Outcome::kRemoteError, text);
-}
-
 ConnectionId VerbsFabricImpl::Connect(const std::string& address,
                                       std::span<const std::byte> hello) {
   WHALE_CHECK(hello.size() <= kMaxHelloBytes);
@@ -177,19 +62,12 @@ ConnectionId VerbsFabricImpl::Connect(const std::string& address,
   Connection* const c = &NewConnection(/*has_place=*/true);
   c->name = address;
   c->is_dialed = true;
-  const ConnectionId id = c->id;
-  const absl::Status status = Equip(*c);
-  if (!status.ok()) {
-    FailSetup(*c, status);
-    return id;
+  c->own_hello.assign(reinterpret_cast<const char*>(hello.data()),
+                      hello.size());
+  if (const absl::Status status = Dial(*c); !status.ok()) {
+    Die(*c, Outcome::kRemoteError, std::string(status.message()));
   }
-  c->call = exchange_->Call(address);
-  by_call_[c->call] = c;
-  exchange_->Send(
-      c->call,
-      EncodeSetup(MakeSetup(SetupKind::kHello, *c),
-                  {reinterpret_cast<const char*>(hello.data()), hello.size()}));
-  return id;
+  return c->id;
 }
 
 void VerbsFabricImpl::Accept(ConnectionId connection,
@@ -198,7 +76,7 @@ void VerbsFabricImpl::Accept(ConnectionId connection,
   Connection* c = Find(connection);
   if (c == nullptr || c->state != State::kRequested) return;
   absl::Status status = places_taken_ < options_.max_connections
-                            ? Equip(*c)
+                            ? Prepare(*c)
                             : absl::ResourceExhaustedError(AllInUse());
   if (status.ok()) status = ConnectToPeer(*c);
   if (!status.ok()) {
@@ -235,6 +113,7 @@ void VerbsFabricImpl::Opened(Connection& c) {
   c.state = State::kOpen;
   --handshakes_;
   ++counters_.connections;
+  if (c.is_dialed) redials_.OnConnected(c.name);
   PushQueued(EventKind::kConnected, c.id).payload =
       std::make_unique<std::string>(std::move(c.peer_hello));
 }

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "fabric/fabric.h"
-#include "fabric/shared_memory.h"
+#include "fabric/verbs/equipment.h"
 #include "fabric/verbs/flush_choice.h"
 #include "fabric/verbs/handles.h"
 #include "fabric/verbs/message_ring.h"
@@ -25,10 +25,11 @@
 namespace whale::fabric::verbs {
 
 // Every wait for a peer has an end: a caller that has not said hello
-// (callers.h), kDialing, kConnecting and kAccepted last for `handshake_us` of
+// (callers.h), and the steps of the handshake last for `handshake_us` of
 // VerbsOptions, requests of kOpen for the adapter's retries. kRequested waits
 // for Accept or Reject of this side, kDead for Poll.
 enum class State : uint8_t {
+  kEquipping,   // dialed; the connector makes the queue pair
   kDialing,     // said hello, waits for the answer
   kRequested,   // kConnectRequest is on its way or handed out
   kConnecting,  // the connector has the queue pair
@@ -48,7 +49,7 @@ struct PostList {
 
 class AppendStream;
 
-struct Connection {
+struct Connection : Equipment {
   ConnectionId id;
   uint16_t slot = 0;
   uint16_t generation = 0;
@@ -66,12 +67,8 @@ struct Connection {
   std::string name;      // for messages: whom it leads to
   SetupMessage peer;
   std::string peer_hello;
-  std::string own_hello;  // of Accept, until it is sent
+  std::string own_hello;  // until it is sent
 
-  // See buffer_layout.h. Before the queue pair, so that they outlive it.
-  SharedMemory buffers;
-  MemoryHandle buffer_handle;
-  QueuePairHandle pair;
   uint32_t packet_sequence = 0;  // that the peer was told
   Partition partition;
   const Regions* regions = nullptr;  // of its protection domain

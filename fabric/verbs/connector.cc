@@ -17,7 +17,7 @@ Connector::~Connector() {
 
 void* Connector::Run(void* argument) {
   Lane& lane = *static_cast<Lane*>(argument);
-  lane.running->result = lane.running->connect(lane.running->pair.get());
+  lane.running->result = lane.running->run(&lane.running->equipment);
   lane.is_done.store(true, std::memory_order_release);
   lane.connector->wake_();
   return nullptr;

@@ -1,4 +1,4 @@
-// Connects queue pairs on other threads.
+// Makes and connects queue pairs on other threads.
 //
 // On RoCE, the step to RTR resolves the peer's MAC address. It blocks for a
 // second if the peer does not reply, and the worker must not stall that long.
@@ -25,7 +25,7 @@
 #include "absl/status/status.h"
 #include "fabric/fabric.h"
 #include "fabric/verbs/device.h"
-#include "fabric/verbs/handles.h"
+#include "fabric/verbs/equipment.h"
 
 namespace whale::fabric::verbs {
 
@@ -33,9 +33,9 @@ class Connector {
  public:
   struct Job {
     ConnectionId connection;
-    QueuePairHandle pair;
+    Equipment equipment;
     // Runs on another thread. kUnavailable: the peer cannot be reached.
-    std::function<absl::Status(ibv_qp*)> connect;
+    std::function<absl::Status(Equipment*)> run;
     absl::Status result;
   };
 
@@ -45,6 +45,7 @@ class Connector {
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
+  // `peer` is all zeros for a job that needs no peer.
   void Start(const RawGid& peer, Job job);
   // Also starts the jobs that waited for those.
   std::vector<Job> TakeFinished();

@@ -65,6 +65,7 @@ absl::Status VerbsFabricImpl::OpenAdapter() {
   }
   // Its queue pairs are of the old adapter.
   connector_.emplace([this] { WakeForSetup(); });
+  redials_.DropSpares();
   streams_.clear();
   closed_streams_.clear();
   adapter_ = std::move(adapter);

@@ -98,6 +98,7 @@ void VerbsFabricImpl::OnDeviceEvent(ibv_async_event& event) {
 
 // Peers still send to the old address. New connections tell them the new one.
 void VerbsFabricImpl::OnPortChanged(const std::string& text) {
+  redials_.DropSpares();
   const PortChoice before = adapter_->choice();
   if (const absl::Status status = adapter_->RefreshPort(); !status.ok()) {
     Fail(status);

@@ -8,6 +8,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -510,6 +511,29 @@ TEST_F(MockDevices, ConnectionThatEndsDuringRtrLeavesNothing) {
             EventKind::kConnectFailed);
   mock::HoldResolutions(false);
   EXPECT_TRUE(PollUntil([] { return mock::Pairs().empty(); }));
+}
+
+TEST_F(MockDevices, DialsThatNobodyAcceptsShareOneQueuePair) {
+  Host& a = Add({});
+  std::set<uint32_t> pairs;
+  for (int dial = 0; dial < 50; ++dial) {
+    EXPECT_THAT(AwaitConnect(a, a.fabric->Connect("nobody", {})).data,
+                HasSubstr("nobody listens"));
+    for (const mock::PairInfo& pair : mock::Pairs()) pairs.insert(pair.number);
+  }
+  // A spare expires if this process stalls for seconds.
+  EXPECT_THAT(pairs.size(), testing::AnyOf(1u, 2u));
+  ExpectWorks(a, Add({}));
+}
+
+TEST_F(MockDevices, DialsThatUseUpQueuePairsArePaused) {
+  Host& a = Add({});
+  Host& b = Add(Named("infiniband"));
+  EXPECT_TRUE(PollUntil([&] {
+    const ConnectionId before = b.accepted;
+    EXPECT_THAT(WhyNoConnection(a, b), HasSubstr("the other on InfiniBand"));
+    return b.accepted == before;
+  }));
 }
 
 // --- Pinned memory ---

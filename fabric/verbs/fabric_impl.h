@@ -1,6 +1,7 @@
 // The verbs provider's Fabric. Its behaviours are spread over files:
 //   create.cc   opening the fabric, memory
 //   connect.cc  Connect, Accept, Reject, Close, Revoke; how connections end
+//   handshake.cc  how a connection gets its queue pair
 //   setup.cc    messages of the exchange
 //   work.cc     one-sided work
 //   messages.cc messages, credits
@@ -34,6 +35,7 @@
 #include "fabric/verbs/append_stream.h"
 #include "fabric/verbs/connection.h"
 #include "fabric/verbs/connector.h"
+#include "fabric/verbs/redials.h"
 #include "fabric/verbs/verbs_fabric.h"
 
 namespace whale::fabric::verbs {
@@ -135,13 +137,6 @@ class VerbsFabricImpl final : public VerbsFabric {
   // kMostRequests have none.
   Connection& NewConnection(bool has_place);
   std::string AllInUse() const;
-  // Queue pair and buffers.
-  absl::Status Equip(Connection& c);
-  // Hands the queue pair to the connector; OnPairConnected goes on.
-  absl::Status ConnectToPeer(Connection& c);
-  void OnPairConnected(Connector::Job job);
-  // Ends a connection that is being set up, and tells a caller why.
-  void FailSetup(Connection& c, const absl::Status& why);
   void Opened(Connection& c);
   // Ends a connection with the events that are due. `first`: the outcome of
   // the oldest request that is not done.
@@ -150,6 +145,20 @@ class VerbsFabricImpl final : public VerbsFabric {
   // Nothing of the peer lands, and nothing of this end is read, any more.
   void Detach(Connection& c);
   void Remove(Connection& c);
+
+  // --- handshake.cc ---
+  // Binds a new connection to the device.
+  absl::Status Prepare(Connection& c);
+  absl::Status Dial(Connection& c);
+  void SayHello(Connection& c);
+  // Hands the rest to the connector; OnJobDone continues.
+  absl::Status ConnectToPeer(Connection& c);
+  void OnJobDone(Connector::Job job);
+  void OnPairConnected(Connection& c);
+  // Ends a connection that is being set up, and tells a caller why.
+  void FailSetup(Connection& c, const absl::Status& why);
+  // Ends a connection whose peer has refused, hung up or stayed silent.
+  void EndCall(Connection& c, const std::string& detail);
 
   // --- setup.cc ---
   void TakeSetup();
@@ -164,6 +173,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   void Refuse(uint64_t call, std::string_view reason);
   void OnSetup(Connection& c, const std::string& bytes);
   void OnAccept(Connection& c, const ReceivedSetup& received);
+  void OnReject(Connection& c, const ReceivedSetup& received);
   SetupMessage MakeSetup(SetupKind kind, const Connection& c) const;
   void LimitHandshakes(int64_t now_ns);
 
@@ -255,6 +265,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   std::vector<std::unique_ptr<AppendStream>> closed_streams_;
   uint64_t last_stream_ = 0;
   std::optional<Connector> connector_;
+  Redials redials_;
   struct Registered {
     Memory memory;
     Access access;

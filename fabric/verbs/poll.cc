@@ -12,11 +12,13 @@ constexpr uint32_t kPollsPerTick = 64;
 }  // namespace
 
 size_t VerbsFabricImpl::Poll(std::span<Event> events) {
+  // A caller that sleeps on descriptor() polls rarely.
+  const bool is_tick_due = is_armed_ && handshakes_ > 0;
   if (is_armed_) TakeNotices();
   if (!unflushed_.empty()) FlushMessages();
   ReleaseHandedOut();
   if (setup_waits_.load(std::memory_order_acquire)) TakeSetup();
-  if (++polls_ % kPollsPerTick == 0) Tick();
+  if (++polls_ % kPollsPerTick == 0 || is_tick_due) Tick();
   Output out{.events = events};
   while (out.count < events.size()) {
     if (!queue_.empty()) {

@@ -32,7 +32,7 @@ void VerbsFabricImpl::TakeSetup() {
   setup_waits_.store(false, std::memory_order_relaxed);
   std::atomic_thread_fence(std::memory_order_seq_cst);
   for (Connector::Job& job : connector_->TakeFinished()) {
-    OnPairConnected(std::move(job));
+    OnJobDone(std::move(job));
   }
   Exchange::Event event;
   while (exchange_->Take(&event)) {
@@ -53,8 +53,7 @@ void VerbsFabricImpl::TakeSetup() {
     } else {
       by_call_.erase(found);
       c.call = 0;
-      Die(c, Outcome::kRemoteError,
-          absl::StrCat("verbs: ", c.name, ": ", event.text));
+      EndCall(c, absl::StrCat("verbs: ", c.name, ": ", event.text));
     }
   }
 }
@@ -122,8 +121,7 @@ void VerbsFabricImpl::OnSetup(Connection& c, const std::string& bytes) {
     c.append_bytes = received->message.credits * kStreamStepBytes;
     OnAccept(c, *received);
   } else if (c.state == State::kDialing && kind == SetupKind::kReject) {
-    Die(c, Outcome::kRemoteError,
-        absl::StrCat("verbs: ", c.name, " refused: ", received->text));
+    OnReject(c, *received);
   } else if (kind == SetupKind::kReady) {
     // It may be known from a message on the queue pair already.
     if (c.state == State::kAccepted) Opened(c);
@@ -140,6 +138,17 @@ void VerbsFabricImpl::OnAccept(Connection& c, const ReceivedSetup& received) {
   if (!status.ok()) FailSetup(c, status);
 }
 
+void VerbsFabricImpl::OnReject(Connection& c, const ReceivedSetup& received) {
+  const std::string text =
+      absl::StrCat("verbs: ", c.name, " refused: ", received.text);
+  // The peer had made a queue pair before it failed.
+  if (received.message.queue_pair != 0) {
+    redials_.OnCostlyFailure(c.name, absl::UnavailableError(text),
+                             BootClock().NowNs());
+  }
+  EndCall(c, text);
+}
+
 // A peer that has called must say hello, one that was called must answer. How
 // long our own side takes over a request is its affair.
 void VerbsFabricImpl::LimitHandshakes(int64_t now_ns) {
@@ -152,9 +161,8 @@ void VerbsFabricImpl::LimitHandshakes(int64_t now_ns) {
         now_ns - c->begun_ns < options_.handshake_us * 1000) {
       continue;
     }
-    Die(*c, Outcome::kRemoteError,
-        absl::StrCat("verbs: ", c->name, " did not answer within ",
-                     options_.handshake_us / 1000, " ms"));
+    EndCall(*c, absl::StrCat("verbs: ", c->name, " did not answer within ",
+                             options_.handshake_us / 1000, " ms"));
   }
 }
 

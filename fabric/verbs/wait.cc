@@ -39,6 +39,7 @@ void VerbsFabricImpl::Tick() {
   if (now_ns - last_tick_ns_ < kTickNs) return;
   last_tick_ns_ = now_ns;
   if (handshakes_ > 0 || !callers_.empty()) LimitHandshakes(now_ns);
+  redials_.Expire(now_ns);
   TakeDeviceEvents();
 }
 
