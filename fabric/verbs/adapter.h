@@ -44,6 +44,7 @@ class Adapter {
   void TakeCompletionEvents();
 
   const PortChoice& choice() const { return config_.choice; }
+  uint32_t mtu_bytes() const { return config_.mtu_bytes; }
   // "mlx5_0 port 1, RoCE v2, GID 3 (10.0.0.1), MTU 4096".
   std::string path() const;
   // At most as many as the options ask for.

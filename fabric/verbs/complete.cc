@@ -107,9 +107,10 @@ void VerbsFabricImpl::OnReceive(const ibv_wc& wc, Output* out) {
   // Flushed: a failed send, the device or the exchange says why.
   if (c == nullptr || wc.status != IBV_WC_SUCCESS) return;
   if (c->has_broken_rules) return;
+  if (c->awaits_probe) return OnPathProbe(*c, wc);
   ++counters_.receives;
   // The peer is ready if it sends; its word may come later.
-  if (c->state == State::kAccepted) Opened(*c);
+  if (c->state != State::kOpen) Opened(*c);
   if (!OnNotice(*c, wc, out)) {
     c->has_broken_rules = true;
     Die(*c, Outcome::kRemoteError,
@@ -174,7 +175,11 @@ void VerbsFabricImpl::OnSendDone(const ibv_wc& wc, Output* out) {
   const uint32_t number = SequenceOf(wc.wr_id);
   if (wc.status == IBV_WC_SUCCESS) {
     if (c->sent.CompleteUpTo(number)) ReleaseDone(*c, out);
+    if (c->state == State::kProbing && !c->is_dialed) Opened(*c);
     return;
+  }
+  if (c->state == State::kProbing && wc.status == IBV_WC_RETRY_EXC_ERR) {
+    return FailPathProbe(*c, "was not acknowledged");
   }
   if (c->failed) return;  // flushed behind the first that failed
   c->failed = true;

@@ -140,7 +140,6 @@ Revocation VerbsFabricImpl::Revoke(ConnectionId connection) {
 void VerbsFabricImpl::Die(Connection& c, Outcome first,
                           const std::string& detail) {
   if (c.state == State::kDead || c.dying) return;
-  const bool has_failed_to_connect = c.is_dialed && c.state != State::kOpen;
   c.dying = true;
   if (c.pair != nullptr) {
     // What has arrived comes before the end.
@@ -149,6 +148,7 @@ void VerbsFabricImpl::Die(Connection& c, Outcome first,
     HandleStashed(c);
     FailRequests(c, c.failed ? c.failure : first);
   }
+  const bool has_failed_to_connect = c.is_dialed && c.state != State::kOpen;
   Detach(c);
   PushQueued(has_failed_to_connect ? EventKind::kConnectFailed
                                    : EventKind::kDisconnected,

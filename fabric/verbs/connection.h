@@ -34,6 +34,7 @@ enum class State : uint8_t {
   kRequested,   // kConnectRequest is on its way or handed out
   kConnecting,  // the connector has the queue pair
   kAccepted,    // answered, waits for the peer to be ready
+  kProbing,     // has sent its probe; see path_probe.cc
   kOpen,
   kDead,  // its last event waits to be handed out
 };
@@ -54,9 +55,10 @@ struct Connection : Equipment {
   uint16_t slot = 0;
   uint16_t generation = 0;
   State state = State::kDialing;
-  bool has_place = false;  // of max_connections
-  bool is_dialed = false;  // by this end
-  bool is_client = false;  // see VerbsOptions::serves_clients
+  bool has_place = false;     // of max_connections
+  bool is_dialed = false;     // by this end
+  bool is_client = false;     // see VerbsOptions::serves_clients
+  bool awaits_probe = false;  // the first thing that the peer sends
   bool dying = false;
   bool has_broken_rules = false;  // the peer; nothing more of it is taken
   bool refused = false;  // a request; nothing behind it goes to the adapter

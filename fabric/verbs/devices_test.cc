@@ -45,7 +45,14 @@ class OlderExchange : public ForwardingExchange {
   using ForwardingExchange::ForwardingExchange;
   void Send(uint64_t call, std::string message) override {
     message[7] = message[46] = message[47] = 0;
+    message[45] &= 0x7f;
     ForwardingExchange::Send(call, std::move(message));
+  }
+  // It ignores kProbesPath.
+  bool Take(Event* event) override {
+    if (!ForwardingExchange::Take(event)) return false;
+    if (event->kind == Kind::kMessage) event->text[45] &= 0x7f;
+    return true;
   }
 };
 
@@ -534,6 +541,53 @@ TEST_F(MockDevices, DialsThatUseUpQueuePairsArePaused) {
     EXPECT_THAT(WhyNoConnection(a, b), HasSubstr("the other on InfiniBand"));
     return b.accepted == before;
   }));
+}
+
+// --- Bad paths ---
+
+TEST_F(MockDevices, PathThatDropsPacketsEitherWayOpensNoConnection) {
+  const VerbsOptions quick{.timeout = 8, .handshake_us = 600'000'000};
+  for (const uint32_t from_bytes : {0, 4096}) {
+    Host& good = Add({}, quick);
+    Host& bad = Add({.drops_from_bytes = from_bytes}, quick);
+    const auto names_path =
+        HasSubstr("RDMA does not: a packet of 4096 bytes from 127.0.0.");
+    EXPECT_THAT(WhyNoConnection(good, bad), names_path);
+    EXPECT_THAT(WhyNoConnection(bad, good), names_path);
+    for (const Host* host : {&good, &bad}) {
+      for (const Seen& seen : host->seen) {
+        EXPECT_NE(seen.event.kind, EventKind::kConnected);
+      }
+    }
+    mock::Raise(bad.number, IBV_EVENT_COMM_EST, [](Profile& profile) {
+      profile.drops_from_bytes = mock::kDropsNothing;
+    });
+    ExpectWorks(good, bad);
+    ExpectWorks(bad, good);
+  }
+}
+
+TEST_F(MockDevices, SmallerMtuOfOneEndPassesANarrowPath) {
+  Host& a = Add({.drops_from_bytes = 1025}, {.mtu_bytes = 1024});
+  Host& b = Add({.drops_from_bytes = 1025});
+  ExpectWorks(a, b);
+  ExpectWorks(b, a);
+}
+
+TEST_F(MockDevices, ProbeEndsAlthoughTheNicRetriesForEver) {
+  Host& a = Add({}, {.timeout = 31, .handshake_us = 200'000});
+  Host& b = Add({.drops_from_bytes = 0});
+  // On a busy machine, an earlier step may time out.
+  EXPECT_TRUE(PollUntil([&] {
+    return WhyNoConnection(a, b).find("RDMA does not") != std::string::npos;
+  }));
+}
+
+TEST_F(MockDevices, OlderPeerGetsNoProbe) {
+  Host& newer = Add({.drops_from_bytes = 100});
+  Host& older = Add({.drops_from_bytes = 100}, {}, /*is_older=*/true);
+  ExpectWorks(newer, older);
+  ExpectWorks(older, newer);
 }
 
 // --- Pinned memory ---

@@ -2,6 +2,7 @@
 //   create.cc   opening the fabric, memory
 //   connect.cc  Connect, Accept, Reject, Close, Revoke; how connections end
 //   handshake.cc  how a connection gets its queue pair
+//   path_probe.cc  the test of its RDMA path
 //   setup.cc    messages of the exchange
 //   work.cc     one-sided work
 //   messages.cc messages, credits
@@ -159,6 +160,13 @@ class VerbsFabricImpl final : public VerbsFabric {
   void FailSetup(Connection& c, const absl::Status& why);
   // Ends a connection whose peer has refused, hung up or stayed silent.
   void EndCall(Connection& c, const std::string& detail);
+
+  // --- path_probe.cc ---
+  uint32_t PathMtuBytes(const Connection& c) const;
+  void SendPathProbe(Connection& c);
+  void OnPathProbe(Connection& c, const ibv_wc& wc);
+  // `what` happened to the packet: "got no reply".
+  void FailPathProbe(Connection& c, const std::string& what);
 
   // --- setup.cc ---
   void TakeSetup();

@@ -90,6 +90,9 @@ absl::Status VerbsFabricImpl::ConnectToPeer(Connection& c) {
         "pkey=...), or ask the subnet's administrator"));
   }
   c.credits = c.stream == nullptr && c.append_bytes == 0 ? c.peer.credits : 0;
+  // A stream carries no messages.
+  c.awaits_probe = c.stream == nullptr && c.append_bytes == 0 &&
+                   (c.peer.flush_capabilities & SetupMessage::kProbesPath) != 0;
   c.flush = ChooseFlush(adapter_->flush(),
                         DecodeFlushCapabilities(c.peer.flush_capabilities));
   if (c.flush.impossible) {
@@ -143,6 +146,8 @@ void VerbsFabricImpl::OnPairConnected(Connection& c) {
     c.state = State::kAccepted;
     exchange_->Send(c.call,
                     EncodeSetup(MakeSetup(SetupKind::kAccept, c), c.own_hello));
+  } else if (c.awaits_probe) {
+    SendPathProbe(c);
   } else {
     exchange_->Send(c.call, EncodeSetup(MakeSetup(SetupKind::kReady, c), ""));
     Opened(c);

@@ -8,6 +8,16 @@
 #include "fabric/verbs/fabric_impl.h"
 
 namespace whale::fabric::verbs {
+namespace {
+
+// An end that waits for the first probe outlasts its sender, which knows better
+// what went wrong.
+int64_t PatienceNs(const Connection& c, const VerbsOptions& options) {
+  const bool outlasts = c.state == State::kAccepted && c.awaits_probe;
+  return options.handshake_us * 1000 * (outlasts ? 2 : 1);
+}
+
+}  // namespace
 
 SetupMessage VerbsFabricImpl::MakeSetup(SetupKind kind,
                                         const Connection& c) const {
@@ -18,8 +28,8 @@ SetupMessage VerbsFabricImpl::MakeSetup(SetupKind kind,
   message.kind = kind;
   message.packet_sequence = c.packet_sequence;
   message.credits = static_cast<uint16_t>(options_.credits);
-  message.flush_capabilities =
-      static_cast<uint16_t>(EncodeFlushCapabilities(adapter_->flush()));
+  message.flush_capabilities = static_cast<uint16_t>(
+      EncodeFlushCapabilities(adapter_->flush()) | SetupMessage::kProbesPath);
   if (c.stream != nullptr && kind == SetupKind::kAccept) {
     message.kind = SetupKind::kAcceptSender;
     message.credits = static_cast<uint16_t>(c.stream->slots().slot_bytes() /
@@ -120,9 +130,9 @@ void VerbsFabricImpl::OnSetup(Connection& c, const std::string& bytes) {
   } else if (c.state == State::kDialing && kind == SetupKind::kAcceptSender) {
     c.append_bytes = received->message.credits * kStreamStepBytes;
     OnAccept(c, *received);
-  } else if (c.state == State::kDialing && kind == SetupKind::kReject) {
+  } else if (c.is_dialed && kind == SetupKind::kReject) {
     OnReject(c, *received);
-  } else if (kind == SetupKind::kReady) {
+  } else if (kind == SetupKind::kReady && !c.awaits_probe) {
     // It may be known from a message on the queue pair already.
     if (c.state == State::kAccepted) Opened(c);
   } else {
@@ -158,7 +168,16 @@ void VerbsFabricImpl::LimitHandshakes(int64_t now_ns) {
   for (auto& c : connections_) {
     if (c == nullptr || c->state == State::kOpen || c->state == State::kDead ||
         c->state == State::kRequested ||
-        now_ns - c->begun_ns < options_.handshake_us * 1000) {
+        now_ns - c->begun_ns < PatienceNs(*c, options_)) {
+      continue;
+    }
+    if (c->state == State::kProbing) {
+      // It is not the path's fault if this process has not polled.
+      DrainCompletions();
+      HandleStashed(*c);
+      if (c->state != State::kProbing) continue;
+      FailPathProbe(*c, c->sent.empty() ? "arrived, but none came back"
+                                        : "was not acknowledged");
       continue;
     }
     EndCall(*c, absl::StrCat("verbs: ", c->name, " did not answer within ",

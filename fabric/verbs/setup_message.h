@@ -6,6 +6,7 @@
 //                                  <--  kAccept (its queue pair) or kReject
 //   kReady                         -->
 //
+// If both have kProbesPath, probes take the place of kReady (path_probe.cc).
 // Older programs send 0 for `needs_grh` and `partition_key`, and ignore both.
 #ifndef WHALE_FABRIC_VERBS_SETUP_MESSAGE_H_
 #define WHALE_FABRIC_VERBS_SETUP_MESSAGE_H_
@@ -31,6 +32,8 @@ enum class SetupKind : uint8_t {
 struct SetupMessage {
   static constexpr uint32_t kMagic = 0x76626877;  // "whbv"
   static constexpr uint8_t kVersion = 1;
+  // In `flush_capabilities`, where older programs ignore it.
+  static constexpr uint16_t kProbesPath = 1 << 15;
 
   uint32_t magic = kMagic;
   uint8_t version = kVersion;
