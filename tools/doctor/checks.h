@@ -60,7 +60,7 @@ void CheckChoice(const DoctorFlags& flags, Findings* findings);
 void AddChoice(const std::vector<fabric::verbs::Port>& ports,
                const fabric::VerbsOptions& options, bool required,
                Findings* findings);
-// The coordinators, and each server of theirs through the fabric: one byte is
+// The coordinators, and each server of theirs through the fabric: a value is
 // written, read at every replica, and deleted.
 void CheckPeers(const DoctorFlags& flags, Findings* findings);
 

@@ -40,8 +40,11 @@ std::string KeyOfShard(uint32_t shard, const KeyPlacement& placement) {
   }
 }
 
-// Writes a byte, durably on all replicas, reads it at each member that `peers`
-// does not have yet, and deletes it.
+// Several packets with every MTU.
+constexpr size_t kLargeValueBytes = 32 << 10;
+
+// Writes a byte and then a large value, durably on all replicas. Reads that at
+// each member that `peers` does not have yet, and deletes it.
 void CheckShard(Client* client, const proto::ShardEntry& shard,
                 const KeyPlacement& placement, std::set<uint32_t>* peers,
                 Findings* findings) {
@@ -61,11 +64,26 @@ void CheckShard(Client* client, const proto::ShardEntry& shard,
                        absl::StrCat("one byte durable on ", put->copies,
                                     " servers in ", TimeSince(begun_ns)),
                        ""});
+  const std::string large(kLargeValueBytes, 'x');
+  const absl::Status written =
+      client->Put(key, large, {.durability = Durability::kReplicated}).status();
+  if (written.ok()) {
+    absl::StrAppend(&findings->back().text, "; ", HumanBytes(large.size()),
+                    " too");
+  } else {
+    findings->push_back(
+        {what, Verdict::kProblem,
+         absl::StrCat("one byte works, but ", HumanBytes(large.size()),
+                      " do not: ", written.message()),
+         "if the pool has free space, check that all NICs and switches have "
+         "the same MTU"});
+  }
   for (const uint32_t member : shard.members()) {
     if (!peers->insert(member).second) continue;
     begun_ns = clock.NowNs();
     const auto got = client->Get(key, {.replica = member});
-    const bool ok = got.ok() && got->value == "x";
+    const bool ok = got.ok() && (got->value == large ||
+                                 (!written.ok() && got->value == "x"));
     findings->push_back(
         {absl::StrCat("server ", member), ok ? Verdict::kOk : Verdict::kProblem,
          ok ? absl::StrCat("has it, answers in ", TimeSince(begun_ns))
@@ -74,7 +92,7 @@ void CheckShard(Client* client, const proto::ShardEntry& shard,
                                     : std::string(got.status().message())),
          ""});
   }
-  (void)client->Delete(key);  // a byte that stays harms nobody
+  (void)client->Delete(key);  // a value that stays harms nobody
 }
 
 }  // namespace
