@@ -590,6 +590,25 @@ TEST_F(MockDevices, OlderPeerGetsNoProbe) {
   ExpectWorks(older, newer);
 }
 
+// --- Sleeping ---
+
+TEST_F(MockDevices, FlushRequestCountsAsWorkAndEndsAWait) {
+  VerbsOptions options = ParseVerbsOptions("flush=receiver").value();
+  options.persist = [](const std::byte*, size_t) { return 0; };
+  Host& primary = Add({});
+  Host& backup = Add({}, options);
+  const ConnectionId id = ExpectWorks(primary, backup);
+  ASSERT_EQ(backup.fabric->served(), 0u);
+  const WorkRequest flush{.opcode = Opcode::kRemoteFlush,
+                          .length_bytes = 8,
+                          .remote_key = backup.grant().key,
+                          .remote_address = backup.grant().address};
+  ASSERT_EQ(primary.fabric->Post(id, std::span(&flush, 1)), PostResult::kOk);
+  EXPECT_EQ(backup.fabric->PrepareWait(), 0);
+  EXPECT_EQ(backup.fabric->served(), 1u);
+  EXPECT_NE(backup.fabric->PrepareWait(), 0);
+}
+
 // --- Pinned memory ---
 
 TEST_F(MockDevices, MemoryIsUnpinnedOnlyWhenNoWorkUsesIt) {

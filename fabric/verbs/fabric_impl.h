@@ -50,6 +50,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   std::string_view name() const override { return "verbs"; }
   std::string address() const override { return exchange_->address(); }
   size_t max_connections() const override { return options_.max_connections; }
+  uint64_t served() const override { return served_; }
   std::string description() const override;
   Counters counters() const override { return counters_; }
   absl::Status CheckOnDemandPaging() const override {
@@ -264,6 +265,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   VerbsOptions options_;
   std::unique_ptr<Exchange> exchange_;
   Counters counters_;
+  uint64_t served_ = 0;  // flush requests
 
   std::unique_ptr<Adapter> adapter_;
   ibv_cq* completions_ = nullptr;  // of adapter_

@@ -127,6 +127,7 @@ bool VerbsFabricImpl::OnFlushRequest(Connection& c, const std::byte* body,
     ticket = options_.persist(reinterpret_cast<const std::byte*>(range.address),
                               range.length_bytes);
   }
+  ++served_;
   c.flush_tickets[++c.flushes_taken % kFlushesAtOnce] = ticket;
   AnswerFlushes(c);
   if (c.flushes_served != c.flushes_taken && !c.is_flushing) {

@@ -43,8 +43,10 @@ void VerbsFabricImpl::Tick() {
   TakeDeviceEvents();
 }
 
-// Whether Poll would find something; does what needs no event.
+// Whether Poll would find something, or a peer was served; does what needs no
+// event.
 bool VerbsFabricImpl::FindWork() {
+  const uint64_t served = served_;
   if (setup_waits_.load(std::memory_order_acquire)) TakeSetup();
   while (queue_.empty() && (stash_next_ < stash_.size() || Refill())) {
     const ibv_wc wc = stash_[stash_next_++];
@@ -53,7 +55,7 @@ bool VerbsFabricImpl::FindWork() {
   if (!with_released_.empty()) PostReleasedBuffers();
   if (!flushing_.empty()) AnswerHeldFlushes();
   if (!notices_due_.empty()) SendDueNotices();
-  return !queue_.empty();
+  return !queue_.empty() || served_ != served;
 }
 
 int64_t VerbsFabricImpl::PrepareWait() {
