@@ -66,6 +66,7 @@ Adapter::~Adapter() {
 absl::Status Adapter::OpenDevice() {
   WHALE_ASSIGN_OR_RETURN(const std::vector<Port> ports, ListPorts());
   WHALE_ASSIGN_OR_RETURN(config_.choice, ChoosePort(ports, *options_));
+  first_choice_ = config_.choice;
   const Port& port = config_.choice.port;
   context_ = OpenByName(port.device);
   if (context_ == nullptr) {
@@ -221,9 +222,14 @@ absl::Status Adapter::CheckOnDemandPaging() const {
 absl::Status Adapter::RefreshPort() {
   for (const Port& port : PortsOf(context())) {
     if (port.number != config_.choice.port.number) continue;
-    WHALE_ASSIGN_OR_RETURN(config_.choice,
-                           FollowPort(port, config_.choice, *options_));
-    return absl::OkStatus();
+    const auto now = FollowPort(port, config_.choice, *options_);
+    if (now.ok()) {
+      config_.choice = *now;
+    } else if (IsRenumbered(port, first_choice_)) {
+      return absl::UnavailableError(
+          absl::StrCat(now.status().message(), ", and has another one"));
+    }
+    return now.status();
   }
   return absl::UnavailableError(
       absl::StrCat("verbs: ", path(), ": the port cannot be queried any more"));

@@ -60,7 +60,8 @@ class Adapter {
   // Errors: as TryOnDemandPaging.
   absl::Status CheckOnDemandPaging() const;
 
-  // Reads the port's addresses and partitions again. Errors: as FollowPort.
+  // Reads the port's addresses and partitions again. Errors: kNotFound (they
+  // may return), kUnavailable (the port is gone, or has another address).
   absl::Status RefreshPort();
 
  private:
@@ -88,6 +89,7 @@ class Adapter {
   uint32_t unacknowledged_ = 0;  // events of the channel
 
   QueuePairConfig config_;  // for servers
+  PortChoice first_choice_;
   FlushCapabilities flush_;
   uint32_t max_connections_ = 0;
 };

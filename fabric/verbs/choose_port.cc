@@ -175,6 +175,14 @@ absl::StatusOr<PortChoice> FollowPort(const Port& port,
                                           GidText(before.gid.raw)));
 }
 
+bool IsRenumbered(const Port& port, const PortChoice& first) {
+  return std::any_of(port.gids.begin(), port.gids.end(), [&](const Gid& gid) {
+    return Rank(port, gid) >= Rank(first.port, first.gid) &&
+           std::none_of(first.port.gids.begin(), first.port.gids.end(),
+                        [&](const Gid& old) { return old.raw == gid.raw; });
+  });
+}
+
 std::string DescribeChoice(const PortChoice& choice, uint32_t mtu_bytes) {
   return absl::StrCat(
       choice.port.device, " port ", choice.port.number, ", ",

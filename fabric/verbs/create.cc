@@ -69,6 +69,7 @@ absl::Status VerbsFabricImpl::OpenAdapter() {
   streams_.clear();
   closed_streams_.clear();
   adapter_ = std::move(adapter);
+  no_address_ = absl::OkStatus();
   completions_ = adapter_->completions();
   options_.max_connections = adapter_->max_connections();
   for (const auto& [id, region] : registered_) {

@@ -85,6 +85,10 @@ absl::StatusOr<PortChoice> FollowPort(const Port& port,
                                       const PortChoice& before,
                                       const VerbsOptions& options);
 
+// Returns true if `port` has an address that can replace that of `first`, and
+// that it did not have then.
+bool IsRenumbered(const Port& port, const PortChoice& first);
+
 // "mlx5_0 port 1, RoCE v2, GID 3 (10.0.0.1), MTU 4096".
 std::string DescribeChoice(const PortChoice& choice, uint32_t mtu_bytes);
 

@@ -100,10 +100,10 @@ void VerbsFabricImpl::OnDeviceEvent(ibv_async_event& event) {
 void VerbsFabricImpl::OnPortChanged(const std::string& text) {
   redials_.DropSpares();
   const PortChoice before = adapter_->choice();
-  if (const absl::Status status = adapter_->RefreshPort(); !status.ok()) {
-    Fail(status);
-    return;
-  }
+  const absl::Status status = adapter_->RefreshPort();
+  if (absl::IsNotFound(status)) return AwaitAddress(status);
+  if (!status.ok()) return Fail(status);
+  no_address_ = absl::OkStatus();
   const PortChoice& now = adapter_->choice();
   const bool has_moved =
       now.port.lid != before.port.lid || now.gid.index != before.gid.index;
@@ -112,6 +112,15 @@ void VerbsFabricImpl::OnPortChanged(const std::string& text) {
                          std::find(now.partitions.begin(), now.partitions.end(),
                                    c.partition) == now.partitions.end());
   });
+}
+
+// After a restart of the switch, the carrier often returns before the address.
+void VerbsFabricImpl::AwaitAddress(const absl::Status& why) {
+  const std::string text =
+      absl::StrCat(why.message(), "; waiting for it to return");
+  if (no_address_.ok() && options_.inform) options_.inform(text);
+  no_address_ = absl::UnavailableError(text);
+  EndConnections(text, [](const Connection&) { return true; });
 }
 
 void VerbsFabricImpl::EndConnections(

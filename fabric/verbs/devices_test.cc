@@ -482,6 +482,24 @@ TEST_F(MockDevices, ServerFailsOnlyIfItsOwnGidIsGone) {
   EXPECT_THAT(failures_[0], HasSubstr("lost its address 127.0.0.2"));
 }
 
+TEST_F(MockDevices, ServersAndClientsWaitForTheirAddressToReturn) {
+  Host& peer = Add({});
+  for (const VerbsOptions& options : {Failing(), VerbsOptions{}}) {
+    Host& host = Add({}, options);
+    const ConnectionId id = ExpectWorks(peer, host);
+    mock::Raise(host.number, IBV_EVENT_GID_CHANGE,
+                [](Profile& profile) { profile.has_address = false; });
+    Await(peer, id, {EventKind::kDisconnected});
+    EXPECT_THAT(WhyNoConnection(peer, host), HasSubstr("waiting for it"));
+    EXPECT_THAT(WhyNoConnection(host, peer), HasSubstr("waiting for it"));
+    mock::Raise(host.number, IBV_EVENT_GID_CHANGE,
+                [](Profile& profile) { profile.has_address = true; });
+    ExpectWorks(host, peer);
+    ExpectWorks(peer, host);
+  }
+  EXPECT_THAT(failures_, testing::IsEmpty());
+}
+
 // --- Connecting ---
 
 TEST_F(MockDevices, UnreachablePeerStallsNeitherWorkerNorOtherPeers) {

@@ -258,6 +258,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   void TakeDeviceEvents();
   void OnDeviceEvent(ibv_async_event& event);
   void OnPortChanged(const std::string& text);
+  void AwaitAddress(const absl::Status& why);
   void EndConnections(const std::string& detail,
                       absl::FunctionRef<bool(const Connection&)> is_affected);
   void Fail(const absl::Status& why);
@@ -270,6 +271,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   std::unique_ptr<Adapter> adapter_;
   ibv_cq* completions_ = nullptr;  // of adapter_
   absl::Status failure_;           // why adapter_ cannot be used
+  absl::Status no_address_;        // why its port cannot be used for now
   // Before the connector and the connections, whose queue pairs use them.
   std::map<StreamId, std::unique_ptr<AppendStream>> streams_;
   std::vector<std::unique_ptr<AppendStream>> closed_streams_;

@@ -39,6 +39,7 @@ void SetUpQueues(const QueuePairConfig& config, Connection& c) {
 
 absl::Status VerbsFabricImpl::Prepare(Connection& c) {
   WHALE_RETURN_IF_ERROR(Revive());
+  WHALE_RETURN_IF_ERROR(no_address_);
   c.regions = &adapter_->RegionsFor(c.is_client);
   c.partition = adapter_->choice().first_partition();
   c.packet_sequence = RandomPacketSequence();

@@ -69,7 +69,7 @@ struct VerbsOptions {
   bool separate_client_domain = true;
 
   // Called once, from Poll, Wait or Connect, when the device has failed or has
-  // lost its address. The fabric then makes no more connections. Without this
+  // another address. The fabric then makes no more connections. Without this
   // function, the next connection opens the device again instead; earlier
   // grants are void then.
   std::function<void(const absl::Status& why)> on_failure;
