@@ -1,6 +1,7 @@
 #include "fabric/verbs/adapter.h"
 
 #include <fcntl.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -43,10 +44,19 @@ absl::Status MakeNonBlocking(int fd) {
   return absl::OkStatus();
 }
 
+// Queues and registered memory count against it. If that fails, they say so.
+void RaiseLockedMemoryLimit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_MEMLOCK, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  setrlimit(RLIMIT_MEMLOCK, &limit);
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Adapter>> Adapter::Open(
     const VerbsOptions* options) {
+  RaiseLockedMemoryLimit();
   std::unique_ptr<Adapter> adapter(new Adapter(options));
   WHALE_RETURN_IF_ERROR(adapter->OpenDevice());
   WHALE_RETURN_IF_ERROR(adapter->MakeDomain(

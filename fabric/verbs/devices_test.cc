@@ -1,5 +1,6 @@
 // The verbs fabric on devices that only the mock of libibverbs provides.
 #include <poll.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <array>
@@ -628,6 +629,16 @@ TEST_F(MockDevices, FlushRequestCountsAsWorkAndEndsAWait) {
 }
 
 // --- Pinned memory ---
+
+TEST_F(MockDevices, SoftLimitOnLockedMemoryIsRaised) {
+  rlimit limit{};
+  ASSERT_EQ(getrlimit(RLIMIT_MEMLOCK, &limit), 0);
+  limit.rlim_cur = 0;
+  ASSERT_EQ(setrlimit(RLIMIT_MEMLOCK, &limit), 0);
+  Add({});
+  ASSERT_EQ(getrlimit(RLIMIT_MEMLOCK, &limit), 0);
+  EXPECT_EQ(limit.rlim_cur, limit.rlim_max);
+}
 
 TEST_F(MockDevices, MemoryIsUnpinnedOnlyWhenNoWorkUsesIt) {
   Host& a = Add({});

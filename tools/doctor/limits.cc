@@ -19,19 +19,20 @@ std::string UserName() {
   return user != nullptr ? user->pw_name : absl::StrCat(geteuid());
 }
 
-// An adapter needs all that it may write to locked.
+// An adapter needs all that it may write to locked. The fabric raises the soft
+// limit to the hard one.
 Finding CheckLockedMemory(const DoctorFlags& flags) {
   rlimit limit{};
   getrlimit(RLIMIT_MEMLOCK, &limit);
-  if (limit.rlim_cur == RLIM_INFINITY || geteuid() == 0) {
+  if (limit.rlim_max == RLIM_INFINITY || geteuid() == 0) {
     return {"locked memory", Verdict::kOk,
-            geteuid() == 0 && limit.rlim_cur != RLIM_INFINITY
+            geteuid() == 0 && limit.rlim_max != RLIM_INFINITY
                 ? "no limit for root; other users have one"
                 : "unlimited",
             ""};
   }
   const bool adapter = !NamesIn(flags.sysfs + "/class/infiniband").empty();
-  const std::string text = absl::StrCat("at most ", HumanBytes(limit.rlim_cur));
+  const std::string text = absl::StrCat("at most ", HumanBytes(limit.rlim_max));
   if (!adapter) {
     return {"locked memory", Verdict::kOk,
             text + "; enough without an RDMA adapter", ""};
@@ -41,7 +42,7 @@ Finding CheckLockedMemory(const DoctorFlags& flags) {
   constexpr uint64_t kBufferBytes = 192 * kMiB;
   const uint64_t needed = 2 * flags.pool_bytes + kBufferBytes;
   return {"locked memory",
-          limit.rlim_cur < needed ? Verdict::kProblem : Verdict::kNote,
+          limit.rlim_max < needed ? Verdict::kProblem : Verdict::kNote,
           absl::StrCat(text, "; over verbs, a server with a pool of ",
                        HumanBytes(flags.pool_bytes), " counts about ",
                        HumanBytes(needed), " against that"),
