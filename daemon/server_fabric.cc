@@ -143,6 +143,31 @@ absl::StatusOr<TcpPlace> WithDefaults(
   return place;
 }
 
+// Returns the IP at which peers set up verbs connections, if a flag decides it.
+// Clients choose their NIC by the route to it.
+std::string SetupIp(const FabricOptions& options,
+                    const std::vector<std::string>& coordinators) {
+  std::string address = options.listen;
+  if (address.empty() && options.advertise.empty()) return "";
+  const auto listen = ParseHostPort(address, /*least_port=*/0);
+  if (!listen.ok() || IsWildcard(listen->host)) {
+    const auto place = WithDefaults(
+        {"0.0.0.0:0", options.ip.empty() ? options.advertise : options.ip, ""},
+        /*port=*/0, coordinators);
+    if (!place.ok()) return "";
+    address = place->advertise;
+  }
+  const auto parsed = ParseHostPort(address, /*least_port=*/0);
+  if (!parsed.ok()) return "";
+  const auto resolved = ResolveAddress(*parsed);
+  if (!resolved.ok()) return "";
+  std::string ip = resolved->front().Numeric().host;
+  if (!IsLoopbackHost(ip)) return ip;
+  // Many hosts keep their own name on loopback.
+  const auto own = FindOwnHost(coordinators, "");
+  return own.ok() ? own->listen : "";
+}
+
 // `gid_host`: the address of the chosen GID, empty on InfiniBand.
 absl::StatusOr<control::SetupExchangeOptions> ExchangeOptionsOf(
     const FabricOptions& options, const std::vector<std::string>& coordinators,
@@ -268,6 +293,9 @@ absl::StatusOr<fabric::Opened> OpenServerFabric(
       open.shm, ListenOnShm(run_dir, server, options.socket_group, domain));
   WHALE_ASSIGN_OR_RETURN(open.verbs, fabric::ParseVerbsOptions(options.verbs));
   WHALE_RETURN_IF_ERROR(SetMemory(domain, &open.verbs));
+  if (open.name.starts_with("verbs")) {
+    open.verbs.preferred_ip = SetupIp(options, coordinators);
+  }
   open.verbs.serves_clients = true;
   open.verbs.on_failure = std::move(on_failure);
   open.verbs.inform = [](std::string_view text) { Log(LogLevel::kInfo, text); };

@@ -28,17 +28,40 @@ bool Admits(const VerbsOptions& options, const Port& port) {
          (options.port == 0 || options.port == port.number);
 }
 
+bool IsPreferred(const Gid& gid, const VerbsOptions& options) {
+  return gid.type == GidType::kRoceV2 && !gid.is_foreign &&
+         !IsLoopback(gid.raw) && !IsLinkLocal(gid.raw) &&
+         GidText(gid.raw) == options.preferred_ip;
+}
+
 // The best GID of a port; nullptr: none will do.
 const Gid* BestGid(const Port& port, const VerbsOptions& options) {
   const Gid* best = nullptr;
   for (const Gid& gid : port.gids) {
     if (options.gid_index >= 0) {
       if (static_cast<int>(gid.index) == options.gid_index) return &gid;
-    } else if (Rank(port, gid) > (best == nullptr ? 0 : Rank(port, *best))) {
+    } else if (Rank(port, gid) > (best == nullptr ? 0 : Rank(port, *best)) ||
+               (best != nullptr && Rank(port, gid) == Rank(port, *best) &&
+                IsPreferred(gid, options))) {
       best = &gid;
     }
   }
   return best;
+}
+
+// Returns nullptr if no usable port has the preferred address.
+const Port* PreferredPort(const std::vector<Port>& ports,
+                          const VerbsOptions& options) {
+  for (const Port& port : ports) {
+    if (!Admits(options, port) || !port.active ||
+        !port.other_transport.empty() || BestGid(port, options) == nullptr) {
+      continue;
+    }
+    for (const Gid& gid : port.gids) {
+      if (IsPreferred(gid, options)) return &port;
+    }
+  }
+  return nullptr;
 }
 
 std::string NamesOf(const std::vector<Port>& ports) {
@@ -129,6 +152,12 @@ absl::StatusOr<PortChoice> ChoosePort(const std::vector<Port>& ports,
     best = &port;
     best_gid = gid;
     best_rank = Rank(port, *gid);
+  }
+  if (best != nullptr && best->ethernet) {
+    if (const Port* preferred = PreferredPort(ports, options)) {
+      best = preferred;
+      best_gid = BestGid(*preferred, options);
+    }
   }
   if (best != nullptr) return WithPartitions(*best, *best_gid, options);
   if (!admitted && unsupported != nullptr) {

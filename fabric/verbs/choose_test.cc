@@ -58,6 +58,33 @@ TEST(ChoosePort, TakesTheActivePortAndTheAddressThatReachesFar) {
   EXPECT_EQ(verbs::GidText(choice->gid.raw), "10.0.0.2");
 }
 
+TEST(ChoosePort, PreferredAddressDecidesAmongRocePortsAlone) {
+  std::vector<Port> ports = {
+      Ethernet("b", true, {V2(1, "10.0.0.1")}),
+      Ethernet("c", true,
+               {V2(1, "10.0.1.1"), V2(2, "10.0.2.1"), V2(3, "2001:db8::1")}),
+      Ethernet("d", false, {V2(1, "10.0.3.1")}),
+      Ethernet("e", true, {V2(1, "127.0.0.1")})};
+  const auto chosen = [&ports](const char* ip, const char* device = "") {
+    return verbs::GidText(
+        ChoosePort(ports, {.device = device, .preferred_ip = ip})
+            .value()
+            .gid.raw);
+  };
+  EXPECT_EQ(chosen("10.0.1.1"), "10.0.1.1");
+  EXPECT_EQ(chosen("10.0.2.1"), "10.0.2.1");
+  EXPECT_EQ(chosen("2001:db8::1"), "10.0.1.1") << "peers take IPv4 first";
+  EXPECT_EQ(chosen("10.0.1.1", "b"), "10.0.0.1");
+  for (const char* useless : {"", "10.0.3.1", "127.0.0.1", "192.0.2.1"}) {
+    EXPECT_EQ(chosen(useless), "10.0.0.1");
+  }
+  ports.insert(ports.begin(),
+               {.device = "a",
+                .active = true,
+                .gids = {{0, GidType::kInfiniband, Address("fe80::7")}}});
+  EXPECT_EQ(chosen("10.0.1.1"), "fe80::7");
+}
+
 TEST(ChoosePort, OwnAddressComesBeforeOneOfAnotherNamespace) {
   Gid host = V2(1, "10.0.0.1");
   host.is_foreign = true;

@@ -51,6 +51,7 @@ ConnectionId VerbsFabricImpl::Connect(const std::string& address,
                                       std::span<const std::byte> hello) {
   WHALE_CHECK(hello.size() <= kMaxHelloBytes);
   TakeDeviceEvents();  // an idle client may not have heard of a new address
+  if (!is_port_fixed_) FollowRoute(address);
   if (places_taken_ >= options_.max_connections) {
     // No place to keep it: an id that no connection has.
     const ConnectionId id{next_sequence_++ << kSlotBits | kSlotMask};

@@ -5,7 +5,8 @@
 // RoCE v2 GIDs are taken by themselves (v1 cannot be routed), IPv4 and global
 // IPv6 before link-local ones, and those of this network namespace before
 // others; on InfiniBand the port's own GID. What the user gives wins, and what
-// it excludes is not used.
+// it excludes is not used. A preferred address decides among RoCE ports, but
+// never against InfiniBand, whose hosts set connections up over Ethernet.
 #ifndef WHALE_FABRIC_VERBS_DEVICE_H_
 #define WHALE_FABRIC_VERBS_DEVICE_H_
 

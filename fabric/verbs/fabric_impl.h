@@ -3,6 +3,7 @@
 //   connect.cc  Connect, Accept, Reject, Close, Revoke; how connections end
 //   handshake.cc  how a connection gets its queue pair
 //   path_probe.cc  the test of its RDMA path
+//   route.cc    which port a client uses
 //   setup.cc    messages of the exchange
 //   work.cc     one-sided work
 //   messages.cc messages, credits
@@ -63,6 +64,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   bool TryUnpin(RegionId region) override;
   Grant MakeGrant(RegionId region, uint64_t offset_bytes,
                   uint64_t length_bytes) const override {
+    is_port_fixed_ = true;
     return adapter_->RegionsFor(/*is_client=*/false)
         .MakeGrant(region, offset_bytes, length_bytes);
   }
@@ -169,6 +171,9 @@ class VerbsFabricImpl final : public VerbsFabric {
   // `what` happened to the packet: "got no reply".
   void FailPathProbe(Connection& c, const std::string& what);
 
+  // --- route.cc ---
+  void FollowRoute(const std::string& address);
+
   // --- setup.cc ---
   void TakeSetup();
   void OnCalled(const Exchange::Event& event);
@@ -269,9 +274,10 @@ class VerbsFabricImpl final : public VerbsFabric {
   uint64_t served_ = 0;  // flush requests
 
   std::unique_ptr<Adapter> adapter_;
-  ibv_cq* completions_ = nullptr;  // of adapter_
-  absl::Status failure_;           // why adapter_ cannot be used
-  absl::Status no_address_;        // why its port cannot be used for now
+  ibv_cq* completions_ = nullptr;       // of adapter_
+  absl::Status failure_;                // why adapter_ cannot be used
+  absl::Status no_address_;             // why its port cannot be used for now
+  mutable bool is_port_fixed_ = false;  // by a connection or a grant
   // Before the connector and the connections, whose queue pairs use them.
   std::map<StreamId, std::unique_ptr<AppendStream>> streams_;
   std::vector<std::unique_ptr<AppendStream>> closed_streams_;

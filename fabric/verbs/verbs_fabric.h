@@ -33,6 +33,9 @@ struct VerbsOptions {
   uint32_t port = 0;           // 0: any
   int gid_index = -1;          // -1: the best
   uint16_t partition_key = 0;  // InfiniBand's P_Key; 0: see partition.h
+  // An IP address of this host, whose RoCE port is preferred. A fabric that
+  // only calls sets it by the route to its first peer.
+  std::string preferred_ip;
   // --- The path, as ibv_modify_qp(3) has it ---
   uint32_t mtu_bytes = 0;        // 0: what both ports can
   uint32_t timeout = 14;         // resend after 4.096 us * 2^timeout: 67 ms
