@@ -296,6 +296,7 @@ absl::StatusOr<fabric::Opened> OpenServerFabric(
   if (open.name.starts_with("verbs")) {
     open.verbs.preferred_ip = SetupIp(options, coordinators);
   }
+  open.verbs.completion_vector = server;  // workers have consecutive ids
   open.verbs.serves_clients = true;
   open.verbs.on_failure = std::move(on_failure);
   open.verbs.inform = [](std::string_view text) { Log(LogLevel::kInfo, text); };

@@ -137,8 +137,12 @@ absl::Status Adapter::MakeQueues() {
   if (channel_ == nullptr) return VerbsError("completion channel", errno);
   WHALE_RETURN_IF_ERROR(MakeNonBlocking(channel_->fd));
   const uint32_t entries = max_connections_ * (sends + receives);
+  const uint32_t vector =
+      options_->completion_vector %
+      static_cast<uint32_t>(std::max(context_->num_comp_vectors, 1));
   completions_.reset(ibv_create_cq(context(), static_cast<int>(entries),
-                                   nullptr, channel_.get(), 0));
+                                   nullptr, channel_.get(),
+                                   static_cast<int>(vector)));
   if (completions_ == nullptr) {
     return VerbsError(absl::StrCat("completion queue of ", entries), errno);
   }

@@ -628,6 +628,14 @@ TEST_F(MockDevices, FlushRequestCountsAsWorkAndEndsAWait) {
   EXPECT_NE(backup.fabric->PrepareWait(), 0);
 }
 
+TEST_F(MockDevices, WorkersAreSpreadOverCompletionVectors) {
+  Host& a = Add({}, {.completion_vector = 101});
+  Host& b = Add({}, {.completion_vector = 102});
+  Connect(a, b);
+  EXPECT_EQ(PairOf(a).completion_vector, 1);
+  EXPECT_EQ(PairOf(b).completion_vector, 2);
+}
+
 // --- Pinned memory ---
 
 TEST_F(MockDevices, SoftLimitOnLockedMemoryIsRaised) {

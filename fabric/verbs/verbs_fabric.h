@@ -43,6 +43,8 @@ struct VerbsOptions {
   uint32_t rnr_retry_count = 7;  // 7: for ever
   uint32_t traffic_class = 0;
   uint32_t service_level = 0;
+  // Which interrupt wakes this fabric, modulo the number that the NIC has.
+  uint32_t completion_vector = 0;
   // --- Sizes ---
   uint32_t max_connections = 256;
   // Requests of one connection that may be posted and not yet completed.
