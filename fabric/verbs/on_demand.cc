@@ -1,5 +1,6 @@
 #include "fabric/verbs/on_demand.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
@@ -64,6 +65,23 @@ absl::Status TryOnDemandPaging(ibv_context* context,
   if (tried.ok()) return tried;
   return absl::UnimplementedError(absl::StrCat(
       "the adapter's on-demand paging is broken (", tried.message(), ")"));
+}
+
+absl::Status PrefetchPages(const ibv_mr& region, bool is_writable) {
+  constexpr size_t kStepBytes = size_t{1} << 30;  // a length has 32 bits
+  for (size_t at = 0; at < region.length; at += kStepBytes) {
+    ibv_sge range = {.addr = reinterpret_cast<uint64_t>(region.addr) + at,
+                     .length = static_cast<uint32_t>(
+                         std::min(kStepBytes, region.length - at)),
+                     .lkey = region.lkey};
+    const int error =
+        ibv_advise_mr(region.pd,
+                      is_writable ? IBV_ADVISE_MR_ADVICE_PREFETCH_WRITE
+                                  : IBV_ADVISE_MR_ADVICE_PREFETCH,
+                      IBV_ADVISE_MR_FLAG_FLUSH, &range, 1);
+    if (error != 0) return VerbsError("prefetch pages", error);
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace whale::fabric::verbs

@@ -24,6 +24,11 @@ absl::Status TryOnDemandPaging(ibv_context* context,
                                const QueuePairConfig& config,
                                const VerbsOptions& options);
 
+// Maps all pages of a region with on-demand paging into the NIC, and waits for
+// that. Else the first request to each page stalls its queue pair. After an
+// error the region still works.
+absl::Status PrefetchPages(const ibv_mr& region, bool is_writable);
+
 }  // namespace whale::fabric::verbs
 
 #endif  // WHALE_FABRIC_VERBS_ON_DEMAND_H_

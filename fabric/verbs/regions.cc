@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
 #include "common/status_macros.h"
+#include "fabric/verbs/on_demand.h"
 
 namespace whale::fabric::verbs {
 namespace {
@@ -67,6 +68,13 @@ absl::StatusOr<MemoryHandle> Regions::RegisterPiece(void* base,
                         is_volatile);
   if (handle == nullptr) return VerbsError(what, errno);
   has_on_demand_ = true;
+  const absl::Status prefetched =
+      PrefetchPages(*handle, (access & IBV_ACCESS_LOCAL_WRITE) != 0);
+  if (!prefetched.ok() && config_.inform) {
+    const std::lock_guard lock(mutex_);
+    config_.inform(absl::StrCat(
+        prefetched.message(), "; the first request to each page will be slow"));
+  }
   return handle;
 }
 
@@ -93,7 +101,7 @@ absl::Status Regions::Register(RegionId id, const Memory& memory, int access,
       std::min({pieces.size(), kMostThreads,
                 std::max<size_t>(std::thread::hardware_concurrency(), 1)});
   std::atomic<size_t> next{0};
-  std::mutex mutex;  // guards what follows
+  // These two are guarded by mutex_.
   absl::Status failed;
   uint64_t done_bytes = 0;
   const int64_t begun_ns = BootClock().NowNs();
@@ -102,7 +110,7 @@ absl::Status Regions::Register(RegionId id, const Memory& memory, int access,
       Piece& piece = pieces[i];
       auto handle = RegisterPiece(reinterpret_cast<void*>(piece.begin),
                                   piece.end - piece.begin, access, is_volatile);
-      const std::lock_guard lock(mutex);
+      const std::lock_guard lock(mutex_);
       if (!handle.ok()) {
         failed.Update(handle.status());
         continue;

@@ -83,6 +83,7 @@ class Regions {
   const RegionsConfig config_;
   std::atomic<bool> flush_refused_{false};
   std::atomic<bool> has_on_demand_{false};
+  std::mutex mutex_;  // between the threads of Register; also for `inform`
   std::once_flag on_demand_tried_;
   absl::Status on_demand_;  // once tried
   std::vector<Piece> pieces_;
