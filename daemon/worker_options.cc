@@ -1,16 +1,20 @@
 #include "daemon/worker_options.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <filesystem>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
+#include "common/file_descriptor.h"
 #include "common/input_file.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
 #include "common/workers.h"
 #include "daemon/processors.h"
+#include "pmem/device_dax.h"
 
 namespace whale::daemon {
 namespace {
@@ -39,6 +43,14 @@ int ProcessorOf(uint32_t workers, uint32_t worker,
 
 std::string WorkersPath(const std::string& dir) { return dir + "/workers"; }
 
+bool IsBlankDeviceDax(const std::string& path) {
+  if (!pmem::IsDeviceDax(path)) return false;
+  const FileDescriptor file(open(path.c_str(), O_RDWR | O_CLOEXEC));
+  const auto device = ExamineMappable(file.get());
+  return device.ok() &&
+         pmem::IsBlankDevice(file.get(), *device).value_or(false);
+}
+
 }  // namespace
 
 std::string WorkerDirectory(const std::string& dir, uint32_t server) {
@@ -58,13 +70,22 @@ absl::StatusOr<uint32_t> ChooseWorkers(const std::string& dir) {
         path, " should contain a number of workers; write it there again"));
   }
   // The pool of a server that is alone on its host.
-  if (std::filesystem::exists(absl::StrCat(dir, "/", kPoolName))) return 1;
+  const std::string pool = absl::StrCat(dir, "/", kPoolName);
+  if (std::filesystem::exists(pool) && !IsBlankDeviceDax(pool)) return 1;
   return std::min(DefaultWorkers(UsableProcessors()), kMaxWorkers);
 }
 
 absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted) {
-  const bool has_single_pool =
-      std::filesystem::exists(absl::StrCat(dir, "/", kPoolName));
+  const std::string pool = absl::StrCat(dir, "/", kPoolName);
+  if (wanted > 1 && !std::filesystem::exists(WorkersPath(dir)) &&
+      IsBlankDeviceDax(pool)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(pool, " is one blank device-dax, but each of ", wanted,
+                     " workers needs its own; link them as ", dir,
+                     "/server-ID/pool instead (the ids are 101, 102, .. on "
+                     "host 1), or give --workers 1"));
+  }
+  const bool has_single_pool = std::filesystem::exists(pool);
   if (has_single_pool ? wanted == 1
                       : !std::filesystem::exists(WorkersPath(dir))) {
     return wanted;

@@ -23,7 +23,7 @@ std::string WorkerDirectory(const std::string& dir, uint32_t server);
 absl::StatusOr<uint32_t> ChooseWorkers(const std::string& dir);
 
 // Returns `wanted`, unless `dir` has only pools for another number of workers.
-// Errors: kDataLoss.
+// Errors: kDataLoss, kFailedPrecondition (one blank device for several).
 absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted);
 
 // Makes a new `dir` one for so many workers. Errors: kFailedPrecondition (it
