@@ -94,6 +94,19 @@ TEST(SetupExchange, CallerUsesRenewedCertificatesWithARestartedServer) {
   }
 }
 
+TEST(SetupExchange, ReportedIpIsCalledAndTheNameIsChecked) {
+  const TestTlsFiles files;
+  files.Write(fabric::tcp::MakeTestTls({.names = "DNS:right.invalid"}));
+  Side server("127.0.0.1:0", files.paths()), client("", files.paths());
+  const std::string address = server.exchange->address();
+  const std::string rest = address.substr(address.rfind(':')) + "@127.0.0.1";
+  client.exchange->Call("wrong.invalid" + rest);
+  EXPECT_EQ(client.Next().kind, Kind::kEnded);
+  client.exchange->Send(client.exchange->Call("right.invalid" + rest), "hello");
+  EXPECT_EQ(server.Next().kind, Kind::kCalled);
+  EXPECT_EQ(server.Next().text, "hello");
+}
+
 TEST(SetupExchange, TheEndOfEitherSideIsSeenByTheOther) {
   Side server("127.0.0.1:0"), client("");
   for (const bool by_server : {true, false}) {
