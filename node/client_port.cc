@@ -89,11 +89,17 @@ bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
 }  // namespace
 
 // Those of the servers must not be taken by clients: the cluster would come to
-// a halt. A fabric that has too few for both serves each with half of them.
+// a halt. A fabric that has too few for both gives clients half of them, or
+// what the present peers leave. Else the fabric would refuse clients unnoticed.
 bool ClientPort::HasRoom(size_t reserved, bool is_operator,
                          std::string* why_not) const {
   const size_t all = runtime_->fabric->max_connections();
-  const size_t rest = all - std::min(reserved, all / 2);
+  constexpr size_t kPerPeer = 4;
+  const bool is_shared = !runtime_->fabric->name().ends_with("+tcp");
+  const size_t of_peers =
+      is_shared ? std::min<size_t>(kPerPeer * runtime_->counters.peers, all)
+                : 0;
+  const size_t rest = all - std::max(std::min(reserved, all / 2), of_peers);
   const size_t for_operators =
       std::min({rest / kOperatorShare + 1, kMaxForOperators, rest / 2});
   const size_t for_clients = rest - for_operators;
