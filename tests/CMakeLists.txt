@@ -134,4 +134,5 @@ endif()
 
 add_subdirectory(crossing)
 add_subdirectory(releases)
+add_subdirectory(verbs)
 add_subdirectory(volumes)

@@ -23,6 +23,7 @@
 #   network    real processes behind delay, loss and 100 outages, as root; 2,000 such seeds
 #   kubernetes the image, Compose, and the chart on five nodes; needs root and micromamba
 #   crossing   all readers and writers against all events, and pairs of them
+#   verbs      the process tests, schedules of faults and crossings on the mock of libibverbs
 #   upgrade    a rolling upgrade from each release under load, with its clients,
 #              and the raise of the version; builds them from git, unless
 #              OLD_WHALE names the program of one. Then splits, with kills in each step
@@ -36,7 +37,7 @@ exec </dev/null
 export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
-  fuzzers failover links network kubernetes crossing upgrade soak redis)
+  fuzzers failover links network kubernetes crossing verbs upgrade soak redis)
 # Of versions 14, 13, 12 and 11.
 readonly RELEASES=(47ab039a 7ad75a8c fcaa507c d7ee058)
 
@@ -127,6 +128,15 @@ run_crossing() {
   done
   build/release/sim/whale_sim --small-pools --seeds 1..300
   tests/crossing/crossing_test.py build/release/tools/whale 0..131
+}
+run_verbs() {
+  deploy/build.sh --tests
+  local whale=build/release/tools/whale
+  local on_mock=(tests/verbs/on_mock.sh build/release/fabric/libwhale_mock_verbs.so)
+  "${on_mock[@]}" tests/verbs/cluster_test.py "$whale"
+  "${on_mock[@]}" build/release/tests/process_tests
+  "${on_mock[@]}" tests/failover_soak.sh build/release 1..20
+  WHALE_FABRIC=verbs TMPDIR=/dev/shm "${on_mock[@]}" tests/crossing/crossing_test.py "$whale" 0..131
 }
 # Prints the path of the program of a release.
 build_release() { # commit
