@@ -38,7 +38,10 @@ std::string WhyNot(const Port& port, const Gid& gid, const PortChoice* choice) {
   const std::string kind = KindOf(port, gid);
   if (choice == nullptr) return kind;
   const bool same = kind == KindOf(choice->port, choice->gid);
-  return absl::StrCat(kind, same ? "; another of that kind was first" : "");
+  return absl::StrCat(
+      kind, same ? "; another of that kind was first, unless --fabric-listen "
+                   "or the route to the servers leads here"
+                 : "");
 }
 
 bool IsChosen(const Port& port, const Gid& gid, const PortChoice* choice) {
