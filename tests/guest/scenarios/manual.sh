@@ -53,7 +53,7 @@ follow_manual() {
     for n in ${hosts:-1 2 3}; do
       echo "host$n\$ $line"
       case $line in
-        "whale coordinator "*) type_on "$n" "$line" >out/coordinator 2>&1 & ;;
+        "whale coordinator "*) WHALE_HTTP_PORT=7409 type_on "$n" "$line" >out/coordinator 2>&1 & ;;
         "whale serve "*)
           if ((n == 1)); then
             type_on 1 "timeout 100 $line --workers 2" >out/workers 2>&1 || true
@@ -69,36 +69,40 @@ follow_manual() {
   [[ ${#servers[@]} == 3 ]]
 }
 
-status_has() { # FILTER
+# Starting whale takes long in a busy guest, so these ask the page and the log.
+status_has() { # PATTERN
   sleep 2
-  on_host 4 whale status --json --cluster host1:7400 --allow-plaintext >out/status &&
-    jq -e "$1" out/status >/dev/null
+  on_host 1 curl -sf -o out/status http://127.0.0.1:7409/status.json && grep -q "$1" out/status
 }
 
-await_members() { # JSON
-  wait_until $PATIENCE_SECONDS status_has '.shards[0] |
-    .active and ([.replicas[] | select(.state == "active") | .server] | sort) == '"$1"
+has_members() { # LIST
+  sleep 2
+  [[ $(awk '/: change / { last = $0 } END { print last }' out/coordinator) == *" members=$1 "* ]]
 }
+
+client() { on_host 4 whale "$@" --cluster host1:7400 --allow-plaintext; }
 
 put_large() {
   head -c 50000 /dev/urandom >/run/value
-  on_host 4 whale put large - --cluster host1:7400 --allow-plaintext </run/value
-  on_host 4 whale get large --cluster host1:7400 --allow-plaintext | cmp - /run/value
+  client put large - </run/value
+}
+
+check_recovery() {
+  client status --wait-whole
+  client get large | cmp - /run/value
 }
 
 # RoCE v2 is UDP. TCP still passes.
 drop_roce() { # WHAT [MATCH...]
-  local begun=$SECONDS
   tc qdisc add dev data3 root handle 1: prio bands 4
   tc qdisc add dev data3 parent 1:4 netem loss 100%
   tc filter add dev data3 parent 1: protocol ip u32 match ip protocol 17 0xff "${@:2}" flowid 1:4
   put_large
-  await_members '[1,2]'
-  echo "RESULT: without $1, server 3 is out after $((SECONDS - begun)) s (lease $WHALE_LEASE)"
-  wait_until $PATIENCE_SECONDS status_has \
-    'any(.warnings[]; test("RDMA does not.* to 10.88.0.3 "))'
+  wait_until $PATIENCE_SECONDS has_members 1,2
+  echo "RESULT: without $1, server 3 is excluded, and writes continue"
+  wait_until $PATIENCE_SECONDS status_has 'RDMA does not[^"]* to 10.88.0.3 '
   tc qdisc del dev data3 root
-  await_members '[1,2,3]'
+  check_recovery
 }
 
 # A network manager adds an address only after the carrier is back.
@@ -114,7 +118,7 @@ restart_switch() {
     ip -n "h$n" address add "10.88.0.$n/24" dev data
   done
   put_large
-  await_members '[1,2,3]'
+  check_recovery
   for n in "${servers[@]}"; do kill -0 "$n"; done
   echo "RESULT: all servers outlast a restart of the switch"
 }
