@@ -6,6 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "common/version.h"
+#include "control/rpc/token_source.h"
 
 namespace whale::client {
 namespace {
@@ -16,9 +17,10 @@ constexpr absl::Duration kTimeout = absl::Seconds(2);
 
 std::string PoolName(const std::vector<std::string>& coordinators,
                      const control::ClientSecurity& security) {
-  return absl::StrCat(absl::StrJoin(coordinators, ","), "\n", security.tls.ca,
-                      "\n", security.tls.certificate, "\n", security.tls.key,
-                      "\n", security.token);
+  return absl::StrCat(
+      absl::StrJoin(coordinators, ","), "\n", security.tls.ca, "\n",
+      security.tls.certificate, "\n", security.tls.key, "\n", security.token,
+      "\n", security.token_source ? security.token_source->path() : "");
 }
 
 }  // namespace

@@ -4,13 +4,20 @@
 #ifndef WHALE_CLIENT_INTERNALS_H_
 #define WHALE_CLIENT_INTERNALS_H_
 
+#include <memory>
+
 #include "client/core.h"
+#include "control/rpc/security.h"
 #include "whale/client.h"
 
 namespace whale {
 
 class ClientInternals {
  public:
+  // As Client::Connect. With a source, the client follows its token.
+  static absl::StatusOr<std::unique_ptr<Client>> Connect(
+      const ClientOptions& options,
+      std::shared_ptr<control::TokenSource> token_source);
   static client::Core& CoreOf(Client& client);
   static bool UsesSockets(const Client& client);
 };

@@ -6,6 +6,7 @@
 
 #include "client/batch_request.h"
 #include "client/conversions.h"
+#include "client/internals.h"
 #include "client/sdk_connect.h"
 #include "client/sdk_impl.h"
 #include "client/shared/no_cancel.h"
@@ -32,13 +33,20 @@ client::Operation MakeWaitReplicated(absl::Duration timeout) {
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(
     const ClientOptions& options) {
+  return ClientInternals::Connect(options, nullptr);
+}
+
+absl::StatusOr<std::unique_ptr<Client>> ClientInternals::Connect(
+    const ClientOptions& options,
+    std::shared_ptr<control::TokenSource> token_source) {
   const client::NoCancel no_cancel;
   WHALE_RETURN_IF_ERROR(client::GrpcUse::Prepare());
   const client::GrpcUse grpc;
-  WHALE_ASSIGN_OR_RETURN(client::Connected connected,
-                         client::ConnectToCluster(options));
-  return std::unique_ptr<Client>(
-      new Client(std::make_unique<Impl>(options, std::move(connected))));
+  WHALE_ASSIGN_OR_RETURN(
+      client::Connected connected,
+      client::ConnectToCluster(options, std::move(token_source)));
+  return std::unique_ptr<Client>(new Client(
+      std::make_unique<Client::Impl>(options, std::move(connected))));
 }
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -138,11 +138,15 @@ control::ClientSecurity SecurityOf(const ClientOptions& options) {
           .allow_plaintext = options.allow_plaintext};
 }
 
-absl::StatusOr<Connected> ConnectToCluster(const ClientOptions& options) {
+absl::StatusOr<Connected> ConnectToCluster(
+    const ClientOptions& options,
+    std::shared_ptr<control::TokenSource> token_source) {
   WHALE_RETURN_IF_ERROR(CheckOptions(options));
   Connected connected;
+  connected.security = SecurityOf(options);
+  connected.security.token_source = std::move(token_source);
   connected.coordinator = std::make_unique<control::ClusterClient>(
-      options.coordinators, SecurityOf(options));
+      options.coordinators, connected.security);
   control::ClusterClient& coordinator = *connected.coordinator;
   const absl::Time until = absl::Now() + options.timeout;
   WHALE_ASSIGN_OR_RETURN(connected.map, FirstMap(options, coordinator, until));

@@ -23,10 +23,13 @@ struct Connected {
   std::unique_ptr<fabric::Fabric> fabric;
   // Kept, or all clients would connect to the coordinator during a failover.
   std::unique_ptr<control::ClusterClient> coordinator;
+  control::ClientSecurity security;  // of `coordinator`
 };
 
-// Errors: those of Client::Connect.
-absl::StatusOr<Connected> ConnectToCluster(const ClientOptions& options);
+// `token_source`: as in ClientSecurity. Errors: those of Client::Connect.
+absl::StatusOr<Connected> ConnectToCluster(
+    const ClientOptions& options,
+    std::shared_ptr<control::TokenSource> token_source = nullptr);
 
 }  // namespace whale::client
 

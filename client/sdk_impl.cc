@@ -36,7 +36,7 @@ Client::Impl::Impl(const ClientOptions& options, client::Connected connected)
     : timeout_ns_(absl::ToInt64Nanoseconds(options.timeout)),
       fabric_(std::move(connected.fabric)),
       uses_sockets_(fabric_->name() == "tcp"),
-      coordinator_(options.coordinators, client::SecurityOf(options),
+      coordinator_(options.coordinators, connected.security,
                    std::move(connected.coordinator), fabric_.get(),
                    connected.map),
       core_(CoreOptionsFor(options), fabric_.get(), &core_clock_,

@@ -19,6 +19,7 @@
 #include "daemon/http_endpoint.h"
 #include "daemon/net.h"
 #include "daemon/signals.h"
+#include "daemon/token_watch.h"
 #include "daemon/version.h"
 
 namespace whale::daemon {
@@ -78,10 +79,11 @@ void WarnOfUnusedFlags(const CoordinatorOptions& options) {
 
 HttpResponse Metrics(control::CoordinatorServer& server,
                      const CoordinatorMetrics& metrics,
-                     const CertificateWatch& certificates) {
+                     const CertificateWatch& certificates,
+                     const TokenWatch& tokens) {
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
           .body = metrics.Text(server.Status(kStatusTimeout)) +
-                  certificates.Metrics()};
+                  certificates.Metrics() + tokens.Metrics()};
 }
 
 // Alive, whether it leads or stands by.
@@ -105,11 +107,12 @@ HttpResponse Readiness(control::CoordinatorServer& server) {
 
 absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartHttp(
     const HostPort& address, control::CoordinatorServer* server,
-    const CoordinatorMetrics* metrics, const CertificateWatch* certificates) {
+    const CoordinatorMetrics* metrics, const CertificateWatch* certificates,
+    const TokenWatch* tokens) {
   if (address.port == 0) return nullptr;
   std::map<std::string, HttpHandler> handlers = PageFileHandlers();
   handlers["/metrics"] = [=] {
-    return Metrics(*server, *metrics, *certificates);
+    return Metrics(*server, *metrics, *certificates, *tokens);
   };
   handlers["/healthz"] = [=] { return Health(*server); };
   handlers["/readyz"] = [=] { return Readiness(*server); };
@@ -130,6 +133,14 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
   RaiseOpenFileLimit();
   WHALE_ASSIGN_OR_RETURN(const auto certificates,
                          CertificateWatch::Start(options.security.tls));
+  control::ServerSecurity security = options.security;
+  if (!security.tokens_file.empty()) {
+    WHALE_ASSIGN_OR_RETURN(
+        security.token_source,
+        control::TokenSource::Open(control::TokenSource::Kind::kList,
+                                   security.tokens_file));
+  }
+  const TokenWatch tokens(security.token_source);
   CoordinatorMetrics metrics;
   WHALE_ASSIGN_OR_RETURN(
       const auto server,
@@ -140,7 +151,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .service_account = options.service_account,
            .advertise = options.advertise,
            .machine = options.machine.empty() ? MachineName() : options.machine,
-           .security = options.security,
+           .security = security,
            .store_tls = options.security.tls,
            .cluster = options.cluster,
            .given_flags = options.given_flags,
@@ -155,8 +166,9 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
                [](const std::string& text) {
                  Log(LogLevel::kWarning, text);
                }}));
-  WHALE_ASSIGN_OR_RETURN(auto http, StartHttp(options.http, server.get(),
-                                              &metrics, certificates.get()));
+  WHALE_ASSIGN_OR_RETURN(auto http,
+                         StartHttp(options.http, server.get(), &metrics,
+                                   certificates.get(), &tokens));
   Log(LogLevel::kInfo, "serving",
       {{"address", options.listen.Text()},
        {"store", options.store},

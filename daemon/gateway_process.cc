@@ -14,6 +14,7 @@
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
 #include "daemon/signals.h"
+#include "daemon/token_watch.h"
 #include "daemon/version.h"
 
 namespace whale::daemon {
@@ -54,12 +55,13 @@ void LogForGateway(gateway::Severity severity, std::string_view event,
 }
 
 absl::StatusOr<std::unique_ptr<HttpEndpoint>> ServeGatewayMetrics(
-    const HostPort& address, const gateway::Facts* facts) {
+    const HostPort& address, const gateway::Facts* facts,
+    const TokenWatch* tokens) {
   if (address.port == 0) return nullptr;
-  const HttpHandler metrics = [facts] {
+  const HttpHandler metrics = [facts, tokens] {
     return HttpResponse{
         .content_type = "text/plain; version=0.0.4; charset=utf-8",
-        .body = GatewayMetricsText(*facts)};
+        .body = GatewayMetricsText(*facts) + tokens->Metrics()};
   };
   return HttpEndpoint::Start(address, {{"/metrics", metrics}});
 }
@@ -77,6 +79,7 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
           {.ca = options.cluster.tls_ca_file,
            .certificate = options.cluster.tls_certificate_file,
            .key = options.cluster.tls_key_file}));
+  const TokenWatch tokens(options.token_source);
   gateway::GatewayOptions with_version = options;
   with_version.version = Version();
   with_version.log = &LogForGateway;
@@ -84,8 +87,9 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
     WHALE_ASSIGN_OR_RETURN(const std::unique_ptr<gateway::Gateway> gateway,
                            StartGatewayWhenReady(with_version));
     if (gateway == nullptr) return absl::OkStatus();
-    WHALE_ASSIGN_OR_RETURN(const auto http,
-                           ServeGatewayMetrics(metrics, &gateway->facts()));
+    WHALE_ASSIGN_OR_RETURN(
+        const auto http,
+        ServeGatewayMetrics(metrics, &gateway->facts(), &tokens));
     Log(LogLevel::kInfo, "serving",
         {{"address", options.listen.Text()},
          {"cluster", absl::StrJoin(options.cluster.coordinators, ",")},

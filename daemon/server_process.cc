@@ -22,6 +22,7 @@
 #include "daemon/processors.h"
 #include "daemon/server_metrics.h"
 #include "daemon/signals.h"
+#include "daemon/token_watch.h"
 #include "daemon/version.h"
 #include "daemon/worker_loop.h"
 #include "node/server.h"
@@ -70,6 +71,7 @@ class ServerProcess {
   BootClock clock_;
   std::unique_ptr<DirectoryLock> lock_;
   std::unique_ptr<CertificateWatch> certificates_;
+  std::unique_ptr<TokenWatch> tokens_;
   OpenedPool store_;
   fabric::Opened fabric_;
   std::unique_ptr<WorkerLoop> loop_;
@@ -87,6 +89,7 @@ class ServerProcess {
 absl::Status ServerProcess::Start() {
   WHALE_ASSIGN_OR_RETURN(certificates_,
                          CertificateWatch::Start(options_.security.tls));
+  tokens_ = std::make_unique<TokenWatch>(options_.security.token_source);
   WHALE_RETURN_IF_ERROR(OpenStore());
   WHALE_RETURN_IF_ERROR(OpenFabric());
   WHALE_RETURN_IF_ERROR(StartServer());
@@ -147,6 +150,10 @@ absl::Status ServerProcess::StartServer() {
   control.coordinators = options_.coordinators;
   control.jitter_seed = RandomNumber();
   control.security = options_.security;
+  control.on_refusal = [](const std::string& why) {
+    Log(LogLevel::kWarning, "the coordinator refused the connection; retrying",
+        {{"why", why}});
+  };
   // Before anything is started, not once in a while in the log.
   WHALE_RETURN_IF_ERROR(
       control::CheckChannels(control.security, control.coordinators));
@@ -234,7 +241,8 @@ HttpResponse ServerProcess::Metrics() {
   if (!snapshot) return {.status = 503, .body = "the worker hangs\n"};
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
           .body = MetricsText(*snapshot) +
-                  certificates_->Metrics(ServerLabels(snapshot->report))};
+                  certificates_->Metrics(ServerLabels(snapshot->report)) +
+                  tokens_->Metrics(ServerLabels(snapshot->report))};
 }
 
 absl::Status ServerProcess::RunToEnd() {

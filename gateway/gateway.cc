@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "client/internals.h"
 #include "common/socket_address.h"
 #include "common/status_macros.h"
 #include "control/rpc/credentials.h"
@@ -66,7 +67,8 @@ class GatewayImpl final : public Gateway {
   explicit GatewayImpl(const GatewayOptions& options)
       : options_(options),
         facts_(options.threads),
-        monitor_(options.cluster, options.listen.Text(), &facts_),
+        monitor_(options.cluster, options.token_source, options.listen.Text(),
+                 &facts_),
         opener_(std::make_unique<Opener>(options.cluster)),
         stop_(eventfd(0, EFD_CLOEXEC)) {
     facts_.version = options.version;
@@ -125,7 +127,8 @@ class GatewayImpl final : public Gateway {
     WorkerOptions worker = options_.worker;
     worker.buffer_bytes /= options_.threads;
     for (uint32_t i = 0; i < options_.threads; ++i) {
-      auto client = Client::Connect(options_.cluster);
+      auto client =
+          ClientInternals::Connect(options_.cluster, options_.token_source);
       const bool needs_token = absl::IsUnauthenticated(client.status()) &&
                                options_.cluster.token.empty();
       if (!client.ok() && !needs_token) return client.status();
@@ -139,7 +142,7 @@ class GatewayImpl final : public Gateway {
                          .monitor = &monitor_,
                          .workers = &workers_},
           needs_token ? nullptr : *std::move(client), has_tokens_));
-      if (!needs_token) monitor_.Watch(options_.cluster.token);
+      if (!needs_token) monitor_.Watch("");
     }
     return absl::OkStatus();
   }

@@ -13,6 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "common/address.h"
+#include "control/rpc/security.h"
 #include "gateway/worker.h"
 #include "whale/client.h"
 
@@ -24,6 +25,8 @@ struct GatewayOptions {
   // this machine that the gateway serves without AUTH. If `allow_plaintext` is
   // set, others may connect without TLS.
   ClientOptions cluster;
+  // The file of `cluster.token`, which the gateway then follows. May be null.
+  std::shared_ptr<control::TokenSource> token_source;
   // Clients connect with TLS 1.3, and a certificate of the cluster's authority.
   // The gateway shows the certificate that it has for the cluster.
   bool tls = false;

@@ -57,27 +57,25 @@ bool Follows(const proto::ClusterMap& map, const proto::ClusterMap& known) {
   return follows;
 }
 
-control::ClientSecurity SecurityWith(ClientOptions cluster,
-                                     const std::string& token) {
-  cluster.token = token;
-  return client::SecurityOf(cluster);
-}
-
 }  // namespace
 
 // Calls the coordinator with one token.
 struct Monitor::Caller {
-  Caller(const ClientOptions& cluster, const std::string& token)
+  Caller(const Monitor& monitor, const std::string& token)
       : token(token),
-        coordinator(cluster.coordinators, SecurityWith(cluster, token)) {}
+        coordinator(monitor.cluster_.coordinators,
+                    monitor.SecurityWith(token)) {}
 
   const std::string token;
   control::ClusterClient coordinator;
   std::atomic<bool> is_refused = false;
 };
 
-Monitor::Monitor(ClientOptions cluster, std::string address, const Facts* facts)
+Monitor::Monitor(ClientOptions cluster,
+                 std::shared_ptr<control::TokenSource> token_source,
+                 std::string address, const Facts* facts)
     : cluster_(std::move(cluster)),
+      token_source_(std::move(token_source)),
       address_(std::move(address)),
       facts_(facts),
       id_(absl::Uniform<uint64_t>(absl::BitGen())),
@@ -92,8 +90,18 @@ Monitor::~Monitor() {
   changed_.notify_one();
   thread_.join();
   if (!report_token_) return;
-  Caller caller(cluster_, *report_token_);
+  Caller caller(*this, *report_token_);
   Report(&caller, /*is_leaving=*/true);
+}
+
+control::ClientSecurity Monitor::SecurityWith(const std::string& token) const {
+  control::ClientSecurity security = client::SecurityOf(cluster_);
+  if (token.empty()) {
+    security.token_source = token_source_;
+  } else {
+    security.token = token;
+  }
+  return security;
 }
 
 void Monitor::Watch(const std::string& token) {
@@ -107,7 +115,7 @@ void Monitor::Watch(const std::string& token) {
     if (callers_.size() == kMaxWatchedTokens) {
       callers_.erase(callers_.begin() + 1);
     }
-    callers_.push_back(std::make_shared<Caller>(cluster_, token));
+    callers_.push_back(std::make_shared<Caller>(*this, token));
     is_due_ = true;
   }
   changed_.notify_one();

@@ -19,6 +19,7 @@
 #include <thread>
 #include <vector>
 
+#include "control/rpc/security.h"
 #include "gateway/facts.h"
 #include "proto/control.pb.h"
 #include "whale/client.h"
@@ -28,11 +29,13 @@ namespace whale::gateway {
 class Monitor {
  public:
   // `address`: on which the gateway listens.
-  Monitor(ClientOptions cluster, std::string address, const Facts* facts);
+  Monitor(ClientOptions cluster,
+          std::shared_ptr<control::TokenSource> token_source,
+          std::string address, const Facts* facts);
   // Tells the coordinator that the gateway leaves.
   ~Monitor();
 
-  // The coordinator has just accepted this token. Empty: the cluster has none.
+  // The coordinator has just accepted this token. Empty: the gateway's own.
   void Watch(const std::string& token);
   // Returns false if the coordinator must be asked about the token.
   bool IsValid(const std::string& token) const;
@@ -44,12 +47,14 @@ class Monitor {
  private:
   struct Caller;
 
+  control::ClientSecurity SecurityWith(const std::string& token) const;
   void Run();
   // Returns false if the coordinator does not answer.
   bool CheckToken(Caller* caller);
   void Report(Caller* caller, bool is_leaving);
 
   const ClientOptions cluster_;
+  const std::shared_ptr<control::TokenSource> token_source_;  // may be null
   const std::string address_;
   const Facts* const facts_;
   const uint64_t id_;

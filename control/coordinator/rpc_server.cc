@@ -174,6 +174,7 @@ class AttachStream final
   // The stream owns itself until gRPC is done with it.
   void Begin(grpc::CallbackServerContext* context) {
     self_ = shared_from_this();
+    context_ = context;
     const grpc::Status status = front_->Admit(context, Role::kServer, &loop_);
     if (!status.ok()) return Close(status);
     StartRead(&report_);
@@ -182,7 +183,7 @@ class AttachStream final
   void Push(const proto::Directive& directive) {
     {
       std::lock_guard lock(mutex_);
-      if (closing_ || broken_) return;
+      if (closing_ || broken_ || !MayReceive(directive)) return;
       waiting_ = directive;
       if (writing_) return;
       TakeWaiting();
@@ -192,6 +193,9 @@ class AttachStream final
 
   void OnReadDone(bool ok) override {
     if (!ok) return Close(grpc::Status::OK);
+    if (const grpc::Status status = access(); !status.ok()) {
+      return Close(status);
+    }
     if (front_->desk.loop() != loop_) {
       return Close(grpc::Status(grpc::StatusCode::UNAVAILABLE,
                                 "this coordinator does not lead any more"));
@@ -231,6 +235,23 @@ class AttachStream final
   void OnDone() override { self_.reset(); }
 
  private:
+  // A revoked token gets no further ticket key, and its stream ends then. Until
+  // then the stream stays, since a server's file may change later than the
+  // coordinator's. REQUIRES: mutex_ is held, and the stream is not closing.
+  bool MayReceive(const proto::Directive& directive) {
+    const auto& keys = directive.ticket_keys().keys();
+    if (access_.ok() && !keys.empty() && keys.rbegin()->number() != key_) {
+      key_ = keys.rbegin()->number();
+      access_ = front_->guard.Check(*context_, Role::kServer);
+    }
+    return access_.ok();
+  }
+
+  grpc::Status access() {
+    std::lock_guard lock(mutex_);
+    return access_;
+  }
+
   void TakeWaiting() {
     directive_ = *std::move(waiting_);
     waiting_.reset();
@@ -254,16 +275,19 @@ class AttachStream final
   std::shared_ptr<CoordinatorLoop> loop_;
   const std::shared_ptr<Streams> streams_;
   std::shared_ptr<AttachStream> self_;
+  const grpc::CallbackServerContext* context_ = nullptr;  // until Finish
 
   // Used by the chain of reads only.
   proto::ServerReport report_;
   std::optional<ProcessKey> process_;
 
   std::mutex mutex_;
-  bool writing_ = false;                     // guarded by mutex_
-  bool broken_ = false;                      // guarded by mutex_
-  bool closing_ = false;                     // guarded by mutex_
-  grpc::Status status_;                      // set when closing_ is
+  uint32_t key_ = 0;      // the newest one sent; guarded by mutex_
+  grpc::Status access_;   // guarded by mutex_
+  bool writing_ = false;  // guarded by mutex_
+  bool broken_ = false;   // guarded by mutex_
+  bool closing_ = false;  // guarded by mutex_
+  grpc::Status status_;   // set when closing_ is
   std::optional<proto::Directive> waiting_;  // guarded by mutex_
   proto::Directive directive_;               // of the write under way
 };

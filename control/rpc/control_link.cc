@@ -172,6 +172,7 @@ class ControlClient::Impl {
     }
     writer.join();
     const grpc::Status status = stream->Finish();
+    ReportRefusal(status);
     std::lock_guard lock(mutex_);
     context_ = nullptr;
     const auto& metadata = context.GetServerTrailingMetadata();
@@ -185,12 +186,23 @@ class ControlClient::Impl {
                                              : status.error_message());
   }
 
+  void ReportRefusal(const grpc::Status& status) {
+    const bool is_refusal =
+        status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
+        status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
+    if (is_refusal && options_.on_refusal &&
+        !std::exchange(is_refused_, true)) {
+      options_.on_refusal(status.error_message());
+    }
+  }
+
   // Not ok: the coordinator is not to be obeyed.
   absl::Status Read(Stream* stream, const std::string& address) {
     proto::Directive directive;
     for (bool first = true; stream->Read(&directive); first = false) {
       // Now the connection is there, and so is who accepted it.
       if (first) {
+        is_refused_ = false;
         WHALE_RETURN_IF_ERROR(CheckOwner(options_.security, address));
       }
       {
@@ -236,6 +248,7 @@ class ControlClient::Impl {
   const ControlClientOptions options_;
   const absl::StatusOr<ChannelMaker> maker_;
   absl::AnyInvocable<void(const proto::Directive&)> on_directive_;
+  bool is_refused_ = false;  // owned by the thread
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;

@@ -13,6 +13,7 @@
 #define WHALE_CONTROL_RPC_CONTROL_LINK_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -30,6 +31,9 @@ struct ControlClientOptions {
   uint64_t jitter_seed = 1;
   absl::Duration min_pause = absl::Milliseconds(50);
   absl::Duration max_pause = absl::Seconds(1);
+  // Runs on the client's thread when a coordinator refuses its token or user,
+  // once until a stream works again. May be empty.
+  std::function<void(const std::string& why)> on_refusal;
 };
 
 class ControlClient {

@@ -2,11 +2,9 @@
 
 #include <openssl/crypto.h>
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
 #include "common/check.h"
@@ -14,6 +12,7 @@
 #include "control/rpc/channel.h"
 #include "control/rpc/local_user.h"
 #include "control/rpc/server_credentials.h"
+#include "control/rpc/token_source.h"
 
 namespace whale::control {
 namespace {
@@ -29,13 +28,6 @@ constexpr std::string_view kBearer = "Bearer ";
 [[maybe_unused]] const int kKeepOpenSslAtExit =
     OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
-// Takes as long wherever they differ, so that nobody finds a token letter by
-// letter.
-bool SameToken(std::string_view a, std::string_view b) {
-  return a.size() == b.size() &&
-         CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
-}
-
 // Empty: none.
 std::string TokenOf(const grpc::ServerContextBase& context) {
   const auto& metadata = context.client_metadata();
@@ -50,13 +42,7 @@ std::string TokenOf(const grpc::ServerContextBase& context) {
 
 absl::StatusOr<ChannelMaker> ChannelMaker::Create(
     const ClientSecurity& security) {
-  // gRPC ends the process over other bytes in a header.
-  if (!std::all_of(security.token.begin(), security.token.end(),
-                   absl::ascii_isgraph)) {
-    return absl::InvalidArgumentError(
-        "the token has characters that no token has; make one with openssl "
-        "rand -hex 24");
-  }
+  WHALE_RETURN_IF_ERROR(CheckTokenCharacters(security.token));
   ChannelMaker maker;
   maker.security_ = security;
   if (security.tls.empty()) return maker;
@@ -95,9 +81,11 @@ absl::StatusOr<std::shared_ptr<Channel>> ChannelMaker::OpenLasting(
 }
 
 void ChannelMaker::Authorize(grpc::ClientContext* context) const {
-  if (security_.token.empty()) return;
-  context->AddMetadata(kHeader,
-                       absl::StrCat(std::string(kBearer), security_.token));
+  const std::string token = security_.token_source == nullptr
+                                ? security_.token
+                                : security_.token_source->Current()->own;
+  if (token.empty()) return;
+  context->AddMetadata(kHeader, absl::StrCat(std::string(kBearer), token));
 }
 
 absl::StatusOr<std::optional<fabric::TcpTls>> TcpTlsOf(const TlsFiles& tls) {
@@ -123,38 +111,31 @@ absl::StatusOr<Guard> Guard::Create(const ServerSecurity& security,
   WHALE_RETURN_IF_ERROR(CheckSecurity(security, address));
   Guard guard;
   guard.address_ = address;
-  if (!security.tokens_file.empty()) {
-    WHALE_ASSIGN_OR_RETURN(const std::string text,
-                           ReadNonEmpty(security.tokens_file));
-    WHALE_ASSIGN_OR_RETURN(guard.tokens_, ParseTokens(text));
+  guard.tokens_ = security.token_source;
+  if (guard.tokens_ == nullptr && !security.tokens_file.empty()) {
+    WHALE_ASSIGN_OR_RETURN(
+        guard.tokens_,
+        TokenSource::Open(TokenSource::Kind::kList, security.tokens_file));
   }
   // Callers from anywhere may do everything, so users of this machine may, too.
-  guard.everybody_ = guard.tokens_.empty() && security.allow_plaintext;
+  guard.everybody_ = guard.tokens_ == nullptr && security.allow_plaintext;
   WHALE_ASSIGN_OR_RETURN(guard.users_,
                          TrustedUsers::Create(security.socket_group));
   WHALE_ASSIGN_OR_RETURN(guard.credentials_, ServerCredentialsOf(security.tls));
   return guard;
 }
 
-const Role* Guard::Find(std::string_view token) const {
-  const Role* found = nullptr;
-  for (const auto& [known, role] : tokens_) {
-    if (SameToken(known, token)) found = &role;
-  }
-  return found;
-}
-
 grpc::Status Guard::Check(const grpc::ServerContextBase& context,
                           Role needed) const {
   if (everybody_) return grpc::Status::OK;
-  if (tokens_.empty()) return CheckUser(context.peer());
+  if (tokens_ == nullptr) return CheckUser(context.peer());
   const std::string token = TokenOf(context);
   if (token.empty()) {
     return grpc::Status(grpc::StatusCode::UNAUTHENTICATED,
                         "a token is needed: give --token-file");
   }
-  const Role* const role = Find(token);
-  if (role == nullptr) {
+  const std::optional<Role> role = tokens_->RoleOf(token);
+  if (!role) {
     return grpc::Status(grpc::StatusCode::UNAUTHENTICATED,
                         "the token is not known here: check --token-file "
                         "against the coordinator's --tokens");
@@ -180,9 +161,8 @@ void Guard::SetPort(int port) {
 }
 
 Role Guard::RoleOf(const grpc::ServerContextBase& context) const {
-  if (tokens_.empty()) return Role::kAdmin;
-  const Role* const role = Find(TokenOf(context));
-  return role == nullptr ? Role::kReadOnly : *role;
+  if (tokens_ == nullptr) return Role::kAdmin;
+  return tokens_->RoleOf(TokenOf(context)).value_or(Role::kReadOnly);
 }
 
 }  // namespace whale::control

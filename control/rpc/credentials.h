@@ -8,7 +8,6 @@
 
 #include <grpcpp/grpcpp.h>
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -85,15 +84,13 @@ class Guard {
   Role RoleOf(const grpc::ServerContextBase& context) const;
 
  private:
-  // nullptr: nobody's.
-  const Role* Find(std::string_view token) const;
   grpc::Status CheckUser(const std::string& peer) const;
 
   std::shared_ptr<grpc::ServerCredentials> credentials_;
   std::string address_;     // HOST:PORT listened on
   bool everybody_ = false;  // may do everything
   TrustedUsers users_;
-  std::map<std::string, Role> tokens_;  // empty: the caller's user decides
+  std::shared_ptr<TokenSource> tokens_;  // null: the caller's user decides
 };
 
 }  // namespace whale::control

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,8 @@
 #include "absl/status/statusor.h"
 
 namespace whale::control {
+
+class TokenSource;
 
 // PEM files; all empty: no TLS.
 struct TlsFiles {
@@ -36,6 +39,8 @@ struct ClientSecurity {
   TlsFiles tls;
   std::string token;
   bool allow_plaintext = false;  // beyond loopback
+  // If set, calls carry its current token instead of `token`.
+  std::shared_ptr<TokenSource> token_source;
 };
 
 // For servers.
@@ -47,6 +52,8 @@ struct ServerSecurity {
   std::string tokens_file;
   std::string socket_group;
   bool allow_plaintext = false;  // beyond loopback
+  // `tokens_file`, if the caller has opened it already.
+  std::shared_ptr<TokenSource> token_source;
 };
 
 // Rights of a token. Each role has the rights of those before it, except that a

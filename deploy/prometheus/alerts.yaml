@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its TLS files"
           description: The process keeps its earlier certificates, and would not start again. Its log names the cause.
+      - alert: WhaleTokenFileRefused
+        expr: max by (instance) (whale_tokens_reload_failed) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its file of tokens"
+          description: The process keeps its earlier tokens, and would not start again. Its log names the cause.
       - alert: WhaleCoordinatorGone
         expr: max by (address) (whale_coordinator_peer_up) == 0
         for: 2m

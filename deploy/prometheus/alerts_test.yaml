@@ -280,6 +280,19 @@ tests:
             exp_annotations:
               summary: a cannot use its TLS files
               description: The process keeps its earlier certificates, and would not start again. Its log names the cause.
+  - name: from minute 2, the file of tokens is broken
+    interval: 1m
+    input_series:
+      - {series: 'whale_tokens_reload_failed{instance="a"}', values: 0 0 1x9}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: WhaleTokenFileRefused}
+      - eval_time: 9m
+        alertname: WhaleTokenFileRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: a cannot use its file of tokens
+              description: The process keeps its earlier tokens, and would not start again. Its log names the cause.
   - name: from minute 5, the coordinator at a is gone
     interval: 1m
     input_series:

@@ -39,9 +39,14 @@ void WarnOfIdleFlags(const RedisFlags& flags, const Options& options) {
 }
 
 int RunRedis(RedisFlags* flags, const Options& options) {
+  const auto security = ClientSecurityOf(flags->cluster.security);
+  if (!security.ok()) return PrintError(security.status());
+  flags->cluster.security.token_file.clear();  // a pipe can be read only once
   auto cluster = ClientOptionsOf(flags->cluster);
   if (!cluster.ok()) return PrintError(cluster.status());
   flags->gateway.cluster = *std::move(cluster);
+  flags->gateway.cluster.token = security->token;
+  flags->gateway.token_source = security->token_source;
   WarnOfIdleFlags(*flags, options);
   const absl::Status status =
       daemon::RunGateway(flags->gateway, flags->metrics, flags->log);

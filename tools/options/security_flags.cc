@@ -1,9 +1,7 @@
 #include "tools/options/security_flags.h"
 
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
-#include "common/input_file.h"
 #include "common/status_macros.h"
+#include "control/rpc/token_source.h"
 
 namespace whale::tools {
 namespace {
@@ -37,15 +35,11 @@ absl::StatusOr<control::ClientSecurity> ClientSecurityOf(
   security.tls = flags.tls;
   security.allow_plaintext = flags.allow_plaintext;
   if (flags.token_file.empty()) return security;
-  WHALE_ASSIGN_OR_RETURN(const std::string text, ReadText(flags.token_file));
-  const std::vector<std::string> words =
-      absl::StrSplit(text, absl::ByAnyChar(" \t\r\n"), absl::SkipEmpty());
-  if (words.size() != 1) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--token-file ", flags.token_file, " must hold one token and has ",
-        words.size(), " words; the coordinators' list is for their --tokens"));
-  }
-  security.token = words[0];
+  WHALE_ASSIGN_OR_RETURN(
+      security.token_source,
+      control::TokenSource::Open(control::TokenSource::Kind::kOwn,
+                                 flags.token_file));
+  security.token = security.token_source->Current()->own;
   return security;
 }
 
@@ -53,9 +47,10 @@ void AddServerSecurityFlags(Options* options,
                             control::ServerSecurity* security) {
   const Options::Section section(options, "Security");
   AddTls(options, &security->tls, &security->allow_plaintext);
-  options->AddString("tokens", &security->tokens_file,
-                     "file of tokens; each line has a role (read-only, "
-                     "read-write, server or admin) and a token");
+  options->AddString(
+      "tokens", &security->tokens_file,
+      "file of tokens; each line has a role (read-only, "
+      "read-write, server or admin) and a token. Changes need no restart");
   AddSocketGroupFlag(options, &security->socket_group);
 }
 

@@ -11,6 +11,7 @@
 #include "daemon/gateway_metrics.h"
 #include "daemon/server_metrics.h"
 #include "daemon/snapshot.h"
+#include "daemon/token_watch.h"
 #include "proto/control.pb.h"
 #include "tools/output.h"
 
@@ -47,14 +48,16 @@ bool PrintAllMetrics() {
   snapshot.verbs = fabric::VerbsFabric::Counters{};
   FillEveryField(&snapshot.report);
   const std::string tls = daemon::CertificateMetricsText({}, false);
+  const std::string tokens = daemon::TokenMetricsText(false);
   Print("# PROCESS Server\n" + daemon::MetricsText(snapshot) +
-        daemon::HostMetricsText({{1, true}}) + tls);
+        daemon::HostMetricsText({{1, true}}) + tls + tokens);
 
   proto::ClusterStatus status;
   FillEveryField(&status);
   Print("# PROCESS Coordinator\n" + daemon::CoordinatorMetrics().Text(status) +
-        tls);
-  Print("# PROCESS Gateway\n" + daemon::GatewayMetricsText(gateway::Facts()));
+        tls + tokens);
+  Print("# PROCESS Gateway\n" + daemon::GatewayMetricsText(gateway::Facts()) +
+        tokens);
   return FlushOutput().ok();
 }
 

@@ -1,0 +1,44 @@
+// Reports on a process's file of tokens: logs each reload and each refused
+// file, and exports a metric.
+//
+// Thread-safety: Metrics from any thread. The watch has a thread of its own,
+// so create it after BlockSignals.
+#ifndef WHALE_DAEMON_TOKEN_WATCH_H_
+#define WHALE_DAEMON_TOKEN_WATCH_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "control/rpc/repeater.h"
+#include "control/rpc/token_source.h"
+#include "daemon/metric_families.h"
+
+namespace whale::daemon {
+
+class TokenWatch {
+ public:
+  // With a null source the watch does nothing.
+  explicit TokenWatch(std::shared_ptr<control::TokenSource> source);
+
+  // Returns text for Prometheus; empty without a source.
+  std::string Metrics(MetricFamilies::Labels labels = {}) const;
+
+ private:
+  void LogChanges();
+
+  const std::shared_ptr<control::TokenSource> source_;
+  // Owned by the thread.
+  std::shared_ptr<const control::TokenSource::Tokens> known_;
+  absl::Status logged_;
+  std::optional<control::Repeater> thread_;  // last: it uses the rest
+};
+
+// The text of TokenWatch::Metrics.
+std::string TokenMetricsText(bool reload_failed,
+                             MetricFamilies::Labels labels = {});
+
+}  // namespace whale::daemon
+
+#endif  // WHALE_DAEMON_TOKEN_WATCH_H_
