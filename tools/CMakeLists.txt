@@ -27,7 +27,7 @@ whale_library(whale_tools
   SOURCES installed.cc program.cc commands/dump_format3.cc commands/moves_text.cc commands/operation.cc commands/persist_ends.cc commands/status_text.cc
           dev/cluster.cc dev/security.cc
           doctor/adapters.cc doctor/choice.cc doctor/disk.cc doctor/host.cc doctor/limits.cc doctor/peers.cc doctor/pmem.cc
-          backup/earlier_state.cc backup/folder.cc backup/shard_copy.cc backup/shard_state.cc
+          backup/earlier_state.cc backup/folder.cc backup/rotation.cc backup/shard_copy.cc backup/shard_state.cc
           backup/skipping.cc backup/volume_copy.cc backup/volume_image.cc volume/image_file.cc volume/import_file.cc
           options/cluster_flags.cc options/formation_flags.cc options/security_flags.cc options/serve_flags.cc
           pool/compare.cc pool/keys.cc pool/mapped_file.cc pool/salvage.cc pool/view.cc

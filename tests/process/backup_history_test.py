@@ -11,6 +11,7 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.backups import crc32c, store_manifest  # noqa: E402
 from support.cluster import Cluster, reserve_ports, run  # noqa: E402
 
 
@@ -19,21 +20,12 @@ def check(found, expected):
         raise AssertionError(f"{found!r} instead of {expected!r}")
 
 
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = (crc >> 1) ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
-
-
 def name_running_servers(manifest_path, cluster):
     """As if the rollback had brought back the servers' processes too."""
     manifest = json.loads(manifest_path.read_text())
     manifest["backup"]["shards"][0]["incarnations"] = [
         server["incarnation"] for server in cluster.status()["servers"]]
-    store(manifest_path, manifest)
+    store_manifest(manifest_path, manifest)
 
 
 def expire_entries(backup):
@@ -45,13 +37,7 @@ def expire_entries(backup):
     (backup / "shard-0").write_bytes(data)
     manifest = json.loads((backup / "manifest.json").read_text())
     manifest["backup"]["shards"][0]["crc32c"] = crc32c(data)
-    store(backup / "manifest.json", manifest)
-
-
-def store(manifest_path, manifest):
-    compact = json.dumps(manifest["backup"], separators=(",", ":"))
-    manifest["crc32c"] = crc32c(compact.encode())
-    manifest_path.write_text(json.dumps(manifest))
+    store_manifest(backup / "manifest.json", manifest)
 
 
 def main(whale, work):

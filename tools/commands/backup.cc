@@ -13,9 +13,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
+#include "common/printable.h"
 #include "common/status_macros.h"
 #include "proto/shard_counts.h"
 #include "tools/backup/folder.h"
+#include "tools/backup/rotation.h"
 #include "tools/backup/shard_copy.h"
 #include "tools/backup/shard_state.h"
 #include "tools/backup/skipping.h"
@@ -30,6 +32,8 @@ namespace {
 
 struct BackupFlags {
   ClusterFlags cluster;
+  absl::Duration full_every;  // 0: no rotation
+  uint32_t keep_full = 0;     // 0: all
   bool list = false;
   bool verify = false;
   bool quiet = false;
@@ -64,7 +68,8 @@ Sums SumsOf(const Manifest& manifest) {
 }
 
 // {"backup": ..} for the first, and so on.
-nlohmann::ordered_json ToJson(size_t number, const Manifest& manifest) {
+nlohmann::ordered_json ToJson(const std::string& directory, size_t number,
+                              const Manifest& manifest) {
   const Sums sums = SumsOf(manifest);
   return {{"backup", number},
           {"time", manifest.time},
@@ -78,7 +83,8 @@ nlohmann::ordered_json ToJson(size_t number, const Manifest& manifest) {
           {"skipped_shards", SkippedShardsOf(manifest)},
           {"skipped_volumes", manifest.skips_volumes},
           {"entries", sums.entries},
-          {"bytes", sums.bytes}};
+          {"bytes", sums.bytes},
+          {"directory", Printable(directory)}};
 }
 
 absl::StatusOr<proto::ClusterStatus> StatusOf(const ClusterFlags& flags) {
@@ -227,10 +233,16 @@ volume::PageDirectory SharedListing(const ClusterFlags& flags,
   return *std::move(pages);
 }
 
+// The lost values that the cluster's last backup in `path` has reported.
+uint64_t KnownLostValues(const std::string& path, const std::string& cluster) {
+  const auto folder = BackupFolder::Open(NewestSeriesIn(path).value_or(path));
+  if (!folder.ok() || folder->backups().back().cluster != cluster) return 0;
+  return folder->backups().back().lost_values;
+}
+
 // A lost volume can be replaced. Lost values may stay so for good, so only the
-// first backup without them fails.
-absl::Status ReportGaps(const Manifest& manifest,
-                        const std::optional<BackupFolder>& earlier) {
+// first backup without them fails. `known`: as KnownLostValues.
+absl::Status ReportGaps(const Manifest& manifest, uint64_t known) {
   FlushOutput().IgnoreError();  // Program reports it
   WarnOfGaps(manifest);
   if (IsPartial(manifest)) {
@@ -238,7 +250,6 @@ absl::Status ReportGaps(const Manifest& manifest,
         "the backup has only the shards that serve; see whale status, and back "
         "up again when all do");
   }
-  const uint64_t known = earlier ? earlier->backups().back().lost_values : 0;
   if (manifest.lost_volumes.empty() && manifest.lost_values <= known) {
     return absl::OkStatus();
   }
@@ -250,19 +261,27 @@ absl::Status ReportGaps(const Manifest& manifest,
           : ", and restore or delete the volumes that are named above"));
 }
 
-absl::Status MakeBackup(const BackupFlags& flags) {
+// `rotation`: null without --full-every.
+absl::Status MakeBackup(const BackupFlags& flags, const Rotation* rotation) {
   Progress progress("backup", flags.quiet || !NotesAreOnTerminal());
   WHALE_RETURN_IF_ERROR(ConnectTo(flags.cluster).status());  // names the cure
   WHALE_ASSIGN_OR_RETURN(const proto::ClusterStatus status,
                          StatusBetweenSplits(flags.cluster));
   const proto::ClusterMap& map = status.map();
   Manifest manifest{.cluster = absl::BytesToHexString(map.cluster_uuid())};
+  const uint64_t known_lost = KnownLostValues(flags.folder, manifest.cluster);
+  std::string path = flags.folder;
+  if (rotation != nullptr) {
+    WHALE_ASSIGN_OR_RETURN(
+        path,
+        rotation->SeriesFor(manifest.cluster, flags.full_every, absl::Now()));
+  }
   WHALE_ASSIGN_OR_RETURN(
       const auto backup,
-      NewBackup::Begin(flags.folder, manifest.cluster, CountsOf(map).first));
+      NewBackup::Begin(path, manifest.cluster, CountsOf(map).first));
   std::optional<BackupFolder> earlier;
   if (backup->number() > 1) {
-    WHALE_ASSIGN_OR_RETURN(earlier, BackupFolder::Open(flags.folder));
+    WHALE_ASSIGN_OR_RETURN(earlier, BackupFolder::Open(path));
   }
   WHALE_RETURN_IF_ERROR(BackUpAcrossSplits(flags.cluster, status, earlier,
                                            *backup, &progress, &manifest));
@@ -279,31 +298,46 @@ absl::Status MakeBackup(const BackupFlags& flags) {
   manifest.time = Now();
   WHALE_RETURN_IF_ERROR(backup->Commit(manifest));
   if (flags.json) {
-    nlohmann::ordered_json out = ToJson(backup->number(), manifest);
+    nlohmann::ordered_json out = ToJson(path, backup->number(), manifest);
     out["seconds"] = progress.seconds();
     Print(out.dump() + "\n");
   } else if (!flags.quiet) {
     const Sums sums = SumsOf(manifest);
     Print(absl::StrFormat("backup %d in %s: %d entries, %d bytes in %.2f s\n",
-                          backup->number(), flags.folder, sums.entries,
-                          sums.bytes, progress.seconds()));
+                          backup->number(), path, sums.entries, sums.bytes,
+                          progress.seconds()));
     for (const VolumeBackup& volume : manifest.volumes) {
       Print(absl::StrFormat("volume %s: %d pages of these entries\n",
                             volume.name, volume.file.entries));
     }
   }
-  return ReportGaps(manifest, earlier);
+  return ReportGaps(manifest, known_lost);
+}
+
+absl::Status MakeRotatedBackup(const BackupFlags& flags) {
+  WHALE_ASSIGN_OR_RETURN(const Rotation rotation, Rotation::Open(flags.folder));
+  absl::Status status = MakeBackup(flags, &rotation);
+  // Other failures do not stop the pruning, which may free a full disk.
+  if (flags.keep_full == 0 || absl::IsDataLoss(status)) return status;
+  Progress progress("verify", flags.quiet || !NotesAreOnTerminal());
+  std::vector<std::string> pruned;
+  status.Update(rotation.Prune(flags.keep_full, &progress, &pruned));
+  for (const std::string& path : pruned) {
+    if (!flags.quiet) PrintNote("pruned " + path);
+  }
+  return status;
 }
 
 absl::Status ListBackups(const BackupFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const BackupFolder folder,
-                         BackupFolder::Open(flags.folder));
+                         OpenNewestSeries(flags.folder));
+  if (folder.path() != flags.folder) PrintNote("in " + folder.path() + ":");
   if (!flags.json)
     Print("BACKUP  COMPLETE AT              ENTRIES        BYTES\n");
   for (size_t number = 1; number <= folder.backups().size(); ++number) {
     const Manifest& manifest = folder.backups()[number - 1];
     const Sums sums = SumsOf(manifest);
-    Print(flags.json ? ToJson(number, manifest).dump() + "\n"
+    Print(flags.json ? ToJson(folder.path(), number, manifest).dump() + "\n"
                      : absl::StrFormat("%6d  %s  %10d  %11d%s\n", number,
                                        manifest.time, sums.entries, sums.bytes,
                                        IsPartial(manifest) ? "  partial" : ""));
@@ -313,20 +347,21 @@ absl::Status ListBackups(const BackupFlags& flags) {
 
 absl::Status VerifyBackups(const BackupFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const BackupFolder folder,
-                         BackupFolder::Open(flags.folder));
+                         OpenNewestSeries(flags.folder));
   const size_t newest = folder.backups().size();
   Progress progress("verify", flags.quiet || !NotesAreOnTerminal());
   WHALE_ASSIGN_OR_RETURN(const uint64_t keys,
                          CheckBackup(folder, newest, &progress));
   WarnOfGaps(folder.backups().back());
   if (flags.json) {
-    nlohmann::ordered_json out = ToJson(newest, folder.backups().back());
+    nlohmann::ordered_json out =
+        ToJson(folder.path(), newest, folder.backups().back());
     out["keys"] = keys;
     Print(out.dump() + "\n");
   } else if (!flags.quiet) {
     Print(absl::StrFormat(
-        "%s: all files are intact; backup %d of %s has %d keys\n", flags.folder,
-        newest, folder.backups().back().time, keys));
+        "%s: all files are intact; backup %d of %s has %d keys\n",
+        folder.path(), newest, folder.backups().back().time, keys));
   }
   return absl::OkStatus();
 }
@@ -336,9 +371,15 @@ int RunBackup(const BackupFlags& flags) {
     return PrintError(absl::InvalidArgumentError(
         "--list reads no data and --verify reads all; give one of them"));
   }
+  const bool rotates = flags.full_every != absl::ZeroDuration();
+  if (flags.keep_full != 0 && !rotates) {
+    return PrintError(absl::InvalidArgumentError(
+        "--keep-full removes only what --full-every has made; give both"));
+  }
   const absl::Status status = flags.list     ? ListBackups(flags)
                               : flags.verify ? VerifyBackups(flags)
-                                             : MakeBackup(flags);
+                              : rotates      ? MakeRotatedBackup(flags)
+                                             : MakeBackup(flags, nullptr);
   return status.ok() ? kExitOk : PrintError(status);
 }
 
@@ -358,6 +399,15 @@ void RegisterBackup(Program& program) {
       "and the exit code is 2.");
   auto flags = std::make_shared<BackupFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
+  command.options.AddDuration(
+      "full-every", &flags->full_every,
+      "start a full backup in a new subdirectory of DIR in each period of this "
+      "length, such as 168h, and for a new cluster; 0: never");
+  command.options.AddCount(
+      "keep-full", &flags->keep_full,
+      "then remove all but this many of those subdirectories. Each cluster "
+      "keeps its newest with a verified backup that is not partial; 0: keep "
+      "all");
   command.options.AddFlag("list", &flags->list,
                           "only list the backups in the directory");
   command.options.AddFlag("verify", &flags->verify,
@@ -367,9 +417,10 @@ void RegisterBackup(Program& program) {
   command.options.AddArgument(
       "DIR", &flags->folder,
       "directory of the backups; created if it is missing");
-  command.options.IgnoredIf({"Connection", "Security"},
-                            "--list and --verify read only the directory",
-                            [flags] { return flags->list || flags->verify; });
+  command.options.IgnoredIf(
+      {"Connection", "Security", "full-every", "keep-full"},
+      "--list and --verify read only the directory",
+      [flags] { return flags->list || flags->verify; });
   command.run = [flags] { return RunBackup(*flags); };
 }
 

@@ -12,6 +12,7 @@
 #include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "tools/backup/folder.h"
+#include "tools/backup/rotation.h"
 #include "tools/backup/shard_state.h"
 #include "tools/backup/volume_copy.h"
 #include "tools/load/loader.h"
@@ -107,11 +108,14 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
 absl::Status Restore(const RestoreFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(
       const BackupFolder folder,
-      BackupFolder::Open(flags.folder,
-                         flags.backup == 0 ? SIZE_MAX : flags.backup));
+      OpenNewestSeries(flags.folder,
+                       flags.backup == 0 ? SIZE_MAX : flags.backup));
+  if (!flags.quiet && folder.path() != flags.folder) {
+    PrintNote("restoring from " + folder.path());
+  }
   const size_t number = folder.backups().size();
   if (number < flags.backup) {
-    return absl::NotFoundError(absl::StrCat(flags.folder, " has ", number,
+    return absl::NotFoundError(absl::StrCat(folder.path(), " has ", number,
                                             " backups, and none with number ",
                                             flags.backup));
   }
@@ -186,8 +190,10 @@ void RegisterRestore(Program& program) {
                           "their writers fenced");
   command.options.AddFlag("quiet", &flags->quiet, "no progress, no summary");
   command.options.AddFlag("json", &flags->json, "print the summary as JSON");
-  command.options.AddArgument("DIR", &flags->folder,
-                              "directory of the backups");
+  command.options.AddArgument(
+      "DIR", &flags->folder,
+      "directory of the backups. If --full-every has made subdirectories, the "
+      "newest is used; DIR/. ignores them");
   command.run = [flags] { return RunRestore(*flags); };
 }
 
