@@ -48,6 +48,8 @@ class KubernetesApi {
                                Object fields);
   absl::Status Delete(const Kind& kind, const std::string& name);
 
+  const std::string& own_namespace() const { return namespace_; }
+
   // The string at a JSON pointer; empty if there is none.
   static std::string TextAt(const Object& object, const std::string& pointer);
   // The same, decoded from base64.

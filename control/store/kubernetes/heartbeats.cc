@@ -29,6 +29,7 @@ absl::Status Heartbeats::Send(const std::string& election) {
   lease["metadata"]["labels"][kStoreLabel] = store_;
   lease["metadata"]["annotations"] = {
       {"whale-election", election},
+      {"whale-namespace", api_->own_namespace()},
       {"whale-coordinator",
        absl::Base64Escape(options_->Self().SerializeAsString())}};
   lease["spec"] = {
@@ -53,6 +54,10 @@ absl::StatusOr<std::vector<Heartbeats::Sign>> Heartbeats::Read() {
   std::unique_lock lock(mutex_);
   std::map<std::string, Sign> before = std::exchange(by_name_, {});
   for (const Api::Object& lease : leases) {
+    // A copied Lease has the address of a coordinator of the original cluster.
+    const std::string origin =
+        Api::TextAt(lease, "/metadata/annotations/whale-namespace");
+    if (!origin.empty() && origin != api_->own_namespace()) continue;
     const std::string name = Api::TextAt(lease, "/metadata/name");
     Sign& sign = by_name_[name];
     sign.version = Api::TextAt(lease, "/spec/renewTime");

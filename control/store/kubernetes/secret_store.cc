@@ -12,6 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "common/printable.h"
 #include "common/status_macros.h"
 #include "control/core/failover/election.h"
 #include "control/core/failover/mode.h"
@@ -117,6 +118,8 @@ class SecretStore final : public ConfigStore {
       const Api::Object& secret) const;
   // Reads the Secret, or writes `claim`, and tells `election_`.
   absl::StatusOr<Api::Object> Observe(const Api::Object* claim = nullptr);
+  // kFailedPrecondition: the Secret is not a store of this namespace.
+  absl::Status CheckIsOurs(const Api::Object& secret) const;
   absl::StatusOr<Api::Object> ClaimIfDue();
   // Changes the Secret while it names `election`. Errors: kAborted: it does
   // not; those of `change`.
@@ -168,6 +171,27 @@ absl::StatusOr<Api::Object> SecretStore::Observe(const Api::Object* claim) {
   return secret;
 }
 
+absl::Status SecretStore::CheckIsOurs(const Api::Object& secret) const {
+  const auto data = secret.find("data");
+  if (data != secret.end() && !data->empty() && !data->contains("election") &&
+      !data->contains("state")) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the Secret ", name_, " has other data; give --store another name"));
+  }
+  const std::string origin = Api::BytesAt(secret, "/data/namespace");
+  if (origin.empty() || origin == api_->own_namespace()) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("the Secret ", name_, " is a copy from the namespace ",
+                   PrintableLine(origin),
+                   ", and would lead to the original cluster. To serve the "
+                   "copied pools, delete it in the namespace ",
+                   api_->own_namespace(),
+                   " and run `whale admin recover` there; with the chart, "
+                   "follow \"Copy a namespace\" in docs/kubernetes.md"));
+}
+
 absl::StatusOr<Api::Object> SecretStore::ClaimIfDue() {
   WHALE_ASSIGN_OR_RETURN(Api::Object secret, Observe());
   if (secret.is_null()) {
@@ -175,11 +199,7 @@ absl::StatusOr<Api::Object> SecretStore::ClaimIfDue() {
     WHALE_RETURN_IF_ERROR(api_->Apply(Api::kSecret, name_, secret).status());
     WHALE_ASSIGN_OR_RETURN(secret, Observe());
   }
-  if (!secret["data"].empty() && !secret["data"].contains("election") &&
-      !secret["data"].contains("state")) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the Secret ", name_, " has other data; give --store another name"));
-  }
+  WHALE_RETURN_IF_ERROR(CheckIsOurs(secret));
   WHALE_ASSIGN_OR_RETURN(const auto signs, heartbeats_.Read());
   std::unique_lock lock(mutex_);
   for (const Heartbeats::Sign& sign : signs) {
@@ -191,6 +211,7 @@ absl::StatusOr<Api::Object> SecretStore::ClaimIfDue() {
           &secret);
   SetData("leader", options_.advertise, &secret);
   SetData("resigned", "", &secret);
+  SetData("namespace", api_->own_namespace(), &secret);
   election_.OnClaim(RecordOf(secret).id);
   lock.unlock();
   absl::StatusOr<Api::Object> claimed = Observe(&secret);

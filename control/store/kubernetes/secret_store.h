@@ -5,6 +5,9 @@
 // version that was last seen, so it checks state and election at once.
 // control/core/failover/election.h says who leads. A background thread prolongs
 // the term by reads, so an idle cluster does not write the Secret.
+//
+// The key "namespace" marks where the Secret was written. A copy elsewhere is
+// refused, because its "leader" would send callers to the original cluster.
 #ifndef WHALE_CONTROL_STORE_KUBERNETES_SECRET_STORE_H_
 #define WHALE_CONTROL_STORE_KUBERNETES_SECRET_STORE_H_
 
