@@ -1,3 +1,7 @@
+# values.schema.json gives each value a class, which says what an upgrade does with a change:
+# `changeable` is applied; `checked` is refused before any pod stops if the cluster cannot follow;
+# `passed` goes to Kubernetes or to `whale` as it is.
+
 # The image that deploy/Dockerfile makes, with its tag, as the nodes can pull it.
 image: ""
 imagePullPolicy: IfNotPresent
@@ -10,22 +14,29 @@ drainTimeoutSeconds: 240
 coordinators: 3
 # For a trial: lets the pods share a node.
 oneNode: false
+# Lets one upgrade of a degraded cluster proceed. The refusal prints the code to give.
+allowDegraded: ""
 
-# Of each server, in Mi or Gi. Memory and volume follow from it.
+# Of each server, in Mi or Gi. Memory and volume follow from it. It cannot shrink.
 poolSize: 1Gi
 
-# These count only when the cluster is formed. Later, use `whale admin`.
+# Fixed at the first install. To get more shards later, use `whale admin split`.
 replicas: 3
 shards: 3
 keyTags: false
 # `leased` is faster, but a paused VM may then serve an old value.
+# To change it, first run `whale admin set-policy --reads`.
 reads: confirmed
 
 server:
+  # Servers in each pod, each with a core and a pool of its own. Fixed at the first install.
+  # Set `shards` to three times as many.
+  workers: 1
+  # Of the pod, as is `memory`.
   cpu: 500m
   # The max number of keys on one server, for its memory. 0: 12 million.
   keys: 0
-  # Default: one and a half times the pool, 22 bytes per key, and 256Mi.
+  # Default: one and a half times the pool, 22 bytes per key, and 256Mi, for each worker.
   # With less, ordered scans get less.
   memory: ""
   # Flags of `whale serve`, such as [--spin=0us].
@@ -33,6 +44,9 @@ server:
 coordinator:
   resources: {requests: {cpu: 50m, memory: 128Mi}}
   extraArgs: []
+jobs:
+  # Of the hooks, `helm test` and the servers' init container.
+  resources: {requests: {cpu: 10m, memory: 64Mi}}
 
 storage:
   # Default: that of the Kubernetes cluster.
@@ -57,12 +71,14 @@ tokens:
   # `tokens`, which has a line "ROLE TOKEN" for each.
   existingSecret: ""
 rbac:
-  # false: bind your own roles to the chart's service accounts.
+  # false: bind your own roles to the chart's service accounts. They need the rules of
+  # templates/accounts.yaml.
   create: true
 
 etcd:
   # An etcd of your own as the store, such as [https://etcd-1:2379]. With https, it must
-  # use the CA of the cluster.
+  # use the CA of the cluster. The store is fixed at the first install: a new list must share an
+  # endpoint with the old one.
   endpoints: []
 
 gateway:
@@ -77,11 +93,19 @@ backup:
   # An existing PersistentVolumeClaim. It turns the CronJob on.
   claim: ""
   schedule: "0 3 * * *"
-  # On the claim. Backups in one directory build on each other.
+  # On the claim. Give each running release its own.
   directory: whale
+  # A full backup starts a new subdirectory this often, and for a new cluster.
+  fullEveryDays: 30
+  # How many of those subdirectories to keep; 0: all. Each cluster also keeps its newest one with
+  # a verified backup that is not partial.
+  keepFull: 0
+  # Of backup and restore, which hold the keys of one shard in memory.
+  resources: {}
 restore:
   # An existing claim, whose newest backup `helm install` restores.
   claim: ""
+  # For an older backup, add its subdirectory, or "/." for those of images before 0.15.
   directory: whale
 
 monitoring:
@@ -91,11 +115,18 @@ monitoring:
 
 rdma:
   # Untested: the resource of a device plugin, such as rdma/hca. Servers then use RDMA
-  # among themselves, and get IPC_LOCK, which Pod Security `restricted` refuses.
+  # among themselves, and get IPC_LOCK, which Pod Security `restricted` refuses. It has no effect
+  # for user 999: set LimitMEMLOCK=infinity for the container runtime.
   resource: ""
 
 # For all pods.
 podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+# Added to the chart's own rule of one server and one coordinator per node.
+affinity: {}
+extraVolumes: []
+extraVolumeMounts: []
 nodeSelector: {}
 tolerations: []
 podSecurityContext:

@@ -18,8 +18,7 @@ save() { # SECRET DIRECTORY
     jq -n --arg key "${file##*/}" --rawfile text "$file" '{($key): ($text | @base64)}'
   done | jq -s --arg name "$1" '{apiVersion: "v1", kind: "Secret", data: add,
     metadata: {name: $name, labels: {"whale-store": "\(env.NAME)-state"}}}' >secret.json
-  api PATCH "$secrets/$1?fieldManager=whale&force=true" --data-binary @secret.json \
-    --header 'Content-Type: application/apply-patch+yaml' >/dev/null
+  apply "$secrets/$1" secret.json
   echo "wrote the Secret $1"
 }
 

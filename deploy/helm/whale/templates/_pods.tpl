@@ -1,26 +1,31 @@
 {{- /* A pod's template, up to its volumes. Takes a dict: root, component, the key of its
-token if it has one, and optionally a service account and a claim. */}}
+token if it has one, and optionally a claim and a service account; `offline` leaves its token out. */}}
 {{- define "whale.pod" -}}
 {{- $values := .root.Values -}}
 metadata:
-  labels: {{ include "whale.labels" (list .root .component) }}
+  labels: {{ merge (include "whale.labels" (list .root .component) | fromYaml) ($values.podLabels | default dict) | toJson }}
   annotations: {{ toJson $values.podAnnotations }}
 spec:
   {{- /* Their variables would look like flags: WHALE_PORT. */}}
   enableServiceLinks: false
   {{- if .account }}
   serviceAccountName: {{ include "whale.name" .root }}-{{ .account }}
-  {{- else }}
-  automountServiceAccountToken: false
+  {{- end }}
+  automountServiceAccountToken: {{ not (or .offline (not .account)) }}
+  {{- with include "whale.affinity" . | fromJson }}
+  affinity: {{ toJson . }}
   {{- end }}
   securityContext: {{ toJson $values.podSecurityContext }}
-  {{- range list "imagePullSecrets" "nodeSelector" "tolerations" }}
+  {{- range list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
   {{- if get $values . }}
   {{ . }}: {{ toJson (get $values .) }}
   {{- end }}
   {{- end }}
   volumes:
     - {name: tmp, emptyDir: {medium: Memory}}
+    {{- range $values.extraVolumes }}
+    - {{ toJson . }}
+    {{- end }}
     {{- with .claim }}
     - {name: data, persistentVolumeClaim: {claimName: {{ quote . }}}}
     {{- end }}
@@ -36,8 +41,8 @@ spec:
     {{- end }}
 {{- end }}
 
-{{- /* A container. Takes the same dict, and optionally a script of files/. It ends with
-`env`, to which the caller can add. */}}
+{{- /* A container. Takes the same dict, and optionally scripts of files/, their resources and
+their variables. It ends with `env`, to which the caller can add. */}}
 {{- define "whale.container" -}}
 {{- $isServer := eq .component "server" -}}
 - name: {{ .component }}
@@ -48,16 +53,22 @@ spec:
     allowPrivilegeEscalation: false
     readOnlyRootFilesystem: true
     capabilities: {drop: [ALL]{{ if and $isServer .root.Values.rdma.resource }}, add: [IPC_LOCK]{{ end }}}
-  {{- if .script }}
+  {{- if .scripts }}
   command:
     - bash
     - -c
     - |
-      {{- print (.root.Files.Get "files/api.sh") (.root.Files.Get (print "files/" .script)) | nindent 6 }}
-  resources: {requests: {cpu: 10m, memory: 64Mi}}
+      {{- range print "api.sh " .scripts | splitList " " }}
+      {{- print "files/" . | $.root.Files.Get | nindent 6 }}
+      {{- end }}
+  {{- $small := dict "requests" (dict "cpu" "10m" "memory" "64Mi") }}
+  resources: {{ .resources | default ((.root.Values.jobs).resources | default dict | deepCopy | mergeOverwrite $small | toJson) }}
   {{- end }}
   volumeMounts:
     - {name: tmp, mountPath: /tmp}
+    {{- range .root.Values.extraVolumeMounts }}
+    - {{ toJson . }}
+    {{- end }}
     {{- if .token }}
     - {name: access, mountPath: /etc/whale, readOnly: true}
     {{- end }}
@@ -66,11 +77,17 @@ spec:
     {{- end }}
   env:
     - {name: NAME, value: {{ include "whale.name" .root }}}
-    - {name: NAMESPACE, value: {{ quote .root.Release.Namespace }}}
+    - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+    {{- if .scripts }}
+    - {name: RELEASE_NAMESPACE, value: {{ quote .root.Release.Namespace }}}
+    {{- end }}
+    {{- range $name, $value := .env }}
+    - {name: {{ $name }}, value: {{ quote $value }}}
+    {{- end }}
     - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
     - {name: WHALE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
     {{- if .token }}
-    - {name: WHALE_CLUSTER, value: {{ include "whale.coordinators" .root | quote }}}
+    - {name: WHALE_CLUSTER, value: {{ include "whale.coordinators" .root | replace (include "whale.domain" .root) (include "whale.ownDomain" .root) | quote }}}
     - {name: WHALE_TLS_CA, value: /etc/whale/ca.crt}
     - {name: WHALE_TLS_CERT, value: /etc/whale/tls.crt}
     - {name: WHALE_TLS_KEY, value: /etc/whale/tls.key}
@@ -78,19 +95,28 @@ spec:
     {{- end }}
 {{- end }}
 
-{{- /* One pod of the component on each node, and as many zones as possible. */}}
+{{- /* The user's affinity. Servers and coordinators add theirs: one pod on each node, and as many
+zones as possible. */}}
+{{- define "whale.affinity" -}}
+{{- $affinity := .root.Values.affinity | default dict | deepCopy }}
+{{- if and (has .component (list "server" "coordinator")) (not .root.Values.oneNode) }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- range $kind, $term := include "whale.spread" . | fromYaml }}
+{{- $_ := set $anti $kind (append (get $anti $kind | default list) $term) }}
+{{- end }}
+{{- $_ := set $affinity "podAntiAffinity" $anti }}
+{{- end }}
+{{- toJson $affinity }}
+{{- end }}
+
 {{- define "whale.spread" -}}
 {{- $labels := include "whale.labels" (list .root .component) -}}
-{{- if not .root.Values.oneNode -}}
-affinity:
-  podAntiAffinity:
-    requiredDuringSchedulingIgnoredDuringExecution:
-      - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ $labels }}}}
-    {{- with .root.Values.zoneLabel }}
-    preferredDuringSchedulingIgnoredDuringExecution:
-      - weight: 100
-        podAffinityTerm: {topologyKey: {{ quote . }}, labelSelector: {matchLabels: {{ $labels }}}}
-    {{- end }}
+requiredDuringSchedulingIgnoredDuringExecution:
+  {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ $labels }}}}
+{{- with .root.Values.zoneLabel }}
+preferredDuringSchedulingIgnoredDuringExecution:
+  weight: 100
+  podAffinityTerm: {topologyKey: {{ quote . }}, labelSelector: {matchLabels: {{ $labels }}}}
 {{- end }}
 {{- end }}
 

@@ -15,22 +15,14 @@
 {{- $more = append $more (print $name "-" $service .) }}
 {{- end }}
 {{- end }}
-{{- $pod := dict "root" . "component" "access" "account" "hooks" "script" "access.sh" }}
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ $name }}-access
-  annotations: {{ include "whale.hook" (list "pre-install,pre-upgrade,pre-rollback" 1) }}
-spec:
-  backoffLimit: 0
-  template:
-    {{- include "whale.pod" $pod | nindent 4 }}
-      restartPolicy: Never
-      containers:
-        {{- include "whale.container" $pod | nindent 8 }}
-            - {name: TLS, value: {{ include "whale.tlsSecret" . | quote }}}
-            - {name: TOKENS, value: {{ include "whale.tokensSecret" . | quote }}}
-            - {name: HAS_OWN_TLS, value: {{ quote .Values.tls.existingSecret }}}
-            - {name: HAS_OWN_TOKENS, value: {{ quote .Values.tokens.existingSecret }}}
-            - {name: DNS_NAMES, value: {{ join " " $names | quote }}}
-            - {name: MORE_NAMES, value: "DNS:{{ join ",DNS:" $more }}"}
+{{- $access := dict "TLS" (include "whale.tlsSecret" .) "TOKENS" (include "whale.tokensSecret" .)
+      "HAS_OWN_TLS" .Values.tls.existingSecret "HAS_OWN_TOKENS" .Values.tokens.existingSecret
+      "DNS_NAMES" (join " " $names) "MORE_NAMES" (print "DNS:" (join ",DNS:" $more)) }}
+{{- /* In base64, or Kubernetes would expand their variables. */}}
+{{- $flags := dict "server" (include "whale.serverArgs" . | fromYamlArray)
+      "coordinator" (include "whale.coordinatorArgs" . | fromYamlArray) | toJson | b64enc }}
+{{- $fixed := dict "FLAGS" $flags "VOLUME_MIB" (include "whale.volumeMib" .) "STORAGE_CLASS" .Values.storage.className
+      "CLAIMS" (print "app.kubernetes.io/name=whale,app.kubernetes.io/component=server,app.kubernetes.io/instance=" .Release.Name) }}
+{{- /* Refused values must not reach the certificate, so they are checked first. */}}
+{{ include "whale.job" (dict "root" . "component" "access" "account" "hooks" "scripts" "fixed.sh access.sh"
+      "hook" (list "pre-install,pre-upgrade,pre-rollback" 1) "env" (merge $fixed $access)) }}

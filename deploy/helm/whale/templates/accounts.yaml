@@ -1,4 +1,5 @@
-{{- /* A service account, and its role. Takes a dict: root, account, kind, annotations. */}}
+{{- /* A service account, and its role. Takes a dict: root, account, kind, annotations, and
+`offline` for no role. The account exists even then: a pod template that stops naming one keeps it. */}}
 {{- define "whale.account" }}
 {{- $account := print (include "whale.name" .root) "-" .account }}
 {{- $role := eq .kind "Role" | ternary $account (print .root.Release.Namespace ":" $account) }}
@@ -7,13 +8,17 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: {{ $account }}, annotations: {{ $annotations }}}
-{{- if .root.Values.rbac.create }}
+{{- if and .root.Values.rbac.create (not .offline) }}
+{{- if ne .kind "Role" }}
+{{- /* Or `helm uninstall` in a copy of the namespace would take it from the original. */}}
+{{- $annotations = "{helm.sh/resource-policy: keep}" }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ .kind }}Binding
 metadata: {name: {{ quote $role }}, annotations: {{ $annotations }}}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ .kind }}, name: {{ quote $role }}}
-subjects: [{kind: ServiceAccount, name: {{ $account }}, namespace: {{ quote .root.Release.Namespace }}}]
+subjects: [{kind: ServiceAccount, name: {{ $account }}{{ if ne .kind "Role" }}, namespace: {{ quote .root.Release.Namespace }}{{ end }}}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ .kind }}
@@ -41,14 +46,12 @@ rules:
     resources: [secrets]
     resourceNames: {{ list (include "whale.tlsSecret" .) (include "whale.tokensSecret" .) (print $name "-ca") (print $name "-client") | toJson }}
     verbs: [get, create, patch]
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}, {{ $name }}-coordinator], verbs: [get]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-fixed], verbs: [get, create, patch]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
 {{- end }}
 
 {{- $hook := include "whale.hook" (list "pre-install,pre-upgrade,pre-rollback" 0) }}
 {{- include "whale.account" (dict "root" . "account" "hooks" "kind" "Role" "annotations" $hook) }}
-{{- if not .Values.etcd.endpoints }}
-{{- include "whale.account" (dict "root" . "account" "coordinator" "kind" "Role") }}
-{{- end }}
-{{- if .Values.zoneLabel }}
-{{- include "whale.account" (dict "root" . "account" "server" "kind" "ClusterRole") }}
-{{- end }}
+{{- include "whale.account" (dict "root" . "account" "coordinator" "kind" "Role" "offline" .Values.etcd.endpoints) }}
+{{- include "whale.account" (dict "root" . "account" "server" "kind" "ClusterRole" "offline" (not .Values.zoneLabel)) }}

@@ -1,37 +1,27 @@
-{{- if .Values.backup.claim }}
-{{- $pod := dict "root" . "component" "backup" "token" "read-only" "claim" .Values.backup.claim }}
+{{- $pod := dict "root" . "resources" (.Values.backup.resources | default dict | toJson) }}
+{{- with .Values.backup }}
+{{- if .claim }}
+{{- $env := dict "DIRECTORY" .directory "KEEP_FULL" (int .keepFull)
+      "FULL_HOURS" (.fullEveryDays | default 30 | mul 24) }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ include "whale.name" . }}-backup
+  name: {{ include "whale.name" $ }}-backup
 spec:
-  schedule: {{ quote .Values.backup.schedule }}
+  schedule: {{ quote .schedule }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
       backoffLimit: 2
       template:
-        {{- include "whale.pod" $pod | nindent 8 }}
-          restartPolicy: Never
-          containers:
-            {{- include "whale.container" $pod | nindent 12 }}
-              args: [backup, /var/lib/whale/{{ .Values.backup.directory }}, --timeout=30s]
+        {{- include "whale.jobPod" (merge (dict "component" "backup" "token" "read-only" "claim" .claim
+              "scripts" "backup.sh" "env" $env) $pod) | nindent 8 }}
 {{- end }}
-{{- if .Values.restore.claim }}
-{{- $pod := dict "root" . "component" "restore" "token" "read-write" "claim" .Values.restore.claim }}
+{{- end }}
+{{- with .Values.restore }}
+{{- if .claim }}
 ---
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ include "whale.name" . }}-restore
-  annotations: {{ include "whale.hook" (list "post-install" 0) }}
-spec:
-  backoffLimit: 0
-  template:
-    {{- include "whale.pod" $pod | nindent 4 }}
-      restartPolicy: Never
-      containers:
-        {{- include "whale.container" $pod | nindent 8 }}
-          # The cluster may still be starting.
-          args: [restore, /var/lib/whale/{{ .Values.restore.directory }}, --timeout=5m]
+{{ include "whale.job" (merge (dict "component" "restore" "token" "read-write" "claim" .claim
+      "hook" (list "post-install" 0) "scripts" "restore.sh" "env" (dict "DIRECTORY" .directory)) $pod) }}
+{{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $name := print (include "whale.name" .) "-coordinator" }}
 {{- $labels := include "whale.labels" (list . "coordinator") }}
-{{- $pod := dict "root" . "component" "coordinator" "token" "tokens" "account" (and (not .Values.etcd.endpoints) "coordinator") }}
+{{- $pod := dict "root" . "component" "coordinator" "token" "tokens" "account" "coordinator" "offline" .Values.etcd.endpoints }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -36,29 +36,10 @@ spec:
   selector: {matchLabels: {{ $labels }}}
   template:
     {{- include "whale.pod" $pod | nindent 4 }}
-      {{- include "whale.spread" $pod | nindent 6 }}
       containers:
         {{- include "whale.container" $pod | nindent 8 }}
           args:
-            - coordinator
-            {{- with .Values.etcd.endpoints }}
-            - --store=etcd:{{ join "," . }}
-            - --store-prefix=/whale-$(NAMESPACE)/$(NAME)
-            {{- else }}
-            - --store=kubernetes:$(NAME)-state
-            {{- end }}
-            - --host=0.0.0.0
-            - --advertise=$(POD).{{ include "whale.domain" . }}:7400
-            - --http-host=0.0.0.0
-            - --http-port=7409
-            - --replicas={{ .Values.replicas }}
-            - --reads={{ .Values.reads }}
-            {{- if .Values.keyTags }}
-            - --key-tags
-            {{- end }}
-            {{- range .Values.coordinator.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
+            {{- include "whale.coordinatorArgs" . | nindent 12 }}
           ports: [{name: control, containerPort: 7400}, {name: http, containerPort: 7409}]
           # /healthz does not depend on the store. /readyz is only true of the leader.
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}

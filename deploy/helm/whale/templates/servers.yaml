@@ -1,8 +1,6 @@
 {{- $name := include "whale.name" . }}
 {{- $labels := include "whale.labels" (list . "server") }}
-{{- $pod := dict "root" . "component" "server" "token" "server" "account" (and .Values.zoneLabel "server") }}
-{{- $host := printf "$(POD).%s.%s" $name (include "whale.domain" .) }}
-{{- $pool := include "whale.mib" .Values.poolSize }}
+{{- $pod := dict "root" . "component" "server" "token" "server" "account" "server" "offline" (not .Values.zoneLabel) }}
 {{- $memory := .Values.server.memory | default (print (include "whale.peakMib" .) "Mi") }}
 apiVersion: v1
 kind: Service
@@ -21,6 +19,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  annotations: {whale-change: {{ include "whale.change" . }}}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.servers }}
@@ -30,12 +29,10 @@ spec:
   selector: {matchLabels: {{ $labels }}}
   template:
     {{- include "whale.pod" $pod | nindent 4 }}
-      {{- include "whale.spread" $pod | nindent 6 }}
       terminationGracePeriodSeconds: 60
       {{- with .Values.zoneLabel }}
       initContainers:
-        {{- include "whale.container" (dict "root" $ "component" "zone" "script" "zone.sh") | nindent 8 }}
-            - {name: LABEL, value: {{ quote . }}}
+        {{- include "whale.container" (dict "root" $ "component" "zone" "scripts" "zone.sh" "env" (dict "LABEL" .)) | nindent 8 }}
       {{- end }}
       containers:
         {{- include "whale.container" $pod | nindent 8 }}
@@ -43,33 +40,7 @@ spec:
             - name: POD_INDEX
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
           args:
-            - serve
-            - --id=$(POD_INDEX)
-            - --dir=/var/lib/whale/server
-            - --domain={{ ternary "pmem" "disk" .Values.storage.dax }}
-            - --pool-bytes={{ $pool }}MiB
-            {{- with include "whale.scanMib" . }}
-            - --scan-memory-bytes={{ . }}MiB
-            {{- end }}
-            - --shards={{ .Values.shards }}
-            - --coordinator=$(WHALE_CLUSTER)
-            - --http-host=0.0.0.0
-            {{- if .Values.zoneLabel }}
-            - --config=/tmp/zone.toml
-            {{- end }}
-            {{- if .Values.rdma.resource }}
-            - --fabric=verbs+tcp
-            - --fabric-listen={{ $host }}:7412
-            - --fabric-listen-clients=0.0.0.0:7411
-            - --fabric-advertise-clients={{ $host }}
-            {{- else }}
-            - --fabric-listen=0.0.0.0:7411
-            - --fabric-advertise={{ $host }}
-            - --fabric-ip=$(POD_IP)
-            {{- end }}
-            {{- range .Values.server.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
+            {{- include "whale.serverArgs" . | nindent 12 }}
           ports: [{name: data, containerPort: 7411}, {name: http, containerPort: 7410}]
           # A server writes or reads its whole pool before it replies.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 1, failureThreshold: 3600}

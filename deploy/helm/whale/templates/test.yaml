@@ -1,9 +1,9 @@
-{{- $pod := dict "root" . "component" "test" "token" "read-write" "script" "check.sh" }}
+{{- $pod := dict "root" . "component" "test" "token" "read-write" "scripts" "check.sh" }}
 apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "whale.name" . }}-test
-  labels: {{ include "whale.labels" (list . "test") }}
+  labels: {{ (include "whale.pod" $pod | fromYaml).metadata.labels | toJson }}
   annotations: {helm.sh/hook: test, helm.sh/hook-output-log-policy: hook-failed}
 spec:
   {{- (include "whale.pod" $pod | fromYaml).spec | toYaml | nindent 2 }}
