@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the chart and the configuration stores against a real API server without nodes, in a
-# network of its own. Exits with 77 without Kubernetes. Further arguments are for without_nodes.py.
+# network of its own. Exits with 77 without Kubernetes. Further arguments are for unittest.
 #
 #   tests/kubernetes/quick.sh BUILD_DIRECTORY
 set -euo pipefail
@@ -29,5 +29,6 @@ await kubectl get namespace default
 
 WHALE_SERVICE_ACCOUNT=$PWD WHALE_TEST_STORES="etcd:http://127.0.0.1:2379 kubernetes:" \
   "$build/control/store/store_conformance_test" --gtest_brief=1 &
-PATH=$build/tools:$PATH /usr/bin/python3 -B "$here/without_nodes.py" "${@:2}"
+PATH=$build/tools:$PATH PYTHONPATH=$here /usr/bin/python3 -B -m unittest --verbose --failfast \
+  "${@:2}" without_nodes changed_values
 wait $!

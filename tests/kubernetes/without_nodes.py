@@ -46,6 +46,8 @@ class Chart(unittest.TestCase):
         for values, memory, scans in (
                 ("servers=3", "2048Mi", None), ("storage.dax=true", "1024Mi", None),
                 ("poolSize=16Gi,server.keys=104857600", "27032Mi", None),
+                ("server.workers=2", "4096Mi", None),
+                ("server.workers=2,server.memory=3Gi", "3Gi", "128MiB"),
                 ("server.memory=2Gi", "2Gi", None), ("server.memory=1280Mi", "1280Mi", "32MiB"),
                 ("server.memory=1536Mi,server.keys=null", "1536Mi", "128MiB"),
                 ("server.memory=1536Mi,server.keys=1048576", "1536Mi", "234MiB"),
@@ -60,6 +62,8 @@ class Chart(unittest.TestCase):
         for values, cure in (("image=", "--set image="), ("servers=2", "raise servers"),
                              ("server.memory=1Gi", "at least 1280Mi, or lower poolSize"),
                              ("storage.size=1Gi", "raise storage.size"), ("servres=4", "servres"),
+                             ("server.extraArgs={--workers=2}", "set server.workers"),
+                             ("server.workers=4", "set shards=12"),
                              ("poolSize=64Mi", "at least 256Mi"), ("poolSize=1GB", "poolSize")):
             self.assertIn(cure, render(values, fails=True))
 
@@ -259,5 +263,24 @@ class Store(unittest.TestCase):
         DB.kubectl("patch secret whale-state --type merge -p", json.dumps(old))
         until(lambda: "whale admin recover" in whale("status"))
 
+    def test_9_copy_is_restored_into_a_secret_but_a_copied_secret_is_refused(self):
+        until(lambda: whale("admin recover --confirm"))
+        whale("put a 3")
+        for process in self.coordinators.values():
+            process.terminate()
+            process.wait()
+        Path("copy").write_bytes(DB.secret("whale-state")["state"])
+        restore = ("whale", "admin", "restore-store", "copy", "--timeout=2m",
+                   "--store=kubernetes:whale-state")
 
-unittest.main(verbosity=2, failfast=True)
+        # This directory is an account of the namespace `default`.
+        other = Namespace("default")
+        other.apply("Secret", "whale-state", data=DB.get("secret whale-state")["data"])
+        self.assertIn("a copy from the namespace db",
+                      run(*restore, "--service-account", ".", fails=True))
+        self.assertEqual(other.secret("whale-state"), DB.secret("whale-state"))
+
+        DB.kubectl("delete secret whale-state")
+        self.assertIn("is restored", run(*restore, "--service-account", "account"))
+        self.start(" ".join(process.args[1:-2]))
+        self.assertEqual(whale("get a").strip(), "3")

@@ -1,0 +1,187 @@
+"""Each value of the chart has a class, and the hooks treat it accordingly. quick.sh runs this.
+
+There are no nodes, so the hooks' scripts run here, with their service account, against a cluster
+of plain processes.
+"""
+import json
+import os
+import re
+import shutil
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import yaml
+from kube import CHART, ROOT, Namespace, run
+
+sys.path.insert(0, str(ROOT / "tests"))
+from support.cluster import Cluster  # noqa: E402
+
+DB = Namespace("values")
+ACCOUNT = Path("hooks").resolve()
+BASE = "image=whale,shards=2,coordinators=1,poolSize=256Mi,storage.size=2Gi"
+# A change of each checked value, and what its refusal says.
+FIXED = {
+    "replicas=2": "replicas from 3 to 2", "shards=3": "shards from 2 to 3",
+    "keyTags=true": "keyTags from false", "server.workers=2": "server.workers from 1 to 2",
+    "storage.dax=true": "storage.dax from false", "rdma.resource=a/b": "rdma.resource from unset",
+    "etcd.endpoints={http://a:1}": "etcd.endpoints from unset",
+    "clusterDomain=other": "clusterDomain from cluster.local to other"}
+BY_OBJECTS = {
+    "storage.size=3Gi": "--cascade=orphan", "storage.className=fast": "storage.className",
+    "tls.existingSecret=none": "none is missing", "tokens.existingSecret=none": "none is missing"}
+BY_CLUSTER = {"poolSize=192Mi": "cannot shrink", "reads=leased": "set-policy --reads leased"}
+OTHERS = """
+    image=other imagePullPolicy=Never imagePullSecrets[0].name=a servers=4 drainTimeoutSeconds=9
+    coordinators=5 oneNode=true allowDegraded=change-00000000 server.cpu=1 server.keys=9
+    server.memory=3Gi server.extraArgs={--spin=0us} coordinator.resources.limits.memory=1Gi
+    coordinator.extraArgs={--lease=3s} jobs.resources.limits.memory=1Gi zoneLabel=
+    tls.extraNames={a.b} rbac.create=false gateway.enabled=true gateway.replicas=1 gateway.tls=false
+    gateway.resources.limits.memory=1Gi gateway.extraArgs={--threads=2} backup.claim=a
+    backup.schedule=@hourly backup.directory=b backup.fullEveryDays=1 backup.keepFull=1
+    backup.resources.limits.memory=1Gi restore.claim=a restore.directory=b/. monitoring.enabled=true
+    monitoring.labels.a=b podAnnotations.a=b podLabels.team=a priorityClassName=system-node-critical
+    affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack
+    extraVolumes[0].name=more extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more
+    nodeSelector.a=b tolerations[0].key=a podSecurityContext.fsGroup=5 global.a=b""".split()
+# Those that a release of chart 0.1.0 does not have after --reuse-values.
+NEWER = """allowDegraded server.workers server.keys jobs backup.fullEveryDays backup.keepFull
+    backup.resources podLabels priorityClassName affinity extraVolumes extraVolumeMounts""".split()
+
+
+def render(*values):
+    text = DB.helm("template whale", CHART, "--set", ",".join((BASE, *values)))
+    return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
+
+
+def apply(objects, *flags):
+    items = [item for item in objects if item["kind"] not in ("Pod", "PodMonitor")]
+    DB.kubectl("apply --validate=false -f -", *flags,
+               stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+
+
+def pods(objects):
+    for item in objects:
+        pod = item.get("spec", {}).get("jobTemplate", item).get("spec", {}).get("template", item)
+        if "containers" in pod.get("spec", {}):
+            yield item["metadata"]["name"], pod
+
+
+def classes(schema, prefix=""):
+    assert schema["additionalProperties"] is False, f"{prefix} takes values without a class"
+    for name, entry in schema["properties"].items():
+        if "properties" in entry:
+            yield from classes(entry, f"{prefix}{name}.")
+        else:
+            yield prefix + name, entry.get("x-class")
+
+
+class Rendered(unittest.TestCase):
+    def test_each_value_has_a_class_and_a_trial(self):
+        trials = {"checked": [*FIXED, *BY_OBJECTS, *BY_CLUSTER], "changeable": OTHERS,
+                  "passed": OTHERS}
+        for name, kind in classes(json.loads((CHART / "values.schema.json").read_text())):
+            self.assertIn(kind, list(trials), f"give {name} an x-class in values.schema.json")
+            self.assertTrue(any(re.match(rf"{name}[=.\[]", trial) for trial in trials[kind]),
+                            f"add a change of {name} to this file")
+
+    def test_values_reach_every_pod(self):
+        for name, pod in pods(render(*OTHERS, "oneNode=false,zoneLabel=zone")):
+            spec = pod["spec"]
+            self.assertEqual(pod["metadata"]["labels"]["team"], "a")
+            self.assertEqual(spec["priorityClassName"], "system-node-critical")
+            self.assertIn("rack", str(spec["affinity"]))
+            self.assertEqual("hostname" in str(spec["affinity"]),
+                             name in ("whale", "whale-coordinator"))
+            for container in spec["containers"] + spec.get("initContainers", []):
+                self.assertIn("memory", container["resources"]["limits"], name)
+                self.assertIn({"name": "more", "mountPath": "/more"}, container["volumeMounts"])
+            if "access" not in name:
+                self.assertNotIn(f".{DB.name}.svc", str(spec))
+
+    def test_values_of_an_older_chart_get_the_defaults(self):
+        def without_hashes(*values):
+            return re.sub(r"-[0-9a-f]{8}\b", "", str(render("backup.claim=a", *values)))
+        self.assertTrue(without_hashes(*(f"{name}=null" for name in NEWER)) == without_hashes())
+
+
+class Hooks(unittest.TestCase):
+    """One release. The cases run in order."""
+
+    @classmethod
+    def setUpClass(cls):
+        DB.create()
+        apply(render())
+        # Helm would put the name of an existingSecret into the hooks' role.
+        DB.kubectl("create role none --verb get --resource secrets --resource-name none")
+        DB.kubectl(f"create rolebinding none --role none --serviceaccount {DB.name}:whale-hooks")
+        ACCOUNT.mkdir()
+        shutil.copy("ca.crt", ACCOUNT)
+        (ACCOUNT / "token").write_text(DB.kubectl("create token whale-hooks"))
+        DB.apply("PersistentVolumeClaim", "data-whale-1",
+                 DB.get("statefulset whale")["spec"]["selector"]["matchLabels"],
+                 spec={"accessModes": ["ReadWriteOnce"], "volumeName": "a",
+                       "resources": {"requests": {"storage": "2Gi"}}})
+        cls.cluster = cls.enterClassContext(Cluster("whale", Path("plain").resolve(), 7500, 2))
+        cls.cluster.server_flags = ["--shards", "2", "--pool-bytes", "256MiB", "--spin", "0"]
+        cls.cluster.coordinator_flags += ["--reads", "confirmed"]
+        cls.cluster.start()
+        cls.cluster.wait_until_served_by(1, 2, 3)
+
+    def hook(self, job, *values, fails=False, namespace=DB.name):
+        container, = (pod["spec"]["containers"][0] for name, pod in pods(render(*values))
+                      if name.startswith(f"whale-{job}"))
+        env = {entry["name"]: entry.get("value", "") for entry in container["env"]
+               if not entry["name"].startswith("WHALE_")}
+        env.update(NAMESPACE=namespace, WHALE_CLUSTER=self.cluster.address, SETTLE_SECONDS=0)
+        script = container["command"][2]
+        for path, here in (("/tmp", tempfile.mkdtemp()), ("/dev/termination-log", "log"),
+                           ("/var/lib/whale", os.getcwd()),
+                           ("/var/run/secrets/kubernetes.io/serviceaccount", ACCOUNT)):
+            script = script.replace(path, str(here))
+        Path("hook.sh").write_text(script)
+        return run("env", *(f"{k}={v}" for k, v in env.items()), "bash", "hook.sh", fails=fails)
+
+    def test_1_checked_values_are_refused(self):
+        refusal = self.hook("access", *FIXED, fails=True)
+        for cause in FIXED.values():
+            self.assertIn(cause, refusal)
+        self.assertIn("ring-slots from unset to 64",
+                      self.hook("access", "server.extraArgs={--ring-slots=64}", fails=True))
+        for job, changes in ("access", BY_OBJECTS), ("upgrade", BY_CLUSTER):
+            for change, cause in changes.items():
+                self.assertIn(cause, self.hook(job, change, fails=True))
+        self.assertIn("cannot shrink", self.hook("rollback", "poolSize=192Mi", fails=True))
+
+    def test_2_other_values_change(self):
+        self.hook("access", *OTHERS, "poolSize=1Gi")
+        self.hook("upgrade", *OTHERS, "poolSize=1Gi,servers=3")
+        apply(render(*OTHERS), "--dry-run=server")
+
+    def test_3_hook_of_a_copy_stops(self):
+        self.assertIn("Copy a namespace", self.hook("access", namespace="drill", fails=True))
+
+    def test_4_restore_is_skipped_only_if_it_was_complete(self):
+        self.cluster.tool("put", "key", "value")
+        self.assertIn("full-000001", self.hook("backup", "backup.claim=a"))
+        self.assertIn("the cluster has keys", self.hook("restore", "restore.claim=a", fails=True))
+        self.cluster.tool("delete", "key")
+        self.assertIn("1 keys", self.hook("restore", "restore.claim=a"))
+        self.assertIn("already restored", self.hook("restore", "restore.claim=a"))
+
+    def test_5_degraded_cluster_needs_an_override_for_each_upgrade(self):
+        self.cluster.kill(3)
+        self.cluster.wait_until_served_by(1, 2)
+        override = re.search(r"allowDegraded=\S+", self.hook("upgrade", "image=b", fails=True))[0]
+        self.hook("upgrade", "image=b", override)
+        self.assertIn("is degraded", self.hook("upgrade", "image=c", override, fails=True))
+        self.hook("rollback", "image=c")
+        self.hook("upgrade")
+
+    def test_6_values_stay_fixed_while_the_data_exists(self):
+        DB.kubectl("delete statefulsets --all")
+        self.assertIn("shards from 2 to 3", self.hook("access", "shards=3", fails=True))
+        DB.kubectl("patch pvc data-whale-1 -p", '{"metadata": {"finalizers": null}}')
+        DB.kubectl("delete pvc data-whale-1")
+        self.hook("access", "shards=3")
