@@ -14,11 +14,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "common/child_process.h"
-#include "common/input_file.h"
+#include "common/own_program.h"
 #include "common/status_macros.h"
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
@@ -51,15 +50,6 @@ struct HostServer {
   absl::Duration pause = kLeastPause;
   bool failed = false;  // ended by an error, and has not lived long since
 };
-
-// The arguments of this process.
-absl::StatusOr<std::vector<std::string>> OwnArguments() {
-  WHALE_ASSIGN_OR_RETURN(const std::string text,
-                         ReadText("/proc/self/cmdline"));
-  std::vector<std::string> arguments = absl::StrSplit(text, '\0');
-  arguments.pop_back();  // each ends with a zero
-  return arguments;
-}
 
 class Host {
  public:
@@ -160,7 +150,7 @@ absl::Status Host::StartServer(HostServer* server) {
   unlink(server->options.http_socket.c_str());
   WHALE_ASSIGN_OR_RETURN(server->process,
                          ChildProcess::Start({.arguments = std::move(arguments),
-                                              .program = "/proc/self/exe",
+                                              .program = OwnProgram(),
                                               .environment = OwnEnvironment(),
                                               .output_path = ""}));
   server->started = absl::Now();

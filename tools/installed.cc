@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "common/own_program.h"
 
 namespace whale::tools {
 namespace {
@@ -23,8 +24,7 @@ bool IsProgramFile(const std::string& path) {
 
 absl::StatusOr<std::string> FindModule(const std::string& file_name) {
   std::error_code error;
-  const std::filesystem::path beside =
-      std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
+  const std::filesystem::path beside = OwnProgramFile().parent_path();
   const std::filesystem::path installed =
       (beside / WHALE_MODULES_FROM_PROGRAM).lexically_normal();
   for (const std::filesystem::path& directory : {beside, installed}) {

@@ -13,6 +13,7 @@
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "common/input_file.h"
+#include "common/own_program.h"
 #include "common/status_macros.h"
 #include "control/rpc/local_user.h"
 #include "daemon/host.h"
@@ -319,7 +320,7 @@ absl::Status DevCluster::StartMember(Member* member) {
   WHALE_ASSIGN_OR_RETURN(
       member->process,
       ChildProcess::Start({.arguments = member->arguments,
-                           .program = "/proc/self/exe",
+                           .program = OwnProgram(),
                            .environment = EnvironmentWithoutFlags(),
                            .output_path = member->log_path}));
   member->started = absl::Now();
