@@ -7,7 +7,6 @@ modes alternate. Takes about 100 s, and prints a table. Needs gnuplot for the pl
 """
 import argparse
 import re
-import subprocess
 import sys
 import tempfile
 import time
@@ -18,6 +17,7 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tests" / "guest" / "vm"))
 from harness import Cluster, LinuxGuest, make_guest  # noqa: E402
+from plots import Curves, Plot  # noqa: E402
 
 PUBLISHED_PERCENT = 27
 
@@ -67,23 +67,15 @@ def table(points: list[Point]) -> str:
 
 
 def plot(points: list[Point], path: Path) -> None:
-    sites = sorted({point.sites for point in points})
-    curves = ", ".join(f"'-' with linespoints lw 2 title '{n} site{'s' * (n > 1)}'" for n in sites)
-    data = "".join("".join(f"{p.k} {p.gain_percent()}\n" for p in points if p.sites == n) + "e\n"
-                   for n in sites)
-    script = f"""set terminal svg size 640,400 background 'white'
-set title 'Work of the guest: zero-copy against copy'
-set xlabel 'slowdown k of local writes (emulated)'
-set ylabel 'gain of zero-copy (%)'
-set xrange [0:21]
-set offsets 0, 0, 10, 10
-set xzeroaxis lt -1
-set key below
-set grid
-plot {curves}, {PUBLISHED_PERCENT} dashtype 2 lc 'black' \
-title 'Sartakov and Kapitza: up to {PUBLISHED_PERCENT} %'
-{data}"""
-    path.write_text(subprocess.check_output(["gnuplot"], input=script, text=True))
+    curves: Curves = {}
+    for p in points:
+        curves.setdefault(f"Whale, {p.sites} site{'s' * (p.sites > 1)}", []).append(
+            (p.k, p.gain_percent()))
+    curves[f"Sartakov and Kapitza: up to {PUBLISHED_PERCENT} %"] = [
+        (end(p.k for p in points), PUBLISHED_PERCENT) for end in (min, max)]
+    path.write_bytes(Plot("Work of the guest: zero-copy against copy",
+                          "slowdown k of local writes (emulated)",
+                          "gain of zero-copy, %").draw(curves))
 
 
 def write_page(points: list[Point]) -> None:

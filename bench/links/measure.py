@@ -25,6 +25,9 @@ from typing import Iterator
 from network import Network, NoResult, check_namespaces, run, wait_for
 from stores import CONNECTION, Load, Valkey, Whale
 
+sys.path.append(str(Path(__file__).resolve().parents[2]))
+from bench import plots  # noqa: E402
+
 KIB = 1024
 
 
@@ -140,14 +143,8 @@ def in_flight(size: int) -> int:
 
 
 def plot(path: Path, sizes: list[int], columns: dict[str, list[float]], title: str) -> None:
-    curves = ", ".join(f"'-' with linespoints linewidth 2 title '{name}'" for name in columns)
-    data = "".join("".join(f"{size} {share}\n" for size, share in zip(sizes, shares)) + "e\n"
-                   for shares in columns.values())
-    subprocess.run(["gnuplot"], text=True, check=True, input=(
-        f"set terminal svg size 640,400 background 'white'; set output '{path}'\n"
-        f"set title '{title}'; set logscale x; set yrange [0:*]; set grid; set key below\n"
-        "set xlabel 'bytes of a value'; set ylabel 'utilization of one link'\n"
-        f"plot {curves}\n{data}"))
+    path.write_bytes(plots.Plot(title, "size of a value", "utilization of one link", "bytes").draw(
+        {name: list(zip(sizes, shares)) for name, shares in columns.items()}))
 
 
 def numbers(text: str) -> list[int]:

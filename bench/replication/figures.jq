@@ -25,8 +25,7 @@ def by_method:
 
 def at($run; $clients): map(select(.run == $run and .clients == $clients))[0];
 
-def curves(x; y):
-  by_method | (.[0] | name | tojson), (.[] | [x, y] | @tsv), "", "";
+def curves(x; y): .[] | [name, x, y] | @tsv;
 
 def headline:
   (["method", "unloaded put, us", "3 GB/s: M/s", "p50, p99", "6 GB/s: M/s", "p50, p99",

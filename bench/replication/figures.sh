@@ -73,22 +73,8 @@ table() { # marker
 }
 
 # Plots standard input, which `curves` of figures.jq has made.
-plot() { # name title x-label y-label settings
-  cat >"$work/curves"
-  gnuplot <<END
-set terminal svg size 900,540 background 'white'
-set output "$docs/plots/replication-$1.svg"
-set title "$2 (simulated)"
-set xlabel "$3"
-set ylabel "$4"
-set grid ytics
-set key outside noenhanced
-set datafile separator "\t"
-set linetype 9 linecolor "gray40"
-$5
-plot for [i=0:$(($(grep -c '^"' "$work/curves") - 1))] "$work/curves" index i \
-  using 1:2 with linespoints linetype i+1 title columnheader(1)
-END
+plot() { # name title x-label y-label flag...
+  "$here/../plots.py" --out "$docs/plots/replication-$1.svg" "$2 (simulated)" "${@:3}"
 }
 
 paper=(--shards 72 --keys 128)
@@ -104,7 +90,7 @@ load_curves() {
       --by-value-max-bytes 1024 --media-gb-per-s "$media" --clients 24,96,192,384
     results "load-$media" | query 'curves(.operations_per_second / 1e6; .put_p50_us)' |
       plot "load-$media" "Throughput against latency, media of $media GB/s" \
-        "million operations/s" "median put, us" 'set xrange [0:*]; set yrange [0:40]'
+        "million operations/s" "median put, µs" --y-scale log
   done
   results load-3 load-6 | query headline | table headline
   for media in 3 6; do
@@ -135,8 +121,7 @@ shards() {
     others=rpc,write,batch,rowan,hermes run_all "${names[-1]}" 5000 "${flags[@]}"
   done
   results "${names[@]}" | query 'curves(.shards; .amplification)' |
-    plot shards "Write amplification against shards" shards amplification \
-      'set logscale x 2; set xtics (3,12,24,72,144,288); set yrange [0:*]'
+    plot shards "Write amplification against shards" shards amplification --x-scale steps
   results "${names[@]}" | query shards | table shards
 }
 
@@ -145,8 +130,7 @@ sizes() {
   run_all sizes-large 1000 "${sized[@]}" --log-bytes $((16 << 20)) --value-bytes 16384,65536
   results sizes-small sizes-large |
     query 'curves(.value_bytes; .operations_per_second * .value_bytes / 1e9)' |
-    plot sizes "Puts against value size" "bytes of a value" "GB/s of values" \
-      'set logscale x 2; set xtics (64,256,1024,4096,16384,65536); set xrange [50:80000]; set yrange [0:*]'
+    plot sizes "Puts against value size" "size of a value" "GB/s of values" --x-scale bytes
 }
 
 busy_primary=(--workers 2 --shards 2 --one-primary --workload w --keys 8
@@ -176,7 +160,7 @@ claim() {
     --clients 2,3,4,6,8,12 --window-bytes $((4 << 20))
   results claim | query 'curves(gigabytes; .put_p50_us)' |
     plot claim "Five replicas, one primary, values of 64 KiB" "GB/s of values" \
-      "median put, us" 'set xrange [0:*]; set yrange [0:*]'
+      "median put, µs"
 }
 
 by_value() {
@@ -196,8 +180,8 @@ busy_backups() {
       --backup-pause-us "$pause"
   done
   results "${names[@]}" | query 'curves(.backup_pause_us; .put_p99_us)' |
-    plot busy "Busy backups" "length of a stall, us" "99th percentile of puts, us" \
-      'set logscale y'
+    plot busy "Busy backups" "length of a stall, µs" "99th percentile of puts, µs" \
+      --y-scale log
 }
 
 real_processes() {
