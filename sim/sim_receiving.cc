@@ -11,6 +11,29 @@ namespace whale::sim {
 using fabric::Opcode;
 using fabric::Outcome;
 
+namespace {
+
+// Returns when the owner's CPU has persisted the range. As on verbs, a run of
+// flushes shares one message and one reply.
+int64_t ChargeReceiverFlush(const Half& from, const std::shared_ptr<Work>& work,
+                            Cpu* owner) {
+  auto next = std::find(from.outstanding.begin(), from.outstanding.end(), work);
+  if (next != from.outstanding.end()) ++next;
+  const bool ends_run = work->request.signaled ||
+                        next == from.outstanding.end() ||
+                        (*next)->request.opcode != Opcode::kRemoteFlush;
+  if (ends_run) {
+    owner->OnEvent({.kind = fabric::EventKind::kReceived},
+                   /*from_client=*/false);
+  }
+  owner->OnWriteBack();
+  owner->OnFence();
+  if (ends_run) owner->OnSend(/*to_client=*/false);
+  return owner->free_at_ns();
+}
+
+}  // namespace
+
 bool SimNetwork::Receive(const HalfPtr& from,
                          const std::shared_ptr<Work>& work) {
   HalfPtr to = from->peer.lock();
@@ -185,7 +208,11 @@ void SimNetwork::ReceiveFetch(const HalfPtr& from, const HalfPtr& to,
                               const std::shared_ptr<Work>& work) {
   // Behind every WRITE before it, but later requests do not wait.
   int64_t at = std::max(to->last_landing_ns, world_->now_ns());
-  if (Cpu* const cpu = CpuOf(*to)) {
+  Cpu* const cpu = CpuOf(*to);
+  if (cpu != nullptr && work->request.opcode == Opcode::kRemoteFlush &&
+      options_.flush_method == fabric::FlushMethod::kReceiverFlush) {
+    at = std::max(at, ChargeReceiverFlush(*from, work, cpu));
+  } else if (cpu != nullptr) {
     at += cpu->host().costs().flush_ns;
     if (work->request.opcode == Opcode::kRemoteFlush) {
       at = std::max(at, cpu->host().DurableAt());

@@ -66,6 +66,12 @@ absl::Status CheckCase(const Case& config) {
         absl::StrCat("there is no fabric \"", config.on,
                      "\"; use --on sim, shm, tcp or verbs"));
   }
+  if (config.receiver_flushes &&
+      (config.on != "sim" || config.backup_pause_us != 0)) {
+    return absl::InvalidArgumentError(
+        "--receiver-flush is for --on sim without --backup-pause-us; on verbs, "
+        "use --verbs flush=receiver");
+  }
   if (config.shards % config.workers != 0) {
     return absl::InvalidArgumentError(
         absl::StrCat("--shards ", config.shards,

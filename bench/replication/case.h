@@ -54,6 +54,8 @@ struct Case {
   // --- On `sim` ---
   sim::Costs costs;
   bool packs_appends = true;
+  // The target's CPU makes a remote write durable. Otherwise a READ does.
+  bool receiver_flushes = false;
   // No costs, but all the delays and reorderings of ordinary simulator runs.
   bool is_hostile = false;
 

@@ -71,6 +71,7 @@ nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
     json["by_value_max_bytes"] = config.ByValueMaxBytes();
   }
   if (config.on == "sim") {
+    json["receiver_flush"] = config.receiver_flushes;
     json["whole_slots"] = !config.packs_appends;
     for (const CostField& field : kCostFields) {
       json["costs"][field.name] = config.costs.*field.value;

@@ -102,6 +102,18 @@ TEST(CostsTest, StalledBackupsDelayOnlyTwoSidedMethods) {
   }
 }
 
+TEST(CostsTest, ReceiverFlushSlowsOnlyOneSidedMethods) {
+  for (const std::string method : {"rpc", "chain", "write", "whale"}) {
+    Case config{
+        .method = method, .workload = "w", .keys = 16, .operations = 1000};
+    const double by_read = Measure(config).operations_per_second;
+    config.receiver_flushes = true;
+    EXPECT_EQ(Measure(config).operations_per_second < 0.95 * by_read,
+              method == "write" || method == "whale")
+        << method;
+  }
+}
+
 TEST(CostsTest, SlowMediaLimitTheRateAndTheStreamWritesLess) {
   std::map<std::string, Result> results;
   for (const std::string method : {"write", "rowan"}) {

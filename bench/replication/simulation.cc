@@ -17,7 +17,9 @@ constexpr int64_t kMinTurnNs = 20;
 sim::NetworkOptions NetworkOf(const Case& config) {
   sim::NetworkOptions options;
   options.fabric = "verbs";
-  options.flush_method = fabric::FlushMethod::kReadAfterWrite;
+  options.flush_method = config.receiver_flushes
+                             ? fabric::FlushMethod::kReceiverFlush
+                             : fabric::FlushMethod::kReadAfterWrite;
   options.packs_appends = config.packs_appends;
   options.receive_buffers = 1 << 20;
   if (config.is_hostile) {
