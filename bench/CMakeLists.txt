@@ -6,6 +6,7 @@ find_package(nlohmann_json REQUIRED)
 whale_library(whale_bench_ycsb
   SOURCES histogram.cc ycsb/generators.cc ycsb/report.cc ycsb/result_text.cc ycsb/runner.cc ycsb/team.cc ycsb/values.cc ycsb/worker.cc ycsb/workload.cc
           ycsb/core_workload.cc ycsb/lengths.cc ycsb/properties.cc ycsb/property_reader.cc
+          hosts/launcher.cc hosts/line_stream.cc hosts/members.cc
   DEPS whale_common nlohmann_json::nlohmann_json Threads::Threads absl::any_invocable absl::status absl::statusor
        absl::str_format absl::strings)
 

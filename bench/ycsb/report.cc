@@ -197,6 +197,7 @@ std::string JsonReport(const RunOptions& options,
   json["seed"] = options.seed;
   json["commit"] = OrUnknown(circumstances.commit);
   json["host"] = OrUnknown(circumstances.host);
+  json["client_hosts"] = circumstances.client_hosts;
   json["fabric"] = OrUnknown(circumstances.fabric);
   json["domain"] = OrUnknown(circumstances.domain);
   json["policy"] = OrUnknown(circumstances.policy);

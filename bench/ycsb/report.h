@@ -4,6 +4,7 @@
 #define WHALE_BENCH_YCSB_REPORT_H_
 
 #include <string>
+#include <vector>
 
 #include "bench/ycsb/runner.h"
 
@@ -25,6 +26,7 @@ struct Circumstances {
   std::string policy;
   std::string pinning;
   std::string verified;  // outcome of --verify; "no" when not asked for
+  std::vector<std::string> client_hosts = {};  // none: this machine
 };
 
 // One JSON object: circumstances, options, and per phase and operation the

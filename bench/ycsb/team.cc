@@ -1,19 +1,12 @@
 #include "bench/ycsb/team.h"
 
 #include <poll.h>
-#include <signal.h>
-#include <sys/prctl.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstring>
 #include <optional>
+#include <thread>
 
-#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -32,239 +25,156 @@ constexpr char kLoad[] = "load ";      // parent: the target
 constexpr char kRun[] = "run ";        // parent: the target
 constexpr char kReady[] = "ready ";    // child
 constexpr char kStart[] = "start ";    // parent: when, on MonotonicNs
+constexpr char kAfter[] = "after ";    // parent: the same as a delay
 constexpr char kDone[] = "done ";      // child: operations, failures, an error
 constexpr char kResult[] = "result ";  // child: the text of its result
 constexpr char kError[] = "error ";    // child: what went wrong
 
-absl::Status SendLine(int fd, const std::string& line) {
-  const std::string text = line + "\n";
-  for (size_t sent = 0; sent < text.size();) {
-    const ssize_t n =
-        send(fd, text.data() + sent, text.size() - sent, MSG_NOSIGNAL);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return absl::UnavailableError("a client process is gone");
-    sent += n;
-  }
-  return absl::OkStatus();
+int64_t AwaitStart(LineStream* parent) {
+  parent->Send(kReady);
+  const std::string line = parent->Receive().value_or("");
+  absl::string_view rest = line;
+  const bool is_delay = absl::ConsumePrefix(&rest, kAfter);
+  int64_t ns = 0;
+  if (!absl::SimpleAtoi(absl::StripPrefix(rest, kStart), &ns)) _exit(1);
+  return is_delay ? MonotonicNs() + ns : ns;
 }
 
-std::string OneLine(absl::string_view text) {
-  return absl::StrReplaceAll(text, {{"\n", " "}});
+[[noreturn]] void ExitAtEndOf(int input) {
+  pollfd end{.fd = input, .events = POLLRDHUP};
+  while (poll(&end, 1, -1) <= 0) {
+  }
+  _exit(0);
 }
-
-// The first whole line of `received`, taking more from `fd` as needed. nullopt:
-// the other side has gone.
-std::optional<std::string> ReadLine(int fd, std::string* received) {
-  while (true) {
-    const size_t end = received->find('\n');
-    if (end != std::string::npos) {
-      std::string line = received->substr(0, end);
-      received->erase(0, end + 1);
-      return line;
-    }
-    std::array<char, 65536> bytes;
-    const ssize_t n = recv(fd, bytes.data(), bytes.size(), 0);
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return std::nullopt;
-    received->append(bytes.data(), n);
-  }
-}
-
-// One child from fork to end.
-class Child {
- public:
-  Child(uint32_t process, int fd, const Team::Body& body)
-      : process_(process), fd_(fd), body_(body) {}
-
-  void Serve() {
-    while (const auto line = ReadLine(fd_, &received_)) {
-      absl::string_view target = *line;
-      Phase phase = Phase::kRun;
-      if (absl::ConsumePrefix(&target, kLoad)) {
-        phase = Phase::kLoad;
-      } else if (!absl::ConsumePrefix(&target, kRun)) {
-        return;
-      }
-      Do(phase, std::string(target));
-    }
-  }
-
- private:
-  void Do(Phase phase, const std::string& target) {
-    const auto result = body_(
-        process_, phase, target,
-        [this](const Progress& progress) { return Report(progress); },
-        [this] { return AwaitStart(); });
-    const std::string text =
-        result.ok() ? kResult + ResultToText(*result)
-                    : absl::StrCat(kError, OneLine(result.status().message()));
-    // A parent that is gone takes this process with it.
-    (void)SendLine(fd_, text);
-  }
-
-  bool Report(const Progress& progress) {
-    return SendLine(fd_,
-                    absl::StrCat(kDone, progress.operations, " ",
-                                 progress.failed, " ", OneLine(progress.error)))
-        .ok();
-  }
-
-  int64_t AwaitStart() {
-    (void)SendLine(fd_, kReady);
-    int64_t start_ns = MonotonicNs();
-    const auto line = ReadLine(fd_, &received_);
-    if (!line || !absl::StartsWith(*line, kStart)) _exit(1);
-    if (!absl::SimpleAtoi(line->substr(sizeof(kStart) - 1), &start_ns)) {
-      _exit(1);
-    }
-    return start_ns;
-  }
-
-  const uint32_t process_;
-  const int fd_;
-  const Team::Body& body_;
-  std::string received_;
-};
 
 }  // namespace
+
+void Team::Serve(uint32_t process, LineStream* parent, const Body& body) {
+  std::thread(ExitAtEndOf, parent->input()).detach();
+  const auto report = [parent](const Progress& progress) {
+    parent->Send(absl::StrCat(kDone, progress.operations, " ", progress.failed,
+                              " ", progress.error));
+    return true;
+  };
+  while (const auto line = parent->Receive()) {
+    absl::string_view target = *line;
+    const bool loads = absl::ConsumePrefix(&target, kLoad);
+    if (!loads && !absl::ConsumePrefix(&target, kRun)) break;
+    const auto result =
+        body(process, loads ? Phase::kLoad : Phase::kRun, std::string(target),
+             report, [parent] { return AwaitStart(parent); });
+    parent->Send(result.ok() ? kResult + ResultToText(*result)
+                             : absl::StrCat(kError, result.status().message()));
+  }
+  _exit(0);
+}
 
 absl::StatusOr<std::unique_ptr<Team>> Team::Fork(uint32_t processes,
                                                  const Body& body) {
   std::unique_ptr<Team> team(new Team());
-  const pid_t parent = getpid();
   for (uint32_t i = 0; i < processes; ++i) {
-    std::array<int, 2> fds;
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds.data()) != 0) {
-      return absl::ResourceExhaustedError(
-          absl::StrCat("socketpair: ", strerror(errno)));
-    }
-    const pid_t pid = fork();
-    if (pid == 0) {
-      prctl(PR_SET_PDEATHSIG, SIGKILL);
-      if (getppid() != parent) _exit(1);
-      // An earlier child's end would keep it from seeing its parent go.
-      for (const Member& member : team->members_) close(member.fd);
-      close(fds[0]);
-      Child(i, fds[1], body).Serve();
-      _exit(0);
-    }
-    close(fds[1]);
-    if (pid < 0) {
-      close(fds[0]);
-      return absl::ResourceExhaustedError(
-          absl::StrCat("no client process: ", strerror(errno)));
-    }
-    team->members_.push_back({.pid = pid, .fd = fds[0]});
+    WHALE_RETURN_IF_ERROR(team->members_.Fork(
+        [&](LineStream* parent) { Serve(i, parent, body); }));
   }
   return team;
 }
 
-Team::~Team() {
-  for (const Member& member : members_) {
-    close(member.fd);
-    kill(member.pid, SIGKILL);
-    waitpid(member.pid, nullptr, 0);
+absl::StatusOr<std::unique_ptr<Team>> Team::Launch(
+    const Launcher& launcher, const std::vector<Host>& hosts,
+    const std::function<Members::Call(uint32_t process)>& call,
+    const std::function<bool()>& is_interrupted) {
+  std::unique_ptr<Team> team(new Team());
+  team->shares_clock_ = false;
+  team->is_interrupted_ = is_interrupted;
+  // One at a time, because sshd drops logins if more than ten are pending.
+  for (uint32_t i = 0; i < hosts.size(); ++i) {
+    WHALE_RETURN_IF_ERROR(
+        team->members_.Launch(launcher, hosts[i], call(i), is_interrupted));
   }
+  return team;
 }
 
-absl::Status Team::Say(const std::string& line) {
-  for (const Member& member : members_) {
-    WHALE_RETURN_IF_ERROR(SendLine(member.fd, line));
-  }
-  return absl::OkStatus();
+void Team::Say(const std::string& line) {
+  for (size_t i = 0; i < members_.size(); ++i) members_.stream(i).Send(line);
 }
 
-absl::StatusOr<std::string> Team::NextLine(Member* member) {
-  auto line = ReadLine(member->fd, &member->received);
-  if (!line) return absl::UnavailableError("a client process died");
-  if (absl::StartsWith(*line, kError)) {
-    return absl::UnavailableError(line->substr(sizeof(kError) - 1));
-  }
-  return *std::move(line);
-}
-
-absl::Status Team::AwaitReady() {
-  for (Member& member : members_) {
-    WHALE_ASSIGN_OR_RETURN(const std::string line, NextLine(&member));
-    if (line != kReady) return absl::InternalError("said " + line);
-  }
-  return absl::OkStatus();
-}
-
-bool Team::Finished() const {
-  return std::all_of(members_.begin(), members_.end(),
-                     [](const Member& member) { return member.finished; });
-}
-
-// One line of a running phase.
-absl::Status Team::Take(Member* member, PhaseResult* all, Progress* progress) {
-  WHALE_ASSIGN_OR_RETURN(const std::string line, NextLine(member));
+absl::Status Team::Take(const std::string& line, Share* share, Tally* tally) {
   absl::string_view rest = line;
-  if (absl::ConsumePrefix(&rest, kDone)) {
-    const std::vector<std::string> words =
-        absl::StrSplit(rest, absl::MaxSplits(' ', 2));
-    uint64_t done = 0, failed = 0;
-    if (words.size() != 3 || !absl::SimpleAtoi(words[0], &done) ||
-        !absl::SimpleAtoi(words[1], &failed)) {
-      return absl::InternalError("said " + line);
-    }
-    const uint64_t more = done - std::min(done, member->done);
-    progress->operations += more;
-    progress->recent_operations += more;
-    progress->failed += failed - std::min(failed, member->failed);
-    if (!words[2].empty()) progress->error = words[2];
-    member->done = done;
-    member->failed = failed;
+  if (absl::ConsumePrefix(&rest, kError)) return absl::UnavailableError(rest);
+  if (line == kReady) {
+    ++tally->ready;
     return absl::OkStatus();
   }
-  if (!absl::ConsumePrefix(&rest, kResult)) {
+  if (absl::ConsumePrefix(&rest, kResult)) {
+    WHALE_ASSIGN_OR_RETURN(const PhaseResult result,
+                           ResultFromText(std::string(rest)));
+    tally->all.phase = result.phase;
+    tally->all.Merge(result);
+    ++tally->finished;
+    return absl::OkStatus();
+  }
+  const std::vector<std::string> words =
+      absl::StrSplit(absl::StripPrefix(rest, kDone), absl::MaxSplits(' ', 2));
+  Share now;
+  if (words.size() != 3 || !absl::SimpleAtoi(words[0], &now.done) ||
+      !absl::SimpleAtoi(words[1], &now.failed)) {
     return absl::InternalError("said " + line);
   }
-  WHALE_ASSIGN_OR_RETURN(const PhaseResult result,
-                         ResultFromText(std::string(rest)));
-  all->phase = result.phase;
-  all->Merge(result);
-  member->finished = true;
+  Progress& progress = tally->progress;
+  const uint64_t more = now.done - std::min(now.done, share->done);
+  progress.operations += more;
+  progress.recent_operations += more;
+  progress.failed += now.failed - std::min(now.failed, share->failed);
+  if (!words[2].empty()) progress.error = words[2];
+  *share = now;
+  return absl::OkStatus();
+}
+
+absl::Status Team::Listen(Tally* tally) {
+  members_.Wait(/*wait_ms=*/200);
+  if (is_interrupted_()) return absl::CancelledError("interrupted");
+  for (size_t i = 0; i < members_.size(); ++i) {
+    LineStream& stream = members_.stream(i);
+    while (const auto line = stream.Receive(/*wait_ms=*/0)) {
+      const absl::Status status = Take(*line, &tally->shares[i], tally);
+      if (status.ok()) continue;
+      return {status.code(),
+              members_.where(i) +
+                  absl::StrReplaceAll(status.message(), {{"\n", " "}})};
+    }
+    if (stream.has_ended()) {
+      return absl::UnavailableError(members_.where(i) +
+                                    "a client process died");
+    }
+  }
   return absl::OkStatus();
 }
 
 absl::StatusOr<PhaseResult> Team::Run(
     Phase phase, const std::string& target, uint64_t total,
     const std::function<bool(const Progress&)>& report) {
-  for (Member& member : members_) {
-    member.done = member.failed = 0;
-    member.finished = false;
-  }
-  WHALE_RETURN_IF_ERROR(
-      Say(absl::StrCat(phase == Phase::kLoad ? kLoad : kRun, target)));
-  WHALE_RETURN_IF_ERROR(AwaitReady());
+  Tally tally{.shares = std::vector<Share>(members_.size()),
+              .progress = {.phase = phase, .total = total}};
+  Say(absl::StrCat(phase == Phase::kLoad ? kLoad : kRun, target));
+  while (tally.ready < members_.size()) WHALE_RETURN_IF_ERROR(Listen(&tally));
   const int64_t start_ns = MonotonicNs() + kHeadStartNs;
-  WHALE_RETURN_IF_ERROR(Say(absl::StrCat(kStart, start_ns)));
+  Say(shares_clock_ ? absl::StrCat(kStart, start_ns)
+                    : absl::StrCat(kAfter, kHeadStartNs));
 
-  PhaseResult all;
-  Progress progress{.phase = phase, .total = total};
-  int64_t reported_ns = start_ns;
-  while (!Finished()) {
-    std::vector<pollfd> fds;
-    for (const Member& member : members_) {
-      fds.push_back({.fd = member.finished ? -1 : member.fd, .events = POLLIN});
-    }
-    poll(fds.data(), fds.size(), 1000);
-    for (size_t i = 0; i < members_.size(); ++i) {
-      if (fds[i].revents == 0) continue;
-      do {
-        WHALE_RETURN_IF_ERROR(Take(&members_[i], &all, &progress));
-      } while (absl::StrContains(members_[i].received, '\n'));
-    }
-    const int64_t now_ns = MonotonicNs();
-    if (now_ns - reported_ns < 1'000'000'000) continue;
-    progress.elapsed_ns = now_ns - start_ns;
-    progress.recent_ns = now_ns - reported_ns;
+  Progress& progress = tally.progress;
+  // Members report at full seconds, so their figures are there a moment later.
+  int64_t reported_ns = start_ns + 100'000'000;
+  while (tally.finished < members_.size()) {
+    WHALE_RETURN_IF_ERROR(Listen(&tally));
+    const int64_t seconds = (MonotonicNs() - reported_ns) / 1'000'000'000;
+    if (seconds < 1) continue;
+    progress.recent_ns = seconds * 1'000'000'000;
+    progress.elapsed_ns += progress.recent_ns;
     if (!report(progress)) return absl::CancelledError("interrupted");
     progress.recent_operations = 0;
-    reported_ns = now_ns;
+    reported_ns += progress.recent_ns;
   }
-  return all;
+  return std::move(tally.all);
 }
 
 }  // namespace whale::bench::ycsb

@@ -1,4 +1,5 @@
 // whale bench ycsb: YCSB's core workloads on a cluster.
+#include <sched.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,6 +29,7 @@
 #include "daemon/signals.h"
 #include "daemon/version.h"
 #include "logstore/record.h"
+#include "tools/commands/ycsb_hosts.h"
 #include "tools/commands/ycsb_workload.h"
 #include "tools/dev/cluster.h"
 #include "tools/options/choice.h"
@@ -50,6 +52,7 @@ struct YcsbFlags {
   WriteOptions write;
   RunOptions run;
   YcsbWorkloadFlags workload;
+  YcsbHostFlags remote;
   std::string phase = "both";
   std::vector<std::string> pin_cpus;
   std::string policy;
@@ -102,12 +105,15 @@ absl::Status ApplyPolicy(const std::string& text,
 absl::Status ResolveRun(YcsbFlags* flags) {
   WHALE_ASSIGN_OR_RETURN(
       const CoreWorkload core,
-      ResolveYcsbWorkload(flags->workload, *flags->options, flags->run));
+      ResolveYcsbWorkload(flags->workload, *flags->options, flags->run,
+                          &flags->remote.properties));
+  flags->remote.has_workload_file = !flags->workload.files.empty();
   for (const std::string& warning : core.warnings) {
-    PrintNote("whale: " + warning);
+    if (flags->remote.member == 0) PrintNote("whale: " + warning);
   }
   RunOptions& run = flags->run;
   run = core.run;
+  run.processes *= std::max<size_t>(flags->remote.hosts.size(), 1);
   flags->checks_integrity = core.checks_integrity || flags->verify;
   if (core.only_phase && !flags->options->Given("phase")) {
     flags->phase = *core.only_phase == Phase::kLoad ? "load" : "run";
@@ -128,7 +134,8 @@ absl::Status ResolveRun(YcsbFlags* flags) {
     return absl::InvalidArgumentError(
         "--interval must be at least a millisecond");
   }
-  const auto cpus = static_cast<uint64_t>(sysconf(_SC_NPROCESSORS_CONF));
+  const auto cpus = static_cast<uint64_t>(
+      flags->remote.launches() ? CPU_SETSIZE : sysconf(_SC_NPROCESSORS_CONF));
   for (const std::string& text : flags->pin_cpus) {
     WHALE_ASSIGN_OR_RETURN(const uint64_t cpu, ParseCount(text, 0, cpus - 1));
     run.pin_cpus.push_back(static_cast<int>(cpu));
@@ -236,6 +243,7 @@ Circumstances CircumstancesOf(const YcsbFlags& flags,
                   ? "none"
                   : "clients on " + absl::StrJoin(flags.pin_cpus, ",");
   c.verified = "no";
+  c.client_hosts = flags.remote.hosts;
   return c;
 }
 
@@ -297,29 +305,37 @@ absl::StatusOr<PhaseResult> RunHere(
       report, start);
 }
 
-// Forks the client processes. Each keeps its options and sequence from phase to
-// phase.
-absl::StatusOr<std::unique_ptr<Team>> ForkTeam(const YcsbFlags& flags) {
+// A client process keeps its options and sequence from phase to phase.
+Team::Body ClientProcess(const YcsbFlags& flags) {
   struct Own {
     RunOptions run;
     std::optional<InsertSequence> sequence;
   };
   const auto own = std::make_shared<Own>();
-  return Team::Fork(
-      flags.run.processes,
-      [&flags, own](
-          uint32_t process, Phase phase, const std::string& target,
-          const std::function<bool(const bench::ycsb::Progress&)>& report,
-          const std::function<int64_t()>& start) {
-        if (!own->sequence) {
-          own->run = flags.run;
-          own->run.process = process;
-          own->sequence.emplace(flags.run.records, process,
-                                flags.run.processes);
-        }
-        return RunHere(flags, own->run, phase, target, &*own->sequence, report,
-                       start);
-      });
+  return [&flags, own](
+             uint32_t process, Phase phase, const std::string& target,
+             const std::function<bool(const bench::ycsb::Progress&)>& report,
+             const std::function<int64_t()>& start) {
+    if (!own->sequence) {
+      own->run = flags.run;
+      own->run.process = process;
+      own->sequence.emplace(flags.run.records, process, flags.run.processes);
+    }
+    return RunHere(flags, own->run, phase, target, &*own->sequence, report,
+                   start);
+  };
+}
+
+// Returns only if it cannot start.
+absl::Status ServeAsMember(YcsbFlags* flags) {
+  WHALE_ASSIGN_OR_RETURN(bench::Parent parent, bench::JoinParent());
+  flags->workload.properties = parent.settings;
+  WHALE_RETURN_IF_ERROR(ResolveRun(flags));
+  if (flags->remote.member > flags->run.processes) {
+    return absl::InvalidArgumentError(
+        "--member is above the number of processes");
+  }
+  Team::Serve(flags->remote.member - 1, &parent.stream, ClientProcess(*flags));
 }
 
 // One benchmark from start to end.
@@ -442,6 +458,12 @@ class Benchmark {
 };
 
 absl::Status Bench(YcsbFlags* flags) {
+  if (flags->remote.member != 0) return ServeAsMember(flags);
+  if (flags->dev && flags->remote.launches()) {
+    return absl::InvalidArgumentError(
+        "other hosts cannot reach the cluster of --dev; use --hosts with "
+        "--cluster");
+  }
   WHALE_RETURN_IF_ERROR(ResolveRun(flags));
   if (!flags->dev && !flags->policy.empty()) {
     return absl::InvalidArgumentError(
@@ -455,8 +477,13 @@ absl::Status Bench(YcsbFlags* flags) {
   }
   daemon::BlockSignals();
   std::unique_ptr<Team> team;  // forked before there is any thread
-  if (flags->run.processes > 1) {
-    WHALE_ASSIGN_OR_RETURN(team, ForkTeam(*flags));
+  if (flags->remote.launches()) {
+    WHALE_ASSIGN_OR_RETURN(team,
+                           LaunchYcsbTeam(flags->remote, *flags->options,
+                                          flags->run.processes, Interrupted));
+  } else if (flags->run.processes > 1) {
+    WHALE_ASSIGN_OR_RETURN(
+        team, Team::Fork(flags->run.processes, ClientProcess(*flags)));
   }
   std::unique_ptr<DevCluster> cluster;  // outlives all clients
   std::string dir = flags->dev_options.dir;
@@ -546,6 +573,7 @@ void RegisterBenchYcsb(Program& program) {
   AddReadFlags(&options, &flags->read);
   AddDurabilityFlag(&options, &flags->write);
   AddWorkloadFlags(&command, flags.get());
+  AddYcsbHostFlags(&options, &flags->remote);
   options.AddString("json", &flags->json_file,
                     "file for the results as JSON; - prints them");
   options.AddFlag("json-only", &flags->json_only,

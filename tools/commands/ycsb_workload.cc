@@ -54,7 +54,7 @@ void OverrideByFlags(const YcsbWorkloadFlags& flags, const Options& options,
 
 absl::StatusOr<ycsb::CoreWorkload> ResolveYcsbWorkload(
     const YcsbWorkloadFlags& flags, const Options& options,
-    ycsb::RunOptions run) {
+    ycsb::RunOptions run, std::vector<std::string>* settings) {
   if (flags.value_bytes > kMaxValueBytes) {
     return absl::InvalidArgumentError(
         absl::StrCat("values of ", flags.value_bytes,
@@ -67,6 +67,9 @@ absl::StatusOr<ycsb::CoreWorkload> ResolveYcsbWorkload(
   }
   run.workload_files = absl::StrJoin(flags.files, ",");
   WHALE_ASSIGN_OR_RETURN(ycsb::Properties properties, GivenProperties(flags));
+  for (const auto& [name, property] : properties) {
+    settings->push_back(absl::StrCat(name, "=", property.value));
+  }
   const size_t given = properties.size();
   OverrideByFlags(flags, options, run, &properties);
   WHALE_ASSIGN_OR_RETURN(ycsb::CoreWorkload core,

@@ -23,10 +23,11 @@ struct YcsbWorkloadFlags {
   uint64_t field_length = 100;
 };
 
-// `run`: as the other flags have set it. Errors: kInvalidArgument.
+// `run`: as the other flags have set it. `settings` gets the properties of -P
+// and -p, as NAME=VALUE. Errors: kInvalidArgument.
 absl::StatusOr<bench::ycsb::CoreWorkload> ResolveYcsbWorkload(
     const YcsbWorkloadFlags& flags, const Options& options,
-    bench::ycsb::RunOptions run);
+    bench::ycsb::RunOptions run, std::vector<std::string>* settings);
 
 }  // namespace whale::tools
 

@@ -84,7 +84,10 @@ void Options::AddConfigFlag() {
 Options::Flag* Options::NewFlag(const std::string& name, Setter setter) {
   Flag& flag = flags_.emplace_back();
   flag.name = name;
-  flag.setter = std::move(setter);
+  flag.setter = [&flag, setter = std::move(setter)](std::string_view text) {
+    flag.text = text;
+    return setter(text);
+  };
   return &flag;
 }
 
@@ -277,6 +280,20 @@ bool Options::Given(const std::string& name) const {
     if (flag.name == name) return flag.given;
   }
   return false;
+}
+
+std::vector<std::string> Options::GivenArguments(
+    const std::set<std::string>& except) const {
+  std::vector<std::string> words;
+  for (const Flag& flag : flags_) {
+    if (!flag.given || except.contains(flag.name)) continue;
+    if (flag.text.empty()) {
+      words.insert(words.end(), {"--" + flag.name, ""});
+    } else {
+      words.push_back(absl::StrCat("--", flag.name, "=", flag.text));
+    }
+  }
+  return words;
 }
 
 std::set<std::string> Options::names() const {

@@ -120,6 +120,9 @@ class Options {
   const std::vector<std::string>& warnings() const { return warnings_; }
   // Whether a value came from any of the three places.
   bool Given(const std::string& name) const;
+  // Those values as a command line, for another process of this command.
+  std::vector<std::string> GivenArguments(
+      const std::set<std::string>& except) const;
   // Whether the command line has this argument, be it empty.
   bool HasArgument(const std::string& name) const;
 
@@ -138,6 +141,7 @@ class Options {
     bool is_flag = false;
     bool is_list = false;  // of which only the last one counts
     bool given = false;
+    std::string text;  // what the setter got
     Setter setter;
   };
   struct Ignoring {
