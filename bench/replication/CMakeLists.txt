@@ -9,8 +9,12 @@ whale_test(replication_tests SOURCES methods_test.cc rowan_backup_test.cc DEPS w
 
 if(WHALE_BUILD_BENCH)
   find_package(CLI11 REQUIRED)
-  whale_program(whale_replication SOURCES json.cc mailbox.cc main.cc node_thread.cc processes.cc
-    DEPS whale_bench_replication whale_control_rpc whale_fabric_verbs CLI11::CLI11)
+  pkg_check_modules(LIBPMEM REQUIRED IMPORTED_TARGET libpmem)
+  whale_program(whale_replication
+    SOURCES flags.cc host_memory.cc host_process.cc json.cc mailbox.cc main.cc node_thread.cc processes.cc
+    DEPS whale_bench_replication whale_control_rpc whale_fabric_verbs CLI11::CLI11 PkgConfig::LIBPMEM)
+  # `deploy/build.sh --sdk` does not build it.
+  install(TARGETS whale_replication RUNTIME OPTIONAL)
 endif()
 
 if(WHALE_BUILD_BENCH AND WHALE_BUILD_TESTS)

@@ -1,43 +1,53 @@
 #include "bench/replication/mailbox.h"
 
-#include <sys/socket.h>
+#include <utility>
+#include <vector>
 
-#include <cerrno>
-#include <cstring>
-#include <string>
-
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 
 namespace whale::bench::replication {
 
-absl::StatusOr<std::pair<Mailbox, Mailbox>> Mailbox::MakePair() {
-  int sockets[2];
-  if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) != 0) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("socketpair: ", std::strerror(errno),
-                     "; use fewer --workers, or raise ulimit -n"));
+// In Base64, since a launcher may pass only text.
+std::string Envelope::ToLine() const {
+  return absl::StrCat(node, " ", static_cast<int>(letter.kind), " ",
+                      absl::Base64Escape(letter.bytes));
+}
+
+Envelope Envelope::FromLine(const std::string& line) {
+  const std::vector<std::string> words = absl::StrSplit(line, ' ');
+  Envelope envelope;
+  uint32_t kind = 0;
+  if (words.size() != 3 || !absl::SimpleAtoi(words[0], &envelope.node) ||
+      !absl::SimpleAtoi(words[1], &kind) ||
+      !absl::Base64Unescape(words[2], &envelope.letter.bytes)) {
+    return {0, {Letter::Kind::kFailure, "unexpected output: " + line}};
   }
-  return std::pair(Mailbox(sockets[0]), Mailbox(sockets[1]));
+  envelope.letter.kind = static_cast<Letter::Kind>(kind);
+  return envelope;
 }
 
 void Mailbox::Send(const Letter& letter) const {
-  const std::string packet = static_cast<char>(letter.kind) + letter.bytes;
-  while (send(socket_.get(), packet.data(), packet.size(), MSG_NOSIGNAL) < 0 &&
-         errno == EINTR) {
-  }
+  static std::mutex stream_mutex;
+  const std::lock_guard lock(stream_mutex);
+  parent_->Send(Envelope{node_, letter}.ToLine());
 }
 
-std::optional<Letter> Mailbox::Receive(bool waits) const {
-  const ssize_t length =
-      recv(socket_.get(), nullptr, 0,
-           MSG_PEEK | MSG_TRUNC | (waits ? 0 : MSG_DONTWAIT));
-  if (length < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
-  std::string packet(length > 0 ? static_cast<size_t>(length) : 0, '\0');
-  if (length <= 0 ||
-      recv(socket_.get(), packet.data(), packet.size(), 0) != length) {
-    return Letter{Letter::Kind::kFailure, "a process of the case has ended"};
-  }
-  return Letter{static_cast<Letter::Kind>(packet[0]), packet.substr(1)};
+void Mailbox::Deliver(Letter letter) {
+  const std::lock_guard lock(mutex_);
+  letters_.push_back(std::move(letter));
+  delivered_.notify_one();
+}
+
+std::optional<Letter> Mailbox::Receive(bool waits) {
+  std::unique_lock lock(mutex_);
+  if (waits) delivered_.wait(lock, [this] { return !letters_.empty(); });
+  if (letters_.empty()) return std::nullopt;
+  Letter letter = std::move(letters_.front());
+  letters_.pop_front();
+  return letter;
 }
 
 }  // namespace whale::bench::replication

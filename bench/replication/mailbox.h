@@ -1,35 +1,49 @@
-// Letters between the process that runs a case and a node in one of its
-// children, over a socket pair.
+// Letters between the process that runs a case and the nodes in its members.
+// All nodes of a member share its stream.
 //
-// Thread-safety: one thread at each end.
+// Thread-safety: any thread.
 #ifndef WHALE_BENCH_REPLICATION_MAILBOX_H_
 #define WHALE_BENCH_REPLICATION_MAILBOX_H_
 
+#include <condition_variable>
+#include <deque>
+#include <mutex>
 #include <optional>
-#include <utility>
+#include <string>
 
-#include "absl/status/statusor.h"
+#include "bench/hosts/line_stream.h"
 #include "bench/replication/node.h"
-#include "common/file_descriptor.h"
 
 namespace whale::bench::replication {
 
+struct Envelope {
+  uint32_t node = 0;  // the sender or receiver in the member
+  Letter letter;
+
+  std::string ToLine() const;
+  // Any other line becomes a kFailure.
+  static Envelope FromLine(const std::string& line);
+};
+
+// A node's end.
 class Mailbox {
  public:
-  // Errors: kResourceExhausted.
-  static absl::StatusOr<std::pair<Mailbox, Mailbox>> MakePair();
+  Mailbox(uint32_t node, const LineStream* parent)
+      : node_(node), parent_(parent) {}
 
-  int descriptor() const { return socket_.get(); }
-  // The letter is lost if the other end is gone.
+  // The letter is lost if the parent is gone.
   void Send(const Letter& letter) const;
-  // Returns a kFailure if the other end is gone, and nothing if there is no
-  // letter and this call does not wait.
-  std::optional<Letter> Receive(bool waits) const;
+  // Never waits for the node, so the parent can always send.
+  void Deliver(Letter letter);
+  // Returns nothing if there is no letter and this call does not wait.
+  std::optional<Letter> Receive(bool waits);
 
  private:
-  explicit Mailbox(int socket) : socket_(socket) {}
-
-  FileDescriptor socket_;
+  const uint32_t node_;
+  const LineStream* const parent_;
+  std::mutex mutex_;
+  std::condition_variable delivered_;
+  std::deque<Letter> letters_;
 };
 
 }  // namespace whale::bench::replication

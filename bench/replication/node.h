@@ -46,6 +46,8 @@ struct Letter {
     kAddresses,
     kResult,
     kFailure,
+    kUnsupported,  // a failure: this NIC or memory cannot run the method
+    kHardware,     // a worker's fabric and memory, in words
     // Whale's control plane.
     kReport,
     kDirective,

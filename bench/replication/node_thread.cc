@@ -13,12 +13,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "bench/replication/result.h"
+#include "common/socket_address.h"
 #include "common/status_macros.h"
-#include "common/units.h"
 #include "control/rpc/setup_exchange.h"
 #include "fabric/open.h"
-#include "fabric/shared_memory.h"
-#include "pmem/shm_domain.h"
+#include "pmem/pmem_domain.h"
 
 namespace whale::bench::replication {
 namespace {
@@ -30,20 +29,61 @@ constexpr int64_t kSpinNs = 50'000;
 constexpr int64_t kIdleNs = 20'000'000;
 constexpr int64_t kMailEveryNs = 2'000'000;
 
+absl::StatusOr<std::string> ListenAddressFor(const std::string& host) {
+  const auto addresses = ResolveAddress({host, 0});
+  if (!addresses.ok()) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        addresses.status().message(), "; write NAME=ADDRESS in --hosts"));
+  }
+  const HostPort own = addresses->front().Numeric();
+  // Debian resolves a host's own name to 127.0.1.1, which no peer reaches.
+  return IsLoopbackHost(own.host) && !IsLoopbackHost(host) ? "0.0.0.0:0"
+                                                           : own.Text();
+}
+
+// As a server does it, and so the same for all methods.
+void SetFlush(pmem::PersistenceDomain* domain, fabric::TcpOptions* tcp,
+              fabric::VerbsOptions* verbs) {
+  const auto* const dax = dynamic_cast<const pmem::PmemDomain*>(domain);
+  verbs->flush.durable = domain->survives() == pmem::Survives::kPower;
+  verbs->flush.caches_are_durable = dax != nullptr && dax->caches_persist();
+  verbs->persist = [domain](const std::byte* address, size_t length_bytes) {
+    return domain->Persist(address, length_bytes);
+  };
+  if (verbs->flush.durable) tcp->persist = verbs->persist;
+}
+
+std::string HardwareOf(const NodeThread& thread, const fabric::Opened& opened) {
+  const pmem::PersistenceDomain& domain = *thread.memory->domain();
+  return absl::StrCat(
+      opened.verbs != nullptr ? opened.verbs->description() : thread.config->on,
+      "; domain ", std::string(domain.name()), ", survives ",
+      std::string(pmem::SurvivesName(opened.flush_is_unsafe
+                                         ? pmem::Survives::kProcess
+                                         : domain.survives())));
+}
+
 absl::StatusOr<fabric::Opened> OpenFabricOf(const NodeThread& thread) {
   const Case& config = *thread.config;
   const bool listens = thread.place.role != Role::kClient;
-  const std::string loopback = listens ? "127.0.0.1:0" : "";
+  fabric::TcpOptions tcp{.allow_plaintext = true};
   fabric::OpenOptions options{.name = config.on};
   if (listens) {
+    WHALE_ASSIGN_OR_RETURN(tcp.listen_address,
+                           ListenAddressFor(thread.address));
+    tcp.advertised_address = HostPort{thread.address, 0}.Text();
     options.shm.listen_path = absl::StrCat(
         thread.directory, "/", NumberOf(config, thread.place), ".sock");
   }
-  options.tcp = [&] { return fabric::TcpOptions{.listen_address = loopback}; };
+  options.tcp = [&] { return tcp; };
   WHALE_ASSIGN_OR_RETURN(options.verbs,
                          fabric::ParseVerbsOptions(config.verbs));
+  SetFlush(thread.memory->domain(), &tcp, &options.verbs);
   options.make_exchange = [&](const std::string&) {
-    return control::MakeSetupExchange({.listen_address = loopback});
+    return control::MakeSetupExchange(
+        {.listen_address = tcp.listen_address,
+         .advertised_host = listens ? thread.address : "",
+         .security = {.allow_plaintext = true}});
   };
   // All processes start at once, perhaps on a slow machine.
   options.shm.handshake_us = options.verbs.handshake_us = 60'000'000;
@@ -99,8 +139,7 @@ absl::Status TakeTurns(const NodeThread& thread, fabric::Fabric* fabric,
 
 // All that a node borrows, in the order of its making.
 struct NodeParts {
-  fabric::SharedMemory memory;
-  pmem::ShmDomain domain;
+  fabric::Memory memory;
   BootClock clock;
   std::vector<std::string> addresses;
   std::unique_ptr<fabric::Fabric> fabric;
@@ -113,12 +152,10 @@ absl::Status RunNode(const NodeThread& thread, NodeParts* parts) {
   if (thread.place.role != Role::kClient) {
     const uint64_t bytes = thread.system->memory_bytes(
         *thread.config, thread.place.role, parts->fabric->packs_appends());
-    WHALE_ASSIGN_OR_RETURN(
-        parts->memory,
-        fabric::SharedMemory::Create(RoundUp(bytes, 4 * kKiB), "replication",
-                                     /*prefault=*/true));
+    WHALE_ASSIGN_OR_RETURN(parts->memory, thread.memory->Take(bytes));
+    thread.mailbox->Send({Letter::Kind::kHardware, HardwareOf(thread, opened)});
   }
-  const Mailbox* const mailbox = thread.mailbox;
+  Mailbox* const mailbox = thread.mailbox;
   mailbox->Send({Letter::Kind::kAddresses, parts->fabric->address()});
   const Letter all = mailbox->Receive(/*waits=*/true).value_or(Letter{});
   if (all.kind != Letter::Kind::kAddresses)
@@ -134,8 +171,8 @@ absl::Status RunNode(const NodeThread& thread, NodeParts* parts) {
                                              [mailbox](const Letter& letter) {
                                                mailbox->Send(letter);
                                              },
-                                         .memory = parts->memory.memory(),
-                                         .domain = &parts->domain,
+                                         .memory = parts->memory,
+                                         .domain = thread.memory->domain(),
                                          .load = thread.load}));
   return TakeTurns(thread, parts->fabric.get(), parts->node.get());
 }
@@ -148,7 +185,12 @@ void NodeThread::operator()() const {
   prctl(PR_SET_TIMERSLACK, 1000);
   NodeParts parts;
   const absl::Status status = RunNode(*this, &parts);
-  mailbox->Send({Letter::Kind::kFailure, std::string(status.message())});
+  const bool has_no_stream =
+      place.role == Role::kReceiver && !parts.addresses.empty() &&
+      (absl::IsFailedPrecondition(status) || absl::IsUnimplemented(status));
+  mailbox->Send(
+      {has_no_stream ? Letter::Kind::kUnsupported : Letter::Kind::kFailure,
+       std::string(status.message())});
 }
 
 }  // namespace whale::bench::replication

@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "bench/replication/host_memory.h"
 #include "bench/replication/load.h"
 #include "bench/replication/mailbox.h"
 #include "bench/replication/methods.h"
@@ -17,11 +18,13 @@ struct NodeThread {
   const Case* config = nullptr;
   const System* system = nullptr;
   Place place;
-  const Mailbox* mailbox = nullptr;
+  Mailbox* mailbox = nullptr;
   std::string directory;  // for the sockets of shm
+  std::string address;    // of this host
+  HostMemory* memory = nullptr;
   Load* load = nullptr;
 
-  // Returns only after it has sent a kFailure.
+  // Returns only after it has sent a kFailure or kUnsupported.
   void operator()() const;
 };
 
