@@ -20,7 +20,9 @@ add_subdirectory(replication)
 # The harness on a cluster.
 whale_library(whale_bench_cluster
   SOURCES ycsb/client_store.cc ycsb/verify.cc
-  DEPS whale_bench_ycsb whale_client whale_control_rpc)
+          verify/findings.cc verify/recorder.cc verify/run.cc
+  DEPS whale_bench_ycsb whale_client whale_control_rpc whale_linearizability)
+whale_test(bench_findings_test SOURCES verify/findings_test.cc DEPS whale_bench_cluster)
 
 # `whale bench mirror`, on any fabric.
 whale_library(whale_bench_mirror

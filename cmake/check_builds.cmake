@@ -4,7 +4,7 @@
 set(whale_optimized_libraries
   whale_chain whale_checkers whale_client_core whale_common whale_control_core whale_fabric
   whale_logstore whale_metadata_mcast whale_node whale_pmem whale_primary whale_proto
-  whale_replica whale_sim whale_tickets)
+  whale_linearizability whale_replica whale_sim whale_tickets)
 if(WHALE_SANITIZE MATCHES thread)
   set(whale_optimized_libraries whale_fabric)
 elseif(WHALE_PLANTED_BUGS)

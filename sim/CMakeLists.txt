@@ -1,10 +1,12 @@
 # The checkers know what clients saw and what logs hold, nothing of the
 # protocol's code.
+whale_library(whale_linearizability  # also in `whale bench verify`
+  SOURCES checkers/history.cc checkers/linearizability.cc DEPS whale_common)
 whale_library(whale_checkers
-  SOURCES checkers/durability.cc checkers/exactly_once.cc checkers/history.cc
-          checkers/linearizability.cc checkers/listings.cc checkers/log_identity.cc checkers/lost_writes.cc
+  SOURCES checkers/durability.cc checkers/exactly_once.cc
+          checkers/listings.cc checkers/log_identity.cc checkers/lost_writes.cc
           checkers/scans.cc checkers/snapshots.cc checkers/spread.cc checkers/transfers.cc checkers/updates.cc checkers/watermarks.cc
-  DEPS whale_logstore whale_common)
+  DEPS whale_linearizability whale_logstore whale_common)
 
 # The simulated world: time, memory, network.
 whale_library(whale_sim

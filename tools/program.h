@@ -85,6 +85,7 @@ void RegisterRecover(Program& program);
 void RegisterSplit(Program& program);
 void RegisterBenchMirror(Program& program);
 void RegisterBenchPersist(Program& program);
+void RegisterBenchVerify(Program& program);
 void RegisterBenchYcsb(Program& program);
 void RegisterCas(Program& program);
 void RegisterCoordinator(Program& program);

@@ -38,6 +38,7 @@ int RunWhale(int argc, char** argv) {
   RegisterVm(program);
   program.BeginTopic("Commands for measuring");
   RegisterBenchYcsb(program);
+  RegisterBenchVerify(program);
   RegisterBenchPersist(program);
   RegisterBenchMirror(program);
   return program.Main(argc, argv, ProcessEnvironment());
