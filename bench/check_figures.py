@@ -67,6 +67,8 @@ def samples(build: Path) -> list[Sample]:
         Sample("replication", "paper", "whale", 4, advantage),
         Sample("replication", "assumptions", "3 GB/s, a doorbell or message per record", 8,
                figures(f"{PAPER} --media-gb-per-s 3 --no-coalescing", "millions")),
+        Sample("replication", "receiver", "whale", 2,
+               figures(f"{PAPER} --receiver-flush", "millions")),
         Sample("replication", "shards", "Whale's amplification", 3, figures(
             "--operations 5001 --workers 8 --shards 24 --workload w --clients 32 --keys 300",
             "amplification")),

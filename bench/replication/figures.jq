@@ -62,6 +62,13 @@ def assumptions:
                 | $all | map(select(.method == $method)) | at($run; 192)
                 | if . == null then "" else rate end)] | row);
 
+def receiver:
+  (["receiver flush", "unloaded put, us", "6 GB/s: M/s", "p50, p99", "64 KiB: GB/s",
+    "unloaded put, us"] | header),
+  (by_method | [(.[0] | name), (at("receiver"; 24) | p50),
+    (at("receiver"; 192) | rate, "\(p50), \(p99)"),
+    (at("receiver-32"; 32) | gigabytes | fixed(2)), (at("receiver-2"; 2) | p50)] | row);
+
 def shards:
   map(select(.method == "whale"))
   | (["workers, shards", (.[] | "\(.workers), \(.shards)")] | header),

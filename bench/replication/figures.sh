@@ -163,6 +163,14 @@ claim() {
       "median put, µs"
 }
 
+receiver_flush() {
+  local large=("${busy_primary[@]}" --replicas 5 --value-bytes 65536 --receiver-flush)
+  run_all receiver 20000 "${paper[@]}" --receiver-flush --clients 24,192
+  run_all receiver-32 5000 "${large[@]}" --clients 32
+  run_all receiver-2 625 "${large[@]}" --clients 2
+  results receiver receiver-32 receiver-2 | query receiver | table receiver
+}
+
 by_value() {
   local max
   for max in 0 256 4096; do
@@ -198,6 +206,7 @@ else
   claim
   load_curves
   assumptions
+  receiver_flush
   shards
   sizes
   one_primary
