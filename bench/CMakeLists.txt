@@ -43,6 +43,15 @@ if(WHALE_BUILD_BENCH)
 
   add_subdirectory(deployed)
 
+  # The evaluation of real hosts.
+  install(PROGRAMS cluster.sh plots.py DESTINATION share/whale/bench)
+  install(DIRECTORY cluster DESTINATION share/whale/bench PATTERN __pycache__ EXCLUDE)
+  if(WHALE_BUILD_TESTS)
+    add_test(NAME bench_hosts_test COMMAND ${PROJECT_SOURCE_DIR}/tests/hosts/hosts_test.py
+      $<TARGET_FILE:whale> $<TARGET_FILE:whale_replication>)
+    set_tests_properties(bench_hosts_test PROPERTIES LABELS process TIMEOUT 1200)
+  endif()
+
   # What shared memory and TCP allow.
   pkg_check_modules(LIBPMEM REQUIRED IMPORTED_TARGET libpmem)
   whale_library(whale_bench_floor

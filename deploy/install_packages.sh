@@ -8,6 +8,7 @@
 #   deploy/install_packages.sh --bench  also for comparisons and plots
 #   deploy/install_packages.sh --browser  only for tests/process/page_test.sh, without the build
 #   deploy/install_packages.sh --redis-clients  only for `tests/full.sh redis`, without the build
+#   deploy/install_packages.sh --ssh    only for `tests/full.sh hosts`
 #   deploy/install_packages.sh --tests  also for tests/run.sh
 #   deploy/install_packages.sh --machine  only for tests/fresh_machine.sh
 #   deploy/install_packages.sh --kubernetes  only for `tests/full.sh kubernetes`
@@ -29,7 +30,8 @@ packages=(
   libssl-dev openssl dpkg-dev file redis-tools
 )
 # Programs that the tests run.
-test_packages=(etcd-server etcd-client jq python3-redis python3-grpcio python3-protobuf python3-yaml
+test_packages=(gnuplot-nox
+               etcd-server etcd-client jq python3-redis python3-grpcio python3-protobuf python3-yaml
                prometheus-redis-exporter curl git iproute2 procps xz-utils gunicorn python3-gevent)
 # Only one of Debian 12 and 13 has each.
 is_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
@@ -53,8 +55,9 @@ case "${1-}" in
                           debootstrap etcd-server iproute2 iptables jq openssl podman
                           podman-compose aardvark-dns netavark crun) ;;
   --machine) packages=(debootstrap git) ;;
-  --bench) packages+=("${test_packages[@]}" redis-server gnuplot-nox fio) ;;
+  --bench) packages+=("${test_packages[@]}" redis-server fio) ;;
   --browser) packages=(chromium-driver curl jq) ;;
+  --ssh) packages=(openssh-client openssh-server) ;;
   --redis-clients) packages=(gcc libhiredis-dev php-cli php-redis python3-django-redis
                              python3-limits redis-tools docker-registry) ;;
   --list)

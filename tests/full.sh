@@ -22,6 +22,8 @@
 #   links      2,000 seeds with full links
 #   network    real processes behind delay, loss and 100 outages, as root; 2,000 such seeds
 #   kubernetes the image, Compose, and the chart on five nodes; needs root and micromamba
+#   hosts      bench/cluster.sh over ssh, on TCP and the mock, and in the guest; needs root,
+#              and installs openssh-server
 #   crossing   all readers and writers against all events, and pairs of them
 #   verbs      the process tests, schedules of faults and crossings on the mock of libibverbs
 #   upgrade    a rolling upgrade from each release under load, with its clients,
@@ -37,7 +39,7 @@ exec </dev/null
 export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
-  fuzzers failover links network kubernetes crossing verbs upgrade soak redis)
+  fuzzers failover links network kubernetes hosts crossing verbs upgrade soak redis)
 # Of versions 14, 13, 12 and 11.
 readonly RELEASES=(47ab039a 7ad75a8c fcaa507c d7ee058)
 
@@ -113,6 +115,12 @@ run_network() {
   done
 }
 run_kubernetes() { tests/kubernetes/run.sh; }
+run_hosts() {
+  deploy/install_packages.sh --ssh
+  deploy/build.sh --tests
+  tests/hosts/over_ssh.py build/release
+  tests/guest/run.sh evaluation
+}
 run_crossing() {
   deploy/build.sh --tests
   build/release/sim/whale_sim --crossing --seeds 1..2000

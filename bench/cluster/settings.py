@@ -1,0 +1,117 @@
+"""Evaluates Whale on real hosts, and writes DIR/report.html. After `whale doctor`, it runs:
+
+  persist      durable remote writes between each pair of servers (on verbs)
+  verify       linearizability and lost writes; pull a cable meanwhile if you like
+  ycsb         workloads A to F from all client hosts, and A under rising load
+  replication  Whale and seven other methods, with small and large values
+
+It starts a temporary cluster, and touches no other. Nothing uses TLS, so use a trusted network.
+Each host needs Whale and `sh`. This machine needs gnuplot, and must reach the first client host's
+address. Exit code 0: all passed, 1: a step failed or is undecided, 2: could not start."""
+import argparse
+import os
+import shlex
+from pathlib import Path
+
+from remote import SSH, Failure, host_list
+
+STEPS = ["persist", "verify", "ycsb", "replication"]
+BUILT_IN = {"whale": "tools", "whale_replication": "bench/replication"}
+
+
+def count(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
+def counts(text: str) -> list[int]:
+    return [count(word) for word in text.split(",")]
+
+
+def words(text: str) -> list[str]:
+    return text.split(",")
+
+
+def make_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="cluster.sh", usage="%(prog)s SERVERS --clients HOSTS --out DIR [FLAG...]",
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("servers", nargs="?", type=host_list, metavar="SERVERS",
+        help="2 to 7 hosts with commas, one for each replica. A host is [USER@]NAME, or "
+        "NAME=ADDRESS if the others reach it at another address")
+    add("--clients", type=host_list, metavar="HOSTS",
+        help="the first also runs the coordinator (default: the first server)")
+    add("--out", type=Path, required=True, metavar="DIR", help="a new or empty directory")
+    add("--steps", type=words, default=STEPS, help="only these, with commas")
+    add("--report-only", action="store_true", help="draw the report again from DIR/results.json")
+    add("--json", action="store_true", help="print DIR/results.json instead of the report's path")
+
+    add = parser.add_argument_group("hosts").add_argument
+    add("--launch", default=SSH, metavar="COMMAND",
+        help="runs its arguments on {host} (default: %(default)s)")
+    add("--bin", type=Path, metavar="DIR",
+        help="has whale and whale_replication, or is a build (default: of this installation)")
+    add("--remote-bin", metavar="DIR", help="has them on the hosts (default: the paths here)")
+    add("--fabric", choices=["tcp", "verbs"], default="tcp", help="(default: tcp)")
+    add("--verbs", default="", metavar="SETTINGS", help="as for whale serve")
+    add("--memory", type=words, default=[], metavar="PATHS",
+        help="a directory on fs-dax, or a device-dax that is all zeros and is left so; "
+        "one path, or one for each server")
+    add("--dir", default="/dev/shm", help="for the pools without --memory (default: %(default)s)")
+    add("--port", type=count, default=7500,
+        help="the first of 2 + SERVERS * (1 + WORKERS) ports; `replication` takes any free ones "
+        "(default: %(default)s)")
+    for command in ("serve", "coordinator"):
+        add(f"--{command}-flags", type=shlex.split, default=[], metavar="'FLAGS'",
+            help=f"more for whale {command}")
+
+    add = parser.add_argument_group("sizes").add_argument
+    for name, default, text in (
+            ("workers", "1", "of each server host; the cluster has one on a device-dax"),
+            ("processes", "2", "of YCSB on each client host"),
+            ("records", "100000", "of YCSB, with 1,000 bytes each"),
+            ("seconds", "10", "of each YCSB run"),
+            ("verify-seconds", "60", "of the checked load"),
+            ("operations", "200000", "of each case of `replication` with small values"),
+            ("timeout", "10", "seconds for one operation")):
+        add(f"--{name}", type=count, default=default, help=f"{text} (default: {default})")
+    add("--depths", type=counts, default="1,4,16,64",
+        help="operations in flight, per process or worker (default: %(default)s)")
+    add("--pool-bytes", default="1GiB", help="of each worker (default: %(default)s)")
+    return parser
+
+
+def parse() -> argparse.Namespace:
+    parser = make_parser()
+    flags = parser.parse_args()
+    if flags.report_only:
+        return flags
+    if not 2 <= len(flags.servers or []) <= 7:
+        parser.error("name 2 to 7 servers, with commas")
+    if set(flags.steps) - set(STEPS):
+        parser.error(f"--steps takes {','.join(STEPS)}")
+    if "{host}" not in flags.launch:
+        parser.error("--launch must contain {host}, as in 'ssh {host}'")
+    if len(flags.memory) == 1:
+        flags.memory *= len(flags.servers)
+    if len(flags.memory) not in (0, len(flags.servers)):
+        parser.error("--memory takes one path, or one for each server")
+    if not all(map(os.path.isabs, [flags.dir, flags.remote_bin or "/", *flags.memory])):
+        parser.error("--dir, --memory and --remote-bin take absolute paths")
+    if flags.fabric != "verbs" and (flags.verbs or flags.steps == ["persist"]):
+        parser.error("--verbs and the step persist need --fabric verbs")
+    flags.clients = flags.clients or flags.servers[:1]
+    return flags
+
+
+def find_program(flags: argparse.Namespace, name: str) -> str:
+    root = Path(__file__).resolve().parents[2]  # the source, or PREFIX/share/whale
+    is_source = (root / "CMakeLists.txt").exists()
+    directory = flags.bin or (root / "build/release" if is_source else root / "../../bin")
+    for path in (directory / name, directory / BUILT_IN[name] / name):
+        if path.is_file():
+            return os.path.abspath(path)
+    raise Failure(f"{os.path.abspath(directory)} has no {name}; build it with `cmake --build "
+                  f"build/release --target {name}`, or name its directory with --bin")

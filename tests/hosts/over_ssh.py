@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+"""bench/cluster.sh on five network namespaces, each with an sshd: over TCP, where a server
+loses its cable for a while, and on the mock of libibverbs. Needs root.
+
+    over_ssh.py BUILD
+
+The reports stay in BUILD/hosts.
+"""
+import json
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.append(str(ROOT))
+from bench.links.network import Network, address_of, check_namespaces, run, wait_for  # noqa: E402
+
+HOSTS = range(5)
+SSH_PORT, CLUSTER_PORT = 29022, 29100
+SMALL = ("--seconds 1 --records 2000 --operations 2000 --depths 1,4,16 --processes 1 "
+         "--pool-bytes 400MiB --timeout 30").split()
+
+
+def start_sshds(network: Network) -> str:
+    """Returns the launcher. It uses only keys that are made here."""
+    home = network.directory
+    for key in ("host", "user"):
+        run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / key)
+    (home / "known").write_text("* " + (home / "host.pub").read_text())
+    (home / "sshd_config").write_text(
+        f"Port {SSH_PORT}\nHostKey {home}/host\nAuthorizedKeysFile {home}/user.pub\n"
+        f"AuthenticationMethods publickey\nStrictModes no\nPidFile none\nSetEnv HOME={home}\n")
+    (home / "ssh_config").write_text(
+        f"Port {SSH_PORT}\nIdentityFile {home}/user\nIdentityAgent none\nBatchMode yes\n"
+        f"UserKnownHostsFile {home}/known\nKexAlgorithms curve25519-sha256\n")
+    Path("/run/sshd").mkdir(exist_ok=True)
+    for host in HOSTS:
+        network.start(host, "/usr/sbin/sshd", "-D", "-e", "-f", home / "sshd_config")
+        wait_for("sshd", lambda: "listening" in (home / f"host{host}.log").read_text())
+    return f"ssh -F {home}/ssh_config {{host}}"
+
+
+def is_clean(network: Network) -> bool:
+    """Only the sshds run, and no pool is left."""
+    names = [run(*network.at(host, "ip", "netns", "identify")).strip() for host in HOSTS]
+    return (all(len(run("ip", "netns", "pids", name).split()) == 1 for name in names)
+            and not any(network.directory.glob("whale-bench.*")))
+
+
+def pull_cable(network: Network, build: Path) -> None:
+    def is_excluded() -> bool:
+        status = json.loads(run(*network.at(
+            0, build / "tools/whale", "status", "--json", "--allow-plaintext",
+            "--cluster", f"{address_of(0)}:{CLUSTER_PORT}")))
+        return all(replica["server"] != 1
+                   for shard in status["shards"] for replica in shard["replicas"])
+
+    run(*network.at(1, "ip", "link", "set", "link0", "down"))
+    wait_for("a failover", is_excluded)
+    run(*network.at(1, "ip", "link", "set", "link0", "up"))
+
+
+def evaluate(network: Network, build: Path, name: str, *flags: str) -> None:
+    out = build / "hosts" / name
+    shutil.rmtree(out, ignore_errors=True)
+    script = subprocess.Popen(network.at(
+        0, ROOT / "bench/cluster.sh", ",".join(map(address_of, (1, 2, 3))), "--bin", build,
+        "--clients", f"{address_of(0)},{address_of(4)}", "--dir", network.directory, "--out", out,
+        "--port", CLUSTER_PORT, "--serve-flags", "--spin 0", *SMALL, *flags))
+    try:
+        wait_for("the checked load", lambda: script.poll() is not None or any(
+            log.read_text().count("load:") > 2 for log in out.glob("logs/*verify*.err")), 600)
+        if name == "tcp":
+            pull_cable(network, build)
+        elif name == "interrupted":
+            script.send_signal(signal.SIGINT)
+        assert script.wait(1800) == (130 if name == "interrupted" else 0)
+    finally:
+        script.terminate()
+        script.wait()
+    wait_for("the hosts to be clean", lambda: is_clean(network))
+    plots = (out / "report.html").read_text().count("<img")
+    assert plots == {"tcp": 5, "mock": 6, "interrupted": 0}[name], plots
+
+
+def main(build: Path) -> None:
+    check_namespaces()
+    mock = shlex.quote(shlex.quote(str(next(build.glob("fabric/**/libwhale_mock_verbs.so")))))
+    with Network(servers=len(HOSTS) - 1, mbit=10_000) as network:
+        ssh = start_sshds(network)
+        evaluate(network, build, "interrupted", "--launch", ssh)
+        evaluate(network, build, "tcp", "--launch", ssh, "--verify-seconds", "20")
+        evaluate(network, build, "mock", "--fabric", "verbs", "--verify-seconds", "5", "--launch",
+                 f"{ssh} env LD_PRELOAD={mock} MOCK_VERBS_DIR={network.directory}")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2 or not Path(sys.argv[1]).is_dir():
+        sys.exit(__doc__)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    main(Path(sys.argv[1]).resolve())
