@@ -663,6 +663,11 @@ static void VolumesWork(void) {
   CHECK(whale_volume_describe(second)->bytes == 100);
   CHECK(whale_volume_read(second, 96, bytes, 4) == WHALE_OK);
   CHECK(memcmp(bytes, "a\0cd", 4) == 0);
+  // A read from memory does not notice the new writer, but a transaction does.
+  whale_status status = whale_volume_write(first, 0, "late", 4);
+  if (status == WHALE_OK) status = whale_volume_commit(first, &number);
+  if (status == WHALE_OK) status = whale_volume_wait(first, number);
+  CHECK(status == WHALE_ABORTED);
   CHECK(whale_volume_read(first, 0, bytes, 4) == WHALE_ABORTED);
   whale_volume_close(first);
   whale_volume_close(second);
