@@ -108,7 +108,7 @@ kind: StorageClass
 metadata: {name: rig, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}
 provisioner: kubernetes.io/no-provisioner
 END
-  for n in {1..40}; do
+  for n in {1..60}; do
     mkdir -p "volumes/$n"
     cat <<END
 ---

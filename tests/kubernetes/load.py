@@ -16,12 +16,13 @@ import redis
 import whale
 
 CLUSTER, GATEWAY = sys.argv[1:]
-TOKEN = Path("/etc/whale/token").read_text()
+TOKEN = Path("/etc/whale/token")
 CA, CERTIFICATE, KEY = (f"/etc/whale/{name}" for name in ("ca.crt", "tls.crt", "tls.key"))
 
 
 def connect():
-    return whale.connect(CLUSTER, token=TOKEN, tls_ca=CA, tls_cert=CERTIFICATE, tls_key=KEY)
+    return whale.connect(CLUSTER, token=TOKEN.read_text(), tls_ca=CA, tls_cert=CERTIFICATE,
+                         tls_key=KEY)
 
 
 def value_of(number):
@@ -106,9 +107,9 @@ class Report(http.server.BaseHTTPRequestHandler):
 
 
 sdk = connect()
-gateway = redis.Redis(GATEWAY, password=TOKEN, ssl=True, ssl_ca_certs=CA, ssl_keyfile=KEY,
-                      ssl_certfile=CERTIFICATE, ssl_check_hostname=True, socket_timeout=6,
-                      socket_connect_timeout=1)
+gateway = redis.Redis(GATEWAY, password=TOKEN.read_text(), ssl=True, ssl_ca_certs=CA,
+                      ssl_keyfile=KEY, ssl_certfile=CERTIFICATE, ssl_check_hostname=True,
+                      socket_timeout=6, socket_connect_timeout=1)
 writers = {"sdk": Writer("sdk", sdk.put, sdk.get),
            "gateway": Writer("gateway", gateway.set, gateway.get)}
 exclusions = Exclusions()

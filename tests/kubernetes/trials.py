@@ -15,105 +15,12 @@ import unittest
 from pathlib import Path
 
 from kube import CHART, ROOT, Namespace, run, until
-
-HERE = Path(__file__).resolve().parent
-RIG = os.environ.get("WHALE_RIG")
-IMAGE = "localhost/whale:latest"
-DB, APP = Namespace("whale-trial"), Namespace("whale-trial-app")
-DOMAIN = f"{DB.name}.svc.cluster.local"
-SERVERS = "-l app.kubernetes.io/instance=whale,app.kubernetes.io/component=server"
-needs_rig = unittest.skipUnless(RIG, "needs cluster.sh")
+from release import (APP, DB, DOMAIN, IMAGE, SERVERS, UnderLoad, as_role, deploy, holders, leader,
+                     needs_rig, node_of, processes, remove, rig, status, whale)
+from second_day import OtherReleases, SecondDay
 
 
-def rig(*words):
-    run(HERE / "cluster.sh", RIG, *words)
-
-
-def deploy(*values, release="whale", **options):
-    if release == "whale":
-        values = ("gateway.enabled=true", "backup.claim=backups", *values)
-    return DB.helm(f"upgrade --install --wait {release}", CHART, "--set",
-                   ",".join((f"image={IMAGE}", *values)), **options)
-
-
-def whale(words, pod="whale-1", **options):
-    return DB.kubectl(f"exec {pod} -c server -- whale {words}", **options)
-
-
-def status():
-    return json.loads(whale("status --json"))
-
-
-def holders():
-    return {replica["server"] for shard in status()["shards"] for replica in shard["replicas"]}
-
-
-def leader():
-    return DB.secret("whale-state")["leader"].decode().split(".")[0]
-
-
-def node_of(pod):
-    return DB.get(f"pod {pod}")["spec"]["nodeName"]
-
-
-def processes():
-    return {state["containerID"] for pod in DB.get("pods")["items"]
-            for state in pod["status"].get("containerStatuses", []) if "running" in state["state"]}
-
-
-def load_report():
-    return json.loads(APP.kubectl("exec load -- curl -sS --max-time 120 127.0.0.1:8000"))
-
-
-def start_load(node):
-    APP.kubectl("delete pod load --ignore-not-found --now")
-    APP.apply("Secret", "whale-client", data=DB.get("secret whale-client")["data"])
-    cluster = ",".join(f"whale-coordinator-{n}.{DOMAIN}:7400" for n in (1, 2, 3))
-    until(lambda: APP.get("serviceaccount default"))
-    APP.apply("Pod", "load", spec={
-        "nodeName": node, "restartPolicy": "Never",
-        "volumes": [{"name": "access", "secret": {"secretName": "whale-client"}}],
-        "containers": [{
-            "name": "load", "image": "localhost/load:latest", "imagePullPolicy": "Never",
-            "command": ["python3", "-c", (HERE / "load.py").read_text(), cluster,
-                        f"whale-redis.{DOMAIN}"],
-            "volumeMounts": [{"name": "access", "mountPath": "/etc/whale"}]}]})
-    until(load_report, 60)
-
-
-def remove(release):
-    DB.helm(f"uninstall --wait {release}")
-    DB.kubectl(f"delete pvc,jobs,pods -l app.kubernetes.io/instance={release}")
-    DB.kubectl(f"delete secrets,leases -l whale-store={release}-whale-state")
-
-
-class Trials(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        DB.create("restricted")
-        APP.create()
-        cls.nodes = [node["metadata"]["name"] for node in DB.get("nodes")["items"]]
-        DB.kubectl(f"cordon {cls.nodes[-1]}")
-        cls.addClassCleanup(DB.kubectl, f"uncordon {cls.nodes[-1]}")
-        for node in cls.nodes[:2]:
-            DB.kubectl(f"label --overwrite node {node} topology.kubernetes.io/zone=zone-{node}")
-        DB.apply("PersistentVolumeClaim", "backups", spec={
-            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
-        deploy()
-        until(lambda: whale("status --check-host-loss"))
-        start_load(cls.nodes[-1])
-
-    def check(self, event, without_errors=("sdk",)):
-        until(lambda: whale("status --check-host-loss"))
-        report = load_report()
-        print(f"\n  {event}:", "; ".join(
-            f"{name} paused {report[name]['pause']} s, {len(report[name]['errors'])} errors"
-            for name in ("sdk", "gateway")), flush=True)
-        self.assertEqual(report["sdk"]["wrong"] + report["gateway"]["wrong"], [])
-        for name in without_errors:
-            self.assertEqual(report[name]["errors"], [])
-        return report
-
+class Trials(UnderLoad):
     def test_01_install(self):
         self.assertIn("it survives the loss", DB.helm("test whale --logs"))
         self.assertIn("confirmed", whale(f"status --cluster whale-coordinator.{DB.name}:7400"))
@@ -180,17 +87,24 @@ class Trials(unittest.TestCase):
             self.check("3 servers")
 
     def test_07_failed_drain_is_undone(self):
+        revision = json.loads(DB.helm("history whale -o json"))[-1]["revision"]
         deploy("servers=4")
         before = processes()
-        self.assertIn("could not be drained", deploy("servers=2", "replicas=2", fails=True))
+        until(lambda: 4 in holders() and not status()["moves"])
+        rate = status()["shards"][0]["policy"]["copy_bytes_per_second"]
+        as_role("read-write", "for n in {1..40}; do printf '%s\t%01000000d\n' large$n 0; done | "
+                "whale load - --format tsv")
+        as_role("admin", "whale admin set-policy --wait --copy-bytes-per-second 1MiB")
+        self.assertIn("could not be drained", deploy("drainTimeoutSeconds=1", fails=True))
+        as_role("admin", f"whale admin set-policy --wait --copy-bytes-per-second {rate}")
         until(lambda: holders() == {1, 2, 3, 4} and not status()["moves"])
         self.assertEqual(status()["drained"] + status()["draining"], [])
         servers = {pod["status"]["containerStatuses"][0]["containerID"]
                    for pod in DB.get(f"pods {SERVERS}")["items"]}
         self.assertEqual(len(servers & before), 4)
         # No node is left for the fifth.
-        DB.helm("upgrade whale --reuse-values --set servers=5,replicas=3", CHART)
-        deploy()
+        DB.helm("upgrade whale --reuse-values --set servers=5", CHART)
+        DB.helm("rollback --wait whale", revision)
         self.assertEqual(status()["moves"], [])
         self.check("a drain fails, and a pod finds no node")
 
@@ -302,4 +216,5 @@ class Trials(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    unittest.main(defaultTest=[suite.__name__ for suite in (Trials, SecondDay, OtherReleases)],
+                  verbosity=2)
