@@ -166,7 +166,9 @@ absl::Status ServerProcess::StartServer() {
   server.machine = options_.machine.empty() ? MachineName() : options_.machine;
   server.zone = options_.zone.empty() ? server.machine : options_.zone;
   server.http_address = options_.http.Text();
-  if (fabric_.fabric->name() == "tcp") server.fabric_ip = options_.fabric.ip;
+  if (!fabric_.fabric->name().starts_with("shm")) {
+    server.fabric_ip = options_.fabric.ip;
+  }
   server.release = Version();
   WHALE_ASSIGN_OR_RETURN(server.client_address,
                          ClientAddress(options_.fabric, fabric_));
