@@ -207,7 +207,7 @@ class OtherReleases(unittest.TestCase):
         run("git", "-C", ROOT, "archive", "-o", f"{work}/old.tgz", "47ab039a:deploy/helm")
         for number, reuses in enumerate((True, False)):
             values = ("poolSize=256Mi,server.cpu=100m,coordinators=1,shards=2,backup.claim=backups,"
-                      f"backup.directory=old-{os.getpid()}-{number}")
+                      f"oneNode=true,backup.directory=old-{os.getpid()}-{number}")
             DB.helm(f"install old {work}/old.tgz --wait --set",
                     f"{values},image={os.environ.get('OLD_IMAGE', IMAGE)}")
             as_role("read-write", "whale put key before --timeout 60s", "old-whale")
