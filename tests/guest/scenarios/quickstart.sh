@@ -24,7 +24,7 @@ inside() {
     "$WHALE_BUILD/tools/whale" /run/data --fabric verbs --domain pmem \
     --pool-bytes 200MiB --start-timeout 300s | tee job
   # The status that it shows must be of what was asked for.
-  [[ $(grep -cE '^[1-3] +alive +verbs +pmem +power ' job) == 3 ]]
+  [[ $(grep -cE '^[1-3] +alive .* verbs +pmem +power ' job) == 3 ]]
   echo "RESULT: $(grep Throughput job | tail -1) (soft-RoCE under emulation)"
 }
 
