@@ -164,6 +164,7 @@ class _Commands:
     def _end(self, failure: object) -> None:
         for process in self._spawned:
             process.kill()
+        for process in self._spawned:
             process.wait(DEADLINE_SECONDS)
         if failure is not None:
             for log in sorted((self.directory / "log").iterdir()):
