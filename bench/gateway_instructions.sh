@@ -26,7 +26,7 @@ value=$(printf '%0100d' 0)
 start_dev --redis-port "$native_port" --lease 5s
 valgrind -q --tool=callgrind --instr-atstart=no --separate-threads=yes \
   --vgdb-prefix="$work/vgdb" --callgrind-out-file="$work/profile" \
-  "$whale" redis --cluster "$cluster" --port "$counted_port" \
+  "$whale" redis --cluster "$cluster" --port "$counted_port" --timeout 60s \
   >"$work/gateway.log" 2>&1 &
 gateway=$!
 trap 'kill -KILL "$gateway" || true; wait "$gateway" 2>/dev/null || true
