@@ -552,6 +552,21 @@ TEST(CleanerOfLargePoolTest, TombstonesShortenTheRun) {
   ExpectFewTombstones(/*cold_percent=*/0);
 }
 
+TEST(CleanerOfLargePoolTest, ExpiredKeysLeaveReadersTheLastSegment) {
+  TestStore store(20);
+  const logstore::Log& log = store.state_->log;
+  for (uint64_t round = 1; round <= 60; ++round) {
+    const Lsn reader = log.end();
+    for (uint64_t i = 0; i < 20; ++i) {
+      ASSERT_TRUE(store.PutUntil(round, std::to_string(round * 20 + i), "v"));
+    }
+    ASSERT_TRUE(store.PassTime(round));
+    for (int turn = 0; turn < 300; ++turn) store.Clean();
+    ASSERT_LE(log.begin(), reader) << round;
+  }
+  EXPECT_GE(log.floor() + 2, log.SegmentOf(log.end()));
+}
+
 // A full pool of this size is short of 58 slots.
 TEST(CleanerOfLargePoolTest, ManyShortSlotsDoNotStopCleaning) {
   TestStore store(560);
