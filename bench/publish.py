@@ -42,8 +42,8 @@ def is_current(name: str, table: Table) -> bool:
 
 
 def run(command: str, values: dict[str, str]) -> str:
-    words = [re.sub("|".join(values), lambda name: values[name[0]], word)
-             for word in command.split()]
+    names = re.compile("|".join(values))
+    words = [names.sub(lambda name: values[name[0]], word) for word in command.split()]
     return subprocess.run(words, cwd=ROOT, check=True, text=True, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE).stdout
 
