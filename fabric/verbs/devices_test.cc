@@ -514,7 +514,9 @@ TEST_F(MockDevices, UnreachablePeerStallsNeitherWorkerNorOtherPeers) {
       unreachable.fabric->Connect(server.fabric->address(), {});
   const ConnectionId second =
       unreachable.fabric->Connect(server.fabric->address(), {});
-  ASSERT_TRUE(PollUntil([&] { return mock::Resolutions() > before; }));
+  // Both requests come first, since ExpectWorks uses the last one accepted.
+  ASSERT_TRUE(PollUntil(
+      [&] { return server.seen.size() == 2 && mock::Resolutions() > before; }));
   ExpectWorks(healthy, server);
   mock::HoldResolutions(false);
   for (const ConnectionId id : {first, second}) {
