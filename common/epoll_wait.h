@@ -6,6 +6,7 @@
 
 #include <sys/epoll.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdint>
@@ -22,8 +23,11 @@ inline int EpollWait(int epoll, std::span<epoll_event> events,
   if (timeout_ns > 0) {  // epoll_wait is faster for a mere look
     const timespec timeout{.tv_sec = timeout_ns / 1'000'000'000,
                            .tv_nsec = timeout_ns % 1'000'000'000};
+    // glibc has no wrapper before 2.35, and older headers lack the number.
+    constexpr int kEpollPwait2 = 441;
     const int count =
-        epoll_pwait2(epoll, events.data(), most, &timeout, nullptr);
+        static_cast<int>(syscall(kEpollPwait2, epoll, events.data(), most,
+                                 &timeout, nullptr, size_t{0}));
     if (count >= 0 || errno != ENOSYS) return count;
   }
   return epoll_wait(epoll, events.data(), most,
