@@ -68,8 +68,8 @@ bool HasGrants(const Link& link) {
 
 void Core::Impl::Connect(Link* link) {
   link->asked = MakeHello(*link);
-  link->secret = pass_.secret;
-  link->shown_key = pass_.ticket.key;
+  link->secret = ticket_.pass().secret;
+  link->shown_key = ticket_.pass().ticket.key;
   link->connection =
       fabric_->Connect(link->target.For(link->address),
                        std::as_bytes(std::span(&link->asked, 1)));
@@ -202,7 +202,7 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
     if (IsDeadOrFull(error)) {
       link->failures = std::max(link->failures, kFailuresOfRefusal);
     } else if (!alive || now_ns_ < link->retry_at_ns) {
-      ticket_wanted_ = true;
+      ticket_.WantAnother();
     }
   }
   EndConnection(link, alive);
@@ -264,7 +264,7 @@ int64_t Core::Impl::LinkDeadlineNs(const Link& link) const {
   }
   if (link.queue.empty()) return INT64_MAX;
   if (link.state == Link::State::kIdle) {
-    return has_ticket() ? link.retry_at_ns : INT64_MAX;
+    return ticket_.exists() ? link.retry_at_ns : INT64_MAX;
   }
   if (!link.queue.MayAdvance()) return INT64_MAX;
   return link.send_queue_full ? now_ns_ + kSendRetryNs : now_ns_;

@@ -398,7 +398,7 @@ int64_t Core::Impl::NextDeadlineNs() const {
   }
   if (!timers_.empty()) at_latest(timers_.begin()->first);
   if (map_wanted_) at_latest(map_ask_at_ns_);
-  if (ticket_wanted_) at_latest(ticket_ask_at_ns_);
+  at_latest(ticket_.next_request_ns());
   for (const auto& link : links_) at_latest(LinkDeadlineNs(*link));
   return next;
 }

@@ -33,6 +33,7 @@
 #include "client/buffers.h"
 #include "client/core.h"
 #include "client/credit_queue.h"
+#include "client/held_ticket.h"
 #include "client/operation.h"
 #include "client/shard.h"
 #include "common/dial_target.h"
@@ -313,7 +314,6 @@ class Core::Impl {
   void FinishInDoubt(PendingOperation* operation);
 
   // tickets.cc
-  bool has_ticket() const { return pass_.ticket.holder != 0; }
   void BecomeAnother();
   void StopAwaitingTicket();
   wire::Hello MakeHello(const Link& link);
@@ -391,11 +391,7 @@ class Core::Impl {
   std::vector<std::unique_ptr<Shard>> shards_;  // by number
   uint64_t spread_ = 0;                         // next replica to read from
 
-  tickets::Pass pass_;  // holder 0: no ticket yet
-  bool ticket_wanted_ = true;
-  int64_t ticket_ask_at_ns_ = 0;
-  int64_t renew_at_ns_ = INT64_MAX;
-  int64_t renew_after_ns_ = 0;
+  HeldTicket ticket_;
   int64_t await_ticket_until_ns_ = INT64_MAX;  // max: writes do not wait
   uint64_t nonce_ = 0;                         // of the last hello
   int64_t session_lease_ns_ = 0;

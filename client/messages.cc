@@ -333,7 +333,7 @@ std::string Core::Impl::Describe(const PendingOperation& operation) const {
     case Obstacle::kNone:
       break;
   }
-  if (!has_ticket()) {
+  if (!ticket_.exists()) {
     return absl::StrCat("no ticket from the coordinator: ",
                         CoordinatorText(coordinator_error_));
   }

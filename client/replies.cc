@@ -337,7 +337,7 @@ void Core::Impl::OnForbidden(PendingOperation* operation) {
   }
   // The session belongs to another ticket, which this client had before.
   if (operation->number != 0 &&
-      wire::ClientOf(operation->session) != pass_.ticket.holder) {
+      wire::ClientOf(operation->session) != ticket_.pass().ticket.holder) {
     OnUnknownSession(operation);
     return;
   }

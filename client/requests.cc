@@ -37,7 +37,7 @@ void Core::Impl::PumpLink(Link* link) {
   if (link->state == Link::State::kIdle) {
     if (link->address.empty()) {
       Disperse(link);
-    } else if (now_ns_ >= link->retry_at_ns && has_ticket()) {
+    } else if (now_ns_ >= link->retry_at_ns && ticket_.exists()) {
       Connect(link);
     }
   }

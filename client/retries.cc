@@ -56,8 +56,7 @@ void Core::Impl::CatchUp() {
     if (TakeEvents() == 0) break;
   }
   // With a short --key-life, the ticket ends before the sessions do.
-  const bool has_missed_renewal =
-      !ticket_wanted_ && now_ns_ - renew_at_ns_ > renew_after_ns_;
+  const bool has_missed_renewal = ticket_.HasMissedRenewal(now_ns_);
   if (has_missed_renewal) {
     await_ticket_until_ns_ = now_ns_ + kAwaitTicketNs;
   } else if (now_ns_ >= await_ticket_until_ns_) {
@@ -138,10 +137,8 @@ void Core::Impl::AskCoordinator() {
     // Those that name an unknown shard need a reply even without news.
     maps_->RequestMap(has_map_ && without_map_.empty() ? map_.version() : 0);
   }
-  if (now_ns_ >= renew_at_ns_) ticket_wanted_ = true;
-  if (ticket_wanted_ && now_ns_ >= ticket_ask_at_ns_) {
-    ticket_ask_at_ns_ = now_ns_ + kAskAgainNs;
-    maps_->RequestTicket(tickets::RenewalOf(pass_));
+  if (ticket_.TakeRequest(now_ns_, kAskAgainNs)) {
+    maps_->RequestTicket(tickets::RenewalOf(ticket_.pass()));
   }
   // With nothing left to do there is no need to know better.
   if (has_map_ && deadlines_.empty()) map_wanted_ = false;

@@ -53,7 +53,7 @@ bool Core::Impl::Replaces(const proto::ClusterMap& map) {
                           !Planted(PlantedBug::kReaderOldMap);
     older_since_ns_ = is_older ? std::min(older_since_ns_, now_ns_) : INT64_MAX;
     if (older_since_ns_ > now_ns_ - kOlderMapNs) return false;
-    ticket_wanted_ = true;
+    ticket_.WantAnother();
   }
   older_since_ns_ = INT64_MAX;
   for (const auto& shard : shards_) {
@@ -152,7 +152,7 @@ void Core::Impl::UpdateShares() {
 void Core::Impl::OnMapError(const absl::Status& status) {
   now_ns_ = clock_->NowNs();
   map_ask_at_ns_ = now_ns_ + kMapPauseNs;
-  ticket_ask_at_ns_ = now_ns_ + kMapPauseNs;
+  ticket_.PauseRequestsUntil(now_ns_ + kMapPauseNs);
   coordinator_error_ = status;
   if (await_ticket_until_ns_ != INT64_MAX) StopAwaitingTicket();
   if (!IsFinal(status)) return;
@@ -163,7 +163,7 @@ void Core::Impl::OnMapError(const absl::Status& status) {
     Finish(operation, why);
   }
   // With a ticket, the servers still answer.
-  if (has_ticket()) return;
+  if (ticket_.exists()) return;
   for (const auto& shard : shards_) FailTurn(shard.get(), why);
   for (const auto& link : links_) FailQueue(link.get(), why);
 }

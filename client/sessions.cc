@@ -23,7 +23,7 @@ int64_t Core::Impl::KeepAlivePauseNs() const {
 
 // Numbers for the writes that wait, as far as session and window allow.
 void Core::Impl::PumpTurn(Shard* shard) {
-  if (pass_.ticket.role == wire::Role::kReader) RefuseWrites(shard);
+  if (ticket_.pass().ticket.role == wire::Role::kReader) RefuseWrites(shard);
   while (PendingOperation* operation = shard->turn.front()) {
     if (shard->session_state != Shard::Session::kOpen) {
       OpenSession(shard);
@@ -43,12 +43,12 @@ void Core::Impl::PumpTurn(Shard* shard) {
 
 void Core::Impl::OpenSession(Shard* shard) {
   if (shard->session_state == Shard::Session::kOpening) return;
-  if (!has_ticket() || await_ticket_until_ns_ != INT64_MAX) return;
+  if (!ticket_.exists() || await_ticket_until_ns_ != INT64_MAX) return;
   const bool is_new = shard->session_state == Shard::Session::kNone;
   if (is_new) {
     // Unique: numbers come again only after 2^24 sessions.
     shard->session =
-        wire::SessionOf(pass_.ticket.holder, ++shard->sessions_used);
+        wire::SessionOf(ticket_.pass().ticket.holder, ++shard->sessions_used);
     shard->window.Reset();
   }
   shard->session_state = Shard::Session::kOpening;

@@ -24,24 +24,24 @@ void Core::Impl::OnTicket(const proto::TicketReply& reply) {
         "the coordinator sent a malformed ticket; use matching releases");
     return;
   }
-  const wire::Ticket before = pass_.ticket;
-  pass_ = *pass;
-  renew_after_ns_ = static_cast<int64_t>(reply.renew_after_us()) * 1000;
-  renew_at_ns_ = now_ns_ + renew_after_ns_;
+  const wire::Ticket before = ticket_.pass().ticket;
+  ticket_.Replace(*pass, static_cast<int64_t>(reply.renew_after_us()) * 1000,
+                  now_ns_);
   session_lease_ns_ = static_cast<int64_t>(reply.session_lease_us()) * 1000;
   keep_alive_at_ns_ = std::min(keep_alive_at_ns_, now_ns_ + KeepAlivePauseNs());
-  if (before.holder != pass_.ticket.holder ||
-      before.role != pass_.ticket.role) {
+  if (before.holder != ticket_.pass().ticket.holder ||
+      before.role != ticket_.pass().ticket.role) {
     BecomeAnother();
   }
-  if (before.key != pass_.ticket.key) {
+  if (before.key != ticket_.pass().ticket.key) {
     // A server that refused the old ticket may take this one.
     for (const auto& link : links_) {
       if (link->state == Link::State::kIdle) link->retry_at_ns = 0;
     }
   }
-  ticket_wanted_ = false;
-  ticket_ask_at_ns_ = now_ns_ + kTicketPauseNs;
+  // A connection that was lost above is no reason to ask again.
+  ticket_.WantNoOther();
+  ticket_.PauseRequestsUntil(now_ns_ + kTicketPauseNs);
   StopAwaitingTicket();
 }
 
@@ -76,14 +76,15 @@ wire::Hello Core::Impl::MakeHello(const Link& link) {
   hello.to_server = link.server;
   hello.to_incarnation = link.incarnation;
   hello.nonce = ++nonce_;
-  tickets::Prove(pass_, &hello);
+  tickets::Prove(ticket_.pass(), &hello);
   return hello;
 }
 
 void Core::Impl::ShowTickets() {
   for (const auto& link : links_) {
     if (link->state == Link::State::kReady &&
-        link->shown_key != pass_.ticket.key && link->queue.has_credit()) {
+        link->shown_key != ticket_.pass().ticket.key &&
+        link->queue.has_credit()) {
       ShowTicket(link.get());
     }
   }
@@ -111,7 +112,7 @@ void Core::Impl::ShowTicket(Link* link) {
   attempt->shard = 0;  // any will do: the reply waits for no shard
   link->queue.Spend(attempt->shard);
   link->attempts.PushBack(attempt);
-  link->shown_key = pass_.ticket.key;
+  link->shown_key = ticket_.pass().ticket.key;
 }
 
 // Writes of a client that may only read.
