@@ -15,6 +15,7 @@
 #include "control/rpc/cluster_client.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/setup_exchange.h"
+#include "control/rpc/unanswered.h"
 #include "fabric/open.h"
 
 namespace whale::client {
@@ -48,12 +49,13 @@ absl::Status CheckOptions(const ClientOptions& options) {
 }
 
 absl::Status NoAnswer(std::string_view what, const absl::Status& status) {
-  return absl::Status(
+  const absl::Status error(
       status.code() == absl::StatusCode::kDeadlineExceeded
           ? absl::StatusCode::kUnavailable
           : status.code(),
       absl::StrCat("no ", std::string(what),
                    " from the coordinators: ", std::string(status.message())));
+  return control::IsUnanswered(status) ? control::Unanswered(error) : error;
 }
 
 absl::Duration Left(absl::Time until) {

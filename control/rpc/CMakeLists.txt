@@ -5,7 +5,7 @@ whale_library(whale_control_rpc
   SOURCES async_cluster_client.cc certificate_warnings.cc cluster_client.cc control_link.cc credentials.cc
           leader_search.cc listener.cc local_user.cc security.cc self_probe.cc server_credentials.cc setup_exchange.cc tls_files.cc tls_source.cc
           token_source.cc
-  DEPS whale_fabric_verbs whale_proto_grpc whale_common OpenSSL::Crypto absl::cleanup Threads::Threads)
+  DEPS whale_fabric_verbs whale_proto_grpc whale_common OpenSSL::Crypto absl::cleanup absl::cord Threads::Threads)
 
 whale_test(control_rpc_tests
   SOURCES backlog_test.cc certificate_warnings_test.cc credentials_test.cc local_user_test.cc security_test.cc tls_source_test.cc

@@ -13,6 +13,7 @@
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/leader_search.h"
+#include "control/rpc/unanswered.h"
 #include "proto/control.grpc.pb.h"
 
 namespace whale::control {
@@ -223,10 +224,10 @@ class ClusterClient::Impl {
           "this name (chart: tls.extraNames)";
     }
     std::lock_guard lock(mutex_);
-    return absl::Status(
+    return Unanswered(absl::Status(
         last.code(),
         absl::StrCat("the coordinator at ", absl::StrJoin(addresses_, ", "),
-                     " gives no answer: ", why));
+                     " gives no answer: ", why)));
   }
 
   size_t size() {

@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
+#include "control/rpc/unanswered.h"
 #include "tools/options/choice.h"
 
 namespace whale::tools {
@@ -96,8 +97,7 @@ absl::StatusOr<std::unique_ptr<control::ClusterClient>> OpenCoordinators(
 }
 
 absl::Status WithCure(const absl::Status& status) {
-  if (!absl::IsUnavailable(status) ||
-      !absl::StrContains(status.message(), "gives no answer") ||
+  if (!absl::IsUnavailable(status) || !control::IsUnanswered(status) ||
       absl::StrContains(status.message(), "certificate")) {
     return status;
   }
