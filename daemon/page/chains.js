@@ -28,7 +28,7 @@ function stationsOf(shard, status, alive) {
   const mirrors = shard.policy.mirrors;
   const stations = shard.replicas.map((replica, i) => ({
     ...replica,
-    trouble: !alive.has(replica.server) ? 'away' :
+    trouble: !alive.has(replica.server) ? 'unreachable' :
         replica.damaged                 ? 'damaged' :
                                           STATES[replica.state] ?? '',
     has_before_answer: i > 0 && i <= mirrors,
@@ -37,7 +37,7 @@ function stationsOf(shard, status, alive) {
     if (move.shard !== shard.shard || move.leaving) continue;
     stations.push({
       server: move.server,
-      role: alive.has(move.server) ? 'joining' : 'away',
+      role: alive.has(move.server) ? 'joining' : 'unreachable',
       trouble: '',
       copied: move.total_bytes > 0 ? move.copied_bytes / move.total_bytes : 0,
       progress: progressOf(move),
@@ -60,7 +60,7 @@ function createStation() {
   const node = element('li', {}, link, card);
   const update = (station) => {
     const copies = station.progress !== undefined;
-    const away = station.role === 'away' || station.trouble === 'away';
+    const away = [station.role, station.trouble].includes('unreachable');
     setAttribute(node, 'data-server', String(station.server));
     setAttribute(role, 'class', `role ${station.role}`);
     setText(role, station.role);

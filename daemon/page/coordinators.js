@@ -11,7 +11,7 @@ function createCard() {
   const update = (card) => {
     node.classList.toggle('away', !card.alive);
     setText(name, card.name);
-    setText(state, card.alive ? card.role : 'away');
+    setText(state, card.alive ? card.role : 'unreachable');
     setText(host, card.host === '' ? '' : `on ${card.host}`);
   };
   return {node, update};

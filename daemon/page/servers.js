@@ -30,7 +30,7 @@ function createServer() {
     setAttribute(node, 'data-server', String(server.server));
     node.classList.toggle('away', !server.alive);
     setText(name, `Server ${server.server}`);
-    setText(state, !server.alive ? 'away' : plan || 'alive');
+    setText(state, !server.alive ? 'unreachable' : plan || 'alive');
     setText(duty, `${plural(replicas.length, 'shard')}, primary of ${leads}`);
     setText(speed, speedOf(server, rates));
     // The gauge has the measure by which puts are refused.

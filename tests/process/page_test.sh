@@ -143,7 +143,7 @@ expect "the gateway leaves" '^true$' 'document.getElementById("redis").hidden'
 
 kill -KILL "${process[server-2]}"
 expect "a dead server is unreachable" "Server 2 is unreachable" "$TITLE"
-expect "shards continue with two servers" "primary mirror away" "$ROLES"
+expect "shards continue with two servers" "primary mirror unreachable" "$ROLES"
 expect "the verdict is that of the status" '^degraded: every shard serves' "$(text_of verdict-line)"
 expect "the change is listed" "server 2 left" 'document.getElementById("changes").innerText'
 start_server 2
