@@ -3,10 +3,15 @@
 #define WHALE_CONTROL_RPC_QUIET_LOG_H_
 
 #include <grpc/support/log.h>
+#include <grpcpp/version_info.h>
 
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
+
+#if GRPC_CPP_VERSION_MINOR >= 65
+#include "absl/log/globals.h"
+#endif
 
 namespace whale::control {
 
@@ -15,6 +20,9 @@ namespace whale::control {
 // before an abort of the process are always shown.
 inline void QuietLog() {
   if (std::getenv("GRPC_VERBOSITY") != nullptr) return;
+#if GRPC_CPP_VERSION_MINOR >= 65
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#else
   gpr_set_log_function([](gpr_log_func_args* args) {
     const std::string_view message = args->message;
     if (message.starts_with("assertion failed") ||
@@ -23,6 +31,7 @@ inline void QuietLog() {
                    args->line);
     }
   });
+#endif
 }
 
 }  // namespace whale::control

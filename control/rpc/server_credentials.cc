@@ -3,40 +3,40 @@
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 
-#include <deque>
-#include <mutex>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "common/check.h"
 
+#if __has_include(<grpc/credentials.h>)
+#include <grpc/credentials.h>
+#endif
+
 namespace whale::control {
 namespace {
 
-// Uses gRPC's C interface. The C++ interface only has a watcher of files, which
-// applies them unchecked.
-class RenewedServerCredentials final : public grpc::ServerCredentials {
+// Uses gRPC's C interface. The C++ interface has only experimental providers,
+// and in 1.51 only one that applies files unchecked.
+class CertificateFetcher {
  public:
-  explicit RenewedServerCredentials(std::shared_ptr<TlsSource> source)
+  explicit CertificateFetcher(std::shared_ptr<TlsSource> source)
       : source_(std::move(source)) {}
 
-  void SetAuthMetadataProcessor(
-      const std::shared_ptr<grpc::AuthMetadataProcessor>& /*unused*/) override {
-    WHALE_CHECK_MSG(false, "Guard checks the callers");
+  grpc_server_credentials* NewCredentials() {
+    return grpc_ssl_server_credentials_create_with_options(
+        grpc_ssl_server_credentials_create_options_using_config_fetcher(
+            GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY, &Fetch,
+            this));
   }
 
  private:
-  struct Port {
-    TlsSource* source;
-    std::shared_ptr<const Certificates> in_use;
-  };
-
   // gRPC calls this before each handshake, one call at a time for a port.
   static grpc_ssl_certificate_config_reload_status Fetch(
       void* context, grpc_ssl_server_certificate_config** config) {
-    Port* const port = static_cast<Port*>(context);
-    std::shared_ptr<const Certificates> current = port->source->Current();
-    if (current == port->in_use) {
+    auto* const self = static_cast<CertificateFetcher*>(context);
+    std::shared_ptr<const Certificates> current = self->source_->Current();
+    if (current == self->in_use_) {
       return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
     }
     const fabric::TcpTls& pem = current->pem;
@@ -44,35 +44,60 @@ class RenewedServerCredentials final : public grpc::ServerCredentials {
                                          pem.certificate.c_str()};
     *config =
         grpc_ssl_server_certificate_config_create(pem.ca.c_str(), &own, 1);
-    port->in_use = std::move(current);
+    self->in_use_ = std::move(current);
     return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
   }
 
-  int AddPortToServer(const std::string& address,
-                      grpc_server* server) override {
-    const std::lock_guard lock(mutex_);
-    ports_.push_back({source_.get(), nullptr});
-    grpc_server_credentials* const credentials =
-        grpc_ssl_server_credentials_create_with_options(
-            grpc_ssl_server_credentials_create_options_using_config_fetcher(
-                GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY,
-                &Fetch, &ports_.back()));
-    const int port =
-        grpc_server_add_http2_port(server, address.c_str(), credentials);
-    grpc_server_credentials_release(credentials);
-    return port;
+  const std::shared_ptr<TlsSource> source_;
+  std::shared_ptr<const Certificates> in_use_;
+};
+
+// Owns credentials of the C interface. Current gRPC has a constructor for that.
+template <typename Base, bool = std::is_abstract_v<Base>>
+class WrappedCredentials : public Base {
+ public:
+  explicit WrappedCredentials(grpc_server_credentials* credentials)
+      : Base(credentials) {}
+};
+
+template <typename Base>
+class WrappedCredentials<Base, true> : public Base {
+ public:
+  explicit WrappedCredentials(grpc_server_credentials* credentials)
+      : credentials_(credentials) {}
+  ~WrappedCredentials() override {
+    grpc_server_credentials_release(credentials_);
   }
 
-  const std::shared_ptr<TlsSource> source_;
-  std::mutex mutex_;
-  std::deque<Port> ports_;  // grows under mutex_
+  void SetAuthMetadataProcessor(
+      const std::shared_ptr<grpc::AuthMetadataProcessor>& /*unused*/) override {
+    WHALE_CHECK_MSG(false, "Guard checks the callers");
+  }
+
+ private:
+  int AddPortToServer(const std::string& address,
+                      grpc_server* server) override {
+    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
+  }
+
+  grpc_server_credentials* const credentials_;
+};
+
+struct RenewedServerCredentials {
+  explicit RenewedServerCredentials(std::shared_ptr<TlsSource> source)
+      : fetcher(std::move(source)), wrapped(fetcher.NewCredentials()) {}
+
+  CertificateFetcher fetcher;
+  WrappedCredentials<grpc::ServerCredentials> wrapped;
 };
 
 }  // namespace
 
 std::shared_ptr<grpc::ServerCredentials> TlsServerCredentials(
     std::shared_ptr<TlsSource> source) {
-  return std::make_shared<RenewedServerCredentials>(std::move(source));
+  const auto owner =
+      std::make_shared<RenewedServerCredentials>(std::move(source));
+  return {owner, &owner->wrapped};
 }
 
 }  // namespace whale::control

@@ -1,7 +1,7 @@
 // gRPC's credentials for a server whose certificates follow their files.
 //
-// Thread-safety: any thread. Ownership: the credentials must outlive the
-// servers that listen with them.
+// Thread-safety: any thread. Ownership: the credentials serve one port of one
+// server, which they must outlive.
 #ifndef WHALE_CONTROL_RPC_SERVER_CREDENTIALS_H_
 #define WHALE_CONTROL_RPC_SERVER_CREDENTIALS_H_
 
