@@ -3,6 +3,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <grpc/grpc.h>
+#include <grpcpp/version_info.h>
 #include <pthread.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -96,17 +97,37 @@ bool UnshareEpollOfGrpc() {
   return error != std::errc::too_many_files_open;
 }
 
-bool AdoptGrpcAfterFork() {
+// Other versions keep threads and locks after their shutdown, and in a static
+// library UnshareEpollOfGrpc would find nothing.
+bool CanUnshareGrpc() {
+  return GRPC_CPP_VERSION_MINOR <= 51 && IsInGrpc(grpc_version_string());
+}
+
+absl::Status TooFewDescriptors() {
+  return absl::ResourceExhaustedError(
+      "this process has too few free file descriptors for a client; close some "
+      "files, or raise `ulimit -n`");
+}
+
+absl::Status AdoptGrpcAfterFork() {
   static std::atomic<pid_t> owner = getpid();
-  if (owner == getpid()) return true;
+  if (owner == getpid()) return absl::OkStatus();
+  if (!CanUnshareGrpc()) {
+    return absl::UnavailableError(
+        "this process was forked after its parent had used a client, which "
+        "this "
+        "build of gRPC (" GRPC_CPP_VERSION_STRING
+        ") does not survive; fork before "
+        "the first client, or exec after the fork");
+  }
   static std::mutex mutex;
   const std::lock_guard lock(mutex);
   if (owner != getpid() && grpc_is_initialized() == 0 &&
       !UnshareEpollOfGrpc()) {
-    return false;
+    return TooFewDescriptors();
   }
   owner = getpid();
-  return true;
+  return absl::OkStatus();
 }
 
 bool HasFreeDescriptors() {
@@ -122,12 +143,8 @@ bool HasFreeDescriptors() {
 
 absl::Status GrpcUse::Prepare() {
   if (HasInheritedClients()) return absl::UnavailableError(kForkedMessage);
-  if (grpc_uses > 0 || (HasFreeDescriptors() && AdoptGrpcAfterFork())) {
-    return absl::OkStatus();
-  }
-  return absl::ResourceExhaustedError(
-      "this process has too few free file descriptors for a client; close some "
-      "files, or raise `ulimit -n`");
+  if (grpc_uses > 0) return absl::OkStatus();
+  return HasFreeDescriptors() ? AdoptGrpcAfterFork() : TooFewDescriptors();
 }
 
 GrpcUse::GrpcUse() {

@@ -17,7 +17,8 @@ namespace whale::client {
 class GrpcUse {
  public:
   // Call it before a new client. Errors: kResourceExhausted: too few
-  // descriptors; kUnavailable: this process has inherited a client.
+  // descriptors; kUnavailable: this process has inherited a client, or a
+  // gRPC that cannot start again.
   static absl::Status Prepare();
 
   GrpcUse();
