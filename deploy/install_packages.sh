@@ -8,6 +8,7 @@
 #   deploy/install_packages.sh --bench  also for comparisons and plots
 #   deploy/install_packages.sh --browser  only for tests/process/page_test.sh, without the build
 #   deploy/install_packages.sh --redis-clients  only for `tests/full.sh redis`, without the build
+#   deploy/install_packages.sh --release  also for deploy/release.sh
 #   deploy/install_packages.sh --ssh    only for `tests/full.sh hosts`
 #   deploy/install_packages.sh --tests  also for tests/run.sh
 #   deploy/install_packages.sh --machine  only for tests/fresh_machine.sh
@@ -33,9 +34,10 @@ packages=(
 test_packages=(gnuplot-nox
                etcd-server etcd-client jq python3-redis python3-grpcio python3-protobuf python3-yaml
                prometheus-redis-exporter curl git iproute2 procps xz-utils gunicorn python3-gevent)
-# Only one of Debian 12 and 13 has each.
-is_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
-if is_debian_12; then test_packages+=(grpc-proto); else test_packages+=(promtool); fi
+# Some systems have these as parts of other packages. They are installed where they exist.
+readonly OPTIONAL=" grpc-proto promtool "
+test_packages+=(grpc-proto promtool)
+release_packages=(git ibverbs-providers patchelf python3-pip python3-setuptools python3-wheel)
 # For the QEMU guest with soft-RoCE and an emulated NVDIMM.
 guest_packages=(qemu-system-x86 busybox-static kmod cpio xz-utils iproute2
                 rdma-core ibverbs-providers ibverbs-utils ndctl e2fsprogs jq curl
@@ -47,8 +49,9 @@ case "${1-}" in
   "") ;;
   --tests) packages+=("${test_packages[@]}" "${volume_packages[@]}") ;;
   --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy lld libclang-rt-dev spin
-                  libclang-dev llvm-dev valgrind gcovr mypy python3-pip python3-setuptools
-                  python3-wheel shellcheck flake8 eslint "${guest_packages[@]}" "${volume_packages[@]}") ;;
+                  libclang-dev llvm-dev valgrind gcovr mypy shellcheck flake8 eslint
+                  "${release_packages[@]}" "${guest_packages[@]}" "${volume_packages[@]}") ;;
+  --release) packages+=("${release_packages[@]}") ;;
   --guest) packages=("${guest_packages[@]}") ;;
   --volumes) packages=("${volume_packages[@]}") ;;
   --kubernetes) packages=(buildah busybox-static containerd containernetworking-plugins runc
@@ -84,45 +87,59 @@ install_promtool() (
   "${as_root[@]}" install -m 755 usr/bin/promtool /usr/local/bin/
 )
 
-missing=()
-for package in "${packages[@]}"; do
-  state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
-  [[ $state == installed ]] || missing+=("$package")
-done
-needs_promtool=0
-if [[ ${1-} == --ci || ${1-} == --tests ]] && is_debian_12; then
-  command -v promtool >/dev/null || needs_promtool=1
-fi
-[[ ${#missing[@]} -gt 0 || $needs_promtool -eq 1 ]] || exit 0
+is_offered() { apt-cache policy "$1" | grep 'Candidate: [0-9]' >/dev/null; }
 
-if ! command -v apt-get >/dev/null; then
-  echo "$0: needs apt-get (Debian 12 or 13); elsewhere install by hand:" \
-    "${missing[*]}" >&2
-  exit 1
-fi
+find_missing() {
+  local package state
+  missing=()
+  for package in "${packages[@]}"; do
+    state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
+    if [[ $state != installed ]] && { [[ $OPTIONAL != *" $package "* ]] || is_offered "$package"; }; then
+      missing+=("$package")
+    fi
+  done
+}
 
-as_root=()
-if [[ $EUID -ne 0 ]]; then
-  if ! command -v sudo >/dev/null; then
-    echo "$0: run as root, or install sudo; missing: ${missing[*]}" >&2
-    exit 1
-  fi
-  as_root=(sudo)
-fi
-
-[[ $needs_promtool -eq 0 ]] || install_promtool
-[[ ${#missing[@]} -gt 0 ]] || exit 0
+lacks_promtool() { [[ ${packages[*]} == *promtool* ]] && ! command -v promtool >/dev/null; }
 
 install_missing() {
-  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
+  [[ ${#missing[@]} -eq 0 ]] || "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
     apt-get install -y -qq --no-install-recommends "${missing[@]}" </dev/null
 }
 
-echo "Installing: ${missing[*]}"
+suggest_archive() { # why
+  cat >&2 <<END
+$0: $1
+You can instead build an archive in a container. It runs on any Linux, without root or
+packages. In this clone, with podman or docker:
+
+    podman run --rm -v "\$PWD:/whale:z" debian:12 /whale/deploy/release.sh archive
+    tar -xf build/dist/whale-*.tar.gz -C build
+    build/whale-*/bin/whale dev
+END
+  exit 1
+}
+
+export LC_ALL=C
+command -v apt-get >/dev/null ||
+  suggest_archive "this system has no apt-get. --list names the Debian packages that a build needs."
+find_missing
+[[ ${#missing[@]} -gt 0 ]] || lacks_promtool || exit 0
+
+as_root=()
+if [[ $EUID -ne 0 ]]; then
+  command -v sudo >/dev/null ||
+    suggest_archive "run as root, or install sudo; missing: ${missing[*]:-promtool}"
+  as_root=(sudo)
+fi
+
+[[ ${#missing[@]} -eq 0 ]] || echo "Installing: ${missing[*]}"
 # Old package lists may name versions that the mirror no longer has. Then update the
 # lists and try again.
 if ! apt-cache show --no-all-versions "${missing[@]}" >/dev/null 2>&1 ||
   ! install_missing; then
   "${as_root[@]}" apt-get update -qq
+  find_missing
   install_missing
 fi
+! lacks_promtool || install_promtool

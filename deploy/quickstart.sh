@@ -5,7 +5,8 @@
 #
 #   deploy/quickstart.sh
 #
-# Afterwards, only build/release remains.
+# Afterwards, only build/release remains. Without apt or root, it says how to build an
+# archive in a container instead.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
