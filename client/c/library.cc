@@ -2,6 +2,7 @@
 // nothing that needs another library than libc.
 #include <dlfcn.h>
 #include <link.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -34,21 +35,25 @@ whale_status NoClient() {
               "the client is NULL; whale_connect() makes one");
 }
 
-// Returns true if the program has `symbol` from another library than ours.
-bool HasOther(const char* symbol, const char* library) {
+// Returns true if the program has `symbol` from another library than the
+// module's. In the wheel, the module has renamed copies of its libraries.
+bool HasOther(const char* symbol, const char* folder, const char* library) {
   void* const found = dlsym(RTLD_DEFAULT, symbol);
   Dl_info info;
-  return found != nullptr && dladdr(found, &info) != 0 &&
-         std::strstr(info.dli_fname, library) == nullptr;
+  if (found == nullptr || dladdr(found, &info) == 0) return false;
+  char copy[PATH_MAX + NAME_MAX];
+  std::snprintf(copy, sizeof(copy), "%s/whale/%s.whale", folder, library);
+  return std::strstr(info.dli_fname, library) == nullptr ||
+         access(copy, F_OK) == 0;
 }
 
 // With RTLD_DEEPBIND, the module's libraries prefer each other's symbols to
 // those of the program. This disturbs programs that replace operator new, so it
 // is used only if the program has another gRPC or protobuf.
-int DeepBinding() {
-  return HasOther("grpc_init", WHALE_GRPC_LIBRARY) ||
-                 HasOther("_ZN6google8protobuf8internal13VerifyVersionEiiPKc",
-                          WHALE_PROTOBUF_LIBRARY)
+int DeepBinding(const char* folder) {
+  return HasOther("grpc_init", folder, WHALE_GRPC_LIBRARY) ||
+                 HasOther("_ZN6google8protobuf23ShutdownProtobufLibraryEv",
+                          folder, WHALE_PROTOBUF_LIBRARY)
              ? RTLD_DEEPBIND
              : 0;
 }
@@ -65,7 +70,8 @@ whale_status Load() {
     return Fail(WHALE_INTERNAL, "%s", "libwhale cannot find its own folder");
   }
   std::snprintf(path, sizeof(path), "%s/whale/client.so", folder);
-  void* const module = dlopen(path, RTLD_NOW | RTLD_LOCAL | DeepBinding());
+  void* const module =
+      dlopen(path, RTLD_NOW | RTLD_LOCAL | DeepBinding(folder));
   if (module == nullptr) {
     const char* const why = dlerror();
     if (std::strstr(why, std::strerror(EMFILE)) != nullptr) {

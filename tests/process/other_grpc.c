@@ -12,6 +12,9 @@ void VerifyVersion(void) __asm__(
     "_ZN6google8protobuf8internal13VerifyVersionEiiPKc");
 void VerifyVersion(void) { abort(); }
 
+void Shutdown(void) __asm__("_ZN6google8protobuf23ShutdownProtobufLibraryEv");
+void Shutdown(void) { abort(); }
+
 void AddDescriptors(void) __asm__(
     "_ZN6google8protobuf8internal14AddDescriptorsEPKNS1_15DescriptorTableE");
 void AddDescriptors(void) { abort(); }

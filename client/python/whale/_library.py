@@ -1,6 +1,8 @@
 """The C library, libwhale.so.0, by ctypes. <whale/whale.h> describes it."""
+import contextlib
 import ctypes
 import functools
+import os
 from ctypes import (POINTER, Structure, c_char_p, c_int, c_int64, c_size_t,
                     c_uint32, c_uint64, c_void_p)
 from typing import Any
@@ -98,20 +100,32 @@ def _function(library: ctypes.CDLL, name: str, result: Any,
     return function
 
 
+def _library_path() -> str:
+    in_wheel = os.path.join(os.path.dirname(__file__), "lib", "libwhale.so.0")
+    if not os.path.exists(in_wheel):
+        return "libwhale.so.0"
+    # Only the system's own copy finds its NICs' drivers. The wheel's stands in.
+    with contextlib.suppress(OSError):
+        ctypes.CDLL("libibverbs.so.1")
+    return in_wheel
+
+
+_PATH = _library_path()
 try:
-    ctypes.CDLL("libwhale.so.0")
+    ctypes.CDLL(_PATH)
 except OSError as error:
     raise ImportError(
-        f"{error}. This package needs Whale's C library, which pip does not "
-        "install. Either install Whale's Debian package, or run this in a "
+        f"{error}. This package needs Whale's C library, which only the "
+        "wheel of deploy/release.sh contains. Otherwise "
+        "install Whale's Debian package, or run this in a "
         "clone of Whale: deploy/install_packages.sh && cmake -B build "
         "-DWHALE_BUILD_SERVER=OFF && cmake --build build && export "
         "LD_LIBRARY_PATH=$PWD/build/client/c") from None
 
 # Functions of the first library give up the interpreter's lock while they run,
 # so that other threads continue. Those of the second are too short for that.
-_waits = ctypes.CDLL("libwhale.so.0")
-_brief = ctypes.PyDLL("libwhale.so.0")
+_waits = ctypes.CDLL(_PATH)
+_brief = ctypes.PyDLL(_PATH)
 
 connect = _function(_waits, "whale_connect", c_int, POINTER(c_char_p),
                     POINTER(c_void_p))
