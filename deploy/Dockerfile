@@ -3,12 +3,9 @@
 #   docker build -f deploy/Dockerfile -t whale .
 FROM debian:12 AS build
 COPY deploy/install_packages.sh /tmp/
-RUN /tmp/install_packages.sh
+RUN /tmp/install_packages.sh --release
 COPY . /src
-RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release \
-      -DWHALE_BUILD_TESTS=OFF -DWHALE_BUILD_BENCH=OFF \
- && cmake --build /build \
- && cd /build && cpack -G DEB
+RUN /src/deploy/release.sh --out /build deb
 
 FROM debian:12-slim
 COPY --from=build /build/whale_*.deb /tmp/

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# Builds the files of a release, and their checksums, on Debian. Installs missing packages.
+#
+#   deploy/release.sh [--out DIR] [KIND...]
+#
+#   deb        the Debian package, with everything
+#   archive    runs wherever it is unpacked, without root or packages; has no SDK and no
+#              modules for volumes
+#   wheel      the Python client with the C library
+#   --out DIR  where they go (default: build/dist)
+#
+# Without a KIND, it makes all three.
+set -euo pipefail
+top=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
+usage() { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "$0"; }
+
+out=$top/build/dist
+kinds=()
+while [[ $# -gt 0 ]]; do
+  case $1 in
+    deb | archive | wheel) [[ ${kinds[*]} == *$1* ]] || kinds+=("$1") ;;
+    --out) out=$(realpath -m "${2:?--out needs a directory}") && shift ;;
+    -h | --help) usage && exit ;;
+    *) { echo "$0: unknown argument: $1" && usage; } >&2 && exit 2 ;;
+  esac
+  shift
+done
+[[ ${#kinds[@]} -gt 0 ]] || kinds=(deb archive wheel)
+umask 022
+mkdir -p "$out"
+
+"$top/deploy/install_packages.sh" --release
+"$top/deploy/build.sh" --sdk
+build=$top/build/release
+cmake --build "$build" --target whale_replication
+
+work=$(mktemp -d "${TMPDIR:-/tmp}/whale-release.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+cd "$work"
+cmake --install "$build" --strip --prefix "$work/installed" >/dev/null
+for kind in "${kinds[@]}"; do
+  echo "== Packing: $kind =="
+  case $kind in
+    deb) cpack --config "$build/CPackConfig.cmake" &>log || { cat log >&2 && exit 1; } ;;
+    *) "$top/deploy/release/$kind.sh" "$work/installed" ;;
+  esac
+done
+
+shopt -s nullglob
+mv whale*.{deb,tar.gz,whl} "$out"
+cd "$out"
+sha256sum whale*.{deb,tar.gz,whl} >SHA256SUMS
+du -h "$out"/{whale*.{deb,tar.gz,whl},SHA256SUMS}

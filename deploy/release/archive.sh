@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# Packs an installed tree as whale-VERSION-linux-x86_64.tar.gz, in the current directory.
+#
+#   bin/NAME      launcher.sh
+#   libexec/NAME  the dynamic loader, under the name that `ps` is to show
+#   lib/          the programs and all their libraries, with glibc
+#   fallback/     openssl, for `whale dev --tls` on a system that has none
+set -euo pipefail
+here=$(dirname "${BASH_SOURCE[0]}")
+# shellcheck source=deploy/release/libraries.sh
+source "$here/libraries.sh"
+installed=${1:?usage: archive.sh INSTALLED_TREE}
+root=whale-$("$installed/bin/whale" --version | awk 'NR == 1 { print $2 }')
+
+programs=("$installed"/bin/{whale,whale_replication} /usr/bin/openssl)
+drivers=("$(pkg-config --variable=libdir libibverbs)"/libibverbs/*.so)
+list=$(libraries_of "${programs[@]}" "${drivers[@]}")
+mapfile -t libraries <<<"$list"
+
+mkdir -p "$root"/{bin,fallback,lib,libexec}
+cp -L "${programs[@]}" "${drivers[@]}" "${libraries[@]}" "$root/lib"
+for launcher in bin/{whale,whale_replication} fallback/openssl; do
+  sed "s/@DRIVERS@/${drivers[*]##*/}/" "$here/launcher.sh" >"$root/$launcher"
+  chmod +x "$root/$launcher"
+  cp -L /lib64/ld-linux-x86-64.so.2 "$root/libexec/${launcher#*/}"
+done
+cp -L /usr/lib/ssl/openssl.cnf "$root/fallback"
+cp -r "$installed/share" "$root"
+compiled_in=(/usr/include/{CLI/CLI.hpp,nlohmann/json.hpp,toml++/toml.h})
+copy_licenses "$root/share/licenses" /usr/bin/openssl "${drivers[0]}" "${libraries[@]}" \
+  "${compiled_in[@]}"
+tar --owner=0 --group=0 --sort=name -czf "$root-linux-x86_64.tar.gz" "$root"
