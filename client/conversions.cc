@@ -195,7 +195,7 @@ absl::StatusOr<WriteResult> ToWriteResult(OperationResult&& result) {
 
 // Fills in the result where it is returned, so the value moves once.
 absl::StatusOr<ReadResult> ToReadResult(OperationResult&& result) {
-  absl::StatusOr<ReadResult> read(absl::in_place);
+  absl::StatusOr<ReadResult> read = ReadResult();
   if (!result.status.ok()) {
     read = std::move(result.status);
     return read;

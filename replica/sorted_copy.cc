@@ -137,8 +137,11 @@ bool SortedCopy::Sweep(int64_t now_ns) {
         state_->index.Find(HashKey(at.key()), at.key());
     if (record == nullptr || IsDead(*record)) dead.emplace_back(at.key());
   }
-  sweep_from_.reset();
-  if (!at.at_end()) sweep_from_ = at.key();
+  if (at.at_end()) {
+    sweep_from_.reset();
+  } else {
+    sweep_from_ = at.key();
+  }
   for (const std::string& key : dead) Erase(key);
   sweep_at_ns_ = now_ns + kMinSweepPauseNs +
                  kSweepPauseNsPerKey * static_cast<int64_t>(LiveKeys());

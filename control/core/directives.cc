@@ -108,7 +108,7 @@ std::string SummaryOfDirectives(const ClusterView& cluster,
   }
   std::string summary =
       DirectiveOfAll(cluster, shards, keys, ServerState()).SerializeAsString();
-  for (const proto::Peer& peer : peers) peer.AppendToString(&summary);
+  for (const proto::Peer& peer : peers) summary += peer.SerializeAsString();
   needed.Summarize(&summary);
   absl::StrAppend(&summary, " ", cluster.suspicions.calls());
   for (const ShardMachine& shard : shards) {
@@ -117,7 +117,7 @@ std::string SummaryOfDirectives(const ClusterView& cluster,
       const ServerState* server = cluster.registry.Find(id);
       absl::StrAppend(&summary, " ", id, " ");
       if (server != nullptr)
-        DirectiveFor(view, *server).AppendToString(&summary);
+        summary += DirectiveFor(view, *server).SerializeAsString();
     };
     for (const uint32_t id : view.stored().members()) add(id);
     for (const uint32_t id : Learners(view)) add(id);

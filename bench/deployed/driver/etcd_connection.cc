@@ -6,6 +6,7 @@
 
 #include "bench/deployed/driver/connection.h"
 #include "bench/deployed/driver/tls_stream.h"
+#include "common/check.h"
 #include "common/status_macros.h"
 #include "proto/etcd.pb.h"
 
@@ -74,7 +75,7 @@ class EtcdConnection final : public Connection {
     message.set_key(std::string(request.key));
     if (request.is_put) message.set_value(std::string(request.value));
     unsent_ = '\0' + ToBigEndian(message.ByteSizeLong(), 4);
-    message.AppendToString(&unsent_);
+    WHALE_CHECK(message.AppendToString(&unsent_));
     Append(Frame::kHeaders, kEndHeaders, call_,
            request.is_put ? put_headers_ : get_headers_);
   }

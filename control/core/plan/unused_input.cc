@@ -8,8 +8,6 @@
 namespace whale::control {
 namespace {
 
-using google::protobuf::DynamicCastToGenerated;
-
 void AddUnknownFields(const google::protobuf::Message& message,
                       std::vector<std::string>* unused) {
   const auto& unknown = message.GetReflection()->GetUnknownFields(message);
@@ -56,7 +54,7 @@ void AddUnused(const proto::SplitRequest& request,
 template <typename Request>
 void AddIfIs(const google::protobuf::Message& request,
              std::vector<std::string>* unused) {
-  if (const auto* typed = DynamicCastToGenerated<Request>(&request)) {
+  if (const auto* typed = dynamic_cast<const Request*>(&request)) {
     AddUnused(*typed, unused);
   }
 }
