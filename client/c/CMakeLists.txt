@@ -2,12 +2,15 @@
 # are two.
 whale_as_one_file(sources whale_c_module client.cc lanes.cc module.cc options.cc request.cc result.cc
   transactions.cc volumes.cc watches.cc)
-add_library(whale_c_module MODULE ${sources})
+add_library(whale_c_module MODULE ${sources} descriptors.cc)
+set(add_descriptors _ZN6google8protobuf8internal14AddDescriptorsEPKNS1_15DescriptorTableE)
+set_source_files_properties(descriptors.cc PROPERTIES
+  COMPILE_DEFINITIONS WHALE_ADD_DESCRIPTORS="${add_descriptors}")
 target_link_libraries(whale_c_module PRIVATE whale_client whale_volume)
 set_target_properties(whale_c_module PROPERTIES PREFIX "" OUTPUT_NAME client
   LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/whale
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/module.map)
-target_link_options(whale_c_module PRIVATE
+target_link_options(whale_c_module PRIVATE -Wl,--wrap=${add_descriptors}
   -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/module.map)
 
 # The file names of the gRPC and the protobuf that the module uses, such as
