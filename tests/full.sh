@@ -11,6 +11,9 @@
 #   fresh      the README's two commands on a minimal Debian 12 and 13; needs root
 #   browser    the coordinator's page in Chromium
 #   install    the clients by pip, FetchContent and add_subdirectory
+#   release    deploy/release.sh; its archive with only busybox and on soft-RoCE, and its
+#              wheel on a minimal Debian 12 and 13; needs root
+#   modern     the build with current libraries, and its tests; needs micromamba
 #   guest      all scenarios with emulated persistent memory and adapters
 #   disks      50 kills of a disk under fio and of a libpmemobj program; ext4 in the guest
 #   vm         30 kills of a guest under `whale vm` in each setting, and further faults
@@ -38,8 +41,8 @@ exec </dev/null
 # Without it, long tests run a sample of their rounds and variants.
 export WHALE_FULL_TESTS=1
 
-readonly PARTS=(tests busy files fresh browser install guest disks vm sanitizers planted models
-  fuzzers failover links network kubernetes hosts crossing verbs upgrade soak redis)
+readonly PARTS=(tests busy files fresh browser install release modern guest disks vm sanitizers
+  planted models fuzzers failover links network kubernetes hosts crossing verbs upgrade soak redis)
 # Of versions 14, 13, 12 and 11.
 readonly RELEASES=(47ab039a 7ad75a8c fcaa507c d7ee058)
 
@@ -75,6 +78,22 @@ run_install() {
   deploy/build.sh --all
   tests/install/run.sh build/release
 }
+run_release() (
+  deploy/release.sh
+  tests/install/archive.sh build/dist/*.tar.gz
+  tests/guest/run.sh archive
+  roots=$(mktemp -d /var/tmp/whale-machines.XXXXXX)
+  trap 'rm -rf --one-file-system "$roots"' EXIT
+  for suite in bookworm trixie; do
+    mkdir "$roots/$suite"
+    cp -r build/dist "$roots/$suite"
+    tests/fresh_machine.sh --dir "$roots/$suite" "$suite" bash -ec '
+      apt-get install -y -qq --no-install-recommends python3-pip >/dev/null
+      tar -xf /dist/*.tar.gz -C /opt
+      tests/install/wheel.sh /dist/*.whl /opt/*/bin/whale --alone'
+  done
+)
+run_modern() { tests/modern.sh; }
 run_guest() { tests/guest/run.sh; }
 run_disks() {
   WHALE_KILLS=50 tests/run.sh -R '^volume_(disk|pmem)_test$'

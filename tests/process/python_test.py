@@ -360,7 +360,8 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(output.count("close all clients before a fork"), 2,
                          output)
         self.assertIn("parent b'1'", output)
-        self.assertIn("('child', b'1')", output)
+        self.assertIn("fork before the first client" if "WHALE_TEST_NEW_GRPC" in os.environ
+                      else "('child', b'1')", output)
 
 
 class VolumeTest(unittest.TestCase):

@@ -51,9 +51,17 @@ def forks() -> None:
             client.put("child", "")
             assert polled_by_parent() <= before, "the child shares an epoll set"
 
+    def is_refused() -> None:
+        try:
+            connect()
+        except whale.Unavailable as error:
+            assert "fork before the first client" in str(error), error
+        else:
+            raise AssertionError("the child has started gRPC again")
+
     for _ in range(8):
         connect().close()
-        in_child(put)
+        in_child(is_refused if "WHALE_TEST_NEW_GRPC" in os.environ else put)
 
 
 def few_descriptors() -> None:

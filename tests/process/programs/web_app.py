@@ -15,8 +15,10 @@ def connect() -> whale.Client:
                          token=Path("read-write.token").read_text().strip())
 
 
-with connect() as loading:
-    loading.put("count", "0")
+COUNT = os.urandom(8)
+if "WHALE_TEST_NEW_GRPC" not in os.environ:
+    with connect() as loading:
+        loading.put(COUNT, "0")
 client = functools.cache(connect)
 
 
@@ -33,6 +35,6 @@ def watch() -> bytes:
 
 
 def serve(request: dict[str, str], respond: Callable[..., None]) -> list[bytes]:
-    body = watch() if request["PATH_INFO"] == "/watch" else b"%d" % client().increment("count")
+    body = watch() if request["PATH_INFO"] == "/watch" else b"%d" % client().increment(COUNT)
     respond("200 OK", [])
     return [body]
