@@ -9,6 +9,7 @@ gateway of their release. No acknowledged count may be lost or doubled. At each
 step, the commands of both releases must work. tests/full.sh builds OLD_WHALE.
 """
 import json
+import os
 import re
 import subprocess
 import sys
@@ -152,7 +153,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         cluster = stack.enter_context(Cluster(old, work, port, shards=2))
         cluster.lease = None  # as the release ships it
         cluster.server_flags += ["--fabric", fabric, "--domain", "disk"]
-        if fabric == "tcp":
+        if fabric != "shm":
             cluster.server_flags += ["--fabric-listen", "127.0.0.1:0"]
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
@@ -186,7 +187,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
 
 def main(old: str, new: str) -> None:
     port = reserve_ports()
-    for fabric in ("shm", "tcp"):
+    for fabric in os.environ.get("WHALE_TEST_FABRIC", "shm tcp").split():
         with tempfile.TemporaryDirectory() as work:
             upgrade(old, new, fabric, Path(work), port)
 
