@@ -49,6 +49,11 @@ def value_sizes(_: str, scratch: Path) -> str:
     return markdown(["bytes of a value", "puts/s", "p99, ms"], rows)
 
 
+def disks(output: str, _: Path) -> str:
+    return markdown(["puts in flight", "bytes written to the disk per byte of log"],
+                    [list(row) for row in re.findall(r"(\d+) in flight +([\d.]+)", output)])
+
+
 def full_pools(output: str, _: Path) -> str:
     rows: dict[str, list[str]] = {}
     for live, rate, amplification, p99 in re.findall(
@@ -78,6 +83,7 @@ TABLES = {
     "values": Table(PERFORMANCE, [
         "bench/sweep.sh --whale BUILD/tools/whale --series values-m1 --repetitions 3 "
         "--out SCRATCH"], value_sizes),
+    "disks": Table(PERFORMANCE, ["bench/disk.sh BUILD 1 written"], disks),
     "full-pools": Table(PERFORMANCE, ["bench/cleaning.sh BUILD 768 3 50 70 90"], full_pools),
     "volumes": Table(PERFORMANCE, ["bench/volume.sh BUILD --write"]),
     "nbd": Table(PERFORMANCE, ["bench/nbd.sh --write --percent 60 BUILD"]),
@@ -85,7 +91,7 @@ TABLES = {
     "vm-checkpoints": Table(PERFORMANCE, ["bench/vm_checkpoints.py BUILD --write"]),
     "operations": Table(PERFORMANCE, [
         "bench/rolling_restart.sh BUILD", "bench/split.sh BUILD 1000000:1",
-        "bench/restart.sh BUILD 768", "bench/disk.sh BUILD 1 written", "bench/tls.sh BUILD",
+        "bench/restart.sh BUILD 768", "bench/tls.sh BUILD",
         "tests/idle_cpu.sh BUILD/tools/whale"], as_list),
     "sizes": Table(PERFORMANCE, ["bench/scale.py BUILD --write"]),
     "real": Table(REPLICATION, ["bench/replication/figures.sh --real BUILD"]),

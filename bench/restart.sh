@@ -66,6 +66,6 @@ whole=$(($(now_ms) - begun))
 pkill -P "$load" # the benchmark is a child of that shell
 wait "$load" || true
 awk -v ms="$whole" -v rate="$rate" -v mib=$((records * record_bytes / 1048576)) \
-  'BEGIN { printf "A server that was away too long is whole after %.1f s " \
+  'BEGIN { printf "An outdated server has copied the shard after %.1f s " \
     "(%d MiB of live data, %d writes per second meanwhile).\n",
     ms / 1000, mib, rate }'

@@ -33,7 +33,7 @@ for server in 1 2; do # without any server of its own, `whale dev` would end
     exit 1
   fi
   read -r longest median failed <"$work/gap"
-  echo "server $server: longest wait $longest ms, median of the keys $median ms," \
+  echo "Graceful restart of server $server: longest wait of a put $longest ms, median of the keys $median ms," \
     "$failed puts failed"
   [[ $failed -eq 0 ]]
 done

@@ -55,6 +55,6 @@ for size in "$@"; do
   for ((round = 0; round < ${size#*:}; ++round)); do
     split_once "${size%:*}" >>"$work/rounds"
   done
-  echo "${size%:*} keys: the split takes $(median 1) ms, a server's heap grows by" \
+  echo "A split of ${size%:*} keys takes $(median 1) ms, a server's heap grows by" \
     "$(median 2) KiB, and a put waits $(median 3) ms at most"
 done

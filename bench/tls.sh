@@ -30,7 +30,7 @@ compare() { # in-flight operations
     puts_per_second "$encrypted" "$@"
     echo
   done >"$work/runs"
-  printf '%2d in flight: TLS leaves %.2f of the puts per second.\n' "$1" \
+  printf 'With %d in flight, puts with TLS reach %.2f of the rate of plaintext.\n' "$1" \
     "$(median_ratio "$work/runs")"
 }
 
