@@ -99,6 +99,18 @@ class NetworkTest(unittest.TestCase):
         self.assertIsNone(writer.poll(), cluster.log("writer"))
         self.assertEqual(load.finish(), [])
 
+    def test_usable_links_exclude_nobody(self):
+        cluster, load = self.start()
+        for server in SERVERS:
+            ROUTER.round_trip_ms[server], ROUTER.loss[server] = 20, 0.01
+        end = time.monotonic() + 40
+        while time.monotonic() < end:
+            load.wait_for_writes()
+        log = cluster.log(COORDINATOR)
+        chains = re.findall(r": change .* members=(\S+)", log)
+        self.assertEqual({len(chain.split(",")) for chain in chains}, {len(SERVERS)}, log)
+        self.assertEqual(load.finish(), [])
+
     def test_two_of_three_serve_over_lossy_links(self):
         cluster, load = self.start("--reads", "confirmed")
         for server in SERVERS:
