@@ -21,8 +21,8 @@ for fabric in tcp shm; do
   [ $fabric != tcp ] ||
     awk -v begun="$begun" '{ print "from unpacking to the first put:", $1 - begun, "s" }' /proc/uptime
   [ "$(whale get greeting)" = hello ]
-  whale bench ycsb --workload a --records 1000 --operations 2000 --quiet --verify >ycsb
-  grep Throughput ycsb
+  whale bench ycsb --workload a --records 1000 --operations 2000 --quiet --verify >ycsb.log
+  grep Throughput ycsb.log
   kill $!
   wait $!
   unset WHALE_TLS_CA WHALE_TLS_CERT WHALE_TLS_KEY WHALE_TOKEN_FILE WHALE_TIMEOUT
