@@ -140,7 +140,9 @@ END
   start controllers "${inside[@]}" kube-controller-manager --kubeconfig config \
     --leader-elect=false --root-ca-file ca.crt --service-account-private-key-file key.pem \
     --flex-volume-plugin-dir plugins
-  start scheduler "${inside[@]}" kube-scheduler --kubeconfig config --leader-elect=false
+  # The scheduler may miss that a claim was bound, and would retry only after five minutes.
+  start scheduler "${inside[@]}" kube-scheduler --pod-max-in-unschedulable-pods-duration 10s \
+    --kubeconfig config --leader-elect=false
   # The times are kubeadm's.
   printf '.:53 {\nkubernetes cluster.local in-addr.arpa {\nkubeconfig %s c\nttl 30\n}\ncache 30\n}\n' \
     "$KUBECONFIG" >Corefile
