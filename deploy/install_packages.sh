@@ -114,8 +114,8 @@ You can instead build an archive in a container. It runs on any Linux, without r
 packages. In this clone, with podman or docker:
 
     podman run --rm -v "\$PWD:/whale:z" debian:12 /whale/deploy/release.sh archive
-    tar -xf build/dist/whale-*.tar.gz -C build
-    build/whale-*/bin/whale dev
+    tar -xf build/dist/whale-*.tar.gz -C ~
+    ~/whale-*/bin/whale dev
 END
   exit 1
 }
