@@ -12,7 +12,7 @@ if [[ $# -gt 1 || ${1---quick} != --quick ]]; then
   sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' tests/modern.sh >&2
   exit 2
 fi
-readonly PREFIX=$PWD/build/modern-libraries BUILD=build/modern
+readonly PREFIX=$PWD/build/modern-libraries BUILD=$PWD/build/modern
 readonly TESTS=(c_client_test python_test python_programs_test tls_test renewal_test
   token_reload_test fast_failover_test channel_test setup_exchange_test client_sdk_test)
 
@@ -55,8 +55,10 @@ deploy/install_packages.sh --tests
 [[ -e $PREFIX/complete ]] || install_libraries
 configure
 if [[ $# -eq 1 ]]; then
-  ninja -C "$BUILD" -j "$(nproc)" {client/whale_client,control/rpc/whale_control_rpc}.cc^ \
-    control/{coordinator/whale_control_coordinator,store/whale_control_store}.cc^
+  # "FILE^" is the object of that file. Ninja knows generated sources by their absolute paths.
+  ninja -C "$BUILD" -j "$(nproc)" "$BUILD/client/whale_client.cc^" \
+    "$BUILD"/control/{rpc/whale_control_rpc,store/whale_control_store}.cc^ \
+    "$BUILD/control/coordinator/whale_control_coordinator.cc^"
   exit
 fi
 cmake --build "$BUILD" -j "$(nproc)" --target whale whale_c channel_test setup_exchange_test \
