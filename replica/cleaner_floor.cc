@@ -81,10 +81,13 @@ std::optional<uint64_t> Cleaner::NextFloor() const {
   const uint64_t highest = log.SegmentOf(std::min(limit, state_->Applied()));
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
   uint64_t floor = last - std::min(last, KeptSegments());
-  // With TTLs, every segment may end full of tombstones. The one that has just
-  // ended stays, or readers of changes would lose their place again and again.
+  // Every segment may end full of tombstones. The one that has just ended
+  // stays, or readers of changes would lose their place again and again.
+  // Deletes in a fuller pool may be meant to make room.
+  constexpr uint32_t kHalfFull = 500;
   const bool spares_segment =
-      state_->live.total().expiring > 0 && log.floor() + 1 >= last;
+      log.floor() + 1 >= last &&
+      (state_->live.total().expiring > 0 || fullness_of_share() < kHalfFull);
   if (RunHasManyTombstones() && !spares_segment) {
     floor = std::max(floor, log.floor() + 1);
   }

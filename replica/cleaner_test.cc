@@ -567,6 +567,20 @@ TEST(CleanerOfLargePoolTest, ExpiredKeysLeaveReadersTheLastSegment) {
   EXPECT_GE(log.floor() + 2, log.SegmentOf(log.end()));
 }
 
+TEST(CleanerOfLargePoolTest, DeletesLeaveReadersTheLastSegment) {
+  TestStore store(20);
+  const logstore::Log& log = store.state_->log;
+  for (int i = 0; i < 1200; ++i) {
+    const Lsn reader = log.end();
+    const std::string key = std::to_string(i);
+    ASSERT_TRUE(store.Put(key, "v") && store.Delete(key));
+    for (int turn = 0; turn < 20; ++turn) store.Clean();
+    ASSERT_LE(log.begin(), reader) << i;
+  }
+  EXPECT_GE(log.floor() + 2, log.SegmentOf(log.end()));
+  store.Compare();
+}
+
 // A full pool of this size is short of 58 slots.
 TEST(CleanerOfLargePoolTest, ManyShortSlotsDoNotStopCleaning) {
   TestStore store(560);
