@@ -115,10 +115,9 @@ absl::Status AdoptGrpcAfterFork() {
   if (!CanUnshareGrpc()) {
     return absl::UnavailableError(
         "this process was forked after its parent had used a client, which "
-        "this "
-        "build of gRPC (" GRPC_CPP_VERSION_STRING
-        ") does not survive; fork before "
-        "the first client, or exec after the fork");
+        "this build of gRPC (" GRPC_CPP_VERSION_STRING
+        ") does not survive; fork before the first client, or exec after the "
+        "fork");
   }
   static std::mutex mutex;
   const std::lock_guard lock(mutex);

@@ -24,7 +24,8 @@
 // client from one thread at a time, except for whale_wake().
 //
 // fork(): close all clients before, and open new ones in each process. If a
-// client is open, all calls of the child fail.
+// client is open, all calls of the child fail. If Whale was built with a static
+// gRPC or one after 1.51, fork before the first client.
 //
 // pthread_cancel(): a thread ends at the start of a call that waits, or within
 // a second in whale_watch_next(). The client remains usable.

@@ -40,7 +40,8 @@ class Client:
 
     Threads may share a client. Calls that wait together travel together, and
     each has its own timeout. Close clients before a fork, and open new ones in
-    each process.
+    each process. If Whale was built with a static gRPC or one after 1.51, fork
+    before the first client.
 
     A signal handler may use or close the client, also during another call. The
     interrupted call continues when the handler returns. Its operation and those
