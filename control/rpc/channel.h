@@ -32,8 +32,7 @@ inline constexpr int kTlsConnectMs = 5000;
 inline std::shared_ptr<grpc::Channel> OpenChannel(
     const std::string& address,
     const std::shared_ptr<grpc::ChannelCredentials>& credentials,
-    int connect_ms) {
-  grpc::ChannelArguments arguments;
+    int connect_ms, grpc::ChannelArguments arguments = {}) {
   arguments.SetMaxReceiveMessageSize(16 << 20);
   arguments.SetMaxSendMessageSize(16 << 20);
   // The pauses between attempts are ours; gRPC's own grow to minutes.

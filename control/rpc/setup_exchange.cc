@@ -309,27 +309,16 @@ class SetupService final : public proto::FabricSetup::CallbackService {
   const std::shared_ptr<SetupInbox> inbox_;
 };
 
-// Opens a TLS channel to `target`, whose certificate must have `name`. The
-// other settings have the reasons that OpenChannel gives.
+// Opens a TLS channel to `target`, whose certificate must have `name`.
 std::shared_ptr<grpc::Channel> OpenForName(const std::string& target,
                                            const HostPort& name,
                                            const fabric::TcpTls& pem) {
-  constexpr std::pair<const char*, int> kSettings[] = {
-      {GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 50},
-      {GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kTlsConnectMs},
-      {GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000},
-      {GRPC_ARG_KEEPALIVE_TIME_MS, kServerPingMs},
-      {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kServerPingTimeoutMs},
-      {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},
-      {GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1},
-      {GRPC_ARG_ENABLE_HTTP_PROXY, 0}};
   grpc::ChannelArguments arguments;
-  for (const auto& [key, value] : kSettings) arguments.SetInt(key, value);
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, name.Text());
   arguments.SetSslTargetNameOverride(name.host);
-  return grpc::CreateCustomChannel(
-      target, grpc::SslCredentials({pem.ca, pem.key, pem.certificate}),
-      arguments);
+  return OpenChannel(target,
+                     grpc::SslCredentials({pem.ca, pem.key, pem.certificate}),
+                     kTlsConnectMs, arguments);
 }
 
 class GrpcExchange final : public Exchange {
