@@ -4,25 +4,22 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
-#include <mutex>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "common/status_macros.h"
+#include "control/coordinator/control_service.h"
+#include "control/coordinator/rpc_front.h"
 #include "control/coordinator/standard_services.h"
 #include "control/core/chain_order.h"
 #include "control/core/plan/unused_input.h"
 #include "control/core/plans.h"
 #include "control/core/recovery/restored_store.h"
-#include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/listener.h"
 #include "control/rpc/quiet_log.h"
-#include "control/rpc/self_probe.h"
 #include "control/rpc/server_limits.h"
 #include "proto/control.grpc.pb.h"
 
@@ -40,257 +37,6 @@ grpc::Status ToGrpc(const absl::Status& status) {
   return grpc::Status(static_cast<grpc::StatusCode>(status.code()),
                       std::string(status.message()));
 }
-
-// The loop that works on calls while this coordinator leads; otherwise the
-// address of the leader.
-class Desk {
- public:
-  void Set(std::shared_ptr<CoordinatorLoop> loop, std::string leader,
-           std::string trouble) {
-    const std::lock_guard lock(mutex_);
-    loop_ = std::move(loop);
-    leader_ = std::move(leader);
-    trouble_ = std::move(trouble);
-  }
-  std::shared_ptr<CoordinatorLoop> loop() const {
-    const std::lock_guard lock(mutex_);
-    return loop_;
-  }
-  grpc::Status Redirect(grpc::CallbackServerContext* context) const {
-    const std::lock_guard lock(mutex_);
-    if (!leader_.empty()) context->AddTrailingMetadata(kLeaderHeader, leader_);
-    return grpc::Status(
-        grpc::StatusCode::UNAVAILABLE,
-        leader_.empty()
-            ? absl::StrCat("this coordinator stands by; nobody leads yet",
-                           trouble_.empty() ? "" : ": ", trouble_)
-            : absl::StrCat("this coordinator stands by; ", leader_, " leads"));
-  }
-
- private:
-  mutable std::mutex mutex_;
-  std::shared_ptr<CoordinatorLoop> loop_;  // guarded by mutex_
-  std::string trouble_;                    // guarded by mutex_
-  std::string leader_;                     // guarded by mutex_
-};
-
-// Shared by all services.
-struct Front {
-  explicit Front(Guard the_guard) : guard(std::move(the_guard)) {}
-
-  // Why a call that needs this role is not worked on; ok: `*loop` does.
-  grpc::Status Admit(grpc::CallbackServerContext* context, Role needed,
-                     std::shared_ptr<CoordinatorLoop>* loop) const {
-    const grpc::Status status = guard.Check(*context, needed);
-    if (!status.ok()) return status;
-    *loop = desk.loop();
-    return *loop == nullptr ? desk.Redirect(context) : grpc::Status::OK;
-  }
-  // Calls `work(loop)`, which answers through the reactor that is returned, if
-  // the caller may have it.
-  template <typename Work>
-  grpc::ServerUnaryReactor* Handle(grpc::CallbackServerContext* context,
-                                   Role needed, Work work) const {
-    probe.NoteLoad();
-    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-    std::shared_ptr<CoordinatorLoop> loop;
-    const grpc::Status status = Admit(context, needed, &loop);
-    if (status.ok()) {
-      work(*loop, reactor);
-    } else {
-      reactor->Finish(status);
-    }
-    return reactor;
-  }
-
-  // Every coordinator replies to this itself, and at once.
-  grpc::ServerUnaryReactor* SayIfLeader(grpc::CallbackServerContext* context,
-                                        bool is_complaint,
-                                        proto::LeaderReply* reply) const {
-    const grpc::Status status =
-        guard.Check(*context, is_complaint ? Role::kServer : Role::kReadOnly);
-    const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
-    if (status.ok() && roster) *reply = roster();
-    if (status.ok() && loop != nullptr && loop->Leads()) {
-      reply->set_leader_term(loop->term());
-      reply->set_leads(reply->leader_term() != 0);
-    } else if (status.ok() && is_complaint && on_complaint) {
-      on_complaint();
-    }
-    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-    reactor->Finish(status);
-    return reactor;
-  }
-
-  // These three are constant once the server listens.
-  Guard guard;
-  std::function<void()> on_complaint;
-  RpcServer::Roster roster;
-  Desk desk;
-  mutable SelfProbe probe;
-};
-
-using ProcessKey = std::pair<ServerId, Incarnation>;
-
-class AttachStream;
-
-// The newest stream of each server process.
-class Streams {
- public:
-  void Add(const ProcessKey& process, std::shared_ptr<AttachStream> stream) {
-    std::lock_guard lock(mutex_);
-    streams_[process] = std::move(stream);
-  }
-  // False: it is not the newest any more.
-  bool Remove(const ProcessKey& process, const AttachStream* stream) {
-    std::lock_guard lock(mutex_);
-    const auto it = streams_.find(process);
-    if (it == streams_.end() || it->second.get() != stream) return false;
-    streams_.erase(it);
-    return true;
-  }
-  std::shared_ptr<AttachStream> Find(const ProcessKey& process) {
-    std::lock_guard lock(mutex_);
-    const auto it = streams_.find(process);
-    return it == streams_.end() ? nullptr : it->second;
-  }
-
- private:
-  std::mutex mutex_;
-  std::map<ProcessKey, std::shared_ptr<AttachStream>> streams_;
-};
-
-// One Attach call. Reads form one chain (read, pass it to the loop, read
-// again), and only that chain finishes the call; a write that is under way puts
-// the finish off until it is done. So neither is ever started on a call that
-// is over.
-class AttachStream final
-    : public grpc::ServerBidiReactor<proto::ServerReport, proto::Directive>,
-      public std::enable_shared_from_this<AttachStream> {
- public:
-  AttachStream(const Front* front, std::shared_ptr<Streams> streams)
-      : front_(front), streams_(std::move(streams)) {}
-
-  // The stream owns itself until gRPC is done with it.
-  void Begin(grpc::CallbackServerContext* context) {
-    self_ = shared_from_this();
-    context_ = context;
-    const grpc::Status status = front_->Admit(context, Role::kServer, &loop_);
-    if (!status.ok()) return Close(status);
-    StartRead(&report_);
-  }
-
-  void Push(const proto::Directive& directive) {
-    {
-      std::lock_guard lock(mutex_);
-      if (closing_ || broken_ || !MayReceive(directive)) return;
-      waiting_ = directive;
-      if (writing_) return;
-      TakeWaiting();
-    }
-    StartWrite(&directive_);
-  }
-
-  void OnReadDone(bool ok) override {
-    if (!ok) return Close(grpc::Status::OK);
-    if (const grpc::Status status = access(); !status.ok()) {
-      return Close(status);
-    }
-    if (front_->desk.loop() != loop_) {
-      return Close(grpc::Status(grpc::StatusCode::UNAVAILABLE,
-                                "this coordinator does not lead any more"));
-    }
-    const ProcessKey process(ServerId(report_.server_id()),
-                             Incarnation(report_.incarnation()));
-    if (!process_) {
-      process_ = process;
-      streams_->Add(process, self_);
-    } else if (*process_ != process) {
-      return Close(grpc::Status(
-          grpc::StatusCode::INVALID_ARGUMENT,
-          "a stream carries the reports of one server process only"));
-    }
-    if (loop_->Report(std::exchange(report_, {}))) front_->probe.NoteLoad();
-    StartRead(&report_);
-  }
-
-  void OnWriteDone(bool ok) override {
-    {
-      std::unique_lock lock(mutex_);
-      if (!ok) broken_ = true;
-      if (closing_) {
-        lock.unlock();
-        Finish(status_);
-        return;
-      }
-      if (broken_ || !waiting_) {
-        writing_ = false;
-        return;
-      }
-      TakeWaiting();
-    }
-    StartWrite(&directive_);
-  }
-
-  void OnDone() override { self_.reset(); }
-
- private:
-  // A revoked token gets no further ticket key, and its stream ends then. Until
-  // then the stream stays, since a server's file may change later than the
-  // coordinator's. REQUIRES: mutex_ is held, and the stream is not closing.
-  bool MayReceive(const proto::Directive& directive) {
-    const auto& keys = directive.ticket_keys().keys();
-    if (access_.ok() && !keys.empty() && keys.rbegin()->number() != key_) {
-      key_ = keys.rbegin()->number();
-      access_ = front_->guard.Check(*context_, Role::kServer);
-    }
-    return access_.ok();
-  }
-
-  grpc::Status access() {
-    std::lock_guard lock(mutex_);
-    return access_;
-  }
-
-  void TakeWaiting() {
-    directive_ = *std::move(waiting_);
-    waiting_.reset();
-    writing_ = true;
-  }
-
-  void Close(const grpc::Status& status) {
-    if (process_ && streams_->Remove(*process_, this)) {
-      loop_->Gone(process_->first, process_->second);
-    }
-    {
-      std::lock_guard lock(mutex_);
-      closing_ = true;
-      status_ = status;
-      if (writing_) return;
-    }
-    Finish(status);
-  }
-
-  const Front* const front_;
-  std::shared_ptr<CoordinatorLoop> loop_;
-  const std::shared_ptr<Streams> streams_;
-  std::shared_ptr<AttachStream> self_;
-  const grpc::CallbackServerContext* context_ = nullptr;  // until Finish
-
-  // Used by the chain of reads only.
-  proto::ServerReport report_;
-  std::optional<ProcessKey> process_;
-
-  std::mutex mutex_;
-  uint32_t key_ = 0;      // the newest one sent; guarded by mutex_
-  grpc::Status access_;   // guarded by mutex_
-  bool writing_ = false;  // guarded by mutex_
-  bool broken_ = false;   // guarded by mutex_
-  bool closing_ = false;  // guarded by mutex_
-  grpc::Status status_;   // set when closing_ is
-  std::optional<proto::Directive> waiting_;  // guarded by mutex_
-  proto::Directive directive_;               // of the write under way
-};
 
 // Programs that were written against the first release read these fields.
 void SetFormerNames(google::protobuf::Message*) {}
@@ -339,28 +85,6 @@ int64_t PatienceNs(const grpc::CallbackServerContext& context) {
   return absl::ToInt64Nanoseconds(
       std::min(left - std::min(left / 4, absl::Seconds(1)), absl::Hours(1)));
 }
-
-class ControlService final : public proto::Control::CallbackService {
- public:
-  ControlService(const Front* front, std::shared_ptr<Streams> streams)
-      : front_(front), streams_(std::move(streams)) {}
-
-  grpc::ServerBidiReactor<proto::ServerReport, proto::Directive>* Attach(
-      grpc::CallbackServerContext* context) override {
-    auto stream = std::make_shared<AttachStream>(front_, streams_);
-    stream->Begin(context);
-    return stream.get();
-  }
-  grpc::ServerUnaryReactor* FindLeader(grpc::CallbackServerContext* context,
-                                       const proto::LeaderRequest*,
-                                       proto::LeaderReply* response) override {
-    return front_->SayIfLeader(context, /*is_complaint=*/true, response);
-  }
-
- private:
-  const Front* const front_;
-  const std::shared_ptr<Streams> streams_;
-};
 
 class ClusterService final : public proto::Cluster::CallbackService {
  public:
@@ -582,8 +306,7 @@ class RpcServer::Impl {
  public:
   Impl(Guard guard, std::function<void()> on_complaint, Roster roster)
       : front_(std::move(guard)),
-        streams_(std::make_shared<Streams>()),
-        control_(&front_, streams_),
+        control_(&front_),
         cluster_(&front_),
         admin_(&front_),
         standard_(&front_.guard) {
@@ -638,11 +361,7 @@ class RpcServer::Impl {
     standard_.SetServing(leads);
   }
 
-  void Send(const SendDirective& directive) {
-    const auto stream =
-        streams_->Find({directive.server, directive.incarnation});
-    if (stream != nullptr) stream->Push(directive.directive);
-  }
+  void Send(const SendDirective& directive) { control_.Send(directive); }
 
   void Shutdown() {
     if (server_ == nullptr) return;
@@ -666,7 +385,6 @@ class RpcServer::Impl {
   }
 
   Front front_;
-  const std::shared_ptr<Streams> streams_;
   ControlService control_;
   ClusterService cluster_;
   AdminService admin_;

@@ -1,0 +1,37 @@
+// The service that servers call: each has a stream of reports and directives.
+//
+// Thread-safety: all functions from any thread.
+#ifndef WHALE_CONTROL_COORDINATOR_CONTROL_SERVICE_H_
+#define WHALE_CONTROL_COORDINATOR_CONTROL_SERVICE_H_
+
+#include <memory>
+
+#include "control/coordinator/rpc_front.h"
+#include "control/core/effects.h"
+#include "proto/control.grpc.pb.h"
+
+namespace whale::control {
+
+class Streams;
+
+class ControlService final : public proto::Control::CallbackService {
+ public:
+  explicit ControlService(const Front* front);
+
+  grpc::ServerBidiReactor<proto::ServerReport, proto::Directive>* Attach(
+      grpc::CallbackServerContext* context) override;
+  grpc::ServerUnaryReactor* FindLeader(grpc::CallbackServerContext* context,
+                                       const proto::LeaderRequest* request,
+                                       proto::LeaderReply* response) override;
+
+  // Does nothing if that server process has no stream.
+  void Send(const SendDirective& directive);
+
+ private:
+  const Front* const front_;
+  const std::shared_ptr<Streams> streams_;
+};
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_COORDINATOR_CONTROL_SERVICE_H_

@@ -1,0 +1,114 @@
+// Admits calls to a coordinator: checks the caller's role, and finds the loop
+// or names the leader. Included only by files that use gRPC.
+#ifndef WHALE_CONTROL_COORDINATOR_RPC_FRONT_H_
+#define WHALE_CONTROL_COORDINATOR_RPC_FRONT_H_
+
+#include <grpcpp/grpcpp.h>
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "control/coordinator/coordinator_loop.h"
+#include "control/coordinator/rpc_server.h"
+#include "control/rpc/channel.h"
+#include "control/rpc/credentials.h"
+#include "control/rpc/self_probe.h"
+
+namespace whale::control {
+
+// The loop that works on calls while this coordinator leads; otherwise the
+// address of the leader.
+class Desk {
+ public:
+  void Set(std::shared_ptr<CoordinatorLoop> loop, std::string leader,
+           std::string trouble) {
+    const std::lock_guard lock(mutex_);
+    loop_ = std::move(loop);
+    leader_ = std::move(leader);
+    trouble_ = std::move(trouble);
+  }
+  std::shared_ptr<CoordinatorLoop> loop() const {
+    const std::lock_guard lock(mutex_);
+    return loop_;
+  }
+  grpc::Status Redirect(grpc::CallbackServerContext* context) const {
+    const std::lock_guard lock(mutex_);
+    if (!leader_.empty()) context->AddTrailingMetadata(kLeaderHeader, leader_);
+    return grpc::Status(
+        grpc::StatusCode::UNAVAILABLE,
+        leader_.empty()
+            ? absl::StrCat("this coordinator stands by; nobody leads yet",
+                           trouble_.empty() ? "" : ": ", trouble_)
+            : absl::StrCat("this coordinator stands by; ", leader_, " leads"));
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::shared_ptr<CoordinatorLoop> loop_;  // guarded by mutex_
+  std::string trouble_;                    // guarded by mutex_
+  std::string leader_;                     // guarded by mutex_
+};
+
+// Shared by all services.
+struct Front {
+  explicit Front(Guard the_guard) : guard(std::move(the_guard)) {}
+
+  // Why a call that needs this role is not worked on; ok: `*loop` does.
+  grpc::Status Admit(grpc::CallbackServerContext* context, Role needed,
+                     std::shared_ptr<CoordinatorLoop>* loop) const {
+    const grpc::Status status = guard.Check(*context, needed);
+    if (!status.ok()) return status;
+    *loop = desk.loop();
+    return *loop == nullptr ? desk.Redirect(context) : grpc::Status::OK;
+  }
+  // Calls `work(loop)`, which answers through the reactor that is returned, if
+  // the caller may have it.
+  template <typename Work>
+  grpc::ServerUnaryReactor* Handle(grpc::CallbackServerContext* context,
+                                   Role needed, Work work) const {
+    probe.NoteLoad();
+    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+    std::shared_ptr<CoordinatorLoop> loop;
+    const grpc::Status status = Admit(context, needed, &loop);
+    if (status.ok()) {
+      work(*loop, reactor);
+    } else {
+      reactor->Finish(status);
+    }
+    return reactor;
+  }
+
+  // Every coordinator replies to this itself, and at once.
+  grpc::ServerUnaryReactor* SayIfLeader(grpc::CallbackServerContext* context,
+                                        bool is_complaint,
+                                        proto::LeaderReply* reply) const {
+    const grpc::Status status =
+        guard.Check(*context, is_complaint ? Role::kServer : Role::kReadOnly);
+    const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
+    if (status.ok() && roster) *reply = roster();
+    if (status.ok() && loop != nullptr && loop->Leads()) {
+      reply->set_leader_term(loop->term());
+      reply->set_leads(reply->leader_term() != 0);
+    } else if (status.ok() && is_complaint && on_complaint) {
+      on_complaint();
+    }
+    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+    reactor->Finish(status);
+    return reactor;
+  }
+
+  // These three are constant once the server listens.
+  Guard guard;
+  std::function<void()> on_complaint;
+  RpcServer::Roster roster;
+  Desk desk;
+  mutable SelfProbe probe;
+};
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_COORDINATOR_RPC_FRONT_H_
