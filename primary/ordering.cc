@@ -150,8 +150,7 @@ bool Ordering::HasRoom(uint64_t record_bytes) {
 
 // A record that has expired may be a tombstone at some replica already.
 bool Ordering::MayReplace(const Write& write, uint64_t record_bytes) {
-  const logstore::RecordHeader* newest =
-      replica::FindOrdered(*state_, write.hash, write.key);
+  const logstore::RecordHeader* newest = Newest(write.hash, write.key);
   if (newest == nullptr || logstore::IsTombstone(*newest) ||
       record_bytes > logstore::RecordBytes(*newest) ||
       logstore::HasExpired(*newest, state_->time.ordered_ms()) ||
@@ -184,7 +183,7 @@ std::optional<Ordering::Observation> Ordering::Observe(const Write& write) {
   const logstore::RecordHeader* newest =
       Planted(PlantedBug::kConditionFromApplied)
           ? state_->index.Find(write.hash, write.key)
-          : replica::FindOrdered(*state_, write.hash, write.key);
+          : Newest(write.hash, write.key);
   const replica::MissingValue* hiding =
       replica::FindHiding(*state_, write.hash, write.key, newest);
   OrderedState ordered;
@@ -386,7 +385,7 @@ bool Ordering::Evict(const logstore::RecordHeader& record) {
   const uint64_t hash = logstore::KeyHashOf(record);
   const std::string_view key = logstore::KeyOf(record);
   const uint64_t bytes = logstore::RecordBytes(key.size(), 0);
-  if (replica::FindOrdered(*state_, hash, key) != &record ||
+  if (Newest(hash, key) != &record ||
       replica::FindHiding(*state_, hash, key, &record) != nullptr ||
       !Admit(bytes)) {
     return false;
@@ -471,6 +470,7 @@ bool Ordering::EndSession(SessionId session) {
 
 bool Ordering::Relocate(const logstore::RecordHeader& record) {
   if (!Admit(logstore::RecordBytes(record))) return false;
+  imports_from_ = kMaxLsn;
   logstore::Log& log = state_->log;
   const std::string_view key = logstore::KeyOf(record);
   const std::string_view value = logstore::ValueOf(record);

@@ -83,6 +83,11 @@ class Ordering {
   // REQUIRES: `record` is whole, key and value follow it.
   bool Relocate(const logstore::RecordHeader& record);
   bool DeclareLost(const replica::MissingValue& value);
+  // As replica::FindOrdered.
+  const logstore::RecordHeader* Newest(uint64_t hash,
+                                       std::string_view key) const {
+    return replica::FindOrdered(*state_, hash, key, imports_from_);
+  }
   // --- Splits (ordering_split.cc) ---
   // Replies to a write of a key that the shard has given up: with its outcome
   // if the request is known, else with kMoved.
@@ -228,6 +233,10 @@ class Ordering {
   Lsn by_value_from_;
   uint64_t large_bytes_ = 0;
   Lsn end_limit_ = kMaxLsn;
+  // Relocated records from here on are imports, whose versions ascend per key.
+  // Without this bound, each import of a hot key would read all its pending
+  // ones.
+  Lsn imports_from_ = kMaxLsn;
   bool time_is_awaited_ = false;  // a time record found no room
 };
 

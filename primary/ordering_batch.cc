@@ -144,8 +144,7 @@ bool Ordering::HasRoomForBatch() {
       return MayReplace(
           write, logstore::RecordBytes(write.key.size(), write.value.size()));
     }
-    const logstore::RecordHeader* newest =
-        replica::FindOrdered(*state_, write.hash, write.key);
+    const logstore::RecordHeader* newest = Newest(write.hash, write.key);
     return (newest != nullptr && !logstore::IsTombstone(*newest)) ||
            state_->log.end() - room_.counted < room_.for_replacements;
   };

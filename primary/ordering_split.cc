@@ -1,4 +1,5 @@
 // What the primaries of a split order (docs/internals/splitting.md).
+#include <algorithm>
 #include <string_view>
 
 #include "common/hash.h"
@@ -22,22 +23,19 @@ void Ordering::AnswerMoved(const Write& write) {
 
 Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
                                     bool must_fit) {
-  const auto result = [](bool is_done) {
-    return is_done ? Imported::kDone : Imported::kLater;
-  };
   const uint64_t version = logstore::VersionOf(record);
   if (record.type == logstore::RecordType::kLost) {
     const logstore::LostValue lost = logstore::LostValueOf(record);
-    return result(state_->missing.At(version) != nullptr ||
-                  DeclareLost({.version = version,
-                               .hash = lost.hash,
-                               .key_bytes = lost.key_bytes,
-                               .type = lost.type}));
+    const bool is_done = state_->missing.At(version) != nullptr ||
+                         DeclareLost({.version = version,
+                                      .hash = lost.hash,
+                                      .key_bytes = lost.key_bytes,
+                                      .type = lost.type});
+    return is_done ? Imported::kDone : Imported::kLater;
   }
   const std::string_view key = logstore::KeyOf(record);
   const Write write{.hash = HashKey(key), .key = key};
-  const logstore::RecordHeader* newest =
-      replica::FindOrdered(*state_, write.hash, key);
+  const logstore::RecordHeader* newest = Newest(write.hash, key);
   const bool is_tombstone = logstore::IsTombstone(record);
   if ((newest != nullptr && logstore::VersionOf(*newest) >= version) ||
       (is_tombstone && Planted(PlantedBug::kSplitTombstoneSkipped))) {
@@ -48,7 +46,10 @@ Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
       !MayReplace(write, bytes)) {
     return bytes > room_.for_puts ? Imported::kNoSpace : Imported::kLater;
   }
-  return result(Relocate(record));
+  const Lsn from = std::min(imports_from_, state_->log.end());
+  if (!Relocate(record)) return Imported::kLater;
+  imports_from_ = from;
+  return Imported::kDone;
 }
 
 bool Ordering::ImportTime(uint64_t time_ms) {

@@ -793,6 +793,46 @@ TEST_F(OrderingTest, WithoutRoomNothingComesBackOrIsGivenUp) {
       *reinterpret_cast<const logstore::RecordHeader*>(original_.data())));
 }
 
+class ImportTest : public OrderingTest {
+ protected:
+  const logstore::RecordHeader& RecordOf(uint64_t version) {
+    record_.header = {.type = RecordType::kPut, .key_bytes = 1, .lsn = version};
+    return record_.header;
+  }
+  // Returns true if it was appended.
+  bool Import(uint64_t version) {
+    const Lsn end = state_.log.end();
+    EXPECT_EQ(ordering_->Import(RecordOf(version), /*must_fit=*/false),
+              Ordering::Imported::kDone);
+    return state_.log.end() != end;
+  }
+  uint64_t NewestVersion() const {
+    return logstore::VersionOf(*ordering_->Newest(HashKey("k"), "k"));
+  }
+
+  struct {
+    logstore::RecordHeader header;
+    char key = 'k';
+  } record_{};
+};
+
+TEST_F(ImportTest, ReadsOnlyTheLastImportOfAKey) {
+  auto* first = reinterpret_cast<logstore::RecordHeader*>(
+      state_.log.At(state_.log.end()));
+  ASSERT_TRUE(Import(10) && Import(30));
+  EXPECT_FALSE(Import(20) || Import(30));
+  first->session = 99;  // its version, which would win if it were read
+  EXPECT_EQ(NewestVersion(), 30U);
+}
+
+TEST_F(ImportTest, LooksPastAnOlderValueThatCameBack) {
+  ASSERT_TRUE(Import(30) && ordering_->Relocate(RecordOf(10)));
+  EXPECT_EQ(NewestVersion(), 30U);
+  EXPECT_FALSE(Import(20));
+  EXPECT_TRUE(Import(40));
+  EXPECT_EQ(NewestVersion(), 40U);
+}
+
 TEST_F(OrderingTest, VersionsOfLostWritesAreSkipped) {
   const Lsn start = state_.log.end();
   const Lsn unused_from = start + 2 * kSegmentBytes;

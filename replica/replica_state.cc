@@ -366,7 +366,7 @@ Visible FindVisible(const ReplicaState& state, uint64_t hash,
 }
 
 const RecordHeader* FindOrdered(const ReplicaState& state, uint64_t hash,
-                                std::string_view key) {
+                                std::string_view key, Lsn ascending_from) {
   const RecordHeader* newest = state.index.Find(hash, key);
   state.pending.ForHash(hash, [&](const PendingRecord& record) {
     if (!MayBeOf(state, record, key)) return true;
@@ -377,7 +377,8 @@ const RecordHeader* FindOrdered(const ReplicaState& state, uint64_t hash,
       newest = &header;
     }
     // Older records have older versions, unless this one was relocated.
-    return header.type == logstore::RecordType::kRelocated;
+    return header.type == logstore::RecordType::kRelocated &&
+           record.lsn < ascending_from;
   });
   return newest;
 }

@@ -167,9 +167,11 @@ inline const MissingValue* FindHiding(const ReplicaState& state, uint64_t hash,
 
 // The newest record of a key in the ordered state, committed or not; nullptr if
 // there is none. Something may hide it. REQUIRES: all values are here (the
-// primary).
+// primary); a record from `ascending_from` on is newer than all earlier ones of
+// its key.
 const logstore::RecordHeader* FindOrdered(const ReplicaState& state,
-                                          uint64_t hash, std::string_view key);
+                                          uint64_t hash, std::string_view key,
+                                          Lsn ascending_from = kMaxLsn);
 
 // Returns the whole record of a value that other replicas miss, or nullptr. The
 // record may be in the run or settled. Uses the version, hash, checksum and

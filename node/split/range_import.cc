@@ -102,8 +102,8 @@ bool RangeImport::Append(const SplitParts& child,
     return false;
   }
   RareBranch<"split: a full cache leaves a key out">();
-  if (replica::FindOrdered(state, logstore::KeyHashOf(record),
-                           logstore::KeyOf(record)) == nullptr) {
+  if (ordering.Newest(logstore::KeyHashOf(record), logstore::KeyOf(record)) ==
+      nullptr) {
     return true;
   }
   alignas(logstore::RecordHeader)
