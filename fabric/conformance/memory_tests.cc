@@ -17,9 +17,13 @@ class FabricConformanceErrors {
                           Outcome first, std::vector<uint64_t> cookies) {
     std::vector<Seen> failed;
     size_t disconnects = 0;
+    std::string why;
     for (const Seen& seen : end.seen) {
       if (seen.event.connection != connection) continue;
-      if (seen.event.kind == EventKind::kDisconnected) ++disconnects;
+      if (seen.event.kind == EventKind::kDisconnected) {
+        ++disconnects;
+        why = seen.data;
+      }
       if (seen.event.kind != EventKind::kCompleted) continue;
       EXPECT_EQ(disconnects, 0u) << "a completion after kDisconnected";
       if (seen.event.outcome != Outcome::kOk) failed.push_back(seen);
@@ -28,7 +32,8 @@ class FabricConformanceErrors {
     ASSERT_EQ(failed.size(), cookies.size());
     for (size_t i = 0; i < failed.size(); ++i) {
       EXPECT_EQ(failed[i].event.cookie, cookies[i]);
-      EXPECT_EQ(failed[i].event.outcome, i == 0 ? first : Outcome::kCanceled);
+      EXPECT_EQ(failed[i].event.outcome, i == 0 ? first : Outcome::kCanceled)
+          << why;
     }
   }
 };
@@ -88,9 +93,7 @@ TEST_P(FabricConformance, AccessBeyondTheRegionIsRefused) {
         Write(ends_[0], 0, ends_[1], 0, 8, 12)};
     requests[2].signaled = false;
     ASSERT_TRUE(PostPatiently(0, link.near, requests));
-    ASSERT_TRUE(PollUntil([&] {
-      return ends_[0].Count(EventKind::kDisconnected, link.near) == 1;
-    }));
+    ASSERT_TRUE(AwaitRefusal(link));
     FabricConformanceErrors::ExpectDeath(ends_[0], link.near,
                                          Outcome::kRemoteAccess, {10, 11, 12});
     EXPECT_EQ(ends_[0].fabric->Post(link.near, requests), PostResult::kClosed);
@@ -106,10 +109,7 @@ TEST_P(FabricConformance, AnInventedKeyIsRefused) {
     const Link bad_link = ConnectEnds();
     WorkRequest request = Write(ends_[0], 0, ends_[1], 0, 8, 1);
     request.remote_key = i == 0 ? 0 : request.remote_key ^ (uint64_t{1} << 30);
-    EXPECT_EQ(Do(0, bad_link.near, request), Outcome::kRemoteAccess);
-    ASSERT_TRUE(PollUntil([&] {
-      return ends_[0].Count(EventKind::kDisconnected, bad_link.near) == 1;
-    }));
+    EXPECT_EQ(DoForbidden(bad_link, request), Outcome::kRemoteAccess);
   }
   EXPECT_EQ(Do(0, link.near, Write(ends_[0], 0, ends_[1], 0, 8, 2)),
             Outcome::kOk)
@@ -144,7 +144,7 @@ TEST_P(FabricConformance, AccessRightsAreKept) {
     std::memset(ends_[0].at(64), 0x11, 8);
     request.opcode = test.forbidden;
     request.cookie = 2;
-    EXPECT_EQ(Do(0, link.near, request), Outcome::kRemoteAccess);
+    EXPECT_EQ(DoForbidden(link, request), Outcome::kRemoteAccess);
     EXPECT_EQ(LoadRemoteWord(memory.base + 128), before);
   }
 }
@@ -178,7 +178,7 @@ TEST_P(FabricConformance, DeregisteredMemoryIsOutOfReach) {
   const uint64_t before = LoadRemoteWord(memory.base);
   std::memset(ends_[0].at(0), 0x33, 8);
   request.cookie = 2;
-  EXPECT_EQ(Do(0, link.near, request), Outcome::kRemoteAccess);
+  EXPECT_EQ(DoForbidden(link, request), Outcome::kRemoteAccess);
   EXPECT_EQ(LoadRemoteWord(memory.base), before);
 }
 

@@ -160,6 +160,29 @@ Outcome FabricConformance::Do(size_t end, ConnectionId connection,
   return seen.event.outcome;
 }
 
+// A polled owner closes the connection on its NIC's event. That news takes
+// another path than the refusal, and can overtake it.
+bool FabricConformance::AwaitRefusal(const Link& link) {
+  const auto has_ended = [&] {
+    return ends_[link.from].Count(EventKind::kDisconnected, link.near) == 1;
+  };
+  if (!fixture_->refuses_unpolled()) return PollUntil(has_ended);
+  return PumpUntil([&] {
+    PollOnce(link.from);
+    return has_ended();
+  });
+}
+
+Outcome FabricConformance::DoForbidden(const Link& link, WorkRequest request) {
+  request.signaled = true;
+  EXPECT_TRUE(PostPatiently(link.from, link.near, std::span(&request, 1)));
+  EXPECT_TRUE(AwaitRefusal(link));
+  Seen seen;
+  EXPECT_TRUE(WaitForCompletion(link.from, link.near, request.cookie, &seen));
+  EXPECT_EQ(seen.event.opcode, request.opcode);
+  return seen.event.outcome;
+}
+
 Outcome FabricConformance::WriteToPool(bool writer_trusts, bool owner_trusts) {
   const Memory pool = fixture_->MakePool(1);
   const auto region = ends_[1].fabric->Register(

@@ -48,6 +48,8 @@ class ProviderFixture {
   virtual bool pools_need_trust() const { return false; }
   // Whether OpenStream must work. Otherwise it must say why it does not.
   virtual bool has_streams() const { return true; }
+  // Whether a NIC refuses forbidden requests without a Poll of the owner.
+  virtual bool refuses_unpolled() const { return false; }
   // Lets happen what happens between Polls: virtual time, a network thread.
   virtual void Pump() {}
   // What Wait counts on.
@@ -119,6 +121,10 @@ class FabricConformance : public testing::TestWithParam<Provider> {
 
   // Posts one request and waits for its completion.
   Outcome Do(size_t end, ConnectionId connection, WorkRequest request);
+  // Waits until a forbidden request has ended the connection at `from`.
+  bool AwaitRefusal(const Link& link);
+  // As Do, for a forbidden request.
+  Outcome DoForbidden(const Link& link, WorkRequest request);
   // Posts, polling while the queue is full. False: closed.
   bool PostPatiently(size_t end, ConnectionId connection,
                      std::span<const WorkRequest> requests);

@@ -83,6 +83,7 @@ class VerbsFixture : public ProviderFixture {
     return memories_.back().memory();
   }
   bool has_streams() const override { return has_streams_; }
+  bool refuses_unpolled() const override { return true; }
   int64_t NowNs() override { return clock_.NowNs(); }
   bool ForgeRoom(size_t index) override { return forges_[index] = true; }
   std::string DeadAddress() override { return "nobody"; }
