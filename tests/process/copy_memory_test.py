@@ -4,7 +4,6 @@
   copy_memory_test.py WHALE
 """
 import json
-import re
 import sys
 import tempfile
 import unittest
@@ -13,6 +12,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import SERVERS, Cluster, reserve_ports, sample_or_full  # noqa: E402
+from support.heap_peaks import heap_peaks_mib  # noqa: E402
 
 WHALE = sys.argv.pop(1)
 KEYS = sample_or_full(5000, 500_000)
@@ -22,16 +22,9 @@ MAX_GROWTH_MIB = 14 + 2 * 22 * KEYS / 2**20
 
 
 class CopyMemoryTest(unittest.TestCase):
-    def heaps_mib(self):
-        """Pools are mapped files, which stay resident. The rest of the peak is heap."""
-        for server in SERVERS:
-            status = Path(f"/proc/{self.cluster.processes[server].pid}/status").read_text()
-            kib = {name: int(size) for name, size in re.findall(r"(\w+):\s*(\d+) kB", status)}
-            yield (kib["VmHWM"] - kib["RssFile"] - kib["RssShmem"]) / 1024
-
     def check(self, step):
         self.cluster.wait_until_served_by(*SERVERS)
-        growth = max(self.heaps_mib()) - self.empty_mib
+        growth = max(self.peaks.values()) - self.empty_mib
         print(f"{step}: the peak heap has grown by {growth:.1f} MiB")
         self.assertLess(growth, MAX_GROWTH_MIB, step)
         self.assertEqual(json.loads(self.cluster.tool("usage", "--json").stdout)["keys"], KEYS)
@@ -44,7 +37,8 @@ class CopyMemoryTest(unittest.TestCase):
         cluster.use_tcp()
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
-        self.empty_mib = max(self.heaps_mib())
+        self.peaks = self.enterContext(heap_peaks_mib(cluster))
+        self.empty_mib = max(self.peaks.values())
         cluster.tool("load", "-", "--format", "tsv",
                      stdin="\n".join(f"k{i % KEYS}\tv" for i in range(WRITES)).encode())
         self.check("load")

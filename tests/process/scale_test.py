@@ -5,7 +5,6 @@
 """
 import json
 import os
-import re
 import socket
 import sys
 import tempfile
@@ -19,6 +18,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (  # noqa: E402
     COORDINATOR, DEADLINE_SECONDS, Cluster, growing_timeouts, reserve_ports, wait_for)
+from support.heap_peaks import heap_peaks_mib  # noqa: E402
 
 WHALE = sys.argv.pop(1)
 PORT = reserve_ports()
@@ -45,18 +45,15 @@ class ScaleTest(unittest.TestCase):
             redis.Redis("127.0.0.1", PORT + 1, socket_timeout=DEADLINE_SECONDS, **more))
 
     def test_restart_takes_no_memory_for_overwritten_records(self):
-        def mib(field):
-            status = Path(f"/proc/{self.cluster.processes[1].pid}/status").read_text()
-            return int(re.search(field + r":\s*(\d+)", status)[1]) / 1024
-
         self.start()
         self.load(f"{i % 5000}\tv" for i in range(270_000))
-        before = {field: mib(field) for field in ("RssAnon", "VmHWM")}
-        self.cluster.kill(1)
-        self.cluster.start(1)
-        self.cluster.wait_until_served_by(1)
-        for field, size in before.items():
-            self.assertLess(mib(field), size + 12, field)
+        with heap_peaks_mib(self.cluster) as peaks:
+            serving = peaks[1]
+            self.cluster.kill(1)
+            self.cluster.start(1)
+            self.cluster.wait_until_served_by(1)
+            self.assertEqual(self.tool("get", "4999").stdout, b"v")
+        self.assertLess(peaks[1], serving + 12)
         self.assertEqual(self.json("usage")["keys"], 5000)
 
     def test_expired_key_stays_out_of_later_backups(self):
