@@ -41,3 +41,5 @@ def heap_peaks_mib(cluster: Cluster) -> Iterator[dict[int, float]]:
     finally:
         stop.set()
         thread.join()
+    if not any(peaks.values()):
+        raise RuntimeError("no server's heap was sampled: /proc/PID/status had no RssAnon")
