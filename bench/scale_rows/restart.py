@@ -4,21 +4,15 @@ The peak heap must be at most 1.25 times that of serving, plus 64 MiB. There is 
 with its pool in memory. The pool has space for both versions of each key, so the restart
 reads the longest log.
 """
-import re
 import subprocess
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from support.cluster import COORDINATOR, Cluster
+from support.heap_peaks import heap_mib, heap_peaks_mib
 
 BLOCK_KEYS = 10_000
-
-
-def heap_mib(cluster: Cluster) -> float:
-    status = Path(f"/proc/{cluster.processes[1].pid}/status").read_text()
-    return int(re.findall(r"RssAnon:\s*(\d+)", status)[0]) / 1024
 
 
 def load(cluster: Cluster, blocks: int, value: bytes) -> None:
@@ -42,18 +36,15 @@ def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str
         cluster.wait_until_served_by(1)
         for value in b"old", b"new":
             load(cluster, blocks, value)
-        serving = heap_mib(cluster)
+        serving = heap_mib(cluster, 1)
 
         cluster.kill(1)
-        began, peak = time.monotonic(), 0.0
-        cluster.start(1)
-        with ThreadPoolExecutor(1) as thread:
-            get = thread.submit(cluster.tool, "get", f"user:{blocks * BLOCK_KEYS - 1:08}")
-            while not get.done():
-                time.sleep(0.002)
-                peak = max(peak, heap_mib(cluster))
-        seconds = time.monotonic() - began
-        last = get.result().stdout.strip()
+        with heap_peaks_mib(cluster) as peaks:
+            began = time.monotonic()
+            cluster.start(1)
+            last = cluster.tool("get", f"user:{blocks * BLOCK_KEYS - 1:08}").stdout.strip()
+            seconds = time.monotonic() - began
+    peak = peaks[1]
     assert last == b"new", f"the last key has the value {last!r}"
     assert peak <= 1.25 * serving + 64, f"{peak:.0f} MiB to restart, {serving:.0f} MiB to serve"
     return {"heap while serving, MiB": serving, "peak heap of the restart, MiB": peak,
