@@ -44,7 +44,7 @@ bool CopySources::Turn(int64_t now_ns) {
     return true;
   }
   if (!silent_since_ns_ || now_ns - *silent_since_ns_ < kSilentSourceNs ||
-      Planted(PlantedBug::kSourceKept)) {
+      Planted("source-kept")) {
     return false;
   }
   Fail(now_ns);

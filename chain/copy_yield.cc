@@ -38,7 +38,7 @@ void CopyYield::OnTold(uint64_t bytes_per_second, int64_t now_ns) {
 // is free.
 void CopyYield::OnRead(uint64_t bytes, int64_t posted_ns, int64_t now_ns) {
   if (now_ns >= told_until_ns_ || now_ns <= posted_ns || bytes == 0 ||
-      Planted(PlantedBug::kCopyNotYielding)) {
+      Planted("copy-not-yielding")) {
     return;
   }
   RareBranch<"learn: a copy yields to deliveries">();

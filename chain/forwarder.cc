@@ -126,7 +126,7 @@ size_t Forwarder::Finish(Lsn upto, uint64_t cookie, bool wake, Batch& batch) {
     cell.immediate = config_.immediate;
   }
   batch.out[batch.count++] = cell;
-  if (Planted(PlantedBug::kForwardOutOfOrder)) {
+  if (Planted("forward-out-of-order")) {
     std::reverse(batch.out, batch.out + batch.count);
   }
   batch.out[batch.count - 1].signaled = true;

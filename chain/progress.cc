@@ -62,7 +62,7 @@ Lsn ReplicatedTracker::durable(size_t backup) const {
 
 Lsn ReplicatedTracker::replicated(size_t backup) const {
   const Backup& b = backups_[backup];
-  return b.lags && !Planted(PlantedBug::kWindowInMemory)
+  return b.lags && !Planted("window-in-memory")
              ? std::min(durable(backup), b.durable)
              : durable(backup);
 }

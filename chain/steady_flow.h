@@ -32,7 +32,7 @@ class MirrorFeed {
   // `delivered`.
   bool TakeStep(Lsn delivered, Lsn by_value_from) {
     const Lsn end = std::min(delivered, by_value_from);
-    if (end < next_ || Planted(PlantedBug::kChainFedByTimer)) return false;
+    if (end < next_ || Planted("chain-fed-by-timer")) return false;
     next_ = end + kStepBytes;
     return true;
   }

@@ -76,7 +76,7 @@ absl::Status ChangesAreGone() {
 
 const proto::Handover* NextHandover(const proto::ClusterMap& map,
                                     uint32_t shard, uint64_t from) {
-  if (from == 0 || Planted(PlantedBug::kSplitChangesMissChild)) return nullptr;
+  if (from == 0 || Planted("split-changes-miss-child")) return nullptr;
   for (const proto::Handover& handover : map.handovers()) {
     if (handover.parent() == shard && from < handover.parent_lsn()) {
       return &handover;
@@ -94,8 +94,7 @@ bool LogPart::PassGap(const RecordHeader& header, bool is_first) {
       gap.end <= gap.lsn || gap.end > committed_) {
     return false;
   }
-  next_ =
-      Planted(PlantedBug::kGapPassesSplit) ? gap.end : std::min(gap.end, end_);
+  next_ = Planted("gap-passes-split") ? gap.end : std::min(gap.end, end_);
   const auto keep = [&](uint64_t lsn, uint32_t checksum,
                         std::optional<RecordHeader>* kept) {
     if (lsn < gap.lsn || lsn >= next_) return;
@@ -128,8 +127,8 @@ absl::Status LogPart::Read(std::string_view bytes,
       bytes.remove_prefix(sizeof(header));
       continue;
     }
-    const bool is_batch = header.type == RecordType::kBatch &&
-                          !Planted(PlantedBug::kBatchChangesSplit);
+    const bool is_batch =
+        header.type == RecordType::kBatch && !Planted("batch-changes-split");
     const uint64_t record_bytes =
         is_batch ? logstore::RecordBytes(header) : logstore::OwnBytes(header);
     bool is_valid = Belongs(header, next_, is_first);

@@ -128,7 +128,7 @@ absl::Status CheckConditions(const Operation& operation) {
 bool MayHaveWritten(const PendingOperation& operation) {
   return operation.is_write &&
          (operation.attempt != nullptr ||
-          (operation.in_doubt && !Planted(PlantedBug::kDoubtCalledRefusal)));
+          (operation.in_doubt && !Planted("doubt-called-refusal")));
 }
 
 std::string CoordinatorText(const absl::Status& error) {

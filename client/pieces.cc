@@ -136,8 +136,7 @@ Core::Impl::SendResult Core::Impl::SendPieces(Link* link,
 void Core::Impl::EndPieces(PendingOperation* operation) {
   const std::unique_ptr<PieceList> list = std::move(operation->pieces);
   for (const auto& [link, tag] : list->attempts) {
-    if (FindAttempt(link, tag) != nullptr &&
-        !Planted(PlantedBug::kPiecesNotFenced)) {
+    if (FindAttempt(link, tag) != nullptr && !Planted("pieces-not-fenced")) {
       LoseLink(link, "it did not reply to a put from registered memory");
     }
   }

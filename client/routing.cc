@@ -50,7 +50,7 @@ bool Core::Impl::Replaces(const proto::ClusterMap& map) {
   if (!IsNewer(map, map_)) {
     const bool is_older = HasActiveShard(map) &&
                           map.SerializeAsString() != map_.SerializeAsString() &&
-                          !Planted(PlantedBug::kReaderOldMap);
+                          !Planted("reader-old-map");
     older_since_ns_ = is_older ? std::min(older_since_ns_, now_ns_) : INT64_MAX;
     if (older_since_ns_ > now_ns_ - kOlderMapNs) return false;
     ticket_.WantAnother();
@@ -280,7 +280,7 @@ void Core::Impl::RerouteOperations(const std::vector<bool>& changed) {
     Unplace(operation);
     operation->to_primary = false;
     operation->failures = 0;
-    if (Planted(PlantedBug::kSplitDoubtRerouted) && operation->number != 0 &&
+    if (Planted("split-doubt-rerouted") && operation->number != 0 &&
         ShardOfKeys(*operation).value_or(operation->shard) !=
             operation->shard) {
       OnMoved(operation);

@@ -49,7 +49,7 @@ class ClusterClock {
     const auto servers_ns = static_cast<int64_t>(servers_ms) * kNsPerMs;
     const bool has_jumped = servers_ms != 0 &&
                             std::abs(servers_ns - told_ns) > kJumpNs &&
-                            !Planted(PlantedBug::kJumpTakenAtStart);
+                            !Planted("jump-taken-at-start");
     const int64_t start_ns = (has_jumped ? servers_ns : told_ns) - now_ns;
     if (!is_set() ||
         (!is_in_use_ && std::abs(start_ns - ahead_ns_) > kJumpNs)) {

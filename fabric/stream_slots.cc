@@ -95,7 +95,7 @@ void StreamSlots::MarkTaken(const Filled& slot) {
 
 // Taking a slot must not free it: the owner reads it only afterwards.
 void StreamSlots::Release(uint64_t end) {
-  if (!Planted(PlantedBug::kSlotReleasedEarly)) end = std::min(end, taken_);
+  if (!Planted("slot-released-early")) end = std::min(end, taken_);
   released_ = std::max(released_, end);
 }
 

@@ -20,7 +20,7 @@ const RecordHeader* LastUnwantedMember(const RecordHeader& head,
     if (OwnBytes(*member) > end - at || FilterMatches(filter, KeyOf(*member))) {
       return nullptr;
     }
-    if (Planted(PlantedBug::kFilterSkipsBatch)) break;
+    if (Planted("filter-skips-batch")) break;
   }
   return member;
 }

@@ -43,7 +43,7 @@ ptrdiff_t History::Find(Lsn lsn) const {
 }
 
 bool History::Accepts(Lsn lsn, uint32_t epoch_low) const {
-  if (Planted(PlantedBug::kHistoryIgnored)) return true;
+  if (Planted("history-ignored")) return true;
   if (entries_.empty()) return false;
   const ptrdiff_t i = Find(lsn);
   if (i >= 0) {

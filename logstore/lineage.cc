@@ -38,10 +38,10 @@ std::optional<Lsn> ForkOf(const LogTip& a, const LogTip& b) {
   if (id == 0 || expected == 0) return std::nullopt;
   const Lsn cut = FirstOwnCut(newer.lineage, older.lineage);
   if (id != expected) {
-    if (Planted(PlantedBug::kEpochIdIgnored)) return std::nullopt;
+    if (Planted("epoch-id-ignored")) return std::nullopt;
     return std::min(cut, FirstOwnCut(older.lineage, newer.lineage));
   }
-  if (older.committed <= cut || Planted(PlantedBug::kCutCommitsDropped)) {
+  if (older.committed <= cut || Planted("cut-commits-dropped")) {
     return std::nullopt;
   }
   return cut;

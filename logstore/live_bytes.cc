@@ -24,7 +24,7 @@ size_t LiveBytes::SweepPage(std::span<const Index::Walked> page,
     if (expiry <= sweep_ms_) {
       CountAsTombstone(*entry.record, 1);
       ++swept;
-    } else if (!Planted(PlantedBug::kSweepForgetsKeys)) {
+    } else if (!Planted("sweep-forgets-keys")) {
       min_seen_ = std::min(min_seen_, expiry);
     }
   }

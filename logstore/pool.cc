@@ -199,7 +199,7 @@ absl::Status Pool::Grow(uint32_t segment_slots) {
   }
   domain().WriteBack(mapping_.base + layout.added_tables[0],
                      layout.total_bytes - layout.added_tables[0]);
-  if (!Planted(PlantedBug::kGrownBeforeTables)) domain().Fence();
+  if (!Planted("grown-before-tables")) domain().Fence();
   WriteSuperblock();
   for (uint32_t slot = segment_slots; slot-- > present;) AddSlot(slot);
   return absl::OkStatus();
@@ -273,7 +273,7 @@ ShardId Pool::ShardOf(uint32_t slot) const {
   }
   const uint32_t shards = ShardsHeld(geometry_);
   const uint32_t added =
-      Planted(PlantedBug::kGrowthMovesOwners) ? 0 : geometry_.added_slots;
+      Planted("growth-moves-owners") ? 0 : geometry_.added_slots;
   const uint32_t each = (geometry_.segment_slots - added) / shards;
   const uint32_t place = slot < each * shards ? slot / each : slot % shards;
   const uint32_t first =

@@ -51,7 +51,7 @@ void Pool::AddArea(ShardId shard, ShardId donor) {
   table_[slot] = {.kind = TableEntry::Kind::kArea, .taker = shard.value() + 1u};
   const bool is_taken = TakeArea(slot);
   WHALE_CHECK(is_taken);
-  if (Planted(PlantedBug::kAreaBeforeZeros)) WriteTableWord(slot);
+  if (Planted("area-before-zeros")) WriteTableWord(slot);
   // Old records could pass for cells or metadata records.
   const uint64_t area_bytes = LayoutOf(geometry_).area_bytes;
   std::memset(SlotBase(slot), 0, area_bytes);

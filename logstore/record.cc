@@ -136,7 +136,7 @@ bool HasItsMembers(const RecordHeader& head, const std::byte* body) {
                          member.request == head.lsn &&
                          member.lsn == head.lsn + sizeof(head) + at &&
                          (member.epoch_low == head.epoch_low ||
-                          Planted(PlantedBug::kBatchEpochUnchecked)) &&
+                          Planted("batch-epoch-unchecked")) &&
                          OwnBytes(member) <= end - at;
     if (!belongs ||
         ChecksumOf(member, body + at + sizeof(member)) != member.checksum) {

@@ -38,7 +38,7 @@ class Walker {
   // off, and the history is too short to tell.
   bool IsAmbiguous() const {
     return at_ >= floors_.durable && at_ < history_.first_start() &&
-           !Planted(PlantedBug::kOldBytesBelieved);
+           !Planted("old-bytes-believed");
   }
 
   // Takes what lies at at_; false at the end of the log.
@@ -108,7 +108,7 @@ class Walker {
   bool SkipDamage(bool has_header) {
     const Lsn begin = at_;
     at_ = FindRecord(begin);
-    if (!Planted(PlantedBug::kAbsentIsCleaned) ||
+    if (!Planted("absent-is-cleaned") ||
         segments_.Has(segments_.NumberOf(begin))) {
       result_.damage.push_back({begin, at_, has_header});
     }
@@ -119,7 +119,7 @@ class Walker {
   bool GoesOnAt(Lsn lsn) const {
     if (segments_.Check(lsn, history_) == RecordValidity::kValid) {
       return !IsMember(LoadRemote<RecordHeader>(segments_.At(lsn))) ||
-             Planted(PlantedBug::kBatchResumedInside);
+             Planted("batch-resumed-inside");
     }
     // Not FindMetadata: that never goes back.
     const auto entry = std::lower_bound(
@@ -194,12 +194,12 @@ std::vector<uint32_t> VisitSettled(
       const RecordHeader* record = RecordIn(bytes, offset, &damaged);
       if (record != nullptr &&
           ChecksumInPlace(&bytes[offset]) == record->checksum &&
-          (!Planted(PlantedBug::kBatchMarkIsDamage) ||
+          (!Planted("batch-mark-is-damage") ||
            HasItsMembers(*record, &bytes[offset] + sizeof(*record)) ||
            record->type != RecordType::kBatch)) {
         searching = false;
-        offset += Planted(PlantedBug::kBatchRestartSkips) ? RecordBytes(*record)
-                                                          : OwnBytes(*record);
+        offset += Planted("batch-restart-skips") ? RecordBytes(*record)
+                                                 : OwnBytes(*record);
         newest = std::max(newest, Lsn(record->lsn));
         if (record->type != RecordType::kDead &&
             record->type != RecordType::kBatch) {

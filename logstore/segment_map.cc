@@ -54,8 +54,7 @@ uint64_t SegmentMap::Last() const {
 
 bool SegmentMap::Belongs(Lsn lsn, const RecordHeader& header,
                          const History& history) const {
-  const bool of_shard =
-      header.magic == magic_ || Planted(PlantedBug::kMarkIgnored);
+  const bool of_shard = header.magic == magic_ || Planted("mark-ignored");
   return of_shard && IsWellFormed(header) && !IsMarked(header) &&
          header.lsn == lsn.value() && history.Accepts(lsn, header.epoch_low) &&
          RecordBytes(header) <= segment_bytes_ - OffsetIn(lsn);
@@ -71,11 +70,11 @@ RecordValidity SegmentMap::Check(Lsn lsn, const History& history) const {
   if (!Belongs(lsn, header, history)) return RecordValidity::kNothing;
   if (header.type == RecordType::kBatch &&
       !HasItsMembers(header, record + sizeof(header)) &&
-      !Planted(PlantedBug::kBatchMembersUnchecked)) {
+      !Planted("batch-members-unchecked")) {
     return RecordValidity::kDamaged;
   }
   return ChecksumOf(header, record + sizeof(header)) == header.checksum ||
-                 Planted(PlantedBug::kTornRecordTaken)
+                 Planted("torn-record-taken")
              ? RecordValidity::kValid
              : RecordValidity::kDamaged;
 }

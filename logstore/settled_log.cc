@@ -89,7 +89,7 @@ void SettledLog::WriteBack(const Slot& open) {
 }
 
 void SettledLog::StartWriting(pmem::Background kind) {
-  if (Planted(PlantedBug::kPublishedEachTurn)) return Publish();
+  if (Planted("published-each-turn")) return Publish();
   // An idle disk begins a sync at once, which the next put has to wait for.
   constexpr uint64_t kMinBytesForDisk = 64 << 10;
   pmem::PersistenceDomain& domain = pool_->domain();
@@ -105,7 +105,7 @@ void SettledLog::StartWriting(pmem::Background kind) {
 void SettledLog::Publish() {
   if (!open_ || published_ == open_->bytes) return;
   WriteBack(*open_);
-  if (!Planted(PlantedBug::kPublishedUnfenced)) pool_->domain().Fence();
+  if (!Planted("published-unfenced")) pool_->domain().Fence();
   pool_->StoreGathered(open_->slot, open_->bytes);
   published_ = open_->bytes;
 }
@@ -123,9 +123,8 @@ SettledLog::Slot* SettledLog::Find(uint32_t slot) {
 }
 
 Lsn SettledLog::CleanSince(uint32_t except) const {
-  Lsn least = open_ && !Planted(PlantedBug::kOpenSlotIgnored)
-                  ? open_->clean_since
-                  : kMaxLsn;
+  Lsn least =
+      open_ && !Planted("open-slot-ignored") ? open_->clean_since : kMaxLsn;
   for (const Slot& slot : slots_) {
     if (slot.slot != except) least = std::min(least, slot.clean_since);
   }

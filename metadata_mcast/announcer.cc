@@ -55,7 +55,7 @@ void Announcer::OnRelayed(replica::LsnRange range) {
   if (range.end <= delivered_) return;
   ReadCell();
   // The chain may be faster than the last deliveries before the range.
-  if (delivered_ < range.begin && !Planted(PlantedBug::kRelayedPassesGap)) {
+  if (delivered_ < range.begin && !Planted("relayed-passes-gap")) {
     return;
   }
   delivered_ = std::max(delivered_, range.end);

@@ -31,7 +31,7 @@ void CommitTracker::Advance() {
   if (stopped_) return;
   Lsn least = own_durable_;
   for (size_t b = 0; b < backups_; ++b) least = std::min(least, acked_[b]);
-  if (Planted(PlantedBug::kCommitAnyBackup) && backups_ > 0) {
+  if (Planted("commit-any-backup") && backups_ > 0) {
     least =
         std::min(own_durable_,
                  *std::max_element(acked_.begin(), acked_.begin() + backups_));

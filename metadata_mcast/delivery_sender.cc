@@ -23,8 +23,7 @@ using logstore::RecordHeader;
 constexpr uint64_t kMaxRunBytes = uint64_t{1} << 30;
 
 bool Flushes(FlushMethod method) {
-  return method != FlushMethod::kNone &&
-         !Planted(PlantedBug::kCommitWithoutFlush);
+  return method != FlushMethod::kNone && !Planted("commit-without-flush");
 }
 
 // A missing record's metadata is that of the record in whose place it stands.
@@ -33,7 +32,7 @@ MetadataRecord MetadataOf(const RecordHeader& record) {
   RecordHeader header = record.type == logstore::RecordType::kMissing
                             ? logstore::OriginalOf(record)
                             : record;
-  if (Planted(PlantedBug::kMetadataWithoutRequest)) {
+  if (Planted("metadata-without-request")) {
     header.session = 0;
     header.request = 0;
   }
@@ -129,7 +128,7 @@ bool DeliverySender::HasRoom(size_t capacity) const {
 bool DeliverySender::NeedsClaim(const RecordHeader& header) const {
   return config_.has_chain &&
          !GoesByValue(header, config_.by_value_max_bytes) &&
-         !Planted(PlantedBug::kClaimNotStored);
+         !Planted("claim-not-stored");
 }
 
 size_t DeliverySender::Plan(const logstore::Log& log, Lsn end, Lsn committed,
@@ -222,7 +221,7 @@ inline bool DeliverySender::PlanBytes(const logstore::Log& log, Lsn lsn,
 
 bool DeliverySender::PlanMetadata(const logstore::Log& log, Lsn lsn,
                                   const RecordHeader& header, Batch& batch) {
-  if (lsn >= metadata_held_from_ && !Planted(PlantedBug::kMetadataBeforeDisk)) {
+  if (lsn >= metadata_held_from_ && !Planted("metadata-before-disk")) {
     RareBranch<"deliver: metadata waits for the disk">();
     return false;
   }
@@ -251,13 +250,13 @@ void DeliverySender::AddVolatileCell(const replica::DeliveryCell& cell,
                                      Batch& batch) {
   const size_t durable_writes = batch.count;
   const WorkRequest write = volatile_cells_.Write(cell);
-  if (Planted(PlantedBug::kCellNotVisible)) {
+  if (Planted("cell-not-visible")) {
     batch.AddFlushes(durable_writes);
     batch.out[batch.count++] = write;
     return;
   }
   batch.out[batch.count++] = write;
-  if (Planted(PlantedBug::kCellBeforeRecords)) batch.MoveLastToFront();
+  if (Planted("cell-before-records")) batch.MoveLastToFront();
   if (!Flushes(config_.flush)) return;
   batch.AddFlushes(durable_writes + 1);
   if (config_.flush != FlushMethod::kNativeFlush) return;
@@ -285,7 +284,7 @@ size_t DeliverySender::Finish(Lsn delivered, Lsn committed, uint64_t cookie,
   if (has_volatile_cells()) {
     AddVolatileCell(cell, batch);
   } else {
-    if (Planted(PlantedBug::kCellBeforeRecords)) batch.MoveLastToFront();
+    if (Planted("cell-before-records")) batch.MoveLastToFront();
     if (Flushes(config_.flush)) batch.AddFlushes(batch.count);
   }
   const size_t count = batch.count;

@@ -137,7 +137,7 @@ ClientPort::Client ClientPort::ClientWith(const wire::Ticket& ticket) {
 // be answered without effect, which leaves no record. After that the request
 // must not take effect (protocol, section 9).
 void ClientPort::CloseEarlier(uint64_t client_number) {
-  if (Planted(PlantedBug::kEarlierServed)) return;
+  if (Planted("earlier-connection-served")) return;
   const auto earlier = by_number_.find(client_number);
   if (earlier != by_number_.end()) Close(earlier->second);
 }

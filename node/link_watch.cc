@@ -145,7 +145,7 @@ void LinkWatch::Measure(Lane& lane, int64_t elapsed_ns) {
     lane.redials.OnCompleted();
     Probe(lane.connection);
   } else if (up && runtime_->fabric->WaitsForLink(lane.connection) &&
-             !Planted(PlantedBug::kFullLinkIsStall)) {
+             !Planted("full-link-is-stall")) {
     lane.silent_ns = 0;
   } else {
     lane.silent_ns = up && is_new ? 0 : lane.silent_ns + elapsed_ns;
@@ -172,7 +172,7 @@ void LinkWatch::ProbeAllWithLarge(bool spreads) {
 
 // If the queue is full, the requests in it serve as the probe.
 void LinkWatch::Probe(fabric::ConnectionId connection) {
-  if (Planted(PlantedBug::kStallUnnoticed)) return;
+  if (Planted("stall-unnoticed")) return;
   const fabric::WorkRequest probe{
       .opcode = fabric::Opcode::kWrite,
       .signaled = true,
@@ -199,7 +199,7 @@ bool LinkWatch::HasStalled(const Watched& link) const {
 
 LinkVerdict LinkWatch::JudgeDeaths(const Watched& link,
                                    int64_t silent_ns) const {
-  if (Planted(PlantedBug::kLinkDeathsForgotten)) return LinkVerdict::kWorks;
+  if (Planted("link-deaths-forgotten")) return LinkVerdict::kWorks;
   const bool is_doubted = link.failed || silent_ns >= lease_ns_ / 4;
   return std::max({link.delivery.redials.Judge(lease_ns_, is_doubted),
                    link.chain.redials.Judge(lease_ns_, is_doubted),

@@ -157,7 +157,7 @@ void Reports::HoldShards(Shards told) {
   const pmem::Ticket ticket = is_urgent ? domain.Fence() : domain.newest();
   const bool is_first = told.empty();
   if (is_first) domain.Await(ticket).IgnoreError();  // Turn finds errors
-  if (ticket <= domain.durable() || Planted(PlantedBug::kReportBeforeDisk)) {
+  if (ticket <= domain.durable() || Planted("report-before-disk")) {
     waiting_.reset();
     told_generations_ = generations_;
     return;

@@ -34,7 +34,7 @@ absl::Status GrowFile(int fd, const std::string& path, uint64_t file_bytes,
   const uint64_t old_bytes = header->file_bytes;
   WHALE_CHECK(file_bytes >= old_bytes + 2 * kPageBytes);
   header->growing_to = file_bytes;
-  if (!Planted(PlantedBug::kFileGrowsUnannounced)) {
+  if (!Planted("file-grows-unannounced")) {
     WHALE_RETURN_IF_ERROR(WritePoolFileHeader(fd, path, header));
   }
   PoolFileHeader grown = *header;

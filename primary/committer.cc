@@ -29,7 +29,7 @@ void Committer::StoreCommitCell() {
   replica::StoreOwnCell(commit_cells_, cell);
   // If all lose power, a replica that lacks committed records does not count.
   pmem::PersistenceDomain& domain = state_->pool->domain();
-  if (domain.lags() && !Planted(PlantedBug::kCommitNotGiven)) {
+  if (domain.lags() && !Planted("commit-not-given")) {
     domain.WriteBack(commit_cells_, 2 * logstore::kCellBytes);
   }
 }
@@ -62,8 +62,8 @@ void Committer::OnProgress(size_t backup, const replica::ProgressCell& cell) {
 
 void Committer::Wait(const Write& write, wire::Result result, uint64_t version,
                      Lsn after, ReplyKind kind) {
-  if (Planted(PlantedBug::kUncommittedAnswer) ||
-      (Planted(PlantedBug::kNoEffectUncommitted) && kind == ReplyKind::kRead)) {
+  if (Planted("uncommitted-answer") ||
+      (Planted("no-effect-uncommitted") && kind == ReplyKind::kRead)) {
     effects_->Answer(MakeReply(write, result, version, after, kind));
     return;
   }

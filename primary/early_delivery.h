@@ -29,7 +29,7 @@ struct EarlyDelivery {
 // which saves it a second cell and flush.
 inline EarlyDelivery PlanEarlyDelivery(const UnfencedRound& round,
                                        size_t mirrors, size_t backups) {
-  if (Planted(PlantedBug::kMetadataBeforeFence)) return {backups, round.end};
+  if (Planted("metadata-before-fence")) return {backups, round.end};
   return {round.by_value_from <= round.begin ? backups : mirrors, round.begin};
 }
 

@@ -28,7 +28,7 @@ constexpr uint64_t kAheadPart = 128;
 }  // namespace
 
 uint32_t Eviction::Turn(const Ordering::Room& room, uint64_t now_ms) {
-  if (Planted(PlantedBug::kEvictsLiveFirst)) now_ms = 0;
+  if (Planted("evicts-live-first")) now_ms = 0;
   const uint64_t capacity = state_->cleaner.capacity();
   // A sweep may use half of the free part to get ahead, so no put waits for it.
   const bool awaits_sweep = state_->live.next_expiry() <= now_ms;

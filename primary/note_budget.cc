@@ -46,7 +46,7 @@ void NoteBudget::Measure() {
   };
   std::vector<Session> sessions;
   kept_bytes_ = 0;
-  if (Planted(PlantedBug::kNotesUnbounded)) return;
+  if (Planted("notes-unbounded")) return;
   state_->sessions.ForEachOpen([&](SessionId id, int64_t active_ns) {
     sessions.push_back({NoteBytesOf(*state_, id), active_ns, id});
     kept_bytes_ += sessions.back().bytes;

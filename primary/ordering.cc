@@ -155,7 +155,7 @@ bool Ordering::MayReplace(const Write& write, uint64_t record_bytes) {
       record_bytes > logstore::RecordBytes(*newest) ||
       logstore::HasExpired(*newest, state_->time.ordered_ms()) ||
       replica::FindHiding(*state_, write.hash, write.key, newest) != nullptr ||
-      room_.for_replacements == 0 || Planted(PlantedBug::kReplacementRefused)) {
+      room_.for_replacements == 0 || Planted("replacement-refused")) {
     return false;
   }
   // Both records take up slots until the new one is applied everywhere.
@@ -167,7 +167,7 @@ bool Ordering::MayReplace(const Write& write, uint64_t record_bytes) {
 
 bool Ordering::NoteTimeOfPut() {
   return effects_->NowMs() <= state_->time.ordered_ms() + kRecentTimeMs ||
-         Planted(PlantedBug::kTtlWithoutTime) || OrderTime();
+         Planted("ttl-without-time") || OrderTime();
 }
 
 bool Ordering::PrepareAppend(uint64_t record_bytes, bool has_ttl) {
@@ -181,7 +181,7 @@ bool Ordering::MakeRoomForNotes() {
 
 std::optional<Ordering::Observation> Ordering::Observe(const Write& write) {
   const logstore::RecordHeader* newest =
-      Planted(PlantedBug::kConditionFromApplied)
+      Planted("condition-from-applied")
           ? state_->index.Find(write.hash, write.key)
           : Newest(write.hash, write.key);
   const replica::MissingValue* hiding =
@@ -211,7 +211,7 @@ std::optional<Ordering::Observation> Ordering::Observe(const Write& write) {
       expiry <= std::max(effects_->NowMs(), state_->time.ordered_ms())) {
     if (const std::optional<Lsn> since = ReachTime(expiry)) {
       seen.state = {.observed = std::max(ordered.observed, *since)};
-    } else if (!Planted(PlantedBug::kExpiredWithoutRoom)) {
+    } else if (!Planted("expired-without-room")) {
       return std::nullopt;
     }
   }
@@ -277,7 +277,7 @@ bool Ordering::TryOrder(const Write& write) {
   }
   const uint64_t record_bytes =
       logstore::RecordBytes(write.key.size(), value_bytes);
-  const bool needs_room = !is_delete || Planted(PlantedBug::kDeletesRefused);
+  const bool needs_room = !is_delete || Planted("deletes-refused");
   if (needs_room && !HasRoom(record_bytes) &&
       (is_delete || !MayReplace(write, record_bytes))) {
     return false;
@@ -301,7 +301,7 @@ bool Ordering::AnswerKnown(const Write& write) {
       return false;
     case SessionTable::Answer::kTooOld:
       RareBranch<"order: request is forgotten">();
-      if (Planted(PlantedBug::kForgottenRunsAgain)) return false;
+      if (Planted("forgotten-runs-again")) return false;
       [[fallthrough]];
     case SessionTable::Answer::kUnknownSession:
       effects_->Refuse(write, wire::Result::kUnknownSession,
@@ -309,7 +309,7 @@ bool Ordering::AnswerKnown(const Write& write) {
       return true;
     case SessionTable::Answer::kDuplicate:
       RareBranch<"order: request is known">();
-      if (Planted(PlantedBug::kRetryRunsAgain)) return false;
+      if (Planted("retry-runs-again")) return false;
       effects_->OnRetry();
       break;
   }
@@ -502,7 +502,7 @@ bool Ordering::DeclareLost(const replica::MissingValue& value) {
 }
 
 bool Ordering::SkipUsedVersions() {
-  if (Planted(PlantedBug::kVersionsUsedAgain)) return true;
+  if (Planted("versions-used-again")) return true;
   logstore::Log& log = state_->log;
   while (log.end() < options_.unused_from) {
     RareBranch<"order: skips the versions of lost writes">();

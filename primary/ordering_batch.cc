@@ -18,7 +18,7 @@ namespace whale::primary {
 bool Ordering::TryOrderBatch(const Write& request) {
   // The client may have heard of the new version before this server.
   if ((state_->pool->version() < kVersion12 &&
-       !Planted(PlantedBug::kBatchAtOldVersion)) ||
+       !Planted("batch-at-old-version")) ||
       !state_->keys.is_serving()) {
     effects_->Refuse(request, wire::Result::kUnavailable,
                      wire::Reason::kStarting);
@@ -26,7 +26,7 @@ bool Ordering::TryOrderBatch(const Write& request) {
   }
   if (request.request != RequestNumber()) {
     if (!MakeRoomForNotes()) return false;
-    const bool skips_session = Planted(PlantedBug::kSplitBatchMovedEarly) &&
+    const bool skips_session = Planted("split-batch-moved-early") &&
                                batch_.Parse(request, state_->keys) &&
                                batch_.has_moved();
     if (!skips_session && AnswerKnown(request)) return true;
@@ -47,7 +47,7 @@ bool Ordering::TryOrderBatch(const Write& request) {
   const bool has_ttl =
       std::any_of(batch_.members().begin(), batch_.members().end(),
                   [](const auto& member) { return member.expiry != 0; });
-  const uint64_t admitted_bytes = Planted(PlantedBug::kBatchAdmittedInPart)
+  const uint64_t admitted_bytes = Planted("batch-admitted-in-part")
                                       ? sizeof(logstore::RecordHeader)
                                       : batch_.record_bytes();
   if (!HasRoomForBatch() || !PrepareAppend(admitted_bytes, has_ttl)) {
@@ -64,7 +64,7 @@ bool Ordering::TryOrderBatch(const Write& request) {
 // not existed since a watermark at or above the floor.
 bool Ordering::Holds(const ParsedBatch::Condition& condition,
                      const Observation& seen) const {
-  if (Planted(PlantedBug::kBatchFromApplied)) {
+  if (Planted("batch-from-applied")) {
     const logstore::RecordHeader* applied =
         state_->index.Find(condition.read.hash, condition.read.key);
     if (applied != nullptr && applied->lsn == condition.read.argument) {
@@ -75,9 +75,9 @@ bool Ordering::Holds(const ParsedBatch::Condition& condition,
   if (seen.state.version != condition.read.argument) return false;
   if (condition.absent_since == Lsn()) return true;
   return (seen.written < condition.absent_since ||
-          Planted(PlantedBug::kBatchTombstoneIgnored)) &&
+          Planted("batch-tombstone-ignored")) &&
          (condition.absent_since >= state_->log.begin() ||
-          Planted(PlantedBug::kBatchFloorIgnored));
+          Planted("batch-floor-ignored"));
 }
 
 Ordering::Progress Ordering::DecideConditions(const Write& request) {
@@ -93,11 +93,11 @@ Ordering::Progress Ordering::DecideConditions(const Write& request) {
     observed = std::max(observed, seen->state.observed);
     if (!Holds(condition, *seen)) {
       RareBranch<"batch: a condition fails">();
-      if (Planted(PlantedBug::kBatchReplyUncommitted)) observed = Lsn();
+      if (Planted("batch-reply-uncommitted")) observed = Lsn();
       AnswerNoEffect(request, wire::Result::kCompareFailed, index, observed);
       return Progress::kAnswered;
     }
-    if (Planted(PlantedBug::kBatchFirstCondition)) break;
+    if (Planted("batch-first-condition")) break;
     ++index;
   }
   if (!batch_.members().empty()) return Progress::kGoOn;
@@ -133,7 +133,7 @@ Ordering::Progress Ordering::DecideExpiries(const Write& request) {
 // dropped later, but replaces nothing.
 bool Ordering::HasRoomForBatch() {
   const Write& last = batch_.members().back().write;
-  if (HasRoom(Planted(PlantedBug::kBatchRoomForOne)
+  if (HasRoom(Planted("batch-room-for-one")
                   ? logstore::RecordBytes(last.key.size(), last.value.size())
                   : batch_.record_bytes())) {
     return true;

@@ -14,7 +14,7 @@ namespace whale::primary {
 // This needs no lease: the log below T is complete here, and no later epoch
 // takes the key.
 void Ordering::AnswerMoved(const Write& write) {
-  if (!Planted(PlantedBug::kSplitMovedBeforeSession) && AnswerKnown(write)) {
+  if (!Planted("split-moved-before-session") && AnswerKnown(write)) {
     RareBranch<"split: the parent knows a request for a key that has moved">();
     return;
   }
@@ -38,7 +38,7 @@ Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
   const logstore::RecordHeader* newest = Newest(write.hash, key);
   const bool is_tombstone = logstore::IsTombstone(record);
   if ((newest != nullptr && logstore::VersionOf(*newest) >= version) ||
-      (is_tombstone && Planted(PlantedBug::kSplitTombstoneSkipped))) {
+      (is_tombstone && Planted("split-tombstone-skipped"))) {
     return Imported::kDone;
   }
   const uint64_t bytes = logstore::RecordBytes(record);
@@ -54,7 +54,7 @@ Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
 
 bool Ordering::ImportTime(uint64_t time_ms) {
   if (time_ms <= state_->time.ordered_ms() || time_ms > logstore::kMaxExpiry ||
-      Planted(PlantedBug::kSplitTimeLow)) {
+      Planted("split-time-low")) {
     return true;
   }
   if (!Admit(logstore::RecordBytes(0, 0))) return false;

@@ -13,7 +13,7 @@ namespace whale::primary {
 bool ParsedBatch::Parse(const Write& request, const replica::ShardKeys& keys) {
   std::string_view bytes = request.value;
   // What is hashed and checked must be what is stored.
-  if (request.value_owner == nullptr && !Planted(PlantedBug::kBatchNotCopied)) {
+  if (request.value_owner == nullptr && !Planted("batch-not-copied")) {
     copy_.assign(bytes);
     bytes = copy_;
   }
@@ -28,7 +28,7 @@ bool ParsedBatch::Parse(const Write& request, const replica::ShardKeys& keys) {
     if (!keys.Serves(key, hash)) {
       is_of_shard = is_of_shard && keys.HasGivenUp(key, hash);
       has_moved_ |= keys.HasGivenUp(key, hash) &&
-                    !(Planted(PlantedBug::kSplitBatchNotMoved) &&
+                    !(Planted("split-batch-not-moved") &&
                       record_bytes_ > sizeof(logstore::RecordHeader));
     }
     const bool is_condition = wire::IsCondition(entry.kind);
@@ -58,7 +58,7 @@ bool ParsedBatch::Parse(const Write& request, const replica::ShardKeys& keys) {
     }
   };
   return wire::ForEachEntry(bytes, add) &&
-         (is_of_shard || Planted(PlantedBug::kBatchAnyShard)) &&
+         (is_of_shard || Planted("batch-any-shard")) &&
          (members_.empty() || request.request != RequestNumber()) &&
          !WritesKeyTwice();
 }

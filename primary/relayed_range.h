@@ -27,8 +27,7 @@ class RelayedRange {
   void Close(Lsn lsn) { end_ = lsn; }
   // Returns true if the range has ended just now.
   bool EndIfCommitted(Lsn committed) {
-    if (end_ == kMaxLsn ||
-        (committed < end_ && !Planted(PlantedBug::kRelayEndsEarly))) {
+    if (end_ == kMaxLsn || (committed < end_ && !Planted("relay-ends-early"))) {
       return false;
     }
     *this = {};

@@ -89,13 +89,13 @@ bool WriteGate::Admit(size_t shards) {
 }
 
 void WriteGate::OnConnectionLost(fabric::ConnectionId connection) {
-  if (Planted(PlantedBug::kWaitingWriteKept)) return;
+  if (Planted("waiting-write-kept")) return;
   waiting_.Drop(connection);
   OpenOrClose();
 }
 
 void WriteGate::TimeRound(Lsn begin, int64_t now_ns) {
-  if (Planted(PlantedBug::kWritesNotPaced)) return;
+  if (Planted("writes-not-paced")) return;
   const Lsn end = state_->log.end();
   const bool is_lone =
       probe_ == Probe::kOrdered ||

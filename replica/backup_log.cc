@@ -38,7 +38,7 @@ LsnRange BackupLog::TakeChain(Lsn sent_upto, const logstore::Log& log,
     if (hole.filled) continue;
     checked_bytes += hole.record_bytes;
     if (log.Check(hole.lsn, history) != logstore::Log::Validity::kValid &&
-        !Planted(PlantedBug::kForwardOutOfOrder)) {
+        !Planted("forward-out-of-order")) {
       CountFailure(hole.lsn);
       break;
     }

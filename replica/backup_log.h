@@ -68,7 +68,7 @@ class BackupLog {
 
   Lsn announced() const { return announced_; }
   Lsn durable() const {
-    if (Planted(PlantedBug::kDurableOverHoles)) return announced_;
+    if (Planted("durable-over-holes")) return announced_;
     return holes_.empty() ? announced_ : holes_.front().lsn;
   }
   // Announced records whose values are still to come.

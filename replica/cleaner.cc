@@ -46,7 +46,7 @@ void Cleaner::Recycle(int64_t now_ns, const Readers& readers) {
       now_ns - gathered_at_ns_ >= kPublishIdleNs) {
     state_->settled.Publish();
   }
-  posted_ = Planted(PlantedBug::kReadersIgnored) ? 0 : readers.posted;
+  posted_ = Planted("readers-ignored") ? 0 : readers.posted;
   while (!retired_.empty() && readers.done >= retired_.front().readers &&
          now_ns - retired_.front().at_ns >= kGraceNs) {
     state_->pool->Recycle(retired_.front().slot);
@@ -152,7 +152,7 @@ std::span<const Cleaner::Entry> Cleaner::ReadGroup(Scan* scan,
     const RecordHeader* record =
         state_->settled.RecordAt(scan->slot, scan->offset, &damaged);
     if (record == nullptr) break;
-    const uint64_t bytes = Planted(PlantedBug::kBatchCleanerSkips)
+    const uint64_t bytes = Planted("batch-cleaner-skips")
                                ? logstore::RecordBytes(*record)
                                : logstore::OwnBytes(*record);
     if (count > 0 && scan->offset + bytes - begin > most_bytes) break;
@@ -188,8 +188,8 @@ bool Cleaner::IsLive(const Entry& entry) const {
 // power, and the log would be cut below it.
 void Cleaner::KeepOrder(absl::FunctionRef<void()> save_committed) {
   pmem::PersistenceDomain& domain = state_->pool->domain();
-  if (!domain.lags() || Planted(PlantedBug::kCleanedBeforeDisk)) return;
-  if (!Planted(PlantedBug::kCleanedBeforeKnown)) save_committed();
+  if (!domain.lags() || Planted("cleaned-before-disk")) return;
+  if (!Planted("cleaned-before-known")) save_committed();
   domain.Fence();
 }
 

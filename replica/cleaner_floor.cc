@@ -46,7 +46,7 @@ uint64_t Cleaner::KeptSegments() const {
   if (!IsScarce()) {
     return (quota - std::min(quota, live / SlotCapacity())) / kKeptPart;
   }
-  if (Planted(PlantedBug::kRunDroppedAtOnce)) return 0;
+  if (Planted("run-dropped-at-once")) return 0;
   // A learner copies the run with its dead records, and must fit into a share.
   if (2 * live > capacity()) return 0;
   // Small pools are scarce whenever they clean, however empty they are.
@@ -62,8 +62,8 @@ uint64_t Cleaner::KeptSegments() const {
 // for them is taken. Expired keys are dropped only below the run, so with TTLs
 // it gives way well before a put is refused or a key is evicted.
 uint64_t Cleaner::SegmentsForAbsent() const {
-  if (!keeps_log_ || Planted(PlantedBug::kLogNotKept)) return 0;
-  if (Planted(PlantedBug::kLogKeptFromWriters)) return UINT64_MAX;
+  if (!keeps_log_ || Planted("log-not-kept")) return 0;
+  if (Planted("log-kept-from-writers")) return UINT64_MAX;
   constexpr uint32_t kMaxWithTtls = 800;
   const logstore::LiveBytes::Use& use = state_->live.total();
   if (FreeSlots() <= kCleanerSlots || IsAboveShare() ||
@@ -76,8 +76,7 @@ uint64_t Cleaner::SegmentsForAbsent() const {
 
 std::optional<uint64_t> Cleaner::NextFloor() const {
   const logstore::Log& log = state_->log;
-  const Lsn limit =
-      Planted(PlantedBug::kFloorAboveLimit) ? kMaxLsn : state_->limit;
+  const Lsn limit = Planted("floor-above-limit") ? kMaxLsn : state_->limit;
   const uint64_t highest = log.SegmentOf(std::min(limit, state_->Applied()));
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
   uint64_t floor = last - std::min(last, KeptSegments());
@@ -135,18 +134,18 @@ std::optional<Cleaner::Notes> Cleaner::WriteNotes(uint64_t floor) {
     notes[NoteKeyOf(note)] = copy;
   };
   const uint64_t time_ms = state_->time.committed_ms();
-  if (time_ms != 0 && !Planted(PlantedBug::kTimeForgotten)) {
+  if (time_ms != 0 && !Planted("time-forgotten")) {
     add(logstore::MakeTimeRecord(state_->shard, start, time_ms));
   }
   state_->sessions.ForEach([&](SessionId session) {
     if (!has_room) return;
     const std::string note = logstore::MakeSessionNote(
         state_->shard, state_->sessions, session, start);
-    if (note.empty() || Planted(PlantedBug::kNotesForgotten)) return;
+    if (note.empty() || Planted("notes-forgotten")) return;
     add(*reinterpret_cast<const RecordHeader*>(note.data()));
   });
   for (const Lsn outcome : OutcomesWithAnswers(*state_, start)) {
-    if (!has_room || Planted(PlantedBug::kAnswersForgotten)) break;
+    if (!has_room || Planted("answers-forgotten")) break;
     const std::string note = logstore::MakeAnswerNote(
         state_->shard, outcome, *FindAnswer(*state_, outcome), start);
     add(*reinterpret_cast<const RecordHeader*>(note.data()));

@@ -170,18 +170,18 @@ void Cleaner::OnOthersMiss(std::span<const uint64_t> lsns, bool complete) {
 // An older put of the key may lie in another slot. A restart would find that
 // put and not the tombstone.
 bool Cleaner::MayDrop(const Entry& entry) const {
-  if (state_->filling && !Planted(PlantedBug::kFillingForgotten)) return false;
+  if (state_->filling && !Planted("filling-forgotten")) return false;
   if (others_miss_.contains(entry.record->lsn)) return false;
-  const bool hides_nothing = Lsn(entry.record->lsn) < clean_since_ ||
-                             Planted(PlantedBug::kTombstoneTooEarly);
-  return hides_nothing && (!state_->missing.HasHash(entry.hash) ||
-                           Planted(PlantedBug::kMissingUncovered));
+  const bool hides_nothing =
+      Lsn(entry.record->lsn) < clean_since_ || Planted("tombstone-too-early");
+  return hides_nothing &&
+         (!state_->missing.HasHash(entry.hash) || Planted("missing-uncovered"));
 }
 
 void Cleaner::FinishVictim(uint32_t slot,
                            absl::FunctionRef<void()> save_committed) {
   RareBranch<"clean: a slot is free again">();
-  if (!Planted(PlantedBug::kCopiesNotPublished)) state_->settled.Publish();
+  if (!Planted("copies-not-published")) state_->settled.Publish();
   KeepOrder(save_committed);
   state_->settled.Retire(slot);
   state_->live.Clear(slot);

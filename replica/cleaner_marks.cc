@@ -78,7 +78,7 @@ bool Cleaner::MarkDeadRecords(Marking* marking,
   if (!marking->is_read) {
     if (!FindDeadRecords(&marking->scan) || damage_) return false;
     marking->is_read = true;
-    if (!unmarked_.empty() && !Planted(PlantedBug::kMarkedBeforeDisk)) {
+    if (!unmarked_.empty() && !Planted("marked-before-disk")) {
       KeepOrder(save_committed);
     }
   }

@@ -19,7 +19,7 @@ using logstore::RecordType;
 
 void Cleaner::ApplySettled(const RecordHeader& record) {
   const bool is_time = record.type == RecordType::kTime;
-  if (is_time && !Planted(PlantedBug::kTimeForgotten)) {
+  if (is_time && !Planted("time-forgotten")) {
     state_->time.LearnCommitted(record.request);
   }
   const bool is_session = record.type == RecordType::kSessionNote;

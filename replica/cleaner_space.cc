@@ -88,8 +88,7 @@ bool Cleaner::IsAboveShare() const {
 // A replica that works has taken its write slots already. In a small share, it
 // never has so many more that are free.
 bool Cleaner::CanSpareSlot() const {
-  const bool must_shrink =
-      IsAboveShare() && !Planted(PlantedBug::kWriteSlotsTwice);
+  const bool must_shrink = IsAboveShare() && !Planted("write-slots-twice");
   return state_->pool->free_slots(state_->shard) >=
              kCleanerSlots + (must_shrink ? 1 : kWriteSlots) &&
          state_->live.total().live <

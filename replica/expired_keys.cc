@@ -46,7 +46,7 @@ bool ExpiredKeys::Retire(const RecordHeader& record) {
 
 bool ExpiredKeys::may_make_room() const {
   return !searched_ && state_->live.total().expiring > 0 &&
-         !Planted(PlantedBug::kExpiredKeepRoom);
+         !Planted("expired-keep-room");
 }
 
 ExpiredKeys::Progress ExpiredKeys::Turn(int64_t now_ns, Need need,
@@ -59,7 +59,7 @@ ExpiredKeys::Progress ExpiredKeys::Turn(int64_t now_ns, Need need,
   }
   turned_at_ns_ = now_ns;
   if (state_->live.next_expiry() > state_->time.committed_ms() ||
-      Planted(PlantedBug::kExpiredKeepRoom)) {
+      Planted("expired-keep-room")) {
     searched_ |= now_ns - kTimeIsNewNs >= full_since_ns_;
     return {};
   }

@@ -91,9 +91,8 @@ bool AddAllFromSorted(const ReplicaState& state, const KeyListOptions& options,
 // The first position behind this shard's keys.
 Index::Cursor ToNextShard(const ReplicaState& state, uint16_t* shard) {
   const ShardCounts& counts = state.pool->shard_counts();
-  if (*shard + 1u >= (Planted(PlantedBug::kSplitListEndsEarly)
-                          ? counts.first
-                          : counts.named)) {
+  if (*shard + 1u >=
+      (Planted("split-list-ends-early") ? counts.first : counts.named)) {
     return {.position = wire::kListEnd};
   }
   ++*shard;
@@ -202,7 +201,7 @@ const RecordHeader* FillKeyCount(const ReplicaState& state,
 }  // namespace
 
 bool IsThere(const ReplicaState& state, const RecordHeader& record) {
-  if (logstore::IsTombstone(record) && !Planted(PlantedBug::kDeletedListed)) {
+  if (logstore::IsTombstone(record) && !Planted("deleted-listed")) {
     return false;
   }
   if (logstore::HasExpired(record, state.time.committed_ms())) return false;
@@ -213,7 +212,7 @@ bool IsThere(const ReplicaState& state, const RecordHeader& record) {
 
 bool IsStillServed(const ReplicaState& state, std::string_view key) {
   return !state.keys.was_split() || state.keys.Serves(key, HashKey(key)) ||
-         Planted(PlantedBug::kSplitMovedListed);
+         Planted("split-moved-listed");
 }
 
 const RecordHeader* FillKeyList(const ReplicaState& state,
@@ -254,7 +253,7 @@ const RecordHeader* FillKeyList(const ReplicaState& state,
       }
       cursor = entry.After();
     }
-    if (!is_full || Planted(PlantedBug::kListSkips)) cursor = next;
+    if (!is_full || Planted("list-skips")) cursor = next;
     seen += entries.size() + kIndexPageCost;
   }
   header.next = NextPosition(state, cursor);

@@ -75,7 +75,7 @@ class RangeFiller {
   bool Moves(const MissingValue& value) const {
     return value.lost && !value.superseded &&
            (placement_.key_tags || order_.range.Contains(value.hash)) &&
-           !Planted(PlantedBug::kSplitLostSkipped);
+           !Planted("split-lost-skipped");
   }
 
   bool Fits(uint64_t bytes) const {
@@ -150,7 +150,7 @@ class RangeFiller {
   }
 
   bool AddMembers(const RecordHeader& head) {
-    if (Planted(PlantedBug::kSplitMembersSkipped)) return true;
+    if (Planted("split-members-skipped")) return true;
     if (!Fits(logstore::RecordBytes(head))) return false;
     logstore::ForEachMember(head, [this](const RecordHeader& member) {
       if (!Moves(member)) return;
@@ -169,7 +169,7 @@ class RangeFiller {
       if (logstore::KeyHashOf(older) != value.hash ||
           older.key_bytes != value.key_bytes ||
           logstore::VersionOf(older) >= value.version || !Moves(older) ||
-          Planted(PlantedBug::kSplitMissingSkipped)) {
+          Planted("split-missing-skipped")) {
         return;
       }
       RareBranch<"split: a missing value has expired">();

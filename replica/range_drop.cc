@@ -17,7 +17,7 @@ RangeDrop::RangeDrop(ReplicaState* state) : state_(state) { Follow(Lsn()); }
 
 void RangeDrop::Follow(Lsn handover) {
   ShardCounts counts = state_->pool->shard_counts();
-  if (Planted(PlantedBug::kSplitDroppedEarly)) counts.kept = counts.named;
+  if (Planted("split-dropped-early")) counts.kept = counts.named;
   kept_ = counts.Kept(state_->shard.value());
   handover_ = handover;
   // No key lies outside the range with which the shard began.

@@ -95,14 +95,14 @@ void ReplicaState::LearnAny(Lsn lsn, const RecordHeader& header, uint64_t hash,
 
 void ReplicaState::LearnBatch(Lsn lsn) {
   const RecordHeader& head = log.HeaderAt(lsn);
-  if (!Planted(PlantedBug::kBatchOutcomeForgotten)) {
+  if (!Planted("batch-outcome-forgotten")) {
     sessions.Record(SessionId(head.session), RequestNumber(head.request), lsn,
                     head.unsettled);
   }
   logstore::ForEachMember(head, [&](const RecordHeader& member) {
     const uint64_t hash = logstore::KeyHashOf(member);
-    if (Planted(PlantedBug::kBatchSurvivesCut)) ApplyRecord(hash, member);
-    if (Planted(PlantedBug::kBatchNotPending) &&
+    if (Planted("batch-survives-cut")) ApplyRecord(hash, member);
+    if (Planted("batch-not-pending") &&
         Lsn(member.lsn) + logstore::OwnBytes(member) ==
             backup_log.announced()) {
       return;
@@ -179,7 +179,7 @@ void ReplicaState::ApplyUnkeyed(uint64_t hash, const RecordHeader& header) {
 
 void ReplicaState::Apply(bool is_fetched) {
   Lsn limit = std::min(committed, backup_log.durable());
-  if (Planted(PlantedBug::kEarlyChainValue)) limit = backup_log.durable();
+  if (Planted("early-chain-value")) limit = backup_log.durable();
   const auto has_next = [&] {
     return !pending.empty() && pending.front().lsn < limit;
   };
@@ -197,7 +197,7 @@ void ReplicaState::Apply(bool is_fetched) {
     }
     const PendingRecord& record = pending.front();
     ApplyRecord(record.hash, log.HeaderAt(record.lsn));
-    if (Planted(PlantedBug::kDirtyBit)) pending.Forget(record.hash);
+    if (Planted("dirty-bit")) pending.Forget(record.hash);
     pending.PopFront();
     --fetched;
   }
@@ -220,7 +220,7 @@ void ReplicaState::BeginCopy(Lsn begin) {
 }
 
 void ReplicaState::Discard(Lsn start) {
-  if (Planted(PlantedBug::kCutWithoutUndo)) return;
+  if (Planted("cut-without-undo")) return;
   if (start < backup_log.announced()) RareBranch<"cut: undoes records">();
   pending.DropFrom(start);
   sessions.Undo(start);
@@ -300,7 +300,7 @@ bool IsNewest(const RecordHeader* applied, const PendingRecord& pending) {
 Life LifeOf(const ReplicaState& state, const RecordHeader& record,
             Lsn watermark, bool final_watermark) {
   const uint64_t expiry = logstore::ExpiryOf(record);
-  if (expiry == 0 || Planted(PlantedBug::kExpiredReturned)) {
+  if (expiry == 0 || Planted("expired-returned")) {
     return Life::kGoesOn;
   }
   if (expiry <= state.time.Below(watermark)) return Life::kOver;
@@ -314,7 +314,7 @@ namespace {
 Visible FindNewest(const ReplicaState& state, uint64_t hash,
                    std::string_view key, Lsn watermark, bool final_watermark,
                    Lsn not_this) {
-  if (Planted(PlantedBug::kPendingNotAsked)) {
+  if (Planted("pending-not-asked")) {
     return VisibleIndex(state.index.Find(hash, key));
   }
   bool found = false;
@@ -322,7 +322,7 @@ Visible FindNewest(const ReplicaState& state, uint64_t hash,
   bool uncommitted = false;
   state.pending.ForHash(hash, [&](const PendingRecord& record) {
     if (record.lsn == not_this || !MayBeOf(state, record, key)) return true;
-    if (record.lsn >= watermark && !Planted(PlantedBug::kUncommittedExposed)) {
+    if (record.lsn >= watermark && !Planted("uncommitted-exposed")) {
       uncommitted = true;
       return true;
     }
@@ -330,7 +330,7 @@ Visible FindNewest(const ReplicaState& state, uint64_t hash,
     found = true;
     return true;
   });
-  if (uncommitted && !final_watermark && !Planted(PlantedBug::kOldWatermark)) {
+  if (uncommitted && !final_watermark && !Planted("old-watermark")) {
     return {.kind = Visible::Kind::kUncommitted};
   }
   const RecordHeader* applied = state.index.Find(hash, key);

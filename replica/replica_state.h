@@ -158,7 +158,7 @@ Visible FindVisible(const ReplicaState& state, uint64_t hash,
 inline const MissingValue* FindHiding(const ReplicaState& state, uint64_t hash,
                                       std::string_view key,
                                       const logstore::RecordHeader* newest) {
-  if (state.missing.empty() || Planted(PlantedBug::kMissingAnswersOlder)) {
+  if (state.missing.empty() || Planted("missing-answers-older")) {
     return nullptr;
   }
   return state.missing.Hiding(

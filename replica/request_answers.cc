@@ -12,7 +12,7 @@ std::optional<std::string_view> FindAnswer(const ReplicaState& state,
   const logstore::RecordHeader* record = outcome < state.log.begin()
                                              ? state.cleaner.AnswerNote(outcome)
                                              : &state.log.HeaderAt(outcome);
-  if (Planted(PlantedBug::kAnswerOfNow) && record != nullptr &&
+  if (Planted("answer-of-now") && record != nullptr &&
       logstore::IsKeyed(*record)) {
     const std::string_view key = logstore::KeyOf(*record);
     record = state.index.Find(HashKey(key), key);

@@ -199,7 +199,7 @@ CopyResult TakeCopy(std::span<const std::byte> records, ReplicaState* state) {
 }
 
 void FinishCopy(ReplicaState* state) {
-  if (!Planted(PlantedBug::kRefillUnpublished)) state->settled.Publish();
+  if (!Planted("refill-unpublished")) state->settled.Publish();
   state->filling.reset();
 }
 

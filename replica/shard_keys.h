@@ -20,7 +20,7 @@ class ShardKeys {
       : placement_{.key_tags = key_tags},
         served_(counts.Served(shard.value())),
         at_first_(RangeOf(shard.value(), counts.first, counts.first)) {
-    if (Planted(PlantedBug::kSplitMovedServed) && is_serving()) {
+    if (Planted("split-moved-served") && is_serving()) {
       served_ = at_first_;
     }
   }

@@ -73,7 +73,7 @@ class ShardTime {
   // Sets the shard's clock forward to the ordered time, if it shows less.
   void Follow(uint64_t cluster_ms) {
     if (cluster_ms == 0 || ordered_ms() <= ClockMs(cluster_ms) ||
-        Planted(PlantedBug::kShardClockWaits)) {
+        Planted("shard-clock-waits")) {
       return;
     }
     lead_ms_ = ordered_ms() - cluster_ms;

@@ -158,9 +158,8 @@ void SortedCopy::OnApplied(const logstore::RecordHeader& record,
                            const logstore::RecordHeader* replaced) {
   if (logstore::IsTombstone(record)) return OnDropped(record);
   if (replaced != nullptr && !IsDead(*replaced)) return;
-  if ((Planted(PlantedBug::kScanBuildMissesPut) &&
-       phase_ == Phase::kBuilding) ||
-      (Planted(PlantedBug::kScanExpiredStaysOut) && replaced != nullptr &&
+  if ((Planted("scan-build-misses-put") && phase_ == Phase::kBuilding) ||
+      (Planted("scan-expired-stays-out") && replaced != nullptr &&
        !logstore::IsTombstone(*replaced))) {
     return;
   }

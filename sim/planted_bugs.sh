@@ -53,5 +53,5 @@ find_bug() { # bug
 }
 export -f missed find_by_test find_by_seeds find_bug
 
-if [[ $# -gt 0 ]]; then printf '%s\n' "$@"; else "$sim" --list-bugs; fi |
+if [[ $# -gt 0 ]]; then printf '%s\n' "$@"; else grep -o '^[a-z][^:]*' "$known"; fi |
   xargs -P "$(nproc)" -I{} bash -c 'find_bug {}'

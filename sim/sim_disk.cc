@@ -97,7 +97,7 @@ void SimDisk::WriteAll() {
 }
 
 void SimDisk::WhenDurable(pmem::Ticket ticket, std::function<void(bool)> done) {
-  if (ticket <= durable() || Planted(PlantedBug::kFlushBeforeDisk)) {
+  if (ticket <= durable() || Planted("flush-before-disk")) {
     done(true);
   } else {
     waiting_.emplace_back(ticket, std::move(done));

@@ -19,7 +19,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "sim/crossing/run.h"
 #include "sim/run.h"
@@ -47,7 +46,6 @@ struct Arguments {
   bool trace = false;
   bool check_determinism = false;
   bool keep_going = false;
-  bool list_bugs = false;
   std::vector<std::string> with;
   std::vector<std::string> without;
 };
@@ -239,16 +237,7 @@ int main(int argc, char** argv) {
       ->allow_extra_args(false);
   app.add_option("--count", arguments.count,
                  "Stop after running so many seeds");
-  app.add_flag("--list-bugs", arguments.list_bugs,
-               "Print the names of the planted bugs");
   CLI11_PARSE(app, argc, argv);
-
-  if (arguments.list_bugs) {
-    for (const whale::PlantedBugName& bug : whale::kPlantedBugNames) {
-      std::printf("%.*s\n", static_cast<int>(bug.name.size()), bug.name.data());
-    }
-    return 0;
-  }
 
   uint64_t first = arguments.seed, last = arguments.seed;
   if (app.count("--seed") == 0 && !ParseRange(arguments.seeds, &first, &last)) {

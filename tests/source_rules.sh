@@ -31,4 +31,12 @@ rule "read addresses by common/address.h, which knows IPv6" \
   "find\\(':'\\)" '^control/rpc/local_user\.cc:' tools daemon control client
 rule "a pool may be the last copy: advise by common/pool_advice.h" \
   '".*(remove|delete) (it|the file|the pool)' '^daemon/pool_checks\.cc:' pmem logstore daemon tools/doctor
+
+planted=$(grep -rhoE --include='*.cc' --include='*.h' --exclude-dir=build 'Planted\("[^"]*' . |
+  cut -d'"' -f2 | sort -u)
+unmatched=$(comm -3 <(echo "$planted") <(grep -o '^[a-z][^:]*' sim/planted_bugs.txt | sort))
+if [[ -n $unmatched ]]; then
+  broken=1
+  printf '%s\n' "a planted bug is both in the code and in sim/planted_bugs.txt:" "$unmatched"
+fi
 exit "$broken"

@@ -85,7 +85,7 @@ bool OneSided::PostOnce(uint32_t host, bool coalesces) {
     if (piece.is_last && !coalesces) break;
   }
   if (requests_.empty()) return false;
-  if (!Planted(PlantedBug::kAppendNotFlushed)) {
+  if (!Planted("append-not-flushed")) {
     requests_.push_back(FlushOfRequests(host));
   }
   requests_.back().signaled = true;

@@ -93,7 +93,7 @@ void RowanBackup::Recover() {
   ScanRecords(stream_memory_, [&](const Record& record) {
     const auto begin = static_cast<uint64_t>(WholeRecord(record).data() -
                                              stream_memory_.data());
-    if (Planted(PlantedBug::kStreamStopsAtGap) &&
+    if (Planted("stream-stops-at-gap") &&
         begin > RoundUp(end, fabric::kStreamStepBytes)) {
       return;
     }

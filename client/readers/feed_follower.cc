@@ -74,9 +74,9 @@ FeedFollower::Parsed ParseReply(const FeedFollower::Reply& reply, uint64_t from,
 }  // namespace
 
 FeedFollower::FeedFollower(const proto::ClusterMap& map)
-    : FeedFollower(Planted(PlantedBug::kReaderOldMap) ? CountsOf(map).kept
-                                                      : CountsOf(map).first,
-                   /*lsn=*/0) {}
+    : FeedFollower(
+          Planted("reader-old-map") ? CountsOf(map).kept : CountsOf(map).first,
+          /*lsn=*/0) {}
 
 FeedFollower::FeedFollower(uint32_t shards, uint64_t lsn) : feeds_(shards) {
   for (uint32_t shard = 0; shard < shards; ++shard) {
@@ -117,7 +117,7 @@ absl::StatusOr<FeedFollower::Progress> FeedFollower::Take(size_t index,
   if (!status.ok() && !absl::IsNotFound(status)) return status;
   const bool is_new_source =
       feed->source.value_or(reply.source) != reply.source &&
-      !Planted(PlantedBug::kReaderOldMap);
+      !Planted("reader-old-map");
   feed->source = reply.source;
   if (feed->position == 0) {
     WHALE_RETURN_IF_ERROR(status);
@@ -145,7 +145,7 @@ void FeedFollower::Locate(Feed* feed, const Reply& reply) {
   feed->position = CommittedOf(reply);
   feed->search_from =
       (feed->position - 1) / kSearchStepBytes * kSearchStepBytes;
-  if (Planted(PlantedBug::kReaderOldMap)) return;
+  if (Planted("reader-old-map")) return;
   const ShardCounts counts = CountsOf(reply.map);
   for (uint32_t child = counts.first; child < counts.kept; ++child) {
     const bool comes_later = std::ranges::any_of(
@@ -257,8 +257,8 @@ bool FeedFollower::Follows(uint32_t shard) const {
 
 const proto::Handover* FeedFollower::NextSplit(const proto::ClusterMap& map,
                                                const Feed& feed) const {
-  if (Planted(PlantedBug::kSplitChangesMissChild)) return nullptr;
-  if (Planted(PlantedBug::kReaderOldMap)) {
+  if (Planted("split-changes-miss-child")) return nullptr;
+  if (Planted("reader-old-map")) {
     return NextHandover(map, feed.shard, feed.position);
   }
   for (const proto::Handover& handover : map.handovers()) {

@@ -46,7 +46,7 @@ std::string CursorAfterPage(std::string_view cursor, wire::ListPosition next,
   Coverage coverage{.routed = cursor.empty() ? counts.routed : 0, .starts = {}};
   const wire::ListPosition from =
       ParseCursor(cursor, &coverage).value_or(wire::ListPosition{});
-  if (coverage.routed == 0 || Planted(PlantedBug::kReaderOldMap)) {
+  if (coverage.routed == 0 || Planted("reader-old-map")) {
     return CursorTo(next);
   }
   AddChildren(from, counts, &coverage);

@@ -112,8 +112,7 @@ ScanMerge::Outcome ScanMerge::OnPage(Tag tag, std::string_view bytes) {
   const std::optional<PageView> page = ReadScanPage(bytes, source.start);
   if (!page) return Outcome::kMalformed;
   if (page->Has(wire::kScanNotSorted)) return Outcome::kNotSorted;
-  if (page->range() != source.range &&
-      !Planted(PlantedBug::kScanRangeUnchecked)) {
+  if (page->range() != source.range && !Planted("scan-range-unchecked")) {
     return Outcome::kWrongRange;
   }
   AddEntries(*page, &source);
@@ -153,8 +152,7 @@ ScanMerge::Source* ScanMerge::NextSource() {
     }
   }
   if (next == nullptr || slowest == nullptr) return next;
-  return next->first.key < slowest->start ||
-                 Planted(PlantedBug::kScanReturnsEarly)
+  return next->first.key < slowest->start || Planted("scan-returns-early")
              ? next
              : nullptr;
 }

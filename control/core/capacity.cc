@@ -306,7 +306,7 @@ absl::Status CheckPlanFits(const proto::StoredState& now,
                            const proto::StoredState& plan,
                            const Registry& registry) {
   const uint32_t emptied = ServerToEmpty(now, plan, registry);
-  if (Planted(PlantedBug::kDrainUnchecked)) return absl::OkStatus();
+  if (Planted("drain-unchecked")) return absl::OkStatus();
   if (emptied == 0) {
     return RemovesServer(now, plan) ? absl::OkStatus() : CheckSlots(now, plan);
   }

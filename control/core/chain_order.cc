@@ -177,8 +177,7 @@ void JudgeTrial(const ShardView& view, const ChainState::Rates& rates,
       std::ranges::none_of(view.cluster.stored.shards(), [&](const auto& it) {
         return LimitedReceiver(OtherShard(view, it)).has_value();
       });
-  const bool stays =
-      gains || has_less_load || Planted(PlantedBug::kReorderKept);
+  const bool stays = gains || has_less_load || Planted("reorder-kept");
   if (!stays) chain->wanted = chain->before;
   if (!stays || is_limited) {
     chain->pause_ns =
@@ -204,7 +203,7 @@ bool NeighbourCatchesUp(const ShardView& view) {
     const auto* primary = OtherShard(view, shard).ReportOf(shard.members(0));
     if (primary != nullptr && primary->phase() == proto::SHARD_ACTIVE &&
         primary->replicated() < shard.start()) {
-      return !Planted(PlantedBug::kTrialsOverlap);
+      return !Planted("trials-overlap");
     }
   }
   return false;
@@ -318,7 +317,7 @@ std::string WhyReorder(const ShardView& view) {
 int64_t StopTimeoutNs(const ShardView& view, const Change& change) {
   const ChainOrder& wanted = view.state.chain.wanted;
   const bool reorders = std::ranges::is_permutation(wanted, change.survivors) &&
-                        !Planted(PlantedBug::kReorderRevokes);
+                        !Planted("reorder-revokes");
   return StepTimeoutNs(view) + (reorders ? 2 * view.cluster.silence_ns : 0);
 }
 

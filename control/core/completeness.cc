@@ -11,7 +11,7 @@ uint64_t AnnouncedInHistory(const proto::ShardReport& report,
                             const proto::StoredShard& stored,
                             uint64_t first_lsn) {
   uint64_t announced = report.announced();
-  if (!Planted(PlantedBug::kNoHistory)) {
+  if (!Planted("no-history")) {
     const Lsn end = logstore::HistoryFrom(stored.history())
                         .EndOfLogIn(Epoch(report.epoch()));
     announced = std::min(announced, end.value());

@@ -104,8 +104,8 @@ ClusterView CoordinatorCore::View(int64_t now_ns) const {
           .registry = registry_,
           .leases = leases_,
           .suspicions = suspicions_,
-          .stored = Planted(PlantedBug::kStoreAfterActivate) ? state_.wanted()
-                                                             : state_.stored(),
+          .stored = Planted("store-after-activate") ? state_.wanted()
+                                                    : state_.stored(),
           .wanted = state_.wanted(),
           .silence_ns = SilenceNs(),
           .now_ns = now_ns};

@@ -172,7 +172,7 @@ absl::StatusOr<Cut> ComputeCut(const proto::StoredShard& stored,
                              ? absl::StatusOr<Holding>(*found)
                              : ExcludeRicher(committed, rules, &holdings));
   cut.start = primary.RunEnd(committed);
-  if (Planted(PlantedBug::kCutTooLow)) {
+  if (Planted("cut-too-low")) {
     cut.start = cut.committed =
         std::max(stored.committed(),
                  FactsFrom(members, stored, rules.first_lsn).committed);

@@ -12,7 +12,7 @@ void Leases::NoteConfigured(uint64_t lease_us) {
 
 uint64_t Leases::Grantable(uint64_t lease_us, int64_t now_ns) const {
   if (withheld_) return 0;
-  if (leadership_end_ns_ == INT64_MAX || Planted(PlantedBug::kTwoLeaders)) {
+  if (leadership_end_ns_ == INT64_MAX || Planted("two-leaders")) {
     return lease_us;
   }
   if (now_ns >= leadership_end_ns_) return 0;
@@ -39,7 +39,7 @@ int64_t Leases::CertainlyFreeAtNs(uint32_t shard,
                                   const std::vector<uint32_t>& excluded) const {
   const int64_t free_ns = FreeAtNs(shard, excluded);
   if (excluded.empty() || without_older_.contains(shard) ||
-      Planted(PlantedBug::kSuccessorSkipsTerm)) {
+      Planted("successor-skips-term")) {
     return free_ns;
   }
   return std::max(free_ns, alone_since_ns() + AllowanceNs(longest_lease_us_));

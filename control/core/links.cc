@@ -103,7 +103,7 @@ size_t CountBadPeers(const BadLinks& links, uint32_t server) {
 // the chain: excluding the primary costs most.
 uint32_t SickerEnd(const ShardView& view, const BadLinks& links,
                    const BadLink& link) {
-  if (Planted(PlantedBug::kComplainerExcluded)) return link.from;
+  if (Planted("complainer-excluded")) return link.from;
   const BadLinks all = LinksOfCluster(view.cluster);
   const auto& members = view.stored().members();
   const auto sickness = [&](uint32_t server) {
@@ -202,7 +202,7 @@ bool HasLinkFault(const ShardView& view, uint32_t server) {
 
 bool IsReachedByMembers(const ShardView& view, uint32_t server) {
   if (view.cluster.stored.cluster_version() < kVersion14 ||
-      Planted(PlantedBug::kUnreachedLearnerJoins)) {
+      Planted("unreached-learner-joins")) {
     return true;
   }
   const Registry& registry = view.cluster.registry;

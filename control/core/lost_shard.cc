@@ -81,7 +81,7 @@ bool CannotContinue(const ShardView& view) {
   const auto* sealing =
       change == nullptr ? nullptr : std::get_if<Change::Sealing>(&change->step);
   if (sealing != nullptr && sealing->refill &&
-      !Planted(PlantedBug::kRefillDeclaredLost)) {
+      !Planted("refill-declared-lost")) {
     return false;
   }
   return (sealing != nullptr && !sealing->why_no_cut.empty()) ||

@@ -39,7 +39,7 @@ uint32_t LeastSurvivors(const ShardView& view) {
   // A shard that has fewer members than its policy asks for must not wait for
   // more than it has.
   least = std::min(least, static_cast<uint32_t>(stored.members_size()));
-  if (Planted(PlantedBug::kEmptyLearnerCounts)) {
+  if (Planted("empty-learner-counts")) {
     for (const uint32_t server : stored.placed()) {
       const bool learns = !view.IsMember(server) && IsFit(view, server);
       if (learns && least > 1) --least;
@@ -51,7 +51,7 @@ uint32_t LeastSurvivors(const ShardView& view) {
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
   std::vector<uint32_t> survivors;
   std::vector<std::string> lost;
-  const auto& candidates = Planted(PlantedBug::kSurvivorsNotStored)
+  const auto& candidates = Planted("survivors-not-of-the-stored")
                                ? view.stored().placed()
                                : view.stored().members();
   for (const uint32_t member : candidates) {
@@ -86,9 +86,8 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
 
 bool LacksOldRecords(const proto::ShardReport& learner,
                      const proto::ShardReport& member) {
-  if (learner.incomplete()) return !Planted(PlantedBug::kLearnerIncomplete);
-  return learner.durable() < member.limit() &&
-         !Planted(PlantedBug::kLearnerBelowLimit);
+  if (learner.incomplete()) return !Planted("learner-incomplete");
+  return learner.durable() < member.limit() && !Planted("learner-below-limit");
 }
 
 // A member without a free slot stops all writes, also those that make room.

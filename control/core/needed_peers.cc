@@ -22,7 +22,7 @@ NeededPeers::NeededPeers(const ClusterView& cluster) : cluster_(cluster) {
   }
   AddPlanned(stored);
   AddPlanned(cluster.wanted);
-  if (!Planted(PlantedBug::kFormerMemberCutOff)) AddHolders();
+  if (!Planted("former-member-cut-off")) AddHolders();
 }
 
 uint32_t NeededPeers::PartOf(uint32_t server) const {

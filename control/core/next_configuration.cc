@@ -46,7 +46,7 @@ void AppendHistory(const ShardView& view, const Cut& cut,
   logstore::History history = logstore::HistoryFrom(next->history());
   history.Add(Epoch(next->epoch()), Lsn(cut.start));
   history.Forget(
-      Lsn(Planted(PlantedBug::kForgottenEarly) ? cut.start : whole_below));
+      Lsn(Planted("epochs-forgotten-early") ? cut.start : whole_below));
   RememberEpochStarts(history.entries().front().epoch.value(), next);
   logstore::FillHistory(history, next->mutable_history());
 }
@@ -146,7 +146,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
   next.set_epoch(change.epoch());
   next.clear_reserved_epoch();
   next.clear_reserved_members();
-  next.set_committed(Planted(PlantedBug::kTailCommitted) ? cut.start
+  next.set_committed(Planted("tail-counts-as-committed") ? cut.start
                                                          : cut.committed);
   next.set_start(cut.start);
   next.clear_members();

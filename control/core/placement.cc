@@ -37,7 +37,7 @@ uint32_t ChosenPrimary(const proto::StoredShard& shard) {
   const bool can_lead = shard.fixed_chain().empty() &&
                         Contains(shard.placed(), chosen) &&
                         Contains(shard.members(), chosen);
-  return can_lead && !Planted(PlantedBug::kLoadMoveUndone) ? chosen : 0;
+  return can_lead && !Planted("load-move-undone") ? chosen : 0;
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ bool AwaitsReplica(const proto::StoredState& state, uint32_t server) {
 
 PoolFit::PoolFit(const proto::StoredState& state)
     : segment_bytes_(state.segment_bytes()), area_slots_(AreaSlotsOf(state)) {
-  if (Planted(PlantedBug::kPoolSizeIgnored)) return;
+  if (Planted("pool-size-ignored")) return;
   for (const proto::StoredServer& server : state.servers()) {
     if (server.pool_slots() == 0) continue;
     Pool& pool = small_[server.server_id()];

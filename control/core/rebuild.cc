@@ -243,7 +243,7 @@ bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
     }
   }
   return !shard.is_complete || missing >= min_replicas ||
-         (Planted(PlantedBug::kLossInvented) && !rebuilt.risks.empty());
+         (Planted("loss-invented") && !rebuilt.risks.empty());
 }
 
 // After a loss of power an epoch skips versions, and only the store knew how

@@ -31,7 +31,7 @@ uint64_t MostUnwritten(const ShardView& view) {
 absl::Status CheckNobodyIsAway(const ShardView& view, const Change& change) {
   for (const uint32_t member : view.stored().members()) {
     if (Contains(change.survivors, member) || HasNewPool(view, member) ||
-        Planted(PlantedBug::kAbsentIgnored)) {
+        Planted("absent-ignored")) {
       continue;
     }
     return absl::FailedPreconditionError(absl::StrCat(
@@ -101,7 +101,7 @@ absl::StatusOr<Counted> CountedMembers(const ShardView& view,
         .server = server,
         .report = view.ReportOf(server),
         .restarted = !view.TakesPart(*view.cluster.registry.Find(server))};
-    if (member.report->restored() && !Planted(PlantedBug::kRestoredCounts)) {
+    if (member.report->restored() && !Planted("restored-counts")) {
       restored.push_back(member);
     } else {
       counted.members.push_back(member);
@@ -137,7 +137,7 @@ bool MayHideValues(const ShardView& view, uint32_t server, const Cut& cut) {
   return had_more && !report.restored() &&
          primary.LackedBytesBelow(cut.committed) >
              primary.LackedBytesBelow(report.announced()) &&
-         !Planted(PlantedBug::kHiddenValuesOverwritten);
+         !Planted("hidden-values-overwritten");
 }
 
 uint32_t UnaskedHider(const ShardView& view, const Cut& cut) {
@@ -150,7 +150,7 @@ uint32_t UnaskedHider(const ShardView& view, const Cut& cut) {
     if (MayHideValues(view, server, cut) && can_fetch(server) &&
         can_fetch(primary) &&
         !Contains(view.ReportOf(primary)->fetched_from(), server) &&
-        !Planted(PlantedBug::kHiderNotAsked)) {
+        !Planted("hider-not-asked")) {
       return server;
     }
   }

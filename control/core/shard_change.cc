@@ -82,14 +82,14 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
                        WhyNotAllServe(view).empty() && !HasConvicted(view) &&
                        !NeedsRefill(view, change);
   if (healthy) change.joining = Joining(view);
-  if (Planted(PlantedBug::kLearnerCounts)) {
+  if (Planted("learner-counts")) {
     for (const uint32_t server : std::exchange(change.joining, {})) {
       change.survivors.push_back(server);
     }
   }
   if (healthy && change.joining.empty()) ChooseLeaving(view, &change);
   for (const uint32_t server : change.joining) BeginPause(view, server);
-  if (change.hands_over && Planted(PlantedBug::kStopperNotSealed)) {
+  if (change.hands_over && Planted("stopper-not-sealed")) {
     for (const uint32_t server : change.leaving) {
       std::erase(change.survivors, server);
     }
@@ -298,7 +298,7 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
     state_.member_left_ns = view.now_ns();
   // A process that has ended the old epoch uses no lease of it any more.
   decision->returned_leases = change.processes;
-  if (change.hands_over && Planted(PlantedBug::kStopperNotSealed)) {
+  if (change.hands_over && Planted("stopper-not-sealed")) {
     for (const uint32_t server : change.leaving) {
       decision->returned_leases[server] =
           view.cluster.registry.Find(server)->incarnation();

@@ -86,8 +86,7 @@ struct ShardView {
   bool TakesPart(const ServerState& server) const {
     const auto it = state.activation.processes.find(server.id());
     if (it == state.activation.processes.end()) return false;
-    return it->second == server.incarnation() ||
-           Planted(PlantedBug::kEpochResumed);
+    return it->second == server.incarnation() || Planted("epoch-resumed");
   }
 };
 

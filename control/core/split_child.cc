@@ -34,7 +34,7 @@ void EmptyChild(const ShardView& parent, uint64_t epoch, uint64_t above_lsn,
   const uint64_t gap =
       kSplitGapSegments * parent.cluster.stored.segment_bytes();
   const uint64_t start =
-      Planted(PlantedBug::kSplitFirstLsnLow) && above_lsn == 0
+      Planted("split-first-lsn-low") && above_lsn == 0
           ? parent.first_lsn()
           : (std::max(HighestLsn(parent), above_lsn) / gap + 2) * gap;
   child->set_start(start);
@@ -127,7 +127,7 @@ void RestartChild(const ShardView& parent, const ShardView& child,
   }
   [[maybe_unused]] const uint64_t first_lsn = split->first_lsn();
   EmptyChild(parent, child.NextEpoch(), HighestLsn(child), &next, split);
-  if (Planted(PlantedBug::kSplitRestartKeeps) && first_lsn != 0) {
+  if (Planted("split-restart-keeps") && first_lsn != 0) {
     next = child.wanted();
     *next.mutable_next_policy() = next.policy();
     split->set_first_lsn(first_lsn);

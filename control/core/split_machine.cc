@@ -60,7 +60,7 @@ std::string WhyNotHealthy(const ShardView& view) {
 
 // Else a list could end at this shard and miss the child.
 std::string WhyCountUnknown(const ShardView& last) {
-  if (Planted(PlantedBug::kSplitListEndsEarly)) return "";
+  if (Planted("split-list-ends-early")) return "";
   std::string why = WhyNotSettled(last);
   if (!why.empty()) return why;
   for (const uint32_t member : last.stored().members()) {
@@ -86,7 +86,7 @@ std::string WhyRestart(const proto::StoredSplit& split, const ShardView& parent,
                        const ShardView& child) {
   if (split.first_lsn() == 0) return "the configuration store was recovered";
   if (NewestLostEpoch(parent.wanted()) != split.parent_lost_epoch() &&
-      !Planted(PlantedBug::kSplitNoRestart)) {
+      !Planted("split-no-restart")) {
     return "the parent has lost writes";
   }
   const proto::StoredShard& own = child.wanted();
@@ -99,7 +99,7 @@ std::string WhyRestart(const proto::StoredSplit& split, const ShardView& parent,
   const proto::SplitCopy* copy = CopyOf(child);
   if (copy == nullptr) return "";
   if (copy->parent_end() >= split.first_lsn() &&
-      !Planted(PlantedBug::kSplitFirstLsnLow)) {
+      !Planted("split-first-lsn-low")) {
     return "the parent's versions have reached the child's";
   }
   return copy->why_restart();

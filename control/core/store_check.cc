@@ -60,7 +60,7 @@ bool StoreCheck::RemembersNewer(const proto::ServerReport& report) const {
 void StoreCheck::CompareEpochs(const proto::ServerReport& report,
                                const proto::StoredState& wanted,
                                int64_t now_ns) {
-  if (!why_behind_.empty() || Planted(PlantedBug::kOldStoreBelieved)) return;
+  if (!why_behind_.empty() || Planted("old-store-believed")) return;
   std::string why = NewerEpoch(report, wanted);
   if (why.empty()) why = NewerSplit(report, wanted);
   if (why.empty() && RemembersNewer(report) &&

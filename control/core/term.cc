@@ -14,7 +14,7 @@ void Term::OnElected(int64_t election, bool is_vacant, int64_t now_ns) {
   leads_at_once_ = false;
   ends_ns_ = 0;
   begins_ns_ = now_ns;
-  if (is_vacant || Planted(PlantedBug::kSuccessorAtOnce)) return;
+  if (is_vacant || Planted("successor-at-once")) return;
   begins_ns_ += length_ns_ + length_ns_ / Leases::kDriftDivisor;
 }
 
@@ -25,8 +25,8 @@ void Term::OnRenewal(const Renewal& renewal) {
     holds_ = false;
     return;
   }
-  const bool is_confirmed = renewal.still_elected == Reply::kYes ||
-                            Planted(PlantedBug::kKeepAliveBelieved);
+  const bool is_confirmed =
+      renewal.still_elected == Reply::kYes || Planted("keep-alive-believed");
   // Successors of earlier releases wait only for the lease.
   if (!is_confirmed || renewal.lease_lives != Reply::kYes) return;
   ends_ns_ = std::max(ends_ns_, renewal.asked_ns + length_ns_ -

@@ -25,14 +25,14 @@ void UnusedNumbers::Include(const UnusedNumbers& other) {
 }
 
 UnusedNumbers UnusedAt(uint64_t calendar_s) {
-  if (Planted(PlantedBug::kNumbersFromStore)) return {};
+  if (Planted("numbers-from-store")) return {};
   calendar_s = std::min(calendar_s, kMaxCalendarS);
   return {.term = calendar_s / kSecondsPerTerm,
           .client = calendar_s * kClientsPerSecond};
 }
 
 UnusedNumbers UnusedBy(const proto::ServerReport& report) {
-  if (Planted(PlantedBug::kNumbersFromStore)) return {};
+  if (Planted("numbers-from-store")) return {};
   UnusedNumbers unused{.term = report.witness().leader_term() + 1,
                        .client = report.witness().client_bound(),
                        .ticket_key = report.ticket_key() + 1};

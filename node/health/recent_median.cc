@@ -28,7 +28,7 @@ void RecentMedian::AdoptAfter(int64_t for_ns, int64_t now_ns) {
   if (!IsSlowBeside(median_us, best_us_)) {
     normal_at_ns_ = now_ns;
   } else if (now_ns - normal_at_ns_ >= for_ns &&
-             !Planted(PlantedBug::kBaselineNeverAges)) {
+             !Planted("baseline-never-ages")) {
     best_us_ = median_us;
   }
 }

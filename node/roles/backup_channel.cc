@@ -212,7 +212,7 @@ bool BackupChannel::IsWakeInVain() {
   }
   const int64_t quiet_ns = now_ns - std::max(acked_at_ns_, told_at_ns_);
   return now_ns - woken_at_ns_ < std::min(quiet_ns / 2, kMaxWakeGapNs) &&
-         !Planted(PlantedBug::kWakesNotSpaced);
+         !Planted("wakes-not-spaced");
 }
 
 void BackupChannel::Wake() {

@@ -133,7 +133,7 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
 
 bool BackupReads::AwaitsTime(const logstore::RecordHeader& record) {
   const int64_t now_ns = parts_.runtime->now_ns;
-  if (Planted(PlantedBug::kExpiredReturned) ||
+  if (Planted("expired-returned") ||
       logstore::ExpiryOf(record) > parts_.NowMs()) {
     return false;
   }
@@ -153,8 +153,7 @@ void BackupReads::AnswerForwarded(Waiting waiting,
       return;
     case replica::Life::kOver:
       // The time has moved on during the READ. A newer put may come before it.
-      if (Find(waiting).lsn == Lsn(record.lsn) ||
-          Planted(PlantedBug::kRenewalMissed)) {
+      if (Find(waiting).lsn == Lsn(record.lsn) || Planted("renewal-missed")) {
         AnswerAbsent(waiting);
       } else {
         Look(std::move(waiting));
@@ -326,7 +325,7 @@ void BackupReads::OnHole(size_t slot, fabric::Outcome outcome) {
       RareBranch<"read: the primary lacks the value, too">();
       Refuse(waiting, wire::Result::kUnavailable, wire::Reason::kHole);
     } else if (key == waiting.key) {
-      if (Planted(PlantedBug::kClearForwarded)) {
+      if (Planted("clear-forwarded")) {
         parts_.state->pending.Forget(waiting.get.hash);
       }
       AnswerForwarded(std::move(waiting), *record);

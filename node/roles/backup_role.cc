@@ -57,8 +57,8 @@ int64_t BusyNs(const fabric::Fabric& fabric) {
 }
 
 const VolatileCells* VolatileCellsInUse(const Runtime& runtime) {
-  const bool is_spoken = runtime.pool->version() >= kVersion12 ||
-                         Planted(PlantedBug::kVersionIgnored);
+  const bool is_spoken =
+      runtime.pool->version() >= kVersion12 || Planted("version-ignored");
   return is_spoken ? runtime.volatile_cells : nullptr;
 }
 
@@ -298,7 +298,7 @@ void BackupRole::Announce() {
 size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
   replica::ReplicaState& state = *parts_.state;
   pmem::PersistenceDomain& domain = state.pool->domain();
-  const bool lags = domain.lags() && !Planted(PlantedBug::kNotGivenToDisk);
+  const bool lags = domain.lags() && !Planted("not-given-to-disk");
   const Lsn begin = announcer_.announced();
   const size_t count = announcer_.Announce(
       state.log, state.history,
@@ -340,7 +340,7 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
 // The chain has no remote flush. A disk that lags has got them by GiveToDisk.
 void BackupRole::PersistRelayed(Lsn begin) {
   if (is_mirror_ || parts_.state->pool->domain().lags() ||
-      Planted(PlantedBug::kRelayedNotPersisted)) {
+      Planted("relayed-not-persisted")) {
     return;
   }
   begin = std::max(begin, announcer_.relayed().begin);
@@ -446,7 +446,7 @@ void BackupRole::GiveToDisk(const metadata_mcast::Announced& record) {
 // WRITE.
 Lsn BackupRole::DurableToTell() const {
   const Lsn durable = parts_.state->backup_log.durable();
-  if (Planted(PlantedBug::kResentCounted)) return durable;
+  if (Planted("resent-counted")) return durable;
   return std::min(durable, chain_sent_ < resent_end_ ? chain_sent_
                                                      : announcer_.announced());
 }
@@ -458,8 +458,7 @@ void BackupRole::TellProgress() {
   cell.durable = DurableToTell().value();
   cell.applied = parts_.state->Applied().value();
   cell.ring_released = announcer_.ReleaseRing(
-      Planted(PlantedBug::kRingReleasedEarly) ? log.announced()
-                                              : log.durable());
+      Planted("ring-released-early") ? log.announced() : log.durable());
   // Small steps do not matter.
   cell.fullness = parts_.state->cleaner.fullness() / 5 * 5;
   if (configuration_.evicts) {
@@ -470,8 +469,7 @@ void BackupRole::TellProgress() {
   pmem::PersistenceDomain& domain = parts_.state->pool->domain();
   if (!untold_) {
     const pmem::Ticket ticket = domain.newest();
-    if (ticket <= domain.durable() ||
-        Planted(PlantedBug::kProgressBeforeDisk)) {
+    if (ticket <= domain.durable() || Planted("progress-before-disk")) {
       progress_.Tell(cell, Cookie(WorkKind::kProgress));
       return;
     }

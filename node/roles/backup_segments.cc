@@ -32,7 +32,7 @@ void BackupSegments::Turn() {
   logstore::Log& log = parts_.state->log;
   const uint64_t wanted = log.SegmentOf(parts_.state->backup_log.announced()) +
                           kSegmentsAhead +
-                          (Planted(PlantedBug::kSegmentsHoarded) ? 3 : 0);
+                          (Planted("segments-hoarded") ? 3 : 0);
   // While there was no room, the floor may have passed the last one.
   last_ = std::max(last_, log.floor() - 1);
   const uint64_t first = last_ + 1;

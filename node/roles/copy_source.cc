@@ -69,7 +69,7 @@ Lsn CopySource::NeededFrom(bool wait) const {
     const bool awaits_expiry =
         use.expiring > 0 && learner.capacity_bytes > 0 &&
         use.live > learner.capacity_bytes / 1000 * replica::kMostToSpare &&
-        !Planted(PlantedBug::kExpiryAwaitsLearner);
+        !Planted("expiry-awaits-learner");
     if (is_stuck && (wait || awaits_expiry)) continue;
     least = std::min(least, learner.position);
   }
@@ -78,7 +78,7 @@ Lsn CopySource::NeededFrom(bool wait) const {
 
 Lsn CopySource::EndLimit(uint64_t min_lead_bytes) const {
   Lsn limit = kMaxLsn;
-  if (Planted(PlantedBug::kLearnerOutrun)) return limit;
+  if (Planted("learner-outrun")) return limit;
   for (const Learner& learner : learners_) {
     if (!learner.lead_bytes || !IsHeard(learner)) continue;
     limit = std::min(
@@ -160,7 +160,7 @@ void CopySource::OnWantSegments(ServerId from,
     if (gets_on) learner->got_on_at_ns = parts_.runtime->now_ns;
   }
   // A backup may have records that a cut removes, and lack committed values.
-  const Lsn end = Planted(PlantedBug::kSourceUncommitted)
+  const Lsn end = Planted("source-uncommitted")
                       ? state.backup_log.durable()
                       : std::min(state.committed, state.backup_log.durable());
   const uint64_t begin = std::max(first, log.floor());
@@ -186,8 +186,7 @@ void CopySource::OnWantSettled(ServerId from,
                                const wire::WantSettled& message) {
   const replica::ReplicaState& state = *parts_.state;
   // The index of a backup may still have older records than those below that.
-  if (state.Applied() < Lsn(message.below) &&
-      !Planted(PlantedBug::kSourceUnapplied)) {
+  if (state.Applied() < Lsn(message.below) && !Planted("source-unapplied")) {
     return;
   }
   const Learner* learner = PlaceOf(from);

@@ -31,7 +31,7 @@ class DiskPace {
         now_ns < shared_until_ns_ &&
         domain_->BacklogBytes(pmem::Background::kRefill) >= kMaxBacklogBytes;
     const bool is_behind = (delays_puts || domain_->is_behind()) &&
-                           !Planted(PlantedBug::kLearnerIgnoresDisk);
+                           !Planted("learner-ignores-disk");
     if (is_behind) slow_until_ns_ = now_ns + kSlowNs;
     const bool is_slow = now_ns < slow_until_ns_;
     const pmem::Ticket durable = is_slow ? domain_->durable() : ticket_;

@@ -155,7 +155,7 @@ void LearnerRole::OnCopyLimit(const wire::CopyLimit& message) {
   if (limit_ == Lsn()) new_from_ = Lsn(message.committed);
   committed_ = std::max(committed_, Lsn(message.committed));
   limit_ = std::max(committed_, refill_end_);
-  if (Planted(PlantedBug::kRefilledTailCommitted)) committed_ = limit_;
+  if (Planted("refilled-tail-committed")) committed_ = limit_;
   state.limit = std::max(state.limit, Lsn(message.limit));
   segments_.ForgetBelow(state.log.SegmentOf(at()));
   ask_at_ns_ = parts_.runtime->now_ns + kAskNs;
@@ -246,7 +246,7 @@ bool LearnerRole::Copy() {
     Ask();
   }
   const bool has_run =
-      limit_ != Lsn() && (at() >= limit_ || Planted(PlantedBug::kLearnerEarly));
+      limit_ != Lsn() && (at() >= limit_ || Planted("learner-early"));
   const bool done = has_run && !filling;
   if (done && !caught_up_) ++parts_.news->generation;
   caught_up_ = done;

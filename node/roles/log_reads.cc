@@ -92,9 +92,8 @@ bool LogReads::AnswerFiltered(const LogRead& read, Lsn committed) {
 
 void LogReads::Answer(const LogRead& read) {
   const logstore::Log& log = parts_.state->log;
-  const Lsn committed = Planted(PlantedBug::kUncommittedTold)
-                            ? log.end()
-                            : parts_.state->committed;
+  const Lsn committed =
+      Planted("uncommitted-told") ? log.end() : parts_.state->committed;
   std::string_view bytes;
   if (read.from != Lsn() && read.from < committed) {
     if (read.from < log.begin()) {

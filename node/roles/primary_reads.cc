@@ -58,7 +58,7 @@ bool PrimaryReads::AnswerExpired(const Get& get,
     parts_.answers->NotFound(get.connection, get.tag, state.committed);
   } else if (const std::optional<Lsn> since = ordering_->ReachTime(expiry)) {
     for_time_.push_back({get, std::string(get.key), *since});
-  } else if (Planted(PlantedBug::kExpiredWithoutRoom)) {
+  } else if (Planted("expired-without-room")) {
     return false;
   } else {
     parts_.answers->Refuse(get.connection, wire::RequestType::kGet, get.tag,

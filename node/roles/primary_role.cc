@@ -344,13 +344,13 @@ bool PrimaryRole::PersistOwn() {
   if (fence_waits_ && !relayed_.exists()) DeliverBeforeFence(end);
   const StageTimer timer(&parts_.runtime->stages, Stage::kPersist);
   pmem::Ticket ticket = 0;
-  if (!Planted(PlantedBug::kOwnNotDurable)) {
+  if (!Planted("own-not-durable")) {
     ticket = state.log.Persist(sendable_, end);
   }
   writes_.gate().OnRound(sendable_, parts_.runtime->now_ns);
   sendable_ = end;
   if (state.backup_log.announced() < end) state.backup_log.OnAnnouncedUpTo(end);
-  if (ticket == 0 || Planted(PlantedBug::kOwnDiskIgnored)) {
+  if (ticket == 0 || Planted("own-disk-ignored")) {
     writes_.committer().OnOwnDurable(end);
     return true;
   }

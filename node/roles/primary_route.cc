@@ -95,7 +95,7 @@ void PrimaryRole::TakeRelayed() {
   primary::Committer& committer = writes_.committer();
   const Lsn sent = std::min(sendable_, relayed_.end());
   for (size_t b = configuration_.mirrors; b < backups_.size(); ++b) {
-    const Lsn acknowledged = Planted(PlantedBug::kRelayedNotAwaited)
+    const Lsn acknowledged = Planted("relayed-not-awaited")
                                  ? sent
                                  : committer.progress().announced(b);
     backups_[b].OnRelayed(relayed_.begin(), std::min(acknowledged, sent));

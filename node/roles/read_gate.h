@@ -63,7 +63,7 @@ class ReadGate {
   bool IsOpen() {
     peer_leases_->NoteRead();
     // Never the turn's time: the process may have been paused since then.
-    const int64_t now_ns = Planted(PlantedBug::kLeaseCheckedBefore)
+    const int64_t now_ns = Planted("lease-checked-before")
                                ? runtime_->now_ns
                                : runtime_->clock->NowNs();
     return IsConfirmed(peer_leases_->FreshSinceNs(now_ns), now_ns);
@@ -100,8 +100,7 @@ class ReadGate {
   }
   bool HasLease(int64_t now_ns) const {
     return lease_->Valid(first_sequence_, now_ns) ||
-           (Planted(PlantedBug::kPeerQuorumWithoutLease) &&
-            peer_leases_->exist());
+           (Planted("peer-quorum-without-lease") && peer_leases_->exist());
   }
   void Release();
   void ReleaseConfirmed();

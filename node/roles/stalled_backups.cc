@@ -16,7 +16,7 @@ void StalledBackups::Check(const chain::ReplicatedTracker& progress,
     const Lsn durable = progress.replicated(b);
     const bool is_stalled = writers_wait && durable < committed &&
                             durable == backup.durable &&
-                            !Planted(PlantedBug::kStalledBackupKept);
+                            !Planted("stalled-backup-kept");
     backup = {durable, is_stalled ? backup.stalled_ns + elapsed_ns : 0};
   }
 }

@@ -32,7 +32,7 @@ class StoredCell {
     deliveries_ = announcer.deliveries();
     // Only a commit proves that the flush of a delivery has completed.
     const Lsn committed =
-        Planted(PlantedBug::kStoredCellUncommitted)
+        Planted("stored-cell-uncommitted")
             ? announcer.announced()
             : std::min(announcer.known_committed(), announcer.announced());
     replica::CommitCell cell{};

@@ -19,7 +19,7 @@ namespace whale::node {
 // revoked them. So it stops again.
 void Replica::EndEpochs(Epoch ended) {
   Role* role = this->role();
-  if (role != nullptr && !Planted(PlantedBug::kFencedServes)) {
+  if (role != nullptr && !Planted("fenced-serves")) {
     role->Stop();
     gate_.Stop();
   }
@@ -44,7 +44,7 @@ bool Replica::Drain() {
 // may not have announced all that was delivered.
 bool Replica::FinishStop() {
   in_flight_.OnRoleEnds(role());
-  if (primary() != nullptr && !Planted(PlantedBug::kFencedServes)) {
+  if (primary() != nullptr && !Planted("fenced-serves")) {
     role_.emplace<std::monostate>();
   }
   SetPhase(Phase::kStopped);
@@ -54,7 +54,7 @@ bool Replica::FinishStop() {
 bool Replica::Seal() {
   if (durable_.ended_epoch() != wanted_epoch()) return false;
   for (const uint32_t peer : wanted_.revoke()) {
-    if (Planted(PlantedBug::kRevokeForgotten)) break;
+    if (Planted("revoke-forgotten")) break;
     if (!peers_->Revoke(ServerId(peer))) {
       news_.note = "server " + std::to_string(peer) +
                    " was stopped in the middle of a write and cannot be "
@@ -72,7 +72,7 @@ bool Replica::Seal() {
   state_.TakeLanded();
   // Lower floors would hide the gaps from the next restart.
   if (!repair_.has_gaps()) durable_.SaveWhole(state_);
-  if (!Planted(PlantedBug::kFencedServes)) EndRole();
+  if (!Planted("fenced-serves")) EndRole();
   SetPhase(Phase::kSealed);
   return true;
 }

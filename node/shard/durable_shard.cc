@@ -34,8 +34,8 @@ absl::Status DurableShard::Load() {
 
 void DurableShard::Save() {
   const bool is_learner = saved_.is_learner;
-  saved_.is_learner &= pool_->version() >= kVersion15 &&
-                       !Planted(PlantedBug::kLearnerMarkForgotten);
+  saved_.is_learner &=
+      pool_->version() >= kVersion15 && !Planted("learner-mark-forgotten");
   pool_->StoreState(shard_, saved_);
   saved_.is_learner = is_learner;
 }
@@ -69,7 +69,7 @@ void DurableShard::PersistLog(const replica::ReplicaState& state) {
 }
 
 void DurableShard::SaveWhole(const replica::ReplicaState& state) {
-  if (!Planted(PlantedBug::kReportBeforePersist)) PersistLog(state);
+  if (!Planted("report-before-persist")) PersistLog(state);
   saved_.announced = state.backup_log.announced();
   saved_.durable = state.backup_log.durable();
   saved_.committed = std::min(state.committed, saved_.announced);
@@ -99,7 +99,7 @@ void DurableShard::SaveCommitted(const replica::ReplicaState& state) {
   saved_.durable = std::max(saved_.durable, durable);
   saved_.committed = std::max(saved_.committed, announced);
   // Where the disk lags, these records may not be there yet.
-  if (!Planted(PlantedBug::kFloorsBeforeLog)) pool_->domain().Fence();
+  if (!Planted("floors-before-log")) pool_->domain().Fence();
   Save();
 }
 
@@ -121,7 +121,7 @@ void DurableShard::Adopt(const proto::ShardDirective& directive,
   // While the last epoch's ring is not complete, only the ring before it has
   // the metadata of some holes. Then that one is kept.
   if (ring_is_complete_ || state.backup_log.hole_count() == 0 ||
-      Planted(PlantedBug::kRingDropped)) {
+      Planted("ring-dropped")) {
     saved_.ring = 1 - saved_.ring;
   } else {
     RareBranch<"adopt: keeps the ring before the last">();

@@ -89,10 +89,10 @@ void InFlight::OnRoleEnds(const Role* role) {
 // A peer that reports a stop has drained only its writes to survivors.
 void InFlight::OnSealed(const proto::ShardDirective& wanted) {
   if (absl::c_linear_search(wanted.members(), self_.value()) ||
-      Planted(PlantedBug::kExcludedNotRevoking)) {
+      Planted("excluded-not-revoking")) {
     peers_may_write_ = false;
   }
-  if (Planted(PlantedBug::kLateWritesKept)) return;
+  if (Planted("late-writes-kept")) return;
   // A WRITE takes its bytes from the log when it leaves. By then, they may be
   // those of other records.
   for (const auto& [member, process] : undrained_) {

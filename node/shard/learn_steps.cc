@@ -76,8 +76,7 @@ bool Replica::MustKeepLog() const {
   if (!news_.damage.empty() || !IsKnownAncestor()) {
     return offers_.MayHold(wanted_, Lsn());
   }
-  if (state_.backup_log.hole_count() == 0 &&
-      Planted(PlantedBug::kOnlyValueDropped)) {
+  if (state_.backup_log.hole_count() == 0 && Planted("only-value-dropped")) {
     return false;
   }
   // A copy overwrites what is behind.
@@ -116,7 +115,7 @@ bool Replica::IsOutOfRoom() const {
 bool Replica::GiveUpReleasedLog() {
   if (phase_ != Phase::kReleased || wanted_.step() != proto::STEP_RELEASE ||
       wanted_epoch() < durable_.epoch() || wanted_.lacks_values() ||
-      HasOtherBranch() || Planted(PlantedBug::kReleasedLogKept)) {
+      HasOtherBranch() || Planted("released-log-kept")) {
     return false;
   }
   RareBranch<"pool: a released log makes room for a learner">();

@@ -137,7 +137,7 @@ logstore::RecoveryResult LearnAll(const std::vector<MetadataEntry>& metadata,
         learn_holes_below(lsn);
         apply_if_due(lsn);
         const uint64_t hash = logstore::KeyHashOf(header);
-        if (Planted(PlantedBug::kSessionsNotRecovered)) {
+        if (Planted("sessions-not-recovered")) {
           state->Learn(lsn, WithoutRequest(header), hash, true);
         } else {
           state->Learn(lsn, header, hash, true);
@@ -172,7 +172,7 @@ RecoveredLog RecoverLog(const ShardState& saved, replica::ReplicaState* state) {
   const std::vector<MetadataEntry> metadata = AllMetadata(*state);
   // Where the disk lagged, a delivery cell may be there without its records.
   const Lsn delivered =
-      saved.restored && !Planted(PlantedBug::kCellsBelieved)
+      saved.restored && !Planted("cells-believed")
           ? Lsn()
           : std::max(DeliveredFloor(area, saved), CommittedFloor(area, saved));
   const logstore::RecoveryFloors floors{
@@ -200,7 +200,7 @@ RecoveredLog RecoverLog(const ShardState& saved, replica::ReplicaState* state) {
   }
   state->Apply();
   state->pending.ShrinkToFit();
-  if (!result.damage.empty() && !Planted(PlantedBug::kRotIgnored)) {
+  if (!result.damage.empty() && !Planted("rot-ignored")) {
     recovered.damaged_places = result.damage.size();
     recovered.damage = absl::StrCat(
         "the log is damaged from LSN ", result.damage.front().begin.value(),

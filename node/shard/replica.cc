@@ -77,7 +77,7 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Recover(
     return replica;
   }
   replica->ReadLog();
-  if (Planted(PlantedBug::kEpochResumed) && !replica->durable_.is_blank()) {
+  if (Planted("epoch-resumed") && !replica->durable_.is_blank()) {
     replica->phase_ = Phase::kAdopted;
   }
   return replica;
@@ -156,7 +156,7 @@ void Replica::OnDirective(const proto::ShardDirective& directive) {
   state_.cleaner.OnOthersMiss(
       missed, wanted_.missing_is_complete() || !wanted_.lacks_values());
   if (phase_ == Phase::kActive && wanted_epoch() > role()->epoch() &&
-      !Planted(PlantedBug::kFencedServes)) {
+      !Planted("fenced-serves")) {
     gate_.OnNewerEpoch();
   }
 }
@@ -224,7 +224,7 @@ const Role* Replica::role() const {
 
 bool Replica::RoleWorks() const {
   return role() != nullptr &&
-         (phase_ != Phase::kStopped || Planted(PlantedBug::kFencedServes));
+         (phase_ != Phase::kStopped || Planted("fenced-serves"));
 }
 
 // ------------------------------------------------------------------- clients
@@ -232,7 +232,7 @@ bool Replica::RoleWorks() const {
 bool Replica::Admit(const ClientRequest& request) {
   const wire::Request& header = request.header;
   wire::Result result = wire::Result::kOk;
-  if (phase_ != Phase::kActive && !Planted(PlantedBug::kFencedServes)) {
+  if (phase_ != Phase::kActive && !Planted("fenced-serves")) {
     result = wire::Result::kUnavailable;
   } else if (role() == nullptr || header.epoch != role()->epoch().value()) {
     result = wire::Result::kWrongEpoch;
@@ -378,7 +378,7 @@ bool Replica::Turn() {
                          phase_ != Phase::kReleased);
   Role* role = this->role();
   const bool goes_on = phase_ == Phase::kActive || phase_ == Phase::kLearning ||
-                       Planted(PlantedBug::kFencedServes);
+                       Planted("fenced-serves");
   if (role == nullptr || !goes_on) {
     if (phase_ == Phase::kSealed) {
       repair_.Turn(wanted_);

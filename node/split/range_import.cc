@@ -54,8 +54,7 @@ RangeImport::RangeImport(const SplitParts& child,
   const bool is_empty =
       state.index.size() == 0 && state.pending.empty() && state.missing.empty();
   // A copy that begins later would not see the deletes in between.
-  if (stored.below() == 0 && !is_empty &&
-      !Planted(PlantedBug::kSplitRestartKeeps)) {
+  if (stored.below() == 0 && !is_empty && !Planted("split-restart-keeps")) {
     Restart(child, "the child's primary failed before a position was stored");
   }
 }
@@ -117,7 +116,7 @@ bool RangeImport::AppendRecords(const SplitParts& child) {
   while (appended_bytes_ < records_.size()) {
     auto& record =
         *reinterpret_cast<logstore::RecordHeader*>(&records_[appended_bytes_]);
-    if (Planted(PlantedBug::kSplitTypeLost)) {
+    if (Planted("split-type-lost")) {
       record.flags &= static_cast<uint8_t>(~logstore::kFlagTyped);
     }
     if (!Append(child, record)) return false;
@@ -159,8 +158,7 @@ bool RangeImport::HasBacklog(const SplitParts& child) const {
   const replica::ReplicaState& state = *child.shard->state;
   pmem::PersistenceDomain& domain = state.pool->domain();
   const bool commits_wait_for_disk = !domain.lags() && domain.newest() != 0;
-  if (!commits_wait_for_disk || Planted(PlantedBug::kBacklogIgnored))
-    return false;
+  if (!commits_wait_for_disk || Planted("backlog-ignored")) return false;
   uint64_t bytes = 0;
   for (const Mark& mark : marks_) {
     if (mark.end > state.committed) bytes += mark.key_bytes;
@@ -170,7 +168,7 @@ bool RangeImport::HasBacklog(const SplitParts& child) const {
 }
 
 void RangeImport::ReportReplicated(const SplitParts& child) {
-  const Lsn safe = Planted(PlantedBug::kSplitPositionEarly)
+  const Lsn safe = Planted("split-position-early")
                        ? kMaxLsn
                        : std::min(child.writes->committer().replicated(),
                                   child.shard->state->committed);

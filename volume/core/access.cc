@@ -126,7 +126,7 @@ void Access::Get(JobPtr job) {
 
 void Access::OnRead(JobPtr job, Stored stored) {
   if (GenerationOf(stored.value) > generation_ &&
-      !Planted(PlantedBug::kVolumeGenerationIgnored)) {
+      !Planted("volume-generation-ignored")) {
     Fail(FencedError());
   } else if (job->decide) {
     Try(std::move(job), &stored, stored.version);
@@ -140,8 +140,7 @@ void Access::Try(JobPtr job, Stored* old, uint64_t version) {
   if (!status_.ok()) return;
   std::optional<uint64_t> expected = version;
   if ((old != nullptr && old->is_lost) ||
-      (Planted(PlantedBug::kVolumePagesUncompared) &&
-       layout_.ParsePageKey(job->key))) {
+      (Planted("volume-pages-uncompared") && layout_.ParsePageKey(job->key))) {
     expected.reset();
   }
   Job* const tried = job.get();

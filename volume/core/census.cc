@@ -108,7 +108,7 @@ void Census::Remove(uint64_t first_page, uint64_t end_page) {
 
 bool Census::knows_holes() const {
   return state_ == State::kComplete &&
-         (!has_lost_values_ || Planted(PlantedBug::kVolumeLostPageIsHole));
+         (!has_lost_values_ || Planted("volume-lost-page-is-hole"));
 }
 
 uint64_t Census::NextData(uint64_t offset) const {

@@ -90,7 +90,7 @@ void Exporter::ReadRecords() {
 
 bool Exporter::TakeRecord(Stored stored) {
   const RecordPtr record = DecodeRecord(std::move(stored.value));
-  if (record == nullptr && !Planted(PlantedBug::kVolumeSlotsDeleted)) {
+  if (record == nullptr && !Planted("volume-slots-deleted")) {
     access_->Fail(access_->LossError("a record is lost"));
   }
   if (record == nullptr || record->header.number != next_ ||
@@ -131,8 +131,7 @@ void Exporter::TakeFolded(const Record& record) {
 
 void Exporter::CheckHead(bool is_at_gap) {
   // The record was stored before its slot was read, so it is gone.
-  if (is_at_gap && folded_ >= next_ &&
-      !Planted(PlantedBug::kVolumeExportUnchecked)) {
+  if (is_at_gap && folded_ >= next_ && !Planted("volume-export-unchecked")) {
     StartOver();
     return;
   }
@@ -143,8 +142,7 @@ void Exporter::CheckHead(bool is_at_gap) {
     }
     folded_ = found.head.folded;
     ForgetUpTo(folded_);
-    if (is_at_gap &&
-        (folded_ < next_ || Planted(PlantedBug::kVolumeExportUnchecked))) {
+    if (is_at_gap && (folded_ < next_ || Planted("volume-export-unchecked"))) {
       ReadPages();
     } else {
       ReadRecords();

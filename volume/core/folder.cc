@@ -19,7 +19,7 @@ void Folder::Fold(std::vector<Slot> slots, FoldDone done) {
   // leave new ones behind.
   access_->Read(access_->layout().HeadKey(), [this](const Stored&) {
     ListIfWorthIt([this] {
-      if (Planted(PlantedBug::kVolumeHeadFirst)) {
+      if (Planted("volume-head-first")) {
         AdvanceHead([this] { WritePages([this] { ShortenSlots(); }); });
       } else {
         WritePages([this] { Finish(); });
@@ -44,7 +44,7 @@ void Folder::MergeTransactions() {
     const RecordHeader& header = slots_[i].record->header;
     // A writer that has ended in mid-transaction is followed by a seal.
     if (header.origin != slots_[first].record->header.origin &&
-        !Planted(PlantedBug::kVolumeHalfApplied)) {
+        !Planted("volume-half-applied")) {
       first = i;
     }
     if (header.kind != RecordKind::kLast) continue;
@@ -189,7 +189,7 @@ void Folder::DecidePage(uint64_t page, const Stored* old, Access::Write write) {
     // An earlier writer's put of the data that was zeroed may still be on its
     // way. Only a write makes its compare fail.
     const bool had_data =
-        has_data_.contains(page) && !Planted(PlantedBug::kVolumeZeroSkipped);
+        has_data_.contains(page) && !Planted("volume-zero-skipped");
     if (bytes.ok() && bytes->empty() && !change.has_data && !had_data) return;
     if (!change.is_complete) kept = *bytes;
   }
@@ -234,7 +234,7 @@ void Folder::Finish() {
   if (!is_short_of_space_) {
     settled_.Clear();
     access_->ForgetRefusal();
-  } else if (!Planted(PlantedBug::kVolumeRefusalFolded)) {
+  } else if (!Planted("volume-refusal-folded")) {
     DropUnwrittenTransactions();
   }
   if (slots_.empty()) {
@@ -269,7 +269,7 @@ void Folder::ShortenSlots() {
         while (next < slots_.size()) {
           Slot* const slot = &slots_[next++];
           if (slot->record->value.size() > access_->layout().short_slot_bytes ||
-              Planted(PlantedBug::kVolumeSlotsDeleted)) {
+              Planted("volume-slots-deleted")) {
             Shorten(slot);
             return true;
           }
@@ -286,7 +286,7 @@ void Folder::Shorten(Slot* slot) {
     slot->version = version;
     pipeline_.OnJobDone();
   };
-  if (Planted(PlantedBug::kVolumeSlotsDeleted)) {
+  if (Planted("volume-slots-deleted")) {
     access_->store()->Delete(key, [done](const auto&) { done(0); });
     return;
   }

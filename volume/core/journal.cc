@@ -220,9 +220,8 @@ void Journal::OnFetched(uint64_t number, Stored stored) {
 }
 
 bool Journal::IsAcknowledged(uint64_t number) const {
-  return number <= acknowledged_ ||
-         (Planted(PlantedBug::kVolumeAcksUnordered) &&
-          entries_[number - folded_ - 1].is_stored);
+  return number <= acknowledged_ || (Planted("volume-acks-unordered") &&
+                                     entries_[number - folded_ - 1].is_stored);
 }
 
 Extents Journal::Unfolded(uint64_t begin, uint64_t end) {

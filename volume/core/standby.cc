@@ -137,7 +137,7 @@ void Standby::Decide(const std::optional<Beat>& beat, const Writer& writer) {
                           !IsStandbyOwner(writer.owner) &&
                           !(beat && (writer.owner == beat->owner ||
                                      writer.owner == beat->replaces)) &&
-                          !Planted(PlantedBug::kStandbyTakesAnyWriter);
+                          !Planted("standby-takes-any-writer");
   if (beat && beat->owner == own_.owner) {  // a claim whose reply was lost
     own_ = *beat;
     return BeginTurn();
@@ -168,8 +168,7 @@ void Standby::Watch(const Beat& beat, const Writer& writer) {
   if (now_ns_ - seen_since_ns_ < kSuspectAfterNs) {
     return EndLook(/*was_prompt=*/true);
   }
-  const bool is_prompt =
-      IsPrompt() || Planted(PlantedBug::kStandbyCountsOutage);
+  const bool is_prompt = IsPrompt() || Planted("standby-counts-outage");
   if (is_prompt && probed_since_ns_ &&
       now_ns_ - *probed_since_ns_ >= takeover_after_ns() + 2 * FarLookNs()) {
     return Claim(writer);
@@ -203,8 +202,7 @@ void Standby::Claim(const Writer& writer) {
 }
 
 void Standby::EndLook(bool was_prompt) {
-  if ((!was_prompt || !IsPrompt()) &&
-      !Planted(PlantedBug::kStandbyCountsOutage)) {
+  if ((!was_prompt || !IsPrompt()) && !Planted("standby-counts-outage")) {
     probed_since_ns_.reset();
   }
   is_busy_ = false;

@@ -88,7 +88,7 @@ void Takeover::ReadOn() {
 void Takeover::DecideSlot(Stored* old, Access::Write write) {
   const bool is_padded = old->value.size() >= kMinSlotBytes;
   const RecordPtr record = DecodeRecord(std::move(old->value));
-  if (record == nullptr && !Planted(PlantedBug::kVolumeSlotsDeleted)) {
+  if (record == nullptr && !Planted("volume-slots-deleted")) {
     access_->Fail(access_->LossError("a record is lost"));
     return;
   }
@@ -96,8 +96,8 @@ void Takeover::DecideSlot(Stored* old, Access::Write write) {
       record != nullptr && record->header.number == next_ &&
       record->header.kind != RecordKind::kFolded &&
       (record->header.origin >= min_generation_ ||
-       Planted(PlantedBug::kVolumeGenerationFalls)) &&
-      !(taken_ != nullptr && Planted(PlantedBug::kVolumeSealOverwrites));
+       Planted("volume-generation-falls")) &&
+      !(taken_ != nullptr && Planted("volume-seal-overwrites"));
   if (is_next) {
     taken_ = record;
     return;
@@ -214,7 +214,7 @@ void Takeover::PadSlot(uint64_t index) {
 void Takeover::DecideSweep(const Stored* old, Access::Write write) {
   if (folder_->head().contents) {
     WHALE_CHECK(old != nullptr);  // the slots of a volume are always read
-    if (!old->exists() && !Planted(PlantedBug::kVolumeSlotsDeleted)) {
+    if (!old->exists() && !Planted("volume-slots-deleted")) {
       access_->Fail(access_->LossError("a slot is lost"));
       return;
     }

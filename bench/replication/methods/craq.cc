@@ -23,7 +23,7 @@ class Craq final : public Method {
 
   void OnGet(const Request& get) override {
     if (!dirty_.contains(std::string(get.key)) ||
-        Planted(PlantedBug::kDirtyReadServed)) {
+        Planted("dirty-read-served")) {
       return Method::OnGet(get);
     }
     worker_.Send(TailOf(get.key), {.kind = kQuery, .tag = get.tag},

@@ -30,7 +30,7 @@ class Hermes final : public Method {
 
   void OnGet(const Request& get) override {
     const auto invalid = invalid_.find(std::string(get.key));
-    if (invalid == invalid_.end() || Planted(PlantedBug::kDirtyReadServed)) {
+    if (invalid == invalid_.end() || Planted("dirty-read-served")) {
       return Method::OnGet(get);
     }
     invalid->second.push_back(get.tag);

@@ -44,7 +44,7 @@ class Deposal {
     }
     const bool is_seconded =
         complained_ns_ >= std::max(silent_since_ns_, now_ns - kComplaintNs) ||
-        Planted(PlantedBug::kDeposedWithoutComplaint);
+        Planted("deposed-without-complaint");
     return is_seconded && now_ns - silent_since_ns_ >= PatienceNs(now_ns);
   }
   void OnDeposed(int64_t now_ns) {

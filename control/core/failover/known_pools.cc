@@ -28,8 +28,8 @@ proto::ServerPool PoolEntry(uint32_t server, const std::string& uuid) {
 bool HasReportedPool(const ShardView& view, uint32_t server,
                      const std::string& uuid) {
   const ServerState* state = view.cluster.registry.Find(server);
-  return state != nullptr && (state->report.pool_uuid() == uuid ||
-                              Planted(PlantedBug::kNewPoolWitness));
+  return state != nullptr &&
+         (state->report.pool_uuid() == uuid || Planted("new-pool-witness"));
 }
 
 }  // namespace

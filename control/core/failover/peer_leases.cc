@@ -51,10 +51,9 @@ bool AllHaveEnded(const ShardView& view, const Change& change) {
 // permitted fewer survivors than the members count on. A refilled server
 // does not count, because no member has read its cell.
 bool MeetsEachQuorum(const proto::StoredShard& old, const Change& change) {
-  if (old.peer_lease_us() == 0) return Planted(PlantedBug::kRaiseSkipsWait);
-  if (Planted(PlantedBug::kRefilledInQuorum) && !change.joining.empty())
-    return true;
-  return Planted(PlantedBug::kForcedChangeSkips) ||
+  if (old.peer_lease_us() == 0) return Planted("raise-skips-wait");
+  if (Planted("refilled-in-quorum") && !change.joining.empty()) return true;
+  return Planted("forced-change-skips") ||
          change.survivors.size() >=
              std::min<size_t>(old.policy().min_replicas(), old.members_size());
 }
@@ -74,7 +73,7 @@ void SetNextPeerLeases(const ShardView& view, const Change& change,
   next->set_peer_lease_us(WantedPeerLeaseUs(view, next->policy()));
   // Else what the old epoch had to wait for may not be over.
   const bool has_served = view.state.activation.served_epoch == old.epoch() ||
-                          Planted(PlantedBug::kWaitNotInherited);
+                          Planted("wait-not-inherited");
   next->set_skips_lease_wait(MeetsEachQuorum(old, change) &&
                              (has_served || old.skips_lease_wait()));
   if (has_served) {
@@ -90,7 +89,7 @@ bool SurvivorsHaveEnded(const ShardView& view, const Change& change) {
     const proto::ShardReport* report = view.ReportOf(member);
     return report != nullptr && report->ended_epoch() >= change.epoch();
   };
-  return Planted(PlantedBug::kWaitFromFirstEnd)
+  return Planted("wait-from-first-end")
              ? std::ranges::any_of(change.survivors, has_ended)
              : std::ranges::all_of(change.survivors, has_ended);
 }
@@ -98,12 +97,12 @@ bool SurvivorsHaveEnded(const ShardView& view, const Change& change) {
 int64_t PeerLeasesEndNs(const ShardView& view) {
   const Activation& activation = view.state.activation;
   const uint64_t length_us = view.stored().older_peer_lease_us();
-  if (length_us == 0 || Planted(PlantedBug::kPeerWaitSkipped)) return 0;
+  if (length_us == 0 || Planted("peer-wait-skipped")) return 0;
   if (activation.ended_ns) {
     return *activation.ended_ns + Leases::AllowanceNs(length_us);
   }
   // An earlier leader has stored the configuration, at most a moment ago.
-  if (Planted(PlantedBug::kSuccessorSkipsPeerLease)) return 0;
+  if (Planted("successor-skips-peer-lease")) return 0;
   return activation.told_since_ns + Leases::AllowanceNs(length_us);
 }
 

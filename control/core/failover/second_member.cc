@@ -35,7 +35,7 @@ bool MayBeRefillSource(const ShardView& view, uint32_t member) {
          CanTakePartInRefill(view.cluster, member) &&
          (report->adopted_epoch() == view.stored().epoch() ||
           view.TakesPart(*view.cluster.registry.Find(member)) ||
-          Planted(PlantedBug::kRestartedSource));
+          Planted("restarted-source"));
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ bool HasRefillSource(const ShardView& view,
                      const std::vector<uint32_t>& survivors) {
   const proto::StoredShard& stored = view.stored();
   return view.state.store_is_confirmed && !IsBeingEmptied(stored) &&
-         !Planted(PlantedBug::kLoneSurvivorWaits) &&
+         !Planted("lone-survivor-waits") &&
          std::ranges::any_of(survivors, [&](uint32_t id) {
            return MayBeRefillSource(view, id);
          });
@@ -135,8 +135,7 @@ std::vector<uint32_t> Refilled(const ShardView& view, const Refill& refill,
            own->epoch() == view.stored().epoch() &&
            (own->phase() == proto::SHARD_LEARNING || view.change()->Has(id)) &&
            !own->damaged() && !own->incomplete() &&
-           (own->durable() >= refill.end ||
-            Planted(PlantedBug::kStoredBeforeCopy));
+           (own->durable() >= refill.end || Planted("stored-before-copy"));
   });
   return refilled;
 }

@@ -50,10 +50,10 @@ Accusation AccusationIn(const ClusterView& cluster,
   // They may have been lost together with it.
   std::erase_if(by, [&](uint32_t other) {
     return IgnoresRollCall(cluster, other) ||
-           (Planted(PlantedBug::kLoneAccuserBelieved) &&
+           (Planted("lone-accuser-believed") &&
             !EvidenceOf(cluster, other, id).redial_failed());
   });
-  const size_t needed = Planted(PlantedBug::kLoneAccuserBelieved)
+  const size_t needed = Planted("lone-accuser-believed")
                             ? 1
                             : std::min<size_t>(shard.policy().min_replicas(),
                                                shard.members().size() - 1);
@@ -92,8 +92,7 @@ Verdict GoneIn(const ClusterView& cluster, const proto::StoredShard& shard,
   if (shard.policy().lease_us() > kMaxUnacknowledgedUs ||
       static_cast<int64_t>(all.unacknowledged_us) * 1000 <
           PatienceNs(suspect, cluster.now_ns) ||
-      !(IgnoresRollCall(cluster, id) ||
-        Planted(PlantedBug::kRollCallSkipped))) {
+      !(IgnoresRollCall(cluster, id) || Planted("roll-call-skipped"))) {
     return {};
   }
   return {.cause = Cause::kHostGone,
@@ -157,7 +156,7 @@ void Suspicions::Acquit(const ClusterView& cluster, Suspect& suspect) {
   suspect.gone = {};
   if (!was_host) return;
   ++false_alarms_;
-  if (Planted(PlantedBug::kFalseAlarmUndamped)) return;
+  if (Planted("false-alarm-undamped")) return;
   suspect.patience = {
       .until_ns = cluster.now_ns + kPatienceLastsNs,
       .length_ns = std::min(2 * PatienceNs(suspect, cluster.now_ns),

@@ -45,8 +45,7 @@ absl::Status CheckNotLoneSource(const ShardView& view,
                                 const std::vector<uint32_t>& survivors) {
   const proto::StoredShard& stored = view.stored();
   if (stored.consent_epoch() == stored.epoch() || IsBeingEmptied(stored) ||
-      Planted(PlantedBug::kOldCopyWins) ||
-      Planted(PlantedBug::kRestartedSource)) {
+      Planted("old-copy-wins") || Planted("restarted-source")) {
     return absl::OkStatus();
   }
   const std::vector<SealedMember> sources = SourcesAmong(view, survivors);

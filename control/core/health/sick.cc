@@ -68,7 +68,7 @@ void Suspicions::JudgeSick(const ClusterView& cluster,
   if (suspect.recovers_from == Cause::kNone) {
     const bool again = suspect.rest.length_ns != 0 &&
                        now_ns < suspect.rest.until_ns + kRelapseNs &&
-                       !Planted(PlantedBug::kSlowRejoinsAtOnce);
+                       !Planted("slow-rejoins-at-once");
     suspect.rest.Begin(again, kFirstRestNs, kMaxRestNs, now_ns);
   }
   suspect.recovers_from = suspect.sick.cause;
@@ -80,7 +80,7 @@ Verdict Suspicions::HungVerdict(const ClusterView& cluster,
                                 const Suspect& suspect) {
   const int64_t stalled_ns = StalledNs(server);
   if (stalled_ns < static_cast<int64_t>(HungAfterUs(0)) * 1000 / 2 ||
-      Planted(PlantedBug::kHungDiskKept)) {
+      Planted("hung-disk-kept")) {
     return {};
   }
   bool hangs = suspect.recovers_from != Cause::kNone &&
@@ -107,7 +107,7 @@ bool Suspicions::OtherDisksWork(const ClusterView& cluster,
   const int64_t hung_ns = HungAfterNs(shard.policy());
   const std::vector<uint32_t> others = WitnessesOf(cluster, shard, server.id());
   bool all_work = !others.empty();
-  if (Planted(PlantedBug::kSharedDiskExcludes)) return all_work;
+  if (Planted("shared-disk-excludes")) return all_work;
   for (const uint32_t id : others) {
     const ServerState& other = *cluster.registry.Find(id);
     if (!other.report.has_disk_evidence()) continue;

@@ -22,8 +22,7 @@ struct Figure {
   uint64_t best_us = 0;
 
   bool has_worsened() const {
-    return IsSlowBeside(now_us,
-                        Planted(PlantedBug::kFarZoneIsSlow) ? 1 : best_us);
+    return IsSlowBeside(now_us, Planted("far-zone-is-slow") ? 1 : best_us);
   }
   std::string Text(const char* what) const {
     return absl::StrCat(what, " ", HumanTime(now_us), " instead of ",

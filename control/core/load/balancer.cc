@@ -100,8 +100,7 @@ void LoadBalancer::Relieve(uint32_t hot, const LoadRates& rates,
   for (const LoadMove& move : moves) {
     if (move.moves_replica && now_ns - hot_since_ns_ < kReplicaAfterNs) return;
     Rest& rest = rests_[move.shard];
-    if (now_ns < rest.pause.until_ns &&
-        !Planted(PlantedBug::kLoadMovesUndamped)) {
+    if (now_ns < rest.pause.until_ns && !Planted("load-moves-undamped")) {
       continue;
     }
     // Zones and pools may forbid the move of a replica.

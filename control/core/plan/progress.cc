@@ -176,7 +176,7 @@ class PlanCheck {
   }
   void Fail(std::string why) {
     if (progress_.state() == proto::PLAN_FAILED ||
-        Planted(PlantedBug::kPlanTakenForFact)) {
+        Planted("plan-taken-for-fact")) {
       return;
     }
     progress_.set_state(proto::PLAN_FAILED);

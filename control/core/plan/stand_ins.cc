@@ -39,7 +39,7 @@ void UpdateOutgoing(const proto::StoredShard& before,
       }
     }
   };
-  if (AwaitsPlaced(*next) && !Planted(PlantedBug::kPlanDropsReplica)) {
+  if (AwaitsPlaced(*next) && !Planted("plan-drops-replica")) {
     // Those that had the log most recently come first.
     add(before.members());
     if (AwaitsPlaced(before)) add(before.outgoing());

@@ -28,7 +28,7 @@ int ShardsWithKeys(const proto::StoredState& state) {
 }
 
 std::optional<uint64_t> MarkKnownTo(const proto::ServerReport& report) {
-  if (Planted(PlantedBug::kLossMarkForgotten)) return 0;
+  if (Planted("loss-mark-forgotten")) return 0;
   if (report.pool_version() < kVersion13 && !report.witness().has_loss_mark()) {
     return std::nullopt;
   }

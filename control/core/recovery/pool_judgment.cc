@@ -44,9 +44,8 @@ PoolJudgment JudgeEpoch(const SealedMember& pool,
 // than none.
 bool IsUnfinishedCopy(const proto::ShardReport& report,
                       const proto::StoredShard& stored) {
-  if (report.incomplete() && !Planted(PlantedBug::kLearnerIncomplete))
-    return true;
-  return report.is_learner() && !Planted(PlantedBug::kLearnerCounts) &&
+  if (report.incomplete() && !Planted("learner-incomplete")) return true;
+  return report.is_learner() && !Planted("learner-counts") &&
          report.epoch() == stored.epoch() &&
          std::ranges::none_of(stored.lost(), [&](const auto& lost) {
            return lost.epoch() > stored.epoch() && IsLoss(lost);
@@ -59,9 +58,9 @@ PoolJudgment JudgeLength(const SealedMember& pool,
   const proto::ShardReport& report = *pool.report;
   const uint64_t announced =
       AnnouncedInHistory(report, stored, facts.first_lsn);
-  const uint64_t needed = std::max(
-      Planted(PlantedBug::kCompleteAtT) ? stored.start() : stored.committed(),
-      facts.committed);
+  const uint64_t needed =
+      std::max(Planted("complete-at-t") ? stored.start() : stored.committed(),
+               facts.committed);
   if (announced < needed) {
     const PoolState state =
         pool.restarted ? PoolState::kOutdated : PoolState::kPartial;
@@ -119,7 +118,7 @@ PoolJudgment JudgePool(const SealedMember& pool,
     return epoch;
   }
   const proto::ShardReport& report = *pool.report;
-  if (report.damaged() && !Planted(PlantedBug::kDamagedCounts)) {
+  if (report.damaged() && !Planted("damaged-counts")) {
     return Judged(PoolState::kCorrupt, pool.server, " is damaged: ",
                   report.damage().empty() ? "no cause given" : report.damage());
   }

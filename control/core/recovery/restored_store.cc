@@ -25,7 +25,7 @@ std::vector<uint32_t> UnheardMembers(const ShardView& view) {
       }
     }
   }
-  if (Planted(PlantedBug::kRestoredStoreTrusted) && unheard.size() == 1) {
+  if (Planted("restored-store-trusted") && unheard.size() == 1) {
     unheard.clear();
   }
   return unheard;

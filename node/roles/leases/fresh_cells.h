@@ -30,7 +30,7 @@ class FreshCells {
   FreshCells(size_t members, size_t min_replicas)
       : peers_(members - 1),
         quorum_(members - std::clamp<size_t>(min_replicas, 1, members)) {
-    if (Planted(PlantedBug::kPeerQuorumTooSmall) && quorum_ > 0) --quorum_;
+    if (Planted("peer-quorum-too-small") && quorum_ > 0) --quorum_;
     posted_ns_.fill(kNever);
     Count();
   }

@@ -26,7 +26,7 @@ void PeerLeases::Begin(const Configuration& configuration) {
   Stop();
   cells_ = FreshCells();
   confirms_reads_ =
-      configuration.confirms_reads && !Planted(PlantedBug::kConfirmedByLease);
+      configuration.confirms_reads && !Planted("confirmed-by-lease");
   tickets_ = ReadTickets(configuration.backups());
   if (configuration.peer_lease_ns == 0 && !confirms_reads_) return;
   epoch_ = configuration.epoch;
@@ -227,7 +227,7 @@ void PeerLeases::TakeCell(const Slot& slot, const std::byte* cells) {
   }
   if (confirms_reads_) return tickets_.Confirm(slot.member, slot.ticket);
   const int64_t now_ns = runtime_->clock->NowNs();
-  cells_.Confirm(slot.member, Planted(PlantedBug::kPeerLeaseFromCompletion)
+  cells_.Confirm(slot.member, Planted("peer-lease-from-completion")
                                   ? now_ns
                                   : slot.posted_ns);
   members_[slot.member].round_trip.Note(slot.posted_ns, now_ns);
