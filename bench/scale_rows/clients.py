@@ -7,7 +7,6 @@ import json
 import os
 import re
 import resource
-import secrets
 import subprocess
 import sys
 import threading
@@ -17,8 +16,8 @@ from pathlib import Path
 from typing import Any, Callable
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests"))
-from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,  # noqa: E402
-                             import_sdk, run)
+from support.cluster import (COORDINATOR, DEADLINE_SECONDS, ROOT, SERVERS,  # noqa: E402
+                             Cluster, import_sdk, run)
 
 PROCESSES = 8
 CONNECTING_PER_PROCESS = 8
@@ -58,31 +57,15 @@ def run_clients(whale: str, count: int, options: dict[str, str]) -> None:
 
 class CrowdedCluster(Cluster):
     lease = None
-    access: tuple[str, ...] = ()
 
-    def status(self) -> Any:
-        result = self.tool("status", "--json", *self.access, code=None)
-        return json.loads(result.stdout) if result.returncode == 0 else {}
-
-    def use_tls(self) -> dict[str, str]:
+    def secure(self) -> dict[str, str]:
         """Returns the options for clients."""
-        ca, ca_key, cert, key = (str(self.directory / f"{name}.pem")
-                                 for name in ("ca", "ca-key", "cert", "key"))
-        new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 90"
-        run(*new.split(), "-subj", "/CN=ca", "-keyout", ca_key, "-out", ca)
-        run(*new.split(), "-subj", "/CN=whale", "-keyout", key, "-out", cert, "-CA", ca,
-            "-CAkey", ca_key, "-addext", "subjectAltName=IP:127.0.0.1",
-            "-addext", "basicConstraints=CA:FALSE")
-        tokens = {role: secrets.token_hex(24) for role in ("server", "read-write")}
-        listed = "".join(f"{role} {token}\n" for role, token in tokens.items())
-        for name, text in {**tokens, "tokens": listed}.items():
-            (self.directory / name).touch(0o600)
-            (self.directory / name).write_text(text)
-        files = ("--tls-ca", ca, "--tls-cert", cert, "--tls-key", key)
-        self.coordinator_flags += [*files, "--tokens", f"{self.directory}/tokens"]
-        self.server_flags += [*files, "--token-file", f"{self.directory}/server"]
-        self.access = (*files, "--token-file", f"{self.directory}/read-write")
-        return {"tls_ca": ca, "tls_cert": cert, "tls_key": key, "token": tokens["read-write"]}
+        access = self.directory / "access"
+        run(ROOT / "deploy/make_access.sh", access, "localhost")
+        self.use_tls(access)
+        return {"tls_ca": f"{access}/ca.pem", "tls_cert": f"{access}/cert.pem",
+                "tls_key": f"{access}/key.pem",
+                "token": (access / "read-write.token").read_text().strip()}
 
     def coordinator_cpu_seconds(self) -> float:
         stat = Path(f"/proc/{self.processes[COORDINATOR].pid}/stat").read_text()
@@ -130,7 +113,7 @@ def measure_crowd(whale: str, directory: Path, port: int, count: int,
         cluster.use_tcp()
         if not tls:  # as between hosts, where nobody asks the kernel who is calling
             cluster.coordinator_flags.append("--allow-plaintext")
-        options = {"cluster": cluster.address, **(cluster.use_tls() if tls else {})}
+        options = {"cluster": cluster.address, **(cluster.secure() if tls else {})}
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
         crowd = [subprocess.Popen(

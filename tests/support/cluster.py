@@ -1,4 +1,4 @@
-"""The clusters of all Python tests.
+"""The Whale clusters of all Python tests and benchmarks.
 
 `Cluster` has processes that a test starts, kills and pauses one by one. They may
 be of different releases, so it uses only flags that every release has.
@@ -11,17 +11,23 @@ import ctypes
 import importlib
 import json
 import os
+import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import time
-import urllib.request
 from pathlib import Path
-from typing import Any, Callable, Iterator, Optional, TypeVar
+from typing import Any, Iterator, Optional, Self, TypeVar
 
-DEADLINE_SECONDS = 120
+from support.network import Network, address_of
+from support.peers import tls_flags
+from support.processes import (DEADLINE_SECONDS, Process, Processes, accepts, children_of,
+                               http_get, pause, run, wait_for)
+
+# Most tests need no other module.
+__all__ = ["DEADLINE_SECONDS", "accepts", "children_of", "pause", "run", "wait_for"]
+
 SERVERS = (1, 2, 3)
 COORDINATOR = 0
 ROOT = Path(__file__).resolve().parents[2]
@@ -56,62 +62,12 @@ def reserve_ports() -> int:
     return int(subprocess.check_output([str(script), str(os.getpid())]))
 
 
-def wait_for(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    pause_seconds = 0.01
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain for {what}")
-        time.sleep(pause_seconds)
-        # Many conditions start a process, so the tries become less frequent.
-        pause_seconds = min(1.5 * pause_seconds, 0.2)
-
-
-def run(*command: object, stdin: bytes = b"",
-        code: Optional[int] = 0) -> "subprocess.CompletedProcess[bytes]":
-    """Runs a command, and raises unless it exits with `code`."""
-    words = [str(word) for word in command]
-    result = subprocess.run(words, input=stdin, capture_output=True,
-                            timeout=DEADLINE_SECONDS, check=False)
-    if code is not None and result.returncode != code:
-        raise RuntimeError(f"{words} exited with {result.returncode}: "
-                           f"{result.stderr.decode(errors='replace')}")
-    return result
-
-
 def import_sdk(whale: str) -> Any:
     """Returns the Python package, on the library of the build of `whale`."""
     library = Path(whale).resolve().parents[1] / "client/c/libwhale.so.0"
     ctypes.CDLL(str(library))
     sys.path.insert(0, str(ROOT / "client/python"))
     return importlib.import_module("whale")
-
-
-def children_of(pid: int) -> list[int]:
-    children = []
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            if int(stat.read_text().rpartition(")")[2].split()[1]) == pid:
-                children.append(int(stat.parent.name))
-        except OSError:  # it has ended
-            pass
-    return children
-
-
-def pause(pid: int) -> None:
-    """Returns once all threads of the process stand still."""
-    os.kill(pid, signal.SIGSTOP)
-    wait_for("a process to stop", lambda: all(
-        ") T " in (thread / "stat").read_text()
-        for thread in Path(f"/proc/{pid}/task").iterdir()))
-
-
-def accepts(port: int) -> bool:
-    try:
-        socket.create_connection(("127.0.0.1", port), DEADLINE_SECONDS).close()
-        return True
-    except ConnectionRefusedError:
-        return False
 
 
 class _Commands:
@@ -122,13 +78,18 @@ class _Commands:
         self.directory = directory
         self.port = port
         self.address = f"127.0.0.1:{port}"
-        self._spawned: list["subprocess.Popen[bytes]"] = []
-        (directory / "log").mkdir(parents=True, exist_ok=True)
+        self.children = Processes(directory)
+        self.client_flags: list[str] = []  # of `tool`
+        self.network: Optional[Network] = None
+
+    def command_line(self, *words: object, whale: str = "") -> list[object]:
+        """Of a client of this cluster."""
+        return [*self._host_of("client"), whale or self.whale, *words,
+                "--cluster", self.address, "--timeout", "60s", *self.client_flags]
 
     def tool(self, *words: object, stdin: bytes = b"", code: Optional[int] = 0,
              whale: str = "") -> "subprocess.CompletedProcess[bytes]":
-        return run(whale or self.whale, *words, "--cluster", self.address,
-                   "--timeout", "60s", stdin=stdin, code=code)
+        return run(*self.command_line(*words, whale=whale), stdin=stdin, code=code)
 
     def status(self) -> Any:
         result = self.tool("status", "--json", code=None)
@@ -136,39 +97,29 @@ class _Commands:
 
     def log(self, name: object) -> str:
         """What the member or the spawned command of this name has printed."""
-        return (self.directory / "log" / f"{name}.log").read_text(errors="replace")
+        return self.children.log(name)
 
     def spawn(self, name: str, *words: object,
-              whale: str = "") -> "subprocess.Popen[bytes]":
+              whale: str = "") -> Process:
         """Starts a command that runs until it ends, or the cluster does."""
-        process = self._launch(name, whale, words, WHALE_CLUSTER=self.address)
-        self._spawned.append(process)
-        return process
+        return self._launch(name, whale, words, WHALE_CLUSTER=self.address)
 
     def start_gateway(self, port: int, *flags: object,
-                      whale: str = "") -> "subprocess.Popen[bytes]":
+                      whale: str = "") -> Process:
         name = f"gateway-{port}"
         gateway = self.spawn(name, "redis", "--port", port, *flags, whale=whale)
-        wait_for("the gateway", lambda: gateway.poll() is not None or accepts(port))
-        if gateway.poll() is not None:
-            raise RuntimeError(self.log(name))
+        self.children.wait_for("the gateway", lambda: accepts(port), [name])
         return gateway
 
-    def _launch(self, name: object, whale: str, words: Any,
-                **environment: str) -> "subprocess.Popen[bytes]":
-        with open(self.directory / "log" / f"{name}.log", "ab") as log:
-            return subprocess.Popen(
-                [whale or self.whale, *map(str, words)], stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, env={**os.environ, **environment})
+    def _host_of(self, name: object) -> list[str]:
+        """The prefix of a command. A member's name is its number."""
+        return self.network.at(name if isinstance(name, int) else 0) if self.network else []
 
-    def _end(self, failure: object) -> None:
-        for process in self._spawned:
-            process.kill()
-        for process in self._spawned:
-            process.wait(DEADLINE_SECONDS)
-        if failure is not None:
-            for log in sorted((self.directory / "log").iterdir()):
-                print(log.name, log.read_text(errors="replace")[-2000:])
+    def _launch(self, name: object, whale: str, words: Any, **environment: str) -> Process:
+        # Only if it is asked to stop does `whale dev` delete its data.
+        return self.children.launch(
+            name, *self._host_of(name), whale or self.whale, *words, environment=environment,
+            orphan_signal="TERM" if name == "dev" else "KILL")
 
 
 class DevCluster(_Commands):
@@ -180,22 +131,23 @@ class DevCluster(_Commands):
         ready = directory / f"ready-{time.monotonic_ns()}"
         if "--lease" not in flags:
             flags += ("--lease", LONG_LEASE)
-        self.process = self._launch("dev", whale, (
-            "dev", "--port", port, "--redis-port", 0, "--ready-file", ready, *flags))
-        try:
-            wait_for("whale dev", lambda: ready.exists() or self.process.poll() is not None)
-            if not ready.exists():
-                raise RuntimeError(self.log("dev"))
-        except BaseException:
-            self.process.kill()
-            raise
+        with self.children.closed_on_failure():
+            self.process = self._launch("dev", whale, (
+                "dev", "--port", port, "--redis-port", 0, "--ready-file", ready, *flags))
+            self.children.wait_for("whale dev", ready.exists)
 
-    def __enter__(self) -> "DevCluster":
+    def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, failure: object, *_: object) -> None:
-        self._end(failure)
-        self.stop()
+    def __exit__(self, failure: Any, *_: object) -> None:
+        try:
+            # A client that still runs could delay the shutdown.
+            for process in self.children.named.values():
+                if process is not self.process:
+                    process.kill()
+            self.stop()
+        finally:
+            self.children.__exit__(failure)
 
     def stop(self) -> int:
         """Returns the exit code."""
@@ -228,27 +180,45 @@ class Cluster(_Commands):
         self.coordinator_flags = ["--shards", str(shards)]
         self.server_flags = ["--shards", str(shards),
                              "--pool-bytes", f"{72 * shards}MiB"]
-        self.processes: dict[int, "subprocess.Popen[bytes]"] = {}
+        self.store = f"file:{directory}/coordinator"
+        self.processes: dict[int, Process] = {}
         if (directory / "server-1").exists():
             self.domain = None
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, failure: object, *_: object) -> None:
-        self.kill(*self.processes)
-        self._end(failure)
+    def __exit__(self, failure: Any, *_: object) -> None:
+        self.processes.clear()
+        self.children.__exit__(failure)
 
     def use_tcp(self) -> None:
         self.server_flags += ["--fabric", "tcp", "--fabric-listen", "127.0.0.1:0"]
+
+    def use_tls(self, access: Path) -> None:
+        """Mutual TLS and tokens, from a directory of deploy/make_access.sh."""
+        self.coordinator_flags += [*tls_flags(access), "--tokens", f"{access}/tokens"]
+        self.server_flags += [*tls_flags(access), "--token-file", f"{access}/server.token"]
+        self.client_flags += [*tls_flags(access), "--token-file", f"{access}/admin.token"]
+
+    def use_network(self, network: Network) -> None:
+        """Each member runs on the host of its number, and clients run on host 0."""
+        self.network = network
+        self.address = f"{address_of(COORDINATOR)}:{self.port}"
+        self.coordinator_flags += ["--host", address_of(COORDINATOR)]
+        for flags in self.coordinator_flags, self.server_flags, self.client_flags:
+            flags.append("--allow-plaintext")
 
     def http_port(self, member: int) -> int:
         return self.port + 9 + member
 
     def metrics(self, member: int) -> str:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://127.0.0.1:{self.http_port(member)}/metrics") as reply:
-            return str(reply.read().decode())
+        return http_get(self.http_port(member), "/metrics")
+
+    def samples(self, member: int, name: str) -> list[float]:
+        """Of one metric, with any labels."""
+        return [float(sample) for sample in re.findall(
+            rf"^{name}(?:\{{.*\}})? (\S+)$", self.metrics(member), re.MULTILINE)]
 
     def pools(self) -> list[str]:
         return [f"{self.directory}/server-{i}/pool" for i in SERVERS]
@@ -257,8 +227,7 @@ class Cluster(_Commands):
         """Starts the members; without any, all. Does not wait for them."""
         for member in members or (COORDINATOR, *SERVERS):
             if member == COORDINATOR:
-                words = ["coordinator", "--port", str(self.port), "--store",
-                         f"file:{self.directory}/coordinator",
+                words = ["coordinator", "--port", str(self.port), "--store", self.store,
                          *self.coordinator_flags]
                 if self.lease and "--lease" not in words:
                     words += ["--lease", self.lease]
@@ -303,7 +272,7 @@ class Cluster(_Commands):
         def is_served() -> bool:
             for member, process in self.processes.items():
                 if process.poll() is not None:
-                    raise RuntimeError(f"member {member} has exited")
+                    raise RuntimeError(f"member {member} has exited: {self.log(member)[-2000:]}")
             status = self.status()
             is_whole = len(servers) < len(SERVERS) or not status.get(
                 "not_whole")
