@@ -5,6 +5,8 @@
       Names each skipped test in RESULTS: CTest's JUnit file (*.xml), or the output
       of one test. With --strict, fails on a skip that .ci/allowed_skips.txt does
       not list.
+  check_tests.py failed RESULTS
+      Names each failed test in CTest's JUnit file.
   check_tests.py summary RESULTS
       Prints `N passed, N failed, N skipped` for the tests of CTest's JUnit file, and
       fails if one has failed. Lists the skipped tests and cases in skipped.txt beside it.
@@ -94,6 +96,12 @@ def check_skips(results: Path, strict: bool) -> bool:
     return not (unexpected and strict)
 
 
+def name_failed(results: Path) -> None:
+    for test in tests_in(results.read_text(errors="replace")):
+        if verdict(test) == "failed":
+            print(test.get("name"))
+
+
 def summarize(results: Path) -> bool:
     junit = results.read_text(errors="replace")
     skips = list(skipped_tests(junit))
@@ -141,7 +149,7 @@ def check_sources(build: Path) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("check", choices=("skips", "summary", "sources"))
+    parser.add_argument("check", choices=("skips", "failed", "summary", "sources"))
     parser.add_argument("--strict", action="store_true")
     parser.add_argument("path", type=Path, metavar="RESULTS|BUILD")
     arguments = parser.parse_args()
@@ -149,6 +157,9 @@ def main() -> int:
         parser.error(f"{arguments.path} does not exist")
     if arguments.check == "skips":
         return not check_skips(arguments.path, arguments.strict)
+    if arguments.check == "failed":
+        name_failed(arguments.path)
+        return 0
     if arguments.check == "summary":
         return not summarize(arguments.path)
     return not check_sources(arguments.path.resolve())

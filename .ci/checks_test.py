@@ -52,6 +52,64 @@ class SkipsTest(unittest.TestCase):
             check_tests.allowed_patterns("page_test: *")
 
 
+class GateTest(unittest.TestCase):
+    """Runs .ci/run in a tree whose programs only say that they ran."""
+
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.root / ".ci").mkdir()
+        for name in "run", "stage", "check_tests.py", "allowed_skips.txt":
+            shutil.copy(check_tests.ROOT / ".ci" / name, self.root / ".ci")
+        for name in "deploy/install_packages.sh", "tests/lint.sh", "docs/spec/run.sh":
+            self.program(name)
+
+    def program(self, name, body=""):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f'#!/bin/sh\necho "ran {name} $*"\n{body}\n')
+        path.chmod(0o755)
+
+    def gate(self, *stages):
+        """Returns the exit code, the output, and the lines that list the failures."""
+        result = subprocess.run([self.root / ".ci/run", *stages], text=True, check=False,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        failures = result.stdout.partition("== Failures ==\n")[2].splitlines()[:-1]
+        return result.returncode, result.stdout, failures
+
+    def test_passes_if_all_stages_do(self):
+        code, output, failures = self.gate("lint", "models")
+        self.assertEqual((code, failures), (0, []))
+        self.assertIn("ran docs/spec/run.sh", output)
+
+    def test_failed_first_command_fails_the_run_and_later_stages_report(self):
+        self.program("deploy/install_packages.sh", 'test "$1" != --ci')
+        self.program("docs/spec/run.sh", "exit 3")
+        code, output, failures = self.gate("lint", "models")
+        self.assertEqual(code, 1)
+        self.assertEqual(failures, ["packages: deploy/install_packages.sh --ci",
+                                    "models: docs/spec/run.sh --quick"])
+        self.assertNotIn("--browser", output)
+        self.assertIn("ran tests/lint.sh", output)
+
+    def test_stage_continues_after_a_failed_check(self):
+        self.program("tests/modern.sh", "exit 1")
+        self.program("build/modern-libraries/bin/actionlint")
+        code, output, failures = self.gate("modern")
+        self.assertEqual((code, failures), (1, ["modern: tests/modern.sh --quick"]))
+        self.assertIn("ran build/modern-libraries/bin/actionlint", output)
+
+    def test_names_failed_tests(self):
+        self.program("tests/run.sh", "exit 1")
+        (self.root / "build/release").mkdir(parents=True)
+        (self.root / "build/release/results.xml").write_text(junit("some_test", "fail", ""))
+        self.assertIn("release: test some_test", self.gate("release")[2])
+
+    def test_unknown_stage_runs_nothing(self):
+        code, output, _ = self.gate("lint", "bench")
+        self.assertEqual(code, 2)
+        self.assertNotIn("ran ", output)
+
+
 class LastLineTest(unittest.TestCase):
     """Runs tests/run.sh in a tree whose build does nothing, with the real CTest."""
 

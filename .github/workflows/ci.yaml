@@ -24,7 +24,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run --all
       - run: deploy/release.sh
       - uses: actions/upload-artifact@v4
         with:
