@@ -6,20 +6,9 @@
 set -euo pipefail
 whale=$1
 here=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-metrics.XXXXXX")
-port=$("$(dirname "$0")/../tests/reserve_ports.py" $$)
-"$whale" dev --tls --port "$port" --shards 2 --ready-file "$work/ready" >"$work/log" 2>&1 &
-dev=$!
-cleanup() {
-  kill -INT "$dev" 2>/dev/null || true
-  wait "$dev" 2>/dev/null || true
-  rm -rf "$work"
-}
-trap cleanup EXIT
-until [[ -e $work/ready ]]; do
-  kill -0 "$dev" || { cat "$work/log" >&2; exit 1; }
-  sleep 0.05
-done
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../tests/support/cluster.sh"
+start_dev --tls --shards 2
 
 scrape() { # port
   exec 3<>"/dev/tcp/127.0.0.1/$1"

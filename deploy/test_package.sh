@@ -9,19 +9,15 @@
 set -euo pipefail
 build=$(realpath "$1")
 examples=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../client/example")
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-package.XXXXXX")
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../tests/support/cluster.sh"
 installed=0
-dev=
 server=
-clean_up() {
-  [[ -z $server ]] || { kill "$server" && wait "$server"; } || true
-  [[ -z $dev ]] || { kill -INT "$dev" && wait "$dev"; } || true
-  rm -rf "$work"
+before_cleanup() { [[ -z $server ]] || { kill "$server" && wait "$server"; }; }
+after_cleanup() {
   [[ $installed -eq 0 ]] || dpkg --purge whale >/dev/null ||
     echo "deploy/test_package.sh: the package is still installed" >&2
 }
-trap clean_up EXIT
-fail() { echo "deploy/test_package.sh: $*" >&2; exit 1; }
 
 (cd "$work" && cpack --config "$build/CPackConfig.cmake" -G DEB >"$work/cpack.log" 2>&1) ||
   { cat "$work/cpack.log" >&2; fail "cpack failed"; }
@@ -78,22 +74,13 @@ use_volumes() { # whale
 
 # Runs the examples for C and Python on a cluster of the package's program.
 use_libraries() { # whale
-  local port=$((29500 + $$ % 100 * 20))
   cc -std=c11 -Wall -Wextra -Wpedantic -Werror "$examples/main.c" \
     $(pkg-config --cflags --libs whale) -o "$work/c_example"
-  "$1" dev --port "$port" --redis-port 0 --pool-bytes 256MiB \
-    --ready-file "$work/ready" >"$work/dev.log" 2>&1 &
-  dev=$!
-  until [[ -e $work/ready ]]; do
-    kill -0 "$dev" 2>/dev/null || { dev=; fail "no cluster: $(cat "$work/dev.log")"; }
-    sleep 0.1
-  done
+  whale=$1 start_dev --redis-port 0 --pool-bytes 256MiB
   "$work/c_example" "127.0.0.1:$port"
   (cd / && /usr/bin/python3 -B "$examples/main.py" "127.0.0.1:$port")
   WHALE_CLUSTER=127.0.0.1:$port use_volumes "$1"
-  kill -INT "$dev"
-  wait "$dev"
-  dev=
+  stop dev
 }
 
 if [[ ${2-} != --install ]]; then

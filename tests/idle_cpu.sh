@@ -8,28 +8,12 @@
 set -euo pipefail
 whale=${1:-$(dirname "${BASH_SOURCE[0]}")/../build/release/tools/whale}
 seconds=10
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-idle.XXXXXX")
-dev_pid=
-cleanup() {
-  trap - EXIT
-  if [[ -n $dev_pid ]]; then
-    kill -TERM "$dev_pid" 2>/dev/null || true
-    wait "$dev_pid" 2>/dev/null || true
-  fi
-  rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-
-port=$((21000 + $$ % 300 * 32))
-"$whale" dev --dir "$work/data" --port "$port" >"$work/log" 2>&1 &
-dev_pid=$!
-until "$whale" put idle ready --cluster "127.0.0.1:$port" >/dev/null 2>&1; do
-  kill -0 "$dev_pid" 2>/dev/null || {
-    cat "$work/log" >&2
-    exit 1
-  }
-done
+lease=
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/support/cluster.sh"
+start_dev --dir "$work/data"
+"$whale" put idle ready --cluster "127.0.0.1:$port" >/dev/null
+dev_pid=${pids[dev]}
 
 # Clock ticks of `whale dev` and its children, in user and kernel mode.
 ticks() {

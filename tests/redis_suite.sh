@@ -38,21 +38,8 @@ download() {
 }
 [[ -d $SUITE/source/tests ]] || download
 
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-redis-suite.XXXXXX")
-dev=
-stop() {
-  [[ -n $dev ]] || return 0
-  kill -INT "$dev" 2>/dev/null || true
-  wait "$dev" || true
-  dev=
-}
-cleanup() {
-  trap - EXIT
-  stop
-  rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
+# shellcheck source=tests/support/cluster.sh
+source "$root/tests/support/cluster.sh"
 
 cp -r "$SUITE/source/tests" "$work/tests"
 # Whale has no functions, with which this file would repeat its tests of EVAL.
@@ -63,7 +50,6 @@ sed -i '/^ *r config set hash-max-\(ziplist\|listpack\)-/d' "$work/tests/unit/ty
 sed -i -e '/^ *"set-max-intset-entries" 512/d' \
   -e 's/^start_server .list overrides .list save "". ./start_server {}/' "$work/tests/unit/type/set.tcl"
 
-port=$((12000 + $$ % 100 * 20))
 failed=0
 for file in "$@"; do
   # Those of strings and keys also hold across groups.
@@ -71,19 +57,13 @@ for file in "$@"; do
     unit/multi | unit/scripting | unit/type/hash | unit/type/set) shards=1 ;;
     *) shards=3 ;;
   esac
-  "$whale" dev --port "$port" --redis-port $((port + 1)) --shards "$shards" --lease 10s \
-    --pool-bytes 512MiB --ready-file "$work/ready" >"$work/log" 2>&1 &
-  dev=$!
-  until [[ -e $work/ready ]]; do
-    kill -0 "$dev" || { cat "$work/log"; exit 1; }
-    sleep 0.05
-  done
+  start_dev --redis-port $((port + 1)) --shards "$shards" --pool-bytes 512MiB
   # One test of unit/scan is silent for 60,000 writes, one after the other.
   (cd "$work" && timeout 900 tclsh tests/test_helper.tcl \
     --host 127.0.0.1 --port $((port + 1)) --singledb --ignore-encoding \
     --ignore-digest --durable --timeout 600 --tags "$TAGS" --single "$file") |
     sed 's/\x1b\[[0-9;]*m//g' >"$work/output" || true
-  stop
+  stop dev || true
   sed -n "s/^\[err\]: \(.*\) in tests\/.*/\1/p" "$work/output" |
     sort -u >"$work/errors"
   sed -n "s|^$file: \(.*\) -- .*|\1|p" "$EXPECTED" | sort -u >"$work/expected"

@@ -16,25 +16,19 @@
 #   host_address I [6]          its IPv4 or IPv6 address
 #   cut_host I, join_host I     pulls and plugs its cable
 #   wait_until S COMMAND...     retries for S seconds; fails with the command
+#
+# It loads tests/support/cluster.sh, with the default ports and lease.
 
 # Hosts of the guest trust each other.
 export WHALE_ALLOW_PLAINTEXT=true
 
+# Emulation is slow.
+: "${port:=7400}" "${lease=}" "${await_seconds:=300}"
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../support/cluster.sh"
+
 wait_until() { # seconds command...
-  local left=$1 last=$SECONDS
-  shift
-  until "$@"; do
-    # A guest that stood still has not waited.
-    if ((SECONDS > last)); then
-      last=$SECONDS
-      ((left--)) || true
-    fi
-    if ((left <= 0)); then
-      echo "gave up waiting for: $*" >&2
-      return 1
-    fi
-    sleep 0.1
-  done
+  retry_for "$@" || { echo "gave up waiting for: ${*:2}" >&2 && return 1; }
 }
 
 load_modules() { # module...

@@ -8,27 +8,14 @@ set -euo pipefail
 build=$(realpath "$1")
 top=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
 commit=$(git -C "$top" rev-parse HEAD)
-port=$("$top/tests/reserve_ports.py" $$)
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-install.XXXXXX")
-dev=
-clean_up() {
-  if [[ -n $dev ]] && kill -INT "$dev" 2>/dev/null; then wait "$dev" || true; fi
-  rm -rf "$work"
-}
-trap clean_up EXIT
-trap 'exit 130' INT TERM
-fail() { echo "tests/install/run.sh: $*" >&2; exit 1; }
+whale=$build/tools/whale
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../support/cluster.sh"
 quietly() { "$@" >log 2>&1 || { tail -n 40 log >&2; fail "failed: $*"; }; }
 cd "$work"
 unset CMAKE_BUILD_TYPE CXXFLAGS LDFLAGS LD_LIBRARY_PATH
 
-"$build/tools/whale" dev --port "$port" --redis-port 0 --pool-bytes 256MiB \
-  --ready-file "$work/ready" >dev.log 2>&1 &
-dev=$!
-until [[ -e ready ]]; do
-  kill -0 "$dev" 2>/dev/null || fail "no cluster: $(cat dev.log)"
-  sleep 0.1
-done
+start_dev --redis-port 0 --pool-bytes 256MiB
 
 echo "== pip"
 quietly /usr/bin/python3 -m pip install --no-index --no-build-isolation --target site \

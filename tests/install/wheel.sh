@@ -8,19 +8,11 @@
 set -euo pipefail
 wheel=$(realpath "${1:?usage: wheel.sh WHEEL WHALE [--alone]}")
 whale=$(realpath "$2")
-port=$("$(dirname "$0")/../reserve_ports.py" $$)
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-wheel.XXXXXX")
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../support/cluster.sh"
 cd "$work"
-"$whale" dev --tls --fabric tcp --dir "$work/data" --port "$port" --redis-port 0 \
-  --pool-bytes 256MiB --start-timeout 180s --ready-file ready >dev.log 2>&1 &
-dev=$!
-trap '{ kill "$dev" && wait "$dev"; } || cat dev.log; rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
+start_dev --tls --fabric tcp --dir "$work/data" --redis-port 0 --pool-bytes 256MiB
 /usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-index --target site "$wheel"
-until [[ -e ready ]]; do
-  kill -0 "$dev"
-  sleep 0.1
-done
 
 put_between() { # Python before, and after
   env -u LD_LIBRARY_PATH PYTHONPATH=site /usr/bin/python3 - <<END

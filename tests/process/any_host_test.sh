@@ -16,10 +16,10 @@ export WHALE_DOMAIN=shm  # the disk does not matter here
 # shellcheck disable=SC2016
 mapfile -t commands < <(sed -n 's/^    host\$n\$ //p' "$readme")
 [[ ${#commands[@]} -eq 3 ]] || fail "docs/deploy.md has other commands"
-start_on() { WHALE_MACHINE=host$1 start_line "$1" "${2//\$n/$1}"; } # HOST COMMAND
+run_step() { WHALE_MACHINE=host$1 start_line "$1" "${2//\$n/$1}"; } # HOST COMMAND
 status_says() { client status | grep "$1"; }
 for host in 1 2 3; do
-  for command in "${commands[@]}"; do start_on $host "$command"; done
+  for command in "${commands[@]}"; do run_step $host "$command"; done
 done
 until_ok "the cluster does not start" client put greeting "hello, whale"
 until_ok "not all servers are members" has_members 3
@@ -33,12 +33,11 @@ for host in "${victims[@]}"; do
 done
 
 until_ok "a lost host would not be survived" client status --check-host-loss
-kill -KILL "${processes[@]: -3}"
-wait "${processes[@]: -3}" 2>/dev/null
+stop -KILL etcd-name-3 whale-{coordinator,serve}-3 2>/dev/null
 rm -r "${work:?}"/3/*
 until_ok "no warning of the coordinator" status_says "warning: the coordinator at host3:7400 is gone"
 # Its server and coordinator alone do not make up for it.
-for command in "${commands[@]:1}"; do start_on 3 "$command"; done
+for command in "${commands[@]:1}"; do run_step 3 "$command"; done
 until_ok "the server is not refilled" has_members 3
 until_ok "no warning of etcd" status_says "warning: the etcd member host3 at host3 is down"
 client status --check-host-loss
@@ -49,7 +48,7 @@ for step in "${steps[@]}"; do
   # shellcheck disable=SC2086
   until_ok "etcdctl member $step" on 1 etcdctl member $step
 done
-start_on 3 "${commands[0]} --initial-cluster-state existing"
+run_step 3 "${commands[0]} --initial-cluster-state existing"
 until_ok "the new host does not count" client status --check-host-loss
 for host in "${victims[@]}"; do
   [[ $(client get "key-$host") == "without $host" ]] || fail "a write is lost"

@@ -28,13 +28,11 @@ until_ok "the cluster does not start" client put greeting "hello, whale"
 until_ok "not all servers are members" has_members 3
 tell_network "loss 0.5" "delay 0.2 0.5"
 
-clients=()
 for number in 1 2; do
-  start 4 "client-$number" "$client_process" --cluster "$coordinators" \
+  start_on 4 "client-$number" "$client_process" --cluster "$coordinators" \
     --history "$work/history-$number" --client $number --seed $number \
     --operations 1000000 --keys 8 --rate 500 --timeout-ms 180000 \
     --final-replicas $((number == 1 ? 3 : 0))
-  clients+=("${processes[-1]}")
 done
 
 among_servers() { # FROM: "cut" for all packets that a host sends to servers
@@ -84,7 +82,6 @@ done
 tell_network "loss 0"
 until_ok "not all servers are members in the end" has_members 3
 # The clients are `unshare`, which became the program itself.
-kill -TERM "${clients[@]}"
-wait "${clients[@]}" || fail "a client failed"
+stop client-{1,2} || fail "a client failed"
 "$check_histories" "$work"/history-* || fail "the histories are wrong"
 echo "passed"

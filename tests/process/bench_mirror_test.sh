@@ -5,16 +5,14 @@
 #   bench_mirror_test.sh WHALE [MOCK_LIBRARY]
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
 bench="$whale bench mirror --epochs 1,64 --stores 8 --transactions 3 --json --quiet"
 without_volume="--methods none,sm-rc,sm-ob,sm-dd"
 round_trips="jq -c '[.fabric, (.results[] | select(.epochs == 64) | .round_trips | round)]'"
 
-export WHALE_CLUSTER=127.0.0.1:$port
-start_cluster "$port" --redis-port 0 --shards 1 --pool-bytes 96MiB || exit 1
+start_dev --redis-port 0 --shards 1 --pool-bytes 96MiB
 expect_sh "shm" 0 '^\["shm",0,64,1,1,1\]$' "$bench | $round_trips"
 expect "the volume is deleted" 0 '^0$' echo "$("$whale" volume list | grep -c bench-mirror)"
-stop_cluster
+stop -INT dev
 expect_sh "tcp" 0 '^\["tcp",0,64,1,1\]$' "$bench $without_volume --fabric tcp | $round_trips"
 if [[ $# -ge 2 ]]; then
   expect_sh "verbs" 0 '^\["verbs",0,64,1,1\]$' \
@@ -23,12 +21,11 @@ else
   echo "skipped: verbs: needs a build with libibverbs and without a sanitizer"
 fi
 
-"$whale" bench mirror --listen "127.0.0.1:$((port + 40))" >"$work/log" 2>&1 &
-dev_pid=$!
-await grep -q listening "$work/log"
+start mirror "$whale" bench mirror --listen "127.0.0.1:$((port + 40))"
+await grep -q listening "$work/mirror.log"
 expect "two processes" 0 'stands in' "$whale" bench mirror --methods sm-ob --epochs 2 \
   --transactions 3 --connect "127.0.0.1:$((port + 40))"
-stop_cluster
+stop -INT mirror
 
 expect "too many epochs" 2 '--epochs.*64' "$whale" bench mirror --epochs 1,65
 expect "no such method" 2 'none, sm-rc' "$whale" bench mirror --methods sm-xy

@@ -10,8 +10,6 @@ client=$2
 library=$3
 other_grpc=$4
 cpp_sdk=$5
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port
 
 exported=$(nm -D --defined-only "$library" | awk '$2 != "A" { print $3 }')
 expect_sh "only whale_* is exported" 1 '^$' "grep -v '^whale_' <<<'$exported'"
@@ -20,8 +18,7 @@ needed=$(readelf -d "$library" | sed -n 's/.*NEEDED.*\[\(.*\)\]/\1/p')
 expect_sh "only libc is needed" 1 '^$' \
   "grep -vE '^(libc|ld-linux.*)\.so' <<<'$needed'"
 
-start_cluster "$port" --redis-port 0 --pool-bytes 256MiB ||
-  { cat "$work/dev.log"; exit 1; }
+start_dev --redis-port 0 --pool-bytes 256MiB
 expect "the C library works" 0 "all passed" "$client" "$WHALE_CLUSTER"
 expect "another gRPC in the program does not disturb it" 0 "all passed" \
   env LD_PRELOAD="$other_grpc" "$client" "$WHALE_CLUSTER"

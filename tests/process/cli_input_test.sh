@@ -5,8 +5,6 @@
 #   cli_input_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port
 # Each command, with the arguments that it needs.
 commands=(dev serve coordinator "put k v" "get k" "delete k" "cas k 0 v" status
   "load file" "dump file" "backup dir" "restore dir" doctor
@@ -88,23 +86,11 @@ for address in host host:0 ::1:7400 host:7400/path; do
 done
 for host in host:7400 http://host '*' ''; do
   expect "'$host' as a host" 2 'is not a host; ' \
-    "$whale" coordinator --host "$host"
-done
-expect "no address" 2 'no address is given' "$whale" status --cluster ""
-
-# A coordinator listens on ::1 however that is written.
-if grep -q '^0*1 ' /proc/net/if_inet6 2>/dev/null; then
-  for host in ::1 '[::1]'; do
-    "$whale" coordinator --host "$host" --port "$port" \
-      --store "file:$work/store" 2>"$work/log" &
-    coordinator=$!
-    until grep -q ' serving ' "$work/log" || ! kill -0 "$coordinator"; do
-      sleep 0.05
-    done
+    start_coordinator --host "$host"
+    await grep ' serving ' "$work/coordinator.log"
     expect "a coordinator on $host" 0 'not formed yet' \
       "$whale" status --cluster "[::1]:$port"
-    kill "$coordinator"
-    wait "$coordinator"
+    stop coordinator
     expect "its end" 0 '' test $? -eq 0
   done
 fi

@@ -6,16 +6,11 @@
 #   cli_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port WHALE_TIMEOUT=60s
+export WHALE_TIMEOUT=60s
 
 # ---------------------------------------------------------------- a cluster
 
-if ! start_cluster "$port" --dir "$work/data"; then
-  echo "FAILED: the cluster does not start"
-  cat "$work/dev.log"
-  exit 1
-fi
+start_dev --dir "$work/data"
 
 expect "put" 0 '' "$whale" put key value
 expect "get" 0 '^value$' "$whale" get key
@@ -163,14 +158,14 @@ expect "garbage went to the coordinator and the servers" 0 '' \
   test "$garbage_ports" -ge 4
 expect "the cluster goes on" 0 '^first-after$' \
   bash -c "'$whale' put key first-after && '$whale' get key"
-expect "every process goes on" 0 '' kill -0 "$dev_pid"
+expect "every process goes on" 0 '' kill -0 "${pids[dev]}"
 
 expect "metrics" 0 'whale_' bash -c "
   exec 3<>/dev/tcp/127.0.0.1/$((port + 10))
   printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3
   timeout 60 cat <&3"
 
-stop_cluster
+stop -INT dev
 expect "a clean stop" 0 '' test $? -eq 0
 
 # ---------------------------------------------------------------- offline
@@ -194,10 +189,10 @@ if "${small_shm[@]}" true 2>/dev/null; then
     "${small_shm[@]}" "$whale" dev --port "$port"
 fi
 mv "$work/data/server-1/pool" "$work/own"
-start_cluster "$port" --dir "$work/data" --ring-slots 64
+start_whale dev dev --port "$port" --lease "$lease" -- --dir "$work/data" --ring-slots 64
 expect_sh "rings of another size than the cluster's" 0 'server 1 stopped' \
   "until grep 'rings of 64 slots' '$work/dev.log'; do sleep 0.05; done"
-stop_cluster
+stop -INT dev
 expect "a clean stop without server 1" 0 '' test $? -eq 0
 
 finish

@@ -13,12 +13,11 @@ for host in $(seq "$HOSTS"); do
 done
 on 4 ip address del 10.89.0.4/24 dev eth0
 
-start 1 coordinator whale coordinator --store "file:$work/coordinator" \
-  --host 0.0.0.0 --allow-plaintext
+start_line 1 "whale coordinator --store file:/var/tmp/store --host 0.0.0.0 --allow-plaintext"
 serve() { # HOST ARGUMENTS...
-  start "$1" "server-$1" whale serve --id "$1" --dir "$work/$1/whale" --domain shm \
+  start_line "$1" "whale serve --id $1 --dir /var/tmp/whale --domain shm \
     --coordinator 10.89.0.1:7400 --allow-plaintext \
-    --fabric-listen 0.0.0.0:7411 --fabric-advertise "10.89.0.$1" "${@:2}"
+    --fabric-listen 0.0.0.0:7411 --fabric-advertise 10.89.0.$1 ${*:2}"
 }
 serve 1 --fabric-advertise-clients 10.90.0.1
 serve 2 --fabric-advertise-clients 10.90.0.2:7411

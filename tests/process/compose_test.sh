@@ -13,14 +13,13 @@ names=(- coordinator server-1 server-2 server-3)
 source "$(dirname "$0")/hosts_lib.sh"
 
 "$(dirname "$0")/containers.py" "$deploy/compose.yaml" "$work" || fail "no commands"
-for host in 1 2 3 4; do start $host "${names[host]}" "$work/run/${names[host]}"; done
+for host in 1 2 3 4; do start_on $host "${names[host]}" "$work/run/${names[host]}"; done
 until_ok "the cluster does not start" client put greeting hello
 until_ok "not all servers are members" has_members 3
 
-kill -TERM "${processes[2]}"
-wait "${processes[2]}" || fail "server 2 does not end well"
+stop server-2 || fail "server 2 does not end well"
 until_ok "the cluster needs server 2" has_members 2
-start 3 server-2 "$work/run/server-2"
+start_on 3 server-2 "$work/run/server-2"
 until_ok "server 2 does not come back" has_members 3
 [[ $(client get greeting) == hello ]] || fail "the value is lost"
 echo "passed"

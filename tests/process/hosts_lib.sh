@@ -13,40 +13,22 @@ readme=$deploy/../docs/deploy.md
 # shellcheck disable=SC2034
 readonly whale readme deploy HOSTS=4 SHARDS=3
 tag=whale-$$
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-hosts-test.XXXXXX")
-readonly tag work
-processes=()
+readonly tag
+: "${lease:=2s}"
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../support/cluster.sh"
 # The hosts that fail in turn.
 victims=(1)
 [[ ${WHALE_FULL_TESTS-} != 1 ]] || victims+=(2 3)
-client_timeout=60s
-export PATH=${whale%/*}:$PATH WHALE_POOL_BYTES=256MiB WHALE_LEASE=${lease:-2s}
+export PATH=${whale%/*}:$PATH WHALE_POOL_BYTES=256MiB WHALE_LEASE=$lease
 
-cleanup() {
-  trap - EXIT
-  [[ ${#processes[@]} -eq 0 ]] || kill "${processes[@]}" 2>/dev/null
-  # Without a network, some wait for each other.
-  for ((i = 0; i < 100; ++i)); do
-    [[ -n $(jobs -pr) ]] || break
-    sleep 0.1
-  done
-  jobs -pr | xargs -r kill -KILL 2>/dev/null
-  wait
+after_cleanup() {
   for host in switch $(seq $HOSTS); do
     ip netns del "$tag-$host" 2>/dev/null
     rm -rf "/etc/netns/$tag-$host"
   done
-  rm -rf "$work"
 }
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-
-fail() {
-  echo "FAILED: $*"
-  tail -n 5 "$work"/log-*
-  client status 2>&1 | head -n 40
-  exit 1
-}
+explain_failure() { client status 2>&1 | head -n 40; }
 
 on() { # HOST COMMAND...
   local host=$1
@@ -54,18 +36,11 @@ on() { # HOST COMMAND...
   ip netns exec "$tag-$host" "$@"
 }
 
-# Waits up to 180 s for a command to succeed.
-until_ok() { # WHAT COMMAND...
-  local what=$1 end=$((SECONDS + 180)) client_timeout=5s
-  shift
-  until "$@" >/dev/null 2>&1; do
-    ((SECONDS < end)) || fail "$what"
-    sleep 0.2
-  done
-}
+# An attempt that is repeated anyway ends sooner.
+client_timeout() { if [[ " ${FUNCNAME[*]} " == *" until_ok "* ]]; then echo 5s; else echo 60s; fi; }
 
 client() { # ARGUMENTS...
-  WHALE_TIMEOUT=${WHALE_TIMEOUT:-$client_timeout} on 4 whale "$@" --cluster "$coordinators" --allow-plaintext
+  WHALE_TIMEOUT=${WHALE_TIMEOUT:-$(client_timeout)} on 4 whale "$@" --cluster "$coordinators" --allow-plaintext
 }
 
 # Whether all shards have this many members that serve.
@@ -102,19 +77,18 @@ done
 if [[ ${network-} == bad ]]; then
   mkfifo "$work/network"
   "$(dirname "${BASH_SOURCE[0]}")/bad_network.py" \
-    "$tag-"{1..4} <"$work/network" 2>"$work/log-network" &
-  processes+=($!)
+    "$tag-"{1..4} <"$work/network" 2>"$work/network.log" &
+  pids[network]=$!
   exec 9>"$work/network"
   tell_network() { printf '%s\n' "$@" >&9; }
 fi
 
 # Each host has a name of its own, like a container. Every shell ends in `exec`,
 # so that signals reach the program.
-start() { # HOST LOG COMMAND...
+start_on() { # HOST NAME COMMAND...
   # shellcheck disable=SC2016
-  ip netns exec "$tag-$1" unshare --uts sh -c 'hostname "$0"; exec "$@"' \
-    "host$1" "${@:3}" >"$work/log-$2" 2>&1 &
-  processes+=($!)
+  local prefix=(ip netns exec "$tag-$1" unshare --uts sh -c 'hostname "$0"; exec "$@"' "host$1")
+  start "${@:2}"
 }
 
 unplug() { on switch ip link set "port$1" down; }  # HOST, without a word
@@ -124,5 +98,5 @@ plug_in() { on switch ip link set "port$1" up; }   # HOST
 start_line() { # HOST LINE
   local words
   read -ra words <<<"${2//\/var\/tmp/$work/$1}"
-  start "$1" "${words[0]}-${words[1]#--}-$1" "${words[@]}"
+  start_on "$1" "${words[0]}-${words[1]#--}-$1" "${words[@]}"
 }

@@ -18,9 +18,9 @@ done
 # The last one has a quoted argument.
 until_ok "the cluster does not start" on 4 bash -c "${commands[4]#* }"
 [[ $(client get greeting) == "hello, whale" ]] || fail "the value is lost"
-grep -q "address=host1:7411" "$work/log-whale-serve-1" ||
+grep -q "address=host1:7411" "$work/whale-serve-1.log" ||
   fail "server 1 does not tell others the name of its host"
-grep -q "address=10.89.0.2:7411" "$work/log-whale-serve-2" ||
+grep -q "address=10.89.0.2:7411" "$work/whale-serve-2.log" ||
   fail "server 2 is not at the address that faces the coordinator"
 client status | grep -q "servers 1, 2, 3 are in one zone, machine-" ||
   fail "servers on one machine are in different zones"
@@ -37,7 +37,7 @@ until_ok "server 2 does not come back" has_members 3
 operations=2000
 [[ ${WHALE_FULL_TESTS-} != 1 ]] || operations=20000
 client bench ycsb --records 1000 --operations "$operations" --pipeline 8 --quiet \
-  --verify >"$work/log-bench" 2>&1 || fail "the replicas differ"
+  --verify >"$work/bench.log" 2>&1 || fail "the replicas differ"
 
 refusal=$(on 4 whale get key --cluster $coordinators 2>&1)
 [[ $refusal == *--allow-plaintext* ]] || fail "plaintext was not refused: $refusal"

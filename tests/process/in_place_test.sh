@@ -5,8 +5,6 @@
 #   in_place_test.sh WHALE IN_PLACE_WRITER
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port
 
 all_count() { # METRIC: its sum over the servers is above 0
   local server
@@ -16,13 +14,13 @@ all_count() { # METRIC: its sum over the servers is above 0
 }
 
 for fabric in shm tcp; do
-  start_cluster "$port" --dir "$work/$fabric" --fabric "$fabric" --domain disk \
-    --redis-port 0 --pool-bytes 256MiB || { cat "$work/dev.log"; exit 1; }
+  start_dev --dir "$work/$fabric" --fabric "$fabric" --domain disk \
+    --redis-port 0 --pool-bytes 256MiB
   expect "in place on $fabric" 0 '^OK$' "$2" "$WHALE_CLUSTER"
   for metric in fetched_pieces stored_cells disk_written_bytes disk_page_bytes; do
     await all_count "whale_${metric}_total"
   done
-  stop_cluster
+  stop -INT dev
   rm -rf "${work:?}/$fabric"
 done
 finish

@@ -19,7 +19,7 @@ access=$(sed -n 's/^# *deploy\/make_access.sh access //p' "$manifest")
 eval "\"$deploy/make_access.sh\" \"$work/whale-access\" $access" || fail "no certificates"
 "$(dirname "$0")/containers.py" "$manifest" "$work" || fail "no commands"
 export WHALE_CONFIG=$work/config/whale.toml
-client() { WHALE_TIMEOUT=$client_timeout on 4 whale "$@"; }
+client() { WHALE_TIMEOUT=$(client_timeout) on 4 whale "$@"; }
 is_ready() { # POD NODE
   local probe
   read -ra probe <"$work/ready/$1"
@@ -28,7 +28,7 @@ is_ready() { # POD NODE
 
 for node in 1 2 3; do
   for container in coordinator-$node.etcd coordinator-$node.coordinator $node.server; do
-    start $node "$container" "$work/run/whale-$container"
+    start_on $node "$container" "$work/run/whale-$container"
   done
 done
 for node in 1 2 3; do

@@ -6,11 +6,10 @@
 #   local_users_test.sh WHALE
 set -uo pipefail
 [[ $(id -u) -eq 0 ]] || { echo "skipped: needs root"; exit 77; }
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-users-test.XXXXXX")
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../support/cluster.sh"
 failures=0
 cases=0
-dev=
 # Where everybody can run it.
 chmod 711 "$work"
 whale=$work/whale
@@ -22,37 +21,12 @@ as() { # USER COMMAND...
   shift
   setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups -- "$@"
 }
-stop() {
-  [[ -n $dev ]] || return 0
-  kill -INT "$dev" 2>/dev/null
-  wait "$dev"
-  dev=
-}
-cleanup() {
-  trap - EXIT
-  stop
-  rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
 
-start() { # USER ARGUMENTS...
-  local user=$1
-  shift
+start_as() { # USER ARGUMENTS...
+  local prefix=(setpriv --reuid="$1" --regid="$(id -g "$1")" --init-groups --)
   rm -rf "$work/data"
-  install -d -m 700 -o "$user" "$work/data"
-  : >"$work/log"
-  setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups -- \
-    "$whale" dev --dir "$work/data" --port "$port" --shards 2 --lease 10s \
-    --pool-bytes 256MiB "$@" >"$work/log" 2>&1 &
-  dev=$!
-  until grep -q 'Ctrl-C stops it' "$work/log"; do
-    if ! kill -0 "$dev" 2>/dev/null; then
-      cat "$work/log" "$work"/data/log/*
-      exit 1
-    fi
-    sleep 0.05
-  done
+  install -d -m 700 -o "$1" "$work/data"
+  start_dev --dir "$work/data" --shards 2 --pool-bytes 256MiB "${@:2}"
 }
 
 # expect NAME CODE REGEX USER ARGUMENTS...
@@ -88,25 +62,25 @@ served() { # USER
 }
 
 # By default.
-start root
+start_as root
 served root
 refused nobody
 expect "nothing has changed" 0 "by root" root get key
-stop
+stop dev
 
 # As the package has it: the servers have a user of their own.
-start daemon
+start_as daemon
 served daemon
 served root
 refused nobody
-stop
+stop dev
 
 # A group is allowed.
-start root --socket-group nogroup
+start_as root --socket-group nogroup
 served root
 served nobody
 refused daemon
-stop
+stop dev
 
 echo "$cases cases, $failures failed"
 [[ $failures -eq 0 ]]

@@ -12,26 +12,16 @@ if [[ $# -lt 2 ]]; then
   echo "skipped: needs a build with libibverbs and without a sanitizer"
   exit 77
 fi
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port WHALE_COORDINATOR=127.0.0.1:$port
 export MOCK_VERBS_DIR=$work
 on_mock=(env "LD_PRELOAD=$2")
 older=${WHALE_OLDER:-$whale}
 # Older releases do not work on most of these.
 [[ -n ${WHALE_OLDER-} ]] || export MOCK_VERBS=grh,pkeys,nosrq,late-flush
-declare -A pids
 
-cleanup() {
-  trap - EXIT
-  [[ ${#pids[@]} -eq 0 ]] || kill -KILL "${pids[@]}" 2>/dev/null
-  wait 2>/dev/null
-  rm -rf "$work"
-}
-start() { # SERVER PROGRAM
-  "${on_mock[@]}" "$2" serve --id "$1" --dir "$work/$1" --zone "zone-$1" --shards 1 \
-    --pool-bytes 80MiB --fabric verbs --fabric-listen 127.0.0.1:0 \
-    --http-port $((port + 9 + $1)) >"$work/log-$1" 2>&1 &
-  pids[$1]=$!
+serve() { # SERVER PROGRAM
+  local prefix=("${on_mock[@]}")
+  whale=$2 start_server "$1" --zone "zone-$1" --shards 1 --pool-bytes 80MiB --fabric verbs \
+    --fabric-listen 127.0.0.1:0
 }
 holders_are() { # JSON
   "$whale" status --json | jq -e --argjson wanted "$1" '.shards[0] |
@@ -40,7 +30,7 @@ holders_are() { # JSON
 # Prints the bytes of the regions above 1 MiB that a server has registered now.
 # The smaller ones belong to connections.
 pinned_bytes() { # SERVER
-  awk -v pid="${pids[$1]}" '$1 != pid { next }
+  awk -v pid="${pids[server-$1]}" '$1 != pid { next }
     $2 == "register" { bytes[$3] = substr($5, 7) + 0 }
     $2 == "deregister" { delete bytes[$3] }
     END { for (key in bytes) if (bytes[key] > 1048576) sum += bytes[key]; print sum }' "$work/log"
@@ -49,23 +39,20 @@ pins() { [[ $(pinned_bytes "$1") == "$2" ]]; }
 # For each protection domain of a server with queue pairs that give no rights,
 # prints whether a region there has remote rights (bits 2, 4 and 8).
 rights_of_clients() { # SERVER
-  awk -v pid="${pids[$1]}" '$1 != pid { next }
+  awk -v pid="${pids[server-$1]}" '$1 != pid { next }
     $2 == "connect" && $4 == "access=0" { clients[$3] }
     $2 == "register" && substr($6, 8) % 16 > 1 { remote[$4] }
     END { for (domain in clients) print (domain in remote ? "reachable" : "isolated") }' "$work/log"
 }
-has_ended() { ! kill -0 "${pids[$1]}"; }
 round_trip() { # WRITER READER KEY
   expect_sh "put $3" 0 . "${on_mock[*]} $1 put $3 - --timeout 50s <$work/$3"
   expect_sh "get $3" 0 '^same$' "${on_mock[*]} $2 get $3 --timeout 50s | cmp - $work/$3 && echo same"
 }
 
-"$whale" coordinator --store "file:$work/coordinator" --port "$port" \
-  --http-port $((port + 8)) --lease "$LONG_LEASE" >"$work/log-coordinator" 2>&1 &
-pids[coordinator]=$!
-start 1 "$whale"
-start 2 "$older"
-start 3 "$whale"
+start_coordinator --shards 1
+serve 1 "$whale"
+serve 2 "$older"
+serve 3 "$whale"
 await holders_are '[1,2,3]'
 echo small >"$work/small"
 head -c 3000000 /dev/urandom >"$work/large"
@@ -78,8 +65,8 @@ done
 expect "clients have no rights" 0 '^isolated$' echo "$(rights_of_clients 1)"
 
 await "$whale" admin add-server 4
-start 4 "$whale"
-await grep -q serving "$work/log-4"
+serve 4 "$whale"
+await grep -q serving "$work/server-4.log"
 with_shard=$(pinned_bytes 1)
 without_shard=$(pinned_bytes 4)
 expect "a shard that is not held pins nothing" 0 '' test "$without_shard" -lt "$with_shard"
@@ -89,11 +76,10 @@ await pins 4 "$with_shard"
 await pins 1 "$without_shard"
 round_trip "$whale" "$older" large
 
-touch "$work/fatal-${pids[3]}"
-await has_ended 3
-wait "${pids[3]}"
-expect "a server ends with its device" 0 '^2 .*RDMA device has failed' echo "$? $(tail -n 1 "$work/log-3")"
-unset 'pids[3]'
+touch "$work/fatal-${pids[server-3]}"
+await has_ended server-3
+reap server-3
+expect "a server ends with its device" 0 '^2 .*RDMA device has failed' echo "$? $(tail -n 1 "$work/server-3.log")"
 round_trip "$whale" "$older" small
 
 doctor() { # PROFILE

@@ -16,40 +16,13 @@ for program in chromedriver curl jq; do
   fi
 done
 
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-page-test.XXXXXX")
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-declare -A process=()
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../support/cluster.sh"
 session=
-cleanup() {
-  trap - EXIT
-  [[ -z $session ]] || driver DELETE "" >/dev/null
-  kill "${process[@]}" 2>/dev/null
-  wait
-  rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
+before_cleanup() { [[ -z $session ]] || driver DELETE "" >/dev/null; }
+explain_failure() { [[ -z $session ]] || evaluate 'document.body.innerText'; }
 
-fail() {
-  echo "FAILED: $*"
-  [[ -z $session ]] || evaluate 'document.body.innerText'
-  tail -n 5 "$work"/*.log
-  exit 1
-}
-
-start() { # NAME COMMAND...
-  "${@:2}" >"$work/$1.log" 2>&1 &
-  process[$1]=$!
-}
-start_coordinator() {
-  start coordinator "$whale" coordinator --store "file:$work/store" --port "$port" \
-    --http-port $((port + 9)) --shards 3 --lease 10s
-}
-start_server() { # ID
-  start "server-$1" "$whale" serve --id "$1" --dir "$work/server-$1" --shards 3 \
-    --pool-bytes 384MiB --domain shm --coordinator "127.0.0.1:$port" --zone "zone-$1" \
-    --http-port $((port + 9 + $1))
-}
+serve() { start_server "$1" --shards 3 --pool-bytes 384MiB --domain shm --zone "zone-$1"; }
 
 # One command of the WebDriver protocol to the session; prints its value.
 driver() { # METHOD PATH [JSON]
@@ -78,7 +51,7 @@ readonly ROLES='[...document.querySelectorAll(".chain")].map(
 
 start driver chromedriver --port=0
 until driver_port=$(grep -oP 'successfully on port \K[0-9]+' "$work/driver.log"); do
-  kill -0 "${process[driver]}" 2>/dev/null || fail "chromedriver does not start"
+  kill -0 "${pids[driver]}" 2>/dev/null || fail "chromedriver does not start"
 done
 arguments='"--headless=new", "--window-size=1280,1500", "--disable-gpu", "--disable-quic",
   "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"'
@@ -89,15 +62,15 @@ created=$(driver POST "" '{"capabilities": {"alwaysMatch": {
   "goog:chromeOptions": {"args": ['"$arguments"']}}}}')
 session=$(jq -r .sessionId <<<"$created") || fail "no browser: $created"
 
-start_coordinator
+start_coordinator --shards 3
 until curl -s "http://127.0.0.1:$((port + 9))/healthz" >/dev/null; do
-  kill -0 "${process[coordinator]}" 2>/dev/null || fail "the coordinator does not start"
+  kill -0 "${pids[coordinator]}" 2>/dev/null || fail "the coordinator does not start"
 done
 driver POST /url '{"url": "http://127.0.0.1:'$((port + 9))'/"}' >/dev/null
-start_server 1
+serve 1
 expect "the cluster forms" "is forming" "$TITLE"
-start_server 2
-start_server 3
+serve 2
+serve 3
 expect "all is well" "All is well" "$TITLE"
 expect "three shards with their roles" \
   '^(primary mirror tail; ){2}primary mirror tail$' "$ROLES"
@@ -138,15 +111,15 @@ printf 'SET a 1\r\nLPUSH l v\r\nLPUSH l v\r\n' >&3
 expect "the gateway has a client and refusals" \
   '1 client, [0-9]+ commands/s Refused 2 of 3 commands LPUSH: 2 × ERR' "$(text_of gateways)"
 exec 3>&-
-kill "${process[gateway]}"
+kill "${pids[gateway]}"
 expect "the gateway leaves" '^true$' 'document.getElementById("redis").hidden'
 
-kill -KILL "${process[server-2]}"
+kill -KILL "${pids[server-2]}"
 expect "a dead server is unreachable" "Server 2 is unreachable" "$TITLE"
 expect "shards continue with two servers" "primary mirror unreachable" "$ROLES"
 expect "the verdict is that of the status" '^degraded: every shard serves' "$(text_of verdict-line)"
 expect "the change is listed" "server 2 left" 'document.getElementById("changes").innerText'
-start_server 2
+serve 2
 expect "the server returned" "All is well" "$TITLE"
 
 admin() { "$whale" admin "$@" --cluster "127.0.0.1:$port" >/dev/null || fail "admin $1 fails"; }
@@ -164,7 +137,7 @@ errors=$(driver POST /se/log '{"type": "browser"}' |
   jq 'map(select(.message | test("/status.json - .* 503 ") | not))')
 [[ $errors == "[]" ]] || fail "the browser complains: $errors"
 
-kill -KILL "${process[coordinator]}"
+kill -KILL "${pids[coordinator]}"
 expect "the coordinator is gone" "No connection" "$TITLE"
-start_coordinator
+start_coordinator --shards 3
 expect "the page connects again" "All is well" "$TITLE"

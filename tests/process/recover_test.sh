@@ -5,41 +5,17 @@
 #   recover_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port WHALE_COORDINATOR=127.0.0.1:$port
 # No process may use a proxy. Nothing listens on this port.
 export http_proxy=http://127.0.0.1:$((port + 8)) no_proxy=
-declare -A processes
 
-stop() { # NAME...
-  local name
-  for name; do kill "${processes[$name]}"; done
-  for name; do
-    wait "${processes[$name]}"
-    unset "processes[$name]"
-  done
-}
-cleanup() {
-  trap - EXIT
-  stop "${!processes[@]}" 2>/dev/null
-  rm -rf "$work"
-}
-start() { # NAME ARGUMENTS...
-  "$whale" "${@:2}" >>"$work/log-$1" 2>&1 &
-  processes[$1]=$!
-}
-coordinator() {
-  start c coordinator --store "file:$work/store" --port "$port" --lease "$LONG_LEASE" \
-    --when-full evict
-}
+coordinator() { start_coordinator --when-full evict; }
 serve() { # ID...
   local id
   for id; do
-    start "$id" serve --id "$id" --dir "$work/$id" --zone "z$id" --shards 2 \
-      --pool-bytes 160MiB --domain shm --http-port $((port + 9 + id))
+    start_server "$id" --zone "z$id" --shards 2 --pool-bytes 160MiB --domain shm
   done
 }
-await() { # NAME REGEX: until the status says so
+await_status() { # NAME REGEX: until the status says so
   expect_sh "$1" 0 "$2" "until $whale status | grep -E -- '$2'; do sleep 0.1; done"
 }
 whole() { expect "$1" 0 'in sync' "$whale" status --wait-whole --interval 100ms; }
@@ -56,11 +32,11 @@ whole "the new policy"
 policies="$whale status --json | jq -c '[.shards[].policy | .mirrors, .evicts]'"
 expect_sh "only the given field changes" 0 '^\[1,true,2,true\]$' "$policies"
 
-stop c
+stop coordinator
 rm -r "$work/store"
 mv "$work/copy" "$work/store"
 coordinator
-await "an old store" 'older than the cluster.*whale admin recover'
+await_status "an old store" 'older than the cluster.*whale admin recover'
 expect "a look at the pools" 0 'Nothing was changed' "$whale" admin recover
 expect "its recovery" 0 'store is rebuilt' "$whale" admin recover --confirm
 whole "the recovered cluster"
@@ -68,27 +44,27 @@ expect "the value" 0 '^first$' "$whale" get key
 expect_sh "the policy, without eviction" 0 '^\[1,false,2,false\]$' "$policies"
 expect "another put" 0 '' "$whale" put key second
 
-stop c 1 2 3
+stop coordinator server-{1,2,3}
 rm -r "$work/store"
 coordinator
 serve 1 2
-await "a lost store" '^2 +alive'
-await "a lost store" '^1 +alive'
+await_status "a lost store" '^2 +alive'
+await_status "a lost store" '^1 +alive'
 expect "a server is absent" 2 'server 3 is not there.*--accept-loss' \
   "$whale" admin recover --confirm
 serve 3
-await "the last server" '^3 +alive'
+await_status "the last server" '^3 +alive'
 expect "recovery from the pools alone" 0 '"stored":true' \
   "$whale" admin recover --confirm --json
 whole "the rebuilt cluster"
 expect "the newer value" 0 '^second$' "$whale" get key
-expect "the server's log" 0 'as without a coordinator' cat "$work/log-1"
-expect "the coordinator's log" 0 'store is empty' cat "$work/log-c"
+expect "the server's log" 0 'as without a coordinator' cat "$work"/server-1*.log
+expect "the coordinator's log" 0 'store is empty' cat "$work"/coordinator*.log
 
-stop 1 2 3
-rm -r "$work"/[123]
+stop server-{1,2,3}
+rm -r "$work"/server-[123]
 serve 1 2 3
-await "lost pools" 'whale admin declare-lost 0,1 --confirm'
+await_status "lost pools" 'whale admin declare-lost 0,1 --confirm'
 expect "a look at the shards" 0 'Nothing was changed' "$whale" admin declare-lost all
 expect "declared lost" 0 'shard 1 is declared lost' "$whale" admin declare-lost all --confirm
 whole "the empty cluster"

@@ -7,47 +7,22 @@
 set -euo pipefail
 whale=$(realpath "$1")
 top=$(realpath "$(dirname "$0")/../..")
-port=$("$top/tests/reserve_ports.py" $$)
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-renewal-test.XXXXXX")
-declare -A process
-clean_up() {
-  kill "${process[@]}" 2>/dev/null || true
-  wait
-  rm -rf "$work"
-}
-trap clean_up EXIT
-trap 'exit 130' INT TERM
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../support/cluster.sh"
 cd "$work"
-fail() {
-  echo "FAILED: $*"
-  tail -n 8 ./*.log
-  exit 1
-}
-until_ok() { # WHAT COMMAND...
-  local end=$((SECONDS + 90))
-  until "${@:2}" >last.log 2>&1; do
-    ((SECONDS < end)) || fail "$1"
-    sleep 0.1
-  done
-}
 
-start() { # NAME
-  local arguments
+launch() { # NAME
+  local id=${1#server-}
   case $1 in
-    coordinator) arguments=(coordinator --store "file:$work/store" --port "$port"
-      --http-port $((port + 9)) --tokens old/tokens --lease 10s) ;;
-    gateway) arguments=(redis --tls --port $((port + 8))) ;;
-    *) arguments=(serve --id "$1" --dir "$work/$1" --zone "$1" --coordinator "$WHALE_CLUSTER"
-      --http-port $((port + $1)) --fabric tcp --fabric-listen "127.0.0.1:$((port + 10 + $1))"
-      --shards 1 --pool-bytes 128MiB) ;;
+    coordinator) start_coordinator --tokens old/tokens ;;
+    gateway) start gateway "$whale" redis --tls --port $((port + 8)) ;;
+    *) start_server "$id" --zone "$id" --fabric tcp --shards 1 --pool-bytes 128MiB \
+      --fabric-listen "127.0.0.1:$((port + 20 + id))" ;;
   esac
-  "$whale" "${arguments[@]}" >>"$1.log" 2>&1 &
-  process[$1]=$!
 }
 restart() { # NAME
-  kill "${process[$1]}"
-  wait "${process[$1]}" || fail "$1 did not stop cleanly"
-  start "$1"
+  stop "$1" || fail "$1 did not stop cleanly"
+  launch "$1"
 }
 status_has() { "$whale" status | grep -E "$1"; }
 status_is_calm() { "$whale" status >status.log && ! grep certificate status.log; }
@@ -69,23 +44,23 @@ mv short.pem old/cert.pem
 cp -r old live
 export WHALE_CLUSTER=127.0.0.1:$port WHALE_TOKEN_FILE=old/admin.token
 export WHALE_TLS_CA=live/ca.pem WHALE_TLS_CERT=live/cert.pem WHALE_TLS_KEY=live/key.pem
-for name in coordinator 1 2 3 gateway; do start $name; done
+for name in coordinator server-{1,2,3} gateway; do launch "$name"; done
 until_ok "the cluster does not start" gateway_puts before
 
 until_ok "no warning of the servers" status_has "certificate of servers 1, 2, 3 expires on"
 until_ok "no warning of the coordinator" status_has "certificate of the leading coordinator expires"
 until_ok "no warning in the gateway's log" grep "certificate of this process expires" gateway.log
 expiry=$(date +%s -d "$(openssl x509 -in live/cert.pem -noout -enddate | cut -d= -f2)")
-for offset in 1 9; do
+for offset in 9 10; do
   until_ok "no metric" metrics_have $offset "^whale_tls_expiry_timestamp_seconds.file=\"cert\". $expiry$"
 done
 
 # Half a renewal changes nothing.
 cp new/cert.pem live/
-for offset in 1 9; do
+for offset in 9 10; do
   until_ok "wrong files are not reported" metrics_have $offset '^whale_tls_reload_failed 1$'
 done
-until_ok "the log does not say why" grep "is not the key of the certificate" 1.log
+until_ok "the log does not say why" grep "is not the key of the certificate" server-1.log
 until_ok "half a renewal locks clients out" \
   "$whale" get key --tls-cert old/cert.pem --tls-key old/key.pem
 
@@ -97,10 +72,10 @@ if "$whale" get key --tls-cert old/cert.pem --tls-key old/key.pem --timeout 1s 2
   fail "a certificate of the old CA is still accepted"
 fi
 
-for name in coordinator 2 3 1; do
-  restart $name
+for name in coordinator server-{2,3,1}; do
+  restart "$name"
   until_ok "the cluster does not recover from the restart of $name" is_healthy
   until_ok "the gateway does not recover from the restart of $name" gateway_puts "after $name"
 done
-[[ $("$whale" get key --timeout 60s) == "after 1" ]] || fail "the last value is lost"
+[[ $("$whale" get key --timeout 60s) == "after server-1" ]] || fail "the last value is lost"
 echo passed

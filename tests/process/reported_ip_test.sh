@@ -32,8 +32,8 @@ names_the_cure() {
 until_ok "no cure for a name that the certificate lacks" names_the_cure
 [[ $error != *"whale dev"* && $error != *:7400*:7400*"gives no"* ]] || fail "$error"
 # A new certificate can end that outage.
-start 4 watch whale watch --cluster 10.89.0.1:7400 --timeout 2s
-until_ok "a watch does not wait" grep "waiting for the cluster" "$work/log-watch"
+start_on 4 watch whale watch --cluster 10.89.0.1:7400 --timeout 2s
+until_ok "a watch does not wait" grep "waiting for the cluster" "$work/watch.log"
 
 coordinate 2
 has_warning() { client status | grep "host1:7400 and host2:7400, which use different stores"; }

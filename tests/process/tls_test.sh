@@ -6,30 +6,13 @@
 #   tls_test.sh WHALE
 set -uo pipefail
 whale=$1
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-tls-test.XXXXXX")
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "$0")/../support/cluster.sh"
 address=localhost:$port
 failures=0
 cases=0
 
-"$whale" dev --tls --dir "$work/data" --port "$port" --shards 2 --lease 10s \
-  --pool-bytes 256MiB --ready-file "$work/ready" >"$work/log" 2>&1 &
-dev=$!
-cleanup() {
-  trap - EXIT
-  kill -INT "$dev" 2>/dev/null
-  wait "$dev"
-  rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-until [[ -e $work/ready ]]; do
-  if ! kill -0 "$dev" 2>/dev/null; then
-    cat "$work/log" "$work"/data/log/*
-    exit 1
-  fi
-  sleep 0.05
-done
+start_dev --tls --dir "$work/data" --shards 2 --pool-bytes 256MiB
 
 tls=$work/data/tls
 good=(--tls-ca "$tls/ca.pem" --tls-cert "$tls/cert.pem" --tls-key "$tls/key.pem")

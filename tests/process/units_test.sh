@@ -23,7 +23,7 @@ export WHALE_SHARDS=$SHARDS WHALE_SOCKET_GROUP=
 export WHALE_TLS_CA=$work/access/ca.pem WHALE_TLS_CERT=$work/access/cert.pem
 export WHALE_TLS_KEY=$work/access/key.pem
 client() { # ARGUMENTS...
-  on 4 env WHALE_TOKEN_FILE="$work/access/admin.token" WHALE_TIMEOUT="$client_timeout" \
+  on 4 env WHALE_TOKEN_FILE="$work/access/admin.token" WHALE_TIMEOUT="$(client_timeout)" \
     whale "$@" --cluster $coordinators
 }
 here() { # HOST FILE: the file as it is on the host
@@ -35,11 +35,11 @@ for host in 1 2 3; do
   here $host "$deploy/example/host$host.toml" >"$work/$host/whale.toml"
   mapfile -t variables < <(here $host "$deploy/example/etcd" | grep '^ETCD' |
     sed "/_CLUSTER=/!s/host1/host$host/")
-  start $host etcd-$host env "${variables[@]}" ETCD_DATA_DIR="$work/$host/etcd" etcd
+  start_on $host etcd-$host env "${variables[@]}" ETCD_DATA_DIR="$work/$host/etcd" etcd
   for unit in coordinator server redis; do
     read -ra command < <(here $host "$deploy/systemd/whale-$unit.service" |
       sed -n 's/^ExecStart=//p')
-    start $host "$unit-$host" "${command[@]}"
+    start_on $host "$unit-$host" "${command[@]}"
   done
 done
 until_ok "the cluster does not start" client put greeting hello

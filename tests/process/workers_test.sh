@@ -6,30 +6,12 @@
 #   workers_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port WHALE_COORDINATOR=127.0.0.1:$port
-export WHALE_FABRIC=tcp port
-declare -A hosts
-coordinator=
+export WHALE_COORDINATOR=$WHALE_CLUSTER WHALE_FABRIC=tcp port
 shards=6
 
-cleanup() {
-  trap - EXIT
-  [[ ${#hosts[@]} -eq 0 ]] || kill "${hosts[@]}" 2>/dev/null
-  wait "${hosts[@]}"
-  kill "$coordinator"
-  wait
-  rm -rf "$work"
-}
-host() { # HOST ARGUMENTS...: the arguments of all its servers
-  echo --id "$1" --dir "$work/$1" --zone "host-$1" --pool-bytes 320MiB --domain shm \
-    --http-port $((port + 9 + $1)) \
+serve() { # HOST ARGUMENTS...
+  start_server "$1" --zone "host-$1" --domain shm \
     --fabric-listen 127.0.0.1:$((port + 16 + 3 * $1)) "${@:2}"
-}
-start() { # HOST ARGUMENTS...
-  # shellcheck disable=SC2046
-  "$whale" serve $(host "$@") >>"$work/log-$1" 2>&1 &
-  hosts[$1]=$!
 }
 get() { # HOST PATH
   exec 3<>"/dev/tcp/127.0.0.1/$((port + 9 + $1))"
@@ -37,7 +19,7 @@ get() { # HOST PATH
   cat <&3
 }
 process_of() { # SERVER
-  sed -n "s/.*server started server=$1 pid=\([0-9]*\).*/\1/p" "$work/log-${1:0:1}" |
+  sed -n "s/.*server started server=$1 pid=\([0-9]*\).*/\1/p" "$work/server-${1:0:1}.log" |
     tail -n 1
 }
 # The processors to which a thread of the server is bound.
@@ -45,19 +27,11 @@ bound_to() { # SERVER
   cat "/proc/$(process_of "$1")"/task/*/status |
     sed -n 's/^Cpus_allowed_list:\t\([0-9]*\)$/\1/p' | sort -u
 }
-# Waits until all shards have three members that serve.
-until_whole() {
-  local end=$((SECONDS + 180))
-  while ((SECONDS < end)); do
-    "$whale" status --json 2>/dev/null | jq -e '[.shards[] |
-      select(.active and (.replicas | length) == 3)] | length == '$shards >/dev/null &&
-      return
-    sleep 0.1
-  done
-  "$whale" status
-  tail -n 5 "$work"/log-*
-  exit 1
+is_whole() {
+  "$whale" status --json | jq -e '[.shards[] |
+    select(.active and (.replicas | length) == 3)] | length == '$shards
 }
+explain_failure() { "$whale" status; }
 export -f get
 
 expect "the id of a host" 2 'the number of the host, from 1 to 99' \
@@ -65,11 +39,9 @@ expect "the id of a host" 2 'the number of the host, from 1 to 99' \
 expect "no such worker" 2 'none of --workers 2' \
   "$whale" serve --id 1 --dir "$work/1" --workers 2 --worker 3
 
-"$whale" coordinator --store "file:$work/coordinator" --port "$port" \
-  --lease "$LONG_LEASE" >"$work/log-coordinator" 2>&1 &
-coordinator=$!
-for host in 1 2 3; do start $host --workers 2; done
-until_whole
+start_coordinator
+for host in 1 2 3; do serve $host --workers 2 --pool-bytes 320MiB; done
+await is_whole
 expect "a write" 0 . "$whale" put key value
 
 eventually "each server is primary of one shard" 0 '^\[101,102,201,202,301,302\]$' \
@@ -92,10 +64,10 @@ first=$(process_of 101) second=$(process_of 102)
 kill -KILL "$second"
 until [[ $(process_of 102) != "$second" ]]; do sleep 0.05; done
 eventually "it is ready again" 0 '^ok' "get 1 /readyz | tail -n 1"
-until_whole
+await is_whole
 expect "the other server lives" 0 "^$first\$" echo "$(process_of 101)"
 expect "it is said" 0 'server 102 ended \(signal 9 \(Killed\)\); it is started again' \
-  cat "$work/log-1"
+  cat "$work/server-1.log"
 
 expect "a second process for the host" 2 'another process with server id 10[12]' \
   "$whale" serve --id 1 --dir "$work/other" --zone host-1 --workers 2 \
@@ -104,22 +76,22 @@ expect "a second process for the host" 2 'another process with server id 10[12]'
 expect "keys for all shards" 0 . "$whale" bench ycsb --records 1000 --phase load --quiet
 shards=7
 expect "a split" 0 . "$whale" admin split --shards $shards --end-old-clients --wait --interval 50ms
-until_whole
+await is_whole
 eventually "the child is on three hosts, too" 0 '^3$' "$whale status --json |
   jq '.shards[6].replicas | map(.server / 100 | floor) | unique | length'"
 
 # The host stops in order, and returns with what it had.
-kill -TERM "${hosts[1]}"
-expect_sh "the host ends well" 0 '^0$' "tail --pid=${hosts[1]} -f /dev/null; echo 0"
-wait "${hosts[1]}"
+kill -TERM "${pids[server-1]}"
+expect_sh "the host ends well" 0 '^0$' "tail --pid=${pids[server-1]} -f /dev/null; echo 0"
+reap server-1
 expect "its exit code" 0 '^0$' echo $?
 expect "no server is left" 1 '' kill -0 "$(process_of 101)"
-start 1 --workers 3 --pool-bytes 352MiB
+serve 1 --workers 3 --pool-bytes 352MiB
 # The status is healthy as long as the leases of the stopped servers last.
 eventually "the host is ready again" 0 '^ok' "get 1 /readyz | tail -n 1"
-until_whole
-expect "another number of workers" 0 'workers 3 is ignored.*made with --workers 2' cat "$work/log-1"
-expect "both pools have grown" 0 '^2$' grep -c 'the pool has grown' "$work/log-1"
+await is_whole
+expect "another number of workers" 0 'workers 3 is ignored.*made with --workers 2' cat "$work/server-1.log"
+expect "both pools have grown" 0 '^2$' grep -c 'the pool has grown' "$work/server-1.log"
 expect "the replicas are the same" 0 . "$whale" bench ycsb --records 1000 --phase run \
   --operations 5000 --pipeline 8 --quiet --verify
 expect "the value is there" 0 value "$whale" get key

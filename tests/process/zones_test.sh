@@ -6,24 +6,8 @@
 #   zones_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-port=$("$(dirname "$0")/../reserve_ports.py" $$) || exit
-export WHALE_CLUSTER=127.0.0.1:$port WHALE_COORDINATOR=127.0.0.1:$port
-processes=()
 
-cleanup() {
-  trap - EXIT
-  [[ ${#processes[@]} -eq 0 ]] || kill "${processes[@]}" 2>/dev/null
-  wait
-  rm -rf "$work"
-}
-start() { # NAME ARGUMENTS...
-  "$whale" "${@:2}" >"$work/log-$1" 2>&1 &
-  processes+=($!)
-}
-serve() { # ID ARGUMENTS...
-  start "$1" serve --id "$1" --dir "$work/$1" --pool-bytes 256MiB --domain shm \
-    --http-port $((port + 9 + $1)) "${@:2}"
-}
+serve() { start_server "$@" --pool-bytes 256MiB --domain shm; } # ID ARGUMENTS...
 # What the coordinator's metrics say of shards whose replicas share a zone.
 sharing() {
   exec 3<>"/dev/tcp/127.0.0.1/$((port + 9))"
@@ -36,8 +20,7 @@ export -f sharing
 expect "a zone with a blank" 2 'is not a zone; write' \
   "$whale" serve --id 1 --dir "$work/1" --zone "rack 1"
 
-start coordinator coordinator --store "file:$work/coordinator" --port "$port" \
-  --http-port $((port + 9)) --lease "$LONG_LEASE"
+start_coordinator
 serve 1
 serve 2
 serve 3 --zone rack-3

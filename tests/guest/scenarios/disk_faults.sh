@@ -22,11 +22,9 @@ all_whole() {
 }
 epoch() { "$whale" status --json | jq '.shards[0].epoch'; }
 
-start_server() { # number
-  "$whale" serve --id "$1" --dir "/run/server-$1" --http-port "741$1" \
-    --fabric tcp --fabric-listen "127.0.0.1:742$1" --shards 1 --domain disk \
-    --pool-bytes 66MiB >"out/server-$1" 2>&1 &
-  servers[$1]=$!
+serve() { # number
+  start_server "$1" --dir "/run/server-$1" --fabric tcp --fabric-listen "127.0.0.1:742$1" \
+    --shards 1 --domain disk --pool-bytes 66MiB
 }
 
 # Reads each record at each server, and fails if one is not answered.
@@ -77,8 +75,8 @@ stall() {
 
 # Waits until server 2 has refused or failed, for a reason.
 expect_reason() { # text
-  if wait "${servers[2]}"; then return 1; fi
-  grep -F "$1" out/server-2
+  if reap server-2; then return 1; fi
+  grep -F "$1" out/server-2.log
 }
 
 # Returns once server 2 has stopped because of its disk. The others go on.
@@ -94,11 +92,10 @@ expect_failure() {
 
 # Server 2 comes back. What it then has is on its disk, not just in memory.
 expect_return() {
-  start_server 2
+  serve 2
   wait_until 200 all_whole
   read_everywhere
-  kill -TERM "${servers[2]}"
-  wait "${servers[2]}"
+  stop server-2
   echo 3 >/proc/sys/vm/drop_caches
   "$whale" log verify /run/server-2/pool
 }
@@ -106,7 +103,7 @@ expect_return() {
 inside() {
   # shellcheck source=tests/guest/inside.sh
   source "$guest/inside.sh"
-  local servers=()
+  logs=out
   disk_directory /run/disk
   mkdir -p /run/disk/{coordinator,server-1,server-3} /run/server-2 /run/thin
   ln -s /run/disk/server-{1,3} /run
@@ -118,15 +115,14 @@ inside() {
   export DM_DISABLE_UDEV=1
   local healthy="0 $SECTORS linear /dev/loop1 0"
   dmsetup create disk2 --table "$healthy"
-  trap 'dmsetup resume disk2' EXIT # the guest could not stop
+  before_cleanup() { dmsetup resume disk2; } # the guest could not stop
   mkfs.ext4 -q -b 4096 /dev/mapper/disk2
   mount /dev/mapper/disk2 /run/server-2
 
-  "$whale" coordinator --store file:/run/disk/coordinator --shards 1 --failover lease \
-    >out/coordinator 2>&1 &
-  start_server 1
-  start_server 2
-  start_server 3
+  start_coordinator --store file:/run/disk/coordinator --shards 1 --failover lease
+  serve 1
+  serve 2
+  serve 3
   wait_until 200 all_whole
   "$whale" bench ycsb --phase load --records 100 --quiet >out/load
   echo "== A stall =="
@@ -140,12 +136,12 @@ inside() {
 
   echo "== A read-only folder =="
   mount -o remount,ro /run/server-2
-  start_server 2
+  serve 2
   expect_reason "Read-only file system; make the directory writable"
   mount -o remount,rw /run/server-2
 
   echo "== A full disk =="
-  start_server 2
+  serve 2
   wait_until 200 all_whole
   dd if=/dev/zero of=/run/thin/other bs=1M 2>out/dd || true
   expect_failure

@@ -116,16 +116,15 @@ inside() {
   echo "== Durable writes over IPv6 =="
   persist_over_ipv6
   local i
-  on_host $CLIENT_HOST "$whale" coordinator --store file:/run/coordinator \
-    --host 0.0.0.0 --port 7400 --replicas 3 --shards $SHARDS --lease 2s \
-    >out/coordinator 2>&1 &
+  prefix=(ip netns exec "h$CLIENT_HOST")
+  start_coordinator --host 0.0.0.0 --replicas 3 --shards $SHARDS --lease 2s
   for i in 1 2 3; do
     device_dax $((i - 1))
     mkdir -p "/run/whale/server-$i"
     ln -s "$DAX_DEVICE" "/run/whale/server-$i/pool"
-    on_host "$i" "$whale" serve --id "$i" --dir "/run/whale/server-$i" \
-      --coordinator $COORDINATOR --http-port 7410 --shards $SHARDS \
-      --domain pmem --fabric verbs >"out/server-$i" 2>&1 &
+    prefix=(ip netns exec "h$i")
+    start_server "$i" --dir "/run/whale/server-$i" --coordinator $COORDINATOR \
+      --http-port 7410 --shards $SHARDS --domain pmem --fabric verbs
   done
   wait_until 240 all_active
   echo "RESULT: three servers after $SECONDS s"
@@ -153,8 +152,8 @@ inside() {
 }
 
 if [[ ${1-} == --inside ]]; then
-  trap '[[ $? == 0 ]] || tail -n 20 out/coordinator out/server-* out/fs-dax' \
-    EXIT
+  logs=out
+  before_cleanup() { [[ $1 == 0 ]] || tail -n 20 out/*.log out/fs-dax; }
   inside
   exit
 fi

@@ -141,7 +141,8 @@ inside() {
 }
 
 if [[ ${1-} == --inside ]]; then
-  trap '[[ $? == 0 ]] || tail -n 8 out/coordinator out/server-*' EXIT
+  # shellcheck disable=SC2317
+  before_cleanup() { [[ $1 == 0 ]] || tail -n 8 out/coordinator out/server-*; }
   inside
   exit
 fi

@@ -20,9 +20,7 @@ inside() {
 
   export WHALE_TIMEOUT=60s
   dax_directory 0 /mnt/pm
-  "$whale" dev --redis-port 0 --replicas 1 --shards 1 --pool-bytes 96MiB --lease 60s \
-    --ready-file /run/ready &
-  wait_until 300 test -e /run/ready
+  start_dev --redis-port 0 --replicas 1 --shards 1 --pool-bytes 96MiB --lease 60s
   "$whale" volume run --volume bank --pool /mnt/pm/pool -- "$bank" /mnt/pm/pool 0 0
   "$whale" volume run --volume bank --pool /mnt/pm/pool -- "$bank" /mnt/pm/pool 2 20
   "$whale" volume run --volume bank --pool /run/pool -- "$bank" /run/pool 0 0 |

@@ -10,6 +10,8 @@ guest=$scenarios/..
 whale=$WHALE_BUILD/tools/whale
 tree=$guest/../../volume
 readonly scenarios guest whale tree
+# The cluster runs on this machine.
+[[ $# -gt 0 ]] || port=$("$guest/../reserve_ports.py" $$)
 # shellcheck source=tests/guest/inside.sh
 source "$guest/inside.sh"
 export WHALE_TIMEOUT=60s
@@ -59,9 +61,8 @@ case ${1-} in
 esac
 
 serve() { # socket
-  "$whale" volume serve disk --size 100GiB --cache none --socket "$1" >"$1.log" 2>&1 &
-  server=$!
-  wait_until 120 grep -q serving "$1.log"
+  start volume "$whale" volume serve disk --size 100GiB --cache none --socket "$1"
+  await grep serving "$logs/volume.log"
 }
 boot() { # socket argument
   "$guest/run_in_guest.sh" --share out --pid-file emulator --timeout 900 \
@@ -69,21 +70,18 @@ boot() { # socket argument
 }
 has_synced() { [[ -e out/synced && $(wc -l <out/synced) -ge 20 ]]; }
 
-cluster='' server='' booted=''
-trap 'kill $booted $server $cluster 2>/dev/null || true; wait' EXIT
+booted=''
+before_cleanup() { [[ -z $booted ]] || { kill "$booted" && wait "$booted"; }; }
 mkdir out
-port=$("$guest/../reserve_ports.py" $$)
 export WHALE_CLUSTER=127.0.0.1:$port
-"$whale" dev --port "$port" --redis-port 0 --shards 1 --pool-bytes 256MiB --lease 30s \
-  --ready-file ready >cluster.log 2>&1 &
-cluster=$!
-wait_until 120 test -e ready
+start_dev --redis-port 0 --shards 1 --pool-bytes 256MiB --lease 30s
 serve first.sock
 boot first.sock --write &
 booted=$!
 wait_until 600 has_synced
-kill -KILL "$server" "$(cat emulator)"
-wait "$server" "$booted" || true
+kill -KILL "$(cat emulator)" "${pids[volume]}"
+reap volume || true
+wait "$booted" || true
 booted=''
 serve second.sock
 boot second.sock --check

@@ -45,11 +45,8 @@ inside() {
   expect "pools in /mnt/pm: DAX (MAP_SYNC)" doctor
   expect "survive loss of power" doctor
 
-  "$whale" dev --dir /mnt/pm/cluster --domain pmem --shards 1 --replicas 1 \
-    --pool-bytes 72MiB --ready-file /run/ready >cluster 2>&1 &
-  wait_until 120 test -e /run/ready
-  kill -INT $!
-  wait $!
+  start_dev --dir /mnt/pm/cluster --domain pmem --shards 1 --replicas 1 --pool-bytes 72MiB
+  stop dev
   umount /mnt/pm # no page of it stays mapped
   dax_directory 0 /mnt/pm
   local offset=$((20 << 20))

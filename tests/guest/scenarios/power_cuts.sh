@@ -30,12 +30,10 @@ inside() { # boot policy
   # shellcheck source=tests/guest/inside.sh
   source "$guest/inside.sh"
   disk_directory /run/disk
-  "$WHALE_BUILD/tools/whale" dev --dir /run/disk/cluster --domain disk \
-    --persist "$2" --fabric tcp --shards 1 --pool-bytes 66MiB \
-    --ready-file /run/ready >"out/cluster.$1" 2>&1 &
-  local cluster=$!
-  wait_until 100 test -e /run/ready
-  "$WHALE_BUILD/tools/whale" status --json >"out/status.$1"
+  whale=$WHALE_BUILD/tools/whale logs=out
+  start_dev --dir /run/disk/cluster --domain disk --persist "$2" --fabric tcp --shards 1 \
+    --pool-bytes 66MiB
+  "$whale" status --json >"out/status.$1"
   start_client "$1" 0 --operations 0 --final-replicas 3
   if (($1 < CUTS)); then
     start_client "$1" 1 --operations 1000000 &
@@ -43,8 +41,7 @@ inside() { # boot policy
     wait -n # the power fails before
     return 1
   fi
-  kill -INT "$cluster"
-  wait "$cluster"
+  stop dev
 }
 
 # Runs one boot, and cuts the power at a random moment under load.
@@ -72,7 +69,7 @@ test_policy() { # policy
   truncate -s 300M "$disk"
   for ((i = 0; i <= CUTS; ++i)); do
     boot "$i" "$1" || {
-      cat "out/cluster.$i"
+      cat out/dev.log
       return 1
     }
     if ((i > 0)); then

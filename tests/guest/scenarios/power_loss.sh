@@ -37,11 +37,8 @@ inside() { # boot fabric
     mkdir -p "/mnt/pm/server-$server"
     ln -sfn "$DAX_DEVICE" "/mnt/pm/server-$server/pool"
   done
-  "$WHALE_BUILD/tools/whale" dev --dir /mnt/pm --domain pmem --shards 2 \
-    --fabric "$2" --pool-bytes 200MiB --start-timeout 170s \
-    --ready-file /run/ready >"out/cluster.$1" 2>&1 &
-  local cluster=$!
-  wait_until 180 test -e /run/ready
+  whale=$WHALE_BUILD/tools/whale logs=out
+  start_dev --dir /mnt/pm --domain pmem --shards 2 --fabric "$2" --pool-bytes 200MiB
   case $1 in
     first)
       start_client 1 --operations 1000000 &
@@ -50,10 +47,9 @@ inside() { # boot fabric
       return 1
       ;;
     second)
-      "$WHALE_BUILD/tools/whale" status
+      "$whale" status
       start_client 3 --operations 500 --final-replicas 3
-      kill -INT "$cluster"
-      wait "$cluster"
+      stop dev
       ;;
   esac
 }
@@ -87,7 +83,7 @@ until (($(history_bytes) >= least_history_bytes)); do
   if ! kill -0 "$running" 2>/dev/null; then
     status=0
     wait "$running" || status=$?
-    cat out/cluster.first || true
+    cat out/dev.log || true
     exit "$status"
   fi
   sleep 0.2
@@ -98,7 +94,7 @@ echo "== Power is back =="
 status=0
 boot second || status=$?
 if [[ $status != 0 ]]; then
-  cat out/cluster.second
+  cat out/dev.log
   exit "$status"
 fi
 result=$("$WHALE_BUILD/tests/process_test_check_histories" out/history.1 \

@@ -29,7 +29,7 @@ inside() {
 }
 
 if [[ ${1-} == --inside ]]; then
-  trap '[[ $? == 0 ]] || tail -n 20 /run/data/log/*' EXIT
+  before_cleanup() { [[ $1 == 0 ]] || tail -n 20 /run/data/log/*; }
   inside
   exit
 fi

@@ -81,14 +81,7 @@ inside() {
   "$whale" doctor --fabric verbs --pool-bytes 1MiB | tee doctor || true
   grep -q 'SEND, WRITE and READ work' doctor
 
-  "$whale" dev --fabric verbs --shards 1 --pool-bytes 128MiB --tls \
-    --dir /run/cluster --start-timeout 140s \
-    --ready-file /run/ready >cluster 2>&1 &
-  local cluster=$!
-  wait_until 150 test -e /run/ready || {
-    cat cluster
-    return 1
-  }
+  start_dev --fabric verbs --shards 1 --pool-bytes 128MiB --tls --dir /run/cluster
   local tls=/run/cluster/tls
   export WHALE_TLS_CA=$tls/ca.pem WHALE_TLS_CERT=$tls/cert.pem
   export WHALE_TLS_KEY=$tls/key.pem WHALE_TOKEN_FILE=$tls/admin.token
@@ -104,8 +97,7 @@ inside() {
   "$whale" get large | cmp - value
   count_requests
   measure_idle
-  kill -INT "$cluster"
-  wait "$cluster"
+  stop dev
   "$whale" bench persist --operations 100
 }
 

@@ -24,14 +24,8 @@ inside() {
   whale=$WHALE_BUILD/tools/whale
   rxe_here
   dax_directory 0 /mnt/disk
-  "$whale" dev --fabric verbs+tcp --domain disk --shards 1 \
-    --pool-bytes 128MiB --dir /mnt/disk/cluster --start-timeout 140s \
-    --ready-file /run/ready >cluster 2>&1 &
-  local cluster=$!
-  wait_until 150 test -e /run/ready || {
-    cat cluster /mnt/disk/cluster/log/*
-    return 1
-  }
+  start_dev --fabric verbs+tcp --domain disk --shards 1 --pool-bytes 128MiB \
+    --dir /mnt/disk/cluster
   "$whale" status | tee status
   grep -q 'verbs+tcp *disk *power' status
   "$whale" bench ycsb --fabric tcp --workload a --records 200 \
@@ -46,8 +40,7 @@ inside() {
   local refusal
   refusal=$("$whale" get long --fabric verbs 2>&1) && return 1
   [[ $refusal == *"use 'tcp' for clients"* ]]
-  kill -INT "$cluster"
-  wait "$cluster"
+  stop dev
 }
 
 if [[ ${1-} == --inside ]]; then
