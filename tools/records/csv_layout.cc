@@ -166,6 +166,23 @@ absl::Status ChooseColumns(const CsvRow& first, const CsvOptions& options,
   return absl::OkStatus();
 }
 
+// A user who has chosen the columns knows that the others are left out.
+void WarnOfIgnoredColumns(const CsvRow& header, const CsvOptions& options,
+                          CsvLayout* layout) {
+  if (!options.key_column.empty() || !options.value_column.empty()) return;
+  const CsvColumns& used = layout->columns;
+  for (size_t i = 0; i < header.Width(); ++i) {
+    if (used.key == i || used.key_base64 == i || used.value == i ||
+        used.value_base64 == i || used.ttl_ms == i) {
+      continue;
+    }
+    layout->warnings.push_back(absl::StrCat(
+        "column ", i + 1, ", ", QuotedInput(header.fields[i]), ", is ignored",
+        used.ttl_ms ? ""
+                    : "; --ttl-column names one with TTLs in milliseconds"));
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
@@ -201,6 +218,7 @@ absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
                                       row.fields.size() != first.fields.size());
   }
   WHALE_RETURN_IF_ERROR(ChooseColumns(first, options, &layout));
+  if (layout.has_header) WarnOfIgnoredColumns(first, options, &layout);
   if (top > 0) {
     layout.warnings.push_back(absl::StrCat("the text above line ", first.line,
                                            " is skipped as a title"));

@@ -46,6 +46,22 @@ Loaded Load(const std::string& text, const std::string& name = "f.csv",
   }
 }
 
+TEST(CsvTest, IgnoredFieldsAreNamedOnce) {
+  const std::string csv = "key,value,ttl\na,1,60\nb,2,60\n";
+  EXPECT_EQ(Load(csv).warnings,
+            "column 3, \"ttl\", is ignored; --ttl-column names one with TTLs "
+            "in milliseconds\n");
+  EXPECT_EQ(Load(csv, "f.csv", {.ttl_column = "ttl"}).warnings, "");
+  EXPECT_EQ(Load(csv, "f.csv", {.value_column = "ttl"}).warnings, "");
+
+  const std::string record = R"({"key": "a", "value": "1", "ttl": {"x": 6}})";
+  const Loaded json = Load(record + record, "f.json");
+  EXPECT_EQ(json.records, "a=1|a=1|");
+  EXPECT_EQ(json.warnings,
+            "the member \"ttl\" is ignored; a record has \"key\", \"value\" "
+            "and \"ttl_ms\", in milliseconds\n");
+}
+
 TEST(CsvTest, EachWayToSaveATableGivesTheSameRecords) {
   for (const char* text : {
            "key,value\na,\"1,5\"\nb,\n",

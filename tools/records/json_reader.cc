@@ -21,8 +21,9 @@ class RecordMembers final : public nlohmann::json_sax<nlohmann::json> {
     std::string text;  // a number in digits; empty for null
   };
 
-  explicit RecordMembers(std::map<size_t, std::string> long_strings)
-      : long_strings_(std::move(long_strings)) {}
+  RecordMembers(std::map<size_t, std::string> long_strings, Warn on_ignored)
+      : long_strings_(std::move(long_strings)),
+        on_ignored_(std::move(on_ignored)) {}
 
   // Returns nullptr if the object has no such member.
   const Member* Find(const std::string& name) const {
@@ -58,6 +59,7 @@ class RecordMembers final : public nlohmann::json_sax<nlohmann::json> {
                           name == "ttl_ms" || name == "key_base64" ||
                           name == "value_base64" ||
                           name == "typed_value_base64";
+    if (!is_known) on_ignored_(name);
     name_ = is_known ? name : "";
     return true;
   }
@@ -79,6 +81,7 @@ class RecordMembers final : public nlohmann::json_sax<nlohmann::json> {
   }
 
   std::map<size_t, std::string> long_strings_;  // as in JsonObject
+  Warn on_ignored_;                             // gets the member's name
   size_t strings_ = 0;
   std::map<std::string, Member> members_;
   std::string name_;  // of the member being read; empty: it is ignored
@@ -122,7 +125,9 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
   WHALE_ASSIGN_OR_RETURN(const bool more, objects_.Next(&object));
   if (!more) return std::nullopt;
   const uint64_t line = objects_.line();
-  RecordMembers members(std::move(object.long_strings));
+  RecordMembers members(
+      std::move(object.long_strings),
+      [this](const std::string& name) { WarnOfIgnored(name); });
   if (!nlohmann::json::sax_parse(object.text, &members)) {
     return AtLine(line, IsUtf8(object.text)
                             ? "the object is not valid JSON"
@@ -147,6 +152,18 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
     record.lifetime_ms = *ttl_ms;
   }
   return Checked(std::move(record), line);
+}
+
+void JsonReader::WarnOfIgnored(const std::string& name) {
+  // The names may be data, and then differ in each record.
+  constexpr size_t kMaxNames = 20;
+  if (ignored_.size() > kMaxNames || ignored_.contains(name)) return;
+  ignored_.insert(name);
+  warn_(ignored_.size() > kMaxNames
+            ? "further members are ignored"
+            : absl::StrCat("the member ", QuotedInput(name),
+                           " is ignored; a record has \"key\", \"value\" and "
+                           "\"ttl_ms\", in milliseconds"));
 }
 
 std::string FormatJson(std::string_view key, std::string_view value,

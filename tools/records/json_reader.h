@@ -1,7 +1,8 @@
 // Records as JSON objects: one per line, or in an array.
 //
 // {"key": "...", "value": "..."}; "key_base64" and "value_base64" for bytes
-// that are not UTF-8; "ttl_ms" for a TTL. Other members are ignored.
+// that are not UTF-8; "ttl_ms" for a TTL. Other members are ignored,
+// with one warning for each name.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_RECORDS_JSON_READER_H_
@@ -9,6 +10,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,12 +22,17 @@ namespace whale::tools {
 
 class JsonReader final : public RecordReader {
  public:
-  explicit JsonReader(ByteSource source) : objects_(std::move(source)) {}
+  JsonReader(ByteSource source, Warn warn)
+      : objects_(std::move(source)), warn_(std::move(warn)) {}
 
   absl::StatusOr<std::optional<KeyValue>> Next() override;
 
  private:
+  void WarnOfIgnored(const std::string& name);
+
   JsonSplitter objects_;
+  Warn warn_;
+  std::set<std::string> ignored_;
 };
 
 std::string FormatJson(std::string_view key, std::string_view value,

@@ -23,10 +23,12 @@ struct OtherKind {
   std::string_view magic;
   const char* advice;
 };
+constexpr char kSnapshotAdvice[] =
+    "a snapshot of Redis (RDB); start redis-server or valkey-server on it, and "
+    "run: whale load redis://localhost:6379/0";
 constexpr OtherKind kOtherKinds[] = {
-    {"REDIS00",
-     "a snapshot of Redis (RDB); start redis-server on it, and run: whale load "
-     "redis://localhost:6379/0"},
+    {"REDIS00", kSnapshotAdvice},
+    {"VALKEY0", kSnapshotAdvice},
     {"*2\r\n$6\r\nSELECT",
      "an append-only file of Redis; start redis-server on it, and run: whale "
      "load redis://localhost:6379/0"},
@@ -64,7 +66,11 @@ absl::Status CheckIsText(Lookahead* start) {
     WHALE_RETURN_IF_ERROR(start->ReadAll());
     const bool is_binary = !IsUtf8(start->text()) ||
                            start->text().find('\0') != std::string_view::npos;
-    if (BeginsAsTsv(*start) || (!is_binary && kind.magic[0] != '*')) break;
+    // The length of a snapshot's first field is a tab, so it can pass for tsv.
+    const bool is_snapshot = start->text().find("\xFA\tredis-ver") == 9;
+    const bool is_text =
+        BeginsAsTsv(*start) || (!is_binary && kind.magic[0] != '*');
+    if (is_text && !is_snapshot) break;
     return absl::InvalidArgumentError(
         absl::StrCat("this file is ", kind.advice));
   }
@@ -114,7 +120,7 @@ absl::StatusOr<std::unique_ptr<RecordReader>> OpenRecordReader(
         "flags for columns, header and delimiter need --format csv");
   }
   if (format == RecordFormat::kJson) {
-    return std::make_unique<JsonReader>(start.RewindToText());
+    return std::make_unique<JsonReader>(start.RewindToText(), options.warn);
   }
   if (format == RecordFormat::kDpkg) {
     return std::make_unique<DpkgStatusReader>(start.Rewind());

@@ -271,8 +271,12 @@ TEST(Records, EndlessInputIsRefusedWithAShortMessage) {
 }
 
 TEST(Records, OtherKindsOfFilesAreNamed) {
-  EXPECT_THAT(ErrorOf(RecordFormat::kTsv, "REDIS0010\xfa\tredis-ver\n\xff"),
-              HasSubstr("snapshot of Redis"));
+  for (const char* snapshot :
+       {"REDIS0010\xfa\tredis-ver\n\xff", "REDIS0010\xfa\tredis-ver\x06",
+        "REDIS0011\xfa\nvalkey-ver", "VALKEY080\xfa\nvalkey-ver"}) {
+    EXPECT_THAT(ErrorOf(RecordFormat::kTsv, snapshot),
+                HasSubstr("snapshot of Redis"));
+  }
   EXPECT_THAT(ErrorOf(RecordFormat::kCsv, "PK\x03\x04\xff"),
               HasSubstr("save it as CSV"));
   EXPECT_EQ(ErrorOf(RecordFormat::kTsv, "REDIS0010\tonly a key\xff\n"), "");
