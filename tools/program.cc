@@ -5,15 +5,16 @@
 #include <sstream>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "daemon/flag_advice.h"
 #include "daemon/version.h"
 #include "tools/options/help.h"
 #include "tools/options/nearest.h"
 #include "tools/output.h"
+#include "tools/shell_word.h"
 
 namespace whale::tools {
 namespace {
@@ -27,17 +28,6 @@ constexpr const char* kFooter =
 
 constexpr int kParsed = -1;  // no exit code
 
-// As a shell takes it.
-std::string Quoted(const std::string& word) {
-  const bool plain =
-      !word.empty() && std::all_of(word.begin(), word.end(), [](char c) {
-        return absl::ascii_isalnum(c) || absl::StrContains("-_=+,./:@%", c);
-      });
-  return plain ? word
-               : absl::StrCat("'", absl::StrReplaceAll(word, {{"'", "'\\''"}}),
-                              "'");
-}
-
 // The words with `arguments` at the end, behind "--".
 std::string WithDashes(const std::vector<std::string>& words,
                        std::multiset<std::string> arguments) {
@@ -45,8 +35,8 @@ std::string WithDashes(const std::vector<std::string>& words,
   for (const std::string& word : words) {
     if (word == "--") continue;
     const auto found = arguments.find(word);
-    absl::StrAppend(found == arguments.end() ? &before : &after, Quoted(word),
-                    " ");
+    absl::StrAppend(found == arguments.end() ? &before : &after,
+                    ShellWord(word), " ");
     if (found != arguments.end()) arguments.erase(found);
   }
   return absl::StrCat(before, "-- ", absl::StripSuffix(after, " "));
@@ -54,11 +44,13 @@ std::string WithDashes(const std::vector<std::string>& words,
 
 // An error may quote an argument that was meant to be the URL of a Redis.
 std::string WithoutPasswords(std::string text) {
+  constexpr std::string_view kUrlSyntax = "[USER:PASSWORD";
   for (size_t at = text.find("://"); at != std::string::npos;
        at = text.find("://", at + 1)) {
     const size_t begin = at + 3;
     const size_t end = text.rfind('@', text.find(' ', at));
-    if (end != std::string::npos && end > begin && text[begin] != '/') {
+    if (end != std::string::npos && end > begin && text[begin] != '/' &&
+        text.compare(begin, end - begin, kUrlSyntax) != 0) {
       text.replace(begin, end - begin, "***");
     }
   }
@@ -68,7 +60,8 @@ std::string WithoutPasswords(std::string text) {
 }  // namespace
 
 int PrintError(const absl::Status& status) {
-  PrintNote(WithoutPasswords(absl::StrCat("whale: ", status.message())));
+  PrintNote(WithoutPasswords(
+      daemon::WithFlagAdvice(absl::StrCat("whale: ", status.message()))));
   return kExitError;
 }
 
@@ -144,15 +137,23 @@ absl::Status Program::Resolve(Command& command,
   return command.options.Resolve(file, environment);
 }
 
-std::string Program::NearestCommand(const std::string& word) const {
+std::string Program::UnknownCommand(const std::string& word) const {
+  std::map<std::string, std::string> whole = {
+      {"set", "put"}, {"rm", "delete"}, {"ls", "list"}, {"keys", "list"}};
   std::set<std::string> last_words;
-  std::map<std::string, std::string> whole;
   for (const auto& [words, app] : apps_) {
     const std::string last = words.substr(words.rfind(' ') + 1);
     last_words.insert(last);
-    whole[last] = words;
+    // "list" rather than "volume list".
+    if (last == words || !whole.contains(last)) whole[last] = words;
   }
-  return whole[Nearest(word, last_words)];
+  const std::string text = absl::StrCat("there is no command \"", word, "\"");
+  if (whole.contains(word)) {
+    return absl::StrCat(text, " here; write: whale ", whole[word]);
+  }
+  const std::string nearest = Nearest(word, last_words);
+  if (nearest.empty()) return text;
+  return absl::StrCat(text, "; the nearest is \"", whole[nearest], "\"");
 }
 
 std::string Program::Unexpected(const Command* command,
@@ -163,8 +164,7 @@ std::string Program::Unexpected(const Command* command,
       return command == nullptr ? "" : UnknownFlag(*command, word, words);
     }
     if (command != nullptr) return absl::StrCat("too many arguments: ", word);
-    return absl::StrCat("there is no command \"", word, "\"; the nearest is \"",
-                        NearestCommand(word), "\"");
+    return UnknownCommand(word);
   }
   return "";
 }
@@ -174,9 +174,16 @@ std::string Program::UnknownFlag(const Command& command,
                                  const std::vector<std::string>& words) const {
   std::string text = "there is no flag " + word.substr(0, word.find('='));
   if (absl::StartsWith(word, "--")) {
-    absl::StrAppend(
-        &text, "; the nearest is --",
-        Nearest(word.substr(2, word.find('=') - 2), command.options.names()));
+    const std::string name = word.substr(2, word.find('=') - 2);
+    const std::string nearest = Nearest(name, command.options.names());
+    if (nearest == name) {
+      return absl::StrCat(
+          "--", name, " belongs after the command: whale ",
+          absl::StrReplaceAll(command.options.command(), {{".", " "}}), " --",
+          name, " ...");
+    }
+    if (!nearest.empty())
+      absl::StrAppend(&text, "; the nearest is --", nearest);
   }
   // A key, a value or a file may begin with a dash, too.
   std::multiset<std::string> arguments;
@@ -233,6 +240,11 @@ int Program::Parse(int argc, const char* const* argv) {
     }
     const Command* command = Parsed();
     std::string text = Unexpected(command, {argv + 1, argv + argc});
+    if (command == nullptr && app_->remaining_size(/*recurse=*/true) == 0 &&
+        dynamic_cast<const CLI::RequiredError*>(&error) != nullptr) {
+      PrintNote(app_->help());  // of the group, such as admin, if one is named
+      return kExitError;
+    }
     if (text.empty()) text = error.what();
     const std::string name =
         command == nullptr
@@ -256,7 +268,14 @@ int Program::Run(const Environment& environment) {
 
 int Program::Main(int argc, const char* const* argv,
                   const Environment& environment) {
-  int code = Parse(argc, argv);
+  // As in git: `whale help put` and `whale version`.
+  std::vector<const char*> words(argv, argv + argc);
+  const std::string_view first = argc > 1 ? argv[1] : "";
+  if (first == "help" || first == "version") {
+    words.erase(words.begin() + 1);
+    words.push_back(first == "help" ? "--help" : "--version");
+  }
+  int code = Parse(argc, words.data());
   if (code == kParsed) code = Run(environment);
   const absl::Status printed = FlushOutput();
   if (printed.ok()) return code;

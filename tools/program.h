@@ -66,7 +66,7 @@ class Program {
                          const std::vector<std::string>& words) const;
   std::string UnknownFlag(const Command& command, const std::string& word,
                           const std::vector<std::string>& words) const;
-  std::string NearestCommand(const std::string& word) const;
+  std::string UnknownCommand(const std::string& word) const;
   Command* Parsed();
 
   std::unique_ptr<CLI::App> app_;

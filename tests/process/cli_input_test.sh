@@ -20,8 +20,22 @@ for command in "${commands[@]}"; do
   read -r -a words <<<"$command"
   expect "help of $command" 0 '--help' "$whale" "${words[@]}" --help
 done
-expect "no command" 2 'whale' "$whale"
-expect "unknown command" 2 'frobnicate|command' "$whale" frobnicate
+expect "no command" 2 '^  put ' "$whale"
+expect "only a group" 2 '^  drain ' "$whale" admin
+expect "help as a command" 0 '--ttl' "$whale" help put
+expect "version as a command" 0 '^whale [0-9]+\.[0-9]+' "$whale" version
+expect "a command of Redis" 2 'write: whale put;' "$whale" set k v
+expect "an abbreviation" 2 'nearest is "delete"' "$whale" del k
+expect "no guess" 2 'no command "frobnicate"; see' "$whale" frobnicate
+expect "a command of another group" 2 'write: whale status;' "$whale" admin status
+expect "a command without its group" 2 'write: whale admin drain;' "$whale" drain 1
+expect "a flag before its command" 2 'belongs after the command: whale get --cluster' \
+  "$whale" --cluster "$WHALE_CLUSTER" get k
+expect "the beginning of a flag" 2 'nearest is --token-file' "$whale" get k --token abc
+expect "--cluster for a server" 2 'coordinator: .*nonsense' "$whale" serve --cluster nonsense
+expect "both of its names" 2 'another name for --coordinator' \
+  "$whale" serve --cluster a:1 --coordinator b:1
+expect "the syntax of a URL" 2 'redis://\[USER:PASSWORD@\]HOST' "$whale" load redis://host:port
 expect "unknown flag" 2 'no flag --replcas.*--replicas' \
   "$whale" dev --replcas 3
 expect "missing argument" 2 'key' "$whale" get

@@ -15,6 +15,7 @@
 #include "tools/options/serve_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/shell_word.h"
 
 namespace whale::tools {
 namespace {
@@ -60,7 +61,7 @@ void SayWhatToTry(const DevCluster& cluster, uint16_t redis_port) {
                                 : " --cluster " + cluster.coordinator();
   Say("Try, in another terminal:");
   for (const std::string& line : cluster.ClientEnvironment("admin")) {
-    Say("  export " + line);
+    Say("  export " + ShellWord(line));
   }
   for (const char* what :
        {"put greeting hello", "get greeting", "status",

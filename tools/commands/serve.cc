@@ -127,7 +127,8 @@ void RegisterServe(Program& program) {
               });
   AddMachineFlag(&options, &server.machine);
   options.AddAddresses("coordinator", &server.coordinators,
-                       "coordinators of the cluster");
+                       "coordinators of the cluster; also --cluster");
+  options.AddAlias("cluster");
   options.AddHost("http-host", &server.http.host,
                   "address of /metrics, /healthz, /readyz");
   options.AddCount("http-port", &server.http.port,

@@ -9,7 +9,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "common/input_file.h"
@@ -24,6 +23,7 @@
 #include "tools/options/formation_flags.h"
 #include "tools/options/serve_flags.h"
 #include "tools/records/line_reader.h"
+#include "tools/shell_word.h"
 
 namespace whale::tools {
 namespace {
@@ -48,10 +48,6 @@ std::vector<std::string> EnvironmentWithoutFlags() {
     return variable.starts_with("WHALE_");
   });
   return variables;
-}
-
-std::string ShellQuoted(const std::string& word) {
-  return "'" + absl::StrReplaceAll(word, {{"'", "'\\''"}}) + "'";
 }
 
 uint64_t SizeOf(const std::string& path) {
@@ -169,7 +165,7 @@ absl::Status DevCluster::CheckFormat() const {
   if (pools.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       dir_, " has pools of format 3, which must be migrated. Run:\n",
-      "  whale dump --pool ", ShellQuoted(absl::StrJoin(pools, ",")),
+      "  whale dump --pool ", ShellWord(absl::StrJoin(pools, ",")),
       " keys.jsonl\n", "  whale dev --dir NEW_DIR\n",
       "and in another terminal:\n  whale load keys.jsonl"));
 }

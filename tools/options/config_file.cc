@@ -150,17 +150,20 @@ absl::Status ConfigFile::CheckKeys(const KnownFlags& known) const {
   for (const Entry& entry : entries_) {
     const auto table = known.find(entry.table);
     if (!entry.table.empty() && table == known.end()) {
+      const std::string nearest = Nearest(entry.table, tables);
       return absl::InvalidArgumentError(absl::StrCat(
           Where(entry), ": there is no command for the table [", entry.table,
-          "]; the nearest is [", Nearest(entry.table, tables), "]"));
+          "]", nearest.empty() ? "" : "; the nearest is [" + nearest + "]"));
     }
     const std::set<std::string>& flags =
         entry.table.empty() ? all : table->second;
     if (flags.contains(entry.key)) continue;
+    const std::string nearest = Nearest(entry.key, flags);
     return absl::InvalidArgumentError(absl::StrCat(
         Where(entry), ": unknown key \"", entry.key, "\"",
         entry.table.empty() ? "" : absl::StrCat(" in [", entry.table, "]"),
-        "; the nearest known one is \"", Nearest(entry.key, flags), "\""));
+        nearest.empty() ? "; keys are the names of flags"
+                        : "; the nearest known one is \"" + nearest + "\""));
   }
   return absl::OkStatus();
 }

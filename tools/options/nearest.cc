@@ -24,11 +24,18 @@ size_t EditDistance(std::string_view a, std::string_view b) {
 
 std::string Nearest(std::string_view word,
                     const std::set<std::string>& candidates) {
+  // In a short word, one edit makes another word: "set" and "get".
+  const size_t max_edits = word.size() <= 3 ? 0 : word.size() / 3;
+  const std::string_view first_part = word.substr(0, word.find('-') + 1);
   std::string best;
   size_t best_distance = SIZE_MAX;
   for (const std::string& candidate : candidates) {
     const size_t distance = EditDistance(word, candidate);
-    if (distance < best_distance) {
+    const bool is_related =
+        distance <= max_edits ||
+        (word.size() > 1 && candidate.starts_with(word)) ||
+        (!first_part.empty() && candidate.starts_with(first_part));
+    if (is_related && distance < best_distance) {
       best = candidate;
       best_distance = distance;
     }

@@ -11,7 +11,9 @@ namespace whale::tools {
 // Insertions, deletions and replacements that turn one into the other.
 size_t EditDistance(std::string_view a, std::string_view b);
 
-// The candidate with the least distance; empty when there are none.
+// The candidate that `word` probably means: one that it abbreviates, that is a
+// few edits away, or that has the same first part ("pool-size" for
+// "pool-bytes"). Empty if there is none, since a wrong guess misleads.
 std::string Nearest(std::string_view word,
                     const std::set<std::string>& candidates);
 

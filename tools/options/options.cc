@@ -173,6 +173,11 @@ void Options::AddHost(const std::string& name, std::string* value,
   Add(name, "HOST", *value, help, Store(value, ParseHost));
 }
 
+void Options::AddAlias(const std::string& alias) {
+  Flag& flag = flags_.back();
+  flag.alias = app_->add_option("--" + alias, flag.raw)->group("");
+}
+
 void Options::JoinRepeated(const std::string& name) {
   for (Flag& flag : flags_) {
     if (flag.name != name) continue;
@@ -221,7 +226,12 @@ absl::Status Options::ResolveFlag(Flag& flag, const ConfigFile& file,
                                   const Environment& environment) {
   const std::string dashed = "--" + flag.name;
   flag.given = true;
-  if (flag.option->count() > 0) {
+  const bool has_alias = flag.alias != nullptr && flag.alias->count() > 0;
+  if (has_alias && flag.option->count() > 0) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        flag.alias->get_name(), " is another name for ", dashed, "; give one"));
+  }
+  if (has_alias || flag.option->count() > 0) {
     const std::string text =
         flag.is_flag ? (flag.raw_flag ? "true" : "false") : flag.raw;
     const absl::Status status = flag.setter(text);

@@ -92,6 +92,10 @@ class Options {
            const std::string& default_text, const std::string& help,
            Setter setter);
 
+  // Gives the flag that was added last a second name. It is only for the
+  // command line, and the help does not list it.
+  void AddAlias(const std::string& alias);
+
   // If the list `name` is given several times, all of them count.
   void JoinRepeated(const std::string& name);
 
@@ -136,6 +140,7 @@ class Options {
   struct Flag {
     std::string name;
     CLI::Option* option = nullptr;
+    CLI::Option* alias = nullptr;
     std::string raw;  // from the command line
     bool raw_flag = false;
     bool is_flag = false;

@@ -222,5 +222,17 @@ TEST(Nearest, CountsEdits) {
   EXPECT_EQ(Nearest("x", {}), "");
 }
 
+TEST(Nearest, SuggestsOnlyWhatIsRelated) {
+  const std::set<std::string> words = {"get",  "dev",        "delete",
+                                       "json", "token-file", "pool-bytes"};
+  EXPECT_EQ(Nearest("del", words), "delete");
+  EXPECT_EQ(Nearest("token", words), "token-file");
+  EXPECT_EQ(Nearest("pool-size", words), "pool-bytes");
+  EXPECT_EQ(Nearest("delte", words), "delete");
+  for (const char* word : {"set", "help", "version", "x", ""}) {
+    EXPECT_EQ(Nearest(word, words), "") << word;
+  }
+}
+
 }  // namespace
 }  // namespace whale::tools::options_test
