@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -136,7 +137,8 @@ control::ClientSecurity SecurityOf(const ClientOptions& options) {
   return {.tls = {.ca = options.tls_ca_file,
                   .certificate = options.tls_certificate_file,
                   .key = options.tls_key_file},
-          .token = options.token,
+          // It may come from a file, with its newline.
+          .token = std::string(absl::StripAsciiWhitespace(options.token)),
           .allow_plaintext = options.allow_plaintext};
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "control/rpc/token_source.h"
 
 namespace whale::gateway {
 namespace {
@@ -26,6 +27,9 @@ void Opener::Open(std::string token, Done done) {
       return done(absl::UnavailableError(
           "the login waited for other logins until the gateway's --timeout"));
     }
+    // The SDK trims a token, so its variants would each take an account.
+    const absl::Status is_token = control::CheckTokenCharacters(token);
+    if (!is_token.ok()) return done(is_token);
     options_.token = token;
     done(Client::Connect(options_));
   });

@@ -41,6 +41,21 @@ bool IsUntrusted(const absl::Status& status) {
   return absl::StrContains(status.message(), "certificate verify failed");
 }
 
+// What gRPC's `error` means if the two sides disagree on TLS; else nothing.
+const char* TlsCause(const std::string& error, bool has_tls) {
+  // With TLS 1.3, a client has finished its handshake before it is refused.
+  if (absl::StrContains(error, "Socket closed") ||
+      absl::StrContains(error, "Connection reset")) {
+    return has_tls ? "; it may have refused this client's certificate, which "
+                     "must be of the cluster's CA"
+                   : "; it may require TLS";
+  }
+  if (has_tls && absl::StrContains(error, "handshake failed")) {
+    return "; it uses no TLS, or its certificate is not of this client's CA";
+  }
+  return "";
+}
+
 }  // namespace
 
 class ClusterClient::Impl {
@@ -220,8 +235,10 @@ class ClusterClient::Impl {
     std::string why(last.message());
     if (LacksName(last)) {
       why +=
-          "; give --cluster a name that the certificate has, or issue one with "
+          "; connect by a name that the certificate has, or issue one with "
           "this name (chart: tls.extraNames)";
+    } else {
+      why += TlsCause(why, maker_.ok() && maker_->certificates() != nullptr);
     }
     std::lock_guard lock(mutex_);
     return Unanswered(absl::Status(

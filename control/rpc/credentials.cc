@@ -132,13 +132,12 @@ grpc::Status Guard::Check(const grpc::ServerContextBase& context,
   const std::string token = TokenOf(context);
   if (token.empty()) {
     return grpc::Status(grpc::StatusCode::UNAUTHENTICATED,
-                        "a token is needed: give --token-file");
+                        "a token is needed, and none was given");
   }
   const std::optional<Role> role = tokens_->RoleOf(token);
   if (!role) {
     return grpc::Status(grpc::StatusCode::UNAUTHENTICATED,
-                        "the token is not known here: check --token-file "
-                        "against the coordinator's --tokens");
+                        "the token is not known here");
   }
   if (Permits(*role, needed)) return grpc::Status::OK;
   return grpc::Status(

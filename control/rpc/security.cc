@@ -22,15 +22,15 @@ absl::Status CheckFiles(const TlsFiles& tls) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
-      "TLS needs all three of --tls-ca, --tls-cert and --tls-key");
+      "TLS needs all three files: the CA, a certificate and its key");
 }
 
 absl::Status CheckPlaintext(bool allowed, std::string_view address) {
   if (allowed || IsLoopback(address)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
       std::string(address),
-      " is not of loopback: give --tls-ca, --tls-cert and --tls-key, or "
-      "--allow-plaintext in a network where everybody is trusted"));
+      " is not of loopback: use TLS, or allow plaintext in a network where "
+      "everybody is trusted"));
 }
 
 }  // namespace

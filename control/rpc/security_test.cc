@@ -47,7 +47,7 @@ TEST(Plaintext, IsForLoopbackUnlessAllowed) {
   for (const char* address :
        {"10.0.0.1:7400", "0.0.0.0:7400", "[::]:7400", "whale.example:1"}) {
     EXPECT_THAT(std::string(CheckSecurity(client, address).message()),
-                HasSubstr("--allow-plaintext"))
+                HasSubstr("allow plaintext"))
         << address;
     EXPECT_FALSE(CheckSecurity(ServerSecurity(), address).ok());
   }

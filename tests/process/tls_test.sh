@@ -12,9 +12,9 @@ address=localhost:$port
 failures=0
 cases=0
 
-start_dev --tls --dir "$work/data" --shards 2 --pool-bytes 256MiB
+start_dev --tls --dir "$work/my data" --shards 2 --pool-bytes 256MiB
 
-tls=$work/data/tls
+tls="$work/my data/tls"
 good=(--tls-ca "$tls/ca.pem" --tls-cert "$tls/cert.pem" --tls-key "$tls/key.pem")
 admin=("${good[@]}" --token-file "$tls/admin.token")
 
@@ -39,18 +39,20 @@ configuration() {
 }
 before=$(configuration)
 
+(eval "$(grep '^  export ' "$work/dev.log")" && "$whale" status --cluster "$address" --timeout 50s) \
+  >/dev/null || fail "the lines that whale dev prints do not work"
 expect "a client with certificate and token" 0 . put key value "${admin[@]}"
 expect "read-write is enough to write" 0 . put key value2 "${good[@]}" --token-file "$tls/read-write.token"
 expect "read-only may look" 0 "cluster" status "${good[@]}" --token-file "$tls/read-only.token"
 expect "read-only may not write" 2 "needs the role read-write" put key no "${good[@]}" --token-file "$tls/read-only.token"
 expect "read-write is no admin" 2 "needs the role admin; the token's is read-write" \
   admin set-policy --mirrors 0 "${good[@]}" --token-file "$tls/read-write.token"
-expect "no token" 2 "a token is needed" status "${good[@]}"
+expect "no token" 2 "a token is needed.*give --token-file" status "${good[@]}"
 echo 0123456789abcdef0123456789abcdef >"$work/wrong.token"
 expect "wrong token" 2 "token is not known" admin set-policy --mirrors 0 "${good[@]}" --token-file "$work/wrong.token"
 # On a busy machine, the time may end within an attempt.
 expect "no TLS" 2 "gives no answer.*(give --tls-ca|Deadline Exceeded)" status
-expect "half of TLS" 2 "all three" status --tls-ca "$tls/ca.pem"
+expect "half of TLS" 2 "all three.*--tls-key" status --tls-ca "$tls/ca.pem"
 expect "no such file" 2 "cannot read" status --tls-ca "$work/none" --tls-cert "$tls/cert.pem" --tls-key "$tls/key.pem"
 expect "a key of another certificate" 2 "is not the key of" status --tls-ca "$tls/ca.pem" \
   --tls-cert "$tls/cert.pem" --tls-key "$tls/ca-key.pem"
@@ -59,9 +61,11 @@ address=192.0.2.1:1 expect "plaintext beyond loopback" 2 "allow-plaintext" statu
 # Of another authority.
 openssl req -x509 -newkey rsa:2048 -nodes -keyout "$work/other-key.pem" -out "$work/other.pem" \
   -days 2 -subj /CN=other -addext subjectAltName=DNS:localhost >/dev/null 2>&1
-expect "another authority's certificate" 2 "gives no answer" status --tls-ca "$tls/ca.pem" \
+expect "another authority's certificate" 2 \
+  "gives no answer.*(refused this client's certificate.*CA$|Deadline Exceeded)" status --tls-ca "$tls/ca.pem" \
   --tls-cert "$work/other.pem" --tls-key "$work/other-key.pem" --token-file "$tls/admin.token"
-expect "a coordinator of another authority" 2 "gives no answer" status --tls-ca "$work/other.pem" \
+expect "a coordinator of another authority" 2 \
+  "gives no answer.*(not of this client's CA$|Deadline Exceeded)" status --tls-ca "$work/other.pem" \
   --tls-cert "$work/other.pem" --tls-key "$work/other-key.pem" --token-file "$tls/admin.token"
 
 # Expired: signed for a day long ago.

@@ -98,15 +98,9 @@ absl::StatusOr<std::unique_ptr<control::ClusterClient>> OpenCoordinators(
 
 absl::Status WithCure(const absl::Status& status) {
   if (!absl::IsUnavailable(status) || !control::IsUnanswered(status) ||
-      absl::StrContains(status.message(), "certificate")) {
+      absl::StrContains(status.message(), "certificate") ||
+      absl::StrContains(status.message(), "TLS")) {
     return status;
-  }
-  // What gRPC reports when a coordinator with TLS drops a client without.
-  if (absl::StrContains(status.message(), "Socket closed") ||
-      absl::StrContains(status.message(), "Connection reset")) {
-    return absl::UnavailableError(absl::StrCat(
-        status.message(),
-        "; if the cluster uses TLS, give --tls-ca, --tls-cert and --tls-key"));
   }
   return absl::UnavailableError(
       absl::StrCat(status.message(),
