@@ -170,6 +170,9 @@ class GatewayImpl final : public Gateway {
   void Welcome(FileDescriptor socket, const HostPort& peer) {
     ++facts_.connections;
     const absl::Status trusted = CheckUser(socket.get(), peer);
+    // A probe of the port has left already, so the kernel knows no user for it.
+    char byte = 0;
+    if (!trusted.ok() && recv(socket.get(), &byte, 1, MSG_PEEK) == 0) return;
     std::string refusal;
     if (facts_.clients >= options_.max_clients) {
       refusal = "ERR max number of clients reached";
