@@ -35,6 +35,18 @@ absl::Status PoolCannotBePinned(const std::string& path) {
       "--fabric tcp, or a new pool with --domain disk, on a tmpfs or on DAX"));
 }
 
+// A state that cannot be read may be a member's.
+bool HasEverJoined(const logstore::Pool& pool) {
+  for (uint32_t i = 0; i < pool.shard_limit(); ++i) {
+    if (!pool.HasArea(ShardId(i))) continue;
+    const auto state = pool.LoadState(ShardId(i));
+    if (!state.ok() || state->epoch != Epoch(0) || state->is_learner) {
+      return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 bool NewPoolIsInMemory(const std::string& path, const std::string& domain) {
@@ -73,6 +85,18 @@ absl::Status CheckPoolCanBePinned(const pmem::PoolFile& file) {
     return absl::OkStatus();
   }
   return PoolCannotBePinned(file.path());
+}
+
+absl::Status CheckPoolOwner(const OpenedPool& opened, ServerId server) {
+  const ServerId owner = opened.pool->geometry().server;
+  if (owner == server) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      opened.file->path(), " is the pool of server ", owner.value(),
+      ", not of server ", server.value(), "; check --id and --dir",
+      HasEverJoined(*opened.pool)
+          ? ""
+          : ". It has never held a shard, so if it was made with a wrong --id, "
+            "you may delete it"));
 }
 
 std::vector<std::string> IgnoredPoolFlags(const OpenedPool& opened,

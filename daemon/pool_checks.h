@@ -29,6 +29,9 @@ absl::Status CheckNewPoolCanBePinned(const std::string& path,
                                      const PoolOptions& options);
 absl::Status CheckPoolCanBePinned(const pmem::PoolFile& file);
 
+// Errors: kFailedPrecondition (it is another server's pool).
+absl::Status CheckPoolOwner(const OpenedPool& opened, ServerId server);
+
 // Returns a warning for each given flag that an existing pool does not follow,
 // except for a larger --pool-bytes (pool_growth.h).
 std::vector<std::string> IgnoredPoolFlags(const OpenedPool& opened,

@@ -256,12 +256,7 @@ absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
                         absl::StrCat(path, ": ", pool.status().message()));
   }
   opened.pool = *std::move(pool);
-  const ServerId owner = opened.pool->geometry().server;
-  if (owner != server) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        path, " is the pool of server ", owner.value(), ", not of server ",
-        server.value(), "; check --id and --dir"));
-  }
+  WHALE_RETURN_IF_ERROR(CheckPoolOwner(opened, server));
   const uint32_t workers = opened.pool->geometry().workers;
   if (workers != options.workers) {
     return absl::FailedPreconditionError(

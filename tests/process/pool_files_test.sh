@@ -28,4 +28,13 @@ await grep -q serving "$work/server-1.log"
 expect "the only replica has lost nothing" 0 '^moved$' "$whale" get key
 expect "flags that the pool cannot follow" 0 '^--workers --pool-bytes --ring-slots$' \
   echo "$(grep 'is ignored' "$work/server-1.log" | grep -oE -- '--[a-z-]+ [^ ]+ is' | cut -d ' ' -f 1 | xargs)"
+
+stop server-1
+expect "a member's pool with another id" 2 'pool of server 1, not of server 2; check --id and --dir$' \
+  "$whale" serve --id 2 --dir "$work/server-1"
+stop coordinator
+start_server 3 --shards 1 --pool-bytes 80MiB --domain shm
+await grep serving "$work/server-3.log"
+stop server-3
+expect "a pool that never joined" 2 'never held a shard' "$whale" serve --id 2 --dir "$work/server-3"
 finish
