@@ -5,8 +5,16 @@ install(FILES systemd/whale-server.service systemd/whale-coordinator.service
 install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.conf)
 install(DIRECTORY example DESTINATION share/doc/whale)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale PATTERN spec EXCLUDE)
-install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/whale)
+# There, the README is beside the manual's pages.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/README.md)
+file(READ ${PROJECT_SOURCE_DIR}/README.md readme)
+string(REPLACE "](docs/" "](" readme "${readme}")
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/README.md "${readme}")
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/README.md ${PROJECT_SOURCE_DIR}/CONTRIBUTING.md
+  ${PROJECT_SOURCE_DIR}/SECURITY.md ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/whale)
 install(PROGRAMS install_access.sh make_access.sh DESTINATION share/whale)
+# make_access.sh reads them, and systems may leave out share/doc.
+install(FILES example/etcd example/host1.toml DESTINATION share/whale/example)
 install(FILES grafana/whale.json prometheus/alerts.yaml DESTINATION share/whale)
 
 if(WHALE_BUILD_TESTS)

@@ -35,7 +35,7 @@ dpkg-deb -x "$package" "$root"
 for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-coordinator.service \
     usr/lib/systemd/system/whale-redis.service usr/lib/sysusers.d/whale.conf \
-    usr/share/doc/whale/operations.md usr/share/doc/whale/example/host1.toml \
+    usr/share/doc/whale/{README,operations}.md usr/share/doc/whale/example/host1.toml \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done
@@ -94,7 +94,7 @@ else
   getent passwd whale >/dev/null || fail "no user whale"
   /usr/bin/whale --version
   use_libraries /usr/bin/whale
-  "$(dirname "${BASH_SOURCE[0]}")/test_setup.sh"
+  "$(dirname "${BASH_SOURCE[0]}")/../tests/process/setup_test.sh" /usr/bin/whale
   if command -v systemd-analyze >/dev/null; then
     systemd-analyze verify whale-{server,coordinator,redis}.service
   fi

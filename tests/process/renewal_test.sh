@@ -37,7 +37,7 @@ is_healthy() { timeout 10 "$whale" status --wait-whole --interval 100ms; }
 
 "$top/deploy/make_access.sh" old localhost
 "$top/deploy/make_access.sh" new localhost
-# As docs/security.md renews a certificate, but for two days.
+# A certificate for two days.
 openssl x509 -x509toreq -in old/cert.pem -key old/key.pem -copy_extensions copy |
   openssl x509 -req -CA old/ca.pem -CAkey old/ca-key.pem -copy_extensions copy -days 2 -out short.pem
 mv short.pem old/cert.pem

@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# A host of setup_test.sh, whose files are in the directory $DISK.
+#
+#   setup_host.sh boot DISK WHALE    as process 1 of new namespaces
+#
+# Under the names scp and systemctl, it does what the manual needs of those.
+set -euo pipefail
+
+install_package() { # WHALE
+  local deploy
+  deploy=$(dirname "$(realpath "$0")")/../../deploy
+  install -D -t /usr/share/whale "$deploy"/{make,install}_access.sh
+  install -D -t /usr/share/whale/example "$deploy"/example/{etcd,host1.toml}
+  install -D -t /usr/lib/systemd/system "$deploy"/systemd/*.service
+  touch /usr/bin/whale
+  mount --bind "$1" /usr/bin/whale
+}
+
+start_unit() { # NAME
+  local unit=/usr/lib/systemd/system/$1.service command user
+  user=$(sed -n 's/^User=//p' "$unit")
+  read -ra command < <(sed -n 's/^ExecStart=//p' "$unit")
+  if [[ $1 == etcd ]]; then
+    mapfile -t command < <(echo env && grep ^ETCD /etc/default/etcd && echo etcd)
+  fi
+  install -d -o "$user" -g "$user" "/var/lib/$user"
+  echo "$1" >"$DISK/enabled/$1"
+  # Restart=on-failure: the gateway ends if the cluster has not formed.
+  (cd / && until setpriv --reuid "$user" --regid "$user" --init-groups "${command[@]}"; do
+    sleep 1
+  done) </dev/null &>>"$DISK/log/$1" &
+}
+
+boot() { # DISK WHALE
+  export DISK=$1 WHALE_MACHINE=$HOSTNAME
+  local directory unit hosts
+  hosts=$(</etc/hosts)
+  mkdir -p "$DISK"/{home,log,enabled}
+  for directory in /etc /usr /var/lib; do
+    mkdir -p "$DISK"/{upper,work}"$directory"
+    mount -t overlay overlay "$directory" \
+      -o "lowerdir=$directory,upperdir=$DISK/upper$directory,workdir=$DISK/work$directory"
+  done
+  echo "$hosts" >/etc/hosts
+  getent passwd whale >/dev/null || useradd --system --user-group whale
+  [[ $2 == /usr/bin/whale ]] || install_package "$2"
+  ln -sf "$(realpath "$0")" /usr/local/bin/scp
+  ln -sf "$(realpath "$0")" /usr/local/bin/systemctl
+  for unit in "$DISK"/enabled/*; do [[ ! -e $unit ]] || start_unit "${unit##*/}"; done
+  touch "$DISK/up"
+  while :; do sleep 1000; done
+}
+
+case ${0##*/} in
+  scp) # -r SOURCE [USER@]hostN:NAME
+    [[ $1 == -r && $3 =~ host([0-9]):(.*) ]]
+    cp -r "$2" "$DISK/../${BASH_REMATCH[1]}/home/${BASH_REMATCH[2]}"
+    ;;
+  systemctl) # restart|enable FLAG... UNIT...
+    [[ $1 == restart || "$1 $2" == "enable --now" ]]
+    for word in "${@:2}"; do [[ $word == --* ]] || start_unit "$word"; done
+    ;;
+  *) boot "${@:2}" ;;
+esac

@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# The commands of "Set up three hosts" in docs/deploy.md, word for word. Each host has
+# its own network, files and processes; setup_host.sh stands in for scp and systemd. Then
+# etcd must be closed to other users and to applications, and each host is killed in turn.
+# Needs root, to make namespaces, and etcd; exits with 77 otherwise.
+#
+#   setup_test.sh WHALE      with /usr/bin/whale, the hosts have the installed package
+coordinators=host1:7400,host2:7400,host3:7400
+hash etcd etcdctl 2>/dev/null || { echo "skipped: needs etcd and etcdctl"; exit 77; }
+# shellcheck source=tests/process/hosts_lib.sh
+source "$(dirname "$0")/hosts_lib.sh"
+export WHALE_DOMAIN=shm # the disk does not matter here
+here=$(dirname "$(realpath "$0")")
+for line in "server:After=.*whale-coordinator" "coordinator:After=.*etcd" \
+  {server,coordinator,redis}:StartLimitIntervalSec=0; do
+  grep -q "^${line#*:}" "$deploy/systemd/whale-${line%%:*}.service" || fail "no $line"
+done
+
+# An overlay's upper layer cannot be on another overlay, as /tmp is in a container.
+disks=$(mktemp -d /dev/shm/whale-setup.XXXXXX)
+chmod 755 "$disks"
+before_cleanup() {
+  stop -KILL "${!pids[@]}" 2>/dev/null
+  rm -rf "$disks"
+}
+explain_failure() { tail -n 6 "$disks"/*/log/*; }
+
+boot() { # HOST
+  rm -f "$disks/$1/up"
+  start_on "$1" "host$1" unshare --mount --pid --fork --mount-proc --kill-child \
+    "$here/setup_host.sh" boot "$disks/$1" "$whale"
+  await test -e "$disks/$1/up"
+}
+shell_on() { # HOST SCRIPT
+  WHALE_MACHINE=host$1 nsenter --target "$(pgrep -P "${pids[host$1]}")" --net --uts --mount --pid \
+    --wd="$disks/$1/home" env PATH=/usr/local/bin:/usr/bin:/usr/sbin DISK="$disks/$1" bash -ec "$2"
+}
+client() { shell_on 4 ". access/operator/env; WHALE_TIMEOUT=$(client_timeout) whale $*"; }
+
+for host in 1 2 3 4; do boot $host; done
+mapfile -t commands < <(sed -n '/^## Set up three hosts/,/^## [^S]/s/^    \([a-z0-9]*\)[$#] /\1 /p' "$readme")
+[[ ${#commands[@]} -le 15 && ${commands[-1]} == "host4 whale put "* ]] ||
+  fail "docs/deploy.md has more than 15 commands, or they do not end with a put"
+declare -A sourced
+export WHALE_TIMEOUT=60s
+for command in "${commands[@]}"; do
+  machine=${command%% *} command=${command#* }
+  host=${machine/admin/host4}
+  shell_on "${host#host}" "${sourced[$machine]-}$command" || fail "$machine: $command"
+  [[ $command != ". "* ]] || sourced[$machine]="$command; "
+done
+unset WHALE_TIMEOUT
+until_ok "a lost host would not be survived" client status --check-host-loss
+shell_on 4 '! cmp -s whale/key.pem access/key.pem' || fail "an application has the servers' key"
+until_ok "there are no key tags, or no gateway" shell_on 1 "redis-cli --no-auth-warning \
+  -a $(<"$disks/4/home/whale/token") eval 'return redis.call(\"mset\", KEYS[1], 1, KEYS[2], 2)' \
+  2 {t}a {t}b | grep -x OK"
+
+# Prints the HTTP status, or 000 for a refused handshake.
+ask_etcd() { # PORT PATH USER [DIRECTORY_WITH_CERTIFICATE]
+  shell_on 1 "setpriv --reuid $3 --regid \$(id -g $3) --init-groups curl --http1.1 --noproxy '*' --silent \
+    --output /dev/null --write-out '%{http_code}' --cacert /etc/whale/ca.pem \
+    ${4:+--cert $4/cert.pem --key $4/key.pem} https://127.0.0.1:$1$2"
+}
+for door in "2379 /version" "2380 /members"; do
+  read -r etcd_port path <<<"$door"
+  [[ $(ask_etcd "$etcd_port" "$path" whale /etc/whale) == 200 ]] || fail "$etcd_port refuses servers"
+  for caller in nobody "nobody /etc/whale" "root $disks/4/home/whale"; do
+    # shellcheck disable=SC2086
+    [[ $(ask_etcd "$etcd_port" "$path" $caller) == 000 ]] || fail "$etcd_port admits $caller"
+  done
+done
+exports=$(sed -n 's/^    \(export ETCDCTL_\)/\1/p' "${readme%/*}/operations.md")
+shell_on 1 "$exports; etcdctl get --prefix /whale --keys-only | grep -q state" ||
+  fail "etcdctl does not work as docs/operations.md says"
+# shellcheck disable=SC2016
+shell_on 1 'for file in tokens server.token; do
+  ! setpriv --reuid etcd --regid etcd --init-groups test -r /etc/whale/$file || exit; done
+  test ! -e /etc/whale/ca-key.pem' || fail "etcd may read tokens, or the CA's key is installed"
+
+shell_on 4 '/usr/share/whale/make_access.sh --renew access
+  ! cmp -s whale/cert.pem access/application/cert.pem || exit
+  scp -r access/host2 root@host1:other; scp -r access/host1 root@host1:renewed' || fail "no renewal"
+refusal=$(shell_on 1 '/usr/share/whale/install_access.sh --configure other' 2>&1)
+[[ $refusal == *"has other settings"* ]] || fail "another host's settings were installed: $refusal"
+shell_on 1 '/usr/share/whale/install_access.sh renewed' || fail "the renewal is not installed"
+
+for host in 1 2 3; do
+  stop -KILL "host$host" 2>/dev/null
+  until_ok "no write without host $host" client put "key-$host" value
+  boot $host
+  until_ok "host $host does not come back" has_members 3
+  until_ok "host $host does not count" client status --check-host-loss
+done
+for key in greeting key-{1,2,3}; do client get "$key" >/dev/null || fail "$key is lost"; done
+echo "passed"
