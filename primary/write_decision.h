@@ -81,9 +81,17 @@ inline WriteDecision DecideWrite(const Write& write,
       }
       if (!state.exists) return no_effect(wire::Result::kNotFound);
       return {.append = true, .type = RecordType::kDelete};
-    default:
-      return no_effect(wire::Result::kInvalid);
+    case wire::RequestType::kGet:
+    case wire::RequestType::kOpenSession:
+    case wire::RequestType::kKeepAlive:
+    case wire::RequestType::kWaitReplicated:
+    case wire::RequestType::kShowTicket:
+    case wire::RequestType::kList:
+    case wire::RequestType::kReadLog:
+    case wire::RequestType::kBatch:
+      break;
   }
+  return no_effect(wire::Result::kInvalid);
 }
 
 }  // namespace whale::primary

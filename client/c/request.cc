@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 
@@ -225,7 +226,8 @@ Mutation Request::mutation() const {
   if (type == WHALE_COMPARE_AND_PUT || type == WHALE_DELETE_IF) {
     made.if_version = version;
   }
-  switch (type) {
+  // No default, so that the compiler asks what a new type writes.
+  switch (static_cast<whale_operation_type>(type)) {
     case WHALE_DELETE:
     case WHALE_DELETE_IF:
       made.type = MutationType::kDelete;
@@ -241,9 +243,18 @@ Mutation Request::mutation() const {
       made.type = MutationType::kAppend;
       made.value = value;
       break;
-    default:
+    case WHALE_PUT:
+    case WHALE_COMPARE_AND_PUT:
       made.value = value;
       made.pieces = pieces;
+      break;
+    case WHALE_GET:
+    case WHALE_LIST_KEYS:
+    case WHALE_WAIT_REPLICATED:
+    case WHALE_COUNT_KEYS:
+    case WHALE_OBSERVE:
+    case WHALE_SCAN:
+      WHALE_CHECK_MSG(false, "the operation is no write");
   }
   return made;
 }

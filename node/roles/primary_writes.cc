@@ -114,8 +114,16 @@ void PrimaryWrites::Take(const ClientRequest& request, uint64_t hash,
       // Without a request number, nobody has checked whose session it names.
       if (header.request == 0) write.session = SessionId();
       break;
-    default:
+    case wire::RequestType::kCompareAndPut:
+    case wire::RequestType::kDeleteIf:
       ++counters.compares;
+      break;
+    // The router hands these to others, and DecideWrite would refuse them.
+    case wire::RequestType::kGet:
+    case wire::RequestType::kShowTicket:
+    case wire::RequestType::kList:
+    case wire::RequestType::kReadLog:
+      break;
   }
   counters.bytes_written += header.value_bytes;
   Submit(write);
