@@ -43,8 +43,8 @@ inline constexpr uint32_t kVersion13 = 13;
 // Adds confirmed reads, and the refill of a member that has a new pool.
 inline constexpr uint32_t kVersion14 = 14;
 
-// No release has it yet, so it may change. docs/internals/formats.md says what
-// it adds.
+// Adds epoch ids, and the mark of an unfinished copy
+// (docs/internals/formats.md).
 inline constexpr uint32_t kVersion15 = 15;
 
 // What earlier releases speak. Tests of upgrades limit a program to these.

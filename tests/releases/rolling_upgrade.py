@@ -178,6 +178,8 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
             if counter.failure or stored != counter.count:
                 raise AssertionError(counter.failure or f"{counter.key} lost")
         print(f"{fabric}: {sum(c.count for c in counters)} counts, none lost")
+        if newest_version(old) == newest_version(new):
+            return
         end_old_clients(cluster, old, new)
         cluster.stop(SERVERS[0])
         cluster.start(SERVERS[0], whale=old)

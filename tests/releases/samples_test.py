@@ -196,12 +196,15 @@ class SamplesTest(unittest.TestCase):
     def test_format14_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(14)
 
-    def serve_raise_and_restore(self, version):
+    def test_format15_is_served_and_restored(self):
+        self.serve_raise_and_restore(15, is_newest=True)
+
+    def serve_raise_and_restore(self, version, is_newest=False):
         name = f"format{version}"
         cluster = self.unpack(name)
         cluster.coordinator_flags = cluster.server_flags = []
         run(WHALE, "dump", "--pool", ",".join(cluster.pools()), self.work / "pools.jsonl")
-        for raises in (True, False):
+        for raises in (False,) if is_newest else (True, False):
             cluster.start()
             cluster.wait_until_served_by(1, 2, 3)
             self.assert_has_with_volume(cluster, name)
@@ -229,6 +232,9 @@ class SamplesTest(unittest.TestCase):
 
     def test_format14_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format14-crash")
+
+    def test_format15_is_served_after_failovers_cleaning_and_a_crash(self):
+        self.serve_and_restore("format15-crash")
 
     def serve_and_restore(self, sample):
         backups = self.serve(sample, shards=1)
