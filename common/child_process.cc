@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/file_descriptor.h"
 #include "common/guardian.h"
+#include "common/ownership.h"
 
 namespace whale {
 namespace {
@@ -81,9 +82,7 @@ void AwaitExit(pid_t pid, absl::Duration timeout) {
 absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
   FileDescriptor output;
   if (!options.output_path.empty()) {
-    output =
-        FileDescriptor(open(options.output_path.c_str(),
-                            O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+    output = OpenOrCreate(options.output_path, O_WRONLY | O_APPEND);
     if (!output.valid()) {
       return absl::UnavailableError(absl::StrCat(
           "cannot write ", options.output_path, ": ", strerror(errno)));

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/ownership.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "common/write_all.h"
@@ -68,6 +69,7 @@ absl::StatusOr<ReplacementFile> ReplacementFile::Create(const std::string& path,
     if (!file.fd_.valid()) return CannotWrite(path, errno);
     file.beside_ = std::move(beside);
   }
+  file.is_new_ = !exists;
   // Only root can keep another owner.
   const int fd = file.fd_.get();
   if (exists && fchown(fd, old.st_uid, old.st_gid) != 0) errno = 0;
@@ -79,6 +81,7 @@ ReplacementFile::ReplacementFile(ReplacementFile&& other) noexcept
     : path_(std::move(other.path_)),
       fd_(std::move(other.fd_)),
       direct_(other.direct_),
+      is_new_(other.is_new_),
       beside_(std::exchange(other.beside_, "")),
       buffer_(std::move(other.buffer_)) {}
 
@@ -107,30 +110,34 @@ bool ReplacementFile::GiveName() {
                 AT_SYMLINK_FOLLOW) == 0;
 }
 
-absl::Status ReplacementFile::Commit() {
+absl::Status ReplacementFile::Commit(DirectorySync sync) {
   WHALE_RETURN_IF_ERROR(Flush());
   if (direct_) return absl::OkStatus();
-  if (fsync(fd_.get()) != 0 || !GiveName() ||
-      rename(beside_.c_str(), path_.c_str()) != 0) {
+  if (fsync(fd_.get()) != 0 || !GiveName()) return CannotWrite(path_, errno);
+  if (is_new_) GiveToDirectoryOwner(fd_.get(), beside_);
+  if (rename(beside_.c_str(), path_.c_str()) != 0) {
     return CannotWrite(path_, errno);
   }
   beside_.clear();
-  return SyncDirectoryOf(path_);  // the name is durable only with it
+  return SyncDirectoryOf(path_, sync);  // the name is durable only with it
 }
 
-absl::Status SyncDirectoryOf(const std::string& path) {
+absl::Status SyncDirectoryOf(const std::string& path, DirectorySync sync) {
   const FileDescriptor fd(
       open(DirectoryOf(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return fd.valid() && fsync(fd.get()) == 0 ? absl::OkStatus()
-                                            : CannotWrite(path, errno);
+  if (!fd.valid()) return CannotWrite(path, errno);
+  return fsync(fd.get()) == 0 ||
+                 (errno == EINVAL && sync == DirectorySync::kIfSupported)
+             ? absl::OkStatus()
+             : CannotWrite(path, errno);
 }
 
 absl::Status ReplaceFile(const std::string& path, std::string_view text,
-                         mode_t mode) {
+                         mode_t mode, DirectorySync sync) {
   WHALE_ASSIGN_OR_RETURN(ReplacementFile file,
                          ReplacementFile::Create(path, mode));
   WHALE_RETURN_IF_ERROR(file.Write(text));
-  return file.Commit();
+  return file.Commit(sync);
 }
 
 }  // namespace whale

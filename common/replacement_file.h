@@ -20,10 +20,14 @@
 
 namespace whale {
 
+// Some file systems, such as SMB mounts, cannot sync a directory. A backup or
+// an export may be written there, but nothing that must survive a power loss.
+enum class DirectorySync : bool { kRequired, kIfSupported };
+
 class ReplacementFile {
  public:
   // Readable by others as the old file was; a new one as `mode` and the umask
-  // say.
+  // say, and with the owner that common/ownership.h gives it.
   static absl::StatusOr<ReplacementFile> Create(const std::string& path,
                                                 mode_t mode = 0666);
   ReplacementFile(ReplacementFile&& other) noexcept;
@@ -34,7 +38,7 @@ class ReplacementFile {
   // Buffers; an error may show later, in Commit at the latest.
   absl::Status Write(std::string_view bytes);
   // The file is durable under its name when this returns ok. Call it once.
-  absl::Status Commit();
+  absl::Status Commit(DirectorySync sync = DirectorySync::kRequired);
   // For writes at offsets, in place of Write. It cannot be read.
   int fd() const { return fd_.get(); }
 
@@ -46,17 +50,20 @@ class ReplacementFile {
 
   std::string path_;
   FileDescriptor fd_;
-  bool direct_;         // replaces nothing: a device or pipe
+  bool direct_;  // replaces nothing: a device or pipe
+  bool is_new_ = false;
   std::string beside_;  // name until Commit, if it has one
   std::string buffer_;
 };
 
 // The whole file at once.
 absl::Status ReplaceFile(const std::string& path, std::string_view text,
-                         mode_t mode = 0666);
+                         mode_t mode = 0666,
+                         DirectorySync sync = DirectorySync::kRequired);
 
 // Makes the names in the directory of `path` durable.
-absl::Status SyncDirectoryOf(const std::string& path);
+absl::Status SyncDirectoryOf(const std::string& path,
+                             DirectorySync sync = DirectorySync::kRequired);
 
 }  // namespace whale
 

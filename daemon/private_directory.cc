@@ -15,6 +15,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "common/ownership.h"
 
 namespace whale::daemon {
 namespace {
@@ -59,13 +60,10 @@ void RemoveTree(const std::string& path) {
 }  // namespace
 
 absl::Status MakeDirectory(const std::string& path) {
-  const mode_t others = umask(077);
-  std::error_code error;
-  std::filesystem::create_directories(path, error);
-  umask(others);
-  if (error) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot make ", path, ": ", error.message(), kCure));
+  if (const int error = MakePrivateDirectories(path); error != 0) {
+    return absl::UnavailableError(absl::StrCat("cannot make ", path, ": ",
+                                               std::strerror(error),
+                                               OwnerAdvice(path, kCure)));
   }
   return absl::OkStatus();
 }
@@ -87,10 +85,11 @@ absl::Status LetGroupPass(const std::string& path, gid_t group) {
 absl::StatusOr<std::unique_ptr<DirectoryLock>> DirectoryLock::Take(
     const std::string& directory) {
   const std::string path = directory + "/lock";
-  const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  const int fd = OpenOrCreate(path, O_RDWR).Release();
   if (fd < 0) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot open ", path, ": ", std::strerror(errno), kCure));
+    return absl::UnavailableError(absl::StrCat("cannot open ", path, ": ",
+                                               std::strerror(errno),
+                                               OwnerAdvice(path, kCure)));
   }
   char owner[32] = {};
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {

@@ -37,6 +37,7 @@ test_packages=(gnuplot-nox
 # Some systems have these as parts of other packages. They are installed where they exist.
 readonly OPTIONAL=" grpc-proto promtool "
 test_packages+=(grpc-proto promtool)
+test_packages+=(strace)
 release_packages=(git ibverbs-providers patchelf python3-pip python3-setuptools python3-wheel)
 # For the QEMU guest with soft-RoCE and an emulated NVDIMM.
 guest_packages=(qemu-system-x86 busybox-static kmod cpio xz-utils iproute2

@@ -18,6 +18,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/huge_pages.h"
+#include "common/ownership.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "pmem/memory_errors.h"
@@ -172,6 +173,7 @@ absl::StatusOr<TemporaryFile> CreateTemporary(const std::string& path) {
     std::string name = absl::StrCat(path, kSuffix, "XXXXXX");
     FileDescriptor file(mkostemp(name.data(), O_CLOEXEC));
     if (!file.valid()) return FileError("create", name);
+    GiveToDirectoryOwner(file.get(), name);
     // Between these two steps another process may take it for a left-over.
     WHALE_ASSIGN_OR_RETURN(const bool locked, TryLock(file.get(), name));
     if (locked && IsNamed(file.get(), name)) {

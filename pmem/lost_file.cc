@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/ownership.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "pmem/allocate.h"
@@ -67,7 +68,7 @@ FilePlace LocateFile(int fd, const std::string& path) {
 }
 
 absl::StatusOr<std::string> RescueFile(int fd, const std::string& path) {
-  mkdir(std::filesystem::path(path).parent_path().c_str(), 0700);
+  MakePrivateDirectories(std::filesystem::path(path).parent_path());
   struct stat other {};
   const std::string target =
       lstat(path.c_str(), &other) == 0 ? path + ".rescued" : path;

@@ -16,6 +16,7 @@
 #include "common/check.h"
 #include "common/huge_pages.h"
 #include "common/mappable.h"
+#include "common/ownership.h"
 #include "common/pool_advice.h"
 #include "common/remote_memory.h"
 #include "common/status_macros.h"
@@ -422,8 +423,10 @@ absl::StatusOr<bool> PoolFile::FindMemory(const std::string& boot_id,
   file_ = FileDescriptor(
       open(memory_path_.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW));
   struct stat info {};
+  struct stat pool {};
   if (!file_.valid() || fstat(file_.get(), &info) != 0 ||
-      info.st_uid != geteuid() ||
+      fstat(lock_.get(), &pool) != 0 ||
+      (info.st_uid != geteuid() && info.st_uid != pool.st_uid) ||
       static_cast<uint64_t>(info.st_size) != header_.file_bytes) {
     return false;
   }
@@ -454,6 +457,7 @@ absl::Status PoolFile::LoadImage(const PoolFileOptions& options,
   if (!file_.valid()) {
     return FileError("make memory for", path_ + " as " + memory_path_);
   }
+  if (is_named) GiveToOwnerOf(lock_.get(), file_.get());
   absl::Status status = Allocate(
       file_.get(),
       absl::StrCat("memory for ", path_, is_named ? " in /dev/shm" : ""),

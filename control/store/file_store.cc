@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/crc32c.h"
+#include "common/ownership.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
 #include "common/version.h"
@@ -56,9 +57,11 @@ absl::Status SystemError(std::string_view verb, const std::string& path) {
 }
 
 absl::Status NotWritable(std::string_view verb, const std::string& path) {
-  return absl::UnavailableError(absl::StrCat(
-      SystemError(verb, path).message(),
-      "; make the directory writable for this process, or name another one"));
+  return absl::UnavailableError(
+      absl::StrCat(SystemError(verb, path).message(),
+                   OwnerAdvice(path,
+                               "; make the directory writable for this "
+                               "process, or name another one")));
 }
 
 // Closes when it goes out of scope.
@@ -93,17 +96,6 @@ absl::StatusOr<std::string> ReadAll(int fd, const std::string& path) {
   }
   bytes.resize(have);
   return bytes;
-}
-
-// Creates each missing directory of the path.
-absl::Status MakeDirectories(const std::string& path) {
-  for (size_t slash = path.find('/', 1);; slash = path.find('/', slash + 1)) {
-    const std::string prefix = path.substr(0, slash);
-    if (mkdir(prefix.c_str(), 0700) != 0 && errno != EEXIST) {
-      return NotWritable("create directory", prefix);
-    }
-    if (slash == std::string::npos) return absl::OkStatus();
-  }
 }
 
 // A file that a crash left before its rename was never accepted.
@@ -185,9 +177,10 @@ absl::StatusOr<std::unique_ptr<FileStore>> FileStore::Open(
     return absl::InvalidArgumentError(
         "the configuration store needs a directory: file:DIR");
   }
-  WHALE_RETURN_IF_ERROR(MakeDirectories(directory));
+  errno = MakePrivateDirectories(directory);
+  if (errno != 0) return NotWritable("create directory", directory);
   const std::string path = directory + "/lock";
-  Descriptor lock(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  Descriptor lock(OpenOrCreate(path, O_RDWR).Release());
   if (!lock.ok()) return NotWritable("open", path);
   if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EWOULDBLOCK) return HeldByAnother(lock.get(), directory);
@@ -222,7 +215,7 @@ absl::StatusOr<std::optional<proto::StoredState>> FileStore::Load() {
 
 absl::Status FileStore::CompareAndSwap(uint64_t expected_revision,
                                        const proto::StoredState& next) {
-  WHALE_CHECK(next.revision() == expected_revision + 1);
+  WHALE_CHECK(next.revision() > expected_revision);
   WHALE_ASSIGN_OR_RETURN(const std::optional<proto::StoredState> now, Load());
   const uint64_t revision = now ? now->revision() : 0;
   const bool repeated =

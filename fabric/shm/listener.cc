@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/ownership.h"
 #include "common/status_macros.h"
 #include "fabric/shm/mapping.h"
 #include "fabric/shm/socket.h"
@@ -54,8 +55,7 @@ bool IsAt(int fd, const std::string& path) {
 absl::StatusOr<FileDescriptor> Lock(const std::string& socket_path) {
   const std::string path = absl::StrCat(socket_path, ".lock");
   for (;;) {
-    FileDescriptor fd(
-        open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+    FileDescriptor fd = OpenOrCreate(path, O_RDWR | O_NOFOLLOW);
     if (!fd.valid()) return PathError(path, "open", errno);
     if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
       if (errno != EWOULDBLOCK) return PathError(path, "lock", errno);

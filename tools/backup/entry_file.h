@@ -56,7 +56,7 @@ class EntryWriter {
 
   absl::Status Write(const Entry& entry);
   // The file is durable under its name when this returns ok.
-  absl::Status Commit() { return file_.Commit(); }
+  absl::Status Commit() { return file_.Commit(DirectorySync::kIfSupported); }
   const FileSummary& summary() const { return summary_; }
   bool has_typed() const { return has_typed_; }
 

@@ -429,7 +429,8 @@ class Benchmark {
     if (flags_.json_file.empty() || flags_.json_file == "-") {
       return absl::OkStatus();
     }
-    return ReplaceFile(flags_.json_file, text);
+    return ReplaceFile(flags_.json_file, text, 0666,
+                       DirectorySync::kIfSupported);
   }
 
   absl::Status Failures() const {

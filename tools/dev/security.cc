@@ -1,5 +1,6 @@
 #include "tools/dev/security.h"
 
+#include <fcntl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
@@ -11,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/child_process.h"
 #include "common/input_file.h"
+#include "common/ownership.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
 #include "daemon/private_directory.h"
@@ -67,6 +69,14 @@ absl::Status DevSecurity::Make() const {
 
 absl::Status DevSecurity::MakeCertificates() const {
   const std::string log = Path("openssl.log");
+  // openssl keeps the owner of a file that exists. If it cannot be created,
+  // openssl says why.
+  for (const char* name : {"ca-key.pem", "key.pem"}) {
+    OpenOrCreate(Path(name), O_WRONLY, kPrivate);
+  }
+  for (const char* name : {"ca.pem", "request.pem", "cert.pem.new"}) {
+    OpenOrCreate(Path(name), O_WRONLY, 0666);
+  }
   WHALE_RETURN_IF_ERROR(RunOpenssl(
       {"req", "-x509", "-newkey", "ec", "-pkeyopt",
        "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", Path("ca-key.pem"),
@@ -83,7 +93,7 @@ absl::Status DevSecurity::MakeCertificates() const {
   // Whole under its name or not there.
   WHALE_RETURN_IF_ERROR(RunOpenssl(
       {"x509", "-req", "-in", Path("request.pem"), "-CA", Path("ca.pem"),
-       "-CAkey", Path("ca-key.pem"), "-CAcreateserial", "-days", kDays,
+       "-CAkey", Path("ca-key.pem"), "-set_serial", "1", "-days", kDays,
        "-extfile", Path("names"), "-out", Path("cert.pem.new")},
       log));
   std::error_code error;

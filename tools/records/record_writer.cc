@@ -31,7 +31,7 @@ absl::Status RecordWriter::Write(std::string_view key, std::string_view value,
 
 absl::Status RecordWriter::Commit() {
   if (records_ == 0) WHALE_RETURN_IF_ERROR(Append(FileBeginning(format_, "")));
-  return file_ ? file_->Commit() : absl::OkStatus();
+  return file_ ? file_->Commit(DirectorySync::kIfSupported) : absl::OkStatus();
 }
 
 absl::Status RecordWriter::Append(std::string_view text) {

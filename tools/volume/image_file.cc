@@ -95,7 +95,7 @@ absl::Status ImageFile::Keep() {
                  RENAME_NOREPLACE) != 0)) {
     return Error();
   }
-  return SyncDirectoryOf(path_);
+  return SyncDirectoryOf(path_, DirectorySync::kIfSupported);
 }
 
 absl::Status ImageFile::Error() const {
