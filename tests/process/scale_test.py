@@ -126,6 +126,14 @@ class ScaleTest(unittest.TestCase):
         with mock.patch.dict(os.environ, WHALE_PREFIX="s"):
             self.tool("delete", code=2)
             self.tool("delete", "absent", code=1)
+        self.tool("put", "kept", "value")
+        config = self.work / "dry.toml"
+        config.write_text("dry-run = true\n")
+        for variables in ({"WHALE_DRY_RUN": "1"}, {"WHALE_CONFIG": str(config)}):
+            with mock.patch.dict(os.environ, variables):
+                self.tool("delete", "kept", code=2)
+                self.assertTrue(self.json("delete", "--prefix", "kept")["dry_run"])
+        self.tool("delete", "kept")
         self.assertEqual(self.json("delete", "--prefix", os.fsdecode(b"\xff"))["keys"], 0)
         self.assertIn(b"disk", self.tool("volume", "list").stdout)
         self.assertEqual(self.json("delete", "--prefix", "s:old/", "--dry-run"),

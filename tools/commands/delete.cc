@@ -6,6 +6,7 @@
 #include "tools/commands/delete_prefix.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
+#include "tools/output.h"
 #include "tools/program.h"
 
 namespace whale::tools {
@@ -17,17 +18,24 @@ struct DeleteFlags : DeleteOptions {
   std::string key;
 };
 
-// Only the command line counts: a variable or file that is meant for `whale
-// list` must not change what is deleted.
+// A variable or file that is meant for `whale list` must not change what is
+// deleted, so only the command line chooses between KEY and --prefix. A dry run
+// counts wherever it is set.
 absl::Status CheckDelete(const DeleteFlags& flags, const Options& options) {
   if (options.HasArgument("KEY") == options.HasArgument("--prefix")) {
     return absl::InvalidArgumentError(
         "either KEY or --prefix is required, but not both");
   }
   if (options.HasArgument("KEY")) {
-    if (options.HasArgument("--dry-run") || options.HasArgument("--database")) {
+    if (flags.dry_run || options.HasArgument("--database")) {
       return absl::InvalidArgumentError(
-          "--dry-run and --database need --prefix instead of KEY");
+          "--dry-run and --database need --prefix instead of KEY; nothing was "
+          "deleted");
+    }
+    if (flags.keys.database != 0) {
+      PrintNote(
+          "whale: warning: the database of the environment or the file is "
+          "ignored: KEY is in database 0");
     }
     return CheckOrdinaryKey(flags.key);
   }
