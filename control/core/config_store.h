@@ -73,7 +73,7 @@ class ConfigStore {
   }
 
   // Replaces the state if its revision is `expected_revision` (0: nothing
-  // stored). REQUIRES: next.revision() == expected_revision + 1. Errors:
+  // stored). REQUIRES: next.revision() > expected_revision. Errors:
   // kAborted: it has another revision, somebody else leads; else as Load, and
   // whether the state was replaced is then unknown: the same call may be
   // repeated and succeeds if it was.

@@ -40,6 +40,15 @@ class BranchesTest(unittest.TestCase):
         done = run(WHALE, "admin", "restore-store", "--store", self.store, *words, code=code)
         return (done.stdout + done.stderr).decode()
 
+    def test_current_copy_is_not_called_old(self):
+        self.cluster.kill(COORDINATOR)
+        shutil.copy(self.directory / "coordinator/state", self.copy)
+        self.cluster.wipe(COORDINATOR)
+        self.restore(self.copy)
+        self.cluster.start(COORDINATOR)
+        self.cluster.wait_until_served_by(*SERVERS)
+        self.assertNotIn(b"old copy", self.cluster.tool("status").stdout)
+
     def test_a_restored_store_waits_and_a_fork_loses_only_the_rejected_branch(self):
         cluster = self.cluster
         self.restore(self.copy, "--overwrite", code=2)  # a coordinator runs

@@ -1,5 +1,6 @@
 // whale admin restore-store and trust-store: put a copy of the configuration
 // store back, so that no shard trusts it too early.
+#include <algorithm>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -98,7 +99,9 @@ absl::Status RestoreStore(const RestoreStoreFlags& flags) {
   proto::StoredState state = copy ? *copy : *present;
   control::MarkRestored(&state);
   const uint64_t revision = present ? present->revision() : 0;
-  state.set_revision(revision + 1);
+  // With a lower revision, the servers would take a current copy for an old
+  // one.
+  state.set_revision(std::max(revision + 1, state.revision()));
   WHALE_RETURN_IF_ERROR(store->CompareAndSwap(revision, state));
 
   const std::string cluster = control::UuidText(state.cluster_uuid());
