@@ -5,6 +5,7 @@
 #include "common/version.h"
 #include "control/core/cluster_version.h"
 #include "control/core/failover/peer_leases.h"
+#include "control/core/lost_shard.h"
 #include "control/core/policy.h"
 #include "control/core/recovery/epoch_ids.h"
 #include "control/core/workers.h"
@@ -49,6 +50,11 @@ std::string WhyNotFormed(const ClusterOptions& options,
     }
     if (options.key_tags && server->report.newest_version() < kVersion12) {
       return absl::StrCat("--key-tags needs version ", kVersion12,
+                          ", which server ", id, " does not speak; upgrade it");
+    }
+    if (options.first_version != 0 &&
+        server->report.newest_version() < kVersion12) {
+      return absl::StrCat("--first-version needs version ", kVersion12,
                           ", which server ", id, " does not speak; upgrade it");
     }
     if (server->report.segment_bytes() != first->report.segment_bytes()) {
@@ -141,13 +147,20 @@ proto::StoredState FirstState(const CoreOptions& options,
       shard->add_members(id);
       shard->add_placed(id);
     }
+    *shard->mutable_policy() = state.policy();
+    const uint64_t segment_bytes = state.segment_bytes();
+    if (wanted.first_version > segment_bytes) {
+      const uint64_t segment = (wanted.first_version - 1) / segment_bytes + 1;
+      BeginEmptyLogs(shard->epoch(), segment * segment_bytes, segment_bytes,
+                     /*lost_end=*/segment_bytes, shard);
+      continue;
+    }
     // Logs begin at segment 1.
     shard->set_committed(state.segment_bytes());
     shard->set_start(state.segment_bytes());
     proto::EpochStart* entry = shard->add_history();
     entry->set_epoch(1);
     entry->set_start(shard->start());
-    *shard->mutable_policy() = state.policy();
     SetFirstPeerLeases(state, shard);
     SetFirstEpochId(state, shard);
   }

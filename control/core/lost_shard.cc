@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/status_macros.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/membership.h"
@@ -92,6 +93,25 @@ bool HasNoCompletePool(const ShardView& view) {
   return CannotContinue(view) && CompleteMembers(view).empty();
 }
 
+void BeginEmptyLogs(uint64_t epoch, uint64_t start, uint64_t first_lsn,
+                    uint64_t lost_end, proto::StoredShard* shard) {
+  WHALE_CHECK(shard->history().empty());
+  shard->set_start(start);
+  shard->set_committed(start);
+  shard->set_epoch(epoch);
+  shard->set_empty_epoch(epoch);
+  // The members empty their logs when they seal for this change.
+  shard->set_reserved_epoch(epoch + 1);
+  *shard->mutable_reserved_members() = shard->members();
+  proto::EpochStart* entry = shard->add_history();
+  entry->set_epoch(epoch);
+  entry->set_start(start);
+  proto::LostWrites* lost = shard->add_lost();
+  lost->set_epoch(epoch);
+  lost->set_begin(first_lsn);
+  lost->set_end(lost_end);
+}
+
 absl::StatusOr<proto::StoredShard> EmptyShard(
     const ShardView& view, const proto::DeclareLostRequest& request) {
   WHALE_RETURN_IF_ERROR(CheckMayBeEmptied(view, request));
@@ -117,21 +137,10 @@ absl::StatusOr<proto::StoredShard> EmptyShard(
                      " is there: start them with empty directories"));
   }
   const uint64_t segment_bytes = view.cluster.stored.segment_bytes();
-  next.set_start((HighestKnown(view) / segment_bytes + kSegmentsSkipped) *
-                 segment_bytes);
-  next.set_committed(next.start());
-  next.set_epoch(view.NextEpoch());
-  next.set_empty_epoch(next.epoch());
-  // The members empty their logs when they seal for this change.
-  next.set_reserved_epoch(next.epoch() + 1);
-  *next.mutable_reserved_members() = next.members();
-  proto::EpochStart* entry = next.add_history();
-  entry->set_epoch(next.epoch());
-  entry->set_start(next.start());
-  proto::LostWrites* lost = next.add_lost();
-  lost->set_epoch(next.epoch());
-  lost->set_begin(view.first_lsn());
-  lost->set_end(next.start());
+  const uint64_t start =
+      (HighestKnown(view) / segment_bytes + kSegmentsSkipped) * segment_bytes;
+  BeginEmptyLogs(view.NextEpoch(), start, view.first_lsn(), /*lost_end=*/start,
+                 &next);
   return next;
 }
 

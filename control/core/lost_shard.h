@@ -35,6 +35,12 @@ bool CannotContinue(const ShardView& view);
 // does the status advise to discard its data.
 bool HasNoCompletePool(const ShardView& view);
 
+// Makes the members of `shard` begin empty logs at `start`, in `epoch`. Servers
+// free their older logs, and versions from `first_lsn` to `lost_end` are lost.
+// REQUIRES: `shard` has its members, and no history.
+void BeginEmptyLogs(uint64_t epoch, uint64_t start, uint64_t first_lsn,
+                    uint64_t lost_end, proto::StoredShard* shard);
+
 // The configuration of the empty shard. Errors: kFailedPrecondition: it can
 // continue, or may have data and not `discard_remains`; kUnavailable: a lease
 // is not over yet.

@@ -16,6 +16,8 @@
 namespace whale::control {
 
 inline constexpr uint64_t kMinSegmentBytes = 8 << 20;
+// It leaves as many versions below 2^53, up to which JSON and Lua are exact.
+inline constexpr uint64_t kMaxFirstVersion = uint64_t{1} << 52;
 
 // The cluster that is formed when `replicas` servers with empty pools, ids 1
 // to `replicas`, have registered. If each host runs several servers, it is
@@ -42,6 +44,7 @@ struct ClusterOptions {
   bool waits_for_lease = false;          // --failover lease
   bool confirms_reads = false;           // --reads confirmed
   bool key_tags = false;                 // see common/placement.h
+  uint64_t first_version = 0;            // no write gets a lower version
 };
 
 struct CoreOptions {

@@ -221,6 +221,18 @@ void AwaitAPool(uint64_t first_lsn, proto::StoredShard* shard) {
   entry->set_start(shard->start());
 }
 
+// A shard of which nothing is left may have begun at a --first-version, like
+// the others. If it is declared lost, its versions must continue above that.
+void AssumeFirstVersion(uint64_t first_version,
+                        std::vector<RebuiltShard>* shards) {
+  for (const RebuiltShard& one : *shards) {
+    first_version = std::max(first_version, one.shard.start());
+  }
+  for (RebuiltShard& one : *shards) {
+    if (one.shard.start() == 0) one.shard.set_reached(first_version);
+  }
+}
+
 // Each acknowledged write is known to `min_replicas` pools. So some pool that
 // is there knows it, unless that many are missing.
 bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
@@ -353,6 +365,7 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
       }
     }
   }
+  AssumeFirstVersion(cluster.options.cluster.first_version, &shards);
   const RecoveredMark mark = RecoverMark(cluster.wanted, pools);
   KeepLossMark(mark, shards, &state);
   const bool disks_lag = std::any_of(

@@ -37,20 +37,8 @@ void EmptyChild(const ShardView& parent, uint64_t epoch, uint64_t above_lsn,
       Planted("split-first-lsn-low") && above_lsn == 0
           ? parent.first_lsn()
           : (std::max(HighestLsn(parent), above_lsn) / gap + 2) * gap;
-  child->set_start(start);
-  child->set_committed(start);
-  child->set_epoch(epoch);
-  child->set_empty_epoch(epoch);
-  child->set_reserved_epoch(epoch + 1);
-  *child->mutable_reserved_members() = child->members();
-  proto::EpochStart* entry = child->add_history();
-  entry->set_epoch(epoch);
-  entry->set_start(start);
-  // An empty range, which makes other servers free their older logs.
-  proto::LostWrites* lost = child->add_lost();
-  lost->set_epoch(epoch);
-  lost->set_begin(parent.first_lsn());
-  lost->set_end(parent.first_lsn());
+  BeginEmptyLogs(epoch, start, parent.first_lsn(),
+                 /*lost_end=*/parent.first_lsn(), child);
 
   split->clear_position();
   split->clear_parent_end();

@@ -128,6 +128,11 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                    "place keys with the same {tag} in one shard, so that a "
                    "transaction can have them all; only for a new cluster");
   options->AddCount(
+      "first-version", &cluster->first_version,
+      "begin all versions at or above this one, so that they keep "
+      "growing across a restore; whale backup --list prints it",
+      0, control::kMaxFirstVersion);
+  options->AddCount(
       "mirrors", &cluster->mirrors,
       "backups that must have a value before its write is acknowledged", 0,
       control::kMaxReplicas - 1);
@@ -201,6 +206,10 @@ std::vector<std::string> FormationArguments(
       "--primaries-on",
       number(cluster.primaries_on)};
   if (cluster.key_tags) arguments.emplace_back("--key-tags");
+  if (cluster.first_version != 0) {
+    arguments.insert(arguments.end(),
+                     {"--first-version", number(cluster.first_version)});
+  }
   if (cluster.replace_after_us != 0) {
     arguments.insert(
         arguments.end(),
