@@ -28,6 +28,8 @@ whale_library(whale_tools
           dev/cluster.cc dev/security.cc
           doctor/adapters.cc doctor/choice.cc doctor/disk.cc doctor/host.cc doctor/limits.cc doctor/peers.cc doctor/pmem.cc
           backup/earlier_state.cc backup/folder.cc backup/rotation.cc backup/shard_copy.cc backup/shard_state.cc
+          backup/breaks.cc backup/choice.cc backup/cluster_facts.cc backup/cluster_source.cc backup/first_version.cc
+          backup/history.cc backup/inspection.cc backup/job.cc backup/pruning.cc backup/receipt.cc
           backup/skipping.cc backup/volume_copy.cc backup/volume_image.cc volume/image_file.cc volume/import_file.cc
           options/cluster_flags.cc options/formation_flags.cc options/security_flags.cc options/serve_flags.cc
           pool/compare.cc pool/keys.cc pool/mapped_file.cc pool/salvage.cc pool/view.cc
@@ -71,4 +73,7 @@ install(TARGETS whale RUNTIME)
 whale_test(tools_tests
   SOURCES backup/backup_test.cc commands/status_text_test.cc doctor/doctor_test.cc options/options_test.cc options/value_parse_test.cc
           format3/keys_test.cc options/help_test.cc options/serve_flags_test.cc pool/salvage_test.cc pool/view_test.cc records/csv_test.cc records/records_test.cc
+  DEPS whale_tools)
+whale_test(backup_history_tests
+  SOURCES backup/breaks_test.cc backup/years_test.cc
   DEPS whale_tools)

@@ -2,7 +2,7 @@
 import json
 
 from judge import Excuse, now
-from rows import GROUPS
+from rows import GROUPS, Failed
 from support.cluster import COORDINATOR, Cluster, wait_for
 from tool_rows import ToolRow, state_in
 from volume_rows import NAME, check_image
@@ -20,7 +20,14 @@ class Backup(ToolRow):
         self.backups = []  # number, begin and end
 
     def step(self):
-        summary = json.loads(self.tool("backup", self.directory, "--json"))
+        try:
+            summary = json.loads(self.tool("backup", self.directory, "--json"))
+        except Failed as error:
+            # The first backup after a rollback reports it, however late that is.
+            if ("follows a break: the cluster was rolled back" in str(error)
+                    and self.judge.holds({Excuse.ROLLBACK}, self.origin)):
+                return self.step()
+            raise
         self.backups.append((summary["backup"], self.began, now()))
 
     def restore_some(self):

@@ -60,10 +60,10 @@ def main(whale, work):
     def back_up(*writes, forked):
         for write in writes:
             cluster.tool("put", *write.split("="))
-        result = cluster.tool("backup", "--json", backups)
+        result = cluster.tool("backup", "--json", backups, code=2 if forked else 0)
         summary = json.loads(result.stdout)
         check(summary["forked_shards"], forked)
-        check(b"rolled back" in result.stderr, bool(forked))
+        check(b"does not continue backup" in result.stderr, bool(forked))
         # Only the first backup and a fork copy the large value.
         check(summary["bytes"] > 50_000, bool(forked) or not states)
         states.append(keys())

@@ -7,6 +7,7 @@ import base64
 import hashlib
 import json
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -220,6 +221,36 @@ class SamplesTest(unittest.TestCase):
                 new.wait_until_served_by(1, 2, 3)
                 new.tool(*words)
                 self.assert_has_with_volume(new, name)
+
+    def test_directories_of_all_releases_take_new_backups(self):
+        for name in sample_or_full(["format15"],
+                                   [f"format{version}" for version in range(11, 16)]):
+            self.unpack(name)
+            new = self.empty_cluster()
+            backups = (self.work / f"{name}-backup" if name == "format11"
+                       else (self.work / "backup").rename(self.work / f"{name}-backup"))
+
+            def listed():
+                run(WHALE, "backup", backups, "--verify")
+                lines = run(WHALE, "backup", backups, "--list", "--json", "--all").stdout
+                return [(one["id"], one["open_breaks"])
+                        for one in map(json.loads, lines.splitlines())]
+
+            old = listed()
+            last = old[-1][0]
+            rotate = ("backup", backups, "--full-every", "1ns", "--keep-full", 1)
+            new.tool(*rotate, code=2)
+            self.assertEqual(listed(), [(one, [last]) for one, _ in (*old, ("1.1", []))])
+            self.assertIn(f"whale restore {backups}/. --backup {len(old)}".encode(),
+                          new.tool("restore", backups, code=2).stderr)
+            new.tool("restore", f"{backups}/.", "--backup", len(old))
+            self.assert_has(self.dump(new), name)
+            new.tool(*rotate)
+            self.assertEqual(listed(), [*old, ("2.1", [])])
+            new.tool("restore", backups, "--overwrite")
+            self.assert_has(self.dump(new), name)
+            new.kill(*new.processes)
+            shutil.rmtree(new.directory)
 
     def test_format11_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format11-crash")

@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "common/ownership.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
 #include "tools/output.h"
@@ -39,11 +40,12 @@ bool IsOfTheVolume(const std::string& name) {
          name == ".zfs";
 }
 
-// The contents of a folder, by their names.
-struct FolderNames {
-  size_t backups = 0;  // the highest number
-  bool has_others = false;
-};
+size_t HighestNumber(const FolderNames& names) {
+  return names.backups.empty() ? 0 : names.backups.back();
+}
+
+}  // namespace
+
 absl::StatusOr<FolderNames> LookInto(const std::string& path) {
   FolderNames contents;
   std::error_code error;
@@ -53,64 +55,74 @@ absl::StatusOr<FolderNames> LookInto(const std::string& path) {
     size_t number = 0;
     if (name.size() >= 6 && absl::SimpleAtoi(name, &number) && number > 0 &&
         FolderOf(path, number) == absl::StrCat(path, "/", name)) {
-      contents.backups = std::max(contents.backups, number);
+      contents.backups.push_back(number);
     } else if (name != kUnfinished && name != kLock && !IsOfTheVolume(name)) {
-      contents.has_others = true;
+      contents.others.push_back(name);
     }
   }
   if (error && error != std::errc::no_such_file_or_directory) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("cannot read ", path, ": ", error.message()));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "cannot read ", path, ": ", error.message(), OwnerAdvice(path, "")));
   }
+  std::ranges::sort(contents.backups);
   return contents;
 }
 
-absl::StatusOr<std::vector<Manifest>> ReadManifests(const std::string& path,
-                                                    size_t count) {
-  std::vector<Manifest> manifests;
-  for (size_t number = 1; number <= count; ++number) {
-    const std::string file = ManifestIn(FolderOf(path, number));
-    std::error_code ignored;  // an error of another kind shows below
-    if (!fs::exists(file, ignored) && !ignored) {
-      return absl::DataLossError(absl::StrCat(
-          file,
-          " is missing, and later backups need that one; copy it back, "
-          "or use another folder"));
-    }
-    WHALE_ASSIGN_OR_RETURN(const std::string text, ReadText(file));
-    auto manifest = ParseManifest(text);
-    if (manifest.ok() && !manifests.empty() &&
-        (manifest->cluster != manifests[0].cluster ||
-         FirstShardsOf(*manifest) != FirstShardsOf(manifests[0]))) {
-      manifest = absl::DataLossError("is of another cluster than backup 1");
-    }
-    if (manifest.ok() && manifest->builds_on != 0 &&
-        (manifests.empty() ||
-         manifest->builds_on != IdentityOf(manifests.back()))) {
-      manifest = absl::DataLossError(
-          "builds on another backup than the one before it; copy all backups "
-          "from the same directory, or restore an earlier one (--backup)");
-    }
-    if (!manifest.ok()) {
-      return absl::DataLossError(
-          absl::StrCat(file, " ", manifest.status().message()));
-    }
-    manifests.push_back(*std::move(manifest));
+absl::StatusOr<Manifest> ReadManifest(const std::string& path, size_t number) {
+  const std::string file = ManifestIn(FolderOf(path, number));
+  std::error_code ignored;  // an error of another kind shows below
+  if (!fs::exists(file, ignored) && !ignored) {
+    return absl::DataLossError(absl::StrCat(
+        file,
+        " is missing, and later backups need that one; copy it back, "
+        "or use another folder"));
   }
-  return manifests;
+  const absl::StatusOr<std::string> text = ReadText(file);
+  if (!text.ok()) {
+    return absl::Status(
+        text.status().code(),
+        absl::StrCat(text.status().message(), OwnerAdvice(file, "")));
+  }
+  auto manifest = ParseManifest(*text);
+  if (manifest.ok()) return manifest;
+  return absl::DataLossError(
+      absl::StrCat(file, " ", manifest.status().message()));
 }
 
-}  // namespace
+absl::Status ReadManifests(const std::string& path, size_t count,
+                           std::vector<Manifest>* manifests) {
+  for (size_t number = 1; number <= count; ++number) {
+    WHALE_ASSIGN_OR_RETURN(Manifest manifest, ReadManifest(path, number));
+    const std::string file = ManifestIn(FolderOf(path, number));
+    if (number > 1 &&
+        (manifest.cluster != manifests->front().cluster ||
+         FirstShardsOf(manifest) != FirstShardsOf(manifests->front()))) {
+      return absl::DataLossError(file + " is of another cluster than backup 1");
+    }
+    if (manifest.builds_on != 0 &&
+        (number == 1 || manifest.builds_on != IdentityOf(manifests->back()))) {
+      return absl::DataLossError(
+          file +
+          " builds on another backup than the one before it; copy all backups "
+          "from the same directory, or restore an earlier one (--backup)");
+    }
+    manifests->push_back(std::move(manifest));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status NoBackupIn(const std::string& path) {
+  return absl::NotFoundError(
+      absl::StrCat(path, " has no complete backup; whale backup makes one"));
+}
 
 absl::StatusOr<BackupFolder> BackupFolder::Open(const std::string& path,
                                                 size_t most) {
   WHALE_ASSIGN_OR_RETURN(const FolderNames contents, LookInto(path));
-  if (contents.backups == 0) {
-    return absl::NotFoundError(
-        absl::StrCat(path, " has no complete backup; whale backup makes one"));
-  }
-  WHALE_ASSIGN_OR_RETURN(std::vector<Manifest> backups,
-                         ReadManifests(path, std::min(contents.backups, most)));
+  if (contents.backups.empty()) return NoBackupIn(path);
+  std::vector<Manifest> backups;
+  WHALE_RETURN_IF_ERROR(
+      ReadManifests(path, std::min(HighestNumber(contents), most), &backups));
   return BackupFolder(path, std::move(backups));
 }
 
@@ -129,7 +141,7 @@ absl::StatusOr<EntryReader> BackupFolder::OpenVolumeFile(size_t number,
 absl::StatusOr<std::unique_ptr<NewBackup>> NewBackup::Begin(
     const std::string& path, const std::string& cluster, size_t first_shards) {
   WHALE_ASSIGN_OR_RETURN(FolderNames contents, LookInto(path));
-  if (contents.backups == 0 && contents.has_others) {
+  if (contents.backups.empty() && !contents.others.empty()) {
     return absl::FailedPreconditionError(absl::StrCat(
         path, " has other files and no backup; name an empty or a new folder"));
   }
@@ -137,8 +149,8 @@ absl::StatusOr<std::unique_ptr<NewBackup>> NewBackup::Begin(
   WHALE_ASSIGN_OR_RETURN(auto lock, daemon::DirectoryLock::Take(path));
   WHALE_ASSIGN_OR_RETURN(contents,
                          LookInto(path));  // another one may have ended
-  WHALE_ASSIGN_OR_RETURN(std::vector<Manifest> earlier,
-                         ReadManifests(path, contents.backups));
+  std::vector<Manifest> earlier;
+  WHALE_RETURN_IF_ERROR(ReadManifests(path, HighestNumber(contents), &earlier));
   if (!earlier.empty() && (earlier[0].cluster != cluster ||
                            FirstShardsOf(earlier[0]) != first_shards)) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -149,8 +161,9 @@ absl::StatusOr<std::unique_ptr<NewBackup>> NewBackup::Begin(
   std::error_code error;
   fs::remove_all(unfinished, error);
   if (error) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot remove ", unfinished, ": ", error.message()));
+    return absl::UnavailableError(absl::StrCat("cannot remove ", unfinished,
+                                               ": ", error.message(),
+                                               OwnerAdvice(unfinished, "")));
   }
   WHALE_RETURN_IF_ERROR(daemon::MakeDirectory(unfinished));
   return std::unique_ptr<NewBackup>(
@@ -174,15 +187,15 @@ absl::Status NewBackup::Commit(Manifest manifest) {
   if (!earlier_.empty()) manifest.builds_on = IdentityOf(earlier_.back());
   const std::string unfinished = absl::StrCat(path_, "/", kUnfinished);
   const std::string complete = FolderOf(path_, number());
-  WHALE_RETURN_IF_ERROR(
-      ReplaceFile(ManifestIn(unfinished), ToText(manifest), 0600));
+  WHALE_RETURN_IF_ERROR(ReplaceFile(ManifestIn(unfinished), ToText(manifest),
+                                    0600, DirectorySync::kIfSupported));
   std::error_code error;
   fs::rename(unfinished, complete, error);
   if (error) {
     return absl::UnavailableError(
         absl::StrCat("cannot rename ", unfinished, ": ", error.message()));
   }
-  return SyncDirectoryOf(complete);
+  return SyncDirectoryOf(complete, DirectorySync::kIfSupported);
 }
 
 void WarnOfGaps(const Manifest& manifest) {

@@ -26,6 +26,23 @@
 
 namespace whale::tools {
 
+// The contents of a directory, by their names.
+struct FolderNames {
+  std::vector<size_t> backups;      // ascending
+  std::vector<std::string> others;  // that no backup has made
+};
+// A missing directory is empty. Errors: kInvalidArgument.
+absl::StatusOr<FolderNames> LookInto(const std::string& path);
+
+// Errors: kDataLoss (it is missing or damaged), and those of ReadText.
+absl::StatusOr<Manifest> ReadManifest(const std::string& path, size_t number);
+// Adds the manifests of backups 1 to `count`, up to the first that cannot be
+// read or does not continue the one before. Errors: as ReadManifest.
+absl::Status ReadManifests(const std::string& path, size_t count,
+                           std::vector<Manifest>* manifests);
+// kNotFound, with advice.
+absl::Status NoBackupIn(const std::string& path);
+
 class BackupFolder {
  public:
   // Reads the manifests of the first `most` backups. Errors: kNotFound (there

@@ -82,6 +82,39 @@ FileSummary SummaryIn(const Json& part) {
           .crc32c = part.at("crc32c")};
 }
 
+Json RecordToJson(const HistoryRecord& record) {
+  Json breaks = Json::array();
+  for (const Break& gap : record.open_breaks) {
+    breaks.push_back({{"id", gap.id},
+                      {"cause", static_cast<uint8_t>(gap.cause)},
+                      {"time", gap.time}});
+  }
+  return {{"serial", record.serial},
+          {"loss_mark", record.marks.all},
+          {"severe_loss_mark", record.marks.severe},
+          {"segment_bytes", record.segment_bytes},
+          {"unfinished_restore_us", record.unfinished_restore_us},
+          {"finished_restore_us", record.finished_restore_us},
+          {"open_breaks", std::move(breaks)}};
+}
+
+HistoryRecord RecordIn(const Json& json) {
+  HistoryRecord record{
+      .serial = json.at("serial"),
+      .marks = {.all = json.at("loss_mark"),
+                .severe = json.at("severe_loss_mark")},
+      .segment_bytes = json.at("segment_bytes"),
+      .unfinished_restore_us = json.at("unfinished_restore_us"),
+      .finished_restore_us = json.at("finished_restore_us")};
+  for (const Json& gap : json.at("open_breaks")) {
+    record.open_breaks.push_back(
+        {.id = gap.at("id"),
+         .cause = static_cast<BreakCause>(gap.at("cause").get<uint8_t>()),
+         .time = gap.at("time")});
+  }
+  return record;
+}
+
 }  // namespace
 
 std::optional<size_t> IndexOfVolume(const Manifest& manifest,
@@ -143,6 +176,33 @@ std::vector<std::string> GapsOf(const Manifest& manifest) {
   return gaps;
 }
 
+FileSummary TotalOf(const Manifest& manifest) {
+  FileSummary total;
+  const auto add = [&total](const FileSummary& file) {
+    total.entries += file.entries;
+    total.bytes += file.bytes;
+  };
+  for (const ShardBackup& shard : manifest.shards) add(shard.file);
+  for (const VolumeBackup& volume : manifest.volumes) add(volume.file);
+  return total;
+}
+
+bool HasNothing(const Manifest& manifest) {
+  return TotalOf(manifest).entries == 0 && manifest.volumes.empty();
+}
+
+absl::Time TimeIn(const std::string& text) {
+  absl::Time time;
+  return absl::ParseTime(absl::RFC3339_sec, text, &time, nullptr)
+             ? time
+             : absl::UnixEpoch();
+}
+
+std::string FingerprintOf(const Manifest& manifest) {
+  return absl::StrCat(manifest.time, " ", IdentityOf(manifest), " ",
+                      manifest.history ? manifest.history->serial : 0);
+}
+
 uint64_t IdentityOf(const Manifest& manifest) {
   std::string text = manifest.cluster + manifest.time;
   for (const ShardBackup& shard : manifest.shards) {
@@ -188,6 +248,7 @@ std::string ToText(const Manifest& manifest) {
     backup["lost_volumes"] = manifest.lost_volumes;
   if (manifest.lost_values != 0) backup["lost_values"] = manifest.lost_values;
   if (manifest.skips_volumes) backup["skips_volumes"] = true;
+  if (manifest.history) backup["history"] = RecordToJson(*manifest.history);
   if (IsPartial(manifest)) format = kPartialFormat;
   const Json all = {
       {"format", format}, {"backup", backup}, {"crc32c", ChecksumOf(backup)}};
@@ -237,6 +298,9 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
                                   .bytes = volume.at("volume_bytes"),
                                   .has_all_pages = volume.at("has_all_pages"),
                                   .file = SummaryIn(volume)});
+    }
+    if (backup.contains("history")) {
+      manifest.history = RecordIn(backup.at("history"));
     }
     if (manifest.first_shards > manifest.shards.size()) {
       return absl::DataLossError("is damaged: it has too few shards");

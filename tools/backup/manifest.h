@@ -12,7 +12,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "tools/backup/entry_file.h"
+#include "tools/backup/history_record.h"
 
 namespace whale::tools {
 
@@ -63,6 +65,8 @@ struct Manifest {
   uint64_t lost_values = 0;
   // Volumes were unavailable. `volumes` are as the backup before has them.
   bool skips_volumes = false;
+  // Absent in backups of releases up to 0.15.
+  std::optional<HistoryRecord> history;
   bool operator==(const Manifest&) const = default;
 };
 
@@ -82,6 +86,15 @@ bool IsPartial(const Manifest& manifest);
 // A sentence on each part that the backup does not have.
 std::vector<std::string> GapsOf(const Manifest& manifest);
 
+// Entries and bytes of all its files.
+FileSummary TotalOf(const Manifest& manifest);
+// Returns true if it adds no entry and no volume.
+bool HasNothing(const Manifest& manifest);
+// Reads Manifest::time. Returns 1970 for any other text.
+absl::Time TimeIn(const std::string& text);
+
+// Tells a backup from all others, wherever its directory is.
+std::string FingerprintOf(const Manifest& manifest);
 // Tells a backup from others with its number. Never 0.
 uint64_t IdentityOf(const Manifest& manifest);
 

@@ -9,9 +9,9 @@
 #include "absl/time/time.h"
 #include "client/key_list.h"
 #include "common/printable.h"
-#include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "common/units.h"
+#include "tools/backup/receipt.h"
 
 namespace whale::tools {
 namespace {
@@ -126,7 +126,7 @@ absl::Status ShardCopy::CopyAll() {
   do {
     WHALE_ASSIGN_OR_RETURN(ListResult page, client_->ListKeys(list));
     for (ListedKey& listed : page.keys) {
-      if (IsVolumeKey(listed.key)) continue;
+      if (!IsBackedUpAsKey(listed.key)) continue;
       WHALE_RETURN_IF_ERROR(ReadValue(std::move(listed)));
     }
     list.cursor = std::move(page.cursor);
@@ -188,7 +188,8 @@ absl::Status ShardCopy::WriteValue(Entry entry) {
       return output_->Write(entry);
     }
     if (known == nullptr || !known->HasValue(entry.value)) return Forked();
-    if (std::abs(known->expires_ms - entry.expires_ms) <= kExpiryToleranceMs) {
+    if (!options_.is_full &&
+        std::abs(known->expires_ms - entry.expires_ms) <= kExpiryToleranceMs) {
       entry.kind = EntryKind::kUnchanged;
       entry.value.clear();
     }
@@ -210,7 +211,7 @@ absl::Status ShardCopy::TakeChanges() {
   at_ = result.next;
   end_ = result.end;
   for (Change& change : result.changes) {
-    if (IsVolumeKey(change.key)) continue;
+    if (!IsBackedUpAsKey(change.key)) continue;
     Entry entry{.kind = change.value ? EntryKind::kPut : EntryKind::kDeleted,
                 .version = change.version,
                 .expires_ms = ExpiresMs(change.expires),

@@ -37,6 +37,9 @@ struct ShardCopyOptions {
   const EarlierState* earlier = nullptr;
   // The shard's log is known to continue that state.
   bool trusts_versions = false;
+  // The file gets all values, and `earlier` only tells whether it has forked.
+  // REQUIRES: not `trusts_versions`.
+  bool is_full = false;
   std::string file;
 };
 

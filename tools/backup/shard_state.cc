@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/printable.h"
-#include "common/reserved_keys.h"
 #include "common/status_macros.h"
+#include "tools/backup/receipt.h"
 #include "tools/backup/volume_image.h"
 
 namespace whale::tools {
@@ -15,10 +15,7 @@ namespace {
 
 // Never in the future, so a restore misses no key that is alive by its clock.
 absl::Time CompletionOf(const Manifest& manifest) {
-  absl::Time time;
-  return absl::ParseTime(absl::RFC3339_sec, manifest.time, &time, nullptr)
-             ? std::min(time, absl::Now())
-             : absl::UnixEpoch();
+  return std::min(TimeIn(manifest.time), absl::Now());
 }
 
 bool IsGoneAt(const Entry& entry, int64_t time_ms) {
@@ -48,8 +45,8 @@ absl::Status ShardState::ReadFile(
     WHALE_ASSIGN_OR_RETURN(const bool more, file.Next(&entry));
     if (!more) return absl::OkStatus();
     // An old release has copied some keys of volumes, which do not fit
-    // together.
-    if (!IsVolumeKey(entry.key)) WHALE_RETURN_IF_ERROR(take(entry));
+    // together, and the receipt of a restore.
+    if (IsBackedUpAsKey(entry.key)) WHALE_RETURN_IF_ERROR(take(entry));
   }
 }
 
@@ -133,6 +130,13 @@ absl::StatusOr<uint64_t> CheckBackup(const BackupFolder& folder, size_t number,
   }
   WHALE_RETURN_IF_ERROR(CheckVolumes(folder, number));
   return keys;
+}
+
+absl::Status VerifyBackup(const std::string& path, size_t number,
+                          Progress* progress) {
+  WHALE_ASSIGN_OR_RETURN(const BackupFolder folder,
+                         BackupFolder::Open(path, number));
+  return CheckBackup(folder, folder.backups().size(), progress).status();
 }
 
 }  // namespace whale::tools

@@ -60,6 +60,9 @@ class ShardState {
 // keys this backup has. Errors: as ShardState.
 absl::StatusOr<uint64_t> CheckBackup(const BackupFolder& folder, size_t number,
                                      Progress* progress);
+// The same for a directory that is not open. Errors: also as BackupFolder.
+absl::Status VerifyBackup(const std::string& path, size_t number,
+                          Progress* progress);
 
 }  // namespace whale::tools
 

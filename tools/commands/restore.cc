@@ -11,8 +11,12 @@
 #include "common/printable.h"
 #include "common/reserved_keys.h"
 #include "common/status_macros.h"
+#include "tools/backup/choice.h"
+#include "tools/backup/cluster_source.h"
+#include "tools/backup/first_version.h"
 #include "tools/backup/folder.h"
-#include "tools/backup/rotation.h"
+#include "tools/backup/history.h"
+#include "tools/backup/receipt.h"
 #include "tools/backup/shard_state.h"
 #include "tools/backup/volume_copy.h"
 #include "tools/load/loader.h"
@@ -91,9 +95,9 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
   ListOptions list{.with_reserved = true};
   do {
     WHALE_ASSIGN_OR_RETURN(ListResult page, client->ListKeys(list));
-    // Deleted volumes leave keys behind.
+    // Deleted volumes and earlier restores leave keys behind.
     std::erase_if(page.keys, [](const ListedKey& listed) {
-      return IsVolumeKey(listed.key);
+      return !IsBackedUpAsKey(listed.key);
     });
     if (!page.keys.empty()) {
       return absl::FailedPreconditionError(absl::StrCat(
@@ -105,20 +109,57 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
   return absl::OkStatus();
 }
 
+// Tells backups that the cluster is half filled, before the first write.
+absl::StatusOr<RestoreReceipt> AnnounceRestore(const ClusterFlags& flags,
+                                               const BackupHistory& history,
+                                               const Manifest& source,
+                                               Client* client) {
+  WHALE_ASSIGN_OR_RETURN(const ClusterFacts target,
+                         LookAtCluster(flags, client));
+  const std::string warning = VersionWarning(history, target);
+  if (!warning.empty() && source.cluster != target.cluster) {
+    PrintNote("whale: warning: " + warning);
+  }
+  RestoreReceipt receipt =
+      BeginReceipt(source, target, absl::ToUnixMicros(absl::Now()));
+  const absl::Status status = WriteReceipt(receipt, client);
+  if (status.ok()) return receipt;
+  return absl::Status(status.code(),
+                      absl::StrCat("nothing was restored: ", status.message()));
+}
+
+void FinishReceipt(RestoreReceipt receipt, Client* client) {
+  receipt.is_finished = true;
+  const absl::Status status = WriteReceipt(receipt, client);
+  if (status.ok()) return;
+  PrintNote(absl::StrCat(
+      "whale: warning: all was restored, but the next backup may report an "
+      "unfinished restore: ",
+      status.message()));
+}
+
+absl::Status PartialRestoreError(const BackupHistory& history,
+                                 const BackupFolder& folder) {
+  const auto restored = history.Find(FingerprintOf(folder.backups().back()));
+  const auto complete = history.LastCompleteBefore(restored.value_or(0));
+  return absl::DataLossError(absl::StrCat(
+      "backup ", folder.backups().size(),
+      " is partial, and all that it has was restored; ",
+      complete ? absl::StrCat("for the last complete one before it, run `",
+                              RestoreCommand(history, *complete),
+                              "` on an empty cluster")
+               : "whale backup --list shows which backups are not partial"));
+}
+
 absl::Status Restore(const RestoreFlags& flags) {
-  WHALE_ASSIGN_OR_RETURN(
-      const BackupFolder folder,
-      OpenNewestSeries(flags.folder,
-                       flags.backup == 0 ? SIZE_MAX : flags.backup));
+  WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                         BackupHistory::Read(flags.folder));
+  WHALE_ASSIGN_OR_RETURN(const BackupFolder folder,
+                         ChooseBackup(history, flags.backup));
   if (!flags.quiet && folder.path() != flags.folder) {
     PrintNote("restoring from " + folder.path());
   }
   const size_t number = folder.backups().size();
-  if (number < flags.backup) {
-    return absl::NotFoundError(absl::StrCat(folder.path(), " has ", number,
-                                            " backups, and none with number ",
-                                            flags.backup));
-  }
   WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags.cluster));
   WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
                          ClientOptionsOf(flags.cluster));
@@ -130,6 +171,10 @@ absl::Status Restore(const RestoreFlags& flags) {
   Progress checks("verify", is_quiet);
   WHALE_RETURN_IF_ERROR(CheckBackup(folder, number, &checks).status());
   Restorer restorer(client.get(), is_quiet);
+  WHALE_ASSIGN_OR_RETURN(
+      const RestoreReceipt receipt,
+      AnnounceRestore(flags.cluster, history, folder.backups().back(),
+                      client.get()));
   absl::Status status = restorer.Restore(folder, number);
   if (status.ok()) {
     status =
@@ -141,6 +186,7 @@ absl::Status Restore(const RestoreFlags& flags) {
         absl::StrCat(status.message(), " (", restorer.keys(),
                      " keys were written; run it again with --overwrite)"));
   }
+  FinishReceipt(receipt, client.get());
   WarnOfGaps(folder.backups().back());
   const std::vector<VolumeBackup>& volumes = folder.backups().back().volumes;
   if (flags.json) {
@@ -160,10 +206,7 @@ absl::Status Restore(const RestoreFlags& flags) {
   }
   if (!IsPartial(folder.backups().back())) return absl::OkStatus();
   FlushOutput().IgnoreError();  // Program reports it
-  return absl::DataLossError(absl::StrCat(
-      "backup ", number,
-      " is partial, and all that it has was restored; whale backup --list "
-      "shows which backups are not partial"));
+  return PartialRestoreError(history, folder);
 }
 
 int RunRestore(const RestoreFlags& flags) {
@@ -178,12 +221,14 @@ void RegisterRestore(Program& program) {
       "restore", "Writes the keys of a backup into the cluster",
       "Reads a directory of whale backup, and first checks all its files. "
       "The keys get new versions.\nKeys with a TTL expire at their original "
-      "time. Volumes are restored after the keys.");
+      "time. Volumes are restored after the keys.\n\nIf the newest backup "
+      "follows an open break, such as a new cluster or lost data, it restores "
+      "nothing without --backup, and prints the command for each side.");
   auto flags = std::make_shared<RestoreFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
   command.options.AddCount("backup", &flags->backup,
                            "number of the backup, as whale backup --list shows "
-                           "it; 0: the newest");
+                           "it, in the newest series of DIR; 0: the newest");
   command.options.AddFlag("overwrite", &flags->overwrite,
                           "also write into a cluster that has keys; its other "
                           "keys stay. Volumes of the backup are replaced, and "
@@ -192,8 +237,8 @@ void RegisterRestore(Program& program) {
   command.options.AddFlag("json", &flags->json, "print the summary as JSON");
   command.options.AddArgument(
       "DIR", &flags->folder,
-      "directory of the backups. If --full-every has made subdirectories, the "
-      "newest is used; DIR/. ignores them");
+      "directory of the backups, or one that whale backup --list shows. Of its "
+      "subdirectories, the newest is used; DIR/. ignores them");
   command.run = [flags] { return RunRestore(*flags); };
 }
 

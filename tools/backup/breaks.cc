@@ -1,0 +1,158 @@
+#include "tools/backup/breaks.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "absl/algorithm/container.h"
+#include "common/planted_bug.h"
+
+namespace whale::tools {
+namespace {
+
+// Returns true if a loss of this kind has taken writes that `earlier` has.
+bool HasLostWritesOf(const Manifest& earlier, uint32_t shard,
+                     const ClusterFacts& facts, bool by_power_loss) {
+  if (shard >= earlier.shards.size()) return false;
+  const uint64_t lsn = earlier.shards[shard].lsn;
+  return std::ranges::any_of(facts.lost, [&](const LostVersions& lost) {
+    return lost.shard == shard && lost.is_power_loss == by_power_loss &&
+           lost.begin < lsn && lsn < lost.end;
+  });
+}
+
+bool HasLostDataSince(const Manifest& earlier, const Manifest& manifest,
+                      const ClusterFacts& facts) {
+  if (manifest.lost_values > earlier.lost_values) return true;
+  if (earlier.history) {
+    const LossMarks& marks = earlier.history->marks;
+    return facts.marks.all > marks.all && facts.marks.severe > marks.severe;
+  }
+  return std::ranges::any_of(facts.lost, [&](const LostVersions& lost) {
+    return HasLostWritesOf(earlier, lost.shard, facts, /*by_power_loss=*/false);
+  });
+}
+
+bool WasRolledBackSince(const Manifest& earlier, const Manifest& manifest,
+                        const ClusterFacts& facts) {
+  for (uint32_t shard = 0; shard < manifest.shards.size(); ++shard) {
+    const ShardBackup& now = manifest.shards[shard];
+    const bool is_shorter = !now.is_skipped && shard < earlier.shards.size() &&
+                            now.lsn < earlier.shards[shard].lsn;
+    if ((now.is_forked || is_shorter) &&
+        !HasLostWritesOf(earlier, shard, facts, /*by_power_loss=*/true)) {
+      return true;
+    }
+  }
+  return earlier.history && facts.marks.all < earlier.history->marks.all;
+}
+
+// REQUIRES: the history has a backup.
+Manifest ManifestToCompareWith(const BackupHistory& history) {
+  const auto index = history.LastReadableBefore(history.backups().size());
+  if (index) return *history.ManifestOf(*index);
+  // A repair may bring these backups back. Only the name tells their cluster.
+  return {.cluster = history.backups().back().cluster,
+          .history = HistoryRecord()};
+}
+
+std::optional<BreakCause> CauseOfBreak(const Manifest& earlier,
+                                       const Manifest& manifest,
+                                       const ClusterFacts& facts,
+                                       bool meets_restore) {
+  if (!manifest.cluster.starts_with(earlier.cluster)) {
+    return BreakCause::kOtherCluster;
+  }
+  if (HasLostDataSince(earlier, manifest, facts)) return BreakCause::kLostData;
+  if (WasRolledBackSince(earlier, manifest, facts)) {
+    return BreakCause::kRollback;
+  }
+  if (meets_restore) return BreakCause::kUnfinishedRestore;
+  if (!earlier.history) {
+    if (facts.marks.all != 0) return BreakCause::kNoLossMark;
+  } else if (facts.marks.all != earlier.history->marks.all) {
+    return BreakCause::kPowerLoss;
+  }
+  return std::nullopt;
+}
+
+// All but the breaks.
+HistoryRecord ContinuedRecord(const BackupHistory& history,
+                              const ClusterFacts& facts) {
+  HistoryRecord record{
+      .serial = 1, .marks = facts.marks, .segment_bytes = facts.segment_bytes};
+  const std::optional<size_t> index = history.LastRecorded();
+  if (!index) return record;
+  const Manifest& last = *history.ManifestOf(*index);
+  record.serial = last.history->serial + 1;
+  if (last.cluster == facts.cluster) {
+    record.unfinished_restore_us = last.history->unfinished_restore_us;
+    record.finished_restore_us = last.history->finished_restore_us;
+  }
+  return record;
+}
+
+bool HasExpired(const Break& gap, const Manifest& manifest) {
+  return gap.cause == BreakCause::kPowerLoss &&
+         TimeIn(manifest.time) - TimeIn(gap.time) >
+             kPowerLossBreakDays * absl::Hours(24);
+}
+
+void CloseByRestore(const BackupHistory& history, const RestoreReceipt& receipt,
+                    const ClusterFacts& facts, std::vector<OpenBreak>* open) {
+  if (receipt.source.empty() || receipt.loss_mark != facts.marks.all ||
+      receipt.lost_values < facts.lost_values) {
+    return;
+  }
+  const std::optional<size_t> source = history.Find(receipt.source);
+  std::erase_if(*open, [&](const OpenBreak& gap) {
+    // A restore from another directory brings back nothing of this one.
+    return source ? *source < gap.position
+                  : gap.cause == BreakCause::kUnfinishedRestore;
+  });
+}
+
+}  // namespace
+
+HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
+                         const FactsAround& facts,
+                         const std::vector<std::string>& to_close) {
+  HistoryRecord record = ContinuedRecord(history, facts.before);
+  std::optional<RestoreReceipt> receipt =
+      facts.after.receipt ? facts.after.receipt : facts.before.receipt;
+  if (receipt && receipt->began_us <= record.finished_restore_us) {
+    receipt.reset();
+  }
+  // A restore that ends during the copy leaves the backup half filled, too.
+  const bool follows_restore =
+      receipt && receipt == facts.before.receipt &&
+      (receipt->is_finished || Planted("unfinished-restore-closes-break"));
+  const bool meets_restore = receipt && !follows_restore &&
+                             receipt->began_us > record.unfinished_restore_us;
+  if (meets_restore) record.unfinished_restore_us = receipt->began_us;
+
+  std::vector<OpenBreak> open = history.open_breaks();
+  std::erase_if(open, [&](const OpenBreak& gap) {
+    return absl::c_linear_search(to_close, gap.id) ||
+           absl::c_linear_search(to_close, kAllBreaks) ||
+           HasExpired(gap, manifest) ||
+           // The old release may have restored since its last backup.
+           (gap.is_inferred && !HasNothing(manifest) && !receipt);
+  });
+  if (!history.backups().empty()) {
+    if (const auto cause = CauseOfBreak(ManifestToCompareWith(history),
+                                        manifest, facts.after, meets_restore)) {
+      const Break gap{.id = history.backups().back().Id(),
+                      .cause = *cause,
+                      .time = manifest.time};
+      open.push_back({gap, history.backups().size()});
+    }
+  }
+  if (follows_restore && !IsPartial(manifest)) {
+    record.finished_restore_us = receipt->began_us;
+    CloseByRestore(history, *receipt, facts.after, &open);
+  }
+  record.open_breaks.assign(open.begin(), open.end());
+  return record;
+}
+
+}  // namespace whale::tools

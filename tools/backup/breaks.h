@@ -1,0 +1,41 @@
+// The rules by which a new backup opens and closes breaks in a history.
+//
+// A break opens if the backup is of another cluster than the one before, if the
+// cluster has lost data or was rolled back since, or if a restore is under way
+// or was interrupted. It closes with the first complete backup after a finished
+// restore from before it, or when the operator says so.
+//
+// Thread-safety: as BackupHistory.
+#ifndef WHALE_TOOLS_BACKUP_BREAKS_H_
+#define WHALE_TOOLS_BACKUP_BREAKS_H_
+
+#include <string>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "tools/backup/cluster_facts.h"
+#include "tools/backup/history.h"
+#include "tools/backup/manifest.h"
+
+namespace whale::tools {
+
+// After this time, the break of a power loss closes by itself.
+inline constexpr int kPowerLossBreakDays = 7;
+// In a list of breaks to close: those that were open before this backup.
+inline constexpr char kAllBreaks[] = "all";
+
+// The cluster before and after a backup has copied it.
+struct FactsAround {
+  ClusterFacts before;
+  ClusterFacts after;
+};
+
+// Returns the record for `manifest`, which is about to join `history`.
+// `to_close`: ids of breaks.
+HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
+                         const FactsAround& facts,
+                         const std::vector<std::string>& to_close);
+
+}  // namespace whale::tools
+
+#endif  // WHALE_TOOLS_BACKUP_BREAKS_H_

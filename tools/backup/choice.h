@@ -1,0 +1,33 @@
+// Chooses the backup for a restore, and tells the operator about open breaks.
+//
+// Thread-safety: as BackupHistory.
+#ifndef WHALE_TOOLS_BACKUP_CHOICE_H_
+#define WHALE_TOOLS_BACKUP_CHOICE_H_
+
+#include <cstddef>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "tools/backup/folder.h"
+#include "tools/backup/history.h"
+
+namespace whale::tools {
+
+// Opens the newest series up to backup `number`; 0: up to its newest. Errors:
+// kFailedPrecondition (0 across an open break; the message shows both sides),
+// and those of BackupFolder::Open.
+absl::StatusOr<BackupFolder> ChooseBackup(const BackupHistory& history,
+                                          size_t number);
+
+// Such as "whale restore DIR --backup 3".
+std::string RestoreCommand(const BackupHistory& history, size_t index);
+// Such as "the cluster has lost data".
+std::string CauseText(BreakCause cause);
+
+// Prints for each open break what is kept, and how to restore or release it.
+void WarnOfBreaks(const BackupHistory& history);
+
+}  // namespace whale::tools
+
+#endif  // WHALE_TOOLS_BACKUP_CHOICE_H_

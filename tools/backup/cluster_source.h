@@ -1,0 +1,44 @@
+// A running cluster as the source of a backup.
+//
+// Thread-safety: none.
+#ifndef WHALE_TOOLS_BACKUP_CLUSTER_SOURCE_H_
+#define WHALE_TOOLS_BACKUP_CLUSTER_SOURCE_H_
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/clock.h"
+#include "tools/backup/job.h"
+#include "tools/options/cluster_flags.h"
+#include "tools/progress.h"
+#include "whale/client.h"
+
+namespace whale::tools {
+
+// Returns the facts with the receipt. Errors: those of coordinator and client.
+absl::StatusOr<ClusterFacts> LookAtCluster(const ClusterFlags& flags,
+                                           Client* client);
+
+// Does nothing in a cluster of version 11, whose servers would list the key to
+// all programs. Errors: those of the client.
+absl::Status WriteReceipt(const RestoreReceipt& receipt, Client* client);
+
+class ClusterSource final : public BackupSource {
+ public:
+  // `flags` and `progress` outlive it.
+  ClusterSource(const ClusterFlags& flags, bool is_quiet, Progress* progress)
+      : flags_(flags), is_quiet_(is_quiet), progress_(progress) {}
+
+  absl::StatusOr<ClusterFacts> Look() override;
+  absl::StatusOr<Manifest> Copy(const CopyBase& base,
+                                const NewBackup& backup) override;
+  absl::Time Now() const override { return absl::Now(); }
+
+ private:
+  const ClusterFlags& flags_;
+  const bool is_quiet_;
+  Progress* const progress_;
+};
+
+}  // namespace whale::tools
+
+#endif  // WHALE_TOOLS_BACKUP_CLUSTER_SOURCE_H_

@@ -1,0 +1,64 @@
+#include "tools/backup/first_version.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "control/core/lost_shard.h"
+#include "control/core/options.h"
+
+namespace whale::tools {
+namespace {
+
+// After its last backup, a shard may have been declared lost, and have been
+// written to. The advice has more, so that it still holds after later backups.
+constexpr uint64_t kMarginSegments = control::kSegmentsSkipped * 3 / 2;
+constexpr uint64_t kAdvisedMarginSegments = control::kSegmentsSkipped * 2;
+
+// Returns 0 if all backups are of the cluster `except`.
+uint64_t VersionAbove(const BackupHistory& history, const std::string& except,
+                      uint64_t margin_segments) {
+  uint64_t version = 0;
+  std::set<std::string> seen;
+  for (size_t index = history.backups().size(); index-- > 0;) {
+    const std::string& directory = history.backups()[index].directory;
+    if (seen.contains(directory)) continue;
+    const Manifest* manifest = history.ManifestOf(index);
+    if (manifest == nullptr) continue;
+    seen.insert(directory);
+    if (manifest->cluster == except) continue;
+    const uint64_t segment_bytes = manifest->history
+                                       ? manifest->history->segment_bytes
+                                       : control::kMinSegmentBytes;
+    for (const ShardBackup& shard : manifest->shards) {
+      version = std::max(version, shard.lsn + margin_segments * segment_bytes);
+    }
+  }
+  return version;
+}
+
+}  // namespace
+
+uint64_t FirstVersionAfter(const BackupHistory& history) {
+  const uint64_t version = VersionAbove(history, "", kAdvisedMarginSegments);
+  return version <= control::kMaxFirstVersion ? version : 0;
+}
+
+std::string VersionWarning(const BackupHistory& history,
+                           const ClusterFacts& target) {
+  if (target.min_version >=
+      VersionAbove(history, target.cluster, kMarginSegments)) {
+    return "";
+  }
+  const uint64_t advised = FirstVersionAfter(history);
+  return absl::StrCat(
+      "this cluster may give lower versions than the old one did. If programs "
+      "keep versions, as they do with fencing tokens, ",
+      advised == 0
+          ? "reset what they have kept"
+          : absl::StrCat("restore into a new cluster whose coordinators start "
+                         "with --first-version ",
+                         advised));
+}
+
+}  // namespace whale::tools

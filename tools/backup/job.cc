@@ -1,0 +1,188 @@
+#include "tools/backup/job.h"
+
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "common/status_macros.h"
+#include "daemon/private_directory.h"
+#include "tools/backup/breaks.h"
+#include "tools/backup/choice.h"
+#include "tools/backup/history.h"
+#include "tools/backup/pruning.h"
+#include "tools/backup/rotation.h"
+#include "tools/output.h"
+#include "tools/progress.h"
+
+namespace whale::tools {
+namespace {
+
+// A backup whose files are written, but which has no number yet.
+struct DraftBackup {
+  std::string directory;
+  std::unique_ptr<NewBackup> backup;
+  Manifest manifest;
+};
+
+Progress VerifyProgress(const BackupJob& job) {
+  return {"verify", job.is_quiet || !NotesAreOnTerminal()};
+}
+
+absl::StatusOr<DraftBackup> CopyInto(const std::string& directory,
+                                     const BackupHistory& history,
+                                     const ClusterFacts& facts,
+                                     BackupSource* source) {
+  DraftBackup draft{.directory = directory};
+  WHALE_ASSIGN_OR_RETURN(
+      draft.backup,
+      NewBackup::Begin(directory, facts.cluster, facts.first_shards));
+  CopyBase base;
+  if (draft.backup->number() > 1) {
+    WHALE_ASSIGN_OR_RETURN(base.earlier, BackupFolder::Open(directory));
+  } else if (!history.backups().empty()) {
+    auto before = BackupFolder::Open(history.backups().back().directory);
+    if (before.ok() && before->backups().back().cluster == facts.cluster) {
+      base.series_before = *std::move(before);
+    }
+  }
+  WHALE_ASSIGN_OR_RETURN(draft.manifest, source->Copy(base, *draft.backup));
+  return draft;
+}
+
+absl::StatusOr<DraftBackup> CopyIntoSeries(const BackupJob& job,
+                                           const BackupHistory& history,
+                                           const ClusterFacts& facts,
+                                           BackupSource* source) {
+  const absl::Duration period = job.full_every == absl::ZeroDuration()
+                                    ? absl::InfiniteDuration()
+                                    : job.full_every;
+  const std::string planned =
+      SeriesFor(history, facts.cluster, period, source->Now());
+  Progress progress = VerifyProgress(job);
+  const auto for_partial = [&] {
+    return SeriesForPartial(history, facts.cluster, planned, &progress);
+  };
+  if (!facts.can_read_all_shards) {
+    return CopyInto(for_partial(), history, facts, source);
+  }
+  WHALE_ASSIGN_OR_RETURN(DraftBackup draft,
+                         CopyInto(planned, history, facts, source));
+  if (!IsPartial(draft.manifest)) return draft;
+  // A shard has stopped during the copy.
+  const std::string instead = for_partial();
+  if (instead == planned) return draft;
+  draft.backup.reset();
+  return CopyInto(instead, history, facts, source);
+}
+
+// A lost volume can be replaced, so each backup without it fails. A break may
+// stay open for good, so only the backup that opens it fails.
+absl::Status OutcomeOf(const Manifest& manifest, const BackupHistory& before) {
+  const std::vector<Break>& open = manifest.history->open_breaks;
+  const bool opens_break = !open.empty() && !before.backups().empty() &&
+                           open.back().id == before.backups().back().Id() &&
+                           StopsRestore(open.back());
+  const std::string partial =
+      "the backup has only the shards that serve; see whale status, and back "
+      "up again when all do";
+  if (opens_break) {
+    return absl::DataLossError(absl::StrCat(
+        "the backup was made, but it follows a break: ",
+        CauseText(open.back().cause), ". Restore the backup before break ",
+        open.back().id, ", or close the break",
+        IsPartial(manifest) ? ". Also, " + partial : ""));
+  }
+  if (IsPartial(manifest)) return absl::UnavailableError(partial);
+  if (manifest.lost_volumes.empty() &&
+      (manifest.lost_values == 0 || !before.backups().empty())) {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError(absl::StrCat(
+      "the cluster has lost data, and the backup has all the rest; keep the "
+      "earlier backups",
+      manifest.lost_volumes.empty()
+          ? ""
+          : ", and restore or delete the volumes that are named above"));
+}
+
+absl::Status CommitDraft(const BackupJob& job, DraftBackup draft,
+                         const ClusterFacts& before, BackupSource* source) {
+  WHALE_ASSIGN_OR_RETURN(const ClusterFacts after, source->Look());
+  if (after.cluster != before.cluster) {
+    return absl::UnavailableError(
+        "the cluster was replaced during the backup; back up again");
+  }
+  // Without rotation, the lock is held only since the draft began.
+  WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                         BackupHistory::Read(job.path));
+  Manifest& manifest = draft.manifest;
+  manifest.time = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", source->Now(),
+                                   absl::UTCTimeZone());
+  manifest.history =
+      NextRecord(history, manifest, {before, after}, job.close_breaks);
+  WHALE_RETURN_IF_ERROR(draft.backup->Commit(manifest));
+  if (job.on_backup) {
+    job.on_backup(draft.directory, draft.backup->number(), manifest);
+  }
+  WarnOfGaps(manifest);
+  return OutcomeOf(manifest, history);
+}
+
+absl::Status PruneAfterBackup(const BackupJob& job) {
+  WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                         BackupHistory::Read(job.path));
+  Progress progress = VerifyProgress(job);
+  std::vector<std::string> pruned;
+  absl::Status status = PruneSeries(history, job.keep_full, &progress, &pruned);
+  for (const std::string& path : pruned) {
+    if (!job.is_quiet) PrintNote("pruned " + path);
+  }
+  return status;
+}
+
+absl::Status AddToSeries(const BackupJob& job, BackupSource* source) {
+  WHALE_ASSIGN_OR_RETURN(const ClusterFacts facts, source->Look());
+  WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                         BackupHistory::Read(job.path));
+  WHALE_ASSIGN_OR_RETURN(DraftBackup draft,
+                         CopyIntoSeries(job, history, facts, source));
+  return CommitDraft(job, std::move(draft), facts, source);
+}
+
+absl::Status RunWithSeries(const BackupJob& job, BackupSource* source) {
+  WHALE_RETURN_IF_ERROR(daemon::MakeDirectory(job.path));
+  WHALE_ASSIGN_OR_RETURN(const auto lock,
+                         daemon::DirectoryLock::Take(job.path));
+  absl::Status status = AddToSeries(job, source);
+  // Other failures do not stop the pruning, which may free a full disk.
+  if (job.keep_full != 0 && !absl::IsDataLoss(status)) {
+    status.Update(PruneAfterBackup(job));
+  }
+  return status;
+}
+
+absl::Status RunWithoutRotation(const BackupJob& job, BackupSource* source) {
+  WHALE_ASSIGN_OR_RETURN(const ClusterFacts facts, source->Look());
+  WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                         BackupHistory::Read(job.path));
+  if (HasOnlySeriesFor(history, facts.cluster)) {
+    return RunWithSeries(job, source);
+  }
+  WHALE_ASSIGN_OR_RETURN(DraftBackup draft,
+                         CopyInto(job.path, history, facts, source));
+  return CommitDraft(job, std::move(draft), facts, source);
+}
+
+}  // namespace
+
+absl::Status RunBackupJob(const BackupJob& job, BackupSource* source) {
+  absl::Status status = job.full_every == absl::ZeroDuration()
+                            ? RunWithoutRotation(job, source)
+                            : RunWithSeries(job, source);
+  if (const auto history = BackupHistory::Read(job.path); history.ok()) {
+    WarnOfBreaks(*history);
+  }
+  return status;
+}
+
+}  // namespace whale::tools
