@@ -41,12 +41,14 @@ OTHERS = """
     gateway.resources.limits.memory=1Gi gateway.extraArgs={--threads=2} backup.claim=a
     backup.schedule=@hourly backup.directory=b backup.fullEveryDays=1 backup.keepFull=1
     backup.resources.limits.memory=1Gi restore.claim=a restore.directory=b/. monitoring.enabled=true
+    backup.closeBreak=1.2 restore.backup=2
     monitoring.labels.a=b podAnnotations.a=b podLabels.team=a priorityClassName=system-node-critical
     affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack
     extraVolumes[0].name=more extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more
     nodeSelector.a=b tolerations[0].key=a podSecurityContext.fsGroup=5 global.a=b""".split()
 # Those that a release of chart 0.1.0 does not have after --reuse-values.
 NEWER = """allowDegraded server.workers server.keys jobs backup.fullEveryDays backup.keepFull
+    backup.closeBreak restore.backup
     backup.resources podLabels priorityClassName affinity extraVolumes extraVolumeMounts""".split()
 
 

@@ -98,8 +98,10 @@ backup:
   # A full backup starts a new subdirectory this often, and for a new cluster.
   fullEveryDays: 30
   # How many of those subdirectories to keep; 0: all. Each cluster also keeps its newest one with
-  # a verified backup that is not partial.
+  # a verified backup that is not partial, and so does each open break.
   keepFull: 0
+  # Ids of breaks that the next backup closes, such as "3.17" (docs/recovery.md).
+  closeBreak: ""
   # Of backup and restore, which hold the keys of one shard in memory.
   resources: {}
 restore:
@@ -107,6 +109,8 @@ restore:
   claim: ""
   # For an older backup, add its subdirectory, or "/." for those of images before 0.15.
   directory: whale
+  # The number of a backup there. 0: the newest, unless that follows an open break.
+  backup: 0
 
 monitoring:
   # A PodMonitor for the Prometheus Operator.

@@ -2,7 +2,7 @@
 {{- with .Values.backup }}
 {{- if .claim }}
 {{- $env := dict "DIRECTORY" .directory "KEEP_FULL" (int .keepFull)
-      "FULL_HOURS" (.fullEveryDays | default 30 | mul 24) }}
+      "FULL_HOURS" (.fullEveryDays | default 30 | mul 24) "CLOSE_BREAK" (.closeBreak | default "") }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -13,6 +13,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      podFailurePolicy:
+        rules: [{action: FailJob, onExitCodes: {operator: In, values: [3]}}]
       template:
         {{- include "whale.jobPod" (merge (dict "component" "backup" "token" "read-only" "claim" .claim
               "scripts" "backup.sh" "env" $env) $pod) | nindent 8 }}
@@ -22,6 +24,7 @@ spec:
 {{- if .claim }}
 ---
 {{ include "whale.job" (merge (dict "component" "restore" "token" "read-write" "claim" .claim
-      "hook" (list "post-install" 0) "scripts" "restore.sh" "env" (dict "DIRECTORY" .directory)) $pod) }}
+      "hook" (list "post-install" 0) "scripts" "restore.sh" "env"
+      (dict "DIRECTORY" .directory "BACKUP" (.backup | default 0 | int))) $pod) }}
 {{- end }}
 {{- end }}
