@@ -99,6 +99,8 @@ add_test(NAME source_rules_test
 set_tests_properties(source_rules_test PROPERTIES LABELS unit)
 add_test(NAME publish_test COMMAND ${PROJECT_SOURCE_DIR}/bench/publish_test.py)
 set_tests_properties(publish_test PROPERTIES LABELS unit)
+add_test(NAME harness_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/harness_test.py)
+set_tests_properties(harness_test PROPERTIES LABELS unit)
 add_test(NAME checks_test COMMAND ${PROJECT_SOURCE_DIR}/.ci/checks_test.py)
 set_tests_properties(checks_test PROPERTIES LABELS unit ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 add_test(NAME deploy_metrics_test

@@ -5,15 +5,16 @@ counts. The first half runs on one shard, and the second on three.
 
   redis_compare.py WHALE [STEPS [SEED]]
 """
-import contextlib
-import os
 import random
 import socket
-import subprocess
 import sys
 import tempfile
 import time
-from typing import Iterator
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+from support.cluster import DevCluster, reserve_ports  # noqa: E402
+from support.peers import Valkey  # noqa: E402
 
 # K: a key. V: a value. N: an integer. A: a moment. F: a field. M: a member. A bar
 # separates alternatives, in which a comma separates words. So that replies are exact, TTLs
@@ -65,9 +66,6 @@ SCRIPTS = [
     "redis.call('set', KEYS[1], #ARGV / 3) return redis.error_reply(ARGV[1])",
 ]
 KEYS = ["a", "b", "c"]
-# Under the name redis-server, this program of redis-tools is the server. The
-# package redis-server would also start a service.
-REDIS_PROGRAM = "redis-check-rdb"
 Command = list[str]
 
 
@@ -137,22 +135,6 @@ class Steps:
             [["select", self.random.choice("01")], ["mget", *KEYS], ["dbsize"]]])
 
 
-@contextlib.contextmanager
-def server(program: str, command: Command, port: int) -> Iterator[None]:
-    with subprocess.Popen(command, executable=program, stdout=subprocess.DEVNULL) as process:
-        try:
-            while process.poll() is None:
-                with contextlib.suppress(ConnectionRefusedError):
-                    socket.create_connection(("127.0.0.1", port), 60).close()
-                    break
-                time.sleep(0.05)
-            else:
-                sys.exit(f"{command[0]} has ended")
-            yield
-        finally:
-            process.terminate()
-
-
 def compare(ports: list[int], steps: int, seed: int, shards: int) -> int:
     """Returns the number of replies that were equal, or ends the program."""
     source = Steps(seed, shards == 1)
@@ -176,19 +158,14 @@ def main() -> None:
         sys.exit(__doc__)
     steps = int(sys.argv[2]) if len(sys.argv) > 2 else 20_000
     seed = int(sys.argv[3]) if len(sys.argv) > 3 else random.randrange(1 << 32)
-    port = int(subprocess.check_output(
-        [os.path.join(os.path.dirname(os.path.abspath(__file__)), "reserve_ports.py"),
-         str(os.getpid())]))
+    port = reserve_ports()
     ports = [port + 20, port + 21]
     for shards in (1, 3):
         with tempfile.TemporaryDirectory(prefix="whale-redis-compare.") as directory, \
-                server(sys.argv[1],
-                       ["whale", "dev", "--port", str(port), "--redis-port", str(ports[0]),
-                        "--shards", str(shards), "--pool-bytes", "256MiB", "--lease", "10s"],
-                       ports[0]), \
-                server(REDIS_PROGRAM,
-                       ["redis-server", "--bind", "127.0.0.1", "--port", str(ports[1]),
-                        "--dir", directory, "--save", ""], ports[1]):
+                DevCluster(sys.argv[1], Path(directory), port, "--shards", shards,
+                           "--pool-bytes", "256MiB") as cluster, \
+                Valkey(Path(directory), ports[1]):
+            cluster.start_gateway(ports[0])
             equal = compare(ports, steps // 2, seed, shards)
             print(f"seed {seed}, {shards} shards: {equal} replies are equal")
 

@@ -12,12 +12,14 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
-sys.path.append(str(ROOT))
-from bench.links.network import Network, address_of, check_namespaces, run, wait_for  # noqa: E402
+sys.path.append(str(ROOT / "tests"))
+from support.network import Network, address_of  # noqa: E402
+from support.processes import Processes, run, wait_for  # noqa: E402
 
 HOSTS = range(5)
 SSH_PORT, CLUSTER_PORT = 29022, 29100
@@ -25,9 +27,9 @@ SMALL = ("--seconds 1 --records 2000 --operations 2000 --depths 1,4,16 --process
          "--pool-bytes 400MiB --timeout 30").split()
 
 
-def start_sshds(network: Network) -> str:
+def start_sshds(network: Network, sshds: Processes) -> str:
     """Returns the launcher. It uses only keys that are made here."""
-    home = network.directory
+    home = sshds.directory
     for key in ("host", "user"):
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / key)
     (home / "known").write_text("* " + (home / "host.pub").read_text())
@@ -39,23 +41,23 @@ def start_sshds(network: Network) -> str:
         f"UserKnownHostsFile {home}/known\nKexAlgorithms curve25519-sha256\n")
     Path("/run/sshd").mkdir(exist_ok=True)
     for host in HOSTS:
-        network.start(host, "/usr/sbin/sshd", "-D", "-e", "-f", home / "sshd_config")
-        wait_for("sshd", lambda: "listening" in (home / f"host{host}.log").read_text())
+        sshds.launch(host, *network.at(
+            host, "/usr/sbin/sshd", "-D", "-e", "-f", home / "sshd_config"))
+        sshds.wait_for("sshd", lambda: "listening" in sshds.log(host))
     return f"ssh -F {home}/ssh_config {{host}}"
 
 
-def is_clean(network: Network) -> bool:
+def is_clean(network: Network, home: Path) -> bool:
     """Only the sshds run, and no pool is left."""
-    names = [run(*network.at(host, "ip", "netns", "identify")).strip() for host in HOSTS]
-    return (all(len(run("ip", "netns", "pids", name).split()) == 1 for name in names)
-            and not any(network.directory.glob("whale-bench.*")))
+    return (all(len(run("ip", "netns", "pids", network.namespace(host)).stdout.split()) == 1
+                for host in HOSTS) and not any(home.glob("whale-bench.*")))
 
 
 def pull_cable(network: Network, build: Path) -> None:
     def is_excluded() -> bool:
         status = json.loads(run(*network.at(
             0, build / "tools/whale", "status", "--json", "--allow-plaintext",
-            "--cluster", f"{address_of(0)}:{CLUSTER_PORT}")))
+            "--cluster", f"{address_of(0)}:{CLUSTER_PORT}")).stdout)
         return all(replica["server"] != 1
                    for shard in status["shards"] for replica in shard["replicas"])
 
@@ -64,12 +66,12 @@ def pull_cable(network: Network, build: Path) -> None:
     run(*network.at(1, "ip", "link", "set", "link0", "up"))
 
 
-def evaluate(network: Network, build: Path, name: str, *flags: str) -> None:
+def evaluate(network: Network, home: Path, build: Path, name: str, *flags: str) -> None:
     out = build / "hosts" / name
     shutil.rmtree(out, ignore_errors=True)
     script = subprocess.Popen(network.at(
         0, ROOT / "bench/cluster.sh", ",".join(map(address_of, (1, 2, 3))), "--bin", build,
-        "--clients", f"{address_of(0)},{address_of(4)}", "--dir", network.directory, "--out", out,
+        "--clients", f"{address_of(0)},{address_of(4)}", "--dir", home, "--out", out,
         "--port", CLUSTER_PORT, "--serve-flags", "--spin 0", *SMALL, *flags))
     try:
         wait_for("the checked load", lambda: script.poll() is not None or any(
@@ -82,20 +84,21 @@ def evaluate(network: Network, build: Path, name: str, *flags: str) -> None:
     finally:
         script.terminate()
         script.wait()
-    wait_for("the hosts to be clean", lambda: is_clean(network))
+    wait_for("the hosts to be clean", lambda: is_clean(network, home))
     plots = (out / "report.html").read_text().count("<img")
     assert plots == {"tcp": 5, "mock": 6, "interrupted": 0}[name], plots
 
 
 def main(build: Path) -> None:
-    check_namespaces()
     mock = shlex.quote(shlex.quote(str(next(build.glob("fabric/**/libwhale_mock_verbs.so")))))
-    with Network(servers=len(HOSTS) - 1, mbit=10_000) as network:
-        ssh = start_sshds(network)
-        evaluate(network, build, "interrupted", "--launch", ssh)
-        evaluate(network, build, "tcp", "--launch", ssh, "--verify-seconds", "20")
-        evaluate(network, build, "mock", "--fabric", "verbs", "--verify-seconds", "5", "--launch",
-                 f"{ssh} env LD_PRELOAD={mock} MOCK_VERBS_DIR={network.directory}")
+    with tempfile.TemporaryDirectory(prefix="whale-hosts.", dir="/dev/shm") as directory, \
+            Network(servers=len(HOSTS) - 1, mbit=10_000) as network, \
+            Processes(home := Path(directory)) as sshds:
+        ssh = start_sshds(network, sshds)
+        evaluate(network, home, build, "interrupted", "--launch", ssh)
+        evaluate(network, home, build, "tcp", "--launch", ssh, "--verify-seconds", "20")
+        evaluate(network, home, build, "mock", "--fabric", "verbs", "--verify-seconds", "5",
+                 "--launch", f"{ssh} env LD_PRELOAD={mock} MOCK_VERBS_DIR={home}")
 
 
 if __name__ == "__main__":

@@ -17,11 +17,9 @@ import grpc
 from google.protobuf import descriptor_pb2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    COORDINATOR, ROOT, Cluster, DevCluster, reserve_ports, run, wait_for)
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, ROOT, DevCluster, run, wait_for  # noqa: E402
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 PAGE = (ROOT / "docs/admin.md").read_text()
 STANDARD = Path("/usr/share/grpc-proto/grpc")  # Debian's grpc-proto
 
@@ -50,11 +48,10 @@ def bearer(role):
     return [("authorization", "Bearer " + token)]
 
 
-class AdminApiTest(unittest.TestCase):
+class AdminApiTest(TestCase):
 
     def setUp(self):
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        self.cluster = self.new_cluster()
         self.tls = ["--tls-ca", ACCESS / "ca.pem", "--tls-cert", ACCESS / "cert.pem",
                     "--tls-key", ACCESS / "key.pem"]
         self.cluster.coordinator_flags += [*self.tls, "--tokens", ACCESS / "tokens"]

@@ -4,22 +4,18 @@
   admin_plans_test.py WHALE [TEST...]
 """
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for  # noqa: E402
-
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, run, wait_for  # noqa: E402
 
 
-class AdminPlansTest(unittest.TestCase):
+class AdminPlansTest(TestCase):
 
     def start(self, shards=1):
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT, shards))
+        self.cluster = self.new_cluster(shards=shards)
         self.cluster.start()
         self.cluster.wait_until_served_by(1, 2, 3)
 

@@ -4,23 +4,21 @@ depends on time."""
 import json
 import signal
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (DEADLINE_SECONDS, SERVERS, Cluster, growing_timeouts,  # noqa: E402
-                             reserve_ports, run, wait_for)
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import DEADLINE_SECONDS, SERVERS, growing_timeouts, run, wait_for  # noqa: E402
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 VERIFY = ("bench", "verify", "--quiet", "--json", "--keys", 2, "--max-value-bytes", "128KiB")
 
 
-class VerifyTest(unittest.TestCase):
+class VerifyTest(TestCase):
+    in_memory = True
+
     def setUp(self):
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
-        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        self.cluster = self.new_cluster()
         self.cluster.use_tcp()
         self.cluster.start()
         self.cluster.wait_until_served_by(*SERVERS)

@@ -5,26 +5,19 @@
 """
 import json
 import shutil
-import subprocess
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    COORDINATOR, SERVERS, Cluster, accepts, reserve_ports, run, wait_for)
-
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, run, wait_for  # noqa: E402
+from support.peers import Etcd  # noqa: E402
 
 
-class BranchesTest(unittest.TestCase):
+class BranchesTest(TestCase):
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT))
-        self.cluster.start()
-        self.cluster.wait_until_served_by(*SERVERS)
+        self.cluster = self.serving_cluster()
         self.cluster.tool("put", "key", "first")
         self.store = f"file:{self.directory}/coordinator"
         self.copy = shutil.copy(self.directory / "coordinator/state", self.directory / "copy")
@@ -90,14 +83,8 @@ class BranchesTest(unittest.TestCase):
     @unittest.skipUnless(shutil.which("etcd"), "needs etcd")
     def test_a_copy_is_restored_into_etcd(self):
         self.stop()
-        url, peer_url = (f"http://127.0.0.1:{PORT + offset}" for offset in (2, 3))
-        etcd = self.enterContext(subprocess.Popen(
-            ["etcd", "--data-dir", self.directory / "etcd", "--listen-client-urls", url,
-             "--advertise-client-urls", url, "--listen-peer-urls", peer_url],
-            stderr=subprocess.DEVNULL))
-        self.addCleanup(etcd.kill)
-        wait_for("etcd", lambda: accepts(PORT + 2))
-        self.store = f"etcd:{url}"
+        etcd = self.enterContext(Etcd(self.directory, PORT + 2))
+        self.store = etcd.store
         self.assertIn("the store is empty", self.restore(code=2))
         self.restore(self.directory / "coordinator/state")
         self.restore()

@@ -1,23 +1,17 @@
 """What the Python tests of clusters under load share: a cluster whose processes the test
 starts and stops, and clients that count."""
-import os
 import sys
-import tempfile
 import threading
-import unittest
 from pathlib import Path
 from typing import Optional
 
 import whale
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    COORDINATOR, SERVERS, Cluster, reserve_ports, sample_or_full, wait_for)
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, sample_or_full, wait_for  # noqa: E402
 
 __all__ = ["COORDINATOR", "SERVERS", "WHALE", "LoadTest", "sample_or_full", "wait_for"]
-
-WHALE = os.path.abspath(sys.argv.pop(1))
-PORT = reserve_ports()
 
 
 class Counter(threading.Thread):
@@ -61,17 +55,12 @@ class Counter(threading.Thread):
             self.client.close()
 
 
-class LoadTest(unittest.TestCase):
+class LoadTest(TestCase):
     """Each test has a directory, and a cluster that is not started yet."""
 
     def setUp(self) -> None:
-        self.directory = Path(self.enterContext(
-            tempfile.TemporaryDirectory(prefix="whale-load-test.")))
-        self.cluster = self.new_cluster("cluster", PORT)
+        self.cluster = self.new_cluster("cluster", shards=3)
         self.counters: list[Counter] = []
-
-    def new_cluster(self, name: str, port: int, shards: int = 3) -> Cluster:
-        return self.enterContext(Cluster(WHALE, self.directory / name, port, shards))
 
     def start_counters(self, timeout: float) -> None:
         # A value above 4 KiB travels along the chain.

@@ -21,6 +21,7 @@ import redis
 
 sys.dont_write_bytecode = True
 from volume_users import DEADLINE_SECONDS, PORT, WHALE, ClusterTest, wait_for  # noqa: E402
+from support.peers import Valkey  # noqa: E402
 
 MIB = 1 << 20
 RESERVED = b"\xffwhale\xff\x93\xd1\x8e\xb7\xe4\xa9\xc2\xf5/"
@@ -41,22 +42,9 @@ class LoadRedisTest(ClusterTest):
     def start_redis(self, *flags):
         """Returns its URL, and a client that needs no TLS."""
         port = next(ports)
-        path = f"redis-{port}.socket"
-        # Debian's redis-server is a link to this program of redis-tools. Its own
-        # package would start a service.
-        server = self.enterContext(subprocess.Popen(
-            ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "",
-             "--unixsocket", path, *(flag.format(port=port) for flag in flags)],
-            executable="redis-check-rdb", stdout=subprocess.DEVNULL))
-        self.addCleanup(server.kill)
-
-        def listens():  # the file appears a moment earlier
-            with socket.socket(socket.AF_UNIX) as probe:
-                return probe.connect_ex(path) == 0
-
-        wait_for("Redis", lambda: listens() or server.poll() is not None)
-        self.assertIsNone(server.poll())
-        client = redis.Redis(unix_socket_path=path)
+        server = self.enterContext(Valkey(Path.cwd() / f"redis-{port}", port, "--dir", Path.cwd(),
+                                          *(flag.format(port=port) for flag in flags)))
+        client = redis.Redis(unix_socket_path=str(server.socket()))
         self.addCleanup(client.close)
         return f"redis://127.0.0.1:{port}", client
 

@@ -10,25 +10,21 @@ suffers the loss, and the cluster is upgraded afterwards.
 import os
 import random
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    COORDINATOR, SERVERS, SHORT_LEASE, Cluster, reserve_ports, wait_for)
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, SHORT_LEASE, wait_for  # noqa: E402
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 FIRST = os.environ.pop("WHALE_LAST_RELEASE", WHALE)
 IMAGE = random.Random(1).randbytes(64 << 10)
 
 
-class LossMarkTest(unittest.TestCase):
+class LossMarkTest(TestCase):
 
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT, shards=2))
+        self.cluster = self.new_cluster(shards=2)
         self.cluster.lease = SHORT_LEASE  # each recovery waits for it
         self.cluster.start(whale=FIRST)
         self.cluster.wait_until_served_by(*SERVERS)

@@ -12,18 +12,16 @@ import itertools
 import os
 import shutil
 import sys
-import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (COORDINATOR, SERVERS, Cluster, growing_timeouts,  # noqa: E402
-                             import_sdk, reserve_ports, wait_for)
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, SERVERS, growing_timeouts, import_sdk, wait_for)
 
-WHALE = os.path.abspath(sys.argv.pop(1))
-PORT = reserve_ports()
 whale = import_sdk(WHALE)
 aio = importlib.import_module("whale.aio")
 STALLS = (whale.Unavailable, whale.DeadlineExceeded)
@@ -41,14 +39,11 @@ def retry(call, errors=STALLS):
     return results[0]
 
 
-class ClusterTest(unittest.TestCase):
+class ClusterTest(TestCase):
     shards = 1
 
     def setUp(self):
-        stack = contextlib.ExitStack()
-        self.addCleanup(stack.close)
-        self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.cluster = stack.enter_context(Cluster(WHALE, self.directory, PORT, self.shards))
+        self.cluster = self.new_cluster(shards=self.shards)
         self.start()
         self.client = self.connect(60)
 

@@ -3,29 +3,25 @@
 
   python_limits_test.py WHALE [TEST...]
 """
-import contextlib
 import re
 import resource
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (COORDINATOR, SERVERS, Cluster, growing_timeouts,  # noqa: E402
-                             import_sdk, reserve_ports, wait_for)
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import (  # noqa: E402
+    COORDINATOR, SERVERS, growing_timeouts, import_sdk, wait_for)
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 whale = import_sdk(WHALE)
 
 
-class LimitsTest(unittest.TestCase):
+class LimitsTest(TestCase):
+    in_memory = True
+
     def setUp(self):
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.directory = Path(self.stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
-        self.cluster = self.stack.enter_context(Cluster(WHALE, self.directory, PORT))
+        self.cluster = self.new_cluster()
         self.cluster.domain = "shm"
 
     def metric(self, member, name):
@@ -33,7 +29,7 @@ class LimitsTest(unittest.TestCase):
             rf"^whale_{name}(?:{{.*}})? (\d+)", self.cluster.metrics(member), re.MULTILINE)]
 
     def connect(self):
-        return self.stack.enter_context(whale.connect(self.cluster.address, timeout=60))
+        return self.enterContext(whale.connect(self.cluster.address, timeout=60))
 
     def start_with_open_files(self, limit):
         """One server, which is alone in its cluster."""

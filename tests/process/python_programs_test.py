@@ -7,18 +7,16 @@ import http.client
 import os
 import shutil
 import sys
-import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from subprocess import Popen
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import (  # noqa: E402
-    COORDINATOR, DEADLINE_SECONDS, ROOT, SERVERS, Cluster, accepts, reserve_ports, run, wait_for)
+    COORDINATOR, DEADLINE_SECONDS, ROOT, SERVERS, accepts, run, wait_for)
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 LIBRARY = Path(WHALE).parents[1] / "client/c"
 PROGRAMS = Path(__file__).with_name("programs")
 os.environ.update(LD_LIBRARY_PATH=str(LIBRARY), PYTHONDONTWRITEBYTECODE="1",
@@ -34,10 +32,11 @@ def fetch(path):
         connection.close()
 
 
-class ProgramsTest(unittest.TestCase):
+class ProgramsTest(TestCase):
+    in_memory = True
+
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
-        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT))
+        self.cluster = self.new_cluster()
 
     def start(self):
         self.cluster.start()

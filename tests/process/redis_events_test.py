@@ -9,7 +9,6 @@ import concurrent.futures
 import contextlib
 import shutil
 import sys
-import tempfile
 import threading
 import unittest
 from pathlib import Path
@@ -18,11 +17,9 @@ import redis
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    DEADLINE_SECONDS, SERVERS, Cluster, reserve_ports, wait_for)
+from support.case import PORT, TestCase  # noqa: E402
+from support.cluster import DEADLINE_SECONDS, SERVERS, wait_for  # noqa: E402
 
-WHALE = sys.argv.pop(1)
-PORT = reserve_ports()
 VOLUME_HEADS = b"\xffwhale\xff\x93\xd1\x8e\xb7\xe4\xa9\xc2\xf5/vh"
 
 
@@ -52,10 +49,9 @@ def repeating(*actions):
         results.update(run.result())
 
 
-class EventsTest(unittest.TestCase):
+class EventsTest(TestCase):
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT))
+        self.cluster = self.new_cluster()
         self.cluster.server_flags = ["--shards", "1", "--pool-bytes", "256MiB"]
         self.start()
         for gateway in (1, 2):

@@ -9,36 +9,26 @@ import http.client
 import re
 import shutil
 import signal
-import subprocess
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    SERVERS, Cluster, accepts, pause, reserve_ports, run, wait_for)
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import SERVERS, accepts, pause, run, wait_for  # noqa: E402
+from support.peers import Etcd  # noqa: E402
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 ADDRESSES = [f"127.0.0.1:{PORT + number}" for number in (0, 1)]
 
 
-class SilentLeaderTest(unittest.TestCase):
+class SilentLeaderTest(TestCase):
     def setUp(self):
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        url, peer_url = (f"http://127.0.0.1:{PORT + offset}" for offset in (2, 3))
-        etcd = self.enterContext(subprocess.Popen(
-            ["etcd", "--data-dir", directory / "etcd", "--listen-client-urls", url,
-             "--advertise-client-urls", url, "--listen-peer-urls", peer_url],
-            stderr=subprocess.DEVNULL))
-        self.addCleanup(etcd.kill)
-        wait_for("etcd", lambda: accepts(PORT + 2))
-        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        etcd = self.enterContext(Etcd(self.directory, PORT + 2))
+        self.cluster = self.new_cluster()
         self.cluster.address = ",".join(ADDRESSES)
         self.coordinators = [
             self.cluster.spawn(f"coordinator-{number}", "coordinator", "--port", PORT + number,
-                               "--http-port", PORT + 4 + number, "--store", f"etcd:{url}",
+                               "--http-port", PORT + 4 + number, "--store", etcd.store,
                                *self.cluster.coordinator_flags)
             for number in (0, 1)]
         wait_for("their pages", lambda: accepts(PORT + 4) and accepts(PORT + 5))

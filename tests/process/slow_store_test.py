@@ -10,21 +10,18 @@ import contextlib
 import http.client
 import json
 import shutil
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import (  # noqa: E402
-    SERVERS, Cluster, accepts, reserve_ports, sample_or_full, wait_for)
+from support.case import PORT, TestCase  # noqa: E402
+from support.cluster import SERVERS, sample_or_full, wait_for  # noqa: E402
+from support.peers import Etcd  # noqa: E402
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
-PROXY, ETCD, PEER = PORT + 1, PORT + 2, PORT + 3
+PROXY, ETCD = PORT + 1, PORT + 2
 
 
 class Proxy:
@@ -60,19 +57,12 @@ def call_etcd(method, **request):
         return etcd.getresponse().read()
 
 
-class SlowStoreTest(unittest.TestCase):
+class SlowStoreTest(TestCase):
     def setUp(self):
         Proxy.delay_seconds = 0
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        url = f"http://127.0.0.1:{ETCD}"
-        etcd = self.enterContext(subprocess.Popen(
-            ["etcd", "--data-dir", directory / "etcd", "--listen-client-urls", url,
-             "--advertise-client-urls", url, "--listen-peer-urls", f"http://127.0.0.1:{PEER}",
-             "--quota-backend-bytes", str(2 << 20), "--unsafe-no-fsync"],
-            stderr=subprocess.DEVNULL))
-        self.addCleanup(etcd.kill)
-        wait_for("etcd", lambda: accepts(ETCD))
-        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        self.enterContext(Etcd(self.directory, ETCD, "--quota-backend-bytes", 2 << 20,
+                               "--unsafe-no-fsync"))
+        self.cluster = self.new_cluster()
         self.start_coordinator()
         self.cluster.start(*SERVERS)
         self.cluster.wait_until_served_by(*SERVERS)

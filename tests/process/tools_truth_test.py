@@ -10,15 +10,13 @@ import os
 import random
 import shutil
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import Cluster, growing_timeouts, reserve_ports, run, wait_for  # noqa: E402
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import Cluster, growing_timeouts, run, wait_for  # noqa: E402
 
-WHALE = os.path.abspath(sys.argv.pop(1))
-PORT = reserve_ports()
 VOLUME_PREFIX = b"\xffwhale\xff\x93\xd1\x8e\xb7\xe4\xa9\xc2\xf5/v"
 IMAGE = random.Random(1).randbytes(1 << 17)
 
@@ -28,10 +26,10 @@ def key_of(line):
     return record["key"].encode() if "key" in record else base64.b64decode(record["key_base64"])
 
 
-class ToolsTest(unittest.TestCase):
+class ToolsTest(TestCase):
 
     def setUp(self):
-        self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.work = self.directory
         (self.work / "image").write_bytes(IMAGE)
         self.count = 0
 

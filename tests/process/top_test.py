@@ -7,27 +7,24 @@ import json
 import signal
 import socket
 import sys
-import tempfile
 import threading
 import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import PORT, TestCase  # noqa: E402
 from support.cluster import (  # noqa: E402
-    COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster, growing_timeouts, reserve_ports, wait_for)
+    COORDINATOR, DEADLINE_SECONDS, SERVERS, growing_timeouts, wait_for)
 
 import redis  # noqa: E402
 
-WHALE = sys.argv.pop(1)
-PORT = reserve_ports()
 HOT = "hotspot\x1b[2J\n"
 
 
-class TopTest(unittest.TestCase):
+class TopTest(TestCase):
     def start(self, *flags, shards=1, servers=SERVERS, tcp=True):
-        work = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, work, PORT, shards))
+        self.cluster = self.new_cluster(shards=shards)
         self.cluster.coordinator_flags += flags
         if tcp:
             self.cluster.use_tcp()

@@ -10,23 +10,20 @@ import json
 import resource
 import socket
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, Cluster, reserve_ports, wait_for  # noqa: E402
+from support.case import PORT, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, wait_for  # noqa: E402
 
-WHALE = str(Path(sys.argv.pop(1)).resolve())
-PORT = reserve_ports()
 # A server that may open so few files takes at most so many clients, and one operator.
 OPEN_FILES, MAX_CLIENTS = 272, 7
 
 
-class VerdictTest(unittest.TestCase):
+class VerdictTest(TestCase):
     def setUp(self):
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(WHALE, directory, PORT))
+        self.cluster = self.new_cluster()
         self.cluster.coordinator_flags += ["--replicas", "1"]
         self.cluster.use_tcp()
         self.cluster.start(COORDINATOR)

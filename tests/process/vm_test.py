@@ -199,7 +199,7 @@ class VmTest(unittest.TestCase):
     def test_standbys_resume_the_guest(self):
         group = self.enterContext(Standbys(self.directory, lambda _: (
             WHALE, "vm", "run", "--volume", "standby", "--standby", "--json", "--verify-memory",
-            "--report-interval", "1ms", "--", *SMALL), self.cluster.environment))
+            "--report-interval", "1ms", "--", *SMALL), {"WHALE_CLUSTER": self.cluster.address}))
 
         def events(number):
             return [json.loads(line) for line in group.log(number).split("\n")[:-1]

@@ -1,13 +1,12 @@
 """Three commands with --standby on one volume, for the tests of its three uses."""
 import os
 import signal
-import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import DEADLINE_SECONDS, wait_for  # noqa: E402
+from support.processes import DEADLINE_SECONDS, Process, Processes, wait_for  # noqa: E402
 
 KILLS = int(os.environ.get("WHALE_KILLS", 1))
 # No live writer is silent for so long on a busy machine.
@@ -19,28 +18,24 @@ class Standbys:
 
     def __init__(self, directory: Path, command: Callable[[int], Sequence[object]],
                  environment: dict[str, str] | None = None) -> None:
-        self.directory, self.command = directory, command
-        self.environment = {**(environment or os.environ),
-                            "WHALE_TAKEOVER_AFTER": f"{TAKEOVER_SECONDS}s"}
-        self.processes: list[subprocess.Popen[bytes]] = []
+        self.children, self.command = Processes(directory), command
+        self.environment = {**(environment or {}), "WHALE_TAKEOVER_AFTER": f"{TAKEOVER_SECONDS}s"}
+        self.processes: list[Process] = []
         self.writer = -1
         self.takeovers = 0
 
     def __enter__(self) -> "Standbys":
-        self.start()
-        self.await_takeover()
-        self.fill()
+        with self.children.closed_on_failure():
+            self.start()
+            self.await_takeover()
+            self.fill()
         return self
 
-    def __exit__(self, failure: object, *_: object) -> None:
-        for number, process in enumerate(self.processes):
-            process.kill()
-            process.wait()
-            if failure is not None:
-                print(number, self.log(number)[-1000:])
+    def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
+        self.children.__exit__(failure)
 
     def log(self, number: int) -> str:
-        return (self.directory / f"standby-{number}.log").read_text()
+        return self.children.log(f"standby-{number}")
 
     def await_log(self, number: int, text: str) -> None:
         try:
@@ -52,10 +47,8 @@ class Standbys:
 
     def start(self) -> int:
         number = len(self.processes)
-        with open(self.directory / f"standby-{number}.log", "w") as log:
-            self.processes.append(subprocess.Popen(
-                [str(word) for word in self.command(number)], stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, env=self.environment))
+        self.processes.append(self.children.launch(
+            f"standby-{number}", *self.command(number), environment=self.environment))
         return number
 
     def running(self) -> list[int]:
