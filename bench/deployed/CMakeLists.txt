@@ -1,4 +1,4 @@
-# What run.py needs besides `whale`.
+# The independent clients and the floor of bench/publish.py.
 find_package(OpenSSL REQUIRED COMPONENTS SSL)
 
 whale_library(whale_bench_schedule SOURCES driver/schedule.cc DEPS whale_bench_ycsb)
@@ -11,7 +11,8 @@ endif()
 
 whale_program(whale_deployed_driver
   SOURCES driver/etcd_connection.cc driver/floor.cc driver/load.cc driver/main.cc
-          driver/resp_connection.cc driver/sdk_connection.cc driver/tls_stream.cc
+          driver/resp_connection.cc driver/sdk_connection.cc driver/spread_connection.cc
+          driver/tls_stream.cc
   DEPS whale_bench_schedule whale_client whale_proto_grpc OpenSSL::SSL)
 add_library(whale_no_delay MODULE no_delay.cc)
 target_link_options(whale_no_delay PRIVATE -Wl,--as-needed)

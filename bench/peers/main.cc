@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "bench/peers/etcd_store.h"
-#include "bench/peers/null_store.h"
 #include "bench/peers/redis_store.h"
 #include "bench/ycsb/report.h"
 #include "bench/ycsb/runner.h"
@@ -22,6 +21,7 @@ struct Flags {
   std::string distribution = "uniform";
   std::string phase = "run";
   std::string json_file = "-";
+  int64_t warmup_ms = 0;
   ycsb::RunOptions run;
   RedisOptions redis;
 };
@@ -33,9 +33,8 @@ int Fail(const absl::Status& status) {
 }
 
 absl::StatusOr<std::unique_ptr<ycsb::Store>> Open(const Flags& flags) {
-  if (flags.store == "none") return std::make_unique<NullStore>();
   if (flags.store == "etcd") {
-    return OpenEtcdStore(absl::StrCat("127.0.0.1:", flags.redis.port));
+    return OpenEtcdStore(absl::StrCat(flags.redis.host, ":", flags.redis.port));
   }
   return RedisStore::Open(flags.redis);
 }
@@ -47,6 +46,7 @@ int Run(Flags flags) {
   if (!distribution.ok()) return Fail(distribution.status());
   workload->distribution = *distribution;
   flags.run.workload = *workload;
+  flags.run.warmup_ns = flags.warmup_ms * 1'000'000;
   flags.redis.value_bytes = flags.run.value_bytes;
   flags.redis.connections = flags.run.pipeline;
 
@@ -62,7 +62,7 @@ int Run(Flags flags) {
   } else {
     std::ofstream(flags.json_file) << json;
   }
-  if (result->not_found() > 0 && flags.store != "none") {
+  if (result->not_found() > 0) {
     return Fail(absl::DataLossError(
         "records are absent; load them first, and for scans with --index"));
   }
@@ -75,9 +75,9 @@ int Main(int argc, char** argv) {
   Flags flags;
   flags.run.records = flags.run.operations = 100'000;
   flags.run.value_bytes = 100;
-  app.add_option("--store", flags.store,
-                 "redis; etcd; none: the harness alone, writes only")
-      ->check(CLI::IsMember({"redis", "etcd", "none"}));
+  app.add_option("--store", flags.store)
+      ->check(CLI::IsMember({"redis", "etcd"}));
+  app.add_option("--host", flags.redis.host)->check(CLI::ValidIPV4);
   app.add_option("--port", flags.redis.port,
                  "of the Redis primary, or of an etcd member");
   app.add_option("--wait", flags.redis.wait_replicas,
@@ -92,10 +92,13 @@ int Main(int argc, char** argv) {
   app.add_option("--records", flags.run.records);
   app.add_option("--operations", flags.run.operations);
   app.add_option("--pipeline", flags.run.pipeline,
-                 "operations in flight, each on a connection of its own")
+                 "operations in flight per thread; for Redis without --gather, "
+                 "each on a connection of its own")
       ->check(CLI::Range(1, 4096));
-  app.add_option("--rate", flags.run.rate,
-                 "operations per second; 0: a closed loop");
+  app.add_option("--threads", flags.run.threads, "each has its own connections")
+      ->check(CLI::Range(1, 4096));
+  app.add_option("--warmup-ms", flags.warmup_ms, "time that is not measured");
+  app.add_option("--seed", flags.run.seed);
   app.add_option("--value-bytes", flags.run.value_bytes);
   app.add_option("--json", flags.json_file, "- prints it");
   CLI11_PARSE(app, argc, argv);

@@ -104,7 +104,9 @@ absl::Status RedisStore::Connect() {
   if (epoll_ < 0) return Errno("epoll_create1");
   sockaddr_in address{};
   address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  if (inet_pton(AF_INET, options_.host.c_str(), &address.sin_addr) != 1) {
+    return absl::InvalidArgumentError(options_.host + " is no IPv4 address");
+  }
   address.sin_port = htons(options_.port);
   for (uint32_t i = 0; i < connections_.size(); ++i) {
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -34,7 +34,8 @@
 namespace whale::bench::peers {
 
 struct RedisOptions {
-  uint16_t port = 6379;        // on 127.0.0.1
+  std::string host = "127.0.0.1";  // an IPv4 address
+  uint16_t port = 6379;
   uint32_t connections = 1;    // no fewer than operations in flight, or gather
   bool gather = false;         // no scans then
   bool index = false;          // an insert also adds its key to a sorted set

@@ -4,7 +4,7 @@
 //   whale_blocking_threads --store shared --port 7400 --threads 32 --puts
 //   100000
 //
-// bench/threads.sh starts the servers, and compares the stores.
+// bench/tables/threads.py compares the stores.
 #include <CLI/CLI.hpp>
 #include <atomic>
 #include <barrier>
@@ -91,28 +91,6 @@ void Report(const Flags& flags, std::chrono::duration<double> took) {
                   .c_str());
 }
 
-// One thread keeps as many puts in flight as there would be threads.
-void MeasureAsync(const Flags& flags) {
-  const auto client = Connect<whale::Client>(flags.port);
-  whale::Prng random(1);
-  const std::string value(100, 'v');
-  const auto put = [&](int64_t left) {
-    while (left > 0 || client->in_flight() > 0) {
-      for (;
-           left > 0 && client->in_flight() < static_cast<size_t>(flags.threads);
-           --left) {
-        client->PutAsync(AnyKey(&random), value, {},
-                         [](const auto& done) { Check(done.status()); });
-      }
-      client->Poll(absl::Seconds(1));
-    }
-  };
-  put(int64_t{kWarmUpPuts} * flags.threads);
-  const auto start = std::chrono::steady_clock::now();
-  put(flags.puts);
-  Report(flags, std::chrono::steady_clock::now() - start);
-}
-
 void MeasureThreads(const Flags& flags) {
   const Put shared = flags.store == "shared"
                          ? PutOfWhale<whale::SharedClient>(flags.port)
@@ -149,17 +127,16 @@ int main(int argc, char** argv) {
   Flags flags;
   CLI::App app("Measures puts of threads that each wait for theirs");
   app.option_defaults()->always_capture_default();
-  app.add_option(
-         "--store", flags.store,
-         "shared: one client of Whale; own: one for each thread; "
-         "async: one thread with so many puts in flight; redis: SET and WAIT 2")
-      ->check(CLI::IsMember({"shared", "own", "async", "redis"}));
+  app.add_option("--store", flags.store,
+                 "shared: one client of Whale; own: one for each thread; "
+                 "redis: SET and WAIT 2")
+      ->check(CLI::IsMember({"shared", "own", "redis"}));
   app.add_option("--port", flags.port,
                  "of the coordinator or of Redis, on 127.0.0.1");
   app.add_option("--threads", flags.threads)->check(CLI::Range(1, 4096));
   app.add_option("--puts", flags.puts, "of all threads together")
       ->check(CLI::PositiveNumber);
   CLI11_PARSE(app, argc, argv);
-  (flags.store == "async" ? MeasureAsync : MeasureThreads)(flags);
+  MeasureThreads(flags);
   return 0;
 }

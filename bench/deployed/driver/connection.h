@@ -55,18 +55,22 @@ class Connection {
 
 struct Endpoint {
   uint16_t port = 0;   // on loopback
-  std::string access;  // a directory of deploy/make_access.sh
+  std::string access;  // a directory of deploy/make_access.sh; empty: no TLS
   SSL_CTX* tls = nullptr;
-  std::string token;  // empty: none
-  std::string wait;   // what follows SETs: "WAIT", "WAITAOF" or nothing
+  std::string token;     // empty: none
+  bool waits = false;    // WAIT 2 follows SETs
+  uint16_t servers = 1;  // of the floor, on the ports from `port` on
+  uint32_t client = 0;   // this one's number
 };
 
 using Connected = absl::StatusOr<std::unique_ptr<Connection>>;
 
 Connected ConnectSdk(const Endpoint& endpoint, const Done& done);
-// Valkey, Whale's gateway and the floor.
+// Valkey, Whale's gateway, and one server of the floor.
 Connected ConnectResp(const Endpoint& endpoint, const Done& done);
-// Takes one request at a time, and uses no TLS.
+// All servers of the floor.
+Connected ConnectSpread(const Endpoint& endpoint, const Done& done);
+// Takes one request at a time. REQUIRES: TLS.
 Connected ConnectEtcd(const Endpoint& endpoint, const Done& done);
 
 }  // namespace whale::bench::deployed

@@ -46,7 +46,7 @@ std::string HeaderBlock(const std::string& method) {
   const auto literal = [](const std::string& text) {
     return ToBigEndian(text.size(), 1) + text;
   };
-  std::string block = "\x83\x86";                           // POST, http
+  std::string block = "\x83\x87";                           // POST, https
   block += "\x04" + literal("/etcdserverpb.KV/" + method);  // :path
   block += "\x01" + literal("localhost");                   // :authority
   block += "\x0f\x10" + literal("application/grpc");        // content-type
@@ -193,7 +193,12 @@ class EtcdConnection final : public Connection {
 }  // namespace
 
 Connected ConnectEtcd(const Endpoint& endpoint, const Done& done) {
-  WHALE_ASSIGN_OR_RETURN(auto stream, TlsStream::Dial(nullptr, endpoint.port));
+  WHALE_CHECK(endpoint.tls != nullptr);
+  constexpr unsigned char kHttp2[] = {2, 'h', '2'};
+  WHALE_CHECK(SSL_CTX_set_alpn_protos(endpoint.tls, kHttp2, sizeof(kHttp2)) ==
+              0);
+  WHALE_ASSIGN_OR_RETURN(auto stream,
+                         TlsStream::Dial(endpoint.tls, endpoint.port));
   auto connection = std::make_unique<EtcdConnection>(std::move(stream), done);
   WHALE_RETURN_IF_ERROR(connection->Flush().status());
   return connection;

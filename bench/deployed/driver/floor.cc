@@ -63,8 +63,8 @@ class Floor {
   absl::Status Open(const FloorOptions& options) {
     AppendBulk(options.value, get_reply_);
     if (!options.file.empty()) WHALE_RETURN_IF_ERROR(log_.Create(options.file));
-    backups_ = options.backups.size();
-    for (const uint16_t port : options.backups) {
+    peers_ = options.peers;
+    for (const uint16_t port : options.earlier_peers) {
       WHALE_RETURN_IF_ERROR(Add(TlsStream::Dial(tls_, port)));
     }
     WHALE_ASSIGN_OR_RETURN(listener_, Listen(options.port));
@@ -77,12 +77,15 @@ class Floor {
                                 ? Add(TlsStream::Accept(tls_, listener_.get()))
                                 : Receive(event.data.u32));
     }
-    if (missing_acks_ > 0) return absl::OkStatus();
-    for (const uint32_t client : in_round_) {
-      WHALE_RETURN_IF_ERROR(streams_[client].Send("+OK\r\n"));
+    if (missing_acks_ == 0) {
+      WHALE_RETURN_IF_ERROR(Acknowledge(in_round_, "+OK\r\n"));
+      if (!waiting_.empty()) WHALE_RETURN_IF_ERROR(StartRound());
     }
-    in_round_.clear();
-    return waiting_.empty() ? absl::OkStatus() : StartRound();
+    if (unsynced_.empty()) return absl::OkStatus();
+    // One sync serves the rounds of all primaries.
+    WHALE_RETURN_IF_ERROR(log_.Append(unsynced_));
+    unsynced_.clear();
+    return Acknowledge(unsynced_peers_, "+\r\n");
   }
 
  private:
@@ -109,18 +112,26 @@ class Floor {
   }
 
   absl::Status OnMessage(uint32_t peer, std::string_view message) {
-    if (backups_ == 0) {
-      WHALE_RETURN_IF_ERROR(log_.Append(message));
-      return streams_[peer].Send("+\r\n");
-    }
     if (message.starts_with("*2\r\n$3\r\nGET"))
       return streams_[peer].Send(get_reply_);
-    if (peer < backups_) {
-      --missing_acks_;
-    } else {
+    if (peer >= peers_) {
       waiting_.push_back(peer);
       puts_ += message;
+    } else if (message.starts_with('+')) {
+      --missing_acks_;
+    } else {
+      unsynced_peers_.push_back(peer);
+      unsynced_ += message;
     }
+    return absl::OkStatus();
+  }
+
+  absl::Status Acknowledge(std::vector<uint32_t>& streams,
+                           std::string_view reply) {
+    for (const uint32_t stream : streams) {
+      WHALE_RETURN_IF_ERROR(streams_[stream].Send(reply));
+    }
+    streams.clear();
     return absl::OkStatus();
   }
 
@@ -129,21 +140,23 @@ class Floor {
     AppendBulk(puts_, round_);
     puts_.clear();
     in_round_.swap(waiting_);
-    missing_acks_ = backups_;
-    for (size_t backup = 0; backup < backups_; ++backup) {
-      WHALE_RETURN_IF_ERROR(streams_[backup].Send(round_));
+    missing_acks_ = peers_;
+    for (size_t peer = 0; peer < peers_; ++peer) {
+      WHALE_RETURN_IF_ERROR(streams_[peer].Send(round_));
     }
-    return log_.Append(round_);
+    unsynced_ += round_;
+    return absl::OkStatus();
   }
 
   SSL_CTX* const tls_;
   Poller poller_;
   FileDescriptor listener_;
   FloorLog log_;
-  std::vector<TlsStream> streams_;  // the backups first
-  size_t backups_ = 0, missing_acks_ = 0;
+  std::vector<TlsStream> streams_;  // the peers first
+  size_t peers_ = 0, missing_acks_ = 0;
   std::vector<uint32_t> waiting_, in_round_;  // the client of each put
-  std::string puts_, round_, get_reply_;
+  std::vector<uint32_t> unsynced_peers_;
+  std::string puts_, round_, unsynced_, get_reply_;
 };
 
 }  // namespace

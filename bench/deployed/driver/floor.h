@@ -1,9 +1,12 @@
 // The floor: a server that does only the I/O of a replicated put.
 //
-// The primary forwards all SETs that have arrived to its backups, one round at
-// a time. Each replica writes and syncs a round once, in parallel, and then the
-// primary replies. Nothing is indexed, and a GET gets a constant. Unlike
-// bench/floor/, it serves many connections with TLS, and never spins.
+// Each server is the primary of its own clients, and a backup of its peers. It
+// forwards all SETs that have arrived, one round at a time, and replies once
+// every server has written and synced the round. Nothing is indexed, a GET gets
+// a constant, and nothing spins.
+//
+// Sends block, so a round must fit into a socket's buffers: else two servers
+// would wait for each other.
 #ifndef WHALE_BENCH_DEPLOYED_DRIVER_FLOOR_H_
 #define WHALE_BENCH_DEPLOYED_DRIVER_FLOOR_H_
 
@@ -20,8 +23,10 @@ namespace whale::bench::deployed {
 
 struct FloorOptions {
   uint16_t port = 0;
-  std::vector<uint16_t> backups;  // none: this is a backup
-  std::string file;               // must be new; empty: no disk
+  size_t peers = 0;
+  // The peers that already listen. The others must connect before any client.
+  std::vector<uint16_t> earlier_peers;
+  std::string file;  // must be new; empty: no disk
   std::string value;
 };
 

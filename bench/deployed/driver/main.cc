@@ -1,4 +1,4 @@
-// whale_deployed_driver: the clients and the floor of bench/deployed/run.py.
+// whale_deployed_driver: the clients and the floor of bench/publish.py.
 #include <sys/prctl.h>
 
 #include <csignal>
@@ -19,11 +19,12 @@ namespace {
 using Json = nlohmann::json;
 
 constexpr char kUsage[] =
-    R"(The clients and the floor of bench/deployed/run.py, which starts this program.
+    R"(The clients and the floor of bench/publish.py, which starts this program.
 It replies to each line of JSON on standard input with one line.
 
-  first line  {role: sdk|resp|etcd, access, port, value_bytes, clients, [token], [wait]}
-              {role: floor, access, port, value_bytes, backups, file}
+  first line  {role: sdk|resp|spread|etcd, port, value_bytes, clients, [access], [token],
+               [waits], [servers]}
+              {role: floor, access, port, value_bytes, peers, earlier_peers, file}
   each run    {operation: put|get, clients, depth, keys, [first_key], [sequential],
                [rate], [seconds], [operations], [seed]}
 )";
@@ -63,17 +64,22 @@ absl::Status RunOnce(const Json& run, Load& load) {
 
 absl::Status Drive(const Json& setup, SSL_CTX* tls) {
   const std::map<std::string, decltype(&ConnectSdk)> protocols = {
-      {"sdk", ConnectSdk}, {"resp", ConnectResp}, {"etcd", ConnectEtcd}};
+      {"sdk", ConnectSdk},
+      {"resp", ConnectResp},
+      {"spread", ConnectSpread},
+      {"etcd", ConnectEtcd}};
   const auto protocol = protocols.find(setup.at("role"));
   if (protocol == protocols.end())
     return absl::InvalidArgumentError("unknown role; see --help");
-  const Endpoint endpoint = {.port = setup.at("port"),
-                             .access = setup.at("access"),
-                             .tls = tls,
-                             .token = setup.value("token", ""),
-                             .wait = setup.value("wait", "")};
+  Endpoint endpoint = {.port = setup.at("port"),
+                       .access = setup.value("access", ""),
+                       .tls = tls,
+                       .token = setup.value("token", ""),
+                       .waits = setup.value("waits", false),
+                       .servers = setup.value("servers", uint16_t{1})};
   Load load(setup.at("value_bytes").get<size_t>());
-  for (int clients = setup.at("clients"); clients > 0; --clients) {
+  const uint32_t clients = setup.at("clients");
+  for (; endpoint.client < clients; ++endpoint.client) {
     WHALE_RETURN_IF_ERROR(load.AddClient(
         [&](const Done& done) { return protocol->second(endpoint, done); }));
   }
@@ -90,10 +96,14 @@ absl::Status Main() try {
   std::string line;
   std::getline(std::cin, line);
   const Json setup = Json::parse(line);
-  WHALE_ASSIGN_OR_RETURN(const TlsContext tls, LoadTls(setup.at("access")));
+  TlsContext tls;
+  if (setup.contains("access")) {
+    WHALE_ASSIGN_OR_RETURN(tls, LoadTls(setup.at("access")));
+  }
   if (setup.at("role") != "floor") return Drive(setup, tls.get());
   return ServeFloor({.port = setup.at("port"),
-                     .backups = setup.at("backups"),
+                     .peers = setup.at("peers"),
+                     .earlier_peers = setup.at("earlier_peers"),
                      .file = setup.at("file"),
                      .value = ValueOf(setup.at("value_bytes"))},
                     tls.get(), [] { Reply("ready"); });

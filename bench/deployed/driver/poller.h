@@ -20,6 +20,8 @@ class Poller {
  public:
   static constexpr size_t kMaxEvents = 128;
 
+  int descriptor() const { return epoll_.get(); }
+
   absl::Status Add(int descriptor, uint32_t tag) {
     epoll_event event = {.events = EPOLLIN, .data = {.u32 = tag}};
     return epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0

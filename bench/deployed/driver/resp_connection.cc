@@ -15,6 +15,7 @@ namespace whale::bench::deployed {
 namespace {
 
 constexpr std::string_view kOkReply = "+OK\r\n";
+constexpr std::string_view kWaitReply = ":2\r\n";
 
 absl::Status Unexpected(std::string_view reply) {
   return absl::UnknownError("unexpected reply: " +
@@ -31,15 +32,9 @@ absl::Status CheckGet(std::string_view reply, std::string_view value) {
 
 class RespConnection final : public Connection {
  public:
-  RespConnection(TlsStream stream, std::string_view wait, Done done)
+  RespConnection(TlsStream stream, bool waits, Done done)
       : stream_(std::move(stream)), done_(std::move(done)) {
-    if (wait == "WAIT") {
-      AppendCommand({wait, "2", "0"}, wait_);
-      wait_reply_ = ":2\r\n";
-    } else if (wait == "WAITAOF") {
-      AppendCommand({wait, "1", "2", "0"}, wait_);
-      wait_reply_ = "*2\r\n:1\r\n:2\r\n";
-    }
+    if (waits) AppendCommand({"WAIT", "2", "0"}, wait_);
   }
 
   int descriptor() const override { return stream_.descriptor(); }
@@ -91,7 +86,7 @@ class RespConnection final : public Connection {
       done_(sent.id, CheckGet(reply, sent.value));
     } else if (sent.command == Command::kWait) {
       for (const uint32_t id : unreplicated_) {
-        done_(id, reply == wait_reply_ ? absl::OkStatus() : Unexpected(reply));
+        done_(id, reply == kWaitReply ? absl::OkStatus() : Unexpected(reply));
       }
       unreplicated_.clear();
     } else if (reply != kOkReply) {
@@ -105,7 +100,7 @@ class RespConnection final : public Connection {
 
   TlsStream stream_;
   Done done_;
-  std::string wait_, wait_reply_;
+  std::string wait_;
   std::string output_;
   bool needs_wait_ = false;
   std::deque<Sent> sent_;
@@ -132,7 +127,7 @@ Connected ConnectResp(const Endpoint& endpoint, const Done& done) {
   if (!endpoint.token.empty()) {
     WHALE_RETURN_IF_ERROR(Authenticate(stream, endpoint.token));
   }
-  return std::make_unique<RespConnection>(std::move(stream), endpoint.wait,
+  return std::make_unique<RespConnection>(std::move(stream), endpoint.waits,
                                           done);
 }
 

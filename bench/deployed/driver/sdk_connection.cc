@@ -58,13 +58,15 @@ class SdkConnection final : public Connection {
 }  // namespace
 
 Connected ConnectSdk(const Endpoint& endpoint, const Done& done) {
-  const ClientOptions options = {
+  ClientOptions options = {
       .coordinators = {absl::StrCat("127.0.0.1:", endpoint.port)},
       .timeout = absl::Seconds(50),  // a stall is to count as latency
-      .tls_ca_file = endpoint.access + "/ca.pem",
-      .tls_certificate_file = endpoint.access + "/cert.pem",
-      .tls_key_file = endpoint.access + "/key.pem",
       .token = endpoint.token};
+  if (!endpoint.access.empty()) {
+    options.tls_ca_file = endpoint.access + "/ca.pem";
+    options.tls_certificate_file = endpoint.access + "/cert.pem";
+    options.tls_key_file = endpoint.access + "/key.pem";
+  }
   WHALE_ASSIGN_OR_RETURN(auto client, Client::Connect(options));
   return std::make_unique<SdkConnection>(std::move(client), done);
 }
