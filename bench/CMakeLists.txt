@@ -52,14 +52,6 @@ if(WHALE_BUILD_BENCH)
     set_tests_properties(bench_hosts_test PROPERTIES LABELS process TIMEOUT 1200)
   endif()
 
-  # What shared memory and TCP allow.
-  pkg_check_modules(LIBPMEM REQUIRED IMPORTED_TARGET libpmem)
-  whale_library(whale_bench_floor
-    SOURCES floor/client.cc floor/floor.cc floor/servers.cc floor/tcp_floor.cc
-    DEPS whale_bench_ycsb whale_common PkgConfig::LIBPMEM)
-  whale_test(bench_floor_test SOURCES floor/floor_test.cc DEPS whale_bench_floor)
-  whale_program(whale_floor SOURCES floor/main.cc DEPS whale_bench_floor CLI11::CLI11)
-
   # `whale bench mirror` in the simulator.
   whale_library(whale_bench_mirror_sim
     SOURCES mirror/simulated.cc mirror/simulated_volume.cc
@@ -73,13 +65,9 @@ if(WHALE_BUILD_BENCH)
     DEPS whale_bench_ycsb whale_node whale_control_core whale_client_core whale_fabric
     whale_logstore whale_pmem CLI11::CLI11)
 
-  # For how long writes stop when a server is lost.
-  add_executable(whale_failover_gap failover_gap.cc)
-  target_link_libraries(whale_failover_gap PRIVATE whale_client CLI11::CLI11)
-
   # A volume against plain puts.
   add_executable(whale_volume_costs volume_costs.cc)
-  target_link_libraries(whale_volume_costs PRIVATE whale_volume absl::str_format)
+  target_link_libraries(whale_volume_costs PRIVATE whale_volume nlohmann_json::nlohmann_json)
 
   # The log store alone.
   find_package(benchmark REQUIRED)

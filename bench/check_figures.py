@@ -77,9 +77,10 @@ def samples(build: Path) -> list[Sample]:
             "--value-bytes 1024 --by-value-max-bytes 256", "millions")),
         Sample("replication", "latency", "1 ms", 3, printed(
             r"1 ms one way, 5 replicas: .* replicated ([\d.]+)", 1, "sim/links/sim_links_tests",
-            "--gtest_filter=*OptimisticCommit*"), "bench/links.sh BUILD latency"),
-        Sample("performance", "mirror", "sim | 16", 6, mirror, "bench/mirror.sh --write BUILD"),
-        Sample("performance", "scale", "stored state", 1, printed(
+            "--gtest_filter=*OptimisticCommit*"), "that test of sim_links_tests"),
+        Sample("benchmarks", "simulated-mirror", "sim | 16", 6, mirror,
+               "BUILD/bench/whale_sim_mirror --transactions 50"),
+        Sample("benchmarks", "scale", "stored state", 1, printed(
             r"stored state: (\d+)", 1000, "sim/whale_scale", "10", "256"),
             "BUILD/sim/whale_scale SERVERS 256"),
     ]

@@ -11,8 +11,13 @@
 # 100,000 keys, and a cluster of `whale dev` with default flags. callgrind slows the
 # gateway down so much that it always has work, also on a busy machine.
 set -euo pipefail
-# shellcheck source=bench/dev_cluster.sh
-source "$(dirname "${BASH_SOURCE[0]}")/dev_cluster.sh"
+whale=${1-}/tools/whale
+if [[ ! -x $whale ]]; then
+  sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0" >&2
+  exit 2
+fi
+# shellcheck source=tests/support/cluster.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../tests/support/cluster.sh"
 readonly profiles=${2-} keys=100000 commands=16000
 readonly native_port=$((port + 1)) counted_port=$((port + 2))
 for needed in valgrind vgdb redis-benchmark redis-cli; do
@@ -24,19 +29,17 @@ done
 value=$(printf '%0100d' 0)
 
 start_dev --redis-port "$native_port" --lease 5s
-valgrind -q --tool=callgrind --instr-atstart=no --separate-threads=yes \
+start gateway valgrind -q --tool=callgrind --instr-atstart=no --separate-threads=yes \
   --vgdb-prefix="$work/vgdb" --callgrind-out-file="$work/profile" \
-  "$whale" redis --cluster "$cluster" --port "$counted_port" --timeout 60s \
-  >"$work/gateway.log" 2>&1 &
-gateway=$!
-trap 'kill -KILL "$gateway" || true; wait "$gateway" 2>/dev/null || true
-      stop_dev; rm -rf "$work"' EXIT
+  "$whale" redis --cluster "127.0.0.1:$port" --port "$counted_port" --timeout 60s
+gateway=${pids[gateway]}
+before_cleanup() { stop -KILL gateway 2>/dev/null; }
 
 # Every key exists, so that each read is a hit.
 seq -f "SET key:%012.0f $value" 0 $((keys - 1)) |
   redis-cli -p "$native_port" --pipe >/dev/null
 until [[ $(redis-cli -p "$counted_port" ping 2>&1) == PONG ]]; do
-  kill -0 "$gateway" || { cat "$work/gateway.log" >&2; exit 1; }
+  ! has_ended gateway || fail "the gateway does not start"
   sleep 0.1
 done
 

@@ -1,118 +1,153 @@
 #!/usr/bin/python3 -B
-"""Measures the manual's tables of real processes, writes them, and stamps each with the release.
+"""Measures the manual's tables, saves each in docs/results/, and writes it into its pages.
 
 Run it on an idle machine, as root, after `deploy/install_packages.sh --bench` and
-`deploy/build.sh --all`. A table whose command fails stays as it was.
+`deploy/build.sh --all`. A table that fails stays as it was, and the others continue.
 
-Exit code: 0 if all chosen tables are of this release, 1 if not, 2 for wrong arguments.
+Exit code 1: a table has failed, or --check has found something. 2: bad arguments or files.
 """
 import argparse
+import contextlib
+import datetime
+import os
 import re
-import shutil
-import subprocess
+import resource
+import shlex
+import signal
 import sys
-import tempfile
 import time
+import traceback
 from pathlib import Path
 
-from published_tables import ROOT, TABLES, Table
+ROOT = Path(__file__).resolve().parents[1]
+sys.path += [str(ROOT / "tests"), str(ROOT / "tests/guest/vm")]
+from plots import PlotError  # noqa: E402
+from publishing.lab import Lab, say  # noqa: E402
+from publishing.pages import Manual, module_of, render  # noqa: E402
+from publishing.rows import Saved, summarize  # noqa: E402
+from support.processes import Failure, run  # noqa: E402
+from tables import NAMES  # noqa: E402
 
-STAMP = r"(?:\nMeasured with Whale (\S+)\.\n)?"
 
-
-def note(text: str) -> None:
-    print(f"publish: {text}", file=sys.stderr, flush=True)
-
-
-def release() -> str:
+def release_of_source() -> str:
     header = (ROOT / "client/include/whale/version.h").read_text()
     return ".".join(re.findall(r"#define \w+_(?:MAJOR|MINOR|PATCH) (\d+)", header))
 
 
-def find(page: str, name: str) -> "re.Match[str]":
-    """The groups are the table, and the release in its stamp."""
-    found = re.search(rf"<!-- {name} -->\n(.*?)<!-- /{name} -->\n{STAMP}", page, re.DOTALL)
-    if found is None:
-        raise ValueError(f"its page needs the markers <!-- {name} --> and <!-- /{name} -->")
-    return found
+def version_of(lab: Lab) -> tuple[str, str]:
+    """Returns the release and the commit that the program was built from."""
+    text = run(lab.whale, "--version").stdout.decode()
+    if not (found := re.match(r"whale (\S+) .*commit (\S+)\)", text)):
+        raise Failure(f"`{lab.whale} --version` printed {text[:80]!r}; check --build")
+    return found[1], found[2]
 
 
-def is_current(name: str, table: Table) -> bool:
-    return find((ROOT / table.page).read_text(), name)[2] == release()
+def machine() -> str:
+    models = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    return f"{len(os.sched_getaffinity(0))} cores ({(models or [os.uname().machine])[0]})"
 
 
-def run(command: str, values: dict[str, str]) -> str:
-    names = re.compile("|".join(values))
-    words = [names.sub(lambda name: values[name[0]], word) for word in command.split()]
-    return subprocess.run(words, cwd=ROOT, check=True, text=True, stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE).stdout
+def measure(table: str, lab: Lab) -> Saved:
+    release, commit = version_of(lab)
+    load, began = os.getloadavg()[0], time.monotonic()
+    lab.peers.clear()
+    # A cluster that fails prints its logs.
+    with contextlib.redirect_stdout(sys.stderr), lab.scope():
+        rows = summarize(table, module_of(table).rows(lab))
+    return {"command": f"bench/publish.py {table}", "release": release, "commit": commit,
+            "peers": sorted(lab.peers, key=str.lower, reverse=True), "machine": machine(),
+            "date": str(datetime.date.today()), "load_before": round(load, 1),
+            "seconds": round(time.monotonic() - began), "rows": rows}
 
 
-def publish(name: str, table: Table, values: dict[str, str]) -> None:
-    path = ROOT / table.page
-    text = find(path.read_text(), name)[0]
-    try:
-        with tempfile.TemporaryDirectory(prefix="whale-publish-") as scratch:
-            output = "".join(run(one, {**values, "SCRATCH": scratch}) for one in table.commands)
-            body = (table.text_of(output, Path(scratch)) if table.text_of
-                    else find(path.read_text(), name)[1]).strip()
-        if not body:
-            raise ValueError("the command gave no figures")
-        text = f"<!-- {name} -->\n{body}\n<!-- /{name} -->\n\nMeasured with Whale {release()}.\n"
-    finally:
-        page = path.read_text()
-        path.write_text(page.replace(find(page, name)[0], text))
+def publish(tables: list[str], lab: Lab, manual: Manual) -> int:
+    if (release := version_of(lab)[0]) != release_of_source() and not lab.quick:
+        raise Failure(f"{lab.whale} is of {release}; run deploy/build.sh --all")
+    manual.differences()  # a missing marker is to fail now, and not after the measurement
+    max_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    for name in "WHALE_FABRIC", "WHALE_VERBS", "WHALE_PLANTED_BUG", "TEST_PORT":
+        os.environ.pop(name, None)  # they are for tests
+    failed = []
+    for number, table in enumerate(tables, 1):
+        say(f"{table} ({number} of {len(tables)})")
+        try:
+            results = measure(table, lab)
+            for marker in module_of(table).PAGES:
+                print(render(table, marker, results), flush=True)
+            if not lab.quick:
+                manual.save(table, results)
+        except Exception as error:  # the other tables still run
+            if not isinstance(error, (Failure, PlotError, OSError)):
+                traceback.print_exc()
+            say(f"{table} FAILED: {error}")
+            failed.append(table)
+    if failed:
+        say(f"failed: {shlex.join(failed)}")
+    return 1 if failed else 0
+
+
+def stale(tables: list[str], manual: Manual) -> list[str]:
+    return [table for table in tables
+            if (manual.results(table) or {}).get("release") != release_of_source()]
+
+
+def check(tables: list[str], manual: Manual) -> int:
+    problems = manual.differences()
+    if names := stale(tables, manual):
+        problems.append(f"not measured with {release_of_source()}: run bench/publish.py "
+                        + shlex.join(names))
+    print("\n".join(problems) or "the pages show their results, which are of this release")
+    return 1 if problems else 0
 
 
 def parse_flags() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+        epilog="tables:\n" + "\n".join(
+            f"  {name:15}{str(module_of(name).__doc__).splitlines()[0]}" for name in NAMES))
     add = parser.add_argument
-    add("tables", nargs="*", metavar="TABLE", help=f"of {', '.join(TABLES)} (default: all)")
+    add("tables", nargs="*", metavar="TABLE", help="(default: all)")
     add("--build", type=Path, default=ROOT / "build/release", help="(default: build/release)")
-    add("--valkey", default="valkey-server", help="the program (default: valkey-server)")
+    add("--valkey", default=Lab.valkey, help="the program (default: %(default)s)")
+    add("--etcd", default=Lab.etcd, help="the program (default: %(default)s)")
+    add("--dir", type=Path, default=Lab.disk, help="for data on disk (default: %(default)s)")
     add("--stale", action="store_true", help="skip tables that are of this release")
-    add("--check", action="store_true", help="measure nothing; name tables of older releases")
+    add = parser.add_mutually_exclusive_group().add_argument
+    add("--quick", action="store_true", help="try the tables with tiny sizes, and save nothing")
+    add("--render", action="store_true", help="only write the pages from the saved results")
+    add("--check", action="store_true",
+        help="fail if a page differs from the results, or a table is not of this release")
     flags = parser.parse_intermixed_args()
-    if unknown := set(flags.tables) - set(TABLES):
-        parser.error(f"no table is called {unknown.pop()}; there are {', '.join(TABLES)}")
-    flags.tables = [name for name in flags.tables or TABLES
-                    if not ((flags.stale or flags.check) and is_current(name, TABLES[name]))]
-    if flags.check:
-        return flags
-    flags.values = {"BUILD": str(flags.build.resolve()), "VALKEY": shutil.which(flags.valkey)}
-    if not (flags.build / "tools/whale").exists() or (
-            release() not in run("BUILD/tools/whale --version", flags.values).split()):
-        parser.error(f"{flags.build} has no whale {release()}; run deploy/build.sh --all")
-    commands = [command for name in flags.tables for command in TABLES[name].commands]
-    if not flags.values["VALKEY"] and any("VALKEY" in command for command in commands):
-        parser.error(f"{flags.valkey} is not installed; see bench/README.md, or give --valkey")
+    if unknown := set(flags.tables) - set(NAMES):
+        parser.error(f"no table is called {unknown.pop()}; there are {', '.join(NAMES)}")
     return flags
 
 
 def main() -> int:
-    flags = parse_flags()
-    left = list(flags.tables)
-    for number, name in enumerate([] if flags.check else flags.tables, 1):
-        note(f"{name} ({number} of {len(flags.tables)})")
-        began = time.monotonic()
-        try:
-            publish(name, TABLES[name], flags.values)
-            left.remove(name)
-            note(f"{name}: written after {time.monotonic() - began:.0f} s")
-        except (OSError, KeyError, ValueError, subprocess.CalledProcessError) as error:
-            note(f"{name}: FAILED: {error}")
-    if left:
-        note(f"to be measured with {release()}: bench/publish.py {' '.join(left)}")
-    return 1 if left else 0
+    flags, manual = parse_flags(), Manual(ROOT)
+    tables = flags.tables or list(NAMES)
+    if flags.check:
+        return check(tables, manual)
+    if flags.render:
+        for table in tables:
+            manual.write(table)
+        return 0
+    lab = Lab(flags.build.resolve(), flags.valkey, flags.etcd, flags.dir.resolve(), flags.quick)
+    return publish(stale(tables, manual) if flags.stale else tables, lab, manual)
+
+
+def stop(number: int, _: object) -> None:
+    signal.signal(number, signal.SIG_IGN)  # the clean-up must finish
+    say("interrupted; --stale continues")
+    sys.exit(128 + number)
 
 
 if __name__ == "__main__":
+    for each in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+        signal.signal(each, stop)
     try:
         sys.exit(main())
-    except KeyboardInterrupt:
-        note("interrupted; --stale continues")
-        sys.exit(130)
-    except (OSError, ValueError) as failure:
-        note(str(failure))
+    except (Failure, PlotError, OSError) as failure:
+        print(f"publish.py: {failure}", file=sys.stderr)
         sys.exit(2)

@@ -1,43 +1,121 @@
 #!/usr/bin/python3 -B
-"""Only a table that was measured gets the release's stamp."""
-import subprocess
+"""The pages show the saved results and nothing else, and samples become the right figures."""
+import contextlib
+import io
+import shutil
 import tempfile
 import unittest
 from pathlib import Path
 
-from publish import find, is_current, publish, release
-from published_tables import ROOT, TABLES, Table, as_printed
+from publish import ROOT, check, release_of_source
+from publishing.lab import Lab
+from publishing.pages import Manual, number
+from publishing.rows import Median, Percentile, Ratio, Row, summarize
+from support.processes import Failure
+from tables import NAMES
 
-OLD = "before\n<!-- t -->\nold\n<!-- /t -->\n\nMeasured with Whale 0.1.0.\n\nafter\n"
+
+def results_of(table, *rows, release=release_of_source()):
+    return {"release": release, "commit": "abc", "peers": ["Other 1.0"], "machine": "2 cores",
+            "rows": summarize(table, rows)}
 
 
-class PublishTest(unittest.TestCase):
+class RepositoryTest(unittest.TestCase):
+    def test_pages_show_what_their_results_render(self):
+        self.assertEqual(Manual(ROOT).differences(), [])
+
+    def test_each_module_and_result_is_a_table(self):
+        self.assertEqual({file.stem for file in ROOT.glob("bench/tables/[a-z]*.py")}, set(NAMES))
+        saved = {file.stem for file in ROOT.glob("docs/results/*.json")}
+        self.assertLessEqual(saved, set(NAMES))
+
+
+class ManualTest(unittest.TestCase):
     def setUp(self):
-        self.page = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a page.md"
-        self.page.write_text(OLD)
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a tree"
+        (self.root / "docs").mkdir(parents=True)
+        for page in ROOT / "README.md", *ROOT.glob("docs/*.md"):
+            shutil.copy(page, self.root / page.relative_to(ROOT))
+        self.manual, self.readme = Manual(self.root), self.root / "README.md"
+        for table in NAMES:
+            self.manual.write(table)
+        self.rows = [Row({"": "a"}, {"rate": Median([1234, 9999, 1])}, marker)
+                     for marker in ("deployed", "headline")]
+
+    def check(self, *tables):
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            return check(list(tables), self.manual), output.getvalue()
 
     def test_table_and_stamp_are_replaced(self):
-        table = Table(str(self.page), ["echo new"], as_printed)
-        self.assertFalse(is_current("t", table))
-        publish("t", table, {})
-        self.assertTrue(is_current("t", table))
-        self.assertRegex(release(), r"^\d+\.\d+\.\d+$")
-        self.assertEqual(self.page.read_text(),
-                         OLD.replace("old", "new").replace("0.1.0", release()))
+        self.assertIn("\nNot measured yet: run `bench/publish.py deployed`.\n",
+                      self.readme.read_text())
+        self.assertEqual((self.manual.differences(), self.check("deployed")[0]), ([], 1))
+        self.manual.save("deployed", results_of("deployed", *self.rows))
+        self.assertIn(f"| a | 1,230 |\n\nWhale {release_of_source()} (commit abc), Other 1.0 on "
+                      "2 cores.\n<!-- /headline -->", self.readme.read_text())
+        self.assertEqual((self.check("deployed")[0], self.check(*NAMES)[0]), (0, 1))
+
+    def test_results_of_an_older_release_fail_the_check(self):
+        self.manual.save("deployed", results_of("deployed", *self.rows, release="0.1.0"))
+        self.assertEqual(self.check("deployed")[0], 1)
+
+    def test_an_edited_figure_or_stamp_fails_the_check(self):
+        self.manual.save("deployed", results_of("deployed", *self.rows))
+        for file, old, new in ((self.readme, "| 1,230 |", "| 9,230 |"),
+                               (self.root / "docs/performance.md", "commit abc", "commit abd"),
+                               (self.manual.file_of("deployed"), "1234", "9234")):
+            text = file.read_text()
+            file.write_text(text.replace(old, new))
+            code, output = self.check("deployed")
+            self.assertEqual(code, 1)
+            self.assertIn("the table deployed differs", output)
+            file.write_text(text)
 
     def test_failure_keeps_both(self):
-        with self.assertRaises(subprocess.CalledProcessError):
-            publish("t", Table(str(self.page), ["sed -i s/old/half/ PAGE", "false"]),
-                    {"PAGE": str(self.page)})
-        with self.assertRaisesRegex(ValueError, "no figures"):
-            publish("t", Table(str(self.page), ["true"], as_printed), {})
-        self.assertEqual(self.page.read_text(), OLD)
+        self.manual.save("deployed", results_of("deployed", *self.rows))
+        before = self.readme.read_text(), self.manual.results("deployed")
+        with self.assertRaisesRegex(Failure, "no rows for headline"):
+            self.manual.save("deployed", results_of("deployed", self.rows[0]))
+        self.assertEqual((self.readme.read_text(), self.manual.results("deployed")), before)
 
-    def test_each_table_has_its_markers_and_programs(self):
-        for name, table in TABLES.items():
-            find((ROOT / table.page).read_text(), name)
-            for command in table.commands:
-                self.assertTrue((ROOT / command.split()[0]).exists(), command)
+    def test_missing_markers_and_corrupt_results_are_named(self):
+        self.manual.save("deployed", results_of("deployed", *self.rows))
+        self.readme.write_text("no markers")
+        self.assertRaisesRegex(Failure, "README.md needs one pair", self.manual.differences)
+        self.manual.file_of("deployed").write_text("{}")
+        self.assertRaisesRegex(Failure, "deployed.json is corrupt", self.manual.differences)
+
+    def test_the_page_says_where_whale_loses(self):
+        self.manual.save("threads", results_of("threads", Row({"": "a"}, {
+            "won": Ratio([2], [1], "rate"), "lost": Ratio([1], [2], "other rate"),
+            "late": Ratio([2], [1], "latency", lower_wins=True), "no contest": Ratio([1], [2])})))
+        self.assertIn("\nWhale loses in: other rate; latency.\n",
+                      (self.root / "docs/benchmarks.md").read_text())
+
+
+class FiguresTest(unittest.TestCase):
+    def test_turns_alternate_so_that_a_drift_cancels_out(self):
+        speeds = iter(range(100, 200))
+        with contextlib.redirect_stderr(io.StringIO()):
+            turns = Lab(ROOT).alternate("", dict.fromkeys("ab", lambda: next(speeds)), turns=4)
+        self.assertEqual(turns, {"a": [102, 105, 106, 109], "b": [103, 104, 107, 108]})
+
+    def test_ratios_are_of_the_same_round(self):
+        self.assertEqual(Ratio([1, 20, 300, 4, 50], [1, 10, 100, 1, 10]).summarize(),
+                         {"value": 3, "quartiles": [2, 4], "turns": 5})
+
+    def test_figures_are_of_all_requests(self):
+        turns = [[[1000, 9970], [9000, 30]], [[2000, 9800], [5000, 200]]]
+        self.assertEqual([Percentile(turns, percent).summarize()["value"]
+                          for percent in (50, 99, 99.9)], [0.002, 0.005, 0.009])
+
+    def test_a_percentile_needs_enough_requests_above_it(self):
+        self.assertIn("value", Percentile([[[1000, 2000]]], 99).summarize())
+        self.assertNotIn("value", Percentile([[[1000, 1999]]], 99).summarize())
+
+    def test_numbers_have_three_digits(self):
+        self.assertEqual([number(value) for value in (0, 0.07123, 9, 99.96, 1234567)],
+                         ["0", "0.0712", "9", "100", "1,230,000"])
 
 
 if __name__ == "__main__":

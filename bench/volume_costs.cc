@@ -1,15 +1,18 @@
-// Compares a volume with plain puts of the same bytes, and a volume with one of
-// ten times its size. Prints a table in Markdown.
+// Times the operations of two volumes, and plain puts of the same bytes, for
+// bench/tables/volumes.py.
 //
-//   whale_volume_costs HOST:PORT PERCENT
+//   whale_volume_costs HOST:PORT
 //
-// PERCENT of the repetitions, to try it. bench/volume.sh runs it.
+// It replies to each line {"trial": NAME, "times": N} with their microseconds.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
+#include <functional>
 #include <iostream>
+#include <map>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,9 +20,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "whale/volume.h"
 
 namespace whale::bench {
@@ -42,9 +43,6 @@ T Must(absl::StatusOr<T> result) {
   return *std::move(result);
 }
 
-// Returns the microseconds that count.
-using Trial = absl::FunctionRef<double()>;
-
 double TimeOf(absl::FunctionRef<void()> run) {
   const auto start = std::chrono::steady_clock::now();
   run();
@@ -53,45 +51,35 @@ double TimeOf(absl::FunctionRef<void()> run) {
       .count();
 }
 
-double Median(std::vector<double> values) {
-  std::sort(values.begin(), values.end());
-  return values[values.size() / 2];
-}
-
 class Costs {
  public:
-  Costs(const char* coordinator, int percent)
+  explicit Costs(const char* coordinator)
       : options_{.coordinators = {coordinator}, .timeout = absl::Seconds(60)},
-        percent_(percent),
-        client_(Must(Client::Connect(options_))) {}
-
-  void Print() {
+        client_(Must(Client::Connect(options_))) {
     Fill("small", kSmallBytes);
     Fill("large", 10 * kSmallBytes);
-    std::cout << "| what | median | compared with | median | ratio "
-                 "|\n|---|---|---|---|---|\n";
-    Compare(
-        "open of 160 MiB", "open of 16 MiB", 11, 1,
-        [&] { return TimeOf([&] { Open("large"); }); },
-        [&] { return TimeOf([&] { Open("small"); }); });
-    const auto small = Open("small");
-    const auto large = Open("large");
-    Compare(
-        "commit of 16 lines of 64 B", "a put of 1 KiB", 40, 500,
-        [&] { return CommitLines(*small); }, [&] { return PutLines(); });
-    Compare(
-        "the same in 160 MiB", "the same in 16 MiB", 40, 500,
-        [&] { return CommitLines(*large); },
-        [&] { return CommitLines(*small); });
-    Must(large->Fold());
-    Compare(
-        "commit of 16 MiB", "64 puts of 256 KiB", 21, 1,
-        [&] { return CommitAll(*small, /*with_fold=*/false); },
-        [&] { return PutAll(); });
-    Compare(
-        "the same with its fold", "64 puts of 256 KiB", 21, 1,
-        [&] { return CommitAll(*small, /*with_fold=*/true); },
-        [&] { return PutAll(); });
+  }
+
+  void Serve() {
+    // Each returns the microseconds that count.
+    const std::map<std::string, std::function<double()>> trials = {
+        {"open small", [&] { return TimeOfOpen("small"); }},
+        {"open large", [&] { return TimeOfOpen("large"); }},
+        {"commit lines small", [&] { return CommitLines(Held("small")); }},
+        {"commit lines large", [&] { return CommitLines(Held("large")); }},
+        {"put lines", [&] { return PutLines(); }},
+        {"commit all",
+         [&] { return CommitAll(Held("small"), /*with_fold=*/false); }},
+        {"fold all",
+         [&] { return CommitAll(Held("small"), /*with_fold=*/true); }},
+        {"put all", [&] { return PutAll(); }}};
+    for (std::string line; std::getline(std::cin, line);) {
+      const auto request = nlohmann::json::parse(line);
+      std::vector<double> times(request.at("times").get<size_t>());
+      std::generate(times.begin(), times.end(),
+                    trials.at(request.at("trial").get<std::string>()));
+      std::cout << nlohmann::json(times) << std::endl;
+    }
   }
 
  private:
@@ -108,22 +96,14 @@ class Costs {
     return Must(Volume::Open(options_, {.name = name}));
   }
 
-  // They alternate, `in_a_row` trials at a time.
-  void Compare(const char* name, const char* base_name, int rounds,
-               int in_a_row, Trial trial, Trial base) const {
-    std::vector<double> times;
-    std::vector<double> base_times;
-    for (int round = 0; round < std::max(1, rounds * percent_ / 100); ++round) {
-      for (int i = 0; i < in_a_row; ++i) times.push_back(trial());
-      for (int i = 0; i < in_a_row; ++i) base_times.push_back(base());
-    }
-    const auto text = [](double us) {
-      return us < 1000 ? absl::StrFormat("%.1f µs", us)
-                       : absl::StrFormat("%.1f ms", us / 1000);
-    };
-    std::cout << absl::StrFormat(
-        "| %s | %s | %s | %s | %.2f |\n", name, text(Median(times)), base_name,
-        text(Median(base_times)), Median(times) / Median(base_times));
+  double TimeOfOpen(const char* name) {
+    held_.erase(name);
+    return TimeOf([&] { Open(name); });
+  }
+  Volume& Held(const char* name) {
+    std::unique_ptr<Volume>& volume = held_[name];
+    if (!volume) volume = Open(name);
+    return *volume;
   }
 
   // The lines lie in 16 pages that spread over the volume.
@@ -169,9 +149,9 @@ class Costs {
   }
 
   const ClientOptions options_;
-  const int percent_;
   const std::unique_ptr<Client> client_;
   const std::string bytes_ = std::string(kSmallBytes, 'y');
+  std::map<std::string, std::unique_ptr<Volume>> held_;
   uint64_t turn_ = 0;
 };
 
@@ -179,11 +159,10 @@ class Costs {
 }  // namespace whale::bench
 
 int main(int argc, char** argv) {
-  int percent = 0;
-  if (argc != 3 || !absl::SimpleAtoi(argv[2], &percent)) {
-    std::cerr << "usage: whale_volume_costs HOST:PORT PERCENT\n";
+  if (argc != 2 || argv[1][0] == '-') {
+    std::cerr << "usage: whale_volume_costs HOST:PORT\n";
     return 2;
   }
-  whale::bench::Costs(argv[1], percent).Print();
+  whale::bench::Costs(argv[1]).Serve();
   return 0;
 }

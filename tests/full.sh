@@ -117,7 +117,7 @@ run_failover() {
   deploy/build.sh --tests
   tests/failover_soak.sh build/release 1..50
   WHALE_FAILOVER_ROUNDS=100 tests/process/fast_failover_test.py build/release/tools/whale
-  bench/failover.sh build/release busy --seconds 600 --rounds 1
+  tests/process/busy_machine.py build/release/tools/whale
   WHALE_SUSPICION_SEEDS=2000 ctest --test-dir build/release --output-on-failure -R '^sim_failover_tests'
   build/release/sim/whale_sim --seeds 1..1000000 --with fast-failover --count 2000
 }

@@ -1,118 +1,98 @@
 #!/usr/bin/python3 -B
-"""Runs each kind of store for a moment. No assertion depends on speed.
+"""Runs each kind of store, and bench/publish.py, for a moment. No assertion depends on speed.
 
   deployed_test.py BUILD [TEST...]
 """
-import dataclasses
 import shutil
-import subprocess
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
-import measure
-import tables
-from flags import DEFAULTS
-from processes import Failure, Processes
-from results import Results, figures_of
-from setups import ROOT, SETUPS, Host
-from stores import SYSTEMS
-
-sys.path.insert(0, str(ROOT / "tests"))
-from support.cluster import (  # noqa: E402
-    DEADLINE_SECONDS, children_of, reserve_ports, run, wait_for)
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from publish import ROOT  # noqa: E402
+from publishing import stores  # noqa: E402
+from publishing.lab import Lab  # noqa: E402
+from publishing.loads import Clients, Shape  # noqa: E402
+from support.processes import DEADLINE_SECONDS, Failure, children_of, run, wait_for  # noqa: E402
+from tables.full_pools import Pools  # noqa: E402
 
 BUILD = Path(sys.argv.pop(1)).resolve()
-PORT = reserve_ports()
 # Large values fill a pool quickly, and span TLS records and HTTP/2 windows.
-SMALL = dataclasses.replace(
-    DEFAULTS, clients=2, value_bytes=70_000, put_rates=[1000], get_rates=[1000], seconds=0.01,
-    rounds=1, pool_mib=96, fill_percent=70, serve_flags="--shards 1",
-    coordinator_flags="--lease 10s --failover lease", etcd_flags="--election-timeout 5000")
-SMALL_FLAGS = [f"--{name.replace('_', '-')}={str(value).strip('[]')}"
-               for name, value in vars(SMALL).items()]
+SHAPE = Shape(clients=2, value_bytes=70_000)
 
 
 class DeployedTest(unittest.TestCase):
     def setUp(self):
-        self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.json = self.work / "results.json"
+        self.lab = Lab(BUILD, quick=True)
+        self.enterContext(self.lab.scope())
+        self.work = self.lab.directory()
         # Debian's redis-tools has the server under another name.
-        self.redis = self.work / "redis-server"
-        self.redis.symlink_to(shutil.which("redis-check-rdb"))
-        self.command = [ROOT / "bench/deployed/run.py", BUILD, "--json", self.json,
-                        "--port", str(PORT), "--valkey", self.redis]
+        self.lab.valkey = str(self.work / "redis-server")
+        Path(self.lab.valkey).symlink_to(shutil.which("redis-check-rdb"))
+        self.command = [ROOT / "bench/publish.py", "--build", BUILD, "--valkey", self.lab.valkey,
+                        "--quick"]
 
-    def start(self, name, processes):
-        access = processes.directory / "access"
-        run(ROOT / "deploy/make_access.sh", access, "localhost")
-        host = Host(BUILD, str(self.redis), "etcd", self.work, access, PORT)
-        return SYSTEMS[SETUPS[name].system](SETUPS[name], SMALL, host, processes)
-
-    def test_measures_redoes_and_reports(self):
-        failed = run(*self.command, *SMALL_FLAGS, "--valkey", "false", "--stores",
-                     "whale-memory-cleaned,valkey-pipeline,whale-shm", code=1)
-        self.assertIn(b"use --redo valkey-pipeline\n", failed.stderr)
-        first = Results.load(self.json)
-        self.assertGreater(first.figures("whale-memory-cleaned", "put", 0).copied_per_byte, 0)
-        self.assertAlmostEqual(first.stores["whale-memory-cleaned"]["runs"][-1]["live_ratio"],
-                               SMALL.fill_percent / 100, delta=0.05)
-
-        printed = run(*self.command, "--redo", "valkey-pipeline").stdout
-        self.assertRegex(printed, rb"\| Redis \S+ one `WAIT 2` per packet .* k \|")
-        self.assertEqual(run(*self.command, "--report").stdout, printed)
-        results = Results.load(self.json)
-        self.assertEqual(results.stores["whale-shm"], first.stores["whale-shm"])
-        for page, text_of in tables.PAGES.items():
-            self.assertIn(f"<!-- deployed -->\n{text_of(results)}<!-- /deployed -->",
-                          tables.with_tables((ROOT / page).read_text(), text_of(results)))
+    def test_measures_and_continues_after_a_failure(self):
+        def files():
+            return {file: file.read_bytes() for pattern in ("docs/*.md", "docs/results/*")
+                    for file in ROOT.glob(pattern)}
+        before = files()
+        result = run(*self.command, "--dir", "/dev/shm", "failover", "control", code=1)
+        self.assertRegex(result.stderr, rb"failover FAILED: /dev/shm is not a directory on a disk")
+        self.assertRegex(result.stdout.decode(), r"TLS( \| [\d.]+ \([\d.–]+\)){2} \|\n\n.* Redis ")
+        self.assertEqual(files(), before)
 
     def test_each_protocol_checks_replies(self):
-        for name in ("whale-memory", "gateway-memory", "valkey-disk", "etcd-memory", "floor-disk"):
-            parent = self.work if name.endswith("disk") else Path("/dev/shm")
-            with self.subTest(name), Processes(parent) as processes:
-                store = self.start(name, processes)
-                store.add_keys(7)
-                gets = store.run("get", keys=10, operations=10, sequential=True)
+        lab, memory, disk = self.lab, stores.Conditions(), stores.Conditions(on_disk=True)
+        whale = stores.Whale(lab, memory, shards=1, pool_mib=96)
+        for name, start in (("sdk", lambda: whale), ("gateway", whale.gateway),
+                            ("valkey", lambda: stores.valkey(lab, disk)),
+                            ("etcd", lambda: stores.etcd(lab, memory)),
+                            ("floor", lambda: stores.floor(lab, disk, SHAPE.value_bytes))):
+            with self.subTest(name):
+                clients = Clients(lab, start(), SHAPE)
+                plan = {"first_key": clients.store.keys - 7, "keys": 10, "operations": 10,
+                        "sequential": True}
+                gets = clients.ask("get", **plan)
                 self.assertEqual((gets["operations"], gets["errors"]),
-                                 (10, 0) if name == "floor-disk" else (7, 3))
+                                 (10, 0) if name == "floor" else (7, 3))
+                if name != "floor":
+                    self.assertRaisesRegex(Failure, "3 gets have", clients.turn, "get", **plan)
 
     def test_pools_that_are_not_cleaned_are_refused(self):
-        with Processes(Path("/dev/shm")) as processes:
-            store = self.start("whale-memory-cleaned", processes)
-            store.add_keys(1)
-            with self.assertRaisesRegex(Failure, "copied next to nothing"):
-                measure.cleaned_puts(store, measure.SATURATED, 0)
+        pools = Pools(self.lab, 96, SHAPE.value_bytes)
+        with self.assertRaisesRegex(Failure, "copied next to nothing"):
+            pools.amplification(0, pools.whale.keys)
+        pools.fill(0.7)
+        self.assertAlmostEqual(pools.live_ratio(), 0.7, delta=0.05)
+        self.assertGreater(pools.amplification(0, pools.records), 1)
 
     def test_signal_ends_all_processes(self):
-        bench = self.enterContext(subprocess.Popen(
-            [*self.command, *SMALL_FLAGS, "--stores", "floor-memory", "--seconds", "600"]))
-        self.addCleanup(bench.kill)
-        wait_for("the floor and its clients", lambda: len(children_of(bench.pid)) == 4)
+        # A driver that never replies keeps the table from finishing first.
+        build = self.work / "build"
+        (build / stores.DRIVER).parent.mkdir(parents=True)
+        (build / stores.DRIVER).write_text("#!/bin/sh\nexec sleep 600\n")
+        (build / stores.DRIVER).chmod(0o755)
+        for name in "tools", "bench/deployed/libwhale_no_delay.so":
+            (build / name).symlink_to(BUILD / name)
+        bench = self.lab.processes().launch("bench", *self.command, "--build", build, "control")
+        driver = wait_for("the driver", lambda: run(
+            "pgrep", "-P", bench.pid, "-x", "sleep", code=None).stdout)
         started = [Path(f"/proc/{pid}") for pid in children_of(bench.pid)]
-        wait_for("their programs", lambda: all(
-            (path / "comm").read_text().startswith("whale") for path in started))
-        log = (started[0] / "fd/2").readlink()
+        self.assertEqual(len(started), 7)
+        log = Path(f"/proc/{int(driver)}/fd/2").readlink()
         bench.terminate()
         self.assertEqual(bench.wait(DEADLINE_SECONDS), 143)
         self.assertFalse(log.parent.exists())
-        wait_for("their end", lambda: not any((path / "exe").exists() for path in started))
+        self.assertFalse(any(path.exists() for path in started))
 
     def test_bad_flags_name_their_cause(self):
-        for flags, cause in (("--stores whale", "--help lists them"), ("--report", "no results"),
-                             ("--put-rates 10,0", "0 is not between"),
-                             ("--report --clients 2", "remove --clients"),
-                             ("--etcd /missing", "name it with --etcd"),
-                             ("--dir /dev/shm", "not a directory on a disk")):
-            self.assertIn(cause, run(*self.command, *flags.split(), code=2).stderr.decode())
-
-    def test_figures_are_of_all_requests(self):
-        figures = figures_of([
-            {"operations": 500, "seconds": 1, "histogram_ns": [[1000, 498], [9000, 2]]},
-            {"operations": 500, "seconds": 3, "histogram_ns": [[2000, 491], [5000, 9]]}])
-        self.assertEqual((figures.per_second, figures.p50_us, figures.p99_us, figures.p999_us),
-                         (250, 2, 5, 9))
+        for flags, code, cause in (("whale", 2, "no table is called whale; there are deployed"),
+                                   ("--check", 2, "not allowed with argument --quick"),
+                                   ("--build /missing", 2, "run deploy/build.sh"),
+                                   ("control --valkey /missing", 1, "or give --valkey"),
+                                   ("control --valkey true", 1, "check --valkey")):
+            self.assertIn(cause, run(*self.command, *flags.split(), code=code).stderr.decode())
 
 
 if __name__ == "__main__":

@@ -69,7 +69,7 @@ def reconnect_host(child: int) -> None:
 
 
 class FaultyCluster(Cluster):
-    # As shipped, because bench/failover/ measures this cluster.
+    # As shipped, because bench/tables/failover.py measures this cluster.
     lease = None
     domain = None
     _preload = ""

@@ -19,32 +19,37 @@ def tls_flags(access: Path, ca: str = "--tls-ca", cert: str = "--tls-cert",
 class Etcd(Processes):
     """Member N, from 0, serves clients on `port` + 2 N, and its peers on the next port.
 
-    With `access`, peers use TLS.
+    With `access`, both need mutual TLS, and the metrics are on further ports.
     """
 
     def __init__(self, directory: Path, port: int, *flags: object, members: int = 1,
                  program: str = "etcd", access: Optional[Path] = None) -> None:
         super().__init__(directory)
         self.ports = [port + 2 * n for n in range(members)]
-        self.urls = [f"http://127.0.0.1:{client}" for client in self.ports]
+        scheme = "https" if access else "http"
+        self.urls = [f"{scheme}://127.0.0.1:{client}" for client in self.ports]
         self.store = "etcd:" + ",".join(self.urls)  # for --store
-        peers = [f"http{'s' if access else ''}://127.0.0.1:{client + 1}" for client in self.ports]
-        if access:
-            flags += (*tls_flags(
-                access, "--peer-trusted-ca-file", "--peer-cert-file", "--peer-key-file"),)
+        peers = [f"{scheme}://127.0.0.1:{client + 1}" for client in self.ports]
+        self._metrics = [port + 2 * members + n for n in range(members)] if access else self.ports
+
+        def secure(n: int) -> list[str]:
+            return [] if access is None else [
+                "--listen-metrics-urls", f"http://127.0.0.1:{self._metrics[n]}",
+                *tls_flags(access, "--trusted-ca-file", "--cert-file", "--key-file"),
+                *tls_flags(access, "--peer-trusted-ca-file", "--peer-cert-file", "--peer-key-file")]
         with self.closed_on_failure():
             self.members = [self.launch(
                 f"etcd-{n}", program, "--name", f"etcd-{n}", "--data-dir", directory / f"etcd-{n}",
                 "--listen-client-urls", url, "--advertise-client-urls", url,
                 "--listen-peer-urls", peers[n], "--initial-advertise-peer-urls", peers[n],
                 "--initial-cluster", ",".join(f"etcd-{i}={peer}" for i, peer in enumerate(peers)),
-                *flags) for n, url in enumerate(self.urls)]
+                *secure(n), *flags) for n, url in enumerate(self.urls)]
             self.leader()
 
     def leader(self) -> int:
         """Waits for one. All members must run."""
         return self.wait_for("etcd's leader", lambda: [
-            n for n, port in enumerate(self.ports)
+            n for n, port in enumerate(self._metrics)
             if "\netcd_server_is_leader 1" in http_get(port, "/metrics")])[0]
 
 

@@ -1,0 +1,129 @@
+"""The two loads that run on every store: independent clients, and YCSB."""
+import itertools
+import json
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Mapping, Sequence, TypeVar
+
+from publishing.lab import TURN_SECONDS, TURNS, Lab
+from publishing.rows import Figure, Histogram, Note, Percentile, percentile_ms
+from publishing.stores import DRIVER, POOL_MIB, Store, Whale
+from support.network import address_of
+from support.processes import Failure, cpu_seconds, run
+
+K = TypeVar("K")
+WARM_UP_PUTS = 30  # per client, which connects to a server when it first needs it
+# Keys that are written again in the same order would leave whole segments dead, which cost
+# nothing to clean.
+_seeds = itertools.count(1)
+
+
+@dataclass(frozen=True)
+class Shape:
+    """Each client has its own connections, and `depth` requests in flight."""
+    clients: int = 64
+    depth: int = 1
+    value_bytes: int = 1000
+
+    def __str__(self) -> str:
+        return (f"{self.clients} clients" if self.depth == 1 else
+                f"{self.clients} client{'s' * (self.clients > 1)}, {self.depth} in flight")
+
+
+@dataclass
+class Turn:
+    operations: int
+    rate: float
+    is_overloaded: bool
+    histogram: Histogram
+    busiest_us: float  # CPU time per request of the server that had most
+
+
+def rates(turns: Sequence[Turn]) -> list[float]:
+    return [turn.rate for turn in turns]
+
+
+def busiest_us(turns: Sequence[Turn]) -> list[float]:
+    return [turn.busiest_us for turn in turns]
+
+
+def medians_ms(turns: Sequence[Turn]) -> list[float]:
+    return [percentile_ms([turn.histogram], 50) for turn in turns]
+
+
+def latency(turns: Sequence[Turn], percent: float) -> Figure:
+    """An overloaded turn leaves out the requests that would have waited longest."""
+    if any(turn.is_overloaded for turn in turns):
+        return Note("overloaded")
+    return Percentile([turn.histogram for turn in turns], percent)
+
+
+class Clients:
+    """One thread drives them all, and checks every reply. Keys are uniformly random."""
+
+    def __init__(self, lab: Lab, store: Store, shape: Shape) -> None:
+        self.store, self.shape = store, shape
+        self._processes = lab.processes()
+        self._processes.launch("driver", lab.program(DRIVER), piped=True)
+        self._processes.ask("driver", clients=shape.clients, value_bytes=shape.value_bytes,
+                            **store.endpoint)
+        if not store.keys:
+            # So few that a segment has hardly a live record by the time it is reused.
+            self.add_keys(min(lab.size(10_000, 100), (POOL_MIB << 20) // 36 // shape.value_bytes))
+        for _ in range(lab.size(WARM_UP_PUTS, 1)):
+            self.turn("put", operations=shape.clients, depth=1)
+
+    def ask(self, operation: str, **plan: object) -> Any:
+        """`whale_deployed_driver --help` lists the plan's fields."""
+        plan = {"clients": self.shape.clients, "depth": self.shape.depth, "keys": self.store.keys,
+                "seed": next(_seeds), **plan}
+        return self._processes.ask("driver", operation=operation, **plan)
+
+    def turn(self, operation: str, **plan: object) -> Turn:
+        plan.setdefault("operations", 1)
+        before = [cpu_seconds(server.pid) for server in self.store.servers]
+        result = self.ask(operation, **plan)
+        spent = [cpu_seconds(server.pid) - earlier
+                 for server, earlier in zip(self.store.servers, before)]
+        if result["errors"] or not (count := result["operations"]):
+            raise Failure(f"{result['errors']} {operation}s have failed: {result['first_error']}")
+        return Turn(count, count / result["seconds"], result["overloaded"],
+                    result["histogram_ns"], 1e6 * max(spent) / count)
+
+    def add_keys(self, count: int) -> None:
+        self.turn("put", operations=count, first_key=self.store.keys, keys=count, sequential=True)
+        self.store.keys += count
+
+
+def connect(lab: Lab, stores: Mapping[K, Store], shape: Shape) -> dict[K, Clients]:
+    return {name: Clients(lab, store, shape) for name, store in stores.items()}
+
+
+def compete(lab: Lab, crowds: Mapping[K, Clients], operation: str, turns: int = TURNS,
+            seconds: float = TURN_SECONDS, **plan: int) -> dict[K, list[Turn]]:
+    """Without a `rate` in the plan, the loop is closed."""
+    (shape, _), = {(crowd.shape, crowd.store.conditions.on_disk) for crowd in crowds.values()}
+    results = lab.alternate(f"{operation}s of {shape} {plan or ''}", {
+        name: partial(crowd.turn, operation, seconds=lab.size(seconds, 0.02), **plan)
+        for name, crowd in crowds.items()}, turns)
+    for crowd in crowds.values():
+        crowd.store.check()
+    return results
+
+
+def ycsb_command(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0) -> list[object]:
+    """The same harness on each store. It prints JSON. The store has no TLS."""
+    flags += ("--seed", next(_seeds))
+    if isinstance(store, Whale):
+        return store.cluster.command_line("bench", "ycsb", "--quiet", "--json-only",
+                                          "--warmup", f"{warm_up_ms}ms", *flags)
+    remote = store.network.at(0) if store.network else []
+    return [*remote, lab.program("bench/whale_bench_peer"),
+            "--store", "etcd" if store.endpoint["role"] == "etcd" else "redis",
+            *(("--host", address_of(1)) if remote else ()), "--port", store.endpoint["port"],
+            "--wait", store.conditions.replicas - 1, "--warmup-ms", warm_up_ms, *flags]
+
+
+def ycsb_rate(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0) -> float:
+    output = run(*ycsb_command(lab, store, *flags, warm_up_ms=warm_up_ms)).stdout
+    return float(json.loads(output)["phases"][-1]["operations_per_second"])

@@ -1,0 +1,123 @@
+"""Saves results in docs/results/, and renders them between the markers of the manual's pages."""
+import importlib
+import json
+import re
+from pathlib import Path
+from types import ModuleType
+from typing import Optional
+
+from publishing.rows import Saved
+from support.processes import Failure
+from tables import NAMES
+
+
+def module_of(table: str) -> ModuleType:
+    return importlib.import_module(f"tables.{table}")
+
+
+def number(value: float) -> str:
+    """Three significant digits."""
+    rounded = float(f"{value:.3g}")
+    return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
+
+
+def cell(figure: Saved) -> str:
+    if "quartiles" in figure:
+        digits = 2 if figure["value"] < 10 else 1
+        return "{1:.{0}f} ({2:.{0}f}–{3:.{0}f})".format(
+            digits, figure["value"], *figure["quartiles"])
+    return number(figure["value"]) if "value" in figure else str(figure.get("note", ""))
+
+
+def markdown(rows: list[Saved]) -> str:
+    labels = list(rows[0]["labels"])
+    columns = list(dict.fromkeys(column for row in rows for column in row["figures"]))
+    lines = [labels + columns, ["---"] * len(labels + columns)]
+    for index, row in enumerate(rows):
+        texts = [row["labels"][label] for label in labels]
+        if index and len(labels) > 1 and texts[0] == rows[index - 1]["labels"][labels[0]]:
+            texts[0] = ""
+        lines.append(texts + [cell(row["figures"].get(column, {})) for column in columns])
+    return "".join(f"| {' | '.join(line)} |\n" for line in lines)
+
+
+def render(table: str, marker: str, results: Optional[Saved]) -> str:
+    if results is None:
+        return f"Not measured yet: run `bench/publish.py {table}`.\n"
+    rows = [row for row in results["rows"] if row["marker"] == marker]
+    if not rows:
+        raise Failure(f"the results of {table} have no rows for {marker}; measure it again")
+    losses = [figure["lost"] for row in rows for figure in row["figures"].values()
+              if "lost" in figure]
+    parts = [markdown(rows)]
+    if losses:
+        parts.append(f"Whale loses in: {'; '.join(losses)}.\n")
+    if any("curve" in row for row in rows):
+        parts.append(f"![{module_of(table).PLOT.title}](plots/{table}.svg)\n")
+    parts.append(", ".join([f"Whale {results['release']} (commit {results['commit']})",
+                            *results["peers"]]) + f" on {results['machine']}.\n")
+    return "\n".join(parts)
+
+
+class Manual:
+    """The pages and results below `root`."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+
+    def file_of(self, table: str) -> Path:
+        return self.root / f"docs/results/{table}.json"
+
+    def results(self, table: str) -> Optional[Saved]:
+        try:
+            results: Saved = json.loads(self.file_of(table).read_text())
+            for marker in module_of(table).PAGES:
+                render(table, marker, results)
+            return results
+        except FileNotFoundError:
+            return None
+        except (ValueError, KeyError, TypeError) as error:
+            raise Failure(f"{self.file_of(table)} is corrupt ({error!r}); restore it from git, "
+                          "or delete it") from None
+
+    def save(self, table: str, results: Saved) -> None:
+        """Changes nothing unless the results have rows for each page."""
+        for marker in module_of(table).PAGES:
+            render(table, marker, results)
+        file = self.file_of(table)
+        file.parent.mkdir(exist_ok=True)
+        file.with_suffix(".new").write_text(
+            json.dumps(results, indent=1, ensure_ascii=False) + "\n")
+        file.with_suffix(".new").replace(file)
+        self.write(table)
+
+    def write(self, table: str) -> None:
+        for page, text in self._rendered(table).items():
+            page.write_text(text)
+        module, results = module_of(table), self.results(table)
+        if results and hasattr(module, "PLOT"):
+            (self.root / f"docs/plots/{table}.svg").write_bytes(module.PLOT.draw({
+                row["curve"]: [(x, row["figures"][column]["value"])
+                               for column, x in module.X_OF_COLUMN.items()
+                               if "value" in row["figures"].get(column, {})]
+                for row in results["rows"] if "curve" in row}))
+
+    def differences(self) -> list[str]:
+        """Names each table whose page does not show what its results render."""
+        return [f"{page.relative_to(self.root)}: the table {table} differs from its results; "
+                "run bench/publish.py --render"
+                for table in NAMES for page, text in self._rendered(table).items()
+                if text != page.read_text()]
+
+    def _rendered(self, table: str) -> dict[Path, str]:
+        results = self.results(table)
+        texts: dict[Path, str] = {}
+        for marker, name in module_of(table).PAGES.items():
+            page = self.root / name
+            texts[page], count = re.subn(
+                rf"(?<=<!-- {marker} -->\n).*?(?=<!-- /{marker} -->)",
+                lambda _: render(table, marker, results), texts.get(page) or page.read_text(),
+                flags=re.DOTALL)
+            if count != 1:
+                raise Failure(f"{name} needs one pair of <!-- {marker} --> and <!-- /{marker} -->")
+        return texts

@@ -1,0 +1,94 @@
+"""What a table returns: rows of raw samples. `summarize` makes them the figures that are saved."""
+import statistics
+from dataclasses import dataclass
+from typing import Any, Iterable, Sequence
+
+from support.processes import Failure
+
+# A percentile with fewer requests above it shows single pauses of the machine.
+MIN_REQUESTS_ABOVE = 20
+
+Histogram = Sequence[Sequence[int]]  # pairs of a bucket's max nanoseconds and its count
+Saved = dict[str, Any]
+
+
+@dataclass
+class Median:
+    samples: Sequence[float]  # one of each turn
+
+    def summarize(self) -> Saved:
+        return {"value": statistics.median(self.samples), "turns": len(self.samples)}
+
+
+@dataclass
+class Ratio:
+    """Of turns in the same round, between which the machine's speed has drifted least."""
+    samples: Sequence[float]
+    base: Sequence[float]
+    # If Whale competes here, the page names this where it loses.
+    contest: str = ""
+    lower_wins: bool = False
+
+    def summarize(self) -> Saved:
+        ratios = [ours / theirs for ours, theirs in zip(self.samples, self.base, strict=True)]
+        median = statistics.median(ratios)
+        low, _, high = (statistics.quantiles(ratios, method="inclusive") if len(ratios) > 1
+                        else ratios * 3)
+        loses = self.contest and (median > 1 if self.lower_wins else median < 1)
+        return {"value": median, "quartiles": [low, high], "turns": len(ratios),
+                **({"lost": self.contest} if loses else {})}
+
+
+def percentile_ms(histograms: Iterable[Histogram], percent: float) -> float:
+    buckets = sorted(tuple(bucket) for histogram in histograms for bucket in histogram)
+    missing = sum(count for _, count in buckets) * percent / 100
+    for max_ns, count in buckets:
+        if (missing := missing - count) <= 1e-6:
+            return max_ns / 1e6
+    raise Failure("a turn had no requests")
+
+
+@dataclass
+class Percentile:
+    """In milliseconds, of the requests of all turns together."""
+    histograms: Sequence[Histogram]
+    percent: float
+
+    def summarize(self) -> Saved:
+        requests = sum(count for histogram in self.histograms for _, count in histogram)
+        if round(requests * (100 - self.percent) / 100, 6) < MIN_REQUESTS_ABOVE:
+            return {"note": "too few requests", "requests": requests}
+        return {"value": percentile_ms(self.histograms, self.percent), "requests": requests}
+
+
+@dataclass
+class Note:
+    """Says why there is no figure."""
+    text: str
+
+    def summarize(self) -> Saved:
+        return {"note": self.text}
+
+
+Figure = Median | Ratio | Percentile | Note
+
+
+@dataclass
+class Row:
+    """Both dictionaries are by column. Rows with equal labels and marker become one."""
+    labels: dict[str, str]
+    figures: dict[str, Figure]
+    marker: str = ""  # of the page; default: the table's name
+    curve: str = ""  # its name in the table's plot, if it is there
+
+
+def summarize(table: str, rows: Iterable[Row]) -> list[Saved]:
+    merged: dict[object, Saved] = {}
+    for row in rows:
+        marker = row.marker or table
+        saved = merged.setdefault((marker, *row.labels.values()), {
+            "marker": marker, "labels": row.labels, "figures": {},
+            **({"curve": row.curve} if row.curve else {})})
+        saved["figures"].update({column: figure.summarize()
+                                 for column, figure in row.figures.items()})
+    return list(merged.values())

@@ -1,0 +1,152 @@
+"""The one set-up of each store that tables compare. docs/performance.md explains the settings."""
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Optional, Sequence
+
+from publishing.lab import Lab
+from support.cluster import SERVERS, Cluster
+from support.network import Network
+from support.peers import Etcd, Valkey, tls_flags
+from support.processes import Failure, Process
+
+DRIVER = "bench/deployed/whale_deployed_driver"
+POOL_MIB = 384
+
+
+@dataclass(frozen=True)
+class Conditions:
+    """What all stores of a comparison share."""
+    on_disk: bool = False
+    tls: bool = True
+    replicas: int = 3
+    mbit: int = 0  # of each server's link, in network namespaces; 0: loopback
+
+    @property
+    def place(self) -> str:
+        return "on disk" if self.on_disk else "in memory"
+
+
+@dataclass
+class Store:
+    """A running system."""
+    conditions: Conditions
+    servers: list[Process]
+    endpoint: dict[str, object]  # for the driver, whose --help lists the fields
+    network: Optional[Network] = None
+    keys: int = field(default=0, init=False)  # that the driver has loaded
+
+    def check(self) -> None:
+        """Raises unless it has been the same system since its start."""
+        if any(server.poll() is not None for server in self.servers):
+            raise Failure("a server has exited")
+
+
+def _access(lab: Lab, conditions: Conditions) -> Optional[Path]:
+    return lab.access() if conditions.tls else None
+
+
+def _network(lab: Lab, conditions: Conditions) -> Optional[Network]:
+    return lab.enter(Network(conditions.replicas, conditions.mbit)) if conditions.mbit else None
+
+
+def _endpoint(role: str, port: int, access: Optional[Path], **more: object) -> dict[str, object]:
+    return {"role": role, "port": port, **({"access": str(access)} if access else {}), **more}
+
+
+class Whale(Store):
+    """Default flags, except for the pools' size. `flags` are the coordinator's."""
+
+    def __init__(self, lab: Lab, conditions: Conditions, *flags: str, shards: int = 3,
+                 pool_mib: int = POOL_MIB, fabric: str = "tcp",
+                 server_flags: Sequence[str] = ()) -> None:
+        network, access = _network(lab, conditions), _access(lab, conditions)
+        cluster = self.cluster = lab.enter(Cluster(
+            lab.whale, lab.directory(conditions.on_disk), lab.ports(), shards))
+        cluster.domain = "disk" if conditions.on_disk else "shm"
+        cluster.coordinator_flags += ["--replicas", str(conditions.replicas), *flags]
+        cluster.server_flags = ["--shards", str(shards), "--pool-bytes", f"{pool_mib}MiB",
+                                *server_flags]
+        if lab.quick:  # which must also work on a busy machine
+            cluster.coordinator_flags += ["--failover", "lease"]
+        else:
+            cluster.lease = None
+        if network:
+            cluster.use_network(network)
+        elif fabric == "tcp":
+            cluster.use_tcp()
+        if access:
+            cluster.use_tls(access)
+        self.members = range(1, conditions.replicas + 1)
+        cluster.start(0, *self.members)
+        cluster.wait_until_served_by(*self.members)
+        token = (access / "read-write.token").read_text().strip() if access else ""
+        super().__init__(conditions, list(cluster.processes.values()),
+                         _endpoint("sdk", cluster.port, access, token=token), network)
+        self.access = access
+        self._epochs = self._read_epochs()
+
+    def _read_epochs(self) -> list[int]:
+        return [shard["epoch"] for shard in self.cluster.status()["shards"]]
+
+    def check(self) -> None:
+        super().check()
+        if self._read_epochs() != self._epochs:
+            raise Failure("a shard was reconfigured, so some puts may have had fewer replicas; "
+                          "is the machine busy?\n" + self.cluster.log(0)[-600:])
+
+    def samples(self, metric: str) -> list[float]:
+        """At all servers. A busy server may reply without any."""
+        return [sample for server in self.members for sample in self.cluster.children.wait_for(
+            metric, lambda: self.cluster.samples(server, metric))]
+
+    def gateway(self) -> Store:
+        assert self.access
+        port = self.cluster.port + 1
+        gateway = self.cluster.start_gateway(port, "--tls", "--timeout", "50s",
+                                             *tls_flags(self.access))
+        return Store(self.conditions, [*self.servers, gateway],
+                     {**self.endpoint, "role": "resp", "port": port})
+
+
+def valkey(lab: Lab, conditions: Conditions) -> Store:
+    program = lab.peer(lab.valkey, "--valkey")
+    network, access = _network(lab, conditions), _access(lab, conditions)
+    directory = lab.directory(conditions.on_disk)
+    # LD_PRELOAD cannot name a path with a space, which a build directory may have.
+    no_delay = directory / "no_delay.so"
+    no_delay.symlink_to(lab.program("bench/deployed/libwhale_no_delay.so"))
+    servers = lab.enter(Valkey(
+        directory, lab.ports(), "--tls-ciphersuites", "TLS_AES_128_GCM_SHA256",
+        "--appendonly", "yes" if conditions.on_disk else "no", "--appendfsync", "always",
+        "--auto-aof-rewrite-percentage", 0, replicas=conditions.replicas - 1, program=program,
+        access=access, network=network, environment={"LD_PRELOAD": no_delay}))
+    if "LD_PRELOAD" in servers.log("valkey-0"):
+        raise Failure(f"Valkey cannot preload {no_delay}; choose another --dir")
+    return Store(conditions, servers.members, _endpoint("resp", servers.port, access, waits=True),
+                 network)
+
+
+def etcd(lab: Lab, conditions: Conditions) -> Store:
+    assert not conditions.mbit
+    access = _access(lab, conditions)
+    servers = lab.enter(Etcd(
+        lab.directory(conditions.on_disk), lab.ports(), "--logger", "zap", "--log-level", "error",
+        "--quota-backend-bytes", 8 << 30, *lab.size((), ("--election-timeout", 5000)),
+        members=conditions.replicas, program=lab.peer(lab.etcd, "--etcd"), access=access))
+    return Store(conditions, servers.members,
+                 _endpoint("etcd", servers.ports[servers.leader()], access))
+
+
+def floor(lab: Lab, conditions: Conditions, value_bytes: int) -> Store:
+    """No store, but the I/O of one with three primaries. Its gets return `value_bytes`."""
+    assert conditions.tls and conditions.replicas == len(SERVERS) and not conditions.mbit
+    access, files, port = lab.access(), lab.directory(conditions.on_disk), lab.ports()
+    processes = lab.processes()
+    for n in range(len(SERVERS)):
+        processes.launch(f"floor-{n}", lab.program(DRIVER), piped=True)
+        processes.ask(f"floor-{n}", role="floor", access=str(access), port=port + n,
+                      value_bytes=value_bytes, peers=len(SERVERS) - 1,
+                      earlier_peers=list(range(port, port + n)),
+                      file=str(files / str(n)) if conditions.on_disk else "")
+    return Store(conditions, list(processes.named.values()),
+                 _endpoint("spread", port, access, servers=len(SERVERS)))

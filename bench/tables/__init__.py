@@ -1,0 +1,8 @@
+"""The manual's measured tables, the most important first.
+
+A table is a module with `PAGES`, which maps its markers to their pages, and `rows(lab)`, which
+yields raw samples. With `PLOT` and `X_OF_COLUMN`, the rows that name a curve are also drawn.
+"""
+NAMES = ("deployed", "failover", "control", "options", "ycsb", "threads", "values", "rates",
+         "full_pools", "operations", "links", "link_cases", "real", "volumes", "nbd", "mirror",
+         "vm_checkpoints", "sizes")

@@ -1,0 +1,70 @@
+"""Whale as it is deployed, beside Valkey, etcd and the floor; also the README's table."""
+from typing import Iterator
+
+from publishing.lab import Lab
+from publishing.loads import (Shape, Turn, busiest_us, compete, connect, latency, medians_ms,
+                              rates)
+from publishing.rows import Figure, Median, Ratio, Row
+from publishing.stores import Conditions, Store, Whale, etcd, floor, valkey
+
+PAGES = {"deployed": "docs/performance.md", "headline": "README.md"}
+LOW_RATE = 1000
+Turns = dict[str, list[Turn]]
+
+
+def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False) -> Row:
+    figures: dict[str, Figure] = {name: Median(samples[name])
+                                  for name in ("Whale", "Valkey", "etcd") if name in samples}
+    figures["Whale to Valkey"] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
+    return Row({"": title}, figures, marker="headline")
+
+
+def saturated(group: str, operation: str, turns: Turns) -> Iterator[Row]:
+    for name, own in turns.items():
+        figures: dict[str, Figure] = {f"{operation}s/s": Median(rates(own))}
+        if name != "Valkey":
+            contest = {"Whale": f"{operation}s, {group}",
+                       "gateway": f"the gateway's {operation}s, {group}"}.get(name, "")
+            figures[f"{operation}s, to Valkey"] = Ratio(rates(own), rates(turns["Valkey"]), contest)
+        figures[f"busiest server, µs per {operation}"] = Median(busiest_us(own))
+        yield Row({"": group, "store": name}, figures)
+    yield headline(f"{operation}s/s, {group}", {name: rates(own) for name, own in turns.items()})
+
+
+def at_low_rate(group: str, turns: Turns) -> Iterator[Row]:
+    for name, own in turns.items():
+        yield Row({"": group, "store": name}, {
+            f"put at {LOW_RATE:,}/s: p50, ms": latency(own, 50), "p99, ms": latency(own, 99)})
+
+
+def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> Iterator[Row]:
+    shape = Shape(clients=lab.size(64, 4))
+    group = f"{conditions.place}, {shape}"
+    crowds = connect(lab, {**stores, "etcd": etcd(lab, conditions),
+                           "floor": floor(lab, conditions, shape.value_bytes)}, shape)
+    yield from saturated(group, "put", compete(lab, crowds, "put"))
+    if not conditions.on_disk:  # no store reads its disk for a get
+        yield from saturated(group, "get", compete(lab, crowds, "get"))
+    turns = compete(lab, crowds, "put", rate=LOW_RATE, seconds=0.2)
+    yield from at_low_rate(group, turns)
+    if conditions.on_disk:
+        yield headline(f"median put at {LOW_RATE:,}/s, ms, {group}",
+                       {name: medians_ms(own) for name, own in turns.items()}, lower_wins=True)
+
+
+def pipelined(lab: Lab, stores: dict[str, Store]) -> Iterator[Row]:
+    shape = Shape(clients=1, depth=32)
+    crowds = connect(lab, stores, shape)
+    for operation in "put", "get":
+        yield from saturated(f"in memory, {shape}", operation, compete(lab, crowds, operation))
+
+
+def rows(lab: Lab) -> Iterator[Row]:
+    for conditions in Conditions(on_disk=False), Conditions(on_disk=True):
+        with lab.scope():
+            whale = Whale(lab, conditions)
+            stores = {"Whale": whale, "gateway": whale.gateway(), "Valkey": valkey(lab, conditions)}
+            with lab.scope():
+                yield from independent(lab, conditions, stores)
+            if not conditions.on_disk:
+                yield from pipelined(lab, stores)

@@ -1,0 +1,30 @@
+"""The latency of puts at fixed rates, with its tail."""
+from typing import Iterator
+
+from plots import Plot
+from publishing.lab import Lab
+from publishing.loads import Shape, compete, connect, latency
+from publishing.rows import Row
+from publishing.stores import Conditions, Whale, etcd, floor, valkey
+
+PAGES = {"rates": "docs/benchmarks.md"}
+RATES = (3000, 10_000, 20_000)
+PLOT = Plot("Median latency of puts", "puts per second", "ms", "steps", "log")
+X_OF_COLUMN = {f"{rate:,}/s: p50": rate for rate in RATES}
+
+
+def rows(lab: Lab) -> Iterator[Row]:
+    shape = Shape(clients=lab.size(64, 2))
+    for conditions in Conditions(on_disk=False), Conditions(on_disk=True):
+        with lab.scope():
+            crowds = connect(lab, {
+                "Whale": Whale(lab, conditions), "Valkey": valkey(lab, conditions),
+                "etcd": etcd(lab, conditions),
+                "floor": floor(lab, conditions, shape.value_bytes)}, shape)
+            for column, rate in X_OF_COLUMN.items():
+                # A queue needs long turns to grow.
+                for name, turns in compete(lab, crowds, "put", 4, seconds=1, rate=rate).items():
+                    yield Row({"ms": f"{conditions.place}, {shape}, TLS", "store": name}, {
+                        column: latency(turns, 50), f"{rate:,}/s: p99": latency(turns, 99),
+                        **({f"{rate:,}/s: p99.9": latency(turns, 99.9)} if rate > RATES[0] else {})
+                    }, curve=f"{name}, {conditions.place}")

@@ -1,0 +1,35 @@
+"""Threads that each wait for their put, beside Valkey."""
+from functools import partial
+from typing import Iterator
+
+from publishing.lab import Lab
+from publishing.rows import Median, Ratio, Row
+from publishing.stores import Conditions, Store, Whale, valkey
+from support.processes import run
+
+PAGES = {"threads": "docs/benchmarks.md"}
+TURNS, TURN_SECONDS = 12, 0.2
+
+
+def rate_of(lab: Lab, store: Store, kind: str, threads: int, puts: int) -> float:
+    return float(run(lab.program("bench/whale_blocking_threads"), "--store", kind, "--port",
+                     store.endpoint["port"], "--threads", threads, "--puts", puts
+                     ).stdout.split()[0])
+
+
+def rows(lab: Lab) -> Iterator[Row]:
+    conditions = Conditions(tls=False)
+    whale = Whale(lab, conditions)
+    stores = {"own": whale, "redis": valkey(lab, conditions), "shared": whale}
+    for threads in lab.size((1, 8, 64), (1, 4, 8)):
+        turns = {}
+        for kind, store in stores.items():
+            turn = partial(rate_of, lab, store, kind, threads)
+            turns[kind] = partial(turn, max(100, round(turn(1000) * lab.size(TURN_SECONDS, 0))))
+        title = f"{threads} thread{'s' * (threads > 1)}"
+        rates = lab.alternate(title, turns, TURNS, warm_up=False)
+        whale.check()
+        yield Row({"puts/s, in memory, no TLS": f"{title}, a client each"}, {
+            "Whale": Median(rates["own"]), "Valkey": Median(rates["redis"]),
+            "Whale to Valkey": Ratio(rates["own"], rates["redis"], title),
+            "one `SharedClient`, to a client each": Ratio(rates["shared"], rates["own"])})

@@ -1,0 +1,56 @@
+"""YCSB's workloads A to F, beside Valkey and etcd."""
+from functools import partial
+from typing import Iterator
+
+from publishing.lab import Lab
+from publishing.loads import Shape, ycsb_rate
+from publishing.rows import Median, Ratio, Row
+from publishing.stores import Conditions, Store, Whale, etcd, valkey
+
+PAGES = {"ycsb": "docs/benchmarks.md"}
+TURNS, TURN_SECONDS, WARM_UP_MS = 10, 0.2, 50
+INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
+
+
+def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
+            operations: int = 1) -> float:
+    flags = ["--phase", phase, "--workload", workload, "--threads", shape.clients,
+             "--pipeline", shape.depth, "--value-bytes", shape.value_bytes,
+             "--records", lab.size(20_000, 200), "--operations", operations,
+             "--distribution", "latest" if workload == "d" else "zipfian"]
+    if isinstance(store, Whale):
+        flags += ["-p", "dataintegrity=true"]  # the others always fail for an absent record
+    else:
+        # Without --gather, each operation in flight would have a connection of its own.
+        flags += ["--gather"] * (shape.depth > 1) + ["--index"] * (workload == "e")
+    return ycsb_rate(lab, store, *flags, warm_up_ms=WARM_UP_MS)
+
+
+def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> Row:
+    turns = {}
+    for name, store in stores.items():
+        turn = partial(rate_of, lab, store, shape, "run", workload)
+        # This trial also warms the store up, and sorts Whale's keys for scans.
+        turns[name] = partial(turn, max(100, round(turn(500) * lab.size(TURN_SECONDS, 0))))
+    title = f"{workload.upper()}, {shape}"
+    rates = lab.alternate(title, turns, TURNS, warm_up=False)
+    return Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
+        **{name: Median(own) for name, own in rates.items()},
+        **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")
+           for name in ("Valkey", "etcd")}})
+
+
+def rows(lab: Lab) -> Iterator[Row]:
+    conditions = Conditions(tls=False)
+    # E is last, because from then on Whale keeps its keys sorted. Valkey's scan takes two
+    # requests that depend on each other, so one connection cannot pipeline it.
+    for shape, workloads in (INDEPENDENT, "abcdfe"), (PIPELINED, "abcdf"):
+        with lab.scope():
+            stores = {"Whale": Whale(lab, conditions), "Valkey": valkey(lab, conditions),
+                      "etcd": etcd(lab, conditions)}
+            for store in stores.values():
+                rate_of(lab, store, PIPELINED, "load", "e")
+            done = {workload: compare(lab, stores, shape, workload) for workload in workloads}
+            for store in stores.values():
+                store.check()
+        yield from (done[workload] for workload in sorted(done))
