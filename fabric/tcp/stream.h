@@ -34,6 +34,8 @@ class Stream {
   virtual Moved Send(std::span<const iovec> pieces) = 0;
   // Tells the peer that nothing more comes.
   virtual void EndSending() = 0;
+  // Bytes that Send keeps for a socket that had no room for them.
+  virtual size_t held_bytes() const { return 0; }
 
   int fd() const { return fd_; }
   // Why nothing more can be moved, if more is known than that the peer closed.

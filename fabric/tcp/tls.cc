@@ -20,6 +20,8 @@ namespace {
 
 // The most bytes in one record.
 constexpr size_t kRecordBytes = 16 * 1024;
+// Each system call makes a packet, and wakes the peer.
+constexpr size_t kRecordsPerSend = 4;
 // The fastest cipher and the fastest group come first. PROFILE_MEDIUM refuses
 // certificates that are weaker than RSA with 2048 bits. The finite-field groups
 // are excluded: a stranger could make a worker compute for a long time.
@@ -68,21 +70,42 @@ std::string Explain(gnutls_session_t session, int error) {
   return "TLS: " + Clause(gnutls_strerror(error));
 }
 
-// Returns one record: the first piece if it is long enough, else a copy.
-iovec GatherRecord(std::span<const iovec> pieces) {
-  if (pieces.size() == 1 || pieces[0].iov_len >= kRecordBytes) {
-    return {pieces[0].iov_base, std::min(pieces[0].iov_len, kRecordBytes)};
+// Cuts pieces into the data of records.
+class RecordCutter {
+ public:
+  explicit RecordCutter(std::span<const iovec> pieces) : pieces_(pieces) {}
+
+  bool empty() const { return pieces_.empty(); }
+  // Returns a part of the next piece if that is long enough, or else a copy.
+  iovec Next() {
+    if (pieces_.size() == 1 || pieces_[0].iov_len - taken_ >= kRecordBytes) {
+      return Take(kRecordBytes);
+    }
+    static thread_local std::array<std::byte, kRecordBytes> copy;
+    size_t bytes = 0;
+    while (!empty() && bytes < copy.size()) {
+      const iovec part = Take(copy.size() - bytes);
+      std::memcpy(copy.data() + bytes, part.iov_base, part.iov_len);
+      bytes += part.iov_len;
+    }
+    return {copy.data(), bytes};
   }
-  static thread_local std::array<std::byte, kRecordBytes> copy;
-  size_t bytes = 0;
-  for (const iovec& piece : pieces) {
-    const size_t part = std::min(piece.iov_len, copy.size() - bytes);
-    std::memcpy(copy.data() + bytes, piece.iov_base, part);
-    bytes += part;
-    if (bytes == copy.size()) break;
+
+ private:
+  iovec Take(size_t max_bytes) {
+    const iovec part{static_cast<std::byte*>(pieces_[0].iov_base) + taken_,
+                     std::min(pieces_[0].iov_len - taken_, max_bytes)};
+    taken_ += part.iov_len;
+    if (taken_ == pieces_[0].iov_len) {
+      pieces_ = pieces_.subspan(1);
+      taken_ = 0;
+    }
+    return part;
   }
-  return {copy.data(), bytes};
-}
+
+  std::span<const iovec> pieces_;
+  size_t taken_ = 0;  // of the first piece
+};
 
 class TlsStream final : public Stream {
  public:
@@ -124,18 +147,16 @@ class TlsStream final : public Stream {
     return moved;
   }
 
-  // The bytes of a record count as sent when the socket has the whole record.
+  // The bytes of records count as sent when the socket has all of them.
   Moved Send(std::span<const iovec> pieces) override {
     if (state_ != State::kOpen && !Handshake()) return Stalled();
     if (encrypted_bytes_ == 0) {
-      const iovec record = GatherRecord(pieces);
-      const ssize_t result =
-          gnutls_record_send(session_.get(), record.iov_base, record.iov_len);
-      if (result < 0) {
-        End(static_cast<int>(result));
+      const int error = Encrypt(pieces);
+      transport_.EndWrites();
+      if (error != 0) {
+        End(error);
         return {.is_over = true};
       }
-      encrypted_bytes_ = result;
     }
     const Moved flushed = transport_.Flush();
     if (flushed.is_over) why_over_ = transport_.socket().why_over();
@@ -149,8 +170,27 @@ class TlsStream final : public Stream {
     transport_.socket().EndSending();
   }
 
+  size_t held_bytes() const override { return transport_.held_bytes(); }
+
  private:
   enum class State { kHandshake, kOpen, kFailed };
+
+  // Writes the first records to the transport. Returns 0 or an error of GnuTLS.
+  int Encrypt(std::span<const iovec> pieces) {
+    RecordCutter cutter(pieces);
+    for (size_t i = 0; i < kRecordsPerSend && !cutter.empty(); ++i) {
+      const iovec data = cutter.Next();
+      // A lone record needs no copy.
+      if (i == 0 && !cutter.empty()) transport_.BeginWrites();
+      const ssize_t result =
+          gnutls_record_send(session_.get(), data.iov_base, data.iov_len);
+      if (result < 0) return static_cast<int>(result);
+      encrypted_bytes_ += result;
+      // A peer may have asked for shorter records. The next would leave a gap.
+      if (static_cast<size_t>(result) < data.iov_len) break;
+    }
+    return 0;
+  }
 
   static ssize_t Pull(void* transport, void* data, size_t bytes) {
     const Moved moved = static_cast<TlsTransport*>(transport)->Read(
@@ -213,7 +253,7 @@ class TlsStream final : public Stream {
   const Credentials credentials_;  // the session points to them
   const Session session_;
   State state_ = State::kHandshake;
-  size_t encrypted_bytes_ = 0;  // of the caller, in the record being sent
+  size_t encrypted_bytes_ = 0;  // of the caller, in the records being sent
 };
 
 }  // namespace

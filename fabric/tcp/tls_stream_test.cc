@@ -173,6 +173,17 @@ TEST_F(TlsStreamTest, BlockedRecordArrivesOnceThoughTheKeyChanges) {
   EXPECT_TRUE(arrived == text) << arrived.size() << " of " << text.size();
 }
 
+TEST_F(TlsStreamTest, ClientThatAsksForShortRecordsGetsEveryByte) {
+  ASSERT_EQ(SSL_set_tlsext_max_fragment_length(client_,
+                                               TLSEXT_max_fragment_length_2048),
+            1);
+  Open();
+  std::string text;
+  for (int i = 0; i < 10'000; ++i) text += std::to_string(i);
+  EXPECT_EQ(ToClient(text), "");
+  EXPECT_TRUE(AtClient() == text);
+}
+
 TEST_F(TlsStreamTest, ClientThatHasEndedItsSendingGetsItsReply) {
   Open();
   ToServer("request");

@@ -1,21 +1,22 @@
 #include "fabric/tcp/tls_transport.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 namespace whale::fabric::tcp {
 namespace {
 
 // Not an array, which every thread of the program would pay for. The pointer
-// outlives its owner, for reads in later destructors.
-std::byte* BufferOfThread(size_t bytes) {
+// outlives its owner, for use in later destructors.
+std::byte* BufferOfThread() {
   static thread_local std::byte* buffer = nullptr;
   struct Owner {
     ~Owner() { delete[] std::exchange(buffer, nullptr); }
   };
   if (buffer == nullptr) {
     static thread_local Owner owner;
-    buffer = new std::byte[bytes];
+    buffer = new std::byte[TlsTransport::kMaxGatheredBytes];
   }
   return buffer;
 }
@@ -30,8 +31,7 @@ Moved TlsTransport::Read(std::span<std::byte> room) {
     if (!std::exchange(may_borrow_, false)) {
       buffer_ = std::make_unique_for_overwrite<std::byte[]>(kReadAheadBytes);
     }
-    std::byte* const to =
-        buffer_ != nullptr ? buffer_.get() : BufferOfThread(kReadAheadBytes);
+    std::byte* const to = buffer_ != nullptr ? buffer_.get() : BufferOfThread();
     moved = socket_->Receive({to, kReadAheadBytes});
     unread_ = {to, moved.bytes};
     is_socket_empty_ = moved.is_blocked;
@@ -53,6 +53,29 @@ void TlsTransport::EndReads() {
 }
 
 size_t TlsTransport::Write(std::span<const iovec> pieces) {
+  if (!gathers_) return SendOrKeep(pieces);
+  size_t bytes = 0;
+  for (const iovec& piece : pieces) bytes += piece.iov_len;
+  if (gathered_bytes_ + bytes > kMaxGatheredBytes) {
+    EndWrites();
+    return SendOrKeep(pieces);
+  }
+  for (const iovec& piece : pieces) {
+    std::memcpy(BufferOfThread() + gathered_bytes_, piece.iov_base,
+                piece.iov_len);
+    gathered_bytes_ += piece.iov_len;
+  }
+  return bytes;
+}
+
+void TlsTransport::EndWrites() {
+  gathers_ = false;
+  if (gathered_bytes_ == 0) return;
+  const iovec gathered{BufferOfThread(), std::exchange(gathered_bytes_, 0)};
+  SendOrKeep(std::span(&gathered, 1));
+}
+
+size_t TlsTransport::SendOrKeep(std::span<const iovec> pieces) {
   size_t sent = unsent_.empty() ? socket_->Send(pieces).bytes : 0;
   size_t bytes = 0;
   for (const iovec& piece : pieces) {

@@ -4,7 +4,7 @@
 // reads ahead, so that many records share a system call. Writes never block:
 // the transport keeps the bytes that the socket does not take. So the library
 // never has to resume a write. An idle transport has no buffer, and a short
-// read needs none: it uses that of the thread.
+// read needs none: it uses that of the thread. So do writes that are gathered.
 //
 // Thread-safety: none. Ownership: the transport owns the stream.
 #ifndef WHALE_FABRIC_TCP_TLS_TRANSPORT_H_
@@ -23,6 +23,9 @@ namespace whale::fabric::tcp {
 
 class TlsTransport {
  public:
+  // Four full records, with their headers and tags.
+  static constexpr size_t kMaxGatheredBytes = 65 * 1024;
+
   explicit TlsTransport(std::unique_ptr<Stream> socket)
       : socket_(std::move(socket)) {}
 
@@ -40,6 +43,11 @@ class TlsTransport {
 
   // Takes all bytes, and returns their number. Flush reports errors.
   size_t Write(std::span<const iovec> pieces);
+  // Writes in between share a system call, up to kMaxGatheredBytes. The thread
+  // uses no other transport meanwhile, and does not read from this one.
+  void BeginWrites() { gathers_ = true; }
+  void EndWrites();
+  size_t held_bytes() const { return unsent_.empty() ? 0 : unsent_.capacity(); }
   // Sends the bytes that Write kept. All are sent unless the result is blocked
   // or over. The result counts no bytes.
   Moved Flush();
@@ -48,12 +56,17 @@ class TlsTransport {
 
  private:
   static constexpr size_t kReadAheadBytes = 48 * 1024;
+  static_assert(kReadAheadBytes <= kMaxGatheredBytes);
+
+  size_t SendOrKeep(std::span<const iovec> pieces);
 
   const std::unique_ptr<Stream> socket_;
   Buffer buffer_;
   std::span<std::byte> unread_;  // in buffer_, or else in the thread's
   bool may_borrow_ = false;
   bool is_socket_empty_ = false;
+  bool gathers_ = false;
+  size_t gathered_bytes_ = 0;  // in the thread's buffer
   std::string unsent_;
 };
 
