@@ -58,6 +58,8 @@ namespace whale::fabric {
 inline constexpr size_t kMostEventsAtOnce = 64;
 // Largest SEND, and so the size of a receive buffer.
 inline constexpr size_t kMaxMessageBytes = 8192;
+// Largest SEND after Fabric::AllowLongMessages.
+inline constexpr size_t kMaxLongMessageBytes = 45 * 1024;
 // Largest request that may be posted with `inline_data`.
 inline constexpr size_t kMaxInlineBytes = 64;
 // Largest hello (private data) of Connect and Accept.
@@ -259,6 +261,9 @@ class Fabric {
   // How long to hold back news for which nobody waits, so that they travel with
   // other work. Long where each message costs system calls at both ends.
   virtual int64_t news_delay_ns() const { return 100'000; }
+  // Returns true if each packet costs system calls at both ends. Requests to
+  // one peer then share that cost, and a long message beats a READ or WRITE.
+  virtual bool has_costly_packets() const { return false; }
   // Grows whenever Poll or Wait answers one-sided requests of a peer. The peer
   // waits for this thread then, although no event says so. Stays 0 where such
   // requests need no processor here.
@@ -340,6 +345,17 @@ class Fabric {
   // WRITEs by call order. On its way at the latest with the next
   // FlushMessages, Post on this connection, Poll or Wait.
   virtual void EndMessage(ConnectionId connection, size_t length_bytes) = 0;
+  // Lets the connection carry messages of up to kMaxLongMessageBytes. Returns
+  // false if it cannot. Both ends must have called it before either sends one.
+  // A listening fabric that is short of memory may cut a long message that it
+  // receives: the event has kMaxMessageBytes of it, and the outcome kCanceled.
+  virtual bool AllowLongMessages(ConnectionId /*connection*/) { return false; }
+  // Returns true if BeginMessage takes a long message now. False while the peer
+  // lags, or while all connections together hold too much memory. The result
+  // holds until the next call that sends or polls.
+  virtual bool HasRoomForLongMessage(ConnectionId /*connection*/) const {
+    return false;
+  }
   // Rings the doorbells of all messages ended so far.
   virtual void FlushMessages() = 0;
   // Fills `events`; returns how many. Frees the receive buffers that earlier

@@ -103,6 +103,12 @@ class PairFabric : public Fabric {
   void EndMessage(ConnectionId connection, size_t length_bytes) override {
     Owner(connection).EndMessage(Inner(connection), length_bytes);
   }
+  bool AllowLongMessages(ConnectionId connection) override {
+    return Owner(connection).AllowLongMessages(Inner(connection));
+  }
+  bool HasRoomForLongMessage(ConnectionId connection) const override {
+    return Owner(connection).HasRoomForLongMessage(Inner(connection));
+  }
   void FlushMessages() override {
     servers_->FlushMessages();
     clients_->FlushMessages();

@@ -1,8 +1,8 @@
 // Buffers for bytes on their way. A connection has one only while it needs it,
 // so that thousands of idle connections take no memory.
 //
-// Thread-safety: none. Ownership: whoever took a buffer gives it back or drops
-// it.
+// Thread-safety: none. Ownership: whoever took a buffer gives it back. One that
+// is dropped instead still counts as taken.
 #ifndef WHALE_FABRIC_TCP_BUFFERS_H_
 #define WHALE_FABRIC_TCP_BUFFERS_H_
 
@@ -17,10 +17,13 @@ using Buffer = std::unique_ptr<std::byte[]>;
 
 class BufferPool {
  public:
-  // Several of the largest messages, and few enough to stay in the caches.
+  // More than the longest message, and small enough to stay in the caches.
   static constexpr size_t kBufferBytes = 64 * 1024;
 
+  size_t taken_bytes() const { return taken_ * kBufferBytes; }
+
   Buffer Take() {
+    ++taken_;
     if (free_.empty()) {
       return std::make_unique_for_overwrite<std::byte[]>(kBufferBytes);
     }
@@ -29,6 +32,7 @@ class BufferPool {
     return buffer;
   }
   void Give(Buffer buffer) {
+    --taken_;
     if (free_.size() < kMostFree) free_.push_back(std::move(buffer));
   }
 
@@ -36,6 +40,7 @@ class BufferPool {
   static constexpr size_t kMostFree = 64;
 
   std::vector<Buffer> free_;
+  size_t taken_ = 0;
 };
 
 }  // namespace whale::fabric::tcp

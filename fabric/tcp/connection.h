@@ -94,6 +94,7 @@ struct Connection {
   std::unique_ptr<Stream> stream;
   Greeting greeting;
   bool peer_needs_flush = false;
+  bool has_long_messages = false;  // Fabric::AllowLongMessages
 
   // --- From the peer ---
   Input input;
@@ -114,9 +115,13 @@ struct Connection {
 
   // --- To the peer ---
   Output output;
-  bool is_unsent = false;   // in the fabric's list of those with output
-  bool has_batch = false;   // the output may have requests, for Traffic
-  bool is_blocked = false;  // the socket has no room
+  bool is_unsent = false;    // in the fabric's list of those with output
+  bool has_batch = false;    // the output may have requests, for Traffic
+  bool is_blocked = false;   // the socket has no room
+  bool watches_room = true;  // epoll reports when it has some
+  size_t held_bytes = 0;     // by the stream, as of its last Send
+  // Messages sent less those received, if the fabric does not listen.
+  uint32_t unanswered = 0;
   RingQueue<SentRequest> sent{8};
   uint32_t posted = 0;  // frames of requests, counted
   uint32_t used_slots = 0;

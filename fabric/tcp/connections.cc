@@ -59,6 +59,18 @@ bool TcpFabric::Watch(Connection& c, int operation) {
   return false;
 }
 
+// ReadAwaited leaves a socket on epoll's ready list. If being writable counted,
+// that socket would keep the descriptor readable.
+void TcpFabric::WatchForRoom(Connection& c) {
+  if (listener_.valid() || c.state != State::kOpen) return;
+  epoll_event event{.events = EPOLLIN | EPOLLRDHUP | EPOLLET,
+                    .data = {.u64 = c.id.value}};
+  if (c.is_blocked) event.events |= EPOLLOUT;
+  // A change of a watched socket needs no memory, so it cannot fail.
+  epoll_ctl(epoll_.get(), EPOLL_CTL_MOD, c.stream->fd(), &event);
+  c.watches_room = c.is_blocked;
+}
+
 std::string TcpFabric::WhyOver(const Connection& c) {
   const std::string& why = c.stream->why_over();
   return absl::StrCat("tcp: ", c.name, " closed the connection or died",
@@ -131,6 +143,8 @@ void TcpFabric::Detach(Connection& c) {
   if (IsConnecting(c.state)) --handshakes_;
   if (c.is_refusing) --refusals_;
   c.state = State::kDead;
+  SetUnanswered(c, 0);
+  held_by_streams_bytes_ -= std::exchange(c.held_bytes, 0);
   EndSender(c);
   c.output.Clear();
   c.answers.clear();

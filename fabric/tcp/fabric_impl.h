@@ -12,6 +12,7 @@
 #ifndef WHALE_FABRIC_TCP_FABRIC_IMPL_H_
 #define WHALE_FABRIC_TCP_FABRIC_IMPL_H_
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -46,6 +47,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   size_t max_connections() const override { return options_.max_connections; }
   size_t events_at_once() const override { return kMostEventsAtOnce; }
   int64_t news_delay_ns() const override { return 1'000'000; }
+  bool has_costly_packets() const override { return true; }
   uint64_t served() const override { return served_; }
   Traffic traffic() const override { return traffic_; }
 
@@ -78,6 +80,8 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   std::byte* BeginMessage(ConnectionId connection,
                           size_t length_bytes) override;
   void EndMessage(ConnectionId connection, size_t length_bytes) override;
+  bool AllowLongMessages(ConnectionId connection) override;
+  bool HasRoomForLongMessage(ConnectionId connection) const override;
   void FlushMessages() override;
   size_t Poll(std::span<Event> events) override;
   void SkipNextLook() override { skips_look_ = true; }
@@ -123,6 +127,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   std::string AllInUse() const;
   // `operation`: of epoll_ctl.
   bool Watch(Connection& c, int operation);
+  void WatchForRoom(Connection& c);
   static std::string WhyOver(const Connection& c);
   // Ends a connection with the events that are due. `first`: the outcome of
   // the oldest request that is not done.
@@ -175,6 +180,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   bool TakeRead(Connection& c);
   bool TakeFlush(Connection& c);
   bool TakeMessage(Connection& c);
+  bool HandOutMessage(Connection& c);
   bool CopyPayload(Connection& c, std::byte* to);
   // Null: the peer has no right to the memory that the frame names.
   std::byte* FindTarget(const Connection& c, bool Access::*right) const;
@@ -215,8 +221,15 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   // --- transmit.cc ---
   void Transmit(Connection& c);
   void MarkUnsent(Connection& c);
+  bool IsShortOfMemory() const {
+    return buffers_.taken_bytes() + held_by_streams_bytes_ >=
+           options_.long_message_bytes;
+  }
 
   // --- poll.cc ---
+  // Returns false if epoll has to be asked instead.
+  bool ReadAwaited();
+  void SetUnanswered(Connection& c, uint32_t count);
   void ReleaseHandedOut();
   size_t TakeQueued(std::span<Event> events);
   void ServeListed();
@@ -243,6 +256,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   Resolver resolver_;
   Regions regions_;
   BufferPool buffers_;
+  size_t held_by_streams_bytes_ = 0;  // the sum of Connection::held_bytes
 
   std::vector<std::unique_ptr<Connection>> connections_;  // by slot
   uint32_t places_taken_ = 0;
@@ -278,6 +292,11 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   int64_t look_lasts_until_ns_ = 0;
   bool skips_look_ = false;
   bool is_woken_ = false;
+  std::atomic<bool> has_unread_wake_ = false;
+  bool is_prepared_ = false;  // PrepareWait came after the last Poll
+  // Connections with Connection::unanswered, and the XOR of their ids.
+  uint32_t awaited_count_ = 0;
+  uint64_t awaited_ids_ = 0;
 
   std::map<StreamId, AppendStream> streams_;
   uint64_t last_stream_ = 0;

@@ -32,8 +32,10 @@ size_t TcpFabric::Poll(std::span<Event> events) {
   FlushMessages();
   ReleaseHandedOut();
   if (++polls_ % kPollsPerTick == 0) Tick();
-  if (!std::exchange(skips_look_, false) ||
-      BootClock().NowNs() >= look_lasts_until_ns_) {
+  const bool was_prepared = std::exchange(is_prepared_, false);
+  if (std::exchange(skips_look_, false)) {
+    if (BootClock().NowNs() >= look_lasts_until_ns_) LookAtSockets(0);
+  } else if (!was_prepared || !ReadAwaited()) {
     LookAtSockets(0);
   }
   // kConnected comes before the first message. If not all that is queued finds
@@ -45,6 +47,38 @@ size_t TcpFabric::Poll(std::span<Event> events) {
   count = events.size() - room_.size();
   room_ = {};
   return count + TakeQueued(events.subspan(count));
+}
+
+// The caller's own loop has just waited for the descriptor. If a single peer
+// owes a reply, that is nearly always why the wait has ended.
+//
+// An edge-triggered loop does not hear again of what epoll still has. So
+// nothing that anybody waits for may be there: no wake, no handshake, and no
+// other reply. The end of an idle connection is left to the next look.
+bool TcpFabric::ReadAwaited() {
+  Connection* const c =
+      awaited_count_ == 1 ? FindOpen(ConnectionId{awaited_ids_}) : nullptr;
+  if (c == nullptr || c->is_listed || c->watches_room || NeedsTicks() ||
+      has_unread_wake_.load()) {
+    return false;
+  }
+  const size_t before = c->input.size();
+  Receive(*c);
+  List(*c);
+  if (c->input.size() == before) return false;
+  look_lasts_until_ns_ = BootClock().NowNs() + kLookLastsNs;
+  return true;
+}
+
+void TcpFabric::SetUnanswered(Connection& c, uint32_t count) {
+  if ((std::exchange(c.unanswered, count) == 0) == (count == 0)) return;
+  awaited_count_ = count == 0 ? awaited_count_ - 1 : awaited_count_ + 1;
+  awaited_ids_ ^= c.id.value;
+  // Nothing was owed until now, so no reply can have come since the last look.
+  // A loop with many clients takes longer than a look lasts to get back to one.
+  if (count > 0 && awaited_count_ == 1 && look_lasts_until_ns_ != 0) {
+    look_lasts_until_ns_ = BootClock().NowNs() + kLookLastsNs;
+  }
 }
 
 void TcpFabric::ReleaseHandedOut() {
@@ -133,6 +167,7 @@ void TcpFabric::LookAtSockets(int64_t timeout_ns) {
   for (int i = 0; i < count; ++i) {
     const uint64_t tag = events[i].data.u64;
     if (tag == kWakeTag) {
+      has_unread_wake_.store(false);
       uint64_t wakes;
       [[maybe_unused]] const ssize_t taken =
           read(wake_.get(), &wakes, sizeof(wakes));
@@ -229,6 +264,7 @@ void TcpFabric::Wait(int64_t deadline_ns) {
 }
 
 int64_t TcpFabric::PrepareWait() {
+  is_prepared_ = true;
   FlushMessages();
   const bool has_work = std::exchange(is_woken_, false) || !queue_.empty() ||
                         !listed_.empty() || !unsent_.empty();
@@ -237,6 +273,7 @@ int64_t TcpFabric::PrepareWait() {
 }
 
 void TcpFabric::Wake() {
+  has_unread_wake_.store(true);
   const uint64_t one = 1;
   // Fails only when 2^64 - 1 wakes wait already, which wakes as well.
   [[maybe_unused]] const ssize_t written =

@@ -155,13 +155,31 @@ bool TcpFabric::TakeFlush(Connection& c) {
 
 bool TcpFabric::TakeMessage(Connection& c) {
   const uint32_t length = c.frame.length_bytes;
-  if (length > kMaxMessageBytes) return Break(c, "sent too long a message");
-  if (c.input.size() < length) return false;
+  if (length >
+      (c.has_long_messages ? kMaxLongMessageBytes : kMaxMessageBytes)) {
+    return Break(c, "sent too long a message");
+  }
+  if (c.done_bytes == 0 && !HandOutMessage(c)) return false;
+  const size_t part = std::min<size_t>(length - c.done_bytes, c.input.size());
+  c.input.Take(part);
+  c.done_bytes += static_cast<uint32_t>(part);
+  return c.done_bytes == length;
+}
+
+bool TcpFabric::HandOutMessage(Connection& c) {
+  // A message that waits for its rest holds a buffer. In a crowd that sends
+  // long messages, nearly every connection would.
+  const bool is_cut = c.input.size() < c.frame.length_bytes;
+  if (is_cut && (c.input.size() < kMaxMessageBytes || !listener_.valid() ||
+                 !IsShortOfMemory())) {
+    return false;
+  }
   Event* const event = NextEvent(c, EventKind::kReceived);
   if (event == nullptr) return false;
   event->data = c.input.data();
-  event->length_bytes = length;
-  c.input.Take(length);
+  event->length_bytes = is_cut ? kMaxMessageBytes : c.frame.length_bytes;
+  if (is_cut) event->outcome = Outcome::kCanceled;
+  if (c.unanswered > 0) SetUnanswered(c, c.unanswered - 1);
   if (!c.input.pinned()) {
     c.input.Pin();
     handed_out_.push_back(c.id);

@@ -48,6 +48,9 @@ struct TcpOptions {
   uint32_t max_connections = 1024;
   // Requests of one connection that may be posted and not yet completed.
   uint32_t send_queue_depth = 1024;
+  // While the buffers of all connections take so much, no long message is sent,
+  // and those that arrive in parts are cut.
+  size_t long_message_bytes = 32 << 20;
   // The longest time that a peer may take to resolve, connect and answer.
   int64_t handshake_us = 5'000'000;
   // A peer that acknowledges nothing for so long counts as gone.

@@ -1,4 +1,5 @@
 // Sending what waits, in as few system calls as possible.
+#include <algorithm>
 #include <array>
 
 #include "absl/strings/str_cat.h"
@@ -10,6 +11,8 @@ namespace {
 constexpr size_t kPiecesAtOnce = 64;
 // To one peer in one turn: others wait meanwhile.
 constexpr size_t kMostSentAtOnce = 256 * 1024;
+// With TLS, a peer that stops reading makes this end hold what one Send took.
+constexpr size_t kMaxSendBytesIfShort = 16 * 1024;
 
 // Returns how many of the pieces are left of the first `most_bytes`.
 size_t Shorten(std::span<iovec> pieces, size_t most_bytes) {
@@ -32,10 +35,16 @@ void TcpFabric::Transmit(Connection& c) {
     StageAnswers(c);
     if (c.output.empty()) break;
     if (sent >= kMostSentAtOnce) return MarkUnsent(c);
+    size_t max_bytes = kMostSentAtOnce - sent;
+    if (tls_ != nullptr && IsShortOfMemory()) {
+      max_bytes = std::min(max_bytes, kMaxSendBytesIfShort);
+    }
     const size_t count =
-        Shorten(std::span(pieces).first(c.output.Gather(pieces)),
-                kMostSentAtOnce - sent);
+        Shorten(std::span(pieces).first(c.output.Gather(pieces)), max_bytes);
     const Moved moved = c.stream->Send({pieces.data(), count});
+    held_by_streams_bytes_ -= c.held_bytes;
+    c.held_bytes = c.stream->held_bytes();
+    held_by_streams_bytes_ += c.held_bytes;
     sent += moved.bytes;
     c.output.Consume(moved.bytes);
     traffic_.sends += c.has_batch && moved.bytes > 0;
@@ -48,6 +57,7 @@ void TcpFabric::Transmit(Connection& c) {
       return;
     }
   }
+  if (c.watches_room != c.is_blocked) WatchForRoom(c);
   if (c.is_refusing && c.output.empty() && !c.is_held) {
     Die(c, Outcome::kRemoteError,
         absl::StrCat("tcp: ", c.name,

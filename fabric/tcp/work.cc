@@ -11,6 +11,12 @@ namespace {
 constexpr uint32_t kMostCopiedBytes = 2048;
 // Copies that may wait for the peer: memory that it can make this end hold.
 constexpr size_t kMostWaitingBytes = 256 * 1024;
+// So many bytes of messages leave before the turn ends, so that the peer works
+// on them meanwhile.
+constexpr size_t kEarlyBytes = 16 * 1024;
+
+static_assert(sizeof(FrameHeader) + kMaxLongMessageBytes <=
+              BufferPool::kBufferBytes);
 
 bool IsWrite(const WorkRequest& request) {
   return request.opcode == Opcode::kWrite ||
@@ -143,12 +149,16 @@ void TcpFabric::AppendFrame(Connection& c, const FrameHeader& header,
 
 std::byte* TcpFabric::BeginMessage(ConnectionId connection,
                                    size_t length_bytes) {
-  WHALE_CHECK(length_bytes <= kMaxMessageBytes);
   Connection* c = FindOpen(connection);
   if (c == nullptr) return nullptr;
-  if (c->output.copied_bytes() >= kMostWaitingBytes) {
+  WHALE_CHECK(length_bytes <=
+              (c->has_long_messages ? kMaxLongMessageBytes : kMaxMessageBytes));
+  if (c->output.copied_bytes() >= kEarlyBytes) {
     Transmit(*c);
-    if (c->output.copied_bytes() >= kMostWaitingBytes) return nullptr;
+    if (c->state != State::kOpen ||
+        c->output.copied_bytes() >= kMostWaitingBytes) {
+      return nullptr;
+    }
   }
   return c->output.Reserve(sizeof(FrameHeader) + length_bytes) +
          sizeof(FrameHeader);
@@ -162,7 +172,21 @@ void TcpFabric::EndMessage(ConnectionId connection, size_t length_bytes) {
                            .length_bytes = static_cast<uint32_t>(length_bytes)};
   std::memcpy(c->output.reserved(), &header, sizeof(header));
   c->output.Commit(sizeof(header) + length_bytes);
+  if (!listener_.valid()) SetUnanswered(*c, c->unanswered + 1);
   MarkUnsent(*c);
+}
+
+bool TcpFabric::AllowLongMessages(ConnectionId connection) {
+  Connection* const c = Find(connection);
+  if (c != nullptr) c->has_long_messages = true;
+  return c != nullptr;
+}
+
+// Half of what may wait is left to short messages, which have no other way.
+bool TcpFabric::HasRoomForLongMessage(ConnectionId connection) const {
+  const Connection* const c = FindOpen(connection);
+  return c != nullptr && c->has_long_messages && !c->is_blocked &&
+         c->output.copied_bytes() < kMostWaitingBytes / 2 && !IsShortOfMemory();
 }
 
 }  // namespace whale::fabric::tcp
