@@ -89,9 +89,9 @@ void Answers::Written(const primary::WaitingReply& waiting, uint32_t copies,
   });
 }
 
-wire::Reply Answers::MakeFound(uint64_t tag,
-                               const logstore::RecordHeader& record,
-                               Lsn seen) const {
+wire::Reply Answers::MakeFound(fabric::ConnectionId connection, uint64_t tag,
+                               const logstore::RecordHeader& record, Lsn seen,
+                               bool asked_primary) const {
   wire::Reply reply = Make(wire::RequestType::kGet, tag, wire::Result::kOk);
   reply.version = logstore::VersionOf(record);
   reply.lsn = seen.value();
@@ -101,6 +101,10 @@ wire::Reply Answers::MakeFound(uint64_t tag,
     wire::SetExpiresAt(kClusterTimeBeginsMs + expiry, &reply);
   }
   if (logstore::IsTyped(record)) reply.detail |= wire::kFoundTyped;
+  // Other clients would take the bit for a part of the expiry time.
+  if (asked_primary && clients_->TakesLongMessages(connection)) {
+    reply.detail |= wire::kAskedPrimary;
+  }
   return reply;
 }
 
@@ -127,12 +131,18 @@ void Answers::Found(fabric::ConnectionId connection, uint64_t tag,
 
 void Answers::FoundAny(fabric::ConnectionId connection, uint64_t tag,
                        const wire::BufferGrant& buffer,
-                       const logstore::RecordHeader& record, Lsn seen) {
+                       const logstore::RecordHeader& record, Lsn seen,
+                       bool asked_primary) {
   if (RefuseTyped(connection, tag, record)) return;
   Sample(connection, tag, record.value_bytes);
-  if (clients_->AnswerValue(connection, MakeFound(tag, record, seen), buffer,
-                            logstore::ValueOf(record))) {
+  if (!ClientPort::FitsIntoAnswer(record.value_bytes) &&
+      (buffer.length_bytes >= record.value_bytes ||
+       clients_->FitsIntoNextAnswer(connection, record.value_bytes))) {
     long_read_bytes_ += record.value_bytes;
+  }
+  if (clients_->AnswerValue(
+          connection, MakeFound(connection, tag, record, seen, asked_primary),
+          buffer, logstore::ValueOf(record))) {
     values_->OnAnswerPosted(connection, nullptr, &record);
   }
 }
@@ -142,9 +152,9 @@ void Answers::FoundElsewhere(fabric::ConnectionId connection, uint64_t tag,
                              const logstore::RecordHeader& record, Lsn seen) {
   if (RefuseTyped(connection, tag, record)) return;
   const std::string_view value = logstore::ValueOf(record);
-  if (ClientPort::FitsIntoAnswer(value.size()) ||
+  if (clients_->FitsIntoNextAnswer(connection, value.size()) ||
       buffer.length_bytes < value.size()) {
-    Found(connection, tag, buffer, record, seen);  // posts no WRITE
+    FoundLate(connection, tag, buffer, record, seen);  // posts no WRITE
     return;
   }
   std::shared_ptr<std::byte> copy = values_->Copy(connection, value);
@@ -155,8 +165,9 @@ void Answers::FoundElsewhere(fabric::ConnectionId connection, uint64_t tag,
   }
   Sample(connection, tag, value.size());
   if (clients_->AnswerValue(
-          connection, MakeFound(tag, record, seen), buffer,
-          {reinterpret_cast<const char*>(copy.get()), value.size()})) {
+          connection,
+          MakeFound(connection, tag, record, seen, /*asked_primary=*/true),
+          buffer, {reinterpret_cast<const char*>(copy.get()), value.size()})) {
     values_->OnAnswerPosted(connection, std::move(copy));
   }
 }
@@ -197,7 +208,7 @@ bool Answers::FilteredLogBytes(fabric::ConnectionId connection, uint64_t tag,
                                const wire::BufferGrant& buffer,
                                std::string_view bytes, Lsn committed) {
   std::shared_ptr<std::byte> copy;
-  if (!ClientPort::FitsIntoAnswer(bytes.size())) {
+  if (!clients_->FitsIntoNextAnswer(connection, bytes.size())) {
     copy = values_->Copy(connection, bytes);
     if (copy == nullptr) return false;
     bytes = {reinterpret_cast<const char*>(copy.get()), bytes.size()};

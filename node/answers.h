@@ -30,7 +30,8 @@ class Answers {
 
   // The epoch that replies carry.
   void set_epoch(Epoch epoch) { epoch_ = epoch; }
-  // Of values that do not fit into a reply. Others cost about as much as none.
+  // Of values that do not fit into a short reply. Others cost about as much as
+  // none.
   uint64_t long_read_bytes() const { return long_read_bytes_; }
 
   void Refuse(fabric::ConnectionId connection, wire::RequestType type,
@@ -43,7 +44,13 @@ class Answers {
   void Found(fabric::ConnectionId connection, uint64_t tag,
              const wire::BufferGrant& buffer,
              const logstore::RecordHeader& record, Lsn seen);
-  // Does this from a record in memory that is free for other use afterwards.
+  // Does this at a backup that has had to ask the primary.
+  void FoundLate(fabric::ConnectionId connection, uint64_t tag,
+                 const wire::BufferGrant& buffer,
+                 const logstore::RecordHeader& record, Lsn seen) {
+    FoundAny(connection, tag, buffer, record, seen, /*asked_primary=*/true);
+  }
+  // The same from a record in memory that is free for other use afterwards.
   void FoundElsewhere(fabric::ConnectionId connection, uint64_t tag,
                       const wire::BufferGrant& buffer,
                       const logstore::RecordHeader& record, Lsn seen);
@@ -90,9 +97,10 @@ class Answers {
   [[gnu::noinline]] void FoundAny(fabric::ConnectionId connection, uint64_t tag,
                                   const wire::BufferGrant& buffer,
                                   const logstore::RecordHeader& record,
-                                  Lsn seen);
-  wire::Reply MakeFound(uint64_t tag, const logstore::RecordHeader& record,
-                        Lsn seen) const;
+                                  Lsn seen, bool asked_primary = false);
+  wire::Reply MakeFound(fabric::ConnectionId connection, uint64_t tag,
+                        const logstore::RecordHeader& record, Lsn seen,
+                        bool asked_primary) const;
 
   Runtime* const runtime_;
   ClientPort* const clients_;

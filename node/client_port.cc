@@ -86,6 +86,22 @@ bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
                       : MayHavePieces(*request, rest.size());
 }
 
+// A message whose length is not that of its header may be a long write, of
+// which the fabric has kept only the beginning.
+[[gnu::noinline]] bool ParseCut(const fabric::Event& event,
+                                std::string_view rest, ClientRequest* request) {
+  const wire::Request& header = request->header;
+  if (event.outcome != fabric::Outcome::kCanceled ||
+      rest.size() < header.key_bytes ||
+      rest.size() > size_t{header.key_bytes} + header.value_bytes) {
+    return false;
+  }
+  request->buffer = {};
+  request->key = {rest.data(), header.key_bytes};
+  request->value = request->more_pieces = {};
+  return true;
+}
+
 }  // namespace
 
 // Those of the servers must not be taken by clients: the cluster would come to
@@ -163,6 +179,9 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
   Client client = ClientWith(hello.ticket);
   client.version = hello.version;
   client.knows_types = (hello.features & wire::kKnowsTypes) != 0;
+  client.takes_long_messages =
+      (hello.features & wire::kTakesLongMessages) != 0 &&
+      runtime_->fabric->AllowLongMessages(event.connection);
   by_number_[client.number] = event.connection;
   found_connection_ = event.connection;
   found_ = &clients_.emplace(event.connection, client).first->second;
@@ -177,6 +196,7 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
   answer.from_incarnation = runtime_->options.incarnation.value();
   answer.credits = runtime_->options.client_credits;
   answer.features = wire::kTakesExpiresAt | wire::kServesScans;
+  if (client.takes_long_messages) answer.features |= wire::kTakesLongMessages;
   tickets::ProveAnswer(secret, hello, &answer);
   runtime_->fabric->Accept(event.connection,
                            std::as_bytes(std::span(&answer, 1)));
@@ -319,8 +339,9 @@ bool ClientPort::Parse(const fabric::Event& event, ClientRequest* request) {
   if ((header.flags & wire::kHasBuffer) != 0) {
     return ParseWithBuffer(rest, request);
   }
-  if (rest.size() != size_t{header.key_bytes} + header.value_bytes)
-    return false;
+  if (rest.size() != size_t{header.key_bytes} + header.value_bytes) {
+    return ParseCut(event, rest, request);
+  }
   request->buffer = {};
   request->key = {rest.data(), header.key_bytes};
   request->value = {rest.data() + header.key_bytes, header.value_bytes};
@@ -356,12 +377,24 @@ void ClientPort::CloseLongestBacklog() {
   Close(longest->first);
 }
 
+bool ClientPort::FitsIntoNextAnswer(fabric::ConnectionId connection,
+                                    size_t value_bytes) const {
+  if (FitsIntoAnswer(value_bytes)) return true;
+  if (value_bytes > wire::kMaxLongValueBytes ||
+      !TakesLongMessages(connection)) {
+    return false;
+  }
+  return (!HasBacklog(connection) &&
+          runtime_->fabric->HasRoomForLongMessage(connection)) ||
+         Planted("long-reply-unbounded");
+}
+
 bool ClientPort::AnswerValue(fabric::ConnectionId connection, wire::Reply reply,
                              const wire::BufferGrant& buffer,
                              std::string_view value) {
   reply.value_bytes = static_cast<uint32_t>(value.size());
   runtime_->counters.bytes_read += value.size();
-  if (FitsIntoAnswer(value.size())) {
+  if (FitsIntoNextAnswer(connection, value.size())) {
     Answer(connection, reply, value);
     return false;
   }

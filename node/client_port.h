@@ -28,6 +28,7 @@
 #include "common/check.h"
 #include "node/runtime.h"
 #include "node/work_cookie.h"
+#include "proto/long_messages.h"
 #include "proto/wire.h"
 #include "tickets/ticket.h"
 
@@ -40,7 +41,8 @@ struct ClientRequest {
   wire::Request header;
   wire::BufferGrant buffer{};  // if header.flags & kHasBuffer
   std::string_view key;
-  std::string_view value;  // empty if it stays in the client's buffer
+  // Empty if it stays in the client's buffer, or if the fabric has cut it off.
+  std::string_view value;
   // The grants of a value's pieces after the first; see TakePieces.
   std::string_view more_pieces;
   // It only reads, or is of a session that belongs to the connection's client.
@@ -80,6 +82,10 @@ class ClientPort {
     const Client* client = Find(connection);
     return client != nullptr && client->knows_types;
   }
+  bool TakesLongMessages(fabric::ConnectionId connection) const {
+    const Client* client = Find(connection);
+    return client != nullptr && client->takes_long_messages;
+  }
   void OnConnectionEvent(const fabric::Event& event);
 
   // Takes a message apart, whoever sent it. Returns false if it is no request
@@ -111,6 +117,11 @@ class ClientPort {
   static bool FitsIntoAnswer(size_t value_bytes) {
     return sizeof(wire::Reply) + value_bytes <= fabric::kMaxMessageBytes;
   }
+  // Whether the next answer to this client has, as a long message if need be.
+  // Long ones never join a backlog, so they cannot cost a client its
+  // connection.
+  bool FitsIntoNextAnswer(fabric::ConnectionId connection,
+                          size_t value_bytes) const;
   // Answers a get with a value that lies in registered memory: in the message,
   // or by WRITE into the client's buffer first. True: that WRITE is in flight,
   // the value must stay unchanged until its completion, with
@@ -143,6 +154,7 @@ class ClientPort {
     bool writes = false;
     uint16_t version = 0;  // of its hello
     bool knows_types = false;
+    bool takes_long_messages = false;
   };
   static Client ClientWith(const wire::Ticket& ticket);
   template <typename Predicate>

@@ -61,6 +61,13 @@ void ClientValues::Fetch(const ClientRequest& request) {
   StartWaiting();
 }
 
+std::shared_ptr<std::byte> ClientValues::KeepLongValue(
+    const ClientRequest& request) {
+  if (!turns_.empty()) return nullptr;
+  runtime_->fetched_bytes += request.value.size();
+  return Copy(request.connection, request.value);
+}
+
 bool ClientValues::StartWaiting() {
   size_t passed_over = 0;
   while (passed_over < turns_.size()) {

@@ -53,6 +53,11 @@ class ClientValues {
   // Takes a put whose value is in the client's memory, in one piece or several.
   void Fetch(const ClientRequest& request);
 
+  // Returns a copy of the value of a put that came in a long message, so that
+  // the bounds hold for it while it waits. Returns nullptr if there is no room,
+  // or if it would pass puts that wait for room.
+  std::shared_ptr<std::byte> KeepLongValue(const ClientRequest& request);
+
   // Returns a copy of a value that a get asked for; nullptr if there is no room
   // for it now.
   std::shared_ptr<std::byte> Copy(fabric::ConnectionId client,

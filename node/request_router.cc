@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "common/hash.h"
+#include "common/planted_bug.h"
+#include "common/rare_branch.h"
 
 namespace whale::node {
 namespace {
@@ -114,14 +116,40 @@ void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
     OnKeyNotServed(polled);
   } else if (type == wire::RequestType::kGet) {
     gets_.push_back(&polled);
-  } else if (request.value.size() < request.header.value_bytes) {
-    values_->Fetch(request);
+  } else if (request.value.size() < request.header.value_bytes ||
+             request.value.size() > wire::kMaxShortValueBytes) {
+    OnLargeWrite(polled);
   } else {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kAppend);
     polled.replica->Write(request, polled.hash);
     if (is_sampling()) sampler_.OnHandedOver(request);
   }
+}
+
+void RequestRouter::OnLargeWrite(Polled& polled) {
+  ClientRequest& request = polled.request;
+  if ((request.header.flags & wire::kHasBuffer) != 0) {
+    values_->Fetch(request);
+    return;
+  }
+  if (Planted("long-put-unbounded")) {
+    polled.replica->Write(request, polled.hash);
+    return;
+  }
+  const primary::ValueOwner value =
+      request.value.empty() ? nullptr : values_->KeepLongValue(request);
+  if (value == nullptr) {
+    RareBranch<"values: no room for a long put">();
+    Refuse(request, wire::Result::kResourceExhausted, wire::Reason::kQueueFull);
+    return;
+  }
+  request.value = {reinterpret_cast<const char*>(value.get()),
+                   request.value.size()};
+  CountQueued();
+  const StageTimer timer(&runtime_->stages, Stage::kAppend);
+  polled.replica->Write(request, polled.hash, &value);
+  if (is_sampling()) sampler_.OnHandedOver(request);
 }
 
 void RequestRouter::OnStray(const Polled& polled) {

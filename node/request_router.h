@@ -83,6 +83,8 @@ class RequestRouter {
   [[gnu::noinline]] void OnStray(const Polled& polled);
   [[gnu::noinline]] void OnListOrLogRead(const Polled& polled);
   [[gnu::noinline]] void OnKeyNotServed(const Polled& polled);
+  // Takes a write whose value is not in a short message.
+  [[gnu::noinline]] void OnLargeWrite(Polled& polled);
   void SendSample(const ClientRequest& request);
   bool is_sampling() const { return runtime_->sampler != nullptr; }
   void CountQueued();

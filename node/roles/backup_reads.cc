@@ -122,7 +122,10 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
   }
   const Get& get = waiting.get;
   WHALE_INVARIANT(Lsn(record.lsn) < parts_.state->committed);
-  if (in_log) {
+  if (in_log && waiting.asked_primary) {
+    parts_.answers->FoundLate(get.connection, get.tag, get.buffer, record,
+                              parts_.state->committed);
+  } else if (in_log) {
     parts_.answers->Found(get.connection, get.tag, get.buffer, record,
                           parts_.state->committed);
   } else {
@@ -248,7 +251,7 @@ void BackupReads::OnCommitCell(fabric::Outcome outcome) {
         std::max(parts_.state->committed, Lsn(cell->committed));
     role_->Announce();
     for (Waiting& waiting : ready) {
-      waiting.read_cell = true;
+      waiting.read_cell = waiting.asked_primary = true;
       Look(std::move(waiting));
     }
   }

@@ -48,6 +48,7 @@ class BackupReads {
     Lsn not_this;             // a hole that proved to be another key's
     bool read_cell = false;   // the commit cell was READ after the request came
     bool has_passed = false;  // it has waited at the read gate
+    bool asked_primary = false;
     uint32_t tries = 0;
   };
 
