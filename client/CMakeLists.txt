@@ -4,6 +4,7 @@ whale_library(whale_client_core
           batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
           readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
+          home_reads.cc
           outcome_payload.cc rollback/footprint.cc rollback/guard.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cleanup absl::cord absl::flat_hash_set absl::function_ref absl::statusor absl::time)
@@ -17,6 +18,7 @@ whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_clien
 
 whale_library(whale_client
   SOURCES conversions.cc coordinator_link.cc grpc_use.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
+          own_ips.cc
           map_pool.cc sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
@@ -44,6 +46,7 @@ if(WHALE_BUILD_TESTS)
   whale_test(client_core_tests
     SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
             readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
+            home_reads_test.cc
             abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc
     DEPS whale_client_testing whale_logstore)
   whale_test(client_sdk_test SOURCES map_pool_test.cc sdk_test.cc DEPS whale_client)

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
 #include "common/check.h"
+#include "proto/long_messages.h"
 
 namespace whale::client {
 namespace {
@@ -100,6 +101,12 @@ Link* Core::Impl::LinkOf(fabric::ConnectionId connection) {
   return last_heard_;
 }
 
+bool Core::Impl::AwaitsOthers() const {
+  return std::ranges::any_of(links_, [this](const auto& link) {
+    return link.get() != last_heard_ && !link->attempts.empty();
+  });
+}
+
 void Core::Impl::OnEvent(const fabric::Event& event) {
   if (event.kind == fabric::EventKind::kConnectRequest) {
     fabric_->Reject(event.connection, "this is a client");
@@ -147,6 +154,12 @@ void Core::Impl::OnConnected(Link* link, const fabric::Event& event) {
   link->state = Link::State::kReady;
   link->queue.SetCredits(std::min(hello.credits, kMaxCredits));
   link->features = hello.features;
+  if ((hello.features & wire::kTakesLongMessages) != 0) {
+    fabric_->AllowLongMessages(link->connection);
+  }
+  if (reads_at_home_) {
+    link->round_trip_ns = fabric_->RoundTripNs(link->connection);
+  }
 }
 
 // Ends the connection, so that the peer can touch no buffer any more.

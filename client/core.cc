@@ -102,7 +102,7 @@ void Core::Impl::Recycle(PendingOperation* operation) {
   operation->replica = operation->value_bytes = operation->failures = 0;
   operation->failure = Failure();
   operation->shard = nullptr;
-  operation->link = nullptr;
+  operation->link = operation->backup = nullptr;
   operation->room_bytes = 0;
   operation->argument = operation->session = operation->number = 0;
   operation->lifetime_ms = operation->expected_bytes = 0;
@@ -184,6 +184,7 @@ void Core::Impl::Submit(const Operation& operation, Done&& done) {
     pending->shard =
         shards_[placement_.ShardOf(pending->key, pending->key_hash).value()]
             .get();
+    if (reads_at_home_ && SendsHome(pending)) return;
   }
   Place(pending);
 }
@@ -317,6 +318,7 @@ void Core::Impl::Place(PendingOperation* operation) {
     return;
   }
   if (operation->is_write && operation->number == 0) {
+    if (reads_at_home_) habits_.OnWrite(operation->key_hash);
     operation->stage = Stage::kTurn;
     shard->turn.PushBack(operation);
     PumpTurn(shard);
@@ -395,6 +397,7 @@ int64_t Core::Impl::NextDeadlineNs() const {
   if (!deadlines_.empty()) {
     at_latest(deadlines_.front()->deadline_ns);
     at_latest(check_at_ns_);
+    at_latest(home_due_ns_);
   }
   if (!timers_.empty()) at_latest(timers_.begin()->first);
   if (map_wanted_) at_latest(map_ask_at_ns_);
@@ -446,6 +449,8 @@ bool Core::is_cluster_replaced() const { return impl_->is_cluster_replaced(); }
 size_t Core::Step() { return impl_->Step(); }
 int64_t Core::NextDeadlineNs() const { return impl_->NextDeadlineNs(); }
 size_t Core::in_flight() const { return impl_->in_flight(); }
+bool Core::AwaitsOthers() const { return impl_->AwaitsOthers(); }
+uint64_t Core::gets_at_backups() const { return impl_->gets_at_backups(); }
 void Core::OnMap(const proto::ClusterMap& map) { impl_->OnMap(map); }
 void Core::RefreshMap() { impl_->WantMap(); }
 void Core::OnMapError(const absl::Status& status) { impl_->OnMapError(status); }

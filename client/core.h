@@ -17,6 +17,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
@@ -120,8 +121,10 @@ struct CoreOptions {
   uint32_t max_in_flight = 256;      // writes per shard; more wait their turn
   uint64_t buffer_bytes = 16 << 20;  // registered, for large values
   uint64_t inline_value_max_bytes = 4096;
-  uint64_t seed = 1;  // jitter
+  uint64_t seed = 1;  // jitter, and the choice of a home replica
   VersionRange versions = SpokenVersions();
+  bool primary_reads = false;             // as in whale::ClientOptions
+  std::vector<std::string> own_ips = {};  // of this machine
 };
 
 // Whose operations these are.
@@ -181,6 +184,10 @@ class Core {
   int64_t NextDeadlineNs() const;
   // Operations whose callback has not run.
   size_t in_flight() const;
+  // Returns true if a server owes replies that has not sent the last one.
+  bool AwaitsOthers() const;
+  // Gets that the client's home has served as a backup.
+  uint64_t gets_at_backups() const;
 
   // The answer to RequestMap. A map that is not newer than the known one only
   // ends the request, unless the coordinator keeps to it for seconds.

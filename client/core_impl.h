@@ -2,6 +2,7 @@
 //
 //   core.cc         starts and finishes operations
 //   routing.cc      reads the map and chooses a server for each operation
+//   home_reads.cc   sends gets to a backup, and back to the primary
 //   connections.cc  connects to servers and handles lost connections
 //   requests.cc     sends operations as messages
 //   abandoning.cc   cancels calls, and holds later writes of their keys back
@@ -35,6 +36,7 @@
 #include "client/credit_queue.h"
 #include "client/held_ticket.h"
 #include "client/operation.h"
+#include "client/read_habits.h"
 #include "client/shard.h"
 #include "common/dial_target.h"
 #include "common/placement.h"
@@ -70,6 +72,13 @@ struct Link {
   OperationQueue held_scans;  // wait until there are fewer of those
   AbandonedWrites abandoned;
   OperationQueue held_writes;  // wait for one of those
+
+  // Where packets are costly.
+  int64_t long_puts_from_ns = 0;  // the server had no room for one
+  int64_t round_trip_ns = 0;      // of the network, when it connected
+  bool is_on_this_machine = false;
+  int64_t avoided_until_ns = 0;  // as a home
+  uint32_t avoidances = 0;       // since it last served a get as one
 };
 
 // These say which of an operation's members must be checked against its type.
@@ -150,6 +159,8 @@ class Core::Impl {
   size_t Step();
   int64_t NextDeadlineNs() const;
   size_t in_flight() const { return in_flight_; }
+  bool AwaitsOthers() const;
+  uint64_t gets_at_backups() const { return gets_at_backups_; }
   void OnMap(const proto::ClusterMap& map);
   void WantMap() { map_wanted_ = true; }
   void OnMapError(const absl::Status& status);
@@ -208,6 +219,18 @@ class Core::Impl {
   void Disperse(Link* link);
   void ToLink(PendingOperation* operation);
 
+  // home_reads.cc
+  bool IsOnThisMachine(const proto::ServerEntry& server) const;
+  Link* HomeOf(const Shard& shard) const;
+  // Returns true if it has placed a new operation at a backup.
+  [[gnu::noinline]] bool SendsHome(PendingOperation* operation);
+  void ConnectHome(Link* home, int64_t now_ns);
+  // Sees every reply first. Returns true if a backup has refused the operation,
+  // which is now placed at the primary.
+  [[gnu::noinline]] bool LeavesHome(Link* link, PendingOperation* operation,
+                                    wire::Reply* reply, uint64_t asked_epoch);
+  [[gnu::noinline]] void LeaveSilentHomes();
+
   // connections.cc
   void Connect(Link* link);
   void OnConnectLate(Link* link);
@@ -257,6 +280,8 @@ class Core::Impl {
   void WriteListMessage(const PendingOperation& operation, uint64_t tag,
                         std::byte* out);
   bool FitsInline(size_t key_bytes, size_t value_bytes) const;
+  bool MayBeLongPut(size_t value_bytes) const;
+  [[gnu::noinline]] bool IsLongPut(const PendingOperation& operation) const;
   // The request's value is `expected`, followed by `value`.
   void StoreBytes(PendingOperation* operation, std::string_view key,
                   std::string_view expected, std::string_view value);
@@ -366,6 +391,8 @@ class Core::Impl {
   fabric::Fabric* const fabric_;
   Clock* const clock_;
   MapSource* const maps_;
+  const bool has_costly_packets_ = fabric_->has_costly_packets();
+  const bool reads_at_home_ = has_costly_packets_ && !options_.primary_reads;
 
   int64_t now_ns_ = 0;  // when this step began
   Prng prng_;
@@ -390,6 +417,9 @@ class Core::Impl {
   Link* last_heard_ = nullptr;  // events come in runs of one connection
   std::vector<std::unique_ptr<Shard>> shards_;  // by number
   uint64_t spread_ = 0;                         // next replica to read from
+  ReadHabits habits_;
+  int64_t home_due_ns_ = INT64_MAX;  // no get at a backup is overdue before
+  uint64_t gets_at_backups_ = 0;
 
   HeldTicket ticket_;
   int64_t await_ticket_until_ns_ = INT64_MAX;  // max: writes do not wait

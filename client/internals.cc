@@ -12,4 +12,8 @@ bool ClientInternals::UsesSockets(const Client& client) {
   return client.impl_->uses_sockets();
 }
 
+void ClientInternals::SkipNextLook(Client& client) {
+  client.impl_->SkipNextLook();
+}
+
 }  // namespace whale

@@ -20,6 +20,9 @@ class ClientInternals {
       std::shared_ptr<control::TokenSource> token_source);
   static client::Core& CoreOf(Client& client);
   static bool UsesSockets(const Client& client);
+  // For a caller that watches the descriptor, level-triggered, and has not
+  // found it readable: the next Poll need not ask the kernel again.
+  static void SkipNextLook(Client& client);
 };
 
 }  // namespace whale

@@ -138,6 +138,9 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
   const void* caller = nullptr;  // Caller::name
   uint64_t buffer_turn = 0;      // in kBuffer
   Timers::iterator timer;        // in kTimer
+  // The home of a get that was placed there, and when.
+  Link* backup = nullptr;
+  int64_t placed_ns = 0;
 
   RequestBytes bytes;  // the key and then the value, as they are sent
   std::string_view key;

@@ -19,6 +19,9 @@ using wire::Result;
 // A shard is set up in less time than so many tries take. If a server still
 // refuses, the shard may have moved to other servers.
 constexpr uint32_t kTriesBeforeMap = 8;
+// A server without room for a long put READs the next values instead. Puts wait
+// for room in their turn then.
+constexpr int64_t kLongPutPauseNs = 1'000'000'000;
 
 // Whether this result is possible for a request of that type.
 bool ResultFits(Result result, RequestType type) {
@@ -117,8 +120,10 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
         in_buffer ? buffer_.Data(*attempt->range) : event.data + sizeof(reply);
     operation->result.value.assign(reinterpret_cast<const char*>(value),
                                    reply.value_bytes);
-    if ((in_buffer || room_bytes > 0) && reply.type == RequestType::kGet) {
-      // A small value means that the next ones may well be small, too.
+    if ((in_buffer || room_bytes > 0) && reply.type == RequestType::kGet &&
+        event.length_bytes <= fabric::kMaxMessageBytes) {
+      // A small value means that the next ones may well be small, too. After a
+      // long message, the server may have no room for another.
       room_guess_bytes_ = in_buffer ? attempt->range->length_bytes : 0;
     }
   } else if (reply.result == Result::kOk && reply.value_bytes > 0) {
@@ -131,6 +136,9 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
   operation->stage = Stage::kFree;
   operation->failure.server = link->server;
   ReleaseAttempt(attempt);
+  if (has_costly_packets_ && LeavesHome(link, operation, &reply, asked_epoch)) {
+    return;
+  }
   OnAnswer(operation, reply, asked_epoch);
 }
 
@@ -309,6 +317,9 @@ void Core::Impl::OnMoved(PendingOperation* operation) {
 // is full of live data, so waiting for that is the caller's decision.
 void Core::Impl::OnResourceExhausted(PendingOperation* operation) {
   const wire::Reason reason = operation->failure.reason;
+  if (reason == wire::Reason::kQueueFull && operation->value_bytes > 0) {
+    operation->link->long_puts_from_ns = now_ns_ + kLongPutPauseNs;
+  }
   if ((reason != wire::Reason::kPoolFull &&
        reason != wire::Reason::kScanMemory) ||
       operation->in_doubt) {

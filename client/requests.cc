@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "client/core_impl.h"
+#include "common/planted_bug.h"
+#include "proto/long_messages.h"
 
 namespace whale::client {
 namespace {
@@ -12,6 +14,9 @@ namespace {
 // A tag is the attempt's index and a generation that never comes again.
 constexpr int kIndexBits = 20;
 constexpr size_t kMaxAttempts = size_t{1} << kIndexBits;
+
+static_assert(sizeof(wire::Request) + kMaxKeyBytes + wire::kMaxLongValueBytes <=
+              fabric::kMaxLongMessageBytes);
 
 }  // namespace
 
@@ -84,12 +89,25 @@ bool Core::Impl::FitsInline(size_t key_bytes, size_t value_bytes) const {
              fabric::kMaxMessageBytes;
 }
 
+// A READ of the value would cost two more packets.
+bool Core::Impl::MayBeLongPut(size_t value_bytes) const {
+  return has_costly_packets_ && value_bytes <= wire::kMaxLongValueBytes;
+}
+
+bool Core::Impl::IsLongPut(const PendingOperation& operation) const {
+  const Link& link = *operation.link;
+  return now_ns_ >= link.long_puts_from_ns &&
+         (fabric_->HasRoomForLongMessage(link.connection) ||
+          Planted("long-put-to-old-server"));
+}
+
 // Straight into the buffer when it is large and there is room.
 void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
                             std::string_view expected, std::string_view value) {
   const size_t length = expected.size() + value.size();
   operation->value_bytes = static_cast<uint32_t>(length);
-  if (!FitsInline(key.size(), length) && has_map_) [[unlikely]] {
+  if (!FitsInline(key.size(), length) && has_map_ && !MayBeLongPut(length))
+      [[unlikely]] {
     Shard* shard =
         shards_[placement_.ShardOf(key, operation->key_hash).value()].get();
     if (shard->active) {
@@ -108,7 +126,8 @@ Core::Impl::SendResult Core::Impl::PrepareBuffer(PendingOperation* operation,
   *range = nullptr;
   if (operation->range == nullptr) {
     if (operation->room_bytes == 0 &&
-        FitsInline(operation->key.size(), operation->value.size())) {
+        (FitsInline(operation->key.size(), operation->value.size()) ||
+         (MayBeLongPut(operation->value.size()) && IsLongPut(*operation)))) {
       return SendResult::kSent;
     }
     if (!buffer_waits_.TryGive(operation, now_ns_)) {

@@ -72,6 +72,7 @@ void Core::Impl::CatchUp() {
 
 void Core::Impl::RunTimers() {
   ResumeBackedOff();
+  if (now_ns_ >= home_due_ns_) LeaveSilentHomes();
   ExpireOperations();
   SendKeepAlives();
   AskCoordinator();

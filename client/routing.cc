@@ -180,6 +180,7 @@ void Core::Impl::UpdateLinks() {
     const bool same_life = link->incarnation == entry.incarnation();
     link->address = entry.fabric_address();
     link->incarnation = entry.incarnation();
+    link->is_on_this_machine = reads_at_home_ && IsOnThisMachine(entry);
     if (same_life) continue;
     link->target = {.ip = entry.fabric_ip()};
     link->retry_at_ns = 0;
@@ -216,6 +217,7 @@ bool Core::Impl::UpdateShard(const proto::ShardEntry& entry, Shard* shard) {
                        : entry.why_not();
   shard->primary = primary;
   shard->members = std::move(members);
+  if (reads_at_home_) shard->home = HomeOf(*shard);
   return changed;
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/conversions.h"
+#include "client/own_ips.h"
 
 namespace whale {
 namespace {
@@ -14,10 +15,13 @@ constexpr size_t kMaxCopiedValueBytes = 512;
 // More than a server's wake-up is worth, since the caller waits for each one.
 constexpr int64_t kCallerWakeNs = 3 * SpinBudget::kSocketWakeNs;
 
-client::CoreOptions CoreOptionsFor(const ClientOptions& options) {
+client::CoreOptions CoreOptionsFor(const ClientOptions& options,
+                                   bool uses_sockets) {
   client::CoreOptions core;
   core.buffer_bytes = options.buffer_bytes;
   core.seed = std::random_device()();
+  core.primary_reads = options.primary_reads;
+  if (uses_sockets && !options.primary_reads) core.own_ips = client::OwnIps();
   return core;
 }
 
@@ -35,11 +39,11 @@ absl::StatusOr<ReadResult> ReadResultOf(client::OperationResult& result) {
 Client::Impl::Impl(const ClientOptions& options, client::Connected connected)
     : timeout_ns_(absl::ToInt64Nanoseconds(options.timeout)),
       fabric_(std::move(connected.fabric)),
-      uses_sockets_(fabric_->name() == "tcp"),
+      uses_sockets_(fabric_->has_costly_packets()),
       coordinator_(options.coordinators, connected.security,
                    std::move(connected.coordinator), fabric_.get(),
                    connected.map),
-      core_(CoreOptionsFor(options), fabric_.get(), &core_clock_,
+      core_(CoreOptionsFor(options, uses_sockets_), fabric_.get(), &core_clock_,
             &coordinator_) {
   if (uses_sockets_) spin_.SpinOnlyWhileItPays(kCallerWakeNs);
   core_.OnMap(connected.map);
@@ -71,7 +75,10 @@ size_t Client::Impl::Poll(absl::Duration wait) {
   StepUntil(
       [this] { return !finished_.empty() || in_flight_ == 0 || TakeWake(); },
       until_ns);
-  if (uses_sockets_ && !finished_.empty()) Gather(until_ns);
+  // The replies of one server arrive together anyway.
+  if (uses_sockets_ && !finished_.empty() && core_.AwaitsOthers()) {
+    Gather(until_ns);
+  }
   return RunCallbacks();
 }
 

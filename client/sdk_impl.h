@@ -110,6 +110,7 @@ class Client::Impl {
   size_t in_flight() const { return in_flight_; }
 
   bool uses_sockets() const { return uses_sockets_; }
+  void SkipNextLook() { fabric_->SkipNextLook(); }
 
  private:
   // An asynchronous call whose callback has not run yet. It has one of the

@@ -25,6 +25,7 @@ struct Shard {
   std::string why_not;
   Link* primary = nullptr;
   std::vector<Link*> members;
+  Link* home = nullptr;  // the member at which this client prefers to read
 
   Session session_state = Session::kNone;
   PendingOperation* opening = nullptr;  // the request that opens it

@@ -6,6 +6,8 @@
 
 #include "client/core_impl.h"
 #include "client/operator_mode.h"
+#include "common/planted_bug.h"
+#include "proto/long_messages.h"
 #include "proto/operator_hello.h"
 
 namespace whale::client {
@@ -70,6 +72,9 @@ wire::Hello Core::Impl::MakeHello(const Link& link) {
   hello.purpose = wire::Purpose::kClient;
   // Also at version 11, because the connection outlasts an upgrade.
   if (options_.versions.Has(kVersion12)) hello.features = wire::kKnowsTypes;
+  if (has_costly_packets_ && !Planted("long-messages-unused")) {
+    hello.features |= wire::kTakesLongMessages;
+  }
   if (is_operator_process) hello.features |= wire::kIsOperator;
   std::memcpy(hello.cluster_uuid, map_.cluster_uuid().data(),
               sizeof(hello.cluster_uuid));

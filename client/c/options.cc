@@ -30,6 +30,15 @@ absl::Status Wrong(const std::string& name, const std::string& value,
       "option ", name, " is \"", value, "\"; it must be ", std::string(cure)));
 }
 
+absl::Status SetFlag(const std::string& name, const std::string& value,
+                     bool* flag) {
+  if (value != "true" && value != "false") {
+    return Wrong(name, value, "true or false");
+  }
+  *flag = value == "true";
+  return absl::OkStatus();
+}
+
 absl::Status Set(const std::string& name, const std::string& value,
                  Options* options) {
   for (const TextOption& option : kTextOptions) {
@@ -43,12 +52,12 @@ absl::Status Set(const std::string& name, const std::string& value,
     if (!absl::ParseDuration(value, &options->timeout)) {
       return Wrong(name, value, "a time with its unit, such as 250ms or 5s");
     }
-  } else if (name == "allow-plaintext" || name == "shared") {
-    if (value != "true" && value != "false") {
-      return Wrong(name, value, "true or false");
-    }
-    (name == "shared" ? options->is_shared : options->allow_plaintext) =
-        value == "true";
+  } else if (name == "allow-plaintext") {
+    return SetFlag(name, value, &options->allow_plaintext);
+  } else if (name == "primary-reads") {
+    return SetFlag(name, value, &options->primary_reads);
+  } else if (name == "shared") {
+    return SetFlag(name, value, &options->is_shared);
   } else if (name == "buffer-bytes") {
     if (!absl::SimpleAtoi(value, &options->buffer_bytes)) {
       return Wrong(name, value, "a number of bytes");
@@ -57,7 +66,8 @@ absl::Status Set(const std::string& name, const std::string& value,
     return absl::InvalidArgumentError(absl::StrCat(
         "there is no option \"", name,
         "\"; options are allow-plaintext, buffer-bytes, cluster, fabric, "
-        "shared, timeout, tls-ca, tls-cert, tls-key, token and verbs"));
+        "primary-reads, shared, timeout, tls-ca, tls-cert, tls-key, token and "
+        "verbs"));
   }
   return absl::OkStatus();
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/dial_target.h"
 #include "common/version.h"
 
 namespace whale::client {
@@ -113,7 +114,7 @@ fabric::Grant FakeFabric::MakeGrant(fabric::RegionId region,
 fabric::ConnectionId FakeFabric::Connect(const std::string& address,
                                          std::span<const std::byte> hello) {
   const fabric::ConnectionId id{next_id_++};
-  const auto found = servers_.find(address);
+  const auto found = servers_.find(address.substr(0, address.find(kAtIp)));
   if (found == servers_.end() || !found->second.accepts) {
     events_.push_back({fabric::EventKind::kConnectFailed, id, "refused"});
     return id;

@@ -56,6 +56,7 @@ class FakeFabric final : public fabric::Fabric {
  public:
   std::string_view provider = "fake";
   int64_t round_trip_ns = 0;
+  bool is_costly = false;
 
   // A server with this id and address "fake:ID" that grants `credits`.
   FakeServer& AddServer(uint32_t id, uint64_t incarnation, uint32_t credits,
@@ -86,6 +87,7 @@ class FakeFabric final : public fabric::Fabric {
 
   std::string_view name() const override { return provider; }
   int64_t RoundTripNs(fabric::ConnectionId) override { return round_trip_ns; }
+  bool has_costly_packets() const override { return is_costly; }
   std::string address() const override { return ""; }
   size_t max_connections() const override { return SIZE_MAX; }
   absl::StatusOr<fabric::RegionId> Register(

@@ -17,6 +17,7 @@ struct RedisFlags {
   gateway::GatewayOptions gateway;
   HostPort metrics = {"127.0.0.1", 0};
   ClusterFlags cluster;
+  bool primary_reads = false;
   daemon::LogOptions log;
 };
 
@@ -46,6 +47,7 @@ int RunRedis(RedisFlags* flags, const Options& options) {
   if (!cluster.ok()) return PrintError(cluster.status());
   flags->gateway.cluster = *std::move(cluster);
   flags->gateway.cluster.token = security->token;
+  flags->gateway.cluster.primary_reads = flags->primary_reads;
   flags->gateway.token_source = security->token_source;
   WarnOfIdleFlags(*flags, options);
   const absl::Status status =
@@ -96,6 +98,9 @@ void RegisterRedis(Program& program) {
   options.AddFlag("no-merge-writes", &gateway.keeps_writes_apart,
                   "store each write by itself, so that watches see every value "
                   "of a hot key; this slows such keys down");
+  options.AddFlag("primary-reads", &flags->primary_reads,
+                  "send all reads to the primaries; else, over TCP, a gateway "
+                  "that mostly reads prefers one replica");
   options.AddDuration(
       "script-timeout", &gateway.script_timeout,
       "CPU time after which a Lua script is ended, with nothing written");

@@ -112,6 +112,9 @@ struct ClientOptions {
   // Proves to the coordinators what this client may do. Leave it empty if the
   // cluster uses no tokens.
   std::string token;
+  // Over TCP, a client that mostly reads sends its linearizable gets to one
+  // replica, preferably on its own machine. This keeps them at the primaries.
+  bool primary_reads = false;
 };
 
 enum class Durability {
@@ -192,7 +195,8 @@ class OwnedMutation {
 
 struct ReadOptions {
   Consistency consistency = Consistency::kLinearizable;
-  // Spreads reads over all replicas. Otherwise the primary answers.
+  // Spreads reads over all replicas. Otherwise the primary answers, or one
+  // backup: see ClientOptions::primary_reads.
   bool any_replica = false;
   // Reads from this server only; 0 for any. For checks and diagnosis.
   uint32_t replica = 0;

@@ -106,6 +106,9 @@ typedef struct whale_client whale_client;
 //   fabric           shm, tcp, verbs, or auto for that of the servers (auto)
 //   verbs            settings of the fabric verbs (docs/hardware.md)
 //   buffer-bytes     memory for values of about 4 KiB and more (16777216)
+//   primary-reads    "true": gets stay at the primaries. Otherwise, over TCP, a
+//                    client that mostly reads sends linearizable ones to one
+//                    replica
 //
 // `*client` is the new client, or NULL after an error.
 whale_status whale_connect(const char *const *options, whale_client **client);
@@ -181,7 +184,7 @@ enum whale_flags {
   WHALE_REPLICATED = 1,
   // Puts: the key keeps the lifetime that it has.
   WHALE_KEEP_LIFETIME = 2,
-  // Gets: spread over all replicas. Otherwise the primary answers.
+  // Gets: spread over all replicas. Otherwise see the option primary-reads.
   WHALE_ANY_REPLICA = 4,
   // Gets: accept a value that is as new as all that this client has seen.
   WHALE_SESSION = 8,

@@ -387,7 +387,8 @@ def connect(cluster: Union[str, Sequence[str]] = "127.0.0.1:7400", *,
             timeout: Time = 5.0, token: Optional[str] = None,
             tls_ca: Optional[str] = None, tls_cert: Optional[str] = None,
             tls_key: Optional[str] = None, allow_plaintext: bool = False,
-            fabric: str = "auto", buffer_bytes: Optional[int] = None) -> Client:
+            fabric: str = "auto", buffer_bytes: Optional[int] = None,
+            primary_reads: bool = False) -> Client:
     """Connects to the cluster with these coordinators (HOST:PORT).
 
     timeout          Longest time of an operation, retries included.
@@ -398,9 +399,11 @@ def connect(cluster: Union[str, Sequence[str]] = "127.0.0.1:7400", *,
     allow_plaintext  Connects to other machines without TLS.
     fabric           "shm", "tcp", "verbs", or "auto" for that of the servers.
     buffer_bytes     Memory for values of about 4 KiB and more.
+    primary_reads    Gets stay at the primaries. Otherwise, over TCP, a client
+                     that mostly reads sends linearizable ones to one replica.
     """
     return Client(options_of(cluster, timeout, token, tls_ca, tls_cert, tls_key,
-                             allow_plaintext, fabric, buffer_bytes))
+                             allow_plaintext, fabric, buffer_bytes, primary_reads))
 
 
 def connect_with(options: Mapping[str, str]) -> Client:

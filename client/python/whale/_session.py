@@ -180,7 +180,8 @@ def options_of(cluster: Union[str, Sequence[str]], timeout: Time,
                token: Optional[str], tls_ca: Optional[str],
                tls_cert: Optional[str], tls_key: Optional[str],
                allow_plaintext: bool, fabric: str,
-               buffer_bytes: Optional[int]) -> Dict[str, str]:
+               buffer_bytes: Optional[int],
+               primary_reads: bool = False) -> Dict[str, str]:
     options = {
         "cluster": cluster if isinstance(cluster, str) else ",".join(cluster),
         "timeout": f"{to_ms(timeout)}ms",
@@ -192,4 +193,6 @@ def options_of(cluster: Union[str, Sequence[str]], timeout: Time,
                         ("buffer-bytes", buffer_bytes)):
         if value is not None:
             options[name] = str(value)
+    if primary_reads:  # an older library does not know the option
+        options["primary-reads"] = "true"
     return options

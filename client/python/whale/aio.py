@@ -233,11 +233,12 @@ def connect(cluster: Union[str, Sequence[str]] = "127.0.0.1:7400", *,
             tls_ca: Optional[str] = None, tls_cert: Optional[str] = None,
             tls_key: Optional[str] = None, allow_plaintext: bool = False,
             fabric: str = "auto",
-            buffer_bytes: Optional[int] = None) -> _Connecting:
+            buffer_bytes: Optional[int] = None,
+            primary_reads: bool = False) -> _Connecting:
     """As whale.connect(). Use the result with `await` or `async with`."""
     return _Connecting(
         options_of(cluster, timeout, token, tls_ca, tls_cert, tls_key,
-                   allow_plaintext, fabric, buffer_bytes))
+                   allow_plaintext, fabric, buffer_bytes, primary_reads))
 
 
 def connect_with(options: Mapping[str, str]) -> _Connecting:

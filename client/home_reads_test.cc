@@ -1,0 +1,214 @@
+// Which replica a default get goes to where packets are costly.
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/testing/core_fixture.h"
+#include "proto/long_messages.h"
+
+namespace whale::client::home_reads_test {
+namespace {
+
+using wire::Result;
+
+constexpr uint32_t kPrimary = 1;
+constexpr uint32_t kHome = 3;
+
+class HomeReadsTest : public CoreTest {
+ protected:
+  HomeReadsTest() { fabric_.is_costly = true; }
+
+  // Server 3 is on the client's machine.
+  void Start(CoreOptions options = {}) {
+    options.own_ips = {"127.0.0.1", "10.0.0.3"};
+    StartCore(options);
+    proto::ClusterMap map = MakeMap(1, 1);
+    map.mutable_servers(kHome - 1)->set_fabric_ip("10.0.0.3");
+    core_->OnMap(map);
+    GiveTicket();
+  }
+  void StartAtHome() {
+    Start();
+    ASSERT_EQ(ServerAfter(60), kHome);
+  }
+  // Returns the server that was asked, and has replied.
+  uint32_t Serve(const Operation& operation = {.key = "key"},
+                 const std::string& value = "value") {
+    const auto outcome = Submit(operation);
+    const SentRequest request = TakeOne();
+    Reply(request, Result::kOk, 16,
+          operation.type == OperationType::kGet ? value : "");
+    EXPECT_TRUE(outcome->has_value() && (*outcome)->status.ok());
+    return request.server;
+  }
+  uint32_t ServerAfter(int gets) {
+    for (int i = 0; i < gets; ++i) Serve();
+    return Serve();
+  }
+  // Of 1000 operations.
+  int GetsAtHomeWithOneWriteIn(int period) {
+    int count = 0;
+    for (int i = 0; i < 1000; ++i) {
+      if (i % period == 0) {
+        Serve({.type = OperationType::kPut, .key = "other", .value = "v"});
+      } else if (Serve() == kHome) {
+        ++count;
+      }
+    }
+    return count;
+  }
+};
+
+TEST_F(HomeReadsTest, FewGetsOpenNoFurtherConnection) {
+  Start();
+  EXPECT_EQ(ServerAfter(10), kPrimary);
+  EXPECT_EQ(fabric_.server(kHome).connects, 0u);
+}
+
+TEST_F(HomeReadsTest, ReaderPrefersItsOwnMachine) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    Start({.seed = seed});
+    EXPECT_EQ(ServerAfter(60), kHome);
+  }
+}
+
+TEST_F(HomeReadsTest, OptionOrCheapPacketsKeepGetsAtThePrimary) {
+  Start({.primary_reads = true});
+  EXPECT_EQ(ServerAfter(100), kPrimary);
+  fabric_.is_costly = false;
+  Start();
+  EXPECT_EQ(ServerAfter(100), kPrimary);
+}
+
+TEST_F(HomeReadsTest, OnlyPlainLinearizableGetsWithTimeToSpareMove) {
+  StartAtHome();
+  EXPECT_EQ(Serve({.key = "key", .read_level = ReadLevel::kSession}), kPrimary);
+  EXPECT_EQ(Serve({.key = "key", .read_level = ReadLevel::kStale}), kPrimary);
+  EXPECT_EQ(Serve({.key = "key", .replica = 2}), 2u);
+  EXPECT_EQ(Serve({.key = "key", .timeout_ns = 20 * kMs}), kPrimary);
+  std::set<uint32_t> servers;
+  for (int i = 0; i < 6; ++i) {
+    servers.insert(Serve({.key = "key", .any_replica = true}));
+  }
+  EXPECT_EQ(servers.size(), 3u);
+}
+
+TEST_F(HomeReadsTest, KeyThatWasWrittenLastIsReadAtThePrimary) {
+  StartAtHome();
+  Serve({.type = OperationType::kPut, .key = "key", .value = "v"});
+  EXPECT_EQ(Serve(), kPrimary);
+  EXPECT_EQ(Serve({.key = "other"}), kHome);
+}
+
+TEST_F(HomeReadsTest, WriterStaysAtThePrimary) {
+  Start();
+  EXPECT_EQ(GetsAtHomeWithOneWriteIn(2), 0);
+  EXPECT_GT(GetsAtHomeWithOneWriteIn(20), 850);
+}
+
+TEST_F(HomeReadsTest, PipelineOfLargeValuesUsesThePrimaries) {
+  StartAtHome();
+  const std::string value(wire::kMaxLongValueBytes, 'v');
+  for (int i = 0; i < 30; ++i) EXPECT_EQ(Serve({.key = "key"}, value), kHome);
+  for (int i = 0; i < 8; ++i) Get("key");
+  EXPECT_EQ(Take().back().server, kPrimary);
+}
+
+TEST_F(HomeReadsTest, FarReplicaIsNoHome) {
+  Start();
+  Serve();
+  fabric_.round_trip_ns = kMs;  // of connections from here on
+  EXPECT_EQ(ServerAfter(100), kPrimary);
+}
+
+TEST_F(HomeReadsTest, RefusalMovesGetsToThePrimaryForAWhile) {
+  StartAtHome();
+  for (const Result refusal :
+       {Result::kUnavailable, Result::kNotServing, Result::kWrongEpoch,
+        Result::kResourceExhausted, Result::kDataLoss, Result::kInvalid,
+        Result::kForbidden, Result::kMoved}) {
+    const auto outcome = Get("key");
+    const SentRequest first = TakeOne();
+    ASSERT_EQ(first.server, kHome);
+    Reply(first, refusal);
+    const SentRequest second = TakeOne();
+    ASSERT_EQ(second.server, kPrimary);
+    Reply(second, Result::kOk, 16, "value");
+    ASSERT_TRUE(outcome->has_value());
+    EXPECT_EQ((*outcome)->value, "value");
+    EXPECT_EQ(Serve(), kPrimary);
+    Advance(100 * kMs);
+    EXPECT_EQ(Serve(), kHome);
+  }
+}
+
+TEST_F(HomeReadsTest, SilentHomeIsAvoidedUntilItReplies) {
+  StartAtHome();
+  const auto outcome = Get("key");
+  const SentRequest first = TakeOne();
+  EXPECT_LE(core_->NextDeadlineNs(), clock_.NowNs() + 10 * kMs);
+  Advance(10 * kMs);
+  const SentRequest second = TakeOne();
+  ASSERT_EQ(second.server, kPrimary);
+  Advance(kSecond);
+  EXPECT_EQ(Serve(), kPrimary);
+  Reply(first, Result::kOk, 8, "late");
+  EXPECT_FALSE(outcome->has_value());
+  Reply(second, Result::kNotFound);
+  EXPECT_TRUE(absl::IsNotFound((*outcome)->status));
+  EXPECT_EQ(Serve(), kHome);
+}
+
+TEST_F(HomeReadsTest, LostConnectionMovesAGetAtOnce) {
+  StartAtHome();
+  Get("key");
+  ASSERT_EQ(TakeOne().server, kHome);
+  fabric_.Disconnect(kHome);
+  Run();
+  EXPECT_EQ(TakeOne().server, kPrimary);
+}
+
+TEST_F(HomeReadsTest, NoGetWaitsForAHomeThatDoesNotAccept) {
+  Start();
+  fabric_.server(kHome).is_backlogged = true;
+  EXPECT_EQ(ServerAfter(100), kPrimary);
+  EXPECT_EQ(fabric_.server(kHome).connects, 1u);
+}
+
+TEST_F(HomeReadsTest, ClientsSpreadOverMoreServersThanReplicas) {
+  constexpr uint32_t kServers = 6;
+  constexpr int kClients = 120;
+  proto::ClusterMap map = MakeMap(1, 1, {}, kServers);
+  for (uint32_t id = 1; id <= kServers; ++id) {
+    if (id > 3) {
+      fabric_.AddServer(id, 100 + id, kCredits, kUuid);
+      proto::ServerEntry* const server = map.add_servers();
+      server->set_server_id(id);
+      server->set_incarnation(100 + id);
+      server->set_fabric_address(FakeFabric::AddressOf(id));
+    }
+    proto::ShardEntry* const shard = map.mutable_shards(id - 1);
+    shard->set_active(true);
+    for (uint32_t i = 0; i < 3; ++i)
+      shard->add_members((id + i) % kServers + 1);
+  }
+  std::map<uint32_t, int> gets;
+  for (uint64_t seed = 1; seed <= kClients; ++seed) {
+    StartCore({.seed = seed});
+    core_->OnMap(map);
+    GiveTicket();
+    for (int i = 0; i < 100; ++i) {
+      const uint32_t server = Serve({.key = std::to_string(seed * 100 + i)});
+      if (i >= 70) ++gets[server];
+    }
+    EXPECT_GT(core_->gets_at_backups(), 0u);
+  }
+  for (uint32_t id = 1; id <= kServers; ++id) {
+    EXPECT_NEAR(gets[id], kClients * 30.0 / kServers,
+                kClients * 10.0 / kServers);
+  }
+}
+
+}  // namespace
+}  // namespace whale::client::home_reads_test
