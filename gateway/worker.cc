@@ -182,11 +182,7 @@ void Worker::Run() {
     bool has_worked =
         std::exchange(sleep_found_work, false) || LookAtSockets(0);
     has_worked |= ServeListed(begin_ns);
-    for (const auto& account : accounts_.all()) {
-      for (int i = 0; i < kMostPolls && account->client->Poll() > 0; ++i) {
-        has_worked = true;
-      }
-    }
+    has_worked |= PollStore();
     has_worked |= ServeListed(begin_ns);
     if (has_worked) LimitMemory();
     const int64_t now_ns = clock_.NowNs();
@@ -201,6 +197,22 @@ void Worker::Run() {
       sleep_found_work = !listed_.empty();
     }
   }
+}
+
+// Over TCP, each client would ask an epoll of its own in each poll. This
+// worker's epoll has just said whether that finds anything, and says it again.
+bool Worker::PollStore() {
+  const bool is_readable = std::exchange(store_is_readable_, false);
+  bool has_worked = false;
+  for (const auto& account : accounts_.all()) {
+    for (int i = 0; i < kMostPolls; ++i) {
+      if (i > 0 || !is_readable)
+        ClientInternals::SkipNextLook(*account->client);
+      if (account->client->Poll() == 0) break;
+      has_worked = true;
+    }
+  }
+  return has_worked;
 }
 
 // Until something comes on a socket, from the store, or from another thread.
@@ -244,7 +256,10 @@ bool Worker::LookAtSockets(int64_t timeout_ns) {
   const int count = EpollWait(epoll_.get(), events, timeout_ns);
   bool has_worked = false;
   for (int i = 0; i < count; ++i) {
-    if (events[i].data.ptr == &accounts_) continue;  // each turn polls them
+    if (events[i].data.ptr == &accounts_) {
+      store_is_readable_ = true;
+      continue;
+    }
     auto* const connection = static_cast<Connection*>(events[i].data.ptr);
     if (connection == nullptr) {
       eventfd_t wakes;

@@ -104,6 +104,8 @@ class Worker {
   bool LookAtSockets(int64_t timeout_ns);
   void ListDelayed();
   bool ServeListed(int64_t now_ns);
+  // Returns true if callbacks ran.
+  bool PollStore();
   void Sleep(int64_t now_ns);
   // Cuts off clients that do not take their replies.
   void Tick(int64_t now_ns);
@@ -129,7 +131,8 @@ class Worker {
 
   Accounts accounts_;
   Logins logins_;
-  Account* own_ = nullptr;  // of the gateway
+  Account* own_ = nullptr;          // of the gateway
+  bool store_is_readable_ = false;  // the descriptor of some account
   absl::flat_hash_map<Connection*, std::unique_ptr<Connection>> connections_;
   std::vector<Connection*> listed_;
   std::vector<Connection*> serving_;
