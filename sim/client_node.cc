@@ -21,6 +21,7 @@ ClientNode::ClientNode(World* world, SimNetwork* network,
   core.inline_value_max_bytes = options.inline_value_max_bytes;
   core.seed = options.seed;
   core.versions = options.versions;
+  core.primary_reads = options.primary_reads;
   stepper_ = std::make_unique<Stepper>(world_, [this] { return Turn(); });
   core_ = std::make_unique<client::Core>(core, fabric_.get(), &clock_, this);
   if (options.puts_pieces) {
@@ -60,8 +61,11 @@ void ClientNode::Submit(
 
 int64_t ClientNode::Turn() {
   std::shared_ptr<bool> alive = alive_;
+  const uint64_t at_backups = core_->gets_at_backups();
   const size_t finished = core_->Step();
   if (!*alive) return INT64_MAX;
+  network_->costly_counts().gets_at_backups +=
+      core_->gets_at_backups() - at_backups;
   if (finished > 0) return world_->now_ns();
   const int64_t deadline_ns = core_->NextDeadlineNs();
   return deadline_ns == INT64_MAX ? INT64_MAX : clock_.WorldTime(deadline_ns);

@@ -26,6 +26,7 @@ struct ClientNodeOptions {
   int64_t clock_drift_ppm = 0;
   uint64_t inline_value_max_bytes = 1024;
   bool puts_pieces = false;  // Submit does, by a PiecePuts
+  bool primary_reads = false;
   VersionRange versions = SpokenVersions();
 };
 

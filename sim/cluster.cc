@@ -214,6 +214,7 @@ std::shared_ptr<ClientNode> Cluster::AddClient(VersionRange versions) {
         client::CoreOptions().inline_value_max_bytes;
   }
   options.puts_pieces = setup_.puts_pieces;
+  options.primary_reads = setup_.primary_reads;
   options.versions = versions;
   auto client = std::make_shared<ClientNode>(
       world_, &network_, [this]() -> CoordinatorNode& { return coordinator(); },

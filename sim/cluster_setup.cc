@@ -71,7 +71,7 @@ bool HasShippedDefaults(const ClusterSetup& setup) {
          drawn.key_tags == shipped.key_tags &&
          setup.server_versions == server.versions &&
          setup.scrub_bytes_per_second == server.scrub_bytes_per_second &&
-         setup.disk_interval_ns == 0;
+         setup.disk_interval_ns == 0 && !setup.primary_reads;
 }
 
 void DrawFailoverAndVersion(Prng& random, uint32_t oldest_version,

@@ -51,7 +51,8 @@ struct ClusterSetup {
   int64_t key_life_ns = 2 * kSecond;  // of tickets
   int64_t max_drift_ppm = 0;
   VersionRange server_versions = SpokenVersions();
-  bool puts_pieces = false;  // as in ClientNodeOptions
+  bool puts_pieces = false;    // as in ClientNodeOptions
+  bool primary_reads = false;  // as in whale::ClientOptions
   // Else clients draw a lower limit for values in messages, so that the small
   // values of a short run are fetched, too.
   bool has_shipped_inline_limit = false;

@@ -567,6 +567,9 @@ Report Run::Go() {
   if (splitter_ != nullptr) report_.splits = splitter_->finished();
   report_.changes = cluster_->store().changes();
   report_.power_losses = cluster_->power_losses().size();
+  if (options_.has_long_values && HasShippedDefaults(options_.cluster)) {
+    report_.costly = cluster_->network().costly_counts();
+  }
   return report_;
 }
 

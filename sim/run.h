@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <cstdio>
+#include <optional>
 #include <string>
 
 #include "sim/faults.h"
@@ -37,6 +38,8 @@ struct Report {
   uint64_t splits = 0;        // finished
   uint64_t power_losses = 0;  // at which shards lost writes
   SimConfigStore::Changes changes;
+  // Only of runs with long values and the shipped defaults.
+  std::optional<CostlyCounts> costly;
 };
 
 // `trace`: receives a readable trace, unless it is null.

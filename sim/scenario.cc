@@ -527,6 +527,38 @@ void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
   options->reorders_chains = random.Chance(0.15) && !IsTimed(*options);
 }
 
+// Clients use long messages and read at backups, as over tcp. Some runs have
+// programs of a release that does neither.
+void AddCostlyPackets(uint64_t seed, bool is_shipped,
+                      ScenarioOptions* options) {
+  Prng random(seed ^ 0x7061636b657473);
+  if (!random.Chance(0.35)) return;
+  ClusterSetup& cluster = options->cluster;
+  WorkloadOptions& workload = options->workload;
+  cluster.network.has_costly_packets = true;
+  cluster.network.long_message_depth = Pick<size_t>(random, {1, 4, 16});
+  cluster.network.cut_period = Pick<uint32_t>(random, {0, 0, 20});
+  if (!is_shipped) {
+    cluster.network.old_node_period = Pick<uint32_t>(random, {0, 0, 2, 3});
+    cluster.primary_reads = random.Chance(0.1);
+  }
+  // The other runs are made for their pools, their rate of writes or their
+  // readers.
+  if (!random.Chance(0.5) || cluster.Replicas() < 2 || IsTimed(*options) ||
+      workload.max_written_bytes == UINT64_MAX || workload.readers > 0 ||
+      options->faults.lose_values || cluster.segment_bytes > (256 << 10)) {
+    return;
+  }
+  options->has_long_values = true;
+  cluster.segment_bytes = 256 << 10;
+  cluster.segment_slots = 24 * cluster.shards;
+  cluster.has_shipped_inline_limit = true;
+  workload.max_value_bytes = 48'000;
+  workload.max_written_bytes = 2 << 20;
+  workload.readers = 1;
+  ++workload.clients;
+}
+
 // Transactions need key tags or a single shard.
 void AddExtras(uint64_t seed, bool is_shipped, const Extras& forced,
                ScenarioOptions* options) {
@@ -617,6 +649,7 @@ ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
   AddSecondFaults(seed, &options);
   AddStops(seed, &options);
   AddFullLinks(seed, &options);
+  AddCostlyPackets(seed, is_shipped, &options);
   if (is_shipped) UseShippedDefaults(random, &options.cluster);
   AddExtras(seed, is_shipped, forced, &options);
   if (!is_shipped) {

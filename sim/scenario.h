@@ -43,6 +43,7 @@ struct ScenarioOptions {
   bool false_alarms = false;     // see failover/false_alarms.h
   bool reorders_chains = false;  // see links/reorderer.h
   bool stops_servers = false;    // see stop_faults.h
+  bool has_long_values = false;  // many, and a client that only reads
   bool changes_delays = false;   // see network/routes.h
   int second_faults = 0;         // episodes; see network/second_faults.h
   uint64_t ballast_bytes = 0;    // that are written before them

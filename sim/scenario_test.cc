@@ -70,6 +70,13 @@ TEST(Draw, HasImperfectNetworks) {
                   {"shipped-defaults", "stop-clocks"}});
 }
 
+TEST(Draw, HasLongMessagesAndGetsAtBackups) {
+  ExpectFairDraw([](uint64_t seed) { return Describe(DrawScenario(seed)); },
+                 {"packets are costly", "long messages", "splits", "lifetimes",
+                  "disks take", "an operator"},
+                 {});
+}
+
 TEST(Draw, OfTheCrossingIsFair) {
   ExpectFairDraw(DescribeCrossing,
                  {"graceful-restart", "split", "recover", "full-pool"}, {});

@@ -47,6 +47,10 @@ std::string Describe(const ScenarioOptions& options) {
       options.extras.splits ? "; splits" : "",
       options.extras.scans ? "; scans" : "",
       c.network.news_delay_ns >= kMillisecond ? "; messages are costly" : "",
+      c.network.has_costly_packets ? "; packets are costly" : "",
+      options.has_long_values ? "; long messages" : "",
+      c.network.old_node_period > 0 ? "; some nodes are old" : "",
+      c.primary_reads ? "; primary reads" : "",
       c.puts_pieces ? "; values in pieces" : "",
       c.evicts ? "; old keys are evicted" : "", "; settings:", SettingsText(c),
       "; faults:");

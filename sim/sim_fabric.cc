@@ -76,6 +76,12 @@ int64_t SimFabric::news_delay_ns() const {
   return network_->options().news_delay_ns;
 }
 
+bool SimFabric::has_costly_packets() const {
+  const NetworkOptions& options = network_->options();
+  return options.has_costly_packets &&
+         (options.old_node_period == 0 || node_ % options.old_node_period != 0);
+}
+
 void SimFabric::Deregister(RegionId region) {
   auto it = regions_.find(region.value);
   WHALE_CHECK_MSG(it != regions_.end(), "no such region");
@@ -295,7 +301,8 @@ std::byte* SimFabric::BeginMessage(ConnectionId connection,
   WHALE_CHECK_MSG(message_half_ == nullptr, "one open message at a time");
   HalfPtr half = Find(connection);
   if (half == nullptr || half->state != Half::State::kOpen ||
-      length_bytes > fabric::kMaxMessageBytes ||
+      length_bytes > (half->has_long_messages ? fabric::kMaxLongMessageBytes
+                                              : fabric::kMaxMessageBytes) ||
       half->open_messages >= network_->options().message_depth) {
     return nullptr;
   }
@@ -323,7 +330,38 @@ void SimFabric::EndMessage(ConnectionId connection, size_t length_bytes) {
   network_->Send(half, std::move(work));
 }
 
+bool SimFabric::AllowLongMessages(ConnectionId connection) {
+  const HalfPtr half = Find(connection);
+  if (half == nullptr || !has_costly_packets()) return false;
+  half->has_long_messages = true;
+  return true;
+}
+
+bool SimFabric::HasRoomForLongMessage(ConnectionId connection) const {
+  const HalfPtr half = Find(connection);
+  const NetworkOptions& options = network_->options();
+  return half != nullptr && half->state == Half::State::kOpen &&
+         half->has_long_messages &&
+         half->open_messages <
+             std::min(options.long_message_depth, options.message_depth);
+}
+
 // ---------------------------------------------------------------- events
+
+void SimFabric::OnLongMessage(Ready* ready) {
+  WHALE_CHECK_MSG(ready->half->has_long_messages,
+                  "a long message for an end that has not allowed it");
+  const bool is_server = memory_ != nullptr;
+  const uint32_t period = network_->options().cut_period;
+  if (!is_server) {
+    ++network_->costly_counts().long_replies;
+  } else if (period != 0 && ++long_requests_ % period == 0) {
+    ready->data.resize(fabric::kMaxMessageBytes);
+    ready->event.outcome = Outcome::kCanceled;
+  } else {
+    ++network_->costly_counts().long_requests;
+  }
+}
 
 void SimFabric::Push(Ready ready) {
   if (crashed_) return;
@@ -350,6 +388,7 @@ void SimFabric::PushMessage(const HalfPtr& half, std::vector<std::byte> data) {
     ready.half = half;
     ready.data = std::move(data);
     ready.takes_buffer = true;
+    if (ready.data.size() > fabric::kMaxMessageBytes) OnLongMessage(&ready);
     Push(std::move(ready));
   };
   network_->world().At(half->last_landing_ns, std::move(deliver));

@@ -42,6 +42,7 @@ class SimFabric final : public fabric::Fabric {
   std::string address() const override;
   size_t max_connections() const override;
   int64_t news_delay_ns() const override;
+  bool has_costly_packets() const override;
   uint32_t node() const { return node_; }
 
   // All that was posted and sent so far.
@@ -81,6 +82,8 @@ class SimFabric final : public fabric::Fabric {
                           size_t length_bytes) override;
   void EndMessage(fabric::ConnectionId connection,
                   size_t length_bytes) override;
+  bool AllowLongMessages(fabric::ConnectionId connection) override;
+  bool HasRoomForLongMessage(fabric::ConnectionId connection) const override;
   void FlushMessages() override {}
   size_t Poll(std::span<fabric::Event> events) override;
   void Wait(int64_t deadline_ns) override;
@@ -141,6 +144,7 @@ class SimFabric final : public fabric::Fabric {
   void Push(Ready ready);
   void PushCompletion(const HalfPtr& half, const Work& work, size_t freed);
   void Forget(const HalfPtr& half);
+  void OnLongMessage(Ready* ready);
 
   SimNetwork* const network_;
   const uint32_t node_;
@@ -154,6 +158,7 @@ class SimFabric final : public fabric::Fabric {
   Sent sent_;
   size_t used_buffers_ = 0;
   uint64_t polls_ = 0;
+  uint64_t long_requests_ = 0;
   HalfPtr message_half_;
   std::vector<std::byte> message_;
   bool woken_ = false;

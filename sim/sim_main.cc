@@ -1,8 +1,9 @@
 // whale_sim: runs seeds, one simulated cluster each.
 //
 // Exit codes: 0 nothing found, 1 a crash, 2 a safety violation, 3 no liveness,
-// 4 a run that is not deterministic, 5 no seed matches, 64 wrong arguments. A
-// failing seed prints the command that replays it.
+// 4 a run that is not deterministic, 5 no seed matches, 6 the seeds have
+// missed a path that they are meant to test, 64 wrong arguments. A failing seed
+// prints the command that replays it.
 #include <signal.h>
 #include <unistd.h>
 
@@ -33,6 +34,7 @@ using whale::sim::Result;
 constexpr int kCrashed = 1;
 constexpr int kNotDeterministic = 4;
 constexpr int kNoSeed = 5;
+constexpr int kPathMissed = 6;
 constexpr int kWrongArguments = 64;
 
 struct Arguments {
@@ -120,7 +122,15 @@ struct Totals {
   uint64_t updates = 0;
   uint64_t power_losses = 0;
   uint64_t hash = 0;
+  uint64_t costly_runs = 0;
+  whale::sim::CostlyCounts costly;
 
+  // Faults may keep a few runs from these paths.
+  bool MissesCostlyPaths() const {
+    return costly_runs >= 5 &&
+           std::min({costly.long_requests, costly.long_replies,
+                     costly.gets_at_backups}) == 0;
+  }
   void Add(const Report& report) {
     ++runs;
     events += report.events;
@@ -142,6 +152,11 @@ struct Totals {
     splits += report.splits;
     power_losses += report.power_losses;
     hash = hash * 31 + report.trace_hash;
+    if (!report.costly) return;
+    ++costly_runs;
+    costly.long_requests += report.costly->long_requests;
+    costly.long_replies += report.costly->long_replies;
+    costly.gets_at_backups += report.costly->gets_at_backups;
   }
   void Print(double seconds) const {
     std::printf("%" PRIu64 " runs, %.1f virtual s in %.1f s, %" PRIu64
@@ -163,6 +178,13 @@ struct Totals {
         changes.stored, changes.left_out, changes.joined, changes.moved, plans,
         given_up, lists, snapshots, updates, transfers, power_losses, splits);
     if (scans > 0) std::printf("scans %" PRIu64 "\n", scans);
+    if (costly_runs > 0) {
+      std::printf("with long values and the shipped defaults: runs %" PRIu64
+                  ", long requests %" PRIu64 ", long replies %" PRIu64
+                  ", default gets at backups %" PRIu64 "\n",
+                  costly_runs, costly.long_requests, costly.long_replies,
+                  costly.gets_at_backups);
+    }
     std::printf("rare:");
     const char* separator = " ";
     whale::RareBranchMark::ForEach(
@@ -269,5 +291,13 @@ int main(int argc, char** argv) {
   totals.Print(
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start)
           .count());
+  if (code == 0 && totals.MissesCostlyPaths()) {
+    std::printf(
+        "long requests, long replies or default gets at backups never "
+        "occurred, so these seeds have not tested them\n"
+        "replay one of them: %s\n",
+        replay);
+    return kPathMissed;
+  }
   return code;
 }

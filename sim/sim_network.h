@@ -63,9 +63,22 @@ struct NetworkOptions {
   // What each fabric says that it can have; nobody counts them here.
   size_t max_connections = 1 << 20;
   int64_t news_delay_ns = 100 * kMicrosecond;
+  // As over tcp: there are long messages, and clients read at backups.
+  bool has_costly_packets = false;
+  // Nodes with a multiple of this number run a release without either. 0: none.
+  uint32_t old_node_period = 0;
+  size_t long_message_depth = 16;  // with so many on their way, none has room
+  uint32_t cut_period = 0;  // of the long messages that a server receives
   fabric::FlushMethod flush_method = fabric::FlushMethod::kNone;
   bool packs_appends = true;  // false: whole slots, as on verbs
   LinkOptions links;
+};
+
+// How often the paths for costly packets were taken.
+struct CostlyCounts {
+  uint64_t long_requests = 0;
+  uint64_t long_replies = 0;
+  uint64_t gets_at_backups = 0;  // that asked for no replica
 };
 
 inline bool CarriesBytes(fabric::Opcode opcode) {
@@ -140,6 +153,7 @@ struct Half {
   std::weak_ptr<Half> peer;
   bool trusts_peer = false;
   bool has_dialed = false;
+  bool has_long_messages = false;
 
   // Sending.
   std::deque<std::shared_ptr<Work>> outstanding;  // not completed, in order
@@ -190,6 +204,7 @@ class SimNetwork {
   World& world() { return *world_; }
   const NetworkOptions& options() const { return options_; }
   LinkQueues& links() { return links_; }
+  CostlyCounts& costly_counts() { return costly_counts_; }
 
   // Called when a node has something to look at (a completion, a message).
   void set_waker(std::function<void(uint32_t node)> waker) {
@@ -314,6 +329,7 @@ class SimNetwork {
   World* const world_;
   NetworkOptions options_;
   LinkQueues links_;
+  CostlyCounts costly_counts_;
   std::function<void(uint32_t)> waker_;
   std::map<std::string, SimFabric*> fabrics_;
   std::map<uint64_t, std::shared_ptr<Region>> regions_;
