@@ -27,6 +27,8 @@ from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,  #
 
 # A value above 4 KiB travels along the chain.
 PADDING_BYTES = (0, 20_000)
+# The longest values of a short request, of a short reply and of a long message.
+EDGE_BYTES = (4096, 8136, 40 * 1024)
 
 
 class Counter(threading.Thread):
@@ -91,6 +93,11 @@ def use_commands(cluster: Cluster, whale: str, key: str) -> None:
     if (tool("get", key, "--any-replica") != b"2"
             or key.encode() not in tool("list").split()):
         raise AssertionError(f"{whale} does not find {key}")
+    for size in (edge + more for edge in EDGE_BYTES for more in (0, 1)):
+        value = (b"%d " % size * size)[:size]
+        cluster.tool("put", f"{key}/{size}", "-", stdin=value, whale=whale)
+        if tool("get", f"{key}/{size}") != value:
+            raise AssertionError(f"{whale} does not read back {size} bytes")
     tool("status")
     # Both releases add to the same backups.
     tool("backup", cluster.directory / "backups")
