@@ -122,19 +122,4 @@ std::string WhyStoreIsLost(const Registry& registry, int64_t silence_ns,
   return "";
 }
 
-bool HasHeardEnough(const ClusterView& cluster) {
-  if (cluster.now_ns - cluster.leases.leading_since_ns() >=
-      cluster.options.register_grace_ns) {
-    return true;
-  }
-  const auto& shards = cluster.stored.shards();
-  return std::all_of(shards.begin(), shards.end(), [&](const auto& shard) {
-    const auto unheard = std::count_if(
-        shard.members().begin(), shard.members().end(),
-        [&](uint32_t id) { return cluster.registry.Find(id) == nullptr; });
-    return unheard < std::min<int64_t>(shard.policy().min_replicas(),
-                                       shard.members_size());
-  });
-}
-
 }  // namespace whale::control

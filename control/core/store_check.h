@@ -58,11 +58,6 @@ class StoreCheck {
 std::string WhyStoreIsLost(const Registry& registry, int64_t silence_ns,
                            int64_t now_ns);
 
-// Returns true if some survivor of each possible change but a refill has
-// reported, or all had time to. A new leader grants no lease and issues no
-// client number before.
-bool HasHeardEnough(const ClusterView& cluster);
-
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_STORE_CHECK_H_

@@ -25,9 +25,9 @@ proto::ServerPool PoolEntry(uint32_t server, const std::string& uuid) {
   return pool;
 }
 
-bool HasReportedPool(const ShardView& view, uint32_t server,
+bool HasReportedPool(const ClusterView& cluster, uint32_t server,
                      const std::string& uuid) {
-  const ServerState* state = view.cluster.registry.Find(server);
+  const ServerState* state = cluster.registry.Find(server);
   return state != nullptr &&
          (state->report.pool_uuid() == uuid || Planted("new-pool-witness"));
 }
@@ -72,19 +72,38 @@ void RememberPools(const ShardView& view, const Change& change,
   }
 }
 
+HeardPools HeardPoolsOf(const ClusterView& cluster,
+                        const proto::StoredShard& shard) {
+  HeardPools heard;
+  for (const uint32_t id : shard.members()) {
+    if (cluster.registry.Find(id) == nullptr) continue;
+    ++heard.members;
+    heard.known_pools +=
+        HasReportedPool(cluster, id, ExpectedPool(cluster.stored, shard, id));
+  }
+  for (const proto::ServerPool& pool : shard.former_pools()) {
+    heard.known_pools +=
+        !Contains(shard.members(), pool.server_id()) &&
+        HasReportedPool(cluster, pool.server_id(), pool.pool_uuid());
+  }
+  return heard;
+}
+
+bool HasHeardEnough(const ClusterView& cluster) {
+  if (cluster.now_ns - cluster.leases.leading_since_ns() >=
+      cluster.options.register_grace_ns) {
+    return true;
+  }
+  return std::ranges::all_of(cluster.stored.shards(), [&](const auto& shard) {
+    const auto members = static_cast<uint32_t>(shard.members_size());
+    return members - HeardPoolsOf(cluster, shard).members <
+           std::min(shard.policy().min_replicas(), members);
+  });
+}
+
 bool PoolsConfirmStore(const ShardView& view) {
-  const proto::StoredShard& stored = view.stored();
-  const auto members =
-      std::ranges::count_if(stored.members(), [&](uint32_t id) {
-        return HasReportedPool(view, id,
-                               ExpectedPool(view.cluster.stored, stored, id));
-      });
-  const auto former =
-      std::ranges::count_if(stored.former_pools(), [&](const auto& pool) {
-        return !view.IsMember(pool.server_id()) &&
-               HasReportedPool(view, pool.server_id(), pool.pool_uuid());
-      });
-  return members + former >= stored.policy().min_replicas();
+  return HeardPoolsOf(view.cluster, view.stored()).known_pools >=
+         view.stored().policy().min_replicas();
 }
 
 bool KeepsLog(const ShardView& view) {
@@ -96,8 +115,9 @@ bool KeepsLog(const ShardView& view) {
         const uint32_t id = pool.server_id();
         const proto::ShardReport* report = view.ReportOf(id);
         const bool copies_all =
-            report != nullptr && (report->incomplete() ||
-                                  !HasReportedPool(view, id, pool.pool_uuid()));
+            report != nullptr &&
+            (report->incomplete() ||
+             !HasReportedPool(view.cluster, id, pool.pool_uuid()));
         return view.IsPlaced(id) && !view.IsMember(id) && !copies_all;
       });
 }

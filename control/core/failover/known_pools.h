@@ -21,6 +21,21 @@ const std::string& ExpectedPool(const proto::StoredState& state,
 void RememberPools(const ShardView& view, const Change& change,
                    proto::StoredShard* next);
 
+// What this leader has heard of a shard since it began. Each rule that waits
+// for enough reports counts here.
+struct HeardPools {
+  uint32_t members = 0;  // that have reported, with whichever pool
+  // Pools that are or were members of the shard, and have reported.
+  uint32_t known_pools = 0;
+};
+HeardPools HeardPoolsOf(const ClusterView& cluster,
+                        const proto::StoredShard& shard);
+
+// Returns true if some survivor of each possible change but a refill has
+// reported, or all had time to. A new leader grants no lease and issues no
+// client number before.
+bool HasHeardEnough(const ClusterView& cluster);
+
 // Returns true if this leader has reports from `min_replicas` pools that have
 // been members of the shard. One of them would know a newer configuration,
 // unless a refill has led to it (recovery/forks.h). Any other pool says nothing
