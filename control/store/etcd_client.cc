@@ -27,23 +27,27 @@ constexpr absl::Duration kOneWrite = absl::Milliseconds(200);
 constexpr absl::Duration kElection = absl::Milliseconds(2500);
 constexpr absl::Duration kPause = absl::Milliseconds(50);
 
-bool MayTryAnother(const grpc::Status& status) {
-  // Releases of etcd before 3.5 give no code when a request's time is over
-  // (etcd-io/etcd, pull request 12885).
-  const bool took_too_long =
-      status.error_code() == grpc::StatusCode::UNKNOWN &&
-      (status.error_message() == "context deadline exceeded" ||
-       status.error_message() == "context canceled");
-  return took_too_long ||
-         status.error_code() == grpc::StatusCode::UNAVAILABLE ||
-         status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED ||
-         status.error_code() == grpc::StatusCode::CANCELLED;
+bool IsEtcdFull(const grpc::Status& status) {
+  return absl::StrContains(status.error_message(), "database space exceeded");
+}
+
+// Returns true if every member would say the same. Any other error may be of
+// one member, whatever its code: a learner refuses with FAILED_PRECONDITION in
+// etcd 3.6, and an overloaded member with RESOURCE_EXHAUSTED (etcd-io/etcd,
+// api/v3rpc/rpctypes/error.go).
+bool EndsCall(const grpc::Status& status) {
+  switch (status.error_code()) {
+    case grpc::StatusCode::INVALID_ARGUMENT:  // such as a request too large
+    case grpc::StatusCode::PERMISSION_DENIED:
+      return true;
+    default:
+      return IsEtcdFull(status) ||
+             absl::StrContains(status.error_message(), "larger than max");
+  }
 }
 
 absl::Status FromEtcd(const grpc::Status& status) {
-  if (!absl::StrContains(status.error_message(), "database space exceeded")) {
-    return FromGrpc(status);
-  }
+  if (!IsEtcdFull(status)) return FromGrpc(status);
   return absl::ResourceExhaustedError(absl::StrCat(
       "etcd is out of space (", status.error_message(), "); ", kFullEtcdFix));
 }
@@ -133,7 +137,15 @@ class EtcdClient::Impl {
       while (const auto* ended = attempts.Next(std::min(until, deadline))) {
         status = ended->Parse(reply);
         if (status.ok()) NoteReply(*ended, writes);
-        if (status.ok() || !MayTryAnother(status)) return FromEtcd(status);
+        // A lease that is gone is a proper reply, and part of each failover,
+        // in which the next member may be on the lost host.
+        if (status.ok() || status.error_code() == grpc::StatusCode::NOT_FOUND) {
+          return FromEtcd(status);
+        }
+        if (EndsCall(status)) {
+          Prefer((ended->endpoint + 1) % channels_.size());
+          return FromEtcd(status);
+        }
         if (status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED &&
             channels_[ended->endpoint]->IsConnected()) {
           said = status.error_message();

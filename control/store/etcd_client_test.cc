@@ -44,9 +44,11 @@ class RefusingEtcd final : public etcdserverpb::KV::Service {
   const grpc::Status refusal_;
 };
 
-// Returns the error of a read from such a member, and from a stopped one.
-std::string ErrorOfRead(const grpc::Status& refusal) {
-  RefusingEtcd services[] = {RefusingEtcd(refusal), RefusingEtcd(refusal)};
+// Returns the result of a read from such a member, and from a second one that
+// is stopped, or works.
+std::string ErrorOfRead(const grpc::Status& refusal,
+                        bool second_works = false) {
+  RefusingEtcd services[] = {RefusingEtcd(refusal), RefusingEtcd({})};
   std::vector<std::unique_ptr<grpc::Server>> members;
   EtcdAddress address;
   for (RefusingEtcd& service : services) {
@@ -58,15 +60,32 @@ std::string ErrorOfRead(const grpc::Status& refusal) {
     members.push_back(builder.BuildAndStart());
     address.endpoints.push_back(absl::StrCat("127.0.0.1:", port));
   }
-  members.pop_back();
+  if (!second_works) members.pop_back();
   const auto client = EtcdClient::Create(address, ClientSecurity());
-  return (*client)->Range({}, absl::Seconds(2)).status().ToString();
+  return (*client)
+      ->Range({}, absl::Seconds(second_works ? 60 : 2))
+      .status()
+      .ToString();
 }
 
 TEST(EtcdClient, DeadMemberDoesNotHideTheReplyOfALiveOne) {
   EXPECT_THAT(
       ErrorOfRead({grpc::StatusCode::UNAVAILABLE, "etcdserver: no leader"}),
       ::testing::HasSubstr("etcdserver: no leader"));
+}
+
+TEST(EtcdClient, OnlyErrorsOfTheRequestOrOfAllMembersEndACall) {
+  using grpc::StatusCode;
+  for (int code = StatusCode::CANCELLED; code <= StatusCode::UNAUTHENTICATED;
+       ++code) {
+    const bool ends = code == StatusCode::NOT_FOUND ||
+                      code == StatusCode::INVALID_ARGUMENT ||
+                      code == StatusCode::PERMISSION_DENIED;
+    EXPECT_THAT(ErrorOfRead({static_cast<StatusCode>(code), "refused"},
+                            /*second_works=*/true),
+                ::testing::EndsWith(ends ? "refused" : "OK"))
+        << code;
+  }
 }
 
 TEST(EtcdClient, FullEtcdIsReportedWithTheCure) {
