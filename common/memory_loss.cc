@@ -68,6 +68,7 @@ bool OnLoss(uintptr_t address) {
     if (base == 0 || address < base || address - base >= bytes) continue;
     const char* const path = places[i].path.load();
     if (path == nullptr) return PutZeros(base, bytes);
+    alarm(5);  // ends the process even if nobody reads standard error
     Say("whale: the memory under ");
     Say(path);
     Say(" cannot be used at offset ");

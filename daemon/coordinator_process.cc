@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/status_macros.h"
@@ -17,6 +18,7 @@
 #include "daemon/coordinator_page.h"
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
+#include "daemon/log_metrics.h"
 #include "daemon/net.h"
 #include "daemon/signals.h"
 #include "daemon/token_watch.h"
@@ -83,7 +85,7 @@ HttpResponse Metrics(control::CoordinatorServer& server,
                      const TokenWatch& tokens) {
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
           .body = metrics.Text(server.Status(kStatusTimeout)) +
-                  certificates.Metrics() + tokens.Metrics()};
+                  certificates.Metrics() + tokens.Metrics() + LogMetricsText()};
 }
 
 // Alive, whether it leads or stands by.
@@ -127,6 +129,7 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartHttp(
 
 absl::Status RunCoordinator(const CoordinatorOptions& options) {
   WHALE_RETURN_IF_ERROR(StartLogging(options.log, "coordinator"));
+  const absl::Cleanup finish_logging = &FinishLogging;
   WarnOfUnusedFlags(options);
   WHALE_RETURN_IF_ERROR(CheckPortIsFree(options.listen));
   BlockSignals();

@@ -7,12 +7,14 @@
 #include <string>
 #include <string_view>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_join.h"
 #include "common/status_macros.h"
 #include "daemon/certificate_watch.h"
 #include "daemon/gateway_metrics.h"
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
+#include "daemon/log_metrics.h"
 #include "daemon/signals.h"
 #include "daemon/token_watch.h"
 #include "daemon/version.h"
@@ -61,7 +63,8 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> ServeGatewayMetrics(
   const HttpHandler metrics = [facts, tokens] {
     return HttpResponse{
         .content_type = "text/plain; version=0.0.4; charset=utf-8",
-        .body = GatewayMetricsText(*facts) + tokens->Metrics()};
+        .body =
+            GatewayMetricsText(*facts) + tokens->Metrics() + LogMetricsText()};
   };
   return HttpEndpoint::Start(address, {{"/metrics", metrics}});
 }
@@ -71,6 +74,7 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> ServeGatewayMetrics(
 absl::Status RunGateway(const gateway::GatewayOptions& options,
                         const HostPort& metrics, const LogOptions& log) {
   WHALE_RETURN_IF_ERROR(StartLogging(log, "redis gateway"));
+  const absl::Cleanup finish_logging = &FinishLogging;
   BlockSignals();
   RaiseOpenFileLimit();
   WHALE_ASSIGN_OR_RETURN(

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
@@ -293,6 +294,7 @@ void Host::StopAll() {
 
 absl::Status RunHost(const ServerOptions& host, uint32_t workers) {
   WHALE_RETURN_IF_ERROR(StartLogging(host.log, absl::StrCat("host ", host.id)));
+  const absl::Cleanup finish_logging = &FinishLogging;
   BlockSignals();
   Host process(host, workers);
   WHALE_RETURN_IF_ERROR(process.Start());

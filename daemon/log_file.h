@@ -1,7 +1,7 @@
 // Log rotation. Servers and coordinators log to standard error; where that is a
 // file, somebody else may rename it and ask for a new one under the old name.
 //
-// Thread-safety: the main thread's; other threads may go on writing to standard
+// Thread-safety: one thread at a time; others may go on writing to standard
 // error meanwhile.
 #ifndef WHALE_DAEMON_LOG_FILE_H_
 #define WHALE_DAEMON_LOG_FILE_H_

@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
 #include "common/status_macros.h"
@@ -15,6 +16,7 @@
 #include "daemon/certificate_watch.h"
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
+#include "daemon/log_metrics.h"
 #include "daemon/memory_room.h"
 #include "daemon/net.h"
 #include "daemon/pool_watch.h"
@@ -244,7 +246,8 @@ HttpResponse ServerProcess::Metrics() {
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
           .body = MetricsText(*snapshot) +
                   certificates_->Metrics(ServerLabels(snapshot->report)) +
-                  tokens_->Metrics(ServerLabels(snapshot->report))};
+                  tokens_->Metrics(ServerLabels(snapshot->report)) +
+                  LogMetricsText(ServerLabels(snapshot->report))};
 }
 
 absl::Status ServerProcess::RunToEnd() {
@@ -290,6 +293,7 @@ absl::Status ServerProcess::RunToEnd() {
 absl::Status RunServer(const ServerOptions& options) {
   WHALE_RETURN_IF_ERROR(
       StartLogging(options.log, absl::StrCat("server ", options.id)));
+  const absl::Cleanup finish_logging = &FinishLogging;
   BlockSignals();
   RaiseOpenFileLimit();
   ServerProcess process(options);

@@ -4,6 +4,7 @@ find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 whale_library(whale_control_rpc
   SOURCES async_cluster_client.cc certificate_warnings.cc cluster_client.cc control_link.cc credentials.cc
           leader_search.cc listener.cc local_user.cc security.cc self_probe.cc server_credentials.cc setup_exchange.cc tls_files.cc tls_source.cc
+          quiet_log.cc
           token_source.cc
   DEPS whale_fabric_verbs whale_proto_grpc whale_common OpenSSL::Crypto absl::cleanup absl::cord Threads::Threads)
 

@@ -1,38 +1,29 @@
-// Included by the .cc files that use gRPC only.
+// Where gRPC's own log goes.
+//
+// Thread-safety: both functions from any thread.
 #ifndef WHALE_CONTROL_RPC_QUIET_LOG_H_
 #define WHALE_CONTROL_RPC_QUIET_LOG_H_
 
-#include <grpc/support/log.h>
-#include <grpcpp/version_info.h>
-
-#include <cstdio>
-#include <cstdlib>
+#include <cstdint>
 #include <string_view>
-
-#if GRPC_CPP_VERSION_MINOR >= 65
-#include "absl/log/globals.h"
-#endif
 
 namespace whale::control {
 
 // gRPC writes to standard error what is an answer to somebody here (a port in
 // use, garbage from a peer). GRPC_VERBOSITY brings the log back. Messages
 // before an abort of the process are always shown.
-inline void QuietLog() {
-  if (std::getenv("GRPC_VERBOSITY") != nullptr) return;
-#if GRPC_CPP_VERSION_MINOR >= 65
-  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
-#else
-  gpr_set_log_function([](gpr_log_func_args* args) {
-    const std::string_view message = args->message;
-    if (message.starts_with("assertion failed") ||
-        message.starts_with("API misuse")) {
-      std::fprintf(stderr, "gRPC: %s (%s:%d)\n", args->message, args->file,
-                   args->line);
-    }
-  });
-#endif
-}
+void QuietLog();
+
+enum class GrpcLogKind : uint8_t {
+  kNoise,
+  kAskedFor,  // by GRPC_VERBOSITY
+  kFatal,
+};
+using GrpcLog = void (*)(GrpcLogKind kind, std::string_view text);
+
+// Gives all messages to `log`, which must not block. gRPC would write them
+// itself, from threads that serve. From gRPC 1.65 on, this only does QuietLog.
+void SendGrpcLogTo(GrpcLog log);
 
 }  // namespace whale::control
 

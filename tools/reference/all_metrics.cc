@@ -9,6 +9,7 @@
 #include "daemon/certificate_watch.h"
 #include "daemon/coordinator_metrics.h"
 #include "daemon/gateway_metrics.h"
+#include "daemon/log_metrics.h"
 #include "daemon/server_metrics.h"
 #include "daemon/snapshot.h"
 #include "daemon/token_watch.h"
@@ -48,16 +49,17 @@ bool PrintAllMetrics() {
   snapshot.verbs = fabric::VerbsFabric::Counters{};
   FillEveryField(&snapshot.report);
   const std::string tls = daemon::CertificateMetricsText({}, false);
-  const std::string tokens = daemon::TokenMetricsText(false);
+  const std::string common =
+      daemon::TokenMetricsText(false) + daemon::LogMetricsText();
   Print("# PROCESS Server\n" + daemon::MetricsText(snapshot) +
-        daemon::HostMetricsText({{1, true}}) + tls + tokens);
+        daemon::HostMetricsText({{1, true}}) + tls + common);
 
   proto::ClusterStatus status;
   FillEveryField(&status);
   Print("# PROCESS Coordinator\n" + daemon::CoordinatorMetrics().Text(status) +
-        tls + tokens);
+        tls + common);
   Print("# PROCESS Gateway\n" + daemon::GatewayMetricsText(gateway::Facts()) +
-        tokens);
+        common);
   return FlushOutput().ok();
 }
 
