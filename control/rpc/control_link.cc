@@ -229,6 +229,7 @@ class ControlClient::Impl {
       const uint64_t version = version_;
       lock.unlock();
       probes_.AddTo(&report);
+      if (options_.amend_report) options_.amend_report(&report);
       if (const auto certificates = maker_->certificates()) {
         report.set_certificate_expiry_s(
             absl::ToUnixSeconds(certificates->expiry));

@@ -28,6 +28,9 @@ namespace whale::control {
 struct ControlClientOptions {
   std::vector<std::string> coordinators;  // "host:port"
   ClientSecurity security;
+  // Adds what the process knows to each report, on a thread of the client. Must
+  // not block. May be empty.
+  std::function<void(proto::ServerReport*)> amend_report;
   uint64_t jitter_seed = 1;
   absl::Duration min_pause = absl::Milliseconds(50);
   absl::Duration max_pause = absl::Seconds(1);

@@ -33,9 +33,22 @@ size_t LeftAfterLoss(const std::multiset<std::string>& hosts) {
   return hosts.size() - most;
 }
 
-// Different zones do not fail together, whatever their machines are called.
-std::string HostOfReport(const proto::ServerReport& report) {
-  return absl::StrCat(report.zone(), "/", report.machine());
+using HostsOfServers = std::map<uint32_t, std::string>;
+
+// Machines in different zones may have the same host name, such as "localhost".
+// A name that an operator has given means one machine.
+HostsOfServers HostsOf(const LiveReports& reports) {
+  std::set<std::string> given;
+  for (const auto& [id, report] : reports) {
+    if (report->machine_is_given()) given.insert(report->machine());
+  }
+  HostsOfServers hosts;
+  for (const auto& [id, report] : reports) {
+    hosts[id] =
+        absl::StrCat(given.contains(report->machine()) ? "" : report->zone(),
+                     "/", report->machine());
+  }
+  return hosts;
 }
 
 bool HasAllValuesOf(const proto::ServerReport& report, uint32_t shard) {
@@ -47,7 +60,8 @@ bool HasAllValuesOf(const proto::ServerReport& report, uint32_t shard) {
 }
 
 std::string WhyShardNeedsAHost(const proto::ShardEntry& shard,
-                               const LiveReports& reports) {
+                               const LiveReports& reports,
+                               const HostsOfServers& hosts) {
   if (!shard.active()) return "not served";
   std::multiset<std::string> all;
   std::multiset<std::string> acknowledging;  // have a value before its reply
@@ -57,8 +71,8 @@ std::string WhyShardNeedsAHost(const proto::ShardEntry& shard,
     const auto it = reports.find(member);
     if (it == reports.end() || !HasAllValuesOf(*it->second, shard.shard()))
       continue;
-    all.insert(HostOfReport(*it->second));
-    if (acknowledges) acknowledging.insert(HostOfReport(*it->second));
+    all.insert(hosts.at(member));
+    if (acknowledges) acknowledging.insert(hosts.at(member));
   }
   const uint32_t needed = std::max(shard.policy().min_replicas(), 1U);
   if (all.size() > 1 && LeftAfterLoss(all) == 0) {
@@ -77,9 +91,11 @@ std::string WhyShardNeedsAHost(const proto::ShardEntry& shard,
 void JudgeShardHosts(const proto::ClusterMap& map, const LiveReports& reports,
                      proto::ControlPlane* plane) {
   if (map.shards().empty()) plane->add_why_not("the cluster is not formed yet");
+  const HostsOfServers hosts = HostsOf(reports);
   std::map<std::string, std::vector<uint32_t>> by_reason;
   for (const proto::ShardEntry& shard : map.shards()) {
-    by_reason[WhyShardNeedsAHost(shard, reports)].push_back(shard.shard());
+    by_reason[WhyShardNeedsAHost(shard, reports, hosts)].push_back(
+        shard.shard());
   }
   by_reason.erase("");
   for (const auto& [why, shards] : by_reason) {
@@ -166,8 +182,7 @@ void JudgeStoreMembers(const LiveReports& reports,
     plane->add_why_not("etcd would lose its majority");
   }
   std::set<std::string> machines;
-  for (const auto& [id, report] : reports)
-    machines.insert(HostOfReport(*report));
+  for (const auto& [id, host] : HostsOf(reports)) machines.insert(host);
   if (voters != 1 || machines.size() < 2) return;
   plane->set_store_has_one_member(true);
   status->add_warnings(

@@ -81,6 +81,14 @@ TEST_F(HostLossTest, ShardsNeedEnoughReplicasAndValuesElsewhere) {
   EXPECT_THAT(WhyNot(), HasSubstr("on one host"));
 }
 
+TEST_F(HostLossTest, GivenNameOfAMachineCountsAcrossZones) {
+  status_.mutable_reports(1)->set_machine("host1");
+  status_.mutable_reports(1)->set_zone("other");
+  EXPECT_EQ(WhyNot(), "");
+  status_.mutable_reports(1)->set_machine_is_given(true);
+  EXPECT_THAT(WhyNot(), HasSubstr("1 of the 2 replicas"));
+}
+
 TEST_F(HostLossTest, LoneCoordinatorIsARemarkAndALostOneAWarning) {
   plane_->mutable_coordinators()->DeleteSubrange(1, 2);
   EXPECT_EQ(WhyNot(), "only one coordinator runs");
