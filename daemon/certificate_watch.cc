@@ -15,18 +15,6 @@ namespace {
 constexpr absl::Duration kCertificatePause = absl::Seconds(2);
 constexpr absl::Duration kRepeatWarnings = absl::Hours(24);
 
-std::vector<std::string> CertificateWarnings(
-    const control::Certificates& certificates, const absl::Status& problem,
-    absl::Time now) {
-  std::vector<std::string> warnings =
-      control::ExpiryWarnings("this process", certificates, now);
-  if (!problem.ok()) {
-    warnings.push_back("keeps its earlier certificates: " +
-                       std::string(problem.message()));
-  }
-  return warnings;
-}
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<CertificateWatch>> CertificateWatch::Start(
@@ -36,6 +24,7 @@ absl::StatusOr<std::unique_ptr<CertificateWatch>> CertificateWatch::Start(
   WHALE_RETURN_IF_ERROR(
       control::CheckSecurity(control::ClientSecurity{.tls = files}, ""));
   WHALE_ASSIGN_OR_RETURN(watch->source_, control::TlsSource::Open(files));
+  watch->source_->FollowInBackground();
   watch->thread_ = std::thread(&CertificateWatch::Run, watch.get());
   return watch;
 }
@@ -56,13 +45,23 @@ void CertificateWatch::Run() {
       Log(LogLevel::kInfo, "certificates reloaded",
           {{"expiry", absl::FormatTime(known->expiry, absl::UTCTimeZone())}});
     }
-    auto warnings = CertificateWarnings(*known, source_->problem(), now);
+    auto warnings = control::ExpiryWarnings("this process", *known, now);
+    if (std::string trouble = Trouble(); !trouble.empty()) {
+      warnings.push_back(std::move(trouble));
+    }
     if (warnings != logged || now - logged_at >= kRepeatWarnings) {
       logged = std::move(warnings);
       logged_at = now;
       for (const std::string& text : logged) Log(LogLevel::kWarning, text);
     }
   } while (!stop_.WaitForNotificationWithTimeout(kCertificatePause));
+}
+
+std::string CertificateWatch::Trouble() const {
+  const absl::Status problem =
+      source_ == nullptr ? absl::OkStatus() : source_->problem();
+  if (problem.ok()) return "";
+  return "keeps its earlier certificates: " + std::string(problem.message());
 }
 
 std::string CertificateWatch::Metrics(MetricFamilies::Labels labels) const {

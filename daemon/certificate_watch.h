@@ -20,13 +20,16 @@ namespace whale::daemon {
 
 class CertificateWatch {
  public:
-  // Without files the watch does nothing. Errors: as TlsSource::Open.
+  // Follows the files in the background. Without files it does nothing.
+  // Errors: as TlsSource::Open.
   static absl::StatusOr<std::unique_ptr<CertificateWatch>> Start(
       const control::TlsFiles& files);
   ~CertificateWatch();
 
   // Returns text for Prometheus; empty without TLS.
   std::string Metrics(MetricFamilies::Labels labels = {}) const;
+  // Why the process keeps its earlier certificates; empty: it does not.
+  std::string Trouble() const;
 
  private:
   CertificateWatch() = default;

@@ -151,6 +151,13 @@ absl::Status ServerProcess::StartServer() {
   control::ControlClientOptions control;
   control.coordinators = options_.coordinators;
   control.jitter_seed = RandomNumber();
+  control.amend_report = [this](proto::ServerReport* report) {
+    report->set_machine_is_given(!options_.machine.empty());
+    for (const std::string& text :
+         {tokens_->Trouble(), certificates_->Trouble()}) {
+      if (!text.empty()) report->add_file_troubles(text);
+    }
+  };
   control.security = options_.security;
   control.on_refusal = [](const std::string& why) {
     Log(LogLevel::kWarning, "the coordinator refused the connection; retrying",

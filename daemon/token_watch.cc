@@ -10,23 +10,29 @@ namespace whale::daemon {
 TokenWatch::TokenWatch(std::shared_ptr<control::TokenSource> source)
     : source_(std::move(source)) {
   if (source_ == nullptr) return;
+  source_->FollowInBackground();
   known_ = source_->Current();
   thread_.emplace(absl::Seconds(1), [this] { LogChanges(); });
 }
 
 void TokenWatch::LogChanges() {
   auto current = source_->Current();
-  absl::Status problem = source_->problem();
-  if (current != known_ || (problem.ok() && !logged_.ok())) {
+  std::string trouble = Trouble();
+  if (current != known_ || (trouble.empty() && !logged_.empty())) {
     Log(LogLevel::kInfo, "tokens reloaded", {{"path", source_->path()}});
   }
-  if (!problem.ok() && problem != logged_) {
-    Log(LogLevel::kWarning,
-        "keeps its earlier tokens: " + std::string(problem.message()),
-        {{"path", source_->path()}});
+  if (!trouble.empty() && trouble != logged_) {
+    Log(LogLevel::kWarning, trouble, {{"path", source_->path()}});
   }
   known_ = std::move(current);
-  logged_ = std::move(problem);
+  logged_ = std::move(trouble);
+}
+
+std::string TokenWatch::Trouble() const {
+  const absl::Status problem =
+      source_ == nullptr ? absl::OkStatus() : source_->problem();
+  if (problem.ok()) return "";
+  return "keeps its earlier tokens: " + std::string(problem.message());
 }
 
 std::string TokenWatch::Metrics(MetricFamilies::Labels labels) const {

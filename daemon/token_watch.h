@@ -19,11 +19,13 @@ namespace whale::daemon {
 
 class TokenWatch {
  public:
-  // With a null source the watch does nothing.
+  // Follows the file in the background. With a null source it does nothing.
   explicit TokenWatch(std::shared_ptr<control::TokenSource> source);
 
   // Returns text for Prometheus; empty without a source.
   std::string Metrics(MetricFamilies::Labels labels = {}) const;
+  // Why the process keeps its earlier tokens; empty: it does not.
+  std::string Trouble() const;
 
  private:
   void LogChanges();
@@ -31,7 +33,7 @@ class TokenWatch {
   const std::shared_ptr<control::TokenSource> source_;
   // Owned by the thread.
   std::shared_ptr<const control::TokenSource::Tokens> known_;
-  absl::Status logged_;
+  std::string logged_;
   std::optional<control::Repeater> thread_;  // last: it uses the rest
 };
 

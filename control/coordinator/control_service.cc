@@ -3,7 +3,12 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
+#include <string>
 #include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 
 namespace whale::control {
 
@@ -31,6 +36,10 @@ class Streams {
     const auto it = streams_.find(process);
     return it == streams_.end() ? nullptr : it->second;
   }
+  std::map<ProcessKey, std::shared_ptr<AttachStream>> All() {
+    std::lock_guard lock(mutex_);
+    return streams_;
+  }
 
  private:
   std::mutex mutex_;
@@ -49,12 +58,26 @@ class AttachStream final
       : front_(front), streams_(std::move(streams)) {}
 
   // The stream owns itself until gRPC is done with it.
-  void Begin(grpc::CallbackServerContext* context) {
+  void Begin(grpc::CallbackServerContext* context, RefusedServers* refused) {
     self_ = shared_from_this();
-    context_ = context;
+    SetToken(TokenOf(*context));
     const grpc::Status status = front_->Admit(context, Role::kServer, &loop_);
+    if (IsRefusal(status)) {
+      refused->OnRefused(context->peer(), status.error_message());
+    } else {
+      refused->OnAdmitted(context->peer());
+    }
     if (!status.ok()) return Close(status);
     StartRead(&report_);
+  }
+
+  void SetToken(std::string token) {
+    std::lock_guard lock(mutex_);
+    token_ = std::move(token);
+  }
+  bool HasValidToken() {
+    std::lock_guard lock(mutex_);
+    return front_->guard.CheckToken(token_, Role::kServer).ok();
   }
 
   void Push(const proto::Directive& directive) {
@@ -114,12 +137,12 @@ class AttachStream final
  private:
   // A revoked token gets no further ticket key, and its stream ends then. Until
   // then the stream stays, since a server's file may change later than the
-  // coordinator's. REQUIRES: mutex_ is held, and the stream is not closing.
+  // coordinator's. REQUIRES: mutex_ is held.
   bool MayReceive(const proto::Directive& directive) {
     const auto& keys = directive.ticket_keys().keys();
     if (access_.ok() && !keys.empty() && keys.rbegin()->number() != key_) {
       key_ = keys.rbegin()->number();
-      access_ = front_->guard.Check(*context_, Role::kServer);
+      access_ = front_->guard.CheckToken(token_, Role::kServer);
     }
     return access_.ok();
   }
@@ -152,13 +175,13 @@ class AttachStream final
   std::shared_ptr<CoordinatorLoop> loop_;
   const std::shared_ptr<Streams> streams_;
   std::shared_ptr<AttachStream> self_;
-  const grpc::CallbackServerContext* context_ = nullptr;  // until Finish
 
   // Used by the chain of reads only.
   proto::ServerReport report_;
   std::optional<ProcessKey> process_;
 
   std::mutex mutex_;
+  std::string token_;     // guarded by mutex_
   uint32_t key_ = 0;      // the newest one sent; guarded by mutex_
   grpc::Status access_;   // guarded by mutex_
   bool writing_ = false;  // guarded by mutex_
@@ -175,7 +198,7 @@ ControlService::ControlService(const Front* front)
 grpc::ServerBidiReactor<proto::ServerReport, proto::Directive>*
 ControlService::Attach(grpc::CallbackServerContext* context) {
   auto stream = std::make_shared<AttachStream>(front_, streams_);
-  stream->Begin(context);
+  stream->Begin(context, &refused_);
   return stream.get();
 }
 
@@ -183,6 +206,37 @@ grpc::ServerUnaryReactor* ControlService::FindLeader(
     grpc::CallbackServerContext* context, const proto::LeaderRequest*,
     proto::LeaderReply* response) {
   return front_->SayIfLeader(context, /*is_complaint=*/true, response);
+}
+
+grpc::ServerUnaryReactor* ControlService::ShowToken(
+    grpc::CallbackServerContext* context,
+    const proto::ShowTokenRequest* request, proto::ShowTokenReply*) {
+  const grpc::Status status = front_->guard.Check(*context, Role::kServer);
+  const auto stream = streams_->Find(
+      {ServerId(request->server_id()), Incarnation(request->incarnation())});
+  if (status.ok() && stream != nullptr) stream->SetToken(TokenOf(*context));
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  // A proxy may have passed the call to another coordinator than the stream.
+  reactor->Finish(status.ok() && stream == nullptr
+                      ? grpc::Status(grpc::StatusCode::NOT_FOUND,
+                                     "that server has no stream here")
+                      : status);
+  return reactor;
+}
+
+void ControlService::AddAccess(proto::ClusterStatus* status) const {
+  refused_.AddTo(status);
+  std::set<uint32_t> servers;
+  for (const auto& [process, stream] : streams_->All()) {
+    if (!stream->HasValidToken()) servers.insert(process.first.value());
+  }
+  if (servers.empty()) return;
+  status->mutable_removed_token_servers()->Add(servers.begin(), servers.end());
+  status->add_warnings(absl::StrCat(
+      "the token of server", servers.size() == 1 ? " " : "s ",
+      absl::StrJoin(servers, ", "),
+      " was removed from --tokens, and the next ticket key cuts off whoever "
+      "uses it; put a listed token into --token-file, or list this one again"));
 }
 
 void ControlService::Send(const SendDirective& directive) {

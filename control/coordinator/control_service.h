@@ -6,6 +6,7 @@
 
 #include <memory>
 
+#include "control/coordinator/refused_servers.h"
 #include "control/coordinator/rpc_front.h"
 #include "control/core/effects.h"
 #include "proto/control.grpc.pb.h"
@@ -23,13 +24,19 @@ class ControlService final : public proto::Control::CallbackService {
   grpc::ServerUnaryReactor* FindLeader(grpc::CallbackServerContext* context,
                                        const proto::LeaderRequest* request,
                                        proto::LeaderReply* response) override;
+  grpc::ServerUnaryReactor* ShowToken(grpc::CallbackServerContext* context,
+                                      const proto::ShowTokenRequest* request,
+                                      proto::ShowTokenReply* response) override;
 
+  // Names the servers that are refused, or will be at the next ticket key.
+  void AddAccess(proto::ClusterStatus* status) const;
   // Does nothing if that server process has no stream.
   void Send(const SendDirective& directive);
 
  private:
   const Front* const front_;
   const std::shared_ptr<Streams> streams_;
+  RefusedServers refused_;
 };
 
 }  // namespace whale::control

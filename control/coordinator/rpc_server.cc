@@ -362,6 +362,9 @@ class RpcServer::Impl {
   }
 
   void Send(const SendDirective& directive) { control_.Send(directive); }
+  void AddAccess(proto::ClusterStatus* status) const {
+    control_.AddAccess(status);
+  }
 
   void Shutdown() {
     if (server_ == nullptr) return;
@@ -414,6 +417,9 @@ void RpcServer::Serve(std::shared_ptr<CoordinatorLoop> loop, std::string leader,
 }
 int RpcServer::port() const { return impl_->port(); }
 void RpcServer::Send(const SendDirective& directive) { impl_->Send(directive); }
+void RpcServer::AddAccess(proto::ClusterStatus* status) const {
+  impl_->AddAccess(status);
+}
 void RpcServer::Shutdown() { impl_->Shutdown(); }
 
 }  // namespace whale::control

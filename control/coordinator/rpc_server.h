@@ -46,6 +46,8 @@ class RpcServer {
   int port() const;
   // To the process named, or nowhere.
   void Send(const SendDirective& directive);
+  // See ControlService::AddAccess.
+  void AddAccess(proto::ClusterStatus* status) const;
   void Shutdown();
 
  private:

@@ -58,6 +58,11 @@ void WarnOfServer(const ServerState& server, const std::string& away,
     status->add_warnings(
         absl::StrCat("server ", server.id(), " says: ", server.report.note()));
   }
+  for (const std::string& trouble : server.report.file_troubles()) {
+    // Nobody knows whether the files of an absent server were repaired.
+    if (!away.empty()) break;
+    status->add_warnings(absl::StrCat("server ", server.id(), " ", trouble));
+  }
   for (const proto::ShardReport& shard : server.report.shards()) {
     if (shard.fullness() >= kNearlyFull &&
         !Evicts(status->map(), shard.shard())) {

@@ -15,6 +15,7 @@
 #include "control/rpc/credentials.h"
 #include "control/rpc/leader_search.h"
 #include "control/rpc/local_user.h"
+#include "control/rpc/token_trial.h"
 #include "proto/control.grpc.pb.h"
 
 namespace whale::control {
@@ -49,6 +50,7 @@ class ControlClient::Impl {
         maker_(ChannelMaker::Create(options.security)),
         on_directive_(std::move(on_directive)),
         backoff_(options.jitter_seed, options.min_pause, options.max_pause),
+        trial_(options.security.token_source),
         probes_(options.coordinators, options.security),
         search_(options.coordinators.size() < 2
                     ? nullptr
@@ -152,6 +154,7 @@ class ControlClient::Impl {
     }
     const auto stub = proto::Control::NewStub(*channel);
     grpc::ClientContext context;
+    trial_.BeforeStream();
     maker_->Authorize(&context);
     {
       std::lock_guard lock(mutex_);
@@ -162,7 +165,7 @@ class ControlClient::Impl {
     }
     const std::unique_ptr<Stream> stream = stub->Attach(&context);
     std::thread writer([&] { Write(stream.get(), address); });
-    const absl::Status owner = Read(stream.get(), address);
+    const absl::Status owner = Read(stream.get(), address, *channel);
     if (!owner.ok()) context.TryCancel();
     {
       std::lock_guard lock(mutex_);
@@ -172,6 +175,7 @@ class ControlClient::Impl {
     }
     writer.join();
     const grpc::Status status = stream->Finish();
+    trial_.OnStreamEnd(status);
     ReportRefusal(status);
     std::lock_guard lock(mutex_);
     context_ = nullptr;
@@ -187,17 +191,15 @@ class ControlClient::Impl {
   }
 
   void ReportRefusal(const grpc::Status& status) {
-    const bool is_refusal =
-        status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
-        status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
-    if (is_refusal && options_.on_refusal &&
+    if (IsRefusal(status) && options_.on_refusal &&
         !std::exchange(is_refused_, true)) {
       options_.on_refusal(status.error_message());
     }
   }
 
   // Not ok: the coordinator is not to be obeyed.
-  absl::Status Read(Stream* stream, const std::string& address) {
+  absl::Status Read(Stream* stream, const std::string& address,
+                    const std::shared_ptr<grpc::Channel>& channel) {
     proto::Directive directive;
     for (bool first = true; stream->Read(&directive); first = false) {
       // Now the connection is there, and so is who accepted it.
@@ -207,6 +209,7 @@ class ControlClient::Impl {
       }
       {
         std::lock_guard lock(mutex_);
+        if (first) trial_.OnAccepted(channel, report_);
         connected_ = true;
         term_ = std::max(term_, directive.witness().leader_term());
         backoff_.Reset();
@@ -269,6 +272,7 @@ class ControlClient::Impl {
   uint64_t term_ = 0;              // the highest of all directives
   grpc::ClientContext* context_ = nullptr;
 
+  TokenTrial trial_;
   CoordinatorProbes probes_;
   const std::unique_ptr<LeaderSearch> search_;  // null: there is one address
   std::thread thread_;                          // last: uses all of the above

@@ -28,7 +28,13 @@ constexpr std::string_view kBearer = "Bearer ";
 [[maybe_unused]] const int kKeepOpenSslAtExit =
     OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
-// Empty: none.
+}  // namespace
+
+void AddToken(const std::string& token, grpc::ClientContext* context) {
+  if (token.empty()) return;
+  context->AddMetadata(kHeader, absl::StrCat(std::string(kBearer), token));
+}
+
 std::string TokenOf(const grpc::ServerContextBase& context) {
   const auto& metadata = context.client_metadata();
   const auto it = metadata.find(kHeader);
@@ -38,7 +44,10 @@ std::string TokenOf(const grpc::ServerContextBase& context) {
   return std::string(value.substr(kBearer.size()));
 }
 
-}  // namespace
+bool IsRefusal(const grpc::Status& status) {
+  return status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
+         status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
+}
 
 absl::StatusOr<ChannelMaker> ChannelMaker::Create(
     const ClientSecurity& security) {
@@ -81,11 +90,10 @@ absl::StatusOr<std::shared_ptr<Channel>> ChannelMaker::OpenLasting(
 }
 
 void ChannelMaker::Authorize(grpc::ClientContext* context) const {
-  const std::string token = security_.token_source == nullptr
-                                ? security_.token
-                                : security_.token_source->Current()->own;
-  if (token.empty()) return;
-  context->AddMetadata(kHeader, absl::StrCat(std::string(kBearer), token));
+  AddToken(security_.token_source == nullptr
+               ? security_.token
+               : security_.token_source->Presented(),
+           context);
 }
 
 absl::StatusOr<std::optional<fabric::TcpTls>> TcpTlsOf(const TlsFiles& tls) {
@@ -129,7 +137,11 @@ grpc::Status Guard::Check(const grpc::ServerContextBase& context,
                           Role needed) const {
   if (everybody_) return grpc::Status::OK;
   if (tokens_ == nullptr) return CheckUser(context.peer());
-  const std::string token = TokenOf(context);
+  return CheckToken(TokenOf(context), needed);
+}
+
+grpc::Status Guard::CheckToken(const std::string& token, Role needed) const {
+  if (tokens_ == nullptr) return grpc::Status::OK;
   if (token.empty()) {
     return grpc::Status(grpc::StatusCode::UNAUTHENTICATED,
                         "a token is needed, and none was given");

@@ -24,6 +24,13 @@ namespace whale::control {
 
 class Channel;
 
+// Does nothing with an empty token.
+void AddToken(const std::string& token, grpc::ClientContext* context);
+// Empty: the call has none.
+std::string TokenOf(const grpc::ServerContextBase& context);
+// Returns true if a call has failed for the caller's token or user.
+bool IsRefusal(const grpc::Status& status);
+
 // Opens channels and puts the token into calls.
 class ChannelMaker {
  public:
@@ -80,6 +87,9 @@ class Guard {
   // tokens, that it runs as a user who may do everything. UNAUTHENTICATED: no
   // token, or an unknown one; PERMISSION_DENIED: of another role or user.
   grpc::Status Check(const grpc::ServerContextBase& context, Role needed) const;
+  // The same for a token that was shown earlier; OK without tokens. It asks
+  // neither the kernel nor the database of users.
+  grpc::Status CheckToken(const std::string& token, Role needed) const;
   // The most that the caller may do. REQUIRES: Check was ok for some role.
   Role RoleOf(const grpc::ServerContextBase& context) const;
 

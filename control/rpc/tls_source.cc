@@ -13,19 +13,10 @@
 namespace whale::control {
 namespace {
 
-constexpr absl::Duration kRereadPause = absl::Seconds(1);
-
 std::string AbsolutePath(const std::string& path) {
   std::error_code error;
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);
   return error ? path : absolute.string();
-}
-
-bool HasPipeOrDevice(const TlsFiles& files) {
-  std::error_code ignored;
-  return std::filesystem::is_other(files.ca, ignored) ||
-         std::filesystem::is_other(files.certificate, ignored) ||
-         std::filesystem::is_other(files.key, ignored);
 }
 
 bool SamePem(const fabric::TcpTls& a, const fabric::TcpTls& b) {
@@ -39,7 +30,9 @@ struct OpenSources {
 
 }  // namespace
 
-TlsSource::TlsSource(TlsFiles files) : files_(std::move(files)) {}
+TlsSource::TlsSource(TlsFiles files)
+    : FollowedFiles({files.ca, files.certificate, files.key}),
+      files_(std::move(files)) {}
 
 absl::StatusOr<std::shared_ptr<TlsSource>> TlsSource::Open(
     const TlsFiles& files, absl::Time now) {
@@ -60,32 +53,19 @@ absl::StatusOr<std::shared_ptr<TlsSource>> TlsSource::Open(
       shared = source;
     }
   }
-  const std::lock_guard reading(source->reading_);
-  WHALE_RETURN_IF_ERROR(source->Read(now));
+  WHALE_RETURN_IF_ERROR(source->ReadNow(now));
   return source;
 }
 
 std::shared_ptr<const Certificates> TlsSource::Current(absl::Time now) {
-  const std::unique_lock reading(reading_, std::try_to_lock);
-  // The clock may have been set back.
-  if (reading && absl::AbsDuration(now - read_at_) >= kRereadPause &&
-      !HasPipeOrDevice(files_)) {
-    absl::Status problem = Read(now);
-    const std::lock_guard lock(mutex_);
-    problem_ = std::move(problem);
-  }
+  ReadIfDue(now);
   const std::lock_guard lock(mutex_);
   return current_;
 }
 
-absl::Status TlsSource::problem() const {
-  const std::lock_guard lock(mutex_);
-  return problem_;
-}
-
 absl::Status TlsSource::Read(absl::Time now) {
-  if (now < read_at_) recheck_at_ = now;
-  read_at_ = now;
+  if (now < last_read_at_) recheck_at_ = now;
+  last_read_at_ = now;
   WHALE_ASSIGN_OR_RETURN(fabric::TcpTls pem, ReadTlsFiles(files_));
   if (now < recheck_at_ && SamePem(pem, checked_)) return verdict_;
   checked_ = std::move(pem);

@@ -1,9 +1,8 @@
 // The certificates that a process uses for new connections. They follow the
 // files, so that a renewal needs no restart.
 //
-// The source has no thread. Current() reads the files, at most once a second.
-// Files that fail the checks change nothing, so they may be replaced one by
-// one. Pipes and devices are read only by Open.
+// followed_files.h says who reads them, and when. Files that fail the checks
+// change nothing, so they may be replaced one by one.
 //
 // Thread-safety: all functions from any thread. No caller waits for another
 // caller's reading.
@@ -17,43 +16,38 @@
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "control/rpc/followed_files.h"
 #include "control/rpc/security.h"
 #include "control/rpc/tls_files.h"
 
 namespace whale::control {
 
-class TlsSource {
+class TlsSource final : public FollowedFiles {
  public:
   // Returns the source of these files, which all their users in this process
   // share. Errors: as ReadTlsFiles and CheckTlsFiles, also if the source
-  // exists.
+  // exists, unless it is followed in the background.
   static absl::StatusOr<std::shared_ptr<TlsSource>> Open(
       const TlsFiles& files, absl::Time now = absl::Now());
 
   // Returns the newest certificates that passed the checks; never null. The
   // pointer changes only with the certificates.
   std::shared_ptr<const Certificates> Current(absl::Time now = absl::Now());
-  // Why the files were not used when they were last read, or OK.
-  absl::Status problem() const;
 
  private:
   explicit TlsSource(TlsFiles files);
-  // REQUIRES: `reading_` is held.
-  absl::Status Read(absl::Time now);
+  absl::Status Read(absl::Time now) override;
 
   const TlsFiles files_;  // absolute, because the program may call chdir
 
-  std::mutex reading_;
-  // All guarded by reading_.
-  absl::Time read_at_ = absl::InfinitePast();
+  // All used by Read only.
+  absl::Time last_read_at_ = absl::InfinitePast();
   absl::Time recheck_at_ = absl::InfinitePast();
   fabric::TcpTls checked_;  // the contents that were last checked
   absl::Status verdict_;    // of that check
 
-  mutable std::mutex mutex_;
-  // Written under both mutexes.
-  std::shared_ptr<const Certificates> current_;
-  absl::Status problem_;  // guarded by mutex_
+  std::mutex mutex_;
+  std::shared_ptr<const Certificates> current_;  // set by Read, with mutex_
 };
 
 }  // namespace whale::control

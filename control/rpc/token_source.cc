@@ -3,8 +3,6 @@
 #include <openssl/crypto.h>
 
 #include <algorithm>
-#include <filesystem>
-#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -17,8 +15,6 @@
 
 namespace whale::control {
 namespace {
-
-constexpr absl::Duration kTokenRereadPause = absl::Seconds(1);
 
 absl::StatusOr<std::string> ReadOwnToken(const std::string& path) {
   WHALE_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
@@ -57,35 +53,42 @@ absl::Status CheckTokenCharacters(std::string_view token) {
       "rand -hex 24");
 }
 
-TokenSource::TokenSource(Kind kind, std::string path, Tokens tokens)
-    : kind_(kind),
-      path_(std::move(path)),
-      current_(std::make_shared<const Tokens>(std::move(tokens))) {}
+TokenSource::TokenSource(Kind kind, std::string path)
+    : FollowedFiles({path}), kind_(kind), path_(std::move(path)) {}
 
 absl::StatusOr<std::shared_ptr<TokenSource>> TokenSource::Open(
     Kind kind, const std::string& path) {
-  WHALE_ASSIGN_OR_RETURN(Tokens tokens, ReadTokens(kind, path));
-  return std::shared_ptr<TokenSource>(
-      new TokenSource(kind, path, std::move(tokens)));
+  std::shared_ptr<TokenSource> source(new TokenSource(kind, path));
+  WHALE_RETURN_IF_ERROR(source->ReadNow(absl::Now()));
+  return source;
+}
+
+absl::Status TokenSource::Read(absl::Time /*now*/) {
+  WHALE_ASSIGN_OR_RETURN(Tokens tokens, ReadTokens(kind_, path_));
+  const std::lock_guard lock(mutex_);
+  if (current_ == nullptr || tokens != *current_) {
+    current_ = std::make_shared<const Tokens>(std::move(tokens));
+  }
+  return absl::OkStatus();
 }
 
 std::shared_ptr<const TokenSource::Tokens> TokenSource::Current(
     absl::Time now) {
-  const std::unique_lock reading(reading_, std::try_to_lock);
-  std::error_code ignored;
-  // The clock may have been set back.
-  if (reading && absl::AbsDuration(now - read_at_) >= kTokenRereadPause &&
-      !std::filesystem::is_other(path_, ignored)) {
-    read_at_ = now;
-    absl::StatusOr<Tokens> tokens = ReadTokens(kind_, path_);
-    const std::lock_guard lock(mutex_);
-    problem_ = tokens.status();
-    if (tokens.ok() && *tokens != *current_) {
-      current_ = std::make_shared<const Tokens>(*std::move(tokens));
-    }
-  }
+  ReadIfDue(now);
   const std::lock_guard lock(mutex_);
   return current_;
+}
+
+std::string TokenSource::Presented() {
+  const std::shared_ptr<const Tokens> tokens = Current();
+  const std::lock_guard lock(mutex_);
+  return presented_.empty() ? tokens->own : presented_;
+}
+
+void TokenSource::Present(std::string token, absl::Status refusal) {
+  const std::lock_guard lock(mutex_);
+  presented_ = std::move(token);
+  refusal_ = std::move(refusal);
 }
 
 std::optional<Role> TokenSource::RoleOf(std::string_view token) {
@@ -101,8 +104,9 @@ std::optional<Role> TokenSource::RoleOf(std::string_view token) {
 }
 
 absl::Status TokenSource::problem() const {
+  absl::Status of_file = FollowedFiles::problem();
   const std::lock_guard lock(mutex_);
-  return problem_;
+  return of_file.ok() ? refusal_ : of_file;
 }
 
 }  // namespace whale::control

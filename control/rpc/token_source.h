@@ -1,9 +1,8 @@
 // The tokens of a file. They follow the file, so that a change needs no
 // restart.
 //
-// The source has no thread. Current() reads the file, at most once a second. A
-// file that is missing, empty or malformed changes nothing. Pipes and devices
-// are read only by Open.
+// followed_files.h says who reads it, and when. A file that is missing, empty
+// or malformed changes nothing.
 //
 // Thread-safety: all functions from any thread. No caller waits for another
 // caller's reading.
@@ -21,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "control/rpc/followed_files.h"
 #include "control/rpc/security.h"
 
 namespace whale::control {
@@ -28,7 +28,7 @@ namespace whale::control {
 // kInvalidArgument: the token cannot be sent in a header.
 absl::Status CheckTokenCharacters(std::string_view token);
 
-class TokenSource {
+class TokenSource final : public FollowedFiles {
  public:
   enum class Kind {
     kOwn,   // --token-file: the one token that this process presents
@@ -50,22 +50,26 @@ class TokenSource {
   // Looks the token up in the current list. The time that this takes does not
   // reveal how much of a token is right.
   std::optional<Role> RoleOf(std::string_view token);
-  // Why the file was not used when it was last read, or OK.
-  absl::Status problem() const;
+  // The own token that calls carry: that of the file, until Present is called.
+  std::string Presented();
+  // For a server, which tries a new token before it uses it (token_trial.h).
+  // `refusal`: why it is not that of the file, if that is known.
+  void Present(std::string token, absl::Status refusal);
+  // Also that refusal.
+  absl::Status problem() const override;
   const std::string& path() const { return path_; }
 
  private:
-  TokenSource(Kind kind, std::string path, Tokens tokens);
+  TokenSource(Kind kind, std::string path);
+  absl::Status Read(absl::Time now) override;
 
   const Kind kind_;
   const std::string path_;
 
-  std::mutex reading_;
-  absl::Time read_at_ = absl::Now();  // guarded by reading_
-
   mutable std::mutex mutex_;
   std::shared_ptr<const Tokens> current_;  // guarded by mutex_
-  absl::Status problem_;                   // guarded by mutex_
+  std::string presented_;                  // guarded by mutex_
+  absl::Status refusal_;                   // guarded by mutex_
 };
 
 }  // namespace whale::control
