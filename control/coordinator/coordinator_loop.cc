@@ -98,6 +98,7 @@ void CoordinatorLoop::Stop() {
 }
 
 std::string CoordinatorLoop::Trouble() const {
+  if (Hangs()) return kLoopHangs;
   const std::lock_guard lock(mutex_);
   return trouble_;
 }
@@ -144,6 +145,7 @@ void CoordinatorLoop::Run() {
     AnswerWaiting(stopping);
     due_ns = NextTickNs(ticked_ns);
   }
+  store_->OnLoopEnd();
 }
 
 // Ticks are much of what an idle cluster costs.
@@ -160,6 +162,7 @@ int64_t CoordinatorLoop::NextTickNs(int64_t ticked_ns) const {
 void CoordinatorLoop::RunEvent(Event<>& event) {
   const int64_t end_ns = store_->LeadershipEndNs();
   const int64_t now_ns = clock_->NowNs();
+  store_->OnLoopTurn(now_ns);
   core_.OnBacklog(backlog_.DelayNs(now_ns));
   if (end_ns <= now_ns) leads_ = false;
   core_.OnLeadership(end_ns);

@@ -35,6 +35,9 @@
 
 namespace whale::control {
 
+inline constexpr char kLoopHangs[] =
+    "the coordinator's loop hangs; restart this coordinator";
+
 class CoordinatorLoop {
  public:
   template <typename T>
@@ -56,6 +59,7 @@ class CoordinatorLoop {
   void AmendStatus(absl::AnyInvocable<void(proto::ClusterStatus*)> amend) {
     amend_status_ = std::move(amend);
   }
+  bool Hangs() const { return store_->LoopHangs(clock_->NowNs()); }
   // False once another coordinator leads, the leadership has run out, or the
   // stored state was replaced. The loop then directs nobody and stores nothing.
   bool Leads() const {

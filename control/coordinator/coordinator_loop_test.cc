@@ -374,6 +374,26 @@ TEST_F(CoordinatorLoopTest, PauseOfTheProcessIsNoSilence) {
   EXPECT_EQ(WaitForActive().shards(0).epoch(), 1U);
 }
 
+TEST_F(CoordinatorLoopTest, OnlyAStartedLoopThatDoesNotTurnHangs) {
+  const auto hangs_in = [this](int64_t seconds) {
+    return store_->LoopHangs(clock_.NowNs() + seconds * 1'000'000'000);
+  };
+  EXPECT_FALSE(hangs_in(3600));
+  Form();
+  std::promise<void> done;
+  // The callback occupies the loop's thread.
+  loop_->ReportGateway({}, [&](const absl::StatusOr<proto::GatewayReply>&) {
+    clock_.ahead_ns = 7'000'000'000;
+    EXPECT_THAT(loop_->Trouble(), HasSubstr("hangs"));
+    done.set_value();
+  });
+  done.get_future().wait();
+  Status();
+  EXPECT_FALSE(loop_->Hangs());
+  loop_->Stop();
+  EXPECT_FALSE(hangs_in(3600));
+}
+
 TEST_F(CoordinatorLoopTest, StateThatIsPutBackEndsTheLeadership) {
   std::promise<std::string> warning;
   std::future<std::string> warned = warning.get_future();

@@ -207,6 +207,10 @@ bool CoordinatorServer::Pause(absl::Duration time) {
 
 absl::StatusOr<proto::ClusterStatus> CoordinatorServer::Status(
     absl::Duration timeout) {
+  // Also after the term is lost: this process cannot lead again.
+  if (store_->LoopHangs(clock_.NowNs())) {
+    return absl::DeadlineExceededError(kLoopHangs);
+  }
   const std::shared_ptr<CoordinatorLoop> leading = loop();
   if (leading == nullptr || !leading->Leads()) {
     const std::lock_guard lock(mutex_);

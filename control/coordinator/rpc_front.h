@@ -63,7 +63,10 @@ struct Front {
     const grpc::Status status = guard.Check(*context, needed);
     if (!status.ok()) return status;
     *loop = desk.loop();
-    return *loop == nullptr ? desk.Redirect(context) : grpc::Status::OK;
+    if (*loop == nullptr) return desk.Redirect(context);
+    return (*loop)->Hangs()
+               ? grpc::Status(grpc::StatusCode::UNAVAILABLE, kLoopHangs)
+               : grpc::Status::OK;
   }
   // Calls `work(loop)`, which answers through the reactor that is returned, if
   // the caller may have it.

@@ -6,13 +6,15 @@
 // the kind of store.
 //
 // Thread-safety: one thread at a time, except LeadershipEndNs,
-// DeposableLeader, OnLeaderSilent, Depose, Coordinators, Members and Revision.
+// DeposableLeader, OnLeaderSilent, Depose, Coordinators, Members, Probe,
+// Revision and the functions on the leader's loop.
 // Durability: what CompareAndSwap has accepted survives a crash of process and
 // machine. Failure: a damaged state is never taken for an empty one and never
 // overwritten.
 #ifndef WHALE_CONTROL_CORE_CONFIG_STORE_H_
 #define WHALE_CONTROL_CORE_CONFIG_STORE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -24,6 +26,8 @@
 #include "proto/control.pb.h"
 
 namespace whale::control {
+
+inline constexpr absl::Duration kDefaultTerm = absl::Seconds(5);
 
 class ConfigStore {
  public:
@@ -61,6 +65,25 @@ class ConfigStore {
   virtual absl::StatusOr<std::vector<proto::StoreMember>> Members() {
     return std::vector<proto::StoreMember>();
   }
+  struct Condition {
+    std::string trouble;  // why the next write would fail
+    std::string warning;  // the store is nearly full
+  };
+  // Checks a store that has no members, without a change of its state. Hangs
+  // while a write would.
+  virtual Condition Probe() { return {}; }
+
+  // The leader's loop says so at least twice a second, and when it has ended.
+  void OnLoopTurn(int64_t now_ns) { loop_turned_ns_ = now_ns; }
+  void OnLoopEnd() { loop_turned_ns_ = INT64_MAX; }
+  // Returns true if a loop has started, and has not turned for a term. Then the
+  // store does not prolong the leadership. The extra second covers the pause of
+  // an idle loop, so that a process that was stopped for less than a term keeps
+  // it.
+  bool LoopHangs(int64_t now_ns, absl::Duration term = kDefaultTerm) const {
+    return loop_turned_ns_ <
+           now_ns - absl::ToInt64Nanoseconds(term + absl::Seconds(1));
+  }
 
   // The stored state; none: nothing was ever stored. Errors: kDataLoss: the
   // state is damaged; kUnimplemented: of a version that this process does not
@@ -94,6 +117,9 @@ class ConfigStore {
     const std::optional<proto::StoredState>& state = *loaded;
     return state ? state->revision() : 0;
   }
+
+ private:
+  std::atomic<int64_t> loop_turned_ns_ = INT64_MAX;
 };
 
 }  // namespace whale::control

@@ -124,6 +124,14 @@ TEST_P(SharedStore, DeposedLeaderWritesNothingAndItsTermIsRemembered) {
   EXPECT_EQ(Revision(*second), 1U);
 }
 
+TEST_P(SharedStore, LeaderWhoseLoopHangsLosesItsTerm) {
+  const auto second = Open("second:2");
+  ASSERT_TRUE(Await(*second, "first:1"));
+  first_->OnLoopTurn(clock_.NowNs() - absl::ToInt64Nanoseconds(kDefaultTerm));
+  ASSERT_TRUE(Await(*second));
+  EXPECT_LE(first_->LeadershipEndNs(), second->PredecessorEndNs());
+}
+
 INSTANTIATE_TEST_SUITE_P(Stores, AnyStore,
                          ::testing::ValuesIn(Stores("file:")));
 INSTANTIATE_TEST_SUITE_P(Stores, SharedStore, ::testing::ValuesIn(Stores("")));

@@ -68,7 +68,11 @@ EtcdStore::EtcdStore(std::unique_ptr<EtcdClient> client,
       members_(client_.get(), options.security.tls),
       term_(absl::ToInt64Nanoseconds(options.term)),
       keeper_(
-          options.term / 4, [this] { Renew(options_.term / 2).IgnoreError(); },
+          options.term / 4,
+          [this] {
+            if (LoopHangs(options_.clock->NowNs(), options_.term)) return;
+            Renew(options_.term / 2).IgnoreError();
+          },
           Repeater::From::kBegin) {}
 
 EtcdStore::~EtcdStore() {

@@ -25,8 +25,8 @@ struct StoreOptions {
   std::string advertise;   // where clients reach this coordinator
   std::string prefix = kDefaultStorePrefix;  // of the keys
   VersionRange versions = SpokenVersions();  // that this coordinator speaks
-  absl::Duration term = absl::Seconds(5);  // the leadership's, if not prolonged
-  ClientSecurity security;                 // its certificates
+  absl::Duration term = kDefaultTerm;  // the leadership's, if not prolonged
+  ClientSecurity security;             // its certificates
   std::string service_account = kDefaultServiceAccount;  // a directory
   // As in StoredCoordinator.
   std::string machine;

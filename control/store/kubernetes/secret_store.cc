@@ -133,7 +133,7 @@ class SecretStore final : public ConfigStore {
   const StoreOptions options_;
   Heartbeats heartbeats_;
   std::atomic<bool> has_lease_ = false;  // its last heartbeat has arrived
-  std::atomic<bool> can_read_ = true;    // its last renewal got a reply
+  std::atomic<bool> is_renewed_ = true;  // its last renewal got a reply
   // By Load or Update, to spare the next Update a read. May be null or
   // outdated.
   Api::Object last_seen_;
@@ -244,13 +244,15 @@ absl::StatusOr<bool> SecretStore::Campaign(absl::Duration timeout,
 }
 
 void SecretStore::RenewTerm() {
-  can_read_ = OwnElection().empty() || Observe().ok();
+  is_renewed_ = OwnElection().empty() ||
+                (!LoopHangs(NowNs(), options_.term) && Observe().ok());
 }
 
 void SecretStore::SendHeartbeat() {
   const std::string election = OwnElection();
-  // A leader that cannot read the Secret must not keep others from claiming it.
-  if (election.empty() ? has_lease_ : can_read_) {
+  // A leader that hangs, or cannot read the Secret, must not keep others from
+  // claiming it.
+  if (election.empty() ? has_lease_ : is_renewed_) {
     has_lease_ = heartbeats_.Send(election).ok();
   }
 }
