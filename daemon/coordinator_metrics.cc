@@ -72,6 +72,21 @@ void AddHealth(const proto::ClusterStatus& status, MetricFamilies* families) {
       static_cast<double>(status.false_alarms()));
 }
 
+void AddSurroundings(const proto::ClusterStatus& status,
+                     MetricFamilies* families) {
+  AddOne(families, "coordinator_store_unusable",
+         "Whether the configuration store hangs or takes no writes",
+         !status.store_trouble().empty());
+  AddOne(families, "coordinator_store_nearly_full",
+         "Whether the disk of a file store has little more space than its "
+         "reserve",
+         status.store_is_nearly_full());
+  AddOne(families, "coordinator_removed_token_servers",
+         "Servers that the next ticket key cuts off, because their token was "
+         "removed",
+         status.removed_token_servers_size());
+}
+
 void AddControlPlane(const proto::ControlPlane& plane,
                      MetricFamilies* families) {
   AddOne(families, "coordinator_survives_host_loss",
@@ -181,6 +196,7 @@ std::string CoordinatorMetrics::Text(
     AddVerdict(control::VerdictOf(*status), &families);
     AddStatus(*status, &families);
     AddHealth(*status, &families);
+    AddSurroundings(*status, &families);
     AddControlPlane(status->control_plane(), &families);
   }
   const std::lock_guard<std::mutex> lock(mutex_);

@@ -160,6 +160,10 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .given_flags = options.given_flags,
            .key_life = options.key_life,
            .version = Version(),
+           .file_troubles =
+               [&] {
+                 return std::vector{tokens.Trouble(), certificates->Trouble()};
+               },
            .on_change =
                [&metrics](const control::ChangeRecord& record) {
                  metrics.Note(record);

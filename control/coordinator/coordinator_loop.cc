@@ -124,14 +124,18 @@ void CoordinatorLoop::Run() {
   int64_t due_ns = clock_->NowNs() + kTickNs;
   for (bool stopping = false; !stopping;) {
     std::deque<Event<>> events;
+    std::string trouble = core_.Trouble(clock_->NowNs());
     const std::chrono::nanoseconds pause(due_ns - clock_->NowNs());
     {
       std::unique_lock lock(mutex_);
+      trouble_ = std::move(trouble);
       posted_.wait_for(lock, pause,
                        [this] { return stopped_ || !events_.empty(); });
       events.swap(events_);
       stopping = stopped_;
-      trouble_ = core_.Trouble(clock_->NowNs());
+    }
+    if (surroundings_.store_trouble) {
+      core_.OnStoreProbed(surroundings_.store_trouble());
     }
     listened_ns_ = std::max(listened_ns_, std::min(due_ns, clock_->NowNs()));
     for (Event<>& event : events) RunEvent(event);
@@ -227,7 +231,9 @@ absl::StatusOr<proto::ClusterStatus> CoordinatorLoop::StatusAt(int64_t now_ns) {
     return absl::UnavailableError(
         "this coordinator is taking over, and waits for its store");
   }
-  proto::ClusterStatus status = core_.Status(now_ns);
+  proto::ClusterStatus status;
+  if (surroundings_.begin_status) surroundings_.begin_status(&status);
+  status = core_.Status(now_ns, std::move(status));
   // Without a term, the core vouches for no shard of its map.
   if (core_.term() == 0) {
     for (const proto::ShardEntry& shard : status.map().shards()) {
@@ -240,7 +246,7 @@ absl::StatusOr<proto::ClusterStatus> CoordinatorLoop::StatusAt(int64_t now_ns) {
     status.set_store_trouble(corruption_);
     status.add_warnings(corruption_);
   }
-  if (amend_status_) amend_status_(&status);
+  if (surroundings_.end_status) surroundings_.end_status(&status);
   gateways_.FillStatus(now_ns, &status);
   *status.mutable_verdict() = VerdictOf(status);
   return status;
@@ -306,7 +312,9 @@ bool CoordinatorLoop::AnswerPolicy(PolicyWait& wait, bool stopping) {
   } else if (now_ns < wait.until_ns) {
     return false;
   } else if (!IsStored(wait.revision)) {
-    wait.done(absl::UnavailableError(core_.StorePending()));
+    wait.done(absl::UnavailableError(absl::StrCat(
+        "outcome unknown: the policy takes effect once it is stored; ",
+        core_.StorePending())));
   } else {
     reply.set_message(
         absl::StrCat("the policy is accepted and not in force everywhere yet: ",

@@ -55,9 +55,17 @@ class CoordinatorLoop {
   void Start(absl::AnyInvocable<void(const SendDirective&)> send,
              absl::AnyInvocable<void(const ChangeRecord&)> on_change = {},
              std::function<void(const std::string&)> on_warning = {});
-  // `amend` adds to each status what the core cannot know. Call before Start.
-  void AmendStatus(absl::AnyInvocable<void(proto::ClusterStatus*)> amend) {
-    amend_status_ = std::move(amend);
+  // What the core cannot know. Each runs on the loop's thread, and may be
+  // empty.
+  struct Surroundings {
+    std::function<std::string()> store_trouble;  // see OnStoreProbed
+    // Before and after the core has filled a status.
+    std::function<void(proto::ClusterStatus*)> begin_status;
+    std::function<void(proto::ClusterStatus*)> end_status;
+  };
+  // Call before Start.
+  void SetSurroundings(Surroundings surroundings) {
+    surroundings_ = std::move(surroundings);
   }
   bool Hangs() const { return store_->LoopHangs(clock_->NowNs()); }
   // False once another coordinator leads, the leadership has run out, or the
@@ -71,7 +79,7 @@ class CoordinatorLoop {
   const std::optional<proto::Policy>& loaded_policy() const {
     return loaded_policy_;
   }
-  // See CoordinatorCore::Trouble.
+  // See CoordinatorCore::Trouble; or that the loop hangs.
   std::string Trouble() const;
   // Answers everybody who waits with kUnavailable, and from now on at once.
   // Waits for the write that is under way.
@@ -180,7 +188,7 @@ class CoordinatorLoop {
   absl::AnyInvocable<void(const SendDirective&)> send_;
   absl::AnyInvocable<void(const ChangeRecord&)> on_change_;
   std::function<void(const std::string&)> on_warning_;
-  absl::AnyInvocable<void(proto::ClusterStatus*)> amend_status_;
+  Surroundings surroundings_;
   std::vector<MapWait> map_waits_;
   std::vector<PlanWait> plan_waits_;
   std::vector<PolicyWait> policy_waits_;

@@ -25,6 +25,7 @@ namespace {
 constexpr absl::Duration kLook = absl::Milliseconds(100);
 constexpr absl::Duration kCampaign = absl::Seconds(1);
 constexpr int64_t kWarnAgainNs = 10'000'000'000;
+constexpr int64_t kLookForThreatsNs = 2'000'000'000;
 // Less would leave clients no time to renew their tickets.
 constexpr absl::Duration kMinKeyLife = absl::Seconds(1);
 
@@ -111,11 +112,20 @@ absl::Status CoordinatorServer::Lead() {
       options_.on_warning(warning);
     }
   }
-  loop->AmendStatus([this, tls = tls_](proto::ClusterStatus* status) {
+  const auto end_status = [this](proto::ClusterStatus* status) {
     survey_->AddTo(status);
-    const auto own = tls == nullptr ? nullptr : tls->Current();
+    const auto own = tls_ == nullptr ? nullptr : tls_->Current();
     AddExpiryWarnings(own.get(), absl::Now(), status);
-  });
+    if (!options_.file_troubles) return;
+    for (const std::string& text : options_.file_troubles()) {
+      if (!text.empty())
+        status->add_warnings("the leading coordinator " + text);
+    }
+  };
+  loop->SetSurroundings(
+      {.store_trouble = [this] { return survey_->StoreTrouble(); },
+       .begin_status = [this](auto* status) { AddThreats(status); },
+       .end_status = end_status});
   RpcServer* const rpc = rpc_.get();
   loop->Start([rpc](const SendDirective& directive) { rpc->Send(directive); },
               [this](const ChangeRecord& record) {
@@ -143,6 +153,7 @@ void CoordinatorServer::Run() {
     if (const auto leading = loop(); leading != nullptr) {
       if (leading->Leads()) {
         Warn(leading->Trouble());
+        WarnOfNewThreats();
         Pause(kLook);
         continue;
       }
@@ -182,6 +193,23 @@ void CoordinatorServer::Warn(const std::string& text) {
   warned_ = text;
   warned_ns_ = now_ns;
   options_.on_warning(text);
+}
+
+void CoordinatorServer::AddThreats(proto::ClusterStatus* status) const {
+  rpc_->AddAccess(status);
+  survey_->AddStoreSpace(status);
+}
+
+void CoordinatorServer::WarnOfNewThreats() {
+  const int64_t now_ns = clock_.NowNs();
+  if (!options_.on_warning || now_ns - threats_ns_ < kLookForThreatsNs) return;
+  threats_ns_ = now_ns;
+  proto::ClusterStatus status;
+  AddThreats(&status);
+  for (const std::string& text : status.warnings()) {
+    if (!threats_.contains(text)) options_.on_warning(text);
+  }
+  threats_ = {status.warnings().begin(), status.warnings().end()};
 }
 
 std::shared_ptr<CoordinatorLoop> CoordinatorServer::loop() const {

@@ -17,6 +17,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -50,6 +51,9 @@ struct CoordinatorServerOptions {
   std::set<std::string> given_flags;
   absl::Duration key_life = absl::Hours(1);  // see CoreOptions::key_life_ns
   std::string version;                       // of this program, for status
+  // Why this process keeps earlier tokens or certificates, for the status.
+  // Empty texts are ignored. Must not block.
+  std::function<std::vector<std::string>()> file_troubles;
   // Told of every change that is over, on a thread of the coordinator's; must
   // not block.
   std::function<void(const ChangeRecord&)> on_change;
@@ -85,6 +89,9 @@ class CoordinatorServer {
   // Stands by and leads in turn, until Stop.
   void Run();
   void Warn(const std::string& text);
+  // Adds what may stop the cluster later: refused tokens and a full disk.
+  void AddThreats(proto::ClusterStatus* status) const;
+  void WarnOfNewThreats();
   bool Pause(absl::Duration time);
   bool stopping() const;
 
@@ -99,6 +106,8 @@ class CoordinatorServer {
 
   std::string warned_;  // last; used by `thread_` only
   int64_t warned_ns_ = 0;
+  std::set<std::string> threats_;  // as last seen; used by `thread_` only
+  int64_t threats_ns_ = 0;
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "control/core/health/host_loss.h"
+#include "control/core/state_writer.h"
 
 namespace whale::control {
 namespace {
@@ -18,7 +20,10 @@ Survey::Survey(ConfigStore* store, Clock* clock, proto::StoredCoordinator self)
       clock_(clock),
       self_(std::move(self)),
       by_address_{{self_.address(), {self_}}},
-      repeater_(kSurveyPause, [this] { Look(); }) {}
+      repeater_(kSurveyPause, [this] {
+        Look();
+        ProbeStore();
+      }) {}
 
 void Survey::Look() {
   auto coordinators = store_->Coordinators();
@@ -39,6 +44,35 @@ void Survey::Look() {
   std::erase_if(by_address_, [this](const auto& entry) {
     return looked_ns_ - entry.second.at_ns > kRetiredAfterNs;
   });
+}
+
+void Survey::ProbeStore() {
+  std::unique_lock lock(mutex_);
+  probing_since_ns_ = clock_->NowNs();
+  lock.unlock();
+  ConfigStore::Condition condition = store_->Probe();
+  lock.lock();
+  probing_since_ns_ = INT64_MAX;
+  condition_ = std::move(condition);
+}
+
+std::string Survey::StoreTrouble() const {
+  const std::lock_guard lock(mutex_);
+  if (probing_since_ns_ < clock_->NowNs() - StateWriter::kHungNs) {
+    return absl::StrCat("the disk of ", store_->Name(), " hangs");
+  }
+  for (const proto::StoreMember& member : members_) {
+    // After an error, what the members have said may be long past.
+    if (trouble_.empty() && !member.trouble().empty()) return member.trouble();
+  }
+  return condition_.trouble;
+}
+
+void Survey::AddStoreSpace(proto::ClusterStatus* status) const {
+  const std::lock_guard lock(mutex_);
+  if (condition_.warning.empty()) return;
+  status->set_store_is_nearly_full(true);
+  status->add_warnings(condition_.warning);
 }
 
 proto::LeaderReply Survey::Roster() const {

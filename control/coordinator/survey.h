@@ -1,4 +1,4 @@
-// Watches the other coordinators and the store's members, for the status.
+// Watches the other coordinators and the store, for the status.
 // Standbys do so too, so that a new leader knows who is missing.
 //
 // Thread-safety: all functions from any thread. Ownership: `store` and `clock`
@@ -26,6 +26,10 @@ class Survey {
   proto::LeaderReply Roster() const;
   // Adds the control plane, and its warnings. REQUIRES: this coordinator leads.
   void AddTo(proto::ClusterStatus* status) const;
+  // Why the store would not take the next write; empty: nothing is known.
+  std::string StoreTrouble() const;
+  // Warns if the store is nearly full.
+  void AddStoreSpace(proto::ClusterStatus* status) const;
 
  private:
   struct Seen {
@@ -33,6 +37,7 @@ class Survey {
     int64_t at_ns = 0;
   };
   void Look();
+  void ProbeStore();
 
   ConfigStore* const store_;
   Clock* const clock_;
@@ -44,6 +49,8 @@ class Survey {
   int64_t looked_ns_ = 0;
   std::vector<uint64_t> roster_;
   std::vector<proto::StoreMember> members_;
+  ConfigStore::Condition condition_;
+  int64_t probing_since_ns_ = INT64_MAX;  // INT64_MAX: no probe is under way
   std::string trouble_ = "the store has not been asked yet";
   Repeater repeater_;  // last: uses all of the above
 };

@@ -30,6 +30,15 @@ std::string WhyMemberFailed(const ShardView& view, uint32_t member) {
   return absl::StrCat("server ", member, " has ended epoch ", epoch);
 }
 
+// Members stop after the first write of a change, and serve again only after
+// the second. But the keys that a split has taken from the parent wait already.
+bool StoreForbidsChange(const ShardView& view) {
+  const proto::StoredSplit& split = view.cluster.wanted.split();
+  return !view.cluster.store_trouble.empty() &&
+         (split.step() != proto::SPLIT_TAKE_OVER ||
+          split.child() != view.shard);
+}
+
 std::string WhyMembersChange(const ShardView& view) {
   const std::vector<uint32_t> joining = Joining(view);
   if (!joining.empty()) {
@@ -53,7 +62,8 @@ std::string WhyChange(const ShardView& view) {
   const bool serves =
       state.activation.may_serve && WhyNotAllServe(view).empty();
   // A shard that serves must not stop for a change that cannot end.
-  const bool must_not_stop = serves && DamageForbidsChange(view);
+  const bool must_not_stop =
+      serves && (DamageForbidsChange(view) || StoreForbidsChange(view));
   // A hand-over brings the next policy with it.
   if (view.stored().has_next_policy() && !must_not_stop &&
       !(serves && (AwaitsHandOver(view) || !HandingOver(view).empty()))) {

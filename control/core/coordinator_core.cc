@@ -108,7 +108,8 @@ ClusterView CoordinatorCore::View(int64_t now_ns) const {
                                                     : state_.stored(),
           .wanted = state_.wanted(),
           .silence_ns = SilenceNs(),
-          .now_ns = now_ns};
+          .now_ns = now_ns,
+          .store_trouble = state_.trouble()};
 }
 
 // ------------------------------------------------------------------- events
@@ -187,7 +188,8 @@ void CoordinatorCore::OnServerGone(ServerId server, Incarnation incarnation,
 }
 
 void CoordinatorCore::OnTick(int64_t now_ns, Effects* effects) {
-  if (resigned_.empty()) effects->store = state_.Retry();
+  state_.OnTick(now_ns);
+  if (resigned_.empty()) effects->store = state_.Retry(now_ns);
   Settle(now_ns, 0, effects);
   if (!resigned_.empty() || !leads()) return;
   const auto carry_out = [&](Plan plan) {
@@ -214,6 +216,12 @@ bool CoordinatorCore::IsAtRest(const ClusterView& cluster) const {
   return state_.is_settled() && !cluster.stored.has_split() &&
          !AnyIsStopping(cluster) && std::ranges::all_of(shards_, shard_rests) &&
          std::ranges::all_of(cluster.stored.servers(), server_rests);
+}
+
+bool CoordinatorCore::AllServe(const ClusterView& cluster) const {
+  return std::ranges::all_of(shards_, [&](const ShardMachine& shard) {
+    return shard.View(cluster).serves();
+  });
 }
 
 int64_t CoordinatorCore::QuietNs(int64_t now_ns) const {
@@ -295,7 +303,7 @@ void CoordinatorCore::Settle(int64_t now_ns, uint32_t answer_to,
     AdvanceShards(now_ns, effects);
     IssueTickets(now_ns, effects);
   }
-  if (std::optional<StoreState> write = state_.Write()) {
+  if (std::optional<StoreState> write = state_.Write(now_ns)) {
     effects->store = std::move(write);
   }
   if (leads()) {
@@ -341,9 +349,7 @@ void CoordinatorCore::AdvanceShards(int64_t now_ns, Effects* effects) {
   TakePoolSlots(registry_, &state_);
   TakeZones();
   TakeNewPools();
-  const bool all_serve = std::all_of(
-      shards_.begin(), shards_.end(),
-      [&](const ShardMachine& shard) { return shard.View(cluster).serves(); });
+  const bool all_serve = AllServe(cluster);
   if (all_serve) ForgetRemovedServers();
   registry_.Keep(state_.stored());
   suspicions_.Update(cluster);
@@ -473,9 +479,18 @@ void CoordinatorCore::IssueTickets(int64_t now_ns, Effects* effects) {
   Append(tickets_.Issue(stored, HasHeardEnough(View(now_ns)),
                         options_.key_life_ns),
          &effects->tickets);
+  if (!NeedsClientNumbers(now_ns)) return;
+  state_.Edit()->set_next_client(tickets_.next_client() + kClientBlock);
+}
+
+bool CoordinatorCore::NeedsClientNumbers(int64_t now_ns) const {
   const uint64_t next = tickets_.next_client();
-  if (!tickets_.NeedsNumbers() || next < state_.wanted().next_client()) return;
-  state_.Edit()->set_next_client(next + kClientBlock);
+  const uint64_t end = state_.wanted().next_client();
+  if (tickets_.NeedsNumbers()) return next >= end;
+  // Numbers are stored ahead, so that a store that fails locks no new client
+  // out at once. A failover must not wait behind that write.
+  return next + kClientBlock / 2 > end && state_.is_settled() &&
+         AllServe(View(now_ns)) && HasHeardEnough(View(now_ns));
 }
 
 void CoordinatorCore::UpdateMap(int64_t now_ns) {

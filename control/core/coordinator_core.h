@@ -86,11 +86,15 @@ class CoordinatorCore {
   void OnStored(uint64_t revision, int64_t now_ns, Effects* effects);
   void OnStoreFailed(const absl::Status& status, int64_t now_ns,
                      Effects* effects);
+  // The caller knows without a write why the next one would fail; empty: it
+  // knows no reason.
+  void OnStoreProbed(const std::string& why) { state_.OnProbed(why); }
 
   // A ticket for a client that has authenticated itself: the next one for its
   // number if the request proves that, else one with a new number. Answered by
   // an effect that carries `token`, now or later.
-  // kUnavailable: there is no cluster yet, or the core has resigned.
+  // kUnavailable: there is no cluster yet, the core has resigned, or the stored
+  // numbers are used up and the store takes no more.
   absl::Status GetTicket(uint64_t token, const proto::GetTicketRequest& request,
                          wire::Role role, int64_t now_ns, Effects* effects);
 
@@ -152,7 +156,9 @@ class CoordinatorCore {
   // Changes its version whenever it says something else; versions grow, also
   // from one coordinator to the next.
   const proto::ClusterMap& map() const { return map_; }
-  proto::ClusterStatus Status(int64_t now_ns) const;
+  // Adds to `status`, which has what only the caller knows.
+  proto::ClusterStatus Status(int64_t now_ns,
+                              proto::ClusterStatus status = {}) const;
   // Grows from one leader to the next; 0: this core directs nobody yet.
   uint64_t term() const { return leads() ? state_.stored().leader_term() : 0; }
   // Not empty: another coordinator leads; this core does nothing any more.
@@ -169,6 +175,7 @@ class CoordinatorCore {
   ClusterView View(int64_t now_ns) const;
   // Returns true if no failure, change, copy or split is under way.
   bool IsAtRest(const ClusterView& cluster) const;
+  bool AllServe(const ClusterView& cluster) const;
   int64_t SilenceNs() const;
   std::string WhyNoCluster(int64_t now_ns) const;
   absl::Status CheckLeads(int64_t now_ns) const;
@@ -201,6 +208,7 @@ class CoordinatorCore {
   void ForgetRemovedServers();
   void SpreadPrimaries(const ClusterView& cluster);
   void IssueTickets(int64_t now_ns, Effects* effects);
+  bool NeedsClientNumbers(int64_t now_ns) const;
   void UpdateMap(int64_t now_ns);
 
   const CoreOptions options_;

@@ -85,14 +85,16 @@ absl::StatusOr<proto::RecoverReply> CoordinatorCore::Recover(
               "nothing is to be recovered"
             : "no server with a pool of a cluster is there: start the servers");
   }
-  WHALE_ASSIGN_OR_RETURN(Rebuilt rebuilt, Rebuild({.options = options_,
-                                                   .registry = registry_,
-                                                   .leases = leases_,
-                                                   .suspicions = suspicions_,
-                                                   .stored = state_.wanted(),
-                                                   .wanted = state_.wanted(),
-                                                   .silence_ns = SilenceNs(),
-                                                   .now_ns = now_ns}));
+  WHALE_ASSIGN_OR_RETURN(Rebuilt rebuilt,
+                         Rebuild({.options = options_,
+                                  .registry = registry_,
+                                  .leases = leases_,
+                                  .suspicions = suspicions_,
+                                  .stored = state_.wanted(),
+                                  .wanted = state_.wanted(),
+                                  .silence_ns = SilenceNs(),
+                                  .now_ns = now_ns,
+                                  .store_trouble = state_.trouble()}));
   proto::RecoverReply reply = ReplyFor(rebuilt);
   const int64_t leases_end_ns =
       std::max(leases_.alone_since_ns(), store_check_.behind_since_ns()) +

@@ -64,7 +64,15 @@ absl::Status CoordinatorCore::GetTicket(uint64_t token,
   if (!why.empty()) return absl::UnavailableError(why);
   // From the stored keys: a leader that has just begun knows its clients, too.
   const tickets::KeyRing keys(TicketKeysFor(state_.stored(), registry_));
-  tickets_.Ask(token, role, tickets::RenewedClient(keys, request).value_or(0));
+  const uint64_t client = tickets::RenewedClient(keys, request).value_or(0);
+  // A call that only waited would time out without the cause.
+  if (client == 0 && !state_.write_trouble().empty() &&
+      tickets_.next_client() >= state_.stored().next_client()) {
+    return absl::UnavailableError(
+        absl::StrCat("no number is left for a new client, because ",
+                     state_.write_trouble()));
+  }
+  tickets_.Ask(token, role, client);
   Settle(now_ns, 0, effects);
   return absl::OkStatus();
 }
@@ -111,10 +119,14 @@ absl::StatusOr<std::string> CoordinatorCore::MoveShard(
 absl::StatusOr<proto::PlanProgress> CoordinatorCore::CheckPlan(
     const proto::CheckPlanRequest& request, int64_t now_ns) const {
   WHALE_RETURN_IF_ERROR(CheckLeads(now_ns));
-  if (state_.is_settled()) return ProgressOf(request, View(now_ns), shards_);
-  proto::PlanProgress storing;
-  storing.set_reason(StorePending());
-  return storing;
+  proto::PlanProgress progress;
+  progress.set_reason(StorePending());
+  if (!state_.is_settled()) return progress;
+  WHALE_ASSIGN_OR_RETURN(progress, ProgressOf(request, View(now_ns), shards_));
+  if (progress.state() == proto::PLAN_UNDER_WAY && !state_.trouble().empty()) {
+    progress.set_reason(state_.trouble());
+  }
+  return progress;
 }
 
 absl::StatusOr<proto::ForecastReply> CoordinatorCore::Forecast(
@@ -208,8 +220,8 @@ std::string CoordinatorCore::Trouble(int64_t now_ns) const {
   return to_recover.empty() ? store_check_.old_copy() : to_recover;
 }
 
-proto::ClusterStatus CoordinatorCore::Status(int64_t now_ns) const {
-  proto::ClusterStatus status;
+proto::ClusterStatus CoordinatorCore::Status(
+    int64_t now_ns, proto::ClusterStatus status) const {
   *status.mutable_map() = map_;
   AddReports(registry_, now_ns, &status);
   status.set_coordinator(options_.description);

@@ -81,6 +81,8 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
                        state_.activation.may_serve &&
                        WhyNotAllServe(view).empty() && !HasConvicted(view) &&
                        !NeedsRefill(view, change);
+  change.is_planned =
+      healthy && std::ssize(change.survivors) == view.stored().members_size();
   if (healthy) change.joining = Joining(view);
   if (Planted("learner-counts")) {
     for (const uint32_t server : std::exchange(change.joining, {})) {

@@ -86,6 +86,7 @@ struct Change {
   // `leaving` are stopping servers. All members served when the change began,
   // and all take part.
   bool hands_over = false;
+  bool is_planned = false;  // nothing had failed when it began
   // The processes of survivors and joining servers. While the cut is being
   // stored, only those of its members are left.
   Processes processes;

@@ -21,6 +21,10 @@ namespace {
 std::string TextOf(const ShardView& view, const Change& change) {
   std::string text = absl::StrCat("changes to epoch ", change.epoch(),
                                   " because ", change.progress.record.reason);
+  if (!view.cluster.store_trouble.empty() &&
+      (change.In<Change::Reserving>() || change.In<Change::Storing>())) {
+    return absl::StrCat(text, "; waits because ", view.cluster.store_trouble);
+  }
   const auto* sealing = std::get_if<Change::Sealing>(&change.step);
   if (sealing == nullptr) return text;
   if (!sealing->why_no_cut.empty()) {
@@ -41,6 +45,17 @@ std::string TextOf(const ShardView& view, const Change& change) {
     if (!note.empty()) absl::StrAppend(&text, ", which says: ", note);
   }
   return text;
+}
+
+// Servers learn of a change only once its epoch is stored, and serve until
+// then. After a failure clients had better wait quietly, unless that write is
+// not about to happen.
+bool ServesUntilReserved(const ShardView& view) {
+  const Change* change = view.change();
+  return change != nullptr && !view.is_reserved() &&
+         change->In<Change::Reserving>() &&
+         (change->is_planned || !view.cluster.store_trouble.empty()) &&
+         view.state.activation.may_serve && WhyNotAllServe(view).empty();
 }
 
 uint32_t SourceOfCopies(const ShardView& view) {
@@ -122,7 +137,7 @@ proto::ShardEntry EntryFor(const ShardView& view) {
   entry.set_peer_lease_us(stored.peer_lease_us());
   *entry.mutable_placed() = stored.placed();
   *entry.mutable_fixed_chain() = stored.fixed_chain();
-  entry.set_active(view.serves());
+  entry.set_active(view.serves() || ServesUntilReserved(view));
   if (!entry.active()) entry.set_why_not(WhyNotServing(view));
   return entry;
 }

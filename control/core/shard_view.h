@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <variant>
 
 #include "common/planted_bug.h"
@@ -30,6 +31,7 @@ struct ClusterView {
   const proto::StoredState& wanted;  // with what is not stored yet
   int64_t silence_ns;                // a server silent for longer is away
   int64_t now_ns;
+  const std::string& store_trouble;  // why it takes no writes; empty: it does
 
   bool IsPresent(uint32_t server) const {
     return registry.Present(server, silence_ns, now_ns);

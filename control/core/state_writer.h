@@ -21,6 +21,10 @@ namespace whale::control {
 
 class StateWriter {
  public:
+  // A store that takes longer has trouble. Calls to etcd and Kubernetes time
+  // out before, but nothing ends the wait for a disk.
+  static constexpr int64_t kHungNs = 5'000'000'000;
+
   // `stored`: what the store holds; none: nothing was ever stored.
   explicit StateWriter(std::optional<proto::StoredState> stored)
       : stored_(std::move(stored)),
@@ -55,17 +59,25 @@ class StateWriter {
   bool is_settled() const { return !changed_ && !is_writing(); }
   // Why what is wanted is not stored yet; empty: it is.
   std::string WhyPending() const;
-  // Why the last write failed; empty: it did not.
-  const std::string& trouble() const { return trouble_; }
+  // Why the write under way has failed or hangs; empty: it does neither.
+  const std::string& write_trouble() const { return trouble_; }
+  // The same, or why the next write would fail.
+  const std::string& trouble() const {
+    return trouble_.empty() ? probed_trouble_ : trouble_;
+  }
 
   // The next write; none: nothing has changed, or another one is under way.
-  std::optional<StoreState> Write();
+  std::optional<StoreState> Write(int64_t now_ns);
   // The write that failed, once more; none: it did not fail.
-  std::optional<StoreState> Retry();
+  std::optional<StoreState> Retry(int64_t now_ns);
   // Returns false if the write of this revision is not under way.
   bool OnStored(uint64_t revision);
   // The outcome is unknown, so the same write is to be tried again.
   void OnFailed(const absl::Status& status);
+  // Notices a write that hangs. It is not tried again: it may still complete.
+  void OnTick(int64_t now_ns);
+  // `why` the next write would fail; empty: no reason is known.
+  void OnProbed(const std::string& why);
 
  private:
   std::optional<proto::StoredState> stored_;
@@ -73,8 +85,10 @@ class StateWriter {
   std::optional<proto::StoredState> in_flight_;
   bool changed_ = false;  // `wanted_`, since the last write began
   bool is_replaced_ = false;
-  bool failed_ = false;  // `in_flight_` has to be tried again
+  bool failed_ = false;     // `in_flight_` has to be tried again
+  int64_t attempt_ns_ = 0;  // when `in_flight_` was last sent
   std::string trouble_;
+  std::string probed_trouble_;
 };
 
 }  // namespace whale::control

@@ -25,20 +25,21 @@ std::vector<TicketIssued> TicketIssuer::Issue(const proto::StoredState& stored,
                                               int64_t key_life_ns) {
   std::vector<TicketIssued> tickets;
   const tickets::KeyRing keys(keys_);
-  for (; !asked_.empty(); asked_.pop_front()) {
-    uint64_t client = asked_.front().client;
-    if (client == 0) {
-      if (!new_numbers || next_client_ >= stored.next_client()) break;
-      client = next_client_++;
-    }
-    TicketIssued issued{.token = asked_.front().token};
-    tickets::PutPass(
-        tickets::MakePass(*keys.signing(), asked_.front().role, client),
-        &issued.reply);
+  const auto issue = [&](const Asked& asked, uint64_t client) {
+    TicketIssued issued{.token = asked.token};
+    tickets::PutPass(tickets::MakePass(*keys.signing(), asked.role, client),
+                     &issued.reply);
     issued.reply.set_session_lease_us(SessionLeaseUs(stored));
     // Early enough for some tries before the ticket ends.
     issued.reply.set_renew_after_us(key_life_ns / 4000);
     tickets.push_back(std::move(issued));
+  };
+  for (const Asked& asked : renewals_) issue(asked, asked.client);
+  renewals_.clear();
+  while (!asked_.empty() && new_numbers &&
+         next_client_ < stored.next_client()) {
+    issue(asked_.front(), next_client_++);
+    asked_.pop_front();
   }
   return tickets;
 }

@@ -28,7 +28,8 @@ class TicketIssuer {
   // `client`: the number to keep; 0: a new one. `token` comes back with the
   // ticket.
   void Ask(uint64_t token, wire::Role role, uint64_t client) {
-    asked_.push_back({token, role, client});
+    // A renewal needs no number, so it passes those that wait for the store.
+    (client == 0 ? asked_ : renewals_).push_back({token, role, client});
   }
   // Issues what was asked for, as far as the stored state has numbers, and
   // `new_numbers` allows. REQUIRES: UpdateKeys was called.
@@ -52,7 +53,8 @@ class TicketIssuer {
   };
 
   uint64_t next_client_ = 0;
-  std::deque<Asked> asked_;
+  std::deque<Asked> asked_;  // for new numbers
+  std::deque<Asked> renewals_;
   proto::TicketKeys keys_;
   int64_t newest_signs_since_ns_ = 0;
 };

@@ -18,10 +18,14 @@
 namespace whale::control {
 namespace {
 
-std::string LastResort(const ShardView& view) {
+std::string LastResort(const ShardView& view, bool refuses_servers) {
   if (std::ranges::none_of(view.stored().placed(), [&](uint32_t id) {
         return view.cluster.IsPresent(id);
       })) {
+    if (refuses_servers) {
+      return "none of its servers is connected. They may be those that the "
+             "coordinator refuses";
+    }
     return "none of its servers runs. Start them, with empty directories only "
            "if their pools are lost";
   }
@@ -41,7 +45,7 @@ std::string LastResort(const ShardView& view) {
 }
 
 // $LIST stands for the shards that have this way out.
-std::string WayOut(const ShardView& view) {
+std::string WayOut(const ShardView& view, bool refuses_servers) {
   if (view.wanted().is_unconfirmed() && !view.wanted().has_fork()) {
     return "if those pools are lost, `whale admin trust-store $LIST` continues "
            "without them, and without the writes that only they have";
@@ -61,7 +65,7 @@ std::string WayOut(const ShardView& view) {
     }
   }
   const std::vector<uint32_t> complete = CompleteMembers(view);
-  if (complete.empty()) return LastResort(view);
+  if (complete.empty()) return LastResort(view, refuses_servers);
   if (const auto move = MoveToSpare(view)) {
     return absl::StrCat("`whale admin move-shard ", view.shard, " ",
                         move->from_server_id(), " ", move->to_server_id(),
@@ -85,7 +89,8 @@ void AddForShards(const ClusterView& cluster,
     const ShardView view = shard.View(cluster);
     if (HasLostAllPools(view)) status->add_without_pools(view.shard);
     if (HasNoCompletePool(view)) status->add_without_complete_pool(view.shard);
-    const std::string way = WayOut(view);
+    const std::string way =
+        WayOut(view, !status->refused_server_hosts().empty());
     if (!way.empty()) shards_by_way[way].push_back(view.shard);
   }
   for (const auto& [way, numbers] : shards_by_way) {

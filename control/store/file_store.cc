@@ -5,11 +5,14 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/crc32c.h"
@@ -27,6 +30,7 @@ constexpr size_t kChecksumAt = 12;
 constexpr size_t kLengthAt = 16;
 // A state is a few hundred bytes per shard; more than this is not one.
 constexpr off_t kMaxFileBytes = 256 << 20;
+constexpr off_t kMinReserveBytes = 1 << 20;
 
 template <typename T>
 void Put(std::string* bytes, T value) {
@@ -128,6 +132,22 @@ absl::Status NameHolder(int fd, const std::string& path) {
   return absl::OkStatus();
 }
 
+// 0: there is no such file.
+off_t BytesOfFile(const std::string& path) {
+  struct stat info;
+  return stat(path.c_str(), &info) == 0 ? info.st_size : 0;
+}
+
+bool IsOutOfSpace(const absl::Status& status) {
+  return absl::EndsWith(status.message(), strerror(ENOSPC)) ||
+         absl::EndsWith(status.message(), strerror(EDQUOT));
+}
+
+bool Allocate(const std::string& path, off_t bytes) {
+  const Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  return fd.ok() && posix_fallocate(fd.get(), 0, bytes) == 0;
+}
+
 }  // namespace
 
 std::string EncodeStateFile(const proto::StoredState& state) {
@@ -226,7 +246,43 @@ absl::Status FileStore::CompareAndSwap(uint64_t expected_revision,
                                            expected_revision));
   }
   // Even if it is there already: it may not be durable yet.
-  return ReplaceFile(directory_ + "/state", EncodeStateFile(next), 0600);
+  const std::string bytes = EncodeStateFile(next);
+  absl::Status status = ReplaceFile(directory_ + "/state", bytes, 0600);
+  if (IsOutOfSpace(status) && unlink((directory_ + "/reserve").c_str()) == 0) {
+    status = ReplaceFile(directory_ + "/state", bytes, 0600);
+  }
+  return status;
+}
+
+ConfigStore::Condition FileStore::Probe() {
+  struct statvfs disk;
+  // The lock has nothing to write, but its sync waits for the disk.
+  if (access(directory_.c_str(), W_OK) != 0 || fsync(lock_fd_) != 0 ||
+      statvfs(directory_.c_str(), &disk) != 0) {
+    return {.trouble = std::string(SystemError("write", directory_).message())};
+  }
+  const std::string reserve = directory_ + "/reserve";
+  const off_t state_bytes = BytesOfFile(directory_ + "/state");
+  const off_t wanted_bytes = std::max(kMinReserveBytes, 4 * state_bytes);
+  // Some file systems do not count their blocks.
+  const off_t free_bytes =
+      disk.f_blocks == 0
+          ? INT64_MAX
+          : static_cast<off_t>((geteuid() == 0 ? disk.f_bfree : disk.f_bavail) *
+                               disk.f_frsize);
+  // A new reserve must not take the space that the last one has freed.
+  if (free_bytes >= 2 * wanted_bytes && (BytesOfFile(reserve) >= wanted_bytes ||
+                                         Allocate(reserve, wanted_bytes))) {
+    return {};
+  }
+  const std::string full = absl::StrCat("the disk of ", directory_, " is full");
+  if (free_bytes <= state_bytes && BytesOfFile(reserve) <= state_bytes) {
+    return {.trouble = full + "; free some space"};
+  }
+  return {.warning = full +
+                     ", or nearly so. Once the configuration store has "
+                     "used its reserve, no failover is possible; free "
+                     "some space"};
 }
 
 }  // namespace whale::control

@@ -3,7 +3,8 @@
 // DIR/state holds the whole state behind a header with a checksum, and is
 // replaced as a whole: written beside, persisted, renamed, directory
 // persisted. DIR/lock is held by an advisory lock as long as the store is
-// open; it names the process that leads.
+// open; it names the process that leads. DIR/reserve has no content: it is
+// deleted when the disk is full, so that a failover can still be stored.
 //
 // The file, little-endian: magic "WHALECFG", format version (4 B), CRC32C of
 // all that follows it (4 B), length of the state (8 B), the state (protobuf
@@ -44,6 +45,8 @@ class FileStore final : public ConfigStore {
   absl::StatusOr<uint64_t> Revision() override { return RevisionOf(Load()); }
   absl::Status CompareAndSwap(uint64_t expected_revision,
                               const proto::StoredState& next) override;
+  // Also creates the reserve, if it is missing and there is space.
+  Condition Probe() override;
   int64_t LeadershipEndNs() const override { return INT64_MAX; }
   std::string Name() const override { return "file:" + directory_; }
 

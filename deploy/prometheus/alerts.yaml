@@ -133,6 +133,33 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its file of tokens"
           description: The process keeps its earlier tokens, and would not start again. Its log names the cause.
+      - alert: WhaleServerTokenRemoved
+        expr: max(whale_coordinator_removed_token_servers) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Servers use a token that was removed
+          description: The next ticket key cuts them off. `whale status` names them.
+      - alert: WhaleLogDropsLines
+        expr: sum by (instance) (increase(whale_log_dropped_lines_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its log"
+          description: Nobody reads its standard error, or the log's disk is full.
+      - alert: WhaleStoreUnusable
+        expr: max(whale_coordinator_store_unusable) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The configuration store hangs or takes no writes
+          description: No failover is possible. `whale status` names the cause.
+      - alert: WhaleStoreNearlyFull
+        expr: max(whale_coordinator_store_nearly_full) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of the configuration store is nearly full
+          description: Free some space. Once the store has used its reserve, no failover is possible.
       - alert: WhaleCoordinatorGone
         expr: max by (address) (whale_coordinator_peer_up) == 0
         for: 2m

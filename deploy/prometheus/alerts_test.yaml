@@ -293,6 +293,46 @@ tests:
             exp_annotations:
               summary: a cannot use its file of tokens
               description: The process keeps its earlier tokens, and would not start again. Its log names the cause.
+  - name: from minute 5, a token is removed, a log is blocked, and the store has trouble
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_removed_token_servers{instance="a"}', values: 0x4 3x5}
+      - {series: 'whale_log_dropped_lines_total{instance="a"}', values: 0x4 7x5}
+      - {series: 'whale_coordinator_store_unusable{instance="a"}', values: 0x4 1x5}
+      - {series: 'whale_coordinator_store_nearly_full{instance="a"}', values: 0x4 1x5}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WhaleServerTokenRemoved}
+      - {eval_time: 4m, alertname: WhaleLogDropsLines}
+      - {eval_time: 5m, alertname: WhaleStoreUnusable}
+      - {eval_time: 5m, alertname: WhaleStoreNearlyFull}
+      - eval_time: 8m
+        alertname: WhaleServerTokenRemoved
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Servers use a token that was removed
+              description: The next ticket key cuts them off. `whale status` names them.
+      - eval_time: 8m
+        alertname: WhaleLogDropsLines
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: a drops lines of its log
+              description: Nobody reads its standard error, or the log's disk is full.
+      - eval_time: 8m
+        alertname: WhaleStoreUnusable
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The configuration store hangs or takes no writes
+              description: No failover is possible. `whale status` names the cause.
+      - eval_time: 8m
+        alertname: WhaleStoreNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: The disk of the configuration store is nearly full
+              description: Free some space. Once the store has used its reserve, no failover is possible.
   - name: from minute 5, the coordinator at a is gone
     interval: 1m
     input_series:

@@ -62,6 +62,18 @@ proto::PlanProgress ProgressByStatus(const proto::CheckPlanRequest& plan,
   return progress;
 }
 
+// The coordinator replies once a request is stored, so a store that takes no
+// writes looks like a coordinator that does not reply.
+absl::Status WithStoreTrouble(const absl::Status& status,
+                              control::ClusterClient& client) {
+  if (!absl::IsDeadlineExceeded(status)) return status;
+  const auto cluster = client.GetStatus(absl::Seconds(2));
+  if (!cluster.ok() || cluster->store_trouble().empty()) return status;
+  return absl::DeadlineExceededError(absl::StrCat(
+      "outcome unknown: the request takes effect once it is stored; ",
+      cluster->store_trouble()));
+}
+
 }  // namespace
 
 void AddAdminFlags(Options* options, AdminFlags* flags) {
@@ -155,7 +167,8 @@ absl::Status WaitForPlan(const proto::CheckPlanRequest& plan,
 int FinishRequest(const absl::StatusOr<proto::AdminReply>& reply,
                   const proto::CheckPlanRequest& plan, const AdminFlags& flags,
                   control::ClusterClient& client) {
-  if (!reply.ok()) return PrintError(WithCure(reply.status()));
+  if (!reply.ok())
+    return PrintError(WithCure(WithStoreTrouble(reply.status(), client)));
   PrintWarnings(*reply);
   Print((reply->message().empty() ? "done" : reply->message()) + "\n");
   if (!flags.wait) return kExitOk;

@@ -199,6 +199,14 @@ std::optional<Finding> FindDegradation(const proto::ClusterStatus& status) {
                        "the configuration store cannot be written, so no "
                        "failover is possible"};
   }
+  if (const auto& ids = status.removed_token_servers(); !ids.empty()) {
+    Finding found{"token_removed"};
+    found.servers.insert(ids.begin(), ids.end());
+    found.text = absl::StrCat("the next ticket key cuts off ",
+                              Listed("server", found.servers),
+                              ", whose token was removed");
+    return found;
+  }
   if (status.not_whole().empty()) return std::nullopt;
   Finding found =
       FindReplicaCause(status).value_or(Finding{"replicas_missing"});
