@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "common/name_cache.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "common/version.h"
@@ -25,6 +26,8 @@ namespace {
 // Of one question for a map; the coordinator answers sooner if it changes.
 constexpr absl::Duration kFirstMapWait = absl::Milliseconds(200);
 constexpr uint32_t kMinVerbsConnections = 64;
+// Each lookup takes a thread, also in a program that writes one key.
+constexpr int kMaxEarlyLookups = 32;
 
 absl::Status CheckOptions(const ClientOptions& options) {
   if (options.coordinators.empty()) {
@@ -131,6 +134,20 @@ absl::StatusOr<std::unique_ptr<fabric::Fabric>> OpenFabric(
   return std::move(opened.fabric);
 }
 
+// A client connects only to the servers that it needs. Name servers may be dead
+// by the time that a failover leads it to another.
+void LookUpServers(const proto::ClusterMap& map) {
+  NameCache& names = NameCache::Shared();
+  for (int i = 0; i < std::min(map.servers_size(), kMaxEarlyLookups); ++i) {
+    const proto::ServerEntry& server = map.servers(i);
+    const auto name = ParseHostPort(server.fabric_address());
+    if (name.ok() && server.fabric_ip().empty() &&
+        NeedsNameServer(name->host) && names.Peek(*name).addresses.empty()) {
+      names.Ask(*name);
+    }
+  }
+}
+
 }  // namespace
 
 control::ClientSecurity SecurityOf(const ClientOptions& options) {
@@ -157,6 +174,7 @@ absl::StatusOr<Connected> ConnectToCluster(
   WHALE_RETURN_IF_ERROR(CheckVersion(connected.map));
   WHALE_ASSIGN_OR_RETURN(const std::string fabric,
                          ChooseFabric(options, connected.map));
+  if (fabric != "shm") LookUpServers(connected.map);
   absl::StatusOr<proto::TicketReply> ticket =
       coordinator.GetTicket({}, Left(until));
   if (!ticket.ok()) return NoAnswer("ticket", ticket.status());

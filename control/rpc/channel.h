@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "common/address.h"
 #include "common/prng.h"
 
 namespace whale::control {
@@ -50,7 +51,18 @@ inline std::shared_ptr<grpc::Channel> OpenChannel(
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   // A restarted container has a new address. gRPC's default is 30 s.
   arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000);
+  // A lookup that began during an outage would be repeated for two minutes, at
+  // doubling intervals.
+  arguments.SetInt(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, 12000);
   return grpc::CreateCustomChannel(address, credentials, arguments);
+}
+
+// For a channel to IPs, whose peer must have a certificate for `name`.
+inline grpc::ChannelArguments ArgumentsForName(const HostPort& name) {
+  grpc::ChannelArguments arguments;
+  arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, name.Text());
+  arguments.SetSslTargetNameOverride(name.host);
+  return arguments;
 }
 
 // A long-lived channel for blocking calls.
@@ -73,6 +85,11 @@ class Channel {
       channel_ = open_();
     }
     return channel_;
+  }
+  // The next call uses a new connection. Calls under way keep theirs.
+  void Replace() {
+    const std::lock_guard lock(mutex_);
+    channel_ = open_();
   }
   // Returns true if the error of a call that just failed came from the peer.
   bool IsConnected() {

@@ -144,15 +144,15 @@ class ControlClient::Impl {
 
   void RunStream(const std::string& address) {
     const auto channel =
-        maker_.ok()
-            ? maker_->Open(address)
-            : absl::StatusOr<std::shared_ptr<grpc::Channel>>(maker_.status());
+        maker_.ok() ? maker_->OpenLasting(address)
+                    : absl::StatusOr<std::shared_ptr<Channel>>(maker_.status());
     if (!channel.ok()) {
       std::lock_guard lock(mutex_);
       last_error_ = std::string(channel.status().message());
       return;
     }
-    const auto stub = proto::Control::NewStub(*channel);
+    const std::shared_ptr<grpc::Channel> open = (*channel)->ForCall();
+    const auto stub = proto::Control::NewStub(open);
     grpc::ClientContext context;
     trial_.BeforeStream();
     maker_->Authorize(&context);
@@ -165,7 +165,7 @@ class ControlClient::Impl {
     }
     const std::unique_ptr<Stream> stream = stub->Attach(&context);
     std::thread writer([&] { Write(stream.get(), address); });
-    const absl::Status owner = Read(stream.get(), address, *channel);
+    const absl::Status owner = Read(stream.get(), address, open);
     if (!owner.ok()) context.TryCancel();
     {
       std::lock_guard lock(mutex_);

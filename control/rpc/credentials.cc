@@ -2,12 +2,14 @@
 
 #include <openssl/crypto.h>
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
 #include "common/check.h"
+#include "common/name_cache.h"
 #include "common/status_macros.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/local_user.h"
@@ -27,6 +29,37 @@ constexpr std::string_view kBearer = "Bearer ";
 // main().
 [[maybe_unused]] const int kKeepOpenSslAtExit =
     OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+
+// `certificates`: null for plaintext.
+std::shared_ptr<grpc::Channel> OpenTarget(
+    const std::string& target, const Certificates* certificates,
+    bool has_slow_peer, const grpc::ChannelArguments& arguments) {
+  if (certificates == nullptr) {
+    return OpenChannel(target, grpc::InsecureChannelCredentials(),
+                       has_slow_peer ? kTlsConnectMs : kConnectMs, arguments);
+  }
+  const fabric::TcpTls& pem = certificates->pem;
+  return OpenChannel(target,
+                     grpc::SslCredentials({pem.ca, pem.key, pem.certificate}),
+                     kTlsConnectMs, arguments);
+}
+
+// Returns gRPC's target for the addresses of a name; empty: none is known. A
+// target has one family, so beside IPv6, IPv4 addresses are mapped into that.
+std::string KeptTarget(const HostPort& name) {
+  if (!NeedsNameServer(name.host)) return "";
+  const KnownName known = NameCache::Shared().Await(name, absl::ZeroDuration());
+  const bool has_ipv6 =
+      std::ranges::count(known.addresses, AF_INET6, &SocketAddress::family) > 0;
+  std::string target;
+  for (const SocketAddress& address : known.addresses) {
+    HostPort ip = address.Numeric();
+    if (has_ipv6 && address.family() == AF_INET) ip.host.insert(0, "::ffff:");
+    const char* const scheme = has_ipv6 ? "ipv6:" : "ipv4:";
+    absl::StrAppend(&target, target.empty() ? scheme : ",", ip.Text());
+  }
+  return target;
+}
 
 }  // namespace
 
@@ -64,15 +97,7 @@ absl::StatusOr<std::shared_ptr<grpc::Channel>> ChannelMaker::Open(
     const std::string& address) const {
   WHALE_ASSIGN_OR_RETURN(const HostPort parsed, ParseHostPort(address));
   WHALE_RETURN_IF_ERROR(CheckSecurity(security_, address));
-  const std::shared_ptr<const Certificates> current = certificates();
-  if (current == nullptr) {
-    return OpenChannel(parsed.Text(), grpc::InsecureChannelCredentials(),
-                       has_slow_peer_ ? kTlsConnectMs : kConnectMs);
-  }
-  const fabric::TcpTls& pem = current->pem;
-  return OpenChannel(parsed.Text(),
-                     grpc::SslCredentials({pem.ca, pem.key, pem.certificate}),
-                     kTlsConnectMs);
+  return OpenTarget(parsed.Text(), certificates().get(), has_slow_peer_, {});
 }
 
 std::shared_ptr<const Certificates> ChannelMaker::certificates() const {
@@ -81,12 +106,17 @@ std::shared_ptr<const Certificates> ChannelMaker::certificates() const {
 
 absl::StatusOr<std::shared_ptr<Channel>> ChannelMaker::OpenLasting(
     const std::string& address) const {
-  WHALE_ASSIGN_OR_RETURN(std::shared_ptr<grpc::Channel> newest, Open(address));
-  return std::make_shared<Channel>(
-      [maker = *this, address, newest = std::move(newest)]() mutable {
-        if (auto next = maker.Open(address); next.ok()) newest = *next;
-        return newest;
-      });
+  WHALE_ASSIGN_OR_RETURN(const HostPort name, ParseHostPort(address));
+  WHALE_RETURN_IF_ERROR(CheckSecurity(security_, address));
+  return std::make_shared<Channel>([maker = *this, name] {
+    // gRPC's own lookup ends with its channel, which is replaced after each
+    // failure. So it serves only until this process has resolved the name.
+    const std::string kept = KeptTarget(name);
+    return OpenTarget(
+        kept.empty() ? name.Text() : kept, maker.certificates().get(),
+        maker.has_slow_peer_,
+        kept.empty() ? grpc::ChannelArguments() : ArgumentsForName(name));
+  });
 }
 
 void ChannelMaker::Authorize(grpc::ClientContext* context) const {

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
 #include "common/dial_target.h"
+#include "common/name_cache.h"
 #include "common/status_macros.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
@@ -313,12 +314,22 @@ class SetupService final : public proto::FabricSetup::CallbackService {
 std::shared_ptr<grpc::Channel> OpenForName(const std::string& target,
                                            const HostPort& name,
                                            const fabric::TcpTls& pem) {
-  grpc::ChannelArguments arguments;
-  arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, name.Text());
-  arguments.SetSslTargetNameOverride(name.host);
   return OpenChannel(target,
                      grpc::SslCredentials({pem.ca, pem.key, pem.certificate}),
-                     kTlsConnectMs, arguments);
+                     kTlsConnectMs, ArgumentsForName(name));
+}
+
+// Adds the kept IP to NAME:PORT while name servers fail. A channel looks its
+// name up by itself, and a new one has nothing to fall back on.
+std::string WithKeptIp(const std::string& address) {
+  const auto name = ParseHostPort(address);
+  if (address.find(kAtIp) != std::string::npos || !name.ok() ||
+      !NeedsNameServer(name->host)) {
+    return address;
+  }
+  const KnownName known = NameCache::Shared().Ask(*name);
+  if (known.trouble.empty() || known.addresses.empty()) return address;
+  return DialTarget{.ip = known.addresses[0].Numeric().host}.For(address);
 }
 
 class GrpcExchange final : public Exchange {
@@ -375,7 +386,8 @@ class GrpcExchange final : public Exchange {
   void SetWake(std::function<void()> wake) override {
     inbox_->SetWake(std::move(wake));
   }
-  uint64_t Call(const std::string& address) override {
+  uint64_t Call(const std::string& peer) override {
+    const std::string address = WithKeptIp(peer);
     // A channel keeps its certificates. Open calls keep their channel.
     if (auto current = maker_.certificates(); current != certificates_) {
       certificates_ = std::move(current);

@@ -3,8 +3,12 @@
 #include <curl/curl.h>
 
 #include <algorithm>
+#include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "common/name_cache.h"
+#include "common/status_macros.h"
 
 namespace whale::control {
 namespace {
@@ -30,7 +34,41 @@ absl::StatusCode CodeOfCurl(CURLcode code) {
   }
 }
 
-void SetRequest(CURL* curl, const HttpRequest& request) {
+std::string PartOfUrl(CURLU* url, CURLUPart part) {
+  char* text = nullptr;
+  curl_url_get(url, part, &text, CURLU_DEFAULT_PORT);
+  std::string result = text == nullptr ? "" : text;
+  curl_free(text);
+  return result;
+}
+
+// Returns an entry for CURLOPT_RESOLVE; empty: the URL needs none. libcurl
+// would wait for its own lookup beyond the timeout, and then drop the reply.
+absl::StatusOr<std::string> KeptAddresses(const HttpRequest& request) {
+  const std::unique_ptr<CURLU, void (*)(CURLU*)> url(curl_url(),
+                                                     curl_url_cleanup);
+  curl_url_set(url.get(), CURLUPART_URL, request.url.c_str(), 0);
+  const auto name =
+      ParseHostPort(absl::StrCat(PartOfUrl(url.get(), CURLUPART_HOST), ":",
+                                 PartOfUrl(url.get(), CURLUPART_PORT)));
+  if (!request.socket_path.empty() || !name.ok() ||
+      !NeedsNameServer(name->host)) {
+    return "";
+  }
+  const KnownName known = NameCache::Shared().Await(*name, request.timeout);
+  if (known.addresses.empty()) return absl::UnavailableError(known.why_none);
+  std::string entry = name->Text();
+  const char* separator = ":";
+  for (const SocketAddress& address : known.addresses) {
+    const std::string ip = address.Numeric().host;
+    absl::StrAppend(&entry, separator,
+                    address.family() == AF_INET6 ? "[" + ip + "]" : ip);
+    separator = ",";
+  }
+  return entry;
+}
+
+void SetRequest(CURL* curl, const HttpRequest& request, absl::Duration left) {
   const auto set = [curl](CURLoption option, const std::string& text) {
     if (!text.empty()) curl_easy_setopt(curl, option, text.c_str());
   };
@@ -53,9 +91,8 @@ void SetRequest(CURL* curl, const HttpRequest& request) {
   // With HTTP/2, a timeout would leave a dead connection in use.
   curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, int64_t{CURL_HTTP_VERSION_1_1});
   curl_easy_setopt(curl, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
-  curl_easy_setopt(
-      curl, CURLOPT_TIMEOUT_MS,
-      std::max<int64_t>(1, absl::ToInt64Milliseconds(request.timeout)));
+  curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,
+                   std::max<int64_t>(1, absl::ToInt64Milliseconds(left)));
 }
 
 }  // namespace
@@ -73,9 +110,14 @@ void* HttpClient::TakeHandle() {
 }
 
 absl::StatusOr<HttpAnswer> HttpClient::Call(const HttpRequest& request) {
+  const absl::Time deadline = absl::Now() + request.timeout;
+  WHALE_ASSIGN_OR_RETURN(const std::string kept, KeptAddresses(request));
   CURL* curl = TakeHandle();
   if (curl == nullptr) return absl::UnavailableError("libcurl cannot start");
-  SetRequest(curl, request);
+  SetRequest(curl, request, deadline - absl::Now());
+  curl_slist* const addresses =
+      kept.empty() ? nullptr : curl_slist_append(nullptr, kept.c_str());
+  curl_easy_setopt(curl, CURLOPT_RESOLVE, addresses);
   curl_slist* headers = nullptr;
   for (const std::string& header : request.headers) {
     headers = curl_slist_append(headers, header.c_str());
@@ -95,6 +137,7 @@ absl::StatusOr<HttpAnswer> HttpClient::Call(const HttpRequest& request) {
   answer.retry_after = absl::Seconds(retry_after_s);
   curl_easy_reset(curl);
   curl_slist_free_all(headers);
+  curl_slist_free_all(addresses);
   const std::lock_guard lock(mutex_);
   idle_.push_back(curl);
   if (code == CURLE_OK) return answer;
