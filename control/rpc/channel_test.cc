@@ -5,6 +5,8 @@
 
 #include <cstdlib>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -40,6 +42,37 @@ class Coordinator final : public proto::Cluster::Service {
   std::unique_ptr<grpc::Server> server_;
 };
 
+// Three coordinators behind a load balancer. Every third connection leads to
+// the leader, and the standbys name an address that is out of reach.
+class Balanced final : public proto::Cluster::Service {
+ public:
+  Balanced() {
+    grpc::ServerBuilder builder;
+    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(),
+                             &port_);
+    builder.RegisterService(this);
+    server_ = builder.BuildAndStart();
+  }
+  std::string address() const { return absl::StrCat("127.0.0.1:", port_); }
+
+ private:
+  grpc::Status GetStatus(grpc::ServerContext* context,
+                         const proto::GetStatusRequest*,
+                         proto::ClusterStatus*) override {
+    const std::lock_guard lock(mutex_);
+    connections_.insert(context->peer());
+    if (connections_.size() % 3 == 0) return grpc::Status::OK;
+    context->AddTrailingMetadata(kLeaderHeader,
+                                 absl::StrCat("127.0.0.99:", port_));
+    return {grpc::StatusCode::UNAVAILABLE, "it stands by"};
+  }
+
+  std::mutex mutex_;
+  std::set<std::string> connections_;
+  int port_ = 0;
+  std::unique_ptr<grpc::Server> server_;
+};
+
 bool CallOnce(Channel& channel) {
   grpc::ClientContext context;
   proto::ClusterStatus status;
@@ -57,6 +90,12 @@ TEST(Channel, ProxyInTheEnvironmentIsIgnored) {
   ClusterClient client({coordinator.address()});
   EXPECT_EQ(client.GetStatus(absl::Seconds(20)).status(), absl::OkStatus());
   unsetenv("grpc_proxy");
+}
+
+TEST(Channel, LeaderIsFoundBehindALoadBalancer) {
+  const Balanced coordinators;
+  ClusterClient client({coordinators.address()});
+  EXPECT_EQ(client.GetStatus(absl::Seconds(20)).status(), absl::OkStatus());
 }
 
 TEST(Channel, FirstCallAfterThePeerIsBackSucceeds) {

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "common/name_cache.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/leader_search.h"
@@ -22,6 +23,8 @@ namespace {
 constexpr absl::Duration kMinPause = absl::Milliseconds(20);
 constexpr absl::Duration kMaxPause = absl::Milliseconds(500);
 constexpr absl::Duration kTimeForAttempt = absl::Milliseconds(50);
+// For so long, a leader that was named and is unreachable is not dialed again.
+constexpr absl::Duration kDeadEndTime = absl::Seconds(1);
 
 // A coordinator that does not answer at all must not use up the time for the
 // others.
@@ -56,13 +59,29 @@ const char* TlsCause(const std::string& error, bool has_tls) {
   return "";
 }
 
+// Returns why a name among them has no address, if name servers are the cause.
+std::string WhyUnresolved(const std::vector<std::string>& addresses) {
+  for (const std::string& address : addresses) {
+    const auto name = ParseHostPort(address);
+    if (!name.ok()) continue;
+    const KnownName known = NameCache::Shared().Peek(*name);
+    if (known.addresses.empty() &&
+        (known.is_resolving || !known.trouble.empty())) {
+      return known.why_none;
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 class ClusterClient::Impl {
  public:
   Impl(const std::vector<std::string>& coordinators,
        const ClientSecurity& security)
-      : maker_(ChannelMaker::Create(security)), broken_(maker_.status()) {
+      : maker_(ChannelMaker::Create(security)),
+        given_(coordinators.size()),
+        broken_(maker_.status()) {
     for (const std::string& address : coordinators) {
       if (broken_.ok()) broken_ = Open(address);
     }
@@ -122,9 +141,12 @@ class ClusterClient::Impl {
         last = Try<Service>(at, method, request, &reply, wait, deadline,
                             &redirected);
         if (redirected) {
-          at = Preferred(0);
+          const size_t standby = std::exchange(at, Preferred(0));
           last = Try<Service>(at, method, request, &reply, wait, deadline,
                               &redirected);
+          // Behind a load balancer, the leader's own address may be out of
+          // reach. Another connection to the balancer may lead to it.
+          if (!WhyDeadEnd(at).ok()) channel(standby)->Replace();
         } else if (last.ok()) {
           Prefer(at);
         }
@@ -153,6 +175,10 @@ class ClusterClient::Impl {
   absl::Status Try(size_t at, Method method, const Request& request,
                    Reply* reply, absl::Duration wait, absl::Time deadline,
                    bool* redirected) {
+    if (absl::Status why = WhyDeadEnd(at); !why.ok()) {
+      *redirected = false;
+      return why;
+    }
     const auto stub = Service::NewStub(channel(at)->ForCall());
     grpc::ClientContext context;
     maker_->Authorize(&context);
@@ -183,7 +209,21 @@ class ClusterClient::Impl {
       }
     }
     *redirected = !status.ok() && FollowLeader(context);
+    if (!status.ok() && at >= given_ && !channel(at)->IsConnected()) {
+      std::lock_guard lock(mutex_);
+      dead_ends_[at] = {absl::Now() + kDeadEndTime, FromGrpc(status)};
+    }
     return FromGrpc(status);
+  }
+
+  // Returns the error of a recent attempt to connect to a leader that was not
+  // given, but named by a standby.
+  absl::Status WhyDeadEnd(size_t at) {
+    std::lock_guard lock(mutex_);
+    const auto found = dead_ends_.find(at);
+    return found != dead_ends_.end() && absl::Now() < found->second.until
+               ? found->second.why
+               : absl::OkStatus();
   }
 
   // One coordinator may have several addresses, so only a newer term or the
@@ -241,6 +281,9 @@ class ClusterClient::Impl {
       why += TlsCause(why, maker_.ok() && maker_->certificates() != nullptr);
     }
     std::lock_guard lock(mutex_);
+    if (const std::string name = WhyUnresolved(addresses_); !name.empty()) {
+      absl::StrAppend(&why, "; ", name);
+    }
     return Unanswered(absl::Status(
         last.code(),
         absl::StrCat("the coordinator at ", absl::StrJoin(addresses_, ", "),
@@ -272,6 +315,7 @@ class ClusterClient::Impl {
   }
 
   const absl::StatusOr<ChannelMaker> maker_;
+  const size_t given_;   // the first of addresses_
   absl::Status broken_;  // constant after construction
 
   std::mutex mutex_;
@@ -283,9 +327,14 @@ class ClusterClient::Impl {
   std::set<grpc::ClientContext*> contexts_;  // guarded by mutex_
   // Calls that the search may cut off, and their channels; guarded by mutex_.
   std::map<grpc::ClientContext*, size_t> searching_;
-  bool is_leader_lost_ = false;  // by the last call; guarded by mutex_
-  std::string found_leader_;     // guarded by mutex_
-  uint64_t found_term_ = 0;      // guarded by mutex_
+  struct DeadEnd {
+    absl::Time until;
+    absl::Status why;
+  };
+  std::map<size_t, DeadEnd> dead_ends_;  // by channel; guarded by mutex_
+  bool is_leader_lost_ = false;          // by the last call; guarded by mutex_
+  std::string found_leader_;             // guarded by mutex_
+  uint64_t found_term_ = 0;              // guarded by mutex_
 
   // Null with one coordinator. Last, because its thread uses the above.
   std::unique_ptr<LeaderSearch> search_;
