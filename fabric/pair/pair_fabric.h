@@ -31,6 +31,7 @@ class PairFabric : public Fabric {
   PairFabric(std::unique_ptr<Fabric> servers, std::unique_ptr<Fabric> clients);
 
   std::string_view name() const override { return name_; }  // "verbs+tcp"
+  Fabric& clients() const { return *clients_; }
   // Where servers connect to.
   std::string address() const override { return servers_->address(); }
   // Clients are admitted by this, and cannot use the other fabric's places.

@@ -1,7 +1,9 @@
 #include "fabric/tcp/acknowledgements.h"
 
+#include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -21,13 +23,15 @@ struct KernelTcpInfo {
   uint32_t snd_mss;
   uint32_t rcv_mss;
   uint32_t unacked;
-  uint32_t before_last_ack[7];
+  uint32_t sacked;
+  uint32_t before_last_ack[6];
   uint32_t last_ack_recv;  // ms ago
   uint32_t before_rtt[2];
   uint32_t rtt;  // us
   uint32_t before_bytes_acked[12];
   uint64_t bytes_acked;
-  uint32_t before_notsent[4];
+  uint64_t bytes_received;
+  uint32_t before_notsent[2];
   uint32_t notsent_bytes;
   uint32_t min_rtt;  // us
   uint32_t before_delivered[10];
@@ -49,6 +53,16 @@ bool ReadInfo(int socket, KernelTcpInfo* info) {
 bool WaitsAtOpenWindow(const KernelTcpInfo& info) {
   return (info.unacked > 0 || info.notsent_bytes > 0) &&
          info.snd_wnd >= info.snd_mss;
+}
+
+// Packets take memory, although nothing can be read.
+bool HoldsPacketsOutOfOrder(int socket) {
+  uint32_t memory[SK_MEMINFO_VARS] = {};
+  socklen_t length = sizeof(memory);
+  int readable = 0;
+  return getsockopt(socket, SOL_SOCKET, SO_MEMINFO, memory, &length) == 0 &&
+         memory[SK_MEMINFO_RMEM_ALLOC] > 0 &&
+         ioctl(socket, FIONREAD, &readable) == 0 && readable == 0;
 }
 
 }  // namespace
@@ -81,6 +95,19 @@ bool Acknowledgements::WaitsForLink(int socket) {
   if (!ReadInfo(socket, &info)) return false;
   const uint64_t before = std::exchange(bytes_acked_, info.bytes_acked);
   return WaitsAtOpenWindow(info) && info.bytes_acked >= before + kMinMovedBytes;
+}
+
+int64_t Acknowledgements::GapNs(int socket) {
+  KernelTcpInfo info{};
+  if (!ReadInfo(socket, &info) ||
+      (info.sacked == 0 && !HoldsPacketsOutOfOrder(socket))) {
+    gap_at_ = UINT64_MAX;
+    return -1;
+  }
+  const int64_t now_ns = BootClock().NowNs();
+  const uint64_t at = info.sacked > 0 ? info.bytes_acked : info.bytes_received;
+  if (std::exchange(gap_at_, at) != at) gap_since_ns_ = now_ns;
+  return now_ns - gap_since_ns_;
 }
 
 }  // namespace whale::fabric::tcp

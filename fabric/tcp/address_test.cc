@@ -7,6 +7,7 @@
 
 #include "common/dial_target.h"
 #include "fabric/shm/test_support.h"
+#include "fabric/tcp/listening.h"
 #include "fabric/tcp/tcp_fabric.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -87,6 +88,23 @@ TEST(TcpAddress, ReportedIpNeedsNoNameServer) {
   const DialTarget target{.ip = "::1"};
   EXPECT_EQ(ConnectTo(target.For(server.fabric().address()), &server),
             "connected");
+}
+
+TEST(TcpAddress, ListenersMoveAndKeepTheirPort) {
+  Party server(Open({.listen_address = "127.0.0.1:0"}));
+  auto& listening = dynamic_cast<Listening&>(server.fabric());
+  const uint16_t port = ParseHostPort(server.fabric().address())->port;
+  const auto connect = [&](const std::string& ip) {
+    server.seen().clear();
+    return ConnectTo(HostPort{ip, port}.Text(), &server);
+  };
+  EXPECT_FALSE(listening.ListenAt({"127.0.0.2", "192.0.2.1"}).ok());
+  EXPECT_EQ(connect("127.0.0.1"), "connected");
+  ASSERT_TRUE(listening.ListenAt({"127.0.0.2", "127.0.0.3"}).ok());
+  listening.Advertise("127.0.0.2");
+  EXPECT_EQ(server.fabric().address(), (HostPort{"127.0.0.2", port}.Text()));
+  EXPECT_EQ(connect("127.0.0.2"), "connected");
+  EXPECT_EQ(connect("127.0.0.3"), "connected");
 }
 
 TEST(TcpAddress, NameIsTriedUnlessTheIpLedToTheRightServer) {

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/epoll.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -21,11 +22,19 @@ namespace {
 constexpr int kCallersAtOnce = 16;
 constexpr int kTlsCallersAtOnce = 1;
 
-FileDescriptor AcceptFrom(int listener, SocketAddress* from) {
-  from->length_bytes = sizeof(from->storage);
-  return FileDescriptor(
-      accept4(listener, reinterpret_cast<sockaddr*>(&from->storage),
-              &from->length_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC));
+// If the result is invalid, errno says why.
+FileDescriptor AcceptFrom(std::vector<FileDescriptor>& listeners,
+                          SocketAddress* from) {
+  for (size_t i = 0; i < listeners.size(); ++i) {
+    // A crowd at one listener must not starve the other.
+    std::rotate(listeners.begin(), listeners.begin() + 1, listeners.end());
+    from->length_bytes = sizeof(from->storage);
+    FileDescriptor socket(
+        accept4(listeners[0].get(), reinterpret_cast<sockaddr*>(&from->storage),
+                &from->length_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (socket.valid() || errno != EAGAIN) return socket;
+  }
+  return {};
 }
 
 bool HasHungUp(int socket) {
@@ -42,14 +51,14 @@ void TcpFabric::AcceptCallers() {
     // Tick goes on when a request is answered or a descriptor is free.
     if (requests_ == kMostRequests || !spare_.valid()) return;
     SocketAddress from;
-    FileDescriptor socket = AcceptFrom(listener_.get(), &from);
+    FileDescriptor socket = AcceptFrom(listeners_, &from);
     if (socket.valid()) {
       AddCaller(std::move(socket), from);
     } else if (errno == EMFILE || errno == ENFILE) {
       // The caller is told so by means of the spare descriptor. Tick opens the
       // spare again once the caller has gone.
       spare_.Reset();
-      socket = AcceptFrom(listener_.get(), &from);
+      socket = AcceptFrom(listeners_, &from);
       if (!socket.valid()) return;
       Refuse(MakePlainStream(std::move(socket), &options_.limit_transfer),
              "no file descriptor is free; raise the limit of open files");

@@ -1,6 +1,7 @@
 // Reaching a peer: its name, its addresses, the greeting.
 #include <netdb.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -20,6 +21,25 @@ namespace {
 // A name may have addresses that do not answer: each gets this part of the time
 // for the whole handshake.
 constexpr int64_t kAddressesToTry = 4;
+// An attempt that still waits for its name then fails, and so names the cause
+// before a client gives it up. The lookup continues for the next attempt.
+constexpr int64_t kMaxResolvingNs = 1'000'000'000;
+
+// REQUIRES: Connect has parsed the name.
+KnownName KnownOfPeer(const Connection& c) {
+  return NameCache::Shared().Peek(*ParseHostPort(c.name));
+}
+
+// A server with both IP families advertises one IP and reports the other. The
+// advertised one is that which reaches the coordinator, so it goes first.
+void AddFirstFamily(const HostPort& name,
+                    std::vector<SocketAddress>* reported) {
+  const auto advertised = ResolveAddress(name, AI_NUMERICHOST);
+  if (advertised.ok() && !reported->empty() &&
+      advertised->front().family() != reported->front().family()) {
+    reported->insert(reported->begin(), advertised->front());
+  }
+}
 
 }  // namespace
 
@@ -47,28 +67,38 @@ ConnectionId TcpFabric::Connect(const std::string& address,
   }
   const std::string host =
       at == std::string::npos ? name->host : address.substr(at + 1);
-  auto numeric = ResolveAddress({host, name->port}, AI_NUMERICHOST);
-  if (numeric.ok()) {
-    c.addresses = *std::move(numeric);
-    Dial(c);
-  } else {
-    resolver_.Ask(c.id.value, *name);
+  KnownName known = NameCache::Shared().Ask({host, name->port}, resolved_);
+  if (at != std::string::npos) {
+    known.version = 0;
+    AddFirstFamily(*name, &known.addresses);
   }
+  DialKnown(c, std::move(known));
   return c.id;
 }
 
+void TcpFabric::DialKnown(Connection& c, KnownName known) {
+  if (!known.addresses.empty()) {
+    c.name_version = known.version;
+    c.addresses = std::move(known.addresses);
+    std::ranges::reverse(c.addresses);
+    Dial(c);
+  } else if (!known.is_resolving) {
+    Die(c, Outcome::kRemoteError, absl::StrCat("tcp: ", known.why_none));
+  }
+}
+
 void TcpFabric::OnResolved() {
-  for (Resolver::Answer& answer : resolver_.Take()) {
-    Connection* c = Find(ConnectionId{answer.question});
-    if (c == nullptr || c->state != State::kResolving) continue;
-    if (answer.addresses.ok()) {
-      c->addresses = *std::move(answer.addresses);
-      std::ranges::reverse(c->addresses);
-      Dial(*c);
-    } else {
-      Die(*c, Outcome::kRemoteError,
-          absl::StrCat("tcp: ",
-                       std::string(answer.addresses.status().message())));
+  eventfd_t lookups = 0;
+  eventfd_read(resolved_->get(), &lookups);
+  if (handshakes_ == 0) return;
+  for (const auto& c : connections_) {
+    if (c == nullptr) continue;
+    // The kept address of a host that has moved may never reply.
+    const bool dials_name = c->state == State::kDialing && c->name_version != 0;
+    if (c->state != State::kResolving && !dials_name) continue;
+    KnownName known = KnownOfPeer(*c);
+    if (!dials_name || known.version != c->name_version) {
+      DialKnown(*c, std::move(known));
     }
   }
 }
@@ -183,7 +213,11 @@ void TcpFabric::LimitHandshakes(int64_t now_ns) {
                                 ? GreetingNs()
                                 : options_.handshake_us * 1000;
     const int64_t waited_ns = now_ns - c->since_ns;
-    if (waited_ns > most_ns) {
+    if (c->state == State::kResolving && waited_ns > kMaxResolvingNs) {
+      KnownName known = KnownOfPeer(*c);
+      known.is_resolving = false;
+      DialKnown(*c, std::move(known));
+    } else if (waited_ns > most_ns) {
       Die(*c, Outcome::kRemoteError,
           absl::StrCat("tcp: ", c->name, " has not answered within ",
                        most_ns / 1'000'000,

@@ -91,6 +91,7 @@ struct Connection {
   std::string name;        // for messages: whom it leads to
   std::string hello;       // own, until it is sent
   std::vector<SocketAddress> addresses;  // not tried yet, the last one first
+  uint64_t name_version = 0;             // KnownName::version of them
   std::unique_ptr<Stream> stream;
   Greeting greeting;
   bool peer_needs_flush = false;

@@ -62,7 +62,7 @@ bool TcpFabric::Watch(Connection& c, int operation) {
 // ReadAwaited leaves a socket on epoll's ready list. If being writable counted,
 // that socket would keep the descriptor readable.
 void TcpFabric::WatchForRoom(Connection& c) {
-  if (listener_.valid() || c.state != State::kOpen) return;
+  if (!listeners_.empty() || c.state != State::kOpen) return;
   epoll_event event{.events = EPOLLIN | EPOLLRDHUP | EPOLLET,
                     .data = {.u64 = c.id.value}};
   if (c.is_blocked) event.events |= EPOLLOUT;

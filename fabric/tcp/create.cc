@@ -54,6 +54,8 @@ TcpFabric::TcpFabric(const TcpOptions& options)
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       spare_(open("/dev/null", O_RDONLY | O_CLOEXEC)),
+      resolved_(std::make_shared<FileDescriptor>(
+          eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))),
       callers_(options.max_connections / kConnectionsPerCaller) {}
 
 absl::StatusOr<std::unique_ptr<Fabric>> TcpFabric::Create(
@@ -65,32 +67,23 @@ absl::StatusOr<std::unique_ptr<Fabric>> TcpFabric::Create(
 }
 
 absl::Status TcpFabric::Init() {
-  if (!epoll_.valid() || !wake_.valid() || resolver_.fd() < 0) {
+  if (!epoll_.valid() || !wake_.valid() || !resolved_->valid()) {
     return absl::ResourceExhaustedError(
         "tcp: no file descriptor is free; raise the limit of open files");
   }
   epoll_event event{.events = EPOLLIN, .data = {.u64 = kWakeTag}};
   epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event);
   event.data.u64 = kResolverTag;
-  epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, resolver_.fd(), &event);
+  epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, resolved_->get(), &event);
   if (options_.tls) {
     WHALE_ASSIGN_OR_RETURN(tls_, TlsContext::Create(*options_.tls));
   }
   if (options_.listen_address.empty()) return absl::OkStatus();
   WHALE_ASSIGN_OR_RETURN(const HostPort address,
                          ParseHostPort(options_.listen_address, 0));
-  WHALE_ASSIGN_OR_RETURN(listener_, ListenOn(address));
-  if (!MayReach(LocalAddressOf(listener_.get()))) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "tcp: ", options_.listen_address,
-        " is not of loopback: use TLS, or allow plaintext in a network where "
-        "everybody is trusted"));
-  }
-  WHALE_ASSIGN_OR_RETURN(address_, AddressForPeers(options_, listener_.get()));
-  // Told once of each caller, so that callers who have to wait do not keep the
-  // worker awake.
-  event = {.events = EPOLLIN | EPOLLET, .data = {.u64 = kListenerTag}};
-  epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, listener_.get(), &event);
+  WHALE_ASSIGN_OR_RETURN(FileDescriptor listener, NewListener(address));
+  WHALE_ASSIGN_OR_RETURN(address_, AddressForPeers(options_, listener.get()));
+  listeners_.push_back(std::move(listener));
   return absl::OkStatus();
 }
 

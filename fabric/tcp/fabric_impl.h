@@ -1,5 +1,7 @@
 // The tcp provider's Fabric. Its behaviours are spread over files:
-//   create.cc      options, listening
+//   create.cc      options, descriptors
+//   listening.cc   ListenAt, Advertise
+//   client_paths.cc FindBadClientPath
 //   connections.cc Close, Revoke; how connections end
 //   connect.cc     Connect: names, addresses, greeting
 //   callers.cc     peers that connect here: Accept, Reject
@@ -22,21 +24,26 @@
 #include <vector>
 
 #include "common/file_descriptor.h"
+#include "common/name_cache.h"
 #include "fabric/callers.h"
+#include "fabric/client_paths.h"
 #include "fabric/event_queue.h"
 #include "fabric/fabric.h"
 #include "fabric/tcp/buffers.h"
 #include "fabric/tcp/connection.h"
 #include "fabric/tcp/departing.h"
+#include "fabric/tcp/listening.h"
 #include "fabric/tcp/regions.h"
-#include "fabric/tcp/resolver.h"
 #include "fabric/tcp/tcp_fabric.h"
 #include "fabric/tcp/tls.h"
 #include "fabric/tcp/traffic.h"
 
 namespace whale::fabric::tcp {
 
-class TcpFabric final : public Fabric, public TrafficCounter {
+class TcpFabric final : public Fabric,
+                        public TrafficCounter,
+                        public Listening,
+                        public ClientPaths {
  public:
   static absl::StatusOr<std::unique_ptr<Fabric>> Create(
       const TcpOptions& options);
@@ -99,6 +106,10 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   size_t TakeFilled(StreamId stream, std::span<Filled> slots) override;
   void ReleaseSlots(StreamId stream, uint64_t end) override;
 
+  absl::Status ListenAt(const std::vector<std::string>& ips) override;
+  void Advertise(const std::string& host) override;
+  std::string FindBadClientPath() override;
+
  private:
   // A connection's id is a sequence number (from 1) above its slot; the slot of
   // all ones stands for none. Smaller numbers are tags of epoll.
@@ -117,6 +128,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
 
   explicit TcpFabric(const TcpOptions& options);
   absl::Status Init();
+  absl::StatusOr<FileDescriptor> NewListener(const HostPort& address);
 
   // --- connections.cc ---
   Connection* Find(ConnectionId id) const;
@@ -139,6 +151,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   // --- connect.cc ---
   bool MayReach(const SocketAddress& address) const;
   void OnResolved();
+  void DialKnown(Connection& c, KnownName known);
   void Dial(Connection& c);
   void OnDialed(Connection& c);
   void SendGreeting(Connection& c, FrameKind kind, std::string_view hello);
@@ -249,11 +262,11 @@ class TcpFabric final : public Fabric, public TrafficCounter {
   const TcpOptions options_;
   std::string address_;
   std::unique_ptr<TlsContext> tls_;  // null: plaintext
-  FileDescriptor listener_;
+  std::vector<FileDescriptor> listeners_;
   FileDescriptor epoll_;
   FileDescriptor wake_;   // eventfd
   FileDescriptor spare_;  // given up for a moment to refuse a peer
-  Resolver resolver_;
+  const std::shared_ptr<const FileDescriptor> resolved_;  // eventfd
   Regions regions_;
   BufferPool buffers_;
   size_t held_by_streams_bytes_ = 0;  // the sum of Connection::held_bytes
@@ -303,6 +316,7 @@ class TcpFabric final : public Fabric, public TrafficCounter {
 
   std::vector<uint32_t> free_slots_;  // of connections_
   int64_t limit_handshakes_at_ns_ = 0;
+  size_t next_path_ = 0;  // the slot at which FindBadClientPath continues
 };
 
 }  // namespace whale::fabric::tcp

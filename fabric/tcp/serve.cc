@@ -170,7 +170,7 @@ bool TcpFabric::HandOutMessage(Connection& c) {
   // A message that waits for its rest holds a buffer. In a crowd that sends
   // long messages, nearly every connection would.
   const bool is_cut = c.input.size() < c.frame.length_bytes;
-  if (is_cut && (c.input.size() < kMaxMessageBytes || !listener_.valid() ||
+  if (is_cut && (c.input.size() < kMaxMessageBytes || listeners_.empty() ||
                  !IsShortOfMemory())) {
     return false;
   }

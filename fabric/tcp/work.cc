@@ -172,7 +172,7 @@ void TcpFabric::EndMessage(ConnectionId connection, size_t length_bytes) {
                            .length_bytes = static_cast<uint32_t>(length_bytes)};
   std::memcpy(c->output.reserved(), &header, sizeof(header));
   c->output.Commit(sizeof(header) + length_bytes);
-  if (!listener_.valid()) SetUnanswered(*c, c->unanswered + 1);
+  if (listeners_.empty()) SetUnanswered(*c, c->unanswered + 1);
   MarkUnsent(*c);
 }
 

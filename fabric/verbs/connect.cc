@@ -51,13 +51,16 @@ ConnectionId VerbsFabricImpl::Connect(const std::string& address,
                                       std::span<const std::byte> hello) {
   WHALE_CHECK(hello.size() <= kMaxHelloBytes);
   TakeDeviceEvents();  // an idle client may not have heard of a new address
-  if (!is_port_fixed_) FollowRoute(address);
+  absl::Status ready = is_port_fixed_ ? absl::OkStatus() : FollowRoute(address);
   if (places_taken_ >= options_.max_connections) {
+    ready = absl::ResourceExhaustedError(AllInUse());
+  }
+  if (!ready.ok()) {
     // No place to keep it: an id that no connection has.
     const ConnectionId id{next_sequence_++ << kSlotBits | kSlotMask};
     PushQueued(EventKind::kConnectFailed, id).payload =
         std::make_unique<std::string>(
-            absl::StrCat("verbs: connect to ", address, ": ", AllInUse()));
+            absl::StrCat("verbs: connect to ", address, ": ", ready.message()));
     return id;
   }
   Connection* const c = &NewConnection(/*has_place=*/true);
@@ -115,6 +118,7 @@ void VerbsFabricImpl::Opened(Connection& c) {
   --handshakes_;
   ++counters_.connections;
   if (c.is_dialed) redials_.OnConnected(c.name);
+  if (!c.is_dialed && !c.is_trusted) missed_probes_.OnArrived(c.name);
   PushQueued(EventKind::kConnected, c.id).payload =
       std::make_unique<std::string>(std::move(c.peer_hello));
 }
@@ -148,6 +152,11 @@ void VerbsFabricImpl::Die(Connection& c, Outcome first,
     DrainCompletions();
     HandleStashed(c);
     FailRequests(c, c.failed ? c.failure : first);
+  }
+  if (!c.is_dialed && !c.is_trusted &&
+      (c.state == State::kProbing ||
+       (c.state == State::kAccepted && c.awaits_probe))) {
+    missed_probes_.OnMissed(c.name);
   }
   const bool has_failed_to_connect = c.is_dialed && c.state != State::kOpen;
   Detach(c);

@@ -33,16 +33,18 @@
 #include "absl/functional/function_ref.h"
 #include "common/file_descriptor.h"
 #include "fabric/callers.h"
+#include "fabric/client_paths.h"
 #include "fabric/verbs/adapter.h"
 #include "fabric/verbs/append_stream.h"
 #include "fabric/verbs/connection.h"
 #include "fabric/verbs/connector.h"
+#include "fabric/verbs/missed_probes.h"
 #include "fabric/verbs/redials.h"
 #include "fabric/verbs/verbs_fabric.h"
 
 namespace whale::fabric::verbs {
 
-class VerbsFabricImpl final : public VerbsFabric {
+class VerbsFabricImpl final : public VerbsFabric, public ClientPaths {
  public:
   static absl::StatusOr<std::unique_ptr<VerbsFabric>> Create(
       const VerbsOptions& options, std::unique_ptr<Exchange> exchange);
@@ -54,6 +56,9 @@ class VerbsFabricImpl final : public VerbsFabric {
   uint64_t served() const override { return served_; }
   std::string description() const override;
   Counters counters() const override { return counters_; }
+  std::string FindBadClientPath() override {
+    return missed_probes_.TakeBadHost();
+  }
   absl::Status CheckOnDemandPaging() const override {
     return adapter_->CheckOnDemandPaging();
   }
@@ -172,7 +177,8 @@ class VerbsFabricImpl final : public VerbsFabric {
   void FailPathProbe(Connection& c, const std::string& what);
 
   // --- route.cc ---
-  void FollowRoute(const std::string& address);
+  // Errors: kUnavailable, while the name has no address.
+  absl::Status FollowRoute(const std::string& address);
 
   // --- setup.cc ---
   void TakeSetup();
@@ -271,6 +277,7 @@ class VerbsFabricImpl final : public VerbsFabric {
   VerbsOptions options_;
   std::unique_ptr<Exchange> exchange_;
   Counters counters_;
+  MissedProbes missed_probes_;
   uint64_t served_ = 0;  // flush requests
 
   std::unique_ptr<Adapter> adapter_;

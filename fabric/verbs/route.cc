@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "common/dial_target.h"
+#include "common/name_cache.h"
 #include "common/socket_address.h"
 #include "fabric/verbs/fabric_impl.h"
 
@@ -27,29 +28,42 @@ bool DependsOnRoute(const std::vector<Port>& ports, VerbsOptions options,
   return false;
 }
 
-// Empty if there is no route. May wait for a name server.
-std::string OwnIpTowards(const std::string& address) {
+// Empty if there is no route. Errors: kUnavailable, while the name has no
+// address.
+absl::StatusOr<std::string> OwnIpTowards(const std::string& address) {
   const size_t at = address.find(kAtIp);
   auto peer = ParseHostPort(address.substr(0, at));
   if (!peer.ok()) return "";
   if (at != std::string::npos) peer->host = address.substr(at + 1);
-  const auto own = LocalAddressTowards(*peer);
-  return own.ok() ? own->Numeric().host : "";
+  const KnownName known = NameCache::Shared().Ask(*peer);
+  if (known.addresses.empty()) return absl::UnavailableError(known.why_none);
+  for (const SocketAddress& ip : known.addresses) {
+    const auto own = LocalAddressTowards(ip.Numeric());
+    if (own.ok()) return own->Numeric().host;
+  }
+  return "";
 }
 
 }  // namespace
 
-void VerbsFabricImpl::FollowRoute(const std::string& address) {
+absl::Status VerbsFabricImpl::FollowRoute(const std::string& address) {
   is_port_fixed_ = true;
-  if (options_.on_failure || !exchange_->address().empty()) return;
+  if (options_.on_failure || !exchange_->address().empty()) {
+    return absl::OkStatus();
+  }
   const auto ports = ListPorts();
-  if (!ports.ok() || !DependsOnRoute(*ports, options_, adapter_->choice()))
-    return;
-  options_.preferred_ip = OwnIpTowards(address);
+  if (!ports.ok() || !DependsOnRoute(*ports, options_, adapter_->choice())) {
+    return absl::OkStatus();
+  }
+  const absl::StatusOr<std::string> own = OwnIpTowards(address);
+  is_port_fixed_ = own.ok();
+  if (!own.ok()) return own.status();
+  options_.preferred_ip = *own;
   if (ChoosesOther(*ports, options_, adapter_->choice())) {
     // The connection that follows opens the other port.
     Fail(absl::UnavailableError("verbs: another port faces the servers"));
   }
+  return absl::OkStatus();
 }
 
 }  // namespace whale::fabric::verbs
