@@ -25,6 +25,9 @@ constexpr int kMaxStalls = 6;
 constexpr int64_t kForgetLeases = 100;
 // All links get large probes at most once in so many leases.
 constexpr int64_t kLargeProbeLeases = 2;
+// Each lane gets a routine one with its first probe in each such period. With
+// the default lease, the status then names a bad path within 10 s.
+constexpr int64_t kLargePeriodNs = 2'000'000'000;
 // Further reasons for one failure are reported, but not logged.
 constexpr size_t kMaxLoggedReasons = 4;
 
@@ -93,7 +96,9 @@ void LinkWatch::OnConnectionEvent() {
 bool LinkWatch::OnMessage(std::span<const std::byte> message) {
   bool spreads = false;
   if (!ReadLargeProbe(message, &spreads)) return false;
-  if (spreads) ProbeAllWithLarge(/*spreads=*/false);
+  if (spreads && !Planted("large-probes-stay-local")) {
+    ProbeAllWithLarge(/*spreads=*/false);
+  }
   return true;
 }
 
@@ -143,6 +148,7 @@ void LinkWatch::Measure(Lane& lane, int64_t elapsed_ns) {
   if (up && !awaited_.contains(lane.connection)) {
     lane.silent_ns = 0;
     lane.redials.OnCompleted();
+    ProbeWithLargeIfDue(lane);
     Probe(lane.connection);
   } else if (up && runtime_->fabric->WaitsForLink(lane.connection) &&
              !Planted("full-link-is-stall")) {
@@ -155,8 +161,21 @@ void LinkWatch::Measure(Lane& lane, int64_t elapsed_ns) {
   }
 }
 
-// Most links carry only small packets. The coordinator needs to know of all
-// that drop large ones, or it may exclude the healthy end of the first.
+// It travels with a small probe, so on TCP it wakes nobody by itself. Shared
+// memory has no packets.
+void LinkWatch::ProbeWithLargeIfDue(Lane& lane) {
+  const int64_t period = runtime_->now_ns / kLargePeriodNs;
+  if (std::exchange(lane.large_period, period) == period ||
+      runtime_->fabric->name().starts_with("shm") ||
+      Planted("large-probes-only-in-trouble")) {
+    return;
+  }
+  SendLargeProbe(runtime_->fabric, lane.connection, /*spreads=*/false);
+}
+
+// The coordinator needs to know of all links that drop large packets, or it may
+// exclude the healthy end of the first. Routine probes do not tell in time:
+// with a short lease, those of two servers may be more than a lease apart.
 void LinkWatch::ProbeAllWithLarge(bool spreads) {
   int64_t& due_ns = spreads ? spreading_probes_at_ns_ : large_probes_at_ns_;
   if (runtime_->now_ns < due_ns) return;
@@ -238,7 +257,9 @@ void LinkWatch::Judge(Watched& link, Peer& peer,
         "connections open, but keep dying, as when the path drops large "
         "packets (MTU) or RDMA packets";
   } else {
-    link.reason = "the connection is open, but requests do not complete";
+    link.reason =
+        "the connection is open, but requests do not complete, as when the "
+        "path drops large packets (MTU)";
   }
   if (!link.failed) return;
   Log(link, peer);

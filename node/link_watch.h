@@ -6,7 +6,8 @@
 // about four times per lease. Requests complete in order, so the probe also
 // waits behind a delivery, a chain write or a progress cell that is stuck.
 // A connection that replaces another begins with a large probe, and the link
-// counts as working only once that has arrived.
+// counts as working only once that has arrived. Others get one now and then,
+// because only clients send large packets to a primary.
 //
 // Thread-safety: none. Ownership: runtime and peers outlive it.
 #ifndef WHALE_NODE_LINK_WATCH_H_
@@ -64,6 +65,7 @@ class LinkWatch {
     fabric::ConnectionId connection;  // 0 while it is down
     int64_t silent_ns = 0;            // down, or without a sign of life
     bool is_new = false;              // since the last check
+    int64_t large_period = 0;  // in which it last got its routine large probe
     FutileRedials redials;
   };
   struct Watched {
@@ -88,6 +90,7 @@ class LinkWatch {
   // `connection`: none while the lane is down.
   void Follow(Lane& lane, fabric::ConnectionId connection);
   void Measure(Lane& lane, int64_t elapsed_ns);
+  void ProbeWithLargeIfDue(Lane& lane);
   void ProbeAllWithLarge(bool spreads);
   LinkVerdict JudgeDeaths(const Watched& link, int64_t silent_ns) const;
   void Probe(fabric::ConnectionId connection);

@@ -323,9 +323,12 @@ void Server::Impl::TakeDirective() {
 inline void Server::Impl::OnMessage(size_t index) {
   const fabric::Event& event = events_[index];
   if (clients_.IsClient(event.connection)) {  // most are
+    runtime_.urgent = true;
     requests_->OnMessage(event.connection, index);
   } else if (const Peer* peer = peers_.SenderOf(event.connection)) {
+    // An idle server must not spin after each large probe.
     if (links_.OnMessage({event.data, event.length_bytes})) return;
+    runtime_.urgent = true;
     Unsettle();
     if (split_.OnMessage(peer->id, {event.data, event.length_bytes})) return;
     if (runtime_.link_load.TakeCopyPace(
@@ -391,7 +394,6 @@ void Server::Impl::OnCompletion(const fabric::Event& event) {
 inline void Server::Impl::Dispatch(size_t index) {
   const fabric::EventKind kind = events_[index].kind;
   if (kind == fabric::EventKind::kCompleted) return;
-  runtime_.urgent = true;
   if (kind == fabric::EventKind::kReceived) {
     OnMessage(index);
   } else {
@@ -400,6 +402,7 @@ inline void Server::Impl::Dispatch(size_t index) {
 }
 
 void Server::Impl::OnOtherEvent(const fabric::Event& event) {
+  runtime_.urgent = true;
   Unsettle();
   switch (event.kind) {
     case fabric::EventKind::kCompleted:

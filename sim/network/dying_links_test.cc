@@ -78,6 +78,27 @@ TEST_F(DyingLinksTest, PathThatDropsLargePacketsExcludesItsServer) {
   }
 }
 
+// Backups send nothing large to the primary. Each round begins at another time
+// between the routine probes.
+TEST_F(DyingLinksTest, PrimaryThatLargePacketsDoNotReachIsExcluded) {
+  for (int round = 0; round < 8; ++round) {
+    SCOPED_TRACE(round);
+    ClusterSetup setup = Usual();
+    setup.network.retry_ns = kRetriesNs[round % 3];
+    Start(setup, 1);
+    ASSERT_EQ(Shard().members(0), 1U);
+    Run(round * kLeaseNs / 4);
+    FailLinks(cluster_.get(), 1, ServersBeside(1), Direction::kIn,
+              LinkFault::kDropLarge);
+    Await(2 * kSecond + 4 * kLeaseNs,
+          [&] { return Shard().members_size() < 3; });
+    EXPECT_FALSE(IsMember(1));
+    EXPECT_TRUE(IsMember(2) && IsMember(3));
+    cluster_->network().RepairLinks();
+    EXPECT_TRUE(BecomesWhole(4 * kLeaseNs));
+  }
+}
+
 TEST_F(DyingLinksTest, ConnectionsThatWorkOnlyBrieflyAreAFailedLink) {
   Start(Usual());
   EXPECT_FALSE(StaysWhileResetEvery(kLeaseNs / 10, 2 * kLeaseNs));
