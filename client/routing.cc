@@ -181,8 +181,9 @@ void Core::Impl::UpdateLinks() {
     link->address = entry.fabric_address();
     link->incarnation = entry.incarnation();
     link->is_on_this_machine = reads_at_home_ && IsOnThisMachine(entry);
+    link->target.ip = entry.fabric_ip();  // a server follows its host
     if (same_life) continue;
-    link->target = {.ip = entry.fabric_ip()};
+    link->target.by_name = false;
     link->retry_at_ns = 0;
     if (link->state != Link::State::kIdle) moved.push_back(link);
   }

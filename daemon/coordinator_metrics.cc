@@ -87,6 +87,25 @@ void AddSurroundings(const proto::ClusterStatus& status,
          status.removed_token_servers_size());
 }
 
+// Links of a dead server fail, too, and that has its own metric.
+void AddFailedLinks(const proto::ClusterStatus& status,
+                    MetricFamilies* families) {
+  std::set<uint32_t> alive;
+  for (const proto::ServerEntry& server : status.map().servers()) {
+    if (server.alive()) alive.insert(server.server_id());
+  }
+  int failed = 0;
+  for (const proto::ServerReport& report : status.reports()) {
+    for (const proto::LinkFault& fault : report.link_faults()) {
+      failed += fault.failed() && alive.contains(report.server_id()) &&
+                alive.contains(fault.server_id());
+    }
+  }
+  AddOne(families, "coordinator_failed_links",
+         "Links between running servers that are down or drop large packets",
+         failed);
+}
+
 void AddControlPlane(const proto::ControlPlane& plane,
                      MetricFamilies* families) {
   AddOne(families, "coordinator_survives_host_loss",
@@ -137,6 +156,7 @@ void AddStatus(const proto::ClusterStatus& status, MetricFamilies* families) {
                       {{"state", "active"}});
   MetricFamilies::Add(shards, static_cast<double>(map.shards_size() - active),
                       {{"state", "waiting"}});
+  AddFailedLinks(status, families);
   AddOne(families, "coordinator_warnings", "Warnings that whale status shows",
          status.warnings_size());
   AddOne(families, "coordinator_moves",

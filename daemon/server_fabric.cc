@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -15,6 +14,7 @@
 #include "control/rpc/setup_exchange.h"
 #include "daemon/host.h"
 #include "daemon/logging.h"
+#include "daemon/own_host.h"
 #include "daemon/private_directory.h"
 #include "pmem/pmem_domain.h"
 
@@ -58,41 +58,16 @@ absl::StatusOr<fabric::ShmOptions> ListenOnShm(
   return options;
 }
 
-// How others reach this machine.
-struct OwnHost {
-  std::string listen;     // an address of this machine, or all of them
-  std::string advertise;  // that others are told
-};
-
-// The address of this machine that faces the coordinator: never "the first
-// interface", which may be one that nobody else reaches. Many hosts keep their
-// own name on loopback. Such a name belongs to a coordinator on this machine,
-// and others reach the machine by it.
-// `flag` names such an address.
-absl::StatusOr<OwnHost> FindOwnHost(
-    const std::vector<std::string>& coordinators, std::string_view flag) {
-  absl::Status why = absl::InvalidArgumentError("no coordinator is named");
-  std::optional<OwnHost> by_name;
-  for (const std::string& coordinator : coordinators) {
-    WHALE_ASSIGN_OR_RETURN(const HostPort address, ParseHostPort(coordinator));
-    const auto own = LocalAddressTowards(address);
-    if (!own.ok()) {
-      why = own.status();
-      continue;
-    }
-    const std::string host = own->Numeric().host;
-    if (!IsLoopbackHost(host) || IsLoopbackHost(address.host)) {
-      return OwnHost{host, host};
-    }
-    if (by_name) continue;
-    by_name = {own->family() == AF_INET6 ? "::" : "0.0.0.0", address.host};
-  }
-  if (by_name) return *by_name;
+// `flag` is the one that names such an address.
+absl::StatusOr<OwnHost> RequireOwnHost(const OwnHostQuery& query,
+                                       std::string_view flag) {
+  absl::StatusOr<OwnHost> own = FindOwnHost(query);
+  if (own.ok()) return own;
   return absl::InvalidArgumentError(
       absl::StrCat("cannot tell which address of this machine the others reach "
                    "(",
-                   std::string(why.message()),
-                   "); name one: ", std::string(flag), " HOST:PORT"));
+                   own.status().message(), "); name one: ", std::string(flag),
+                   " HOST:PORT"));
 }
 
 bool HaveClientsTheirOwn(const std::string& fabric) {
@@ -105,6 +80,7 @@ struct TcpPlace {
   std::string listen;
   std::string advertise;
   std::string_view flag;  // that sets `listen`
+  bool is_grpc = false;   // for which 0.0.0.0 includes IPv6
 };
 
 TcpPlace TcpPlaceOf(const FabricOptions& options) {
@@ -115,10 +91,6 @@ TcpPlace TcpPlaceOf(const FabricOptions& options) {
   return {options.listen, options.advertise, "--fabric-listen"};
 }
 
-bool IsWildcard(const std::string& host) {
-  return host == "::" || host == "0.0.0.0";
-}
-
 // Fills in what was not given. In the result, `advertise` is HOST:PORT, or
 // empty for the address listened on. Its port 0 stands for the port listened
 // on.
@@ -127,7 +99,7 @@ absl::StatusOr<TcpPlace> WithDefaults(
     const std::vector<std::string>& coordinators) {
   if (place.listen.empty()) {
     WHALE_ASSIGN_OR_RETURN(const OwnHost own,
-                           FindOwnHost(coordinators, place.flag));
+                           RequireOwnHost({coordinators}, place.flag));
     place.listen = HostPort{own.listen, port}.Text();
   }
   WHALE_ASSIGN_OR_RETURN(const HostPort listen,
@@ -136,8 +108,11 @@ absl::StatusOr<TcpPlace> WithDefaults(
     const auto host = ParseHost(place.advertise);
     if (host.ok()) place.advertise = HostPort{*host, 0}.Text();
   } else if (IsWildcard(listen.host)) {
+    const OwnHostQuery query{
+        .coordinators = coordinators,
+        .only_ipv4 = listen.host == "0.0.0.0" && !place.is_grpc};
     WHALE_ASSIGN_OR_RETURN(const OwnHost own,
-                           FindOwnHost(coordinators, place.flag));
+                           RequireOwnHost(query, place.flag));
     place.advertise = HostPort{own.advertise, 0}.Text();
   }
   return place;
@@ -152,7 +127,7 @@ std::string SetupIp(const FabricOptions& options,
   const auto listen = ParseHostPort(address, /*least_port=*/0);
   if (!listen.ok() || IsWildcard(listen->host)) {
     const auto place = WithDefaults(
-        {"0.0.0.0:0", options.ip.empty() ? options.advertise : options.ip, ""},
+        {"[::]:0", options.ip.empty() ? options.advertise : options.ip, ""},
         /*port=*/0, coordinators);
     if (!place.ok()) return "";
     address = place->advertise;
@@ -164,15 +139,16 @@ std::string SetupIp(const FabricOptions& options,
   std::string ip = resolved->front().Numeric().host;
   if (!IsLoopbackHost(ip)) return ip;
   // Many hosts keep their own name on loopback.
-  const auto own = FindOwnHost(coordinators, "");
-  return own.ok() ? own->listen : "";
+  const auto own = FindOwnHost({coordinators});
+  return own.ok() && !IsWildcard(own->listen) ? own->listen : "";
 }
 
 // `gid_host`: the address of the chosen GID, empty on InfiniBand.
 absl::StatusOr<control::SetupExchangeOptions> ExchangeOptionsOf(
     const FabricOptions& options, const std::vector<std::string>& coordinators,
     const std::string& gid_host) {
-  TcpPlace place{options.listen, options.advertise, "--fabric-listen"};
+  TcpPlace place{options.listen, options.advertise, "--fabric-listen",
+                 /*is_grpc=*/true};
   if (place.listen.empty() && !gid_host.empty()) {
     if (absl::StartsWith(gid_host, "fe80:")) {
       return absl::InvalidArgumentError(absl::StrCat(

@@ -19,6 +19,7 @@
 #include "daemon/log_metrics.h"
 #include "daemon/memory_room.h"
 #include "daemon/net.h"
+#include "daemon/network_watch.h"
 #include "daemon/pool_watch.h"
 #include "daemon/private_directory.h"
 #include "daemon/processors.h"
@@ -40,13 +41,15 @@ Incarnation NewIncarnation() { return Incarnation(RandomNumber() | 1); }
 // Hands reports to gRPC.
 class ReportLink final : public node::ControlLink {
  public:
-  explicit ReportLink(control::ControlClient* client) : client_(client) {}
+  ReportLink(control::ControlClient* client, NetworkWatch* network)
+      : client_(client), network_(network) {}
   void Send(const proto::ServerReport& report) override {
-    client_->Send(report);
+    network_->Send(report, client_);
   }
 
  private:
   control::ControlClient* client_;
+  NetworkWatch* network_;
 };
 
 class ServerProcess {
@@ -76,6 +79,7 @@ class ServerProcess {
   std::unique_ptr<TokenWatch> tokens_;
   OpenedPool store_;
   fabric::Opened fabric_;
+  std::unique_ptr<NetworkWatch> network_;
   std::unique_ptr<WorkerLoop> loop_;
   std::unique_ptr<control::ControlClient> control_;
   std::unique_ptr<ReportLink> link_;
@@ -138,6 +142,8 @@ absl::Status ServerProcess::OpenFabric() {
       OpenServerFabric(options_.fabric, options_.dir + "/run", options_.id,
                        options_.coordinators, options_.security,
                        &store_.pool->domain(), on_failure));
+  network_ = std::make_unique<NetworkWatch>(
+      options_.fabric, options_.coordinators, fabric_.fabric.get());
   return absl::OkStatus();
 }
 
@@ -167,8 +173,11 @@ absl::Status ServerProcess::StartServer() {
   WHALE_RETURN_IF_ERROR(
       control::CheckChannels(control.security, control.coordinators));
   control_ = std::make_unique<control::ControlClient>(
-      control, [this](const proto::Directive& d) { loop_->Post(d); });
-  link_ = std::make_unique<ReportLink>(control_.get());
+      control, [this](const proto::Directive& d) {
+        network_->OnDirective();
+        loop_->Post(d);
+      });
+  link_ = std::make_unique<ReportLink>(control_.get(), network_.get());
   node::ServerOptions server;
   server.id = ServerId(options_.id);
   server.incarnation = NewIncarnation();
@@ -252,6 +261,7 @@ HttpResponse ServerProcess::Metrics() {
   if (!snapshot) return {.status = 503, .body = "the worker hangs\n"};
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
           .body = MetricsText(*snapshot) +
+                  network_->Metrics(ServerLabels(snapshot->report)) +
                   certificates_->Metrics(ServerLabels(snapshot->report)) +
                   tokens_->Metrics(ServerLabels(snapshot->report)) +
                   LogMetricsText(ServerLabels(snapshot->report))};

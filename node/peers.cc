@@ -55,6 +55,7 @@ std::vector<fabric::ConnectionId> Peers::Reconcile(
     peer.barred = false;
     if (peer.incarnation.value() == wanted.incarnation() &&
         peer.address == wanted.fabric_address()) {
+      peer.target.ip = wanted.fabric_ip();
       continue;
     }
     Drop(peer, &closed);

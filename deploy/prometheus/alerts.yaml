@@ -52,6 +52,20 @@ groups:
         annotations:
           summary: "A failover ({{ $labels.cause }}) took {{ $value | humanizeDuration }}"
           description: The coordinator's log has the evidence.
+      - alert: WhaleLinkFailed
+        expr: max(whale_coordinator_failed_links) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Running servers cannot reach each other
+          description: "`whale status` names the servers and the reason, such as a firewall or a small MTU."
+      - alert: WhaleNetworkTrouble
+        expr: max by (instance, cause) (whale_network_trouble) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has network trouble: {{ $labels.cause }}"
+          description: The server's log names the cause and the fix. See troubleshooting.md.
       - alert: WhaleHostsFlap
         expr: sum(increase(whale_coordinator_false_alarms_total[30m])) > 2
         labels: {severity: warning}

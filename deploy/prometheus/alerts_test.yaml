@@ -280,6 +280,29 @@ tests:
             exp_annotations:
               summary: a cannot use its TLS files
               description: The process keeps its earlier certificates, and would not start again. Its log names the cause.
+  - name: from minute 5, a link and the name servers fail
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_failed_links', values: 0x4 2x5}
+      - {series: 'whale_network_trouble{instance="a",cause="name_service"}', values: 0x4 1x5}
+      - {series: 'whale_network_trouble{instance="a",cause="client_path"}', values: 0x10}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: WhaleLinkFailed}
+      - {eval_time: 5m, alertname: WhaleNetworkTrouble}
+      - eval_time: 7m
+        alertname: WhaleLinkFailed
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Running servers cannot reach each other
+              description: "`whale status` names the servers and the reason, such as a firewall or a small MTU."
+      - eval_time: 7m
+        alertname: WhaleNetworkTrouble
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, cause: name_service}
+            exp_annotations:
+              summary: "a has network trouble: name_service"
+              description: The server's log names the cause and the fix. See troubleshooting.md.
   - name: from minute 2, the file of tokens is broken
     interval: 1m
     input_series:

@@ -10,6 +10,7 @@
 #include "daemon/coordinator_metrics.h"
 #include "daemon/gateway_metrics.h"
 #include "daemon/log_metrics.h"
+#include "daemon/network_watch.h"
 #include "daemon/server_metrics.h"
 #include "daemon/snapshot.h"
 #include "daemon/token_watch.h"
@@ -52,7 +53,8 @@ bool PrintAllMetrics() {
   const std::string common =
       daemon::TokenMetricsText(false) + daemon::LogMetricsText();
   Print("# PROCESS Server\n" + daemon::MetricsText(snapshot) +
-        daemon::HostMetricsText({{1, true}}) + tls + common);
+        daemon::NetworkMetricsText(0) + daemon::HostMetricsText({{1, true}}) +
+        tls + common);
 
   proto::ClusterStatus status;
   FillEveryField(&status);
