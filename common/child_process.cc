@@ -108,7 +108,8 @@ absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
   const pid_t pid = can_fork ? fork() : -1;
   if (pid == 0) {
     if (options.has_guardian) {
-      BecomeGuardian(std::exchange(parent, getpid()), to_parent.get());
+      BecomeGuardian(std::exchange(parent, getpid()), to_parent.get(),
+                     options.kill_at_ns);
     }
     Exec(options, parent, output.get(), program.c_str(), argv.data(),
          envp.data(), pid_text);

@@ -13,6 +13,8 @@
 
 #include <sys/types.h>
 
+#include <atomic>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -40,6 +42,9 @@ struct ChildOptions {
   // No descendant of the child outlives it or the parent either. For that, a
   // guardian stands between the two, which ends as the child has.
   bool has_guardian = false;
+  // The guardian also kills them all once BootClock reaches this time, even if
+  // the parent is stopped. To change it later, keep it in a shared mapping.
+  const std::atomic<int64_t>* kill_at_ns = nullptr;
 };
 
 class ChildProcess {

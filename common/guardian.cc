@@ -10,6 +10,8 @@
 #include <array>
 #include <charconv>
 
+#include "common/clock.h"
+
 namespace whale {
 namespace {
 
@@ -30,11 +32,21 @@ bool KillChildren() {
   return has_killed;
 }
 
+bool IsOverdue(const std::atomic<int64_t>* kill_at_ns) {
+  return kill_at_ns != nullptr && BootClock().NowNs() >= *kill_at_ns;
+}
+
 // Returns the wait status of the program.
-int Guard(pid_t program, const sigset_t& signals) {
+int Guard(pid_t program, const sigset_t& signals,
+          const std::atomic<int64_t>* kill_at_ns) {
+  // Not one long wait, whose clock would stop while the machine is suspended.
+  const timespec look = {.tv_nsec = kGuardianLookNs};
   while (true) {
-    const int signal = sigwaitinfo(&signals, nullptr);
-    if (signal == kGuardianKillSignal) kill(program, SIGKILL);
+    const int signal = sigtimedwait(&signals, nullptr,
+                                    kill_at_ns != nullptr ? &look : nullptr);
+    if (signal == kGuardianKillSignal || IsOverdue(kill_at_ns)) {
+      kill(program, SIGKILL);
+    }
     int status = 0;
     for (pid_t ended = 0; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
       if (ended == program) return status;
@@ -59,13 +71,15 @@ int Guard(pid_t program, const sigset_t& signals) {
 
 }  // namespace
 
-void BecomeGuardian(pid_t parent, int report_fd) {
+void BecomeGuardian(pid_t parent, int report_fd,
+                    const std::atomic<int64_t>* kill_at_ns) {
   sigset_t all;
   sigfillset(&all);
   sigprocmask(SIG_SETMASK, &all, nullptr);
   prctl(PR_SET_PDEATHSIG, kGuardianKillSignal);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   if (getppid() != parent) _exit(127);
+  if (IsOverdue(kill_at_ns)) kill(getpid(), SIGKILL);
   // Not fork(), whose handlers may wait for threads that this process lacks.
   const auto program =
       static_cast<pid_t>(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0));
@@ -81,7 +95,7 @@ void BecomeGuardian(pid_t parent, int report_fd) {
   if (syscall(SYS_close_range, 0U, ~0U, 0U) != 0) {
     for (int fd = 0; fd < 4096; ++fd) close(fd);
   }
-  const int status = Guard(program, all);
+  const int status = Guard(program, all, kill_at_ns);
   while (KillChildren()) wait(nullptr);
   EndLike(status);
 }
