@@ -19,6 +19,7 @@
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/program_signals.h"
 #include "tools/volume/turn_taking.h"
 #include "volume/handover/handover.h"
 #include "volume/pmem/mirror.h"
@@ -36,45 +37,6 @@ struct MirroredRunFlags {
   StandbyFlags standby;
   ClusterFlags cluster;
 };
-
-// Blocks and returns SIGCHLD and the signals that are meant for the program.
-// Unlike daemon::BlockSignals it ignores none, which the program would inherit.
-sigset_t BlockSignalsOfProgram() {
-  sigset_t set;
-  sigemptyset(&set);
-  for (const int signal :
-       {SIGINT, SIGTERM, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2}) {
-    struct sigaction action = {};
-    sigaction(signal, nullptr, &action);
-    if (signal != SIGHUP || action.sa_handler != SIG_IGN)
-      sigaddset(&set, signal);
-  }
-  sigaddset(&set, SIGCHLD);
-  pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  return set;
-}
-
-bool EndsProgram(int signal) {
-  return signal > 0 && signal != SIGCHLD && signal != SIGUSR1 &&
-         signal != SIGUSR2;
-}
-
-bool AwaitEndingSignal(const sigset_t& signals, absl::Duration wait) {
-  const timespec timeout = absl::ToTimespec(wait);
-  return EndsProgram(sigtimedwait(&signals, nullptr, &timeout));
-}
-
-// Returns the signal that has come, or -1.
-int ForwardSignal(const sigset_t& signals, const ChildProcess& child) {
-  const timespec timeout = absl::ToTimespec(absl::Milliseconds(50));
-  siginfo_t info = {};
-  const int signal = sigtimedwait(&signals, &info, &timeout);
-  // The terminal sends its keys to the program itself.
-  const bool is_key =
-      info.si_code == SI_KERNEL && (signal == SIGINT || signal == SIGQUIT);
-  if (signal > 0 && signal != SIGCHLD && !is_key) child.Signal(signal);
-  return signal;
-}
 
 absl::StatusOr<volume::Settings> SettingsOfRun(const MirroredRunFlags& flags) {
   if (flags.volume.empty() || flags.pool.empty()) {
