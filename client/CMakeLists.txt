@@ -5,6 +5,7 @@ whale_library(whale_client_core
           readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
           home_reads.cc
+          lock/free_signal.cc lock/lock_core.cc lock/locker.cc readers/watch_position.cc
           outcome_payload.cc rollback/footprint.cc rollback/guard.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cleanup absl::cord absl::flat_hash_set absl::function_ref absl::statusor absl::time)
@@ -12,7 +13,7 @@ target_include_directories(whale_client_core PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)
 
 # How threads share a client. It needs no gRPC, so the thread sanitizer can test it.
-whale_library(whale_client_sharing SOURCES shared/bells.cc shared/combiner.cc shared/forks.cc
+whale_library(whale_client_sharing SOURCES shared/bells.cc shared/combiner.cc shared/forks.cc shared/keeper.cc
   DEPS whale_common absl::any_invocable absl::status)
 whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_client_sharing)
 
@@ -20,6 +21,7 @@ whale_library(whale_client
   SOURCES conversions.cc coordinator_link.cc grpc_use.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
           own_ips.cc
           map_pool.cc sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
+          lock/client_lock.cc sdk_lock.cc transact.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
 target_compile_features(whale_client PUBLIC cxx_std_20)
@@ -48,6 +50,7 @@ if(WHALE_BUILD_TESTS)
             readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
             home_reads_test.cc
             abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc
+            lock/lock_core_test.cc readers/watch_position_test.cc
     DEPS whale_client_testing whale_logstore)
   whale_test(client_sdk_test SOURCES map_pool_test.cc sdk_test.cc DEPS whale_client)
   add_test(NAME client_languages_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/languages_test.py)

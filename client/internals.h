@@ -19,6 +19,7 @@ class ClientInternals {
       const ClientOptions& options,
       std::shared_ptr<control::TokenSource> token_source);
   static client::Core& CoreOf(Client& client);
+  static Client::Impl& ImplOf(Client& client) { return *client.impl_; }
   static bool UsesSockets(const Client& client);
   // For a caller that watches the descriptor, level-triggered, and has not
   // found it readable: the next Poll need not ask the kernel again.

@@ -1,5 +1,6 @@
 // whale::Watch: a client::Watcher behind the calls of both clients.
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "client/readers/watcher.h"
@@ -11,7 +12,7 @@
 
 namespace whale {
 
-// Only the thread that runs the client uses it.
+// Only the thread that runs the client uses it, except for position().
 class Watch::State {
  public:
   using Done = client::Core::Done;
@@ -42,6 +43,10 @@ class Watch::State {
   absl::StatusOr<WatchResult> Pop(const absl::Status& waited) {
     WHALE_RETURN_IF_ERROR(waited);
     return watcher_->Pop();
+  }
+
+  std::string position(size_t unhandled) const {
+    return watcher_ == nullptr ? "" : watcher_->position(unhandled);
   }
 
   // These return a callback that makes `done` run inside Client::Poll.
@@ -104,6 +109,10 @@ absl::StatusOr<WatchResult> Watch::Next(absl::Duration wait) {
   const client::OperationResult waited = client_->impl_->Await(
       [&](State::Done done) { state_->Wait(wait, std::move(done)); });
   return state_->Pop(waited.status);
+}
+
+std::string Watch::position(size_t unhandled) const {
+  return state_->position(unhandled);
 }
 
 void Watch::StartAsync(Client::WaitDone done) {

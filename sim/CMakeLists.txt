@@ -77,6 +77,7 @@ if(WHALE_BUILD_TESTS)
   endif()
 endif()
 
+add_subdirectory(applications)
 add_subdirectory(disks)
 add_subdirectory(failover)
 add_subdirectory(links)

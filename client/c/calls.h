@@ -13,7 +13,9 @@
 
 #include <cstdint>
 
+#include "client/lock/lock_call.h"
 #include "whale/whale.h"
+#include "whale/whale_lock.h"
 
 namespace whale::c {
 
@@ -58,14 +60,17 @@ struct TransactionCalls {
   whale_status (*commit)(whale_transaction* transaction, uint32_t flags,
                          whale_result** result, Message* why);
   void (*free)(whale_transaction* transaction);
+  whale_status (*transact)(whale_client* client,
+                           whale_transact_function* function, void* context,
+                           uint32_t max_attempts, uint32_t flags, Message* why);
 };
 extern const TransactionCalls kTransactionCalls;  // in the module
 
 // As Calls, for the functions of watches.
 struct WatchCalls {
   whale_status (*open)(whale_client* client, const void* prefix,
-                       size_t prefix_bytes, uint32_t flags, whale_watch** watch,
-                       Message* why);
+                       size_t prefix_bytes, uint32_t flags,
+                       const char* position, whale_watch** watch, Message* why);
   whale_status (*start)(whale_client* client, const void* prefix,
                         size_t prefix_bytes, uint32_t flags,
                         whale_watch** watch, whale_done* done, void* context,
@@ -75,8 +80,26 @@ struct WatchCalls {
   whale_status (*next)(whale_watch* watch, uint32_t wait_ms,
                        whale_changes** changes, Message* why);
   void (*close)(whale_watch* watch);
+  whale_status (*position)(whale_watch* watch, size_t unhandled,
+                           const char** position, Message* why);
 };
 extern const WatchCalls kWatchCalls;  // in the module
+
+// As Calls, for the functions of whale/whale_lock.h.
+struct LockCalls {
+  whale_status (*open)(whale_client* client, const void* name,
+                       size_t name_bytes, int64_t lifetime_ms, uint32_t flags,
+                       whale_lock** lock, Message* why);
+  whale_status (*run)(whale_lock* lock, client::LockCall call, int64_t wait_ms,
+                      Message* why);
+  whale_status (*start)(whale_lock* lock, client::LockCall call,
+                        int64_t wait_ms, whale_done* done, void* context,
+                        Message* why);
+  uint64_t (*token)(const whale_lock* lock);
+  int64_t (*remaining_ms)(const whale_lock* lock);
+  void (*close)(whale_lock* lock);
+};
+extern const LockCalls kLockCalls;  // in the module
 
 // Functions of whale/whale.h with the same names. Clients are never null. No
 // function throws, and each that returns a failure fills in `why`.
@@ -124,6 +147,7 @@ struct Calls {
   const WatchCalls* watches;
   whale_status (*shutdown)(whale_client* client, Message* why);
   void (*cancel)(whale_client* client, const void* context);
+  const LockCalls* locks;
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module

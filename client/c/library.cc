@@ -122,6 +122,20 @@ whale_status IsNull(const char* what) {
               what);
 }
 
+using whale::client::LockCall;
+
+whale_status RunOnLock(whale_lock* lock, LockCall call, int64_t wait_ms) {
+  if (lock == nullptr) return IsNull("lock");
+  return Waiting()->locks->run(lock, call, wait_ms, &last_message);
+}
+
+whale_status StartOnLock(whale_lock* lock, LockCall call, int64_t wait_ms,
+                         whale_done* done, void* context) {
+  if (lock == nullptr) return IsNull("lock");
+  return Module()->locks->start(lock, call, wait_ms, done, context,
+                                &last_message);
+}
+
 whale_status LoadFor(const char* name) {
   return name == nullptr ? IsNull("name") : Load();
 }
@@ -263,11 +277,26 @@ whale_status whale_wait_changes(whale_client* client, uint32_t shard,
 whale_status whale_watch_open(whale_client* client, const void* prefix,
                               size_t prefix_bytes, uint32_t flags,
                               whale_watch** watch) {
+  return whale_watch_resume(client, prefix, prefix_bytes, flags, nullptr,
+                            watch);
+}
+
+whale_status whale_watch_resume(whale_client* client, const void* prefix,
+                                size_t prefix_bytes, uint32_t flags,
+                                const char* position, whale_watch** watch) {
   if (watch == nullptr) return IsNull("watch");
   *watch = nullptr;
   if (client == nullptr) return NoClient();
-  return Module()->watches->open(client, prefix, prefix_bytes, flags, watch,
-                                 &last_message);
+  return Module()->watches->open(client, prefix, prefix_bytes, flags, position,
+                                 watch, &last_message);
+}
+
+whale_status whale_watch_position(whale_watch* watch, size_t unhandled,
+                                  const char** position) {
+  if (position == nullptr) return IsNull("position");
+  *position = nullptr;
+  if (watch == nullptr) return IsNull("watch");
+  return Module()->watches->position(watch, unhandled, position, &last_message);
 }
 
 whale_status whale_watch_next(whale_watch* watch, uint32_t wait_ms,
@@ -360,6 +389,69 @@ whale_status whale_transaction_commit(whale_transaction* transaction,
 
 void whale_transaction_free(whale_transaction* transaction) {
   if (transaction != nullptr) Module()->transactions->free(transaction);
+}
+
+whale_status whale_transact(whale_client* client,
+                            whale_transact_function* function, void* context,
+                            uint32_t max_attempts, uint32_t flags) {
+  if (client == nullptr) return NoClient();
+  if (function == nullptr) return IsNull("function");
+  return Waiting()->transactions->transact(client, function, context,
+                                           max_attempts, flags, &last_message);
+}
+
+whale_status whale_lock_open(whale_client* client, const void* name,
+                             size_t name_bytes, int64_t lifetime_ms,
+                             uint32_t flags, whale_lock** lock) {
+  if (lock == nullptr) return IsNull("lock");
+  *lock = nullptr;
+  if (client == nullptr) return NoClient();
+  if (name == nullptr) return IsNull("name");
+  return Module()->locks->open(client, name, name_bytes, lifetime_ms, flags,
+                               lock, &last_message);
+}
+
+whale_status whale_lock_acquire(whale_lock* lock, int64_t wait_ms) {
+  return RunOnLock(lock, LockCall::kAcquire, wait_ms);
+}
+
+whale_status whale_lock_hold(whale_lock* lock, int64_t wait_ms) {
+  return RunOnLock(lock, LockCall::kHold, wait_ms);
+}
+
+whale_status whale_lock_release(whale_lock* lock) {
+  return RunOnLock(lock, LockCall::kRelease, /*wait_ms=*/0);
+}
+
+whale_status whale_start_lock_acquire(whale_lock* lock, int64_t wait_ms,
+                                      whale_done* done, void* context) {
+  return StartOnLock(lock, LockCall::kAcquire, wait_ms, done, context);
+}
+
+whale_status whale_start_lock_hold(whale_lock* lock, int64_t wait_ms,
+                                   whale_done* done, void* context) {
+  return StartOnLock(lock, LockCall::kHold, wait_ms, done, context);
+}
+
+whale_status whale_start_lock_release(whale_lock* lock, whale_done* done,
+                                      void* context) {
+  return StartOnLock(lock, LockCall::kRelease, /*wait_ms=*/0, done, context);
+}
+
+uint64_t whale_lock_token(const whale_lock* lock) {
+  return lock != nullptr ? Module()->locks->token(lock) : 0;
+}
+
+int64_t whale_lock_remaining_ms(const whale_lock* lock) {
+  return lock != nullptr ? Module()->locks->remaining_ms(lock) : 0;
+}
+
+int whale_lock_held(const whale_lock* lock) {
+  return static_cast<int>(whale_lock_remaining_ms(lock) > 0);
+}
+
+void whale_lock_close(whale_lock* lock) {
+  if (lock != nullptr) Module()->locks->close(lock);
 }
 
 void whale_free_changes(whale_changes* changes) {

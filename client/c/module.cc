@@ -172,7 +172,7 @@ whale_status Shutdown(whale_client* client, Message* why) {
       return absl::InvalidArgumentError(
           "only a shared client can be shut down; use whale_close()");
     }
-    client->sharing->combiner().Close();
+    client->sharing->Close();
     return absl::OkStatus();
   });
 }
@@ -337,7 +337,8 @@ constexpr Calls kCalls = {.run = Run,
                           .transactions = &kTransactionCalls,
                           .watches = &kWatchCalls,
                           .shutdown = Shutdown,
-                          .cancel = Cancel};
+                          .cancel = Cancel,
+                          .locks = &kLockCalls};
 
 }  // namespace
 }  // namespace whale::c

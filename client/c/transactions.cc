@@ -8,6 +8,8 @@
 #include "client/c/failure.h"
 #include "client/c/request.h"
 #include "client/c/result.h"
+#include "client/conflict_retries.h"
+#include "whale/transact.h"
 #include "whale/transaction.h"
 
 struct whale_transaction {
@@ -82,18 +84,41 @@ whale_status WriteInTransaction(whale_transaction* transaction,
   });
 }
 
+absl::StatusOr<BatchResult> CommitOf(whale_transaction* transaction,
+                                     Durability durability) {
+  Transaction& sdk = transaction->sdk;
+  return transaction->client->Await<absl::StatusOr<BatchResult>>(
+      [&](Client*) { return sdk.Commit(durability); },
+      [&](Client*, auto done) { sdk.CommitAsync(durability, done); });
+}
+
 whale_status CommitTransaction(whale_transaction* transaction, uint32_t flags,
                                whale_result** result, Message* why) {
   if (HasInheritedClients()) return Forked(why);
   return Guarded(why, [&] {
     const absl::StatusOr<Durability> durability = ParseDurability(flags);
     if (!durability.ok()) return Explain(durability.status(), why);
-    Transaction& sdk = transaction->sdk;
-    return Deliver(
-        transaction->client->Await<absl::StatusOr<BatchResult>>(
-            [&](Client*) { return sdk.Commit(*durability); },
-            [&](Client*, auto done) { sdk.CommitAsync(*durability, done); }),
-        result, why);
+    return Deliver(CommitOf(transaction, *durability), result, why);
+  });
+}
+
+whale_status TransactInC(whale_client* client,
+                         whale_transact_function* function, void* context,
+                         uint32_t max_attempts, uint32_t flags, Message* why) {
+  if (HasInheritedClients()) return Forked(why);
+  return Guarded(why, [&] {
+    const absl::StatusOr<Durability> durability = ParseDurability(flags);
+    if (!durability.ok()) return Explain(durability.status(), why);
+    client::ConflictRetries retries(
+        max_attempts != 0 ? max_attempts : TransactOptions().max_attempts);
+    while (true) {
+      whale_transaction transaction{client, Transaction(client->driven)};
+      const whale_status filled = function(context, &transaction);
+      if (filled != WHALE_OK) return filled;
+      const absl::Status status = CommitOf(&transaction, *durability).status();
+      if (status.ok()) return WHALE_OK;
+      if (!retries.PauseAfter(status)) return Explain(status, why);
+    }
   });
 }
 
@@ -107,6 +132,7 @@ constinit const TransactionCalls kTransactionCalls = {
     .get = GetInTransaction,
     .write = WriteInTransaction,
     .commit = CommitTransaction,
-    .free = FreeTransaction};
+    .free = FreeTransaction,
+    .transact = TransactInC};
 
 }  // namespace whale::c

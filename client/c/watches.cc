@@ -14,6 +14,7 @@
 struct whale_watch {
   whale_client* client;
   std::shared_ptr<whale::Watch> sdk;  // also of tasks that are queued
+  std::string position = {};          // of the last whale_watch_position()
 };
 
 namespace whale::c {
@@ -22,7 +23,8 @@ namespace {
 absl::StatusOr<std::unique_ptr<whale_watch>> NewWatch(whale_client* client,
                                                       const void* prefix,
                                                       size_t prefix_bytes,
-                                                      uint32_t flags) {
+                                                      uint32_t flags,
+                                                      const char* position) {
   if ((flags & ~uint32_t{WHALE_WITH_RESERVED}) != 0) {
     return absl::InvalidArgumentError(
         "the only flag for a watch is WHALE_WITH_RESERVED");
@@ -32,18 +34,20 @@ absl::StatusOr<std::unique_ptr<whale_watch>> NewWatch(whale_client* client,
         "the prefix is NULL but has bytes, or is longer than a key");
   }
   const std::string_view bytes(static_cast<const char*>(prefix), prefix_bytes);
-  return std::make_unique<whale_watch>(whale_watch{
-      client, std::make_shared<Watch>(
-                  client->driven, WatchOptions{.prefix = std::string(bytes),
-                                               .with_reserved = flags != 0})});
+  const WatchOptions options{.prefix = std::string(bytes),
+                             .with_reserved = flags != 0,
+                             .position = position == nullptr ? "" : position};
+  return std::make_unique<whale_watch>(
+      whale_watch{client, std::make_shared<Watch>(client->driven, options)});
 }
 
 whale_status OpenWatch(whale_client* client, const void* prefix,
-                       size_t prefix_bytes, uint32_t flags, whale_watch** watch,
+                       size_t prefix_bytes, uint32_t flags,
+                       const char* position, whale_watch** watch,
                        Message* why) {
   if (HasInheritedClients()) return Forked(why);
   return Guarded(why, [&] {
-    auto made = NewWatch(client, prefix, prefix_bytes, flags);
+    auto made = NewWatch(client, prefix, prefix_bytes, flags, position);
     if (!made.ok()) return Explain(made.status(), why);
     Watch& sdk = *(*made)->sdk;
     const auto started = client->Await<absl::Status>(
@@ -61,7 +65,7 @@ whale_status StartWatch(whale_client* client, const void* prefix,
                         Message* why) {
   if (HasInheritedClients()) return Forked(why);
   return Guarded(why, [&] {
-    auto made = NewWatch(client, prefix, prefix_bytes, flags);
+    auto made = NewWatch(client, prefix, prefix_bytes, flags, nullptr);
     if (!made.ok()) return Explain(made.status(), why);
     client->Start(
         [sdk = (*made)->sdk](Client::WaitDone finish) {
@@ -102,6 +106,15 @@ whale_status NextOfWatch(whale_watch* watch, uint32_t wait_ms,
   });
 }
 
+whale_status PositionOfWatch(whale_watch* watch, size_t unhandled,
+                             const char** position, Message* why) {
+  return Guarded(why, [&] {
+    watch->position = watch->sdk->position(unhandled);
+    *position = watch->position.c_str();
+    return WHALE_OK;
+  });
+}
+
 void CloseWatch(whale_watch* watch) { delete watch; }
 
 }  // namespace
@@ -110,6 +123,7 @@ constinit const WatchCalls kWatchCalls = {.open = OpenWatch,
                                           .start = StartWatch,
                                           .start_wait = StartWatchWait,
                                           .next = NextOfWatch,
-                                          .close = CloseWatch};
+                                          .close = CloseWatch,
+                                          .position = PositionOfWatch};
 
 }  // namespace whale::c

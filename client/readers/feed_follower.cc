@@ -6,6 +6,8 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "client/log_part.h"
+#include "common/check.h"
+#include "common/outage.h"
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "proto/shard_counts.h"
@@ -47,13 +49,22 @@ RecordHeader HeaderAt(std::string_view bytes, size_t offset) {
 }
 
 // Cleaning and a missing value change the type and the checksum of a record.
-bool IsSameRecord(const RecordHeader& a, const RecordHeader& b) {
-  const auto is_changed = [](const RecordHeader& header) {
-    return logstore::IsMarked(header) ||
-           header.type == logstore::RecordType::kMissing;
-  };
+RecordMark MarkOf(const RecordHeader& header) {
+  if (logstore::IsMarked(header) ||
+      header.type == logstore::RecordType::kMissing) {
+    return {.lsn = header.lsn};
+  }
+  return {.lsn = header.lsn, .checksum = header.checksum};
+}
+
+bool IsSameRecord(const RecordMark& a, const RecordMark& b) {
   return a.lsn == b.lsn &&
-         (a.checksum == b.checksum || is_changed(a) || is_changed(b));
+         (a.checksum == b.checksum || !a.checksum || !b.checksum);
+}
+
+// The log must reach this far. Inside a batch, that is after the place's LSN.
+uint64_t EndOfPassed(const FeedPlace& place) {
+  return std::max(place.lsn, place.last_write ? place.last_write->lsn + 1 : 0);
 }
 
 uint64_t CommittedOf(const FeedFollower::Reply& reply) {
@@ -85,6 +96,46 @@ FeedFollower::FeedFollower(uint32_t shards, uint64_t lsn) : feeds_(shards) {
   }
 }
 
+FeedFollower::FeedFollower(const std::vector<FeedPlace>& places) {
+  for (const FeedPlace& place : places) {
+    WHALE_CHECK(place.lsn != 0);
+    Feed& feed = feeds_.emplace_back();
+    feed.shard = place.shard;
+    feed.position = place.lsn;
+    feed.last = place.last;
+    feed.last_write = place.last_write;
+    feed.is_resumed = true;
+    if (!Planted("resume-unverified")) Distrust(&feed);
+  }
+}
+
+FeedPlace FeedFollower::place(size_t index) const {
+  const Feed& feed = feeds_[index];
+  return {feed.shard, feed.position, feed.last, feed.last_write};
+}
+
+std::vector<FeedPlace> FeedFollower::places() const {
+  std::vector<FeedPlace> all(size());
+  for (size_t feed = 0; feed < size(); ++feed) all[feed] = place(feed);
+  return all;
+}
+
+// A read cannot begin inside a batch. Each member has the LSN of its head.
+FeedPlace FeedFollower::PlaceAfter(uint32_t shard, const RecordHeader& write) {
+  const uint64_t lsn = logstore::IsMember(write)
+                           ? write.request
+                           : write.lsn + logstore::OwnBytes(write);
+  return {shard, lsn, MarkOf(write), MarkOf(write)};
+}
+
+void FeedFollower::Distrust(Feed* feed) {
+  feed->unverified.clear();
+  if (feed->last) feed->unverified.push_back(*feed->last);
+  if (feed->last_write && feed->last_write != feed->last) {
+    feed->unverified.push_back(*feed->last_write);
+  }
+}
+
 bool FeedFollower::has_begun() const {
   for (size_t feed = 0; feed < size(); ++feed) {
     if (!has_begun(feed)) return false;
@@ -112,9 +163,12 @@ absl::StatusOr<FeedFollower::Progress> FeedFollower::Take(size_t index,
                                                           const Reply& reply,
                                                           Visit visit) {
   Feed* const feed = &feeds_[index];
-  if (feed->shard >= CountsOf(reply.map).named) return Undone(feed->shard);
   const absl::Status& status = reply.result.status;
+  // A stored place may be in a shard that is newer than this client's map.
+  if (feed->is_resumed && IsOutage(status)) return status;
+  if (feed->shard >= CountsOf(reply.map).named) return Undone(feed->shard);
   if (!status.ok() && !absl::IsNotFound(status)) return status;
+  feed->is_resumed = false;
   const bool is_new_source =
       feed->source.value_or(reply.source) != reply.source &&
       !Planted("reader-old-map");
@@ -126,9 +180,8 @@ absl::StatusOr<FeedFollower::Progress> FeedFollower::Take(size_t index,
     Search(feed, reply);
   } else if (is_new_source && feed->last.has_value()) {
     feed->short_since_ns.reset();
-    feed->unverified = {*feed->last};
-    if (feed->last_write) feed->unverified.push_back(*feed->last_write);
-  } else if (status.ok() && CommittedOf(reply) < feed->position) {
+    Distrust(feed);
+  } else if (status.ok() && CommittedOf(reply) < EndOfPassed(place(index))) {
     WHALE_RETURN_IF_ERROR(WaitForLog(feed, reply));
     return Progress{};
   } else if (!feed->unverified.empty()) {
@@ -166,7 +219,7 @@ void FeedFollower::Search(Feed* feed, const Reply& reply) {
   const uint64_t from = feed->search_from;
   const std::string_view bytes =
       std::string_view(reply.result.value).substr(0, feed->position - from);
-  std::optional<RecordHeader> write;
+  std::optional<RecordMark> write;
   for (size_t at = 0; at + sizeof(RecordHeader) <= bytes.size();) {
     const RecordHeader header = HeaderAt(bytes, at);
     if (header.lsn != from + at) {
@@ -174,10 +227,10 @@ void FeedFollower::Search(Feed* feed, const Reply& reply) {
       at += logstore::kRecordAlignment;
       continue;
     }
-    if (logstore::IsKeyed(header)) write = header;
+    if (logstore::IsKeyed(header)) write = MarkOf(header);
     at += logstore::OwnBytes(header);
     if (feed->position - (from + at) < sizeof(RecordHeader)) {
-      feed->last = header;
+      feed->last = MarkOf(header);
       feed->last_write = write;
     }
   }
@@ -191,7 +244,7 @@ absl::Status FeedFollower::Verify(Feed* feed, const Reply& reply) {
   // A record that was cleaned away tells nothing.
   if (reply.result.status.ok() &&
       (bytes.size() < sizeof(RecordHeader) ||
-       !IsSameRecord(HeaderAt(bytes, 0), feed->unverified.back()))) {
+       !IsSameRecord(MarkOf(HeaderAt(bytes, 0)), feed->unverified.back()))) {
     return Undone(feed->shard);
   }
   feed->unverified.pop_back();
@@ -222,14 +275,17 @@ absl::StatusOr<FeedFollower::Progress> FeedFollower::Follow(Feed* feed,
       split == nullptr && reply.parsed != nullptr ? *reply.parsed : own;
   if (!parsed) parsed.emplace(ParseReply(reply, feed->position, split));
   const auto& [part, status, records] = *parsed;
-  for (const RecordHeader* record : records) visit(*record);
-  if (part.last_write().has_value()) feed->last_write = part.last_write();
+  const uint64_t passed = EndOfPassed({.last_write = feed->last_write});
+  for (const RecordHeader* record : records) {
+    if (record->lsn >= passed) visit(*record);
+  }
+  if (const auto& write = part.last_write()) feed->last_write = MarkOf(*write);
   Progress progress{.has_moved = part.next() != feed->position ||
                                  part.needed_bytes() > feed->max_bytes,
                     .is_current = part.next() == CommittedOf(reply),
                     .needed_bytes = part.needed_bytes()};
   feed->position = part.next();
-  if (part.last().has_value()) feed->last = part.last();
+  if (const auto& last = part.last()) feed->last = MarkOf(*last);
   feed->max_bytes =
       progress.is_current ? 0 : std::max(kLogPartBytes, part.needed_bytes());
   if (absl::IsInvalidArgument(status)) return Undone(feed->shard);

@@ -25,6 +25,7 @@
 #include "absl/status/statusor.h"
 #include "client/core.h"
 #include "client/log_part.h"
+#include "client/readers/watch_position.h"
 #include "logstore/record.h"
 #include "proto/control.pb.h"
 
@@ -66,6 +67,9 @@ class FeedFollower {
   explicit FeedFollower(const proto::ClusterMap& map);
   // Follows the first shards of a cluster from `lsn` on.
   FeedFollower(uint32_t shards, uint64_t lsn);
+  // Continues from the places of an earlier follower, once it has verified
+  // their records. REQUIRES: that follower had begun.
+  explicit FeedFollower(const std::vector<FeedPlace>& places);
 
   // Feeds have the indexes below it. Take may add some.
   size_t size() const { return feeds_.size(); }
@@ -77,6 +81,11 @@ class FeedFollower {
   uint32_t shard(size_t feed) const { return feeds_[feed].shard; }
   // All changes of the feed below this LSN have come.
   uint64_t position(size_t feed) const { return feeds_[feed].position; }
+  FeedPlace place(size_t feed) const;
+  std::vector<FeedPlace> places() const;
+  // The place of a feed that has passed this put or delete, and no later one.
+  static FeedPlace PlaceAfter(uint32_t shard,
+                              const logstore::RecordHeader& write);
 
   Read NextRead(size_t feed) const;
   // Takes the reply to NextRead(feed), and visits its puts and deletes.
@@ -95,13 +104,13 @@ class FeedFollower {
     // Not 0: the feed has just begun, and looks for `last` from this LSN on.
     uint64_t search_from = 0;
     std::optional<uint64_t> source;
-    // The last record that was passed, and the last write. Two histories may
-    // have equal records of the first kind, such as the start of an epoch.
-    std::optional<logstore::RecordHeader> last, last_write;
-    std::vector<logstore::RecordHeader> unverified;  // at this source
+    std::optional<RecordMark> last, last_write;  // as in FeedPlace
+    std::vector<RecordMark> unverified;          // at this source
+    bool is_resumed = false;                     // and has had no reply yet
     std::optional<int64_t> short_since_ns;  // the log ends before `position`
   };
 
+  static void Distrust(Feed* feed);
   void Locate(Feed* feed, const Reply& reply);
   static void Search(Feed* feed, const Reply& reply);
   static absl::Status Verify(Feed* feed, const Reply& reply);

@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "client/readers/changes.h"
 #include "common/outage.h"
+#include "common/planted_bug.h"
+#include "common/status_macros.h"
 
 namespace whale::client {
 namespace {
@@ -35,7 +39,28 @@ Watcher::Watcher(Core* core, SharedReads* reads, WatchOptions options)
 
 void Watcher::Begin(Done done) {
   on_begun_ = std::move(done);
+  if (!options_.position.empty()) end_ = Resume();
   Advance();
+}
+
+absl::Status Watcher::Resume() {
+  WHALE_ASSIGN_OR_RETURN(const WatchPosition stored,
+                         ParsePosition(options_.position));
+  if (stored.prefix != options_.prefix ||
+      stored.with_reserved != options_.with_reserved) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the position is of a watch of other keys, with the prefix \"",
+        absl::CHexEscape(stored.prefix), "\"",
+        stored.with_reserved ? " and with reserved keys" : "",
+        "; watch the same keys, or start without a position"));
+  }
+  if (stored.cluster_uuid != core_->map().cluster_uuid()) {
+    return absl::FailedPreconditionError(
+        "the position is of another cluster; connect to that one, or start "
+        "without a position and read all keys again");
+  }
+  follower_ = FeedFollower(stored.feeds);
+  return absl::OkStatus();
 }
 
 void Watcher::Wait(int64_t wait_ns, Done done) {
@@ -50,10 +75,17 @@ void Watcher::Wait(int64_t wait_ns, Done done) {
 
 absl::StatusOr<WatchResult> Watcher::Pop() {
   if (results_.empty() && !end_.ok()) return end_;
-  if (results_.empty()) return WatchResult{};
-  WatchResult result = std::move(results_.front());
-  results_.pop_front();
-  return result;
+  if (on_begun_ != nullptr) return WatchResult{};
+  Result result;
+  if (!results_.empty()) {
+    result = std::move(results_.front());
+    results_.pop_front();
+  }
+  const bool is_current = results_.empty() || Planted("position-runs-ahead");
+  bookmark_.Pass(std::move(result.trail), is_current
+                                              ? follower_.places()
+                                              : results_.front().trail.before);
+  return std::move(result.news);
 }
 
 void Watcher::Advance() {
@@ -87,17 +119,28 @@ bool Watcher::OnReply(size_t feed, int64_t sent_ns,
   ChangeCollector collector{.prefix = options_.prefix,
                             .with_reserved = options_.with_reserved,
                             .shard_ms = reply.result.lifetime_ms};
-  const absl::StatusOr<FeedFollower::Progress> progress = follower_.Take(
-      feed, reply,
-      [&](const logstore::RecordHeader& record) { collector.Add(record); });
+  const size_t feeds_before = follower_.size();
+  const FeedPlace place_before = follower_.place(feed);
+  Trail trail{.feed = feed};
+  const absl::StatusOr<FeedFollower::Progress> progress =
+      follower_.Take(feed, reply, [&](const logstore::RecordHeader& record) {
+        collector.Add(record);
+        if (collector.changes.size() > trail.after_change.size()) {
+          trail.after_change.push_back(FeedFollower::PlaceAfter(shard, record));
+        }
+      });
   Reader& reader = readers_[feed];
   reader.read_at_ns =
       progress.ok() && progress->has_moved ? 0 : sent_ns + kReadPauseNs;
   const bool resumed = progress.ok() && std::exchange(reader.is_stalled, false);
   if (resumed || !collector.changes.empty()) {
-    results_.push_back({.shard = shard,
-                        .changes = std::move(collector.changes),
-                        .resumed = resumed});
+    trail.before = follower_.places();
+    trail.before.resize(feeds_before);
+    trail.before[feed] = place_before;
+    results_.push_back({{.shard = shard,
+                         .changes = std::move(collector.changes),
+                         .resumed = resumed},
+                        std::move(trail)});
   }
   if (!progress.ok()) OnFailure(feed, sent_ns, progress.status());
   return !results_.empty() ||
@@ -115,13 +158,18 @@ void Watcher::OnFailure(size_t feed, int64_t sent_ns,
     end_ = status;
   } else if (sent_ns >= returned_ns_) {  // else the caller used up the timeout
     readers_[feed].is_stalled = true;
-    results_.push_back({.shard = follower_.shard(feed), .stalled = status});
+    results_.push_back({{.shard = follower_.shard(feed), .stalled = status},
+                        {.before = follower_.places()}});
   }
 }
 
 // Callbacks may call the watcher.
 void Watcher::EndWaits() {
   if (on_begun_ != nullptr && (!end_.ok() || follower_.has_begun())) {
+    if (end_.ok()) {
+      bookmark_.Begin({core_->map().cluster_uuid(), options_.prefix,
+                       options_.with_reserved, follower_.places()});
+    }
     std::exchange(on_begun_, nullptr)(end_);
   }
   if (waiters_.empty()) return;

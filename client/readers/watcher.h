@@ -13,12 +13,14 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/core.h"
+#include "client/readers/bookmark.h"
 #include "client/readers/feed_follower.h"
 #include "client/readers/shared_reads.h"
 #include "whale/watch.h"
@@ -42,6 +44,11 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
 
   // Returns the oldest result, or an empty one.
   absl::StatusOr<WatchResult> Pop();
+  // As Watch::position. Once the watcher has begun, only Pop changes it, so
+  // another thread may step the core meanwhile.
+  std::string position(size_t unhandled = 0) const {
+    return bookmark_.Text(unhandled);
+  }
   // Returns false once it has failed.
   bool is_running() const { return end_.ok(); }
 
@@ -54,7 +61,12 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     int64_t until_ns = 0;
     Done done;
   };
+  struct Result {
+    WatchResult news;
+    Trail trail;
+  };
 
+  absl::Status Resume();
   void Advance();
   void StartRead(size_t feed);
   // Returns what a SharedReads::Done does.
@@ -71,7 +83,8 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   std::vector<Reader> readers_;  // by feed
   Done on_begun_;
   std::vector<Waiter> waiters_;
-  std::deque<WatchResult> results_;
+  std::deque<Result> results_;
+  Bookmark bookmark_;
   absl::Status end_;  // comes after `results_`, and stays
   int64_t alarm_ns_ = INT64_MAX;
   int64_t waited_ns_ = 0;    // when somebody last waited

@@ -29,7 +29,7 @@ SharedClient::~SharedClient() {
 }
 
 void SharedClient::Close() {
-  if (!client::HasInheritedClients()) sharing_->combiner().Close();
+  if (!client::HasInheritedClients()) sharing_->Close();
 }
 
 absl::StatusOr<WriteResult> SharedClient::Write(const Mutation& mutation) {

@@ -12,6 +12,7 @@
 #include "absl/time/time.h"
 #include "client/shared/combiner.h"
 #include "client/shared/forks.h"
+#include "client/shared/keeper.h"
 #include "whale/client.h"
 
 namespace whale::client {
@@ -47,8 +48,16 @@ class Sharing {
  public:
   explicit Sharing(std::unique_ptr<Client> client)
       : engine_(std::move(client)) {}
+  ~Sharing() { Close(); }
+
+  // As Combiner::Close. No thread of the client is left afterwards.
+  void Close() {
+    combiner_.Close();
+    keeper_.Stop();
+  }
 
   Combiner& combiner() { return combiner_; }
+  Keeper& keeper() { return keeper_; }
   Client* client() const { return engine_.client(); }  // only for tasks
 
   // Calls `start(client, done)` as a task, and returns what `done` gets.
@@ -81,6 +90,7 @@ class Sharing {
  private:
   ClientEngine engine_;
   Combiner combiner_{&engine_};
+  Keeper keeper_{&combiner_};
 };
 
 }  // namespace whale::client

@@ -228,7 +228,8 @@ def python_signatures(module: str, source: str) -> Iterator[str]:
 
 def client_libraries(source: Path) -> Iterator[str]:
     client = source / "client"
-    yield from c_declarations((client / "include/whale/whale.h").read_text())
+    for header in (client / "include/whale").glob("whale*.h"):
+        yield from c_declarations(header.read_text())
     package = client / "python/whale"
     public = re.findall(r'"(\w+)"', (package / "__init__.py").read_text()
                         .split("__all__")[1])

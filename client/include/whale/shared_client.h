@@ -99,6 +99,7 @@ class SharedClient {
   absl::StatusOr<ClusterInfo> cluster();
 
  private:
+  friend class Lock;
   friend class Watch;
   explicit SharedClient(std::unique_ptr<Client> client);
 

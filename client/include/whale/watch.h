@@ -12,6 +12,10 @@
 // order. Expiry is not a change. A shard that does not reply delays only its
 // own changes.
 //
+// To continue after a restart of the program, store position() together with
+// the effects of the changes, and give it to the next watch in its options.
+// That watch misses and repeats nothing, or ends with one of these errors.
+//
 // An error of Next ends the watch. Then start a new one, and read all keys.
 //   kOutOfRange          changes were missed, because the log was cleaned or a
 //                        value was lost. Or some are undone: the cluster was
@@ -23,6 +27,7 @@
 #ifndef WHALE_CLIENT_INCLUDE_WHALE_WATCH_H_
 #define WHALE_CLIENT_INCLUDE_WHALE_WATCH_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -41,6 +46,9 @@ class SharedClient;
 struct WatchOptions {
   std::string prefix = {};     // only keys that begin with this
   bool with_reserved = false;  // as in ListOptions
+  // Where to continue: Watch::position of a watch with the same two options.
+  // Empty: at this moment.
+  std::string position = {};
 };
 
 // News of one shard. It is empty if the wait has ended without any.
@@ -64,10 +72,18 @@ class Watch {
   Watch& operator=(const Watch&) = delete;
 
   // Begins at this moment. Fails if a shard does not reply, and may be repeated
-  // then.
+  // then. With a position, it waits for no shard. Its errors are then
+  // kInvalidArgument (the text is changed, or of other keys) and
+  // kFailedPrecondition (of another cluster).
   absl::Status Start();
   // Returns the next news, and waits up to `wait` for some.
   absl::StatusOr<WatchResult> Next(absl::Duration wait);
+
+  // An opaque, printable text for the place after all changes that Next has
+  // returned, except for the last `unhandled` ones of its last result. Empty
+  // before Start. Results without changes advance it, too: store it now and
+  // then, or the log is cleaned past the position of a quiet prefix.
+  std::string position(size_t unhandled = 0) const;
 
   // As the asynchronous calls of Client; the watch may be destroyed before
   // `done` runs. With a SharedClient they block, and then run `done`.

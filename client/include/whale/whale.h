@@ -8,7 +8,7 @@
 //   }
 //   whale_close(client);
 //
-// Link with `pkg-config --cflags --libs whale`.
+// Link with `pkg-config --cflags --libs whale`. <whale/whale_lock.h> has locks.
 //
 // Consistency: the operations of all clients on one key are linearizable,
 // whichever replica answers.
@@ -77,7 +77,7 @@ typedef enum whale_status {
   // have taken effect.
   WHALE_CANCELLED = 1,
 
-  // Only from volumes.
+  // Only from volumes and locks.
   WHALE_ALREADY_EXISTS = 6,
   WHALE_ABORTED = 10,  // another writer has the volume now
 
@@ -470,6 +470,17 @@ whale_status whale_transaction_commit(whale_transaction *transaction,
 // Drops what was not committed. Accepts NULL.
 void whale_transaction_free(whale_transaction *transaction);
 
+// Lets `function` fill a new transaction, and commits that with `flags`. After
+// a conflict it pauses and starts again, `max_attempts` times in all (0: 100);
+// then it returns WHALE_FAILED_PRECONDITION. It repeats after no other failure,
+// so at most one attempt takes effect. If `function` returns another status
+// than WHALE_OK, nothing is committed, and that status is returned.
+typedef whale_status whale_transact_function(void *context,
+                                             whale_transaction *transaction);
+whale_status whale_transact(whale_client *client,
+                            whale_transact_function *function, void *context,
+                            uint32_t max_attempts, uint32_t flags);
+
 // --- The change feed, and the cluster ---
 
 // The library makes it. Later versions may add members at the end.
@@ -540,6 +551,18 @@ whale_status whale_watch_open(whale_client *client, const void *prefix,
 // is another cluster) end the watch. Then open a new one, and read all keys.
 whale_status whale_watch_next(whale_watch *watch, uint32_t wait_ms,
                               whale_changes **changes);
+// Sets `*position` to an opaque, printable text for the place after all changes
+// that whale_watch_next() has returned, except for the last `unhandled` ones of
+// its last result. It is valid until this is called again, or the watch is
+// closed. Results without changes advance the position, too.
+whale_status whale_watch_position(whale_watch *watch, size_t unhandled,
+                                  const char **position);
+// As whale_watch_open(), but continues at the `position` of a watch with the
+// same prefix and flags, and waits for no shard. It misses and repeats nothing,
+// or it or whale_watch_next() says why not. NULL or "": at this moment.
+whale_status whale_watch_resume(whale_client *client, const void *prefix,
+                                size_t prefix_bytes, uint32_t flags,
+                                const char *position, whale_watch **watch);
 // Accepts NULL, and a watch whose client is closed.
 void whale_watch_close(whale_watch *watch);
 

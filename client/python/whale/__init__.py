@@ -14,11 +14,13 @@ from ._changes import Change, Changes
 from ._client import Client, connect, connect_with
 from ._errors import (Aborted, AlreadyExists, Conflict, DataLoss,
                       DeadlineExceeded, Error,
-                      FailedPrecondition, Internal, InvalidArgument, NotFound,
+                      FailedPrecondition, Internal, InvalidArgument,
+                      LockLost, LockTimeout, NotFound,
                       OutOfRange, PermissionDenied, ResourceExhausted,
                       Unauthenticated, Unavailable, Unimplemented, WriteOutcome,
                       WrongType)
 from ._library import version as _version
+from ._lock import Lock
 from ._mutations import (Append, Delete, Increment, Mutation, Put, SetTtl,
                          WriteResult)
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, ListedKey,
@@ -36,6 +38,7 @@ __all__ = [
     "Client", "ClusterInfo", "Condition", "Conflict", "DataLoss",
     "DeadlineExceeded", "Delete", "Entry", "Error", "FailedPrecondition",
     "Increment", "Internal", "InvalidArgument", "KeyCount", "KeyPage",
+    "Lock", "LockLost", "LockTimeout",
     "ListedKey", "Mutation", "NotFound", "Observation", "OutOfRange",
     "PermissionDenied", "Put", "ReadResult", "ResourceExhausted",
     "ScanEntry", "ScanPage", "SetTtl",

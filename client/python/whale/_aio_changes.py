@@ -6,9 +6,9 @@ from typing import Dict, Optional
 from ._changes import Change, Changes
 from ._driver import Driver
 from ._errors import Error
-from ._requests import Time
+from ._requests import Data, Time
 from ._session import Session
-from ._watch import Feed
+from ._watch import Feed, waits_of
 
 
 class ChangeReader:
@@ -62,22 +62,38 @@ class AsyncWatch:
         self._feed = Feed(prefix)
         self._is_reading = False
 
-    async def _begin(self) -> "AsyncWatch":
-        await self._driver.start(self._feed.open_request())
+    async def _begin(self, position: Optional[Data]) -> "AsyncWatch":
+        if position:
+            self._driver.call(lambda session: self._feed.resume(session, position or b""))
+        else:
+            await self._driver.start(self._feed.open_request())
         return self
+
+    @property
+    def position(self) -> str:
+        return self._feed.position()
 
     def __aiter__(self) -> "AsyncWatch":
         return self
 
     async def __anext__(self) -> Change:
+        change = await self.next()
+        assert change is not None  # there is no timeout
+        return change
+
+    async def next(self, timeout: Optional[Time] = None) -> Optional[Change]:
         if self._is_reading:
             raise RuntimeError("another task waits for the next change; call "
                                "watch() in each task")
         feed = self._feed
         try:
             self._is_reading = True
+            waits = waits_of(timeout)
             while not feed.pending:
-                await self._driver.start(feed.wait_request())
+                wait_ms = next(waits, None)
+                if wait_ms is None:
+                    return None
+                await self._driver.start(feed.wait_request(wait_ms))
                 self._driver.call(lambda session: feed.fetch(session, wait_ms=0))
         finally:
             self._is_reading = False

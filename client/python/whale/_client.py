@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import threading
+import time
 from types import TracebackType
 from typing import (Any, Callable, Dict, Iterable, Iterator, List, Mapping,
                     Optional, Sequence, Set, Type, TypeVar, Union)
@@ -14,7 +15,8 @@ from . import _requests as requests
 from . import _scans as scans
 from . import _transactions as transactions
 from ._changes import Changes
-from ._errors import Error
+from ._errors import Conflict, Error
+from ._lock import Lock
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
@@ -143,8 +145,8 @@ class Client:
         SetTtl. Returns None if nothing was written, because a condition is not
         met or the key does not exist.
 
-            if client.write(whale.Put("lock", "mine", ttl=30, if_absent=True)):
-                client.write(whale.Delete("lock", if_value="mine"))
+            if client.write(whale.Put("job", "mine", ttl=30, if_absent=True)):
+                client.write(whale.Delete("job", if_value="mine"))
         """
         return self._run(mutations.write(mutation, replicated))
 
@@ -164,6 +166,35 @@ class Client:
                 t.delete("{bank}a")
         """
         return Transaction(self)
+
+    def transact(self, function: Callable[[Transaction], T], *,
+                 max_attempts: int = 100, replicated: bool = False) -> T:
+        """Lets `function` fill a new transaction, commits that, and returns
+        what the function has returned. After a conflict it pauses and starts
+        again, so the function should have no other effect. It repeats after no
+        other error, so at most one attempt takes effect. Raises Conflict after
+        `max_attempts`."""
+        retries = transactions.ConflictRetries(max_attempts)
+        while True:
+            transaction = self.transaction()
+            result = function(transaction)
+            try:
+                transaction.commit(replicated=replicated)
+                return result
+            except Conflict as conflict:
+                time.sleep(retries.pause_after(conflict))
+
+    def lock(self, name: Data, *, ttl: Time = 30.0, timeout: Optional[Time] = None,
+             allow_eviction: bool = False) -> Lock:
+        """Returns a lock on the key `name`, which is not acquired yet.
+
+            with client.lock("jobs/report", timeout=10) as lock:
+                work(lock.token)
+
+        ttl             So long a crashed holder blocks the others; at least 5 s.
+        timeout         Of `with` and acquire(). None: no limit.
+        allow_eviction  Accepts a cluster that may evict a held lock."""
+        return self._call(lambda session: Lock(self, session, name, ttl, timeout, allow_eviction))
 
     def observe(self, key: Data, *, consistency: str = "linearizable",
                 any_replica: bool = False) -> Observation:
@@ -261,11 +292,14 @@ class Client:
         return self._call(lambda session: green.aside(
             lambda: session.read_changes(shard, position, with_reserved, wait, follows_splits)))
 
-    def watch(self, prefix: Data = b"") -> Watch:
+    def watch(self, prefix: Data = b"", *, position: Optional[Data] = None) -> Watch:
         """Returns an endless iterator over the changes, from now on, of keys
         that begin with `prefix`. Those of one key come in order. It follows all
-        shards, across failovers and splits."""
-        return Watch(self._call, self._run, requests.to_bytes(prefix))
+        shards, across failovers and splits.
+
+        With the `position` of an earlier watch of this prefix, it continues
+        there. It misses and repeats nothing, or raises as that watch would."""
+        return Watch(self._call, self._run, requests.to_bytes(prefix), position)
 
     def cluster(self) -> ClusterInfo:
         """Describes the cluster without asking it. The result is at least as
@@ -314,6 +348,9 @@ class Client:
                     self._callers.discard(thread)
                     if self._is_closed:
                         self._release()
+
+    def _is_in_call(self) -> bool:
+        return threading.get_ident() in self._callers
 
     def _run(self, request: "Request[T]") -> T:
         # A signal handler or finalizer that interrupts another call must leave

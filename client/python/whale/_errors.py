@@ -91,6 +91,16 @@ class Aborted(Error):
     """Another writer has opened, replaced or deleted the volume."""
 
 
+class LockLost(Aborted):
+    """The lock was not renewed in time, or its key was deleted. Another owner
+    may hold it."""
+
+
+class LockTimeout(Error, TimeoutError):
+    """Another owner has held the lock until the timeout."""
+    outcome = WriteOutcome.NOT_APPLIED
+
+
 class OutOfRange(Error, IndexError):
     """A sum, an appended value or an old value is too large, or the bytes end
     after the volume: nothing was written. Or the changes are not in the log any

@@ -173,6 +173,20 @@ _LATER = {
     "start_watch": (_brief, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
                     POINTER(c_void_p), c_void_p, c_void_p),
     "start_watch_wait": (_brief, c_int, c_void_p, c_uint32, c_void_p, c_void_p),
+    "watch_resume": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_uint32, c_char_p,
+                     POINTER(c_void_p)),
+    "watch_position": (_brief, c_int, c_void_p, c_size_t, POINTER(c_char_p)),
+    "lock_open": (_brief, c_int, c_void_p, c_char_p, c_size_t, c_int64, c_uint32,
+                  POINTER(c_void_p)),
+    "lock_close": (_brief, None, c_void_p),
+    "lock_acquire": (_waits, c_int, c_void_p, c_int64),
+    "lock_hold": (_waits, c_int, c_void_p, c_int64),
+    "lock_release": (_waits, c_int, c_void_p),
+    "lock_remaining_ms": (_brief, c_int64, c_void_p),
+    "lock_token": (_brief, c_uint64, c_void_p),
+    "start_lock_acquire": (_brief, c_int, c_void_p, c_int64, c_void_p, c_void_p),
+    "start_lock_hold": (_brief, c_int, c_void_p, c_int64, c_void_p, c_void_p),
+    "start_lock_release": (_brief, c_int, c_void_p, c_void_p, c_void_p),
 }
 
 

@@ -19,8 +19,8 @@ Time = Union[float, timedelta]
 # Type, flags, key, value, version, lifetime and timeout of an operation. The
 # common calls use it, because a tuple is cheaper to make than a struct.
 Fields = Tuple[int, int, bytes, bytes, int, int, int]
-# Starts an operation on a client, with a number, and returns the status. Only
-# for whale.aio.
+# Starts an operation on a client, with a number, and returns the status. Not
+# for Session.run().
 Start = Callable[[Any, int], int]
 # How to read the result; what is returned if the key is absent or a condition
 # is not met; what is asked for.
@@ -52,6 +52,11 @@ def to_ms(time: Optional[Time]) -> int:
     if isinstance(time, timedelta):
         time = time.total_seconds()
     return min(math.ceil(time * 1000), 1 << 62) if time > 0 else -1
+
+
+def to_wait_ms(time: Optional[Time]) -> int:
+    """None and infinity are no limit, and a time that has passed is 0."""
+    return 1 << 62 if time is None or time == math.inf else max(to_ms(time), 0)
 
 
 def unsigned(number: int, bits: int, what: str) -> int:

@@ -1,6 +1,7 @@
 """Atomic writes of several keys of one group."""
 import contextlib
 import dataclasses
+import os
 from ctypes import sizeof
 from types import TracebackType
 from typing import (TYPE_CHECKING, Any, Dict, Iterable, Iterator, List,
@@ -44,6 +45,27 @@ def commit(mutations: Iterable[Member], conditions: Iterable[Condition],
         sizeof(lib.Batch), lib.REPLICATED if replicated else 0,
         (lib.Condition * len(checks))(*checks), len(checks),
         (lib.Mutation * len(writes))(*writes), len(writes))
+
+
+class ConflictRetries:
+    """Decides whether transact() runs its function again."""
+
+    def __init__(self, max_attempts: int) -> None:
+        if max_attempts < 1:
+            raise errors.InvalidArgument(f"max_attempts is {max_attempts}; give at least 1")
+        self._left = max_attempts
+        self._max_pause = 0.001
+
+    def pause_after(self, conflict: errors.Conflict) -> float:
+        """Returns random seconds, or the same transactions would meet again.
+        Raises the conflict of the last attempt."""
+        self._left -= 1
+        if self._left <= 0:
+            raise conflict
+        # Not by `random`, which the program may have seeded alike in all its processes.
+        pause = self._max_pause * os.urandom(1)[0] / 255
+        self._max_pause = min(2 * self._max_pause, 0.1)
+        return pause
 
 
 @dataclasses.dataclass

@@ -1,19 +1,31 @@
 """Iterators over the changes of all shards, on the watch of the C library."""
 import threading
+import time
 from collections import deque
-from ctypes import POINTER, byref, c_void_p
-from typing import Any, Callable, Deque
+from ctypes import POINTER, byref, c_char_p, c_void_p
+from typing import Any, Callable, Deque, Iterator, Optional
 
 from . import _green as green
 from . import _library as lib
 from ._changes import Change, changes_of
-from ._errors import error_of
-from ._requests import RAISES, Request
+from ._errors import InvalidArgument, error_of
+from ._requests import RAISES, Data, Request, Time, to_bytes, to_wait_ms
 from ._session import Session
 
 # The library waits for so long at a time. In between, Ctrl-C takes effect.
 _SLICE_MS = 100
 _LONG_WAIT_MS = 1000
+
+
+def waits_of(timeout: Optional[Time]) -> Iterator[int]:
+    """Yields the milliseconds to wait for each fetch, at least once."""
+    left_ms = to_wait_ms(timeout)
+    end = time.monotonic() + left_ms / 1000
+    while True:
+        yield min(left_ms, _LONG_WAIT_MS)
+        left_ms = to_wait_ms(end - time.monotonic())
+        if left_ms == 0:
+            return
 
 
 class Feed:
@@ -34,15 +46,33 @@ class Feed:
         if status:
             raise error_of(status, lib.message())
 
+    def resume(self, session: Session, position: Data) -> None:
+        """Waits for no server."""
+        text = to_bytes(position)
+        if b"\0" in text:  # the library would take zeros for no position
+            raise InvalidArgument("this is not the position of a watch: it has a 0 byte")
+        status = lib.later("watch_resume")(session.handle(), self._prefix, len(self._prefix),
+                                           0, text, byref(self._handle))
+        if status:
+            raise error_of(status, lib.message())
+
+    def position(self) -> str:
+        unhandled = self._reply.contents.count if self._reply else len(self.pending)
+        text = c_char_p()
+        status = lib.later("watch_position")(self._handle, unhandled, byref(text))
+        if status:
+            raise error_of(status, lib.message())
+        return (text.value or b"").decode()
+
     def open_request(self) -> Request[None]:
         def start(client: Any, number: int) -> int:
             return int(lib.later("start_watch")(client, self._prefix, len(self._prefix), 0,
                                                 byref(self._handle), None, number))
         return lambda _: None, RAISES, start
 
-    def wait_request(self) -> Request[None]:
+    def wait_request(self, wait_ms: int) -> Request[None]:
         def start(_: Any, number: int) -> int:
-            return int(lib.later("start_watch_wait")(self._handle, _LONG_WAIT_MS, None, number))
+            return int(lib.later("start_watch_wait")(self._handle, wait_ms, None, number))
         return lambda _: None, RAISES, start
 
     def fetch(self, session: Session, wait_ms: int) -> None:
@@ -70,12 +100,37 @@ class Watch:
     is another cluster) end it. Then start a new watch, and read all keys."""
 
     def __init__(self, call: Callable[[Callable[[Session], None]], None],
-                 run: Callable[[Request[None]], None], prefix: bytes) -> None:
+                 run: Callable[[Request[None]], None], prefix: bytes,
+                 position: Optional[Data] = None) -> None:
         self._call = call
         self._run = run
         self._lock = threading.RLock()
         self._feed = Feed(prefix)
-        call(lambda session: green.aside(lambda: self._feed.open(session)))
+        if position:
+            call(lambda session: self._feed.resume(session, position or b""))
+        else:
+            call(lambda session: green.aside(lambda: self._feed.open(session)))
+
+    @property
+    def position(self) -> str:
+        """An opaque, printable text for the place after exactly the changes
+        that were returned. Store it together with their effects, and give it to
+        Client.watch() after a restart. A next() that returns None advances it,
+        too. Store it then as well, or the log is cleaned past the position of a
+        quiet prefix."""
+        with self._lock:
+            return self._feed.position()
+
+    def next(self, timeout: Optional[Time] = None) -> Optional[Change]:
+        """Returns the next change, or None if none comes within `timeout`."""
+        with self._lock:
+            waits = waits_of(timeout)
+            while not self._feed.pending:
+                wait_ms = next(waits, None)
+                if wait_ms is None:
+                    return None
+                self._fetch(wait_ms)
+            return self._feed.pending.popleft()
 
     def __iter__(self) -> "Watch":
         return self
@@ -83,14 +138,13 @@ class Watch:
     def __next__(self) -> Change:
         with self._lock:
             while not self._feed.pending:
-                self._fetch()
+                self._fetch(_LONG_WAIT_MS)
             return self._feed.pending.popleft()
 
-    def _fetch(self) -> None:
-        wait_ms = _SLICE_MS
+    def _fetch(self, wait_ms: int) -> None:
         if green.is_patched():
-            self._run(self._feed.wait_request())
+            self._run(self._feed.wait_request(wait_ms))
             wait_ms = 0
-        elif lib.CAN_SHARE and threading.current_thread() is not threading.main_thread():
-            wait_ms = _LONG_WAIT_MS  # it gets no signals
+        elif not lib.CAN_SHARE or threading.current_thread() is threading.main_thread():
+            wait_ms = min(wait_ms, _SLICE_MS)  # other threads get no signals
         self._call(lambda session: self._feed.fetch(session, wait_ms))

@@ -17,8 +17,8 @@ together may take effect in any order.
 import asyncio
 import weakref
 from types import TracebackType
-from typing import (Any, AsyncIterator, Dict, Generator, Iterable, List, Mapping,
-                    Optional, Sequence, Type, Union)
+from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, Iterable, List,
+                    Mapping, Optional, Sequence, Type, TypeVar, Union)
 
 from . import _mutations as mutations
 from . import _reads as reads
@@ -28,6 +28,8 @@ from . import _transactions as transactions
 from ._aio_changes import AsyncWatch, ChangeReader
 from ._changes import Changes
 from ._driver import Driver
+from ._errors import Conflict
+from ._lock import AsyncLock
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
@@ -36,7 +38,9 @@ from ._scans import ScanEntry, ScanPage
 from ._session import Session, options_of
 from ._transactions import AsyncTransaction, BatchResult, Member
 
-__all__ = ["AsyncTransaction", "AsyncWatch", "Client", "connect", "connect_with"]
+__all__ = ["AsyncLock", "AsyncTransaction", "AsyncWatch", "Client", "connect", "connect_with"]
+
+T = TypeVar("T")
 
 
 class Client:
@@ -110,6 +114,24 @@ class Client:
     def transaction(self) -> AsyncTransaction:
         return AsyncTransaction(self)
 
+    async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
+                       max_attempts: int = 100, replicated: bool = False) -> T:
+        """`function` is a coroutine function."""
+        retries = transactions.ConflictRetries(max_attempts)
+        while True:
+            transaction = self.transaction()
+            result = await function(transaction)
+            try:
+                await transaction.commit(replicated=replicated)
+                return result
+            except Conflict as conflict:
+                await asyncio.sleep(retries.pause_after(conflict))
+
+    def lock(self, name: Data, *, ttl: Time = 30.0, timeout: Optional[Time] = None,
+             allow_eviction: bool = False) -> AsyncLock:
+        """`async with client.lock(name) as lock: ...`"""
+        return AsyncLock(self, self._session, name, ttl, timeout, allow_eviction)
+
     def observe(self, key: Data, *, consistency: str = "linearizable",
                 any_replica: bool = False) -> "asyncio.Future[Observation]":
         return self._start(reads.observe(key, consistency, any_replica))
@@ -177,9 +199,9 @@ class Client:
         return self._changes.read(shard, position, with_reserved, wait,
                                   follows_splits)
 
-    async def watch(self, prefix: Data = b"") -> AsyncWatch:
+    async def watch(self, prefix: Data = b"", *, position: Optional[Data] = None) -> AsyncWatch:
         """`async for change in await client.watch(): ...`"""
-        return await AsyncWatch(self, self._driver, requests.to_bytes(prefix))._begin()
+        return await AsyncWatch(self, self._driver, requests.to_bytes(prefix))._begin(position)
 
     def cluster(self) -> ClusterInfo:
         """Asks nobody, so there is nothing to await."""

@@ -1,0 +1,157 @@
+#include "client/lock/lock_core.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/match.h"
+
+namespace whale::client::lock_core_test {
+namespace {
+
+using Phase = LockCore::Phase;
+using Step = LockCore::Step;
+
+constexpr int64_t kSecond = 1'000'000'000;
+constexpr int64_t kUsable = 7'700'000'000;  // of a TTL of 10 s
+
+class LockCoreTest : public ::testing::Test {
+ protected:
+  // Lets time pass until the core sends something.
+  void Expect(Step step) {
+    ASSERT_NE(core_.NextDeadlineNs(), INT64_MAX);
+    now_ = std::max(now_, core_.NextDeadlineNs());
+    const LockCore::Request request =
+        core_.TakeRequest(now_).value_or(LockCore::Request{});
+    ASSERT_NE(request.id, 0U);
+    EXPECT_EQ(request.step, step);
+    id_ = request.id;
+  }
+  void Reply(const absl::Status& status, int64_t after = 0) {
+    now_ += after;
+    core_.OnReply(id_, {.status = status, .version = id_, .ttl_ns = kSecond},
+                  now_);
+  }
+  void Exchange(Step step, const absl::Status& status, int64_t after = 0) {
+    Expect(step);
+    Reply(status, after);
+  }
+  void Take() {
+    core_.Acquire(0, now_);
+    Exchange(Step::kTake, ok_);
+    ASSERT_EQ(core_.phase(), Phase::kHeld);
+  }
+
+  const absl::Status ok_;
+  const absl::Status unmet_ = absl::FailedPreconditionError("");
+  const absl::Status absent_ = absl::NotFoundError("");
+  const absl::Status unknown_ = absl::DeadlineExceededError("");
+  LockCore core_{"me-", 10 * kSecond};
+  int64_t now_ = 0;
+  uint64_t id_ = 0;
+};
+
+TEST_F(LockCoreTest, TimeCountsFromTheSendingAndTheTokenStays) {
+  core_.Acquire(0, now_);
+  Exchange(Step::kTake, ok_, kSecond);
+  EXPECT_EQ(core_.valid_until_ns(), kUsable);
+  Exchange(Step::kRenew, ok_, 2 * kSecond);
+  EXPECT_EQ(core_.valid_until_ns(), kUsable / 4 + kUsable);
+  EXPECT_EQ(core_.token(), 1U);
+}
+
+TEST_F(LockCoreTest, LateGrantIsRenewedBeforeItCounts) {
+  core_.Acquire(0, now_);
+  Exchange(Step::kTake, ok_, 7 * kSecond);
+  EXPECT_EQ(core_.valid_until_ns(), 0);
+  Exchange(Step::kRenew, ok_);
+  EXPECT_EQ(core_.valid_until_ns(), 7 * kSecond + kUsable);
+}
+
+TEST_F(LockCoreTest, ClusterThatIsAlwaysLateEndsTheWait) {
+  core_.Acquire(0, now_);
+  Exchange(Step::kTake, ok_, 5 * kSecond);
+  Exchange(Step::kRenew, ok_, 5 * kSecond);
+  Exchange(Step::kDrop, ok_);
+  EXPECT_EQ(core_.phase(), Phase::kIdle);
+  EXPECT_TRUE(absl::IsDeadlineExceeded(core_.status()));
+}
+
+TEST_F(LockCoreTest, UnknownPutIsDroppedAndTheNextHasAnotherValue) {
+  core_.Acquire(60 * kSecond, now_);
+  Exchange(Step::kTake, unknown_);
+  const std::string first = core_.owner();
+  Exchange(Step::kDrop, unknown_);
+  Exchange(Step::kDrop, absent_);
+  EXPECT_EQ(core_.owner(), first);
+  Exchange(Step::kTake, ok_);
+  EXPECT_NE(core_.owner(), first);
+}
+
+TEST_F(LockCoreTest, WaiterLooksWhenTheKeyIsDeletedOrDueAndAtItsTimeout) {
+  core_.Acquire(3 * kSecond / 2, now_);
+  Exchange(Step::kTake, unmet_);
+  Exchange(Step::kLook, ok_);
+  core_.OnMaybeFree(now_);
+  Exchange(Step::kLook, ok_);
+  EXPECT_EQ(now_, 0);
+  Exchange(Step::kLook, ok_);
+  EXPECT_NEAR(now_, kSecond, kSecond / 100.0);
+  Exchange(Step::kLook, ok_);
+  EXPECT_EQ(now_, 3 * kSecond / 2);
+  EXPECT_TRUE(absl::IsAlreadyExists(core_.status()));
+}
+
+TEST_F(LockCoreTest, ErrorThatIsNoOutageEndsTheWait) {
+  core_.Acquire(60 * kSecond, now_);
+  Exchange(Step::kTake, absl::UnavailableError(""));
+  Exchange(Step::kTake, absl::PermissionDeniedError(""));
+  EXPECT_EQ(core_.phase(), Phase::kIdle);
+  EXPECT_TRUE(absl::IsPermissionDenied(core_.status()));
+}
+
+TEST_F(LockCoreTest, LossIsFinalNamesItsCauseAndLeavesTheKeyUntilRelease) {
+  Take();
+  Exchange(Step::kRenew, absl::ResourceExhaustedError("the pool is full"));
+  Exchange(Step::kRenew, ok_, kUsable);
+  EXPECT_EQ(core_.phase(), Phase::kLost);
+  EXPECT_EQ(core_.NextDeadlineNs(), INT64_MAX);
+  core_.Release(now_);
+  Exchange(Step::kDrop, ok_);
+  EXPECT_TRUE(absl::IsAborted(core_.status()));
+  EXPECT_TRUE(absl::StrContains(core_.status().message(), "the pool is full"));
+}
+
+TEST_F(LockCoreTest, LostLockDropsItsKeyAndStillTriesOnce) {
+  Take();
+  core_.OnTime(now_ = kUsable);
+  core_.Acquire(0, now_);
+  Exchange(Step::kDrop, ok_);
+  Exchange(Step::kTake, ok_);
+  EXPECT_EQ(core_.phase(), Phase::kHeld);
+}
+
+TEST_F(LockCoreTest, ReleaseWaitsForAPutInFlight) {
+  core_.Acquire(0, now_);
+  Expect(Step::kTake);
+  core_.Release(now_);
+  EXPECT_EQ(core_.NextDeadlineNs(), INT64_MAX);
+  Reply(ok_);
+  EXPECT_EQ(core_.valid_until_ns(), 0);
+  Exchange(Step::kDrop, ok_);
+  EXPECT_EQ(core_.phase(), Phase::kIdle);
+}
+
+TEST_F(LockCoreTest, ReleaseReportsAKeyThatWentWhileItWasHeld) {
+  for (const int64_t delay : {int64_t{0}, 20 * kSecond}) {
+    Take();
+    core_.Release(now_);
+    Exchange(Step::kDrop, absent_, delay);
+    EXPECT_EQ(absl::IsAborted(core_.status()), delay == 0);
+  }
+}
+
+}  // namespace
+}  // namespace whale::client::lock_core_test

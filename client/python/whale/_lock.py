@@ -1,0 +1,191 @@
+"""Locks, on those of the C library."""
+import contextlib
+from ctypes import byref, c_void_p
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Iterator, Optional, Tuple, Type
+
+from . import _library as lib
+from ._errors import Aborted, AlreadyExists, Error, LockLost, LockTimeout, error_of
+from ._requests import RAISES, Data, Request, Time, to_bytes, to_ms, to_wait_ms
+from ._session import Session
+
+if TYPE_CHECKING:
+    from . import _client, aio
+
+_ALLOW_EVICTION = 1
+
+
+@contextlib.contextmanager
+def _lock_errors() -> Iterator[None]:
+    try:
+        yield
+    except Aborted as error:
+        raise LockLost(*error.args) from None
+
+
+class _Handle:
+    """A lock of the library. It may outlive its session."""
+
+    def __init__(self, session: Session, name: Data, ttl: Time, timeout: Optional[Time],
+                 allow_eviction: bool) -> None:
+        self._handle = c_void_p()
+        self._close = lib.later("lock_close")
+        self._name = to_bytes(name)
+        self._timeout = timeout
+        status = lib.later("lock_open")(
+            session.handle(), self._name, len(self._name), to_ms(ttl),
+            _ALLOW_EVICTION if allow_eviction else 0, byref(self._handle))
+        if status:
+            raise error_of(status, lib.message())
+
+    @property
+    def held(self) -> bool:
+        """Reads the clock, so it is right after a pause, too. A deleted key
+        shows with the next renewal, within a quarter of the ttl."""
+        return self.remaining > 0
+
+    @property
+    def remaining(self) -> float:
+        """Seconds for which it stays held even if no renewal succeeds."""
+        return int(lib.later("lock_remaining_ms")(self._handle)) / 1000
+
+    @property
+    def token(self) -> int:
+        """The fencing token of the last successful acquire(), or 0. It grows
+        from holder to holder."""
+        return int(lib.later("lock_token")(self._handle))
+
+    def _request(self, call: str, *arguments: int) -> Request[None]:
+        def start(_: Any, number: int) -> int:
+            return int(lib.later("start_lock_" + call)(self._handle, *arguments, None, number))
+        return lambda _: None, RAISES, start
+
+    def _acquire_ms(self, timeout: Optional[Time]) -> int:
+        return to_wait_ms(self._timeout if timeout is None else timeout)
+
+    def _timed_out(self) -> LockTimeout:
+        return LockTimeout(f"another owner still holds the lock {self._name!r}; raise "
+                           "`timeout`, or try again later")
+
+    @staticmethod
+    def _hidden_by(kind: Optional[Type[BaseException]]) -> Tuple[Type[Error], ...]:
+        """An error of the release must not replace that of the block."""
+        return () if kind is None else (Error,)
+
+    def __del__(self) -> None:
+        if self._handle:
+            self._close(self._handle)
+
+
+class Lock(_Handle):
+    """Client.lock() makes one. A thread of the library renews it, also while
+    Python is busy. It is neither fair nor reentrant, so each thread needs its
+    own. One that is garbage-collected is released.
+
+    `held` is true for at most one owner at a time, unless the key is deleted or
+    the cluster loses writes. But a holder may be paused just after it has
+    looked. So let the protected resource refuse tokens below the highest that
+    it has seen. <whale/lock.h> has the details.
+
+    A `with` block raises LockTimeout if it cannot begin, and LockLost at its end
+    if the lock was lost meanwhile."""
+
+    def __init__(self, client: "_client.Client", session: Session, name: Data, ttl: Time,
+                 timeout: Optional[Time], allow_eviction: bool) -> None:
+        super().__init__(session, name, ttl, timeout, allow_eviction)
+        self._client = client
+
+    def acquire(self, timeout: Optional[Time] = None) -> bool:
+        """Waits for other holders and for outages, by default for the timeout
+        of Client.lock(); 0 tries once. Returns False if another owner still
+        holds the lock, and raises the error of an outage that still lasts."""
+        wait_ms = self._acquire_ms(timeout)
+        try:
+            self._ask("acquire", wait_ms)
+        except AlreadyExists:
+            return False
+        except Error:
+            raise
+        except BaseException:  # such as Ctrl-C; the library would keep waiting
+            with contextlib.suppress(Error):
+                self.release()
+            raise
+        return True
+
+    def hold(self, timeout: Optional[Time] = None) -> None:
+        """Sleeps for `timeout`, or until release(). Raises LockLost as soon as
+        the lock is lost."""
+        self._ask("hold", to_wait_ms(timeout))
+
+    def release(self) -> None:
+        """Raises LockLost if the lock was lost before. It can be acquired again."""
+        self._ask("release")
+
+    def __enter__(self) -> "Lock":
+        if not self.acquire():
+            raise self._timed_out()
+        return self
+
+    def __exit__(self, kind: Optional[Type[BaseException]],
+                 error: Optional[BaseException],
+                 traceback: Optional[TracebackType]) -> None:
+        with contextlib.suppress(*self._hidden_by(kind)):
+            self.release()
+
+    def _ask(self, call: str, *arguments: int) -> None:
+        def block(_: Session) -> None:
+            status = lib.later("lock_" + call)(self._handle, *arguments)
+            if status:
+                raise error_of(status, lib.message())
+
+        with _lock_errors():
+            if self._client._is_in_call():
+                self._client._call(block)
+            else:
+                self._client._run(self._request(call, *arguments))
+
+
+class AsyncLock(_Handle):
+    """As whale.Lock, for `async with`. The event loop renews it, so code that
+    blocks the loop for most of the ttl loses it. To learn of a loss at once, let
+    a task await hold()."""
+
+    def __init__(self, client: "aio.Client", session: Session, name: Data, ttl: Time,
+                 timeout: Optional[Time], allow_eviction: bool) -> None:
+        super().__init__(session, name, ttl, timeout, allow_eviction)
+        self._client = client
+
+    async def acquire(self, timeout: Optional[Time] = None) -> bool:
+        wait_ms = self._acquire_ms(timeout)
+        try:
+            await self._ask("acquire", wait_ms)
+        except AlreadyExists:
+            return False
+        except (Error, GeneratorExit):  # after the second, __del__ ends the wait
+            raise
+        except BaseException:  # the task is canceled; the library would keep waiting
+            with contextlib.suppress(Error):
+                await self.release()
+            raise
+        return True
+
+    async def hold(self, timeout: Optional[Time] = None) -> None:
+        await self._ask("hold", to_wait_ms(timeout))
+
+    async def release(self) -> None:
+        await self._ask("release")
+
+    async def __aenter__(self) -> "AsyncLock":
+        if not await self.acquire():
+            raise self._timed_out()
+        return self
+
+    async def __aexit__(self, kind: Optional[Type[BaseException]],
+                        error: Optional[BaseException],
+                        traceback: Optional[TracebackType]) -> None:
+        with contextlib.suppress(*self._hidden_by(kind)):
+            await self.release()
+
+    async def _ask(self, call: str, *arguments: int) -> None:
+        with _lock_errors():
+            await self._client._start(self._request(call, *arguments))

@@ -1,0 +1,67 @@
+#include "client/shared/keeper.h"
+
+#include <pthread.h>
+
+#include <csignal>
+#include <string>
+#include <system_error>
+
+#include "client/shared/no_cancel.h"
+#include "common/check.h"
+
+namespace whale::client {
+
+absl::Status Keeper::BeginJob() {
+  if (!thread_.joinable()) {
+    // The thread inherits the mask.
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    std::string failure;
+    try {
+      thread_ = std::thread([this] { Run(); });
+    } catch (const std::system_error& error) {
+      failure = error.what();
+    }
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    if (!thread_.joinable()) {
+      return absl::ResourceExhaustedError(
+          "cannot start the thread that renews locks; raise `ulimit -u`: " +
+          failure);
+    }
+  }
+  const std::lock_guard lock(mutex_);
+  ++jobs_;
+  changed_.notify_one();
+  return absl::OkStatus();
+}
+
+void Keeper::EndJob() {
+  std::unique_lock lock(mutex_);
+  WHALE_CHECK(jobs_ > 0);
+  if (--jobs_ > 0) return;
+  lock.unlock();
+  combiner_->Signal(&seat_);
+}
+
+void Keeper::Stop() {
+  const NoCancel no_cancel;
+  {
+    const std::lock_guard lock(mutex_);
+    is_stopped_ = true;
+    changed_.notify_one();
+  }
+  std::call_once(joined_, [this] {
+    if (thread_.joinable()) thread_.join();
+  });
+}
+
+void Keeper::Run() {
+  do {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return jobs_ > 0 || is_stopped_; });
+    if (is_stopped_) return;
+  } while (combiner_->Await(&seat_, Combiner::Deadline::max()).ok());
+}
+
+}  // namespace whale::client

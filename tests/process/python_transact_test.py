@@ -1,0 +1,104 @@
+#!/usr/bin/python3 -B
+"""transact() of Python and C repeats after conflicts, and after nothing else.
+
+  python_transact_test.py WHALE [TEST...]
+"""
+import asyncio
+import contextlib
+import ctypes
+import importlib
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import WHALE, TestCase  # noqa: E402
+from support.cluster import SERVERS, growing_timeouts, import_sdk  # noqa: E402
+
+whale = import_sdk(WHALE)
+aio = importlib.import_module("whale.aio")
+NOT_FOUND, FAILED_PRECONDITION = 5, 9
+
+
+def count(transaction):
+    number = int(transaction.get("count") or 0) + 1
+    transaction.put("count", str(number))
+    return number
+
+
+async def count_async(transaction):
+    number = int(await transaction.get("count") or 0) + 1
+    transaction.put("count", str(number))
+    return number
+
+
+class TransactTest(TestCase):
+
+    def setUp(self):
+        self.cluster = self.serving_cluster()
+        self.client = self.enterContext(whale.connect(self.cluster.address, timeout=60))
+        self.runs = 0
+
+    def test_competing_transactions_each_count_once(self):
+        async def compete():
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                return await asyncio.gather(*(client.transact(count_async) for _ in range(20)))
+
+        with ThreadPoolExecutor(8) as pool:
+            numbers = pool.map(self.client.transact, [count] * 40)
+            self.assertCountEqual([*asyncio.run(compete()), *numbers], range(1, 61))
+
+    def test_attempts_are_limited_and_an_error_commits_nothing(self):
+        def conflict(transaction):
+            count(transaction)
+            self.client.increment("count", 10)
+
+        def fail(transaction):
+            count(transaction)
+            raise whale.Conflict("of another commit")
+
+        self.assertRaises(whale.Conflict, self.client.transact, conflict, max_attempts=3)
+        self.assertRaisesRegex(whale.Conflict, "another commit", self.client.transact, fail)
+        self.assertEqual(self.client.get("count"), b"30")
+
+    def test_an_unknown_outcome_is_not_repeated(self):
+        def stall(transaction):
+            count(transaction)
+            self.runs += 1
+            self.cluster.pause(*SERVERS)
+
+        for timeout in growing_timeouts():
+            with contextlib.suppress(whale.Unavailable, whale.DeadlineExceeded):
+                hasty = self.enterContext(whale.connect(self.cluster.address, timeout=timeout))
+                hasty.put("session", "open")
+                hasty.transact(stall)
+            if self.runs:
+                break
+        self.cluster.resume(*SERVERS)
+        self.assertEqual(self.runs, 1)
+
+    def test_c(self):
+        library = ctypes.CDLL("libwhale.so.0")
+
+        def transact(conflicts, max_attempts):
+            @ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
+            def function(_, transaction):
+                self.runs += 1
+                status = library.whale_transaction_get(ctypes.c_void_p(transaction), b"count",
+                                                       ctypes.c_size_t(5), None)
+                if self.runs <= conflicts:
+                    self.client.increment("count")
+                return status
+
+            self.runs = 0
+            handle = self.client._session.handle()
+            return library.whale_transact(handle, function, None, max_attempts, 0), self.runs
+
+        self.assertEqual(transact(9, 0), (NOT_FOUND, 1))
+        self.assertEqual(transact(2, 0), (0, 3))
+        self.assertEqual(transact(9, 4), (FAILED_PRECONDITION, 4))
+
+
+if __name__ == "__main__":
+    unittest.main()
