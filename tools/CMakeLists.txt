@@ -37,9 +37,10 @@ whale_library(whale_tools
 file(RELATIVE_PATH modules_from_program ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR}/whale)
 target_compile_definitions(whale_tools PRIVATE WHALE_MODULES_FROM_PROGRAM="${modules_from_program}")
 
-# The commands that put other programs on volumes, and their benchmark.
+# The commands that put other programs on volumes or under locks, and their benchmark.
 whale_library(whale_volume_use_commands
   SOURCES commands/bench_mirror.cc commands/mirror_link.cc commands/volume_run.cc commands/volume_serve.cc
+          commands/lock.cc
   DEPS whale_tools whale_bench_mirror whale_volume_nbd whale_volume_pmem)
 
 # The commands that move streams of keys in and out.

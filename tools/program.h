@@ -99,6 +99,7 @@ void RegisterGet(Program& program);
 void RegisterList(Program& program);
 void RegisterScan(Program& program);
 void RegisterLoad(Program& program);
+void RegisterLock(Program& program);
 void RegisterLog(Program& program);
 void RegisterPut(Program& program);
 void RegisterRedis(Program& program);

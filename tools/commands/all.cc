@@ -20,6 +20,7 @@ int RunWhale(int argc, char** argv) {
   RegisterScan(program);
   RegisterUsage(program);
   RegisterWatch(program);
+  RegisterLock(program);
   program.BeginTopic("Commands for operators");
   RegisterStatus(program);
   RegisterTop(program);

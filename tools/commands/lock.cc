@@ -1,0 +1,227 @@
+// whale lock: runs a command while it holds a lock.
+#include "whale/lock.h"
+
+#include <sys/mman.h>
+
+#include <atomic>
+#include <chrono>
+#include <csignal>
+#include <cstdint>
+#include <future>
+#include <memory>
+#include <new>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "common/child_process.h"
+#include "common/clock.h"
+#include "common/guardian.h"
+#include "common/outage.h"
+#include "common/status_macros.h"
+#include "tools/installed.h"
+#include "tools/options/cluster_flags.h"
+#include "tools/options/value_parse.h"
+#include "tools/output.h"
+#include "tools/program.h"
+#include "tools/program_signals.h"
+#include "whale/shared_client.h"
+
+namespace whale::tools {
+namespace {
+
+struct LockFlags {
+  std::string name;
+  std::vector<std::string> command;
+  LockOptions lock;
+  absl::Duration max_wait = absl::InfiniteDuration();
+  int busy_exit_code = kExitNo;
+  bool quiet = false;
+  ClusterFlags cluster;
+};
+
+// Tries once first, to say why it waits.
+absl::Status AcquireAndTell(const LockFlags& flags, Lock* lock) {
+  const int64_t begun_ns = BootClock().NowNs();
+  const absl::Status first = lock->Acquire(absl::ZeroDuration());
+  const absl::Duration left =
+      flags.max_wait - absl::Nanoseconds(BootClock().NowNs() - begun_ns);
+  const bool is_busy = absl::IsAlreadyExists(first);
+  if ((!is_busy && !IsOutage(first)) || left <= absl::ZeroDuration()) {
+    return first;
+  }
+  if (!is_busy) {
+    PrintNote(absl::StrCat("whale: warning: waiting for the cluster: ",
+                           first.message()));
+  } else if (!flags.quiet) {
+    PrintNote(absl::StrCat("lock: waiting for the holder of ", flags.name));
+  }
+  return lock->Acquire(left);
+}
+
+// Returns 0 once it holds the lock, or the signal that has ended the wait.
+absl::StatusOr<int> AcquireUnlessSignaled(const LockFlags& flags,
+                                          const sigset_t& signals, Lock* lock) {
+  std::future<absl::Status> acquired =
+      std::async(std::launch::async, AcquireAndTell, flags, lock);
+  int ending = 0;
+  bool has_ended = false;
+  while (!has_ended) {
+    has_ended = acquired.wait_for(std::chrono::milliseconds(100)) ==
+                std::future_status::ready;
+    const timespec no_wait = {};
+    const int signal = sigtimedwait(&signals, nullptr, &no_wait);
+    if (EndsProgram(signal)) ending = signal;
+    // In each round, because the first call may come before an Acquire.
+    if (ending != 0) lock->Release().IgnoreError();
+  }
+  if (ending == 0) WHALE_RETURN_IF_ERROR(acquired.get());
+  return ending;
+}
+
+// The guardian of the command reads it, so it lives as long as this process.
+absl::StatusOr<std::atomic<int64_t>*> NewSharedDeadline() {
+  void* const memory =
+      mmap(nullptr, sizeof(std::atomic<int64_t>), PROT_READ | PROT_WRITE,
+           MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) {
+    return absl::ResourceExhaustedError("this process is out of memory");
+  }
+  return new (memory) std::atomic<int64_t>(0);
+}
+
+// The clock is read first, so a pause in between only makes it earlier.
+int64_t KillTimeNs(const Lock& lock) {
+  const int64_t now_ns = BootClock().NowNs();
+  return now_ns + absl::ToInt64Nanoseconds(lock.remaining()) -
+         2 * kGuardianLookNs;
+}
+
+// Returns once the command and its descendants have ended: true if that was in
+// time, without a signal for the end of the lock.
+bool Supervise(const LockFlags& flags, const sigset_t& signals,
+               const Lock& lock, std::atomic<int64_t>* kill_at_ns,
+               ChildProcess* child) {
+  const int64_t grace_ns = absl::ToInt64Nanoseconds(flags.lock.lifetime / 20);
+  while (true) {
+    const bool has_ended = child->Ended();
+    // By the time that the guardian has. After a pause of this thread alone,
+    // the lock may be renewed although the guardian has struck.
+    const int64_t left_ns = *kill_at_ns - BootClock().NowNs();
+    if (has_ended) return left_ns > 0;
+    if (left_ns <= 0) break;
+    *kill_at_ns = KillTimeNs(lock);
+    if (*kill_at_ns - BootClock().NowNs() <= grace_ns) break;
+    ForwardSignal(signals, *child);
+  }
+  // A lock whose key was deleted leaves no time for a graceful end.
+  child->Signal(*kill_at_ns > BootClock().NowNs() ? SIGTERM : SIGKILL);
+  while (!child->Ended()) ForwardSignal(signals, *child);
+  return false;
+}
+
+// Returns the exit code.
+absl::StatusOr<int> RunHolding(const LockFlags& flags, const sigset_t& signals,
+                               ChildOptions options, Lock* lock) {
+  WHALE_ASSIGN_OR_RETURN(std::atomic<int64_t>* const kill_at_ns,
+                         NewSharedDeadline());
+  *kill_at_ns = KillTimeNs(*lock);
+  options.kill_at_ns = kill_at_ns;
+  SetVariable(&options.environment, "WHALE_LOCK_TOKEN",
+              absl::StrCat(lock->token()));
+  WHALE_ASSIGN_OR_RETURN(ChildProcess child, ChildProcess::Start(options));
+  const bool is_in_time = Supervise(flags, signals, *lock, kill_at_ns, &child);
+  const absl::Status released = lock->Release();
+  if (absl::IsAborted(released) || !is_in_time) {
+    return absl::AbortedError(absl::StrCat(
+        absl::IsAborted(released)
+            ? released.message()
+            : "the lock is lost, because it was not renewed in time; check the "
+              "cluster, or raise --ttl",
+        ". The command ended with ", child.HowItEnded()));
+  }
+  if (!released.ok()) {
+    PrintNote(absl::StrCat("whale: warning: ", released.message()));
+  }
+  return child.exit_code();
+}
+
+absl::StatusOr<int> RunLocked(const LockFlags& flags) {
+  ChildOptions options = {.arguments = flags.command,
+                          .environment = OwnEnvironment(),
+                          .in_foreground = true,
+                          .has_guardian = true};
+  WHALE_ASSIGN_OR_RETURN(options.program, FindProgram(flags.command[0], ""));
+  WHALE_ASSIGN_OR_RETURN(const ClientOptions client_options,
+                         ClientOptionsOf(flags.cluster));
+  // With an inherited SIG_IGN, the kernel would discard the exit code.
+  (void)std::signal(SIGCHLD, SIG_DFL);
+  const sigset_t signals = BlockSignalsOfProgram();
+  const auto shared = SharedClient::Connect(client_options);
+  if (!shared.ok()) return WithCure(shared.status());
+  Lock lock(shared->get(), flags.name, flags.lock);
+  const absl::StatusOr<int> signal =
+      AcquireUnlessSignaled(flags, signals, &lock);
+  if (absl::IsAlreadyExists(signal.status())) {
+    if (!flags.quiet) {
+      PrintNote(absl::StrCat("whale: another owner holds ", flags.name,
+                             ", so the command has not run"));
+    }
+    return flags.busy_exit_code;
+  }
+  if (absl::StrContains(signal.status().message(), "allow eviction")) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(signal.status().message(), ": --allow-eviction"));
+  }
+  WHALE_RETURN_IF_ERROR(signal.status());
+  if (*signal != 0) return 128 + *signal;
+  return RunHolding(flags, signals, options, &lock);
+}
+
+}  // namespace
+
+void RegisterLock(Program& program) {
+  Command& command = program.Add(
+      "lock", "Runs a command while it holds a lock",
+      "Waits for the lock, and renews it while the command runs. "
+      "WHALE_LOCK_TOKEN has the fencing token, which grows from holder to "
+      "holder. The exit code is the command's, or 2 if the lock was lost.\n\n"
+      "The command and all its descendants are killed before the lock can "
+      "expire, even if whale lock is killed or stopped. If renewals fail, "
+      "SIGTERM comes a twentieth of the TTL earlier.\nExample:\n"
+      "  whale lock jobs/report --max-wait 0s -- ./report.sh");
+  auto flags = std::make_shared<LockFlags>();
+  Options& options = command.options;
+  options.AddArgument("NAME", &flags->name, "the key of the lock");
+  options.AddCommandLine("COMMAND", &flags->command,
+                         "the command and its arguments, after --");
+  options.AddDuration(
+      "ttl", &flags->lock.lifetime,
+      "so long a crashed holder blocks the others; at least 5s");
+  options.Add("max-wait", "TIME", "none",
+              "wait at most so long for the lock; 0s tries once",
+              [flags](std::string_view text) -> absl::Status {
+                if (text == "none") return absl::OkStatus();
+                WHALE_ASSIGN_OR_RETURN(flags->max_wait, ParseDuration(text));
+                return absl::OkStatus();
+              });
+  options.AddCount("busy-exit-code", &flags->busy_exit_code,
+                   "exit code if another owner still holds the lock then", 0,
+                   255);
+  options.AddFlag("allow-eviction", &flags->lock.allow_eviction,
+                  "accept a cluster that evicts keys, also those of locks");
+  options.AddFlag("quiet", &flags->quiet,
+                  "do not say that another owner holds the lock");
+  AddClusterFlags(&options, &flags->cluster);
+  command.run = [flags] {
+    const absl::StatusOr<int> code = RunLocked(*flags);
+    return code.ok() ? *code : PrintError(code.status());
+  };
+}
+
+}  // namespace whale::tools
