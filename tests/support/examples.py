@@ -3,30 +3,45 @@
 
   examples.py cpp|c|python FILE
 
-The program connects to $WHALE_CLUSTER.
+The program connects to $WHALE_CLUSTER, and with TLS to $WHALE_TLS_CLUSTER.
 """
 import re
 import sys
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-ADDRESS = '"127.0.0.1:7400"'
+ADDRESSES = {'"127.0.0.1:7400"': "WHALE_CLUSTER", '"host1:7400"': "WHALE_TLS_CLUSTER"}
+C_FUNCTION = re.compile(r"^static .*?^}\n", re.M | re.S)
 
 
 def blocks_of(page: str, language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```", (DOCS / page).read_text(), re.M | re.S)
 
 
+def command_of(page: str, pattern: str) -> str:
+    """The page's one indented command line that matches."""
+    (line,) = re.findall(rf"^    (whale {pattern}.*)$", (DOCS / page).read_text(), re.M)
+    return str(line)
+
+
+def with_addresses(text: str, getenv: str) -> str:
+    for address, variable in ADDRESSES.items():
+        text = text.replace(address, f'{getenv}("{variable}")')
+    return text
+
+
 def program_of(language: str) -> str:
     first, *others = blocks_of("clients.md", language)
     rest = "".join(others)
     if language == "python":
-        return "import os\n" + (first + rest).replace(ADDRESS, 'os.environ["WHALE_CLUSTER"]')
+        return "import os\n" + with_addresses(first + rest, "os.getenv")
     # The later examples continue main(), and name their headers in comments.
     headers = ["<stdlib.h>", *re.findall(r"// (<\S+>)", rest)]
+    first = first.replace("int main", "".join(C_FUNCTION.findall(rest)) + "int main")
+    rest = C_FUNCTION.sub("", rest)
     end = first.rindex("}" if language == "cpp" else "  whale_close(client);")
     text = "".join(f"#include {name}\n" for name in headers) + first[:end] + rest + first[end:]
-    return text.replace(ADDRESS, 'getenv("WHALE_CLUSTER")')
+    return with_addresses(text, "getenv")
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <string>
@@ -23,6 +24,7 @@
 #include "daemon/signals.h"
 #include "gateway/database_keys.h"
 #include "tools/commands/operation.h"
+#include "tools/commands/position_file.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/outlast.h"
 #include "tools/output.h"
@@ -38,12 +40,20 @@ constexpr absl::Duration kWatchSlice = absl::Milliseconds(100);
 struct WatchFlags {
   ClusterFlags cluster;
   std::string prefix;
+  std::string position_file;
   int database = 0;
   bool quiet = false;
   bool json = false;
 };
 
 std::atomic<bool> watch_must_stop = false;
+// A stop waits for a slow disk, or the next run would repeat changes.
+std::mutex storing_position;
+
+absl::Status StorePosition(const Watch& watch, PositionFile* file) {
+  const std::lock_guard lock(storing_position);
+  return file->Store(watch);
+}
 
 // Call it before any other thread starts.
 void StopWatchOnSignal() {
@@ -56,6 +66,7 @@ void StopWatchOnSignal() {
     // The command may be waiting for a server, or for the reader of its output.
     // It flushes before each read, so nothing is left in its buffer then.
     absl::SleepFor(absl::Seconds(1));
+    const std::lock_guard lock(storing_position);
     _exit(kExitOk);
   }).detach();
 }
@@ -70,7 +81,8 @@ std::string ChangeText(const std::string& key, const Change& change,
 }
 
 std::string ChangeJson(const std::string& key, const Change& change,
-                       uint64_t ttl_ms, uint32_t shard) {
+                       uint64_t ttl_ms, uint32_t shard,
+                       const std::string& position) {
   nlohmann::ordered_json json = {{"change", change.value ? "put" : "delete"}};
   json.update(change.value ? nlohmann::ordered_json::parse(FormatRecord(
                                  RecordFormat::kJson, key, *change.value,
@@ -78,20 +90,25 @@ std::string ChangeJson(const std::string& key, const Change& change,
                            : KeyJson(key));
   json["version"] = change.version;
   json["shard"] = shard;
+  if (!position.empty()) json["position"] = position;
   return json.dump() + "\n";
 }
 
 // `hidden_bytes`: of each key, which name its database.
 void ShowChanges(const WatchFlags& flags, size_t hidden_bytes,
-                 const WatchResult& result) {
+                 const Watch& watch, const WatchResult& result) {
+  const bool shows_positions = flags.json && !flags.position_file.empty();
+  size_t unshown = result.changes.size();
   for (const Change& change : result.changes) {
+    --unshown;
+    const std::string position = shows_positions ? watch.position(unshown) : "";
     const std::string key = change.key.substr(hidden_bytes);
     const uint64_t ttl_ms =
         change.expires == absl::InfiniteFuture()
             ? 0
             : std::max<int64_t>(
                   absl::ToInt64Milliseconds(change.expires - absl::Now()), 1);
-    Print(flags.json ? ChangeJson(key, change, ttl_ms, result.shard)
+    Print(flags.json ? ChangeJson(key, change, ttl_ms, result.shard, position)
                      : ChangeText(key, change, ttl_ms));
   }
 }
@@ -113,27 +130,42 @@ bool WatchStopsAfter(absl::Duration wait) {
   return watch_must_stop;
 }
 
-absl::Status FollowChanges(const WatchFlags& flags, Client* client) {
+absl::Status FollowChanges(const WatchFlags& flags, PositionFile* file,
+                           Client* client) {
   const std::string prefix = gateway::StoredKey(flags.database, flags.prefix);
-  Watch watch(client, {.prefix = prefix, .with_reserved = flags.database != 0});
+  const bool resumes = !file->position().empty();
+  Watch watch(client, {.prefix = prefix,
+                       .with_reserved = flags.database != 0,
+                       .position = file->position()});
 
   WHALE_ASSIGN_OR_RETURN(
       const bool has_begun,
       Outlast([&] { return watch.Start(); }, WatchStopsAfter));
   if (!has_begun) return absl::OkStatus();
-  if (!flags.quiet) PrintNote("watch: following changes from now on");
+  WHALE_RETURN_IF_ERROR(StorePosition(watch, file));
+  if (!flags.quiet) {
+    PrintNote(resumes ? "watch: following changes from the stored position on"
+                      : "watch: following changes from now on");
+  }
   std::set<uint32_t> stalled;
-  // Program says what is wrong with standard output.
-  while (FlushOutput().ok() && !watch_must_stop) {
+  while (!watch_must_stop) {
     WHALE_ASSIGN_OR_RETURN(const WatchResult result, watch.Next(kWatchSlice));
     ShowStalls(result, &stalled);
-    ShowChanges(flags, prefix.size() - flags.prefix.size(), result);
+    ShowChanges(flags, prefix.size() - flags.prefix.size(), watch, result);
+    // Program says what is wrong with standard output. The position must not
+    // pass changes that have not arrived.
+    if (!FlushOutput().ok()) return absl::OkStatus();
+    if (!result.changes.empty() || file->is_old()) {
+      WHALE_RETURN_IF_ERROR(StorePosition(watch, file));
+    }
   }
-  return absl::OkStatus();
+  return StorePosition(watch, file);
 }
 
 int RunWatch(const WatchFlags& flags) {
   StopWatchOnSignal();
+  absl::StatusOr<PositionFile> file = PositionFile::Open(flags.position_file);
+  if (!file.ok()) return PrintError(file.status());
   absl::StatusOr<std::unique_ptr<Client>> client;
   const absl::StatusOr<bool> is_connected = Outlast(
       [&] {
@@ -143,8 +175,8 @@ int RunWatch(const WatchFlags& flags) {
       WatchStopsAfter);
   if (!is_connected.ok()) return PrintError(is_connected.status());
   if (!*is_connected) return kExitOk;
-  const absl::Status status = FollowChanges(flags, client->get());
-  return status.ok() ? kExitOk : PrintError(status);
+  const absl::Status status = FollowChanges(flags, &*file, client->get());
+  return status.ok() ? kExitOk : PrintError(file->WithAdvice(status));
 }
 
 }  // namespace
@@ -171,6 +203,10 @@ void RegisterWatch(Program& program) {
       "database", &flags->database,
       "database of the gateway; 0 has the keys of the SDKs", 0,
       gateway::kDatabaseCount - 1);
+  command.options.AddString(
+      "position-file", &flags->position_file,
+      "continue at the position in this file, if it has one, and keep it "
+      "current; with --json, each line has its position, too");
   command.options.AddFlag("quiet", &flags->quiet,
                           "do not say when the watch has begun");
   command.options.AddFlag("json", &flags->json,

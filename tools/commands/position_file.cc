@@ -1,0 +1,51 @@
+#include "tools/commands/position_file.h"
+
+#include <filesystem>
+#include <system_error>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "common/input_file.h"
+#include "common/replacement_file.h"
+#include "common/status_macros.h"
+
+namespace whale::tools {
+
+absl::StatusOr<PositionFile> PositionFile::Open(const std::string& path) {
+  PositionFile file(path);
+  std::error_code error;
+  // A file that may exist but cannot be read must not count as a new start.
+  if (path.empty() || (!std::filesystem::exists(path, error) && !error)) {
+    return file;
+  }
+  WHALE_ASSIGN_OR_RETURN(file.position_, ReadText(path));
+  absl::StripAsciiWhitespace(&file.position_);
+  return file;
+}
+
+absl::Status PositionFile::Store(const Watch& watch) {
+  stored_ = absl::Now();
+  if (path_.empty()) return absl::OkStatus();
+  std::string position = watch.position();
+  if (position == position_) return absl::OkStatus();
+  WHALE_RETURN_IF_ERROR(ReplaceFile(path_, position + "\n"));
+  position_ = std::move(position);
+  return absl::OkStatus();
+}
+
+bool PositionFile::is_old() const {
+  return absl::AbsDuration(absl::Now() - stored_) >= absl::Seconds(1);
+}
+
+absl::Status PositionFile::WithAdvice(const absl::Status& status) const {
+  const bool is_final = absl::IsOutOfRange(status) ||
+                        absl::IsFailedPrecondition(status) ||
+                        absl::IsInvalidArgument(status);
+  if (position_.empty() || !is_final) return status;
+  return {status.code(),
+          absl::StrCat(status.message(), ". The position is in ", path_,
+                       "; without that file, the watch starts anew")};
+}
+
+}  // namespace whale::tools
