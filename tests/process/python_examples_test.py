@@ -12,7 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import ROOT, DevCluster, reserve_ports, run  # noqa: E402
-from support.examples import program_of  # noqa: E402
+from support.examples import command_of, program_of  # noqa: E402
 
 WHALE, CPP, C = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 BUILD = WHALE.parents[1]
@@ -28,19 +28,37 @@ class ExamplesTest(unittest.TestCase):
     def test_clients(self):
         cluster = self.enterContext(
             DevCluster(str(WHALE), self.work, PORT, "--key-tags", "--fabric", "tcp"))
+        self.start_tls_cluster()
         cluster.tool("load", "-", stdin=b"order/2024-1\tbook\ntoken\tonce\n{cart7}wanted\tpen\n")
         self.assertRegex(run(CPP).stdout, rb"^hello has version \d+\n1\norder/2024-1 book\n$")
         for key, value in (("{cart7}bought", b"pen"), ("other", b"value"), ("key999", b"value"),
                            ("key", b"header" + bytes(12288))):
             self.assertEqual(cluster.tool("get", key).stdout, value)
-        self.assertEqual(run(C).stdout, b"hello\n2\nonce\norder/2024-1\n")
+        self.assertRegex(run(C).stdout, rb"^hello\n2\ntoken [1-9]\d*\nonce\norder/2024-1\n"
+                                        rb"0 changes before w1\.\S+\n$")
+        cluster.tool("get", "{cart7}bought", code=1)
         printed = run("env", f"PYTHONPATH={ROOT}/client/python",
                       f"LD_LIBRARY_PATH={BUILD}/client/c", sys.executable, "-c",
                       program_of("python")).stdout
         self.assertEqual(printed.decode().splitlines(), [
             "3", "5", "somebody else has it", "b'greeting'", "1", "b'order/2024-1' b'book'",
             "b'user/1' b'Ada'"])
+        self.assertEqual(cluster.tool("get", "motto").stdout, b"!")
+        self.assertEqual(cluster.tool("get", "{cart7}first").stdout, b"book")
+        locked = run("env", f"PATH={WHALE.parent}:{os.environ['PATH']}", "sh", "-c",
+                     command_of("clients.md", "lock "))
+        self.assertRegex(locked.stdout, rb"^token [1-9]\d*\n$")
         self.check_complete_programs(cluster)
+
+    def start_tls_cluster(self):
+        data = self.work / "secure/data"
+        secure = self.enterContext(DevCluster(
+            str(WHALE), data.parent, PORT + 32, "--tls", "--dir", data, "--fabric", "tcp",
+            "--replicas", 1, "--shards", 1, "--pool-bytes", "72MiB"))
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(data / "tls")
+        os.environ.update(WHALE_TLS_CLUSTER=secure.address,
+                          APP_TOKEN=Path("read-write.token").read_text().strip())
 
     def check_complete_programs(self, cluster):
         def command(name):
