@@ -150,12 +150,11 @@ absl::StatusOr<OpenedPool> CreatePool(const std::string& path, ServerId server,
   WHALE_ASSIGN_OR_RETURN(const pmem::DomainKind domain,
                          DomainOf(options.domain, path));
   const uint64_t pool_bytes = NewPoolBytes(server, options);
-  // A device is taken whole.
   const uint64_t device_bytes = pmem::PoolFile::StoreBytesOnDevice(path);
-  WHALE_ASSIGN_OR_RETURN(
-      const logstore::Geometry geometry,
-      GeometryFor(device_bytes != 0 ? device_bytes : pool_bytes, server,
-                  options));
+  WHALE_ASSIGN_OR_RETURN(const logstore::Geometry geometry,
+                         device_bytes != 0
+                             ? GeometryInMedium(device_bytes, server, options)
+                             : GeometryFor(pool_bytes, server, options));
   if (device_bytes == 0 && pool_bytes != options.pool_bytes) {
     Log(LogLevel::kWarning,
         PoolBytesRaisedText(options.pool_bytes, pool_bytes));
@@ -170,6 +169,8 @@ absl::StatusOr<OpenedPool> CreatePool(const std::string& path, ServerId server,
   if (options.is_pinned) {
     WHALE_RETURN_IF_ERROR(CheckNewPoolCanBePinned(path, options));
   }
+  // Create writes a header, after which a device is not blank any more.
+  WHALE_RETURN_IF_ERROR(logstore::CheckGeometry(geometry));
   Log(LogLevel::kInfo, "making a pool",
       {{"path", path}, {"bytes", absl::StrCat(bytes)}});
   OpenedPool opened;
@@ -198,6 +199,20 @@ absl::Status PreferMigration(const std::string& path,
 }
 
 }  // namespace
+
+absl::StatusOr<logstore::Geometry> GeometryInMedium(
+    uint64_t medium_bytes, ServerId server, const PoolOptions& options) {
+  if (medium_bytes > logstore::kMaxPoolBytes) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("a pool has at most 1 TiB, so it uses only the first TiB "
+                     "of these ",
+                     HumanBytes(medium_bytes),
+                     "; to use all, make smaller namespaces, one for each of "
+                     "--workers"));
+  }
+  return GeometryFor(std::min(medium_bytes, logstore::kMaxPoolBytes), server,
+                     options);
+}
 
 uint64_t NewPoolBytes(ServerId server, const PoolOptions& options) {
   const uint32_t held =
@@ -247,8 +262,9 @@ absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
   auto pool = logstore::Pool::Open(mapping);
   if (absl::IsNotFound(pool.status())) {
     // Killed between making the file and formatting it.
-    WHALE_ASSIGN_OR_RETURN(const logstore::Geometry geometry,
-                           GeometryFor(mapping.length_bytes, server, options));
+    WHALE_ASSIGN_OR_RETURN(
+        const logstore::Geometry geometry,
+        GeometryInMedium(mapping.length_bytes, server, options));
     pool = logstore::Pool::Format(mapping, geometry);
   }
   if (!pool.ok()) {

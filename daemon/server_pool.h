@@ -53,6 +53,12 @@ struct OpenedPool {
 absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
                                     const PoolOptions& options);
 
+// Returns the largest pool for a device or file that exists already. Logs if
+// that leaves a part unused. Errors: kInvalidArgument, as OpenPool.
+absl::StatusOr<logstore::Geometry> GeometryInMedium(uint64_t medium_bytes,
+                                                    ServerId server,
+                                                    const PoolOptions& options);
+
 // Returns the size of a new pool file: options.pool_bytes, or the minimum size
 // if options.pool_bytes is too small but holds half of the segments needed.
 uint64_t NewPoolBytes(ServerId server, const PoolOptions& options);

@@ -4,10 +4,12 @@
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "daemon/host.h"
 #include "daemon/pool_checks.h"
+#include "logstore/pool_layout.h"
 
 namespace whale::daemon::server_pool_test {
 namespace {
@@ -53,6 +55,17 @@ TEST_F(ServerPoolTest, PoolThatIsLargerThanTheMemoryIsRefused) {
       {.domain = "disk", .pool_bytes = uint64_t{1} << 50, .shards = 1});
   EXPECT_THAT(std::string(pool.status().message()),
               ::testing::HasSubstr("give a smaller --pool-bytes"));
+}
+
+TEST(GeometryInMedium, LargeDeviceGetsAPoolOfItsFirstTebibyte) {
+  for (const uint64_t gib : {744, 1024, 1025, 1488, 6000}) {
+    const auto geometry =
+        GeometryInMedium(gib * kGiB, ServerId(1), {.shards = 3});
+    ASSERT_TRUE(geometry.ok()) << geometry.status();
+    EXPECT_EQ(logstore::CheckGeometry(*geometry), absl::OkStatus());
+    EXPECT_EQ(RoundUp(logstore::Pool::BytesNeeded(*geometry), kGiB) / kGiB,
+              std::min<uint64_t>(gib, 1024));
+  }
 }
 
 TEST(CheckPoolFitsMemory, OnlyAnExistingPoolCountsOnSwap) {
