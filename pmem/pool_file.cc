@@ -525,8 +525,10 @@ absl::Status PoolFile::MapPmem(bool allow_non_dax) {
 
 absl::Status PoolFile::CloseClean() {
   WHALE_RETURN_IF_ERROR(domain_->Await(domain_->Fence()));
-  // Down to the memory itself, past what a loss of power alone would move.
-  if ((is_dax_ ? pmem_deep_persist(map_, header_.file_bytes)
+  // Down to the memory itself, past what a loss of power alone would move. The
+  // store has written its cache lines back. An instruction for each line of a
+  // large device would take longer than a supervisor waits.
+  if ((is_dax_ ? pmem_deep_drain(map_, header_.file_bytes)
                : msync(map_, header_.file_bytes, MS_SYNC)) != 0) {
     return FileError("write back", path_);
   }

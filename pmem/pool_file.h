@@ -111,7 +111,7 @@ class PoolFile {
   absl::Status Keep();
   // Writes everything to the medium and marks the file as closed cleanly: it
   // then outlives a restart of the machine, whatever the domain. REQUIRES:
-  // nobody writes to it any more.
+  // nobody writes to it any more; on DAX, all that matters is persisted.
   absl::Status CloseClean();
 
  private:

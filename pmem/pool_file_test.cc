@@ -351,6 +351,9 @@ TEST_F(PoolFileTest, DaxPath) {
   char byte = 0;
   ASSERT_EQ(pread((*file)->fd(), &byte, 1, (*file)->fd_offset() + 5002), 1);
   EXPECT_EQ(byte, 9);
+  // A write-back of any line of the store would fault.
+  ASSERT_EQ(mprotect((*file)->base(), (*file)->length(), PROT_NONE), 0);
+  EXPECT_TRUE((*file)->CloseClean().ok());
 }
 
 TEST(PrefaultTest, ChangesNothing) {
