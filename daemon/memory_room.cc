@@ -170,6 +170,13 @@ uint64_t MemoryNeed::PeakBytes(uint64_t keys) const {
   return pool_bytes + keys * kBytesPerKey + kProcessBytes + GrowthBytes();
 }
 
+uint64_t ScanBytesBesidePmem(uint64_t pool_bytes, uint32_t servers,
+                             const std::optional<MemoryRoom>& room) {
+  const uint64_t bytes =
+      room ? std::min(pool_bytes, room->bytes / servers) : pool_bytes;
+  return std::max<uint64_t>(bytes / 2, 1);  // 0 would mean half the pool
+}
+
 std::string PeakWarning(const MemoryNeed& need, uint32_t servers,
                         const std::optional<MemoryRoom>& room) {
   const uint64_t growth_bytes = need.GrowthBytes() * servers;

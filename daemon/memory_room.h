@@ -43,6 +43,11 @@ struct MemoryNeed {
   uint64_t PeakBytes(uint64_t keys) const;
 };
 
+// Returns the default limit of scans for each of `servers` whose pools are in
+// persistent memory, which is often larger than the RAM.
+uint64_t ScanBytesBesidePmem(uint64_t pool_bytes, uint32_t servers,
+                             const std::optional<MemoryRoom>& room);
+
 // Returns a warning if `room` is too small for `servers` that have just
 // started; else an empty string.
 std::string PeakWarning(const MemoryNeed& need, uint32_t servers,

@@ -112,6 +112,18 @@ TEST(MemoryNeedTest, PeakIsThatOfTheManual) {
   EXPECT_EQ(need.PeakBytes(0), (1024 + 32 + 256) * kMiB);
 }
 
+TEST(MemoryNeedTest, ScansBesideALargeDeviceFitIntoTheRam) {
+  constexpr uint64_t kDeviceBytes = 744 * kGiB;
+  const MemoryRoom room{.bytes = 96 * kGiB};
+  const uint64_t scan_bytes = ScanBytesBesidePmem(kDeviceBytes, 4, room);
+  EXPECT_EQ(scan_bytes, 12 * kGiB);
+  EXPECT_EQ(PeakWarning({.pool_bytes = kDeviceBytes, .scan_bytes = scan_bytes},
+                        4, room),
+            "");
+  EXPECT_EQ(ScanBytesBesidePmem(8 * kGiB, 4, room), 4 * kGiB);
+  EXPECT_EQ(ScanBytesBesidePmem(8 * kGiB, 4, std::nullopt), 4 * kGiB);
+}
+
 TEST(MemoryNeedTest, StartWarnsIfScansOfAllWorkersMayNotFit) {
   const MemoryNeed need{.pool_bytes = 1024 * kMiB};
   const MemoryRoom room{.bytes = 700 * kMiB, .limit_file = "/memory.max"};

@@ -196,6 +196,10 @@ absl::Status ServerProcess::StartServer() {
   server.scrub_bytes_per_second = options_.scrub_bytes_per_second;
   server.value_buffer_bytes = options_.value_buffer_bytes;
   server.scan_memory_bytes = options_.scan_memory_bytes;
+  if (server.scan_memory_bytes == 0 && store_.file->domain().name() == "pmem") {
+    server.scan_memory_bytes = ScanBytesBesidePmem(
+        store_.file->length(), options_.pool.workers, FindMemoryRoom());
+  }
   if (fabric_.flush_is_unsafe) {
     server.survives_at_most = pmem::Survives::kProcess;
   }
@@ -212,7 +216,7 @@ absl::Status ServerProcess::StartServer() {
        {"zone", server.zone}});
   const std::string warning =
       PeakWarning({.pool_bytes = store_.file->length(),
-                   .scan_bytes = options_.scan_memory_bytes,
+                   .scan_bytes = server.scan_memory_bytes,
                    .value_buffer_bytes = options_.value_buffer_bytes},
                   options_.pool.workers, FindMemoryRoom());
   if (!warning.empty()) Log(LogLevel::kWarning, warning);

@@ -27,7 +27,8 @@ void AddPoolFlags(Options* options, daemon::ServerOptions* server) {
                     "one client can use a quarter of it");
   options->AddBytes("scan-memory-bytes", &server->scan_memory_bytes,
                     "max memory for the sorted copies of keys that ordered "
-                    "scans need; 0: half the pool's size");
+                    "scans need; 0: half the pool's size, and with --domain "
+                    "pmem at most half of the available RAM");
   options->AddBytes("scrub-bytes-per-second", &server->scrub_bytes_per_second,
                     "rate at which stored records are checked, in memory and "
                     "on the disk; 0: never");
