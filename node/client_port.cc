@@ -9,6 +9,7 @@
 #include "common/planted_bug.h"
 #include "common/units.h"
 #include "common/version.h"
+#include "node/connection_shares.h"
 #include "proto/operator_hello.h"
 #include "proto/request_traits.h"
 
@@ -110,11 +111,11 @@ bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
 bool ClientPort::HasRoom(size_t reserved, bool is_operator,
                          std::string* why_not) const {
   const size_t all = runtime_->fabric->max_connections();
-  constexpr size_t kPerPeer = 4;
-  const bool is_shared = !runtime_->fabric->name().ends_with("+tcp");
   const size_t of_peers =
-      is_shared ? std::min<size_t>(kPerPeer * runtime_->counters.peers, all)
-                : 0;
+      SharesConnections(*runtime_->fabric)
+          ? std::min<size_t>(kConnectionsPerPeer * runtime_->counters.peers,
+                             all)
+          : 0;
   const size_t rest = all - std::max(std::min(reserved, all / 2), of_peers);
   const size_t for_operators =
       std::min({rest / kOperatorShare + 1, kMaxForOperators, rest / 2});

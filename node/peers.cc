@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/printable.h"
+#include "node/connection_shares.h"
 
 namespace whale::node {
 namespace {
@@ -14,8 +15,6 @@ constexpr int64_t kRedialNs = 20'000'000;
 constexpr int64_t kRedialFalseNs = 1'000'000'000;
 // When the peer has not taken earlier messages yet.
 constexpr int64_t kOutboxRetryNs = 1'000'000;
-// Delivery and chain, each way.
-constexpr size_t kConnectionsPerPeer = 4;
 // Servers that join, or connect again before their old connections are gone.
 constexpr size_t kPeersToCome = 2;
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/planted_bug.h"
+#include "node/connection_shares.h"
 #include "proto/shard_counts.h"
 
 namespace whale::node {
@@ -122,6 +123,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_old_clients(old_clients_);
   report->set_refuses_clients(runtime_->counters.connections >=
                               runtime_->counters.max_connections);
+  report->set_max_peers(MaxPeersOf(*runtime_->fabric));
   report->set_workers(geometry.workers);
   report->set_stopping(stopping_);
   report->set_leaving(leaving_);

@@ -13,13 +13,23 @@ namespace whale::control {
 
 NeededPeers::NeededPeers(const ClusterView& cluster) : cluster_(cluster) {
   const proto::StoredState& stored = cluster.stored;
-  needs_all_ =
-      stored.cluster_version() < kVersion15 ||
-      (WorkersOf(stored) == 1 && stored.servers_size() <= kMaxFullMesh);
+  needs_all_ = stored.cluster_version() < kVersion15;
   if (needs_all_) return;
   for (const proto::StoredServer& server : stored.servers()) {
     ++part_sizes_[PartOf(server.server_id())];
   }
+  for (const auto& [id, server] : cluster.registry.servers()) {
+    const int64_t max_peers = server.report.max_peers();
+    const auto part = part_sizes_.find(PartOf(id));
+    if (max_peers > 0 && part != part_sizes_.end() &&
+        part->second - 1 > max_peers) {
+      short_of_connections_.insert(id);
+    }
+  }
+  needs_all_ = WorkersOf(stored) == 1 &&
+               stored.servers_size() <= kMaxFullMesh &&
+               short_of_connections_.empty();
+  if (needs_all_) return;
   AddPlanned(stored);
   AddPlanned(cluster.wanted);
   if (!Planted("former-member-cut-off")) AddHolders();
@@ -63,11 +73,16 @@ void NeededPeers::Add(uint32_t server, uint32_t shard) {
   if (at == shards.end() || *at != shard) shards.insert(at, shard);
 }
 
+bool NeededPeers::JoinsFullMesh(uint32_t server) const {
+  const auto part = part_sizes_.find(PartOf(server));
+  return (part == part_sizes_.end() || part->second <= kMaxFullMesh) &&
+         !short_of_connections_.contains(server);
+}
+
 bool NeededPeers::NeedEachOther(uint32_t a, uint32_t b) const {
   if (needs_all_) return true;
-  if (PartOf(a) == PartOf(b)) {
-    const auto part = part_sizes_.find(PartOf(a));
-    if (part == part_sizes_.end() || part->second <= kMaxFullMesh) return true;
+  if (PartOf(a) == PartOf(b) && JoinsFullMesh(a) && JoinsFullMesh(b)) {
+    return true;
   }
   const auto of_a = shards_.find(a);
   const auto of_b = shards_.find(b);
@@ -96,6 +111,7 @@ void NeededPeers::Summarize(std::string* summary) const {
   for (const auto& [part, size] : part_sizes_) {
     absl::StrAppend(summary, " ", part, "/", size);
   }
+  absl::StrAppend(summary, " -", absl::StrJoin(short_of_connections_, ","));
   for (const auto& [server, shards] : shards_) {
     absl::StrAppend(summary, " ", server, ":", absl::StrJoin(shards, ","));
   }

@@ -4,7 +4,8 @@
 // stand-ins, or because they still have a log from which they may offer values.
 // The parent and the child of a split count as one shard. If only a few servers
 // can hold the same shards, they are all connected, so that the links of a
-// spare are tested before it is chosen. The relation is symmetric.
+// spare are tested before it is chosen, except for a server whose clients would
+// then be short of connections. The relation is symmetric.
 //
 // Before version 15, all servers need each other: older releases would report a
 // closed connection as a link fault.
@@ -15,6 +16,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,10 +42,13 @@ class NeededPeers {
   void AddHolders();
   void Add(uint32_t server, uint32_t shard);
   uint32_t PartOf(uint32_t server) const;
+  // Returns true if `server` may be connected to all of its part.
+  bool JoinsFullMesh(uint32_t server) const;
 
   const ClusterView& cluster_;
   bool needs_all_ = false;
   std::map<uint32_t, int> part_sizes_;
+  std::set<uint32_t> short_of_connections_;           // for a full mesh
   std::map<uint32_t, std::vector<uint32_t>> shards_;  // by server; sorted
 };
 

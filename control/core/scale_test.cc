@@ -52,6 +52,21 @@ TEST(NeededPeersTest, FewServersAreAllConnected) {
   EXPECT_THAT(PeersOf(cluster, 8), ElementsAre(1, 2, 3, 4, 5, 6, 7));
 }
 
+TEST(NeededPeersTest, SparesTakeNoConnectionsFromClients) {
+  FakeCluster cluster(WithShards(1));
+  FormWithSpares(cluster, 6);
+  cluster.server(1).base.set_max_peers(4);
+  cluster.server(2).base.set_max_peers(5);
+  cluster.Rounds(2);
+  EXPECT_THAT(PeersOf(cluster, 1), ElementsAre(2, 3));
+  EXPECT_THAT(PeersOf(cluster, 2), ElementsAre(1, 3, 4, 5, 6));
+  EXPECT_THAT(PeersOf(cluster, 6), ElementsAre(2, 3, 4, 5));
+  // Replication comes before clients.
+  cluster.server(1).base.set_max_peers(1);
+  cluster.Rounds(2);
+  EXPECT_THAT(PeersOf(cluster, 1), ElementsAre(2, 3));
+}
+
 TEST(NeededPeersTest, PeersFollowAMove) {
   FakeCluster cluster(WithShards(1));
   FormWithSpares(cluster, 9);
