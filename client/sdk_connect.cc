@@ -114,6 +114,7 @@ absl::StatusOr<std::unique_ptr<fabric::Fabric>> OpenFabric(
     const std::string& name, const ClientOptions& options, uint32_t servers) {
   fabric::OpenOptions open;
   open.name = name;
+  if (name == "verbs") fabric::ProtectVerbsFromFork();
   WHALE_ASSIGN_OR_RETURN(open.verbs, fabric::ParseVerbsOptions(options.verbs));
   // A client has one connection to each server. The completion queue is locked
   // memory of a fixed size, so it leaves room for the cluster to double.

@@ -38,6 +38,7 @@ if(IBVERBS_FOUND)
       verbs/probe.cc verbs/queue_pair.cc verbs/receive_queue.cc verbs/regions.cc verbs/setup.cc verbs/setup_message.cc
       verbs/self_pair.cc verbs/wait.cc verbs/work.cc verbs/append_stream.cc verbs/appends.cc
       verbs/equipment.cc verbs/handshake.cc verbs/path_probe.cc verbs/redials.cc verbs/route.cc
+      verbs/retire.cc
     DEPS whale_fabric ${ibverbs} Threads::Threads absl::cleanup absl::flat_hash_map)
   if(WHALE_HAVE_IBV_WR_FLUSH)
     target_compile_definitions(whale_fabric_verbs PRIVATE WHALE_HAVE_IBV_WR_FLUSH)

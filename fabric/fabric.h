@@ -15,7 +15,8 @@
 //     kRemoteFlush behind it proves both.
 //   * Order holds only within one connection and direction. WRITEs, SENDs and
 //     FLUSHes take effect in the order posted, but a later request may pass an
-//     earlier READ or FLUSH.
+//     earlier READ or FLUSH. Where late_write_ns() is not 0, a WRITE may also
+//     pass earlier WRITEs to other addresses.
 //   * No write is atomic beyond an aligned 8-byte word.
 //   * Completions of one connection arrive in the order posted. Unsignaled
 //     work completes silently when it succeeds; its send-queue slot is free
@@ -264,6 +265,9 @@ class Fabric {
   // Returns true if each packet costs system calls at both ends. Requests to
   // one peer then share that cost, and a long message beats a READ or WRITE.
   virtual bool has_costly_packets() const { return false; }
+  // For how long a peer's WRITE may still land after a later WRITE of the same
+  // connection has. It never lands if the connection ends meanwhile.
+  virtual int64_t late_write_ns() const { return 0; }
   // Grows whenever Poll or Wait answers one-sided requests of a peer. The peer
   // waits for this thread then, although no event says so. Stays 0 where such
   // requests need no processor here.

@@ -42,6 +42,7 @@ class PairFabric : public Fabric {
     return std::max(servers_->events_at_once(), clients_->events_at_once());
   }
   int64_t news_delay_ns() const override { return servers_->news_delay_ns(); }
+  int64_t late_write_ns() const override { return servers_->late_write_ns(); }
   uint64_t served() const override {
     return servers_->served() + clients_->served();
   }

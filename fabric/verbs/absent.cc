@@ -18,6 +18,8 @@ absl::StatusOr<std::unique_ptr<VerbsFabric>> CreateVerbsFabric(
   return BuiltWithout();
 }
 
+void ProtectVerbsFromFork() {}
+
 absl::StatusOr<std::string> VerbsHostAddress(const VerbsOptions&) {
   return BuiltWithout();
 }

@@ -52,6 +52,16 @@ void RaiseLockedMemoryLimit() {
   setrlimit(RLIMIT_MEMLOCK, &limit);
 }
 
+// An inline message saves the NIC a read over PCIe. No query tells a device's
+// limit, so this tries. With 220 bytes, a request of mlx5 takes 256.
+uint32_t FindInlineBytes(QueuePairConfig config) {
+  for (const uint32_t bytes : {220, 160, 128, 96}) {
+    config.inline_bytes = bytes;
+    if (MakeQueuePair(config).ok()) return bytes;
+  }
+  return kMaxInlineBytes;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Adapter>> Adapter::Open(
@@ -77,6 +87,8 @@ absl::Status Adapter::OpenDevice() {
   WHALE_ASSIGN_OR_RETURN(const std::vector<Port> ports, ListPorts());
   WHALE_ASSIGN_OR_RETURN(config_.choice, ChoosePort(ports, *options_));
   first_choice_ = config_.choice;
+  const std::string doubt = DoubtAbout(config_.choice, ports, *options_);
+  if (!doubt.empty() && options_->inform) options_->inform("verbs: " + doubt);
   const Port& port = config_.choice.port;
   context_ = OpenByName(port.device);
   if (context_ == nullptr) {
@@ -150,7 +162,6 @@ absl::Status Adapter::MakeQueues() {
   config_.completions = completions();
   config_.send_requests = sends;
   config_.receive_requests = receives;
-  config_.inline_bytes = kMaxInlineBytes;
   config_.read_depth = std::min<uint32_t>(
       {kReadDepthWanted, static_cast<uint32_t>(device.max_qp_rd_atom),
        static_cast<uint32_t>(device.max_qp_init_rd_atom)});
@@ -159,6 +170,7 @@ absl::Status Adapter::MakeQueues() {
   if (flush_.native) {
     config_.peer_rights |= static_cast<unsigned>(FlushAccessFlags(true));
   }
+  config_.inline_bytes = FindInlineBytes(config_);
   return absl::OkStatus();
 }
 

@@ -45,6 +45,8 @@ class Adapter {
 
   const PortChoice& choice() const { return config_.choice; }
   uint32_t mtu_bytes() const { return config_.mtu_bytes; }
+  // Of the longest inline request; at least kMaxInlineBytes.
+  uint32_t inline_bytes() const { return config_.inline_bytes; }
   // "mlx5_0 port 1, RoCE v2, GID 3 (10.0.0.1), MTU 4096".
   std::string path() const;
   // At most as many as the options ask for.

@@ -188,6 +188,23 @@ absl::StatusOr<PortChoice> ChoosePort(const std::vector<Port>& ports,
                    NamesOf(ports), ")"));
 }
 
+std::string DoubtAbout(const PortChoice& choice, const std::vector<Port>& ports,
+                       const VerbsOptions& options) {
+  if (!choice.port.ethernet) return "";
+  for (const Port& port : ports) {
+    if (port.ethernet || !port.active || !port.other_transport.empty() ||
+        !Admits(options, port) || BestGid(port, options) == nullptr) {
+      continue;
+    }
+    return absl::StrCat(
+        "Ethernet (", choice.port.device, " port ", choice.port.number,
+        ") is taken only because of its name; for InfiniBand, give --verbs "
+        "device=",
+        port.device, ",port=", port.number, " to all servers and clients");
+  }
+  return "";
+}
+
 absl::StatusOr<PortChoice> FollowPort(const Port& port,
                                       const PortChoice& before,
                                       const VerbsOptions& options) {

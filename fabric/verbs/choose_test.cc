@@ -42,6 +42,30 @@ Port Ethernet(std::string device, bool active, std::vector<Gid> gids) {
           .gids = std::move(gids)};
 }
 
+TEST(ChoosePort, EthernetThatWinsByItsNameIsDoubted) {
+  std::vector<Port> ports = {
+      Ethernet("mlx5_0", true, {V2(1, "10.0.0.1")}),
+      {.device = "mlx5_1",
+       .active = true,
+       .gids = {{0, GidType::kInfiniband, Address("fe80::1")}}}};
+  const auto doubt = [&ports](const VerbsOptions& options) {
+    return verbs::DoubtAbout(ChoosePort(ports, options).value(), ports,
+                             options);
+  };
+  EXPECT_EQ(ChoosePort(ports, {})->port.device, "mlx5_0");
+  EXPECT_THAT(doubt({}), testing::AllOf(HasSubstr("mlx5_0 port 1"),
+                                        HasSubstr("device=mlx5_1,port=1")));
+  EXPECT_EQ(doubt({.device = "mlx5_0"}), "");
+  EXPECT_EQ(doubt({.device = "mlx5_1"}), "");
+  ports[1].active = false;
+  EXPECT_EQ(doubt({}), "");
+}
+
+TEST(MaxRetryNs, CountsOnTheLongestTimeoutOfRealNics) {
+  EXPECT_EQ(MaxRetryNs({}) / 1'000'000, 4294);
+  EXPECT_EQ(MaxRetryNs({.timeout = 18, .retry_count = 0}) / 1'000'000, 1073);
+}
+
 TEST(ChoosePort, TakesTheActivePortAndTheAddressThatReachesFar) {
   const std::vector<Port> ports = {
       Ethernet("a", false, {V2(1, "10.0.0.1")}),

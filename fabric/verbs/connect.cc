@@ -17,7 +17,7 @@ Connection* VerbsFabricImpl::Find(ConnectionId id) const {
   const uint64_t slot = id.value & kSlotMask;
   if (slot >= connections_.size()) return nullptr;
   Connection* c = connections_[slot].get();
-  return c != nullptr && c->id == id ? c : nullptr;
+  return c != nullptr && c->id == id && !c->is_removed ? c : nullptr;
 }
 
 Connection* VerbsFabricImpl::FindOpen(ConnectionId id) const {
@@ -52,9 +52,7 @@ ConnectionId VerbsFabricImpl::Connect(const std::string& address,
   WHALE_CHECK(hello.size() <= kMaxHelloBytes);
   TakeDeviceEvents();  // an idle client may not have heard of a new address
   absl::Status ready = is_port_fixed_ ? absl::OkStatus() : FollowRoute(address);
-  if (places_taken_ >= options_.max_connections) {
-    ready = absl::ResourceExhaustedError(AllInUse());
-  }
+  if (!HasFreePlace()) ready = absl::ResourceExhaustedError(AllInUse());
   if (!ready.ok()) {
     // No place to keep it: an id that no connection has.
     const ConnectionId id{next_sequence_++ << kSlotBits | kSlotMask};
@@ -77,11 +75,11 @@ ConnectionId VerbsFabricImpl::Connect(const std::string& address,
 void VerbsFabricImpl::Accept(ConnectionId connection,
                              std::span<const std::byte> hello) {
   WHALE_CHECK(hello.size() <= kMaxHelloBytes);
+  const bool has_place = HasFreePlace();
   Connection* c = Find(connection);
   if (c == nullptr || c->state != State::kRequested) return;
-  absl::Status status = places_taken_ < options_.max_connections
-                            ? Prepare(*c)
-                            : absl::ResourceExhaustedError(AllInUse());
+  absl::Status status =
+      has_place ? Prepare(*c) : absl::ResourceExhaustedError(AllInUse());
   if (status.ok()) status = ConnectToPeer(*c);
   if (!status.ok()) {
     FailSetup(*c, status);
@@ -127,7 +125,7 @@ void VerbsFabricImpl::Close(ConnectionId connection) {
   Connection* c = Find(connection);
   if (c == nullptr) return;
   if (c->state == State::kOpen && !c->dying) RingDoorbell(*c);
-  Detach(*c);
+  Detach(*c, /*may_retire=*/true);
   Remove(*c);
 }
 
@@ -136,9 +134,10 @@ void VerbsFabricImpl::Close(ConnectionId connection) {
 Revocation VerbsFabricImpl::Revoke(ConnectionId connection) {
   Connection* c = Find(connection);
   if (c != nullptr) {
-    Detach(*c);
+    Detach(*c, /*may_retire=*/false);
     Remove(*c);
   }
+  while (FindRetiring(connection) != nullptr) AwaitRetired();
   return Revocation::kFenced;
 }
 
@@ -148,7 +147,7 @@ void VerbsFabricImpl::Die(Connection& c, Outcome first,
   c.dying = true;
   if (c.pair != nullptr) {
     // What has arrived comes before the end.
-    BreakQueuePair(c.pair.get());
+    if (!CanRetire(c)) BreakQueuePair(c.pair.get());
     DrainCompletions();
     HandleStashed(c);
     FailRequests(c, c.failed ? c.failure : first);
@@ -159,7 +158,7 @@ void VerbsFabricImpl::Die(Connection& c, Outcome first,
     missed_probes_.OnMissed(c.name);
   }
   const bool has_failed_to_connect = c.is_dialed && c.state != State::kOpen;
-  Detach(c);
+  Detach(c, /*may_retire=*/true);
   PushQueued(has_failed_to_connect ? EventKind::kConnectFailed
                                    : EventKind::kDisconnected,
              c.id)
@@ -181,7 +180,7 @@ void VerbsFabricImpl::FailRequests(Connection& c, Outcome first) {
   }
 }
 
-void VerbsFabricImpl::Detach(Connection& c) {
+void VerbsFabricImpl::Detach(Connection& c, bool may_retire) {
   if (c.state == State::kDead) return;
   if (c.state == State::kOpen) {
     --counters_.connections;
@@ -189,7 +188,9 @@ void VerbsFabricImpl::Detach(Connection& c) {
     --handshakes_;
   }
   c.state = State::kDead;
-  if (c.pair != nullptr) BreakQueuePair(c.pair.get());
+  if (may_retire && CanRetire(c)) Retire(c);
+  // Die has broken it already.
+  if (c.pair != nullptr && !c.dying) BreakQueuePair(c.pair.get());
   if (c.stream != nullptr) {
     std::exchange(c.stream, nullptr)->RemoveSender(c.id, c.pair != nullptr);
   }
@@ -207,6 +208,8 @@ void VerbsFabricImpl::Detach(Connection& c) {
 }
 
 void VerbsFabricImpl::Remove(Connection& c) {
+  c.is_removed = true;
+  if (c.is_retiring) return;  // OnRetired calls again
   --(c.has_place ? places_taken_ : requests_);
   // Events of the last Poll may point into them.
   removed_buffers_.push_back(std::move(c.buffers));

@@ -60,6 +60,8 @@ struct Connection : Equipment {
   bool is_client = false;     // see VerbsOptions::serves_clients
   bool awaits_probe = false;  // the first thing that the peer sends
   bool dying = false;
+  bool is_retiring = false;       // the connector destroys its queue pair
+  bool is_removed = false;        // only that keeps it in its slot
   bool has_broken_rules = false;  // the peer; nothing more of it is taken
   bool refused = false;  // a request; nothing behind it goes to the adapter
   bool failed = false;   // a request has, with this outcome

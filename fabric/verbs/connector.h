@@ -1,4 +1,4 @@
-// Makes and connects queue pairs on other threads.
+// Makes, connects and destroys queue pairs on other threads.
 //
 // On RoCE, the step to RTR resolves the peer's MAC address. It blocks for a
 // second if the peer does not reply, and the worker must not stall that long.
@@ -49,6 +49,8 @@ class Connector {
   void Start(const RawGid& peer, Job job);
   // Also starts the jobs that waited for those.
   std::vector<Job> TakeFinished();
+  // Blocks until TakeFinished has a job for `peer`. REQUIRES: there is one.
+  void Await(const RawGid& peer) { Join(lanes_.at(peer)); }
 
  private:
   // The jobs for one address. The first one runs.

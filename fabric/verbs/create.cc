@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <mutex>
 #include <utility>
 
 #include "common/status_macros.h"
@@ -64,6 +65,7 @@ absl::Status VerbsFabricImpl::OpenAdapter() {
         adapter->context(), adapter->ConfigFor(/*is_client=*/true), options_));
   }
   // Its queue pairs are of the old adapter.
+  while (retiring_ > 0) AwaitRetired();
   connector_.emplace([this] { WakeForSetup(); });
   redials_.DropSpares();
   streams_.clear();
@@ -133,7 +135,7 @@ bool VerbsFabricImpl::TryUnpin(RegionId region) {
 VerbsFabricImpl::~VerbsFabricImpl() {
   FlushMessages();
   for (auto& c : connections_) {
-    if (c != nullptr) Detach(*c);
+    if (c != nullptr) Detach(*c, /*may_retire=*/false);
   }
   // Nobody wakes us any more.
   connector_.reset();
@@ -147,6 +149,13 @@ namespace whale::fabric {
 absl::StatusOr<std::unique_ptr<VerbsFabric>> CreateVerbsFabric(
     const VerbsOptions& options, std::unique_ptr<Exchange> exchange) {
   return verbs::VerbsFabricImpl::Create(options, std::move(exchange));
+}
+
+void ProtectVerbsFromFork() {
+  static std::mutex mutex;  // libibverbs has none for this
+  const std::lock_guard lock(mutex);
+  // It fails if the program has used libibverbs before. Then that decides.
+  if (ibv_is_fork_initialized() == IBV_FORK_DISABLED) ibv_fork_init();
 }
 
 absl::StatusOr<std::string> VerbsHostAddress(const VerbsOptions& options) {

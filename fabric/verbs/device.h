@@ -7,6 +7,8 @@
 // others; on InfiniBand the port's own GID. What the user gives wins, and what
 // it excludes is not used. A preferred address decides among RoCE ports, but
 // never against InfiniBand, whose hosts set connections up over Ethernet.
+// Between InfiniBand and RoCE with IPv4, the first name does decide: another
+// rule would split a cluster during its upgrade. See DoubtAbout.
 #ifndef WHALE_FABRIC_VERBS_DEVICE_H_
 #define WHALE_FABRIC_VERBS_DEVICE_H_
 
@@ -77,6 +79,11 @@ std::vector<Port> PortsOf(ibv_context* context);
 // kUnimplemented (neither InfiniBand nor RoCE).
 absl::StatusOr<PortChoice> ChoosePort(const std::vector<Port>& ports,
                                       const VerbsOptions& options);
+
+// If `choice` is on Ethernet only because its name comes before that of an
+// InfiniBand port, returns a text with both and how to choose. Else empty.
+std::string DoubtAbout(const PortChoice& choice, const std::vector<Port>& ports,
+                       const VerbsOptions& options);
 
 // Returns the choice `before` as it is on `port` now: the same GID, with the
 // present index, LID and partitions. A port that is down may get all of them

@@ -74,6 +74,7 @@ class MockDevices : public testing::Test {
  protected:
   ~MockDevices() override {
     mock::HoldResolutions(false);
+    mock::HoldCommands(false);
     hosts_.clear();
     mock::ResetProfile();
   }
@@ -609,6 +610,136 @@ TEST_F(MockDevices, OlderPeerGetsNoProbe) {
   Host& older = Add({.drops_from_bytes = 100}, {}, /*is_older=*/true);
   ExpectWorks(newer, older);
   ExpectWorks(older, newer);
+}
+
+// --- Clients that leave ---
+
+TEST_F(MockDevices, WorkerSendsNoCommandWhenIdleClientsLeave) {
+  Host& server = Add({}, {.serves_clients = true});
+  Host& client = Add({});
+  const size_t regions = mock::Regions().size();
+  std::vector<ConnectionId> accepted;
+  for (int i = 0; i < 20; ++i) {
+    Connect(client, server);
+    accepted.push_back(server.accepted);
+  }
+  mock::HoldCommands(true);
+  int before = mock::CommandsOfThisThread();
+  server.fabric->Close(accepted.back());
+  accepted.pop_back();
+  EXPECT_EQ(mock::CommandsOfThisThread(), before);
+  client.fabric.reset();
+  hosts_.pop_back();
+  before = mock::CommandsOfThisThread();
+  for (const ConnectionId id : accepted) {
+    Await(server, id, {EventKind::kDisconnected});
+  }
+  EXPECT_EQ(mock::CommandsOfThisThread(), before);
+  EXPECT_EQ(mock::Pairs().size(), 20U);
+
+  Host& next = Add({});
+  ExpectMessageArrives(next, Connect(next, server), server);
+  mock::HoldCommands(false);
+  // What is left belongs to the two ends of the last connection.
+  EXPECT_TRUE(PollUntil([&] {
+    return mock::Pairs().size() == 2 && mock::Regions().size() == regions + 2;
+  }));
+}
+
+TEST_F(MockDevices, ServersAndBusyClientsAreEndedAtOnceByThreeCommands) {
+  Host& server = Add({}, {.serves_clients = true});
+  Host& caller = Add({});
+  mock::HoldCommands(true);
+  for (const bool is_server : {false, true}) {
+    server.trusts_callers = is_server;
+    const ConnectionId id = Connect(caller, server);
+    const WorkRequest write{.local = server.memory.data(),
+                            .length_bytes = 8,
+                            .remote_key = caller.grant().key,
+                            .remote_address = caller.grant().address};
+    if (!is_server) {
+      ASSERT_EQ(server.fabric->Post(server.accepted, std::span(&write, 1)),
+                PostResult::kOk);
+    }
+    caller.fabric->Close(id);
+    const int before = mock::CommandsOfThisThread();
+    Await(server, server.accepted, {EventKind::kDisconnected});
+    EXPECT_EQ(mock::CommandsOfThisThread() - before, 3);
+    EXPECT_THAT(mock::Pairs(), testing::IsEmpty());
+  }
+}
+
+TEST_F(MockDevices, RevokeWaitsForTheQueuePairOfAClientThatHasLeft) {
+  Host& server = Add({.command_delay_ms = 30}, {.serves_clients = true});
+  Host& client = Add({});
+  client.fabric->Close(Connect(client, server));
+  Await(server, server.accepted, {EventKind::kDisconnected});
+  EXPECT_EQ(server.fabric->Revoke(server.accepted), Revocation::kFenced);
+  EXPECT_THAT(mock::Pairs(), testing::IsEmpty());
+}
+
+TEST_F(MockDevices, FullServerWaitsForThePlaceOfAClientThatHasLeft) {
+  Host& server = Add({.command_delay_ms = 30},
+                     {.max_connections = 1, .serves_clients = true});
+  Host& client = Add({});
+  for (int round = 0; round < 3; ++round) {
+    const ConnectionId id = Connect(client, server);
+    PairOf(server);  // there is only one
+    client.fabric->Close(id);
+    Await(server, server.accepted, {EventKind::kDisconnected});
+  }
+}
+
+// --- What crosses PCIe ---
+
+TEST_F(MockDevices, MessagesAreInlineAsFarAsTheDevicePermits) {
+  for (const auto& [of_device, used] :
+       {std::pair{256U, 220U}, {216U, 160U}, {101U, 96U}, {64U, 64U}}) {
+    Host& a = Add({.max_inline_bytes = of_device});
+    Host& b = Add({});
+    const ConnectionId id = Connect(a, b);
+    const mock::Costs before = mock::CostsOf(a.number);
+    for (const uint32_t bytes : {used, used + 1}) {
+      std::byte* const message = a.fabric->BeginMessage(id, bytes);
+      ASSERT_NE(message, nullptr);
+      std::memset(message, 'm', bytes);
+      a.fabric->EndMessage(id, bytes);
+    }
+    for (const uint32_t bytes : {used, used + 1}) {
+      EXPECT_EQ(Await(b, b.accepted, {EventKind::kReceived}).event.length_bytes,
+                bytes);
+    }
+    const mock::Costs after = mock::CostsOf(a.number);
+    EXPECT_EQ(after.doorbells - before.doorbells, 1U);
+    EXPECT_EQ(after.inline_sends - before.inline_sends, 1U) << of_device;
+    EXPECT_EQ(after.fetched_sends - before.fetched_sends, 1U) << of_device;
+  }
+}
+
+// --- Order of WRITEs ---
+
+TEST_F(MockDevices, LateWriteIsPassedByAWriteButNotByARead) {
+  Host& a = Add({.late_write_ms = 500, .late_write_period = 1});
+  Host& b = Add({});
+  const ConnectionId id = Connect(a, b);
+  std::memcpy(a.memory.data(), "record..cell....", 16);
+  const auto request = [&](Opcode opcode, size_t local, size_t remote) {
+    return WorkRequest{.opcode = opcode,
+                       .signaled = opcode == Opcode::kRead,
+                       .local = a.memory.data() + local,
+                       .length_bytes = 8,
+                       .remote_key = b.grant().key,
+                       .remote_address = b.grant().address + remote};
+  };
+  const std::array batch = {request(Opcode::kWrite, 0, 0),
+                            request(Opcode::kWrite, 8, 8),
+                            request(Opcode::kRead, 16, 0)};
+  ASSERT_EQ(a.fabric->Post(id, batch), PostResult::kOk);
+  EXPECT_EQ(std::memcmp(b.memory.data() + 8, "cell....", 8), 0);
+  EXPECT_EQ(b.memory.data()[0], std::byte{0});
+  Await(a, id, {EventKind::kCompleted});
+  EXPECT_EQ(std::memcmp(a.memory.data() + 16, "record..", 8), 0);
+  EXPECT_GT(b.fabric->late_write_ns(), 500'000'000);
 }
 
 // --- Sleeping ---

@@ -1,6 +1,7 @@
 // The verbs provider's Fabric. Its behaviours are spread over files:
 //   create.cc   opening the fabric, memory
 //   connect.cc  Connect, Accept, Reject, Close, Revoke; how connections end
+//   retire.cc   how a client's queue pair is destroyed on another thread
 //   handshake.cc  how a connection gets its queue pair
 //   path_probe.cc  the test of its RDMA path
 //   route.cc    which port a client uses
@@ -53,6 +54,7 @@ class VerbsFabricImpl final : public VerbsFabric, public ClientPaths {
   std::string_view name() const override { return "verbs"; }
   std::string address() const override { return exchange_->address(); }
   size_t max_connections() const override { return options_.max_connections; }
+  int64_t late_write_ns() const override { return MaxRetryNs(options_); }
   uint64_t served() const override { return served_; }
   std::string description() const override;
   Counters counters() const override { return counters_; }
@@ -151,9 +153,21 @@ class VerbsFabricImpl final : public VerbsFabric, public ClientPaths {
   // the oldest request that is not done.
   void Die(Connection& c, Outcome first, const std::string& detail);
   void FailRequests(Connection& c, Outcome first);
-  // Nothing of the peer lands, and nothing of this end is read, any more.
-  void Detach(Connection& c);
+  // Nothing of the peer lands, and nothing of this end is read, any more. With
+  // `may_retire`, the connection's own buffers may stay in use for a while.
+  void Detach(Connection& c, bool may_retire);
   void Remove(Connection& c);
+
+  // --- retire.cc ---
+  static bool CanRetire(const Connection& c);
+  void Retire(Connection& c);
+  // Returns nullptr unless that connection retires. It may have been removed.
+  Connection* FindRetiring(ConnectionId id) const;
+  void OnRetired(Connection& c);
+  // Blocks until the next queue pair is destroyed. REQUIRES: one retires.
+  void AwaitRetired();
+  // Returns true if a place is free. Waits for one that retires.
+  bool HasFreePlace();
 
   // --- handshake.cc ---
   // Binds a new connection to the device.
@@ -303,6 +317,7 @@ class VerbsFabricImpl final : public VerbsFabric, public ClientPaths {
   static constexpr uint32_t kMostRequests = 64;
   std::vector<std::unique_ptr<Connection>> connections_;  // by slot
   uint32_t places_taken_ = 0;
+  uint32_t retiring_ = 0;        // of those
   uint32_t requests_ = 0;        // connections without a place
   Callers<CallerLine> callers_;  // by their call
   std::vector<uint16_t> generations_;

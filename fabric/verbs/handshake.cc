@@ -126,6 +126,9 @@ absl::Status VerbsFabricImpl::ConnectToPeer(Connection& c) {
 // A connection that has ended meanwhile has not told its peer to begin, so the
 // peer has posted nothing. Its queue pair goes with the job.
 void VerbsFabricImpl::OnJobDone(Connector::Job job) {
+  if (Connection* retired = FindRetiring(job.connection)) {
+    return OnRetired(*retired);
+  }
   Connection* const c = Find(job.connection);
   if (c == nullptr || c->state == State::kDead) return;
   EquipmentOf(*c) = std::move(job.equipment);

@@ -64,7 +64,9 @@ ibv_send_wr& VerbsFabricImpl::AppendSend(Connection& c, SentWork::Kind kind,
                    .length = static_cast<uint32_t>(length_bytes),
                    .lkey = c.buffer_handle->lkey};
     wr.num_sge = 1;
-    if (length_bytes <= kMaxInlineBytes) wr.send_flags |= IBV_SEND_INLINE;
+    if (length_bytes <= adapter_->inline_bytes()) {
+      wr.send_flags |= IBV_SEND_INLINE;
+    }
   }
   return wr;
 }

@@ -1,4 +1,5 @@
 // The text form of VerbsOptions.
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 #include <utility>
@@ -132,6 +133,13 @@ absl::Status ParseOne(std::string_view key, std::string_view value,
 }
 
 }  // namespace
+
+int64_t MaxRetryNs(const VerbsOptions& options) {
+  // ConnectX is reported to wait about 0.5 s, whatever less it is asked for.
+  constexpr uint32_t kMinTimeout = 17;
+  return (int64_t{4096} << std::max(options.timeout, kMinTimeout)) *
+         (options.retry_count + 1);
+}
 
 absl::StatusOr<VerbsOptions> ParseVerbsOptions(std::string_view text) {
   VerbsOptions options;

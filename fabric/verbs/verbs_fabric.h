@@ -4,8 +4,8 @@
 // queue. Small or large, a WRITE goes from the caller's registered memory;
 // messages are written in place into registered buffers and flow by credits, so
 // that a receive queue cannot run empty. docs/hardware.md has the set-up of
-// hosts, the numbers and their cost; docs/internals/memory_model.md says what
-// each completion proves.
+// hosts, and docs/internals/rdma.md the costs; docs/internals/memory_model.md
+// says what each completion proves.
 //
 // Thread-safety: as Fabric. Ownership: everything of the adapter belongs to
 // the fabric and goes with it.
@@ -38,7 +38,7 @@ struct VerbsOptions {
   std::string preferred_ip;
   // --- The path, as ibv_modify_qp(3) has it ---
   uint32_t mtu_bytes = 0;        // 0: what both ports can
-  uint32_t timeout = 14;         // resend after 4.096 us * 2^timeout: 67 ms
+  uint32_t timeout = 14;         // resend after 4.096 us * 2^timeout or more
   uint32_t retry_count = 7;      // then the peer counts as gone
   uint32_t rnr_retry_count = 7;  // 7: for ever
   uint32_t traffic_class = 0;
@@ -87,6 +87,15 @@ struct VerbsOptions {
 // credits=32,dial-ms=5000,flush=auto,ddio=off,pkey=0x8001,client-domain=own";
 // each may be omitted. kInvalidArgument: unknown or out of range.
 absl::StatusOr<VerbsOptions> ParseVerbsOptions(std::string_view text);
+
+// Returns for how long a NIC with these options may repeat a lost packet.
+int64_t MaxRetryNs(const VerbsOptions& options);
+
+// On kernels that do not copy pinned pages at fork(), the parent's next store
+// would move its buffers away from the NIC. There, this keeps memory that is
+// registered from now on out of children (ibv_fork_init(3)). It is for clients:
+// servers do not fork, and it would refuse to register a part of a device-dax.
+void ProtectVerbsFromFork();
 
 // The IP address of the GID that a fabric with these options would take; empty
 // on InfiniBand. Or why there can be none: what `auto` goes by.

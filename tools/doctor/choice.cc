@@ -49,6 +49,24 @@ bool IsChosen(const Port& port, const Gid& gid, const PortChoice* choice) {
          choice->port.number == port.number && choice->gid.index == gid.index;
 }
 
+void AddDoubts(const PortChoice& choice, const std::vector<Port>& ports,
+               const fabric::VerbsOptions& options, Findings* findings) {
+  if (const std::string doubt = DoubtAbout(choice, ports, options);
+      !doubt.empty()) {
+    findings->push_back({"choice of the port", Verdict::kNote, doubt,
+                         "name the device with --verbs device=NAME"});
+  }
+  // Only a vendor's library could tell whether the service level has it.
+  if (choice.port.ethernet) return;
+  findings->push_back(
+      {"order of WRITEs", Verdict::kNote,
+       absl::StrCat("if service level ", options.service_level,
+                    " has adaptive routing, the NIC may place WRITEs out of "
+                    "order, and a flush may not cover them"),
+       "use one without it (--verbs service-level=N), and no "
+       "PCI_WR_ORDERING=1 in the firmware"});
+}
+
 // Opens the device, and sends itself a few requests.
 void AddProbe(const PortChoice& choice, const fabric::VerbsOptions& options,
               bool required, Findings* findings) {
@@ -114,6 +132,7 @@ void AddChoice(const std::vector<Port>& ports,
     findings->push_back(
         {"fabric verbs", Verdict::kOk,
          "would take " + DescribeChoice(*choice, choice->port.mtu_bytes), ""});
+    AddDoubts(*choice, ports, options, findings);
   } else {
     findings->push_back({"fabric verbs",
                          required ? Verdict::kProblem : Verdict::kNote,

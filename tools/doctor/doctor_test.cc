@@ -127,6 +127,29 @@ TEST_F(DoctorTest, SaysWhichAddressIsTakenAndWhy) {
   EXPECT_EQ(Find(findings, "fabric verbs")->verdict, Verdict::kProblem);
 }
 
+TEST_F(DoctorTest, WarnsOfEthernetBeforeInfinibandAndOfAdaptiveRouting) {
+  using fabric::verbs::GidType;
+  constexpr fabric::verbs::RawGid kIpv4 = {0, 0, 0,    0,    0,  0, 0, 0,
+                                           0, 0, 0xff, 0xff, 10, 0, 0, 1};
+  const std::vector<fabric::verbs::Port> ports = {
+      {.device = "mlx5_0",
+       .active = true,
+       .ethernet = true,
+       .gids = {{0, GidType::kRoceV2, kIpv4}}},
+      {.device = "mlx5_1",
+       .active = true,
+       .gids = {{0, GidType::kInfiniband, {0xfe, 0x80}}}}};
+  Findings findings;
+  AddChoice(ports, {}, /*required=*/true, &findings);
+  EXPECT_EQ(findings.back().verdict, Verdict::kNote);
+  EXPECT_THAT(findings.back().text, HasSubstr("--verbs device=mlx5_1"));
+
+  findings.clear();
+  AddChoice(ports, {.device = "mlx5_1"}, /*required=*/true, &findings);
+  ASSERT_EQ(findings.size(), 2U);
+  EXPECT_THAT(findings.back().text, HasSubstr("adaptive routing"));
+}
+
 TEST_F(DoctorTest, SaysWhyAPortIsOfNoUse) {
   AddAdapter("1: DOWN", "0");
   Findings findings;

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstring>
 #include <string>
 
@@ -15,6 +16,8 @@
 
 namespace whale::fabric::verbs::mock {
 namespace {
+
+std::atomic<bool> is_fork_initialized = false;
 
 // Of the page at this address.
 bool IsReadOnly(void* address) {
@@ -53,6 +56,19 @@ ibv_gid_entry GidEntry(const Profile& profile) {
 
 extern "C" {
 
+ibv_fork_status ibv_is_fork_initialized() {
+  if (CurrentProfile().has_copy_on_fork) return IBV_FORK_UNNEEDED;
+  return is_fork_initialized ? IBV_FORK_ENABLED : IBV_FORK_DISABLED;
+}
+
+int ibv_fork_init() {
+  const Lock lock;
+  if (PinnedBytes() > 0) return EINVAL;
+  is_fork_initialized = true;
+  Note("fork-init");
+  return 0;
+}
+
 ibv_device** ibv_get_device_list(int* num_devices) {
   auto* list = new DeviceList();
   list->entries[0] = &list->device;
@@ -81,6 +97,8 @@ ibv_context* ibv_open_device(ibv_device* device) {
   }
   entry.profile = profile;
   entry.has_failed = entry.is_unplugged = false;
+  entry.costs = {};
+  entry.passed_writes = 0;
   entry.events.Reset(entry.events.items.size());
   auto* context = new Context();
   context->index = *index;
@@ -251,6 +269,7 @@ ibv_mr* ibv_reg_mr(ibv_pd* pd, void* addr, size_t length, int access) {
 }
 
 int ibv_dereg_mr(ibv_mr* mr) {
+  SendCommand(mr->context);
   const Lock lock;
   TheNetwork().regions[mr->handle].process = 0;
   Note("deregister key=" + std::to_string(mr->lkey));

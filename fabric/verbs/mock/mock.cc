@@ -8,8 +8,10 @@
 #include <cstdio>
 #include <cstdlib>
 #include <mutex>
+#include <thread>
 
 #include "fabric/verbs/mock/network.h"
+#include "fabric/verbs/mock/objects.h"
 #include "fabric/verbs/mock/transfer.h"
 
 namespace whale::fabric::verbs::mock {
@@ -22,7 +24,10 @@ struct Settings {
   std::optional<Profile> profile;
   bool holds_resolutions = false;
   int resolutions = 0;
+  std::optional<std::thread::id> holder_of_commands;
 };
+
+thread_local int commands_of_this_thread = 0;
 
 Settings& TheSettings() {
   static Settings* const settings = new Settings();
@@ -49,6 +54,12 @@ bool AddTrait(std::string_view name, Profile* profile) {
     profile->is_unreachable = true;
   } else if (name == "iwarp") {
     profile->is_iwarp = true;
+  } else if (name == "slow-firmware") {
+    profile->command_delay_ms = 1;
+  } else if (name == "late-writes") {
+    profile->late_write_ms = 300;
+  } else if (name == "old-kernel") {
+    profile->has_copy_on_fork = false;
   } else {
     return name.empty();
   }
@@ -152,6 +163,41 @@ void ResolveInVain() {
     settings.changed.wait_for(lock, std::chrono::seconds(1),
                               [] { return false; });
   }
+}
+
+void HoldCommands(bool hold) {
+  Settings& settings = TheSettings();
+  const std::lock_guard lock(settings.mutex);
+  settings.holder_of_commands.reset();
+  if (hold) settings.holder_of_commands = std::this_thread::get_id();
+  settings.changed.notify_all();
+}
+
+int CommandsOfThisThread() { return commands_of_this_thread; }
+
+void SendCommand(const ibv_context* context) {
+  ++commands_of_this_thread;
+  uint32_t delay_ms = 0;
+  {
+    const Lock lock;
+    delay_ms = DeviceOf(context).profile.command_delay_ms;
+  }
+  std::this_thread::sleep_for(std::chrono::milliseconds(delay_ms));
+  Settings& settings = TheSettings();
+  const std::thread::id self = std::this_thread::get_id();
+  std::unique_lock lock(settings.mutex);
+  settings.changed.wait(
+      lock, [&] { return settings.holder_of_commands.value_or(self) == self; });
+}
+
+Costs CostsOf(uint8_t host) {
+  Costs sum;
+  ForDevicesOf(host, [&sum](const Device& device) {
+    sum.doorbells += device.costs.doorbells;
+    sum.inline_sends += device.costs.inline_sends;
+    sum.fetched_sends += device.costs.fetched_sends;
+  });
+  return sum;
 }
 
 std::vector<RegionInfo> Regions() {

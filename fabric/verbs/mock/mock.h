@@ -58,13 +58,23 @@ struct Profile {
   // The switch drops packets to this port that carry at least so many bytes.
   // Their sender repeats them as its queue pair says, while it is polled.
   uint32_t drops_from_bytes = kDropsNothing;
-  bool has_address = true;  // else the port has no GID
+  bool has_address = true;          // else the port has no GID
+  uint32_t max_inline_bytes = 256;  // at most that
+  // Of each command to the firmware that ends a connection: breaking or
+  // destroying a queue pair, and deregistering memory.
+  uint32_t command_delay_ms = 0;
+  // Not 0: as with adaptive routing, the WRITEs that directly follow a WRITE
+  // land before it. Every `late_write_period`th time it is late by so long,
+  // while its sender is polled.
+  uint32_t late_write_ms = 0;
+  uint32_t late_write_period = 100;
+  bool has_copy_on_fork = true;  // of the kernel
 };
 
 // Names with commas between them: infiniband, grh (implies infiniband), pkeys
 // (infiniband; a limited member at index 0, a full one at 1), nosrq,
-// late-flush, slow-rtr, unreachable, iwarp, norights. Returns nothing for
-// another name.
+// late-flush, slow-rtr, unreachable, iwarp, norights, slow-firmware,
+// late-writes, old-kernel. Returns nothing for another name.
 std::optional<Profile> ParseProfile(std::string_view text);
 
 // Sets the profile of the devices that this process opens from now on.
@@ -85,6 +95,20 @@ void Unplug(uint8_t host);
 void HoldResolutions(bool hold);
 // Returns how many such steps have begun in this process.
 int Resolutions();
+
+// While held, commands that end a connection block on all threads but the
+// caller's.
+void HoldCommands(bool hold);
+// Returns how many such commands the calling thread has sent.
+int CommandsOfThisThread();
+
+// Work that crosses PCIe, as the open devices of `host` have counted it.
+struct Costs {
+  uint64_t doorbells = 0;
+  uint64_t inline_sends = 0;
+  uint64_t fetched_sends = 0;  // whose bytes the NIC reads from memory
+};
+Costs CostsOf(uint8_t host);
 
 // What this process has now.
 struct RegionInfo {

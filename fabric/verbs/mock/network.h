@@ -25,7 +25,7 @@ namespace whale::fabric::verbs::mock {
 inline constexpr uint32_t kMaxPairRequests = 512;
 inline constexpr uint32_t kMaxSharedReceives = 16384;
 inline constexpr uint32_t kMaxCompletions = 131072;
-inline constexpr uint32_t kMaxInline = 64;
+inline constexpr uint32_t kMaxInline = 256;
 
 template <typename T, uint32_t kMax>
 struct Ring {
@@ -88,6 +88,8 @@ struct Device {
   bool has_failed;
   bool is_unplugged;
   Doorbell doorbell;
+  Costs costs;
+  uint32_t passed_writes;
   Ring<ibv_async_event, 1024> events;
 };
 
@@ -124,6 +126,8 @@ struct Send {
   ibv_send_wr request;  // its pointers are not used
   ibv_sge piece;
   std::array<std::byte, kMaxInline> inlined;
+  bool has_landed;        // ahead of an earlier WRITE
+  int64_t late_until_ns;  // 0: no later WRITE has passed it
 };
 
 struct Pair {
@@ -169,6 +173,8 @@ Profile CurrentProfile();
 ibv_gid GidOf(const Profile& profile);
 // Blocks as the resolution of an address that nobody has.
 void ResolveInVain();
+// Blocks as a command to the firmware. The caller does not hold the Lock.
+void SendCommand(const ibv_context* context);
 
 // Frees the entries of processes that have ended, and marks this one as alive.
 void JoinNetwork();

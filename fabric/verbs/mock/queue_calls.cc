@@ -56,18 +56,25 @@ int AddSend(Pair& pair, const ibv_send_wr& request) {
   Send send = {};
   send.request = request;
   if (request.num_sge == 1) send.piece = *request.sg_list;
-  if ((request.send_flags & IBV_SEND_INLINE) != 0) {
-    if (send.piece.length > kMaxInline) return EINVAL;
+  const bool is_inline = (request.send_flags & IBV_SEND_INLINE) != 0;
+  if (is_inline) {
+    if (send.piece.length > pair.attributes.cap.max_inline_data) return EINVAL;
     std::copy_n(reinterpret_cast<const std::byte*>(send.piece.addr),
                 send.piece.length, send.inlined.begin());
   }
   pair.sends.Push(send);
   ++pair.used_slots;
+  if (send.piece.length > 0 && (request.opcode == IBV_WR_SEND ||
+                                request.opcode == IBV_WR_SEND_WITH_IMM)) {
+    Costs& costs = TheNetwork().devices[pair.device].costs;
+    ++(is_inline ? costs.inline_sends : costs.fetched_sends);
+  }
   return 0;
 }
 
 int PostSends(ibv_qp* qp, ibv_send_wr* request, ibv_send_wr** bad) {
   const Lock lock;
+  ++DeviceOf(qp->context).costs.doorbells;
   int error = 0;
   for (; request != nullptr && error == 0; request = request->next) {
     error = AddSend(PairOf(qp), *request);
@@ -323,7 +330,11 @@ ibv_qp* ibv_create_qp(ibv_pd* pd, ibv_qp_init_attr* qp_init_attr) {
     return NoObject(EINVAL);
   }
   const Lock lock;
-  if (DeviceOf(pd->context).has_failed) return NoObject(EIO);
+  const Device& device = DeviceOf(pd->context);
+  if (device.has_failed) return NoObject(EIO);
+  if (wanted.cap.max_inline_data > device.profile.max_inline_bytes) {
+    return NoObject(EINVAL);
+  }
   auto& pairs = TheNetwork().pairs;
   const auto index = TakeEntry(pairs);
   if (!index) return NoObject(ENOMEM);
@@ -346,6 +357,7 @@ ibv_qp* ibv_create_qp(ibv_pd* pd, ibv_qp_init_attr* qp_init_attr) {
   pair.shared_queue = is_shared ? static_cast<int>(wanted.srq->handle) : -1;
   pair.object = qp;
   pair.attributes = {};
+  pair.attributes.cap = wanted.cap;
   pair.used_slots = 0;
   pair.dropped_since_ns = 0;
   pair.sends.Reset(wanted.cap.max_send_wr);
@@ -357,6 +369,7 @@ int ibv_modify_qp(ibv_qp* qp, ibv_qp_attr* attr, int attr_mask) {
   if (attr->qp_state == IBV_QPS_RTR && !Resolve(qp, attr->ah_attr)) {
     return ETIMEDOUT;
   }
+  if (attr->qp_state == IBV_QPS_ERR) SendCommand(qp->context);
   const Lock lock;
   const int error = CheckStep(PairOf(qp), *attr, attr_mask);
   if (error == 0) TakeStep(PairOf(qp), *attr, attr_mask);
@@ -364,6 +377,7 @@ int ibv_modify_qp(ibv_qp* qp, ibv_qp_attr* attr, int attr_mask) {
 }
 
 int ibv_destroy_qp(ibv_qp* qp) {
+  SendCommand(qp->context);
   const Lock lock;
   Pair& pair = PairOf(qp);
   Device& device = DeviceOf(qp->context);

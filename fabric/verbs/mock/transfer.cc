@@ -115,8 +115,18 @@ class Transfer {
     }
   }
 
+  // Places the bytes of a WRITE. Returns false if it must fail in its turn.
+  bool LandEarly() const {
+    const uint64_t to = request_.wr.rdma.remote_addr;
+    return ((request_.send_flags & IBV_SEND_INLINE) != 0 ||
+            Permits(pair_.domain, send_.piece, 0)) &&
+           MayUse(to, request_.wr.rdma.rkey, IBV_ACCESS_REMOTE_WRITE) &&
+           CopyToPeer(to);
+  }
+
  private:
   Result Write() {
+    if (send_.has_landed) return IBV_WC_SUCCESS;
     const bool notifies = request_.opcode == IBV_WR_RDMA_WRITE_WITH_IMM;
     const uint64_t to = request_.wr.rdma.remote_addr;
     if (!MayUse(to, request_.wr.rdma.rkey, IBV_ACCESS_REMOTE_WRITE)) {
@@ -232,7 +242,45 @@ Result RetryLater(Pair& pair) {
   return std::nullopt;
 }
 
-Result Execute(Pair& pair, const Send& send) {
+bool Overlap(const Send& a, const Send& b) {
+  const uint64_t at_a = a.request.wr.rdma.remote_addr;
+  const uint64_t at_b = b.request.wr.rdma.remote_addr;
+  return at_a < at_b + b.piece.length && at_b < at_a + a.piece.length;
+}
+
+// Lets later WRITEs pass `first`, the oldest send. Other requests and WRITEs to
+// the same bytes keep their order. Returns true while `first` is late.
+bool IsLate(Pair& pair, Pair& peer, Send& first) {
+  Device& device = DeviceOf(pair);
+  const Profile& profile = device.profile;
+  if (profile.late_write_ms == 0 || first.has_landed ||
+      first.request.opcode != IBV_WR_RDMA_WRITE) {
+    return false;
+  }
+  bool is_passed = false;
+  for (uint32_t i = 1; i < pair.sends.size; ++i) {
+    Send& next = pair.sends[i];
+    if (next.has_landed) continue;
+    if (next.request.opcode != IBV_WR_RDMA_WRITE || Overlap(first, next) ||
+        !Transfer(pair, peer, next).LandEarly()) {
+      break;
+    }
+    next.has_landed = is_passed = true;
+  }
+  if (is_passed && first.late_until_ns == 0) {
+    const bool is_lost =
+        ++device.passed_writes % profile.late_write_period == 0;
+    first.late_until_ns =
+        NowNs() + (is_lost ? int64_t{profile.late_write_ms} * 1'000'000 : 0);
+  }
+  if (NowNs() >= first.late_until_ns) return false;
+  CompletionQueue& queue =
+      TheNetwork().completion_queues[pair.send_completions];
+  if (queue.resend_at_ns == 0) queue.resend_at_ns = first.late_until_ns;
+  return true;
+}
+
+Result Execute(Pair& pair, Send& send) {
   const ibv_wr_opcode opcode = send.request.opcode;
   const bool lands_here = opcode == IBV_WR_RDMA_READ;
   if ((lands_here || (send.request.send_flags & IBV_SEND_INLINE) == 0) &&
@@ -252,6 +300,7 @@ Result Execute(Pair& pair, const Send& send) {
   }
   if (IsDropped(pair, *peer, send)) return RetryLater(pair);
   pair.dropped_since_ns = 0;
+  if (IsLate(pair, *peer, send)) return std::nullopt;
   return Transfer(pair, *peer, send).Run();
 }
 
