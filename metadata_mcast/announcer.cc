@@ -25,8 +25,8 @@ Announcer::Announcer(const AnnouncerConfig& config)
               (config.ring_slots & (config.ring_slots - 1)) == 0);
 }
 
-// Cells land in the order of their sequence, so the first one newer than the
-// last read changes the slot after it.
+// The first cell that is newer than the last read changes the slot after it. A
+// NIC may place later cells before it, but their flushes wait for it.
 bool Announcer::HasNewCell() const {
   const std::byte* const next =
       config_.delivery_cells +
@@ -147,6 +147,8 @@ uint64_t Announcer::ReleaseRing(Lsn durable) {
 
 void Announcer::CountFailure() {
   ++failed_tries_;
+  // If the cell has passed its entries, this may be one of an earlier epoch.
+  ring_next_.reset();
   if (++failures_in_a_row_ >= config_.tries_before_damage) damage_ = announced_;
 }
 

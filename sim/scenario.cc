@@ -595,6 +595,15 @@ void AddFalseAlarms(uint64_t seed, ScenarioOptions* options) {
   if (random.Chance(0.2)) options->faults.enabled = {};
 }
 
+void AddHostileNics(ScenarioOptions* options) {
+  options->extras.hostile_nics = true;
+  NetworkOptions& network = options->cluster.network;
+  network.reorders_writes = true;
+  // Checkers of times know of no lost packets.
+  if (IsTimed(*options)) network.lost_packet_chance = 0;
+  network.end_connection_ns = 3 * kMillisecond;
+}
+
 // Some faults last for several leases, and the default lease is long. The run
 // then takes longer, with as many operations.
 void StretchToLease(ScenarioOptions* options) {
@@ -658,6 +667,7 @@ ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
   AddFalseAlarms(seed, &options);
   AddDelays(seed, &options);
   StopClocks(seed, &options);
+  if (forced.hostile_nics) AddHostileNics(&options);
   if (is_shipped) StretchToLease(&options);
   return options;
 }

@@ -20,6 +20,9 @@ struct Extras {
   bool transfers = false;  // see bank.h
   bool splits = false;     // see splitter.h
   bool scans = false;      // see scanner.h
+  // WRITEs land out of order, and the firmware is slow. Only by the flag, since
+  // the manual asks for ordered placement.
+  bool hostile_nics = false;
 };
 
 struct ScenarioOptions {

@@ -61,6 +61,7 @@ std::string Describe(const ScenarioOptions& options) {
   }
   absl::StrAppend(&text, options.pool_faults.Names());
   if (options.reorders_chains) text += " reorder-chains";
+  if (options.extras.hostile_nics) text += " hostile-nics";
   if (options.fails_links) text += " fail-links";
   if (options.checks_progress) text += " (writes must go on)";
   if (options.false_alarms) text += " false-alarms";

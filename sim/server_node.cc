@@ -329,6 +329,9 @@ int64_t ServerNode::Turn() {
     Bury();
     return INT64_MAX;
   }
+  if (const int64_t stall_ns = fabric_->TakeStallNs(); stall_ns > 0) {
+    stepper_->PauseUntil(world_->now_ns() + stall_ns);
+  }
   if (busy) return world_->now_ns();
   const int64_t deadline_ns = server_->NextDeadlineNs();
   return deadline_ns == INT64_MAX ? INT64_MAX : clock_.WorldTime(deadline_ns);

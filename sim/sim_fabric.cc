@@ -82,6 +82,12 @@ bool SimFabric::has_costly_packets() const {
          (options.old_node_period == 0 || node_ % options.old_node_period != 0);
 }
 
+// Twice, since slow landing adds to a WRITE's own lateness.
+int64_t SimFabric::late_write_ns() const {
+  const NetworkOptions& options = network_->options();
+  return options.reorders_writes ? 2 * options.retry_ns : 0;
+}
+
 void SimFabric::Deregister(RegionId region) {
   auto it = regions_.find(region.value);
   WHALE_CHECK_MSG(it != regions_.end(), "no such region");

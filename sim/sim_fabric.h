@@ -43,7 +43,10 @@ class SimFabric final : public fabric::Fabric {
   size_t max_connections() const override;
   int64_t news_delay_ns() const override;
   bool has_costly_packets() const override;
+  int64_t late_write_ns() const override;
   uint32_t node() const { return node_; }
+  // Returns for how long calls would have blocked since the last call of this.
+  int64_t TakeStallNs() { return std::exchange(stall_ns_, 0); }
 
   // All that was posted and sent so far.
   struct Sent {
@@ -109,6 +112,7 @@ class SimFabric final : public fabric::Fabric {
 
   // --- For the network ---
   uint64_t polls() const { return polls_; }
+  void AddStall(int64_t ns) { stall_ns_ += ns; }
   SimMemory* memory() const { return memory_; }
   bool HasReceiveBuffer() const;
   void OfferConnection(const HalfPtr& half);
@@ -159,6 +163,7 @@ class SimFabric final : public fabric::Fabric {
   size_t used_buffers_ = 0;
   uint64_t polls_ = 0;
   uint64_t long_requests_ = 0;
+  int64_t stall_ns_ = 0;
   HalfPtr message_half_;
   std::vector<std::byte> message_;
   bool woken_ = false;

@@ -93,6 +93,7 @@ void NoteReplay(uint64_t seed, const Arguments& arguments) {
                   arguments.small_pools ? " --small-pools" : "",
                   arguments.volumes ? " --volumes" : "",
                   arguments.forced.transfers ? " --transfers" : "",
+                  arguments.forced.hostile_nics ? " --hostile-nics" : "",
                   arguments.forced.splits ? " --splits" : "",
                   arguments.forced.scans ? " --scans" : "");
   std::snprintf(replay, sizeof(replay), "%s --trace", command.c_str());
@@ -241,6 +242,8 @@ int main(int argc, char** argv) {
   app.add_flag("--splits", arguments.forced.splits,
                "Add an operator who splits shards");
   app.add_flag("--scans", arguments.forced.scans, "Add a client that scans");
+  app.add_flag("--hostile-nics", arguments.forced.hostile_nics,
+               "Let WRITEs land out of order, and ends of connections block");
   app.add_flag("--crossing", arguments.crossing,
                "Cross all readers and writers with pairs of events instead");
   app.add_flag("--small-pools", arguments.small_pools,

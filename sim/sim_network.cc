@@ -75,6 +75,7 @@ void SimNetwork::AfterStall(int64_t delay_ns, const HalfPtr& from,
 void SimNetwork::Calm() {
   options_.slow_chance = 0;
   options_.slow_land_chance = 0;
+  options_.lost_packet_chance = 0;
   slowness_.clear();
   HealAllLinks();
   RepairLinks();
@@ -258,6 +259,9 @@ void SimNetwork::End(const HalfPtr& half, const std::string& reason) {
   if (half->state == Half::State::kDead) return;
   half->state = Half::State::kDead;
   half->outstanding.clear();
+  if (half->trusts_peer && half->fabric != nullptr) {
+    half->fabric->AddStall(options_.end_connection_ns);
+  }
   // What the adapter has not read from memory is gone; of the rest an
   // arbitrary part, from the front, is still on its way.
   size_t kept = 0;

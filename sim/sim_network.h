@@ -50,6 +50,15 @@ struct NetworkOptions {
   int64_t slow_land_delay_ns = 500 * kMicrosecond;
   uint32_t max_pieces = 4;
   double shuffle_chance = 0.2;  // pieces of one WRITE out of order
+  // As with adaptive routing, some WRITEs are passed by later ones to other
+  // bytes. Of those, some are late by up to `retry_ns`, as after a lost packet.
+  // Nothing else passes a WRITE.
+  bool reorders_writes = false;
+  double passed_write_chance = 0.1;
+  double lost_packet_chance = 0.01;
+  // A server stalls so long for the NIC's firmware when a peer's connection
+  // ends.
+  int64_t end_connection_ns = 0;
   size_t queue_depth = 128;
   size_t message_depth = 64;
   size_t receive_buffers = 512;
@@ -179,10 +188,11 @@ struct Half {
     int64_t at_ns;
     bool ends_append = false;
   };
-  std::deque<Piece> landing;
-  bool landing_scheduled = false;
+  std::deque<Piece> landing;         // by time
+  int64_t next_look_ns = INT64_MAX;  // at `landing`
   int64_t last_landing_ns = 0;
-  bool fenced = false;  // nothing more lands
+  int64_t last_in_order_ns = 0;  // the same, without WRITEs that may be passed
+  bool fenced = false;           // nothing more lands
 
   // Appends of the peer.
   std::shared_ptr<Stream> stream;
@@ -301,7 +311,9 @@ class SimNetwork {
   bool ReceiveAppend(const HalfPtr& from, const HalfPtr& to,
                      const std::shared_ptr<Work>& work);
   void CompleteWrite(const HalfPtr& from, const HalfPtr& to,
-                     const std::shared_ptr<Work>& work);
+                     const std::shared_ptr<Work>& work, int64_t late_ns = 0);
+  // Returns by how much a WRITE is late; 0: it is not passed.
+  int64_t DrawLateness();
   static void FillSlot(Half& to);
   static void FlushSlots(Half& to, std::function<void(bool)> done);
   void ReceiveFetch(const HalfPtr& from, const HalfPtr& to,
@@ -313,7 +325,8 @@ class SimNetwork {
                                 const fabric::WorkRequest& request,
                                 size_t* offset) const;
   void Land(const HalfPtr& to, const std::shared_ptr<Region>& region,
-            size_t offset, std::vector<std::byte> data, bool is_append = false);
+            size_t offset, std::vector<std::byte> data, bool is_append = false,
+            int64_t late_ns = 0);
   void LandNext(const HalfPtr& to);
   static void Store(const Half::Piece& piece);
   // The answer to `work` travels back; then it is done.

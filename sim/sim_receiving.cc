@@ -32,6 +32,20 @@ int64_t ChargeReceiverFlush(const Half& from, const std::shared_ptr<Work>& work,
   return owner->free_at_ns();
 }
 
+// Returns when a WRITE may begin to land: after all to the same bytes.
+int64_t EarliestLandingNs(const Half& to, const Region* region, size_t offset,
+                          size_t bytes) {
+  int64_t at_ns = to.last_in_order_ns;
+  for (auto it = to.landing.rbegin();
+       it != to.landing.rend() && it->at_ns > at_ns; ++it) {
+    if (it->region.get() == region && it->offset < offset + bytes &&
+        offset < it->offset + it->data.size()) {
+      at_ns = it->at_ns;
+    }
+  }
+  return at_ns;
+}
+
 }  // namespace
 
 bool SimNetwork::Receive(const HalfPtr& from,
@@ -114,19 +128,36 @@ void SimNetwork::ReceiveWrite(const HalfPtr& from, const HalfPtr& to,
     return;
   }
   const uint32_t length = work->request.length_bytes;
-  if (length > 0) Land(to, region, offset, std::move(work->data));
+  const int64_t late_ns = length > 0 ? DrawLateness() : 0;
+  if (length > 0) {
+    Land(to, region, offset, std::move(work->data), /*is_append=*/false,
+         late_ns);
+  }
   if (work->request.opcode == Opcode::kWriteWithImm) {
     to->fabric->PushImmediate(to, work->request.immediate, length);
   }
-  CompleteWrite(from, to, work);
+  CompleteWrite(from, to, work, late_ns);
+}
+
+int64_t SimNetwork::DrawLateness() {
+  Prng& random = world_->random();
+  if (!options_.reorders_writes ||
+      !random.Chance(options_.passed_write_chance)) {
+    return 0;
+  }
+  return world_->Between(1, random.Chance(options_.lost_packet_chance)
+                                ? options_.retry_ns
+                                : options_.slow_land_delay_ns);
 }
 
 void SimNetwork::CompleteWrite(const HalfPtr& from, const HalfPtr& to,
-                               const std::shared_ptr<Work>& work) {
+                               const std::shared_ptr<Work>& work,
+                               int64_t late_ns) {
   // Only method `none` promises that completion means visible: then it is
   // answered when all has landed, and not if the target dies before.
   if (options_.flush_method != fabric::FlushMethod::kNone) {
-    Answer(from, to, work, Outcome::kOk, 0);
+    // The NIC acknowledges a late WRITE only when it has all its packets.
+    Answer(from, to, work, Outcome::kOk, world_->now_ns() + late_ns);
     return;
   }
   const int64_t landed_ns = std::max(to->last_landing_ns, world_->now_ns());
@@ -140,7 +171,7 @@ void SimNetwork::CompleteWrite(const HalfPtr& from, const HalfPtr& to,
 
 void SimNetwork::Land(const HalfPtr& to, const std::shared_ptr<Region>& region,
                       size_t offset, std::vector<std::byte> data,
-                      bool is_append) {
+                      bool is_append, int64_t late_ns) {
   Prng& random = world_->random();
   // Cut at aligned words of the target.
   const size_t first = (8 - offset % 8) % 8;
@@ -166,16 +197,24 @@ void SimNetwork::Land(const HalfPtr& to, const std::shared_ptr<Region>& region,
       std::swap(pieces[i - 1], pieces[random.Below(i)]);
     }
   }
-  int64_t at = std::max(to->last_landing_ns, world_->now_ns());
+  if (is_append) pieces.back().ends_append = true;
+  const int64_t in_order_ns = std::max(to->last_in_order_ns, world_->now_ns());
+  int64_t at =
+      std::max({EarliestLandingNs(*to, region.get(), offset, data.size()),
+                in_order_ns, world_->now_ns() + late_ns});
+  const bool may_be_passed = at > in_order_ns;
   for (Half::Piece& piece : pieces) {
     at += random.Chance(options_.slow_land_chance)
               ? world_->Between(0, options_.slow_land_delay_ns)
               : world_->Between(0, options_.max_land_delay_ns);
     piece.at_ns = at;
-    to->landing.push_back(std::move(piece));
+    const auto place = std::upper_bound(
+        to->landing.begin(), to->landing.end(), at,
+        [](int64_t ns, const Half::Piece& other) { return ns < other.at_ns; });
+    to->landing.insert(place, std::move(piece));
   }
-  if (is_append) to->landing.back().ends_append = true;
-  to->last_landing_ns = at;
+  if (!may_be_passed) to->last_in_order_ns = at;
+  to->last_landing_ns = std::max(to->last_landing_ns, at);
   LandNext(to);
 }
 
@@ -196,10 +235,13 @@ void SimNetwork::LandNext(const HalfPtr& to) {
     if (to->landing.front().ends_append) FillSlot(*to);
     to->landing.pop_front();
   }
-  if (to->landing.empty() || to->landing_scheduled) return;
-  to->landing_scheduled = true;
-  world_->At(to->landing.front().at_ns, [this, to] {
-    to->landing_scheduled = false;
+  if (to->landing.empty() || to->next_look_ns <= to->landing.front().at_ns) {
+    return;
+  }
+  to->next_look_ns = to->landing.front().at_ns;
+  world_->At(to->next_look_ns, [this, to, at_ns = to->next_look_ns] {
+    if (to->next_look_ns != at_ns) return;  // an earlier look took its place
+    to->next_look_ns = INT64_MAX;
     LandNext(to);
   });
 }

@@ -28,7 +28,8 @@
 #   hosts      bench/cluster.sh over ssh, on TCP and the mock, and in the guest; needs root,
 #              and installs openssh-server
 #   crossing   all readers and writers against all events, and pairs of them
-#   verbs      the process tests, schedules of faults and crossings on the mock of libibverbs
+#   verbs      the process tests, schedules of faults and crossings on the mock of libibverbs;
+#              2,000 seeds with WRITEs out of order
 #   upgrade    a rolling upgrade from each release under load, with its clients,
 #              and the raise of the version; builds them from git, unless
 #              OLD_WHALE names the program of one. Then splits, with kills in each step
@@ -164,6 +165,7 @@ run_verbs() {
   "${on_mock[@]}" build/release/tests/process_tests
   "${on_mock[@]}" tests/failover_soak.sh build/release 1..20
   WHALE_FABRIC=verbs TMPDIR=/dev/shm "${on_mock[@]}" tests/crossing/crossing_test.py "$whale" 0..131
+  build/release/sim/whale_sim --hostile-nics --seeds 1..2000
 }
 # Prints the path of the program of a release.
 build_release() { # commit

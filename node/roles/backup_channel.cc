@@ -20,6 +20,15 @@ constexpr int64_t kReadersStayNs = 70'000'000'000;
 constexpr int64_t kDeliveryBatchNs = 250'000'000;
 constexpr uint64_t kMinDeliveryBatchBytes = 256 << 10;
 
+// A restart believes the oldest of the cells. Where WRITEs pass each other,
+// its records must have landed before the newest is posted, also without a
+// flush.
+size_t MaxDeliveriesInFlight(const fabric::Fabric& fabric) {
+  return fabric.late_write_ns() > 0
+             ? replica::kSlots<replica::DeliveryCell> - 1
+             : metadata_mcast::DeliveryConfig().max_in_flight;
+}
+
 }  // namespace
 
 BackupChannel::BackupChannel(const ShardParts& parts,
@@ -74,7 +83,8 @@ bool BackupChannel::OnReady(const wire::BackupReady& message,
       .delivery_cells = ToGrant(message.delivery_cells),
       .volatile_cells = ToGrant(volatile_cells),
       .has_chain = configuration_->mirrors < configuration_->backups(),
-      .scratch = parts_.landing->scratch()});
+      .scratch = parts_.landing->scratch(),
+      .max_in_flight = MaxDeliveriesInFlight(*parts_.runtime->fabric)});
   sender_->set_limit(parts_.state->limit);
   sender_->set_max_batch_bytes(kMinDeliveryBatchBytes);
   sized_at_ = sender_->acked();

@@ -104,6 +104,10 @@ BackupRole::BackupRole(const ShardParts& parts,
       segments_(parts, &configuration_),
       reads_(parts, this),
       copy_source_(parts, configuration.epoch),
+      late_writes_(parts.runtime->fabric->late_write_ns(), parts.peers,
+                   configuration.primary(),
+                   configuration.PredecessorOf(
+                       *configuration.PositionOf(parts.runtime->options.id))),
       by_value_from_(ring_complete_at_),
       interval_ns_(busy_ns_),
       pace_(busy_ns_, parts.state->log.segment_bytes()),
@@ -515,6 +519,7 @@ bool BackupRole::TurnIfDue() {
   const replica::BackupLog& log = parts_.state->backup_log;
   const Lsn announced = log.announced();
   const Lsn applied = parts_.state->Applied();
+  late_writes_.BeforeLook();
   ReadChainCell();
   const bool more = TimedAnnounce();
   if (relayed_.end != announcer_.relayed().end) OnRelayedRecords();
@@ -580,13 +585,23 @@ int64_t BackupRole::NextTurnNs(bool waits) {
                   IsRelaying() && is_mirror_ ? kRelayLookNs : interval_ns_);
 }
 
+// A record that was late may have come since. A hole may be left from an
+// earlier epoch, and not be sent in this one yet.
+std::optional<Lsn> BackupRole::Unreadable() const {
+  if (announcer_.damage() == announcer_.announced()) return announcer_.damage();
+  const replica::BackupLog& log = parts_.state->backup_log;
+  const std::optional<Lsn> hole = log.damage();
+  return hole && *hole < chain_sent_ && log.IsHole(*hole) ? hole : std::nullopt;
+}
+
 // Without a lease the primary may be in a later epoch. Then its adapter reads
 // WRITEs of this epoch from memory that already has other content.
 void BackupRole::ReportDamage() {
-  const std::optional<Lsn> lsn = announcer_.damage()
-                                     ? announcer_.damage()
-                                     : parts_.state->backup_log.damage();
-  if (!lsn || awaits_gate_ || !parts_.news->damage.empty()) return;
+  const std::optional<Lsn> lsn = Unreadable();
+  if (!lsn || !late_writes_.IsCorrupt(*lsn, whole_turn_at_ns_) ||
+      awaits_gate_ || !parts_.news->damage.empty()) {
+    return;
+  }
   if (parts_.gate->IsOpen()) {
     parts_.news->OnDamage(parts_.runtime, *lsn);
   } else if (parts_.runtime->now_ns >= ask_gate_at_ns_) {

@@ -28,6 +28,7 @@
 #include "node/roles/backup_segments.h"
 #include "node/roles/chain_sender.h"
 #include "node/roles/copy_source.h"
+#include "node/roles/late_writes.h"
 #include "node/roles/progress_sender.h"
 #include "node/roles/role.h"
 #include "node/roles/shard_parts.h"
@@ -115,6 +116,8 @@ class BackupRole final : public Role {
 
   bool TurnIfDue();
   void AdaptPace(bool streams, bool has_more);
+  // Returns a record that many looks have not found, although a cell claims it.
+  std::optional<Lsn> Unreadable() const;
   void ReportDamage();
   bool IsRelaying() const { return parts_.runtime->now_ns < relays_until_ns_; }
   void ReadChainCell();
@@ -164,6 +167,7 @@ class BackupRole final : public Role {
   BackupSegments segments_;
   BackupReads reads_;
   CopySource copy_source_;
+  LateWrites late_writes_;
 
   // Waits until the disk has what it says.
   struct Untold {

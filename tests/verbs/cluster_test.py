@@ -94,6 +94,24 @@ class VerbsClusterTest(unittest.TestCase):
     def test_server_without_large_packets_is_excluded_and_returns(self) -> None:
         self.cut_off(1025)
 
+    def test_late_writes_and_slow_firmware_exclude_nobody(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, MOCK_VERBS="late-writes,slow-firmware"))
+        self.form("--fabric", "verbs")
+        self.cluster.tool("bench", "ycsb", "--workload", "w", "--records", 20, "--quiet",
+                          "--operations", sample_or_full(150, 3000), "--value-bytes", 32)
+        for server in SERVERS:
+            self.assertEqual(self.cluster.samples(server, "whale_damaged_records_total"), [0])
+
+    def test_only_clients_on_old_kernels_keep_their_buffers_from_children(self) -> None:
+        log = Path(os.environ["MOCK_VERBS_DIR"], "log")
+        with mock.patch.dict(os.environ, MOCK_VERBS="old-kernel"):
+            self.form("--fabric", "verbs")
+        before = log.read_text().count("fork-init")
+        self.cluster.tool("put", "key", "value")
+        with mock.patch.dict(os.environ, MOCK_VERBS="old-kernel"):
+            self.cluster.tool("get", "key")
+        self.assertEqual((before, log.read_text().count("fork-init")), (0, 1))
+
     def fill_with_clients(self, count: int) -> None:
         cluster = self.cluster
 
