@@ -72,6 +72,10 @@ absl::Status CheckCase(const Case& config) {
         "--receiver-flush is for --on sim without --backup-pause-us; on verbs, "
         "use --verbs flush=receiver");
   }
+  if (config.seconds > 0 && config.on == "sim") {
+    return absl::InvalidArgumentError(
+        "--seconds is for real processes; on sim, use --operations");
+  }
   if (config.shards % config.workers != 0) {
     return absl::InvalidArgumentError(
         absl::StrCat("--shards ", config.shards,

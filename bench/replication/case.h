@@ -40,6 +40,7 @@ struct Case {
   uint32_t keys = 256;       // of each group
   uint32_t value_bytes = 0;  // 0: kMixedSizes
   uint64_t operations = 20'000;
+  double seconds = 0;  // to measure instead of `operations`; not on `sim`
   uint64_t seed = 1;
   bool is_checked = false;  // for linearizability
 

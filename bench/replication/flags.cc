@@ -82,6 +82,9 @@ void AddLoadFlags(CLI::App& app, Flags& flags) {
       ->check(CLI::Range(1, 10'000'000));
   app.add_option("--operations", config.operations, "to measure in each case")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 40));
+  app.add_option("--seconds", config.seconds,
+                 "real processes: measure so long instead of --operations")
+      ->check(CLI::Range(0.0, 3600.0));
   app.add_option("--seed", config.seed, "of the workload");
   app.add_flag("--check", config.is_checked,
                "fail unless each history is linearizable");
@@ -129,8 +132,7 @@ absl::StatusOr<std::vector<Case>> CasesOf(Flags flags) {
 }
 
 void AddSiteFlags(CLI::App& app, Flags& flags, Plan& plan) {
-  app.add_option("--hosts", flags.hosts,
-                 "NAME or NAME=ADDRESS of each replica; no TLS is used")
+  app.add_option("--hosts", flags.hosts, "NAME or NAME=ADDRESS of each replica")
       ->delimiter(',');
   app.add_option("--client-host", flags.client_host,
                  "runs the clients; default: the first of --hosts")
@@ -145,6 +147,15 @@ void AddSiteFlags(CLI::App& app, Flags& flags, Plan& plan) {
          "--memory", plan.site.memory,
          "fs-dax directory or blank device-dax; one, or one per replica")
       ->delimiter(',');
+  control::TlsFiles& tls = plan.site.tls;
+  CLI::Option* const key =
+      app.add_option("--tls-key", tls.key, "as for whale serve, on each host");
+  CLI::Option* const certificate =
+      app.add_option("--tls-cert", tls.certificate, "the same");
+  CLI::Option* const ca = app.add_option("--tls-ca", tls.ca, "the same");
+  key->needs(certificate);
+  certificate->needs(ca);
+  ca->needs(key);
   app.add_option("--lend", plan.device_to_lend,
                  "for cluster.sh: check that a device-dax is blank, and blank "
                  "it again when the input ends");
@@ -170,7 +181,7 @@ absl::Status ResolveHosts(const CLI::App& app, Flags& flags, Site& site) {
 absl::Status CheckSite(const Case& config, const Site& site) {
   if (config.on != "tcp" && config.on != "verbs") {
     return absl::InvalidArgumentError(
-        "--hosts and --memory need --on tcp or --on verbs");
+        "--hosts, --memory and TLS need --on tcp or --on verbs");
   }
   if (site.memory.size() > 1 && site.memory.size() != config.replicas) {
     return absl::InvalidArgumentError(
@@ -204,6 +215,9 @@ absl::StatusOr<Plan> PlanOf(const std::vector<std::string>& arguments) {
   if (!plan.site.hosts.empty() || !plan.site.memory.empty()) {
     WHALE_RETURN_IF_ERROR(CheckSite(flags.config, plan.site));
     plan.may_skip = app.count("--method") == 0;
+  }
+  if (!plan.site.tls.empty()) {
+    WHALE_RETURN_IF_ERROR(CheckSite(flags.config, plan.site));
   }
   plan.json_path = flags.json_path;
   WHALE_ASSIGN_OR_RETURN(plan.cases, CasesOf(flags));

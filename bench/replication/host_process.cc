@@ -65,6 +65,7 @@ void RunHostProcess(const Case& config, const Site& site, uint32_t process,
         .directory = site.directory,
         .address =
             site.hosts.empty() ? "127.0.0.1" : site.hosts[process].address,
+        .tls = site.tls,
         .memory = memory->get(),
         .load = &load});
   }

@@ -10,6 +10,7 @@
 #include "bench/hosts/launcher.h"
 #include "bench/hosts/line_stream.h"
 #include "bench/replication/node.h"
+#include "control/rpc/security.h"
 
 namespace whale::bench::replication {
 
@@ -20,6 +21,7 @@ struct Site {
   Launcher launcher;
   // Paths for HostMemory: none, one for all replicas, or one for each.
   std::vector<std::string> memory;
+  control::TlsFiles tls;  // at the same paths on all hosts
   std::string directory;  // for the sockets of shm
 };
 

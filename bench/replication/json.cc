@@ -1,6 +1,7 @@
 #include "bench/replication/json.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstdint>
 #include <fstream>
 #include <iterator>
@@ -38,6 +39,11 @@ nlohmann::ordered_json IfMeasured(double value) {
   return value;
 }
 
+uint64_t MeasuredOperations(const Case& config, const Result& result) {
+  if (config.seconds == 0) return config.operations;
+  return std::llround(result.operations_per_second * result.elapsed_us / 1e6);
+}
+
 }  // namespace
 
 nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
@@ -53,7 +59,7 @@ nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
       {"elapsed_us", result.elapsed_us},
       {"checked", config.is_checked},
       {"workload", config.workload},
-      {"operations", config.operations},
+      {"operations", MeasuredOperations(config, result)},
       {"value_bytes", config.value_bytes},
       {"keys", config.keys},
       {"clients", config.clients},

@@ -127,7 +127,13 @@ void Load::OnReply(const Operation& operation, uint64_t version,
 }
 
 void Load::Count(int64_t now_ns) {
-  if (--replies_left_ > 0) return;
+  if (config_.seconds > 0 && phase() != Phase::kFilling) {
+    const double seconds =
+        phase() == Phase::kWarmingUp ? config_.seconds / 4 : config_.seconds;
+    if (static_cast<double>(now_ns - phase_begun_ns_) < seconds * 1e9) return;
+  } else if (--replies_left_ > 0) {
+    return;
+  }
   const auto next = static_cast<Phase>(static_cast<int>(phase()) + 1);
   replies_left_ = next == Phase::kWarmingUp
                       ? std::max<uint64_t>(config_.WarmUpOperations(), 1)

@@ -2,7 +2,8 @@
 // measured.
 //
 // First each key is written once. When all groups have done so, the clients
-// warm up. Then the next Case::operations replies are measured.
+// warm up. Then the next Case::operations replies are measured, or those of
+// Case::seconds.
 //
 // Thread-safety: safe from any thread, but for the results, which are read once
 // phase() is kDone.

@@ -15,6 +15,7 @@
 #include "bench/replication/result.h"
 #include "common/socket_address.h"
 #include "common/status_macros.h"
+#include "control/rpc/credentials.h"
 #include "control/rpc/setup_exchange.h"
 #include "fabric/open.h"
 #include "pmem/pmem_domain.h"
@@ -57,6 +58,7 @@ std::string HardwareOf(const NodeThread& thread, const fabric::Opened& opened) {
   const pmem::PersistenceDomain& domain = *thread.memory->domain();
   return absl::StrCat(
       opened.verbs != nullptr ? opened.verbs->description() : thread.config->on,
+      opened.verbs == nullptr && !thread.tls.empty() ? " with TLS" : "",
       "; domain ", std::string(domain.name()), ", survives ",
       std::string(pmem::SurvivesName(opened.flush_is_unsafe
                                          ? pmem::Survives::kProcess
@@ -66,7 +68,9 @@ std::string HardwareOf(const NodeThread& thread, const fabric::Opened& opened) {
 absl::StatusOr<fabric::Opened> OpenFabricOf(const NodeThread& thread) {
   const Case& config = *thread.config;
   const bool listens = thread.place.role != Role::kClient;
-  fabric::TcpOptions tcp{.allow_plaintext = true};
+  const bool is_plaintext = thread.tls.empty();
+  fabric::TcpOptions tcp{.allow_plaintext = is_plaintext};
+  WHALE_ASSIGN_OR_RETURN(tcp.tls, control::TcpTlsOf(thread.tls));
   fabric::OpenOptions options{.name = config.on};
   if (listens) {
     WHALE_ASSIGN_OR_RETURN(tcp.listen_address,
@@ -83,7 +87,7 @@ absl::StatusOr<fabric::Opened> OpenFabricOf(const NodeThread& thread) {
     return control::MakeSetupExchange(
         {.listen_address = tcp.listen_address,
          .advertised_host = listens ? thread.address : "",
-         .security = {.allow_plaintext = true}});
+         .security = {.tls = thread.tls, .allow_plaintext = is_plaintext}});
   };
   // All processes start at once, perhaps on a slow machine.
   options.shm.handshake_us = options.verbs.handshake_us = 60'000'000;

@@ -11,6 +11,7 @@
 #include "bench/replication/load.h"
 #include "bench/replication/mailbox.h"
 #include "bench/replication/methods.h"
+#include "control/rpc/security.h"
 
 namespace whale::bench::replication {
 
@@ -21,6 +22,7 @@ struct NodeThread {
   Mailbox* mailbox = nullptr;
   std::string directory;  // for the sockets of shm
   std::string address;    // of this host
+  control::TlsFiles tls;
   HostMemory* memory = nullptr;
   Load* load = nullptr;
 

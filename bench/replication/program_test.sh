@@ -34,12 +34,15 @@ for fabric in shm tcp; do
 done
 "$program" --on shm --method rowan,whale --workers 2 --value-bytes 20000 \
   --check --keys 8 --operations 200 --log-bytes 1
+"$program" --on tcp --method chain --seconds 0.2 --json "$work/json"
+jq -e '.[0] | .elapsed_us >= 200000 and .operations >= 1' "$work/json" >/dev/null
 [[ -z $(ls -A "$TMPDIR") ]]
 
 fails_with 2 'takes rpc,write,batch,rowan' "$program" --method rpc,paxos
 fails_with 2 'use --on sim, shm' "$program" --on udp
 fails_with 2 'multiple of --workers' "$program" --shards 5
 fails_with 2 'fewer --operations' "$program" --value-bytes 65536 --operations 999999
+fails_with 2 'on sim, use --operations' "$program" --seconds 1
 fails_with 2 'cannot write' "$program" --json "$work/no/file"
 echo '{"media_bytes_per_us": 0}' >"$work/costs"
 fails_with 2 'must be an integer from 1' "$program" --costs "$work/costs"
