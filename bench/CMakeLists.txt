@@ -50,6 +50,8 @@ if(WHALE_BUILD_BENCH)
     add_test(NAME bench_hosts_test COMMAND ${PROJECT_SOURCE_DIR}/tests/hosts/hosts_test.py
       $<TARGET_FILE:whale> $<TARGET_FILE:whale_replication>)
     set_tests_properties(bench_hosts_test PROPERTIES LABELS process TIMEOUT 1200)
+    add_test(NAME bench_verdict_test COMMAND ${PROJECT_SOURCE_DIR}/tests/hosts/verdict_test.py)
+    set_tests_properties(bench_verdict_test PROPERTIES LABELS unit)
   endif()
 
   # `whale bench mirror` in the simulator.

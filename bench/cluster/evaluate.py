@@ -13,6 +13,7 @@ import settings
 import steps
 from remote import Failure
 from testbed import Testbed, note
+from verdict import as_json, judge
 
 EXIT_FAILED, EXIT_NOT_STARTED, EXIT_INTERRUPTED = 1, 2, 130
 LOGS = "logs"
@@ -25,6 +26,7 @@ class Evaluation:
                       and (step != "persist" or flags.fabric == "verbs")]
         self.results: dict[str, Any] = {
             "date": time.strftime("%Y-%m-%d %H:%M %Z"), "fabric": flags.fabric,
+            "tls": bool(flags.tls), "link_gbit": flags.link_gbit,
             "servers": [host.name for host in flags.servers],
             "clients": [host.name for host in flags.clients], "hosts": [],
             "outcomes": dict.fromkeys(self.steps, "not run")}
@@ -83,6 +85,7 @@ def measure(flags: argparse.Namespace) -> int:
     except KeyboardInterrupt:
         return EXIT_INTERRUPTED
     finally:
+        evaluation.results["verdict"] = as_json(judge(evaluation.results))
         (flags.out / "results.json").write_text(json.dumps(evaluation.results, indent=1))
 
 
@@ -96,8 +99,12 @@ def main() -> int:
     code = 0 if flags.report_only else measure(flags)
     source, page = flags.out / "results.json", flags.out / "report.html"
     try:
-        page.write_text(report.page(json.loads(source.read_text())), encoding="utf-8")
-    except (ValueError, LookupError, TypeError) as error:
+        results = json.loads(source.read_text())
+        if flags.link_gbit:
+            results["link_gbit"] = flags.link_gbit
+        page.write_text(report.page(results), encoding="utf-8")
+        note(report.headline(judge(results)))
+    except (ValueError, LookupError, TypeError, ArithmeticError, AttributeError) as error:
         raise Failure(f"{source} is not a result of this release: {error!r}") from None
     if code != 0:
         note(f"Not all steps passed. The programs' output is in {flags.out / LOGS}.")

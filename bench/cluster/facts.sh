@@ -1,5 +1,7 @@
 #!/bin/sh
 # Prints what the report says of a host: lines of a name, a tab and a value.
+#
+#   facts.sh ADDRESS_OF_A_PEER
 fact() { printf '%s\t%s\n' "$1" "$2"; }
 value() { cat "$1" 2>/dev/null || echo unknown; }
 
@@ -16,6 +18,12 @@ for nic in /sys/class/net/*; do
   fact NICs "${nic##*/} (${driver##*/}): $(value "$nic/speed") Mbit/s, MTU $(value "$nic/mtu"), \
 NUMA node $(value "$nic/device/numa_node")"
 done
+peer=$(getent ahosts "$1" 2>/dev/null | awk 'NR == 1 { print $1 }')
+nic=$(ip -o route get "${peer:-$1}" 2>/dev/null | sed -n 's/.* dev \([^ ]*\).*/\1/p')
+# A virtual interface reports a speed that it does not have.
+if [ -e "/sys/class/net/$nic/device" ] || [ -e "/sys/class/net/$nic/bonding" ]; then
+  fact "link to its peers" "$nic: $(value "/sys/class/net/$nic/speed") Mbit/s"
+fi
 for port in /sys/class/infiniband/*/ports/*; do
   [ -d "$port" ] || continue
   nic=${port%/ports/*}

@@ -3,7 +3,7 @@ import base64
 import sys
 from html import escape
 from pathlib import Path
-from typing import Any, Iterable, Sequence
+from typing import Any, Iterable, Mapping, Sequence
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))
 from bench import plots  # noqa: E402
@@ -20,8 +20,11 @@ th, td { padding: .25em .6em; border-bottom: 1px solid #ddd; text-align: left;
 th { background: #f2f5fa }
 summary { cursor: pointer; color: #0047cc }
 .number { text-align: right; font-variant-numeric: tabular-nums }
-.good, .bad { margin: .4em 0; padding: .3em .8em; white-space: pre-wrap; overflow-wrap: anywhere }
+p.good, p.bad, p.open { margin: .4em 0; padding: .3em .8em; white-space: pre-wrap;
+                        overflow-wrap: anywhere }
+h1 + p { font-size: 1.2em }
 .good { background: #e6f5ec; border-left: 4px solid #1a7f45 }
+.open { background: #fff6dd; border-left: 4px solid #b58100 }
 .bad { background: #fdecea; border-left: 4px solid #c62828 }
 """
 
@@ -36,12 +39,19 @@ def shown(value: object) -> str:
     return "" if value is None else str(value)
 
 
-def table(head: Sequence[str], rows: Sequence[Sequence[object]]) -> str:
+def bullets(lines: Iterable[str]) -> str:
+    return f"<ul>{''.join(tag('li', line) for line in lines)}</ul>"
+
+
+def table(head: Sequence[str], rows: Sequence[Sequence[object]],
+          marks: Mapping[str, str] = {}) -> str:
+    """`marks` has the styles of cells with certain texts."""
     styles = ["" if any(isinstance(row[column], str) for row in rows) else "number"
               for column in range(len(head))]
 
     def line(name: str, cells: Sequence[object]) -> str:
-        return "<tr>" + "".join(tag(name, shown(cell), style) for cell, style in zip(cells, styles))
+        return "<tr>" + "".join(tag(name, text, marks.get(text, style))
+                                for text, style in zip(map(shown, cells), styles))
     return f"<div><table>{line('th', head)}{''.join(line('td', row) for row in rows)}</table></div>"
 
 

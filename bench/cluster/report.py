@@ -1,23 +1,70 @@
-"""The report of an evaluation: a section for each step that has results."""
+"""The report of an evaluation: its verdict, then a section for each step that has results."""
 from operator import itemgetter
-from typing import Any, Iterator
+from statistics import median
+from typing import Any, Iterator, Optional
 
-from markup import document, figure, folded, table, tag
+from markup import bullets, document, figure, folded, table, tag
+from verdict import FAILS, HOLDS, UNDECIDED, Claim, Judgment, by_load, judge
+
+STYLES = {HOLDS: "good", FAILS: "bad", UNDECIDED: "open"}
 
 
-def summary(results: Any) -> Iterator[str]:
-    yield tag("p", f"{results['date']}. Servers: {', '.join(results['servers'])}. "
-              f"Clients: {', '.join(results['clients'])}. No TLS.")
+def headline(judgment: Judgment) -> str:
+    verb = "is undecided" if judgment.verdict == UNDECIDED else judgment.verdict
+    return f"The paper's claim {verb} on these hosts. {judgment.reason}"
+
+
+def claim_row(claim: Claim) -> list[Optional[str]]:
+    ratio, simulated = claim.ratio, claim.simulated
+    against = "chain" if claim.against_chain else "best other"
+    if ratio and not claim.against_chain:
+        against += f": {ratio.other}"
+    return [claim.measure, against, f"{ratio.median:.2f}" if ratio else "not measured",
+            ratio and (f"{ratio.low:.2f} to {ratio.high:.2f}" if ratio.runs > 1 else "one run"),
+            simulated and f"{simulated.median:.2f}" + (
+                "" if claim.against_chain else f" ({simulated.other})"),
+            claim.goal, claim.verdict]
+
+
+def problems(results: Any) -> Iterator[str]:
     for step, outcome in results["outcomes"].items():
-        yield tag("p", f"{step}: {outcome}", "good" if outcome == "passed" else "bad")
+        if outcome != "passed":
+            yield tag("p", f"{step}: {outcome}", "bad")
     for host in results["hosts"]:
         for finding in host["doctor"]:
             if finding["verdict"] == "PROBLEM":
                 yield tag("p", f"{host['name']}, {finding['what']}: {finding['text']}", "bad")
-    machines = {host["boot_id"] for host in results["hosts"]}
-    if len(machines) < len(results["servers"]) + len(results["clients"]):
-        yield tag("p", "Some of these servers and clients share a machine, so they compete for "
-                  "its CPUs, and their traffic crosses no cable.")
+
+
+def answer(results: Any) -> Iterator[str]:
+    judgment = judge(results)
+    yield tag("p", headline(judgment), STYLES[judgment.verdict])
+    yield from problems(results)
+    yield tag("p", "The claim of Lu et al.: with large values, Whale has the throughput of chain "
+              "replication at a lower latency.")
+    if judgment.conditions:
+        yield tag("h3", "Conditions of this verdict")
+        yield bullets(judgment.conditions)
+    for title, claims in reversed(judgment.claims.items()):
+        yield tag("h3", title)
+        yield table(["Whale's", "divided by", "median", "range", "simulated", "goal", "verdict"],
+                    [claim_row(claim) for claim in claims], STYLES)
+    if judgment.utilization is not None:
+        yield tag("p", "At Whale's peak, large values use "
+                  f"{judgment.utilization:.0%} of the primary's link.")
+    if judgment.claims:
+        yield tag("p", "A range pairs Whale's worst run with the other method's best, and the "
+                  "reverse. It is undecided if the goal lies within it. The simulation has as "
+                  "many hosts, with assumed costs of 100 Gbit/s RDMA and persistent memory.")
+
+
+def summary(results: Any) -> Iterator[str]:
+    yield tag("h2", "This evaluation")
+    done = [step for step, outcome in results["outcomes"].items() if outcome == "passed"]
+    yield tag("p", f"{results['date']}. Servers: {', '.join(results['servers'])}. "
+              f"Clients: {', '.join(results['clients'])}. "
+              f"{'With' if results.get('tls') else 'No'} TLS. "
+              f"Completed steps: {', '.join(done) or 'none'}.")
 
 
 def hosts(found: Any) -> Iterator[str]:
@@ -110,19 +157,24 @@ def replication(comparisons: Any) -> Iterator[str]:
         if not cases:
             continue
         first = cases[0]
-        yield tag("p", f"{first['operations']:,} operations per point; workers per host: "
+        loads = [(method, runs) for method in dict.fromkeys(one["method"] for one in cases)
+                 for runs in by_load(cases, method).values()]
+        yield tag("p", f"Runs per point: {len(loads[0][1])}; workers per host: "
                   f"{first['workers']}; {' | '.join(dict.fromkeys(first['hardware']))}.")
-        yield figure(((one["method"], one["operations_per_second"], one["put_p50_us"])
-                      for one in cases if one["put_p50_us"]),
+        yield figure(((method, median(one["operations_per_second"] for one in runs),
+                       median(one["put_p50_us"] for one in runs))
+                      for method, runs in loads if all(one["put_p50_us"] for one in runs)),
                      "Latency under rising load", "operations/s", "median put, µs", y_scale="log")
-        yield folded("All figures", table(
-            ["method", "in flight", "operations/s", "put p50, µs", "put p99, µs", "get p50, µs"],
-            [[one[key] for key in ("method", "clients", "operations_per_second", "put_p50_us",
-                                   "put_p99_us", "get_p50_us")] for one in cases]))
+        yield folded("All runs", table(
+            ["method", "in flight", "operations", "operations/s", "put p50, µs", "put p99, µs",
+             "get p50, µs"],
+            [[one[key] for key in ("method", "clients", "operations", "operations_per_second",
+                                   "put_p50_us", "put_p99_us", "get_p50_us")]
+             for _, runs in loads for one in runs]))
 
 
 def page(results: Any) -> str:
-    parts = list(summary(results))
+    parts = [*answer(results), *summary(results)]
     for section in (hosts, status, persist, verify, ycsb, replication):
         if results.get(section.__name__):
             parts += section(results[section.__name__])

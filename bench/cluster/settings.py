@@ -1,13 +1,15 @@
-"""Evaluates Whale on real hosts, and writes DIR/report.html. After `whale doctor`, it runs:
+"""Evaluates Whale on real hosts, and writes DIR/report.html. It begins with a verdict: has Whale
+the throughput of chain replication at a lower latency? After `whale doctor`, it runs:
 
   persist      durable remote writes between each pair of servers (on verbs)
   verify       linearizability and lost writes; pull a cable meanwhile if you like
   ycsb         workloads A to F from all client hosts, and A under rising load
-  replication  Whale and seven other methods, with small and large values
+  replication  Whale and seven other methods, with small and large values, in alternating runs
 
-It starts a temporary cluster, and touches no other. Nothing uses TLS, so use a trusted network.
+It starts a temporary cluster, and touches no other. Without --tls, use a trusted network.
 Each host needs Whale and `sh`. This machine needs gnuplot, and must reach the first client host's
-address. Exit code 0: all passed, 1: a step failed or is undecided, 2: could not start."""
+address. Exit code 0: all steps ran, whatever the verdict on speed is; 1: a step failed, or
+`verify` is undecided; 2: could not start."""
 import argparse
 import os
 import shlex
@@ -29,6 +31,12 @@ def counts(text: str) -> list[int]:
     return [count(word) for word in text.split(",")]
 
 
+def positive(text: str) -> float:
+    if not 0 < float(text) <= 3600:
+        raise ValueError(text)
+    return float(text)
+
+
 def words(text: str) -> list[str]:
     return text.split(",")
 
@@ -39,8 +47,8 @@ def make_parser() -> argparse.ArgumentParser:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("servers", nargs="?", type=host_list, metavar="SERVERS",
-        help="2 to 7 hosts with commas, one for each replica. A host is [USER@]NAME, or "
-        "NAME=ADDRESS if the others reach it at another address")
+        help="2 to 7 hosts with commas, one for each replica; the verdict is clearest from 5 on. "
+        "A host is [USER@]NAME, or NAME=ADDRESS if the others reach it at another address")
     add("--clients", type=host_list, metavar="HOSTS",
         help="the first also runs the coordinator (default: the first server)")
     add("--out", type=Path, required=True, metavar="DIR", help="a new or empty directory")
@@ -56,6 +64,11 @@ def make_parser() -> argparse.ArgumentParser:
     add("--remote-bin", metavar="DIR", help="has them on the hosts (default: the paths here)")
     add("--fabric", choices=["tcp", "verbs"], default="tcp", help="(default: tcp)")
     add("--verbs", default="", metavar="SETTINGS", help="as for whale serve")
+    add("--tls", metavar="DIR",
+        help="has ca.pem, cert.pem and key.pem of make_access.sh, here and on all hosts. Tokens "
+        "are made for the run. The step persist, which moves no data of a cluster, has no TLS")
+    add("--link-gbit", type=positive, metavar="GBIT",
+        help="rate of the first server's link (default: what its NIC reports)")
     add("--memory", type=words, default=[], metavar="PATHS",
         help="a directory on fs-dax, or a device-dax that is all zeros and is left so; "
         "one path, or one for each server")
@@ -67,16 +80,22 @@ def make_parser() -> argparse.ArgumentParser:
         add(f"--{command}-flags", type=shlex.split, default=[], metavar="'FLAGS'",
             help=f"more for whale {command}")
 
-    add = parser.add_argument_group("sizes").add_argument
+    sizes = parser.add_argument_group("sizes")
+    add = sizes.add_argument
     for name, default, text in (
             ("workers", "1", "of each server host; the cluster has one on a device-dax"),
             ("processes", "2", "of YCSB on each client host"),
             ("records", "100000", "of YCSB, with 1,000 bytes each"),
             ("seconds", "10", "of each YCSB run"),
             ("verify-seconds", "60", "of the checked load"),
-            ("operations", "200000", "of each case of `replication` with small values"),
+            ("runs", "3", "of each case of `replication`; a verdict needs 3"),
             ("timeout", "10", "seconds for one operation")):
         add(f"--{name}", type=count, default=default, help=f"{text} (default: {default})")
+    length = sizes.add_mutually_exclusive_group().add_argument
+    length("--run-seconds", type=positive, default=2, metavar="SECONDS",
+           help="of each run of `replication` (default: %(default)s)")
+    length("--operations", type=count,
+           help="instead, so many with small values, and a twentieth with large ones")
     add("--depths", type=counts, default="1,4,16,64",
         help="operations in flight, per process or worker (default: %(default)s)")
     add("--pool-bytes", default="1GiB", help="of each worker (default: %(default)s)")
@@ -98,8 +117,9 @@ def parse() -> argparse.Namespace:
         flags.memory *= len(flags.servers)
     if len(flags.memory) not in (0, len(flags.servers)):
         parser.error("--memory takes one path, or one for each server")
-    if not all(map(os.path.isabs, [flags.dir, flags.remote_bin or "/", *flags.memory])):
-        parser.error("--dir, --memory and --remote-bin take absolute paths")
+    if not all(map(os.path.isabs, [flags.dir, flags.remote_bin or "/", flags.tls or "/",
+                                   *flags.memory])):
+        parser.error("--dir, --memory, --remote-bin and --tls take absolute paths")
     if flags.fabric != "verbs" and (flags.verbs or flags.steps == ["persist"]):
         parser.error("--verbs and the step persist need --fabric verbs")
     flags.clients = flags.clients or flags.servers[:1]

@@ -1,14 +1,24 @@
 """The measurements. Each appends to `found` as it goes, so a failure keeps the earlier ones."""
+import argparse
 import itertools
 import json
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple, Sequence
 
 from remote import Failure
 from testbed import Testbed, json_of, note
 
 SMALL_VALUES = ["--workload", "a", "--value-bytes", 0]
-LARGE_VALUES = ["--shards", 1, "--workload", "w", "--value-bytes", 65536, "--keys", 8,
-                "--one-primary", "--window-bytes", 4 << 20]
+LARGE_VALUES = ["--workload", "w", "--value-bytes", 65536, "--keys", 8, "--one-primary",
+                "--window-bytes", 4 << 20]
+SIMULATED_OPERATIONS = 20_000
+
+
+class Load(NamedTuple):
+    title: str
+    workers: int
+    cost: int  # of an operation, in those with small values
+    words: Sequence[object]
+    log_bytes: int = 0  # on the hosts; 0: the default
 
 
 def follow(text: Callable[[], str]) -> Callable[[], None]:
@@ -32,14 +42,14 @@ def persist(bed: Testbed, found: list[Any]) -> None:
         with bed.start("persist", owner, *command, "--listen", owner.listener().at(port)) as end:
             end.await_output("listening at")
             job = bed.start("persist", writer, *command, "--connect", owner.at(port), "--json",
-                            "--operations", max(bed.flags.operations // 100, 5))
+                            "--operations", max((bed.flags.operations or 200_000) // 100, 5))
             job.finish()
         found.append({"pair": pair, **json_of(job)})
 
 
 def verify(bed: Testbed, found: list[Any]) -> None:
-    job = bed.start("verify", bed.flags.clients[0], bed.whale, "bench", "verify", "--json",
-                    "--seconds", bed.flags.verify_seconds, *bed.connection, *bed.verbs)
+    job = bed.start_client("verify", bed.flags.clients[0], "bench", "verify", "--json",
+                           "--seconds", bed.flags.verify_seconds, *bed.verbs)
     job.finish(codes=(0, 1, 3), meanwhile=follow(job.errors))
     result = json_of(job)
     found.append(result)
@@ -52,8 +62,8 @@ def ycsb(bed: Testbed, found: list[Any]) -> None:
     flags = bed.flags
 
     def run(*words: object) -> Any:
-        job = bed.start(
-            "ycsb", None, bed.here["whale"], "bench", "ycsb", "--json-only", *bed.connection,
+        job = bed.start_client(
+            "ycsb", None, "bench", "ycsb", "--json-only",
             *bed.verbs, "--hosts", ",".join(host.name for host in flags.clients),
             "--launch", flags.launch, "--program", bed.whale, "--processes", flags.processes,
             "--records", flags.records, "--give-up-after", f"{3 * flags.timeout}s", *words,
@@ -74,28 +84,73 @@ def ycsb(bed: Testbed, found: list[Any]) -> None:
                          "-p", f"maxexecutiontime={flags.seconds}"))
 
 
-def replication(bed: Testbed, found: list[Any]) -> None:
+def run_cases(bed: Testbed, cases: list[Any], *words: object) -> list[str]:
+    """Adds the results of whale_replication to `cases`. Returns what it has skipped."""
+    path = bed.flags.out / "logs" / "replication.json"
+    path.write_text("[]")
+    job = bed.start("replication", None, bed.here["whale_replication"], "--json", path, *words,
+                    cleans_up=True)
+    try:
+        job.finish(meanwhile=follow(job.output))
+    finally:
+        cases += json.loads(path.read_text() or "[]")
+    return list({line.partition(":")[0]: line for line in job.errors().splitlines()
+                 if line.startswith("skipped")}.values())
+
+
+def is_trial(flags: argparse.Namespace) -> bool:
+    """Such short runs only show that all works. They get no verdict."""
+    return bool(flags.operations < 2000 if flags.operations else flags.run_seconds < 0.1)
+
+
+def compare(bed: Testbed, found: list[Any], load: Load) -> None:
     flags = bed.flags
-    path = flags.out / "logs" / "replication.json"
-    memory = ["--memory", ",".join(flags.memory)] if flags.memory else []
-    for title, workers, operations, words in (
-            ("YCSB A, small values", flags.workers, flags.operations, SMALL_VALUES),
-            ("Puts of 64 KiB, one primary", 1, flags.operations // 20 + 1, LARGE_VALUES)):
-        note(f"  {title}")
-        path.write_text("[]")
-        job = bed.start(
-            "replication", None, bed.here["whale_replication"], "--on", flags.fabric, *bed.verbs,
-            "--hosts", ",".join(map(str, flags.servers)), "--client-host", flags.clients[0],
-            "--launch", flags.launch, "--program", bed.there["whale_replication"], *memory,
-            "--workers", workers, "--operations", operations, "--json", path, *words,
-            "--clients", ",".join(str(depth * workers) for depth in sorted(flags.depths)),
-            cleans_up=True)
-        try:
-            job.finish(meanwhile=follow(job.output))
-        finally:
-            skipped = {line.partition(":")[0]: line for line in job.errors().splitlines()
-                       if line.startswith("skipped")}
-            found.append({"title": title, "skipped": list(skipped.values()),
-                          "cases": json.loads(path.read_text() or "[]")})
-        for line in skipped.values():
-            note(f"  {line}")
+    comparison: dict[str, Any] = {"title": load.title, "is_trial": is_trial(flags), "skipped": [],
+                                  "cases": [], "simulated": []}
+    found.append(comparison)
+    clients = [depth * load.workers for depth in sorted(set(flags.depths))]
+    operations = flags.operations and max(flags.operations // load.cost, 1)
+    on_hosts = [
+        "--on", flags.fabric, *bed.verbs, *bed.tls, "--hosts", ",".join(map(str, flags.servers)),
+        "--client-host", flags.clients[0], "--launch", flags.launch,
+        "--program", bed.there["whale_replication"], "--workers", load.workers, *load.words,
+        *(["--memory", ",".join(flags.memory)] if flags.memory else []),
+        *(["--operations", operations] if operations else ["--seconds", flags.run_seconds]),
+        "--log-bytes", load.log_bytes, "--clients", ",".join(map(str, clients))]
+    note(f"  {load.title}: run 1 of {flags.runs}")
+    comparison["skipped"] = run_cases(bed, comparison["cases"], *on_hosts)
+    for line in comparison["skipped"]:
+        note(f"  {line}")
+    methods = list(dict.fromkeys(case["method"] for case in comparison["cases"]))
+    for run in range(2, flags.runs + 1):
+        note(f"  {load.title}: run {run} of {flags.runs}")
+        methods.reverse()  # so that a drift of the hosts favors no method
+        run_cases(bed, comparison["cases"], *on_hosts, "--method", ",".join(methods))
+    note(f"  {load.title}: simulated")
+    enough = max(SIMULATED_OPERATIONS // load.cost, 10 * clients[-1])
+    try:
+        run_cases(bed, comparison["simulated"], "--on", "sim", "--replicas", len(flags.servers),
+                  "--workers", load.workers, *load.words,
+                  # It keeps three images of each host's memory.
+                  "--log-bytes", min(load.log_bytes, 16 << 20),
+                  "--operations", min(operations or enough, enough),
+                  "--clients", ",".join(map(str, {clients[0], clients[-1]})))
+    except Failure as failure:
+        # It needs much memory on this machine, and the measurements stand without it.
+        comparison["simulated"] = []
+        comparison["skipped"].append(f"skipped the simulation: {failure}")
+
+
+def large_load(flags: argparse.Namespace) -> Load:
+    title, cost = "Puts of 64 KiB, one primary", 20
+    if is_trial(flags):  # it may have little memory
+        return Load(title, 1, cost, [*LARGE_VALUES, "--shards", 1], 16 << 20)
+    # As in docs/replication.md. With segments smaller than a server's, Whale would mostly wait
+    # for the next one.
+    return Load(title, 2, cost, [*LARGE_VALUES, "--shards", 2, "--segment-bytes", 8 << 20],
+                64 << 20)
+
+
+def replication(bed: Testbed, found: list[Any]) -> None:
+    compare(bed, found, Load("YCSB A, small values", bed.flags.workers, 1, SMALL_VALUES))
+    compare(bed, found, large_load(bed.flags))

@@ -1,14 +1,17 @@
 """The hosts of an evaluation: what they have, and a temporary cluster on them."""
 import argparse
 import json
+import secrets
 import shlex
 import sys
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Any, Iterator, Optional
 
 from remote import SCRATCH, Failure, Host, Job, Launcher
 from settings import find_program
+
+TLS_FILES = {"--tls-ca": "ca.pem", "--tls-cert": "cert.pem", "--tls-key": "key.pem"}
 
 
 def note(text: str) -> None:
@@ -35,10 +38,34 @@ class Testbed:
         self.whale = self.there["whale"]
         self.verbs = ["--verbs", flags.verbs] if flags.verbs else []
         self.coordinator = flags.clients[0].at(flags.port)
-        self.connection = ["--cluster", self.coordinator, "--allow-plaintext",
-                           "--timeout", f"{flags.timeout}s"]
+        self.tls = [word for flag, name in TLS_FILES.items() if flags.tls
+                    for word in (flag, f"{flags.tls}/{name}")]
+        self._tokens = {role: secrets.token_hex(24) for role in ("admin", "server")}
         self._devices: set[tuple[Host, str]] = set()
         self._members: list[Job] = []
+
+    def _security(self, flag: str, secret: str) -> tuple[list[str], str]:
+        """Returns flags, and a line for the shell that writes their file. So the secret is in no
+        process's arguments."""
+        if not self.tls:
+            return ["--allow-plaintext"], ""
+        return ([*self.tls, flag, f"{SCRATCH}/secret"],
+                f'(umask 077 && echo {shlex.quote(secret)} >"$scratch/secret")\n')
+
+    def start_client(self, what: str, host: Optional[Host], *words: object,
+                     cleans_up: bool = False) -> Job:
+        """Starts a command of whale that uses the temporary cluster."""
+        security, prepare = self._security("--token-file", self._tokens["admin"])
+        return self.start(what, host, self.whale if host else self.here["whale"], *words,
+                          "--cluster", self.coordinator, "--timeout", f"{self.flags.timeout}s",
+                          *security, scratch_in=self.flags.dir if self.tls else "",
+                          prepare=prepare, cleans_up=cleans_up)
+
+    def _check_tls_files(self, host: Host) -> None:
+        try:
+            self.start("tls", host, "head", "-qc", 0, *self.tls[1::2]).finish()
+        except Failure as failure:
+            raise Failure(f"{failure}; copy the files of make_access.sh there") from None
 
     def examine(self, host: Host) -> dict[str, Any]:
         """Raises if the host or a program is missing."""
@@ -46,8 +73,11 @@ class Testbed:
         facts = {"Whale": [self.start("whale", host, self.whale, "--version").finish().strip()]}
         if "whale_replication" in self.there:
             self.start("whale_replication", host, self.there["whale_replication"], "-h").finish()
+        if self.tls:
+            self._check_tls_files(host)
         script = Path(__file__).with_name("facts.sh").read_text()
-        for line in self.start("facts", host, "sh", "-c", script).finish().splitlines():
+        peer = flags.servers[1 if host == flags.servers[0] else 0].address
+        for line in self.start("facts", host, "sh", "-c", script, "sh", peer).finish().splitlines():
             name, _, value = line.partition("\t")
             facts.setdefault(name, []).append(value)
         directory, pool_bytes = flags.dir, flags.pool_bytes if host in flags.servers else "1MiB"
@@ -80,13 +110,15 @@ class Testbed:
     def _serve(self, index: int, stack: ExitStack) -> Job:
         flags = self.flags
         host = flags.servers[index]
-        directory, prepare = flags.memory[index] if flags.memory else flags.dir, ""
+        directory = flags.memory[index] if flags.memory else flags.dir
+        security, prepare = self._security("--token-file", self._tokens["server"])
         if (host, directory) in self._devices:
             stack.enter_context(self._borrow(host, directory))
-            directory, prepare = flags.dir, f'ln -s {shlex.quote(directory)} "$scratch/pool"'
+            prepare += f'ln -s {shlex.quote(directory)} "$scratch/pool"'
+            directory = flags.dir
         port = flags.port + 2 + index * (1 + flags.workers)
         return stack.enter_context(self.start(
-            "server", host, self.whale, "serve", "--id", index + 1, "--allow-plaintext",
+            "server", host, self.whale, "serve", "--id", index + 1, *security,
             "--coordinator", self.coordinator, "--zone", f"host{index + 1}", "--http-port", port,
             "--fabric", flags.fabric, "--fabric-listen", host.listener().at(port + 1),
             "--fabric-advertise", host.address, *self.verbs, "--pool-bytes", flags.pool_bytes,
@@ -98,13 +130,15 @@ class Testbed:
     def cluster(self) -> Iterator[Any]:
         """Yields its status once all replicas serve."""
         flags = self.flags
+        security, prepare = self._security(
+            "--tokens", "\n".join(map(" ".join, self._tokens.items())))
         with ExitStack() as stack:
             coordinator = stack.enter_context(self.start(
-                "coordinator", flags.clients[0], self.whale, "coordinator", "--allow-plaintext",
+                "coordinator", flags.clients[0], self.whale, "coordinator", *security,
                 "--host", flags.clients[0].listener().address, "--port", flags.port,
                 "--advertise", self.coordinator, "--replicas", len(flags.servers),
-                *flags.coordinator_flags, "--log-level", "info", "--store", f"file:{SCRATCH}",
-                scratch_in=flags.dir))
+                *flags.coordinator_flags, "--log-level", "info", "--store", f"file:{SCRATCH}/store",
+                scratch_in=flags.dir, prepare=prepare))
             # If the port is taken, nothing must join or load the cluster that has it.
             coordinator.await_output("serving")
             self._members = [coordinator]
@@ -116,10 +150,9 @@ class Testbed:
             for job in self._members:
                 job.check_running()
 
-        command = [self.here["whale"], "status", *self.connection]
         try:
-            self.start("status", None, *command, "--wait-whole", "--max-wait",
-                       f"{12 * self.flags.timeout}s").finish(meanwhile=check_all)
+            self.start_client("status", None, "status", "--wait-whole", "--max-wait",
+                              f"{12 * self.flags.timeout}s").finish(meanwhile=check_all)
         except Failure as failure:
             raise Failure(f"not all replicas serve: {failure}") from None
-        return json.loads(self.start("status", None, *command, "--json").finish())
+        return json.loads(self.start_client("status", None, "status", "--json").finish())

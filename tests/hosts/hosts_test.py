@@ -14,7 +14,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (DEADLINE_SECONDS, ROOT, SERVERS, Cluster,  # noqa: E402
-                             reserve_ports, run, wait_for)
+                             reserve_ports, run, sample_or_full, wait_for)
 
 WHALE, REPLICATION = (str(Path(sys.argv.pop(1)).resolve()) for _ in range(2))
 PORT = reserve_ports()
@@ -124,13 +124,34 @@ class HostsTest(unittest.TestCase):
 
     def test_script_writes_a_report_and_overwrites_none(self):
         script = self.spawn(*self.script, HOSTS, "--seconds", 1, "--verify-seconds", 2,
-                            "--records", 20, "--operations", 100, "--depths", 1, "--processes", 1)
+                            "--records", 20, "--operations", 100, "--depths", 1, "--processes", 1,
+                            "--runs", 1)
         self.assertEqual(script.wait(5 * DEADLINE_SECONDS), 0)
         self.await_clean_hosts()
         page = (self.out / "report.html").read_text()
         self.assertEqual(page.count('src="data:image/svg'), 5)
         self.assertNotRegex(page, 'href=|src="(?!data:)')
         self.assertIn(b"is not empty", run(*self.script, HOSTS, code=2).stderr)
+
+    def test_script_alternates_timed_runs_with_tls(self):
+        access = self.directory / "access"
+        command = (*self.script, HOSTS, "--tls", access, "--seconds", 1, "--verify-seconds", 1,
+                   "--records", 20, "--depths", 1, "--processes", 1, "--runs", 2,
+                   "--run-seconds", 0.01, "--steps",
+                   sample_or_full("verify,replication", "verify,ycsb,replication"))
+        self.assertRegex(run(*command, code=2).stderr, b"tls on a: .*make_access.sh")
+        run(ROOT / "deploy/make_access.sh", access, "localhost")
+        self.assertEqual(self.spawn(*command).wait(5 * DEADLINE_SECONDS), 0)
+        self.await_clean_hosts()
+        results = json.loads((self.out / "results.json").read_text())
+        self.assertEqual(results["verdict"]["verdict"], "undecided")
+        for comparison in results["replication"]:
+            methods = [case["method"] for case in comparison["cases"]]
+            self.assertEqual((len(methods), methods), (16, methods[::-1]))
+            self.assertEqual(len(comparison["simulated"]), 8)
+            for case in comparison["cases"]:
+                self.assertGreaterEqual(case["elapsed_us"], 10_000)
+                self.assertIn("tcp with TLS", case["hardware"][0])
 
     def test_script_cleans_up_after_ctrl_c(self):
         script = self.spawn(*self.script, HOSTS, "--verify-seconds", 1000)

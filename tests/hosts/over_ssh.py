@@ -23,7 +23,7 @@ from support.processes import Processes, run, wait_for  # noqa: E402
 
 HOSTS = range(5)
 SSH_PORT, CLUSTER_PORT = 29022, 29100
-SMALL = ("--seconds 1 --records 2000 --operations 2000 --depths 1,4,16 --processes 1 "
+SMALL = ("--seconds 1 --records 2000 --run-seconds 0.2 --depths 1,4,16 --processes 1 "
          "--pool-bytes 400MiB --timeout 30").split()
 
 

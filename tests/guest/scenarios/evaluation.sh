@@ -30,7 +30,7 @@ inside() {
     --launch 'ip netns exec {host}' --bin "$WHALE_BUILD" --fabric verbs --verbs dial-ms=60000 \
     --memory /dev/dax0.0,/dev/dax1.0,/dev/dax2.0 --serve-flags '--shards 1 --spin 0' \
     --coordinator-flags '--lease 60s' --timeout 120 --verify-seconds 10 --seconds 1 \
-    --records 50 --operations 100 --depths 2 --processes 1
+    --records 50 --operations 100 --runs 1 --depths 2 --processes 1
   for i in 0 1 2; do "$replication" --lend "/dev/dax$i.0" </dev/null; done
 }
 
