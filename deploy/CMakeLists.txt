@@ -12,6 +12,11 @@ string(REPLACE "](docs/" "](" readme "${readme}")
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/README.md "${readme}")
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/README.md ${PROJECT_SOURCE_DIR}/CONTRIBUTING.md
   ${PROJECT_SOURCE_DIR}/SECURITY.md ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/whale)
+# These libraries are compiled in from their headers, so no dependency brings their notices.
+foreach(package libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev)
+  file(REAL_PATH /usr/share/doc/${package}/copyright notice)
+  install(FILES ${notice} DESTINATION share/doc/whale/licenses RENAME ${package} OPTIONAL)
+endforeach()
 install(PROGRAMS install_access.sh make_access.sh DESTINATION share/whale)
 # make_access.sh reads them, and systems may leave out share/doc.
 install(FILES example/etcd example/host1.toml DESTINATION share/whale/example)
@@ -20,6 +25,8 @@ install(FILES grafana/whale.json prometheus/alerts.yaml DESTINATION share/whale)
 if(WHALE_BUILD_TESTS)
   add_test(NAME alerts_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/prometheus/test_alerts.sh)
   set_tests_properties(alerts_test PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
+  add_test(NAME release_files_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/release/files_test.sh)
+  set_tests_properties(release_files_test PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
 endif()
 
 set(CPACK_GENERATOR DEB)

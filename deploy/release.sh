@@ -9,7 +9,9 @@
 #   wheel      the Python client with the C library
 #   --out DIR  where they go (default: build/dist)
 #
-# Without a KIND, it makes all three.
+# Without a KIND, it makes all three. The archive and the wheel contain libraries whose licenses
+# demand their sources. Those are packed as whale-VERSION-sources.tar, if apt can fetch them
+# (deb-src). If not, DO_NOT_DISTRIBUTE says so: the files are then only for your own use.
 set -euo pipefail
 top=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
 usage() { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "$0"; }
@@ -50,6 +52,9 @@ done
 
 shopt -s nullglob
 mv whale*.{deb,tar.gz,whl} "$out"
+version=$(installed/bin/whale --version | awk 'NR == 1 { print $2 }')
 cd "$out"
-sha256sum whale*.{deb,tar.gz,whl} >SHA256SUMS
-du -h "$out"/{whale*.{deb,tar.gz,whl},SHA256SUMS}
+"$top/deploy/release/sources.sh" "$version"
+sha256sum whale*.{deb,tar.gz,whl,tar} >SHA256SUMS
+du -h "$out"/{whale*.{deb,tar.gz,whl,tar},SHA256SUMS}
+[[ ! -e DO_NOT_DISTRIBUTE ]] || cat DO_NOT_DISTRIBUTE >&2

@@ -36,6 +36,7 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-coordinator.service \
     usr/lib/systemd/system/whale-redis.service usr/lib/sysusers.d/whale.conf \
     usr/share/doc/whale/{README,operations}.md usr/share/doc/whale/example/host1.toml \
+    usr/share/doc/whale/licenses/{libcli11,libtomlplusplus,libxxhash,nlohmann-json3}-dev \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done

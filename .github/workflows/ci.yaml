@@ -25,7 +25,11 @@ jobs:
         with:
           init-shell: none
       - run: .ci/run --all
-      - run: deploy/release.sh
+      # The release needs the sources of the libraries that it bundles.
+      - run: |
+          sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
+          apt-get update
+      - run: deploy/release.sh && test ! -e build/dist/DO_NOT_DISTRIBUTE
       - uses: actions/upload-artifact@v4
         with:
           name: whale

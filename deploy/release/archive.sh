@@ -26,7 +26,7 @@ for launcher in bin/{whale,whale_replication} fallback/openssl; do
 done
 cp -L /usr/lib/ssl/openssl.cnf "$root/fallback"
 cp -r "$installed/share" "$root"
-compiled_in=(/usr/include/{CLI/CLI.hpp,nlohmann/json.hpp,toml++/toml.h})
+compiled_in=(/usr/include/{CLI/CLI.hpp,nlohmann/json.hpp,toml++/toml.h,xxhash.h})
 copy_licenses "$root/share/licenses" /usr/bin/openssl "${drivers[0]}" "${libraries[@]}" \
   "${compiled_in[@]}"
 tar --owner=0 --group=0 --sort=name -czf "$root-linux-x86_64.tar.gz" "$root"

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Finds the system's libraries that the archive and the wheel carry, and their licenses.
+# Finds the system's libraries that the archive and the wheel carry, their licenses, and what
+# they need of a system.
 
 libraries_of() { # FILE...
   local list
@@ -24,7 +25,48 @@ copy_licenses() { # DIRECTORY FILE...
     cp "/usr/share/doc/${package%:*}/copyright" "$1/${package%:*}"
     packages+=("$package")
   done
-  echo 'These Debian packages are included. "apt-get source NAME=VERSION" fetches a source.' \
-    >"$1/SOURCES"
-  dpkg-query -W -f '${source:Package}=${source:Version}\n' "${packages[@]}" | sort -u >>"$1/SOURCES"
+  cat >"$1/SOURCES" <<END
+These Debian packages are included. "apt-get source NAME=VERSION" fetches a source while Debian
+has it. Those marked "copyleft" are in whale-VERSION-sources.tar, beside this release's file.
+END
+  for package in "${packages[@]}"; do
+    dpkg-query -W -f '${source:Package}=${source:Version}' "$package"
+    # This may be the license of only a part, such as Debian's own files. More does no harm.
+    if grep -qE 'GPL|General Public|MPL|Mozilla Public' "$1/${package%:*}"; then
+      echo ' copyleft'
+    else
+      echo
+    fi
+  done | sort -u >>"$1/SOURCES"
+  name_outdated "${packages[@]}"
+}
+
+# A rebuild takes the installed libraries, so it brings no security update by itself.
+name_outdated() { # PACKAGE...
+  local outdated
+  outdated=$(LC_ALL=C apt-cache policy "$@" | awk '
+    /^[^ ]/ { name = substr($1, 1, length($1) - 1) }
+    $1 == "Installed:" { installed = $2 }
+    $1 == "Candidate:" && $2 != installed { print name }' | sort -u | xargs)
+  [[ -z $outdated ]] || cat >&2 <<END
+WARNING: bundled packages are outdated, and may be missing security fixes. To update them, run
+  apt-get install --only-upgrade $outdated
+END
+}
+
+# Prints N of the lowest tag manylinux_2_N whose systems have all versions of symbols that the
+# files need. The limits are those of auditwheel's manylinux-policy.json, from 2_34 on. What is
+# newer than those known here needs a system like the builder's.
+manylinux_of() { # FILE...
+  local versions version
+  versions=$(objdump -p "$@" | awk '/^Version References:/ { on = 1 } /^$/ { on = 0 }
+    on && $1 ~ /^0x/ { print $NF }' | sort -u) || return
+  for version in $versions; do
+    case $version in
+      GLIBC_2.[0-9][0-9]) echo "${version#GLIBC_2.}" ;;
+      GLIBCXX_3.4.30 | GCC_12.*) echo 35 ;;
+      GLIBC_ABI_* | GLIBCXX_3.4.3[1-9] | GLIBCXX_3.4.[4-9]? | CXXABI_1.3.1[4-9] | GCC_1[3-9].* | \
+        ZLIB_1.2.1[2-9] | ZLIB_1.[3-9]*) getconf GNU_LIBC_VERSION | cut -d . -f 2 ;;
+    esac
+  done | sort -n - <(echo 34) | tail -n 1
 }

@@ -40,9 +40,9 @@ for file in "$private"/*; do
   # shellcheck disable=SC2016  # the loader expands it
   patchelf --set-rpath '$ORIGIN' "$file"
 done
-copy_licenses unpacked/whale/lib/licenses "${libraries[@]}"
+copy_licenses unpacked/whale/lib/licenses "${libraries[@]}" /usr/include/xxhash.h
 
-glibc=$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)
-sed -i -e "s/^Tag: .*/Tag: py3-none-manylinux_${glibc/./_}_x86_64/" \
+minor=$(manylinux_of "$library" "$module" "${libraries[@]}")
+sed -i -e "s/^Tag: .*/Tag: py3-none-manylinux_2_${minor}_x86_64/" \
   -e 's/^Root-Is-Purelib: .*/Root-Is-Purelib: false/' unpacked/*.dist-info/WHEEL
 /usr/bin/python3 -m wheel pack unpacked >/dev/null
