@@ -104,7 +104,7 @@ typedef struct whale_client whale_client;
 //                    certificate and its key
 //   allow-plaintext  "true": connect to other machines without TLS
 //   fabric           shm, tcp, verbs, or auto for that of the servers (auto)
-//   verbs            settings of the fabric verbs (docs/hardware.md)
+//   verbs            settings of the fabric verbs (docs/internals/rdma.md)
 //   buffer-bytes     memory for values of about 4 KiB and more (16777216)
 //   primary-reads    "true": gets stay at the primaries. Otherwise, over TCP, a
 //                    client that mostly reads sends linearizable ones to one
