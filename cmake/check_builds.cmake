@@ -17,7 +17,7 @@ function(whale_tune_targets)
     get_target_property(type ${target} TYPE)
     if(target IN_LIST whale_optimized_libraries)
       whale_use_precompiled(${target} optimized)
-    else()
+    elseif(NOT type STREQUAL SHARED_LIBRARY)  # libwhale.so.0 is built without exceptions
       whale_use_precompiled(${target} unoptimized)
     endif()
     # Enough to guide a fuzzer, and cheap enough for tests to share the libraries.
