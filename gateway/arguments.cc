@@ -19,10 +19,10 @@ int LastKeyOf(const Call& call) {
   const Command& command = call.command();
   const int size = static_cast<int>(call.size());
   if ((command.flags & kCountsKeys) == 0) {
-    return command.last_key < 0 ? size + command.last_key
-                                : std::min(command.last_key, size - 1);
+    return command.keys.last < 0 ? size + command.keys.last
+                                 : std::min(command.keys.last, size - 1);
   }
-  const int first = command.first_key;
+  const int first = command.keys.first;
   const int64_t count =
       size < first ? 0 : ParseInteger(call[first - 1]).value_or(0);
   return count < 0 || count > size - first

@@ -23,9 +23,9 @@ int LastKeyOf(const Call& call);
 template <typename Visitor>
 void ForEachKeyOf(const Call& call, Visitor visit) {
   const Command& command = call.command();
-  if (command.first_key == 0) return;
+  if (command.keys.first == 0) return;
   const int last = LastKeyOf(call);
-  for (int i = command.first_key; i <= last; i += command.key_step) {
+  for (int i = command.keys.first; i <= last; i += command.keys.step) {
     visit(call[i]);
   }
 }

@@ -71,7 +71,7 @@ Prng& Call::random() {
 Store& Call::store() { return session_->database()->store(database()); }
 
 std::string_view Call::first_key() const {
-  return (*this)[command().first_key];
+  return (*this)[command().keys.first];
 }
 
 void Call::CountLookup(std::string_view key, bool is_hit) {

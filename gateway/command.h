@@ -61,13 +61,27 @@ inline constexpr std::string_view kCrossGroupRefused =
     "groups or do not fit into a batch; the gateway runs with --cross-group "
     "refuse";
 
+// Which arguments of a command are keys. Argument 0 is the command's name.
+struct KeyShape {
+  int first;  // 0: none
+  int last;   // negative: counted from the end
+  int step;
+};
+inline constexpr KeyShape kNoKeys = {0, 0, 0};
+inline constexpr KeyShape kOneKey = {1, 1, 1};
+inline constexpr KeyShape kTwoKeys = {1, 2, 1};
+inline constexpr KeyShape kOnlyKeys = {1, -1, 1};
+inline constexpr KeyShape kKeyValuePairs = {1, -1, 2};
+inline constexpr KeyShape kKeyAfterSubcommand = {2, 2, 1};
+// For a command with kCountsKeys.
+constexpr KeyShape CountedKeysFrom(int first) { return {first, first, 1}; }
+
 struct Command {
   std::string_view name;  // in lower case
   // Number of arguments with the name. Negative: at least so many.
   int arity;
   uint32_t flags;
-  // Which arguments are keys. The last one may be counted from the end (-1).
-  int first_key, last_key, key_step;
+  KeyShape keys;
   std::string_view group, summary;  // for COMMAND DOCS
   void (*run)(Call& call);
   // The form of a kAtomic command for keys of several groups.

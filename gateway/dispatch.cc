@@ -11,7 +11,7 @@ void Dispatch(Call& call) {
   if ((command.flags & kAtomic) == 0) return command.run(call);
   if (command.across != nullptr) {
     // On one key, that form is atomic, and takes the fewest requests.
-    if (std::cmp_equal(call.size(), 1 + command.key_step)) {
+    if (std::cmp_equal(call.size(), 1 + command.keys.step)) {
       return command.across(call);
     }
     if (call.state().key_hashes.size() > 1 &&

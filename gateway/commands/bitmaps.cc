@@ -52,9 +52,9 @@ void RunSetBit(Call& call) {
 }
 
 constexpr Command kBitmaps[] = {
-    {"getbit", 3, kReads | kOnString, 1, 1, 1, "bitmap",
+    {"getbit", 3, kReads | kOnString, kOneKey, "bitmap",
      "Returns one bit of a value", &RunGetBit},
-    {"setbit", 4, kRewrites | kOnString, 1, 1, 1, "bitmap",
+    {"setbit", 4, kRewrites | kOnString, kOneKey, "bitmap",
      "Sets one bit of a value", &RunSetBit},
 };
 

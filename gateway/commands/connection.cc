@@ -192,25 +192,25 @@ void RunSelect(Call& call) {
 constexpr uint32_t kSessionFlags = kFree | kExclusive | kAtOnce;
 
 constexpr Command kConnection[] = {
-    {"hello", -1, kFree | kExclusive, 0, 0, 0, "connection",
+    {"hello", -1, kFree | kExclusive, kNoKeys, "connection",
      "Chooses the version of the protocol", &RunHello},
-    {"auth", -2, kFree | kExclusive, 0, 0, 0, "connection",
+    {"auth", -2, kFree | kExclusive, kNoKeys, "connection",
      "Gives the client the rights of a token", &RunAuth},
-    {"ping", -1, 0, 0, 0, 0, "connection", "Answers", &RunPing},
-    {"echo", 2, 0, 0, 0, 0, "connection", "Answers with its argument",
+    {"ping", -1, 0, kNoKeys, "connection", "Answers", &RunPing},
+    {"echo", 2, 0, kNoKeys, "connection", "Answers with its argument",
      [](Call& call) {
        call.reply().Bulk(call[1]);
        call.Finish();
      }},
-    {"select", 2, 0, 0, 0, 0, "connection", "Chooses a database", &RunSelect},
-    {"client", -2, 0, 0, 0, 0, "connection",
+    {"select", 2, 0, kNoKeys, "connection", "Chooses a database", &RunSelect},
+    {"client", -2, 0, kNoKeys, "connection",
      "Names this client, or tells about it", &RunClient},
-    {"quit", -1, kSessionFlags, 0, 0, 0, "connection", "Ends the connection",
+    {"quit", -1, kSessionFlags, kNoKeys, "connection", "Ends the connection",
      [](Call& call) {
        call.session().End();
        FinishOk(call);
      }},
-    {"reset", 1, kSessionFlags, 0, 0, 0, "connection",
+    {"reset", 1, kSessionFlags, kNoKeys, "connection",
      "Makes the connection as good as new",
      [](Call& call) {
        call.session().Reset();

@@ -116,11 +116,11 @@ struct RenameAcrossGroups final : StepInParts {
 };
 
 constexpr Command kCopies[] = {
-    {"copy", -3, kWrites | kAtomic | kNamesDatabase, 1, 2, 1, "generic",
+    {"copy", -3, kWrites | kAtomic | kNamesDatabase, kTwoKeys, "generic",
      "Gives the value of a key to another one", &RunCopy, &SpanGroups<Step>},
-    {"rename", 3, kWrites | kAtomic, 1, 2, 1, "generic",
+    {"rename", 3, kWrites | kAtomic, kTwoKeys, "generic",
      "Gives a key another name", &RunRename, &SpanGroups<RenameAcrossGroups>},
-    {"renamenx", 3, kWrites | kAtomic, 1, 2, 1, "generic",
+    {"renamenx", 3, kWrites | kAtomic, kTwoKeys, "generic",
      "Gives a key another name that no key has", &RunRename,
      &SpanGroups<RenameAcrossGroups>},
 };

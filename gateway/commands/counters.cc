@@ -48,15 +48,15 @@ void RunIncrByFloat(Call& call) {
 }
 
 constexpr Command kCounters[] = {
-    {"incr", 2, kUpdating | kOnString, 1, 1, 1, "string",
+    {"incr", 2, kUpdating | kOnString, kOneKey, "string",
      "Adds one to a number", [](Call& call) { AddToCounter(call, 1); }},
-    {"decr", 2, kUpdating | kOnString, 1, 1, 1, "string",
+    {"decr", 2, kUpdating | kOnString, kOneKey, "string",
      "Takes one from a number", [](Call& call) { AddToCounter(call, -1); }},
-    {"incrby", 3, kUpdating | kOnString, 1, 1, 1, "string", "Adds to a number",
+    {"incrby", 3, kUpdating | kOnString, kOneKey, "string", "Adds to a number",
      &RunIncrBy},
-    {"decrby", 3, kUpdating | kOnString, 1, 1, 1, "string",
+    {"decrby", 3, kUpdating | kOnString, kOneKey, "string",
      "Subtracts from a number", &RunDecrBy},
-    {"incrbyfloat", 3, kRewrites | kOnString, 1, 1, 1, "string",
+    {"incrbyfloat", 3, kRewrites | kOnString, kOneKey, "string",
      "Adds to a number with decimals", &RunIncrByFloat},
 };
 

@@ -58,7 +58,7 @@ void RunSlowLog(Call& call) {
 }
 
 constexpr Command kDiagnostics[] = {
-    {"slowlog", -2, kExclusive, 0, 0, 0, "server",
+    {"slowlog", -2, kExclusive, kNoKeys, "server",
      "Shows the latest slow commands", &RunSlowLog},
 };
 

@@ -215,7 +215,7 @@ void RunInfo(Call& call) {
 }
 
 constexpr Command kInfo[] = {
-    {"info", -1, kExclusive, 0, 0, 0, "server",
+    {"info", -1, kExclusive, kNoKeys, "server",
      "Tells about the gateway and the cluster", &RunInfo},
 };
 

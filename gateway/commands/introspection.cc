@@ -70,9 +70,9 @@ void ReplyCommand(Reply& reply, const Command* command) {
   const bool writes = (command->flags & kWrites) != 0;
   reply.Array(reads || writes ? 1 : 0);
   if (reads || writes) reply.Simple(writes ? "write" : "readonly");
-  reply.Integer(command->first_key);
-  reply.Integer(command->last_key);
-  reply.Integer(command->key_step);
+  reply.Integer(command->keys.first);
+  reply.Integer(command->keys.last);
+  reply.Integer(command->keys.step);
   // Categories of rights, hints, specifications of keys, subcommands.
   for (int i = 0; i < 4; ++i) reply.Array(0);
 }
@@ -132,10 +132,10 @@ void RunTime(Call& call) {
 }
 
 constexpr Command kIntrospection[] = {
-    {"config", -2, 0, 0, 0, 0, "server", "CONFIG GET returns settings",
+    {"config", -2, 0, kNoKeys, "server", "CONFIG GET returns settings",
      &RunConfig},
-    {"command", -1, 0, 0, 0, 0, "server", "Tells about commands", &RunCommand},
-    {"time", 1, 0, 0, 0, 0, "server", "Returns the gateway's time", &RunTime},
+    {"command", -1, 0, kNoKeys, "server", "Tells about commands", &RunCommand},
+    {"time", 1, 0, kNoKeys, "server", "Returns the gateway's time", &RunTime},
 };
 
 }  // namespace

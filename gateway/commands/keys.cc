@@ -74,14 +74,14 @@ void RunWait(Call& call) {
 }
 
 constexpr Command kKeys[] = {
-    {"type", 2, kReads, 1, 1, 1, "generic",
+    {"type", 2, kReads, kOneKey, "generic",
      "Returns the type of a key, or \"none\"", &RunType},
-    {"delex", -2, kUpdating, 1, 1, 1, "string",
+    {"delex", -2, kUpdating, kOneKey, "string",
      "Deletes a key, with IFEQ only if it has a value", &RunDelEx},
-    {"memory", -2, kReads, 2, 2, 1, "server",
+    {"memory", -2, kReads, kKeyAfterSubcommand, "server",
      "MEMORY USAGE returns the bytes that a key takes at each replica",
      &RunMemory},
-    {"wait", 3, kReads | kExclusive, 0, 0, 0, "generic",
+    {"wait", 3, kReads | kExclusive, kNoKeys, "generic",
      "Waits until all replicas have everything that was written", &RunWait},
 };
 

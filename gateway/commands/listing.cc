@@ -331,16 +331,16 @@ void RunFlush(Call& call) {
 constexpr uint32_t kReadsAll = kReads | kAllKeys;
 
 constexpr Command kListing[] = {
-    {"scan", -2, kReadsAll, 0, 0, 0, "generic", "Lists keys, some at a time",
+    {"scan", -2, kReadsAll, kNoKeys, "generic", "Lists keys, some at a time",
      &RunScan},
-    {"keys", 2, kReadsAll, 0, 0, 0, "generic", "Lists all keys of a pattern",
+    {"keys", 2, kReadsAll, kNoKeys, "generic", "Lists all keys of a pattern",
      &RunKeys},
-    {"dbsize", 1, kReadsAll, 0, 0, 0, "server", "Counts the keys", &RunDbSize},
-    {"randomkey", 1, kReadsAll, 0, 0, 0, "generic", "Returns any key",
+    {"dbsize", 1, kReadsAll, kNoKeys, "server", "Counts the keys", &RunDbSize},
+    {"randomkey", 1, kReadsAll, kNoKeys, "generic", "Returns any key",
      &RunRandomKey},
-    {"flushdb", -1, kWrites | kAllKeys, 0, 0, 0, "server",
+    {"flushdb", -1, kWrites | kAllKeys, kNoKeys, "server",
      "Deletes all keys of the database", &RunFlush},
-    {"flushall", -1, kWrites | kAllKeys, 0, 0, 0, "server", "Deletes all keys",
+    {"flushall", -1, kWrites | kAllKeys, kNoKeys, "server", "Deletes all keys",
      &RunFlush},
 };
 

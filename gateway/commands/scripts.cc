@@ -169,20 +169,22 @@ void RunFunction(Call& call) {
   call.Finish();
 }
 
-constexpr int kKey = kFirstScriptKey;
-
 constexpr Command kScripts[] = {
-    {"eval", -3, kUpdating | kScript | kCountsKeys, kKey, kKey, 1, "scripting",
+    {"eval", -3, kUpdating | kScript | kCountsKeys,
+     CountedKeysFrom(kFirstScriptKey), "scripting",
      "Runs a Lua script on keys of one group", &RunEval},
-    {"evalsha", -3, kUpdating | kScript | kCountsKeys, kKey, kKey, 1,
-     "scripting", "Runs a script by its SHA-1", &RunEvalSha},
-    {"eval_ro", -3, kReads | kScript | kCountsKeys, kKey, kKey, 1, "scripting",
+    {"evalsha", -3, kUpdating | kScript | kCountsKeys,
+     CountedKeysFrom(kFirstScriptKey), "scripting",
+     "Runs a script by its SHA-1", &RunEvalSha},
+    {"eval_ro", -3, kReads | kScript | kCountsKeys,
+     CountedKeysFrom(kFirstScriptKey), "scripting",
      "Runs a Lua script that only reads", &RunEval},
-    {"evalsha_ro", -3, kReads | kScript | kCountsKeys, kKey, kKey, 1,
-     "scripting", "Runs a script that only reads by its SHA-1", &RunEvalSha},
-    {"script", -2, kReads | kExclusive, 0, 0, 0, "scripting",
+    {"evalsha_ro", -3, kReads | kScript | kCountsKeys,
+     CountedKeysFrom(kFirstScriptKey), "scripting",
+     "Runs a script that only reads by its SHA-1", &RunEvalSha},
+    {"script", -2, kReads | kExclusive, kNoKeys, "scripting",
      "Loads a script, or tells which ones are known", &RunScriptCommand},
-    {"function", -2, kReads, 0, 0, 0, "scripting", "There are no functions",
+    {"function", -2, kReads, kNoKeys, "scripting", "There are no functions",
      &RunFunction},
 };
 

@@ -67,22 +67,22 @@ void RunSPop(Call& call) {
 }
 
 constexpr Command kSets[] = {
-    {"smembers", 2, kReads, 1, 1, 1, "set", "Returns all members",
+    {"smembers", 2, kReads, kOneKey, "set", "Returns all members",
      &ReadSet<&ReplyAllMembers>},
-    {"scard", 2, kReads, 1, 1, 1, "set", "Counts the members",
+    {"scard", 2, kReads, kOneKey, "set", "Counts the members",
      &ReadSet<&ReplySize>},
-    {"sismember", 3, kReads, 1, 1, 1, "set", "Tells whether a set has a member",
+    {"sismember", 3, kReads, kOneKey, "set", "Tells whether a set has a member",
      &ReadSet<&ReplyWhetherFound>},
-    {"smismember", -3, kReads, 1, 1, 1, "set", "Tells which members a set has",
+    {"smismember", -3, kReads, kOneKey, "set", "Tells which members a set has",
      &ReadSet<&ReplyWhichAreMembers>},
-    {"sscan", -3, kReads, 1, 1, 1, "set",
+    {"sscan", -3, kReads, kOneKey, "set",
      "Returns the members that match a pattern", &RunSScan},
-    {"srandmember", -2, kReads, 1, 1, 1, "set", "Returns members at random",
+    {"srandmember", -2, kReads, kOneKey, "set", "Returns members at random",
      &RunSRandMember},
-    {"sadd", -3, kRewrites, 1, 1, 1, "set", "Adds members", &RunSAdd},
-    {"srem", -3, kRewrites, 1, 1, 1, "set", "Removes members",
+    {"sadd", -3, kRewrites, kOneKey, "set", "Adds members", &RunSAdd},
+    {"srem", -3, kRewrites, kOneKey, "set", "Removes members",
      [](Call& call) { RemoveNamed(call, CollectionType::kSet); }},
-    {"spop", -2, kRewrites, 1, 1, 1, "set",
+    {"spop", -2, kRewrites, kOneKey, "set",
      "Removes members at random, and returns them", &RunSPop},
 };
 

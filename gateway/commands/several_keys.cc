@@ -75,7 +75,7 @@ void RunMSet(Call& call) {
 
 // The arguments that are keys, without those that are named again later.
 std::vector<size_t> DistinctKeys(const Call& call) {
-  const auto step = static_cast<size_t>(call.command().key_step);
+  const auto step = static_cast<size_t>(call.command().keys.step);
   if (call.size() == 1 + step) return {1};
   std::vector<size_t> keys;
   keys.reserve(call.size() / step);
@@ -115,7 +115,7 @@ class WriteKeys final : public Fanout {
   }
 
   const std::vector<size_t> keys_ = DistinctKeys(call_);
-  const bool deletes_ = call_.command().key_step == 1;
+  const bool deletes_ = call_.command().keys.step == 1;
   int64_t deleted_ = 0;
 };
 
@@ -252,26 +252,26 @@ class SetAllOrNone final : public Fanout {
 
 template <typename Form>
 void FanOut(Call& call) {
-  if (call.command().key_step == 2 && call.size() % 2 == 0) {
+  if (call.command().keys.step == 2 && call.size() % 2 == 0) {
     return call.FinishWithWrongSize();
   }
   std::make_shared<Form>(&call)->Start();
 }
 
 constexpr Command kSeveralKeys[] = {
-    {"del", -2, kWrites | kAtomic, 1, -1, 1, "generic", "Deletes keys",
+    {"del", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
      &RunOnExisting, &FanOut<WriteKeys>},
-    {"unlink", -2, kWrites | kAtomic, 1, -1, 1, "generic", "Deletes keys",
+    {"unlink", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
      &RunOnExisting, &FanOut<WriteKeys>},
-    {"exists", -2, kReads | kAtomic, 1, -1, 1, "generic",
+    {"exists", -2, kReads | kAtomic, kOnlyKeys, "generic",
      "Counts those of the keys that exist", &RunOnExisting, &FanOut<ReadKeys>},
-    {"touch", -2, kReads | kAtomic, 1, -1, 1, "generic",
+    {"touch", -2, kReads | kAtomic, kOnlyKeys, "generic",
      "Counts those of the keys that exist", &RunOnExisting, &FanOut<ReadKeys>},
-    {"mget", -2, kReads | kAtomic, 1, -1, 1, "string",
+    {"mget", -2, kReads | kAtomic, kOnlyKeys, "string",
      "Returns the values of keys", &RunMGet, &FanOut<ReadKeys>},
-    {"mset", -3, kWrites | kAtomic, 1, -1, 2, "string",
+    {"mset", -3, kWrites | kAtomic, kKeyValuePairs, "string",
      "Sets the values of keys", &RunMSet, &FanOut<WriteKeys>},
-    {"msetnx", -3, kWrites | kAtomic, 1, -1, 2, "string",
+    {"msetnx", -3, kWrites | kAtomic, kKeyValuePairs, "string",
      "Sets the values of keys if none of them exists", &RunMSet,
      &FanOut<SetAllOrNone>},
 };

@@ -152,24 +152,24 @@ constexpr uint32_t kReadsSets = kReads | kAtomic;
 constexpr uint32_t kWritesSets = kWrites | kAtomic;
 
 constexpr Command kSeveralSets[] = {
-    {"sinter", -2, kReadsSets, 1, -1, 1, "set",
+    {"sinter", -2, kReadsSets, kOnlyKeys, "set",
      "Returns the intersection of sets", &RunCombination, &SpanGroups<Step>},
-    {"sunion", -2, kReadsSets, 1, -1, 1, "set", "Returns the union of sets",
+    {"sunion", -2, kReadsSets, kOnlyKeys, "set", "Returns the union of sets",
      &RunCombination, &SpanGroups<Step>},
-    {"sdiff", -2, kReadsSets, 1, -1, 1, "set",
+    {"sdiff", -2, kReadsSets, kOnlyKeys, "set",
      "Returns the members that only the first set has", &RunCombination,
      &SpanGroups<Step>},
-    {"sinterstore", -3, kWritesSets, 1, -1, 1, "set",
+    {"sinterstore", -3, kWritesSets, kOnlyKeys, "set",
      "Stores the intersection of sets", &StoreCombination, &SpanGroups<Step>},
-    {"sunionstore", -3, kWritesSets, 1, -1, 1, "set",
+    {"sunionstore", -3, kWritesSets, kOnlyKeys, "set",
      "Stores the union of sets", &StoreCombination, &SpanGroups<Step>},
-    {"sdiffstore", -3, kWritesSets, 1, -1, 1, "set",
+    {"sdiffstore", -3, kWritesSets, kOnlyKeys, "set",
      "Stores the members that only the first set has", &StoreCombination,
      &SpanGroups<Step>},
-    {"sintercard", -3, kReadsSets | kCountsKeys, 2, 2, 1, "set",
+    {"sintercard", -3, kReadsSets | kCountsKeys, CountedKeysFrom(2), "set",
      "Counts the members of the intersection of sets", &RunSInterCard,
      &SpanGroups<Step>},
-    {"smove", 4, kWritesSets, 1, 2, 1, "set", "Moves a member to another set",
+    {"smove", 4, kWritesSets, kTwoKeys, "set", "Moves a member to another set",
      &RunSMove, &SpanGroups<MoveAcrossGroups>},
 };
 

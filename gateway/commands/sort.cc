@@ -128,9 +128,9 @@ void RunSort(Call& call) {
 }
 
 constexpr Command kSorts[] = {
-    {"sort", -2, kReads | kFindsKeys | kAtomic, 1, 1, 1, "generic",
+    {"sort", -2, kReads | kFindsKeys | kAtomic, kOneKey, "generic",
      "Returns the members of a set in order", &RunSort},
-    {"sort_ro", -2, kReads | kFindsKeys | kAtomic, 1, 1, 1, "generic",
+    {"sort_ro", -2, kReads | kFindsKeys | kAtomic, kOneKey, "generic",
      "The same as SORT", &RunSort},
 };
 

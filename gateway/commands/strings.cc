@@ -131,34 +131,34 @@ void RunSetRange(Call& call) {
 }
 
 constexpr Command kStrings[] = {
-    {"get", 2, kReads | kOnString, 1, 1, 1, "string",
+    {"get", 2, kReads | kOnString, kOneKey, "string",
      "Returns the value of a key", [](Call& call) { call.Read(&ReplyValue); }},
-    {"set", -3, kUpdating, 1, 1, 1, "string",
+    {"set", -3, kUpdating, kOneKey, "string",
      "Sets the value of a key, on conditions and for a time if asked", &RunSet},
-    {"setnx", 3, kUpdating, 1, 1, 1, "string",
+    {"setnx", 3, kUpdating, kOneKey, "string",
      "Sets the value of a key that does not exist", &RunSetNx},
-    {"setex", 4, kUpdating, 1, 1, 1, "string",
+    {"setex", 4, kUpdating, kOneKey, "string",
      "Sets the value of a key for some seconds", &RunSetEx},
-    {"psetex", 4, kUpdating, 1, 1, 1, "string",
+    {"psetex", 4, kUpdating, kOneKey, "string",
      "Sets the value of a key for some milliseconds", &RunSetEx},
-    {"getset", 3, kUpdating | kOnString, 1, 1, 1, "string",
+    {"getset", 3, kUpdating | kOnString, kOneKey, "string",
      "Sets the value of a key and returns the old one", &RunGetSet},
-    {"getdel", 2, kUpdating | kOnString, 1, 1, 1, "string",
+    {"getdel", 2, kUpdating | kOnString, kOneKey, "string",
      "Deletes a key and returns its value", &RunGetDel},
-    {"append", 3, kUpdating | kOnString, 1, 1, 1, "string",
+    {"append", 3, kUpdating | kOnString, kOneKey, "string",
      "Appends to the value of a key", &RunAppend},
-    {"strlen", 2, kReads | kOnString, 1, 1, 1, "string",
+    {"strlen", 2, kReads | kOnString, kOneKey, "string",
      "Returns the length of a value in bytes",
      [](Call& call) {
        call.Read([](Call& read, const Entry& entry) {
          read.reply().Integer(static_cast<int64_t>(entry.value().size()));
        });
      }},
-    {"getrange", 4, kReads | kOnString, 1, 1, 1, "string",
+    {"getrange", 4, kReads | kOnString, kOneKey, "string",
      "Returns a part of a value", &RunGetRange},
-    {"substr", 4, kReads | kOnString, 1, 1, 1, "string",
+    {"substr", 4, kReads | kOnString, kOneKey, "string",
      "The old name of GETRANGE", &RunGetRange},
-    {"setrange", 4, kRewrites | kOnString, 1, 1, 1, "string",
+    {"setrange", 4, kRewrites | kOnString, kOneKey, "string",
      "Overwrites a part of a value", &RunSetRange},
 };
 

@@ -168,16 +168,16 @@ void RunUnwatch(Call& call) {
 }
 
 constexpr Command kTransactions[] = {
-    {"multi", 1, kAtOnce, 0, 0, 0, "transactions", "Starts to queue commands",
+    {"multi", 1, kAtOnce, kNoKeys, "transactions", "Starts to queue commands",
      &RunMulti},
-    {"exec", 1, kAtOnce | kExclusive, 0, 0, 0, "transactions",
+    {"exec", 1, kAtOnce | kExclusive, kNoKeys, "transactions",
      "Runs the queued commands", &RunExec},
-    {"discard", 1, kAtOnce, 0, 0, 0, "transactions",
+    {"discard", 1, kAtOnce, kNoKeys, "transactions",
      "Forgets the queued commands", &RunDiscard},
     // Exclusive, so that no later read of the pipeline overtakes it.
-    {"watch", -2, kReads | kAtOnce | kExclusive, 1, -1, 1, "transactions",
+    {"watch", -2, kReads | kAtOnce | kExclusive, kOnlyKeys, "transactions",
      "Lets the next EXEC run only if keys have not changed", &RunWatch},
-    {"unwatch", 1, 0, 0, 0, 0, "transactions", "Forgets the watched keys",
+    {"unwatch", 1, 0, kNoKeys, "transactions", "Forgets the watched keys",
      &RunUnwatch},
 };
 

@@ -52,7 +52,7 @@ std::string WhyUnknown(std::string_view name) {
 
 bool IsForScripts(const Command& command) {
   if ((command.flags & (kScript | kAtOnce | kExclusive)) != 0) return false;
-  return command.first_key != 0 || command.name == "ping" ||
+  return command.keys.first != 0 || command.name == "ping" ||
          command.name == "echo" || command.name == "select" ||
          command.name == "time";
 }
