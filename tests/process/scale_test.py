@@ -112,13 +112,19 @@ class ScaleTest(unittest.TestCase):
         self.cluster.start_gateway(PORT + 1, "--timeout", "60s")
         self.connect(db=2).set("s:old/x", "v")
         usage = self.json("usage", "--limit", 2)
+        volumes = usage["volumes"]
+        self.assertGreater(volumes["bytes"], 0)
         self.assertEqual(usage, {
+            "other_databases": [{"database": 2, "keys": 1, "bytes": 8}], "volumes": volumes,
+            "total": {"keys": 1004 + volumes["keys"], "bytes": 32024 + volumes["bytes"]},
             "keys": 1003, "bytes": 32016, "ungrouped_keys": 0,
             "prefixes": [{"key": "big\x1b:", "keys": 1, "bytes": 20006},
                          {"key": "s:", "keys": 1001, "bytes": 12008}],
             "largest": [{"key": "big\x1b:1", "bytes": 20006}, {"key": "s:old/0000", "bytes": 12}]})
         self.assertRegex(self.tool("usage", "--prefix", "s:").stdout, rb"1000 +s:old/\n")
-        self.assertIn(rb"big\x1b:1", self.tool("usage").stdout)
+        self.assertRegex(self.tool("usage").stdout,
+                         rb"(?s)8 B +1 +\(database 2;.*\(volumes;.*big\\x1b:1")
+        self.assertNotIn(b"(database 2", self.tool("usage", "--database", 0).stdout)
 
         for words in ([], ["--prefix", ""], ["s", "--prefix", "s"], ["s", "--dry-run"],
                       ["s", "--database", 2], ["--prefix", "s", "--if-version", 5]):

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <iterator>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -11,7 +12,10 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "common/printable.h"
+#include "common/reserved_keys.h"
+#include "common/status_macros.h"
 #include "common/unit_text.h"
+#include "gateway/database_keys.h"
 #include "tools/commands/key_selection.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
@@ -35,6 +39,11 @@ struct UsageFlags {
 };
 
 struct UsageSum {
+  void Add(uint64_t key_bytes) {
+    ++keys;
+    bytes += key_bytes;
+  }
+
   uint64_t keys = 0;
   uint64_t bytes = 0;
 };
@@ -50,7 +59,19 @@ struct UsageRow : UsageSum {
 
 class KeyUsage {
  public:
-  explicit KeyUsage(const UsageFlags& flags) : flags_(flags) {}
+  // `is_of_all`: it also sums up the other databases and the volumes.
+  KeyUsage(const UsageFlags& flags, bool is_of_all)
+      : flags_(flags), is_of_all_(is_of_all) {}
+
+  // For a key under its stored name. The gateways' scripts count nowhere.
+  void AddStored(const ListedKey& listed) {
+    const auto [database, name] = gateway::SplitStoredKey(listed.key);
+    const uint64_t bytes = name.size() + listed.value_bytes;
+    if (!IsReservedKey(listed.key)) return Add(name, bytes);
+    if (database == 0 && !IsVolumeKey(listed.key)) return;
+    (database == 0 ? volumes_ : databases_[database]).Add(bytes);
+    total_.Add(bytes);
+  }
 
   void Add(std::string_view key, uint64_t bytes) {
     const size_t begin = flags_.keys.prefix.size();
@@ -59,9 +80,9 @@ class KeyUsage {
         key.substr(0, end == std::string_view::npos ? begin : end + 1));
     const bool fits =
         sums_.size() < kMaxUsagePrefixes || sums_.contains(prefix);
-    for (UsageSum* sum : {&total_, fits ? &sums_[prefix] : &ungrouped_}) {
-      ++sum->keys;
-      sum->bytes += bytes;
+    for (UsageSum* sum :
+         {&total_, &selected_, fits ? &sums_[prefix] : &ungrouped_}) {
+      sum->Add(bytes);
     }
     Rank(key, {1, bytes}, &largest_);
   }
@@ -99,12 +120,22 @@ class KeyUsage {
   }
 
   std::string Json(const std::set<UsageRow>& prefixes) const {
-    const nlohmann::ordered_json out = {
-        {"keys", total_.keys},
-        {"bytes", total_.bytes},
+    nlohmann::ordered_json out = {
+        {"keys", selected_.keys},
+        {"bytes", selected_.bytes},
         {"ungrouped_keys", ungrouped_.keys},
         {"prefixes", JsonOf(prefixes, /*with_counts=*/true)},
         {"largest", JsonOf(largest_, /*with_counts=*/false)}};
+    if (is_of_all_) {
+      auto& databases = out["other_databases"] =
+          nlohmann::ordered_json::array();
+      for (const auto& [number, sum] : databases_) {
+        databases.push_back(
+            {{"database", number}, {"keys", sum.keys}, {"bytes", sum.bytes}});
+      }
+      out["volumes"] = {{"keys", volumes_.keys}, {"bytes", volumes_.bytes}};
+      out["total"] = {{"keys", total_.keys}, {"bytes", total_.bytes}};
+    }
     return out.dump() + "\n";
   }
 
@@ -115,8 +146,17 @@ class KeyUsage {
                      row.name == flags_.keys.prefix ? "(no delimiter)"
                                                     : PrintableLine(row.name)});
     }
-    by_prefix.Add(
-        {HumanBytes(total_.bytes), absl::StrCat(total_.keys), "(total)"});
+    const auto add_sum = [&](const UsageSum& sum, const std::string& name) {
+      by_prefix.Add({HumanBytes(sum.bytes), absl::StrCat(sum.keys), name});
+    };
+    for (const auto& [number, sum] : databases_) {
+      add_sum(sum, absl::StrCat("(database ", number, "; see --database ",
+                                number, ")"));
+    }
+    if (volumes_.keys > 0) {
+      add_sum(volumes_, "(volumes; see whale volume list)");
+    }
+    add_sum(total_, "(total)");
     if (largest_.empty()) return by_prefix.Text();
     Table by_key({"SIZE", "LARGEST KEYS"});
     for (const UsageRow& row : largest_) {
@@ -126,23 +166,40 @@ class KeyUsage {
   }
 
   const UsageFlags& flags_;
+  const bool is_of_all_;
   UsageSum total_;
+  UsageSum selected_;                  // by --database and --prefix
+  std::map<int, UsageSum> databases_;  // but 0
+  UsageSum volumes_;
   UsageSum ungrouped_;
   absl::flat_hash_map<std::string, UsageSum> sums_;  // by prefix
   std::set<UsageRow> largest_;
 };
 
-int RunUsage(const UsageFlags& flags) {
+absl::Status AddAllKeys(Client* client, Progress* progress, KeyUsage* usage) {
+  ListOptions list{.with_reserved = true};
+  do {
+    WHALE_ASSIGN_OR_RETURN(const ListResult page, client->ListKeys(list));
+    for (const ListedKey& listed : page.keys) usage->AddStored(listed);
+    progress->Turn(usage->keys());
+    list.cursor = page.cursor;
+  } while (!list.cursor.empty());
+  return absl::OkStatus();
+}
+
+int RunUsage(const UsageFlags& flags, bool is_of_all) {
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
   Progress progress("usage", !NotesAreOnTerminal());
-  KeyUsage usage(flags);
-  const absl::Status status = flags.keys.Walk(
-      client->get(), [&](const ListedKey& listed, std::string_view name) {
-        usage.Add(name, name.size() + listed.value_bytes);
-        progress.Turn(usage.keys());
-        return absl::OkStatus();
-      });
+  KeyUsage usage(flags, is_of_all);
+  const auto add = [&](const ListedKey& listed, std::string_view name) {
+    usage.Add(name, name.size() + listed.value_bytes);
+    progress.Turn(usage.keys());
+    return absl::OkStatus();
+  };
+  const absl::Status status = is_of_all
+                                  ? AddAllKeys(client->get(), &progress, &usage)
+                                  : flags.keys.Walk(client->get(), add);
   if (!status.ok()) return PrintError(status);
   usage.Report();
   return kExitOk;
@@ -154,7 +211,8 @@ void RegisterUsage(Program& program) {
   Command& command = program.Add(
       "usage", "Shows keys and bytes by prefix, and the largest keys",
       "Lists the keys, and reads no values. A size is that of keys and values, "
-      "without replicas, record headers and volumes. A key that is written "
+      "without replicas and record headers. Without --prefix and --database, "
+      "each other database and the volumes get a row. A key that is written "
       "meanwhile may count twice or not at all.");
   auto flags = std::make_shared<UsageFlags>();
   Options& options = command.options;
@@ -166,7 +224,10 @@ void RegisterUsage(Program& program) {
   options.AddCount("limit", &flags->limit, "max rows of each table", 1,
                    kMaxUsagePrefixes);
   options.AddFlag("json", &flags->json, "print JSON");
-  command.run = [flags] { return RunUsage(*flags); };
+  command.run = [flags, &options] {
+    return RunUsage(*flags,
+                    flags->keys.prefix.empty() && !options.Given("database"));
+  };
 }
 
 }  // namespace whale::tools
