@@ -91,8 +91,9 @@ void RegisterTop(Program& program) {
       "top", "Shows the busiest keys and clients, and the slowest requests",
       "Servers sample requests only while this runs. Rates of keys and clients "
       "are lower bounds. TIME is spent in the server, and > marks a request "
-      "that still waits. A gateway counts as one client per thread and token; "
-      "its CLIENT LIST and SLOWLOG tell more.");
+      "that still waits. A gateway counts as one client per thread and token, "
+      "and merges concurrent writes of a key into one request; its CLIENT LIST "
+      "and SLOWLOG tell more.");
   auto flags = std::make_shared<TopFlags>();
   Options& options = command.options;
   AddClusterFlags(&options, &flags->cluster);

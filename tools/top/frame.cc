@@ -127,7 +127,11 @@ std::string TopFrame::Text(size_t limit) const {
   for (const auto& [server, rate] : requests_) requests += rate;
   Table keys(
       {"READS/S", "WRITES/S", "BYTES/S", "SHARD", "CLIENT", "BUSIEST KEYS"});
+  const char* key_note = "";
   for (const TopRow& row : RankedRows(keys_, limit)) {
+    if (row.writes > 0) {
+      key_note = "Writes that a Redis gateway has merged count as one.\n";
+    }
     keys.Add({RateCell(row.reads), RateCell(row.writes),
               HumanBytes(std::llround(row.bytes)),
               absl::StrCat(row.sample.shard), ClientCell(row), KeyCell(row)});
@@ -147,8 +151,8 @@ std::string TopFrame::Text(size_t limit) const {
   }
   return absl::StrCat(RateCell(requests), " requests/s at ", requests_.size(),
                       " of ", requests_.size() + missing_.size(), " servers\n",
-                      MissingText(), "\n", keys.Text(), "\n", clients.Text(),
-                      "\n", slow.Text());
+                      MissingText(), "\n", keys.Text(), key_note, "\n",
+                      clients.Text(), "\n", slow.Text());
 }
 
 std::string TopFrame::Json(size_t limit) const {
