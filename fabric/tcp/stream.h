@@ -36,6 +36,8 @@ class Stream {
   virtual void EndSending() = 0;
   // Bytes that Send keeps for a socket that had no room for them.
   virtual size_t held_bytes() const { return 0; }
+  // The host that the peer has asked for by TLS (SNI). Empty: none.
+  virtual std::string server_name() const { return {}; }
 
   int fd() const { return fd_; }
   // Why nothing more can be moved, if more is known than that the peer closed.

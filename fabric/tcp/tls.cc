@@ -172,6 +172,15 @@ class TlsStream final : public Stream {
 
   size_t held_bytes() const override { return transport_.held_bytes(); }
 
+  std::string server_name() const override {
+    std::array<char, 256> name{};
+    size_t bytes = name.size();
+    unsigned type = 0;
+    const int error =
+        gnutls_server_name_get(session_.get(), name.data(), &bytes, &type, 0);
+    return error < 0 ? std::string() : std::string(name.data(), bytes);
+  }
+
  private:
   enum class State { kHandshake, kOpen, kFailed };
 
@@ -318,7 +327,7 @@ std::unique_ptr<Stream> TlsContext::Wrap(std::unique_ptr<Stream> socket,
     return nullptr;
   }
   gnutls_handshake_set_timeout(made, 0);  // the stream's owner has a time-out
-  if (!host) {
+  if (!host && !waives_client_certificates_) {
     gnutls_certificate_server_set_request(made, GNUTLS_CERT_REQUIRE);
     // The names of all authorities could be more than the socket takes at once.
     gnutls_certificate_send_x509_rdn_sequence(made, /*status=*/1);

@@ -41,6 +41,9 @@ class TlsContext {
   // For a socket that was accepted. The peer needs a certificate for any name.
   std::unique_ptr<Stream> Accept(FileDescriptor socket,
                                  const std::function<size_t(size_t)>* limit);
+  // Later calls of Accept ask for no certificate. The stream's owner must
+  // authenticate the peer.
+  void WaiveClientCertificates() { waives_client_certificates_ = true; }
 
  private:
   TlsContext() = default;
@@ -56,6 +59,7 @@ class TlsContext {
   std::shared_ptr<gnutls_certificate_credentials_st> credentials_;
   std::function<std::shared_ptr<const TcpTls>()> renewed_;
   std::shared_ptr<const TcpTls> last_renewed_;
+  bool waives_client_certificates_ = false;
 };
 
 }  // namespace whale::fabric::tcp
