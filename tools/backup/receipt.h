@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "common/reserved_keys.h"
+#include "gateway/script_keys.h"
 
 namespace whale::tools {
 
@@ -27,7 +28,7 @@ constexpr bool IsReceiptKey(std::string_view key) {
 }
 // Returns false for keys that the files of shards leave out.
 constexpr bool IsBackedUpAsKey(std::string_view key) {
-  return !IsVolumeKey(key) && !IsReceiptKey(key);
+  return !IsVolumeKey(key) && !IsReceiptKey(key) && !gateway::IsScriptKey(key);
 }
 
 struct RestoreReceipt {

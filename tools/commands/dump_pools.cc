@@ -11,6 +11,7 @@
 #include "common/cluster_clock.h"
 #include "common/pool_advice.h"
 #include "common/status_macros.h"
+#include "gateway/script_keys.h"
 #include "tools/backup/receipt.h"
 #include "tools/commands/dump_format3.h"
 #include "tools/output.h"
@@ -79,7 +80,9 @@ absl::Status DumpShard(const std::vector<const PoolView*>& pools, ShardId shard,
                            SomeOf(keys.disputed)));
   }
   for (const logstore::RecordHeader* header : keys.records) {
-    if (IsReceiptKey(KeyOf(*header))) continue;
+    if (IsReceiptKey(KeyOf(*header)) || gateway::IsScriptKey(KeyOf(*header))) {
+      continue;
+    }
     const uint64_t expiry = logstore::ExpiryOf(*header);
     WHALE_RETURN_IF_ERROR(output->Write(KeyOf(*header), ValueOf(*header),
                                         expiry == 0 ? 0 : expiry - now_ms,

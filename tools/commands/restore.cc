@@ -95,7 +95,7 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
   ListOptions list{.with_reserved = true};
   do {
     WHALE_ASSIGN_OR_RETURN(ListResult page, client->ListKeys(list));
-    // Deleted volumes and earlier restores leave keys behind.
+    // Deleted volumes, earlier restores and shared scripts leave keys behind.
     std::erase_if(page.keys, [](const ListedKey& listed) {
       return !IsBackedUpAsKey(listed.key);
     });
