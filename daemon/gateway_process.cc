@@ -11,10 +11,8 @@
 #include "absl/strings/str_join.h"
 #include "common/status_macros.h"
 #include "daemon/certificate_watch.h"
-#include "daemon/gateway_metrics.h"
+#include "daemon/gateway_http.h"
 #include "daemon/host.h"
-#include "daemon/http_endpoint.h"
-#include "daemon/log_metrics.h"
 #include "daemon/signals.h"
 #include "daemon/token_watch.h"
 #include "daemon/version.h"
@@ -56,19 +54,6 @@ void LogForGateway(gateway::Severity severity, std::string_view event,
   Log(kLevels[static_cast<size_t>(severity)], event, {{"text", text}});
 }
 
-absl::StatusOr<std::unique_ptr<HttpEndpoint>> ServeGatewayMetrics(
-    const HostPort& address, const gateway::Facts* facts,
-    const TokenWatch* tokens) {
-  if (address.port == 0) return nullptr;
-  const HttpHandler metrics = [facts, tokens] {
-    return HttpResponse{
-        .content_type = "text/plain; version=0.0.4; charset=utf-8",
-        .body =
-            GatewayMetricsText(*facts) + tokens->Metrics() + LogMetricsText()};
-  };
-  return HttpEndpoint::Start(address, {{"/metrics", metrics}});
-}
-
 }  // namespace
 
 absl::Status RunGateway(const gateway::GatewayOptions& options,
@@ -87,13 +72,14 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
   gateway::GatewayOptions with_version = options;
   with_version.version = Version();
   with_version.log = &LogForGateway;
+  with_version.probes_always |= metrics.port != 0;
+  GatewayHttp http(&tokens);
+  WHALE_RETURN_IF_ERROR(http.Listen(metrics));
   while (true) {
     WHALE_ASSIGN_OR_RETURN(const std::unique_ptr<gateway::Gateway> gateway,
                            StartGatewayWhenReady(with_version));
     if (gateway == nullptr) return absl::OkStatus();
-    WHALE_ASSIGN_OR_RETURN(
-        const auto http,
-        ServeGatewayMetrics(metrics, &gateway->facts(), &tokens));
+    http.Show(&gateway->facts());
     Log(LogLevel::kInfo, "serving",
         {{"address", options.listen.Text()},
          {"cluster", absl::StrJoin(options.cluster.coordinators, ",")},
@@ -106,14 +92,18 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
                                   : groups},
          {"several_groups",
           options.refuses_cross_group ? "refused" : "not atomic"}});
-    if (const int signal = WaitWhileGatewayServes(*gateway); signal != 0) {
+    const int signal = WaitWhileGatewayServes(*gateway);
+    if (signal != 0) {
       Log(LogLevel::kInfo, "stopping", {{"signal", strsignal(signal)}});
-      return absl::OkStatus();
+    } else {
+      Log(LogLevel::kWarning, "restarting",
+          {{"why",
+            "the coordinator now serves another cluster, or an earlier state "
+            "of this one"}});
     }
-    Log(LogLevel::kWarning, "restarting",
-        {{"why",
-          "the coordinator now serves another cluster, or an earlier state of "
-          "this one"}});
+    gateway->Stop();
+    http.Show(nullptr);
+    if (signal != 0) return absl::OkStatus();
   }
 }
 

@@ -12,7 +12,7 @@ namespace whale::daemon {
 // not answer yet, and restarts the gateway if another cluster replaces it. Call
 // it from the main thread, before there are others. Errors: those of
 // Gateway::Start, but kUnavailable.
-// `metrics`: where to serve /metrics; port 0: nowhere.
+// `metrics`: where to serve /metrics, /healthz and /readyz; port 0: nowhere.
 absl::Status RunGateway(const gateway::GatewayOptions& options,
                         const HostPort& metrics, const LogOptions& log);
 

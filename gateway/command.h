@@ -43,6 +43,7 @@ enum CommandFlag : uint32_t {
   kRewrites = kUpdating | kAtomic,
 };
 
+inline constexpr std::string_view kNoAuth = "NOAUTH Authentication required.";
 inline constexpr std::string_view kNotAnInteger =
     "ERR value is not an integer or out of range";
 inline constexpr std::string_view kWrongType =
@@ -100,6 +101,7 @@ std::span<const Command> KeyCommands();
 std::span<const Command> LifetimeCommands();
 std::span<const Command> ListingCommands();
 std::span<const Command> ScriptCommands();
+std::span<const Command> SentinelCommands();
 std::span<const Command> SetCommands();
 std::span<const Command> SeveralKeysCommands();
 std::span<const Command> SeveralSetsCommands();

@@ -1,9 +1,12 @@
 #include "gateway/connection.h"
 
+#include <sys/ioctl.h>
+
 #include <array>
 #include <span>
 #include <utility>
 
+#include "common/socket_address.h"
 #include "gateway/worker.h"
 
 namespace whale::gateway {
@@ -61,6 +64,27 @@ void Connection::Authenticate(
 
 bool Connection::HasValidToken() const {
   return account_ != nullptr && worker_->IsValid(*account_);
+}
+
+// TLS may hold bytes while is_readable_, and epoll may not have told of others.
+bool Connection::HasUnreadInput() const {
+  if (stream_ == nullptr || is_at_end_) return false;
+  int bytes = 0;
+  return is_readable_ || ioctl(stream_->fd(), FIONREAD, &bytes) != 0 ||
+         bytes > 0;
+}
+
+HostPort Connection::ReachedAt() const {
+  if (stream_ == nullptr) return {};
+  HostPort address = LocalAddressOf(stream_->fd()).Numeric();
+  // The client checks the certificate, which has names rather than addresses.
+  const absl::StatusOr<std::string> name = ParseHost(stream_->server_name());
+  if (name.ok()) address.host = *name;
+  return address;
+}
+
+void Connection::AfterShortWait(absl::AnyInvocable<void()> task) {
+  worker_->AfterShortWait(std::move(task));
 }
 
 void Connection::ListClients(ClientsDone done) {

@@ -35,6 +35,7 @@ class Connection final : public Session::Host {
   bool Serve(int64_t now_ns);
   // Ends the connection at once.
   void CutOff();
+  Session& session() { return session_; }
 
   // Nothing comes or goes any more. The object may go once it is idle.
   bool is_closed() const { return stream_ == nullptr; }
@@ -47,14 +48,18 @@ class Connection final : public Session::Host {
   size_t held_bytes() const { return session_.held_bytes() + sending_.size(); }
   std::string Describe() const { return session_.Describe(); }
 
-  bool is_listed = false;    // for Worker
-  bool is_delayed = false;   // for Worker
-  size_t counted_bytes = 0;  // for Worker: held_bytes when it last looked
+  bool is_listed = false;         // for Worker
+  bool is_delayed = false;        // for Worker
+  size_t counted_bytes = 0;       // for Worker: held_bytes when it last looked
+  int64_t end_by_ns = INT64_MAX;  // for Worker::Drain
 
   Facts& facts() override;
   Stats& stats() override;
   void OnProgress() override;
   bool HasValidToken() const override;
+  bool HasUnreadInput() const override;
+  HostPort ReachedAt() const override;
+  void AfterShortWait(absl::AnyInvocable<void()> task) override;
   void ListClients(ClientsDone done) override;
   void Authenticate(
       std::string token,

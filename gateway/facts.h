@@ -14,7 +14,9 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "gateway/readiness.h"
 #include "gateway/script_cache.h"
+#include "gateway/sentinel.h"
 #include "gateway/slow_log.h"
 #include "gateway/stats.h"
 
@@ -57,6 +59,8 @@ struct Facts {
   size_t max_reply_bytes = 1 << 20;
   bool refuses_cross_group = false;
   bool merges_writes = true;  // that wait for the same key
+  bool shares_scripts = false;
+  bool has_plain_tryagain = false;  // never TRYAGAIN_ALONE
   // CPU time of a script, and of a draft on a worker's own thread.
   absl::Duration script_timeout = absl::Seconds(1);
   absl::Duration quick_time = absl::Milliseconds(2);
@@ -77,9 +81,12 @@ struct Facts {
   std::atomic<uint64_t> cut_off = 0;  // connections; see WorkerOptions
   // Unix time until which INFO does not wait for the cluster's key count.
   std::atomic<int64_t> count_pauses_until_s = 0;
+  std::atomic<int64_t> share_warning_pauses_until_s = 0;
   std::vector<Stats> stats;  // one for each thread
   ScriptCache scripts;
   SlowLog slow_log;
+  Readiness readiness;
+  Sentinel sentinel;
 };
 
 }  // namespace whale::gateway

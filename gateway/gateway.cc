@@ -9,7 +9,6 @@
 #include <array>
 #include <cerrno>
 #include <functional>
-#include <iterator>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -52,6 +51,10 @@ absl::Status CheckListener(const GatewayOptions& options) {
         "TLS for clients needs a certificate: give --tls-ca, --tls-cert and "
         "--tls-key");
   }
+  if (options.waives_client_certificates && !options.tls) {
+    return absl::InvalidArgumentError(
+        "--no-client-cert is for clients that use TLS: also give --tls");
+  }
   if (options.tls || options.cluster.allow_plaintext ||
       IsLoopbackHost(options.listen.host)) {
     return absl::OkStatus();
@@ -82,13 +85,24 @@ class GatewayImpl final : public Gateway {
     facts_.max_wait_ns = absl::ToInt64Nanoseconds(
         std::min(options.cluster.timeout, absl::Hours(24 * 365)));
     facts_.slow_ns = absl::ToInt64Nanoseconds(options.slowlog_threshold);
+    facts_.shares_scripts = options.shares_scripts;
+    facts_.has_plain_tryagain = options.has_plain_tryagain;
+    facts_.sentinel.options = options.sentinel;
+    if (options.probes_always) facts_.readiness.ProbeAlways();
     if (options.log) facts_.log = options.log;
   }
 
-  ~GatewayImpl() override {
+  ~GatewayImpl() override { GatewayImpl::Stop(); }
+
+  void Stop() override {
+    if (facts_.readiness.is_stopping()) return;
+    facts_.readiness.OnStop();
     eventfd_write(stop_.get(), 1);
     if (thread_.joinable()) thread_.join();
+    // Else a client that reconnects would wait in the backlog until the end.
+    listeners_.clear();
     for (const auto& worker : workers_) worker->Stop();
+    monitor_.Leave();
     for (const auto& worker : workers_) worker->Join();
     opener_.reset();  // it may still post to the workers
   }
@@ -104,13 +118,34 @@ class GatewayImpl final : public Gateway {
     WHALE_RETURN_IF_ERROR(PrepareTls());
     WHALE_ASSIGN_OR_RETURN(
         users_, control::TrustedUsers::Create(options_.socket_group));
-    WHALE_ASSIGN_OR_RETURN(listener_, ListenOn(options_.listen));
+    WHALE_RETURN_IF_ERROR(Listen());
     WHALE_RETURN_IF_ERROR(StartWorkers());
+    if (options_.waives_client_certificates && !has_tokens_) {
+      return absl::InvalidArgumentError(
+          "with --no-client-cert, only tokens keep strangers out, and the "
+          "cluster has none; start its coordinators with --tokens");
+    }
     thread_ = std::thread([this] { Run(); });
     return absl::OkStatus();
   }
 
  private:
+  absl::Status Listen() {
+    WHALE_ASSIGN_OR_RETURN(FileDescriptor listener, ListenOn(options_.listen));
+    listeners_.push_back(std::move(listener));
+    if (!options_.also_on_ipv6_loopback) return absl::OkStatus();
+    auto second = ListenOn({"::1", options_.listen.port});
+    if (second.ok()) {
+      listeners_.push_back(*std::move(second));
+    } else if (absl::IsFailedPrecondition(second.status())) {
+      // Any other error means that this machine has no IPv6.
+      facts_.log(Severity::kWarning,
+                 "clients of localhost may reach another program",
+                 std::string(second.status().message()));
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status PrepareTls() {
     if (!options_.tls) return absl::OkStatus();
     WHALE_ASSIGN_OR_RETURN(
@@ -120,6 +155,7 @@ class GatewayImpl final : public Gateway {
                            .key = options_.cluster.tls_key_file}));
     WHALE_ASSIGN_OR_RETURN(tls_,
                            fabric::tcp::TlsContext::Create(*certificates));
+    if (options_.waives_client_certificates) tls_->WaiveClientCertificates();
     return absl::OkStatus();
   }
 
@@ -148,22 +184,31 @@ class GatewayImpl final : public Gateway {
   }
 
   void Run() {
-    pollfd sources[] = {{.fd = listener_.get(), .events = POLLIN},
-                        {.fd = stop_.get(), .events = POLLIN}};
+    std::vector<pollfd> sources = {{.fd = stop_.get(), .events = POLLIN}};
+    for (const FileDescriptor& listener : listeners_) {
+      sources.push_back({.fd = listener.get(), .events = POLLIN});
+    }
     while (true) {
-      poll(sources, std::size(sources), -1);
-      if (sources[1].revents != 0) return;
-      SocketAddress address;
-      address.length_bytes = sizeof(address.storage);
-      FileDescriptor socket(accept4(
-          listener_.get(), reinterpret_cast<sockaddr*>(&address.storage),
-          &address.length_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC));
-      if (socket.valid()) {
-        Welcome(std::move(socket), address.Numeric());
-      } else if (errno == EMFILE || errno == ENFILE) {
-        // The client waits until another one leaves.
-        poll(&sources[1], 1, /*timeout=*/100);
+      poll(sources.data(), sources.size(), -1);
+      if (sources[0].revents != 0) return;
+      for (const pollfd& source : sources) {
+        if (source.revents != 0) Accept(source.fd);
       }
+    }
+  }
+
+  void Accept(int listener) {
+    SocketAddress address;
+    address.length_bytes = sizeof(address.storage);
+    FileDescriptor socket(
+        accept4(listener, reinterpret_cast<sockaddr*>(&address.storage),
+                &address.length_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (socket.valid()) {
+      Welcome(std::move(socket), address.Numeric());
+    } else if (errno == EMFILE || errno == ENFILE) {
+      // The client waits until another one leaves.
+      pollfd stop = {.fd = stop_.get(), .events = POLLIN};
+      poll(&stop, 1, /*timeout=*/100);
     }
   }
 
@@ -229,7 +274,7 @@ class GatewayImpl final : public Gateway {
   control::TrustedUsers users_;
   std::unique_ptr<fabric::tcp::TlsContext> tls_;  // null: plaintext
   bool has_tokens_ = false;                       // the cluster
-  FileDescriptor listener_;
+  std::vector<FileDescriptor> listeners_;
   std::vector<std::unique_ptr<Worker>> workers_;
   std::unique_ptr<Opener> opener_;
   const FileDescriptor stop_;  // eventfd

@@ -21,6 +21,7 @@ namespace whale::gateway {
 
 struct GatewayOptions {
   HostPort listen = {"127.0.0.1", 6379};
+  bool also_on_ipv6_loopback = false;  // at that port, if that works
   // How workers reach the cluster. A token gives its rights to the users of
   // this machine that the gateway serves without AUTH. If `allow_plaintext` is
   // set, others may connect without TLS.
@@ -30,6 +31,7 @@ struct GatewayOptions {
   // Clients connect with TLS 1.3, and a certificate of the cluster's authority.
   // The gateway shows the certificate that it has for the cluster.
   bool tls = false;
+  bool waives_client_certificates = false;  // then the cluster must have tokens
   std::string socket_group;
   uint32_t threads = 1;
   uint32_t max_clients = 10'000;
@@ -38,9 +40,13 @@ struct GatewayOptions {
   absl::Duration script_timeout = absl::Seconds(1);  // of CPU time
   absl::Duration slowlog_threshold = absl::Milliseconds(100);
   bool keeps_writes_apart = false;
-  Logger log;            // may be empty
-  WorkerOptions worker;  // `buffer_bytes` is for all workers together
-  std::string version;   // for INFO
+  bool shares_scripts = false;
+  bool has_plain_tryagain = false;
+  SentinelOptions sentinel;
+  bool probes_always = false;  // see Readiness
+  Logger log;                  // may be empty
+  WorkerOptions worker;        // `buffer_bytes` is for all workers together
+  std::string version;         // for INFO
 };
 
 class Gateway {
@@ -50,8 +56,12 @@ class Gateway {
   // what clients send.
   static absl::StatusOr<std::unique_ptr<Gateway>> Start(
       const GatewayOptions& options);
-  // Drops all connections, and waits some seconds for commands that have begun.
+  // Stops, unless that has happened.
   virtual ~Gateway() = default;
+
+  // Refuses new clients, replies to the commands that have come, and ends all
+  // connections. Returns within about 6 s. The facts stay valid.
+  virtual void Stop() = 0;
 
   // Another cluster now serves at the coordinators' address. Only a new gateway
   // can use it. Safe from any thread.

@@ -21,6 +21,9 @@ constexpr absl::Duration kReportTimeout = absl::Milliseconds(500);
 // The oldest token after the gateway's own makes way. Its next AUTH asks again.
 constexpr size_t kMaxWatchedTokens = 64;
 constexpr size_t kMaxReportedRefusals = 8;
+// A gateway that has missed two reports counts as lost. A mistake only moves
+// some clients to another gateway.
+constexpr uint64_t kMaxReportAgeUs = 3'000'000;
 
 std::string MachineName() {
   std::array<char, 256> name{};
@@ -73,7 +76,7 @@ struct Monitor::Caller {
 
 Monitor::Monitor(ClientOptions cluster,
                  std::shared_ptr<control::TokenSource> token_source,
-                 std::string address, const Facts* facts)
+                 std::string address, Facts* facts)
     : cluster_(std::move(cluster)),
       token_source_(std::move(token_source)),
       address_(std::move(address)),
@@ -81,7 +84,8 @@ Monitor::Monitor(ClientOptions cluster,
       id_(absl::Uniform<uint64_t>(absl::BitGen())),
       thread_([this] { Run(); }) {}
 
-Monitor::~Monitor() {
+void Monitor::Leave() {
+  if (!thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
     is_stopping_ = true;
@@ -141,7 +145,10 @@ void Monitor::Run() {
       if (!is_reachable) break;
       if (caller->is_refused || std::exchange(has_reported, true)) continue;
       report_token_ = caller->token;
+      RenewIdAfterOutage(caller.get());
       Report(caller.get(), /*is_leaving=*/false);
+      if (facts_->sentinel.has_had_subscriber)
+        LookForLostGateways(caller.get());
     }
     lock.lock();
     changed_.wait_for(lock,
@@ -167,6 +174,33 @@ bool Monitor::CheckToken(Caller* caller) {
     is_cluster_replaced_ = true;
   }
   return true;
+}
+
+// A gateway that reaches the coordinator but no server must look lost to the
+// others, and yet stay in the status.
+void Monitor::RenewIdAfterOutage(Caller* caller) {
+  const uint64_t outages = facts_->readiness.outages();
+  if (std::exchange(outages_, outages) == outages) return;
+  Report(caller, /*is_leaving=*/true);
+  id_ = absl::Uniform<uint64_t>(absl::BitGen());
+  others_.clear();
+}
+
+void Monitor::LookForLostGateways(Caller* caller) {
+  const auto status = caller->coordinator.GetStatus(kMonitorTimeout);
+  if (!status.ok()) return;
+  std::map<uint64_t, std::string> live;
+  for (const proto::GatewayStatus& gateway : status->gateways()) {
+    if (gateway.report().id() != id_ &&
+        gateway.report_age_us() < kMaxReportAgeUs) {
+      live[gateway.report().id()] = gateway.report().address();
+    }
+  }
+  for (const auto& [id, address] : others_) {
+    if (live.contains(id)) continue;
+    facts_->sentinel.Switch(ParseHostPort(address).value_or(HostPort()));
+  }
+  others_ = std::move(live);
 }
 
 void Monitor::Report(Caller* caller, bool is_leaving) {

@@ -2,7 +2,8 @@
 //
 // Once a second, the monitor asks whether the tokens in use are still valid and
 // whether the cluster is still the same one. It also reports the gateway's
-// counters for the status. A coordinator that does not answer changes nothing.
+// counters for the status, and tells the sentinel when another gateway is gone.
+// A coordinator that does not answer changes nothing.
 //
 // Thread-safety: all functions from any thread. Ownership: the facts outlive
 // the monitor.
@@ -12,6 +13,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -31,9 +33,12 @@ class Monitor {
   // `address`: on which the gateway listens.
   Monitor(ClientOptions cluster,
           std::shared_ptr<control::TokenSource> token_source,
-          std::string address, const Facts* facts);
-  // Tells the coordinator that the gateway leaves.
-  ~Monitor();
+          std::string address, Facts* facts);
+  ~Monitor() { Leave(); }
+
+  // Ends the thread, and tells the coordinator that the gateway leaves. Only
+  // the owner calls it.
+  void Leave();
 
   // The coordinator has just accepted this token. Empty: the gateway's own.
   void Watch(const std::string& token);
@@ -52,15 +57,19 @@ class Monitor {
   // Returns false if the coordinator does not answer.
   bool CheckToken(Caller* caller);
   void Report(Caller* caller, bool is_leaving);
+  void RenewIdAfterOutage(Caller* caller);
+  void LookForLostGateways(Caller* caller);
 
   const ClientOptions cluster_;
   const std::shared_ptr<control::TokenSource> token_source_;  // may be null
   const std::string address_;
-  const Facts* const facts_;
-  const uint64_t id_;
+  Facts* const facts_;
   std::atomic<bool> is_cluster_replaced_ = false;
   // Owned by the thread.
-  proto::ClusterMap known_;                  // the newest map
+  uint64_t id_;
+  uint64_t outages_ = 0;  // of the readiness, when `id_` was chosen
+  std::map<uint64_t, std::string> others_;  // addresses of live gateways, by id
+  proto::ClusterMap known_;                 // the newest map
   std::optional<std::string> report_token_;  // of the last report
 
   mutable std::mutex mutex_;

@@ -46,6 +46,7 @@ std::string TakeLine(std::string_view* bytes) {
 std::string TakeReply(std::string_view* bytes, bool sorts) {
   const std::string line = TakeLine(bytes);
   if (line == "$-1") return "nil";
+  if (line.starts_with("-TRYAGAIN_ALONE")) return "-TRYAGAIN";
   if (line[0] == '-') return line.substr(0, line.find(' '));
   if (line[0] != '$' && line[0] != '*') return line;
   const size_t size = std::stoul(line.substr(1));

@@ -104,6 +104,10 @@ void Reply::Set(size_t count) {
 
 void Reply::Array(size_t count) { Line('*', static_cast<int64_t>(count)); }
 
+void Reply::Push(size_t count) {
+  Line(protocol_version_ < 3 ? '*' : '>', static_cast<int64_t>(count));
+}
+
 void Reply::Map(size_t count) {
   if (protocol_version_ < 3) {
     Array(2 * count);

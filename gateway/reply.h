@@ -49,6 +49,8 @@ class Reply {
   // An element that is complete.
   void Append(const Reply& element) { text_.append(element.text_); }
   void Array(size_t count);
+  // An array that need not be the reply to a command.
+  void Push(size_t count);
   // `count` keys, each followed by its value.
   void Map(size_t count);
 
@@ -62,6 +64,10 @@ class Reply {
   bool is_error() const { return text_.starts_with('-'); }
   // The first word of an error; empty if the reply is none.
   std::string_view error_code() const;
+  // REQUIRES: it is an error.
+  void AppendToErrorCode(std::string_view suffix) {
+    text_.insert(1 + error_code().size(), suffix);
+  }
   // Appends the text. The reply must be started again before its next use.
   void MoveTo(std::string* output);
   int protocol_version() const { return protocol_version_; }

@@ -53,6 +53,8 @@ class RequestParser {
   bool is_drained() const {
     return position_ == end_ && !is_delivered_ && error_.empty();
   }
+  // Returns true if there are bytes of a request that was not delivered.
+  bool has_input() const { return position_ != end_ || strings_left_ > 0; }
   // Why the result is kBroken, in the words of Redis.
   const std::string& error() const { return error_; }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/hash.h"
+#include "common/planted_bug.h"
 #include "gateway/arguments.h"
 #include "gateway/command.h"
 #include "gateway/dispatch.h"
@@ -44,6 +45,14 @@ bool IsHttp(std::string_view name) {
   const absl::string_view text(name.data(), name.size());
   return absl::EqualsIgnoreCase(text, "post") ||
          absl::EqualsIgnoreCase(text, "host:");
+}
+
+// After TRYAGAIN, the writes of the same EXEC are skipped. Those of a later one
+// count by that EXEC.
+bool IsOwnWrite(const Call& call) {
+  const Command* const command = call.state().command;
+  return command != nullptr && !call.state().is_queued &&
+         ((command->flags & kWrites) != 0 || command->name == "exec");
 }
 
 }  // namespace
@@ -236,7 +245,7 @@ bool Session::Check(Call& call) {
 std::string Session::WhyRefused(const Call& call) const {
   if (call.size() == 0) {
     return database_ == nullptr
-               ? "NOAUTH Authentication required."
+               ? std::string(kNoAuth)
                : "ERR the command is longer than 32 MiB, which is the limit";
   }
   if (call.state().command == nullptr) {
@@ -249,7 +258,7 @@ std::string Session::WhyRefused(const Call& call) const {
                         std::string(call.command().name), "' command");
   }
   if (database_ == nullptr && (call.command().flags & kFree) == 0) {
-    return "NOAUTH Authentication required.";
+    return std::string(kNoAuth);
   }
   if (is_select_refused_ && (call.command().flags & (kReads | kWrites)) != 0) {
     return "ERR the last SELECT of this connection has failed; select a "
@@ -280,6 +289,24 @@ void Session::Abandon() {
   is_over_ = true;
   replies_.Abandon();
   Run();
+}
+
+void Session::GiveUp() {
+  if (replies_.is_abandoned()) return;
+  Reply uncertain;
+  uncertain.Error(
+      "UNCERTAIN the gateway stops, and the cluster has not replied");
+  std::string text = std::move(output());
+  for (const auto& call : replies_.calls()) {
+    text += (call->state().is_finished ? call->reply() : uncertain).text();
+  }
+  // The rest of an EXEC's array.
+  const bool is_next_queued = next_ != nullptr && next_->state().is_queued;
+  for (size_t i = 0; i < transaction_.calls_left() + is_next_queued; ++i) {
+    text += uncertain.text();
+  }
+  Abandon();
+  output() = std::move(text);
 }
 
 void Session::OnFinished(Call& call) {
@@ -322,6 +349,26 @@ void Session::OnError(Call& call) {
   if (command == "select" && !(call.size() == 2 && call[1] == "0")) {
     is_select_refused_ = true;
   }
+  if (code == "TRYAGAIN" || code == "UNCERTAIN") facts_->readiness.Suspect();
+  // go-redis sends a whole pipeline again if its first reply is TRYAGAIN.
+  if (code == "TRYAGAIN" && !facts_->has_plain_tryagain &&
+      MayWriteAfter(call)) {
+    call.reply().AppendToErrorCode("_ALONE");
+  }
+}
+
+bool Session::MayWriteAfter(const Call& call) const {
+  for (auto at = replies_.calls().rbegin(); at->get() != &call; ++at) {
+    Call& later = **at;
+    const bool had_no_effect =
+        later.state().is_finished &&
+        (!later.state().has_run ||
+         later.reply().error_code().starts_with("TRYAGAIN"));
+    if (IsOwnWrite(later) && !had_no_effect) return true;
+  }
+  if (Planted("tryagain-ignores-input")) return false;
+  return (next_ != nullptr && IsOwnWrite(*next_)) || parser_.has_input() ||
+         host_->HasUnreadInput();
 }
 
 void Session::Authenticate(std::string token,
@@ -339,26 +386,65 @@ bool Session::AdmitCrossGroup(Call& call) {
          facts_->AdmitCrossGroup(call.command().name);
 }
 
-std::string Session::Describe() const {
-  const auto seconds_since = [this](int64_t ns) {
-    return (stats_->now_ns() - ns) / 1'000'000'000;
-  };
-  const char* const flags = is_over_                    ? "c"
-                            : transaction_.is_queuing() ? "x"
-                                                        : "N";
+// What changes while a command runs.
+struct Session::Activity {
+  int64_t idle_ns = 0;
+  const char* flags = "x";
+  int64_t queued = -1;  // by MULTI
+  size_t input_bytes = 0;
+  size_t reply_bytes = 0;
+  size_t total_bytes = 0;
+  std::string_view command = "client";
+};
+
+Session::Activity Session::CurrentActivity() const {
+  return {.idle_ns = stats_->now_ns() - active_ns_,
+          .flags = is_over_                              ? "c"
+                   : transaction_.is_queuing()           ? "x"
+                   : sentinel_client.subscriptions() > 0 ? "P"
+                                                         : "N",
+          .queued =
+              transaction_.is_queuing() ? std::ssize(transaction_.queue()) : -1,
+          .input_bytes = parser_.buffer_bytes(),
+          .reply_bytes = replies_.held_bytes(),
+          .total_bytes = held_bytes(),
+          .command = last_command_ == nullptr ? "NULL" : last_command_->name};
+}
+
+// redis-py requires all these numbers, also those that have no meaning here.
+std::string Session::RedisFields(int database, const Activity& activity) const {
+  constexpr int64_t kSecondNs = 1'000'000'000;
   return absl::StrCat(
       "id=", id_, " addr=", address_, " name=", name,
-      " age=", seconds_since(connected_ns_),
-      " idle=", seconds_since(active_ns_), " flags=", flags, " db=", selected_,
-      " tot-mem=", held_bytes(), " cmd=",
-      std::string(last_command_ == nullptr ? "NULL" : last_command_->name),
-      " resp=", protocol_version, " tot-cmds=", commands_,
-      " running=", replies_.running(), "\n");
+      " age=", (stats_->now_ns() - connected_ns_) / kSecondNs,
+      " idle=", activity.idle_ns / kSecondNs, " flags=", activity.flags,
+      " db=", database, " sub=", sentinel_client.channels.size(),
+      " psub=", sentinel_client.patterns.size(), " multi=", activity.queued,
+      " qbuf=", activity.input_bytes,
+      " qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=", activity.reply_bytes,
+      " tot-mem=", activity.total_bytes, " cmd=", std::string(activity.command),
+      " resp=", protocol_version);
+}
+
+std::string Session::Describe() const {
+  return absl::StrCat(RedisFields(selected_, CurrentActivity()),
+                      " tot-cmds=", commands_, " running=", replies_.running(),
+                      "\n");
+}
+
+// Without the last fields of Describe, because go-redis fails on those that
+// Redis 7.0 does not have. A draft may run on the side thread, while the worker
+// changes the activity.
+std::string Session::DescribeTo(const Call& call) const {
+  return RedisFields(call.database(),
+                     call.draft() != nullptr ? Activity() : CurrentActivity()) +
+         "\n";
 }
 
 void Session::Reset() {
   name.clear();
   protocol_version = 2;
+  sentinel_client = {};
   database_ = first_database_;
   Select(0);
   transaction_.Discard();

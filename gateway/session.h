@@ -20,11 +20,13 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "common/address.h"
 #include "gateway/call.h"
 #include "gateway/database.h"
 #include "gateway/facts.h"
 #include "gateway/reply_queue.h"
 #include "gateway/request_parser.h"
+#include "gateway/sentinel.h"
 #include "gateway/stats.h"
 #include "gateway/store.h"
 #include "gateway/transaction.h"
@@ -50,6 +52,13 @@ class Session {
         absl::AnyInvocable<void(absl::StatusOr<Database*>)> done) = 0;
     // Returns false once the coordinator refuses the client's token.
     virtual bool HasValidToken() const { return true; }
+    // Returns true if the client may have sent more than the parser has.
+    virtual bool HasUnreadInput() const { return false; }
+    // The address at which the client has reached the gateway.
+    virtual HostPort ReachedAt() const { return {}; }
+    // Runs `task` on the session's thread, well before a request to the store
+    // would time out. The session may be gone by then.
+    virtual void AfterShortWait(absl::AnyInvocable<void()> /*task*/) {}
     // Gives `done` the Describe of all sessions that the host knows of, now or
     // later.
     using ClientsDone = absl::AnyInvocable<void(const std::string&)>;
@@ -79,10 +88,19 @@ class Session {
   // Replies to be sent. The caller takes away what it has sent.
   std::string& output() { return replies_.output(); }
   // Once the output is sent, the connection must be closed.
-  bool is_over() const { return is_over_ && replies_.calls().empty(); }
+  bool is_over() const {
+    return is_over_ && (replies_.calls().empty() || replies_.is_abandoned());
+  }
+  // Returns true if the client has sent something that has not started.
+  bool has_input() const {
+    return next_ != nullptr || parser_.has_input() || host_->HasUnreadInput();
+  }
   // The client is gone, and replies are dropped. Nothing more starts but the
   // rest of an EXEC that has begun.
   void Abandon();
+  // As Abandon, but each command that has started gets a reply now: UNCERTAIN,
+  // unless it is finished. Without a reply, libraries would send it again.
+  void GiveUp();
   // No call is running.
   bool is_idle() const { return replies_.running() == 0; }
   // All commands that have come are answered.
@@ -95,6 +113,8 @@ class Session {
 
   // Its line in CLIENT LIST.
   std::string Describe() const;
+  // The same for its own CLIENT INFO.
+  std::string DescribeTo(const Call& call) const;
 
   // --- For commands ---
   Host& host() { return *host_; }
@@ -104,6 +124,7 @@ class Session {
   const std::string& address() const { return address_; }
   std::string name;  // by CLIENT SETNAME
   int protocol_version = 2;
+  SentinelClient sentinel_client;
   Database* database() const { return database_; }
   // Uses the database of a token from now on.
   void Authenticate(std::string token,
@@ -150,6 +171,11 @@ class Session {
   std::string WhyRefused(const Call& call) const;
   void Queue(Call& call);
   void OnError(Call& call);
+  // Returns true if a write that came after the call has run, or still may.
+  bool MayWriteAfter(const Call& call) const;
+  struct Activity;
+  Activity CurrentActivity() const;
+  std::string RedisFields(int database, const Activity& activity) const;
 
   Host* const host_;
   Facts* const facts_;

@@ -130,7 +130,8 @@ TEST_F(PipelineTest, WithoutATokenNothingWorks) {
   EXPECT_EQ(Say("get k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(Do({"set", "k", std::string(100'000, 'x')}),
             "-NOAUTH Authentication required.\r\n");
-  EXPECT_THAT(Say("hello 3"), StartsWith("-NOAUTH HELLO"));
+  EXPECT_THAT(Say("hello 2"), StartsWith("*14"));
+  EXPECT_EQ(Say("get k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_THAT(Say("auth wrong"), StartsWith("-WRONGPASS"));
   // Later commands of the pipeline have the rights.
   Send("AUTH anybody secret\r\nSET k v\r\n");

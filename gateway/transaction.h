@@ -61,6 +61,7 @@ class Transaction {
   // `is_admitted`: EXEC has counted as a command across groups.
   void Execute(bool is_admitted);
   bool has_next() const { return !replay_.empty(); }
+  size_t calls_left() const { return replay_.size(); }
   std::unique_ptr<Call> TakeNext();
   bool has_writes_left() const { return writes_left_ > 0; }
   // A write of the replay is due. Returns its error if it must be skipped.

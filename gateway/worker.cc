@@ -10,6 +10,7 @@
 #include "client/internals.h"
 #include "common/epoll_wait.h"
 #include "gateway/exec/deadlines.h"
+#include "gateway/probes.h"
 
 namespace whale::gateway {
 namespace {
@@ -22,8 +23,13 @@ constexpr int64_t kLeavingNs = 1'000'000'000;
 constexpr int kMostPolls = 8;
 // A reply waits so long for those behind it.
 constexpr int64_t kMostDelayNs = 50'000;
-// Commands that still run so long after Stop are dropped.
+// Commands that still run so long after Stop are given up.
 constexpr int64_t kMaxStoppingNs = 5'000'000'000;
+// See Drain.
+constexpr int64_t kMaxDrainNs = 1'000'000'000;
+constexpr int64_t kDrainTickNs = 20'000'000;
+// With the default --timeout, one is 1 s. Jedis waits 2 s for a reply.
+constexpr int64_t kShortWaitsPerTimeout = 5;
 
 }  // namespace
 
@@ -52,11 +58,10 @@ Worker::~Worker() = default;
 
 void Worker::Stop() {
   Post([this] {
-    stop_at_ns_ = clock_.NowNs() + kMaxStoppingNs;
-    for (const auto& [connection, owner] : connections_) {
-      connection->CutOff();
-      List(connection);
-    }
+    const int64_t now_ns = clock_.NowNs();
+    give_up_at_ns_ = now_ns + kMaxStoppingNs;
+    stop_at_ns_ = give_up_at_ns_ + kLeavingNs;
+    Drain(now_ns);
   });
 }
 
@@ -166,6 +171,12 @@ void Worker::ListClients(Session::Host::ClientsDone done, size_t next,
   });
 }
 
+void Worker::AfterShortWait(absl::AnyInvocable<void()> task) {
+  waiting_tasks_.emplace_back(
+      stats_->now_ns() + facts_->max_wait_ns / kShortWaitsPerTimeout,
+      std::move(task));
+}
+
 void Worker::RunAside(absl::AnyInvocable<void()> job,
                       absl::AnyInvocable<void()> done) {
   side_.Add([this, job = std::move(job), done = std::move(done)]() mutable {
@@ -188,7 +199,10 @@ void Worker::Run() {
     const int64_t now_ns = clock_.NowNs();
     if (IsDone(now_ns)) return;
     if (now_ns >= delayed_until_ns_) ListDelayed();
-    if (now_ns >= tick_at_ns_) Tick(now_ns);
+    if (now_ns >= tick_at_ns_) {
+      Tick(now_ns);
+      has_worked |= !listed_.empty();  // or they would wait for the next one
+    }
     if (has_worked) {
       spin_.OnWork(now_ns);
     } else if (!spin_.KeepLooking(now_ns)) {
@@ -218,8 +232,10 @@ bool Worker::PollStore() {
 // Until something comes on a socket, from the store, or from another thread.
 void Worker::Sleep(int64_t now_ns) {
   if (!delayed_.empty()) return ListDelayed();
-  int64_t most_ns =
-      connections_.empty() ? int64_t{3'600'000'000'000} : tick_at_ns_ - now_ns;
+  int64_t most_ns = tick_at_ns_ - now_ns;
+  if (!waiting_tasks_.empty()) {
+    most_ns = std::min(most_ns, sweep_at_ns_ - now_ns);
+  }
   for (const auto& account : accounts_.all()) {
     most_ns = std::min(
         most_ns, absl::ToInt64Nanoseconds(account->client->PrepareWait()));
@@ -236,6 +252,11 @@ void Worker::AdvanceTime(int64_t now_ns) {
   sweep_at_ns_ = now_ns + SweepIntervalNs(*facts_);
   for (const auto& account : accounts_.all()) {
     FailOverdueCalls(account->database.executor(), now_ns);
+  }
+  while (!waiting_tasks_.empty() && waiting_tasks_.front().first < now_ns) {
+    auto task = std::move(waiting_tasks_.front().second);
+    waiting_tasks_.pop_front();
+    task();
   }
 }
 
@@ -300,15 +321,75 @@ void Worker::Remove(Connection* connection) {
 
 void Worker::Tick(int64_t now_ns) {
   tick_at_ns_ = now_ns + kGatewayTickNs;
-  const int64_t stall_ns = absl::ToInt64Nanoseconds(options_.stall_timeout);
+  if (now_ns >= probe_at_ns_) Probe(now_ns);
+  const MasterSwitch master_switch = facts_->sentinel.last_switch();
+  const bool drains_commands = std::any_of(
+      connections_.begin(), connections_.end(), [](const auto& entry) {
+        return entry.first->end_by_ns != INT64_MAX && !entry.first->is_idle();
+      });
   for (const auto& [connection, owner] : connections_) {
-    const int64_t since_ns = connection->waiting_since_ns();
-    const int64_t most_ns = connection->is_leaving() ? kLeavingNs : stall_ns;
-    if (now_ns < since_ns || now_ns - since_ns < most_ns) continue;
-    if (!connection->is_leaving()) ++facts_->cut_off;
-    connection->CutOff();
-    List(connection);
+    if (connection->is_closed()) continue;
+    if (PublishSwitch(master_switch, connection->session())) List(connection);
+    if (connection->end_by_ns != INT64_MAX) {
+      ContinueDrain(connection, now_ns, drains_commands);
+    }
+    CutOffIfStalled(connection, now_ns);
   }
+}
+
+void Worker::CutOffIfStalled(Connection* connection, int64_t now_ns) {
+  const int64_t since_ns = connection->waiting_since_ns();
+  const int64_t most_ns =
+      connection->is_leaving()
+          ? kLeavingNs
+          : absl::ToInt64Nanoseconds(options_.stall_timeout);
+  if (now_ns < since_ns || now_ns - since_ns < most_ns) return;
+  if (!connection->is_leaving()) ++facts_->cut_off;
+  connection->CutOff();
+  List(connection);
+}
+
+void Worker::Probe(int64_t now_ns) {
+  probe_at_ns_ = now_ns + kGatewayTickNs;
+  const auto valid =
+      std::ranges::find_if(accounts_.all(), [this](const auto& account) {
+        return monitor_->IsValid(account->token);
+      });
+  CheckReadiness(
+      valid == accounts_.all().end() ? nullptr : (*valid)->client.get(), now_ns,
+      facts_);
+  // Clients ask their sentinels again only when they lose their connection.
+  // Without Sentinel, they would have nowhere else to go.
+  const uint64_t outages = facts_->readiness.outages();
+  if (std::exchange(outages_, outages) != outages && facts_->sentinel.is_used) {
+    Drain(now_ns);
+  }
+}
+
+void Worker::Drain(int64_t now_ns) {
+  for (const auto& [connection, owner] : connections_) {
+    connection->end_by_ns =
+        std::min(connection->end_by_ns, now_ns + kMaxDrainNs);
+  }
+  tick_at_ns_ = now_ns;
+}
+
+void Worker::ContinueDrain(Connection* connection, int64_t now_ns,
+                           bool drains_commands) {
+  tick_at_ns_ = now_ns + kDrainTickNs;
+  Session& session = connection->session();
+  if (connection->is_leaving()) return;
+  const bool is_late = now_ns >= connection->end_by_ns;
+  if (now_ns >= give_up_at_ns_) {
+    session.GiveUp();
+  } else if (session.sentinel_client.subscriptions() > 0) {
+    // When node-redis loses its subscription, it drops its other connection,
+    // and sends the commands that were running there again.
+    if (is_late && !drains_commands) session.End();
+  } else if (is_late || !session.has_input()) {
+    session.End();
+  }
+  List(connection);
 }
 
 void Worker::LimitMemory() {

@@ -8,10 +8,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -64,8 +66,8 @@ class Worker {
   // REQUIRES: stopped, and the opener is gone.
   ~Worker();
 
-  // Drops all connections. Commands and transactions that have begun get some
-  // seconds to end.
+  // Ends all connections as Drain does. Commands that still run after some
+  // seconds get the reply UNCERTAIN.
   void Stop();
   // Waits for the end of the thread. REQUIRES: stopped.
   void Join() { thread_.join(); }
@@ -89,6 +91,7 @@ class Worker {
   bool IsValid(const Account& account) const {
     return account.token.empty() || monitor_->IsValid(account.token);
   }
+  void AfterShortWait(absl::AnyInvocable<void()> task);
   // `lines`: those of the workers before number `next`.
   void ListClients(Session::Host::ClientsDone done, size_t next = 0,
                    std::string lines = "");
@@ -107,8 +110,17 @@ class Worker {
   // Returns true if callbacks ran.
   bool PollStore();
   void Sleep(int64_t now_ns);
-  // Cuts off clients that do not take their replies.
+  // Ends each connection as QUIT does, at a moment when all that its client has
+  // sent has started. Else go-redis would send the first part of a pipeline
+  // again. A client that leaves no such moment is ended after a second.
+  void Drain(int64_t now_ns);
+  // `drains_commands`: some connection that is to end has running commands.
+  void ContinueDrain(Connection* connection, int64_t now_ns,
+                     bool drains_commands);
+  // Does what is due once a second, or more often during Drain.
   void Tick(int64_t now_ns);
+  void CutOffIfStalled(Connection* connection, int64_t now_ns);
+  void Probe(int64_t now_ns);
   void LimitMemory();
   void Remove(Connection* connection);
   void Watch(const Account& account);
@@ -141,7 +153,12 @@ class Worker {
   size_t held_bytes_ = 0;  // by all connections
   int64_t tick_at_ns_ = 0;
   int64_t sweep_at_ns_ = 0;
-  int64_t stop_at_ns_ = INT64_MAX;  // the thread ends then at the latest
+  int64_t probe_at_ns_ = 0;
+  uint64_t outages_ = 0;  // of the readiness, when the last probe looked
+  // Of AfterShortWait, with their times.
+  std::deque<std::pair<int64_t, absl::AnyInvocable<void()>>> waiting_tasks_;
+  int64_t give_up_at_ns_ = INT64_MAX;  // on commands that still run
+  int64_t stop_at_ns_ = INT64_MAX;     // the thread ends then at the latest
 
   BootClock clock_;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};

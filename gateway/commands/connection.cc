@@ -113,13 +113,8 @@ void RunHello(Call& call) {
   };
   if (token) {
     session.Authenticate(*token, done);
-  } else if (session.database() == nullptr) {
-    call.FinishWithError(
-        "NOAUTH HELLO must be called with the client already authenticated, "
-        "otherwise the HELLO <proto> AUTH <user> <pass> option can be used to "
-        "authenticate the client and select the RESP protocol version at the "
-        "same time");
   } else {
+    // Also without rights: Lettuce greets a sentinel so, and fails on NOAUTH.
     done(absl::OkStatus());
   }
 }
@@ -136,6 +131,8 @@ void RunAuth(Call& call) {
 
 // ---------------------------------------------------------------------- CLIENT
 
+// Only LIST needs rights. redis-py sends SETINFO to a sentinel, too, and fails
+// on NOAUTH.
 void RunClient(Call& call) {
   if (call.Is(1, "list")) return RunClientList(call);
   Session& session = call.session();
@@ -154,10 +151,7 @@ void RunClient(Call& call) {
   } else if (call.Is(1, "id") && call.size() == 2) {
     call.reply().Integer(static_cast<int64_t>(session.id()));
   } else if (call.Is(1, "info") && call.size() == 2) {
-    call.reply().Text(
-        absl::StrCat("id=", session.id(), " addr=", session.address(),
-                     " name=", session.name, " db=", call.database(),
-                     " resp=", session.protocol_version, "\n"));
+    call.reply().Text(session.DescribeTo(call));
   } else {
     return call.FinishWithError(absl::StrCat(
         "ERR unknown subcommand '", std::string(call[1].substr(0, 128)),
@@ -170,7 +164,17 @@ void RunClient(Call& call) {
 
 void RunPing(Call& call) {
   if (call.size() > 2) return call.FinishWithWrongSize();
-  if (call.size() == 2) {
+  const Session& session = call.session();
+  // Programs test their password by PING, but a sentinel needs none.
+  if (session.database() == nullptr && !session.sentinel_client.has_asked) {
+    return call.FinishWithError(kNoAuth);
+  }
+  if (session.sentinel_client.subscriptions() > 0 &&
+      call.reply().protocol_version() == 2 && call.draft() == nullptr) {
+    call.reply().Array(2);
+    call.reply().Bulk("pong");
+    call.reply().Bulk(call.size() == 2 ? call[1] : "");
+  } else if (call.size() == 2) {
     call.reply().Bulk(call[1]);
   } else {
     call.reply().Simple("PONG");
@@ -196,14 +200,14 @@ constexpr Command kConnection[] = {
      "Chooses the version of the protocol", &RunHello},
     {"auth", -2, kFree | kExclusive, kNoKeys, "connection",
      "Gives the client the rights of a token", &RunAuth},
-    {"ping", -1, 0, kNoKeys, "connection", "Answers", &RunPing},
+    {"ping", -1, kFree, kNoKeys, "connection", "Answers", &RunPing},
     {"echo", 2, 0, kNoKeys, "connection", "Answers with its argument",
      [](Call& call) {
        call.reply().Bulk(call[1]);
        call.Finish();
      }},
     {"select", 2, 0, kNoKeys, "connection", "Chooses a database", &RunSelect},
-    {"client", -2, 0, kNoKeys, "connection",
+    {"client", -2, kFree, kNoKeys, "connection",
      "Names this client, or tells about it", &RunClient},
     {"quit", -1, kSessionFlags, kNoKeys, "connection", "Ends the connection",
      [](Call& call) {

@@ -65,6 +65,8 @@ constexpr Command kDiagnostics[] = {
 }  // namespace
 
 void RunClientList(Call& call) {
+  if (call.session().database() == nullptr)
+    return call.FinishWithError(kNoAuth);
   if (call.draft() != nullptr) {
     return call.FinishWithError("ERR Command not allowed inside a transaction");
   }

@@ -27,9 +27,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 6>
         {"streams",
          " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange "
          "xread xreadgroup xrevrange xsetid xtrim "},
-        {"channels",
-         " psubscribe publish pubsub punsubscribe spublish ssubscribe "
-         "subscribe sunsubscribe unsubscribe "},
+        {"channels", " publish pubsub spublish ssubscribe sunsubscribe "},
         {"places",
          " geoadd geodist geohash geopos georadius georadiusbymember geosearch "
          "geosearchstore "},
@@ -41,7 +39,7 @@ constexpr std::string_view kOtherMissing =
     " acl asking bgrewriteaof bgsave bitcount bitfield bitfield_ro bitop "
     "bitpos cluster debug dump failover fcall fcall_ro "
     "lastsave latency lcs lolwut migrate module monitor move object psync "
-    "readonly readwrite replconf replicaof restore role save shutdown slaveof "
+    "readonly readwrite replconf replicaof restore save shutdown slaveof "
     "swapdb sync ";
 
 // Returns the name as the lists have it, or what no list has.

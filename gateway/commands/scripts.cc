@@ -10,6 +10,7 @@
 #include "gateway/numbers.h"
 #include "gateway/script_cache.h"
 #include "gateway/session.h"
+#include "gateway/shared_scripts.h"
 
 namespace whale::gateway {
 namespace {
@@ -62,6 +63,10 @@ struct ScriptStep final : Step {
       return call.session().database()->executor().Submit(*this);
     }
     Record();
+    if (call.command().name == "script" && !call.reply().is_error() &&
+        SharesScripts(call)) {
+      return StoreScript(call, call[2], [this] { call.Finish(); });
+    }
     call.Finish();
   }
 
@@ -108,14 +113,29 @@ void RunEval(Call& call) {
   StartScript(call, std::move(script));
 }
 
-void RunEvalSha(Call& call) {
-  if (!HasKeyCount(call)) return;
-  auto script = call.facts().scripts.Find(call[1]);
+void StartIfKnown(Call& call, std::shared_ptr<const Script> script) {
   if (script == nullptr) {
     return call.FinishWithError(
         "NOSCRIPT No matching script. Please use EVAL.");
   }
   StartScript(call, std::move(script));
+}
+
+void RunEvalSha(Call& call) {
+  if (!HasKeyCount(call)) return;
+  auto script = call.facts().scripts.Find(call[1]);
+  // EXEC has fetched the scripts of its draft. A call that runs again, after
+  // later ones have started, cannot wait for those.
+  if (script != nullptr || call.draft() != nullptr || !SharesScripts(call) ||
+      call.session().replies().calls().back().get() != &call) {
+    return StartIfKnown(call, std::move(script));
+  }
+  // Else later writes of the pipeline would overtake the script.
+  if (!call.session().RunAlone(call)) return;
+  call.KeepArguments();
+  FetchScripts(call, call.arguments().subspan(1, 1), [&call] {
+    StartIfKnown(call, call.facts().scripts.Find(call[1]));
+  });
 }
 
 void RunScriptLoad(Call& call) {
@@ -135,18 +155,33 @@ bool IsFlush(const Call& call) {
           (call.size() == 3 && (call.Is(2, "sync") || call.Is(2, "async"))));
 }
 
-void RunScriptCommand(Call& call) {
-  ScriptCache& scripts = call.facts().scripts;
-  if (call.Is(1, "load") && call.size() == 3) return RunScriptLoad(call);
-  if (call.Is(1, "exists") && call.size() > 2) {
+void RunScriptExists(Call& call) {
+  const auto finish = [&call] {
     call.reply().Array(call.size() - 2);
-    for (size_t i = 2; i < call.size(); ++i) {
-      call.reply().Integer(scripts.Find(call[i]) != nullptr ? 1 : 0);
+    for (const std::string_view sha : call.arguments().subspan(2)) {
+      call.reply().Integer(call.facts().scripts.Find(sha) != nullptr ? 1 : 0);
     }
-  } else if (IsFlush(call)) {
-    scripts.Clear();
+    call.Finish();
+  };
+  if (!SharesScripts(call)) return finish();
+  call.KeepArguments();
+  FetchScripts(call, call.arguments().subspan(2), finish);
+}
+
+void RunScriptFlush(Call& call) {
+  const auto finish = [&call] {
+    call.facts().scripts.Clear();
     call.reply().Ok();
-  } else if (call.Is(1, "kill") && call.size() == 2) {
+    call.Finish();
+  };
+  SharesScripts(call) ? DeleteStoredScripts(call, finish) : finish();
+}
+
+void RunScriptCommand(Call& call) {
+  if (call.Is(1, "load") && call.size() == 3) return RunScriptLoad(call);
+  if (call.Is(1, "exists") && call.size() > 2) return RunScriptExists(call);
+  if (IsFlush(call)) return RunScriptFlush(call);
+  if (call.Is(1, "kill") && call.size() == 2) {
     call.reply().Error(
         "NOTBUSY No script blocks the gateway; each ends at its time limit.");
   } else {

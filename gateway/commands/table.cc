@@ -19,7 +19,7 @@ std::vector<Command> AllCommands() {
        {BitmapCommands(), ConnectionCommands(), CopyCommands(),
         CounterCommands(), DiagnosticCommands(), HashCommands(), InfoCommands(),
         IntrospectionCommands(), KeyCommands(), LifetimeCommands(),
-        ListingCommands(), ScriptCommands(), SetCommands(),
+        ListingCommands(), ScriptCommands(), SentinelCommands(), SetCommands(),
         SeveralKeysCommands(), SeveralSetsCommands(), SortCommands(),
         StringCommands(), TransactionCommands()}) {
     all.insert(all.end(), group.begin(), group.end());

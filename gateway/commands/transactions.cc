@@ -13,6 +13,7 @@
 #include "gateway/exec/draft.h"
 #include "gateway/exec/key_by_key.h"
 #include "gateway/session.h"
+#include "gateway/shared_scripts.h"
 
 namespace whale::gateway {
 namespace {
@@ -102,6 +103,19 @@ struct ExecStep final : Step {
   bool needs_replay = false;
 };
 
+void StartExec(Call& call) {
+  Transaction& transaction = call.session().transaction();
+  auto step = std::make_unique<ExecStep>(&call);
+  if (!step->plan.is_one_group || !step->watched.empty() ||
+      transaction.queue().size() > 1) {
+    return call.session().database()->executor().Start(std::move(step));
+  }
+  // A single command is atomic by itself, and often needs no read.
+  StartReplay(call, /*is_admitted=*/false);
+  step.reset();
+  call.Finish();
+}
+
 void RunExec(Call& call) {
   Transaction& transaction = call.session().transaction();
   if (!transaction.is_queuing()) {
@@ -112,15 +126,16 @@ void RunExec(Call& call) {
     return call.FinishWithError(error);
   }
   transaction.EndQueuing();
-  auto step = std::make_unique<ExecStep>(&call);
-  if (!step->plan.is_one_group || !step->watched.empty() ||
-      transaction.queue().size() > 1) {
-    return call.session().database()->executor().Start(std::move(step));
+  if (!SharesScripts(call)) return StartExec(call);
+  // A draft cannot wait for a script.
+  std::vector<std::string_view> shas;
+  for (const auto& queued : transaction.queue()) {
+    if (queued->command().name.starts_with("evalsha")) {
+      shas.push_back((*queued)[1]);
+    }
   }
-  // A single command is atomic by itself, and often needs no read.
-  StartReplay(call, /*is_admitted=*/false);
-  step.reset();
-  call.Finish();
+  call.KeepArguments();
+  FetchScripts(call, shas, [&call] { StartExec(call); });
 }
 
 void RunDiscard(Call& call) {

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/ascii.h"
+#include "common/status_macros.h"
 #include "daemon/gateway_process.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/security_flags.h"
@@ -49,6 +50,12 @@ int RunRedis(RedisFlags* flags, const Options& options) {
   flags->gateway.cluster.token = security->token;
   flags->gateway.cluster.primary_reads = flags->primary_reads;
   flags->gateway.token_source = security->token_source;
+  // Both are addresses of `localhost`, and some clients try only the first.
+  flags->gateway.also_on_ipv6_loopback = !options.Given("host");
+  // Then the first client that asks gets a true reply.
+  flags->gateway.probes_always = options.Given("sentinel-name") ||
+                                 options.Given("sentinel-advertise") ||
+                                 options.Given("sentinel-peers");
   WarnOfIdleFlags(*flags, options);
   const absl::Status status =
       daemon::RunGateway(flags->gateway, flags->metrics, flags->log);
@@ -70,6 +77,41 @@ void AddCrossGroupFlag(Options* options, bool* refuses) {
       });
 }
 
+void AddSentinelFlags(Options* options, gateway::SentinelOptions* sentinel) {
+  options->Add("sentinel-name", "TEXT", sentinel->name,
+               "the master's name for Sentinel clients",
+               [sentinel](std::string_view text) {
+                 if (!gateway::IsMasterName(text)) {
+                   return absl::InvalidArgumentError(
+                       "give 1 to 128 printable characters without spaces");
+                 }
+                 sentinel->name = text;
+                 return absl::OkStatus();
+               });
+  options->Add("sentinel-advertise", "HOST[:PORT]", "",
+               "address that Sentinel clients get as the master's; default: "
+               "the one at which they have reached this gateway",
+               [sentinel](std::string_view text) -> absl::Status {
+                 const absl::StatusOr<std::string> host = ParseHost(text);
+                 sentinel->advertised = {host.value_or(""), 0};
+                 if (host.ok() || text.empty()) return absl::OkStatus();
+                 WHALE_ASSIGN_OR_RETURN(sentinel->advertised,
+                                        ParseHostPort(text));
+                 return absl::OkStatus();
+               });
+  options->Add("sentinel-peers", "HOST:PORT[,..]", "",
+               "all gateways, which Sentinel clients get as further sentinels",
+               [sentinel](std::string_view text) -> absl::Status {
+                 sentinel->peers.clear();
+                 for (const std::string& part : ParseList(text)) {
+                   WHALE_ASSIGN_OR_RETURN(const HostPort peer,
+                                          ParseHostPort(part));
+                   sentinel->peers.push_back(peer);
+                 }
+                 return absl::OkStatus();
+               });
+}
+
 }  // namespace
 
 void RegisterRedis(Program& program) {
@@ -82,11 +124,14 @@ void RegisterRedis(Program& program) {
   auto flags = std::make_shared<RedisFlags>();
   gateway::GatewayOptions& gateway = flags->gateway;
   Options& options = command.options;
-  options.AddHost("host", &gateway.listen.host, "address to listen on");
+  options.AddHost("host", &gateway.listen.host,
+                  "address to listen on; if not given, also ::1");
   options.AddCount("port", &gateway.listen.port, "port to listen on", 1);
   options.AddFlag("tls", &gateway.tls,
                   "clients connect with TLS, and certificates that --tls-ca "
                   "has signed");
+  options.AddFlag("no-client-cert", &gateway.waives_client_certificates,
+                  "with --tls, clients need only a token, and no certificate");
   options.AddCount("threads", &gateway.threads, "threads that serve clients", 1,
                    64);
   options.AddCount("max-clients", &gateway.max_clients,
@@ -101,20 +146,28 @@ void RegisterRedis(Program& program) {
   options.AddFlag("primary-reads", &flags->primary_reads,
                   "send all reads to the primaries; else, over TCP, a gateway "
                   "that mostly reads prefers one replica");
+  options.AddFlag("plain-tryagain", &gateway.has_plain_tryagain,
+                  "never reply TRYAGAIN_ALONE; go-redis may then repeat the "
+                  "writes of a pipeline");
+  options.AddFlag("share-scripts", &gateway.shares_scripts,
+                  "SCRIPT LOAD also stores the script in the cluster, for all "
+                  "gateways with this flag");
   options.AddDuration(
       "script-timeout", &gateway.script_timeout,
       "CPU time after which a Lua script is ended, with nothing written");
   options.AddDuration("slowlog-threshold", &gateway.slowlog_threshold,
                       "SLOWLOG records commands that take at least this long");
-  options.AddHost("metrics-host", &flags->metrics.host, "address of /metrics");
+  options.AddHost("metrics-host", &flags->metrics.host,
+                  "address of /metrics, /healthz, /readyz");
   options.AddCount("metrics-port", &flags->metrics.port,
-                   "port of /metrics; 0: none");
+                   "port of /metrics, /healthz, /readyz; 0: none");
   options.AddBytes("buffer-bytes", &gateway.worker.buffer_bytes,
                    "memory for requests and replies; when it is full, the "
                    "client that holds the most is disconnected");
   options.AddDuration(
       "stall-timeout", &gateway.worker.stall_timeout,
       "a client that does not read its replies for this time is disconnected");
+  AddSentinelFlags(&options, &gateway.sentinel);
   AddSocketGroupFlag(&options, &gateway.socket_group);
   AddClusterFlags(&options, &flags->cluster);
   AddLogFlags(&options, &flags->log);

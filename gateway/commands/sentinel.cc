@@ -1,0 +1,309 @@
+// The commands of Redis Sentinel, and subscriptions to its events. They need no
+// token, because clients often give sentinels no password.
+#include "gateway/sentinel.h"
+
+#include <algorithm>
+#include <array>
+#include <initializer_list>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "gateway/command.h"
+#include "gateway/glob.h"
+#include "gateway/session.h"
+
+namespace whale::gateway {
+namespace {
+
+// Of a master, a channel or a pattern.
+constexpr size_t kMaxSentinelNameBytes = 128;
+constexpr size_t kMaxSubscriptions = 64;
+
+constexpr std::string_view kSwitchMaster = "+switch-master";
+// The events that client libraries subscribe to. Only the first ever happens
+// here. node-redis omits its sign.
+constexpr std::array<std::string_view, 20> kSentinelEvents = {
+    kSwitchMaster,
+    "switch-master",
+    "+sdown",
+    "-sdown",
+    "+odown",
+    "-odown",
+    "+slave",
+    "+replica",
+    "+sentinel",
+    "-dup-sentinel",
+    "+reboot",
+    "+reset-master",
+    "+elected-leader",
+    "+try-failover",
+    "+failover-end",
+    "+failover-end-for-timeout",
+    "+convert-to-slave",
+    "+role-change",
+    "+slave-reconf-done",
+    "+replica-reconf-done"};
+
+HostPort MasterAddressFor(Session& session) {
+  const HostPort& advertised = session.facts().sentinel.options.advertised;
+  HostPort address = session.host().ReachedAt();
+  if (!advertised.host.empty()) address.host = advertised.host;
+  if (advertised.port != 0) address.port = advertised.port;
+  return address;
+}
+
+// -------------------------------------------------------------------- SENTINEL
+
+// All hosts may have the same list, with their own address in it.
+std::vector<HostPort> OtherSentinelsFor(Session& session) {
+  std::vector<HostPort> others = session.facts().sentinel.options.peers;
+  const std::string own = MasterAddressFor(session).Text();
+  std::erase_if(others,
+                [&own](const HostPort& peer) { return peer.Text() == own; });
+  return others;
+}
+
+void ReplyInstance(
+    Reply& reply,
+    std::initializer_list<std::pair<std::string_view, std::string>> fields) {
+  reply.Map(fields.size());
+  for (const auto& [name, value] : fields) {
+    reply.Bulk(name);
+    reply.Bulk(value);
+  }
+}
+
+void ReplyMaster(Call& call, const std::string& name) {
+  const HostPort address = MasterAddressFor(call.session());
+  ReplyInstance(call.reply(),
+                {{"name", name},
+                 {"ip", address.host},
+                 {"port", absl::StrCat(address.port)},
+                 {"flags", "master"},
+                 {"role-reported", "master"},
+                 {"config-epoch", "0"},
+                 {"num-slaves", "0"},
+                 {"num-other-sentinels",
+                  absl::StrCat(OtherSentinelsFor(call.session()).size())},
+                 {"quorum", "1"}});
+}
+
+void ReplySentinels(Call& call) {
+  const std::vector<HostPort> others = OtherSentinelsFor(call.session());
+  call.reply().Array(others.size());
+  for (const HostPort& other : others) {
+    ReplyInstance(call.reply(), {{"name", other.Text()},
+                                 {"ip", other.host},
+                                 {"port", absl::StrCat(other.port)},
+                                 {"flags", "sentinel"}});
+  }
+}
+
+// SENTINEL SUBCOMMAND NAME. There is one master, whatever the client calls it.
+// Returns false if there is no such subcommand.
+bool ReplyAboutMaster(Call& call, bool is_ready) {
+  Reply& reply = call.reply();
+  if (call.Is(1, "get-master-addr-by-name")) {
+    if (is_ready) {
+      const HostPort address = MasterAddressFor(call.session());
+      reply.Array(2);
+      reply.Bulk(address.host);
+      reply.Bulk(absl::StrCat(address.port));
+    } else {
+      reply.NullArray();
+    }
+  } else if (call.Is(1, "master")) {
+    if (is_ready) {
+      ReplyMaster(call, std::string(call[2]));
+    } else {
+      // With a master that is flagged as down, node-redis asks no other one.
+      reply.Error(
+          "ERR No such master with that name: this gateway is not ready");
+    }
+  } else if (call.Is(1, "sentinels")) {
+    ReplySentinels(call);
+  } else if (call.Is(1, "replicas") || call.Is(1, "slaves")) {
+    reply.Array(0);
+  } else {
+    return false;
+  }
+  call.session().sentinel_client.master_name = call[2];
+  return true;
+}
+
+void RunSentinel(Call& call) {
+  Facts& facts = call.facts();
+  const bool is_ready = facts.readiness.is_ready();
+  if (call.size() == 2 && call.Is(1, "masters")) {
+    call.reply().Array(is_ready ? 1 : 0);
+    if (is_ready) ReplyMaster(call, facts.sentinel.options.name);
+  } else if (call.size() != 3 || !IsMasterName(call[2]) ||
+             !ReplyAboutMaster(call, is_ready)) {
+    return call.FinishWithError(
+        "ERR only SENTINEL MASTERS, and GET-MASTER-ADDR-BY-NAME, MASTER, "
+        "REPLICAS and SENTINELS with a master's name exist here");
+  }
+  call.session().sentinel_client.has_asked = true;
+  facts.sentinel.is_used = true;
+  facts.readiness.ProbeAlways();
+  call.Finish();
+}
+
+// Clients check the master that a sentinel has named.
+void RunRole(Call& call) {
+  call.reply().Array(3);
+  call.reply().Bulk("master");
+  call.reply().Integer(0);  // the offset of replication
+  call.reply().Array(0);    // replicas
+  call.Finish();
+}
+
+// --------------------------------------------------------------- Subscriptions
+
+bool UsesPatterns(const Call& call) { return call.command().name[0] == 'p'; }
+
+std::set<std::string>& SubscribedNamesOf(Call& call) {
+  SentinelClient& client = call.session().sentinel_client;
+  return UsesPatterns(call) ? client.patterns : client.channels;
+}
+
+bool NamesEvent(const Call& call, std::string_view name,
+                std::string_view event) {
+  if (name.size() > kMaxSentinelNameBytes) return false;
+  return UsesPatterns(call) ? MatchesGlob(name, event) : name == event;
+}
+
+// `name`: null if there was nothing to unsubscribe from.
+void ConfirmSubscription(Call& call, const std::string* name) {
+  Reply& reply = call.reply();
+  reply.Push(3);
+  reply.Bulk(call.command().name);
+  name == nullptr ? reply.Null() : reply.Bulk(*name);
+  reply.Integer(
+      static_cast<int64_t>(call.session().sentinel_client.subscriptions()));
+}
+
+// Returns false with the call finished. These commands have one reply for each
+// name, which would not fit into the array of an EXEC.
+bool MayChangeSubscriptions(Call& call) {
+  Transaction& transaction = call.session().transaction();
+  if (transaction.is_queuing()) {
+    transaction.OnCommandRefused();
+    call.FinishWithError("ERR Command not allowed inside a transaction");
+    return false;
+  }
+  if (call.size() - 1 <= kMaxSubscriptions) return true;
+  call.FinishWithError("ERR at most 64 channels or patterns at a time");
+  return false;
+}
+
+void RunSubscribe(Call& call) {
+  if (!MayChangeSubscriptions(call)) return;
+  SentinelClient& client = call.session().sentinel_client;
+  const auto names = call.arguments().subspan(1);
+  for (const std::string_view name : names) {
+    // Any other subscription would never deliver, and nobody would notice.
+    if (std::ranges::none_of(kSentinelEvents, [&](std::string_view event) {
+          return NamesEvent(call, name, event);
+        })) {
+      return call.FinishWithError(absl::StrCat(
+          "ERR unknown command '", std::string(call[0]),
+          "': Whale has no channels but those of Sentinel, such as ",
+          std::string(kSwitchMaster)));
+    }
+  }
+  if (client.subscriptions() >= kMaxSubscriptions) {
+    return call.FinishWithError("ERR the connection has 64 subscriptions");
+  }
+  Sentinel& sentinel = call.facts().sentinel;
+  if (client.subscriptions() == 0) {
+    client.seen_switch = sentinel.last_switch().number;
+  }
+  client.has_asked = true;
+  for (const std::string_view name : names) {
+    if (NamesEvent(call, name, kSwitchMaster)) {
+      sentinel.has_had_subscriber = true;
+    }
+    ConfirmSubscription(call, &*SubscribedNamesOf(call).emplace(name).first);
+  }
+  call.Finish();
+}
+
+void RunUnsubscribe(Call& call) {
+  if (!MayChangeSubscriptions(call)) return;
+  std::set<std::string>& subscribed = SubscribedNamesOf(call);
+  std::vector<std::string> names(call.arguments().begin() + 1,
+                                 call.arguments().end());
+  if (names.empty()) names.assign(subscribed.begin(), subscribed.end());
+  if (names.empty()) ConfirmSubscription(call, nullptr);
+  for (const std::string& name : names) {
+    subscribed.erase(name);
+    ConfirmSubscription(call, &name);
+  }
+  call.Finish();
+}
+
+constexpr uint32_t kSubscribing = kFree | kExclusive | kAtOnce;
+
+constexpr Command kSentinelCommands[] = {
+    {"sentinel", -2, kFree | kExclusive, kNoKeys, "sentinel",
+     "Names this gateway as the master", &RunSentinel},
+    {"role", 1, 0, kNoKeys, "server", "Says that this is a master", &RunRole},
+    {"subscribe", -2, kSubscribing, kNoKeys, "pubsub",
+     "Subscribes to events of Sentinel", &RunSubscribe},
+    {"psubscribe", -2, kSubscribing, kNoKeys, "pubsub",
+     "Subscribes to events of Sentinel by patterns", &RunSubscribe},
+    {"unsubscribe", -1, kSubscribing, kNoKeys, "pubsub", "Ends subscriptions",
+     &RunUnsubscribe},
+    {"punsubscribe", -1, kSubscribing, kNoKeys, "pubsub",
+     "Ends subscriptions by patterns", &RunUnsubscribe},
+};
+
+}  // namespace
+
+bool IsMasterName(std::string_view name) {
+  return !name.empty() && name.size() <= kMaxSentinelNameBytes &&
+         std::ranges::all_of(name, absl::ascii_isgraph);
+}
+
+bool PublishSwitch(const MasterSwitch& event, Session& session) {
+  SentinelClient& client = session.sentinel_client;
+  // The output of a busy session may end within the array of an EXEC.
+  if (client.subscriptions() == 0 || client.seen_switch == event.number ||
+      !session.is_done() || session.transaction().has_next() ||
+      session.is_over() || !session.facts().readiness.is_ready()) {
+    return false;
+  }
+  client.seen_switch = event.number;
+  const HostPort to = MasterAddressFor(session);
+  const HostPort& from = event.from.host.empty() ? to : event.from;
+  const std::string text = absl::StrCat(
+      client.master_name.empty() ? session.facts().sentinel.options.name
+                                 : client.master_name,
+      " ", from.host, " ", from.port, " ", to.host, " ", to.port);
+  Reply reply;
+  reply.Start(session.protocol_version);
+  const auto add = [&](std::initializer_list<std::string_view> words) {
+    reply.Push(words.size());
+    for (const std::string_view word : words) reply.Bulk(word);
+  };
+  if (client.channels.contains(std::string(kSwitchMaster))) {
+    add({"message", kSwitchMaster, text});
+  }
+  for (const std::string& pattern : client.patterns) {
+    if (MatchesGlob(pattern, kSwitchMaster)) {
+      add({"pmessage", pattern, kSwitchMaster, text});
+    }
+  }
+  reply.MoveTo(&session.output());
+  return !session.output().empty();
+}
+
+std::span<const Command> SentinelCommands() { return kSentinelCommands; }
+
+}  // namespace whale::gateway

@@ -1,0 +1,92 @@
+// Replies that keep client libraries from repeating a write.
+#include <gmock/gmock.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "gateway/testing/session_fixture.h"
+
+namespace whale::gateway::retries_test {
+namespace {
+
+class RetriesTest : public SessionTest {
+ protected:
+  // The first word of each line.
+  static std::string CodesOf(const std::string& replies) {
+    std::vector<std::string> codes =
+        absl::StrSplit(replies, "\r\n", absl::SkipEmpty());
+    for (std::string& code : codes) code = code.substr(0, code.find(' '));
+    return absl::StrJoin(codes, " ");
+  }
+  // The write of the key "hot" fails, after or before all other requests.
+  std::string WithHotKey(const std::string& pipeline, bool fails_first) {
+    Connect(&database_);
+    store_.before_write = [this](const std::string& key) {
+      if (key == "hot") store_.next_write_answer = absl::UnavailableError("x");
+    };
+    Send(pipeline);
+    while (fails_first && store_.RunFirst()) {
+    }
+    return CodesOf(Receive());
+  }
+  bool HasUnreadInput() const override { return has_unread_input_; }
+
+  bool has_unread_input_ = false;
+};
+
+TEST_F(RetriesTest, TryAgainIsAloneIfALaterWriteHasRunOrMay) {
+  const std::pair<std::string, std::string> cases[] = {
+      {"", "-TRYAGAIN"},
+      {"exists other\r\n", "-TRYAGAIN :0"},
+      {"set wrong\r\n", "-TRYAGAIN -ERR"},
+      {"set a v\r\n", "-TRYAGAIN_ALONE +OK"},
+      {"exists other\r\nset a v\r\n", "-TRYAGAIN_ALONE :0 +OK"},
+      // These have not started when the first command fails.
+      {"multi\r\nset a v\r\nexec\r\n", "-TRYAGAIN_ALONE +OK +QUEUED *1 +OK"},
+      {"strlen hot\r\nset a v\r\n", "-TRYAGAIN_ALONE :1 +OK"},
+      {"*3\r\n$3\r\nset\r\n", "-TRYAGAIN_ALONE"}};
+  for (const bool fails_first : {false, true}) {
+    for (const auto& [rest, codes] : cases) {
+      EXPECT_EQ(WithHotKey("set hot v\r\n" + rest, fails_first), codes) << rest;
+    }
+  }
+}
+
+TEST_F(RetriesTest, InputInTheSocketCountsAsAWrite) {
+  has_unread_input_ = true;
+  EXPECT_EQ(WithHotKey("set hot v\r\n", false), "-TRYAGAIN_ALONE");
+  EXPECT_EQ(facts_.Errors(), (ErrorCounts{{{"set", "TRYAGAIN"}, 1}}));
+}
+
+TEST_F(RetriesTest, SkippedWritesOfATransactionDoNotCount) {
+  EXPECT_EQ(WithHotKey("multi\r\nset hot v\r\nset a v\r\nexec\r\n", false),
+            "+OK +QUEUED +QUEUED *2 -TRYAGAIN -TRYAGAIN");
+}
+
+TEST_F(RetriesTest, FlagKeepsThePlainWord) {
+  facts_.has_plain_tryagain = true;
+  EXPECT_EQ(WithHotKey("set hot v\r\nset a v\r\n", false), "-TRYAGAIN +OK");
+}
+
+TEST_F(RetriesTest, GivingUpRepliesToEachCommandThatHasStarted) {
+  Send("ping\r\nincr a\r\nincr b\r\nget a\r\nincr c\r\n");
+  store_.RunOne();
+  session_->GiveUp();
+  EXPECT_TRUE(session_->is_over());
+  EXPECT_EQ(CodesOf(Receive()), "+PONG -UNCERTAIN :1");
+  EXPECT_FALSE(store_.values.contains("c"));
+}
+
+TEST_F(RetriesTest, GivingUpCompletesTheArrayOfAnExec) {
+  Send("multi\r\nincr a\r\nincr b\r\nincr c\r\nincr d\r\nexec\r\n");
+  store_.RunOne();
+  session_->GiveUp();
+  EXPECT_THAT(CodesOf(Receive()),
+              testing::EndsWith("*4 :1 -UNCERTAIN -UNCERTAIN -UNCERTAIN"));
+}
+
+}  // namespace
+}  // namespace whale::gateway::retries_test

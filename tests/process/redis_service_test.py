@@ -1,0 +1,281 @@
+#!/usr/bin/python3
+"""The gateway as a service: Sentinel mode with redis-py, health checks, the graceful stop,
+shared scripts, and the commands and examples of docs/redis.md.
+
+  redis_service_test.py WHALE [TEST...]
+"""
+import contextlib
+import json
+import re
+import shlex
+import socket
+import sys
+import threading
+import unittest
+import urllib.error
+from pathlib import Path
+
+import redis
+from redis.sentinel import Sentinel
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, ROOT, SERVERS  # noqa: E402
+from support.peers import tls_flags  # noqa: E402
+from support.processes import DEADLINE_SECONDS, http_get, run, wait_for  # noqa: E402
+
+FIRST, SECOND, THIRD, HTTP, SECOND_HTTP = range(PORT + 1, PORT + 6)
+PATIENT = ("--timeout", "60s")
+SCRIPT = "return redis.call('incr', KEYS[1])"
+
+
+def section(heading):
+    page = (ROOT / "docs/redis.md").read_text()
+    return re.search(rf"^#+ {heading}\n(.*?)^#", page + "#", re.M | re.S)[1]
+
+
+def example(heading):
+    """The section with this test's ports."""
+    ports = {"6379": FIRST, "6380": SECOND, "7408": HTTP}
+    return re.sub("|".join(ports), lambda port: str(ports[port[0]]), section(heading))
+
+
+def http_status(path, port=HTTP):
+    try:
+        http_get(port, path)
+        return 200
+    except urllib.error.HTTPError as error:
+        return error.code
+    except OSError:
+        return None
+
+
+def increments(client, key="visits"):
+    with contextlib.suppress(redis.ConnectionError):
+        return client.incr(key)
+
+
+class GatewayTest(TestCase):
+    def client(self, port, **options):
+        client = redis.Redis(port=port, socket_timeout=DEADLINE_SECONDS, **options)
+        self.addCleanup(client.connection_pool.disconnect)
+        return client
+
+    def connect(self, port, host="127.0.0.1"):
+        connection = self.enterContext(socket.create_connection((host, port), DEADLINE_SECONDS))
+        return connection, self.enterContext(connection.makefile("rb"))
+
+    def subscribe(self, port):
+        events = self.client(port, host="127.0.0.1").pubsub()
+        events.subscribe("+switch-master")
+        self.assertEqual(events.get_message(timeout=DEADLINE_SECONDS)["type"], "subscribe")
+        return events
+
+    def follow(self, cluster, heading, directory=""):
+        """Runs the section's commands. Returns its gateways, and what the others print."""
+        gateways, script = [], f"cd {directory or self.directory}; export no_proxy=localhost\n"
+        for line in re.findall(r"^    (.*)", example(heading), re.M):
+            if not line.endswith(" &"):
+                script += line + "\n"
+                continue
+            words = [Path(directory, word) if word.endswith(".pem") else word
+                     for word in shlex.split(line)[:-1]]
+            self.assertEqual(words[:3], ["whale", "redis", "--port"])
+            gateways.append(cluster.start_gateway(int(words[3]), *words[4:], *PATIENT))
+        for gateway in gateways:
+            name = next(name for name, child in cluster.children.named.items() if child is gateway)
+            wait_for("a gateway", lambda: "serving" in cluster.log(name))
+        return gateways, run("bash", "-ec", script).stdout
+
+    def test_page_has_the_commands_of_the_table(self):
+        self.serving_cluster().start_gateway(FIRST, *PATIENT)
+        client = self.client(FIRST, decode_responses=True)
+        client.response_callbacks.clear()
+        table = {name.upper() for name in client.execute_command("COMMAND", "LIST")}
+
+        def named(heading):
+            return set(re.findall(r"\b[A-Z][A-Z_]+\b", section(heading)))
+        options = {"IFEQ", "NX", "PX", "LOAD", "FLUSH", "USAGE"}
+        self.assertEqual(named("What is the same") - options, table)
+        self.assertEqual(named("What is missing") & table, {"CLIENT", "CONFIG", "SET"})
+
+        self.assertEqual(self.client(FIRST, db=3).client_info()["db"], 3)
+        addresses = Path("/proc/net/if_inet6")
+        if addresses.exists() and "0" * 31 + "1" in addresses.read_text():
+            connection, replies = self.connect(FIRST, "::1")
+            connection.sendall(b"PING\r\n")
+            self.assertEqual(replies.readline(), b"+PONG\r\n")
+
+    def test_sentinel_client_continues_and_subscriber_hears_of_it(self):
+        cluster = self.serving_cluster()
+        (first, _), _ = self.follow(cluster, "Sentinel")
+        events = self.subscribe(SECOND)
+        program = {}
+        exec(re.search(r"```python\n(.*?)```", example("Sentinel"), re.S)[1], program)
+        self.assertEqual(program["master"].get("visits"), b"1")
+
+        # Until an event has come, the second gateway may not have looked at the others.
+        def hears_of_a_stop():
+            third = cluster.start_gateway(THIRD, *PATIENT)
+            events.get_message(timeout=1.5)
+            third.terminate()
+            self.assertEqual(third.wait(DEADLINE_SECONDS), 0)
+            return events.get_message(timeout=3)
+        wait_for("an event", hears_of_a_stop)
+        first.kill()
+        first.wait()
+        self.assertEqual(wait_for("a failover", lambda: increments(program["master"])), 2)
+        expected = f"mymaster 127.0.0.1 {FIRST} 127.0.0.1 {SECOND}".encode()
+        wait_for("+switch-master",
+                 lambda: (events.get_message(timeout=1) or {}).get("data") == expected)
+
+    def test_tls_with_a_token_alone(self):
+        access = self.directory / "access"
+        run(ROOT / "deploy/make_access.sh", access, "localhost")
+        cluster = self.new_cluster()
+        cluster.use_tls(access)
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        (first,), printed = self.follow(cluster, "Who may connect", access)
+        self.assertEqual(printed, b"1\n")
+        flags = (*PATIENT, *tls_flags(access), "--tls")
+        cluster.start_gateway(SECOND, *flags, "--no-client-cert", "--share-scripts",
+                              "--metrics-port", HTTP)
+        cluster.start_gateway(THIRD, *flags)
+
+        tls = {"ssl": True, "ssl_ca_certs": access / "ca.pem", "ssl_check_hostname": True}
+        writer, reader = ((access / f"{role}.token").read_text().strip()
+                          for role in ("read-write", "read-only"))
+        with self.assertRaisesRegex(redis.RedisError, "Authentication required"):
+            self.client(FIRST, **tls).get("visits")
+        with self.assertRaises(redis.ConnectionError):
+            self.client(THIRD, password=writer, **tls).get("visits")
+        wait_for("a gateway without a token", lambda: http_status("/readyz") == 200)
+
+        sentinel = Sentinel([("localhost", FIRST), ("localhost", SECOND)], sentinel_kwargs=tls)
+        self.assertEqual(sentinel.discover_master("mymaster"), ("localhost", FIRST))
+        master = sentinel.master_for("mymaster", password=writer, **tls)
+        self.assertEqual(master.incr("visits"), 2)
+        first.kill()
+        first.wait()
+        self.assertEqual(wait_for("a failover", lambda: increments(master)), 3)
+
+        client = self.client(SECOND, password=reader, **tls)
+        self.assertEqual(client.evalsha(client.script_load("return 7"), 0), 7)
+        wait_for("a warning", lambda: "cannot store a script" in cluster.log(f"gateway-{SECOND}"))
+
+    def test_bad_flags_are_refused(self):
+        for flags, fix in ((["--no-client-cert"], "--tls"), (["--sentinel-name", "a b"], "spaces"),
+                           (["--sentinel-advertise", "a:b"], "port"),
+                           (["--sentinel-peers", "a"], "port")):
+            result = run(WHALE, "redis", "--port", FIRST, "--cluster", f"127.0.0.1:{PORT}", *flags,
+                         code=2)
+            self.assertIn(fix, result.stderr.decode().lower())
+
+    def test_ready_while_any_server_answers(self):
+        cluster = self.new_cluster()
+        cluster.use_tcp()
+        cluster.spawn("idle", "redis", "--port", SECOND, "--metrics-port", SECOND_HTTP)
+        wait_for("/healthz", lambda: http_status("/healthz", SECOND_HTTP) == 200)
+        self.assertEqual(http_status("/readyz", SECOND_HTTP), 503)
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(self.follow(cluster, "Health checks")[1], b"ok\n")
+        wait_for("/readyz", lambda: http_status("/readyz", SECOND_HTTP) == 200)
+        self.assertIn("mymaster", self.client(FIRST).sentinel_masters())
+        of_sentinel, plain = self.connect(FIRST), self.connect(SECOND)
+
+        cluster.kill(2, 3)
+        wait_for("the shard to wait", lambda: cluster.status().get("all_active") is False)
+        cluster.pause(1)
+        for port in HTTP, SECOND_HTTP:
+            wait_for("503", lambda: http_status("/readyz", port) == 503)
+            self.assertEqual(http_status("/healthz", port), 200)
+        wait_for("the log", lambda: "not ready" in cluster.log("idle"))
+        self.assertEqual(of_sentinel[1].read(), b"")
+        self.assertEqual(self.client(FIRST).sentinel_masters(), {})
+        plain[0].sendall(b"PING\r\n")
+        self.assertEqual(plain[1].readline(), b"+PONG\r\n")
+
+        # The shard still waits, and the coordinator is gone.
+        events = self.subscribe(FIRST)
+        cluster.kill(COORDINATOR)
+        cluster.resume(1)
+        for port in HTTP, SECOND_HTTP:
+            wait_for("200", lambda: http_status("/readyz", port) == 200)
+        self.assertEqual(events.get_message(timeout=DEADLINE_SECONDS)["type"], "message")
+
+        # After its restart, the server only refuses.
+        cluster.kill(1)
+        wait_for("503", lambda: http_status("/readyz") == 503)
+        cluster.start(COORDINATOR, 1)
+        wait_for("200", lambda: http_status("/readyz") == 200)
+        self.assertIs(cluster.status()["all_active"], False)
+
+    def test_stop_replies_to_each_write_that_it_runs(self):
+        cluster = self.serving_cluster()
+        gateway = cluster.start_gateway(FIRST, "--threads", 2, *PATIENT)
+        cluster.start_gateway(SECOND, *PATIENT)
+        replies = {f"n{i}": [] for i in range(8)}
+
+        def count(key, connection, lines):
+            # More than a connection may have running at once.
+            while len(replies[key]) % 200 == 0:
+                with contextlib.suppress(ConnectionError):
+                    connection.sendall(f"INCR {key}\r\n".encode() * 200)
+                for _ in range(200):
+                    if not (line := lines.readline()):
+                        return connection.shutdown(socket.SHUT_WR)
+                    replies[key].append(line)
+        threads = [threading.Thread(target=count, args=(key, *self.connect(FIRST)))
+                   for key in replies]
+        for thread in threads:
+            thread.start()
+        wait_for("writes", lambda: all(replies.values()))
+        gateway.terminate()
+        for thread in threads:
+            thread.join()
+        self.assertEqual(gateway.wait(DEADLINE_SECONDS), 0)
+        for key, lines in replies.items():
+            stored = int(self.client(SECOND).get(key))
+            counted = sum(line.startswith(b":") for line in lines)
+            self.assertTrue(counted <= stored <= len(lines), (counted, stored, len(lines)))
+
+    def test_stop_gives_up_on_a_stalled_write(self):
+        cluster = self.serving_cluster()
+        gateway = cluster.start_gateway(FIRST, "--metrics-port", HTTP, *PATIENT)
+        connection, replies = self.connect(FIRST)
+        connection.sendall(b"INCR n\r\n")
+        self.assertEqual(replies.readline(), b":1\r\n")
+        cluster.pause(*SERVERS)
+        connection.sendall(b"INCR n\r\n")
+        gateway.terminate()
+        wait_for("the stop", lambda: http_status("/readyz") != 200)
+        self.assertRegex(replies.read(), rb"^-UNCERTAIN the gateway stops[^\n]*\n$")
+        self.assertEqual(gateway.wait(DEADLINE_SECONDS), 0)
+
+    def test_shared_scripts_are_no_data(self):
+        cluster = self.serving_cluster(shards=2)
+        backups = self.directory / "backups"
+        cluster.tool("backup", backups)
+        self.assertEqual(self.follow(cluster, "Shared scripts")[1], b"1\n")
+        client = self.client(FIRST)
+        sha = client.script_load(SCRIPT)
+        for directory in backups, self.directory / "full":
+            cluster.tool("backup", directory)
+            client.delete("visits")
+            restored = json.loads(cluster.tool("restore", directory, "--json").stdout)
+            self.assertEqual(restored["keys"], 1)
+        self.assertEqual(client.dbsize(), 1)
+        self.assertEqual(json.loads(cluster.tool("usage", "--json").stdout)["total"]["keys"], 1)
+        self.assertEqual(cluster.tool("dump", "-").stdout, b"visits\t1\n")
+
+        cluster.start_gateway(THIRD, "--share-scripts", *PATIENT)
+        self.assertEqual(self.client(THIRD).script_exists(sha), [True])
+        cluster.stop_all()
+        self.assertEqual(run(WHALE, "dump", "-", "--pool", ",".join(cluster.pools())).stdout,
+                         b"visits\t1\n")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2, warnings="ignore")
