@@ -53,6 +53,7 @@ unset WHALE_TIMEOUT
 until_ok "a lost host would not be survived" client status --check-host-loss
 shell_on 4 '! cmp -s whale/key.pem access/key.pem' || fail "an application has the servers' key"
 until_ok "there are no key tags, or no gateway" shell_on 1 "redis-cli --no-auth-warning \
+  --tls --cacert /etc/whale/ca.pem \
   -a $(<"$disks/4/home/whale/token") eval 'return redis.call(\"mset\", KEYS[1], 1, KEYS[2], 2)' \
   2 {t}a {t}b | grep -x OK"
 

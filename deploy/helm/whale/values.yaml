@@ -84,7 +84,7 @@ etcd:
 gateway:
   enabled: false
   replicas: 2
-  # Clients then need a certificate of the cluster's CA.
+  # Clients then need a certificate of the cluster's CA, unless extraArgs has --no-client-cert.
   tls: true
   resources: {requests: {cpu: 100m, memory: 384Mi}}
   extraArgs: []

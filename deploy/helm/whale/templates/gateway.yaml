@@ -34,13 +34,16 @@ spec:
             - redis
             - --host=0.0.0.0
             - {{ ternary "--tls" "--allow-plaintext" .Values.gateway.tls }}
+            - --share-scripts
+            - --sentinel-advertise={{ $name }}.{{ include "whale.domain" . }}
             - --metrics-host=0.0.0.0
             - --metrics-port=7408
             {{- range .Values.gateway.extraArgs }}
             - {{ quote . }}
             {{- end }}
           ports: [{name: redis, containerPort: 6379}, {name: http, containerPort: 7408}]
-          readinessProbe: {httpGet: {path: /metrics, port: http}, timeoutSeconds: 3, periodSeconds: 2}
+          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: http}, timeoutSeconds: 3, periodSeconds: 2}
           # Until the service sends no new clients here.
           lifecycle: {preStop: {sleep: {seconds: 3}}}
           resources: {{ toJson .Values.gateway.resources }}
