@@ -63,7 +63,8 @@ case "${1-}" in
   --browser) packages=(chromium-driver curl jq) ;;
   --ssh) packages=(openssh-client openssh-server) ;;
   --redis-clients) packages=(gcc libhiredis-dev php-cli php-redis python3-django-redis
-                             python3-limits redis-tools docker-registry) ;;
+                             python3-limits redis-tools docker-registry
+                             golang-go golang-gopkg-redis.v5-dev php-predis ruby ruby-redis) ;;
   --list)
     printf '%s\n' "${packages[@]}"
     exit 0
