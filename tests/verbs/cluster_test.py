@@ -112,6 +112,25 @@ class VerbsClusterTest(unittest.TestCase):
             self.cluster.tool("get", "key")
         self.assertEqual((before, log.read_text().count("fork-init")), (0, 1))
 
+    def test_primary_without_large_packets_is_excluded(self) -> None:
+        cluster = self.cluster
+        cluster.lease = f"{LEASE_SECONDS}s"
+        self.form("--fabric", "verbs")
+        replicas = cluster.status()["shards"][0]["replicas"]
+        primary = next(one["server"] for one in replicas if one["role"] == "primary")
+        drop = Path(os.environ["MOCK_VERBS_DIR"], f"drop-{cluster.processes[primary].pid}")
+        drop.write_text("1025")
+        cluster.wait_until_served_by(*(other for other in SERVERS if other != primary))
+        cluster.tool("put", "key", "x" * 3000)
+
+    def test_client_without_large_packets_is_named(self) -> None:
+        cluster = self.cluster
+        self.form("--fabric", "verbs")
+        cluster.children.launch(
+            "client", "sh", "-c", 'printf 1025 >"$MOCK_VERBS_DIR/drop-$$"; exec "$@"', "sh",
+            *cluster.command_line("put", "key", "value"))
+        self.await_warning("large packets", "client at 127.0.0.1")
+
     def fill_with_clients(self, count: int) -> None:
         cluster = self.cluster
 
