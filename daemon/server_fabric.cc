@@ -14,6 +14,7 @@
 #include "control/rpc/setup_exchange.h"
 #include "daemon/host.h"
 #include "daemon/logging.h"
+#include "daemon/net.h"
 #include "daemon/own_host.h"
 #include "daemon/private_directory.h"
 #include "pmem/pmem_domain.h"
@@ -64,10 +65,10 @@ absl::StatusOr<OwnHost> RequireOwnHost(const OwnHostQuery& query,
   absl::StatusOr<OwnHost> own = FindOwnHost(query);
   if (own.ok()) return own;
   return absl::InvalidArgumentError(
-      absl::StrCat("cannot tell which address of this machine the others reach "
-                   "(",
-                   own.status().message(), "); name one: ", std::string(flag),
-                   " HOST:PORT"));
+      absl::StrCat("cannot reach a coordinator (", own.status().message(),
+                   "); check --coordinator. To start before it can be reached, "
+                   "name this machine's address: ",
+                   std::string(flag), " HOST:PORT"));
 }
 
 bool HaveClientsTheirOwn(const std::string& fabric) {
@@ -218,6 +219,22 @@ std::string FabricNamed(const std::string& name,
                     return address.ok() && IsLoopbackHost(address->host);
                   });
   return one_machine ? "shm" : "tcp";
+}
+
+absl::Status CheckFabricAddress(const FabricOptions& options,
+                                const std::vector<std::string>& coordinators) {
+  if (fabric::ForClients(FabricNamed(options.name, coordinators)) != "tcp") {
+    return absl::OkStatus();
+  }
+  WHALE_ASSIGN_OR_RETURN(
+      const TcpPlace place,
+      WithDefaults(TcpPlaceOf(options), options.tcp_port, coordinators));
+  WHALE_ASSIGN_OR_RETURN(const HostPort listen,
+                         ParseHostPort(place.listen, /*least_port=*/0));
+  const absl::Status is_free = CheckPortIsFree(listen);
+  if (is_free.ok()) return is_free;
+  return {is_free.code(),
+          absl::StrCat(is_free.message(), " (", std::string(place.flag), ")")};
 }
 
 absl::StatusOr<std::string> ClientAddress(const FabricOptions& options,

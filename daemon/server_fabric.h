@@ -42,6 +42,10 @@ struct FabricOptions {
 std::string FabricNamed(const std::string& name,
                         const std::vector<std::string>& coordinators);
 
+// Returns an error if the fabric tcp could not listen. Opens nothing.
+absl::Status CheckFabricAddress(const FabricOptions& options,
+                                const std::vector<std::string>& coordinators);
+
 // Returns where clients connect, if that is not where peers do; else an empty
 // text. Errors: kInvalidArgument (not tcp).
 absl::StatusOr<std::string> ClientAddress(const FabricOptions& options,

@@ -1,6 +1,7 @@
 #include "daemon/server_process.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <map>
@@ -14,6 +15,7 @@
 #include "common/status_macros.h"
 #include "control/rpc/control_link.h"
 #include "daemon/certificate_watch.h"
+#include "daemon/flag_advice.h"
 #include "daemon/host.h"
 #include "daemon/http_endpoint.h"
 #include "daemon/log_metrics.h"
@@ -64,6 +66,7 @@ class ServerProcess {
   absl::Status RunToEnd();
 
  private:
+  absl::Status CheckAddresses() const;
   absl::Status OpenStore();
   absl::Status OpenFabric();
   absl::Status StartServer();
@@ -93,6 +96,9 @@ class ServerProcess {
 };
 
 absl::Status ServerProcess::Start() {
+  // Before anything is started, not once in a while in the log.
+  WHALE_RETURN_IF_ERROR(
+      control::CheckChannels(options_.security, options_.coordinators));
   WHALE_ASSIGN_OR_RETURN(certificates_,
                          CertificateWatch::Start(options_.security.tls));
   tokens_ = std::make_unique<TokenWatch>(options_.security.token_source);
@@ -109,9 +115,20 @@ ServerProcess::~ServerProcess() {
   }
 }
 
+absl::Status ServerProcess::CheckAddresses() const {
+  WHALE_RETURN_IF_ERROR(
+      CheckFabricAddress(options_.fabric, options_.coordinators));
+  if (!options_.http_socket.empty()) return absl::OkStatus();
+  return CheckPortIsFree(options_.http);
+}
+
 absl::Status ServerProcess::OpenStore() {
   WHALE_RETURN_IF_ERROR(MakeDirectory(options_.dir));
   WHALE_ASSIGN_OR_RETURN(lock_, DirectoryLock::Take(options_.dir));
+  // A new pool may take minutes to write, and a refused start would leave it.
+  if (access((options_.dir + "/" + kPoolName).c_str(), F_OK) != 0) {
+    WHALE_RETURN_IF_ERROR(CheckAddresses());
+  }
   const OnProcessor near_worker(options_.processor);
   PoolOptions pool = options_.pool;
   pool.is_pinned = options_.fabric.name.starts_with("verbs");
@@ -167,11 +184,8 @@ absl::Status ServerProcess::StartServer() {
   control.security = options_.security;
   control.on_refusal = [](const std::string& why) {
     Log(LogLevel::kWarning, "the coordinator refused the connection; retrying",
-        {{"why", why}});
+        {{"why", WithFlagAdvice(why)}});
   };
-  // Before anything is started, not once in a while in the log.
-  WHALE_RETURN_IF_ERROR(
-      control::CheckChannels(control.security, control.coordinators));
   control_ = std::make_unique<control::ControlClient>(
       control, [this](const proto::Directive& d) {
         network_->OnDirective();

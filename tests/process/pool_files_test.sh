@@ -32,6 +32,11 @@ expect "flags that the pool cannot follow" 0 '^--workers --pool-bytes --ring-slo
 stop server-1
 expect "a member's pool with another id" 2 'pool of server 1, not of server 2; check --id and --dir$' \
   "$whale" serve --id 2 --dir "$work/server-1"
+new_server=("$whale" serve --id 4 --dir "$work/server-4" --fabric tcp --http-port $((port + 13)))
+expect "a port in use" 2 "$port.*--fabric-listen" "${new_server[@]}" --fabric-listen "$WHALE_CLUSTER"
+expect "an HTTP port in use" 2 "$port" "${new_server[@]}" --fabric-listen 127.0.0.1:0 --http-port "$port"
+expect "no TLS" 2 'give --tls-ca' "${new_server[@]}" --coordinator host.invalid:1
+expect "a refused start leaves no pool" 1 '' test -e "$work/server-4/pool"
 stop coordinator
 start_server 3 --shards 1 --pool-bytes 80MiB --domain shm
 await grep serving "$work/server-3.log"
