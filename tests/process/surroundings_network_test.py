@@ -16,6 +16,7 @@ large packets
 
 CI runs one cell of each row, and WHALE_FULL_TESTS=1 all.
 """
+import socket
 import sys
 import unittest
 from pathlib import Path
@@ -26,12 +27,13 @@ from support.cluster import COORDINATOR, SERVERS, SHORT_LEASE, sample_or_full  #
 from support.named_network import (  # noqa: E402
     CLIENTS, IS_SILENT, REFUSES, WORKS, NamedClusterTest, exit_unless_root)
 from support.network import address_of  # noqa: E402
-from support.processes import run, wait_for  # noqa: E402
+from support.processes import DEADLINE_SECONDS, run, wait_for  # noqa: E402
 
 LARGE = "x" * 3000
 # A token bucket drops what is larger than its burst.
 DROPS_LARGE = "rate 50mbit burst 1300 limit 1m"
-SAMPLE = ["NameService.test_hung", "LargePackets.test_hung"]
+SAMPLE = ["NameService.test_hung", "NameService.test_api_server_keeps_its_address",
+          "LargePackets.test_hung"]
 
 
 class Surroundings(NamedClusterTest):
@@ -111,6 +113,21 @@ class NameService(Surroundings):
 
     def test_refusing(self):
         self.survive_without_names(REFUSES)
+
+    def test_api_server_keeps_its_address(self):
+        """The Kubernetes store connects by libcurl. This stand-in only hangs up."""
+        api = self.enterContext(self.network.bind(1, socket.SOCK_STREAM, address_of(1), 6443))
+        api.listen()
+        api.settimeout(DEADLINE_SECONDS)
+        for name in "namespace", "token", "ca.crt":
+            (self.directory / name).write_text("any")
+        self.children.launch("coordinator", *self.network.at(
+            COORDINATOR, WHALE, "coordinator", "--store", "kubernetes:whale",
+            "--service-account", self.directory),
+            environment={"KUBERNETES_SERVICE_HOST": "host1", "KUBERNETES_SERVICE_PORT": 6443})
+        for _ in range(5):
+            api.accept()[0].close()
+            self.network.name_servers = [IS_SILENT, IS_SILENT]
 
 
 class LargePackets(Surroundings):

@@ -51,10 +51,10 @@ class NamedNetwork(Network):
         for host in HOSTS:
             # Otherwise the kernel passes many packets as one, whatever the MTU.
             self.ip(host, "link set dev link0 gso_max_segs 1")
+        sockets = []
         for ip in NAME_SERVERS:
             self.ip(COORDINATOR, f"address add {ip}/24 dev link0")
-        with ThreadPoolExecutor(1) as other_thread:
-            sockets = other_thread.submit(self._bind).result()
+            sockets.append(self.bind(COORDINATOR, socket.SOCK_DGRAM, ip, 53))
         threading.Thread(target=self._serve, args=(sockets,), daemon=True).start()
         return self
 
@@ -74,13 +74,16 @@ class NamedNetwork(Network):
         run("tc", "-n", self.namespace("switch"), "qdisc", "replace", "dev", f"port{host}", "root",
             *(["tbf", *limits.split()] if limits else ["pfifo"]))
 
-    def _bind(self) -> list[socket.socket]:
-        with open(f"/run/netns/{self.namespace(COORDINATOR)}", "rb") as namespace:
-            enter(namespace.fileno())
-        sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in NAME_SERVERS]
-        for server, ip in zip(sockets, NAME_SERVERS):
-            server.bind((ip, 53))
-        return sockets
+    def bind(self, host: int, kind: int, ip: str, port: int) -> socket.socket:
+        """Returns a socket of this process on the host."""
+        def make() -> socket.socket:
+            with open(f"/run/netns/{self.namespace(host)}", "rb") as namespace:
+                enter(namespace.fileno())
+            return socket.socket(socket.AF_INET, kind)
+        with ThreadPoolExecutor(1) as other_thread:
+            made = other_thread.submit(make).result()
+        made.bind((ip, port))
+        return made
 
     def _serve(self, sockets: list[socket.socket]) -> None:
         while not self._is_over:
