@@ -19,15 +19,9 @@ readonly whale
 shift
 [[ $# -gt 0 ]] || set -- "${CLIENTS[@]}"
 
-work=$(mktemp -d "${TMPDIR:-/tmp}/whale-redis-clients.XXXXXX")
-readonly work port=26700
+# shellcheck source=tests/support/cluster.sh
+source "$here/../support/cluster.sh"
 readonly redis=$((port + 50))
-cluster=
-finish() {
-  [[ -z $cluster ]] || { kill "$cluster" && wait "$cluster"; } || true
-  rm -rf "$work"
-}
-trap finish EXIT
 
 # The newest of the versions that these programs are written for.
 install_node_clients() {
@@ -54,13 +48,7 @@ run_hiredis() {
 run_php_sessions() { php "$here/sessions.php" "127.0.0.1:$redis"; }
 run_django_cache() { /usr/bin/python3 "$here/django_cache.py" "127.0.0.1:$redis"; }
 
-"$whale" dev --port "$port" --redis-port "$redis" --dir "$work/data" \
-  --pool-bytes 256MiB --ready-file "$work/ready" >"$work/log" 2>&1 &
-cluster=$!
-until [[ -e $work/ready ]]; do
-  kill -0 "$cluster" 2>/dev/null || { cat "$work/log" >&2 && exit 1; }
-  sleep 0.1
-done
+start_dev --redis-port "$redis" --dir "$work/data" --pool-bytes 256MiB
 
 failed=0
 for client in "$@"; do
