@@ -144,8 +144,8 @@ bool IsOutOfSpace(const absl::Status& status) {
 }
 
 bool Allocate(const std::string& path, off_t bytes) {
-  const Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  return fd.ok() && posix_fallocate(fd.get(), 0, bytes) == 0;
+  const FileDescriptor fd = OpenOrCreate(path, O_RDWR);
+  return fd.valid() && posix_fallocate(fd.get(), 0, bytes) == 0;
 }
 
 }  // namespace
