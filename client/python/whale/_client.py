@@ -48,9 +48,14 @@ class Client:
     A signal handler may use or close the client, also during another call. The
     interrupted call continues when the handler returns. Its operation and those
     of the handler may take effect in any order. A write that an exception ends,
-    such as KeyboardInterrupt, is not sent or retried afterwards.
+    such as KeyboardInterrupt, is not sent or retried afterwards. During
+    read_changes() and the start of a watch, handlers and Ctrl-C wait for the
+    reply or the timeout.
 
-    With gevent's monkey patches, other greenlets run while a call waits.
+    With gevent's monkey patches, other greenlets run while a call waits. A
+    Volume blocks them, as a file does.
+
+    A client that is garbage-collected closes itself.
 
     Arguments of several methods:
       ttl          seconds or a timedelta, after which the key disappears. By

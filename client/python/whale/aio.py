@@ -46,7 +46,11 @@ T = TypeVar("T")
 class Client:
     """The methods and their arguments are those of whale.Client. Use a client
     only in the event loop in which it was connected. A client that is dropped
-    finishes its operations, and then closes itself."""
+    finishes its operations if its loop still runs, and then closes itself.
+
+    A write whose future or task is canceled is not sent again, but may still
+    take effect. Handle signals with loop.add_signal_handler(). read_changes()
+    opens a second connection, and uses it in the loop's executor."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
