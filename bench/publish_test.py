@@ -100,6 +100,11 @@ class FiguresTest(unittest.TestCase):
             turns = Lab(ROOT).alternate("", dict.fromkeys("ab", lambda: next(speeds)), turns=4)
         self.assertEqual(turns, {"a": [102, 105, 106, 109], "b": [103, 104, 107, 108]})
 
+    def test_a_counted_turn_gets_its_size_from_the_rate(self):
+        counts = []
+        Lab(ROOT).timed(lambda count: counts.append(count) or 5000, seconds=0.2)()
+        self.assertEqual(counts[-1], 1000)
+
     def test_ratios_are_of_the_same_round(self):
         self.assertEqual(Ratio([1, 20, 300, 4, 50], [1, 10, 100, 1, 10]).summarize(),
                          {"value": 3, "quartiles": [2, 4], "turns": 5})

@@ -18,6 +18,7 @@ T = TypeVar("T")
 TURNS = 24
 # The speed of a shared machine drifts by half within seconds.
 TURN_SECONDS = 0.15
+MIN_OPERATIONS = 200
 BEGAN = time.monotonic()
 _free_ports: list[int] = []
 
@@ -106,6 +107,14 @@ class Lab:
             for name in list(contenders)[::-1 if number % 2 else 1]:
                 results[name].append(contenders[name]())
         return results
+
+    def timed(self, rate_of: Callable[[int], float], seconds: float) -> Callable[[], float]:
+        """For a program that takes a count of operations: returns a turn of about `seconds`.
+        The trials that find the count also warm the store up."""
+        count = MIN_OPERATIONS
+        for _ in range(self.size(2, 0)):
+            count = max(MIN_OPERATIONS, round(rate_of(count) * seconds))
+        return lambda: rate_of(count)
 
     def repeat(self, what: str, turn: Callable[[], T], turns: int) -> list[T]:
         return self.alternate(what, {what: turn}, turns, warm_up=False)[what]

@@ -103,7 +103,8 @@ def compete(lab: Lab, crowds: Mapping[K, Clients], operation: str, turns: int = 
             seconds: float = TURN_SECONDS, **plan: int) -> dict[K, list[Turn]]:
     """Without a `rate` in the plan, the loop is closed."""
     (shape, _), = {(crowd.shape, crowd.store.conditions.on_disk) for crowd in crowds.values()}
-    results = lab.alternate(f"{operation}s of {shape} {plan or ''}", {
+    what = ", ".join([f"{operation}s", str(shape), *(f"{key} {plan[key]}" for key in plan)])
+    results = lab.alternate(what, {
         name: partial(crowd.turn, operation, seconds=lab.size(seconds, 0.02), **plan)
         for name, crowd in crowds.items()}, turns)
     for crowd in crowds.values():

@@ -22,10 +22,8 @@ def rows(lab: Lab) -> Iterator[Row]:
     whale = Whale(lab, conditions)
     stores = {"own": whale, "redis": valkey(lab, conditions), "shared": whale}
     for threads in lab.size((1, 8, 64), (1, 4, 8)):
-        turns = {}
-        for kind, store in stores.items():
-            turn = partial(rate_of, lab, store, kind, threads)
-            turns[kind] = partial(turn, max(100, round(turn(1000) * lab.size(TURN_SECONDS, 0))))
+        turns = {kind: lab.timed(partial(rate_of, lab, store, kind, threads), TURN_SECONDS)
+                 for kind, store in stores.items()}
         title = f"{threads} thread{'s' * (threads > 1)}"
         rates = lab.alternate(title, turns, TURNS, warm_up=False)
         whale.check()

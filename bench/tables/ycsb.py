@@ -8,7 +8,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale, etcd, valkey
 
 PAGES = {"ycsb": "docs/benchmarks.md"}
-TURNS, TURN_SECONDS, WARM_UP_MS = 10, 0.2, 50
+TURNS, TURN_SECONDS, WARM_UP_MS = 10, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
 
 
@@ -27,11 +27,8 @@ def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
 
 
 def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> Row:
-    turns = {}
-    for name, store in stores.items():
-        turn = partial(rate_of, lab, store, shape, "run", workload)
-        # This trial also warms the store up, and sorts Whale's keys for scans.
-        turns[name] = partial(turn, max(100, round(turn(500) * lab.size(TURN_SECONDS, 0))))
+    turns = {name: lab.timed(partial(rate_of, lab, store, shape, "run", workload), TURN_SECONDS)
+             for name, store in stores.items()}
     title = f"{workload.upper()}, {shape}"
     rates = lab.alternate(title, turns, TURNS, warm_up=False)
     return Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
