@@ -54,10 +54,10 @@ bool SimNetwork::Receive(const HalfPtr& from,
   const bool gone = to == nullptr || to->fabric == nullptr ||
                     to->state == Half::State::kDead || to->fenced;
   if (gone) {
+    // A message has no completion, so the request after it gets the error.
+    if (work->is_message) return true;
     from->wire_cut = true;
-    if (!work->is_message && to != nullptr) {
-      Answer(from, to, work, Outcome::kRemoteError, 0);
-    }
+    if (to != nullptr) Answer(from, to, work, Outcome::kRemoteError, 0);
     return true;
   }
   const bool needs_buffer =
