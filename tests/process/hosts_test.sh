@@ -10,7 +10,7 @@ coordinators=host1:7400
 # shellcheck source=tests/process/hosts_lib.sh
 source "$(dirname "$0")/hosts_lib.sh"
 
-mapfile -t commands < <(sed -n 's/^    host\([0-9]\)\$ /\1 /p' "$readme")
+mapfile -t commands < <(sed -n '/--allow-plaintext/s/^    host\([0-9]\)\$ /\1 /p' "$readme")
 [[ ${#commands[@]} -eq 5 ]] || fail "docs/deploy.md has other commands"
 for command in "${commands[@]:0:4}"; do
   start_line "${command%% *}" "${command#* }"
