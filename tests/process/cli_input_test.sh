@@ -100,6 +100,13 @@ for address in host host:0 ::1:7400 host:7400/path; do
 done
 for host in host:7400 http://host '*' ''; do
   expect "'$host' as a host" 2 'is not a host; ' \
+    "$whale" coordinator --host "$host"
+done
+expect "no address" 2 'no address is given' "$whale" status --cluster ""
+
+# A coordinator listens on ::1 however that is written.
+if grep -q '^0*1 ' /proc/net/if_inet6 2>/dev/null; then
+  for host in ::1 '[::1]'; do
     start_coordinator --host "$host"
     await grep ' serving ' "$work/coordinator.log"
     expect "a coordinator on $host" 0 'not formed yet' \
