@@ -33,6 +33,7 @@
 #   upgrade    a rolling upgrade from each release under load, with its clients,
 #              and the raise of the version; builds them from git, unless
 #              OLD_WHALE names the program of one. Then splits, with kills in each step
+#   tables     every table of the manual with tiny sizes; needs root and valkey-server
 #   soak       random seeds of the simulator for an hour
 #   redis      the test suite of Redis, a comparison with redis-server, and other
 #              people's clients, against the gateway; needs Node.js
@@ -43,7 +44,7 @@ exec </dev/null
 export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install release modern guest disks vm sanitizers
-  planted models fuzzers failover links network kubernetes hosts crossing verbs upgrade soak redis)
+  planted models fuzzers failover links network kubernetes hosts crossing verbs upgrade tables soak redis)
 # Of versions 15, 14, 13, 12 and 11.
 readonly RELEASES=(3cb31234 47ab039a 7ad75a8c fcaa507c d7ee058)
 
@@ -199,6 +200,11 @@ run_redis() {
   tests/process/redis_groups_test.py build/release/tools/whale 50
   tests/redis_clients/run.sh build/release/tools/whale
   tests/redis_clients/sentinel.sh build/release/tools/whale
+}
+run_tables() {
+  deploy/install_packages.sh --bench
+  deploy/build.sh --all
+  bench/publish.py --quick
 }
 run_soak() { tests/soak.sh --minutes 60; }
 

@@ -87,10 +87,3 @@ def by_value:
   | (["`--by-value-max-bytes`", (.[0][] | "\(.value_bytes) B")] | header),
     (.[] | [(.[0].by_value_max_bytes | tostring),
             (.[].operations_per_second / 1e6 | fixed(2))] | row);
-
-def real:
-  (["method", "`shm`: lone put, us", "thousand/s, 32 clients", "`tcp`: lone put, us",
-    "thousand/s, 32 clients"] | header),
-  (by_method | [(.[0] | name), (("real-shm", "real-tcp") as $run
-    | (at($run; 1) | p50),
-      (at($run; 32).operations_per_second / 1000 | round | tostring))] | row);

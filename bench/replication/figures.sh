@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
-# Makes the tables and plots of docs/replication.md.
+# Makes the simulated tables and plots of docs/replication.md.
 #
-#   bench/replication/figures.sh [--real] [--data DIR] [--docs DIR]
-#                                [--percent N] BUILD
+#   bench/replication/figures.sh [--data DIR] [--docs DIR] [--percent N] BUILD
 #
-#   --real       the tables of real processes, instead of all that is simulated
 #   --data DIR   keeps the results there, and repeats no run that has them
 #   --docs DIR   has replication.md and plots/ (default: docs)
 #   --percent N  of the operations, for a trial
@@ -13,10 +11,9 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
-real=0 data='' docs=$here/../../docs percent=100 build=''
+data='' docs=$here/../../docs percent=100 build=''
 while [[ $# -gt 0 ]]; do
   case $1 in
-    --real) real=1 && shift ;;
     --data) data=${2-} && shift 2 ;;
     --docs) docs=${2-} && shift 2 ;;
     --percent) percent=${2-} && shift 2 ;;
@@ -29,7 +26,7 @@ while [[ $# -gt 0 ]]; do
 done
 program=$build/bench/replication/whale_replication
 if [[ ! -x $program || ! -f $docs/replication.md ]]; then
-  echo "usage: $0 [--real] [--data DIR] [--docs DIR] [--percent N] BUILD" >&2
+  echo "usage: $0 [--data DIR] [--docs DIR] [--percent N] BUILD" >&2
   echo "BUILD needs the benchmarks: deploy/build.sh --all" >&2
   exit 2
 fi
@@ -192,24 +189,12 @@ busy_backups() {
       --y-scale log
 }
 
-real_processes() {
-  local fabric
-  for fabric in shm tcp; do
-    run "real-$fabric" 50000 --on "$fabric" --clients 1,32 --keys 10000
-  done
-  results real-shm real-tcp | query real | table real
-}
-
-if [[ $real -eq 1 ]]; then
-  real_processes
-else
-  claim
-  load_curves
-  assumptions
-  receiver_flush
-  shards
-  sizes
-  one_primary
-  by_value
-  busy_backups
-fi
+claim
+load_curves
+assumptions
+receiver_flush
+shards
+sizes
+one_primary
+by_value
+busy_backups
