@@ -3,7 +3,7 @@
 # word: etcd, a coordinator and a server on each of three hosts. Each host in turn
 # is cut off without a word, the one with the leading coordinator too. Clients on a
 # fourth host write meanwhile. Without WHALE_FULL_TESTS=1, only host 1 is cut off.
-# Then host 3 loses all its data, and is replaced as docs/operations.md says.
+# Then host 3 loses all its data, and is replaced as docs/recovery.md says.
 # Needs root, to make network namespaces, and etcd; exits with 77 otherwise.
 #
 #   any_host_test.sh WHALE
@@ -43,7 +43,7 @@ until_ok "no warning of etcd" status_says "warning: the etcd member host3 at hos
 client status --check-host-loss
 [[ $? -eq 1 ]] || fail "the check passes without a member of etcd"
 old=$(on 1 etcdctl member list | grep host3 | cut -d, -f1)
-mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *etcdctl member //p" "${readme%/*}/operations.md")
+mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *etcdctl member //p" "${readme%/*}/recovery.md")
 for step in "${steps[@]}"; do
   # shellcheck disable=SC2086
   until_ok "etcdctl member $step" on 1 etcdctl member $step
