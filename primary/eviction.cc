@@ -24,6 +24,8 @@ constexpr uint64_t kFreePart = 16;
 // A round of deletes costs each disk a sync, which the next put waits for. So
 // on disks, a round may free this part of the pool ahead of need.
 constexpr uint64_t kAheadPart = 128;
+// The time that other replicas may need to sweep the same keys, and to report.
+constexpr uint64_t kOtherSweepsMs = 250;
 
 }  // namespace
 
@@ -31,7 +33,11 @@ uint32_t Eviction::Turn(const Ordering::Room& room, uint64_t now_ms) {
   if (Planted("evicts-live-first")) now_ms = 0;
   const uint64_t capacity = state_->cleaner.capacity();
   // A sweep may use half of the free part to get ahead, so no put waits for it.
-  const bool awaits_sweep = state_->live.next_expiry() <= now_ms;
+  // That also holds just after it, when the other replicas are still full.
+  if (state_->live.next_expiry() <= now_ms) {
+    awaits_sweeps_until_ms_ = now_ms + kOtherSweepsMs;
+  }
+  const bool awaits_sweep = now_ms < awaits_sweeps_until_ms_;
   const uint64_t wanted =
       std::max(state_->log.segment_bytes(),
                capacity / kFreePart / (awaits_sweep ? 2 : 1));

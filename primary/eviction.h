@@ -51,6 +51,7 @@ class Eviction {
   Ordering* const ordering_;
   logstore::Index::Cursor cursor_;
   std::deque<Deletes> uncounted_;
+  uint64_t awaits_sweeps_until_ms_ = 0;
 };
 
 }  // namespace whale::primary
