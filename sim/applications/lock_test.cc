@@ -47,9 +47,11 @@ class LockTest : public ApplicationTest {
  protected:
   Owner& AddOwner(int64_t ttl_ns, const std::string& name = "lock") {
     const LockOptions options{.lifetime = absl::Nanoseconds(ttl_ns)};
-    return owners_.emplace_back(Owner{
-        Connect(), std::make_shared<client::Locker>(
-                       name, options, absl::StrCat(owners_.size(), "-"))});
+    const std::string prefix = absl::StrCat(owners_.size(), "-");
+    Owner& owner = owners_.emplace_back();
+    owner.process = Connect();
+    owner.locker = std::make_shared<client::Locker>(name, options, prefix);
+    return owner;
   }
   absl::Status Await(Owner& owner, int64_t max_ns) {
     EXPECT_TRUE(RunUntil([&] { return owner.result.has_value(); }, max_ns));
