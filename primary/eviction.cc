@@ -42,7 +42,10 @@ uint32_t Eviction::Turn(const Ordering::Room& room, uint64_t now_ms) {
       std::max(state_->log.segment_bytes(),
                capacity / kFreePart / (awaits_sweep ? 2 : 1));
   const uint64_t expected = room.for_puts + ExpectedBytes(room);
-  if (expected >= wanted) return 0;
+  if (expected >= wanted) {
+    had_room_at_ms_ = now_ms;
+    return 0;
+  }
   const pmem::PersistenceDomain& domain = state_->pool->domain();
   const uint64_t ahead =
       domain.name() == "disk" && !domain.lags() ? capacity / kAheadPart : 0;
@@ -50,8 +53,16 @@ uint32_t Eviction::Turn(const Ordering::Room& room, uint64_t now_ms) {
   const bool has_own_room =
       state_->cleaner.fullness_of_share() * capacity / 1000 + wanted <
       replica::kMostForPuts * capacity / 1000;
-  return Evict(NextVictims(now_ms, /*with_swept=*/has_own_room),
-               wanted - expected + ahead);
+  std::vector<logstore::Index::Walked> victims =
+      NextVictims(now_ms, /*with_swept=*/has_own_room);
+  // Live keys stay until it has had time to catch up.
+  if (has_own_room && awaits_sweep &&
+      now_ms < had_room_at_ms_ + kOtherSweepsMs) {
+    std::erase_if(victims, [now_ms](const auto& entry) {
+      return !logstore::HasExpired(*entry.record, now_ms);
+    });
+  }
+  return Evict(victims, wanted - expected + ahead);
 }
 
 uint64_t Eviction::ExpectedBytes(const Ordering::Room& room) {

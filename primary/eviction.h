@@ -52,6 +52,7 @@ class Eviction {
   logstore::Index::Cursor cursor_;
   std::deque<Deletes> uncounted_;
   uint64_t awaits_sweeps_until_ms_ = 0;
+  uint64_t had_room_at_ms_ = 0;
 };
 
 }  // namespace whale::primary

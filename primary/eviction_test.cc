@@ -41,14 +41,16 @@ class EvictionTest : public testing::Test,
     EXPECT_TRUE(ordering_.BeginEpoch(state_.log.begin()));
     ordering_.OpenSession(Write{.session = kSession});
   }
-  void Put(int number) {
+  void Put(int number, uint64_t lifetime_ms = 0) {
     const std::string key = absl::StrCat("key", number);
-    ordering_.Submit({.type = wire::RequestType::kPut,
-                      .session = kSession,
-                      .request = RequestNumber(++requests_),
-                      .hash = HashKey(key),
-                      .key = key,
-                      .value = "value"});
+    Write put{.type = wire::RequestType::kPut,
+              .session = kSession,
+              .request = RequestNumber(++requests_),
+              .hash = HashKey(key),
+              .key = key,
+              .value = "value"};
+    put.lifetime_ms = lifetime_ms;
+    ordering_.Submit(put);
   }
   void CommitAll() {
     committer_.Abandon([](const WaitingReply&) {});
@@ -69,7 +71,7 @@ class EvictionTest : public testing::Test,
     FAIL() << "refused";
   }
   bool OthersMayLack(Lsn) const override { return false; }
-  uint64_t NowMs() const override { return 0; }
+  uint64_t NowMs() const override { return 1000; }
   void Answer(const WaitingReply&) override {}
 
   TestReplica memory_;
@@ -100,6 +102,18 @@ TEST_F(EvictionTest, KeyThatWasJustWrittenAgainStays) {
   eviction_.Turn(RoomFor(0));
   EXPECT_TRUE(Has(0));
   EXPECT_FALSE(Has(1));
+}
+
+// This replica has room, so the shortage is that of another.
+TEST_F(EvictionTest, LiveKeysStayWhileAnotherReplicaMayStillSweep) {
+  for (int i = 0; i < 40; ++i) Put(i);
+  Put(40, /*lifetime_ms=*/10);
+  CommitAll();
+  EXPECT_EQ(eviction_.Turn(RoomFor(kSegmentBytes), 2000), 0u);
+  eviction_.Turn(RoomFor(0), 2100);
+  EXPECT_TRUE(Has(0));
+  eviction_.Turn(RoomFor(0), 2300);
+  EXPECT_FALSE(Has(0));
 }
 
 // Pools report the room of deleted keys later than it was made.
