@@ -6,7 +6,6 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/tcp.h>
-#include <pwd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -25,6 +24,7 @@
 #include "absl/strings/strip.h"
 #include "common/file_descriptor.h"
 #include "common/status_macros.h"
+#include "control/rpc/user_cache.h"
 
 namespace whale::control {
 namespace {
@@ -263,24 +263,6 @@ absl::StatusOr<uid_t> UserOfLoopbackListener(const std::string& address) {
       absl::StrCat("nobody listens at ", address));
 }
 
-bool IsMember(uid_t user, gid_t group) {
-  passwd entry;
-  passwd* found = nullptr;
-  std::vector<char> text(16 << 10);
-  if (getpwuid_r(user, &entry, text.data(), text.size(), &found) != 0 ||
-      found == nullptr) {
-    return false;
-  }
-  int count = 64;
-  std::vector<gid_t> groups(count);
-  while (getgrouplist(found->pw_name, found->pw_gid, groups.data(), &count) <
-         0) {
-    groups.resize(count);
-  }
-  groups.resize(count);
-  return std::find(groups.begin(), groups.end(), group) != groups.end();
-}
-
 absl::StatusOr<gid_t> GroupByName(const std::string& name) {
   group entry;
   group* found = nullptr;
@@ -294,14 +276,9 @@ absl::StatusOr<gid_t> GroupByName(const std::string& name) {
 }
 
 std::string UserText(uid_t user) {
-  passwd entry;
-  passwd* found = nullptr;
-  std::vector<char> text(16 << 10);
-  if (getpwuid_r(user, &entry, text.data(), text.size(), &found) == 0 &&
-      found != nullptr) {
-    return absl::StrCat(found->pw_name, " (", user, ")");
-  }
-  return absl::StrCat("number ", user);
+  const std::optional<UserEntry> entry = UserCache::Shared().Await(user);
+  if (!entry || entry->name.empty()) return absl::StrCat("number ", user);
+  return absl::StrCat(entry->name, " (", user, ")");
 }
 
 absl::StatusOr<TrustedUsers> TrustedUsers::Create(const std::string& group) {
@@ -315,8 +292,15 @@ absl::StatusOr<TrustedUsers> TrustedUsers::Create(const std::string& group) {
 absl::Status TrustedUsers::Check(std::string_view peer,
                                  const std::string& address) const {
   WHALE_ASSIGN_OR_RETURN(const uid_t user, UserOfLoopbackPeer(peer, address));
-  if (user == 0 || user == geteuid() || (group_ && IsMember(user, *group_))) {
-    return absl::OkStatus();
+  if (user == 0 || user == geteuid()) return absl::OkStatus();
+  if (group_) {
+    const std::optional<UserEntry> entry = UserCache::Shared().Await(user);
+    if (!entry) {
+      return absl::UnavailableError(absl::StrCat(
+          "this machine's user database has not told the groups of user ", user,
+          " yet; try again, or check it with `id ", user, "`"));
+    }
+    if (std::ranges::count(entry->groups, *group_) > 0) return absl::OkStatus();
   }
   return absl::PermissionDeniedError(absl::StrCat(
       "this cluster has no tokens, so it serves user ", UserText(geteuid()),

@@ -31,9 +31,6 @@ absl::StatusOr<uid_t> UserOfLoopbackPeer(std::string_view peer,
 // Errors: as above; kPermissionDenied: nobody listens there.
 absl::StatusOr<uid_t> UserOfLoopbackListener(const std::string& address);
 
-// Returns true if the user is a member of the group, which may be his first.
-bool IsMember(uid_t user, gid_t group);
-
 // Errors: kInvalidArgument: there is no such group.
 absl::StatusOr<gid_t> GroupByName(const std::string& name);
 
@@ -48,7 +45,8 @@ class TrustedUsers {
   static absl::StatusOr<TrustedUsers> Create(const std::string& group);
 
   // Checks who is at the other end of a connection to `address`. Errors: as
-  // UserOfLoopbackPeer; kPermissionDenied: another user.
+  // UserOfLoopbackPeer; kPermissionDenied: another user; kUnavailable: the
+  // user's groups are not known yet.
   absl::Status Check(std::string_view peer, const std::string& address) const;
 
  private:

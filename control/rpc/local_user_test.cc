@@ -177,9 +177,7 @@ TEST(LocalUserTest, PeersFromElsewhereHaveNoUser) {
   }
 }
 
-TEST(LocalUserTest, MembersOfAGroup) {
-  EXPECT_TRUE(IsMember(0, 0));
-  EXPECT_FALSE(IsMember(kNobody, 0));
+TEST(LocalUserTest, GroupsByName) {
   EXPECT_EQ(GroupByName("root").value_or(-1), 0u);
   EXPECT_EQ(GroupByName("no such group").status().code(),
             absl::StatusCode::kInvalidArgument);
