@@ -25,6 +25,7 @@ struct Place {
 constexpr int kPlaces = 1 << 18;
 Place places[kPlaces];
 std::atomic<int> used_places{0};  // the rest was never used
+std::atomic<void (*)()> before_fatal_loss{nullptr};
 
 struct FreePlaces {
   std::mutex mutex;
@@ -84,6 +85,7 @@ bool OnLoss(uintptr_t address) {
 void OnSignal(int signal_number, siginfo_t* info, void* /*context*/) {
   const int saved_errno = errno;
   if (!OnLoss(reinterpret_cast<uintptr_t>(info->si_addr))) {
+    if (const auto last_words = before_fatal_loss.load()) last_words();
     // The access comes again, and ends the process.
     signal(signal_number, SIG_DFL);
   }
@@ -119,6 +121,10 @@ void WatchedMapping::TakeSignal() {
     action.sa_flags = SA_SIGINFO;
     return sigaction(SIGBUS, &action, nullptr) == 0;
   }();
+}
+
+void WatchedMapping::BeforeFatalLoss(void (*last_words)()) {
+  before_fatal_loss = last_words;
 }
 
 WatchedMapping WatchedMapping::Own(const std::byte* base, uint64_t bytes,

@@ -22,6 +22,8 @@ class WatchedMapping {
  public:
   // Takes over SIGBUS, for servers; other programs keep what they have.
   static void TakeSignal();
+  // The handler calls `last_words` before the signal ends the process.
+  static void BeforeFatalLoss(void (*last_words)());
 
   WatchedMapping() = default;
   // The process's own, from the file `path`; `cure` ends the message. Both must

@@ -1,5 +1,7 @@
 #include "daemon/log_queue.h"
 
+#include <sys/mman.h>
+
 #include <atomic>
 #include <csignal>
 #include <cstdint>
@@ -10,6 +12,7 @@
 
 #include "absl/synchronization/notification.h"
 #include "common/check.h"
+#include "common/memory_loss.h"
 #include "daemon/logging.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -62,16 +65,25 @@ TEST_F(LogQueueTest, FailedWritesAreCountedUntilTheLogIsReopened) {
   EXPECT_THAT(written_, ElementsAre("bbb", "1"));
 }
 
-void LogAndAbort() {
+void LogLastLines() {
   WHALE_CHECK(StartLogging({}, "test").ok());
   for (int i = 0; i < 200; ++i) Log(LogLevel::kInfo, "earlier");
   Log(LogLevel::kInfo, "the last line");
-  std::abort();
+}
+
+// A page of an empty file raises SIGBUS.
+void TouchLostMemory() {
+  WatchedMapping::TakeSignal();
+  void* const page = mmap(nullptr, 1, PROT_WRITE, MAP_SHARED,
+                          memfd_create("empty", MFD_CLOEXEC), 0);
+  *static_cast<volatile char*>(page) = 1;
 }
 
 TEST(LoggingDeathTest, LastLinesBeforeACrashArrive) {
-  EXPECT_EXIT(LogAndAbort(), ::testing::KilledBySignal(SIGABRT),
-              "test: the last line");
+  EXPECT_EXIT((LogLastLines(), std::abort()),
+              ::testing::KilledBySignal(SIGABRT), "test: the last line");
+  EXPECT_EXIT((LogLastLines(), TouchLostMemory()),
+              ::testing::KilledBySignal(SIGBUS), "test: the last line");
 }
 
 }  // namespace

@@ -15,6 +15,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/file_descriptor.h"
+#include "common/memory_loss.h"
 #include "common/printable.h"
 #include "common/units.h"
 #include "common/write_all.h"
@@ -88,9 +89,11 @@ void StartLogQueue() {
   struct sigaction action = {};
   action.sa_sigaction = &FlushBeforeCrash;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-  for (const int signal : {SIGABRT, SIGSEGV, SIGILL, SIGFPE}) {
+  for (const int signal : {SIGABRT, SIGSEGV, SIGILL, SIGFPE, SIGBUS}) {
     sigaction(signal, &action, &earlier_actions[signal]);
   }
+  // Servers take SIGBUS over.
+  WatchedMapping::BeforeFatalLoss([] { log_queue->Flush(kLogFlushMs); });
   control::SendGrpcLogTo(&LogForGrpc);
 }
 
