@@ -53,6 +53,8 @@ absl::Status CheckOptions(const ClientOptions& options) {
 }
 
 absl::Status NoAnswer(std::string_view what, const absl::Status& status) {
+  // The fault is in this client's options or files.
+  if (absl::IsInvalidArgument(status)) return status;
   const absl::Status error(
       status.code() == absl::StatusCode::kDeadlineExceeded
           ? absl::StatusCode::kUnavailable
