@@ -4,6 +4,7 @@
 #include <map>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -189,7 +190,9 @@ std::string TroublesText(const proto::ClusterStatus& status) {
                     "\n");
   }
   for (const proto::ServerReport& report : status.reports()) {
-    if (!report.note().empty()) {
+    const std::string warning = absl::StrCat("server ", report.server_id(),
+                                             " says: ", report.note(), "\n");
+    if (!report.note().empty() && !absl::StrContains(text, warning)) {
       absl::StrAppend(&text, "server ", report.server_id(), ": ", report.note(),
                       "\n");
     }

@@ -61,6 +61,17 @@ TEST(StatusText, ShowsServersReplicasAndWhyAShardDoesNotServe) {
   EXPECT_THAT(text, HasSubstr("unknown"));
 }
 
+TEST(StatusText, ShowsANoteOnceAlsoIfItIsAWarning) {
+  proto::ClusterStatus status = Sample();
+  status.mutable_reports(0)->set_note("its link is down");
+  const std::string server =
+      absl::StrCat("server ", status.reports(0).server_id());
+  EXPECT_THAT(StatusText(status), HasSubstr(server + ": its link is down"));
+  status.add_warnings(server + " says: its link is down");
+  EXPECT_THAT(StatusText(status),
+              ::testing::Not(HasSubstr(server + ": its link is down")));
+}
+
 TEST(StatusText, ShowsVersionsAndWhenTheClusterMayHaveANewOne) {
   proto::ClusterStatus status = Sample();
   EXPECT_THAT(StatusText(status), HasSubstr("\nversion 10\n"));
