@@ -57,6 +57,8 @@ void Reply::Integer(int64_t value) { Line(':', value); }
 
 void Reply::Bulk(std::string_view bytes) {
   Line('$', static_cast<int64_t>(bytes.size()));
+  // Otherwise the line's end would move the bytes again.
+  text_.reserve(text_.size() + bytes.size() + kLineEnd.size());
   text_.append(bytes);
   text_.append(kLineEnd);
 }
