@@ -35,11 +35,13 @@ target_link_libraries(process_test_liar PRIVATE whale_lies whale_control_rpc wha
 add_executable(process_test_old_whale process/old_whale.cc)
 target_link_libraries(process_test_old_whale PRIVATE whale_commands)
 
+whale_library(whale_test_processes
+  SOURCES process/etcd.cc process/processes.cc process/reserved_ports.cc
+  DEPS whale_common GTest::gtest)
 whale_library(whale_process_fixture
-  SOURCES process/cluster_fixture.cc process/reserved_ports.cc process/etcd_cluster.cc process/final_reads.cc
-          process/history_file.cc process/load.cc process/processes.cc
-          process/ycsb_load.cc
-  DEPS whale_bench_ycsb whale_client whale_checkers whale_logstore whale_pmem whale_common
+  SOURCES process/cluster_fixture.cc process/etcd_cluster.cc process/final_reads.cc
+          process/history_file.cc process/load.cc process/ycsb_load.cc
+  DEPS whale_test_processes whale_bench_ycsb whale_client whale_checkers whale_logstore whale_pmem whale_common
        GTest::gtest GTest::gmock)
 add_dependencies(whale_process_fixture
   whale process_test_client process_test_hostile_client process_test_liar

@@ -13,5 +13,5 @@ whale_test(coordinator_server_test SOURCES coordinator_server_test.cc
 find_program(ETCD_PROGRAM etcd)
 if(ETCD_PROGRAM)
   whale_test(etcd_store_test SOURCES etcd_store_test.cc
-    DEPS whale_control_testing whale_control_coordinator LABEL process)
+    DEPS whale_control_testing whale_control_coordinator whale_test_processes LABEL process)
 endif()

@@ -3,13 +3,6 @@
 // etcd and the leader go away.
 #include "control/store/etcd_store.h"
 
-#include <signal.h>
-#include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -23,6 +16,8 @@
 #include "control/store/open_store.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/process/etcd.h"
+#include "tests/process/reserved_ports.h"
 
 namespace whale::control::etcd_store_test {
 namespace {
@@ -30,86 +25,14 @@ namespace {
 using ::testing::HasSubstr;
 
 constexpr absl::Duration kLong = absl::Seconds(60);
-constexpr int kMembers = 3;
-
-// Three members on loopback, gone with the test.
-class Etcd {
- public:
-  Etcd() : port_(12'000 + getpid() % 1000 * 8) {
-    // In memory: a busy disk must not cost elections.
-    for (std::string folder :
-         {"/dev/shm/whale-test.XXXXXX", "/tmp/whale-test.XXXXXX"}) {
-      if (mkdtemp(folder.data()) == nullptr) continue;
-      folder_ = folder;
-      break;
-    }
-    std::fflush(stdout);
-    for (int i = 0; i < kMembers; ++i) Start(i);
-  }
-  ~Etcd() {
-    for (int i = 0; i < kMembers; ++i) Kill(i);
-    std::filesystem::remove_all(folder_);
-  }
-
-  std::string url(int member) const {
-    return absl::StrCat("http://127.0.0.1:", port_ + 2 * member);
-  }
-  std::string spec() const {
-    return absl::StrCat("etcd:", url(0), ",", url(1), ",", url(2));
-  }
-  void Kill(int member) {
-    if (pids_[member] == 0) return;
-    kill(pids_[member], SIGKILL);
-    waitpid(pids_[member], nullptr, 0);
-    pids_[member] = 0;
-  }
-
- private:
-  std::string peer(int member) const {
-    return absl::StrCat("http://127.0.0.1:", port_ + 2 * member + 1);
-  }
-  void Start(int member) {
-    std::string all;
-    for (int i = 0; i < kMembers; ++i) {
-      absl::StrAppend(&all, i == 0 ? "" : ",", "m", i, "=", peer(i));
-    }
-    const std::string name = absl::StrCat("m", member);
-    const std::string data = absl::StrCat(folder_, "/", name);
-    const std::string log = data + ".log";
-    const std::vector<std::string> words = {
-        "etcd",       "--name",
-        name,         "--data-dir",
-        data,         "--listen-client-urls",
-        url(member),  "--advertise-client-urls",
-        url(member),  "--listen-peer-urls",
-        peer(member), "--initial-advertise-peer-urls",
-        peer(member), "--initial-cluster",
-        all};
-    std::vector<char*> arguments;
-    for (const std::string& word : words) {
-      arguments.push_back(const_cast<char*>(word.c_str()));
-    }
-    arguments.push_back(nullptr);
-    pids_[member] = fork();
-    if (pids_[member] != 0) return;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    (void)!freopen(log.c_str(), "w", stdout);
-    (void)!freopen(log.c_str(), "w", stderr);
-    execvp("etcd", arguments.data());
-    _exit(127);
-  }
-
-  const int port_;
-  std::string folder_;
-  pid_t pids_[kMembers] = {};
-};
 
 class EtcdStoreTest : public ::testing::Test {
  protected:
   // Processes before threads.
-  Etcd etcd_;
+  process_test::Etcd etcd_{"etcd_store_test"};
   BootClock clock_;
-  int next_port_ = 11'000 + getpid() % 500 * 2;
+  const process_test::ReservedPorts ports_ = process_test::ReservePorts();
+  int next_port_ = ports_.first;
   std::vector<std::string> addresses_;
 
   std::unique_ptr<ConfigStore> Open(

@@ -9,9 +9,6 @@
 namespace whale::process_test {
 namespace {
 
-// Above those of coordinators and of servers' metrics.
-constexpr int kEtcdPort = 20;
-
 int StopProcess(ChildProcess* process) {
   process->Signal(SIGTERM);
   EXPECT_TRUE(process->WaitFor(absl::Milliseconds(kStopTimeoutMs)));
@@ -22,32 +19,8 @@ int StopProcess(ChildProcess* process) {
 
 EtcdCluster::~EtcdCluster() { KillAll(); }
 
-std::string EtcdCluster::etcd_url(size_t member, bool for_peers) const {
-  return absl::StrCat("http://127.0.0.1:",
-                      port() + kEtcdPort + 2 * member + (for_peers ? 1 : 0));
-}
-
-void EtcdCluster::StartEtcdMember(size_t number) {
-  std::string all;
-  for (size_t i = 0; i < kEtcdMembers; ++i) {
-    absl::StrAppend(&all, i == 0 ? "" : ",", "m", i, "=", etcd_url(i, true));
-  }
-  const std::string name = absl::StrCat("m", number);
-  const std::string url = etcd_url(number);
-  const std::string peer_url = etcd_url(number, true);
-  etcd_.at(number) = StartChild(
-      {"etcd", "--name", name, "--data-dir", folder() + "/etcd-" + name,
-       "--listen-client-urls", url, "--advertise-client-urls", url,
-       "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls",
-       peer_url, "--initial-cluster", all},
-      tag(), LogOf("etcd-" + name));
-}
-
-void EtcdCluster::KillEtcdMember(size_t number) { etcd_.at(number).reset(); }
-
 void EtcdCluster::Start() {
   std::filesystem::create_directories(folder() + "/data/log");
-  for (size_t i = 0; i < kEtcdMembers; ++i) StartEtcdMember(i);
   StartCoordinator(0);
   for (size_t i = 0; i < kReplicas; ++i) StartServerAgain(i);
   ASSERT_TRUE(WaitFor(
@@ -60,12 +33,11 @@ void EtcdCluster::Start() {
 }
 
 void EtcdCluster::StartCoordinator(size_t number) {
-  coordinators_.at(number) = StartChild(
-      {program(), "coordinator", "--store",
-       absl::StrCat("etcd:", etcd_url(0), ",", etcd_url(1), ",", etcd_url(2)),
-       "--port", absl::StrCat(port() + number), "--lease", kLongLease,
-       "--shards", absl::StrCat(kShards)},
-      tag(), LogOf(absl::StrCat("coordinator-", number)));
+  coordinators_.at(number) =
+      StartChild({program(), "coordinator", "--store", etcd_.spec(), "--port",
+                  absl::StrCat(port() + number), "--lease", kLongLease,
+                  "--shards", absl::StrCat(kShards)},
+                 tag(), LogOf(absl::StrCat("coordinator-", number)));
 }
 
 void EtcdCluster::KillCoordinator(size_t number) {

@@ -12,13 +12,14 @@
 #include <vector>
 
 #include "tests/process/cluster_fixture.h"
+#include "tests/process/etcd.h"
 
 namespace whale::process_test {
 
 class EtcdCluster final : public Cluster {
  public:
   static constexpr int kCoordinators = 2;
-  static constexpr int kEtcdMembers = 3;
+  static constexpr int kEtcdMembers = Etcd::kMembers;
   static constexpr int kShards = 4;
 
   EtcdCluster()
@@ -32,19 +33,17 @@ class EtcdCluster final : public Cluster {
   // Anew, after it was killed.
   void StartCoordinator(size_t number);
   void StartServerAgain(size_t number);
-  void StartEtcdMember(size_t number);
+  void StartEtcdMember(size_t number) { etcd_.Start(number); }
   // In order, as for an upgrade. Returns the server's exit code.
   int StopServer(size_t number);
   int StopCoordinator(size_t number);
   // kill -9.
   void KillCoordinator(size_t number);
   void KillServer(size_t number);
-  void KillEtcdMember(size_t number);
+  void KillEtcdMember(size_t number) { etcd_.Kill(number); }
 
  private:
-  std::string etcd_url(size_t member, bool for_peers = false) const;
-
-  std::array<std::unique_ptr<ChildProcess>, kEtcdMembers> etcd_;
+  Etcd etcd_{tag()};
   std::array<std::unique_ptr<ChildProcess>, kCoordinators> coordinators_;
   std::array<std::unique_ptr<ChildProcess>, kReplicas> servers_;
 };
