@@ -37,6 +37,14 @@ def at_low_rate(group: str, turns: Turns) -> Iterator[Row]:
             f"put at {LOW_RATE:,}/s: p50, ms": latency(own, 50), "p99, ms": latency(own, 99)})
 
 
+def latency_headline(group: str, turns: Turns) -> Row:
+    """Its figures are those of `at_low_rate`. Only the ratio is by turns."""
+    row = headline(f"median put at {LOW_RATE:,}/s, ms, {group}",
+                   {name: medians_ms(own) for name, own in turns.items()}, lower_wins=True)
+    row.figures.update({name: latency(turns[name], 50) for name in row.figures if name in turns})
+    return row
+
+
 def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> Iterator[Row]:
     shape = Shape(clients=lab.size(64, 4))
     group = f"{conditions.place}, {shape}"
@@ -48,8 +56,7 @@ def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> I
     turns = compete(lab, crowds, "put", rate=LOW_RATE, seconds=0.2)
     yield from at_low_rate(group, turns)
     if conditions.on_disk:
-        yield headline(f"median put at {LOW_RATE:,}/s, ms, {group}",
-                       {name: medians_ms(own) for name, own in turns.items()}, lower_wins=True)
+        yield latency_headline(group, turns)
 
 
 def pipelined(lab: Lab, stores: dict[str, Store]) -> Iterator[Row]:
