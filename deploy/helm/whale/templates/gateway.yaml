@@ -35,7 +35,7 @@ spec:
             - --host=0.0.0.0
             - {{ ternary "--tls" "--allow-plaintext" .Values.gateway.tls }}
             - --share-scripts
-            - --sentinel-advertise={{ $name }}.{{ include "whale.domain" . }}
+            - --sentinel-advertise={{ $name }}.{{ include "whale.ownDomain" . }}
             - --metrics-host=0.0.0.0
             - --metrics-port=7408
             {{- range .Values.gateway.extraArgs }}
