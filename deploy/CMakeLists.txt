@@ -4,14 +4,12 @@ install(FILES systemd/whale-server.service systemd/whale-coordinator.service
   DESTINATION lib/systemd/system)
 install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.conf)
 install(DIRECTORY example DESTINATION share/doc/whale)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale PATTERN spec EXCLUDE)
-# There, the README is beside the manual's pages.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/README.md)
-file(READ ${PROJECT_SOURCE_DIR}/README.md readme)
-string(REPLACE "](docs/" "](" readme "${readme}")
-file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/README.md "${readme}")
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/README.md ${PROJECT_SOURCE_DIR}/CONTRIBUTING.md
-  ${PROJECT_SOURCE_DIR}/SECURITY.md ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/whale)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale
+  PATTERN spec EXCLUDE REGEX "/docs/[^/]*\\.md$" EXCLUDE)
+install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
+  set(staged [[${CMAKE_CURRENT_BINARY_DIR}/manual]])
+  include([[${CMAKE_CURRENT_SOURCE_DIR}/install_manual.cmake]])")
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/whale)
 # These libraries are compiled in from their headers, so no dependency brings their notices.
 foreach(package libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev)
   file(REAL_PATH /usr/share/doc/${package}/copyright notice)

@@ -40,6 +40,11 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done
+# Links between the manual's pages must lead somewhere.
+for page in $(grep -ohP '\]\(\K[^):#]+\.md' "$root"/usr/share/doc/whale/[a-z]*.md \
+  "$root/usr/share/doc/whale/README.md" --exclude='*-README.md' | sort -u); do
+  [[ -s $root/usr/share/doc/whale/$page ]] || fail "the manual links to $page, which is missing"
+done
 for module in "$build"/tools/*.so; do
   compgen -G "$root/usr/lib*/whale/${module##*/}" >/dev/null ||
     compgen -G "$root/usr/lib/*/whale/${module##*/}" >/dev/null ||
