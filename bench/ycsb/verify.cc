@@ -158,6 +158,9 @@ absl::StatusOr<uint64_t> CompareReads(const ClientOptions& options,
                                       const proto::ClusterStatus& status,
                                       const RunOptions& run, uint64_t stored,
                                       uint64_t samples, bool may_be_absent) {
+  if (status.map().shards().empty()) {
+    return absl::UnavailableError("the coordinator knows no shards");
+  }
   WHALE_ASSIGN_OR_RETURN(const auto client, Client::Connect(options));
   ReadComparison comparison(client.get(), run, may_be_absent);
   const uint64_t loaded = run.OperationsOf(Phase::kLoad);

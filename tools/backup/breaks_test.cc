@@ -13,6 +13,7 @@
 #include "control/core/lost_shard.h"
 #include "control/core/recovery/loss_mark.h"
 #include "tools/backup/choice.h"
+#include "tools/backup/cluster_source.h"
 #include "tools/backup/first_version.h"
 #include "tools/backup/history.h"
 #include "tools/backup/test_source.h"
@@ -234,6 +235,20 @@ TEST(LossMarksTest, OnlyAPowerLossLeavesTheSevereMark) {
   EXPECT_EQ(lose(recovered, 10), (LossMarks{recovered, recovered}));
   shard->set_lost_epoch(recovered + 2);  // a server has proved a loss
   EXPECT_EQ(FactsOf(status).marks.severe, recovered + 2);
+}
+
+TEST(AwaitShardsTest, StatusOfACoordinatorWithoutItsStoreIsNeverUsed) {
+  int calls = 0;
+  const auto third_has_a_shard = [&]() -> absl::StatusOr<proto::ClusterStatus> {
+    proto::ClusterStatus status;
+    if (++calls == 3) status.mutable_map()->add_shards();
+    return status;
+  };
+  EXPECT_TRUE(absl::IsUnavailable(
+      AwaitShards(third_has_a_shard, absl::ZeroDuration()).status()));
+  const auto status = AwaitShards(third_has_a_shard, kDay);
+  ASSERT_TRUE(status.ok());
+  EXPECT_EQ(status->map().shards_size(), 1);
 }
 
 }  // namespace

@@ -23,7 +23,8 @@ namespace {
 absl::StatusOr<proto::ClusterStatus> StatusOf(const ClusterFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const auto coordinators,
                          OpenCoordinators(flags.cluster, flags.security));
-  auto status = coordinators->GetStatus(flags.timeout);
+  auto status = AwaitShards(
+      [&] { return coordinators->GetStatus(flags.timeout); }, flags.timeout);
   if (!status.ok()) return WithCure(status.status());
   return status;
 }
@@ -177,6 +178,22 @@ volume::PageDirectory SharedListing(const ClusterFlags& flags,
 }
 
 }  // namespace
+
+absl::StatusOr<proto::ClusterStatus> AwaitShards(
+    absl::FunctionRef<absl::StatusOr<proto::ClusterStatus>()> get_status,
+    absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  while (true) {
+    auto status = get_status();
+    if (!status.ok() || !status->map().shards().empty()) return status;
+    if (absl::Now() >= deadline) {
+      return absl::UnavailableError(
+          "the coordinator knows no shards; see whale status, and try again "
+          "when the cluster serves");
+    }
+    absl::SleepFor(absl::Milliseconds(20));
+  }
+}
 
 absl::StatusOr<ClusterFacts> LookAtCluster(const ClusterFlags& flags,
                                            Client* client) {

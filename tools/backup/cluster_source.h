@@ -4,15 +4,23 @@
 #ifndef WHALE_TOOLS_BACKUP_CLUSTER_SOURCE_H_
 #define WHALE_TOOLS_BACKUP_CLUSTER_SOURCE_H_
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
+#include "proto/control.pb.h"
 #include "tools/backup/job.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/progress.h"
 #include "whale/client.h"
 
 namespace whale::tools {
+
+// Returns the first status with shards. A coordinator that has lost its store
+// knows none until the recovery. Errors: those of `get_status`; kUnavailable.
+absl::StatusOr<proto::ClusterStatus> AwaitShards(
+    absl::FunctionRef<absl::StatusOr<proto::ClusterStatus>()> get_status,
+    absl::Duration timeout);
 
 // Returns the facts with the receipt. Errors: those of coordinator and client.
 absl::StatusOr<ClusterFacts> LookAtCluster(const ClusterFlags& flags,
