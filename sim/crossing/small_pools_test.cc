@@ -112,6 +112,7 @@ TEST_F(SmallPoolsTest, NearlyEmptyPoolKeepsChangesForAReaderThatLags) {
   std::deque<uint64_t> versions;
   for (int i = 0; i < 400; ++i) {
     versions.push_back(Put("key"));
+    world_.RunUntil(world_.now_ns() + 20 * kMillisecond);  // for the cleaner
     if (versions.size() <= 12) continue;  // three quarters of a segment
     const client::OperationResult part = Call([&](auto done) {
       client_->core()->ReadLog(0, versions.front(), 4096, kSecond, done);
