@@ -18,6 +18,7 @@ class Backup(ToolRow):
         super().__init__(stage)
         self.directory = self.cluster.directory / "backups"
         self.backups = []  # number, begin and end
+        self.after_loss_of_volume = set()  # numbers
 
     def step(self):
         try:
@@ -28,7 +29,12 @@ class Backup(ToolRow):
                     and self.judge.holds({Excuse.ROLLBACK}, self.origin)):
                 return self.step()
             raise
-        self.backups.append((summary["backup"], self.began, now()))
+        end = now()
+        # With all shards lost, the cluster does not even know that it had a volume.
+        if self.judge.holds({Excuse.LOSS}, self.origin) and not self.tool(
+                "volume", "list", "--json"):
+            self.after_loss_of_volume.add(summary["backup"])
+        self.backups.append((summary["backup"], self.began, end))
 
     def restore_some(self):
         """The newest, and those that took longest: events have held them up."""
@@ -54,6 +60,9 @@ class Backup(ToolRow):
         for group in GROUPS:
             if state.get(group[0]) != state.get(group[1]):
                 self.wrong(f"it has a part of a transaction on {group}")
+        if number in self.after_loss_of_volume and not target.tool(
+                "volume", "list", "--json").stdout:
+            return
         file = target.directory / f"export-{number}"
         target.tool("volume", "export", NAME, file)
         check_image(self, file.read_bytes(), begin, end)
