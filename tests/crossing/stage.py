@@ -5,9 +5,13 @@ import shutil
 import threading
 
 from judge import Judge, now
+from rows import TIMEOUT_SECONDS
 from support.cluster import COORDINATOR, SHORT_LEASE, run, wait_for
 
 ABSENT_SERVER = 20
+
+# In a full pool, the running call of a volume and its next one each take their whole timeout.
+MAX_WAIT_SECONDS = 4 * TIMEOUT_SECONDS
 
 
 def members_of(shard):
@@ -46,7 +50,7 @@ class Stage:
                 raise AssertionError(self.judge.problems[0])
             return condition()
         try:
-            wait_for(what, is_over)
+            wait_for(what, is_over, MAX_WAIT_SECONDS)
         except TimeoutError:
             print(self.cluster.tool("status", code=None).stdout.decode())
             raise
