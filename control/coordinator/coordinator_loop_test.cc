@@ -37,6 +37,7 @@ class MemoryStore final : public ConfigStore {
     const uint64_t revision = state_ ? state_->revision() : 0;
     if (revision != expected_revision) return absl::AbortedError("revision");
     state_ = next;
+    if (ends_term_ && ends_term_(next)) end_ns_ = 0;
     return absl::OkStatus();
   }
   absl::StatusOr<std::vector<proto::StoredCoordinator>> Coordinators()
@@ -48,6 +49,11 @@ class MemoryStore final : public ConfigStore {
   std::string Name() const override { return "memory"; }
 
   void EndTerm() { end_ns_ = 0; }
+  // The term ends within the first write of a state that `matches`.
+  void EndTermInWrite(std::function<bool(const proto::StoredState&)> matches) {
+    const std::lock_guard lock(mutex_);
+    ends_term_ = std::move(matches);
+  }
   void PutBack(std::optional<proto::StoredState> state) {
     const std::lock_guard lock(mutex_);
     state_ = std::move(state);
@@ -77,6 +83,7 @@ class MemoryStore final : public ConfigStore {
   std::condition_variable changed_;
   // All guarded by mutex_.
   std::optional<proto::StoredState> state_;
+  std::function<bool(const proto::StoredState&)> ends_term_;
   bool is_held_ = false;
   bool has_call_ = false;
 };
@@ -326,16 +333,16 @@ TEST_F(CoordinatorLoopTest, NobodyIsToldWhatIsNotStored) {
 
 TEST_F(CoordinatorLoopTest, WriteThatOutlastsTheTermDirectsNobody) {
   Form();
-  store_->Hold(true);
+  // Earlier writes may still be under way.
+  store_->EndTermInWrite([](const proto::StoredState& state) {
+    return state.policy().mirrors() == 0;
+  });
   proto::SetPolicyRequest request;
   request.mutable_policy()->set_mirrors(0);
   Answer<proto::AdminReply> answer;
   loop_->Change(
       [&](proto::StoredState* state) { return PlanPolicy(request, state); },
       answer.Callback());
-  store_->AwaitCall();
-  store_->EndTerm();
-  store_->Hold(false);
   EXPECT_EQ(answer.Get().status(), absl::OkStatus());
   EXPECT_FALSE(loop_->Leads());
   EXPECT_EQ(told_epoch_, 1U);
