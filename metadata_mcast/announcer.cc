@@ -15,6 +15,24 @@ using logstore::Log;
 using logstore::MetadataRecord;
 using logstore::RecordHeader;
 
+namespace {
+
+// Returns true if some cell shows that the record at `lsn` went by value: it
+// covers the record, and no ring entry beyond the `ring_read` that were read.
+// The cell of the last flushed batch is always among them.
+bool WentByValue(const AnnouncerConfig& config, Lsn lsn, uint64_t ring_read) {
+  if (Planted("late-entry-hides-commit")) return false;
+  const auto covers = [&](const replica::DeliveryCell& cell) {
+    return cell.epoch == config.epoch.value() && cell.delivered > lsn.value() &&
+           cell.ring_position <= ring_read;
+  };
+  return replica::NewestWholeIf<replica::DeliveryCell>(config.delivery_cells,
+                                                       covers)
+      .has_value();
+}
+
+}  // namespace
+
 Announcer::Announcer(const AnnouncerConfig& config)
     : config_(config),
       announced_(config.start),
@@ -80,11 +98,16 @@ Announcer::Found Announcer::FindNext(const Log& log, const History& history,
   }
   out.lsn = announced_;
   const bool ring_has_more = ring_read_ < ring_end_;
-  if (ring_has_more && !LoadRingEntry(history)) return Found::kNotWhole;
-  const Found found =
-      ring_has_more && ring_next_->header.lsn == announced_.value()
-          ? FindInRing(log, out)
-          : FindInLog(log, history, out);
+  const bool has_entry = ring_has_more && LoadRingEntry(history);
+  // A NIC may lose an entry and place its cell. That must not hide the records
+  // of earlier batches, which may be committed.
+  if (ring_has_more && !has_entry &&
+      !WentByValue(config_, announced_, ring_read_)) {
+    return Found::kNotWhole;
+  }
+  const Found found = has_entry && ring_next_->header.lsn == announced_.value()
+                          ? FindInRing(log, out)
+                          : FindInLog(log, history, out);
   if (found == Found::kRecord) {
     const uint64_t record_bytes = logstore::RecordBytes(out.header);
     announced_ = std::min(log.After(announced_, record_bytes), delivered_);

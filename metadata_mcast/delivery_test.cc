@@ -359,6 +359,22 @@ TEST(Delivery, AnEarlyChainValueDoesNotReplaceATornRingEntry) {
   EXPECT_EQ(link.announcer().ring_read(), 1u);
 }
 
+TEST(Delivery, ALostRingEntryHidesNoRecordOfAnEarlierBatch) {
+  Link link({});
+  link.Append("small", 10);
+  link.backup().Execute(link.Plan());
+  const Lsn large = link.Append("large", 1000);
+  const std::vector<WorkRequest> batch = link.Plan();
+  std::memcpy(link.backup().log().At(large), link.log().At(large),
+              link.log().end() - large);
+  link.backup().Execute(batch.back());
+  EXPECT_EQ(link.Announce(), 1u);
+  EXPECT_EQ(link.announcer().announced(), large);
+  link.backup().Execute(batch.front());
+  ASSERT_EQ(link.Announce(), 1u);
+  EXPECT_FALSE(link.announced().back().by_value);
+}
+
 // --- A new epoch over the remains of an older one ---
 
 TEST(Delivery, RemainsOfAnOlderEpochAreNotAnnounced) {
