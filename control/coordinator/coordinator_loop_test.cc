@@ -48,7 +48,6 @@ class MemoryStore final : public ConfigStore {
   int64_t LeadershipEndNs() const override { return end_ns_; }
   std::string Name() const override { return "memory"; }
 
-  void EndTerm() { end_ns_ = 0; }
   // The term ends within the first write of a state that `matches`.
   void EndTermInWrite(std::function<bool(const proto::StoredState&)> matches) {
     const std::lock_guard lock(mutex_);
