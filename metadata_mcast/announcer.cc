@@ -146,7 +146,8 @@ Announcer::Found Announcer::FindInLog(const Log& log, const History& history,
 // Entries below the cell's ring position were written before the cell. So an
 // entry that is torn, of a history that was cut off, or of a position already
 // passed is not there yet, or damaged: nothing may be concluded from it, not
-// even that the record at announced_ went by value.
+// even that the record at announced_ went by value. Only an older cell can tell
+// that (WentByValue).
 bool Announcer::LoadRingEntry(const History& history) {
   if (ring_next_) return true;
   if (ring_end_ - ring_read_ > config_.ring_slots) return false;
