@@ -41,6 +41,8 @@ before=$(configuration)
 
 (eval "$(grep '^  export ' "$work/dev.log")" && "$whale" status --cluster "$address" --timeout 50s) \
   >/dev/null || fail "the lines that whale dev prints do not work"
+grep -qF "$tls/ROLE.token (read-only, read-write" "$work/dev.log" ||
+  fail "whale dev does not name the tokens for programs"
 expect "a client with certificate and token" 0 . put key value "${admin[@]}"
 expect "read-write is enough to write" 0 . put key value2 "${good[@]}" --token-file "$tls/read-write.token"
 expect "read-only may look" 0 "cluster" status "${good[@]}" --token-file "$tls/read-only.token"
@@ -54,6 +56,8 @@ expect "wrong token" 2 "token is not known" admin set-policy --mirrors 0 "${good
 expect "no TLS" 2 "gives no answer.*(give --tls-ca|Deadline Exceeded)" status
 expect "half of TLS" 2 "all three.*--tls-key" status --tls-ca "$tls/ca.pem"
 expect "no such file" 2 "cannot read" status --tls-ca "$work/none" --tls-cert "$tls/cert.pem" --tls-key "$tls/key.pem"
+expect "a client's own file is not the coordinators' fault" 2 "^whale: cannot read" get key \
+  --tls-ca "$work/none" --tls-cert "$tls/cert.pem" --tls-key "$tls/key.pem"
 expect "a key of another certificate" 2 "is not the key of" status --tls-ca "$tls/ca.pem" \
   --tls-cert "$tls/cert.pem" --tls-key "$tls/ca-key.pem"
 address=192.0.2.1:1 expect "plaintext beyond loopback" 2 "allow-plaintext" status

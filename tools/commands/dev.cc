@@ -37,7 +37,7 @@ void Say(const std::string& text) {
 
 void Report(const std::string& event) { Say("whale: " + event); }
 
-void SayWhatToTry(const DevCluster& cluster, uint16_t redis_port) {
+void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev) {
   Say("whale: a cluster is running on this machine");
   Say(absl::StrCat("  look at it   ", cluster.page()));
   Say(absl::StrCat("  coordinator  ", cluster.coordinator()));
@@ -48,14 +48,18 @@ void SayWhatToTry(const DevCluster& cluster, uint16_t redis_port) {
   }
   if (!cluster.redis_address().empty()) {
     Say("  redis        " + cluster.redis_address());
-  } else if (redis_port != 0) {
-    Say(absl::StrCat("  redis        not served: port ", redis_port,
+  } else if (dev.redis_port != 0) {
+    Say(absl::StrCat("  redis        not served: port ", dev.redis_port,
                      " is in use; choose another with --redis-port"));
   }
   Say(absl::StrCat("  data         ", cluster.dir(),
                    cluster.dir_is_private()
                        ? " (removed at the end; --dir DIR keeps it)"
                        : " (kept)"));
+  if (dev.tls) {
+    Say(absl::StrCat("  tokens       ", cluster.dir(),
+                     "/tls/ROLE.token (read-only, read-write or admin)"));
+  }
   const std::string where = cluster.coordinator() == "127.0.0.1:7400"
                                 ? ""
                                 : " --cluster " + cluster.coordinator();
@@ -110,7 +114,7 @@ absl::Status RunDevCluster(const DevFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const auto cluster,
                          DevCluster::Start(dev, StopRequested, Report));
   WHALE_RETURN_IF_ERROR(ready_file.Write(*cluster));
-  SayWhatToTry(*cluster, dev.redis_port);
+  SayWhatToTry(*cluster, dev);
   while (true) {
     if (daemon::AsksToStop(daemon::WaitForSignal(absl::Seconds(1)))) break;
     WHALE_RETURN_IF_ERROR(cluster->Tend());
