@@ -33,12 +33,12 @@ rule "a pool may be the last copy: advise by common/pool_advice.h" \
   '".*(remove|delete) (it|the file|the pool)' '^daemon/pool_checks\.cc:' pmem logstore daemon tools/doctor
 
 # A shell command in the background, or a Popen. Exceptions: the demos and the installed
-# bench/cluster, which stand alone; a system with only busybox; Kubernetes's own etcd;
-# the record of releases whose `whale dev` has other flags.
+# bench/cluster, which stand alone; a system with only busybox; the record of releases
+# whose `whale dev` has other flags.
 starters=$(grep -rlPz --include='*.sh' --include='*.py' --exclude-dir=build \
   '(?m)(^[^#\n]*\b(dev|serve|coordinator|etcd) --(\\\n|.)*[^&]&$|Popen\(\s*\[[^]]*"(dev|coordinator|etcd|serve", "--id)")' \
   . | grep -vE '^./(tests/support|bench/cluster)/' |
-  grep -vxE './(deploy/(main_job|vm_demo)|tests/(install/use_archive|kubernetes/quick)).sh|./tests/releases/interface.py')
+  grep -vxE './(deploy/(main_job|vm_demo)|tests/install/use_archive).sh|./tests/releases/interface.py')
 if [[ -n $starters ]]; then
   broken=1
   printf '%s\n' "start Whale and etcd by tests/support/cluster.sh or cluster.py:" "$starters"

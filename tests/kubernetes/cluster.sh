@@ -135,7 +135,7 @@ link add bridge0 address 02:00:00:00:01:00 up type bridge
 address add 10.88.0.1/24 dev bridge0
 END
   make_api_access 10.88.0.1 6443
-  start etcd "${inside[@]}" etcd --data-dir etcd --unsafe-no-fsync
+  start etcd "${inside[@]}" "${api_store[@]}"
   start_api
   start controllers "${inside[@]}" kube-controller-manager --kubeconfig config \
     --leader-elect=false --root-ca-file ca.crt --service-account-private-key-file key.pem \

@@ -22,7 +22,7 @@ ip link set lo up
 make_api_access 127.0.0.1 6443
 echo default >namespace
 export KUBECONFIG=$PWD/config KUBERNETES_SERVICE_HOST=127.0.0.1 KUBERNETES_SERVICE_PORT=6443
-etcd --data-dir etcd &>etcd.log &
+"${api_store[@]}" &>etcd.log &
 "${api_server[@]}" &>api.log &
 await kubectl get --raw /readyz || { tail api.log && exit 1; }
 await kubectl get namespace default

@@ -29,6 +29,8 @@ END
 }
 
 # shellcheck disable=SC2034
+api_store=(etcd --data-dir etcd --unsafe-no-fsync)
+# shellcheck disable=SC2034
 api_server=(kube-apiserver --token-auth-file tokens --authorization-mode RBAC
   --tls-cert-file ca.crt --tls-private-key-file key.pem --advertise-address 10.88.0.1
   --service-cluster-ip-range 10.90.0.0/24 --service-account-issuer kube
