@@ -1,6 +1,6 @@
 # Makes the release build quick. GCC compiles the data path, with -O2. Clang compiles
 # the rest, because it gains more from precompiled headers.
-# Code that runs once per report gets -O1. Tests, and code that runs once per command, get -O0.
+# Code that runs once per report or command gets -O1. Tests and examples get -O0.
 #
 # CMake has one compiler per build, so ccache makes the switch. Without ccache or
 # clang, with compiler flags of the user's, or with -DWHALE_CLANG=OFF, GCC compiles everything.
@@ -10,7 +10,7 @@ set(whale_cold_directories "^(control|daemon|proto|tools|sim/crossing|sim/volume
 set(whale_test_directories "^(tests|tools/reference)(/|$)")
 # Loads and dumps spend their time there.
 set(whale_warm_targets whale_tools_records)
-set(whale_unoptimized_targets whale_commands whale_tools_options
+set(whale_unoptimized_targets
   whale_example_event_loop whale_example_transfer whale_example_watch
   whale_control_testing whale_example whale_fabric_hostile whale_scale
   whale_shm_test_support whale_sim_program whale_tcp_test_certificates whale_volume_example)
@@ -27,6 +27,8 @@ endfunction()
 
 function(whale_tune_release)
   whale_compiled_targets(targets ${PROJECT_SOURCE_DIR})
+  set(shipped)
+  whale_link_closure(whale shipped)
   foreach(target IN LISTS targets)
     get_target_property(directory ${target} SOURCE_DIR)
     file(RELATIVE_PATH directory ${PROJECT_SOURCE_DIR} ${directory})
@@ -37,6 +39,10 @@ function(whale_tune_release)
       continue()
     elseif(libraries MATCHES "whale_test_main|GTest::" OR directory MATCHES ${whale_test_directories}
         OR target IN_LIST whale_unoptimized_targets)
+      if(target IN_LIST shipped)
+        message(FATAL_ERROR "${target} is part of whale, and must be optimized: the linker keeps "
+          "the first copy of each template, so all other code may call its slow ones")
+      endif()
       whale_compile_with_clang(${target} tests)
       target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-O0>)
     elseif(directory MATCHES ${whale_data_path_directories} OR target IN_LIST whale_link_time_programs)
