@@ -29,7 +29,7 @@ class ExamplesTest(unittest.TestCase):
         cluster = self.enterContext(
             DevCluster(str(WHALE), self.work, PORT, "--key-tags", "--fabric", "tcp"))
         self.start_tls_cluster()
-        cluster.tool("load", "-", stdin=b"order/2024-1\tbook\ntoken\tonce\n{cart7}wanted\tpen\n")
+        cluster.tool("load", "-", stdin=b"order/2024-1\tbook\nprize\tonce\n{cart7}wanted\tpen\n")
         self.assertRegex(run(CPP).stdout, rb"^hello has version \d+\n1\norder/2024-1 book\n$")
         for key, value in (("{cart7}bought", b"pen"), ("other", b"value"), ("key999", b"value"),
                            ("key", b"header" + bytes(12288))):
