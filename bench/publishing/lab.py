@@ -15,7 +15,7 @@ from support.processes import Failure, Processes, run
 K = TypeVar("K")
 T = TypeVar("T")
 
-TURNS = 24
+TURNS = 48
 # The speed of a shared machine drifts by half within seconds.
 TURN_SECONDS = 0.15
 MIN_OPERATIONS = 200

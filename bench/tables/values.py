@@ -19,7 +19,7 @@ def rows(lab: Lab) -> Iterator[Row]:
             crowds = connect(lab, {"Whale": Whale(lab, conditions),
                                    "Valkey": valkey(lab, conditions)}, shape)
             for operation in "put", "get":
-                ours, theirs = map(rates, compete(lab, crowds, operation, turns=16).values())
+                ours, theirs = map(rates, compete(lab, crowds, operation, turns=24).values())
                 yield Row({f"{conditions.place}, TLS": f"{size}, {shape}"}, {
                     f"Whale's {operation}s/s": Median(ours),
                     f"{operation}s, to Valkey": Ratio(ours, theirs, f"{operation}s of {size}")})

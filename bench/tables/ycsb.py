@@ -8,7 +8,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale, etcd, valkey
 
 PAGES = {"ycsb": "docs/benchmarks.md"}
-TURNS, TURN_SECONDS, WARM_UP_MS = 10, 0.2, 100
+TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
 
 
