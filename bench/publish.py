@@ -23,6 +23,7 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path += [str(ROOT / "tests"), str(ROOT / "tests/guest/vm")]
 from plots import PlotError  # noqa: E402
 from publishing.lab import Lab, say  # noqa: E402
+from publishing.machine import busy_cores, machine, wait_until_idle  # noqa: E402
 from publishing.pages import Manual, module_of, render  # noqa: E402
 from publishing.rows import Saved, summarize  # noqa: E402
 from support.processes import Failure, run  # noqa: E402
@@ -42,21 +43,17 @@ def version_of(lab: Lab) -> tuple[str, str]:
     return found[1], found[2]
 
 
-def machine() -> str:
-    models = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    return f"{len(os.sched_getaffinity(0))} cores ({(models or [os.uname().machine])[0]})"
-
-
 def measure(table: str, lab: Lab) -> Saved:
     release, commit = version_of(lab)
-    load, began = os.getloadavg()[0], time.monotonic()
+    busy = 0.0 if lab.quick else wait_until_idle(busy_cores)
+    began = time.monotonic()
     lab.peers.clear()
     # A cluster that fails prints its logs.
     with contextlib.redirect_stdout(sys.stderr), lab.scope():
         rows = summarize(table, module_of(table).rows(lab))
     return {"command": f"bench/publish.py {table}", "release": release, "commit": commit,
             "peers": sorted(lab.peers, key=str.lower, reverse=True), "machine": machine(),
-            "date": str(datetime.date.today()), "load_before": round(load, 1),
+            "date": str(datetime.date.today()), "busy_cores_before": round(busy, 2),
             "seconds": round(time.monotonic() - began), "rows": rows}
 
 

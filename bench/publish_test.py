@@ -9,6 +9,7 @@ from pathlib import Path
 
 from publish import ROOT, check, release_of_source
 from publishing.lab import Lab
+from publishing.machine import wait_until_idle
 from publishing.pages import Manual, number
 from publishing.rows import Median, Percentile, Ratio, Row, summarize
 from support.processes import Failure
@@ -99,6 +100,10 @@ class FiguresTest(unittest.TestCase):
         with contextlib.redirect_stderr(io.StringIO()):
             turns = Lab(ROOT).alternate("", dict.fromkeys("ab", lambda: next(speeds)), turns=4)
         self.assertEqual(turns, {"a": [102, 105, 106, 109], "b": [103, 104, 107, 108]})
+
+    def test_a_table_waits_for_an_idle_machine_or_fails(self):
+        self.assertEqual(wait_until_idle(iter([2, 0.5, 0.1, 0]).__next__), 0.1)
+        self.assertRaisesRegex(Failure, "other work takes 1.0 cores", wait_until_idle, lambda: 1)
 
     def test_a_counted_turn_gets_its_size_from_the_rate(self):
         counts = []
