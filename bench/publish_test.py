@@ -11,7 +11,7 @@ from publish import ROOT, check, release_of_source
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
 from publishing.pages import Manual, number
-from publishing.rows import Median, Percentile, Ratio, Row, summarize
+from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row, summarize
 from support.processes import Failure
 from tables import NAMES
 
@@ -122,6 +122,14 @@ class FiguresTest(unittest.TestCase):
     def test_a_percentile_needs_enough_requests_above_it(self):
         self.assertIn("value", Percentile([[[1000, 2000]]], 99).summarize())
         self.assertNotIn("value", Percentile([[[1000, 1999]]], 99).summarize())
+
+    def test_a_latency_loses_to_any_lower_one(self):
+        low, high, few = (Percentile([[bucket]], 50) for bucket in ([1, 99], [2, 99], [3, 1]))
+        overloaded = Note("overloaded")
+        for ours, rivals, lost in ((high, [overloaded, low], "p50"), (overloaded, [high], "p50"),
+                                   (low, [low, high], None), (overloaded, [overloaded], None),
+                                   (few, [low], None), (high, [few], None)):
+            self.assertEqual(LatencyContest(ours, rivals, "p50").summarize().get("lost"), lost)
 
     def test_numbers_have_three_digits(self):
         self.assertEqual([number(value) for value in (0, 0.07123, 9, 99.96, 1234567)],

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Mapping, Sequence, TypeVar
 
 from publishing.lab import TURN_SECONDS, TURNS, Lab
-from publishing.rows import Figure, Histogram, Note, Percentile, percentile_ms
+from publishing.rows import Figure, Histogram, LatencyContest, Note, Percentile, percentile_ms
 from publishing.stores import DRIVER, POOL_MIB, Store, Whale
 from support.network import address_of
 from support.processes import Failure, cpu_seconds, run
@@ -51,11 +51,25 @@ def medians_ms(turns: Sequence[Turn]) -> list[float]:
     return [percentile_ms([turn.histogram], 50) for turn in turns]
 
 
-def latency(turns: Sequence[Turn], percent: float) -> Figure:
+def latency(turns: Sequence[Turn], percent: float) -> Percentile | Note:
     """An overloaded turn leaves out the requests that would have waited longest."""
     if any(turn.is_overloaded for turn in turns):
         return Note("overloaded")
     return Percentile([turn.histogram for turn in turns], percent)
+
+
+def contest_of(store: str, what: str) -> str:
+    """How a page names this store's loss. Empty if the store is not ours."""
+    return {"Whale": what, "gateway": f"the gateway's {what}"}.get(store, "")
+
+
+def latency_among(turns: Mapping[str, Sequence[Turn]], store: str, percent: float,
+                  where: str) -> Figure:
+    own = latency(turns[store], percent)
+    if not (contest := contest_of(store, f"p{percent} {where}")):
+        return own
+    return LatencyContest(own, [latency(turns[name], percent) for name in ("Valkey", "etcd")],
+                          contest)
 
 
 class Clients:

@@ -1,4 +1,5 @@
 """What a table returns: rows of raw samples. `summarize` makes them the figures that are saved."""
+import math
 import statistics
 from dataclasses import dataclass
 from typing import Any, Iterable, Sequence
@@ -70,7 +71,21 @@ class Note:
         return {"note": self.text}
 
 
-Figure = Median | Ratio | Percentile | Note
+@dataclass
+class LatencyContest:
+    """Shows Whale's latency. The page names `contest` if a rival's is lower."""
+    ours: Percentile | Note  # a note: overloaded
+    rivals: Sequence[Percentile | Note]
+    contest: str
+
+    def summarize(self) -> Saved:
+        saved = self.ours.summarize()
+        ours = math.inf if isinstance(self.ours, Note) else saved.get("value", 0)
+        loses = any(rival.summarize().get("value", math.inf) < ours for rival in self.rivals)
+        return {**saved, **({"lost": self.contest} if loses else {})}
+
+
+Figure = Median | Ratio | Percentile | Note | LatencyContest
 
 
 @dataclass

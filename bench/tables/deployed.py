@@ -2,8 +2,8 @@
 from typing import Iterator
 
 from publishing.lab import Lab
-from publishing.loads import (Shape, Turn, busiest_us, compete, connect, latency, medians_ms,
-                              rates)
+from publishing.loads import (Shape, Turn, busiest_us, compete, connect, contest_of, latency,
+                              latency_among, medians_ms, rates)
 from publishing.rows import Figure, Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale, etcd, floor, valkey
 
@@ -23,8 +23,7 @@ def saturated(group: str, operation: str, turns: Turns) -> Iterator[Row]:
     for name, own in turns.items():
         figures: dict[str, Figure] = {f"{operation}s/s": Median(rates(own))}
         if name != "Valkey":
-            contest = {"Whale": f"{operation}s, {group}",
-                       "gateway": f"the gateway's {operation}s, {group}"}.get(name, "")
+            contest = contest_of(name, f"{operation}s, {group}")
             figures[f"{operation}s, to Valkey"] = Ratio(rates(own), rates(turns["Valkey"]), contest)
         figures[f"busiest server, µs per {operation}"] = Median(busiest_us(own))
         yield Row({"": group, "store": name}, figures)
@@ -32,9 +31,10 @@ def saturated(group: str, operation: str, turns: Turns) -> Iterator[Row]:
 
 
 def at_low_rate(group: str, turns: Turns) -> Iterator[Row]:
-    for name, own in turns.items():
+    for name in turns:
         yield Row({"": group, "store": name}, {
-            f"put at {LOW_RATE:,}/s: p50, ms": latency(own, 50), "p99, ms": latency(own, 99)})
+            f"put at {LOW_RATE:,}/s: p50, ms": latency_among(turns, name, 50, group),
+            "p99, ms": latency_among(turns, name, 99, group)})
 
 
 def latency_headline(group: str, turns: Turns) -> Row:

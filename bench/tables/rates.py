@@ -3,7 +3,7 @@ from typing import Iterator
 
 from plots import Plot
 from publishing.lab import Lab
-from publishing.loads import Shape, compete, connect, latency
+from publishing.loads import Shape, compete, connect, latency_among
 from publishing.rows import Row
 from publishing.stores import Conditions, Whale, etcd, floor, valkey
 
@@ -21,10 +21,12 @@ def rows(lab: Lab) -> Iterator[Row]:
                 "Whale": Whale(lab, conditions), "Valkey": valkey(lab, conditions),
                 "etcd": etcd(lab, conditions),
                 "floor": floor(lab, conditions, shape.value_bytes)}, shape)
-            for column, rate in X_OF_COLUMN.items():
+            for rate in RATES:
                 # A queue needs long turns to grow.
-                for name, turns in compete(lab, crowds, "put", 4, seconds=1, rate=rate).items():
+                turns = compete(lab, crowds, "put", 4, seconds=1, rate=rate)
+                where = f"at {rate:,}/s {conditions.place}"
+                for name in turns:
                     yield Row({"ms": f"{conditions.place}, {shape}, TLS", "store": name}, {
-                        column: latency(turns, 50), f"{rate:,}/s: p99": latency(turns, 99),
-                        **({f"{rate:,}/s: p99.9": latency(turns, 99.9)} if rate > RATES[0] else {})
+                        f"{rate:,}/s: p{percent}": latency_among(turns, name, percent, where)
+                        for percent in ((50, 99, 99.9) if rate > RATES[0] else (50, 99))
                     }, curve=f"{name}, {conditions.place}")
