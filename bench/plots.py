@@ -45,12 +45,15 @@ class Style:
 def styles(names: Sequence[str], whale: str = "whale") -> dict[str, Style]:
     """The pattern `whale` matches the start of the names of Whale's curves."""
     ours = [name for name in names if re.match(whale, name, re.IGNORECASE)]
-    chosen = {}
+    chosen: dict[str, Style] = {}
     for index, name in enumerate(name for name in names if name not in ours):
         system = re.split(r"[ ,:]", name)[0]
         # "WRITE" is an RDMA request, and no system.
         known = SYSTEMS.get(system[:1].lower() + system[1:], index)
-        chosen[name] = Style(*OTHERS[known % len(OTHERS)])
+        color, shape = OTHERS[known % len(OTHERS)]
+        earlier = sum(style.color == color for style in chosen.values())
+        chosen[name] = Style(color, shape - earlier % 2,
+                             dashes=WHALE_LINES[earlier % len(WHALE_LINES)][0])
     for index, name in enumerate(ours):
         dashes, shape = WHALE_LINES[index % len(WHALE_LINES)]
         chosen[name] = Style(WHALE_COLOR, shape, 2 if index else 3.5, dashes)

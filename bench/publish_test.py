@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from plots import styles
 from publish import ROOT, check, release_of_source
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
@@ -130,6 +131,13 @@ class FiguresTest(unittest.TestCase):
                                    (low, [low, high], None), (overloaded, [overloaded], None),
                                    (few, [low], None), (high, [few], None)):
             self.assertEqual(LatencyContest(ours, rivals, "p50").summarize().get("lost"), lost)
+
+    def test_curves_of_one_system_differ_in_all_but_color(self):
+        for system in "Whale", "Valkey":
+            first, second = styles([f"{system}, in memory", f"{system}, on disk"]).values()
+            self.assertEqual(first.color, second.color)
+            self.assertNotEqual(first.shape, second.shape)
+            self.assertNotEqual(first.dashes, second.dashes)
 
     def test_numbers_have_three_digits(self):
         self.assertEqual([number(value) for value in (0, 0.07123, 9, 99.96, 1234567)],
