@@ -13,6 +13,7 @@ from typing import Any, Callable, NamedTuple
 
 TOLERANCE = 0.03
 FIGURES = "bench/replication/figures.sh BUILD"
+PUBLISH = "bench/publish.py simulated"
 PAPER = "--operations 20001 --shards 72 --keys 128 --clients 192"
 ONE_PRIMARY = ("--workers 2 --shards 2 --one-primary --workload w --keys 8 --replicas 5 "
                f"--value-bytes 65536 --log-bytes {64 << 20} --segment-bytes {8 << 20}")
@@ -75,14 +76,12 @@ def samples(build: Path) -> list[Sample]:
         Sample("replication", "by-value", "256", 3, figures(
             f"--operations 4001 --workers 8 --workload w --keys 32 --window-bytes {1 << 20} "
             "--value-bytes 1024 --by-value-max-bytes 256", "millions")),
-        Sample("replication", "latency", "1 ms", 3, printed(
+        Sample("replication", "latency", "1 ms", 4, printed(
             r"1 ms one way, 5 replicas: .* replicated ([\d.]+)", 1, "sim/links/sim_links_tests",
-            "--gtest_filter=*OptimisticCommit*"), "that test of sim_links_tests"),
-        Sample("benchmarks", "simulated-mirror", "sim | 16", 6, mirror,
-               "BUILD/bench/whale_sim_mirror --transactions 50"),
-        Sample("benchmarks", "scale", "stored state", 1, printed(
-            r"stored state: (\d+)", 1000, "sim/whale_scale", "10", "256"),
-            "BUILD/sim/whale_scale SERVERS 256"),
+            "--gtest_filter=*OptimisticCommit*"), PUBLISH),
+        Sample("benchmarks", "simulated-mirror", "16", 5, mirror, PUBLISH),
+        Sample("benchmarks", "scale", "stored state, kB", 1, printed(
+            r"stored state: (\d+)", 1000, "sim/whale_scale", "10", "256"), PUBLISH),
     ]
 
 

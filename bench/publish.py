@@ -45,7 +45,8 @@ def version_of(lab: Lab) -> tuple[str, str]:
 
 def measure(table: str, lab: Lab) -> Saved:
     release, commit = version_of(lab)
-    busy = 0.0 if lab.quick else wait_until_idle(busy_cores)
+    is_timed = not (lab.quick or getattr(module_of(table), "IS_SIMULATED", False))
+    busy = wait_until_idle(busy_cores) if is_timed else busy_cores()
     began = time.monotonic()
     lab.peers.clear()
     # A cluster that fails prints its logs.
