@@ -60,7 +60,7 @@ class InterfaceTest(unittest.TestCase):
              "rpc whale.proto.Admin.Drain(ServerRequest) AdminReply"])
 
     def test_changed_client_libraries_are_found(self):
-        header = (SOURCE / "client/include/whale/whale.h").read_text()
+        header = "".join(file.read_text() for file in SOURCE.glob("client/include/whale/whale*.h"))
         facts = interface.c_declarations(
             header.replace("uint64_t most_keys;", "int added; uint64_t most_keys;")
             .replace("WHALE_STALE = 16", "WHALE_STALE = 32"))
