@@ -81,6 +81,10 @@ class LinksTest(unittest.TestCase):
     def test_repository(self):
         self.assertEqual(problems(ROOT), [])
 
+    def test_pages_that_released_programs_print_stay(self):
+        for name in "hardware", "kubernetes", "rdma", "redis", "vm", "volumes":
+            self.assertTrue((ROOT / f"docs/{name}.md").exists(), name)
+
     def test_each_kind_of_mistake_is_found(self):
         with tempfile.TemporaryDirectory() as directory:
             root = Path(directory)
