@@ -37,7 +37,7 @@ class ToolsTest(TestCase):
         """One server, which has the only replicas."""
         self.count += 1
         cluster = self.enterContext(Cluster(WHALE, self.work / f"cluster{self.count}",
-                                            PORT + 20 * (self.count - 1), shards))
+                                            PORT + 12 * (self.count - 1), shards))
         cluster.coordinator_flags += ["--replicas", "1", *flags]
         cluster.server_flags += ["--domain", "shm"]
         cluster.start(0, 1)

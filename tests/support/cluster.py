@@ -38,6 +38,7 @@ LONG_LEASE = "10s"
 SHORT_LEASE = "2s"
 
 T = TypeVar("T")
+_reserved_ports: set[int] = set()
 
 
 def sample_or_full(sample: T, full: T) -> T:
@@ -59,7 +60,9 @@ def reserve_ports() -> int:
     if "TEST_PORT" in os.environ:
         return int(os.environ["TEST_PORT"])
     script = ROOT / "tests" / "reserve_ports.py"
-    return int(subprocess.check_output([str(script), str(os.getpid())]))
+    first = int(subprocess.check_output([str(script), str(os.getpid())]))
+    _reserved_ports.update(range(first, first + 64))
+    return first
 
 
 def import_sdk(whale: str) -> Any:
@@ -226,6 +229,9 @@ class Cluster(_Commands):
     def start(self, *members: int, whale: str = "") -> None:
         """Starts the members; without any, all. Does not wait for them."""
         for member in members or (COORDINATOR, *SERVERS):
+            # Without this check, it would fail only if another test had that port just then.
+            if _reserved_ports and self.http_port(member) not in _reserved_ports:
+                raise ValueError(f"port {self.http_port(member)} is not from reserve_ports()")
             if member == COORDINATOR:
                 words = ["coordinator", "--port", str(self.port), "--store", self.store,
                          *self.coordinator_flags]

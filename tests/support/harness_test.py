@@ -10,6 +10,7 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(TESTS))
+from support.cluster import Cluster, reserve_ports  # noqa: E402
 from support.processes import DEADLINE_SECONDS, Failure, Processes  # noqa: E402
 
 PRELUDE = """import os, pathlib, sys
@@ -57,6 +58,11 @@ class ProcessesTest(unittest.TestCase):
         thread.start()
         thread.join()
         self.assertEqual(self.owner.ask("cat", word=1), {"word": 1})
+
+    def test_a_cluster_stays_within_the_reserved_ports(self):
+        with Cluster("true", self.owner.directory, reserve_ports() + 54) as cluster:
+            cluster.start(0)
+            self.assertRaisesRegex(ValueError, "not from reserve_ports", cluster.start, 1)
 
     def test_a_wait_ends_with_the_log_of_a_process_that_died(self):
         self.owner.launch("brief", "sh", "-c", "echo last words; exit 3")
