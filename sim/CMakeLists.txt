@@ -29,7 +29,7 @@ whale_library(whale_sim_cluster
           link_faults.cc operator.cc pool_faults.cc run.cc scenario.cc server_node.cc updater.cc workload.cc
           failover/false_alarms.cc network/second_faults.cc
           lying_leases.cc piece_puts.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
-  DEPS whale_sim whale_checkers whale_node whale_control_core whale_client_core)
+  DEPS whale_sim whale_checkers whale_node whale_control_checks whale_client_core)
 whale_test(sim_cluster_tests
   SOURCES access_test.cc change_test.cc cleaning_test.cc holes_test.cc repair_test.cc room_test.cc server_access_test.cc
           server_clients_test.cc server_lists_test.cc server_peers_test.cc silent_clients_test.cc traffic_test.cc

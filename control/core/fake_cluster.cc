@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/workers.h"
+#include "control/core/testing/output_digest.h"
 
 namespace whale::control {
 
@@ -147,6 +148,9 @@ void FakeCluster::Rounds(int count) {
 // ------------------------------------------------------------------ effects
 
 void FakeCluster::Execute(Effects effects) {
+  if (OutputDigest* digest = OutputDigest::OfProcess()) {
+    digest->AddEvent(*core_, effects, now_ns);
+  }
   for (const SendDirective& send : effects.directives) {
     CheckDirective(send);
     sent_[send.server.value()] = send.directive;
