@@ -4,7 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/core/failover/peer_leases.h"
-#include "control/core/membership.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 
@@ -28,15 +30,6 @@ std::string WhyNotAllServe(const ShardView& view) {
                         " yet", note.empty() ? "" : ": ", note);
   }
   return "";
-}
-
-bool HasDoneItsPart(const ShardView& view, uint32_t member) {
-  const proto::ShardReport* report = view.ReportOf(member);
-  const proto::ShardPhase asked = view.state.activation.may_serve
-                                      ? proto::SHARD_ACTIVE
-                                      : proto::SHARD_ADOPTED;
-  return report != nullptr && report->epoch() == view.stored().epoch() &&
-         report->phase() >= asked && report->phase() <= proto::SHARD_ACTIVE;
 }
 
 std::vector<uint32_t> HoldingUp(const ShardView& view) {

@@ -17,10 +17,6 @@ namespace whale::control {
 // empty: all serve.
 std::string WhyNotAllServe(const ShardView& view);
 
-// Returns true if the member has done what the activation asks of it now: to
-// adopt the stored configuration, or to serve in it.
-bool HasDoneItsPart(const ShardView& view, uint32_t member);
-
 // Members that hold up the activation: those that do nothing. Members that wait
 // for a connection are judged in links.h.
 std::vector<uint32_t> HoldingUp(const ShardView& view);

@@ -222,12 +222,6 @@ absl::Status CheckSlots(const proto::StoredState& now,
 
 }  // namespace
 
-uint64_t PlannedReplica::ClusterFreeBytes() const {
-  const uint64_t limit = capacity_bytes * kFullForPuts / 1000;
-  return static_cast<uint64_t>(
-      static_cast<double>(limit - std::min(limit, live_bytes)) / part);
-}
-
 std::vector<PlannedReplica> PredictReplicas(const proto::StoredState& now,
                                             const proto::StoredState& plan,
                                             const Registry& registry) {

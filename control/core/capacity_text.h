@@ -8,7 +8,7 @@
 #include <span>
 #include <string>
 
-#include "control/core/capacity.h"
+#include "control/core/plan/planned_replica.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {

@@ -10,10 +10,10 @@
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "control/core/activation.h"
-#include "control/core/hand_over.h"
-#include "control/core/membership.h"
-#include "control/core/plans.h"
+#include "control/core/links.h"
 #include "control/core/server_list.h"
+#include "control/core/state/shard_plan.h"
+#include "control/core/view/facts.h"
 #include "control/core/zones.h"
 
 namespace whale::control {

@@ -9,9 +9,10 @@
 #include "control/core/damage.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/hand_over.h"
+#include "control/core/health/member_health.h"
 #include "control/core/links.h"
 #include "control/core/membership.h"
-#include "control/core/split_machine.h"
+#include "proto/shard_counts.h"
 
 namespace whale::control {
 namespace {
@@ -52,6 +53,20 @@ std::string WhyMembersChange(const ShardView& view) {
   if (leaving.empty()) return WhyOtherPeerLeases(view);
   return absl::StrCat("server ", leaving.front(),
                       " is being removed from this shard");
+}
+
+// Returns why a split needs a new epoch of this shard; empty: it does not.
+std::string WhySplitChanges(const ShardView& view) {
+  const proto::StoredSplit& split = view.cluster.wanted.split();
+  if (split.step() == proto::SPLIT_TAKE_OVER && view.shard == split.child()) {
+    return "it takes over its keys in a split";
+  }
+  if (split.step() == proto::SPLIT_GIVE_UP &&
+      view.shard ==
+          ParentOf(split.child(), CountsOf(view.cluster.wanted).first)) {
+    return absl::StrCat("it gives half of its keys to shard ", split.child());
+  }
+  return "";
 }
 
 }  // namespace

@@ -10,11 +10,10 @@
 #include "control/core/clocks.h"
 #include "control/core/health/cluster_verdict.h"
 #include "control/core/links.h"
-#include "control/core/membership.h"
 #include "control/core/plan/misfits.h"
-#include "control/core/plan/stand_ins.h"
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_status.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/zone_status.h"
 #include "proto/shard_counts.h"
 

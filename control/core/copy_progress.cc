@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "control/core/split_child.h"
+#include "control/core/state/epochs.h"
 #include "proto/shard_counts.h"
 
 namespace whale::control {

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "control/core/completeness.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
 #include "control/core/membership.h"
 #include "control/core/recovery/pool_judgment.h"
 

@@ -11,8 +11,8 @@
 #include <map>
 #include <utility>
 
+#include "control/core/health/health_state.h"
 #include "control/core/server_list.h"
-#include "control/core/shard_state.h"
 
 namespace whale::control {
 

@@ -5,9 +5,9 @@
 #include "common/version.h"
 #include "control/core/cluster_version.h"
 #include "control/core/failover/peer_leases.h"
-#include "control/core/lost_shard.h"
 #include "control/core/policy.h"
 #include "control/core/recovery/epoch_ids.h"
+#include "control/core/state/epochs.h"
 #include "control/core/workers.h"
 
 namespace whale::control {

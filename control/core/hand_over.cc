@@ -4,9 +4,10 @@
 #include <variant>
 
 #include "common/rare_branch.h"
-#include "control/core/membership.h"
+#include "control/core/health/member_health.h"
 #include "control/core/plan/stand_ins.h"
 #include "control/core/server_list.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {
@@ -68,18 +69,6 @@ bool CanLeaveSoon(const ShardView& view, const ServerState& member) {
 }
 
 }  // namespace
-
-bool IsStopping(const ClusterView& cluster, uint32_t server) {
-  const ServerState* state = cluster.registry.Find(server);
-  return state != nullptr && state->report.stopping() &&
-         cluster.IsPresent(server);
-}
-
-bool AnyIsStopping(const ClusterView& cluster) {
-  return std::ranges::any_of(
-      cluster.registry.servers(),
-      [&](const auto& entry) { return IsStopping(cluster, entry.first); });
-}
 
 std::vector<uint32_t> HandingOver(const ShardView& view) {
   std::vector<uint32_t> stopping;

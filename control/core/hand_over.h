@@ -12,16 +12,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "control/core/registry.h"
 #include "control/core/shard_state.h"
 #include "control/core/shard_view.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
-
-// Returns true if the server is there, and wants to exit.
-bool IsStopping(const ClusterView& cluster, uint32_t server);
-bool AnyIsStopping(const ClusterView& cluster);
 
 // The stopping members that the next change removes: all of them, or none.
 std::vector<uint32_t> HandingOver(const ShardView& view);

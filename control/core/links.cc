@@ -12,8 +12,10 @@
 #include "common/version.h"
 #include "control/core/activation.h"
 #include "control/core/failover/second_member.h"
+#include "control/core/health/fitness.h"
 #include "control/core/health/lone_source.h"
-#include "control/core/membership.h"
+#include "control/core/health/member_health.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {
@@ -243,6 +245,20 @@ void WarnOfLinks(const ClusterView& cluster, proto::ClusterStatus* status) {
         "--fabric-advertise of server ",
         to));
   }
+}
+
+bool AllPlacedAreWhole(const ShardView& view) {
+  const proto::StoredShard& stored = view.stored();
+  if (!PlacedWorkTogether(view) || HasConvicted(view)) return false;
+  return std::all_of(stored.placed().begin(), stored.placed().end(),
+                     [&](uint32_t server) {
+                       const proto::ShardReport* report = view.ReportOf(server);
+                       return view.IsMember(server) && report != nullptr &&
+                              !IsStopping(view.cluster, server) &&
+                              report->phase() == proto::SHARD_ACTIVE &&
+                              report->epoch() == stored.epoch() &&
+                              report->durable() >= stored.start();
+                     });
 }
 
 }  // namespace whale::control

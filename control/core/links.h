@@ -47,6 +47,10 @@ std::string WhyBackupStalls(const ShardView& view);
 // Adds one warning for each server that others cannot reach, and each reason.
 void WarnOfLinks(const ClusterView& cluster, proto::ClusterStatus* status);
 
+// Returns true if all servers that the plan has the shard on are members that
+// stay, reach each other, and have all values below the cut.
+bool AllPlacedAreWhole(const ShardView& view);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_LINKS_H_

@@ -4,13 +4,14 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "common/check.h"
 #include "common/status_macros.h"
 #include "control/core/failover/peer_leases.h"
-#include "control/core/membership.h"
+#include "control/core/health/member_health.h"
 #include "control/core/recovery/branch_choice.h"
+#include "control/core/recovery/not_serving.h"
 #include "control/core/recovery/pool_judgment.h"
-#include "control/core/shard_status.h"
+#include "control/core/state/epochs.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {
@@ -91,25 +92,6 @@ bool CannotContinue(const ShardView& view) {
 
 bool HasNoCompletePool(const ShardView& view) {
   return CannotContinue(view) && CompleteMembers(view).empty();
-}
-
-void BeginEmptyLogs(uint64_t epoch, uint64_t start, uint64_t first_lsn,
-                    uint64_t lost_end, proto::StoredShard* shard) {
-  WHALE_CHECK(shard->history().empty());
-  shard->set_start(start);
-  shard->set_committed(start);
-  shard->set_epoch(epoch);
-  shard->set_empty_epoch(epoch);
-  // The members empty their logs when they seal for this change.
-  shard->set_reserved_epoch(epoch + 1);
-  *shard->mutable_reserved_members() = shard->members();
-  proto::EpochStart* entry = shard->add_history();
-  entry->set_epoch(epoch);
-  entry->set_start(start);
-  proto::LostWrites* lost = shard->add_lost();
-  lost->set_epoch(epoch);
-  lost->set_begin(first_lsn);
-  lost->set_end(lost_end);
 }
 
 absl::StatusOr<proto::StoredShard> EmptyShard(

@@ -1,15 +1,16 @@
 #include "control/core/membership.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/planted_bug.h"
 #include "control/core/failover/second_member.h"
-#include "control/core/hand_over.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
 #include "control/core/links.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/view/facts.h"
 #include "logstore/history_message.h"
 
 namespace whale::control {
@@ -22,31 +23,6 @@ constexpr uint64_t kWindowPart = 16;
 constexpr uint32_t kWholePool = 1000;
 
 }  // namespace
-
-bool HasConvicted(const ShardView& view) {
-  return std::ranges::any_of(view.stored().members(), [&](uint32_t member) {
-    return IsConvicted(view, member);
-  });
-}
-
-uint32_t LeastSurvivors(const ShardView& view) {
-  const proto::StoredShard& stored = view.stored();
-  uint32_t least = stored.policy().min_replicas();
-  // The operator may have asked for fewer since.
-  if (stored.has_next_policy()) {
-    least = std::min(least, stored.next_policy().min_replicas());
-  }
-  // A shard that has fewer members than its policy asks for must not wait for
-  // more than it has.
-  least = std::min(least, static_cast<uint32_t>(stored.members_size()));
-  if (Planted("empty-learner-counts")) {
-    for (const uint32_t server : stored.placed()) {
-      const bool learns = !view.IsMember(server) && IsFit(view, server);
-      if (learns && least > 1) --least;
-    }
-  }
-  return least;
-}
 
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
   std::vector<uint32_t> survivors;
@@ -82,12 +58,6 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
       absl::StrCat(absl::StrJoin(lost, ", "), "; the shard needs ", least,
                    " replicas to go on and has ", survivors.size(),
                    ": bring one of those servers back, with its pool"));
-}
-
-bool LacksOldRecords(const proto::ShardReport& learner,
-                     const proto::ShardReport& member) {
-  if (learner.incomplete()) return !Planted("learner-incomplete");
-  return learner.durable() < member.limit() && !Planted("learner-below-limit");
 }
 
 // A member without a free slot stops all writes, also those that make room.
@@ -133,20 +103,6 @@ std::vector<uint32_t> Joining(const ShardView& view) {
     if (HasCaughtUp(view, server)) joining.push_back(server);
   }
   return joining;
-}
-
-bool AllPlacedAreWhole(const ShardView& view) {
-  const proto::StoredShard& stored = view.stored();
-  if (!PlacedWorkTogether(view) || HasConvicted(view)) return false;
-  return std::all_of(stored.placed().begin(), stored.placed().end(),
-                     [&](uint32_t server) {
-                       const proto::ShardReport* report = view.ReportOf(server);
-                       return view.IsMember(server) && report != nullptr &&
-                              !IsStopping(view.cluster, server) &&
-                              report->phase() == proto::SHARD_ACTIVE &&
-                              report->epoch() == stored.epoch() &&
-                              report->durable() >= stored.start();
-                     });
 }
 
 std::vector<uint32_t> Leaving(const ShardView& view) {

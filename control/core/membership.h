@@ -9,26 +9,14 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "control/core/health/member_health.h"
 #include "control/core/shard_view.h"
 
 namespace whale::control {
-
-// Returns true if the next change excludes a member because of evidence.
-bool HasConvicted(const ShardView& view);
-
-// How many members must survive a change.
-uint32_t LeastSurvivors(const ShardView& view);
 
 // The stored members that can take part in the next configuration, in stored
 // order. Errors: kUnavailable: a member is awaited, or too few are left
 // and cannot refill others.
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view);
-
-// Returns true if `learner` lacks settled records, or those that `member` has
-// let go of.
-bool LacksOldRecords(const proto::ShardReport& learner,
-                     const proto::ShardReport& member);
 
 // Returns true if the shard does not fit into the pool of `learner`, and is
 // better off without it.
@@ -42,10 +30,6 @@ bool HasCaughtUp(const ShardView& view, uint32_t server);
 
 // Learners that may become members now.
 std::vector<uint32_t> Joining(const ShardView& view);
-
-// Returns true if all servers that the plan has the shard on are members that
-// stay, reach each other, and have all values below the cut.
-bool AllPlacedAreWhole(const ShardView& view);
 
 // Members that the plan moves the shard away from, and that may go now.
 std::vector<uint32_t> Leaving(const ShardView& view);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "control/core/view/facts.h"
 #include "proto/control.pb.h"
 
 namespace whale::control::membership_test {

@@ -4,8 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/rare_branch.h"
-#include "control/core/membership.h"
-#include "control/core/plan/stand_ins.h"
+#include "control/core/links.h"
+#include "control/core/state/shard_plan.h"
 
 namespace whale::control {
 namespace {

@@ -17,6 +17,8 @@
 #include "control/core/recovery/epoch_ids.h"
 #include "control/core/recovery/epoch_starts.h"
 #include "control/core/restored.h"
+#include "control/core/state/epochs.h"
+#include "control/core/state/shard_plan.h"
 #include "logstore/history_message.h"
 
 namespace whale::control {

@@ -87,6 +87,8 @@ inline constexpr uint32_t kMaxShards = 4096;
 // Clients' numbers are made durable in blocks of this size.
 inline constexpr uint64_t kClientBlock = 1000;
 
+inline constexpr size_t kUuidBytes = 16;
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_OPTIONS_H_

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "control/core/shard_state.h"
+#include "control/core/health/health_state.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {

@@ -9,8 +9,8 @@
 #include "common/status_macros.h"
 #include "control/core/balance.h"
 #include "control/core/options.h"
-#include "control/core/plan/stand_ins.h"
 #include "control/core/server_list.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/workers.h"
 #include "control/core/zones.h"
 
@@ -246,13 +246,6 @@ absl::StatusOr<std::string> ReplaceServer(uint32_t id, uint32_t by,
 }
 
 }  // namespace
-
-absl::Status CheckEpoch(const proto::StoredShard& shard, uint64_t if_epoch) {
-  if (if_epoch == 0 || if_epoch == shard.epoch()) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the request is for epoch ", if_epoch, " of shard ", shard.shard(),
-      ", which is in epoch ", shard.epoch(), " now: look at it again"));
-}
 
 absl::StatusOr<std::string> PlanAddServer(const proto::ServerRequest& request,
                                           proto::StoredState* state) {

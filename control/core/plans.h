@@ -19,7 +19,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "proto/control.pb.h"
 
@@ -55,10 +54,6 @@ void PlanNewServer(uint32_t server, proto::StoredState* state);
 std::vector<uint32_t> ServersThatLeft(const proto::StoredState& state);
 void ForgetServers(const std::vector<uint32_t>& servers,
                    proto::StoredState* state);
-
-// kFailedPrecondition: the shard is not in epoch `if_epoch`. 0: any epoch will
-// do.
-absl::Status CheckEpoch(const proto::StoredShard& shard, uint64_t if_epoch);
 
 }  // namespace whale::control
 

@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "common/by_value.h"
 #include "common/status_macros.h"
-#include "control/core/plans.h"
 #include "control/core/server_list.h"
+#include "control/core/state/shard_plan.h"
 
 namespace whale::control {
 

@@ -13,8 +13,6 @@
 #include <map>
 
 #include "absl/status/status.h"
-#include "control/core/registry.h"
-#include "control/core/state_writer.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
@@ -56,9 +54,9 @@ class PoolFit {
   std::map<uint32_t, Pool> small_;  // by server
 };
 
-// Keeps StoredServer::pool_slots up to date. If a pool turns out too small for
-// the replicas that are to come there, plans them elsewhere.
-void TakePoolSlots(const Registry& registry, StateWriter* state);
+// A shard that a split has made needs a slot for its area. All count alike, so
+// that the fit depends only on the number of replicas.
+uint32_t AreaSlotsOf(const proto::StoredState& state);
 
 }  // namespace whale::control
 

@@ -7,6 +7,7 @@
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/recovery/pool_judgment.h"
 #include "control/core/server_list.h"
+#include "control/core/state/epochs.h"
 
 namespace whale::control {
 namespace {

@@ -16,8 +16,6 @@
 
 namespace whale::control {
 
-inline constexpr size_t kUuidBytes = 16;
-
 // Empty: the server may join. Otherwise the cause and the cure, for the
 // operator. `stored`: null if the cluster is not formed yet.
 std::string WhyRefused(const proto::ServerReport& report,

@@ -20,7 +20,7 @@ Registry::Answer Registry::OnReport(const proto::ServerReport& report,
                                     bool others_may_come, int64_t silence_ns,
                                     int64_t now_ns) {
   std::string why = WhyRefused(report, wanted, stored);
-  if (why.empty()) why = WhyNotWithVolumes(report, *this);
+  if (why.empty()) why = WhyNotWithVolumes(report, servers_);
   for (const auto& [id, other] : servers_) {
     if (!why.empty()) break;
     if (id == report.server_id() || !Present(id, silence_ns, now_ns)) continue;

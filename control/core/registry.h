@@ -15,27 +15,10 @@
 #include "control/core/health/cause.h"
 #include "control/core/health/stalls.h"
 #include "control/core/options.h"
+#include "control/core/view/server_state.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
-
-// One server id and the process that holds it now, or held it last.
-struct ServerState {
-  proto::ServerReport report;     // the newest
-  bool attached = false;          // its stream is open
-  int64_t heard_ns = 0;           // of the newest report
-  int64_t away_since_ns = 0;      // if not attached
-  int64_t stopping_since_ns = 0;  // if the report says `stopping`
-  // When its data threads were last seen to have made a turn.
-  uint64_t progress = 0;
-  int64_t progress_ns = 0;
-  // Another process that claims the same id while this one seems to live.
-  uint64_t rival = 0;
-  proto::ServerReport rival_report;  // its newest
-
-  uint32_t id() const { return report.server_id(); }
-  uint64_t incarnation() const { return report.incarnation(); }
-};
 
 class Registry {
  public:

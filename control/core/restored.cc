@@ -8,8 +8,8 @@
 #include "common/rare_branch.h"
 #include "common/version.h"
 #include "control/core/holding.h"
-#include "control/core/membership.h"
 #include "control/core/recovery/pool_judgment.h"
+#include "control/core/view/facts.h"
 #include "logstore/history_message.h"
 
 namespace whale::control {

@@ -9,14 +9,19 @@
 #include "common/rare_branch.h"
 #include "control/core/activation.h"
 #include "control/core/chain_order.h"
+#include "control/core/change/refill.h"
 #include "control/core/damage.h"
 #include "control/core/failover/peer_leases.h"
 #include "control/core/failover/second_member.h"
 #include "control/core/hand_over.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
 #include "control/core/membership.h"
 #include "control/core/next_configuration.h"
 #include "control/core/restored.h"
 #include "control/core/shard_machine.h"
+#include "control/core/state/epochs.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {

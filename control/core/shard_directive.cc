@@ -2,10 +2,11 @@
 
 #include "control/core/failover/known_pools.h"
 #include "control/core/failover/second_member.h"
-#include "control/core/lost_shard.h"
-#include "control/core/membership.h"
+#include "control/core/health/member_health.h"
+#include "control/core/links.h"
 #include "control/core/missing.h"
 #include "control/core/plan/stand_ins.h"
+#include "control/core/state/epochs.h"
 
 namespace whale::control {
 namespace {

@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "control/core/change_record.h"
-#include "control/core/cut.h"
 #include "control/core/shard_state.h"
 #include "control/core/shard_view.h"
 #include "proto/control.pb.h"

@@ -8,44 +8,16 @@
 #include "control/core/activation.h"
 #include "control/core/damage.h"
 #include "control/core/failover/second_member.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
 #include "control/core/health/suspicions.h"
-#include "control/core/membership.h"
+#include "control/core/links.h"
 #include "control/core/missing.h"
 #include "control/core/plan/stand_ins.h"
-#include "control/core/recovery/branch_choice.h"
-#include "control/core/recovery/restored_store.h"
+#include "control/core/recovery/not_serving.h"
 
 namespace whale::control {
 namespace {
-
-std::string TextOf(const ShardView& view, const Change& change) {
-  std::string text = absl::StrCat("changes to epoch ", change.epoch(),
-                                  " because ", change.progress.record.reason);
-  if (!view.cluster.store_trouble.empty() &&
-      (change.In<Change::Reserving>() || change.In<Change::Storing>())) {
-    return absl::StrCat(text, "; waits because ", view.cluster.store_trouble);
-  }
-  const auto* sealing = std::get_if<Change::Sealing>(&change.step);
-  if (sealing == nullptr) return text;
-  if (!sealing->why_no_cut.empty()) {
-    return absl::StrCat("waits: ", sealing->why_no_cut);
-  }
-  if (sealing->fetch_from != 0) {
-    absl::StrAppend(&text, "; server ", sealing->fetcher,
-                    " fetches values from server ", sealing->fetch_from);
-  }
-  for (const auto& [server, incarnation] : change.processes) {
-    const proto::ShardReport* report = view.ReportOf(server);
-    if (report != nullptr && report->ended_epoch() == change.epoch() &&
-        report->phase() == proto::SHARD_SEALED) {
-      continue;
-    }
-    absl::StrAppend(&text, "; waits for server ", server, " to end it");
-    const std::string& note = view.cluster.registry.Find(server)->report.note();
-    if (!note.empty()) absl::StrAppend(&text, ", which says: ", note);
-  }
-  return text;
-}
 
 // Servers learn of a change only once its epoch is stored, and serve until
 // then. After a failure clients had better wait quietly, unless that write is
@@ -112,20 +84,6 @@ std::string TextOfLearner(const ShardView& view, uint32_t server) {
 }
 
 }  // namespace
-
-std::string WhyNotServing(const ShardView& view) {
-  if (view.wanted().has_fork()) return ForkText(view);
-  if (view.wanted().is_unconfirmed()) return UnconfirmedText(view);
-  if (view.is_held()) return "continues once the decision is stored";
-  if (view.change() != nullptr) return TextOf(view, *view.change());
-  if (const Stuck* stuck = std::get_if<Stuck>(&view.state.phase)) {
-    return stuck->why;
-  }
-  if (!view.state.activation.may_serve && HoldingUp(view).empty()) {
-    return "waits until the leases of the excluded servers have run out";
-  }
-  return WhyNotAllServe(view);
-}
 
 proto::ShardEntry EntryFor(const ShardView& view) {
   const proto::StoredShard& stored = view.stored();

@@ -11,9 +11,6 @@
 
 namespace whale::control {
 
-// Why the shard does not serve, or what its change waits for; empty: it serves.
-std::string WhyNotServing(const ShardView& view);
-
 // The shard as the map has it.
 proto::ShardEntry EntryFor(const ShardView& view);
 

@@ -5,8 +5,10 @@
 
 #include "common/planted_bug.h"
 #include "control/core/failover/peer_leases.h"
+#include "control/core/health/member_health.h"
 #include "control/core/lost_shard.h"
-#include "control/core/membership.h"
+#include "control/core/state/epochs.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {

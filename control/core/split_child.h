@@ -15,10 +15,6 @@
 
 namespace whale::control {
 
-// A child's log begins at a multiple of so many segments, at least that far
-// above the parent's: 1 TiB with segments of 8 MiB.
-inline constexpr uint64_t kSplitGapSegments = uint64_t{1} << 17U;
-
 // Returns 0 if the shard has no LostWrites.
 uint64_t NewestLostEpoch(const proto::StoredShard& shard);
 

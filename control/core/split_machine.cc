@@ -10,8 +10,8 @@
 #include "common/rare_branch.h"
 #include "common/version.h"
 #include "control/core/balance.h"
-#include "control/core/membership.h"
-#include "control/core/shard_status.h"
+#include "control/core/links.h"
+#include "control/core/recovery/not_serving.h"
 #include "control/core/split_child.h"
 #include "control/core/split_plan.h"
 #include "proto/shard_counts.h"
@@ -317,19 +317,6 @@ void SplitMachine::Drop(const Pair& pair, StateWriter* state) {
   } else {
     BalanceIfPossible(next);
   }
-}
-
-std::string WhySplitChanges(const ShardView& view) {
-  const proto::StoredSplit& split = view.cluster.wanted.split();
-  if (split.step() == proto::SPLIT_TAKE_OVER && view.shard == split.child()) {
-    return "it takes over its keys in a split";
-  }
-  if (split.step() == proto::SPLIT_GIVE_UP &&
-      view.shard ==
-          ParentOf(split.child(), CountsOf(view.cluster.wanted).first)) {
-    return absl::StrCat("it gives half of its keys to shard ", split.child());
-  }
-  return "";
 }
 
 }  // namespace whale::control

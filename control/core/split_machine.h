@@ -53,9 +53,6 @@ class SplitMachine {
   int64_t place_at_ns_ = 0;  // the next try to find servers for a child
 };
 
-// Returns why a split needs a new epoch of this shard; empty: it does not.
-std::string WhySplitChanges(const ShardView& view);
-
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_SPLIT_MACHINE_H_

@@ -12,21 +12,6 @@ namespace {
 // Absent servers may know more epochs of a child than those that are there.
 constexpr uint64_t kChildEpochsSkipped = 1'000'000;
 
-bool StepFits(const proto::StoredState& state, const ShardCounts& counts) {
-  const proto::StoredSplit& split = state.split();
-  if (!state.has_split()) return counts.named == counts.kept;
-  const proto::SplitStep step = split.step();
-  const auto reached = [&](proto::SplitStep least) {
-    return split.child() + (step >= least ? 1 : 0);
-  };
-  return proto::SplitStep_IsValid(step) && split.child() >= counts.first &&
-         split.child() < split.target_shards() &&
-         split.target_shards() <= kMaxSplitShards &&
-         counts.named == reached(proto::SPLIT_NAME) &&
-         counts.routed == reached(proto::SPLIT_FINISH) &&
-         counts.kept == reached(proto::SPLIT_DROP);
-}
-
 // The highest epoch that anybody knows of a child that is not named.
 uint64_t HighestEpochOf(uint32_t child, const proto::StoredState& old,
                         std::span<const proto::ServerReport* const> pools) {
@@ -45,21 +30,6 @@ uint64_t HighestEpochOf(uint32_t child, const proto::StoredState& old,
 }
 
 }  // namespace
-
-std::string WhySplitsContradict(const proto::StoredState& state) {
-  const ShardCounts counts = CountsOf(state);
-  if (!counts.is_valid() || counts.named != state.shard_count() ||
-      !StepFits(state, counts)) {
-    return "the step of a split";
-  }
-  for (const proto::Handover& handover : state.handovers()) {
-    if (handover.child() < counts.first || handover.child() >= counts.kept ||
-        handover.parent() != ParentOf(handover.child(), counts.first)) {
-      return "the list of splits";
-    }
-  }
-  return "";
-}
 
 std::string NewerSplit(const proto::ServerReport& report,
                        const proto::StoredState& state) {

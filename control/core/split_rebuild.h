@@ -16,9 +16,6 @@
 
 namespace whale::control {
 
-// Returns what is wrong with the splits in `state`; empty: nothing.
-std::string WhySplitsContradict(const proto::StoredState& state);
-
 // Returns what the report knows of splits that `state` does not; or empty.
 std::string NewerSplit(const proto::ServerReport& report,
                        const proto::StoredState& state);

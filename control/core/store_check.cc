@@ -7,6 +7,7 @@
 #include "common/rare_branch.h"
 #include "control/core/recovery/pool_judgment.h"
 #include "control/core/refusals.h"
+#include "control/core/server_list.h"
 #include "control/core/split_rebuild.h"
 
 namespace whale::control {

@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "control/core/shard_view.h"
+#include "control/core/registry.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {

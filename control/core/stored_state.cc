@@ -11,8 +11,6 @@
 #include "control/core/options.h"
 #include "control/core/policy.h"
 #include "control/core/recovery/loss_mark.h"
-#include "control/core/refusals.h"
-#include "control/core/split_rebuild.h"
 #include "proto/shard_counts.h"
 
 namespace whale::control {
@@ -73,6 +71,37 @@ bool SameConfiguration(const proto::StoredShard& a,
 
 uint64_t HighestEpoch(const proto::StoredShard& shard) {
   return std::max(shard.epoch(), shard.reserved_epoch());
+}
+
+bool StepFits(const proto::StoredState& state, const ShardCounts& counts) {
+  const proto::StoredSplit& split = state.split();
+  if (!state.has_split()) return counts.named == counts.kept;
+  const proto::SplitStep step = split.step();
+  const auto reached = [&](proto::SplitStep least) {
+    return split.child() + (step >= least ? 1 : 0);
+  };
+  return proto::SplitStep_IsValid(step) && split.child() >= counts.first &&
+         split.child() < split.target_shards() &&
+         split.target_shards() <= kMaxSplitShards &&
+         counts.named == reached(proto::SPLIT_NAME) &&
+         counts.routed == reached(proto::SPLIT_FINISH) &&
+         counts.kept == reached(proto::SPLIT_DROP);
+}
+
+// Returns what is wrong with the splits in `state`; empty: nothing.
+std::string WhySplitsContradict(const proto::StoredState& state) {
+  const ShardCounts counts = CountsOf(state);
+  if (!counts.is_valid() || counts.named != state.shard_count() ||
+      !StepFits(state, counts)) {
+    return "the step of a split";
+  }
+  for (const proto::Handover& handover : state.handovers()) {
+    if (handover.child() < counts.first || handover.child() >= counts.kept ||
+        handover.parent() != ParentOf(handover.child(), counts.first)) {
+      return "the list of splits";
+    }
+  }
+  return "";
 }
 
 }  // namespace

@@ -10,7 +10,7 @@ namespace {
 
 // For each shard, the replica that has applied the most counts: one that was
 // unreachable may still have a volume that is deleted.
-uint64_t CountVolumes(const Registry& registry,
+uint64_t CountVolumes(const ServerStates& servers,
                       const proto::ServerReport& newcomer) {
   std::map<uint32_t, const proto::ShardReport*> newest;
   const auto consider = [&newest](const proto::ServerReport& report) {
@@ -19,7 +19,7 @@ uint64_t CountVolumes(const Registry& registry,
       if (best == nullptr || best->applied() < shard.applied()) best = &shard;
     }
   };
-  for (const auto& [id, server] : registry.servers()) consider(server.report);
+  for (const auto& [id, server] : servers) consider(server.report);
   consider(newcomer);
   uint64_t volumes = 0;
   for (const auto& [shard, report] : newest) volumes += report->volumes();
@@ -44,9 +44,9 @@ bool DiskMayLag(const proto::ServerReport& report) {
 }
 
 std::string WhyNotWithVolumes(const proto::ServerReport& report,
-                              const Registry& registry) {
+                              const ServerStates& servers) {
   if (!DiskMayLag(report) || report.ticket_key() != 0) return "";
-  const uint64_t volumes = CountVolumes(registry, report);
+  const uint64_t volumes = CountVolumes(servers, report);
   if (volumes == 0) return "";
   return absl::StrCat(VolumesText(volumes),
                       ", and a disk that may lag can tear volumes: start the "
@@ -55,13 +55,13 @@ std::string WhyNotWithVolumes(const proto::ServerReport& report,
 
 absl::Status CheckPlanWithVolumes(const proto::StoredState& before,
                                   const proto::StoredState& after,
-                                  const Registry& registry) {
+                                  const ServerStates& servers) {
   bool begins_to_evict = false;
   for (int i = 0; i < after.shards_size(); ++i) {
     begins_to_evict |=
         IsToEvict(after.shards(i)) && !IsToEvict(before.shards(i));
   }
-  const uint64_t volumes = begins_to_evict ? CountVolumes(registry, {}) : 0;
+  const uint64_t volumes = begins_to_evict ? CountVolumes(servers, {}) : 0;
   if (volumes == 0) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat(VolumesText(volumes),

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "control/core/registry.h"
+#include "control/core/view/server_state.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
@@ -20,12 +20,12 @@ bool DiskMayLag(const proto::ServerReport& report);
 // Cause and cure if the server may not join because of volumes, else empty. A
 // process that has joined before is never refused.
 std::string WhyNotWithVolumes(const proto::ServerReport& report,
-                              const Registry& registry);
+                              const ServerStates& servers);
 
 // kFailedPrecondition if there are volumes, and a shard is to begin to evict.
 absl::Status CheckPlanWithVolumes(const proto::StoredState& before,
                                   const proto::StoredState& after,
-                                  const Registry& registry);
+                                  const ServerStates& servers);
 
 }  // namespace whale::control
 

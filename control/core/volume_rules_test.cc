@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 
+#include "control/core/registry.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -65,10 +66,12 @@ TEST(VolumeRules, OnlyAChangeToEvictionIsRefused) {
   proto::StoredState evicting = keeping;
   evicting.mutable_shards(0)->mutable_next_policy()->set_evicts(true);
   EXPECT_TRUE(absl::IsFailedPrecondition(
-      CheckPlanWithVolumes(keeping, evicting, registry)));
-  EXPECT_TRUE(CheckPlanWithVolumes(keeping, evicting, Registry()).ok());
-  EXPECT_TRUE(CheckPlanWithVolumes(evicting, evicting, registry).ok());
-  EXPECT_TRUE(CheckPlanWithVolumes(evicting, keeping, registry).ok());
+      CheckPlanWithVolumes(keeping, evicting, registry.servers())));
+  EXPECT_TRUE(
+      CheckPlanWithVolumes(keeping, evicting, Registry().servers()).ok());
+  EXPECT_TRUE(
+      CheckPlanWithVolumes(evicting, evicting, registry.servers()).ok());
+  EXPECT_TRUE(CheckPlanWithVolumes(evicting, keeping, registry.servers()).ok());
 }
 
 }  // namespace

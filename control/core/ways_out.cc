@@ -9,11 +9,13 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "control/core/chain_order.h"
-#include "control/core/failover/second_member.h"
 #include "control/core/failover/spare_server.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
 #include "control/core/lost_shard.h"
-#include "control/core/membership.h"
 #include "control/core/recovery/pool_judgment.h"
+#include "control/core/state/epochs.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {

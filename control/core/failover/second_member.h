@@ -11,10 +11,8 @@
 #define WHALE_CONTROL_CORE_FAILOVER_SECOND_MEMBER_H_
 
 #include <cstdint>
-#include <string>
 #include <vector>
 
-#include "absl/status/statusor.h"
 #include "control/core/shard_view.h"
 
 namespace whale::control {
@@ -37,19 +35,13 @@ bool HasRefillSource(const ShardView& view,
 // Returns true if a change may begin with these few survivors.
 bool MayRefill(const ShardView& view, const std::vector<uint32_t>& survivors);
 
-// REQUIRES: the survivors have sealed. Errors: kFailedPrecondition: none of
-// them can be the source.
-absl::StatusOr<Refill> PlanRefill(const ShardView& view, const Change& change);
-
-// Returns those of `servers` that have everything, and may become members.
-std::vector<uint32_t> Refilled(const ShardView& view, const Refill& refill,
-                               const std::vector<uint32_t>& servers);
-
 // Null: no server is being refilled.
 const Refill* RefillUnderWay(const ShardView& view);
 
-// For the status.
-std::string RefillText(const ShardView& view, const Refill& refill);
+// A restarted server cannot tell whether its pool is an old copy. A new leader
+// does not know the processes of a change that was under way, but they know
+// themselves.
+bool MayBeRefillSource(const ShardView& view, uint32_t member);
 
 }  // namespace whale::control
 

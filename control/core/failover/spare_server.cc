@@ -6,8 +6,8 @@
 #include "control/core/health/member_health.h"
 #include "control/core/lost_shard.h"
 #include "control/core/plans.h"
-#include "control/core/pool_fit.h"
 #include "control/core/recovery/pool_judgment.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 

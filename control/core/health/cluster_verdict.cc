@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/units.h"
-#include "control/core/capacity.h"
 #include "control/core/health/cause.h"
+#include "control/core/plan/planned_replica.h"
 
 namespace whale::control {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/core/health/evidence.h"
-#include "control/core/health/member_health.h"
 #include "control/core/health/suspicions.h"
+#include "control/core/view/facts.h"
 #include "proto/evidence.h"
 
 namespace whale::control {

@@ -3,9 +3,9 @@
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
 #include "control/core/completeness.h"
-#include "control/core/lost_shard.h"
-#include "control/core/membership.h"
 #include "control/core/recovery/pool_judgment.h"
+#include "control/core/state/epochs.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
 namespace {

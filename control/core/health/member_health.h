@@ -42,22 +42,12 @@ inline std::string WhyUnfit(const ShardView& view, uint32_t server) {
 // of evidence against it.
 bool IsConvicted(const ShardView& view, uint32_t server);
 
-// Since when the coordinator has missed the server. REQUIRES: it is not
-// present.
-int64_t AbsentSinceNs(const ClusterView& cluster, uint32_t server);
-
 // Notes in the record of a change whether it is a failover, and why.
 void NoteFailover(const ShardView& view, const std::vector<uint32_t>& survivors,
                   ChangeRecord* record);
 
-// Returns true if the server runs on another pool than the cluster knew: then
-// what it had is gone for good.
-bool HasNewPool(const ShardView& view, uint32_t server);
-
-// Returns true if the server has no lease of the coordinator for the shard any
-// more. A server that has not reported to this coordinator yet gets some time
-// to do so.
-bool LeaseIsOver(const ShardView& view, uint32_t server);
+// Returns true if the next change excludes a member because of evidence.
+bool HasConvicted(const ShardView& view);
 
 }  // namespace whale::control
 

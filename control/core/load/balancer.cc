@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
+#include "control/core/load/moves.h"
 
 namespace whale::control {
 namespace {

@@ -13,7 +13,6 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
-#include "control/core/load/moves.h"
 #include "control/core/load/rates.h"
 #include "control/core/shard_view.h"
 #include "proto/control.pb.h"

@@ -11,11 +11,12 @@
 #include "common/status_macros.h"
 #include "control/core/balance.h"
 #include "control/core/chain_order.h"
-#include "control/core/membership.h"
+#include "control/core/health/member_health.h"
+#include "control/core/links.h"
 #include "control/core/plan/misfits.h"
-#include "control/core/plan/stand_ins.h"
 #include "control/core/policy.h"
-#include "control/core/shard_status.h"
+#include "control/core/recovery/not_serving.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/workers.h"
 
 namespace whale::control {

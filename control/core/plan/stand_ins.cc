@@ -1,62 +1,11 @@
 #include "control/core/plan/stand_ins.h"
 
-#include <algorithm>
-#include <utility>
-
-#include "common/planted_bug.h"
-#include "control/core/hand_over.h"
-#include "control/core/membership.h"
+#include "control/core/health/fitness.h"
+#include "control/core/health/member_health.h"
 #include "control/core/server_list.h"
+#include "control/core/view/facts.h"
 
 namespace whale::control {
-namespace {
-
-bool IsOutgoing(const proto::StoredShard& shard, uint32_t server) {
-  return Contains(shard.outgoing(), server) && AwaitsPlaced(shard);
-}
-
-}  // namespace
-
-bool HasEverCome(const proto::StoredState& state, uint32_t id) {
-  return std::ranges::any_of(state.servers(), [id](const auto& server) {
-    return server.server_id() == id && !server.pool_uuid().empty();
-  });
-}
-
-bool AwaitsPlaced(const proto::StoredShard& shard) {
-  return std::ranges::any_of(shard.placed(), [&](uint32_t server) {
-    return !Contains(shard.members(), server);
-  });
-}
-
-void UpdateOutgoing(const proto::StoredShard& before,
-                    proto::StoredShard* next) {
-  ServerList outgoing;
-  const auto add = [&](const ServerList& servers) {
-    for (const uint32_t server : servers) {
-      if (!Contains(next->placed(), server) && !Contains(outgoing, server)) {
-        outgoing.Add(server);
-      }
-    }
-  };
-  if (AwaitsPlaced(*next) && !Planted("plan-drops-replica")) {
-    // Those that had the log most recently come first.
-    add(before.members());
-    if (AwaitsPlaced(before)) add(before.outgoing());
-    add(before.placed());
-  }
-  *next->mutable_outgoing() = std::move(outgoing);
-}
-
-bool IsNeeded(const proto::StoredState& state, uint32_t server) {
-  return std::ranges::any_of(state.shards(), [&](const auto& shard) {
-    return Contains(shard.members(), server) ||
-           Contains(shard.reserved_members(), server) ||
-           Contains(shard.placed(), server) ||
-           Contains(shard.missing_at(), server) ||
-           (IsOutgoing(shard, server) && HasEverCome(state, server));
-  });
-}
 
 std::vector<uint32_t> Learners(const ShardView& view) {
   const proto::StoredShard& stored = view.stored();

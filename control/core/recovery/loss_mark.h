@@ -11,9 +11,7 @@
 #define WHALE_CONTROL_CORE_RECOVERY_LOSS_MARK_H_
 
 #include <cstdint>
-#include <span>
 
-#include "control/core/state_writer.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
@@ -31,23 +29,14 @@ uint64_t LossMarkOf(const proto::StoredState& state);
 // Sets the `lost_epoch`s.
 void AddLossMark(const proto::StoredState& state, proto::ClusterMap* map);
 
-// Raises the mark if the server knows a higher one, or has come back with
-// committed writes that the shard has continued without.
-void NoteLosses(const proto::ServerReport& report, StateWriter* state);
-
-// For a recovery: the mark before it.
-struct RecoveredMark {
-  uint64_t mark = 0;
-  // False: no server remembers it, and `mark` is an upper bound as far as the
-  // pools show losses.
-  bool is_exact = true;
-};
-// `old`: the old store, or empty. `pools`: the reports of the servers.
-RecoveredMark RecoverMark(const proto::StoredState& old,
-                          std::span<const proto::ServerReport* const> pools);
-
 // Raises the mark to `mark`, if it is lower.
 void RaiseLossMark(uint64_t mark, proto::StoredState* state);
+
+// The newest epoch in which the shard has lost writes; 0: it has lost none.
+uint64_t LostEpochOf(const proto::StoredShard& shard);
+
+// What the child of a split loses before it takes over, it copies again.
+int ShardsWithKeys(const proto::StoredState& state);
 
 }  // namespace whale::control
 

@@ -4,9 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/planted_bug.h"
-#include "control/core/health/member_health.h"
 #include "control/core/recovery/loss_mark.h"
 #include "control/core/shard_view.h"
+#include "control/core/view/facts.h"
 #include "logstore/history_message.h"
 #include "logstore/lineage_message.h"
 
