@@ -5,7 +5,6 @@
 
 #include "common/planted_bug.h"
 #include "control/core/health/fitness.h"
-#include "control/core/health/member_health.h"
 #include "control/core/health/suspicions.h"
 #include "control/core/plan/stand_ins.h"
 #include "control/core/recovery/pool_judgment.h"
@@ -26,7 +25,8 @@ std::vector<uint32_t> RefillTargets(const ShardView& view,
                                     const std::vector<uint32_t>& survivors) {
   const ClusterView& cluster = view.cluster;
   std::vector<uint32_t> targets = Learners(view);
-  std::erase_if(targets, [&](uint32_t id) { return IsConvicted(view, id); });
+  std::erase_if(targets,
+                [&](uint32_t id) { return IsNonMemberConvicted(view, id); });
   for (const uint32_t id : view.stored().members()) {
     if (HasNewPool(view, id) &&
         cluster.suspicions.Of(id).verdict().cause == Cause::kNone) {

@@ -22,13 +22,7 @@ bool IsIntact(const ShardView& view, uint32_t member) {
 
 bool CanSpare(const ShardView& view, uint32_t server, Cause cause) {
   const auto& members = view.stored().members();
-  if (!view.IsMember(server)) {
-    const auto present = std::ranges::count_if(members, [&](uint32_t member) {
-      return OwnCause(view, member) == Cause::kNone;
-    });
-    return cause != Cause::kSlow ||
-           static_cast<size_t>(present) >= WantedBesideSlow(view);
-  }
+  if (!view.IsMember(server)) return CanSpareNonMember(view, cause);
   std::vector<uint32_t> rest;
   for (const uint32_t other : members) {
     if (other == server || OwnCause(view, other) != Cause::kNone ||
@@ -54,11 +48,8 @@ bool CanSpare(const ShardView& view, uint32_t server, Cause cause) {
 }  // namespace
 
 bool IsConvicted(const ShardView& view, uint32_t server) {
-  const Cause cause = view.cluster.suspicions.Of(server).verdict().cause;
-  return cause != Cause::kNone &&
-         FailsOverFast(view.cluster.stored, view.stored().policy()) &&
-         (!IsSickness(cause) || view.cluster.IsPresent(server)) &&
-         CanSpare(view, server, cause);
+  const Cause cause = EvidenceAgainst(view, server);
+  return cause != Cause::kNone && CanSpare(view, server, cause);
 }
 
 MemberHealth HealthOf(const ShardView& view, uint32_t server) {

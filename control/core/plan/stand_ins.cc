@@ -1,7 +1,6 @@
 #include "control/core/plan/stand_ins.h"
 
 #include "control/core/health/fitness.h"
-#include "control/core/health/member_health.h"
 #include "control/core/server_list.h"
 #include "control/core/view/facts.h"
 
@@ -18,7 +17,7 @@ std::vector<uint32_t> Learners(const ShardView& view) {
   for (const uint32_t server : stored.outgoing()) {
     if (missing <= 0) break;
     if (view.IsMember(server) || view.IsPlaced(server) ||
-        IsStopping(view.cluster, server) || !IsFit(view, server)) {
+        IsStopping(view.cluster, server) || !IsNonMemberFit(view, server)) {
       continue;
     }
     learners.push_back(server);
