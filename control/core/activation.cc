@@ -9,27 +9,36 @@
 #include "control/core/view/facts.h"
 
 namespace whale::control {
+namespace {
+
+// Returns the first member that is absent or does not serve, or 0.
+uint32_t FirstNotServing(const ShardView& view) {
+  for (const uint32_t member : view.stored().members()) {
+    const proto::ShardReport* report = view.ReportOf(member);
+    if (!view.cluster.IsPresent(member) || report == nullptr ||
+        report->phase() != proto::SHARD_ACTIVE ||
+        report->epoch() != view.stored().epoch()) {
+      return member;
+    }
+  }
+  return 0;
+}
+
+}  // namespace
 
 std::string WhyNotAllServe(const ShardView& view) {
+  const uint32_t member = FirstNotServing(view);
+  if (member == 0) return "";
   const ClusterView& cluster = view.cluster;
-  const uint64_t epoch = view.stored().epoch();
-  for (const uint32_t member : view.stored().members()) {
-    const std::string away =
-        cluster.registry.WhyAway(member, cluster.silence_ns, cluster.now_ns);
-    if (!away.empty()) {
-      return absl::StrCat(
-          away, "; the shard goes on when it returns or its lease is over");
-    }
-    const proto::ShardReport* report = view.ReportOf(member);
-    if (report != nullptr && report->phase() == proto::SHARD_ACTIVE &&
-        report->epoch() == epoch) {
-      continue;
-    }
-    const std::string& note = cluster.registry.Find(member)->report.note();
-    return absl::StrCat("server ", member, " does not serve in epoch ", epoch,
-                        " yet", note.empty() ? "" : ": ", note);
+  if (!cluster.IsPresent(member)) {
+    return absl::StrCat(
+        cluster.registry.WhyAway(member, cluster.silence_ns, cluster.now_ns),
+        "; the shard goes on when it returns or its lease is over");
   }
-  return "";
+  const std::string& note = cluster.registry.Find(member)->report.note();
+  return absl::StrCat("server ", member, " does not serve in epoch ",
+                      view.stored().epoch(), " yet", note.empty() ? "" : ": ",
+                      note);
 }
 
 std::vector<uint32_t> HoldingUp(const ShardView& view) {
@@ -99,6 +108,10 @@ bool CanGoOnWithout(const ShardView& view,
     }
   }
   return others >= LeastSurvivors(view);
+}
+
+bool AllMembersServe(const ShardView& view) {
+  return FirstNotServing(view) == 0;
 }
 
 }  // namespace whale::control

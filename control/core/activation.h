@@ -39,6 +39,9 @@ bool TookTooLong(const ShardView& view, int64_t since_ns);
 bool CanGoOnWithout(const ShardView& view,
                     const std::vector<uint32_t>& servers);
 
+// Returns true if all members serve in the stored epoch, by their reports.
+bool AllMembersServe(const ShardView& view);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_ACTIVATION_H_

@@ -243,6 +243,16 @@ void WatchChain(const ShardView& view, ChainState* chain) {
   chain->rates_before = rates;
 }
 
+absl::Status CheckFixedChain(const ShardView& view) {
+  const proto::StoredShard& stored = view.stored();
+  if (stored.fixed_chain().empty()) return absl::OkStatus();
+  const ChainOrder order(stored.fixed_chain().begin(),
+                         stored.fixed_chain().end());
+  absl::Status status = CheckServersOfChain(stored, order);
+  status.Update(CheckZonesOfChain(view.cluster.stored, stored, order));
+  return status;
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> PlanChain(const proto::SetChainRequest& request,
@@ -269,13 +279,9 @@ absl::StatusOr<std::string> PlanChain(const proto::SetChainRequest& request,
 }
 
 std::string WhyChainIsIgnored(const ShardView& view) {
-  const proto::StoredShard& stored = view.stored();
-  if (stored.fixed_chain().empty()) return "";
-  const ChainOrder order(stored.fixed_chain().begin(),
-                         stored.fixed_chain().end());
-  absl::Status status = CheckServersOfChain(stored, order);
-  status.Update(CheckZonesOfChain(view.cluster.stored, stored, order));
+  const absl::Status status = CheckFixedChain(view);
   if (status.ok()) return "";
+  const auto& order = view.stored().fixed_chain();
   return absl::StrCat("the fixed chain ", absl::StrJoin(order, ","),
                       " of shard ", view.shard,
                       " is ignored until `whale admin set-chain` changes it: ",
@@ -299,7 +305,7 @@ void TuneChain(const ShardView& view, ShardState* state) {
   if (std::ranges::equal(stored.fixed_chain(), stored.members()) ||
       !std::ranges::is_permutation(stored.fixed_chain(), stored.members()) ||
       view.now_ns() < chain.paused_until_ns || !MayReorder(view) ||
-      !AllPlacedAreWhole(view) || !WhyChainIsIgnored(view).empty()) {
+      !AllPlacedAreWhole(view) || !CheckFixedChain(view).ok()) {
     return;
   }
   chain.wanted.assign(stored.fixed_chain().begin(), stored.fixed_chain().end());

@@ -74,8 +74,7 @@ std::string WhySplitChanges(const ShardView& view) {
 std::string WhyChange(const ShardView& view) {
   const ShardState& state = view.state;
   if (view.is_reserved()) return "a change was under way";
-  const bool serves =
-      state.activation.may_serve && WhyNotAllServe(view).empty();
+  const bool serves = state.activation.may_serve && AllMembersServe(view);
   // A shard that serves must not stop for a change that cannot end.
   const bool must_not_stop =
       serves && (DamageForbidsChange(view) || StoreForbidsChange(view));
@@ -90,7 +89,7 @@ std::string WhyChange(const ShardView& view) {
   }
   CutOff cut_off = CutOffMembers(view);
   if (!cut_off.members.empty()) return std::move(cut_off.why);
-  if (!state.dead_connection.empty()) return state.dead_connection;
+  if (state.dead_connection) return *state.dead_connection;
   if (!serves || must_not_stop) return "";
   if (std::string why = WhySplitChanges(view); !why.empty()) return why;
   if (state.damaged_since_ns != 0) return WhyReplaceDamaged(view);

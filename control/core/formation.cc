@@ -34,9 +34,9 @@ std::vector<uint32_t> Founders(const ClusterOptions& options,
   return servers;
 }
 
-std::string WhyNotFormed(const ClusterOptions& options,
-                         const Registry& registry, int64_t silence_ns,
-                         int64_t now_ns) {
+std::optional<std::string> WhyNotFormed(const ClusterOptions& options,
+                                        const Registry& registry,
+                                        int64_t silence_ns, int64_t now_ns) {
   const ServerState* first = nullptr;
   for (const uint32_t id : Founders(options, WorkersOfHosts(registry))) {
     std::string why = registry.WhyAway(id, silence_ns, now_ns);
@@ -84,7 +84,7 @@ std::string WhyNotFormed(const ClusterOptions& options,
                           " have copies of one pool; create one again");
     }
   }
-  return "";
+  return std::nullopt;
 }
 
 std::vector<uint32_t> FirstMembers(const ClusterOptions& options,

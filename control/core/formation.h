@@ -6,6 +6,7 @@
 #define WHALE_CONTROL_CORE_FORMATION_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,10 +19,10 @@ namespace whale::control {
 // The servers of a new cluster. `workers`: of each host.
 std::vector<uint32_t> Founders(const ClusterOptions& options, uint32_t workers);
 
-// Why a new cluster cannot be formed yet; empty: it can.
-std::string WhyNotFormed(const ClusterOptions& options,
-                         const Registry& registry, int64_t silence_ns,
-                         int64_t now_ns);
+// Why a new cluster cannot be formed yet; none: it can.
+std::optional<std::string> WhyNotFormed(const ClusterOptions& options,
+                                        const Registry& registry,
+                                        int64_t silence_ns, int64_t now_ns);
 
 // Members of shard `shard` in order: servers 1 to `replicas`, rotated so that
 // primaries are spread evenly, or all on one server. If each host runs several

@@ -45,10 +45,7 @@ uint32_t MinReplicasOf(const proto::StoredShard& shard) {
 
 bool WaitsForOperator(const ShardView& view) {
   if (std::holds_alternative<Stuck>(view.state.phase)) return true;
-  const Change* change = view.change();
-  const auto* sealing =
-      change == nullptr ? nullptr : std::get_if<Change::Sealing>(&change->step);
-  return sealing != nullptr && !sealing->why_no_cut.empty();
+  return view.cut_wait<AwaitsOperator>() || view.cut_wait<AwaitsRefill>();
 }
 
 // Returns true if enough replicas remain without the stopping `member`, once

@@ -79,15 +79,8 @@ bool HasLostAllPools(const ShardView& view) {
 bool CannotContinue(const ShardView& view) {
   if (view.is_held()) return view.wanted().has_fork() && !HasUsableBranch(view);
   if (std::holds_alternative<Stuck>(view.state.phase)) return true;
-  const Change* change = view.change();
-  const auto* sealing =
-      change == nullptr ? nullptr : std::get_if<Change::Sealing>(&change->step);
-  if (sealing != nullptr && sealing->refill &&
-      !Planted("refill-declared-lost")) {
-    return false;
-  }
-  return (sealing != nullptr && !sealing->why_no_cut.empty()) ||
-         HasLostAllPools(view);
+  if (view.cut_wait<AwaitsRefill>()) return Planted("refill-declared-lost");
+  return view.cut_wait<AwaitsOperator>() || HasLostAllPools(view);
 }
 
 bool HasNoCompletePool(const ShardView& view) {

@@ -82,9 +82,8 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
   Change change;
   change.survivors = *std::move(survivors);
   // Nobody waits for a learner when something has failed.
-  const bool healthy = state_.dead_connection.empty() &&
-                       state_.activation.may_serve &&
-                       WhyNotAllServe(view).empty() && !HasConvicted(view) &&
+  const bool healthy = !state_.dead_connection && state_.activation.may_serve &&
+                       AllMembersServe(view) && !HasConvicted(view) &&
                        !NeedsRefill(view, change);
   change.is_planned =
       healthy && std::ssize(change.survivors) == view.stored().members_size();
@@ -104,7 +103,7 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
 
   for (const uint32_t member : change.survivors)
     state_.health.idle.erase(member);
-  state_.dead_connection.clear();
+  state_.dead_connection.reset();
   // The last change was stored, and not all members came to serve.
   if (std::optional<ChangeProgress>& last = state_.activation.progress) {
     last->Count(ChangeStep::kServe, view.now_ns());
@@ -213,9 +212,7 @@ void ShardMachine::AdvanceStop(const ShardView& view) {
 void ShardMachine::AdvanceSeal(const ShardView& view, ShardDecision* decision) {
   Change& change = std::get<Change>(state_.phase);
   Change::Sealing& sealing = std::get<Change::Sealing>(change.step);
-  sealing.why_no_cut.clear();
-  sealing.refill.reset();
-  sealing.fetch_from = 0;
+  sealing.wait = AwaitsReports{};
   std::vector<uint32_t> not_sealed;
   for (const auto& [server, incarnation] : change.processes) {
     if (!HasEnded(view, change, server, proto::SHARD_SEALED)) {
@@ -249,7 +246,7 @@ bool ShardMachine::AdvanceRefill(const ShardView& view,
     }
     GiveUp(view, decision);
   } else if (!refill.ok()) {
-    sealing.why_no_cut = std::string(refill.status().message());
+    sealing.wait = AwaitsOperator{std::string(refill.status().message())};
   } else if (auto refilled = Refilled(view, *refill, refill->targets);
              refilled.size() >= refill->needed) {
     // They must seal, too, which takes an epoch that none of them has ended.
@@ -257,8 +254,7 @@ bool ShardMachine::AdvanceRefill(const ShardView& view,
     decision->store = Reserve(view, &change);
     EnterStep(view, Change::Reserving{});
   } else {
-    sealing.why_no_cut = RefillText(view, *refill);
-    sealing.refill = *std::move(refill);
+    sealing.wait = AwaitsRefill{*refill, RefillText(view, *refill)};
   }
   return false;
 }
@@ -279,17 +275,15 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
                        });
   });
   absl::StatusOr<Cut> cut = CutOf(view, change);
-  if (cut.ok()) {
-    sealing.fetcher = cut->members.front();
-    sealing.fetch_from = UnaskedHider(view, *cut);
-  }
-  if (!cut.ok() || sealing.fetch_from != 0) {
-    sealing.why_no_cut = std::string(cut.status().message());
+  const uint32_t hider = cut.ok() ? UnaskedHider(view, *cut) : 0;
+  if (!cut.ok() || hider != 0) {
     if (!cut.ok() && view.now_ns() - sealing.since_ns >= StepTimeoutNs(view)) {
       state_.uncut_epoch = view.stored().epoch();
     }
-    if (!cut.ok() && !SourcesForRefill(view, change.survivors).empty()) {
-      sealing.why_no_cut.clear();  // no operator is needed
+    if (cut.ok()) {
+      sealing.wait = AwaitsValues{cut->members.front(), hider};
+    } else if (SourcesForRefill(view, change.survivors).empty()) {
+      sealing.wait = AwaitsOperator{std::string(cut.status().message())};
     }
     // A server that has more may have come back meanwhile.
     const auto survivors = Survivors(view);

@@ -157,9 +157,9 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   }
   if (directive.step() == proto::STEP_SEAL) {
     if (IsBeingEmptied(stored)) directive.set_empty_epoch(stored.epoch());
-    const auto* sealing = std::get_if<Change::Sealing>(&view.change()->step);
-    if (sealing != nullptr && sealing->fetcher == server.id()) {
-      directive.set_fetch_from(sealing->fetch_from);
+    const auto* wait = view.cut_wait<AwaitsValues>();
+    if (wait != nullptr && wait->fetcher == server.id()) {
+      directive.set_fetch_from(wait->source);
     }
     for (const uint32_t peer : *Revoked(view.change())) {
       if (peer != server.id()) directive.add_revoke(peer);

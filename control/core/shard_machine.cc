@@ -134,7 +134,7 @@ void ShardMachine::AdvanceActivation(const ShardView& view,
                                      ShardDecision* decision) {
   Activation& activation = state_.activation;
   if (activation.told_since_ns == 0) activation.told_since_ns = view.now_ns();
-  const bool all_serve = WhyNotAllServe(view).empty();
+  const bool all_serve = AllMembersServe(view);
   if (all_serve && activation.may_serve) {
     state_.phase = Serving{};
     if (activation.progress) {

@@ -49,6 +49,9 @@ class ShardMachine {
   // The next change, which begins at once, makes `server` the primary. The wish
   // is forgotten if the server cannot lead then.
   void WantPrimary(uint32_t server) { state_.wanted_primary = server; }
+  // Forgets all, as a new leader would.
+  void Forget() { state_ = {}; }
+
   // Goes as far as it can.
   ShardDecision Advance(const ClusterView& cluster);
 

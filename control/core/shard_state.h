@@ -56,6 +56,24 @@ struct Refill {
   size_t needed = 0;  // so many of them
 };
 
+// What a cut waits for. The texts are only for the status.
+struct AwaitsReports {};
+struct AwaitsRefill {
+  Refill refill;
+  std::string text;
+};
+// One server fetches values from another.
+struct AwaitsValues {
+  uint32_t fetcher = 0;
+  uint32_t source = 0;
+};
+// No cut is possible as things are. The shard may be declared lost.
+struct AwaitsOperator {
+  std::string text;
+};
+using CutWait =
+    std::variant<AwaitsReports, AwaitsRefill, AwaitsValues, AwaitsOperator>;
+
 // A change to the next configuration. It is given up when one of its processes
 // fails before the cut is on its way to the store.
 struct Change {
@@ -69,11 +87,7 @@ struct Change {
   struct Sealing {
     int64_t since_ns = 0;
     std::vector<uint32_t> revoke;  // servers that did not acknowledge the stop
-    std::string why_no_cut;        // empty: not all have ended the epoch
-    std::optional<Refill> refill;
-    // The cut waits until this server has fetched values from that one.
-    uint32_t fetcher = 0;
-    uint32_t fetch_from = 0;
+    CutWait wait;
   };
   // The cut is on its way to the store. Only the store says how that ends.
   struct Storing {
@@ -144,8 +158,8 @@ struct ShardState {
   HeardCommitted heard;
   ChainState chain;
   // A connection between members died: what the change for it gives as its
-  // reason. Empty: none did since the last change began.
-  std::string dead_connection;
+  // reason. Absent: none did since the last change began.
+  std::optional<std::string> dead_connection;
   uint32_t wanted_primary = 0;  // leads after the next change if it can; 0: any
   std::map<uint32_t, HandOverAttempts> hand_overs;  // by server
   HealthState health;

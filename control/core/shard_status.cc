@@ -27,7 +27,7 @@ bool ServesUntilReserved(const ShardView& view) {
   return change != nullptr && !view.is_reserved() &&
          change->In<Change::Reserving>() &&
          (change->is_planned || !view.cluster.store_trouble.empty()) &&
-         view.state.activation.may_serve && WhyNotAllServe(view).empty();
+         view.state.activation.may_serve && AllMembersServe(view);
 }
 
 uint32_t SourceOfCopies(const ShardView& view) {

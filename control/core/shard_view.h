@@ -59,6 +59,12 @@ struct ShardView {
 
   // Null: no change is under way.
   const Change* change() const { return std::get_if<Change>(&state.phase); }
+  // Null: no cut waits for that.
+  template <typename Wait>
+  const Wait* cut_wait() const {
+    if (change() == nullptr || !change()->In<Change::Sealing>()) return nullptr;
+    return std::get_if<Wait>(&std::get<Change::Sealing>(change()->step).wait);
+  }
   // All members serve, as of the last look at the shard.
   bool serves() const {
     return std::holds_alternative<Serving>(state.phase) && !is_reserved();

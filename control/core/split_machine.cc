@@ -1,7 +1,6 @@
 #include "control/core/split_machine.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -194,8 +193,7 @@ void SplitMachine::Advance(const ClusterView& cluster,
     RareBranch<"split: the copy restarts">();
     RestartChild(parent, pair.child, std::move(why), state->Edit());
     // A change that was under way is forgotten, as by a new leader.
-    std::destroy_at(&machine);
-    std::construct_at(&machine, child);
+    machine.Forget();
   } else if (split.step() != proto::SPLIT_TAKE_OVER) {
     Continue(pair, (*shards)[child - 1].View(cluster), state);
   } else if (pair.child.wanted().epoch() > split.last_epoch()) {

@@ -108,8 +108,8 @@ void StoreCheck::AddWarnings(int64_t now_ns,
   }
 }
 
-std::string WhyStoreIsLost(const Registry& registry, int64_t silence_ns,
-                           int64_t now_ns) {
+std::optional<std::string> WhyStoreIsLost(const Registry& registry,
+                                          int64_t silence_ns, int64_t now_ns) {
   for (const auto& [id, server] : registry.servers()) {
     if (server.report.cluster_uuid().empty() ||
         !registry.Present(id, silence_ns, now_ns)) {
@@ -120,7 +120,7 @@ std::string WhyStoreIsLost(const Registry& registry, int64_t silence_ns,
         " belongs to cluster ", UuidText(server.report.cluster_uuid()),
         kWaysToAStore, ". For a new cluster, give the servers empty pools");
   }
-  return "";
+  return std::nullopt;
 }
 
 }  // namespace whale::control

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -54,9 +55,9 @@ class StoreCheck {
 };
 
 // Cause and cure if the store is empty although a server that is there belongs
-// to a cluster; otherwise empty.
-std::string WhyStoreIsLost(const Registry& registry, int64_t silence_ns,
-                           int64_t now_ns);
+// to a cluster.
+std::optional<std::string> WhyStoreIsLost(const Registry& registry,
+                                          int64_t silence_ns, int64_t now_ns);
 
 }  // namespace whale::control
 

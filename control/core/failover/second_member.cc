@@ -1,7 +1,6 @@
 #include "control/core/failover/second_member.h"
 
 #include <algorithm>
-#include <variant>
 
 #include "common/planted_bug.h"
 #include "control/core/health/fitness.h"
@@ -82,10 +81,8 @@ std::vector<uint32_t> SourcesForRefill(const ShardView& view,
 }
 
 const Refill* RefillUnderWay(const ShardView& view) {
-  const Change* change = view.change();
-  if (change == nullptr || !change->In<Change::Sealing>()) return nullptr;
-  const auto& refill = std::get<Change::Sealing>(change->step).refill;
-  return refill.has_value() ? &refill.value() : nullptr;
+  const auto* wait = view.cut_wait<AwaitsRefill>();
+  return wait != nullptr ? &wait->refill : nullptr;
 }
 
 bool MayBeRefillSource(const ShardView& view, uint32_t member) {
