@@ -139,7 +139,7 @@ proto::StoredState FirstState(const CoreOptions& options,
   for (uint32_t s = 0; s < shard_count; ++s) {
     proto::StoredShard* shard = state.add_shards();
     shard->set_shard(s);
-    shard->set_epoch(1);
+    AdoptEpoch(1, shard);
     // One shard per worker would put all primaries on the first host. So worker
     // `s` places its shard as it would its `s`-th.
     const uint32_t like = shard_count == workers ? s + s * workers : s;

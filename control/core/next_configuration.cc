@@ -144,10 +144,7 @@ proto::StoredShard NextConfiguration(const ShardView& view,
                                      const Change& change, const Cut& cut) {
   proto::StoredShard next = view.wanted();
   WHALE_CHECK(next.reserved_epoch() == change.epoch());
-  WHALE_CHECK(next.epoch() < change.epoch());
-  next.set_epoch(change.epoch());
-  next.clear_reserved_epoch();
-  next.clear_reserved_members();
+  EnterReservedEpoch(&next);
   next.set_committed(Planted("tail-counts-as-committed") ? cut.start
                                                          : cut.committed);
   next.set_start(cut.start);

@@ -213,8 +213,8 @@ void Place(const std::vector<uint32_t>& holders, const ClusterView& cluster,
 // Empty logs must not pass for the shard: it waits for the operator.
 void AwaitAPool(uint64_t first_lsn, proto::StoredShard* shard) {
   *shard->mutable_members() = shard->placed();
-  shard->set_epoch(shard->reserved_epoch());
-  shard->set_reserved_epoch(shard->epoch() + 1);
+  EnterReservedEpoch(shard);
+  ReserveEpoch(shard->epoch() + 1, shard);
   shard->set_start(std::max(shard->start(), 2 * first_lsn));
   shard->set_committed(shard->start());
   shard->clear_history();
@@ -285,7 +285,7 @@ void SkipPossibleMarks(const std::vector<RebuiltShard>& shards,
   uint64_t sum = 0;
   for (const RebuiltShard& shard : shards) sum += shard.shard.epoch();
   for (proto::StoredShard& shard : *state->mutable_shards()) {
-    shard.set_reserved_epoch(std::max(shard.reserved_epoch(), sum + 1));
+    ReserveEpoch(std::max(shard.reserved_epoch(), sum + 1), &shard);
   }
 }
 

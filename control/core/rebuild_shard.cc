@@ -19,7 +19,7 @@ void TakeNewestEpoch(const std::vector<SealedMember>& reports,
   for (const SealedMember& holder : reports) {
     const proto::ShardReport& report = *holder.report;
     if (report.epoch() <= shard.epoch() || report.history().empty()) continue;
-    shard.set_epoch(report.epoch());
+    AdoptEpoch(report.epoch(), &shard);
     *shard.mutable_history() = report.history();
     *shard.mutable_lineage() = report.lineage();
     shard.set_start(report.history().rbegin()->start());
@@ -134,7 +134,7 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   RebuiltShard rebuilt;
   proto::StoredShard& shard = rebuilt.shard;
   shard.set_shard(old.shard());
-  shard.set_epoch(old.epoch());
+  AdoptEpoch(old.epoch(), &shard);
   shard.set_committed(old.committed());
   shard.set_start(old.start());
   shard.set_reached(old.reached());
@@ -148,7 +148,7 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   for (const SealedMember& holder : reports) {
     highest = std::max(highest, holder.report->ended_epoch());
   }
-  shard.set_reserved_epoch(highest + 1);
+  ReserveEpoch(highest + 1, &shard);
 
   const std::vector<SealedMember> best = BestFirst(reports);
   const uint64_t epoch = shard.epoch();
@@ -194,7 +194,7 @@ void AddLost(uint64_t epoch, uint64_t begin, uint64_t end,
 void AllowForLoss(uint64_t segment_bytes, bool is_lossy,
                   RebuiltShard* rebuilt) {
   proto::StoredShard& shard = rebuilt->shard;
-  shard.set_reserved_epoch(shard.reserved_epoch() + kEpochsSkipped);
+  ReserveEpoch(shard.reserved_epoch() + kEpochsSkipped, &shard);
   AddLost(shard.reserved_epoch(), rebuilt->known_committed,
           std::max(
               {rebuilt->longest_log, rebuilt->known_committed, shard.start()}) +

@@ -52,7 +52,7 @@ void NoteCut(const ShardView& view, const Change& change, const Cut& cut,
 // Gives the change its epoch and processes. Returns what has to be stored.
 proto::StoredShard Reserve(const ShardView& view, Change* change) {
   proto::StoredShard next = view.wanted();
-  next.set_reserved_epoch(view.NextEpoch());
+  ReserveEpoch(view.NextEpoch(), &next);
   next.clear_reserved_members();
   for (const auto& servers : {change->survivors, change->joining}) {
     for (const uint32_t server : servers) {
