@@ -314,9 +314,9 @@ void TuneChain(const ShardView& view, ShardState* state) {
   }
 }
 
-std::string WhyReorder(const ShardView& view) {
+std::optional<std::string> WhyReorder(const ShardView& view) {
   const ChainOrder& wanted = view.state.chain.wanted;
-  if (wanted.empty()) return "";
+  if (wanted.empty()) return std::nullopt;
   return absl::StrCat("its chain is to be ", absl::StrJoin(wanted, ","));
 }
 

@@ -9,6 +9,7 @@
 #define WHALE_CONTROL_CORE_CHAIN_ORDER_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,8 +32,8 @@ std::string WhyChainIsIgnored(const ShardView& view);
 // Watches the chain, and sets the order that the next change is to bring.
 void TuneChain(const ShardView& view, ShardState* state);
 
-// Returns why the shard changes for its order; empty if it does not.
-std::string WhyReorder(const ShardView& view);
+// Returns why the shard changes for its order; none if it does not.
+std::optional<std::string> WhyReorder(const ShardView& view);
 
 // How long a change waits for its survivors to stop before it revokes them. A
 // reorder waits two leases longer: its drain queues behind other shards on full

@@ -17,17 +17,18 @@
 namespace whale::control {
 namespace {
 
-std::string WhyMemberFailed(const ShardView& view, uint32_t member) {
+std::optional<std::string> WhyMemberFailed(const ShardView& view,
+                                           uint32_t member) {
   const MemberHealth health = HealthOf(view, member);
   if (health.may_exclude) return TextOf(health.cause, member);
   const ServerState* server = view.cluster.registry.Find(member);
-  if (server == nullptr) return "";
+  if (server == nullptr) return std::nullopt;
   if (!view.TakesPart(*server)) {
     return absl::StrCat("server ", member, " has restarted");
   }
   const proto::ShardReport* report = view.ReportOf(member);
   const uint64_t epoch = view.stored().epoch();
-  if (report == nullptr || report->ended_epoch() <= epoch) return "";
+  if (report == nullptr || report->ended_epoch() <= epoch) return std::nullopt;
   return absl::StrCat("server ", member, " has ended epoch ", epoch);
 }
 
@@ -40,7 +41,7 @@ bool StoreForbidsChange(const ShardView& view) {
           split.child() != view.shard);
 }
 
-std::string WhyMembersChange(const ShardView& view) {
+std::optional<std::string> WhyMembersChange(const ShardView& view) {
   const std::vector<uint32_t> joining = Joining(view);
   if (!joining.empty()) {
     return absl::StrCat("server ", joining.front(), " has caught up");
@@ -55,8 +56,8 @@ std::string WhyMembersChange(const ShardView& view) {
                       " is being removed from this shard");
 }
 
-// Returns why a split needs a new epoch of this shard; empty: it does not.
-std::string WhySplitChanges(const ShardView& view) {
+// Returns why a split needs a new epoch of this shard; none: it does not.
+std::optional<std::string> WhySplitChanges(const ShardView& view) {
   const proto::StoredSplit& split = view.cluster.wanted.split();
   if (split.step() == proto::SPLIT_TAKE_OVER && view.shard == split.child()) {
     return "it takes over its keys in a split";
@@ -66,12 +67,12 @@ std::string WhySplitChanges(const ShardView& view) {
           ParentOf(split.child(), CountsOf(view.cluster.wanted).first)) {
     return absl::StrCat("it gives half of its keys to shard ", split.child());
   }
-  return "";
+  return std::nullopt;
 }
 
 }  // namespace
 
-std::string WhyChange(const ShardView& view) {
+std::optional<std::string> WhyChange(const ShardView& view) {
   const ShardState& state = view.state;
   if (view.is_reserved()) return "a change was under way";
   const bool serves = state.activation.may_serve && AllMembersServe(view);
@@ -84,18 +85,17 @@ std::string WhyChange(const ShardView& view) {
     return "a new policy was set";
   }
   for (const uint32_t member : view.stored().members()) {
-    std::string why = WhyMemberFailed(view, member);
-    if (!why.empty()) return why;
+    if (auto why = WhyMemberFailed(view, member)) return why;
   }
   CutOff cut_off = CutOffMembers(view);
   if (!cut_off.members.empty()) return std::move(cut_off.why);
-  if (state.dead_connection) return *state.dead_connection;
-  if (!serves || must_not_stop) return "";
-  if (std::string why = WhySplitChanges(view); !why.empty()) return why;
+  if (state.dead_connection) return state.dead_connection;
+  if (!serves || must_not_stop) return std::nullopt;
+  if (auto why = WhySplitChanges(view)) return why;
   if (state.damaged_since_ns != 0) return WhyReplaceDamaged(view);
-  std::string why = WhyMembersChange(view);
-  if (why.empty()) why = WhyReorder(view);
-  if (!why.empty() || state.wanted_primary == 0) return why;
+  if (auto why = WhyMembersChange(view)) return why;
+  if (auto why = WhyReorder(view)) return why;
+  if (state.wanted_primary == 0) return std::nullopt;
   return absl::StrCat("server ", state.wanted_primary, " is to lead it");
 }
 

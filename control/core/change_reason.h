@@ -4,16 +4,17 @@
 #ifndef WHALE_CONTROL_CORE_CHANGE_REASON_H_
 #define WHALE_CONTROL_CORE_CHANGE_REASON_H_
 
+#include <optional>
 #include <string>
 
 #include "control/core/shard_view.h"
 
 namespace whale::control {
 
-// Returns the first reason for a change, for the log; empty: there is none.
+// Returns the first reason for a change, for the log; none: there is none.
 // Failures come first, then what operators and the balance of primaries ask
 // for. REQUIRES: no change is under way.
-std::string WhyChange(const ShardView& view);
+std::optional<std::string> WhyChange(const ShardView& view);
 
 }  // namespace whale::control
 

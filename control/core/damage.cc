@@ -50,8 +50,9 @@ bool DamageForbidsChange(const ShardView& view) {
          WholeMembers(view) < LeastWhole(view, Joining(view).size());
 }
 
-std::string WhyReplaceDamaged(const ShardView& view) {
-  if (view.now_ns() - view.state.damaged_since_ns < kAllReportNs) return "";
+std::optional<std::string> WhyReplaceDamaged(const ShardView& view) {
+  if (view.now_ns() - view.state.damaged_since_ns < kAllReportNs)
+    return std::nullopt;
   return absl::StrCat("server ", DamagedMember(view), " is damaged");
 }
 

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "control/core/shard_view.h"
@@ -27,9 +28,9 @@ uint32_t LeastWhole(const ShardView& view, size_t joining);
 // members: it would stop a shard that serves, and could not end.
 bool DamageForbidsChange(const ShardView& view);
 
-// Why a change should exclude a damaged member; empty: not yet. REQUIRES: a
+// Why a change should exclude a damaged member; none: not yet. REQUIRES: a
 // member is damaged.
-std::string WhyReplaceDamaged(const ShardView& view);
+std::optional<std::string> WhyReplaceDamaged(const ShardView& view);
 
 // The pauses after a cut, which excludes members that found damage while they
 // served: they have to wait before they become members again.

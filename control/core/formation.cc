@@ -39,8 +39,10 @@ std::optional<std::string> WhyNotFormed(const ClusterOptions& options,
                                         int64_t silence_ns, int64_t now_ns) {
   const ServerState* first = nullptr;
   for (const uint32_t id : Founders(options, WorkersOfHosts(registry))) {
-    std::string why = registry.WhyAway(id, silence_ns, now_ns);
-    if (!why.empty()) return why + ": start it with `whale serve`";
+    if (!registry.Present(id, silence_ns, now_ns)) {
+      return registry.WhyAway(id, silence_ns, now_ns) +
+             ": start it with `whale serve`";
+    }
     const ServerState* server = registry.Find(id);
     if (first == nullptr) first = server;
     if (options.confirms_reads &&

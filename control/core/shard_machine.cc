@@ -99,12 +99,12 @@ ShardDecision ShardMachine::Advance(const ClusterView& cluster) {
     state_.damaged_since_ns = view.now_ns();
   }
   TuneChain(view, &state_);
-  std::string reason = WhyChange(view);
-  if (reason.empty()) {
+  std::optional<std::string> reason = WhyChange(view);
+  if (!reason) {
     AdvanceActivation(view, &decision);
   } else {
     PauseCutOff(view);
-    BeginChange(view, std::move(reason), &decision);
+    BeginChange(view, *std::move(reason), &decision);
   }
   return decision;
 }

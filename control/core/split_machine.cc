@@ -80,9 +80,10 @@ const proto::SplitCopy* CopyOf(const ShardView& child) {
   return counts ? &report->split_copy() : nullptr;
 }
 
-// Returns why the child must begin again with an empty log; empty: it need not.
-std::string WhyRestart(const proto::StoredSplit& split, const ShardView& parent,
-                       const ShardView& child) {
+// Returns why the child must begin again with an empty log; none: it need not.
+std::optional<std::string> WhyRestart(const proto::StoredSplit& split,
+                                      const ShardView& parent,
+                                      const ShardView& child) {
   if (split.first_lsn() == 0) return "the configuration store was recovered";
   if (NewestLostEpoch(parent.wanted()) != split.parent_lost_epoch() &&
       !Planted("split-no-restart")) {
@@ -96,11 +97,13 @@ std::string WhyRestart(const proto::StoredSplit& split, const ShardView& parent,
   }
   if (OnlyEmptyChildContinues(child)) return "too few replicas have the child";
   const proto::SplitCopy* copy = CopyOf(child);
-  if (copy == nullptr) return "";
+  if (copy == nullptr) return std::nullopt;
   if (copy->parent_end() >= split.first_lsn() &&
       !Planted("split-first-lsn-low")) {
     return "the parent's versions have reached the child's";
   }
+  // In a report, an empty field is an absent one.
+  if (copy->why_restart().empty()) return std::nullopt;
   return copy->why_restart();
 }
 
@@ -188,10 +191,9 @@ void SplitMachine::Advance(const ClusterView& cluster,
     EditCounts(state->Edit(), [](ShardCounts* counts) { ++counts->routed; });
     state->Edit()->mutable_split()->set_step(proto::SPLIT_FINISH);
   }
-  std::string why = WhyRestart(split, parent, pair.child);
-  if (!why.empty()) {
+  if (auto why = WhyRestart(split, parent, pair.child)) {
     RareBranch<"split: the copy restarts">();
-    RestartChild(parent, pair.child, std::move(why), state->Edit());
+    RestartChild(parent, pair.child, *std::move(why), state->Edit());
     // A change that was under way is forgotten, as by a new leader.
     machine.Forget();
   } else if (split.step() != proto::SPLIT_TAKE_OVER) {

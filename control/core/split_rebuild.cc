@@ -31,8 +31,8 @@ uint64_t HighestEpochOf(uint32_t child, const proto::StoredState& old,
 
 }  // namespace
 
-std::string NewerSplit(const proto::ServerReport& report,
-                       const proto::StoredState& state) {
+std::optional<std::string> NewerSplit(const proto::ServerReport& report,
+                                      const proto::StoredState& state) {
   bool is_newer = report.has_shard_counts() &&
                   CountsOf(report.shard_counts()).IsAheadOf(CountsOf(state));
   const auto known = static_cast<uint32_t>(state.shards_size());
@@ -41,7 +41,7 @@ std::string NewerSplit(const proto::ServerReport& report,
     is_newer |= own.shard() >= known &&
                 epoch > (own.shard() == known ? state.canceled_epoch() : 0);
   }
-  if (!is_newer) return "";
+  if (!is_newer) return std::nullopt;
   return absl::StrCat("server ", report.server_id(),
                       " knows of a split that the store does not");
 }

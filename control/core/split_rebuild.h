@@ -9,6 +9,7 @@
 #define WHALE_CONTROL_CORE_SPLIT_REBUILD_H_
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -16,9 +17,9 @@
 
 namespace whale::control {
 
-// Returns what the report knows of splits that `state` does not; or empty.
-std::string NewerSplit(const proto::ServerReport& report,
-                       const proto::StoredState& state);
+// Returns what the report knows of splits that `state` does not; or none.
+std::optional<std::string> NewerSplit(const proto::ServerReport& report,
+                                      const proto::StoredState& state);
 
 // Sets the number of shards, and what belongs to it. A split that was in its
 // copy is canceled; a later one continues with an empty child. `old`: the

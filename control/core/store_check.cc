@@ -26,9 +26,9 @@ bool WasEverAdded(uint32_t id, const proto::StoredState& state) {
              [id](const auto& known) { return known.server_id() == id; });
 }
 
-// Returns what the report knows of epochs that `state` does not; or empty.
-std::string NewerEpoch(const proto::ServerReport& report,
-                       const proto::StoredState& state) {
+// Returns what the report knows of epochs that `state` does not; or none.
+std::optional<std::string> NewerEpoch(const proto::ServerReport& report,
+                                      const proto::StoredState& state) {
   for (const proto::ShardReport& own : report.shards()) {
     if (own.shard() >= static_cast<uint32_t>(state.shards_size())) continue;
     const proto::StoredShard& shard =
@@ -42,7 +42,7 @@ std::string NewerEpoch(const proto::ServerReport& report,
       return std::move(judgment.why);
     }
   }
-  return "";
+  return std::nullopt;
 }
 
 }  // namespace
@@ -61,17 +61,17 @@ bool StoreCheck::RemembersNewer(const proto::ServerReport& report) const {
 void StoreCheck::CompareEpochs(const proto::ServerReport& report,
                                const proto::StoredState& wanted,
                                int64_t now_ns) {
-  if (!why_behind_.empty() || Planted("old-store-believed")) return;
-  std::string why = NewerEpoch(report, wanted);
-  if (why.empty()) why = NewerSplit(report, wanted);
-  if (why.empty() && RemembersNewer(report) &&
+  if (why_behind_ || Planted("old-store-believed")) return;
+  auto why = NewerEpoch(report, wanted);
+  if (!why) why = NewerSplit(report, wanted);
+  if (!why && RemembersNewer(report) &&
       !WasEverAdded(report.server_id(), wanted)) {
     why = absl::StrCat("server ", report.server_id(), " was added since");
   }
-  if (why.empty()) return;
+  if (!why) return;
   RareBranch<"store: is older than the pools">();
   why_behind_ =
-      absl::StrCat("the configuration store is older than the cluster: ", why,
+      absl::StrCat("the configuration store is older than the cluster: ", *why,
                    kWaysToAStore);
   behind_since_ns_ = now_ns;
 }
@@ -99,7 +99,7 @@ void StoreCheck::NoteStranger(uint32_t server, std::string why,
 
 void StoreCheck::AddWarnings(int64_t now_ns,
                              proto::ClusterStatus* status) const {
-  if (why_behind_.empty() && !old_copy_.empty()) {
+  if (!why_behind_ && !old_copy_.empty()) {
     status->add_warnings(old_copy_);
   }
   for (const auto& [server, stranger] : strangers_) {

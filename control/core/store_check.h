@@ -29,8 +29,8 @@ class StoreCheck {
   // For each report of a server of this cluster, before it is judged.
   void CompareEpochs(const proto::ServerReport& report,
                      const proto::StoredState& wanted, int64_t now_ns);
-  // Cause and cure if the store is behind the pools; otherwise empty.
-  const std::string& why_behind() const { return why_behind_; }
+  // Cause and cure if the store is behind the pools.
+  const std::optional<std::string>& why_behind() const { return why_behind_; }
   int64_t behind_since_ns() const { return behind_since_ns_; }
 
   // Returns true for a server's first report, which knows only of earlier
@@ -48,7 +48,7 @@ class StoreCheck {
 
   std::pair<uint64_t, uint64_t> loaded_;  // term and revision
   std::set<uint32_t> heard_;
-  std::string why_behind_;
+  std::optional<std::string> why_behind_;
   int64_t behind_since_ns_ = 0;
   std::string old_copy_;
   std::map<uint32_t, std::pair<int64_t, std::string>> strangers_;

@@ -1,6 +1,7 @@
 #include "control/core/stored_state.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -88,8 +89,9 @@ bool StepFits(const proto::StoredState& state, const ShardCounts& counts) {
          counts.kept == reached(proto::SPLIT_DROP);
 }
 
-// Returns what is wrong with the splits in `state`; empty: nothing.
-std::string WhySplitsContradict(const proto::StoredState& state) {
+// Returns what is wrong with the splits in `state`, if anything.
+std::optional<std::string> WhySplitsContradict(
+    const proto::StoredState& state) {
   const ShardCounts counts = CountsOf(state);
   if (!counts.is_valid() || counts.named != state.shard_count() ||
       !StepFits(state, counts)) {
@@ -101,7 +103,7 @@ std::string WhySplitsContradict(const proto::StoredState& state) {
       return "the list of splits";
     }
   }
-  return "";
+  return std::nullopt;
 }
 
 }  // namespace
@@ -121,8 +123,8 @@ absl::Status CheckStoredState(const proto::StoredState& state) {
       state.shards().size() != static_cast<int>(shards)) {
     return Contradiction("the number of shards");
   }
-  if (const std::string why = WhySplitsContradict(state); !why.empty()) {
-    return Contradiction(why);
+  if (const auto why = WhySplitsContradict(state)) {
+    return Contradiction(*why);
   }
   if (state.segment_bytes() < kMinSegmentBytes) {
     return Contradiction("the size of segments");

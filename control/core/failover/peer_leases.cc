@@ -106,16 +106,16 @@ int64_t PeerLeasesEndNs(const ShardView& view) {
   return activation.told_since_ns + Leases::AllowanceNs(length_us);
 }
 
-std::string WhyOtherPeerLeases(const ShardView& view) {
+std::optional<std::string> WhyOtherPeerLeases(const ShardView& view) {
   const uint64_t has_us = view.stored().peer_lease_us();
   const uint64_t wanted_us = WantedPeerLeaseUs(view, view.stored().policy());
-  if (wanted_us == has_us) return "";
+  if (wanted_us == has_us) return std::nullopt;
   if (has_us == 0) return "fast failover begins";
   const bool is_worth_it =
       wanted_us > has_us ||
       (wanted_us * kShortenFactor <= has_us &&
        view.now_ns() - view.state.activation.told_since_ns >= kShortenAfterNs);
-  if (!is_worth_it) return "";
+  if (!is_worth_it) return std::nullopt;
   return absl::StrCat(
       "round trips between its members take ", LongestRoundTripUs(view) / 1000,
       " ms, so peer leases are to last ", wanted_us / 1000, " ms");

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "control/core/shard_view.h"
@@ -38,8 +39,8 @@ bool SurvivorsHaveEnded(const ShardView& view, const Change& change);
 // REQUIRES: the members were told to adopt the stored one.
 int64_t PeerLeasesEndNs(const ShardView& view);
 
-// Why a shard that serves needs other peer leases; empty: it does not.
-std::string WhyOtherPeerLeases(const ShardView& view);
+// Why a shard that serves needs other peer leases; none: it does not.
+std::optional<std::string> WhyOtherPeerLeases(const ShardView& view);
 
 }  // namespace whale::control
 
