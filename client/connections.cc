@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
 #include "common/check.h"
+#include "common/matched_texts.h"
 #include "proto/long_messages.h"
 
 namespace whale::client {
@@ -54,7 +55,7 @@ std::string HelloFault(const wire::Hello& hello, const Link& link,
 
 bool IsDeadOrFull(const std::string& connect_error) {
   return absl::StrContains(connect_error, "Connection refused") ||
-         absl::StrContains(connect_error, " are in use");
+         absl::StrContains(connect_error, kConnectionsInUse);
 }
 
 bool HasGrants(const Link& link) {

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
+#include "common/matched_texts.h"
 #include "common/planted_bug.h"
 #include "common/units.h"
 #include "common/version.h"
@@ -123,10 +124,10 @@ bool ClientPort::HasRoom(size_t reserved, bool is_operator,
   runtime_->counters.max_connections = for_clients;
   if (clients_.size() < (is_operator ? rest : for_clients)) return true;
   *why_not = absl::StrCat(
-      "all ", for_clients,
-      " connections of the server that are for clients are in use (",
-      all - rest, " more are for servers, and ", for_operators,
-      " for operators' commands", is_operator ? ", which are in use too" : "",
+      "all ", for_clients, " connections of the server that are for clients",
+      kConnectionsInUse, " (", all - rest, " more are for servers, and ",
+      for_operators, " for operators' commands",
+      is_operator ? ", which are in use too" : "",
       "); close clients, share them between threads, or ",
       runtime_->fabric->name() == "verbs"
           ? "start the server with a larger --verbs connections=N"

@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "common/matched_texts.h"
 #include "logstore/pool_shares.h"
 #include "proto/shard_counts.h"
 
@@ -64,7 +65,7 @@ void Splitter::Turn() {
 bool Splitter::Finish() {
   const auto status = cluster_->coordinator().Status();
   if (!status || status->map().shards().empty()) return false;
-  if (absl::StrContains(status->split().waits_for(), "free space")) Ask(0);
+  if (absl::StrContains(status->split().waits_for(), kCopyNeedsSpace)) Ask(0);
   return !status->has_split() && cluster_->coordinator().settled();
 }
 

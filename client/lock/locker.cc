@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "common/check.h"
+#include "common/matched_texts.h"
 #include "common/planted_bug.h"
 #include "proto/wire.h"
 
@@ -58,9 +60,10 @@ absl::Status Locker::Refusal(LockCall call) const {
         "more than 2 s for differences between clocks");
   }
   if (!options_.allow_eviction && AnyShardEvicts(port_.core->map())) {
-    return absl::InvalidArgumentError(
+    return absl::InvalidArgumentError(absl::StrCat(
         "this cluster evicts keys when it is full, also those of held locks; "
-        "use another cluster, or allow eviction in the lock's options");
+        "use another cluster, or ",
+        kAllowEviction, " in the lock's options"));
   }
   return absl::OkStatus();
 }

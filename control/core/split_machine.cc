@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "common/matched_texts.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "common/version.h"
@@ -32,8 +33,6 @@ constexpr int64_t kStorePositionNs = 1'000'000'000;
 constexpr int64_t kPlaceAgainNs = 100'000'000;
 // Other replicas give a child their slots one by one, as they clean them.
 constexpr int64_t kAwaitSpaceNs = 10'000'000'000;
-// How the primaries of all releases begin SplitCopy.waits_for in that case.
-constexpr char kCopyNeedsSpace[] = "free space";
 
 // The view says "serves" until the machine has seen what is being stored.
 std::string WhyNotSettled(const ShardView& view) {

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/clock.h"
+#include "common/matched_texts.h"
 #include "common/status_macros.h"
 #include "fabric/shm/epoll_tags.h"
 #include "fabric/shm/fabric_impl.h"
@@ -114,8 +115,8 @@ Connection& ShmFabric::NewConnection(bool has_place) {
 }
 
 std::string ShmFabric::AllInUse() const {
-  return absl::StrCat("all ", options_.max_connections,
-                      " connections are in use");
+  return absl::StrCat("all ", options_.max_connections, " connections",
+                      kConnectionsInUse);
 }
 
 ConnectionId ShmFabric::Connect(const std::string& address,

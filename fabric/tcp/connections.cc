@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/clock.h"
+#include "common/matched_texts.h"
 #include "fabric/tcp/fabric_impl.h"
 
 namespace whale::fabric::tcp {
@@ -44,8 +45,8 @@ Connection& TcpFabric::NewConnection(bool has_place) {
 }
 
 std::string TcpFabric::AllInUse() const {
-  return absl::StrCat("all ", options_.max_connections,
-                      " connections are in use");
+  return absl::StrCat("all ", options_.max_connections, " connections",
+                      kConnectionsInUse);
 }
 
 bool TcpFabric::Watch(Connection& c, int operation) {

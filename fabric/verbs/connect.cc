@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "common/clock.h"
+#include "common/matched_texts.h"
 #include "common/status_macros.h"
 #include "fabric/verbs/fabric_impl.h"
 
@@ -43,8 +44,8 @@ Connection& VerbsFabricImpl::NewConnection(bool has_place) {
 }
 
 std::string VerbsFabricImpl::AllInUse() const {
-  return absl::StrCat("all ", options_.max_connections,
-                      " connections are in use; raise connections (--verbs)");
+  return absl::StrCat("all ", options_.max_connections, " connections",
+                      kConnectionsInUse, "; raise connections (--verbs)");
 }
 
 ConnectionId VerbsFabricImpl::Connect(const std::string& address,

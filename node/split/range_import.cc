@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/crc32c.h"
+#include "common/matched_texts.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "logstore/missing.h"
@@ -96,7 +97,7 @@ bool RangeImport::Append(const SplitParts& child,
   if (!child.configuration->evicts ||
       state.cleaner.capacity() < state.cleaner.share_capacity()) {
     child.shard->news->split_copy.set_waits_for(absl::StrCat(
-        "free space for shard ", state.shard.value(),
+        kCopyNeedsSpace, " for shard ", state.shard.value(),
         " on its servers: delete keys, or cancel the split and add servers"));
     return false;
   }

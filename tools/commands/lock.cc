@@ -22,6 +22,7 @@
 #include "common/child_process.h"
 #include "common/clock.h"
 #include "common/guardian.h"
+#include "common/matched_texts.h"
 #include "common/outage.h"
 #include "common/status_macros.h"
 #include "tools/installed.h"
@@ -174,7 +175,7 @@ absl::StatusOr<int> RunLocked(const LockFlags& flags) {
     }
     return flags.busy_exit_code;
   }
-  if (absl::StrContains(signal.status().message(), "allow eviction")) {
+  if (absl::StrContains(signal.status().message(), kAllowEviction)) {
     return absl::InvalidArgumentError(
         absl::StrCat(signal.status().message(), ": --allow-eviction"));
   }
