@@ -6,6 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "control/core/server_list.h"
+#include "control/core/state/epochs.h"
 #include "control/core/workers.h"
 #include "control/core/zones.h"
 
@@ -34,6 +35,11 @@ std::string WhyMalformed(const proto::ServerReport& report) {
     if (shard.shard() >= kMaxShards || !shards.insert(shard.shard()).second) {
       return absl::StrCat("malformed report: shard ", shard.shard(),
                           " is out of range or named twice");
+    }
+    static_assert(kMaxReportedEpoch <= (uint64_t{1} << 63U) / kMaxShards);
+    if (std::max(shard.epoch(), shard.ended_epoch()) > kMaxReportedEpoch) {
+      return absl::StrCat("malformed report: the epoch of shard ",
+                          shard.shard(), " is out of range");
     }
   }
   return "";

@@ -53,6 +53,19 @@ TEST_F(Refusals, NoneWithoutCause) {
   EXPECT_EQ(Told([](proto::ServerReport&) {}), "");
 }
 
+TEST(RefusalsWithoutStore, EpochThatWouldOverflowInARecovery) {
+  for (const bool is_ended : {false, true}) {
+    proto::ServerReport report = FakeServer(1, 9999).Report();
+    report.clear_shards();
+    proto::ShardReport* shard = report.add_shards();
+    ASSERT_EQ(WhyRefused(report, OneShard(), nullptr), "");
+    is_ended ? shard->set_ended_epoch(UINT64_MAX)
+             : shard->set_epoch(UINT64_MAX);
+    EXPECT_THAT(WhyRefused(report, OneShard(), nullptr),
+                HasSubstr("epoch of shard 0 is out of range"));
+  }
+}
+
 TEST_F(Refusals, ServerThatIsTooOldOrTooNewForTheCluster) {
   const uint32_t present = kReleaseVersions.newest;
   const auto with = [](uint32_t oldest, uint32_t newest) {
