@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/workers.h"
+#include "control/core/testing/invariants.h"
 #include "control/core/testing/output_digest.h"
 
 namespace whale::control {
@@ -148,6 +149,7 @@ void FakeCluster::Rounds(int count) {
 // ------------------------------------------------------------------ effects
 
 void FakeCluster::Execute(Effects effects) {
+  CheckInvariants(*core_, effects, now_ns);
   if (OutputDigest* digest = OutputDigest::OfProcess()) {
     digest->AddEvent(*core_, effects, now_ns);
   }

@@ -1,0 +1,64 @@
+#include "control/core/testing/invariants.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "common/check.h"
+#include "control/core/server_list.h"
+#include "control/core/stored_state.h"
+
+namespace whale::control {
+namespace {
+
+void CheckServing(const proto::StoredShard& stored,
+                  const Activation& activation) {
+  WHALE_CHECK_MSG(activation.may_serve, "a serving shard is activated");
+  for (const uint32_t member : stored.members()) {
+    WHALE_CHECK_MSG(activation.processes.contains(member),
+                    "a serving shard knows each member's process");
+  }
+}
+
+void CheckChange(const proto::StoredShard& stored, const Change& change) {
+  WHALE_CHECK_MSG(change.epoch() > stored.epoch(),
+                  "a change leads to a later epoch");
+  WHALE_CHECK_MSG(change.In<Change::Reserving>() ||
+                      stored.reserved_epoch() == change.epoch(),
+                  "nobody stops before the reservation is stored");
+  for (const uint32_t server : change.survivors) {
+    WHALE_CHECK_MSG(Contains(stored.members(), server),
+                    "survivors are members");
+    WHALE_CHECK_MSG(!Contains(change.joining, server), "no survivor joins");
+  }
+  for (const uint32_t server : change.leaving) {
+    WHALE_CHECK_MSG(Contains(change.survivors, server), "only survivors leave");
+  }
+}
+
+void CheckLoadable(proto::StoredState state) {
+  // Simulated segments are smaller than real ones may be.
+  state.set_segment_bytes(std::max(state.segment_bytes(), kMinSegmentBytes));
+  const absl::Status written_state = CheckStoredState(state);
+  WHALE_CHECK_MSG(written_state.ok(), written_state.ToString().c_str());
+}
+
+}  // namespace
+
+void CheckShardInvariants(const proto::StoredShard& stored,
+                          const ShardState& state) {
+  if (std::holds_alternative<Serving>(state.phase)) {
+    CheckServing(stored, state.activation);
+  } else if (const auto* change = std::get_if<Change>(&state.phase)) {
+    CheckChange(stored, *change);
+  }
+}
+
+void CheckInvariants(const CoordinatorCore& core, const Effects& effects,
+                     int64_t now_ns) {
+  if (effects.store) CheckLoadable(effects.store->state);
+  core.VisitShards(now_ns, [](const ShardView& view) {
+    CheckShardInvariants(view.stored(), view.state);
+  });
+}
+
+}  // namespace whale::control
