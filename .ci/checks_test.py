@@ -5,6 +5,7 @@ import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import check_tests
 from lint import canary, exemptions, tree, units
@@ -173,6 +174,38 @@ class LintTest(unittest.TestCase):
         self.assertEqual(exemptions.grown(earlier, {"b.cc": "analyzer"}), [])
         self.assertEqual(exemptions.grown(earlier, {"a.cc": "all", "new.cc": "analyzer"}),
                          ["a.cc", "new.cc"])
+
+    def test_exemption_follows_a_rename_and_no_new_file_gets_one(self):
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch("lint.findings.ROOT", root))
+        self.enterContext(mock.patch("lint.tree.text", lambda file: (root / file).read_text()))
+
+        def git(*words):
+            exemptions.run(["git", "-c", "user.name=t", "-c", "user.email=t@example.org",
+                            "-c", "commit.gpgsign=false", *words])
+
+        def refused(*files):
+            (root / exemptions.LIST).write_text("\n".join(["[all]", *files]))
+            git("add", ".")
+            found = []
+            for _ in "staged", "committed":
+                found.append([one.message.split()[0]
+                              for one in exemptions.check(list(files), exemptions.load())])
+                git("commit", "--allow-empty", "-m", "step")
+            self.assertEqual(*found)
+            return found[0]
+
+        git("init")
+        git("commit", "--allow-empty", "-m", "first")
+        (root / exemptions.LIST).parent.mkdir(parents=True)
+        (root / "a.cc").write_text("int old;\n")
+        self.assertEqual(refused("a.cc"), [])
+        git("mv", "a.cc", "b.cc")
+        self.assertEqual(refused("b.cc"), [])
+        (root / "b.cc").write_text("All is rewritten.\n")
+        self.assertEqual(refused("b.cc"), [])
+        (root / "a.cc").write_text("int old;\n")
+        self.assertEqual(refused("a.cc", "b.cc"), ["a.cc"])
 
     def test_canary_that_is_not_found_is_a_finding(self):
         script = canary.DIRECTORY + "script"

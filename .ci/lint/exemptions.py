@@ -34,16 +34,30 @@ def grown(earlier: Exemptions, now: Exemptions) -> list[str]:
             if earlier.get(file) not in (section, ALL)]
 
 
+def renames(*arguments: str) -> dict[str, str]:
+    """Returns the old name of each file that a Git command shows as renamed."""
+    _, text = run(["git", *arguments, "--find-renames", "-l0", "--diff-filter=R", "--name-status"])
+    return {new: old for _, old, new in (line.split("\t") for line in text.splitlines())}
+
+
 def check(files: list[str], exempt: Exemptions) -> list[Finding]:
-    """Compares the list with the tree, and with each committed version of it."""
+    """Compares the list with the tree, and with each committed version of it.
+
+    An exemption follows a file if one commit renames both the file and its line.
+    """
     # A line without its file would exempt the next file of that name.
     problems = {file: "is gone: remove its line" for file in exempt.keys() - files}
     _, commits = run(["git", "log", "--format=%h", "--diff-filter=AM", "--", LIST])
+    names = {file: file for file in exempt}
+    moved = renames("diff", "HEAD")
     for commit in commits.split():
-        _, text = run(["git", "show", f"{commit}:{LIST}"])
-        for file in grown(parse(text), exempt):
+        names = {file: moved.get(name, name) for file, name in names.items()}
+        earlier = parse(run(["git", "show", f"{commit}:{LIST}"])[1])
+        known = {file: earlier[name] for file, name in names.items() if name in earlier}
+        for file in grown(known, exempt):
             problems[file] = (f"was not exempt in {commit}, and the list may only "
                               "shrink: remove the line and fix the findings")
+        moved = renames("show", "--format=", commit)
     lines = tree.text(LIST).splitlines()
     return [Finding(LIST, lines.index(file) + 1, "exemption", f"{file} {problem}")
             for file, problem in problems.items()]
