@@ -3,9 +3,9 @@
 
 #include <set>
 
-#include "control/core/fake_cluster.h"
 #include "control/core/needed_peers.h"
-#include "control/core/plans.h"
+#include "control/core/plan/plans.h"
+#include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 

@@ -2,7 +2,7 @@
 #include <set>
 #include <utility>
 
-#include "control/core/fake_cluster.h"
+#include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tickets/ticket.h"

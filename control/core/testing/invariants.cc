@@ -4,8 +4,8 @@
 #include <variant>
 
 #include "common/check.h"
-#include "control/core/server_list.h"
-#include "control/core/stored_state.h"
+#include "control/core/state/server_list.h"
+#include "control/core/state/stored_state.h"
 
 namespace whale::control {
 namespace {

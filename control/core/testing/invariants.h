@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "control/core/coordinator_core.h"
-#include "control/core/shard_state.h"
+#include "control/core/view/shard_state.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {

@@ -1,6 +1,6 @@
 #include "control/core/testing/invariants.h"
 
-#include "control/core/fake_cluster.h"
+#include "control/core/testing/fake_cluster.h"
 #include "gtest/gtest.h"
 
 namespace whale::control::invariants_test {
