@@ -98,7 +98,8 @@ set_tests_properties(bad_network_test fast_failover_test redis_test tools_truth_
 
 add_test(NAME source_rules_test
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/source_rules.sh)
-set_tests_properties(source_rules_test PROPERTIES LABELS unit)
+add_test(NAME layers_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.py)
+set_tests_properties(source_rules_test layers_test PROPERTIES LABELS unit)
 add_test(NAME publish_test COMMAND ${PROJECT_SOURCE_DIR}/bench/publish_test.py)
 set_tests_properties(publish_test PROPERTIES LABELS unit)
 add_test(NAME harness_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/harness_test.py)

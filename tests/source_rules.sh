@@ -51,4 +51,5 @@ if [[ -n $unmatched ]]; then
   broken=1
   printf '%s\n' "a planted bug is both in the code and in sim/planted_bugs.txt:" "$unmatched"
 fi
+tests/layers.py || broken=1
 exit "$broken"
