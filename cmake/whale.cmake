@@ -79,11 +79,17 @@ function(whale_link_closure target result)
   set(closure ${${result}} ${target})
   get_target_property(dependencies ${target} LINK_LIBRARIES)
   foreach(dependency IN LISTS dependencies)
+    string(REPLACE whale:: whale_ dependency "${dependency}")
     if(TARGET ${dependency} AND dependency MATCHES "^whale_" AND NOT dependency IN_LIST closure)
       whale_link_closure(${dependency} closure)
     endif()
   endforeach()
   set(${result} ${closure} PARENT_SCOPE)
+endfunction()
+
+# Links all of `archive` before the objects and libraries of `target`.
+function(whale_link_first target archive)
+  target_link_options(${target} PRIVATE -Wl,--whole-archive,${archive},--no-whole-archive)
 endfunction()
 
 # Sets `result` to the programs and libraries of `directory` and below.
