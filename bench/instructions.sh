@@ -10,6 +10,8 @@
 #   lone_*         at the primary, with one in flight
 #   idle21_*       at the primary, beside 21 idle shards; at most 1.1 times as many
 #   batch10_all    a batch of 10 puts on one shard, all roles; at most puts10_all
+#   dump_json      all of `whale dump` on a sample pool, which grows if the linker has
+#                  taken unoptimized copies of templates
 #   gateway_*      by bench/gateway_instructions.sh; these may be 10 % over. A MULTI
 #                  with ten times the commands has at most 15 times as many
 #
@@ -65,6 +67,15 @@ count() { # name operations flags...: writes the counts by role to $work/name
     exit 1
   }
 }
+
+count_dump() {
+  tar -xSf tests/releases/samples/format11.tar.xz -C "$work"
+  local pools=("$work"/format11/*/pool)
+  valgrind -q --tool=callgrind --toggle-collect=main --callgrind-out-file="$work/out" \
+    "$build/tools/whale" dump --quiet --format json --pool "${pools[0]}" - >"$work/dump"
+  awk '/^totals:/ { print "dump_json", $2 }' "$work/out"
+}
+
 count plain 20000
 count lone 3000 --depth 1
 count idle 20000 --idle-shards 21
@@ -76,6 +87,7 @@ count batch 2000 --shards 1 --depth 3 --batch 10
   sed -n '/put_primary/s/^/idle21_/p' "$work/idle"
   awk '/^put/ { sum += $2 } END { print "puts10_all", 10 * sum }' "$work/puts"
   awk '/^put/ { sum += $2 } END { print "batch10_all", sum }' "$work/batch"
+  count_dump
   bench/gateway_instructions.sh "$build"
 } | sort >"$work/counts"
 awk '

@@ -1,6 +1,6 @@
 # Makes the release build quick. GCC compiles the data path, with -O2. Clang compiles
 # the rest, because it gains more from precompiled headers.
-# Code that runs once per report or command gets -O1. Tests and examples get -O0.
+# Code that runs once per report or command gets -O1. Glue, tests and examples get -O0.
 #
 # CMake has one compiler per build, so ccache makes the switch. Without ccache or
 # clang, with compiler flags of the user's, or with -DWHALE_CLANG=OFF, GCC compiles everything.
@@ -10,6 +10,8 @@ set(whale_cold_directories "^(control|daemon|proto|tools|sim/crossing|sim/volume
 set(whale_test_directories "^(tests|tools/reference)(/|$)")
 # Loads and dumps spend their time there.
 set(whale_warm_targets whale_tools_records)
+# Parts of `whale` that parse flags, or make a few calls and wait for them.
+set(whale_glue_targets whale_commands whale_control_store whale_tools_options)
 set(whale_unoptimized_targets
   whale_example_event_loop whale_example_transfer whale_example_watch
   whale_control_testing whale_example whale_fabric_hostile whale_scale
@@ -40,8 +42,8 @@ function(whale_tune_release)
     elseif(libraries MATCHES "whale_test_main|GTest::" OR directory MATCHES ${whale_test_directories}
         OR target IN_LIST whale_unoptimized_targets)
       if(target IN_LIST shipped)
-        message(FATAL_ERROR "${target} is part of whale, and must be optimized: the linker keeps "
-          "the first copy of each template, so all other code may call its slow ones")
+        message(FATAL_ERROR "${target} is part of whale, and must be optimized or be in "
+          "whale_glue_targets: otherwise all other code may call its slow copies of templates")
       endif()
       whale_compile_with_clang(${target} tests)
       target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-O0>)
@@ -50,9 +52,20 @@ function(whale_tune_release)
       target_compile_options(${target} PRIVATE --param=ggc-min-heapsize=524288)
     else()
       whale_compile_with_clang(${target} product)
-      if(directory MATCHES ${whale_cold_directories} AND NOT target IN_LIST whale_warm_targets)
+      if(target IN_LIST whale_glue_targets)
+        target_compile_options(${target} PRIVATE -O0)
+      elseif(directory MATCHES ${whale_cold_directories} AND NOT target IN_LIST whale_warm_targets)
         target_compile_options(${target} PRIVATE -O1)
       endif()
+    endif()
+  endforeach()
+  # The linker keeps the first copy of each template, so glue comes last.
+  # bench/instructions.sh fails if a dump calls its copies.
+  list(REMOVE_ITEM shipped whale ${whale_glue_targets})
+  foreach(library IN LISTS whale_warm_targets shipped)
+    get_target_property(type ${library} TYPE)
+    if(type STREQUAL STATIC_LIBRARY)
+      whale_link_first(whale $<TARGET_FILE:${library}>)
     endif()
   endforeach()
 endfunction()

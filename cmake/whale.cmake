@@ -87,7 +87,7 @@ function(whale_link_closure target result)
   set(${result} ${closure} PARENT_SCOPE)
 endfunction()
 
-# Links all of `archive` before the objects and libraries of `target`.
+# Links all of `archive` before the objects and libraries of `target`. CMake drops repeats.
 function(whale_link_first target archive)
   target_link_options(${target} PRIVATE -Wl,--whole-archive,${archive},--no-whole-archive)
 endfunction()
