@@ -71,12 +71,8 @@ if(WHALE_BUILD_BENCH)
   add_executable(whale_volume_costs volume_costs.cc)
   target_link_libraries(whale_volume_costs PRIVATE whale_volume nlohmann_json::nlohmann_json)
 
-  # The log store alone.
-  find_package(benchmark REQUIRED)
-  add_executable(log_bench log_bench.cc)
-  target_link_libraries(log_bench PRIVATE whale_logstore benchmark::benchmark)
-
   # The pure cores, each alone.
+  find_package(benchmark REQUIRED)
   add_executable(core_step core_step.cc)
   target_link_libraries(core_step PRIVATE
     whale_primary whale_chain whale_metadata_mcast whale_logstore whale_pmem
