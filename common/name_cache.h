@@ -2,9 +2,10 @@
 //
 // A lookup may outlast any attempt to connect: glibc waits 5 s for a dead name
 // server before it asks the next. So a lookup belongs to its name, and not to
-// an attempt. Each use of a name renews it. The addresses are kept while name
-// servers are slow or fail, and dropped once they reply that there is no such
-// name.
+// an attempt. Each use of a name renews it. The addresses are kept until a
+// lookup returns others. "No such name" drops none: glibc also says so when the
+// name servers fail and nsswitch.conf has another source after them. So a kept
+// address may be another host's by now, which the handshake must detect.
 //
 // Thread-safety: any thread. Ownership: a lookup that outlives the cache ends
 // by itself.

@@ -54,6 +54,8 @@ struct ServerOptions {
   // pay.
   bool is_spin_explicit = false;
   LogOptions log;
+  // Of a server that was removed from the cluster; 0: as for other errors.
+  uint8_t removed_exit_code = 0;
 };
 
 // Runs a server until a signal asks it to stop or the coordinator refuses it.

@@ -42,12 +42,16 @@ class CoordinatorProbes {
     std::vector<proto::CoordinatorProbe> probes = probes_;
     for (proto::CoordinatorProbe& probe : probes) {
       proto::LeaderReply reply;
-      const bool replies = calls_.Replies(probe.address(), kPause, &reply);
+      bool refuses_token = false;
+      const bool replies =
+          calls_.Replies(probe.address(), kPause, &reply, &refuses_token);
       if (replies) missed_.erase(probe.address());
       probe.set_is_silent(!replies && !missed_.insert(probe.address()).second);
       *probe.mutable_roster() = reply.roster();
       // One missed probe says nothing yet.
-      if (replies) *probe.mutable_access() = reply.access();
+      if (!replies) continue;
+      *probe.mutable_access() = reply.access();
+      probe.set_refuses_token(refuses_token);
     }
     const std::lock_guard lock(mutex_);
     probes_.swap(probes);

@@ -90,11 +90,14 @@ uint64_t LeaderCalls::TermOf(const std::string& address, bool complains,
 }
 
 bool LeaderCalls::Replies(const std::string& address, absl::Duration timeout,
-                          proto::LeaderReply* reply) {
+                          proto::LeaderReply* reply, bool* refuses_token) {
   proto::LeaderReply unused;
   const grpc::StatusCode code =
       impl_->Call(address, /*complains=*/false, timeout,
                   reply != nullptr ? reply : &unused);
+  if (refuses_token != nullptr) {
+    *refuses_token = code == grpc::StatusCode::UNAUTHENTICATED;
+  }
   return code != grpc::StatusCode::UNAVAILABLE &&
          code != grpc::StatusCode::DEADLINE_EXCEEDED &&
          code != grpc::StatusCode::CANCELLED;

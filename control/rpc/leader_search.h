@@ -36,8 +36,10 @@ class LeaderCalls {
   uint64_t TermOf(const std::string& address, bool complains,
                   absl::Duration timeout);
   // Returns true if the coordinator replies, be it with a refusal.
+  // `refuses_token`: it does not know the caller's token.
   bool Replies(const std::string& address, absl::Duration timeout,
-               proto::LeaderReply* reply = nullptr);
+               proto::LeaderReply* reply = nullptr,
+               bool* refuses_token = nullptr);
   // Ends the call under way, and all later ones.
   void Cancel();
 

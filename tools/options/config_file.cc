@@ -179,6 +179,12 @@ const ConfigFile::Entry* ConfigFile::Find(std::string_view command,
   return found;
 }
 
+bool ConfigFile::HasTable(std::string_view command) const {
+  return std::ranges::any_of(entries_, [command](const Entry& entry) {
+    return entry.table == command;
+  });
+}
+
 std::string ConfigFile::Where(const Entry& entry) const {
   return absl::StrCat(name_, ":", entry.line);
 }

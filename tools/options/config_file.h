@@ -42,6 +42,8 @@ class ConfigFile {
   absl::Status CheckKeys(const KnownFlags& known) const;
   // Returns the file's entry for a flag of a command, or nullptr.
   const Entry* Find(std::string_view command, std::string_view flag) const;
+  // Whether the table of `command` has any key.
+  bool HasTable(std::string_view command) const;
   // "whale.toml:12", for messages.
   std::string Where(const Entry& entry) const;
 

@@ -222,6 +222,18 @@ void Options::AddCommandLine(const std::string& name,
   app_->add_option(name, *words, help)->type_name("");
 }
 
+void Options::InheritFrom(std::string service, std::set<std::string> names) {
+  service_ = std::move(service);
+  inherited_ = std::move(names);
+}
+
+const ConfigFile::Entry* Options::EntryOf(const ConfigFile& file,
+                                          const std::string& name) const {
+  const ConfigFile::Entry* own = file.Find(command_, name);
+  if (own != nullptr && own->table == command_) return own;
+  return inherited_.contains(name) ? file.Find(service_, name) : own;
+}
+
 absl::Status Options::ResolveFlag(Flag& flag, const ConfigFile& file,
                                   const Environment& environment) {
   const std::string dashed = "--" + flag.name;
@@ -251,7 +263,7 @@ absl::Status Options::ResolveFlag(Flag& flag, const ConfigFile& file,
                                               " (", dashed, ")"),
                                  status);
   }
-  if (const ConfigFile::Entry* entry = file.Find(command_, flag.name)) {
+  if (const ConfigFile::Entry* entry = EntryOf(file, flag.name)) {
     const absl::Status status = flag.setter(entry->value);
     return status.ok()
                ? status
@@ -268,6 +280,7 @@ absl::Status Options::Resolve(const ConfigFile& file,
     return absl::InvalidArgumentError(
         "the program to run is missing; name it after --");
   }
+  has_service_table_ = !service_.empty() && file.HasTable(service_);
   for (Flag& flag : flags_) {
     const absl::Status status = ResolveFlag(flag, file, environment);
     if (!status.ok()) return status;

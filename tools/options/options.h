@@ -105,6 +105,12 @@ class Options {
   void IgnoredIf(std::vector<std::string> names, std::string why,
                  std::function<bool()> condition);
 
+  // The flags `names` are also looked up in the file's table of the command
+  // `service`: after this command's own table, and before the top of the file.
+  void InheritFrom(std::string service, std::set<std::string> names);
+  // After Resolve: whether the file has that table.
+  bool has_service_table() const { return has_service_table_; }
+
   // An argument without a name; only on the command line.
   void AddArgument(const std::string& name, std::string* value,
                    const std::string& help, bool required = true);
@@ -156,6 +162,8 @@ class Options {
   };
   void WarnIfIgnored(const Flag& flag);
   void AddConfigFlag();
+  const ConfigFile::Entry* EntryOf(const ConfigFile& file,
+                                   const std::string& name) const;
   Flag* NewFlag(const std::string& name, Setter setter);
   absl::Status ResolveFlag(Flag& flag, const ConfigFile& file,
                            const Environment& environment);
@@ -165,6 +173,9 @@ class Options {
   std::string command_;
   std::deque<Flag> flags_;  // CLI11 keeps pointers into it
   std::vector<Ignoring> ignorings_;
+  std::string service_;
+  std::set<std::string> inherited_;
+  bool has_service_table_ = false;
   std::string config_path_;
   std::vector<std::string>* command_line_ = nullptr;
   std::vector<std::string> warnings_;
