@@ -2,16 +2,18 @@
 """The pages show the saved results and nothing else, and samples become the right figures."""
 import contextlib
 import io
+import re
 import shutil
 import tempfile
 import unittest
 from pathlib import Path
 
+from check_figures import agrees
 from plots import styles
 from publish import ROOT, check, release_of_source
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
-from publishing.pages import Manual, number
+from publishing.pages import Manual, module_of, number
 from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row, summarize
 from support.processes import Failure
 from tables import NAMES
@@ -25,6 +27,18 @@ def results_of(table, *rows, release=release_of_source()):
 class RepositoryTest(unittest.TestCase):
     def test_pages_show_what_their_results_render(self):
         self.assertEqual(Manual(ROOT).differences(), [])
+
+    def test_each_marker_and_plot_belongs_to_a_table(self):
+        modules = {name: module_of(name) for name in NAMES}
+        self.assertEqual(
+            {(marker, str(page.relative_to(ROOT)))
+             for page in (ROOT / "README.md", *ROOT.glob("docs/*.md"))
+             for marker in re.findall(r"<!-- /(\S+) -->", page.read_text())},
+            {pair for module in modules.values() for pair in module.PAGES.items()})
+        self.assertEqual(
+            {file.stem for file in ROOT.glob("docs/plots/*")},
+            {plot for name, module in modules.items()
+             for plot in ([name] if hasattr(module, "PLOT") else getattr(module, "PLOTS", []))})
 
     def test_each_module_and_result_is_a_table(self):
         self.assertEqual({file.stem for file in ROOT.glob("bench/tables/[a-z]*.py")}, set(NAMES))
@@ -138,6 +152,10 @@ class FiguresTest(unittest.TestCase):
             self.assertEqual(first.color, second.color)
             self.assertNotEqual(first.shape, second.shape)
             self.assertNotEqual(first.dashes, second.dashes)
+
+    def test_a_repeated_figure_must_agree_with_the_saved_one(self):
+        self.assertEqual([agrees(saved, [100, 1]) for saved in ([102, 1], [100, 1.04], [])],
+                         [True, False, False])
 
     def test_numbers_have_three_digits(self):
         self.assertEqual([number(value) for value in (0, 0.07123, 9, 99.96, 1234567)],

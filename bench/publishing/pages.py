@@ -22,6 +22,9 @@ def number(value: float) -> str:
 
 
 def cell(figure: Saved) -> str:
+    if "values" in figure:
+        return ", ".join(f"{value:.{decimals}f}"
+                         for value, decimals in zip(figure["values"], figure["decimals"]))
     if "quartiles" in figure:
         digits = 2 if figure["value"] < 10 else 1
         return "{1:.{0}f} ({2:.{0}f}–{3:.{0}f})".format(
@@ -95,7 +98,13 @@ class Manual:
         for page, text in self._rendered(table).items():
             page.write_text(text)
         module, results = module_of(table), self.results(table)
-        if results and hasattr(module, "PLOT"):
+        if results is None:
+            return
+        for name, plot in getattr(module, "PLOTS", {}).items():
+            (self.root / f"docs/plots/{name}.svg").write_bytes(plot.draw({
+                curve: figure["points"] for row in results["rows"] if row["marker"] == name
+                for curve, figure in row["figures"].items()}))
+        if hasattr(module, "PLOT"):
             (self.root / f"docs/plots/{table}.svg").write_bytes(module.PLOT.draw({
                 row["curve"]: [(x, row["figures"][column]["value"])
                                for column, x in module.X_OF_COLUMN.items()

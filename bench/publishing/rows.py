@@ -85,7 +85,26 @@ class LatencyContest:
         return {**saved, **({"lost": self.contest} if loses else {})}
 
 
-Figure = Median | Ratio | Percentile | Note | LatencyContest
+@dataclass
+class Exact:
+    """Results of a simulation, which share a cell."""
+    values: Sequence[float]
+    decimals: Sequence[int]
+
+    def summarize(self) -> Saved:
+        return {"values": list(self.values), "decimals": list(self.decimals)}
+
+
+@dataclass
+class Points:
+    """A curve that no table shows. Its column is its name, and its row's marker its plot."""
+    points: Sequence[tuple[float, float]]
+
+    def summarize(self) -> Saved:
+        return {"points": list(self.points)}
+
+
+Figure = Median | Exact | Points | Ratio | Percentile | Note | LatencyContest
 
 
 @dataclass

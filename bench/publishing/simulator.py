@@ -1,0 +1,48 @@
+"""Simulated runs of whale_replication, which repeat exactly and so are made only once."""
+import json
+from dataclasses import dataclass, field
+
+from publishing.lab import Lab, say
+from support.processes import run
+
+
+@dataclass(frozen=True)
+class Case:
+    operations: int
+    flags: dict[str, object]  # by their names with underscores; True for a switch
+    message_ns: int = 0  # in place of the assumed cost
+
+    def but(self, **flags: object) -> "Case":
+        return Case(self.operations, {**self.flags, **flags}, self.message_ns)
+
+    def words(self) -> list[str]:
+        return [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
+                for name, value in sorted(self.flags.items())]
+
+
+@dataclass
+class Simulator:
+    lab: Lab
+    _results: dict[object, dict[str, float]] = field(default_factory=dict)
+
+    def result(self, case: Case) -> dict[str, float]:
+        """The program's JSON, and its rate in `millions` of operations and in `gigabytes`."""
+        key = (case.operations, case.message_ns, *case.words())
+        if key not in self._results:
+            with self.lab.scope():
+                self._results[key] = self._run(case)
+        return self._results[key]
+
+    def _run(self, case: Case) -> dict[str, float]:
+        work, words = self.lab.directory(), case.words()
+        say("  " + " ".join(words))
+        if case.message_ns:
+            (work / "costs").write_text(json.dumps({"message_ns": case.message_ns}))
+            words.append(f"--costs={work / 'costs'}")
+        # Huge pages spare most page faults.
+        run("env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1",
+            self.lab.program("bench/replication/whale_replication"), *words, "--json", work / "out",
+            "--operations", case.operations // self.lab.size(1, 20) + 1)
+        (result,) = json.loads((work / "out").read_text())
+        rate = result["operations_per_second"]
+        return {**result, "millions": rate / 1e6, "gigabytes": rate * result["value_bytes"] / 1e9}
