@@ -20,6 +20,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from pack import pack
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import Cluster, reserve_ports, run  # noqa: E402
 
@@ -121,14 +123,10 @@ def write_history(whale: str, work: Path, name: str) -> None:
 
 
 def main(whale: str, name: str) -> None:
-    archive = Path(__file__).resolve().parent / "samples" / f"{name}.tar.xz"
     with tempfile.TemporaryDirectory() as directory:
         work = Path(directory)
         write_history(whale, work, name)
-        for pool in work.glob("*/*/pool"):
-            run("fallocate", "--dig-holes", pool)
-        run("tar", "--sparse", "--owner=0", "--group=0", "-I", "xz -2", "-cf",
-            archive, "-C", work, *sorted(p.name for p in work.iterdir()))
+        pack(work, name)
 
 
 if __name__ == "__main__":

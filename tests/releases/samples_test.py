@@ -102,6 +102,12 @@ class SamplesTest(unittest.TestCase):
             self.assertIn(b"64MiB is below the minimum", new.communicate()[0])
         return old
 
+    def test_samples_are_packed_with_holes(self):
+        # Only those with a crash have pools that are full of records.
+        for sample in SAMPLES.glob("*[0-9].tar.xz"):
+            totals = run("xz", "--robot", "--list", sample).stdout.splitlines()[-1].split()
+            self.assertLess(int(totals[4]), 50 << 20, f"pack {sample.name} with pack.py")
+
     def test_format3_migrates(self):
         self.migrate("format3")
 
