@@ -46,7 +46,7 @@ export WHALE_FULL_TESTS=1
 readonly PARTS=(tests busy files fresh browser install release modern guest disks vm sanitizers
   planted models fuzzers failover links network kubernetes hosts crossing verbs upgrade tables soak redis)
 # Of versions 15, 14, 13, 12 and 11.
-readonly RELEASES=(3cb31234 47ab039a 7ad75a8c fcaa507c d7ee058)
+readonly RELEASES=(32e136a4 3cb31234 47ab039a 7ad75a8c fcaa507c d7ee058)
 
 run_tests() {
   tests/run.sh

@@ -206,8 +206,11 @@ class SamplesTest(unittest.TestCase):
     def test_format15_is_served_and_restored(self):
         self.serve_raise_and_restore(15, is_newest=True)
 
-    def serve_raise_and_restore(self, version, is_newest=False):
-        name = f"format{version}"
+    def test_format15_1_is_served_and_restored(self):
+        self.serve_raise_and_restore(15, is_newest=True, patch=".1")
+
+    def serve_raise_and_restore(self, version, is_newest=False, patch=""):
+        name = f"format{version}{patch}"
         cluster = self.unpack(name)
         cluster.coordinator_flags = cluster.server_flags = []
         run(WHALE, "dump", "--pool", ",".join(cluster.pools()), self.work / "pools.jsonl")
@@ -230,7 +233,7 @@ class SamplesTest(unittest.TestCase):
 
     def test_directories_of_all_releases_take_new_backups(self):
         for name in sample_or_full(["format15"],
-                                   [f"format{version}" for version in range(11, 16)]):
+                                   [f"format{version}" for version in (*range(11, 16), "15.1")]):
             self.unpack(name)
             new = self.empty_cluster()
             backups = (self.work / f"{name}-backup" if name == "format11"
