@@ -31,13 +31,19 @@ endfunction()
 # less optimized one or clang's, which GCC cannot combine with its own. Link options come
 # before all other input.
 function(whale_link_data_path_first target)
+  set(linked)
+  whale_link_closure(${target} linked)
   if(target IN_LIST whale_link_time_programs)
     target_link_options(${target} PRIVATE ${whale_link_time_flags})
   else()
     target_link_options(${target} PRIVATE -fno-lto)
+    # GoogleMock leaves members of std::string to libstdc++. If that came last, the linker
+    # would look for them in the intermediate code.
+    get_target_property(type ${target} TYPE)
+    if(type STREQUAL EXECUTABLE AND whale_common IN_LIST linked)
+      target_link_options(${target} PRIVATE -lstdc++)
+    endif()
   endif()
-  set(linked)
-  whale_link_closure(${target} linked)
   foreach(library IN LISTS whale_link_time_libraries)
     if(NOT library IN_LIST linked)
       continue()
