@@ -74,7 +74,9 @@ KnownName KnownOf(const HostPort& name, const NameEntry& entry) {
   for (SocketAddress& address : known.addresses) {
     SetAddressPort(name.port, &address);
   }
-  if (!entry.error.ok() && !absl::IsNotFound(entry.error)) {
+  // A name that has never resolved is more likely mistyped.
+  if (!entry.error.ok() &&
+      (!absl::IsNotFound(entry.error) || !entry.addresses.empty())) {
     known.trouble = absl::StrCat(entry.error.message(), kCheckNameServers);
   } else if (entry.was_slow ||
              (entry.is_resolving &&
@@ -106,9 +108,6 @@ void EndLookup(Resolved resolved, NameEntry* entry) {
         resolved->begin(), resolved->end(), entry->addresses.begin(),
         entry->addresses.end(), IsSameAddress);
     entry->addresses = *std::move(resolved);
-  } else if (absl::IsNotFound(entry->error)) {
-    // Another host may have got the address, as when a pod is deleted.
-    entry->addresses.clear();
   }
   for (const auto& waiter : std::exchange(entry->waiters, {})) {
     eventfd_write(waiter->get(), 1);

@@ -96,14 +96,21 @@ TEST_F(NameCacheTest, KeptAddressIsUsedUntilAnotherComes) {
   EXPECT_NE(moved.version, version);
 }
 
-TEST_F(NameCacheTest, FailureKeepsTheAddressAndAnUnknownNameDropsIt) {
+TEST_F(NameCacheTest, NoFailureDropsTheAddress) {
   LookUp(Ip("10.0.0.1"));
   const KnownName failed = LookUp(absl::UnavailableError("no reply"));
   EXPECT_EQ(First(failed), "10.0.0.1:7411");
   EXPECT_THAT(failed.trouble, HasSubstr("no reply; check the name servers"));
   const KnownName gone = LookUp(absl::NotFoundError("no such name"));
-  EXPECT_EQ(First(gone), "");
-  EXPECT_EQ(gone.why_none, "no such name");
+  EXPECT_EQ(First(gone), "10.0.0.1:7411");
+  EXPECT_THAT(gone.trouble, HasSubstr("no such name; check the name servers"));
+  EXPECT_EQ(LookUp(Ip("10.0.0.1")).trouble, "");
+}
+
+TEST_F(NameCacheTest, NameThatNeverResolvedDoesNotBlameTheNameServers) {
+  const KnownName unknown = LookUp(absl::NotFoundError("no such name"));
+  EXPECT_EQ(unknown.why_none, "no such name");
+  EXPECT_EQ(unknown.trouble, "");
 }
 
 TEST_F(NameCacheTest, IpNeedsNoLookup) {
