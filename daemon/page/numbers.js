@@ -46,9 +46,7 @@ function createNumber({label, title}) {
 
 export function showNumbers(list, status, rates) {
   const primaries = status.shards.map((s) => s.replicas[0] ?? {});
-  const keys = primaries.reduce(
-      (sum, p) => sum + (p.keys ?? 0) - (p.deleted_keys ?? 0) -
-          (p.reserved_keys ?? 0), 0);
+  const keys = primaries.reduce((sum, p) => sum + (p.live_keys ?? 0), 0);
   const full = Math.max(...status.shards.flatMap(
       (s) => s.replicas.map((r) => r.live_ratio ?? 0)));
   const within = 'Average time in the servers, from the arrival of a request ' +

@@ -42,7 +42,7 @@ function createRow() {
         shard, replica.server, replica.role, position(replica.announced),
         position(replica.committed), position(replica.durable),
         position(replica.applied), bytes(replica.lag_bytes ?? 0),
-        position(replica.keys), percent(replica.live_ratio ?? 0),
+        position(replica.live_keys), percent(replica.live_ratio ?? 0),
         replica.report_age_us === undefined ? '–' : ago(replica.report_age_us),
       ];
       texts.forEach((text, i) => setText(cells[i], String(text)));

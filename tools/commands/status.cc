@@ -131,6 +131,7 @@ void RegisterStatus(Program& program) {
       "status", "Shows servers, shards and their replicas",
       "Watermarks are positions in the shard's log: all below is announced, "
       "committed and so on.\n"
+      "KEYS: without deleted keys and the pages of volumes.\n"
       "FULL: live data, as a share of the replica's capacity; puts are "
       "refused "
       "from 92 % on.\n"
