@@ -2,7 +2,7 @@
 whale_library(whale_control_coordinator
   SOURCES control_service.cc coordinator_loop.cc coordinator_server.cc leader_watch.cc reflection.cc
     refused_servers.cc
-    rpc_server.cc standard_services.cc store_worker.cc survey.cc
+    rpc_server.cc standard_services.cc store_worker.cc survey.cc token_agreement.cc
   DEPS whale_proto_standard whale_control_store whale_control_rpc whale_control_core)
 
 whale_test(coordinator_loop_test SOURCES coordinator_loop_test.cc

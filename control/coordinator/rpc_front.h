@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/coordinator/coordinator_loop.h"
 #include "control/coordinator/rpc_server.h"
+#include "control/coordinator/token_agreement.h"
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/self_probe.h"
@@ -93,6 +94,10 @@ struct Front {
         guard.Check(*context, is_complaint ? Role::kServer : Role::kReadOnly);
     const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
     if (status.ok() && roster) *reply = roster();
+    if (reply->has_access() &&
+        guard.CheckToken(TokenOf(*context), Role::kServer).ok()) {
+      reply->mutable_access()->set_tokens_digest(TokensDigest(guard.tokens()));
+    }
     if (status.ok() && loop != nullptr && loop->Leads()) {
       reply->set_leader_term(loop->term());
       reply->set_leads(reply->leader_term() != 0);

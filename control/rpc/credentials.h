@@ -92,6 +92,8 @@ class Guard {
   grpc::Status CheckToken(const std::string& token, Role needed) const;
   // The most that the caller may do. REQUIRES: Check was ok for some role.
   Role RoleOf(const grpc::ServerContextBase& context) const;
+  // Null without tokens.
+  TokenSource* tokens() const { return tokens_.get(); }
 
  private:
   grpc::Status CheckUser(const std::string& peer) const;

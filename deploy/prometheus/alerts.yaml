@@ -202,3 +202,10 @@ groups:
         annotations:
           summary: "Coordinators use different stores"
           description: They cannot replace each other. `whale status` names them.
+      - alert: WhaleTokensDiffer
+        expr: max(whale_coordinator_tokens_differ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Coordinators accept different tokens
+          description: A revoked token may work again under the next leader. `whale status` names the coordinators.

@@ -408,3 +408,16 @@ tests:
             exp_annotations:
               summary: Coordinators use different stores
               description: They cannot replace each other. `whale status` names them.
+  - name: a revocation never reaches one coordinator
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_tokens_differ', values: 0x4 1x15}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: WhaleTokensDiffer}
+      - eval_time: 16m
+        alertname: WhaleTokensDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Coordinators accept different tokens
+              description: A revoked token may work again under the next leader. `whale status` names the coordinators.
