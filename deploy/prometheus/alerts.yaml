@@ -18,6 +18,17 @@ groups:
         annotations:
           summary: "{{ $value }} coordinators lead"
           description: All coordinators of a cluster need the same --store.
+      - alert: WhaleRequestsFail
+        # Lists the causes that only cost a replica, so that a new cause fires. The alert has
+        # no label for the cause, whose change would restart the timer.
+        expr: >-
+          max(whale_coordinator_verdict{level!="healthy"} unless ignoring (level, cause)
+          whale_coordinator_verdict_cause{cause=~"server_unreachable|server_slow|server_recovered|splitting|catching_up|replicas_missing"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Requests fail or wait, or are about to
+          description: The first line of `whale status` names the cause. See troubleshooting.md.
       - alert: WhaleShardsWait
         expr: sum(whale_coordinator_shards{state="waiting"}) > 0
         for: 15s
@@ -100,7 +111,9 @@ groups:
           summary: Committed values are on no running server
           description: Their keys answer "unavailable". `whale status` says which servers may have them. See troubleshooting.md.
       - alert: WhalePoolNearlyFull
-        expr: max(whale_shard_live_ratio) > 0.8
+        # Eviction keeps a cache above 80 %. The verdict's notice would not do here, since
+        # any other cause hides it.
+        expr: max(whale_shard_live_ratio unless on (shard) whale_coordinator_shard_evicts == 1) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -189,6 +189,8 @@ tests:
     input_series:
       - {series: 'whale_shard_live_ratio{shard="0"}', values: 0x19}
       - {series: 'whale_shard_live_ratio{shard="1"}', values: 0.79x9 0.81x9}
+      - {series: 'whale_coordinator_shard_evicts{shard="0"}', values: 1x19}
+      - {series: 'whale_coordinator_shard_evicts{shard="1"}', values: 0x19}
     alert_rule_test:
       - {eval_time: 9m, alertname: WhalePoolNearlyFull}
       - eval_time: 16m
@@ -198,6 +200,58 @@ tests:
             exp_annotations:
               summary: Live data fills more than 80 % of a pool
               description: Puts are refused from 92 % on. Delete keys, or restart the server with a larger --pool-bytes. `whale status` names other ways.
+  - name: a cache is full
+    interval: 1m
+    input_series:
+      - {series: 'whale_shard_live_ratio{shard="0",instance="a"}', values: 0.82x19}
+      - {series: 'whale_coordinator_shard_evicts{shard="0",instance="b"}', values: 1x19}
+    alert_rule_test:
+      - {eval_time: 16m, alertname: WhalePoolNearlyFull}
+  - name: requests fail for another cause each minute
+    interval: 1m
+    input_series:
+      - {series: 'whale_coordinator_verdict{level="unavailable"}', values: 1 1 0x6}
+      - {series: 'whale_coordinator_verdict{level="degraded"}', values: 0 0 1x6}
+      - {series: 'whale_coordinator_verdict_cause{cause="forming"}', values: 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="shards_stopped"}', values: _x1 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="values_missing"}', values: _x2 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="pool_full"}', values: _x3 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="disk_hung"}', values: _x4 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="writes_stalled"}', values: _x5 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="clients_refused"}', values: _x6 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="store_unusable"}', values: _x7 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="token_removed"}', values: _x8 1 stale}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: WhaleRequestsFail}
+      - eval_time: 2m
+        alertname: WhaleRequestsFail
+        exp_alerts: &requests_fail
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Requests fail or wait, or are about to
+              description: The first line of `whale status` names the cause. See troubleshooting.md.
+      - {eval_time: 5m, alertname: WhaleRequestsFail, exp_alerts: *requests_fail}
+      - {eval_time: 8m, alertname: WhaleRequestsFail, exp_alerts: *requests_fail}
+  - name: only a replica is missing, and then there is only a notice
+    interval: 5m
+    input_series:
+      - {series: 'whale_coordinator_verdict{level="degraded"}', values: 1x5 0}
+      - {series: 'whale_coordinator_verdict{level="healthy"}', values: 0x5 1}
+      - {series: 'whale_coordinator_verdict_cause{cause="server_unreachable"}', values: 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="server_slow"}', values: _x1 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="server_recovered"}', values: _x2 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="splitting"}', values: _x3 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="catching_up"}', values: _x4 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="replicas_missing"}', values: _x5 1 stale}
+      - {series: 'whale_coordinator_verdict_cause{cause="warnings"}', values: _x6 1 stale}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: WhaleRequestsFail}
+      - {eval_time: 9m, alertname: WhaleRequestsFail}
+      - {eval_time: 14m, alertname: WhaleRequestsFail}
+      - {eval_time: 19m, alertname: WhaleRequestsFail}
+      - {eval_time: 24m, alertname: WhaleRequestsFail}
+      - {eval_time: 29m, alertname: WhaleRequestsFail}
+      - {eval_time: 34m, alertname: WhaleRequestsFail}
   - name: a replica falls behind
     interval: 1m
     input_series:
