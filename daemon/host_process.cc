@@ -28,6 +28,7 @@
 #include "daemon/pool_growth.h"
 #include "daemon/private_directory.h"
 #include "daemon/processors.h"
+#include "daemon/removal.h"
 #include "daemon/server_metrics.h"
 #include "daemon/signals.h"
 #include "daemon/worker_options.h"
@@ -49,7 +50,8 @@ struct HostServer {
   absl::Time started;
   absl::Time restart_at = absl::InfiniteFuture();
   absl::Duration pause = kLeastPause;
-  bool failed = false;  // ended by an error, and has not lived long since
+  bool failed = false;      // ended by an error, and has not lived long since
+  bool is_removed = false;  // known only with --removed-exit-code
 };
 
 class Host {
@@ -232,7 +234,17 @@ absl::Status Host::OnEnd(HostServer* server) {
                       ? std::min(2 * server->pause, kMostPause)
                       : kLeastPause;
   server->failed = by_error;
+  server->is_removed =
+      by_error && server->process->exit_code() == options_.removed_exit_code;
   server->process.reset();
+  if (std::ranges::all_of(servers_, &HostServer::is_removed)) {
+    return RemovalError(
+        "all servers of this host were removed from the cluster");
+  }
+  if (server->is_removed) {
+    Log(LogLevel::kWarning, what + "; it was removed, and stays stopped");
+    return absl::OkStatus();
+  }
   if (std::all_of(servers_.begin(), servers_.end(),
                   [](const HostServer& s) { return s.failed; })) {
     return absl::UnavailableError(absl::StrCat(

@@ -12,6 +12,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
+#include "common/removed_server.h"
 #include "common/status_macros.h"
 #include "control/rpc/control_link.h"
 #include "daemon/certificate_watch.h"
@@ -25,6 +26,7 @@
 #include "daemon/pool_watch.h"
 #include "daemon/private_directory.h"
 #include "daemon/processors.h"
+#include "daemon/removal.h"
 #include "daemon/server_metrics.h"
 #include "daemon/signals.h"
 #include "daemon/token_watch.h"
@@ -317,6 +319,9 @@ absl::Status ServerProcess::RunToEnd() {
   const absl::Status closed = store_.file->CloseClean();
   WHALE_RETURN_IF_ERROR(watch.RescueIfDeleted());
   WHALE_RETURN_IF_ERROR(fabric_failure_);
+  if (why_over_.ends_with(RemovedServerRefusal(options_.id))) {
+    return RemovalError(why_over_);
+  }
   if (!why_over_.empty()) {
     return absl::FailedPreconditionError(why_over_);
   }

@@ -124,7 +124,14 @@ int RunSimple(const Simple& simple, const SimpleFlags& flags) {
   }
   PlanRequest plan;
   const auto reply = SendSimple(simple, numbers, flags, **client, &plan);
-  return FinishRequest(reply, plan, common, **client);
+  const int code = FinishRequest(reply, plan, common, **client);
+  if (code == kExitOk && common.wait &&
+      (plan.has_remove_server() || plan.has_replace_server())) {
+    PrintNote(
+        "to retire the removed server's host under systemd, run there: "
+        "systemctl disable --now whale-server");
+  }
+  return code;
 }
 
 void RegisterSimple(Program& program, const Simple& simple) {

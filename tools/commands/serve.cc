@@ -8,6 +8,7 @@
 #include "daemon/host_process.h"
 #include "daemon/logging.h"
 #include "daemon/processors.h"
+#include "daemon/removal.h"
 #include "daemon/server_fabric.h"
 #include "daemon/server_process.h"
 #include "daemon/worker_options.h"
@@ -82,7 +83,23 @@ int RunServe(ServeFlags* flags) {
   if (!security.ok()) return PrintError(security.status());
   flags->server.security = *std::move(security);
   const absl::Status status = Run(flags);
-  return status.ok() ? kExitOk : PrintError(status);
+  if (status.ok()) return kExitOk;
+  const int code = PrintError(status);
+  const int removed_code = flags->server.removed_exit_code;
+  return daemon::IsRemoval(status) && removed_code != 0 ? removed_code : code;
+}
+
+void AddRemovedExitCodeFlag(Options* options, uint8_t* code) {
+  options->Add("removed-exit-code", "N", "",
+               "exit with this code (3 to 125) instead of 2 if the server was "
+               "removed from the cluster, so that a supervisor can leave it "
+               "stopped. Removed workers then stay stopped too",
+               [code](std::string_view text) -> absl::Status {
+                 WHALE_ASSIGN_OR_RETURN(const uint64_t number,
+                                        ParseCount(text, 3, 125));
+                 *code = static_cast<uint8_t>(number);
+                 return absl::OkStatus();
+               });
 }
 
 }  // namespace
@@ -133,6 +150,7 @@ void RegisterServe(Program& program) {
                   "address of /metrics, /healthz, /readyz");
   options.AddCount("http-port", &server.http.port,
                    "port of /metrics, /healthz, /readyz", 1);
+  AddRemovedExitCodeFlag(&options, &server.removed_exit_code);
   AddShardsFlag(&options, &server.pool.shards,
                 "number of shards of the cluster, for a new pool; auto: 3 for "
                 "each of --workers");
