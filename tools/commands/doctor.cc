@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "tools/doctor/checks.h"
+#include "tools/doctor/service.h"
+#include "tools/options/choice.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
@@ -47,8 +49,12 @@ void PrintText(const Findings& findings) {
   }
 }
 
-int RunDoctor(const DoctorFlags& flags, bool json) {
+int RunDoctor(const Options& options, const std::string& workers,
+              DoctorFlags flags, bool json) {
   Findings findings;
+  const absl::Status status =
+      FollowService(options, workers, &flags, &findings);
+  if (!status.ok()) return PrintError(status);
   CheckHost(flags, &findings);
   CheckLimits(flags, &findings);
   CheckPersistentMemory(flags, &findings);
@@ -73,9 +79,12 @@ void RegisterDoctor(Program& program) {
       "says how fast writes will be. With\n--cluster it also writes a byte "
       "under a key "
       "of each shard (whale.doctor.N), reads it at every\nreplica, and deletes "
-      "it. Exit code 2 if there is a problem.");
+      "it. Exit code 2 if there is a problem.\n\n"
+      "If the file of --config has a table [serve], it checks that server's "
+      "pools, fabric and TLS files.");
   struct Flags {
     DoctorFlags doctor;
+    std::string workers = "1";
     bool json = false;
   };
   auto flags = std::make_shared<Flags>();
@@ -84,14 +93,19 @@ void RegisterDoctor(Program& program) {
                    "size of each pool that must fit");
   options.AddCount("replicas", &flags->doctor.replicas,
                    "number of pools on this host", 1, 16);
+  options.AddString("workers", &flags->workers,
+                    "as for whale serve; if given, the default of --replicas");
+  AddChoice(&options, "domain", &flags->doctor.domain,
+            "as for whale serve; if given, new pools that the memory cannot "
+            "hold are a problem");
   options.AddString("dir", &flags->doctor.dir, "directory for the pools");
   options.AddAddresses("cluster", &flags->doctor.cluster,
                        "coordinators of a cluster that must be reachable");
   options.AddDuration("timeout", &flags->doctor.timeout,
                       "time to wait for each reply of the cluster");
   AddSecurityFlags(&options, &flags->doctor.security);
-  options.AddString(
-      "fabric", &flags->doctor.fabric,
+  AddChoice(
+      &options, "fabric", &flags->doctor.fabric,
       "network to the servers: shm, tcp, verbs, or auto for the one that they "
       "use");
   options.AddString("verbs", &flags->doctor.verbs,
@@ -99,7 +113,12 @@ void RegisterDoctor(Program& program) {
   options.AddFlag("json", &flags->json, "print JSON");
   options.IgnoredIf({"timeout", "Security"}, "it is for --cluster",
                     [flags] { return flags->doctor.cluster.empty(); });
-  command.run = [flags] { return RunDoctor(flags->doctor, flags->json); };
+  options.InheritFrom(
+      "serve", {"pool-bytes", "workers", "domain", "dir", "fabric", "verbs",
+                "tls-ca", "tls-cert", "tls-key"});
+  command.run = [flags, &options] {
+    return RunDoctor(options, flags->workers, flags->doctor, flags->json);
+  };
 }
 
 }  // namespace whale::tools

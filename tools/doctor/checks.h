@@ -38,6 +38,7 @@ struct DoctorFlags {
   uint64_t pool_bytes = 512ull << 20;
   uint32_t replicas = 3;
   std::string dir = "/dev/shm";
+  std::string domain;  // as for a server; empty: not known
   // For tests.
   std::string sysfs = "/sys";
   uint64_t open_files = 0;  // the limit; 0: that of this process

@@ -12,6 +12,7 @@
 #include "common/unit_text.h"
 #include "daemon/memory_room.h"
 #include "daemon/net.h"
+#include "daemon/pool_checks.h"
 #include "daemon/pool_growth.h"
 #include "tools/doctor/checks.h"
 
@@ -74,6 +75,15 @@ Finding CheckMemory(const DoctorFlags& flags) {
   const auto available = daemon::FindMemoryRoom();
   if (!available) {
     return {"memory", Verdict::kNote, "/proc/meminfo cannot be read", ""};
+  }
+  // The server of an existing pool may run, and have its memory already.
+  if (!flags.domain.empty() && daemon::ExistingPoolsIn(flags.dir).empty() &&
+      daemon::NewPoolIsInMemory(flags.dir + "/whale-doctor", flags.domain)) {
+    const absl::Status status = daemon::CheckPoolFitsMemory(
+        flags.pool_bytes * flags.replicas, /*is_new=*/true, available);
+    if (!status.ok()) {
+      return {"memory", Verdict::kProblem, std::string(status.message()), ""};
+    }
   }
   const daemon::MemoryNeed need{.pool_bytes = flags.pool_bytes};
   const uint64_t peak_bytes = need.PeakBytes(/*keys=*/0);

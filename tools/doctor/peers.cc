@@ -8,6 +8,7 @@
 #include "common/unit_text.h"
 #include "control/rpc/cluster_client.h"
 #include "daemon/net.h"
+#include "fabric/open.h"
 #include "proto/shard_counts.h"
 #include "tools/doctor/checks.h"
 #include "tools/options/cluster_flags.h"
@@ -111,7 +112,7 @@ void CheckPeers(const DoctorFlags& flags, Findings* findings) {
                    : absl::StatusOr<proto::ClusterStatus>(control.status());
   const auto client = ConnectTo({.cluster = flags.cluster,
                                  .timeout = flags.timeout,
-                                 .fabric = flags.fabric,
+                                 .fabric = fabric::ForClients(flags.fabric),
                                  .verbs = flags.verbs,
                                  .security = flags.security});
   for (const absl::Status& failed : {status.status(), client.status()}) {

@@ -1,0 +1,85 @@
+#include "tools/doctor/service.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <set>
+#include <system_error>
+
+#include "absl/strings/str_cat.h"
+#include "common/status_macros.h"
+#include "common/workers.h"
+#include "control/rpc/tls_source.h"
+#include "daemon/server_pool.h"
+#include "daemon/worker_options.h"
+
+namespace whale::tools {
+namespace {
+
+absl::StatusOr<uint32_t> PoolsOfWorkers(const std::string& workers,
+                                        const std::string& dir) {
+  if (workers == "auto") {
+    // Only the server's user may look into its directory.
+    if (access((dir + "/.").c_str(), X_OK) != 0 && errno != ENOENT) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--workers auto: cannot look into ", dir, "; run this as root"));
+    }
+    return daemon::ChooseWorkers(dir);
+  }
+  const auto count = ParseCount(workers, 1, kMaxWorkers);
+  if (count.ok()) return static_cast<uint32_t>(*count);
+  return absl::InvalidArgumentError(
+      absl::StrCat("--workers: ", count.status().message()));
+}
+
+// The first start creates the directory. If root's doctor did, the server could
+// not write to it.
+void UseExistingParent(std::string* dir, Findings* findings) {
+  std::error_code error;
+  if (std::filesystem::exists(*dir, error) || error) return;
+  std::filesystem::path parent = std::filesystem::absolute(*dir, error);
+  while (parent.has_relative_path() &&
+         !std::filesystem::exists(parent, error)) {
+    parent = parent.parent_path();
+  }
+  findings->push_back(
+      {*dir, Verdict::kNote,
+       absl::StrCat("does not exist yet, so ", parent.string(), " is checked"),
+       ""});
+  *dir = parent.string();
+}
+
+Finding CheckServiceTls(const control::TlsFiles& files) {
+  const absl::Status status = control::TlsSource::Open(files).status();
+  if (status.ok()) return {"TLS files", Verdict::kOk, "usable", ""};
+  return {"TLS files", Verdict::kProblem, std::string(status.message()), ""};
+}
+
+}  // namespace
+
+absl::Status FollowService(const Options& options, const std::string& workers,
+                           DoctorFlags* flags, Findings* findings) {
+  if (!std::set<std::string>{"", "auto", "disk", "pmem", "shm"}.contains(
+          flags->domain)) {
+    return absl::InvalidArgumentError(
+        "--domain must be shm, disk, pmem or auto");
+  }
+  WHALE_ASSIGN_OR_RETURN(const uint32_t pools,
+                         PoolsOfWorkers(workers, flags->dir));
+  if (!options.Given("replicas") &&
+      (options.has_service_table() || options.Given("workers"))) {
+    flags->replicas = pools;
+  }
+  if (!options.has_service_table()) return absl::OkStatus();
+  const daemon::PoolOptions defaults;
+  if (!options.Given("pool-bytes")) flags->pool_bytes = defaults.pool_bytes;
+  if (flags->domain.empty()) flags->domain = defaults.domain;
+  UseExistingParent(&flags->dir, findings);
+  if (!flags->security.tls.empty()) {
+    findings->push_back(CheckServiceTls(flags->security.tls));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace whale::tools
