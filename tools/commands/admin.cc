@@ -206,6 +206,7 @@ void RegisterAdmin(Program& program) {
   RegisterRaiseVersion(program);
   RegisterDeclareLost(program);
   RegisterRecover(program);
+  RegisterSaveStore(program);
   RegisterRestoreStore(program);
   RegisterChooseBranch(program);
 }

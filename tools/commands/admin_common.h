@@ -60,6 +60,7 @@ int FinishRequest(const absl::StatusOr<proto::AdminReply>& reply,
 
 void RegisterChooseBranch(Program& program);
 void RegisterRestoreStore(Program& program);
+void RegisterSaveStore(Program& program);
 void RegisterSetChain(Program& program);
 void RegisterSetPolicy(Program& program);
 
