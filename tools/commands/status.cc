@@ -13,6 +13,7 @@
 #include "tools/commands/admin_common.h"
 #include "tools/commands/control_plane_text.h"
 #include "tools/commands/gateways_text.h"
+#include "tools/commands/host_access.h"
 #include "tools/commands/status_text.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
@@ -137,7 +138,10 @@ void RegisterStatus(Program& program) {
       "from 92 % on.\n"
       "LAG: bytes, and age of the oldest of them, that a replica is missing.\n"
       "AS OF: servers report at different times, so under load the rows of a "
-      "shard differ.");
+      "shard differ.\n\n"
+      "Without --config, --cluster and credentials, it uses "
+      "/etc/whale/client.toml if that is readable, as for root on a deployed "
+      "host, unless a cluster without TLS runs at the default address.");
   auto flags = std::make_shared<StatusFlags>();
   AddCoordinatorsFlag(&command.options, &flags->cluster);
   command.options.AddDuration("timeout", &flags->timeout,
@@ -161,6 +165,8 @@ void RegisterStatus(Program& program) {
                           "take at each server (--json always has them)");
   command.options.AddFlag("json", &flags->json, "print JSON");
   command.run = [flags, &options = command.options] {
+    const absl::Status status = UseHostAccess(&options);
+    if (!status.ok()) return PrintError(status);
     WarnOfUnusedStatusFlags(*flags, options.Given("interval"));
     return RunStatus(*flags);
   };
