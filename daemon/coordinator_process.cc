@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "common/status_macros.h"
 #include "control/coordinator/coordinator_server.h"
+#include "daemon/backup_metrics.h"
 #include "daemon/certificate_watch.h"
 #include "daemon/coordinator_metrics.h"
 #include "daemon/coordinator_page.h"
@@ -82,10 +83,12 @@ void WarnOfUnusedFlags(const CoordinatorOptions& options) {
 HttpResponse Metrics(control::CoordinatorServer& server,
                      const CoordinatorMetrics& metrics,
                      const CertificateWatch& certificates,
-                     const TokenWatch& tokens) {
+                     const TokenWatch& tokens,
+                     const std::string& backup_record) {
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
           .body = metrics.Text(server.Status(kStatusTimeout)) +
-                  certificates.Metrics() + tokens.Metrics() + LogMetricsText()};
+                  certificates.Metrics() + tokens.Metrics() + LogMetricsText() +
+                  BackupMetricsOfFile(backup_record)};
 }
 
 // Alive, whether it leads or stands by.
@@ -110,11 +113,11 @@ HttpResponse Readiness(control::CoordinatorServer& server) {
 absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartHttp(
     const HostPort& address, control::CoordinatorServer* server,
     const CoordinatorMetrics* metrics, const CertificateWatch* certificates,
-    const TokenWatch* tokens) {
+    const TokenWatch* tokens, const std::string& backup_record) {
   if (address.port == 0) return nullptr;
   std::map<std::string, HttpHandler> handlers = PageFileHandlers();
   handlers["/metrics"] = [=] {
-    return Metrics(*server, *metrics, *certificates, *tokens);
+    return Metrics(*server, *metrics, *certificates, *tokens, backup_record);
   };
   handlers["/healthz"] = [=] { return Health(*server); };
   handlers["/readyz"] = [=] { return Readiness(*server); };
@@ -173,9 +176,9 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
                [](const std::string& text) {
                  Log(LogLevel::kWarning, text);
                }}));
-  WHALE_ASSIGN_OR_RETURN(auto http,
-                         StartHttp(options.http, server.get(), &metrics,
-                                   certificates.get(), &tokens));
+  WHALE_ASSIGN_OR_RETURN(
+      auto http, StartHttp(options.http, server.get(), &metrics,
+                           certificates.get(), &tokens, options.backup_record));
   Log(LogLevel::kInfo, "serving",
       {{"address", options.listen.Text()},
        {"store", options.store},

@@ -1,6 +1,6 @@
 # What a package has beside the program and the SDK; `cpack -G DEB` makes it.
 install(FILES systemd/whale-server.service systemd/whale-coordinator.service
-  systemd/whale-redis.service
+  systemd/whale-redis.service systemd/whale-backup.service systemd/whale-backup.timer
   DESTINATION lib/systemd/system)
 install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.conf)
 install(DIRECTORY example DESTINATION share/doc/whale)
@@ -15,7 +15,7 @@ foreach(package libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-de
   file(REAL_PATH /usr/share/doc/${package}/copyright notice)
   install(FILES ${notice} DESTINATION share/doc/whale/licenses RENAME ${package} OPTIONAL)
 endforeach()
-install(PROGRAMS install_access.sh make_access.sh DESTINATION share/whale)
+install(PROGRAMS install_access.sh make_access.sh scheduled_backup.sh DESTINATION share/whale)
 # make_access.sh reads them, and systems may leave out share/doc.
 install(FILES example/etcd example/host1.toml DESTINATION share/whale/example)
 install(FILES grafana/whale.json prometheus/alerts.yaml DESTINATION share/whale)
@@ -38,7 +38,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # What other packages that use libwhale.so.0 depend on.
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "openssl, etcd-server, python3")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "openssl, etcd-server, etcd-client, python3")
 # For `whale volume serve` and `whale vm`.
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "nbdkit, qemu-system-x86")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA

@@ -35,6 +35,7 @@ dpkg-deb -x "$package" "$root"
 for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-coordinator.service \
     usr/lib/systemd/system/whale-redis.service usr/lib/sysusers.d/whale.conf \
+    usr/lib/systemd/system/whale-backup.{service,timer} usr/share/whale/scheduled_backup.sh \
     usr/share/doc/whale/{README,operations}.md usr/share/doc/whale/example/host1.toml \
     usr/share/doc/whale/licenses/{libcli11,libtomlplusplus,libxxhash,nlohmann-json3}-dev \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml; do
@@ -102,7 +103,7 @@ else
   use_libraries /usr/bin/whale
   "$(dirname "${BASH_SOURCE[0]}")/../tests/process/setup_test.sh" /usr/bin/whale
   if command -v systemd-analyze >/dev/null; then
-    systemd-analyze verify whale-{server,coordinator,redis}.service
+    systemd-analyze verify whale-{server,coordinator,redis,backup}.service whale-backup.timer
   fi
 fi
 echo "the package is good"

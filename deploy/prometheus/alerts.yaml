@@ -222,3 +222,13 @@ groups:
         annotations:
           summary: Coordinators accept different tokens
           description: A revoked token may work again under the next leader. `whale status` names the coordinators.
+      - alert: WhaleBackupOld
+        # The series vanish if their host is lost, replaced or rolled back, and so do the backups.
+        expr: >-
+          time() - max(last_over_time(whale_backup_last_complete_timestamp_seconds[14d])
+          and last_over_time(whale_backup_scheduled[14d]) == 1) > 3 * 3600
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: The last complete backup is over 4 hours old, or there is none
+          description: Run `journalctl -u whale-backup` on the host that makes them. See troubleshooting.md.

@@ -56,6 +56,9 @@ void RegisterCoordinator(Program& program) {
   command.options.AddCount("http-port", &flags->http.port,
                            "port of a page that shows the cluster, and of "
                            "/metrics, /healthz, /readyz; 0: none");
+  command.options.AddString("backup-record", &flags->backup_record,
+                            "file in which scheduled_backup.sh records its "
+                            "last complete backup, for /metrics");
   AddFormationFlags(&command.options, &flags->cluster, /*shards=*/0);
   AddLogFlags(&command.options, &flags->log);
   command.run = [flags, &options = command.options] {

@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "daemon/backup_metrics.h"
 #include "daemon/certificate_watch.h"
 #include "daemon/coordinator_metrics.h"
 #include "daemon/gateway_metrics.h"
@@ -59,7 +60,7 @@ bool PrintAllMetrics() {
   proto::ClusterStatus status;
   FillEveryField(&status);
   Print("# PROCESS Coordinator\n" + daemon::CoordinatorMetrics().Text(status) +
-        tls + common);
+        daemon::BackupMetricsText("0") + tls + common);
   Print("# PROCESS Gateway\n" + daemon::GatewayMetricsText(gateway::Facts()) +
         common);
   return FlushOutput().ok();
