@@ -43,6 +43,6 @@ set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "openssl, etcd-server, etcd-client, python3"
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "nbdkit, qemu-system-x86")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
   ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
-  ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)
+  ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(CPack)

@@ -24,7 +24,7 @@ after_cleanup() {
 package=$(ls "$work"/whale_*.deb)
 dpkg-deb --info "$package" >"$work/info"
 grep -q '^ Depends: .*libgrpc' "$work/info" || fail "no dependency on gRPC: $(cat "$work/info")"
-grep -q 'postinst' "$work/info" || fail "no postinst"
+for script in postinst prerm postrm; do grep -q $script "$work/info" || fail "no $script"; done
 grep -q '^ Suggests: nbdkit, qemu-system-x86$' "$work/info" || fail "nbdkit and QEMU are not suggested"
 if grep -E '^ (Depends|Recommends):' "$work/info" | grep -E 'nbdkit|qemu|pmemobj'; then
   fail "the package needs what only users of volumes need"
