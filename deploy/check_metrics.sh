@@ -18,6 +18,11 @@ scrape() { # port
 }
 scrape $((port + 9)) >"$work/coordinator"
 scrape $((port + 10)) >"$work/server"
+# Only the coordinator of a host with scheduled backups has their metrics.
+echo 0 >"$work/record"
+start_coordinator --port $((port + 30)) --http-port $((port + 31)) --backup-record "$work/record"
+await grep -q serving "$logs/coordinator.log"
+scrape $((port + 31)) | grep whale_backup_ >>"$work/coordinator"
 cat "$work/coordinator" "$work/server" >"$work/metrics"
 
 if command -v promtool >/dev/null; then

@@ -10,16 +10,19 @@ if ! command -v promtool >/dev/null; then
   exit 77
 fi
 promtool check rules --lint-fatal alerts.yaml
-promtool test rules alerts_test.yaml
+promtool test rules ./*_test.yaml
 /usr/bin/python3 - <<'PYTHON'
 import sys
+from pathlib import Path
+
 import yaml
 
-with open("alerts.yaml") as rules, open("alerts_test.yaml") as tests:
+with open("alerts.yaml") as rules:
     wanted = {(rule["alert"], fires) for group in yaml.safe_load(rules)["groups"]
               for rule in group["rules"] for fires in (True, False)}
     tested = {(case["alertname"], bool(case.get("exp_alerts")))
-              for test in yaml.safe_load(tests)["tests"] for case in test["alert_rule_test"]}
+              for path in Path().glob("*_test.yaml")
+              for test in yaml.safe_load(path.read_text())["tests"] for case in test["alert_rule_test"]}
 for name, fires in sorted(wanted - tested):
     print(f"no test sees {name}", "fire" if fires else "stay silent", file=sys.stderr)
 sys.exit(bool(wanted - tested))
