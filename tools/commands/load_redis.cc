@@ -12,6 +12,7 @@
 #include "common/status_macros.h"
 #include "daemon/signals.h"
 #include "gateway/database_keys.h"
+#include "tools/load/own_gateway.h"
 #include "tools/load/redis_connection.h"
 #include "tools/load/redis_scan.h"
 #include "tools/load/redis_url.h"
@@ -57,9 +58,33 @@ absl::StatusOr<RedisUrl> SourceOf(const std::string& text,
   return url;
 }
 
+void WarnOfSource(const RedisUrl& url, const std::string& warning) {
+  PrintNote(absl::StrCat("whale: warning: ", url.Text(), ": ", warning));
+}
+
+absl::Status OpenSource(const RedisUrl& url, int database, Client* target,
+                        RedisConnection* redis) {
+  WHALE_ASSIGN_OR_RETURN(const std::vector<std::string> warnings,
+                         redis->Open(url));
+  // A copy between two databases of one cluster writes no key that it reads.
+  if (std::cmp_equal(url.database, database)) {
+    WHALE_ASSIGN_OR_RETURN(const bool is_own,
+                           IsOwnGateway(redis, url.database, target));
+    if (is_own) {
+      return absl::FailedPreconditionError(
+          "this is a gateway of the target cluster, and copying keys onto "
+          "themselves would undo concurrent writes; give the address of the "
+          "Redis to import from, or another --cluster");
+    }
+  }
+  for (const std::string& warning : warnings) WarnOfSource(url, warning);
+  return absl::OkStatus();
+}
+
 absl::Status CopyDatabase(const RedisUrl& url, int database,
                           SourceOptions source, WriteOptions write,
-                          Loader* loader, SkippedKeys* skipped) {
+                          Client* target, Loader* loader,
+                          SkippedKeys* skipped) {
   source.on_turn = [loader] {
     loader->Turn(absl::ZeroDuration());
     return daemon::AsksToStop(daemon::WaitForSignal(absl::ZeroDuration()))
@@ -67,7 +92,7 @@ absl::Status CopyDatabase(const RedisUrl& url, int database,
                : absl::OkStatus();
   };
   const auto warn = [&url](const std::string& warning) {
-    PrintNote(absl::StrCat("whale: warning: ", url.Text(), ": ", warning));
+    WarnOfSource(url, warning);
   };
   const auto put = [&](std::string_view key, std::string_view value,
                        bool is_typed, absl::Time expires) {
@@ -76,9 +101,7 @@ absl::Status CopyDatabase(const RedisUrl& url, int database,
     return loader->Put(std::string(key), value, write);
   };
   RedisConnection redis(std::move(source));
-  WHALE_ASSIGN_OR_RETURN(const std::vector<std::string> warnings,
-                         redis.Open(url));
-  for (const std::string& warning : warnings) warn(warning);
+  WHALE_RETURN_IF_ERROR(OpenSource(url, database, target, &redis));
   return ScanRedis(&redis,
                    {.max_key_bytes = gateway::MaxKeyBytesIn(database),
                     .visit = put,
@@ -95,9 +118,9 @@ absl::Status LoadDatabase(const std::string& url_text, const LoadFlags& flags,
   WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags.cluster));
   Loader loader(flags, client.get(), gateway::DatabasePrefix(database));
   SkippedKeys skipped;
-  WHALE_RETURN_IF_ERROR(
-      loader.Finish(url.Text(), CopyDatabase(url, database, redis_flags.source,
-                                             flags.write, &loader, &skipped)));
+  WHALE_RETURN_IF_ERROR(loader.Finish(
+      url.Text(), CopyDatabase(url, database, redis_flags.source, flags.write,
+                               client.get(), &loader, &skipped)));
   if (flags.json) {
     nlohmann::ordered_json summary = loader.SummaryJson();
     summary["database"] = database;

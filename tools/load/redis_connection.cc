@@ -124,20 +124,24 @@ absl::StatusOr<std::vector<std::string>> RedisConnection::Open(
   WHALE_RETURN_IF_ERROR(CheckIsStandalone(TextOf(*info)));
   const bool has_info = info->type != REDIS_REPLY_ERROR;
   std::string lines(TextOf(*info));
+  // A proxy before a gateway may refuse INFO, or describe itself.
+  may_be_whale_ = absl::StrContains(lines, "\nwhale_version:") ||
+                  !absl::StrContains(lines, "\nrun_id:");
   if (!has_info) {
     WHALE_ASSIGN_OR_RETURN(lines, InfoByOtherCommands());
   }
   // So that reads do not make the keys of a cache look used. It fails before
   // Redis 7.2.
   WHALE_RETURN_IF_ERROR(Call({"CLIENT", "NO-TOUCH", "ON"}).status());
-  if (url.database != 0) {
-    WHALE_ASSIGN_OR_RETURN(const RedisReply selected,
-                           Call({"SELECT", absl::StrCat(url.database)}));
-    if (selected->type != REDIS_REPLY_STATUS) {
-      return UnexpectedReply("SELECT", *selected);
-    }
-  }
+  if (url.database != 0) WHALE_RETURN_IF_ERROR(Select(url.database));
   return WarningsOf(lines, url.database);
+}
+
+absl::Status RedisConnection::Select(uint32_t database) {
+  WHALE_ASSIGN_OR_RETURN(const RedisReply reply,
+                         Call({"SELECT", absl::StrCat(database)}));
+  return reply->type == REDIS_REPLY_STATUS ? absl::OkStatus()
+                                           : UnexpectedReply("SELECT", *reply);
 }
 
 absl::StatusOr<std::string> RedisConnection::InfoByOtherCommands() {

@@ -7,6 +7,7 @@
 
 #include <hiredis/hiredis.h>
 
+#include <cstdint>
 #include <initializer_list>
 #include <memory>
 #include <span>
@@ -42,6 +43,9 @@ class RedisConnection {
   // Connects, logs in and selects the database. Refuses a node of a cluster and
   // a sentinel. Returns sentences on keys that a load of it would not get.
   absl::StatusOr<std::vector<std::string>> Open(const RedisUrl& url);
+  absl::Status Select(uint32_t database);
+  // Returns false once Open has found that the server is another program.
+  bool may_be_whale() const { return may_be_whale_; }
 
   // Adds a command to those that the next Receive sends.
   void Send(std::initializer_list<std::string_view> words) { SendWords(words); }
@@ -68,6 +72,7 @@ class RedisConnection {
   redisReplyObjectFunctions functions_{};
   std::unique_ptr<redisReader, decltype(&redisReaderFree)> reader_;
   bool is_greeted_ = false;
+  bool may_be_whale_ = true;
 };
 
 }  // namespace whale::tools
