@@ -385,7 +385,7 @@ class LoadRedisTest(ClusterTest):
         url, source = self.start_redis()
         source.set("b/key", "v")
         self.load(self.proxy(url, lambda _: False), code=2,
-                  says="closed the connection.*0 records were written; loading again is safe")
+                  says="closed the connection.*0 records were written")
         has_stalled = threading.Event()
 
         def stall(loader):

@@ -137,7 +137,8 @@ absl::Status LoadDatabase(const std::string& url_text, const LoadFlags& flags,
   return absl::FailedPreconditionError(absl::StrCat(
       url.Text(), ": Whale cannot take ", skipped.count(),
       " of the keys, and all others were written; if you do not need those, "
-      "give --skip-unsupported"));
+      "the import is complete. --skip-unsupported makes that a success, but "
+      "loading again undoes later writes"));
 }
 
 }  // namespace

@@ -166,8 +166,10 @@ absl::Status DevCluster::CheckFormat() const {
   return absl::FailedPreconditionError(absl::StrCat(
       dir_, " has pools of format 3, which must be migrated. Run:\n",
       "  whale dump --pool ", ShellWord(absl::StrJoin(pools, ",")),
-      " keys.jsonl\n", "  whale dev --dir NEW_DIR\n",
-      "and in another terminal:\n  whale load keys.jsonl"));
+      " keys.jsonl\n", "  whale dev --dir NEW_DIR --port ", options_.port,
+      "\nand in another terminal, before clients write:\n  whale load "
+      "keys.jsonl --cluster ",
+      coordinator()));
 }
 
 void DevCluster::RaisePoolBytes() {

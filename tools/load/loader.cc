@@ -57,10 +57,15 @@ absl::Status Loader::Finish(const std::string& source,
   status.Update(reading);
   if (status.ok()) status = CheckRetention();
   if (status.ok()) return status;
+  // A write that failed may still have taken effect.
+  const bool has_written = records_ > 0 || !status_.ok();
   return absl::Status(
       status.code(),
       absl::StrCat(source, ": ", status.message(), " (", records_,
-                   " records were written; loading again is safe)"));
+                   " records were written",
+                   has_written ? "; loading again writes all records, and so "
+                                 "undoes later writes to their keys)"
+                               : ")"));
 }
 
 void Loader::Done(std::set<std::string>::iterator position, uint64_t size,

@@ -77,10 +77,11 @@ absl::Status VolumeKeyLoader::Compare(const std::string& key,
 absl::StatusOr<std::string> VolumeKeyLoader::Complete(const std::string& name,
                                                       const Target& target) {
   if (target.exists) {
-    return target.differs ? "the cluster has it with other contents, which "
-                            "stay; to replace it, run `whale volume delete` "
-                            "first"
-                          : "";
+    return target.differs
+               ? "the cluster has it with other contents, which "
+                 "stay; to replace it, run `whale volume delete` first, which "
+                 "discards what was written to it after the dump"
+               : "";
   }
   if (!target.head) {
     // A later volume of this name would take them for its own.
@@ -94,7 +95,9 @@ absl::StatusOr<std::string> VolumeKeyLoader::Complete(const std::string& name,
   const absl::Status status =
       client_->CompareAndPut(key, target.head_version, *target.head).status();
   if (absl::IsFailedPrecondition(status)) {
-    return "another program has made it meanwhile; delete it, and load again";
+    return "another program has created it meanwhile, and it stays; to replace "
+           "it, run `whale volume delete` first, which discards that program's "
+           "writes";
   }
   WHALE_RETURN_IF_ERROR(status);
   loader_->Count(key, *target.head);
