@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -21,7 +22,9 @@
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/records/database_files.h"
 #include "tools/records/records.h"
+#include "tools/shell_word.h"
 
 namespace whale::tools {
 namespace {
@@ -31,6 +34,7 @@ struct LoadCommandFlags : LoadFlags {
   CsvOptions csv;
   LoadRedisFlags redis;
   std::string file;
+  const Options* options = nullptr;
 };
 
 // Writes would time out during a long record, or while a pipe has nothing to
@@ -60,9 +64,42 @@ absl::Status PutAll(RecordReader* reader, WriteOptions write, Client* client,
   }
 }
 
+// Without these, a command that an error advises would write to another
+// cluster.
+std::string GivenClusterFlags(const Options& options) {
+  ClusterFlags unused;
+  Options of_cluster("load");
+  AddClusterFlags(&of_cluster, &unused);
+  std::set<std::string> others = options.names();
+  for (const std::string& name : of_cluster.names()) others.erase(name);
+  std::string text;
+  for (const std::string& word : options.GivenArguments(others)) {
+    absl::StrAppend(&text, " ", ShellWord(word));
+  }
+  return text;
+}
+
+ReaderOptions ReaderOptionsOf(const LoadCommandFlags& flags) {
+  return {.file_name = flags.file,
+          .csv = flags.csv,
+          .cluster_flags = GivenClusterFlags(*flags.options)};
+}
+
+absl::Status InFile(const std::string& name, const absl::Status& error) {
+  return absl::Status(error.code(), absl::StrCat(name, ": ", error.message()));
+}
+
+absl::StatusOr<InputFile> OpenInput(const LoadCommandFlags& flags) {
+  auto input = InputFile::OpenOrStandardInput(flags.file);
+  if (input.ok()) return input;
+  const absl::Status advice =
+      CheckIsNoDatabaseDirectory(ReaderOptionsOf(flags));
+  return advice.ok() ? input.status() : InFile(flags.file, advice);
+}
+
 absl::StatusOr<std::unique_ptr<RecordReader>> OpenReader(
     const LoadCommandFlags& flags, const InputFile* input, ByteSource source) {
-  ReaderOptions options{.file_name = flags.file, .csv = flags.csv};
+  ReaderOptions options = ReaderOptionsOf(flags);
   if (flags.format != "auto") {
     WHALE_ASSIGN_OR_RETURN(options.format, ParseRecordFormat(flags.format));
   }
@@ -71,9 +108,7 @@ absl::StatusOr<std::unique_ptr<RecordReader>> OpenReader(
   };
   auto reader = OpenRecordReader(options, std::move(source));
   if (reader.ok()) return reader;
-  return absl::Status(
-      reader.status().code(),
-      absl::StrCat(input->name(), ": ", reader.status().message()));
+  return InFile(input->name(), reader.status());
 }
 
 int LoadFile(const LoadCommandFlags& flags) {
@@ -81,7 +116,7 @@ int LoadFile(const LoadCommandFlags& flags) {
     return PrintError(absl::InvalidArgumentError(
         "--target-database is only for a URL of Redis, not for a file"));
   }
-  auto input = InputFile::OpenOrStandardInput(flags.file);
+  auto input = OpenInput(flags);
   if (!input.ok()) return PrintError(input.status());
   std::optional<Loader> loader;
   const auto reader =
@@ -176,6 +211,7 @@ void RegisterLoad(Program& program) {
       "counted and named; "
       "the exit code is then 2, unless --skip-unsupported is given.");
   auto flags = std::make_shared<LoadCommandFlags>();
+  flags->options = &command.options;
   AddClusterFlags(&command.options, &flags->cluster);
   AddDurabilityFlag(&command.options, &flags->write);
   AddChoice(&command.options, "format", &flags->format,

@@ -224,8 +224,8 @@ absl::Status RedisConnection::CheckIsStandalone(std::string_view info) {
   if (!is_cluster) return absl::OkStatus();
   return absl::FailedPreconditionError(
       "this is a node of a Redis Cluster, which has only some of the keys; for "
-      "each primary, save a snapshot with redis-cli --rdb dump.rdb, start a "
-      "redis-server without cluster mode on it, and load from there");
+      "each primary, save a snapshot with redis-cli --rdb dump.rdb, and give "
+      "that file to whale load, which prints the next steps");
 }
 
 void RedisConnection::SendWords(std::span<const std::string_view> words) {

@@ -10,6 +10,7 @@
 #include "common/status_macros.h"
 #include "tools/records/csv_layout.h"
 #include "tools/records/csv_reader.h"
+#include "tools/records/database_files.h"
 #include "tools/records/dpkg_status.h"
 #include "tools/records/json_reader.h"
 #include "tools/records/lookahead.h"
@@ -23,23 +24,20 @@ struct OtherKind {
   std::string_view magic;
   const char* advice;
 };
-constexpr char kSnapshotAdvice[] =
-    "a snapshot of Redis (RDB); start redis-server or valkey-server on it, and "
-    "run: whale load redis://localhost:6379/0";
 constexpr OtherKind kOtherKinds[] = {
-    {"REDIS00", kSnapshotAdvice},
-    {"VALKEY0", kSnapshotAdvice},
-    {"*2\r\n$6\r\nSELECT",
-     "an append-only file of Redis; start redis-server on it, and run: whale "
-     "load redis://localhost:6379/0"},
     {"PK\x03\x04",
      "a spreadsheet or a zip archive; save it as CSV, or unpack it"},
     {"\xD0\xCF\x11\xE0", "a spreadsheet (xls); save it as CSV"},
-    {"\x1F\x8B\x08", "compressed by gzip; run: zcat FILE | whale load -"},
-    {"\xFD\x37zXZ", "compressed by xz; run: xzcat FILE | whale load -"},
+    {"\x1F\x8B\x08",
+     "compressed by gzip; run, with the same flags: zcat FILE | whale load -"},
+    {"\xFD\x37zXZ",
+     "compressed by xz; run, with the same flags: xzcat FILE | whale load -"},
     {"\x28\xB5\x2F\xFD",
-     "compressed by zstd; run: zstdcat FILE | whale load -"},
-    {"BZh91AY&SY", "compressed by bzip2; run: bzcat FILE | whale load -"},
+     "compressed by zstd; run, with the same flags: zstdcat FILE | whale load "
+     "-"},
+    {"BZh91AY&SY",
+     "compressed by bzip2; run, with the same flags: bzcat FILE | whale load "
+     "-"},
     {"SQLite format 3",
      "a database of SQLite; export two columns with sqlite3 -csv -header"},
 };
@@ -66,11 +64,7 @@ absl::Status CheckIsText(Lookahead* start) {
     WHALE_RETURN_IF_ERROR(start->ReadAll());
     const bool is_binary = !IsUtf8(start->text()) ||
                            start->text().find('\0') != std::string_view::npos;
-    // The length of a snapshot's first field is a tab, so it can pass for tsv.
-    const bool is_snapshot = start->text().find("\xFA\tredis-ver") == 9;
-    const bool is_text =
-        BeginsAsTsv(*start) || (!is_binary && kind.magic[0] != '*');
-    if (is_text && !is_snapshot) break;
+    if (!is_binary || BeginsAsTsv(*start)) break;
     return absl::InvalidArgumentError(
         absl::StrCat("this file is ", kind.advice));
   }
@@ -103,6 +97,7 @@ absl::StatusOr<std::unique_ptr<RecordReader>> OpenRecordReader(
     const ReaderOptions& options, ByteSource source) {
   Lookahead start(std::move(source));
   WHALE_RETURN_IF_ERROR(start.ReadFirstLine());
+  WHALE_RETURN_IF_ERROR(CheckIsNoDatabaseFile(options, &start));
   WHALE_RETURN_IF_ERROR(CheckIsText(&start));
   RecordFormat format = options.format.value_or(RecordFormat::kTsv);
   if (!options.format) {

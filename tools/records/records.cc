@@ -11,6 +11,7 @@
 #include "common/printable.h"
 #include "common/units.h"
 #include "tools/records/csv_writer.h"
+#include "tools/records/database_files.h"
 #include "tools/records/json_reader.h"
 #include "tools/records/tsv.h"
 
@@ -85,7 +86,8 @@ std::string_view FileBeginning(RecordFormat format,
   if (format == RecordFormat::kCsv) return kCsvHeader;
   if (format == RecordFormat::kSpreadsheet) return kSpreadsheetHeader;
   const bool plain = format != RecordFormat::kTsv ||
-                     ByteOrderMarkBytes(first_key).value_or(1) == 0;
+                     (ByteOrderMarkBytes(first_key).value_or(1) == 0 &&
+                      !BeginsAsSnapshot(first_key));
   return plain ? "" : "\n";
 }
 

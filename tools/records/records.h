@@ -71,6 +71,8 @@ struct ReaderOptions {
   std::string file_name;
   CsvOptions csv;
   Warn warn = [](const std::string&) {};
+  // Ends each `whale load` that an error advises, as in " --cluster=a:7400".
+  std::string cluster_flags;
 };
 
 // Reads the beginning of the source. Errors: kInvalidArgument (a kind of file
@@ -87,7 +89,8 @@ absl::StatusOr<std::optional<KeyValue>> Checked(KeyValue record, uint64_t line);
 std::optional<uint64_t> ParseMilliseconds(std::string_view text);
 
 // The beginning of a file whose first key is `first_key`: the header of CSV; in
-// tsv, an empty line if the key would be taken for a byte order mark.
+// tsv, an empty line if the key would be taken for a byte order mark or a
+// snapshot.
 std::string_view FileBeginning(RecordFormat format, std::string_view first_key);
 // One record, with its newline. REQUIRES: format is not kDpkg, and is kTsv or
 // kJson if the value is typed.
