@@ -44,6 +44,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t length) {
       {.file_name = "-"},
       {.format = RecordFormat::kJson},
       {.format = RecordFormat::kDpkg},
+      {.format = RecordFormat::kConsul},
+      {.format = RecordFormat::kEtcd},
       {.format = RecordFormat::kCsv},
       {.csv = {.key_column = "2", .ttl_column = "ms", .trim = true}}};
   for (const ReaderOptions& options : ways) {

@@ -97,8 +97,9 @@ absl::StatusOr<RecordFormat> OutputFormat(const DumpFlags& flags) {
 
 absl::Status Dump(const DumpFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const RecordFormat format, OutputFormat(flags));
-  if (format == RecordFormat::kDpkg) {
-    return absl::InvalidArgumentError("--format dpkg can only be loaded");
+  if (!IsWritable(format)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--format ", flags.format, " can only be loaded"));
   }
   if (!flags.pools.empty() && !flags.keys.empty()) {
     return absl::InvalidArgumentError(

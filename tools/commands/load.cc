@@ -193,13 +193,14 @@ void RegisterLoad(Program& program) {
   Command& command = program.Add(
       "load", "Writes the records of a file, or the keys of a Redis",
       "Formats:\n"
-      "  tsv   key TAB value; \\t \\n \\r \\\\ are escapes\n"
-      "  csv   columns named key and value, or only two columns, or those "
-      "that\n"
-      "        --key-column and --value-column choose\n"
-      "  json  {\"key\": .., \"value\": ..} on each line or in an array;\n"
-      "        key_base64 and value_base64 hold bytes\n"
-      "  dpkg  a dpkg status file, each paragraph under its package's name\n"
+      "  tsv     key TAB value; \\t \\n \\r \\\\ are escapes\n"
+      "  csv     columns named key and value, or only two columns, or those\n"
+      "          that --key-column and --value-column choose\n"
+      "  json    {\"key\": .., \"value\": ..} on each line or in an array;\n"
+      "          key_base64 and value_base64 hold bytes\n"
+      "  consul  the output of consul kv export\n"
+      "  etcd    the output of etcdctl get -w json\n"
+      "  dpkg    a dpkg status file, each paragraph under its package's name\n"
       "A third field \\@MS of tsv, and ttl_ms of csv and json, are TTLs in\n"
       "milliseconds from now. Where a key occurs twice, the last one wins.\n"
       "A load replaces keys of the same names, and so undoes later writes.\n\n"
@@ -215,7 +216,8 @@ void RegisterLoad(Program& program) {
   AddClusterFlags(&command.options, &flags->cluster);
   AddDurabilityFlag(&command.options, &flags->write);
   AddChoice(&command.options, "format", &flags->format,
-            "tsv, csv, json or dpkg; auto: by the file's name and first lines");
+            "tsv, csv, json, consul, etcd or dpkg; auto: one of the first "
+            "three, by the file's name and first lines");
   AddCsvFlags(&command.options, &flags->csv);
   command.options.AddCount("in-flight", &flags->in_flight, "writes in flight",
                            1, 65536);

@@ -1,94 +1,19 @@
 #include "tools/records/json_reader.h"
 
-#include <map>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
+#include "tools/records/export_readers.h"
 
 namespace whale::tools {
 namespace {
 
-// Keeps the members of a record, and builds no tree of the others: a tree can
-// take many times the memory of its text.
-class RecordMembers final : public nlohmann::json_sax<nlohmann::json> {
- public:
-  struct Member {
-    bool is_string = false;
-    std::string text;  // a number in digits; empty for null
-  };
-
-  RecordMembers(std::map<size_t, std::string> long_strings, Warn on_ignored)
-      : long_strings_(std::move(long_strings)),
-        on_ignored_(std::move(on_ignored)) {}
-
-  // Returns nullptr if the object has no such member.
-  const Member* Find(const std::string& name) const {
-    const auto found = members_.find(name);
-    return found == members_.end() ? nullptr : &found->second;
-  }
-
-  bool null() override { return Set({}); }
-  bool boolean(bool) override { return Set({.text = "?"}); }
-  bool number_integer(number_integer_t number) override {
-    return !IsWanted() || Set({.text = absl::StrCat(number)});
-  }
-  bool number_unsigned(number_unsigned_t number) override {
-    return !IsWanted() || Set({.text = absl::StrCat(number)});
-  }
-  bool number_float(number_float_t number, const string_t&) override {
-    return !IsWanted() || Set({.text = absl::StrFormat("%f", number)});
-  }
-  bool string(string_t& text) override {
-    const auto apart = long_strings_.find(strings_++);
-    if (apart != long_strings_.end()) text = std::move(apart->second);
-    return !IsWanted() || Set({.is_string = true, .text = std::move(text)});
-  }
-  bool binary(binary_t&) override { return false; }
-  bool start_object(size_t) override { return Open(); }
-  bool start_array(size_t) override { return Open(); }
-  bool end_object() override { return --depth_ >= 0; }
-  bool end_array() override { return --depth_ >= 0; }
-  bool key(string_t& name) override {
-    ++strings_;
-    if (depth_ != 1) return true;
-    const bool is_known = name == "key" || name == "value" ||
-                          name == "ttl_ms" || name == "key_base64" ||
-                          name == "value_base64" ||
-                          name == "typed_value_base64";
-    if (!is_known) on_ignored_(name);
-    name_ = is_known ? name : "";
-    return true;
-  }
-  bool parse_error(size_t, const std::string&,
-                   const nlohmann::json::exception&) override {
-    return false;
-  }
-
- private:
-  bool IsWanted() const { return depth_ == 1 && !name_.empty(); }
-  bool Set(Member member) {
-    if (IsWanted()) members_[name_] = std::move(member);
-    return true;
-  }
-  bool Open() {
-    Set({.text = "?"});
-    ++depth_;
-    return true;
-  }
-
-  std::map<size_t, std::string> long_strings_;  // as in JsonObject
-  Warn on_ignored_;                             // gets the member's name
-  size_t strings_ = 0;
-  std::map<std::string, Member> members_;
-  std::string name_;  // of the member being read; empty: it is ignored
-  int depth_ = 0;
-};
-
-absl::StatusOr<std::string> BytesOfMember(const RecordMembers& members,
+absl::StatusOr<std::string> BytesOfMember(const JsonMembers& members,
                                           const std::string& name,
                                           uint64_t line) {
   const auto* plain = members.Find(name);
@@ -120,19 +45,36 @@ void AddMember(nlohmann::ordered_json* json, const std::string& name,
 
 }  // namespace
 
+JsonReader::JsonReader(ByteSource source, const Warn& warn)
+    : objects_(std::move(source)),
+      parser_(
+          {"key", "value", "ttl_ms", "key_base64", "value_base64",
+           "typed_value_base64"},
+          "; a record has \"key\", \"value\" and \"ttl_ms\", in milliseconds",
+          warn),
+      warn_(warn) {}
+
 absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
   JsonObject object;
-  WHALE_ASSIGN_OR_RETURN(const bool more, objects_.Next(&object));
+  auto record = Read(&object);
+  // A reply of etcd has no "key", and may be too large to be parsed.
+  if (!record.ok() && absl::StrContains(object.text, "\"mod_revision\"")) {
+    return absl::Status(
+        record.status().code(),
+        absl::StrCat(
+            record.status().message(),
+            "; this looks like an export of etcd, so give --format etcd"));
+  }
+  return record;
+}
+
+absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
+  WHALE_ASSIGN_OR_RETURN(const bool more, objects_.Next(object));
   if (!more) return std::nullopt;
   const uint64_t line = objects_.line();
-  RecordMembers members(
-      std::move(object.long_strings),
-      [this](const std::string& name) { WarnOfIgnored(name); });
-  if (!nlohmann::json::sax_parse(object.text, &members)) {
-    return AtLine(line, IsUtf8(object.text)
-                            ? "the object is not valid JSON"
-                            : "not UTF-8; save the file as UTF-8");
-  }
+  WHALE_ASSIGN_OR_RETURN(const JsonMembers members,
+                         parser_.Parse(object, line));
+  WarnOfBase64(members);
   KeyValue record;
   WHALE_ASSIGN_OR_RETURN(record.key, BytesOfMember(members, "key", line));
   // It has no "value", so that older releases do not load it as a string.
@@ -154,16 +96,20 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
   return Checked(std::move(record), line);
 }
 
-void JsonReader::WarnOfIgnored(const std::string& name) {
-  // The names may be data, and then differ in each record.
-  constexpr size_t kMaxNames = 20;
-  if (ignored_.size() > kMaxNames || ignored_.contains(name)) return;
-  ignored_.insert(name);
-  warn_(ignored_.size() > kMaxNames
-            ? "further members are ignored"
-            : absl::StrCat("the member ", QuotedInput(name),
-                           " is ignored; a record has \"key\", \"value\" and "
-                           "\"ttl_ms\", in milliseconds"));
+// Earlier releases stored such records as they are, and programs may decode
+// them.
+void JsonReader::WarnOfBase64(const JsonMembers& members) {
+  if (has_warned_of_base64_) return;
+  const bool is_etcd = parser_.HasIgnored("mod_revision");
+  if (!is_etcd && !parser_.HasIgnored("flags")) return;
+  const JsonMember* encoded = members.Find(is_etcd ? "key" : "value");
+  if (encoded == nullptr || DecodeExported(encoded->text).value_or("").empty())
+    return;
+  has_warned_of_base64_ = true;
+  warn_(is_etcd ? "this looks like an export of etcd, and its keys and values "
+                  "are stored as base64 text; --format etcd decodes them"
+                : "this looks like an export of Consul, and its values are "
+                  "stored as base64 text; --format consul decodes them");
 }
 
 std::string FormatJson(std::string_view key, std::string_view value,

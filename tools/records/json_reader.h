@@ -10,11 +10,10 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 
+#include "tools/records/json_members.h"
 #include "tools/records/json_splitter.h"
 #include "tools/records/records.h"
 
@@ -22,17 +21,18 @@ namespace whale::tools {
 
 class JsonReader final : public RecordReader {
  public:
-  JsonReader(ByteSource source, Warn warn)
-      : objects_(std::move(source)), warn_(std::move(warn)) {}
+  JsonReader(ByteSource source, const Warn& warn);
 
   absl::StatusOr<std::optional<KeyValue>> Next() override;
 
  private:
-  void WarnOfIgnored(const std::string& name);
+  absl::StatusOr<std::optional<KeyValue>> Read(JsonObject* object);
+  void WarnOfBase64(const JsonMembers& members);
 
   JsonSplitter objects_;
+  JsonMemberParser parser_;
   Warn warn_;
-  std::set<std::string> ignored_;
+  bool has_warned_of_base64_ = false;
 };
 
 std::string FormatJson(std::string_view key, std::string_view value,

@@ -52,18 +52,26 @@ absl::Status JsonSplitter::Refuse(const std::string& why) const {
   return source_status_.ok() ? AtLine(object_line_, why) : source_status_;
 }
 
-absl::StatusOr<bool> JsonSplitter::FindObject() {
+absl::StatusOr<bool> JsonSplitter::FindObject(JsonObject* object) {
   while (true) {
     const int c = Get();
     object_line_ = line_;
-    if (c == '{') return true;
+    if (c == '{') {
+      *object = {.text = "{"};
+      return true;
+    }
+    if (c == ']' && std::exchange(is_in_inner_array_, false)) {
+      *object = {.text = "{" + inner_name_ + ":[]"};
+      return true;
+    }
     if (c == kEnd) {
-      if (!is_in_array_ && source_status_.ok()) return false;
+      if (!is_in_array_ && !is_in_inner_array_ && source_status_.ok())
+        return false;
       return Refuse("the file ends within the array; is it truncated?");
     }
     // Files that were joined may each have a byte order mark.
     const bool is_mark = c == 0xEF && Get() == 0xBB && Get() == 0xBF;
-    if (c == (is_in_array_ ? ']' : '[')) {
+    if (!is_in_inner_array_ && c == (is_in_array_ ? ']' : '[')) {
       is_in_array_ = !is_in_array_;
     } else if (c != ',' && !IsJsonSpace(c) && !is_mark) {
       return Refuse(
@@ -109,15 +117,27 @@ absl::Status JsonSplitter::CopyString(size_t number, JsonObject* object) {
   return absl::OkStatus();
 }
 
+bool JsonSplitter::OpensInnerArray(std::string_view text) const {
+  if (inner_name_.empty() || is_in_inner_array_) return false;
+  return text.substr(0, text.find_last_not_of("[: \t\r\n") + 1)
+      .ends_with(inner_name_);
+}
+
 absl::Status JsonSplitter::CopyObject(JsonObject* object) {
-  *object = {.text = "{"};
   object_bytes_ = 1;
-  size_t strings = 0, bytes_outside_strings = 0;
+  // After the inner array, the text has its name already.
+  size_t strings = object->text == "{" ? 0 : 1;
+  size_t bytes_outside_strings = 0;
   for (int depth = 1; depth > 0;) {
     const int c = Get();
     if (c == kEnd) return Refuse("the object that begins here is not closed");
     object->text += static_cast<char>(c);
     if (c == '"') WHALE_RETURN_IF_ERROR(CopyString(strings++, object));
+    if (c == '[' && depth == 1 && OpensInnerArray(object->text)) {
+      is_in_inner_array_ = true;
+      object->text += "]}";
+      break;
+    }
     if (c == '}' || c == ']') --depth;
     if ((c == '{' || c == '[') && ++depth > kMaxDepth) {
       return Refuse(
@@ -132,7 +152,7 @@ absl::Status JsonSplitter::CopyObject(JsonObject* object) {
 }
 
 absl::StatusOr<bool> JsonSplitter::Next(JsonObject* object) {
-  WHALE_ASSIGN_OR_RETURN(const bool found, FindObject());
+  WHALE_ASSIGN_OR_RETURN(const bool found, FindObject(object));
   if (found) WHALE_RETURN_IF_ERROR(CopyObject(object));
   return found;
 }

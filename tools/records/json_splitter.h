@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -38,6 +39,12 @@ class JsonSplitter {
   static constexpr size_t kMaxTokenBytes = 6 * kMiB;
 
   explicit JsonSplitter(ByteSource source) : source_(std::move(source)) {}
+  // Also splits the array that is the member `inner` of a top-level object.
+  // With "in", {"a": 1, "in": [X, Y], "b": 2} gives {"a": 1, "in": []}, X, Y,
+  // and
+  // {"in": [], "b": 2}.
+  JsonSplitter(ByteSource source, const std::string& inner)
+      : source_(std::move(source)), inner_name_("\"" + inner + "\"") {}
 
   // Returns false at the end. Errors: kInvalidArgument, with the line; those of
   // the source.
@@ -50,14 +57,17 @@ class JsonSplitter {
 
   // Returns the next byte; kEnd also after an error of the source.
   int Get();
-  // Returns false at the end.
-  absl::StatusOr<bool> FindObject();
+  // Begins the object's text. Returns false at the end.
+  absl::StatusOr<bool> FindObject(JsonObject* object);
+  // Returns true if `text` ends with the inner array's name and bracket.
+  bool OpensInnerArray(std::string_view text) const;
   absl::Status CopyObject(JsonObject* object);
   absl::Status CopyString(size_t number, JsonObject* object);
   absl::Status Decode(const std::string& part, std::string* decoded) const;
   absl::Status Refuse(const std::string& why) const;
 
   ByteSource source_;
+  std::string inner_name_;  // in quotes; empty: none
   absl::Status source_status_;
   std::string buffer_;
   size_t position_ = 0;  // in buffer_
@@ -66,6 +76,7 @@ class JsonSplitter {
   uint64_t line_ = 1;
   uint64_t object_line_ = 1;
   bool is_in_array_ = false;
+  bool is_in_inner_array_ = false;
 };
 
 }  // namespace whale::tools

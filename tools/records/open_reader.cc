@@ -12,6 +12,7 @@
 #include "tools/records/csv_reader.h"
 #include "tools/records/database_files.h"
 #include "tools/records/dpkg_status.h"
+#include "tools/records/export_readers.h"
 #include "tools/records/json_reader.h"
 #include "tools/records/lookahead.h"
 #include "tools/records/records.h"
@@ -91,6 +92,20 @@ absl::StatusOr<RecordFormat> GuessFormat(const ReaderOptions& options,
   return is_csv ? RecordFormat::kCsv : RecordFormat::kTsv;
 }
 
+absl::StatusOr<std::unique_ptr<RecordReader>> OpenExport(RecordFormat format,
+                                                         Lookahead* start,
+                                                         const Warn& warn) {
+  // Even an export without keys has brackets, and a pipe hides the exit code.
+  if (start->is_complete() && start->FirstLine().empty()) {
+    return absl::InvalidArgumentError(
+        "the input is empty; check that the export has succeeded");
+  }
+  if (format == RecordFormat::kConsul) {
+    return std::make_unique<ConsulReader>(start->RewindToText(), warn);
+  }
+  return std::make_unique<EtcdReader>(start->RewindToText(), warn);
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<RecordReader>> OpenRecordReader(
@@ -116,6 +131,9 @@ absl::StatusOr<std::unique_ptr<RecordReader>> OpenRecordReader(
   }
   if (format == RecordFormat::kJson) {
     return std::make_unique<JsonReader>(start.RewindToText(), options.warn);
+  }
+  if (format == RecordFormat::kConsul || format == RecordFormat::kEtcd) {
+    return OpenExport(format, &start, options.warn);
   }
   if (format == RecordFormat::kDpkg) {
     return std::make_unique<DpkgStatusReader>(start.Rewind());

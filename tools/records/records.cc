@@ -23,9 +23,11 @@ absl::StatusOr<RecordFormat> ParseRecordFormat(std::string_view name) {
   if (name == "spreadsheet") return RecordFormat::kSpreadsheet;
   if (name == "json") return RecordFormat::kJson;
   if (name == "dpkg") return RecordFormat::kDpkg;
-  return absl::InvalidArgumentError(
-      absl::StrCat("no format is called ", QuotedInput(name),
-                   "; there are tsv, csv, spreadsheet, json and dpkg"));
+  if (name == "consul") return RecordFormat::kConsul;
+  if (name == "etcd") return RecordFormat::kEtcd;
+  return absl::InvalidArgumentError(absl::StrCat(
+      "no format is called ", QuotedInput(name),
+      "; there are tsv, csv, spreadsheet, json, dpkg, consul and etcd"));
 }
 
 RecordFormat FormatOfFile(std::string_view path) {
@@ -104,6 +106,8 @@ std::string FormatRecord(RecordFormat format, std::string_view key,
     case RecordFormat::kSpreadsheet:
       return FormatForSpreadsheet(key, value, lifetime_ms);
     case RecordFormat::kDpkg:
+    case RecordFormat::kConsul:
+    case RecordFormat::kEtcd:
       break;
   }
   WHALE_CHECK(false);

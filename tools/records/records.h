@@ -4,6 +4,7 @@
 //   csv   columns, as spreadsheets save them (csv_reader.h, csv_writer.h)
 //   json  one object per line, or an array of objects (json_reader.h)
 //   dpkg  a dpkg status file; read only (dpkg_status.h)
+//   consul, etcd  their exports; read only (export_readers.h)
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_RECORDS_RECORDS_H_
@@ -35,7 +36,13 @@ enum class RecordFormat : uint8_t {
   kDpkg,
   kCsv,
   kSpreadsheet,  // CSV in which no cell is a formula; read as kCsv
+  kConsul,
+  kEtcd,
 };
+constexpr bool IsWritable(RecordFormat format) {
+  return format != RecordFormat::kDpkg && format != RecordFormat::kConsul &&
+         format != RecordFormat::kEtcd;
+}
 // Errors: kInvalidArgument.
 absl::StatusOr<RecordFormat> ParseRecordFormat(std::string_view name);
 // By the name's end, in any case: .json, .jsonl, .csv; all others are tsv.
@@ -92,7 +99,7 @@ std::optional<uint64_t> ParseMilliseconds(std::string_view text);
 // tsv, an empty line if the key would be taken for a byte order mark or a
 // snapshot.
 std::string_view FileBeginning(RecordFormat format, std::string_view first_key);
-// One record, with its newline. REQUIRES: format is not kDpkg, and is kTsv or
+// One record, with its newline. REQUIRES: format is writable, and is kTsv or
 // kJson if the value is typed.
 std::string FormatRecord(RecordFormat format, std::string_view key,
                          std::string_view value, uint64_t lifetime_ms = 0,
