@@ -167,9 +167,14 @@ void AddCsvFlags(Options* options, CsvOptions* csv) {
       "CSV: name or number (from 1) of the column with the keys");
   options->AddString("value-column", &csv->value_column,
                      "CSV: name or number of the column with the values");
-  options->AddString(
-      "ttl-column", &csv->ttl_column,
-      "CSV: name or number of a column with TTLs in milliseconds");
+  options->AddString("ttl-column", &csv->ttl_column,
+                     "CSV: name or number of a column with TTLs");
+  options->Add("ttl-unit", "UNIT", "ms",
+               "CSV: unit of the TTLs: ms, s, m, h or d",
+               [csv](std::string_view text) -> absl::Status {
+                 WHALE_ASSIGN_OR_RETURN(csv->ttl_unit, ParseTtlUnit(text));
+                 return absl::OkStatus();
+               });
   options->Add(
       "delimiter", "CHAR", "auto",
       "CSV: one character, or tab; auto finds , ; | and tab",

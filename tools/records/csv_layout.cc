@@ -79,7 +79,7 @@ struct ColumnMatch {
     };
     columns.key = find(options.key_column, "key");
     columns.value = find(options.value_column, "value");
-    columns.ttl_ms = find(options.ttl_column, "ttl_ms");
+    columns.ttl = find(options.ttl_column, "ttl_ms");
     if (options.key_column.empty()) columns.key_base64 = find("", "key_base64");
     if (options.value_column.empty()) {
       columns.value_base64 = find("", "value_base64");
@@ -154,7 +154,7 @@ absl::Status ChooseColumns(const CsvRow& first, const CsvOptions& options,
   CsvColumns& columns = layout->columns = match.columns;
   if (match.HasKey() && match.HasValue()) return absl::OkStatus();
   const size_t given = (match.HasKey() ? 1 : 0) + (match.HasValue() ? 1 : 0);
-  if (layout->width > (columns.ttl_ms >= 2 ? 3U : 2U) ||
+  if (layout->width > (columns.ttl >= 2 ? 3U : 2U) ||
       (given == 1 && !columns.key && !columns.value)) {
     return AtLine(first.line,
                   absl::StrCat("the file has ", layout->width,
@@ -166,6 +166,37 @@ absl::Status ChooseColumns(const CsvRow& first, const CsvOptions& options,
   return absl::OkStatus();
 }
 
+// The name does not choose the unit, because earlier releases ignored it.
+absl::Status ChooseTtlUnit(const CsvRow& first, const CsvOptions& options,
+                           CsvLayout* layout) {
+  const std::optional<size_t> column = layout->columns.ttl;
+  if (!column) {
+    if (options.ttl_unit == TtlUnit()) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "--ttl-unit is for a column of CSV; name it with --ttl-column");
+  }
+  layout->ttl_unit = options.ttl_unit;
+  if (!layout->has_header || *column >= first.fields.size())
+    return absl::OkStatus();
+  const std::string& name = first.fields[*column];
+  const TtlUnit named = UnitInName(name).value_or(layout->ttl_unit);
+  if (named != layout->ttl_unit) {
+    layout->warnings.push_back(absl::StrCat(
+        "column ", QuotedInput(name), " is read as ", layout->ttl_unit.name,
+        "; if it has ", named.name, ", give --ttl-unit ", named.symbol));
+  }
+  return absl::OkStatus();
+}
+
+std::string TtlColumnHint(const std::string& name) {
+  const TtlUnit unit = UnitInName(name).value_or(TtlUnit());
+  return absl::StrCat("; --ttl-column ",
+                      unit == TtlUnit()
+                          ? ""
+                          : absl::StrCat("with --ttl-unit ", unit.symbol, " "),
+                      "names one with TTLs in ", unit.name);
+}
+
 // A user who has chosen the columns knows that the others are left out.
 void WarnOfIgnoredColumns(const CsvRow& header, const CsvOptions& options,
                           CsvLayout* layout) {
@@ -173,13 +204,12 @@ void WarnOfIgnoredColumns(const CsvRow& header, const CsvOptions& options,
   const CsvColumns& used = layout->columns;
   for (size_t i = 0; i < header.Width(); ++i) {
     if (used.key == i || used.key_base64 == i || used.value == i ||
-        used.value_base64 == i || used.ttl_ms == i) {
+        used.value_base64 == i || used.ttl == i) {
       continue;
     }
     layout->warnings.push_back(absl::StrCat(
         "column ", i + 1, ", ", QuotedInput(header.fields[i]), ", is ignored",
-        used.ttl_ms ? ""
-                    : "; --ttl-column names one with TTLs in milliseconds"));
+        used.ttl ? "" : TtlColumnHint(header.fields[i])));
   }
 }
 
@@ -218,6 +248,7 @@ absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
                                       row.fields.size() != first.fields.size());
   }
   WHALE_RETURN_IF_ERROR(ChooseColumns(first, options, &layout));
+  WHALE_RETURN_IF_ERROR(ChooseTtlUnit(first, options, &layout));
   if (layout.has_header) WarnOfIgnoredColumns(first, options, &layout);
   if (top > 0) {
     layout.warnings.push_back(absl::StrCat("the text above line ", first.line,

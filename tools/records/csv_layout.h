@@ -27,12 +27,13 @@ struct CsvColumns {
   std::optional<size_t> key_base64;
   std::optional<size_t> value;
   std::optional<size_t> value_base64;
-  std::optional<size_t> ttl_ms;
+  std::optional<size_t> ttl;
 };
 
 struct CsvLayout {
   CsvDialect dialect;
   CsvColumns columns;
+  TtlUnit ttl_unit;
   size_t rows_before_data = 0;  // title and header; blank rows do not count
   size_t width = 0;             // a row with more fields is an error
   bool has_header = false;

@@ -51,18 +51,23 @@ absl::StatusOr<KeyValue> CsvReader::RecordOf(const CsvRow& row) {
                          BytesIn(row, columns.key, columns.key_base64));
   WHALE_ASSIGN_OR_RETURN(record.value,
                          BytesIn(row, columns.value, columns.value_base64));
-  const std::string* ttl = FieldIn(row, columns.ttl_ms);
+  const std::string* ttl = FieldIn(row, columns.ttl);
   if (ttl == nullptr || absl::StripAsciiWhitespace(*ttl).empty()) {
     return record;
   }
-  const std::optional<uint64_t> ttl_ms = ParseMilliseconds(*ttl);
-  if (!ttl_ms) {
-    return AtLine(row.line,
-                  absl::StrCat("the TTL ", QuotedInput(*ttl),
-                               " is not a whole number of milliseconds above "
-                               "0; write only digits, or nothing for no TTL"));
+  const TtlUnit& unit = layout_.ttl_unit;
+  const std::optional<uint64_t> count = ParseTtlCount(*ttl);
+  if (!count) {
+    return AtLine(
+        row.line,
+        absl::StrCat("the TTL ", QuotedInput(*ttl),
+                     " is not a whole number of ", unit.name,
+                     " above 0; write only digits, or nothing for no TTL"));
   }
-  record.lifetime_ms = *ttl_ms;
+  if (__builtin_mul_overflow(*count, unit.length_ms, &record.lifetime_ms)) {
+    return AtLine(row.line, absl::StrCat("the TTL of ", *count, " ", unit.name,
+                                         " is too long; check --ttl-unit"));
+  }
   return record;
 }
 

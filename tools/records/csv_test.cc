@@ -46,6 +46,42 @@ Loaded Load(const std::string& text, const std::string& name = "f.csv",
   }
 }
 
+TEST(CsvTest, NameOfAnotherUnitGetsAWarningAndChangesNothing) {
+  for (const char* name :
+       {"ttl_s", "TTL (sec)", "maxAgeSeconds", "TTLSECONDS", "seconds-left"}) {
+    const std::string csv = absl::StrCat("key,value,", name, "\na,1,60\n");
+    EXPECT_THAT(Load(csv).warnings, HasSubstr("--ttl-unit s"));
+    for (const char* column : {name, "3"}) {
+      const Loaded loaded = Load(csv, "f.csv", {.ttl_column = column});
+      EXPECT_EQ(loaded.records, "a=1@60|");
+      EXPECT_THAT(loaded.warnings, HasSubstr("give --ttl-unit s"));
+    }
+  }
+  for (const char* name : {"ttl_ms", "ttlMilliSeconds", "expires", "min_ttl"}) {
+    const std::string csv = absl::StrCat("key,value,", name, "\na,1,60\n");
+    EXPECT_EQ(Load(csv, "f.csv", {.ttl_column = name}).warnings, "");
+  }
+}
+
+TEST(CsvTest, TtlsAreInTheGivenUnit) {
+  const auto load = [](const std::string& ttl, const char* unit,
+                       const char* column = "ttl_s") {
+    return Load("key,value,ttl_s\na,1," + ttl, "f.csv",
+                {.ttl_column = column, .ttl_unit = *ParseTtlUnit(unit)});
+  };
+  EXPECT_EQ(load("2", "s").records, "a=1@2000|");
+  EXPECT_EQ(load("2", "Seconds").warnings, "");
+  EXPECT_EQ(load("2", "m").records, "a=1@120000|");
+  EXPECT_EQ(load("2", "h").records, "a=1@7200000|");
+  EXPECT_EQ(load("2", "d").records, "a=1@172800000|");
+  EXPECT_EQ(load("", "s").records, "a=1|");
+  EXPECT_THAT(load("1.5", "s").records, HasSubstr("whole number of seconds"));
+  EXPECT_THAT(load("18446744073709552", "s").records, HasSubstr("too long"));
+  EXPECT_THAT(load("2", "s", "").records, HasSubstr("with --ttl-column"));
+  EXPECT_FALSE(ParseTtlUnit("").ok());
+  EXPECT_FALSE(ParseTtlUnit("us").ok());
+}
+
 TEST(CsvTest, IgnoredFieldsAreNamedOnce) {
   const std::string csv = "key,value,ttl\na,1,60\nb,2,60\n";
   EXPECT_EQ(Load(csv).warnings,

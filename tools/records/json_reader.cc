@@ -86,7 +86,7 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
       BytesOfMember(members, record.typed ? "typed_value" : "value", line));
   const auto* ttl = members.Find("ttl_ms");
   if (ttl != nullptr && !ttl->text.empty()) {
-    const std::optional<uint64_t> ttl_ms = ParseMilliseconds(ttl->text);
+    const std::optional<uint64_t> ttl_ms = ParseTtlCount(ttl->text);
     if (!ttl_ms) {
       return AtLine(line,
                     "\"ttl_ms\" is not a whole number of milliseconds above 0");

@@ -59,13 +59,14 @@ absl::StatusOr<std::optional<KeyValue>> Checked(KeyValue record,
   return std::optional<KeyValue>(std::move(record));
 }
 
-std::optional<uint64_t> ParseMilliseconds(std::string_view text) {
+std::optional<uint64_t> ParseTtlCount(std::string_view text) {
   const absl::string_view number =
       absl::StripAsciiWhitespace(absl::string_view(text.data(), text.size()));
-  if (double ms = 0; number.find_first_of("eE") != absl::string_view::npos) {
-    const bool is_whole = absl::SimpleAtod(number, &ms) && ms >= 1 &&
-                          ms < 1e15 && ms == std::floor(ms);
-    return is_whole ? std::optional(static_cast<uint64_t>(ms)) : std::nullopt;
+  if (double count = 0; number.find_first_of("eE") != absl::string_view::npos) {
+    const bool is_whole = absl::SimpleAtod(number, &count) && count >= 1 &&
+                          count < 1e15 && count == std::floor(count);
+    return is_whole ? std::optional(static_cast<uint64_t>(count))
+                    : std::nullopt;
   }
   const size_t point = number.find('.');
   if (point != absl::string_view::npos) {
@@ -76,11 +77,11 @@ std::optional<uint64_t> ParseMilliseconds(std::string_view text) {
       return std::nullopt;
     }
   }
-  uint64_t ms = 0;
-  if (!absl::SimpleAtoi(number.substr(0, point), &ms) || ms == 0) {
+  uint64_t count = 0;
+  if (!absl::SimpleAtoi(number.substr(0, point), &count) || count == 0) {
     return std::nullopt;
   }
-  return ms;
+  return count;
 }
 
 std::string_view FileBeginning(RecordFormat format,

@@ -19,6 +19,7 @@
 
 #include "absl/status/statusor.h"
 #include "tools/records/line_reader.h"
+#include "tools/records/ttl_unit.h"
 
 namespace whale::tools {
 
@@ -67,6 +68,7 @@ struct CsvOptions {
   std::string key_column;
   std::string value_column;
   std::string ttl_column;
+  TtlUnit ttl_unit;
   uint32_t skip_rows = 0;  // at the top, not counting empty ones
   bool trim = false;       // spaces around fields do not count
   bool operator==(const CsvOptions&) const = default;
@@ -93,7 +95,7 @@ absl::Status AtLine(uint64_t line, std::string_view what);
 // Returns the record, or an error if no cluster takes such a key or value.
 absl::StatusOr<std::optional<KeyValue>> Checked(KeyValue record, uint64_t line);
 // Reads "900000", "900000.0" or "9E+05". Returns nullopt unless it is above 0.
-std::optional<uint64_t> ParseMilliseconds(std::string_view text);
+std::optional<uint64_t> ParseTtlCount(std::string_view text);
 
 // The beginning of a file whose first key is `first_key`: the header of CSV; in
 // tsv, an empty line if the key would be taken for a byte order mark or a
