@@ -4,12 +4,15 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
 #include "daemon/signals.h"
 #include "tools/dev/cluster.h"
+#include "tools/options/cluster_flags.h"
 #include "tools/options/formation_flags.h"
 #include "tools/options/security_flags.h"
 #include "tools/options/serve_flags.h"
@@ -19,6 +22,10 @@
 
 namespace whale::tools {
 namespace {
+
+constexpr char kForgetCluster[] =
+    "unset WHALE_CLUSTER WHALE_CONFIG WHALE_TOKEN_FILE WHALE_TLS_CA "
+    "WHALE_TLS_CERT WHALE_TLS_KEY";
 
 struct DevFlags {
   DevOptions dev;
@@ -37,7 +44,40 @@ void Say(const std::string& text) {
 
 void Report(const std::string& event) { Say("whale: " + event); }
 
-void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev) {
+// Returns the coordinators that the environment gives to a client; empty if it
+// names none, or only the one on `port` of this machine.
+std::string OtherClusterInEnvironment(uint16_t port) {
+  std::vector<std::string> addresses;
+  Options client("put");
+  AddCoordinatorsFlag(&client, &addresses);
+  const Environment environment = ProcessEnvironment();
+  const std::string path = client.ConfigPath(environment);
+  // With a bad file or address, a client fails and so reaches no cluster.
+  const ConfigFile file = path.empty()
+                              ? ConfigFile()
+                              : ConfigFile::Load(path).value_or(ConfigFile());
+  if (!client.Resolve(file, environment).ok()) return "";
+  std::erase(addresses, absl::StrCat("127.0.0.1:", port));
+  std::erase(addresses, absl::StrCat("localhost:", port));
+  return absl::StrJoin(addresses, ",");
+}
+
+// Returns true if there is one.
+bool WarnOfOtherCluster(uint16_t port) {
+  const std::string other = OtherClusterInEnvironment(port);
+  if (other.empty()) return false;
+  PrintNote(absl::StrCat(
+      "whale: warning: ",
+      ProcessEnvironment()("WHALE_CLUSTER") ? "WHALE_CLUSTER" : "WHALE_CONFIG",
+      " names another cluster, ", other,
+      ", so commands in this environment read and write there. To use this "
+      "one, run:\n  ",
+      kForgetCluster, "\n  export WHALE_CLUSTER=127.0.0.1:", port));
+  return true;
+}
+
+void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev,
+                  bool has_other_cluster) {
   Say("whale: a cluster is running on this machine");
   Say(absl::StrCat("  look at it   ", cluster.page()));
   Say(absl::StrCat("  coordinator  ", cluster.coordinator()));
@@ -60,10 +100,12 @@ void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev) {
     Say(absl::StrCat("  tokens       ", cluster.dir(),
                      "/tls/ROLE.token (read-only, read-write or admin)"));
   }
-  const std::string where = cluster.coordinator() == "127.0.0.1:7400"
-                                ? ""
-                                : " --cluster " + cluster.coordinator();
+  const std::string where =
+      cluster.coordinator() == "127.0.0.1:7400" && !has_other_cluster
+          ? ""
+          : " --cluster " + cluster.coordinator();
   Say("Try, in another terminal:");
+  if (has_other_cluster) Say(absl::StrCat("  ", kForgetCluster));
   for (const std::string& line : cluster.ClientEnvironment("admin")) {
     Say("  export " + ShellWord(line));
   }
@@ -110,11 +152,13 @@ absl::Status RunDevCluster(const DevFlags& flags) {
   for (const std::string& name : flags.options->names()) {
     if (flags.options->Given(name)) dev.server.pool.given.insert(name);
   }
+  // Before the start, since a script's next command does not wait for that.
+  const bool has_other_cluster = WarnOfOtherCluster(dev.port);
   const ReadyFile ready_file(flags.ready_file);
   WHALE_ASSIGN_OR_RETURN(const auto cluster,
                          DevCluster::Start(dev, StopRequested, Report));
   WHALE_RETURN_IF_ERROR(ready_file.Write(*cluster));
-  SayWhatToTry(*cluster, dev);
+  SayWhatToTry(*cluster, dev, has_other_cluster);
   while (true) {
     if (daemon::AsksToStop(daemon::WaitForSignal(absl::Seconds(1)))) break;
     WHALE_RETURN_IF_ERROR(cluster->Tend());
