@@ -239,7 +239,7 @@ class LoadRedisTest(ClusterTest):
         self.assertTrue(self.stored(b"p/")[b"p/key"][1])
         for words in ([as_user("reader:" + ENCODED_SECRET)], [as_user(":" + ENCODED_SECRET)],
                       [as_user(ENCODED_SECRET)], [url, "--source-password-file", "secret"]):
-            self.load(*words, says=r"\Aloaded 1 records.*\n\Z")
+            self.load(*words, "--quiet", says=r"\Aloaded 1 records.*\n\Z")
         self.load(url, code=2, says="NOAUTH.*--source-password-file")
         self.load(as_user(":s3cr"), code=2, says="refused the user or password")
         self.load(as_user("blind:" + ENCODED_SECRET), code=2, says=r"SCAN.*\+@read")
@@ -317,7 +317,7 @@ class LoadRedisTest(ClusterTest):
         source.set("elsewhere", "v")
         source.move("elsewhere", 2)
         self.load(url.replace("//", "//reader:pw@"),
-                  says="end the URL with /2\n.*this database has no keys")
+                  says="(?s)end the URL with /2\n.*this database has no keys")
         url, replica = self.start_redis("--replicaof", "127.0.0.1", str(next(ports)))
         replica.execute_command(*rights)
         self.load(url.replace("//", "//reader:pw@"), says="warning: .*this is a replica")

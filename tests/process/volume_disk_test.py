@@ -242,7 +242,7 @@ class DiskTest(ClusterTest):
         self.addCleanup(self.signal_cluster, signal.SIGCONT)
         self.signal_cluster(signal.SIGSTOP)
         self.start("qemu-io", "-f", "raw", "-c", "write -f 0 4k", self.uri)
-        self.assertIn("waits", read_line(server.stderr))
+        self.await_message(server, "waits")
         os.kill(children_of(server.pid)[0], signal.SIGTERM)
         self.finish(server, code=2, says="may be lost")
 
@@ -265,7 +265,7 @@ class DiskTest(ClusterTest):
         self.signal_cluster(signal.SIGSTOP)
         client = self.start("qemu-io", "-f", "raw", "-t", "writeback", "-c", "write -P 4 0 4k",
                             "-c", "flush", self.uri)
-        self.assertIn("waits", read_line(server.stderr))
+        self.await_message(server, "waits")
         self.assertIsNone(client.poll())
         self.signal_cluster(signal.SIGCONT)
         self.finish(client)
@@ -342,7 +342,7 @@ class DiskTest(ClusterTest):
                 (("--socket", "a", "--size", "1MiB"), "size|MiB")):
             self.expect(WHALE, "volume", "serve", self.volume, *flags, code=2, says=says)
         self.expect(WHALE, "volume", "serve", "absent", "--socket", "a", code=2,
-                    says="^whale: .*absent")
+                    says="(?m)^whale: .*absent")
         self.expect("env", "PATH=.", WHALE, "volume", "serve", self.volume, "--socket", "a",
                     code=2, says="apt install nbdkit")
         self.assertEqual(sorted(os.listdir()), ["disk.sock", "file"])

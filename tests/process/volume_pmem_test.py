@@ -211,7 +211,7 @@ class PmemTest(ClusterTest):
         self.addCleanup(self.signal_cluster, signal.SIGCONT)
         self.signal_cluster(signal.SIGSTOP)
         before = acknowledged()
-        self.assertIn("waits", read_line(bank.stderr))
+        self.await_message(bank, "waits")
         stalled = acknowledged()
         self.assert_has(stalled, before)  # only replies that were on their way
         self.signal_cluster(signal.SIGCONT)

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from typing import IO, Optional
@@ -42,6 +43,18 @@ def read_line(pipe: Optional[IO[bytes]]) -> str:
             break
         line += byte
     return line.decode()
+
+
+def read_until(pipe: Optional[IO[bytes]], message: str) -> str:
+    """Returns the lines up to the one with `message`, or to the pipe's end. On a busy machine,
+    warnings and progress may come before any message."""
+    text = ""
+    deadline = time.monotonic() + DEADLINE_SECONDS
+    while message not in text and (line := read_line(pipe)):
+        text += line
+        if time.monotonic() > deadline:
+            break
+    return text
 
 
 class ClusterTest(unittest.TestCase):
@@ -80,6 +93,9 @@ class ClusterTest(unittest.TestCase):
 
     def expect(self, *command: object, code: int = 0, says: str = "") -> str:
         return self.finish(self.start(*command), code, says)
+
+    def await_message(self, process: "subprocess.Popen[bytes]", message: str) -> None:
+        self.assertIn(message, read_until(process.stderr, message))
 
     def kill(self, process: "subprocess.Popen[bytes]") -> None:
         """Ends a command of Whale and its child at once, as the loss of their host does."""

@@ -12,7 +12,8 @@ import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from volume_users import WHALE, ClusterTest, children_of, growing_timeouts, read_line  # noqa: E402
+from volume_users import (WHALE, ClusterTest, children_of, growing_timeouts,  # noqa: E402
+                          read_line, read_until)
 
 DATABASE_2 = b"\xffwhale\xff\x93\xd1\x8e\xb7\xe4\xa9\xc2\xf5/d\x02"
 
@@ -25,7 +26,7 @@ class Watching(ClusterTest):
 
     def watch(self, *flags):
         watch = self.start(WHALE, "watch", *flags)
-        self.assertIn("from now on", read_line(watch.stderr))
+        self.await_message(watch, "from now on")
         return watch
 
 
@@ -65,11 +66,11 @@ class OutputTest(Watching):
         patient = self.watch("--timeout", "1h")
         for timeout in growing_timeouts():
             hasty = self.start(WHALE, "watch", "--timeout", f"{timeout}s")
-            if "from now on" in read_line(hasty.stderr):
+            if "from now on" in read_until(hasty.stderr, "from now on"):
                 break
         self.signal_cluster(signal.SIGSTOP)
         try:
-            self.assertIn("does not reply; still trying", read_line(hasty.stderr))
+            self.await_message(hasty, "does not reply; still trying")
             patient.send_signal(signal.SIGINT)
             self.finish(patient)
         finally:
