@@ -45,7 +45,9 @@ run_hiredis() {
   cc -Wall -o "$work/hiredis" "$here/hiredis.c" -lhiredis
   "$work/hiredis" 127.0.0.1 "$redis"
 }
-run_php_sessions() { php "$here/sessions.php" "127.0.0.1:$redis"; }
+run_php_sessions() {
+  "$here/lint.sh" "$here/sessions.php" && php "$here/sessions.php" "127.0.0.1:$redis"
+}
 run_django_cache() { /usr/bin/python3 "$here/django_cache.py" "127.0.0.1:$redis"; }
 
 start_dev --redis-port "$redis" --dir "$work/data" --pool-bytes 256MiB

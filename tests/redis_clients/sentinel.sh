@@ -18,6 +18,7 @@ source "$here/../process/hosts_lib.sh"
 export WHALE_DOMAIN=shm NODE_PATH=$here/../../build/redis_clients/sentinel/node_modules
 explain_failure() { :; }
 
+"$here/lint.sh" "$here"/sentinel/*.{go,php,rb} || fail "a client fails its language's check"
 [[ -d $NODE_PATH/redis && -d $NODE_PATH/ioredis ]] ||
   npm install --silent --no-audit --no-fund --prefix "${NODE_PATH%/*}" redis@5 ioredis@5 ||
   fail "npm cannot install the clients"
