@@ -34,6 +34,8 @@ port=7400
 while ! port_is_free "$port" || ! port_is_free "$((port + 10))"; do
   port=$((port + 100))
 done
+# The environment may name a deployed cluster, its credentials and its data.
+unset WHALE_CONFIG WHALE_TOKEN_FILE "${!WHALE_TLS@}"
 export WHALE_CLUSTER=127.0.0.1:$port
 
 run() {

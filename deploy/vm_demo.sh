@@ -11,6 +11,8 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 whale=${1:-$root/build/release/tools/whale}
 port=${PORT:-17500}
 guest_port=$((port + 40))
+# The environment may name a deployed cluster, its credentials and its data.
+unset WHALE_CONFIG WHALE_DIR WHALE_TOKEN_FILE "${!WHALE_TLS@}"
 export WHALE_CLUSTER=127.0.0.1:$port
 work=$(mktemp -d)
 cluster='' first='' second=''

@@ -12,21 +12,19 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import DEADLINE_SECONDS, ROOT, reserve_ports, run, wait_for  # noqa: E402
-from support.examples import blocks_of  # noqa: E402
+from support.deployed import deployed_environment  # noqa: E402
+from support.examples import as_trial, blocks_of  # noqa: E402
 
 BUILD = Path(sys.argv.pop(1)).resolve().parents[1]
 PORT = reserve_ports()
-REDIS_PORT = PORT + 1
-TUTORIAL = "".join(blocks_of("tutorial.md", "sh"))
-os.environ.update(WHALE_CLUSTER=f"127.0.0.1:{PORT}", WHALE_REDIS_PORT="0",
-                  WHALE_TIMEOUT="60s", WHALE_LEASE="10s", PYTHONDONTWRITEBYTECODE="1")
-
-
-def with_port(script):
-    return re.sub(r"\b7400\b", str(PORT), script)
+README_PORT, REDIS_PORT = PORT + 20, PORT + 21
+TUTORIAL = as_trial("".join(blocks_of("tutorial.md", "sh")), PORT,
+                    "WHALE_TIMEOUT=60s WHALE_LEASE=10s")
+os.environ.update(WHALE_LEASE="10s", PYTHONDONTWRITEBYTECODE="1")
 
 
 class TutorialTest(unittest.TestCase):
@@ -35,7 +33,7 @@ class TutorialTest(unittest.TestCase):
 
     @contextlib.contextmanager
     def terminal(self, script):
-        script = re.sub(r"(\$PWD/)?build/release", str(BUILD), with_port(script))
+        script = re.sub(r"(\$PWD/)?build/release", str(BUILD), script)
         with open(self.work / "output", "w") as output, subprocess.Popen(
                 ["bash", "-ec", script], cwd=ROOT, env={**os.environ, "TMPDIR": str(self.work)},
                 stdout=output, stderr=output, start_new_session=True) as shell:
@@ -52,14 +50,13 @@ class TutorialTest(unittest.TestCase):
     def follow_readme(self):
         dev, *commands = re.findall(r"^    (\S+/whale dev|redis-cli [^#\n]*)",
                                     (ROOT / "README.md").read_text(), re.M)
-        with self.terminal(f"exec {dev} --port 7400 --redis-port {REDIS_PORT}") as cluster:
+        with self.terminal(f"exec {dev} --port {README_PORT} --redis-port {REDIS_PORT}") as cluster:
             wait_for("whale dev", lambda: "Ctrl-C" in self.output() or cluster.poll() is not None)
             self.assertIsNone(cluster.poll(), self.output())
             self.assertEqual([run("redis-cli", "-p", REDIS_PORT, *command.split()[1:]).stdout
                               for command in commands], [b"OK\n", b"hello\n"])
-            # A reader who has not stopped this cluster is told so.
-            start = with_port(re.search(r"^whale dev .*", TUTORIAL, re.M)[0])
-            refused = run("bash", "-c", f"cd {self.work}; {BUILD}/tools/{start} wait $!", code=2)
+            # A reader who starts a second cluster on these ports is told so.
+            refused = run(BUILD / "tools/whale", "dev", "--port", README_PORT, code=2)
             self.assertIn(b"is in use", refused.stderr)
             cluster.send_signal(signal.SIGINT)
             cluster.wait(DEADLINE_SECONDS)
@@ -78,7 +75,8 @@ class TutorialTest(unittest.TestCase):
 
     def test_readme_then_tutorial(self):
         self.follow_readme()
-        self.assertEqual(self.missing_output(TUTORIAL), [], self.output())
+        with deployed_environment(self.work) as variables, mock.patch.dict(os.environ, variables):
+            self.assertEqual(self.missing_output(TUTORIAL), [], self.output())
 
     def test_tutorial_without_a_failover_fails(self):
         script = re.sub(r"^(pkill|sleep) .*| --rate \d+", "", TUTORIAL, flags=re.M)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs the drill of docs/recovery.md word for word. Variables choose its ports and sizes.
+"""Runs the drill of docs/recovery.md in an operator's shell. Only ports and sizes differ.
 
   recovery_drill_test.py WHALE
 """
@@ -14,17 +14,22 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import DEADLINE_SECONDS, LONG_LEASE, ROOT  # noqa: E402
+from support.deployed import deployed_environment  # noqa: E402
+from support.examples import as_trial  # noqa: E402
 
-DRILL = "".join(re.findall(r"```sh\n(.*?)```", (ROOT / "docs/recovery.md").read_text(), re.S))
+PAGE = (ROOT / "docs/recovery.md").read_text()
+SECTION = PAGE.partition("## Restore after a disaster")[2].partition("\n## ")[0]
+DRILL = as_trial(
+    "".join(re.findall(r"```sh\n(.*?)```", SECTION, re.S)), PORT,
+    f"WHALE_SHARDS=1 WHALE_POOL_BYTES=72MiB WHALE_LEASE={LONG_LEASE} WHALE_TIMEOUT=60s")
 
 
 class DrillTest(TestCase):
     def test_drill_brings_the_data_back(self):
         shell = self.children.launch(
             "drill", "setsid", "bash", "-ec", DRILL, cwd=self.directory, environment={
-                "PATH": f"{Path(WHALE).parent}:{os.environ['PATH']}", "WHALE_PORT": PORT,
-                "WHALE_CLUSTER": f"127.0.0.1:{PORT}", "WHALE_REDIS_PORT": 0, "WHALE_SHARDS": 1,
-                "WHALE_POOL_BYTES": "72MiB", "WHALE_LEASE": LONG_LEASE, "WHALE_TIMEOUT": "60s"})
+                "PATH": f"{Path(WHALE).parent}:{os.environ['PATH']}", "TMPDIR": self.directory,
+                **self.enterContext(deployed_environment(self.directory))})
         try:
             code = shell.wait(5 * DEADLINE_SECONDS)
         finally:

@@ -14,6 +14,10 @@
 #   logs     the directory of the logs; $work by default
 #   port     where nothing else runs, such as in a VM
 
+# The environment may name a deployed cluster, its credentials and its data.
+unset WHALE_{CLUSTER,CONFIG,COORDINATOR,STORE,DIR,POOL,TOKENS,TOKEN_FILE} "${!WHALE_TLS@}" \
+  "${!ETCD_@}" "${!ETCDCTL_@}"
+
 # No live server loses it on a busy machine.
 : "${lease=10s}" "${await_seconds:=180}"
 [[ -n ${port-} ]] || port=$("$(dirname "${BASH_SOURCE[0]}")/../reserve_ports.py" $$) || exit

@@ -24,6 +24,15 @@ def command_of(page: str, pattern: str) -> str:
     return str(line)
 
 
+def as_trial(script: str, port: int, settings: str) -> str:
+    """Gives a test's ports and variables to a page's script that starts its own cluster."""
+    forget = 'unset "${!WHALE_@}"\n'
+    if forget not in script:
+        raise ValueError("the script keeps the variables of a deployed cluster")
+    script = re.sub(r"\b770(\d)\b", lambda match: str(port + int(match[1])), script)
+    return script.replace(forget, f"{forget}export {settings}\n")
+
+
 def with_addresses(text: str, getenv: str) -> str:
     for address, variable in ADDRESSES.items():
         text = text.replace(address, f'{getenv}("{variable}")')

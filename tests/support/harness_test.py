@@ -41,6 +41,19 @@ class ProcessesTest(unittest.TestCase):
                               "WHALE_PLANTED_BUG=bug", "MOCK_VERBS=grh"}, seen)
         self.assertFalse(seen & {"WHALE_KILLS=7", "WHALE_LEASE=1s", "ETCD_NAME=x"})
 
+    def test_no_harness_passes_on_a_deployed_cluster(self):
+        deployed = dict.fromkeys(
+            ("WHALE_CLUSTER", "WHALE_CONFIG", "WHALE_COORDINATOR", "WHALE_STORE", "WHALE_DIR",
+             "WHALE_POOL", "WHALE_TOKENS", "WHALE_TOKEN_FILE", "WHALE_TLS_CA", "ETCD_DATA_DIR",
+             "ETCDCTL_ENDPOINTS"), "deployed")
+        given = {**deployed, "WHALE_FULL_TESTS": "1"}
+        for process in (self.script("os.execvpe('env', ['env'], {**os.environ})", **given),
+                        self.owner.launch("shell", "bash", "-euc", 'port=1; source "$0"; env',
+                                          TESTS / "support/cluster.sh", piped=True,
+                                          environment=given)):
+            seen = {line.partition("=")[0] for line in process.stdout.read().decode().splitlines()}
+            self.assertEqual(seen & set(given), {"WHALE_FULL_TESTS"})
+
     def test_children_end_with_a_killed_parent(self):
         script = self.script(
             "child = owner.launch('child', 'sh', '-c', 'echo $$; exec sleep 600', piped=True)\n"

@@ -7,6 +7,7 @@ own settings from os.environ, and whatever it assigns there reaches its children
 import contextlib
 import json
 import os
+import re
 import select
 import shutil
 import signal
@@ -22,12 +23,17 @@ DEADLINE_SECONDS = 120
 # With these prefixes, tests/full.sh runs the same tests in another way.
 PASSED = ("WHALE_FABRIC", "WHALE_VERBS", "WHALE_PLANTED_BUG", "WHALE_FULL_TESTS", "WHALE_TEST_",
           "WHALE_BUILD", "WHALE_RIG")
+# These may name a deployed cluster, its credentials and its data.
+DEPLOYED = re.compile(
+    "WHALE_(CLUSTER|CONFIG|COORDINATOR|STORE|DIR|POOL|TOKENS|TOKEN_FILE|TLS.*)|ETCD(CTL)?_.*")
 
 T = TypeVar("T")
 Process = subprocess.Popen[bytes]
 
-for _name in os.environ:
-    if _name.startswith(("WHALE_", "ETCD_")) and not _name.startswith(PASSED):
+for _name in list(os.environ):
+    if DEPLOYED.fullmatch(_name):
+        del os.environ[_name]  # or a test would pass it on with a copy of os.environ
+    elif _name.startswith("WHALE_") and not _name.startswith(PASSED):
         os.unsetenv(_name)  # unlike `del`, this leaves it in os.environ
 
 

@@ -1,7 +1,12 @@
 // The main function of every GoogleTest program. It names each skipped test,
 // which --gtest_brief does not, in the form that .ci/check_tests.py reads.
+#include <unistd.h>
+
+#include <cstdlib>
 #include <iostream>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "gtest/gtest.h"
 
@@ -21,9 +26,26 @@ class SkipPrinter : public testing::EmptyTestEventListener {
   }
 };
 
+// The programs that a test starts take flags from the environment, which may
+// name a deployed cluster, its credentials and its data.
+void ForgetDeployedCluster() {
+  std::vector<std::string> names = {
+      "WHALE_CLUSTER", "WHALE_CONFIG", "WHALE_COORDINATOR", "WHALE_STORE",
+      "WHALE_DIR",     "WHALE_POOL",   "WHALE_TOKENS",      "WHALE_TOKEN_FILE"};
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view variable = *entry;
+    if (variable.starts_with("WHALE_TLS") || variable.starts_with("ETCD_") ||
+        variable.starts_with("ETCDCTL_")) {
+      names.emplace_back(variable.substr(0, variable.find('=')));
+    }
+  }
+  for (const std::string& name : names) unsetenv(name.c_str());
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
+  ForgetDeployedCluster();
   testing::InitGoogleTest(&argc, argv);
   // GoogleTest owns its listeners.
   testing::UnitTest::GetInstance()->listeners().Append(new SkipPrinter);
