@@ -75,7 +75,7 @@ install(TARGETS whale RUNTIME)
 
 whale_test(tools_tests
   SOURCES backup/backup_test.cc commands/status_text_test.cc doctor/doctor_test.cc options/options_test.cc options/value_parse_test.cc
-          format3/keys_test.cc options/help_test.cc options/serve_flags_test.cc pool/salvage_test.cc pool/view_test.cc records/csv_test.cc records/records_test.cc
+          format3/keys_test.cc options/help_test.cc options/serve_flags_test.cc pool/salvage_test.cc pool/view_test.cc records/csv_test.cc records/records_test.cc records/sources_test.cc
   DEPS whale_tools)
 whale_test(backup_history_tests
   SOURCES backup/breaks_test.cc backup/years_test.cc

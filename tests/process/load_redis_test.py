@@ -59,7 +59,7 @@ class LoadRedisTest(ClusterTest):
         threading.Thread(target=accept, daemon=True).start()
         return f"redis://127.0.0.1:{listener.getsockname()[1]}"
 
-    def proxy(self, url, before_fetch):
+    def proxy(self, url, before_fetch, hides_info=False):
         """Calls `before_fetch` with the loader's connection before the first values
         are fetched. If it returns False, the connection ends."""
 
@@ -73,6 +73,8 @@ class LoadRedisTest(ClusterTest):
                         if hook(loader) is False:
                             return
                         hook = None
+                    if hides_info:
+                        data = data.replace(b"INFO", b"NONE")
                     if not data:
                         return
                     (source if sender is loader else loader).sendall(data)
@@ -321,6 +323,12 @@ class LoadRedisTest(ClusterTest):
         url, replica = self.start_redis("--replicaof", "127.0.0.1", str(next(ports)))
         replica.execute_command(*rights)
         self.load(url.replace("//", "//reader:pw@"), says="warning: .*this is a replica")
+
+    def test_a_gateway_is_recognized_behind_a_proxy_without_info(self):
+        port = next(ports)
+        self.addCleanup(self.cluster.start_gateway(port).kill)
+        self.load(self.proxy(f"redis://127.0.0.1:{port}", None, hides_info=True), code=2,
+                  says="gateway of the target cluster")
 
     def test_urls_of_valkey(self):
         url, source = self.start_redis()
