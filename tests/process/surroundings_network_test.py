@@ -33,6 +33,7 @@ LARGE = "x" * 3000
 # A token bucket drops what is larger than its burst.
 DROPS_LARGE = "rate 50mbit burst 1300 limit 1m"
 SAMPLE = ["NameService.test_hung", "NameService.test_api_server_keeps_its_address",
+          "NameService.test_outdated_address_is_refused_by_its_next_owner",
           "LargePackets.test_hung"]
 
 
@@ -73,7 +74,14 @@ class Surroundings(NamedClusterTest):
 
 
 class NameService(Surroundings):
+    def use_name_sources(self, sources):
+        """Running processes follow the file."""
+        (self.directory / "nsswitch.conf").write_text(
+            f"passwd: files\ngroup: files\nhosts: {sources}\n")
+
     def break_names(self, *name_servers):
+        # With a source after dns, as on RHEL, glibc reports every failure as "no such name".
+        self.use_name_sources("dns files")
         self.form()
         self.network.name_servers = list(name_servers)
         self.await_warning("check the name servers")
@@ -91,11 +99,14 @@ class NameService(Surroundings):
     def survive_without_names(self, behaviour):
         self.break_names(behaviour, behaviour)
         self.await_connected_client()
+        # Only without that source can a new process tell a failure from a mistyped name.
+        self.use_name_sources("dns")
         for coordinator, name in ("host0", "host0"), (address_of(0), f"host{self.primary}"):
             wait_for(f"an error about the name {name}", lambda: all(
                 part in error for error in [self.new_client(
                     "put", "key", "value", timeout="3s", coordinator=coordinator)]
                 for part in (name, "check the name servers")))
+        self.use_name_sources("dns files")
         # Servers and gateway need the coordinator's name again, and the gateway that of
         # a server to which it has never connected.
         self.cluster.stop(COORDINATOR)
@@ -113,6 +124,14 @@ class NameService(Surroundings):
 
     def test_refusing(self):
         self.survive_without_names(REFUSES)
+
+    def test_outdated_address_is_refused_by_its_next_owner(self):
+        """A deleted pod's address is kept, although another server may have got it."""
+        self.form()
+        self.network.names[f"host{self.primary}"] = [address_of(self.backups[0])]
+        wait_for("the refusal of the handshake", lambda: "another server" in self.new_client(
+            "put", "key", "other", timeout="3s"))
+        self.assertEqual(run(*self.redis_cli("GET", "key")).stdout.decode().strip(), LARGE)
 
     def test_api_server_keeps_its_address(self):
         """The Kubernetes store connects by libcurl. This stand-in only hangs up."""
