@@ -5,6 +5,7 @@
 
 #include "absl/algorithm/container.h"
 #include "common/planted_bug.h"
+#include "tools/backup/folder.h"
 
 namespace whale::tools {
 namespace {
@@ -97,6 +98,26 @@ bool HasExpired(const Break& gap, const Manifest& manifest) {
              kPowerLossBreakDays * absl::Hours(24);
 }
 
+// An older source would release the only backup that has the newer data.
+bool BringsDataBack(const BackupHistory& history, std::optional<size_t> source,
+                    const OpenBreak& gap) {
+  return source && *source < gap.position &&
+         (*source >= history.LastCompleteBefore(gap.position).value_or(0) ||
+          Planted("older-restore-closes-break"));
+}
+
+// In a migration, the scheduled backup may meet first the empty cluster, and
+// then the restore. That break has no data to bring back.
+bool IsRestoreIntoEmptyCluster(const BackupHistory& history,
+                               const OpenBreak& gap) {
+  if (gap.cause != BreakCause::kUnfinishedRestore) return false;
+  if (gap.position == 0) return true;
+  const ListedBackup& last = history.backups()[gap.position - 1];
+  const auto series = BackupFolder::Open(last.directory, last.number);
+  return series.ok() && !IsPartial(series->backups().back()) &&
+         std::ranges::all_of(series->backups(), HasNothing);
+}
+
 void CloseByRestore(const BackupHistory& history, const RestoreReceipt& receipt,
                     const ClusterFacts& facts, std::vector<OpenBreak>* open) {
   if (receipt.source.empty() || receipt.loss_mark != facts.marks.all ||
@@ -105,9 +126,8 @@ void CloseByRestore(const BackupHistory& history, const RestoreReceipt& receipt,
   }
   const std::optional<size_t> source = history.Find(receipt.source);
   std::erase_if(*open, [&](const OpenBreak& gap) {
-    // A restore from another directory brings back nothing of this one.
-    return source ? *source < gap.position
-                  : gap.cause == BreakCause::kUnfinishedRestore;
+    return BringsDataBack(history, source, gap) ||
+           IsRestoreIntoEmptyCluster(history, gap);
   });
 }
 

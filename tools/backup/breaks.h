@@ -3,7 +3,8 @@
 // A break opens if the backup is of another cluster than the one before, if the
 // cluster has lost data or was rolled back since, or if a restore is under way
 // or was interrupted. It closes with the first complete backup after a finished
-// restore from before it, or when the operator says so.
+// restore of the last complete backup before it, or of a partial one between
+// the two. The operator can close it, too.
 //
 // Thread-safety: as BackupHistory.
 #ifndef WHALE_TOOLS_BACKUP_BREAKS_H_
