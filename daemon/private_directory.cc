@@ -107,8 +107,9 @@ absl::StatusOr<std::unique_ptr<DirectoryLock>> DirectoryLock::Take(
                      "; stop that one or name another directory"));
   }
   const std::string pid = absl::StrCat(getpid());
-  if (ftruncate(fd, 0) != 0 || pwrite(fd, pid.data(), pid.size(), 0) !=
-                                   static_cast<ssize_t>(pid.size())) {
+  // The pid is only for messages, and pruning needs the lock to free a disk.
+  if ((ftruncate(fd, 0) != 0 || pwrite(fd, pid.data(), pid.size(), 0) < 0) &&
+      errno != ENOSPC && errno != EDQUOT) {
     const std::string error = std::strerror(errno);
     close(fd);
     return absl::UnavailableError(

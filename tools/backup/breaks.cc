@@ -5,6 +5,7 @@
 
 #include "absl/algorithm/container.h"
 #include "common/planted_bug.h"
+#include "common/status_macros.h"
 #include "tools/backup/folder.h"
 
 namespace whale::tools {
@@ -134,8 +135,7 @@ void CloseByRestore(const BackupHistory& history, const RestoreReceipt& receipt,
 }  // namespace
 
 HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
-                         const FactsAround& facts,
-                         const std::vector<std::string>& to_close) {
+                         const FactsAround& facts) {
   HistoryRecord record = ContinuedRecord(history, facts.before);
   std::optional<RestoreReceipt> receipt =
       facts.after.receipt ? facts.after.receipt : facts.before.receipt;
@@ -152,9 +152,7 @@ HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
 
   std::vector<OpenBreak> open = history.open_breaks();
   std::erase_if(open, [&](const OpenBreak& gap) {
-    return absl::c_linear_search(to_close, gap.id) ||
-           absl::c_linear_search(to_close, kAllBreaks) ||
-           HasExpired(gap, manifest) ||
+    return HasExpired(gap, manifest) ||
            // The old release may have restored since its last backup.
            (gap.is_inferred && !HasNothing(manifest) && !receipt);
   });
@@ -173,6 +171,23 @@ HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
   }
   record.open_breaks.assign(open.begin(), open.end());
   return record;
+}
+
+absl::StatusOr<std::vector<std::string>> CloseBreaks(
+    const BackupHistory& history, const std::vector<std::string>& ids) {
+  std::vector<std::string> closed;
+  const auto index = history.LastReadableBefore(history.backups().size());
+  if (!index) return closed;
+  const ListedBackup& newest = history.backups()[*index];
+  for (const OpenBreak& gap : history.open_breaks()) {
+    if (absl::c_linear_search(ids, gap.id) ||
+        absl::c_linear_search(ids, kAllBreaks)) {
+      WHALE_RETURN_IF_ERROR(
+          MarkBreakClosed(newest.directory, newest.number, gap.id));
+      closed.push_back(gap.id);
+    }
+  }
+  return closed;
 }
 
 }  // namespace whale::tools

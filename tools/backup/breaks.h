@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "tools/backup/cluster_facts.h"
 #include "tools/backup/history.h"
@@ -32,10 +33,14 @@ struct FactsAround {
 };
 
 // Returns the record for `manifest`, which is about to join `history`.
-// `to_close`: ids of breaks.
 HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
-                         const FactsAround& facts,
-                         const std::vector<std::string>& to_close);
+                         const FactsAround& facts);
+
+// Closes those of `ids` that are open, durably and without free space. Returns
+// their ids. Errors: kUnavailable (errno).
+// REQUIRES: the caller has held DIR/lock since it read the history.
+absl::StatusOr<std::vector<std::string>> CloseBreaks(
+    const BackupHistory& history, const std::vector<std::string>& ids);
 
 }  // namespace whale::tools
 

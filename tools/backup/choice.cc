@@ -112,14 +112,15 @@ std::string CauseText(BreakCause cause) {
   return "a newer release has found a cause that this one does not know";
 }
 
-void WarnOfBreaks(const BackupHistory& history) {
+void WarnOfBreaks(const BackupHistory& history,
+                  const std::string& pruning_flags) {
   for (const OpenBreak& gap : history.open_breaks()) {
     if (gap.position == 0) continue;
     PrintNote(absl::StrCat("whale: warning: keeping backups for the open ",
                            SidesBefore(history, gap).substr(1),
                            "\n  if the cluster needs nothing of that, release "
                            "it:\n    ",
-                           CloseCommand(history, gap.id)));
+                           CloseCommand(history, gap.id), pruning_flags));
   }
 }
 

@@ -26,7 +26,9 @@ std::string RestoreCommand(const BackupHistory& history, size_t index);
 std::string CauseText(BreakCause cause);
 
 // Prints for each open break what is kept, and how to restore or release it.
-void WarnOfBreaks(const BackupHistory& history);
+// With `pruning_flags`, the command that releases it also frees the space.
+void WarnOfBreaks(const BackupHistory& history,
+                  const std::string& pruning_flags = "");
 
 }  // namespace whale::tools
 

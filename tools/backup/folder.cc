@@ -33,6 +33,10 @@ std::string VolumeFileIn(const std::string& folder, size_t index) {
 std::string ManifestIn(const std::string& folder) {
   return folder + "/manifest.json";
 }
+std::string ClosedMarkIn(const std::string& folder, std::string id) {
+  std::ranges::replace(id, '/', '_');  // it comes from a file
+  return absl::StrCat(folder, "/closed-break-", id);
+}
 
 // File systems put these into the root of an empty volume.
 bool IsOfTheVolume(const std::string& name) {
@@ -109,6 +113,18 @@ absl::Status ReadManifests(const std::string& path, size_t count,
     manifests->push_back(std::move(manifest));
   }
   return absl::OkStatus();
+}
+
+absl::Status MarkBreakClosed(const std::string& path, size_t number,
+                             const std::string& id) {
+  return ReplaceFile(ClosedMarkIn(FolderOf(path, number), id), "", 0600,
+                     DirectorySync::kIfSupported);
+}
+
+bool IsBreakMarkedClosed(const std::string& path, size_t number,
+                         const std::string& id) {
+  std::error_code ignored;  // the break then stays open
+  return fs::exists(ClosedMarkIn(FolderOf(path, number), id), ignored);
 }
 
 absl::Status NoBackupIn(const std::string& path) {

@@ -40,6 +40,12 @@ absl::StatusOr<Manifest> ReadManifest(const std::string& path, size_t number);
 // read or does not continue the one before. Errors: as ReadManifest.
 absl::Status ReadManifests(const std::string& path, size_t count,
                            std::vector<Manifest>* manifests);
+// Closes a break that is open as of backup `number`. The mark is an empty file,
+// which fits on a full disk. Errors: kUnavailable (errno).
+absl::Status MarkBreakClosed(const std::string& path, size_t number,
+                             const std::string& id);
+bool IsBreakMarkedClosed(const std::string& path, size_t number,
+                         const std::string& id);
 // kNotFound, with advice.
 absl::Status NoBackupIn(const std::string& path);
 

@@ -106,7 +106,18 @@ absl::StatusOr<BackupHistory> BackupHistory::Read(const std::string& path) {
     }
   }
   history.InferBreaks(recorded.value_or(0));
+  history.DropClosedBreaks(recorded.value_or(0));
   return history;
+}
+
+// Marks in earlier backups are already part of the newest record.
+void BackupHistory::DropClosedBreaks(size_t begin) {
+  for (size_t index = begin; index < backups_.size(); ++index) {
+    const ListedBackup& backup = backups_[index];
+    std::erase_if(open_breaks_, [&backup](const OpenBreak& gap) {
+      return IsBreakMarkedClosed(backup.directory, backup.number, gap.id);
+    });
+  }
 }
 
 // Rotation may have been turned on and off.

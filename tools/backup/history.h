@@ -91,6 +91,7 @@ class BackupHistory {
   void MergeUnrotated(const std::vector<ListedBackup>& unrotated);
   size_t PositionOf(const Break& gap) const;
   void InferBreaks(size_t begin);
+  void DropClosedBreaks(size_t begin);
 
   std::string path_;
   std::vector<BackupSeries> series_;

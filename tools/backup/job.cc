@@ -1,9 +1,13 @@
 #include "tools/backup/job.h"
 
+#include <cerrno>
+#include <cstring>
 #include <memory>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/status_macros.h"
 #include "daemon/private_directory.h"
 #include "tools/backup/breaks.h"
@@ -118,8 +122,7 @@ absl::Status CommitDraft(const BackupJob& job, DraftBackup draft,
   Manifest& manifest = draft.manifest;
   manifest.time = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", source->Now(),
                                    absl::UTCTimeZone());
-  manifest.history =
-      NextRecord(history, manifest, {before, after}, job.close_breaks);
+  manifest.history = NextRecord(history, manifest, {before, after});
   WHALE_RETURN_IF_ERROR(draft.backup->Commit(manifest));
   if (job.on_backup) {
     job.on_backup(draft.directory, draft.backup->number(), manifest);
@@ -128,7 +131,7 @@ absl::Status CommitDraft(const BackupJob& job, DraftBackup draft,
   return OutcomeOf(manifest, history);
 }
 
-absl::Status PruneAfterBackup(const BackupJob& job) {
+absl::Status PruneAfterBackup(const BackupJob& job, bool* has_pruned) {
   WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
                          BackupHistory::Read(job.path));
   Progress progress = VerifyProgress(job);
@@ -137,6 +140,7 @@ absl::Status PruneAfterBackup(const BackupJob& job) {
   for (const std::string& path : pruned) {
     if (!job.is_quiet) PrintNote("pruned " + path);
   }
+  *has_pruned = !pruned.empty();
   return status;
 }
 
@@ -149,16 +153,25 @@ absl::Status AddToSeries(const BackupJob& job, BackupSource* source) {
   return CommitDraft(job, std::move(draft), facts, source);
 }
 
+// Errors of files have their errno only as text.
+bool IsFullDisk(const absl::Status& status) {
+  return absl::StrContains(status.message(), std::strerror(ENOSPC)) ||
+         absl::StrContains(status.message(), std::strerror(EDQUOT));
+}
+
 absl::Status RunWithSeries(const BackupJob& job, BackupSource* source) {
   WHALE_RETURN_IF_ERROR(daemon::MakeDirectory(job.path));
   WHALE_ASSIGN_OR_RETURN(const auto lock,
                          daemon::DirectoryLock::Take(job.path));
-  absl::Status status = AddToSeries(job, source);
-  // Other failures do not stop the pruning, which may free a full disk.
-  if (job.keep_full != 0 && !absl::IsDataLoss(status)) {
-    status.Update(PruneAfterBackup(job));
+  while (true) {
+    absl::Status status = AddToSeries(job, source);
+    // Other failures do not stop the pruning, which may free a full disk.
+    if (job.keep_full == 0 || absl::IsDataLoss(status)) return status;
+    const bool needs_space = IsFullDisk(status);
+    bool has_pruned = false;
+    status.Update(PruneAfterBackup(job, &has_pruned));
+    if (!needs_space || !has_pruned) return status;
   }
-  return status;
 }
 
 absl::Status RunWithoutRotation(const BackupJob& job, BackupSource* source) {
@@ -173,14 +186,48 @@ absl::Status RunWithoutRotation(const BackupJob& job, BackupSource* source) {
   return CommitDraft(job, std::move(draft), facts, source);
 }
 
-}  // namespace
+absl::StatusOr<std::vector<std::string>> CloseBreaksOf(const BackupJob& job,
+                                                       BackupSource* source) {
+  if (job.close_breaks.empty()) return std::vector<std::string>();
+  // The operator vouches for a cluster. If that is gone, so is the reason.
+  WHALE_RETURN_IF_ERROR(source->Look().status());
+  WHALE_RETURN_IF_ERROR(daemon::MakeDirectory(job.path));
+  WHALE_ASSIGN_OR_RETURN(const auto lock,
+                         daemon::DirectoryLock::Take(job.path));
+  WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                         BackupHistory::Read(job.path));
+  return CloseBreaks(history, job.close_breaks);
+}
 
-absl::Status RunBackupJob(const BackupJob& job, BackupSource* source) {
+// Breaks close first, since what they keep may leave no space for the backup.
+absl::Status CloseAndBackUp(const BackupJob& job, BackupSource* source) {
+  WHALE_ASSIGN_OR_RETURN(const auto closed, CloseBreaksOf(job, source));
   absl::Status status = job.full_every == absl::ZeroDuration()
                             ? RunWithoutRotation(job, source)
                             : RunWithSeries(job, source);
+  if (!status.ok() && !closed.empty()) {
+    PrintNote(absl::StrCat(
+        "closed break ", absl::StrJoin(closed, ", "),
+        job.keep_full == 0
+            ? "; the next backup with --keep-full prunes what it has kept"
+            : ""));
+  }
+  return status;
+}
+
+std::string PruningFlagsOf(const BackupJob& job) {
+  if (job.keep_full == 0) return "";
+  return absl::StrCat(" --full-every ", absl::FormatDuration(job.full_every),
+                      " --keep-full ", job.keep_full);
+}
+
+}  // namespace
+
+absl::Status RunBackupJob(const BackupJob& job, BackupSource* source) {
+  absl::Status status = CloseAndBackUp(job, source);
   if (const auto history = BackupHistory::Read(job.path); history.ok()) {
-    WarnOfBreaks(*history);
+    WarnOfBreaks(*history, PruningFlagsOf(job));
+    if (job.keep_full != 0) NameKeptSeries(*history, job.keep_full);
   }
   return status;
 }

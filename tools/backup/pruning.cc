@@ -132,19 +132,42 @@ bool IsAbandoned(const BackupHistory& history, const BackupSeries& series) {
   return names.ok() && names->others.empty();
 }
 
+SeriesPaths SeriesBeyond(const BackupHistory& history, size_t keep) {
+  std::vector<std::string> used;
+  for (const BackupSeries& series : history.series()) {
+    if (!series.is_empty) used.push_back(series.path);
+  }
+  used.resize(used.size() - std::min(keep, used.size()));
+  return {used.begin(), used.end()};
+}
+
+std::string WhyKept(const BackupHistory& history, const BackupSeries& series) {
+  const auto is_intact = [](size_t) { return true; };
+  SeriesPaths old = {series.path};
+  for (const OpenBreak& gap : history.open_breaks()) {
+    SpareLastBefore(history, gap, is_intact, &old);
+    if (old.empty()) return absl::StrCat("break ", gap.id, " is open");
+  }
+  SpareLastOfCluster(history, series.cluster, is_intact, &old);
+  if (!old.empty()) {
+    return "newer backups are corrupt or report lost data, or this run has "
+           "failed";
+  }
+  return absl::StrCat(
+      "no newer series has a complete backup of cluster ", series.cluster,
+      series.cluster == history.series().back().cluster
+          ? ""
+          : "; remove it once nobody needs that cluster's data");
+}
+
 }  // namespace
 
 absl::Status PruneSeries(const BackupHistory& history, size_t keep,
                          Progress* progress, std::vector<std::string>* pruned) {
   const std::string trash = history.path() + "/pruned-series";
   WHALE_RETURN_IF_ERROR(EmptyTrash(trash));
-  std::vector<std::string> used;
-  for (const BackupSeries& series : history.series()) {
-    if (!series.is_empty) used.push_back(series.path);
-  }
-  used.resize(used.size() - std::min(keep, used.size()));
   const SeriesPaths dispensable =
-      VerifiedDispensable(history, {used.begin(), used.end()}, progress);
+      VerifiedDispensable(history, SeriesBeyond(history, keep), progress);
   for (const BackupSeries& series : history.series()) {
     if (!dispensable.contains(series.path) && !IsAbandoned(history, series)) {
       continue;
@@ -156,6 +179,15 @@ absl::Status PruneSeries(const BackupHistory& history, size_t keep,
     WHALE_RETURN_IF_ERROR(EmptyTrash(trash));
   }
   return absl::OkStatus();
+}
+
+void NameKeptSeries(const BackupHistory& history, size_t keep) {
+  const SeriesPaths old = SeriesBeyond(history, keep);
+  for (const BackupSeries& series : history.series()) {
+    if (!old.contains(series.path)) continue;
+    PrintNote(absl::StrCat("keeping ", series.path,
+                           " beyond --keep-full: ", WhyKept(history, series)));
+  }
 }
 
 }  // namespace whale::tools

@@ -25,6 +25,9 @@ namespace whale::tools {
 absl::Status PruneSeries(const BackupHistory& history, size_t keep,
                          Progress* progress, std::vector<std::string>* pruned);
 
+// Prints each series but the newest `keep`, and why it is still there.
+void NameKeptSeries(const BackupHistory& history, size_t keep);
+
 }  // namespace whale::tools
 
 #endif  // WHALE_TOOLS_BACKUP_PRUNING_H_

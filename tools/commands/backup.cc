@@ -126,7 +126,7 @@ void RegisterBackup(Program& program) {
       "all");
   command.options.AddList(
       "close-break", &flags->job.close_breaks,
-      "close these breaks with this backup, or `all`: what the cluster has is "
+      "close these breaks before the backup, or `all`: what the cluster has is "
       "right, and the backups before them may be pruned");
   command.options.AddFlag("list", &flags->list,
                           "only list the backups in the directory");
