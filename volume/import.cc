@@ -2,6 +2,8 @@
 //
 // The pages are written without records, under a generation that no head names
 // yet. One write of the head then makes them the volume.
+#include "volume/import.h"
+
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -41,13 +43,17 @@ absl::StatusOr<std::optional<volume::VolumeId>> ParseVolumeId(
 }
 
 absl::StatusOr<std::unique_ptr<volume::Session>> TakeName(
-    const ClientOptions& client, const VolumeImport& from, bool discards) {
+    const ClientOptions& client, const VolumeImport& from,
+    volume::Replaces replaces, bool discards) {
   WHALE_ASSIGN_OR_RETURN(auto session,
                          volume::Session::Connect(client, from.name));
   WHALE_RETURN_IF_ERROR(session->CheckCluster());
-  const auto admit = [&from](const volume::Found& found) {
-    if (from.replace) return absl::OkStatus();
-    if (!found.is_intact()) return found.loss;
+  const auto admit = [&from, replaces](const volume::Found& found) {
+    if (replaces == volume::Replaces::kAny) return absl::OkStatus();
+    if (!found.is_intact()) {
+      return replaces == volume::Replaces::kLost ? absl::OkStatus()
+                                                 : found.loss;
+    }
     return absl::AlreadyExistsError(
         absl::StrCat("volume ", from.name,
                      " exists; choose another name, or run `whale "
@@ -103,19 +109,20 @@ void AbandonImport(const ClientOptions& client, const std::string& name,
 
 }  // namespace
 
-absl::StatusOr<VolumeInfo> Volume::Import(const ClientOptions& client,
-                                          const VolumeImport& from) {
+absl::StatusOr<VolumeInfo> volume::ImportReplacing(const ClientOptions& client,
+                                                   const VolumeImport& from,
+                                                   Replaces replaces) {
   WHALE_RETURN_IF_ERROR(volume::CheckSize(from.bytes));
   WHALE_ASSIGN_OR_RETURN(const auto id, ParseVolumeId(from.id));
-  auto taken = TakeName(client, from, /*discards=*/false);
-  if (from.replace && absl::IsDataLoss(taken.status())) {
-    taken = TakeName(client, from, /*discards=*/true);
+  auto taken = TakeName(client, from, replaces, /*discards=*/false);
+  if (replaces == Replaces::kAny && absl::IsDataLoss(taken.status())) {
+    taken = TakeName(client, from, replaces, /*discards=*/true);
   }
   WHALE_ASSIGN_OR_RETURN(auto session, std::move(taken));
   if (!session->takeover().found().is_new()) {
     WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(session.get()));
   }
-  const bool replaces = session->folder().head().contents.has_value();
+  const bool had_contents = session->folder().head().contents.has_value();
   const absl::Status imported =
       from.read ? ImportPages(session.get(), from) : absl::OkStatus();
   if (!imported.ok()) {
@@ -126,8 +133,16 @@ absl::StatusOr<VolumeInfo> Volume::Import(const ClientOptions& client,
   }
   if (from.owner == 0) session->folder().Disown();
   WHALE_RETURN_IF_ERROR(session->Publish(from.bytes, id));
-  if (replaces) WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(session.get()));
+  if (had_contents)
+    WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(session.get()));
   return volume::InfoOf(from.name, session->folder().head());
+}
+
+absl::StatusOr<VolumeInfo> Volume::Import(const ClientOptions& client,
+                                          const VolumeImport& from) {
+  return volume::ImportReplacing(
+      client, from,
+      from.replace ? volume::Replaces::kAny : volume::Replaces::kNothing);
 }
 
 absl::StatusOr<VolumeInfo> Volume::Create(const ClientOptions& client,

@@ -7,6 +7,7 @@
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "tools/backup/folder.h"
+#include "tools/backup/losses.h"
 
 namespace whale::tools {
 namespace {
@@ -37,6 +38,10 @@ bool HasLostDataSince(const Manifest& earlier, const Manifest& manifest,
 bool WasRolledBackSince(const Manifest& earlier, const Manifest& manifest,
                         const ClusterFacts& facts) {
   for (uint32_t shard = 0; shard < manifest.shards.size(); ++shard) {
+    const auto was_emptied = [&](const EmptiedShard& loss) {
+      return loss.shard == shard && PrecedesLoss(earlier, loss);
+    };
+    if (std::ranges::any_of(facts.emptied, was_emptied)) continue;
     const ShardBackup& now = manifest.shards[shard];
     const bool is_shorter = !now.is_skipped && shard < earlier.shards.size() &&
                             now.lsn < earlier.shards[shard].lsn;
@@ -132,6 +137,43 @@ void CloseByRestore(const BackupHistory& history, const RestoreReceipt& receipt,
   });
 }
 
+bool WasRefilled(const BackupHistory& history, const OpenBreak& gap,
+                 const RestoreReceipt& receipt, const ClusterFacts& facts) {
+  if (gap.emptied.empty() || gap.has_other_cause ||
+      ManifestBefore(history, gap, facts.cluster) == nullptr) {
+    return false;
+  }
+  return std::ranges::all_of(gap.emptied, [&](const EmptiedShard& loss) {
+    const auto refill =
+        std::ranges::find(receipt.refills, loss, &RefillReceipt::loss);
+    return refill != receipt.refills.end() &&
+           refill->step == RefillStep::kComplete &&
+           refill->loss_mark == facts.marks.all &&
+           refill->lost_values >= facts.lost_values &&
+           BringsDataBack(history, history.Find(refill->source), gap);
+  });
+}
+
+// REQUIRES: the history has a backup.
+void OpenNewBreak(const BackupHistory& history, const Manifest& manifest,
+                  const ClusterFacts& facts, bool meets_restore,
+                  std::vector<OpenBreak>* open) {
+  const Manifest earlier = ManifestToCompareWith(history);
+  const auto cause = CauseOfBreak(earlier, manifest, facts, meets_restore);
+  if (cause) {
+    const Break gap{.id = history.backups().back().Id(),
+                    .cause = *cause,
+                    .time = manifest.time};
+    open->push_back({gap, history.backups().size()});
+  }
+  ExplainBreaks(history, facts, open);
+  // A break names only its first cause, and a refill repairs no other.
+  if (cause == BreakCause::kLostData &&
+      (meets_restore || WasRolledBackSince(earlier, manifest, facts))) {
+    open->back().has_other_cause = true;
+  }
+}
+
 }  // namespace
 
 HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
@@ -143,9 +185,10 @@ HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
     receipt.reset();
   }
   // A restore that ends during the copy leaves the backup half filled, too.
+  const std::optional<RestoreReceipt>& at_start = facts.before.receipt;
   const bool follows_restore =
-      receipt && receipt == facts.before.receipt &&
-      (receipt->is_finished || Planted("unfinished-restore-closes-break"));
+      receipt && at_start && receipt->began_us == at_start->began_us &&
+      (at_start->is_finished || Planted("unfinished-restore-closes-break"));
   const bool meets_restore = receipt && !follows_restore &&
                              receipt->began_us > record.unfinished_restore_us;
   if (meets_restore) record.unfinished_restore_us = receipt->began_us;
@@ -157,13 +200,12 @@ HistoryRecord NextRecord(const BackupHistory& history, const Manifest& manifest,
            (gap.is_inferred && !HasNothing(manifest) && !receipt);
   });
   if (!history.backups().empty()) {
-    if (const auto cause = CauseOfBreak(ManifestToCompareWith(history),
-                                        manifest, facts.after, meets_restore)) {
-      const Break gap{.id = history.backups().back().Id(),
-                      .cause = *cause,
-                      .time = manifest.time};
-      open.push_back({gap, history.backups().size()});
-    }
+    OpenNewBreak(history, manifest, facts.after, meets_restore, &open);
+  }
+  if (at_start && !IsPartial(manifest)) {
+    std::erase_if(open, [&](const OpenBreak& gap) {
+      return WasRefilled(history, gap, *at_start, facts.after);
+    });
   }
   if (follows_restore && !IsPartial(manifest)) {
     record.finished_restore_us = receipt->began_us;

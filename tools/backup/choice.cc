@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tools/backup/breaks.h"
+#include "tools/backup/losses.h"
 #include "tools/output.h"
 #include "tools/shell_word.h"
 
@@ -46,6 +47,21 @@ std::string CloseCommand(const BackupHistory& history, const std::string& ids) {
                       " --close-break ", ids);
 }
 
+// Returns nothing unless the newest backup's cluster has shards to refill.
+std::optional<std::string> RefillAdvice(const BackupHistory& history) {
+  const auto newest = history.LastReadableBefore(history.backups().size());
+  if (!newest) return std::nullopt;
+  const std::string& cluster = history.ManifestOf(*newest)->cluster;
+  for (const OpenBreak& gap : history.open_breaks()) {
+    if (gap.emptied.empty() || !ManifestBefore(history, gap, cluster)) continue;
+    return absl::StrCat(
+        "shards were declared lost. This refills them in the same cluster, "
+        "and changes no key that exists:\n    ",
+        RefillCommand(history));
+  }
+  return std::nullopt;
+}
+
 absl::Status CheckNoBreak(const BackupHistory& history) {
   std::vector<OpenBreak> open = history.open_breaks();
   std::erase_if(open, [](const OpenBreak& gap) {
@@ -55,6 +71,7 @@ absl::Status CheckNoBreak(const BackupHistory& history) {
   std::string text =
       "nothing was restored, because the newest backup may be missing data "
       "that earlier ones have. Choose one, and add your other flags.";
+  if (const auto advice = RefillAdvice(history)) text += "\n" + *advice;
   if (open.size() > kMaxBreaksShown) {
     absl::StrAppend(&text, "\nwhale backup --list shows ",
                     open.size() - kMaxBreaksShown, " older breaks.");
@@ -91,6 +108,10 @@ std::string RestoreCommand(const BackupHistory& history, size_t index) {
                       " --backup ", history.backups()[index].number);
 }
 
+std::string RefillCommand(const BackupHistory& history) {
+  return absl::StrCat("whale restore ", ShellWord(history.path()), " --lost");
+}
+
 std::string CauseText(BreakCause cause) {
   switch (cause) {
     case BreakCause::kOtherCluster:
@@ -114,6 +135,9 @@ std::string CauseText(BreakCause cause) {
 
 void WarnOfBreaks(const BackupHistory& history,
                   const std::string& pruning_flags) {
+  if (const auto advice = RefillAdvice(history)) {
+    PrintNote("whale: warning: " + *advice);
+  }
   for (const OpenBreak& gap : history.open_breaks()) {
     if (gap.position == 0) continue;
     PrintNote(absl::StrCat("whale: warning: keeping backups for the open ",

@@ -14,6 +14,13 @@
 
 namespace whale::tools {
 
+inline constexpr char kOverwriteAdvice[] =
+    "--overwrite, which undoes later writes to all keys and volumes of the "
+    "backup";
+inline constexpr char kWaysWithoutRefill[] =
+    "Restore into a new cluster and copy what you need, or use --overwrite, "
+    "which undoes later writes, also in intact shards";
+
 // Opens the newest series up to backup `number`; 0: up to its newest. Errors:
 // kFailedPrecondition (0 across an open break; the message shows both sides),
 // and those of BackupFolder::Open.
@@ -22,6 +29,8 @@ absl::StatusOr<BackupFolder> ChooseBackup(const BackupHistory& history,
 
 // Such as "whale restore DIR --backup 3".
 std::string RestoreCommand(const BackupHistory& history, size_t index);
+// Such as "whale restore DIR --lost".
+std::string RefillCommand(const BackupHistory& history);
 // Such as "the cluster has lost data".
 std::string CauseText(BreakCause cause);
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "common/placement.h"
 #include "proto/control.pb.h"
 #include "tools/backup/manifest.h"
 #include "tools/backup/receipt.h"
@@ -33,6 +34,8 @@ struct ClusterFacts {
   LossMarks marks;
   uint64_t lost_values = 0;
   std::vector<LostVersions> lost;
+  std::vector<EmptiedShard> emptied;
+  KeyPlacement placement;
   // Absent if there is none, or if its shard is unavailable.
   std::optional<RestoreReceipt> receipt;
 };
@@ -43,6 +46,13 @@ ClusterFacts FactsOf(const proto::ClusterStatus& status);
 // Returns the receipt of a restore of `source` that begins now.
 RestoreReceipt BeginReceipt(const Manifest& source, const ClusterFacts& target,
                             int64_t now_us);
+
+// Returns the target's receipt, or a blank one, for BeginRefill.
+RestoreReceipt ReceiptForRefills(const ClusterFacts& target);
+// Gives `receipt` an entry for the loss. Its step is kBegun, unless an earlier
+// run has written this source or a newer one.
+void BeginRefill(const Manifest& source, const EmptiedShard& loss,
+                 const ClusterFacts& target, RestoreReceipt* receipt);
 
 }  // namespace whale::tools
 

@@ -21,11 +21,26 @@ enum class BreakCause : uint8_t {
   kNoLossMark = 6,  // the backup before is of a release that recorded none
 };
 
+// All data of a shard was declared lost.
+struct EmptiedShard {
+  uint32_t shard = 0;
+  uint64_t lsn = 0;  // at which its empty log began
+  // Of the cluster at that time, which gives the lost range; 0: not recorded.
+  uint32_t shards = 0;
+  // No LSN repeats, so these two identify the loss.
+  bool operator==(const EmptiedShard& other) const {
+    return shard == other.shard && lsn == other.lsn;
+  }
+};
+
 // The backups after a break may be missing data that those before it have.
 struct Break {
   std::string id;  // ListedBackup::Id of the last backup before it
   BreakCause cause = BreakCause::kLostData;
   std::string time;  // of the first backup after it
+  // Of kLostData. Without another cause, a refill of these closes the break.
+  std::vector<EmptiedShard> emptied;
+  bool has_other_cause = false;
   bool operator==(const Break&) const = default;
 };
 
@@ -36,8 +51,9 @@ inline bool StopsRestore(const Break& gap) {
 }
 
 struct LossMarks {
-  uint64_t all = 0;     // as ClusterInfo::loss_mark
-  uint64_t severe = 0;  // the same without power losses
+  uint64_t all = 0;       // as ClusterInfo::loss_mark
+  uint64_t severe = 0;    // the same without power losses
+  uint64_t unlisted = 0;  // the part whose lost versions nobody knows
   bool operator==(const LossMarks&) const = default;
 };
 

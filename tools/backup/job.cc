@@ -90,11 +90,14 @@ absl::Status OutcomeOf(const Manifest& manifest, const BackupHistory& before) {
       "the backup has only the shards that serve; see whale status, and back "
       "up again when all do";
   if (opens_break) {
-    return absl::DataLossError(absl::StrCat(
-        "the backup was made, but it follows a break: ",
-        CauseText(open.back().cause), ". Restore the backup before break ",
-        open.back().id, ", or close the break",
-        IsPartial(manifest) ? ". Also, " + partial : ""));
+    return absl::DataLossError(
+        absl::StrCat("the backup was made, but it follows a break: ",
+                     CauseText(open.back().cause),
+                     open.back().emptied.empty()
+                         ? ". Restore the backup before break "
+                         : ". Restore with --lost what was emptied at break ",
+                     open.back().id, ", or close the break",
+                     IsPartial(manifest) ? ". Also, " + partial : ""));
   }
   if (IsPartial(manifest)) return absl::UnavailableError(partial);
   if (manifest.lost_volumes.empty() &&

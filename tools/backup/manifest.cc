@@ -82,16 +82,41 @@ FileSummary SummaryIn(const Json& part) {
           .crc32c = part.at("crc32c")};
 }
 
+Json BreakToJson(const Break& gap) {
+  Json json = {{"id", gap.id},
+               {"cause", static_cast<uint8_t>(gap.cause)},
+               {"time", gap.time}};
+  for (const EmptiedShard& loss : gap.emptied) {
+    json["emptied"].push_back(
+        {{"shard", loss.shard}, {"lsn", loss.lsn}, {"shards", loss.shards}});
+  }
+  if (gap.has_other_cause) json["other_cause"] = true;
+  return json;
+}
+
+Break BreakIn(const Json& json) {
+  Break gap{.id = json.at("id"),
+            .cause = static_cast<BreakCause>(json.at("cause").get<uint8_t>()),
+            .time = json.at("time"),
+            .has_other_cause = json.value("other_cause", false)};
+  for (const Json& loss : json.value("emptied", Json::array())) {
+    // RangeOf overflows with numbers that no ShardId can have.
+    gap.emptied.push_back({.shard = loss.at("shard").get<uint16_t>(),
+                           .lsn = loss.at("lsn"),
+                           .shards = loss.at("shards").get<uint16_t>()});
+  }
+  return gap;
+}
+
 Json RecordToJson(const HistoryRecord& record) {
   Json breaks = Json::array();
   for (const Break& gap : record.open_breaks) {
-    breaks.push_back({{"id", gap.id},
-                      {"cause", static_cast<uint8_t>(gap.cause)},
-                      {"time", gap.time}});
+    breaks.push_back(BreakToJson(gap));
   }
   return {{"serial", record.serial},
           {"loss_mark", record.marks.all},
           {"severe_loss_mark", record.marks.severe},
+          {"unlisted_loss_mark", record.marks.unlisted},
           {"segment_bytes", record.segment_bytes},
           {"unfinished_restore_us", record.unfinished_restore_us},
           {"finished_restore_us", record.finished_restore_us},
@@ -102,15 +127,13 @@ HistoryRecord RecordIn(const Json& json) {
   HistoryRecord record{
       .serial = json.at("serial"),
       .marks = {.all = json.at("loss_mark"),
-                .severe = json.at("severe_loss_mark")},
+                .severe = json.at("severe_loss_mark"),
+                .unlisted = json.value("unlisted_loss_mark", uint64_t{0})},
       .segment_bytes = json.at("segment_bytes"),
       .unfinished_restore_us = json.at("unfinished_restore_us"),
       .finished_restore_us = json.at("finished_restore_us")};
   for (const Json& gap : json.at("open_breaks")) {
-    record.open_breaks.push_back(
-        {.id = gap.at("id"),
-         .cause = static_cast<BreakCause>(gap.at("cause").get<uint8_t>()),
-         .time = gap.at("time")});
+    record.open_breaks.push_back(BreakIn(gap));
   }
   return record;
 }

@@ -11,9 +11,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/reserved_keys.h"
 #include "gateway/script_keys.h"
+#include "tools/backup/history_record.h"
 
 namespace whale::tools {
 
@@ -31,8 +33,29 @@ constexpr bool IsBackedUpAsKey(std::string_view key) {
   return !IsVolumeKey(key) && !IsReceiptKey(key) && !gateway::IsScriptKey(key);
 }
 
+// Receipts store the numbers.
+enum class RefillStep : uint8_t {
+  kBegun = 1,
+  kWritten = 2,   // all that the source has, so a repeat writes nothing
+  kComplete = 3,  // and nothing stays lost, so a break may close
+};
+
+// What `whale restore --lost` has done for one loss.
+struct RefillReceipt {
+  EmptiedShard loss;
+  std::string source;       // FingerprintOf the backup
+  uint64_t source_lsn = 0;  // of the lost range there; grows with newer data
+  RefillStep step = RefillStep::kBegun;
+  // Another backup was restored first, and its values may be in the way.
+  bool may_be_stale = false;
+  // As below. After another loss, the step counts for nothing.
+  uint64_t loss_mark = 0;
+  uint64_t lost_values = 0;
+  bool operator==(const RefillReceipt&) const = default;
+};
+
 struct RestoreReceipt {
-  int64_t began_us = 0;  // Unix time
+  int64_t began_us = 0;  // Unix time; 0: there were only refills
   bool is_finished = false;
   // FingerprintOf the backup; empty if that is missing a shard.
   std::string source;
@@ -41,6 +64,8 @@ struct RestoreReceipt {
   std::string cluster;
   uint64_t loss_mark = 0;
   uint64_t lost_values = 0;
+  // Since that restore. Older releases ignore them, and close no break by them.
+  std::vector<RefillReceipt> refills;
   bool operator==(const RestoreReceipt&) const = default;
 };
 

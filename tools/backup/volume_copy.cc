@@ -105,26 +105,24 @@ absl::Status BackUpVolumes(const ClientOptions& client,
   return absl::OkStatus();
 }
 
-absl::Status RestoreVolumes(const ClientOptions& client,
-                            const BackupFolder& folder, size_t number,
-                            bool may_replace, bool is_quiet) {
-  for (const VolumeBackup& volume : folder.backups()[number - 1].volumes) {
-    WHALE_ASSIGN_OR_RETURN(VolumeImage image,
-                           VolumeImage::Open(folder, number, volume.name));
-    const auto read = [&](uint64_t offset, std::span<char> buffer) {
-      return image.Read(offset, buffer);
-    };
-    VolumeImport from{
-        .name = volume.name,
-        .bytes = volume.bytes,
-        .read = read,
-        .replace = may_replace,
-        .id = volume.id,
-        .skip_zeros = [&image](uint64_t) { return image.next_offset(); }};
-    from.progress = ByteProgress("restore of volume " + volume.name, is_quiet);
-    WHALE_RETURN_IF_ERROR(Volume::Import(client, from).status());
-  }
-  return absl::OkStatus();
+absl::Status RestoreVolume(const ClientOptions& client,
+                           const BackupFolder& folder,
+                           const VolumeBackup& volume,
+                           volume::Replaces replaces, bool is_quiet) {
+  WHALE_ASSIGN_OR_RETURN(
+      VolumeImage image,
+      VolumeImage::Open(folder, folder.backups().size(), volume.name));
+  const auto read = [&](uint64_t offset, std::span<char> buffer) {
+    return image.Read(offset, buffer);
+  };
+  VolumeImport from{
+      .name = volume.name,
+      .bytes = volume.bytes,
+      .read = read,
+      .id = volume.id,
+      .skip_zeros = [&image](uint64_t) { return image.next_offset(); }};
+  from.progress = ByteProgress("restore of volume " + volume.name, is_quiet);
+  return volume::ImportReplacing(client, from, replaces).status();
 }
 
 }  // namespace whale::tools

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "tools/backup/folder.h"
 #include "tools/backup/manifest.h"
+#include "volume/import.h"
 #include "volume/page_directory.h"
 #include "whale/client.h"
 
@@ -27,11 +28,13 @@ absl::Status BackUpVolumes(const ClientOptions& client,
                            const NewBackup& backup, bool is_quiet,
                            Manifest* manifest);
 
-// Each volume is replaced at once, and its writer is fenced. Errors: those of
-// Volume::Import and of the files.
-absl::Status RestoreVolumes(const ClientOptions& client,
-                            const BackupFolder& folder, size_t number,
-                            bool may_replace, bool is_quiet);
+// Restores a volume of the folder's last backup. One that is replaced changes
+// at once, and its writer is fenced. Errors: those of Volume::Import and the
+// files.
+absl::Status RestoreVolume(const ClientOptions& client,
+                           const BackupFolder& folder,
+                           const VolumeBackup& volume,
+                           volume::Replaces replaces, bool is_quiet);
 
 }  // namespace whale::tools
 

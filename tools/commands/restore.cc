@@ -17,8 +17,10 @@
 #include "tools/backup/folder.h"
 #include "tools/backup/history.h"
 #include "tools/backup/receipt.h"
+#include "tools/backup/refill_plan.h"
 #include "tools/backup/shard_state.h"
 #include "tools/backup/volume_copy.h"
+#include "tools/commands/restore_lost.h"
 #include "tools/load/loader.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
@@ -28,15 +30,6 @@
 
 namespace whale::tools {
 namespace {
-
-struct RestoreFlags {
-  ClusterFlags cluster;
-  uint32_t backup = 0;
-  bool overwrite = false;
-  bool quiet = false;
-  bool json = false;
-  std::string folder;
-};
 
 // Writes the keys of a backup.
 class Restorer {
@@ -89,8 +82,7 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
   WHALE_ASSIGN_OR_RETURN(const auto volumes, Volume::List(options));
   if (!volumes.empty()) {
     return absl::FailedPreconditionError(
-        absl::StrCat("the cluster has volumes, such as ", volumes[0].name,
-                     "; restore into an empty one, or give --overwrite"));
+        absl::StrCat("the cluster has volumes, such as ", volumes[0].name));
   }
   ListOptions list{.with_reserved = true};
   do {
@@ -101,12 +93,30 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
     });
     if (!page.keys.empty()) {
       return absl::FailedPreconditionError(absl::StrCat(
-          "the cluster has keys, such as ", QuotedInput(page.keys[0].key),
-          "; restore into an empty one, or give --overwrite"));
+          "the cluster has keys, such as ", QuotedInput(page.keys[0].key)));
     }
     list.cursor = std::move(page.cursor);
   } while (!list.cursor.empty());
   return absl::OkStatus();
+}
+
+// Adds to the refusal of CheckIsEmpty what to do, with the harmless way first.
+absl::Status WithWaysToRestore(const absl::Status& refusal,
+                               const RestoreFlags& flags,
+                               const BackupHistory& history, Client* client) {
+  if (!absl::IsFailedPrecondition(refusal)) return refusal;
+  std::string refill;
+  if (const auto facts = LookAtCluster(flags.cluster, client); facts.ok()) {
+    const auto plan = PlanRefill(history, flags.backup, *facts);
+    if (plan.ok() && !plan->sources.empty()) {
+      refill =
+          "give --lost to refill only the shards that were declared lost. "
+          "Otherwise ";
+    }
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat(refusal.message(), "; ", refill,
+                   "restore into an empty one, or give ", kOverwriteAdvice));
 }
 
 // Tells backups that the cluster is half filled, before the first write.
@@ -164,7 +174,8 @@ absl::Status Restore(const RestoreFlags& flags) {
   WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
                          ClientOptionsOf(flags.cluster));
   if (!flags.overwrite) {
-    WHALE_RETURN_IF_ERROR(CheckIsEmpty(client.get(), options));
+    WHALE_RETURN_IF_ERROR(WithWaysToRestore(CheckIsEmpty(client.get(), options),
+                                            flags, history, client.get()));
   }
   // Nothing is written if a file is damaged.
   const bool is_quiet = flags.quiet || !NotesAreOnTerminal();
@@ -176,19 +187,20 @@ absl::Status Restore(const RestoreFlags& flags) {
       AnnounceRestore(flags.cluster, history, folder.backups().back(),
                       client.get()));
   absl::Status status = restorer.Restore(folder, number);
-  if (status.ok()) {
-    status =
-        RestoreVolumes(options, folder, number, flags.overwrite, flags.quiet);
+  const std::vector<VolumeBackup>& volumes = folder.backups().back().volumes;
+  const auto replaces =
+      flags.overwrite ? volume::Replaces::kAny : volume::Replaces::kNothing;
+  for (size_t i = 0; i < volumes.size() && status.ok(); ++i) {
+    status = RestoreVolume(options, folder, volumes[i], replaces, flags.quiet);
   }
   if (!status.ok()) {
-    return absl::Status(
-        status.code(),
-        absl::StrCat(status.message(), " (", restorer.keys(),
-                     " keys were written; run it again with --overwrite)"));
+    return absl::Status(status.code(),
+                        absl::StrCat(status.message(), " (", restorer.keys(),
+                                     " keys were written; run it again with ",
+                                     kOverwriteAdvice, ")"));
   }
   FinishReceipt(receipt, client.get());
   WarnOfGaps(folder.backups().back());
-  const std::vector<VolumeBackup>& volumes = folder.backups().back().volumes;
   if (flags.json) {
     const nlohmann::ordered_json out = {
         {"backup", number},          {"time", folder.backups().back().time},
@@ -210,7 +222,17 @@ absl::Status Restore(const RestoreFlags& flags) {
 }
 
 int RunRestore(const RestoreFlags& flags) {
-  const absl::Status status = Restore(flags);
+  if (flags.lost && flags.overwrite) {
+    return PrintError(absl::InvalidArgumentError(
+        "--lost keeps all keys that exist, and --overwrite undoes later "
+        "writes; give one of them"));
+  }
+  if (flags.dry_run && !flags.lost) {
+    return PrintError(
+        absl::InvalidArgumentError("--dry-run needs --lost; to check a backup, "
+                                   "run whale backup --verify"));
+  }
+  const absl::Status status = flags.lost ? RestoreLost(flags) : Restore(flags);
   return status.ok() ? kExitOk : PrintError(status);
 }
 
@@ -223,16 +245,27 @@ void RegisterRestore(Program& program) {
       "The keys get new versions.\nKeys with a TTL expire at their original "
       "time. Volumes are restored after the keys.\n\nIf the newest backup "
       "follows an open break, such as a new cluster or lost data, it restores "
-      "nothing without --backup, and prints the command for each side.");
+      "nothing without --backup, and prints the command for each side.\n\n"
+      "After whale admin declare-lost has emptied shards, use --lost. Clients "
+      "can continue to write. Keys of those shards and volumes that were "
+      "deleted since the backup return. If something stays lost, the exit code "
+      "is 2.");
   auto flags = std::make_shared<RestoreFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
   command.options.AddCount("backup", &flags->backup,
                            "number of the backup, as whale backup --list shows "
-                           "it, in the newest series of DIR; 0: the newest");
-  command.options.AddFlag("overwrite", &flags->overwrite,
-                          "also write into a cluster that has keys; its other "
-                          "keys stay. Volumes of the backup are replaced, and "
-                          "their writers fenced");
+                           "it, in the newest series of DIR; 0: the newest, or "
+                           "with --lost the last one before each loss");
+  command.options.AddFlag("lost", &flags->lost,
+                          "write only absent keys of the shards that were "
+                          "declared lost, and volumes that do not open");
+  command.options.AddFlag("dry-run", &flags->dry_run,
+                          "with --lost: only show what it would restore");
+  command.options.AddFlag(
+      "overwrite", &flags->overwrite,
+      "also write into a cluster that has keys. This undoes later writes to "
+      "all keys and volumes of the backup, and fences the volumes' writers. "
+      "Other keys stay");
   command.options.AddFlag("quiet", &flags->quiet, "no progress, no summary");
   command.options.AddFlag("json", &flags->json, "print the summary as JSON");
   command.options.AddArgument(

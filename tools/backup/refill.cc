@@ -1,0 +1,273 @@
+#include "tools/backup/refill.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "absl/container/flat_hash_set.h"
+#include "absl/functional/function_ref.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "common/check.h"
+#include "common/hash.h"
+#include "common/hash_range.h"
+#include "common/planted_bug.h"
+#include "common/status_macros.h"
+#include "tools/backup/history.h"
+#include "tools/backup/losses.h"
+#include "tools/backup/refill_plan.h"
+#include "tools/backup/shard_state.h"
+#include "tools/progress.h"
+
+namespace whale::tools {
+namespace {
+
+// A backup, and the lost ranges that are still to be written from it.
+struct RefillPass {
+  const Manifest& manifest() const { return folder.backups().back(); }
+
+  BackupFolder folder;
+  std::vector<EmptiedShard> losses;
+};
+
+class Refiller {
+ public:
+  Refiller(const RefillJob& job, RefillTarget* target)
+      : job_(job), target_(target), progress_("restore", !job.shows_progress) {}
+
+  // Writes nothing.
+  absl::Status Prepare() {
+    WHALE_ASSIGN_OR_RETURN(const BackupHistory history,
+                           BackupHistory::Read(job_.path));
+    if (history.backups().empty()) return NoBackupIn(job_.path);
+    WHALE_ASSIGN_OR_RETURN(facts_, target_->Look());
+    // The receipt may be in any shard, and each volume is in all.
+    if (!facts_.can_read_all_shards) {
+      return absl::UnavailableError(
+          "a shard does not serve or has missing values; see whale status, and "
+          "run this again when all shards serve");
+    }
+    WHALE_ASSIGN_OR_RETURN(plan_, PlanRefill(history, job_.backup, facts_));
+    report_.shortfalls = plan_.shortfalls;
+    receipt_ = ReceiptForRefills(facts_);
+    for (const auto& [index, losses] : plan_.sources) {
+      WHALE_RETURN_IF_ERROR(AddPass(history.backups()[index], losses));
+    }
+    WHALE_ASSIGN_OR_RETURN(const auto volumes, target_->ListVolumes());
+    for (const VolumeInfo& one : volumes) opens_[one.name] = !one.is_lost;
+    return absl::OkStatus();
+  }
+
+  absl::Status Run() {
+    for (const RefillPass& pass : passes_) {
+      WHALE_RETURN_IF_ERROR(Record());
+      WHALE_RETURN_IF_ERROR(RunPass(pass));
+    }
+    WHALE_ASSIGN_OR_RETURN(const ClusterFacts after, target_->Look());
+    if (after.cluster != facts_.cluster || after.marks != facts_.marks ||
+        after.lost_values > facts_.lost_values) {
+      return absl::DataLossError("the cluster has lost data again meanwhile");
+    }
+    Conclude();
+    return Record();
+  }
+
+  const RefillReport& report() const { return report_; }
+
+ private:
+  absl::Status AddPass(const ListedBackup& backup,
+                       const std::vector<EmptiedShard>& losses) {
+    WHALE_ASSIGN_OR_RETURN(BackupFolder folder,
+                           BackupFolder::Open(backup.directory, backup.number));
+    RefillPass pass{.folder = std::move(folder)};
+    RefillReport::Source source{.directory = backup.directory,
+                                .backup = backup.number,
+                                .time = pass.manifest().time};
+    for (const EmptiedShard& loss : losses) {
+      BeginRefill(pass.manifest(), loss, facts_, &receipt_);
+      if (ReceiptOf(loss).step != RefillStep::kBegun) continue;
+      pass.losses.push_back(loss);
+      source.shards.insert(loss.shard);
+    }
+    if (pass.losses.empty()) return absl::OkStatus();
+    // A file's checksum is at its end, too late for the keys before it.
+    Progress checks("verify", !job_.shows_progress);
+    WHALE_RETURN_IF_ERROR(
+        CheckBackup(pass.folder, backup.number, &checks).status());
+    passes_.push_back(std::move(pass));
+    report_.sources.push_back(std::move(source));
+    return absl::OkStatus();
+  }
+
+  absl::Status RunPass(const RefillPass& pass) {
+    bool is_stale = false;
+    if (std::ranges::any_of(pass.losses, [this](const EmptiedShard& loss) {
+          return ReceiptOf(loss).may_be_stale;
+        })) {
+      WHALE_ASSIGN_OR_RETURN(is_stale, HasOtherValues(pass));
+    }
+    WHALE_RETURN_IF_ERROR(VisitLostKeys(
+        pass, [this](const Entry& entry) { return RefillKey(entry); }));
+    for (const VolumeBackup& volume : pass.manifest().volumes) {
+      WHALE_RETURN_IF_ERROR(RefillVolume(pass, volume));
+    }
+    for (const EmptiedShard& loss : pass.losses) {
+      ReceiptOf(loss).step = RefillStep::kWritten;
+      ReceiptOf(loss).may_be_stale = is_stale;
+    }
+    return absl::OkStatus();
+  }
+
+  // Returns true unless all that exists is known to be as in the backup.
+  absl::StatusOr<bool> HasOtherValues(const RefillPass& pass) {
+    for (const VolumeBackup& volume : pass.manifest().volumes) {
+      if (Opens(volume.name)) return true;
+    }
+    bool differs = false;
+    WHALE_RETURN_IF_ERROR(VisitLostKeys(pass, [&](const Entry& entry) {
+      return target_->Get(entry.key, [&differs, wanted = entry.value](
+                                         const std::string* value) {
+        differs |= value != nullptr && *value != wanted;
+      });
+    }));
+    return differs;
+  }
+
+  // Leaves no request in flight.
+  absl::Status VisitLostKeys(
+      const RefillPass& pass,
+      absl::FunctionRef<absl::Status(const Entry&)> visit) {
+    const bool takes_all = Planted("restore-lost-ignores-range");
+    absl::Status status;
+    const size_t shards = pass.manifest().shards.size();
+    for (uint32_t shard = 0; shard < shards && status.ok(); ++shard) {
+      const auto overlaps = [&](const EmptiedShard& loss) {
+        return OverlapsLoss(pass.manifest(), shard, loss);
+      };
+      if (!takes_all && std::ranges::none_of(pass.losses, overlaps)) continue;
+      auto state =
+          ShardState::Read(pass.folder, pass.folder.backups().size(), shard);
+      const auto visit_if_lost = [&](const Entry& entry) {
+        progress_.Turn(report_.keys + report_.existing);
+        return takes_all || WasLost(pass, entry.key) ? visit(entry)
+                                                     : absl::OkStatus();
+      };
+      status = state.ok() ? state->Visit(visit_if_lost) : state.status();
+      // Requests would time out while the next shard's keys are read.
+      status.Update(target_->Drain());
+    }
+    return status;
+  }
+
+  bool WasLost(const RefillPass& pass, const std::string& key) const {
+    const uint64_t hash = facts_.placement.PlacingHash(key, HashKey(key));
+    return std::ranges::any_of(pass.losses, [&](const EmptiedShard& loss) {
+      return ShardOfHash(hash, facts_.first_shards, loss.shards).value() ==
+             loss.shard;
+    });
+  }
+
+  absl::Status RefillKey(const Entry& entry) {
+    if (entry.expires_ms != 0 &&
+        absl::FromUnixMillis(entry.expires_ms) <= absl::Now()) {
+      ++report_.expired;
+      return absl::OkStatus();
+    }
+    const auto count = [this](bool wrote) {
+      ++(wrote ? report_.keys : report_.existing);
+    };
+    if (!job_.is_dry_run) return target_->PutIfAbsent(entry, count);
+    const bool is_first =
+        passes_.size() == 1 || tried_keys_.insert(entry.key).second;
+    return target_->Get(entry.key, [=](const std::string* value) {
+      count(is_first && value == nullptr);
+    });
+  }
+
+  bool Opens(const std::string& volume) const {
+    const auto found = opens_.find(volume);
+    return found != opens_.end() && found->second;
+  }
+
+  // An absent volume counts as lost: the loss of all shards leaves no trace of
+  // it, and neither does an interrupted import.
+  absl::Status RefillVolume(const RefillPass& pass,
+                            const VolumeBackup& volume) {
+    if (report_.volumes.contains(volume.name)) return absl::OkStatus();
+    bool stays = Opens(volume.name);
+    if (!stays && !job_.is_dry_run) {
+      const absl::Status status = target_->RefillVolume(pass.folder, volume);
+      stays = absl::IsAlreadyExists(status);
+      if (!stays) WHALE_RETURN_IF_ERROR(status);
+    }
+    (stays ? report_.kept_volumes : report_.volumes).insert(volume.name);
+    opens_[volume.name] = true;
+    return absl::OkStatus();
+  }
+
+  void Conclude() {
+    for (const auto& [name, opens] : opens_) {
+      if (opens) continue;
+      report_.shortfalls.insert(absl::StrCat(
+          "volume ", name,
+          " has lost data, and is not in the backup (import or delete it, and "
+          "run this again)"));
+    }
+    std::vector<RefillReceipt*> refills;
+    for (const auto& [index, losses] : plan_.sources) {
+      for (const EmptiedShard& loss : losses)
+        refills.push_back(&ReceiptOf(loss));
+    }
+    if (std::ranges::any_of(refills, &RefillReceipt::may_be_stale)) {
+      report_.shortfalls.insert(
+          "another backup was restored after the loss, so keys and volumes "
+          "that exist may have older data than this backup");
+    }
+    if (!report_.shortfalls.empty()) return;
+    for (RefillReceipt* refill : refills) refill->step = RefillStep::kComplete;
+  }
+
+  RefillReceipt& ReceiptOf(const EmptiedShard& loss) {
+    const auto found =
+        std::ranges::find(receipt_.refills, loss, &RefillReceipt::loss);
+    WHALE_CHECK(found != receipt_.refills.end());
+    return *found;
+  }
+
+  absl::Status Record() {
+    if (job_.is_dry_run || facts_.receipt == receipt_) return absl::OkStatus();
+    facts_.receipt = receipt_;
+    return target_->Record(receipt_);
+  }
+
+  const RefillJob& job_;
+  RefillTarget* const target_;
+  Progress progress_;
+  ClusterFacts facts_;
+  RefillPlan plan_;
+  RestoreReceipt receipt_;
+  std::vector<RefillPass> passes_;
+  std::map<std::string, bool> opens_;  // for each volume of the cluster
+  absl::flat_hash_set<std::string> tried_keys_;  // by a dry run
+  RefillReport report_;
+};
+
+}  // namespace
+
+absl::StatusOr<RefillReport> RunRefill(const RefillJob& job,
+                                       RefillTarget* target) {
+  Refiller refiller(job, target);
+  if (const absl::Status status = refiller.Prepare(); !status.ok()) {
+    return absl::Status(status.code(), absl::StrCat("nothing was restored: ",
+                                                    status.message()));
+  }
+  const absl::Status status = refiller.Run();
+  if (status.ok()) return refiller.report();
+  if (job.is_dry_run) return status;
+  return absl::Status(
+      status.code(),
+      absl::StrCat(status.message(), " (", refiller.report().keys,
+                   " keys were written; run the same command again)"));
+}
+
+}  // namespace whale::tools

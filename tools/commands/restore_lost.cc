@@ -1,0 +1,93 @@
+#include "tools/commands/restore_lost.h"
+
+#include <nlohmann/json.hpp>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "common/printable.h"
+#include "common/status_macros.h"
+#include "tools/backup/cluster_target.h"
+#include "tools/backup/refill.h"
+#include "tools/output.h"
+#include "tools/progress.h"
+
+namespace whale::tools {
+namespace {
+
+std::string RefillJson(const RefillReport& report, bool is_dry_run,
+                       double seconds) {
+  auto sources = nlohmann::ordered_json::array();
+  for (const RefillReport::Source& source : report.sources) {
+    sources.push_back({{"directory", Printable(source.directory)},
+                       {"backup", source.backup},
+                       {"time", source.time},
+                       {"shards", source.shards}});
+  }
+  const nlohmann::ordered_json out = {{"dry_run", is_dry_run},
+                                      {"sources", sources},
+                                      {"keys", report.keys},
+                                      {"existing", report.existing},
+                                      {"expired", report.expired},
+                                      {"volumes", report.volumes.size()},
+                                      {"restored_volumes", report.volumes},
+                                      {"kept_volumes", report.kept_volumes},
+                                      {"unrestored", report.shortfalls},
+                                      {"seconds", seconds}};
+  return out.dump() + "\n";
+}
+
+std::string RefillText(const RefillReport& report, bool is_dry_run) {
+  if (report.sources.empty()) {
+    return "nothing to write: an earlier run has refilled the lost shards\n";
+  }
+  std::string text;
+  for (const RefillReport::Source& source : report.sources) {
+    absl::StrAppend(&text, source.shards.size() == 1 ? "shard " : "shards ",
+                    absl::StrJoin(source.shards, ", "), ": from backup ",
+                    source.backup, " of ", source.time, " in ",
+                    PrintableLine(source.directory), "\n");
+  }
+  const char* verb = is_dry_run ? "would restore " : "restored ";
+  absl::StrAppend(&text, verb, report.keys, " keys; ", report.existing,
+                  " exist and stay, and ", report.expired, " had expired\n");
+  for (const std::string& name : report.volumes) {
+    absl::StrAppend(&text, verb, "volume ", name, "\n");
+  }
+  for (const std::string& name : report.kept_volumes) {
+    absl::StrAppend(&text, "volume ", name, " opens, and stays as it is\n");
+  }
+  return text;
+}
+
+}  // namespace
+
+absl::Status RestoreLost(const RestoreFlags& flags) {
+  const Progress timer("restore", /*is_quiet=*/true);
+  WHALE_ASSIGN_OR_RETURN(const auto target,
+                         ConnectRefillTarget(flags.cluster, flags.quiet));
+  const RefillJob job{.path = flags.folder,
+                      .backup = flags.backup,
+                      .is_dry_run = flags.dry_run,
+                      .shows_progress = !flags.quiet && NotesAreOnTerminal()};
+  WHALE_ASSIGN_OR_RETURN(const RefillReport report,
+                         RunRefill(job, target.get()));
+  if (flags.json) {
+    Print(RefillJson(report, flags.dry_run, timer.seconds()));
+  } else if (!flags.quiet) {
+    Print(RefillText(report, flags.dry_run));
+  }
+  FlushOutput().IgnoreError();  // Program reports it
+  if (report.keys != 0 || !report.volumes.empty()) {
+    PrintNote(
+        "whale: warning: keys of the lost shards and volumes that were deleted "
+        "since the backup return, too");
+  }
+  if (report.shortfalls.empty()) return absl::OkStatus();
+  return absl::DataLossError(
+      absl::StrCat("not all lost data ", flags.dry_run ? "would be" : "is",
+                   " restored, so this run closes no break: ",
+                   absl::StrJoin(report.shortfalls, "; "),
+                   ". To accept that, use whale backup --close-break"));
+}
+
+}  // namespace whale::tools
