@@ -80,5 +80,5 @@ whale_test(tools_tests
           format3/keys_test.cc options/help_test.cc options/serve_flags_test.cc pool/salvage_test.cc pool/view_test.cc records/csv_test.cc records/records_test.cc records/sources_test.cc
   DEPS whale_tools)
 whale_test(backup_history_tests
-  SOURCES backup/breaks_test.cc backup/years_test.cc
+  SOURCES backup/breaks_test.cc backup/refill_test.cc backup/years_test.cc
   DEPS whale_tools)

@@ -4,27 +4,46 @@
 #define WHALE_TOOLS_BACKUP_TEST_SOURCE_H_
 
 #include <array>
+#include <cerrno>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "common/check.h"
 #include "common/status_macros.h"
 #include "tools/backup/earlier_state.h"
 #include "tools/backup/job.h"
+#include "tools/backup/refill.h"
 #include "tools/backup/shard_state.h"
 #include "tools/backup/skipping.h"
+#include "tools/backup/volume_image.h"
 
 namespace whale::tools {
 
 inline constexpr uint32_t kTestShards = 2;
 using TestData = std::array<std::map<std::string, std::string>, kTestShards>;
+// By name: the byte that fills the only page; nothing if the volume is lost.
+using TestVolumes = std::map<std::string, std::optional<char>>;
+
+inline uint32_t TestShardOf(const std::string& key) {
+  return ShardOfHash(HashKey(key), kTestShards).value();
+}
+
+// Returns a key that belongs into the shard.
+inline std::string TestKey(uint32_t shard, uint64_t number) {
+  std::string key = absl::StrCat("key", number);
+  while (TestShardOf(key) != shard) key += '+';
+  return key;
+}
 
 // In memory, where syncs cost nothing.
 class TestDirectory {
@@ -39,7 +58,7 @@ class TestDirectory {
   std::string path_ = "/dev/shm/whale-backups-XXXXXX";
 };
 
-class TestSource final : public BackupSource {
+class TestSource final : public BackupSource, public RefillTarget {
  public:
   TestSource() { Replace(); }
 
@@ -53,6 +72,9 @@ class TestSource final : public BackupSource {
   // Shard 0 has the receipt.
   void DeclareLost(uint32_t shard) {
     shards_[shard].keys.clear();
+    facts.emptied.push_back(
+        {.shard = shard, .lsn = ++shards_[shard].lsn, .shards = kTestShards});
+    for (auto& [name, contents] : volumes) contents.reset();
     if (shard == 0) facts.receipt.reset();
     facts.marks.severe = ++facts.marks.all;
     stopped_shard.reset();
@@ -60,10 +82,12 @@ class TestSource final : public BackupSource {
   // A new, empty cluster takes its place.
   void Replace() {
     shards_ = {};
+    volumes.clear();
     stopped_shard.reset();
     facts = {.cluster = absl::StrFormat("%012x%020d", ++clusters_, 0),
              .first_shards = kTestShards,
-             .segment_bytes = uint64_t{8} << 20};
+             .segment_bytes = uint64_t{8} << 20,
+             .placement = {.shards = kTestShards}};
   }
   // Without `finishes`, only shard 0 is written.
   void Restore(const Manifest& source, const TestData& data, bool finishes) {
@@ -94,6 +118,9 @@ class TestSource final : public BackupSource {
     if (during_copy) {
       WHALE_RETURN_IF_ERROR(std::exchange(during_copy, nullptr)(backup));
     }
+    if (is_disk_full && is_disk_full()) {
+      return absl::UnavailableError(std::strerror(ENOSPC));
+    }
     Manifest manifest{.cluster = facts.cluster};
     for (uint32_t shard = 0; shard < kTestShards; ++shard) {
       EarlierState earlier;
@@ -107,15 +134,64 @@ class TestSource final : public BackupSource {
               ? SkipShard(shard, kTestShards, base.earlier, backup)
               : Write(shards_[shard], earlier.lsn(), backup.FileOf(shard)));
     }
+    WHALE_RETURN_IF_ERROR(stopped_shard
+                              ? SkipVolumes(base.earlier, backup, &manifest)
+                              : WriteVolumes(backup, &manifest));
     return manifest;
   }
   absl::Time Now() const override { return now; }
 
+  absl::Status Record(const RestoreReceipt& receipt) override {
+    ++refill_writes;
+    facts.receipt = ParseReceipt(ToText(receipt), facts.cluster);
+    return absl::OkStatus();
+  }
+  absl::Status PutIfAbsent(const Entry& entry,
+                           std::function<void(bool)> done) override {
+    if (before_refill_put) WHALE_RETURN_IF_ERROR(before_refill_put());
+    ++refill_writes;
+    const uint32_t shard = TestShardOf(entry.key);
+    const bool is_absent = !shards_[shard].keys.contains(entry.key);
+    if (is_absent) Put(shard, entry.key, entry.value);
+    done(is_absent);
+    return absl::OkStatus();
+  }
+  absl::Status Get(const std::string& key,
+                   std::function<void(const std::string*)> done) override {
+    const auto& keys = shards_[TestShardOf(key)].keys;
+    done(keys.contains(key) ? &keys.at(key).value : nullptr);
+    return absl::OkStatus();
+  }
+  absl::Status Drain() override { return absl::OkStatus(); }
+  absl::StatusOr<std::vector<VolumeInfo>> ListVolumes() override {
+    std::vector<VolumeInfo> all;
+    for (const auto& [name, contents] : volumes) {
+      all.push_back({.name = name, .is_lost = !contents});
+    }
+    return all;
+  }
+  // Unlike a cluster, it does not protect a volume that opens.
+  absl::Status RefillVolume(const BackupFolder& folder,
+                            const VolumeBackup& volume) override {
+    ++refill_writes;
+    WHALE_ASSIGN_OR_RETURN(
+        VolumeImage image,
+        VolumeImage::Open(folder, folder.backups().size(), volume.name));
+    std::string page(kBackupPageBytes, '\0');
+    WHALE_RETURN_IF_ERROR(image.Read(0, page));
+    volumes[volume.name] = page[0];
+    return absl::OkStatus();
+  }
+
   ClusterFacts facts;
+  TestVolumes volumes;
   absl::Time now = absl::FromUnixSeconds(1'000'000'000);
   std::optional<uint32_t> stopped_shard;
   // Called once, when the next copy begins.
   std::function<absl::Status(const NewBackup&)> during_copy;
+  std::function<bool()> is_disk_full;
+  std::function<absl::Status()> before_refill_put;
+  int refill_writes = 0;  // requests, also those that change nothing
 
  private:
   struct Shard {
@@ -137,6 +213,27 @@ class TestSource final : public BackupSource {
     WHALE_RETURN_IF_ERROR(file.Commit());
     return ShardBackup{
         .lsn = shard.lsn, .names_all_keys = true, .file = file.summary()};
+  }
+
+  absl::Status WriteVolumes(const NewBackup& backup, Manifest* manifest) const {
+    for (const auto& [name, contents] : volumes) {
+      const char byte = contents.value_or(0);
+      if (!contents) {
+        manifest->lost_volumes.push_back(name);
+        continue;
+      }
+      WHALE_ASSIGN_OR_RETURN(
+          EntryWriter file,
+          EntryWriter::Create(backup.VolumeFileOf(manifest->volumes.size())));
+      WHALE_RETURN_IF_ERROR(
+          file.Write(PageEntry(0, std::string(kBackupPageBytes, byte))));
+      WHALE_RETURN_IF_ERROR(file.Commit());
+      manifest->volumes.push_back({.name = name,
+                                   .bytes = kBackupPageBytes,
+                                   .has_all_pages = true,
+                                   .file = file.summary()});
+    }
+    return absl::OkStatus();
   }
 
   std::array<Shard, kTestShards> shards_;

@@ -43,16 +43,36 @@ struct Made {
   size_t number = 0;
   int cluster = 0;
   TestData data;
+  TestVolumes volumes;
   bool is_complete = true;
   bool is_missing_a_shard = false;
-  bool is_corrupt = false;  // it, or one that it builds on
+  bool is_corrupt = false;        // it, or one that it builds on
+  bool has_bad_manifest = false;  // likewise
 };
 
 struct Gap {
   size_t position = 0;  // backups before it
   // Of a power loss, which stops no restore.
   std::optional<absl::Time> expires;
+  bool has_lost_data = false;
+  bool meets_restore = false;
 };
+
+// A shard of the present cluster that was emptied, until its break closes.
+struct Loss {
+  uint32_t shard = 0;
+  size_t position = 0;            // backups before it
+  bool is_written = false;        // by a restore --lost that has ended
+  bool is_repaired = false;       // and that has reported success
+  bool precedes_restore = false;  // without --lost
+};
+
+using Contents = std::pair<TestData, TestVolumes>;
+
+bool HasLost(const TestVolumes& volumes) {
+  return std::ranges::any_of(volumes,
+                             [](const auto& one) { return !one.second; });
+}
 
 // What a run has gone through. Without these, it would test little.
 struct Seen {
@@ -60,6 +80,9 @@ struct Seen {
   int migrations = 0;
   int pruned = 0;
   int kept_for_a_break = 0;
+  int refills = 0;
+  int older_restores = 0;
+  int freed_disks = 0;
 };
 
 class Years {
@@ -80,30 +103,40 @@ class Years {
  private:
   void Step() {
     source_.now += absl::Hours(1);
-    const uint64_t draw = random_.Below(100);
+    const uint64_t draw = random_.Below(124);
     const auto shard = static_cast<uint32_t>(random_.Below(kTestShards));
     if (draw < 18) return Write(shard);
     if (draw < 48) return RunJob();
     if (draw < 66) return BeginPeriod();
     if (draw < 70) return StopShard(shard);
-    if (draw < 76) return source_.stopped_shard.reset();
-    if (draw < 79) return DeclareLost(shard);
-    if (draw < 81) return ReplaceCluster();
-    if (draw < 83) return LosePower();
-    if (draw < 86) return InterruptJob();
-    if (draw < 90) return Restore(/*finishes=*/false);
-    if (draw < 96) return Restore(/*finishes=*/true);
-    if (draw < 98) return Corrupt();
-    if (!restored_) RunJob({"all"});
+    if (draw < 78) return source_.stopped_shard.reset();
+    if (draw < 84) return DeclareLost(shard);
+    if (draw < 86) return ReplaceCluster();
+    if (draw < 88) return LosePower();
+    if (draw < 91) return InterruptJob();
+    if (draw < 94) return Restore(/*finishes=*/false);
+    if (draw < 100) return Restore(/*finishes=*/true);
+    if (draw < 102) return Corrupt();
+    if (draw < 108) return WriteVolume();
+    if (draw < 118) return FollowAdvice();
+    if (draw < 121) return RestoreLost();  // as declare-lost advises
+    if (restored_) return;
+    if (draw < 123) return FillDisk();
+    RunJob({"all"});
   }
 
   void Write(uint32_t shard) {
     if (source_.stopped_shard == shard) return;
-    source_.Delete(shard, absl::StrCat("key", random_.Below(8)));
+    source_.Delete(shard, TestKey(shard, random_.Below(8)));
     for (int i = 0; i < 3; ++i) {
-      source_.Put(shard, absl::StrCat("key", random_.Below(8)),
-                  absl::StrCat(random_.Below(1'000'000)));
+      const std::string key = TestKey(shard, random_.Below(8));
+      source_.Put(shard, key, absl::StrCat(random_.Below(1'000'000)));
     }
+  }
+
+  void WriteVolume() {
+    const std::string name = absl::StrCat("volume", random_.Below(2));
+    source_.volumes[name] = static_cast<char>('a' + random_.Below(26));
   }
 
   void BeginPeriod() {
@@ -124,12 +157,21 @@ class Years {
     source_.DeclareLost(shard);
     if (shard == 0) is_half_restored_ = false;  // the receipt is lost, too
     has_lost_data_ = true;
+    ForgetRestores();
+    if (!made_.empty() && made_.back().cluster == cluster_) {
+      losses_.push_back({.shard = shard, .position = made_.size()});
+    }
+  }
+
+  void ForgetRestores() {
     restored_.reset();
+    for (Loss& loss : losses_) loss.is_written = loss.is_repaired = false;
   }
 
   void ReplaceCluster() {
     source_.Replace();
     ++cluster_;
+    losses_.clear();
     has_lost_data_ = true;
     is_half_restored_ = false;
     restored_.reset();
@@ -138,7 +180,7 @@ class Years {
   void LosePower() {
     ++source_.facts.marks.all;
     has_lost_power_ = true;
-    restored_.reset();
+    ForgetRestores();
   }
 
   void InterruptJob() {
@@ -158,21 +200,160 @@ class Years {
     }
   }
 
-  // The operator takes one side of a break, or else the newest backup.
+  // No backup fits until a series is removed.
+  void FillDisk() {
+    if (made_.empty()) return;
+    const auto used = [this] {
+      return std::ranges::count_if(
+          made_, [](const Made& made) { return fs::exists(made.Path()); });
+    };
+    source_.is_disk_full = [used, limit = used()] { return used() >= limit; };
+    BeginPeriod();
+    if (source_.is_disk_full()) {
+      const size_t backups = made_.size();
+      RunJob({"all"});
+      seen_->freed_disks += made_.size() > backups;
+    }
+    source_.is_disk_full = nullptr;
+  }
+
+  // The operator runs the first restore that the scheduled backup prints.
+  void FollowAdvice() {
+    RunJob();
+    const size_t begin = std::min(notes_.find("whale restore "), notes_.size());
+    const std::string command =
+        notes_.substr(begin, notes_.find('\n', begin) - begin);
+    if (command == "whale restore " + directory_.path() + " --lost") {
+      return RestoreLost();
+    }
+    EXPECT_TRUE(losses_.empty() || losses_[0].position == made_.size())
+        << notes_;
+    // The other commands refuse a cluster that has anything.
+    if (command.empty() || Present() != Contents()) return;
+    const auto made = std::ranges::find(made_, command, &Made::Command);
+    ASSERT_TRUE(made != made_.end()) << command;
+    RestoreFrom(made - made_.begin(), /*finishes=*/true);
+  }
+
+  void RestoreLost() {
+    ChangeAllShards();
+    const Contents before = Present();
+    const Contents wanted = Refilled();
+    const int writes = source_.refill_writes;
+    const auto dry =
+        RunRefill({.path = directory_.path(), .is_dry_run = true}, &source_);
+    EXPECT_EQ(source_.refill_writes, writes);
+    const bool is_interrupted = random_.Chance(0.3);
+    if (is_interrupted) InterruptRefill();
+    const auto report = RunRefill({.path = directory_.path()}, &source_);
+    CheckUnharmed(before);
+    ASSERT_EQ(dry.status(), report.status());
+    if (IsPlainLoss()) {
+      ASSERT_TRUE(report.ok()) << report.status();
+      EXPECT_EQ(Present(), wanted);
+      EXPECT_EQ(report->shortfalls.empty(), !HasLost(wanted.second));
+    }
+    if (!report.ok()) return;
+    EXPECT_TRUE(is_interrupted || dry->keys == report->keys);
+    for (Loss& loss : losses_) {
+      loss.is_written = true;
+      loss.is_repaired |= report->shortfalls.empty();
+    }
+    CheckRepeatWritesNothing();
+  }
+
+  void ChangeAllShards() {
+    for (uint32_t shard = 0; shard < kTestShards; ++shard) Write(shard);
+  }
+
+  void InterruptRefill() {
+    source_.before_refill_put = [this] {
+      return random_.Chance(0.3) ? absl::AbortedError("killed")
+                                 : absl::OkStatus();
+    };
+    RunRefill({.path = directory_.path()}, &source_).IgnoreError();
+    source_.before_refill_put = nullptr;
+  }
+
+  void CheckRepeatWritesNothing() {
+    ChangeAllShards();
+    const int writes = source_.refill_writes;
+    EXPECT_TRUE(RunRefill({.path = directory_.path()}, &source_).ok());
+    EXPECT_EQ(source_.refill_writes, writes);
+  }
+
+  void CheckUnharmed(const Contents& before) const {
+    TestData now = source_.Data();
+    for (const Loss& loss : losses_) {
+      std::erase_if(now[loss.shard], [&](const auto& one) {
+        return !before.first[loss.shard].contains(one.first);
+      });
+    }
+    EXPECT_EQ(now, before.first);
+    for (const auto& volume : before.second) {
+      EXPECT_TRUE(!volume.second ||
+                  source_.volumes.at(volume.first) == volume.second);
+    }
+  }
+
+  Contents Present() const { return {source_.Data(), source_.volumes}; }
+
+  // What is there wins, and then the backup before the newest loss.
+  Contents Refilled() const {
+    Contents contents = Present();
+    for (auto loss = losses_.rbegin(); loss != losses_.rend(); ++loss) {
+      if (loss->is_written) continue;
+      Made made = made_[loss->position - 1];
+      contents.first[loss->shard].merge(made.data[loss->shard]);
+      for (const auto& volume : made.volumes) {
+        if (!contents.second[volume.first]) {
+          contents.second[volume.first] = volume.second;
+        }
+      }
+    }
+    return contents;
+  }
+
+  // Returns true if no second accident excuses a refill that falls short.
+  bool IsPlainLoss() const {
+    return !losses_.empty() && !source_.stopped_shard &&
+           std::ranges::none_of(losses_, [this](const Loss& loss) {
+             const Made& made = made_[loss.position - 1];
+             const auto gap =
+                 std::ranges::find(gaps_, loss.position, &Gap::position);
+             return loss.precedes_restore || made.is_corrupt ||
+                    made.is_missing_a_shard ||
+                    (gap != gaps_.end() && gap->meets_restore);
+           });
+  }
+
+  // The operator takes one side of a break, the backup before that by mistake,
+  // or else the newest one.
   void Restore(bool finishes) {
     if (made_.empty() || source_.stopped_shard) return;
     std::optional<size_t> index = made_.size() - 1;
     if (!gaps_.empty() && random_.Chance(0.8)) {
       index = BestBefore(gaps_[random_.Below(gaps_.size())]);
     }
-    if (!index || made_[*index].is_corrupt) return;
-    const Made& made = made_[*index];
+    if (index && random_.Chance(0.3)) index = BestBefore({.position = *index});
+    if (!index) return;
+    if (random_.Chance(0.2)) ReplaceCluster();
+    RestoreFrom(*index, finishes);
+  }
+
+  void RestoreFrom(size_t index, bool finishes) {
+    const Made& made = made_[index];
+    if (made.is_corrupt || source_.stopped_shard) return;
     const auto folder = Choose(made.series, made.number);
     ASSERT_TRUE(folder.ok()) << folder.status();
-    if (random_.Chance(0.2)) ReplaceCluster();
     source_.Restore(folder->backups().back(), made.data, finishes);
     is_half_restored_ = !finishes;
-    restored_ = finishes && !made.is_missing_a_shard ? index : std::nullopt;
+    for (const auto& [name, contents] : made.volumes) {
+      if (finishes) source_.volumes[name] = contents;
+    }
+    ForgetRestores();
+    for (Loss& loss : losses_) loss.precedes_restore = true;
+    if (finishes && !made.is_missing_a_shard) restored_ = index;
   }
 
   void Corrupt() {
@@ -182,19 +363,22 @@ class Years {
     const Made& hit = made_[index];
     if (!fs::exists(hit.Path())) return;
     // BreaksTest covers the manifests that closing a break depends on.
-    const bool hits_manifest =
-        index + 1 < made_.size() && index != restored_ && random_.Chance(0.5);
+    const bool hits_manifest = index + 1 < made_.size() && index != restored_ &&
+                               losses_.empty() && random_.Chance(0.5);
     std::ofstream(hit.Path() + (hits_manifest ? "/manifest.json" : "/shard-1"),
                   std::ios::app)
         << "?";
     has_changed_files_ = true;
     for (size_t i = index; i < made_.size(); ++i) {
       made_[i].is_corrupt |= made_[i].series == hit.series;
+      made_[i].has_bad_manifest |=
+          hits_manifest && made_[i].series == hit.series;
     }
   }
 
   void RunJob(const std::vector<std::string>& to_close = {}) {
     has_changed_files_ = true;
+    if (!to_close.empty()) CloseGaps([](const Gap&) { return true; });
     const bool sees_restore = source_.stopped_shard != 0U;
     const bool is_killed = source_.during_copy != nullptr;
     std::vector<std::optional<size_t>> needed;
@@ -205,7 +389,6 @@ class Years {
                         .close_breaks = to_close,
                         .on_backup = [&](const std::string& series,
                                          size_t number, const Manifest&) {
-                          if (!to_close.empty()) gaps_.clear();
                           opens_break =
                               NoteBackup(series, number, sees_restore);
                           needed = NeededBackups();
@@ -214,28 +397,92 @@ class Years {
     const size_t series_before = SeriesCount();
     testing::internal::CaptureStderr();
     const absl::Status status = RunBackupJob(job, &source_);
-    const std::string notes = testing::internal::GetCapturedStderr();
+    notes_ = testing::internal::GetCapturedStderr();
 
     if (opens_break) {
-      EXPECT_EQ(absl::IsDataLoss(status), *opens_break) << status;
-      EXPECT_EQ(status.ok(), !*opens_break && made_.back().is_complete);
+      const bool is_loss = *opens_break || (made_.back().is_complete &&
+                                            HasLost(source_.volumes));
+      EXPECT_EQ(absl::IsDataLoss(status), is_loss) << status;
+      EXPECT_EQ(status.ok(), !is_loss && made_.back().is_complete);
     } else {
       EXPECT_FALSE(status.ok());
-      EXPECT_TRUE(is_killed || made_.back().is_corrupt) << status;
+      EXPECT_TRUE(is_killed ||
+                  (source_.is_disk_full && source_.is_disk_full()) ||
+                  made_.back().is_corrupt)
+          << status;
     }
     for (const std::optional<size_t>& index : needed) {
       if (!index) continue;
       EXPECT_TRUE(fs::exists(made_[*index].Path())) << made_[*index].Path();
       if (!HasCorruptionAfter(*index)) {
-        EXPECT_THAT(notes, HasSubstr(made_[*index].Command() + "\n"));
+        EXPECT_THAT(notes_, HasSubstr(made_[*index].Command() + "\n"));
       }
     }
-    EXPECT_EQ(notes.find("--close-break") == std::string::npos, gaps_.empty())
-        << notes;
+    EXPECT_EQ(notes_.find("--close-break") == std::string::npos, gaps_.empty())
+        << notes_;
+    CheckKeptSeriesAreNamed();
     if (absl::IsDataLoss(status)) return;
     EXPECT_LE(SeriesCount(), MaxSeries());
     seen_->pruned += SeriesCount() < series_before;
     seen_->kept_for_a_break += !gaps_.empty() && SeriesCount() > keep_;
+  }
+
+  void CheckKeptSeriesAreNamed() const {
+    size_t newer = 0;
+    for (auto made = made_.rbegin(); made != made_.rend(); ++made) {
+      if (made->number != 1 || !fs::exists(made->Path())) continue;
+      EXPECT_EQ(notes_.find("keeping " + made->series) != std::string::npos,
+                ++newer > keep_)
+          << notes_;
+    }
+  }
+
+  // Returns true if it has closed any.
+  template <typename Predicate>
+  bool CloseGaps(Predicate closes) {
+    return std::erase_if(gaps_, [&](const Gap& gap) {
+             if (!closes(gap)) return false;
+             std::erase_if(losses_, [&gap](const Loss& loss) {
+               return loss.position == gap.position;
+             });
+             return true;
+           }) != 0;
+  }
+
+  bool IsRepaired(const Gap& gap) const {
+    bool has_loss = false;
+    for (const Loss& loss : losses_) {
+      if (loss.position != gap.position) continue;
+      if (!loss.is_repaired) return false;
+      has_loss = true;
+    }
+    return has_loss && !gap.meets_restore;
+  }
+
+  // Returns true if a restore was all that happened to an empty cluster.
+  bool HasNothingToLose(const Gap& gap) const {
+    const Made& last = made_[gap.position - 1];
+    return gap.meets_restore && !gap.has_lost_data && last.is_complete &&
+           !last.has_bad_manifest &&
+           std::all_of(
+               made_.begin(), made_.begin() + gap.position,
+               [&last](const Made& made) {
+                 return made.series != last.series ||
+                        (made.data == TestData() && made.volumes.empty());
+               });
+  }
+
+  bool BringsBack(size_t source, const Gap& gap) const {
+    if (source >= gap.position || !fs::exists(made_[source].Path()))
+      return false;
+    const bool is_older =
+        std::any_of(made_.begin() + source + 1, made_.begin() + gap.position,
+                    [](const Made& made) {
+                      return made.is_complete && !made.has_bad_manifest &&
+                             fs::exists(made.Path());
+                    });
+    seen_->older_restores += is_older;
+    return !is_older;
   }
 
   // Returns true if a break that stops a restore has opened.
@@ -243,12 +490,15 @@ class Years {
     Made made{.series = series,
               .number = number,
               .cluster = cluster_,
-              .data = source_.Data()};
+              .data = source_.Data(),
+              .volumes = source_.volumes};
+    std::erase_if(made.volumes, [](const auto& one) { return !one.second; });
     if (const std::optional<uint32_t> shard = source_.stopped_shard) {
       const bool stays = !made_.empty() && made_.back().cluster == cluster_ &&
                          !made_.back().is_corrupt;
       made.is_complete = false;
       made.data[*shard].clear();
+      made.volumes = stays ? made_.back().volumes : TestVolumes();
       if (stays) made.data[*shard] = made_.back().data[*shard];
       made.is_missing_a_shard =
           !stays || (made_.back().is_missing_a_shard && missing_ == *shard);
@@ -259,18 +509,24 @@ class Years {
     });
     const bool is_break = has_lost_data_ || (is_half_restored_ && sees_restore);
     if (!made_.empty() && is_break) {
-      gaps_.push_back({.position = made_.size()});
+      gaps_.push_back({.position = made_.size(),
+                       .has_lost_data = has_lost_data_,
+                       .meets_restore = is_half_restored_ && sees_restore});
     } else if (!made_.empty() && has_lost_power_) {
       gaps_.push_back(
           {.position = made_.size(), .expires = source_.now + kWeek});
     }
     has_lost_data_ = has_lost_power_ = false;
     if (sees_restore) is_half_restored_ = false;
+    if (made.is_complete) {
+      seen_->refills +=
+          CloseGaps([this](const Gap& gap) { return IsRepaired(gap); });
+    }
     if (restored_ && made.is_complete) {
       const size_t source = *std::exchange(restored_, std::nullopt);
-      seen_->migrations += std::erase_if(gaps_, [source](const Gap& gap) {
-                             return source < gap.position;
-                           }) != 0;
+      seen_->migrations += CloseGaps([&](const Gap& gap) {
+        return HasNothingToLose(gap) || BringsBack(source, gap);
+      });
     }
     made_.push_back(std::move(made));
     return is_break && !gaps_.empty() &&
@@ -386,6 +642,8 @@ class Years {
   std::vector<Made> made_;          // also those that were pruned
   std::vector<Gap> gaps_;           // that are open
   bool has_changed_files_ = false;  // since they were last checked
+  std::vector<Loss> losses_;
+  std::string notes_;  // of the last job
   int cluster_ = 0;
   uint32_t missing_ = 0;  // the shard of Made::is_missing_a_shard
   // Since the last backup.
@@ -398,13 +656,16 @@ class Years {
 
 TEST(YearsTest, DirectoryKeepsAndOffersWhatTheOperatorNeeds) {
   Seen seen;
-  for (uint64_t seed = 1; seed <= SampleOrFull(1U, 30U); ++seed) {
+  for (uint64_t seed = 1; seed <= SampleOrFull(2U, 30U); ++seed) {
     SCOPED_TRACE(absl::StrCat("seed ", seed));
     Years(seed, &seen).Run(SampleOrFull(3, 5) * 52 * kWeek);
     ASSERT_FALSE(HasFailure());
   }
   EXPECT_GT(seen.refusals, 0);
   EXPECT_GT(seen.migrations, 0);
+  EXPECT_GT(seen.refills, 0);
+  EXPECT_GT(seen.older_restores, 0);
+  EXPECT_GT(seen.freed_disks, 0);
   EXPECT_GT(seen.pruned, 0);
   EXPECT_GT(seen.kept_for_a_break, 0);
 }
