@@ -131,7 +131,8 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
   if (absl::IsAlreadyExists(info.status())) {
     return absl::AlreadyExistsError(
         absl::StrCat("volume ", flags.name,
-                     " exists; choose another name, or give --replace"));
+                     " exists; choose another name, or give --replace, which "
+                     "discards its contents"));
   }
   WHALE_RETURN_IF_ERROR(info.status());
   PrintVolumeDone(flags, "imported", *info, timer);
