@@ -92,7 +92,8 @@ class BreaksTest(TestCase):
         newest = run(WHALE, "backup", self.backups, "--list", "--json").stdout
         self.assertEqual(json.loads(newest)["id"], "3.1")
 
-        before, _ = self.choices(cluster)
+        refill, before, _ = self.choices(cluster)
+        self.assertEqual(refill, ["restore", str(self.backups), "--lost"])
         self.assertNotIn(b"fencing", cluster.tool(*before).stderr)
         self.assertEqual(self.keys(cluster), sorted(KEYS))
         self.assertNotIn(b"break", cluster.tool("backup", self.backups, *NEW_SERIES).stderr)
