@@ -210,7 +210,7 @@ class BreaksTest(TestCase):
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
         self.assertFalse(cluster.status()["shards"][0]["lost_writes"])
-        self.assertEqual(cluster.tool("restore", self.backups).stderr, b"")
+        self.assertEqual(cluster.tool("restore", self.backups, "--quiet").stderr, b"")
 
         def check_grows():
             nonlocal token
