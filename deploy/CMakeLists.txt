@@ -4,6 +4,7 @@ install(FILES systemd/whale-server.service systemd/whale-coordinator.service
   DESTINATION lib/systemd/system)
 install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.conf)
 install(DIRECTORY example DESTINATION share/doc/whale)
+install(DIRECTORY access_parts DESTINATION share/whale)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale
   PATTERN spec EXCLUDE REGEX "/docs/[^/]*\\.md$" EXCLUDE)
 install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])

@@ -2,67 +2,208 @@
 # Installs the files of make_access.sh for the services of this host, which run as the
 # user whale. Needs root.
 #
-#   install_access.sh [--configure] DIR [DESTINATION]
+#   install_access.sh DIR [DESTINATION]
+#   install_access.sh --configure|--join [--no-doctor] DIR
+#   install_access.sh --replace-member HOST
 #
-# DESTINATION is /etc/whale by default. Run it again to install renewed certificates:
-# running processes read them without a restart. The CA's key and the token files of
-# clients and operators are not installed.
+# DESTINATION is /etc/whale by default. Run it again after each change of make_access.sh.
+# It installs the certificates, and applies each change of tokens and settings once, so
+# your edits stay. Whale reads certificates and tokens without a restart. After a change
+# of the CA, this restarts etcd: one member at a time, and only while all others run.
+# The CA's key and the token files of clients and operators are not installed.
 #
-# --configure sets up a new host from its directory of `make_access.sh --hosts`. It also
-# installs whale.toml and /etc/default/etcd, and restarts etcd. It replaces no other settings.
+#   --configure   sets up a host of a new cluster from its directory of
+#                 `make_access.sh --hosts`. It also runs `whale doctor`, installs
+#                 whale.toml and /etc/default/etcd, and starts etcd
+#   --join        the same for a new or replaced host of a running cluster. It also
+#                 enables and starts Whale's services
+#   --replace-member HOST   on a survivor: lets a lost HOST join etcd again
 set -eu
-usage() { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p;}' "$0"; }
-fail() { echo "$0: $*" >&2; exit 2; }
-case ${1-} in -h | --help) usage; exit 0 ;; esac
-configure=
-if [ "${1-}" = --configure ]; then
-  configure=yes
+parts=$(dirname "$(realpath "$0")")/access_parts
+# shellcheck source=access_parts/changes.sh
+. "$parts/changes.sh"
+# shellcheck source=access_parts/etcd.sh
+. "$parts/etcd.sh"
+
+mode='' runs_doctor=yes
+while [ $# -gt 0 ]; do
+  case $1 in
+    -h | --help) usage && exit ;;
+    --configure | --join | --replace-member)
+      [ -z "$mode" ] || fail "$mode and $1 need a run each"
+      mode=$1 ;;
+    --no-doctor) runs_doctor= ;;
+    -*) fail "there is no flag $1; see --help" ;;
+    *) break ;;
+  esac
   shift
-fi
+done
 if [ $# -lt 1 ] || [ $# -gt 2 ]; then
   usage >&2
   exit 2
 fi
 from=$1
 to=${2-/etc/whale}
+case $to in -*) fail "$to belongs before the directory" ;; esac
+# It exists from a change of the CA until etcd has restarted, so a repeat makes up for that.
+etcd_ca=$to/.ca-of-etcd.pem
 
-[ "$(id -u)" -eq 0 ] || fail "run this as root"
-getent passwd whale >/dev/null ||
-  fail "there is no user whale: install the package, or run useradd --system whale"
-for file in ca.pem cert.pem key.pem tokens server.token; do
-  [ -s "$from/$file" ] || fail "$from/$file is missing or empty: make_access.sh makes it"
-done
+has_settings() { grep -qs '^ *[^# ]' "$1"; }
+runs() { [ ! -e "$from/whale.toml" ] || has_table "$from/whale.toml" "$1"; } # TABLE
+need() { [ -s "$from/$1" ] || fail "$from/$1 is missing or empty: make_access.sh${2-} makes it"; }
 
-check_unset() { # FILE INSTALLED
-  [ -s "$from/$1" ] ||
-    fail "$from/$1 is missing: give this host's directory of make_access.sh --hosts"
-  if grep -qs '^ *[^# ]' "$2" && ! cmp -s "$from/$1" "$2"; then
-    fail "$2 has other settings; move it away, or leave out --configure to install only certificates and tokens"
+is_signed_by() { # CA
+  openssl verify -no_check_time -trusted "$1" -untrusted "$from/cert.pem" "$from/cert.pem" >/dev/null 2>&1
+}
+
+check_files() {
+  getent passwd whale >/dev/null ||
+    fail "there is no user whale: install the package, or run useradd --system whale"
+  command -v openssl >/dev/null || fail "openssl is missing: install that package"
+  for file in ca.pem cert.pem key.pem; do need $file; done
+  if runs serve; then need server.token; fi
+  if runs coordinator; then need tokens; fi
+  if ! is_signed_by "$from/ca.pem" ||
+    [ "$(openssl pkey -in "$from/key.pem" -pubout)" != "$(openssl x509 -in "$from/cert.pem" -noout -pubkey)" ]; then
+    fail "ca.pem, cert.pem and key.pem of $from do not belong together: copy the directory again"
+  fi
+  [ ! -e "$to/ca.pem" ] || is_signed_by "$to/ca.pem" ||
+    fail "$from has another CA than $to, which would cut this host off. For a new cluster, move $to away; else see \"Your own CA\" in security.md"
+  # A revocation would seem to succeed with the directory of a host that has no list.
+  if [ -e "$from/whale.toml" ] && has_table "$to/whale.toml" coordinator && ! runs coordinator; then
+    fail "$from is for a host without a coordinator: give this host's directory"
   fi
 }
-if [ -n "$configure" ]; then
-  [ "$to" = /etc/whale ] || fail "the files of --configure are for /etc/whale"
-  getent passwd etcd >/dev/null || fail "there is no user etcd: install the package etcd-server"
-  check_unset whale.toml "$to/whale.toml"
-  check_unset etcd /etc/default/etcd
-fi
+
+check_same_host() { # FILE INSTALLED PATTERN
+  need "$1" " --hosts"
+  if has_settings "$2" && [ "$(grep -E "$3" "$from/$1")" != "$(grep -E "$3" "$2")" ]; then
+    fail "$2 has other settings; move it away, or leave out $mode to install only certificates and tokens"
+  fi
+}
+
+check_new_host() {
+  [ "$to" = /etc/whale ] || fail "the files of $mode are for /etc/whale"
+  check_same_host whale.toml "$to/whale.toml" '^(id|advertise|sentinel-advertise) *='
+  if runs coordinator; then
+    getent passwd etcd >/dev/null || fail "there is no user etcd: install the package etcd-server"
+    check_same_host etcd /etc/default/etcd '^ETCD_(NAME|INITIAL_CLUSTER)='
+  fi
+  [ "$mode" = --join ] || return 0
+  # An older list may have tokens that were since removed by hand.
+  if [ ! -s "$from/tokens.taken" ] || [ $(($(date +%s) - $(cat "$from/tokens.taken"))) -gt 86400 ]; then
+    fail "$from has no tokens of the last 24 hours. Run make_access.sh --tokens-from root@HOST:/etc/whale DIR, and copy it again"
+  fi
+}
 
 # A rename, so that no process reads half a file.
 put() { # FILE OWNER MODE
+  [ -e "$from/$1" ] || return 0
   install -o "$2" -g whale -m "$3" "$from/$1" "$to/.$1.new"
   mv -f "$to/.$1.new" "$to/$1"
 }
-install -d -m 755 "$to"
-put ca.pem root 644
-put cert.pem root 644
-# The group also has etcd, which needs the key, but no token.
-put key.pem root 640
-put tokens whale 400
-put server.token whale 400
-[ -n "$configure" ] || exit 0
 
-put whale.toml root 644
-install -m 644 "$from/etcd" /etc/default/etcd
-usermod --append --groups whale etcd
-# Debian has started etcd with its own settings. It now waits for a second member.
-systemctl restart --no-block etcd
+install_certificates() {
+  if [ -e "$to/ca.pem" ] && [ ! -e "$etcd_ca" ] && ! cmp -s "$from/ca.pem" "$to/ca.pem" &&
+    grep -qsF "=$(realpath -s "$to")/ca.pem" /etc/default/etcd; then
+    cp "$to/ca.pem" "$etcd_ca"
+  fi
+  put ca.pem root 644
+  put cert.pem root 644
+  # The group also has etcd, which needs the key, but no token.
+  put key.pem root 640
+}
+
+install_token_list() {
+  # A mistaken --configure before has left tokens that no survivor gave.
+  if [ "$mode" = --join ] && ! etcd_has_data; then
+    rm -f "$to/tokens" "$to/server.token" "$to/gateway.token" "$to/backup.token"
+  fi
+  if [ ! -e "$to/tokens" ]; then
+    rm -f "$to/tokens.done"
+    put tokens.done root 600
+    put tokens whale 400
+  fi
+  replay "$from/tokens.changes" "$to/tokens" change_token
+  [ "$(listed_tokens "$from/tokens")" = "$(listed_tokens "$to/tokens")" ] ||
+    say "warning: $to/tokens differs from $from/tokens, and stays so. make_access.sh --tokens-from takes a host's edits"
+}
+
+install_own_tokens() {
+  for file in server.token gateway.token backup.token; do
+    if [ ! -e "$to/$file" ]; then
+      put $file whale 400
+    elif [ -e "$from/$file" ] && ! cmp -s "$from/$file" "$to/$file"; then
+      say "warning: $to/$file differs from $from/$file, and stays so"
+    fi
+  done
+  [ -e "$to/client.toml" ] || put client.toml root 600
+}
+
+install_settings() {
+  if has_settings "$to/whale.toml"; then
+    replay "$from/whale.toml.changes" "$to/whale.toml" change_setting
+    [ -z "$mode" ] || cmp -s "$from/whale.toml" "$to/whale.toml" ||
+      say "warning: $to/whale.toml differs from $from/whale.toml, and stays so"
+  elif [ -n "$mode" ]; then
+    if [ -n "$runs_doctor" ] && runs serve; then
+      whale doctor --config "$from/whale.toml" ||
+        fail "the server would not start. Fix that and repeat this, or add --no-doctor. make_access.sh --pool-bytes SIZE DIR chooses another size"
+    fi
+    rm -f "$to/whale.toml.done"
+    put whale.toml.done root 600
+    put whale.toml root 644
+  fi
+}
+
+set_up_etcd() {
+  usermod --append --groups whale etcd
+  if ! has_settings /etc/default/etcd; then
+    install -m 644 "$from/etcd" /etc/default/etcd
+  else
+    cmp -s "$from/etcd" /etc/default/etcd ||
+      say "warning: /etc/default/etcd differs from $from/etcd, and stays so"
+    if etcd_has_data; then
+      systemctl start --no-block etcd
+      return
+    fi
+  fi
+  if [ "$mode" = --join ] && ! etcd_has_data; then
+    join_etcd
+  else
+    # Debian has started etcd with its own settings. It now waits for a second member.
+    systemctl restart --no-block etcd
+  fi
+  rm -f "$etcd_ca"
+}
+
+start_services() {
+  for pair in coordinator:coordinator serve:server redis:redis; do
+    if runs "${pair%:*}"; then systemctl enable --now --no-block "whale-${pair#*:}"; fi
+  done
+}
+
+[ "$(id -u)" -eq 0 ] || fail "run this as root"
+umask 077
+trap 'exit 2' HUP INT TERM
+if [ "$mode" = --replace-member ]; then
+  [ $# -eq 1 ] || fail "$mode takes one host"
+  replace_etcd_member "$1"
+  exit
+fi
+check_files
+[ -z "$mode" ] || check_new_host
+install -d -m 755 "$to"
+install_certificates
+if runs coordinator; then install_token_list; fi
+install_own_tokens
+install_settings
+if [ -n "$mode" ] && runs coordinator; then set_up_etcd; fi
+if [ -e "$etcd_ca" ]; then
+  restart_etcd_in_turn "$parts" "$etcd_ca"
+  rm "$etcd_ca"
+fi
+[ "$mode" != --join ] || start_services
+if [ -n "$mode" ] && runs coordinator && [ ! -e "$to/backup-destination" ]; then
+  say "warning: this host schedules no backups. Unless another does, run /usr/share/whale/scheduled_backup.sh enable DESTINATION once the cluster serves"
+fi

@@ -1,185 +1,215 @@
 #!/bin/sh
-# Makes a CA, certificates and tokens for a cluster. With --hosts, it also writes the
-# finished configuration of three hosts. Needs openssl.
+# Makes a CA, certificates and tokens for a cluster, and changes them later. With --hosts,
+# it also writes the finished configuration of three hosts. Needs openssl.
 #
 #   make_access.sh DIR NAME...
 #   make_access.sh --hosts --pool-bytes SIZE [CHOICE...] DIR HOST1 HOST2 HOST3 [NAME...]
-#   make_access.sh --renew DIR
+#   make_access.sh CHANGE DIR [NAME...]
 #
 # The servers' certificate has all HOSTs and NAMEs: the names or addresses by which the
 # hosts are reached. Only you can read DIR. It gets:
 #
 #   ca-key.pem    signs certificates. Keep it off the cluster's hosts
-#   ca.pem cert.pem key.pem tokens ROLE.token     for install_access.sh
+#   ca.pem cert.pem key.pem tokens* *.token     for install_access.sh
 #   application/  a certificate only for clients, and a read-write token
 #   operator/     the same with an admin token
-#   HOST/         with --hosts, for `install_access.sh --configure` on that host
+#   HOST/         with --hosts, for install_access.sh on that host
+#   prometheus.yml    with --hosts, scrapes all processes
 #
-# With --hosts, `. application/env` in bash or zsh lets `whale` use that directory.
+# With --hosts, `. application/env` in bash or zsh lets `whale` use that directory. Under
+# cron or systemd, run it in that directory with `--config client.toml`.
 # These choices are permanent; `whale serve --help` and `whale coordinator --help`
 # explain them:
 #
 #   --workers N|auto   --shards N   --segment-bytes SIZE   --no-key-tags
 #
-# --reads confirmed is for hosts that may be paused. --renew signs the certificates in
-# DIR for another ten years, and adds application/ and operator/ if they are missing.
+# --reads confirmed is for hosts that may be paused.
+#
+# A repeat keeps all keys, tokens and names, and one that fails leaves DIR unchanged.
+# A CHANGE takes effect when install_access.sh has run on the hosts:
+#
+#   --add-application NAME [--role read-only|read-write|admin]    writes NAME/
+#   --revoke-application NAME
+#   --renew              signs the CA and all certificates for another ten years
+#   --tokens-from root@HOST:/etc/whale
+#                        takes a running host's tokens by scp, or from a local copy.
+#                        A new or replaced host needs this, so give it with the next two
+#   --add-host NAME      a server and a gateway, with the next id
+#   --add-gateway NAME   only a gateway
+#   --remove-host NAME   forgets one of these two
+#   --pool-bytes SIZE    for all servers
+#   --first-version N    for the cluster that takes a restore
+#   --update             adds what earlier releases did not write: tokens for gateways and
+#                        backups, and metrics ports that other machines can reach
 set -eu
-usage() { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p;}' "$0"; }
-fail() { echo "$0: $*" >&2; exit 2; }
-example=$(dirname "$(realpath "$0")")/example
+here=$(dirname "$(realpath "$0")")
+example=$here/example
+# shellcheck source=access_parts/changes.sh
+. "$here/access_parts/changes.sh"
 
-quietly() { said=$("$@" 2>&1) || fail "$said"; }
-
-new_key() { # FILE
-  quietly openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:prime256v1 -out "$1"
+check() { # WHAT VALUE PATTERN EXAMPLE
+  printf '%s\0' "$2" | grep -Eqxz "$3" || fail "$1 \"$2\" is not valid; write for example $4"
 }
-
-# Signs request.pem, with the file `extensions`.
-sign() { # CERTIFICATE
-  quietly openssl x509 -req -in request.pem -CA ca.pem -CAkey ca-key.pem -CAcreateserial \
-    -days 3650 -extfile extensions -out new.pem
-  mv new.pem "$1"
-  rm -f request.pem extensions ca.srl
-}
-
-sign_for_servers() { # SUBJECT_ALT_NAMES
-  quietly openssl req -new -key key.pem -out request.pem -subj /CN=whale
-  echo "subjectAltName=$1" >extensions
-  sign cert.pem
-}
-
-# etcd trusts the same CA. It refuses this certificate for its other common name, and
-# because it names no host.
-write_clients() {
-  mkdir -p application operator
-  [ -e application/key.pem ] || new_key application/key.pem
-  quietly openssl req -new -key application/key.pem -out request.pem -subj "/CN=whale client"
-  echo extendedKeyUsage=clientAuth >extensions
-  sign application/cert.pem
-  cp ca.pem application
-  cp ca.pem application/cert.pem application/key.pem operator
-  cp read-write.token application/token
-  cp admin.token operator/token
-}
-
-write_access() { # NAME...
-  names=DNS:localhost,IP:127.0.0.1,IP:::1
-  for name; do
-    case $name in
-      *:*) names=$names,IP:$name ;;
-      *[!0-9.]*) names=$names,DNS:$name ;;
-      *) names=$names,IP:$name ;;
-    esac
-  done
-  new_key ca-key.pem
-  quietly openssl req -x509 -key ca-key.pem -out ca.pem -days 3650 -subj "/CN=whale CA" \
-    -addext keyUsage=critical,keyCertSign,cRLSign
-  new_key key.pem
-  sign_for_servers "$names"
-  for role in read-only read-write server admin; do
-    openssl rand -hex 24 >"$role.token"
-    echo "$role $(cat "$role.token")" >>tokens
-  done
-  write_clients
-}
-
-renew() {
-  for file in ca.pem ca-key.pem cert.pem key.pem read-write.token admin.token; do
-    [ -s "$file" ] || fail "$dir/$file is missing: give the DIR that this script has made"
-  done
-  sign_for_servers "$(openssl x509 -in cert.pem -noout -ext subjectAltName |
-    sed '1d; s/IP Address/IP/g; s/ //g')"
-  write_clients
-  for config in */whale.toml; do
-    [ ! -e "$config" ] || cp ca.pem cert.pem "${config%/*}"
-  done
-}
-
-# Prints an example, which is host 1's, for another host. Only the lists name all three.
-localize() { # FILE HOST HOST1 HOST2 HOST3
-  sed -e '/host2/!s/host1/@0/g; s/host\([123]\)/@\1/g' \
-    -e "s/@0/$2/g; s/@1/$3/g; s/@2/$4/g; s/@3/$5/g" "$example/$1"
-}
-
-write_hosts() { # HOST1 HOST2 HOST3
-  id=0
-  for host; do
-    id=$((id + 1))
-    mkdir "$host"
-    cp ca.pem cert.pem key.pem tokens server.token "$host"
-    localize etcd "$host" "$@" | sed "1s/host 1/host $id/" >"$host/etcd"
-    localize host1.toml "$host" "$@" |
-      sed -e "1s/host 1/host $id/; s/^id = 1/id = $id/" -e "$choices" >"$host/whale.toml"
-  done
-  tee operator/env >application/env <<END
-# Source this file in bash or zsh.
-whale_files=\$(cd "\$(dirname "\${BASH_SOURCE:-\$0}")" && pwd)
-export WHALE_CLUSTER=$1:7400,$2:7400,$3:7400 WHALE_TOKEN_FILE="\$whale_files/token"
-export WHALE_TLS_CA="\$whale_files/ca.pem" WHALE_TLS_CERT="\$whale_files/cert.pem"
-export WHALE_TLS_KEY="\$whale_files/key.pem"
-END
-}
-
-check_hosts() { # HOST...
-  [ $# -ge 3 ] || fail "--hosts needs the names of three hosts"
-  [ -n "$has_size" ] ||
-    fail "--hosts needs --pool-bytes: the memory and disk space of each server, such as 16GiB"
-  for host in "$1" "$2" "$3"; do
-    case $host in
-      *[!A-Za-z0-9.-]* | [.-]* | '') fail "\"$host\" is neither a host name nor an IPv4 address" ;;
-      application | operator | tokens) fail "DIR/$host is taken; give the host's full name" ;;
-    esac
-  done
-  if [ "$1" = "$2" ] || [ "$1" = "$3" ] || [ "$2" = "$3" ]; then fail "a host is named twice"; fi
-}
-
-# The example has each of these keys, set or as a comment.
 choose() { # FLAG VALUE PATTERN EXAMPLE
-  printf '%s\n' "$2" | grep -Eqx "$3" || fail "$1 \"$2\" is not valid; write for example $1 $4"
-  choices="$choices s/^#* *${1#--} = .*/${1#--} = \"$2\"/;"
+  check "$@"
+  choices="$choices ${1#--}=\"$2\""
+}
+set_mode() { # FLAG
+  [ -z "$mode" ] || fail "$mode and $1 need a run each"
+  mode=$1
 }
 
-mode=access choices='' has_size='' size='[0-9]+(\.[0-9]+)?([KMGT]iB)?'
+mode='' subject='' role='' survivor='' choices=''
+size='[0-9]+(\.[0-9]+)?([KMGT]iB)?' host_name='[A-Za-z0-9][A-Za-z0-9.-]*'
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage && exit ;;
-    --hosts | --renew) mode=${1#--} ;;
-    --no-key-tags) choices="$choices s/^key-tags = .*/key-tags = false/;" ;;
-    --pool-bytes) choose "$1" "${2-}" "$size" 16GiB && has_size=yes && shift ;;
+    --hosts | --renew | --update) set_mode "$1" ;;
+    --add-application | --revoke-application)
+      set_mode "$1" && check "$1" "${2-}" '[A-Za-z0-9][A-Za-z0-9_-]*' shop && subject=$2 && shift ;;
+    --add-host | --add-gateway | --remove-host)
+      set_mode "$1" && check "$1" "${2-}" "$host_name" host4 && subject=$2 && shift ;;
+    --role) check "$1" "${2-}" 'read-only|read-write|admin' read-only && role=$2 && shift ;;
+    --tokens-from) check "$1" "${2-}" '[^-].*' root@host1:/etc/whale && survivor=$2 && shift ;;
+    --no-key-tags) choices="$choices key-tags=false" ;;
+    --pool-bytes) choose "$1" "${2-}" "$size" 16GiB && shift ;;
     --segment-bytes) choose "$1" "${2-}" "$size" 64MiB && shift ;;
     --workers) choose "$1" "${2-}" '[1-9][0-9]*|auto' 8 && shift ;;
     --shards) choose "$1" "${2-}" '[1-9][0-9]*' 24 && shift ;;
     --reads) choose "$1" "${2-}" 'leased|confirmed' confirmed && shift ;;
+    --first-version) choose "$1" "${2-}" '0|[1-9][0-9]*' 1000000 && shift ;;
     -*) fail "there is no flag $1; see --help" ;;
     *) break ;;
   esac
   shift
 done
-if [ $# -eq 0 ] || { [ $# -eq 1 ] && [ "$mode" != renew ]; }; then
+if [ -z "${1-}" ] || { [ $# -eq 1 ] && [ -z "$mode$survivor$choices" ]; }; then
   usage >&2
   exit 2
 fi
-dir=$1
+dir=$(realpath -m "$1")
 shift
 for name; do
   case $name in -*) fail "$name belongs before the directory" ;; esac
+  check "the name" "$name" '[A-Za-z0-9.:*_-]+' host1
 done
-[ "$mode" = hosts ] || [ -z "$choices" ] || fail "these flags need --hosts"
-[ "$mode" != hosts ] || check_hosts "$@"
+[ -z "$role" ] || [ "$mode" = --add-application ] || fail "--role needs --add-application"
+case $survivor in '' | *:*) ;; *) survivor=$(realpath -m "$survivor") ;; esac
+case $mode in
+  --add-host | --add-gateway)
+    [ -n "$survivor" ] || fail "$mode needs the present tokens: add --tokens-from root@HOST:/etc/whale" ;;
+  --hosts)
+    [ $# -ge 3 ] || fail "--hosts needs the names of three hosts"
+    for name in "$1" "$2" "$3"; do check "the host" "$name" "$host_name" "host1 or 10.0.0.1"; done
+    if [ "$1" = "$2" ] || [ "$1" = "$3" ] || [ "$2" = "$3" ]; then fail "a host is named twice"; fi ;;
+esac
+
+ca_key=$dir/ca-key.pem draft=$dir/.draft
+# shellcheck source=access_parts/certificates.sh
+. "$here/access_parts/certificates.sh"
+# shellcheck source=access_parts/tokens.sh
+. "$here/access_parts/tokens.sh"
+# shellcheck source=access_parts/hosts.sh
+. "$here/access_parts/hosts.sh"
+
+new_directory() { # NAME
+  if [ -e "$1" ] || [ -e "$dir/$1" ]; then fail "$dir/$1 is taken: choose another name"; fi
+  mkdir "$1"
+}
+
+begin_directory() { # NAME...
+  if [ "$mode" != --hosts ] && [ -n "$mode$survivor$choices" ]; then
+    fail "$dir does not exist: give the DIR that this script has made, or make one with --hosts"
+  fi
+  mkdir "$dir"
+  # Half a directory would block the next attempt. Only the run that made it removes it.
+  trap 'rm -rf "$dir"' EXIT
+  mkdir "$draft"
+  cd "$draft"
+  need_key "$ca_key"
+  sign_ca
+  sign_for_servers "$@"
+  write_first_tokens
+  add_service_tokens
+  add_first_applications
+}
+
+# All work is done in a copy, which is also the lock. The CA's key is only ever read.
+begin_change() { # NAME...
+  for file in ca.pem cert.pem key.pem tokens server.token; do
+    [ -s "$dir/$file" ] || fail "$dir/$file is missing: give a new DIR, or one that this script has made"
+  done
+  mkdir "$draft" || fail "cannot lock $dir. If no other run is changing it, remove $draft"
+  trap 'rm -rf "$draft"' EXIT
+  for file in "$dir"/*; do [ "$file" = "$ca_key" ] || cp -RLp "$file" "$draft"; done
+  cd "$draft"
+  [ "$mode" != --renew ] || renew_ca
+  if [ "$mode" = --renew ] || [ $# -gt 0 ]; then
+    sign_for_servers "$@"
+    for host in $(hosts_with serve); do cp ca.pem cert.pem key.pem "$host"; done
+  fi
+}
+
+renew_clients() {
+  for name in $(applications); do sign_for_client "$name"; done
+  for host in $(all_hosts); do
+    has_table "$host/whale.toml" serve || sign_for_gateway "$host"
+  done
+  add_first_applications
+}
+
+set_up_hosts() { # HOST1 HOST2 HOST3
+  if [ -n "$(all_hosts)" ]; then
+    for host; do
+      [ -e "$host/etcd" ] || fail "$dir is for $(hosts_with coordinator | xargs); --add-host adds $host"
+    done
+    return
+  fi
+  case $choices in *pool-bytes*) ;; *)
+    fail "--hosts needs --pool-bytes: the memory and disk space of each server, such as 16GiB" ;;
+  esac
+  add_service_tokens
+  write_first_hosts "$choices" "$@"
+}
+
+# Only renames, which need no space. The journals come before what is derived from them.
+publish() {
+  for name in */; do
+    [ ! -e "$dir/$name" ] || [ -w "$dir/$name" ] || fail "you may not write to $dir/$name"
+  done
+  trap '' HUP INT TERM
+  for file in *.changes * */*; do
+    if [ ! -f "$file" ] || cmp -s "$file" "$dir/$file"; then continue; fi
+    case $file in */*) [ -d "$dir/${file%/*}" ] || mkdir "$dir/${file%/*}" ;; esac
+    mv -f "$file" "$dir/$file"
+  done
+  [ -z "$subject" ] || [ -e "$subject" ] || [ ! -d "$dir/$subject" ] || rm -r "${dir:?}/$subject"
+  trap 'rm -rf "$draft"' EXIT
+}
 
 umask 077
-if [ "$mode" = renew ]; then
-  [ $# -eq 0 ] || fail "--renew keeps the names; give only the directory"
-  cd "$dir"
-  renew
-  exit
-fi
-[ ! -e "$dir" ] || fail "$dir exists. A second CA would lock the cluster's clients out; --renew keeps it"
-mkdir "$dir"
-dir=$(realpath "$dir")
-# Half a directory would block the next attempt.
-trap 'rm -rf "$dir"' EXIT
-cd "$dir"
-write_access "$@"
-[ "$mode" != hosts ] || write_hosts "$1" "$2" "$3"
-trap - EXIT
+# Else openssl spends half of its time on the public CAs, which play no part here.
+export SSL_CERT_FILE=/dev/null
+trap 'exit 2' HUP INT TERM
+if [ -e "$dir" ]; then begin_change "$@"; else begin_directory "$@"; fi
+[ -z "$survivor" ] || take_tokens "$survivor"
+update_tokens
+case $mode in
+  --hosts) set_up_hosts "$1" "$2" "$3" ;;
+  --renew) renew_clients ;;
+  --add-application) add_application "$subject" "${role:-read-write}" ;;
+  --revoke-application) revoke_application "$subject" ;;
+  --add-host) add_host "$subject" serve ;;
+  --add-gateway) add_host "$subject" redis ;;
+  --remove-host) remove_host "$subject" ;;
+  --update)
+    add_service_tokens
+    [ -z "$(all_hosts)" ] || update_settings ;;
+esac
+for choice in $choices; do change_choice "${choice%=*}" "${choice#*=}"; done
+[ -z "$(all_hosts)" ] || write_derived_files
+publish
+case $mode in --revoke-application)
+  echo "The token of $subject works until install_access.sh has run on each coordinator's host."
+  echo "Then end its open connections: run \`whale admin rotate-key\` twice." ;;
+esac

@@ -10,6 +10,7 @@ install_package() { # WHALE
   local deploy
   deploy=$(dirname "$(realpath "$0")")/../../deploy
   install -D -t /usr/share/whale "$deploy"/{make,install}_access.sh
+  install -D -t /usr/share/whale/access_parts "$deploy"/access_parts/*
   install -D -t /usr/share/whale/example "$deploy"/example/{etcd,host1.toml}
   install -D -t /usr/lib/systemd/system "$deploy"/systemd/*.service
   touch /usr/bin/whale
@@ -52,11 +53,16 @@ boot() { # DISK WHALE
 }
 
 case ${0##*/} in
-  scp) # -r SOURCE [USER@]hostN:NAME
-    [[ $1 == -r && $3 =~ host([0-9]):(.*) ]]
+  scp) # -r SOURCE [USER@]MACHINE:[NAME]
+    [[ $1 == -r && ${3/#app:/host4:} =~ host([0-9]):(.*) ]]
     cp -r "$2" "$DISK/../${BASH_REMATCH[1]}/home/${BASH_REMATCH[2]}"
     ;;
-  systemctl) # restart|enable FLAG... UNIT...
+  systemctl) # restart|enable FLAG... UNIT..., or is-active or start of etcd
+    [[ $1 != is-active && $1 != start ]] || exit 0
+    if [[ $* == "restart etcd" ]]; then # the loop of start_unit starts it again
+      kill -KILL "$(pgrep -x etcd)"
+      exit
+    fi
     [[ $1 == restart || "$1 $2" == "enable --now" ]]
     for word in "${@:2}"; do [[ $word == --* ]] || start_unit "$word"; done
     ;;

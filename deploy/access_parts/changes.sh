@@ -1,0 +1,86 @@
+# shellcheck shell=sh
+# Journals of changes, which make_access.sh appends to and install_access.sh replays.
+#
+# Operators also edit a host's tokens and settings, so these files are never replaced by
+# a copy. FILE.done has the ids of the changes that FILE has got. A change is therefore
+# applied once, and neither a repeat nor an old directory undoes an edit.
+#
+#   tokens.changes       ID|add|NAME|TOKEN|ROLE    ID|revoke|NAME|TOKEN
+#   whale.toml.changes   ID|TABLE|KEY|OLD|NEW      an empty OLD stands for no such key
+
+say() { echo "${0##*/}: $*" >&2; }
+fail() { say "$@"; exit 2; }
+quietly() { said=$("$@" 2>&1) || fail "$said"; }
+usage() { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p;}' "$0"; }
+
+record() { # JOURNAL CHANGE
+  change_id=$(openssl rand -hex 8)
+  echo "$change_id|$2" >>"$1"
+}
+
+# Replaces FILE by the output of a filter. A rename, so that no process reads half a file.
+rewrite() { # FILE COMMAND...
+  rewritten=$(realpath "$1")
+  shift
+  "$@" <"$rewritten" >"$rewritten.new"
+  chown --reference="$rewritten" "$rewritten.new"
+  chmod --reference="$rewritten" "$rewritten.new"
+  mv -f "$rewritten.new" "$rewritten"
+}
+
+replay() { # JOURNAL FILE FUNCTION
+  touch "$2.done"
+  [ -e "$1" ] || return 0
+  while IFS='|' read -r change_id first second third fourth; do
+    if grep -qx "$change_id" "$2.done"; then continue; fi
+    "$3" "$2" "$first" "$second" "$third" "$fourth"
+    # After a power loss, a revocation must not count as done while its token is listed.
+    sync "$2" "$(dirname "$2")"
+    echo "$change_id" >>"$2.done"
+  done <"$1"
+}
+
+listed_tokens() { awk '{ sub(/[#\r].*/, "") } NF { print $1, $2 }' "$1" | sort -u; }
+
+# Tokens go through the environment, since all users see a process's arguments.
+role_of() { # FILE TOKEN
+  listed_tokens "$1" | TOKEN=$2 awk '$2 "" == ENVIRON["TOKEN"] { print $1 }'
+}
+with_token() { # TOKEN LINE: a filter that replaces the token's lines by LINE, if any
+  TOKEN=$1 LINE=$2 awk '{ line = $0; sub(/[#\r].*/, "") }
+    $2 "" != ENVIRON["TOKEN"] { print line }
+    END { if (ENVIRON["LINE"] != "") print ENVIRON["LINE"] }'
+}
+
+change_token() { # FILE add|revoke NAME TOKEN ROLE
+  if [ "$2" = add ]; then
+    rewrite "$1" with_token "$4" "$5 $4 # $3"
+    echo "Added the $5 token of $3."
+  elif [ -n "$(role_of "$1" "$4")" ]; then
+    rewrite "$1" with_token "$4" ''
+    echo "Revoked the token of $3."
+  else
+    say "warning: $1 did not list the token of $3. If you replaced it by hand, remove its successor by hand"
+  fi
+}
+
+has_table() { grep -qs "^ *\[$2\]" "$1"; } # FILE TABLE
+
+setting() { # FILE TABLE KEY: prints the value as it is written
+  sed -n "/^ *\[$2\]/,/^ *\[/s/^ *$3 *= *//p" "$1"
+}
+
+change_setting() { # FILE TABLE KEY OLD NEW
+  present=$(setting "$1" "$2" "$3")
+  if ! has_table "$1" "$2" || [ "$present" = "$5" ]; then return; fi
+  if [ "$present" != "$4" ]; then
+    say "warning: [$2] $3 was edited in $1, so it is not set to $5"
+    return
+  fi
+  if [ -z "$present" ]; then
+    rewrite "$1" sed "/^ *\[$2\]/a $3 = $5"
+  else
+    rewrite "$1" sed "/^ *\[$2\]/,/^ *\[/s|^ *$3 *=.*|$3 = $5|"
+  fi
+  echo "Set [$2] $3 = $5, from the service's next start on."
+}

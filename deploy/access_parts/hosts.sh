@@ -1,0 +1,154 @@
+# shellcheck shell=sh
+# The hosts of make_access.sh, in the current directory. A host is a subdirectory with a
+# whale.toml. These files are the only record of the cluster's hosts and choices.
+: "${example:?}"
+
+hosts_with() { # TABLE
+  for each in */whale.toml; do
+    if has_table "$each" "$1"; then echo "${each%/*}"; fi
+  done
+}
+all_hosts() { hosts_with '[a-z]*'; }
+first_config() { echo "$(hosts_with coordinator | sed -n 1p)/whale.toml"; }
+need_hosts() { [ -n "$(all_hosts)" ] || fail "this needs a directory that --hosts has made"; }
+
+# Prints an example, which is host 1's, for another host. Only the lists name all three.
+localize() { # FILE HOST HOST1 HOST2 HOST3
+  sed -e '/host2/!s/host1/@0/g; s/host\([123]\)/@\1/g' \
+    -e "s/@0/$2/g; s/@1/$3/g; s/@2/$4/g; s/@3/$5/g" "$example/$1"
+}
+
+write_first_hosts() { # CHOICES HOST1 HOST2 HOST3
+  edits=s/^//
+  # The example has these keys, set or as a comment.
+  for choice in $1; do edits="$edits;s/^#* *${choice%=*} = .*/${choice%=*} = ${choice#*=}/"; done
+  shift
+  id=0
+  for host; do
+    id=$((id + 1))
+    new_directory "$host"
+    cp ca.pem cert.pem key.pem "$host"
+    localize etcd "$host" "$@" >"$host/etcd"
+    localize host1.toml "$host" "$@" >"$host/whale.toml"
+    sed -i -e "1s/host 1/host $id/; s/^id = 1/id = $id/" -e "$edits" "$host/etcd" "$host/whale.toml"
+  done
+}
+
+record_setting() { # TABLE KEY OLD NEW
+  [ "$(setting "$(first_config)" "$1" "$2")" != "$4" ] || return 0
+  record whale.toml.changes "$1|$2|$3|$4"
+  for host in $(all_hosts); do
+    replay whale.toml.changes "$host/whale.toml" change_setting >/dev/null
+  done
+}
+
+change_choice() { # KEY VALUE
+  need_hosts
+  case $1 in first-version | key-tags | reads) table=coordinator ;; *) table=serve ;; esac
+  chosen=$(setting "$(first_config)" $table "$1")
+  case $1 in
+    pool-bytes | first-version) record_setting $table "$1" "$chosen" "$2" ;;
+    *) [ "$chosen" = "$2" ] || [ "\"$chosen\"" = "$2" ] ||
+      fail "$1 was chosen as ${chosen:-the default}. For a new cluster, make a new directory" ;;
+  esac
+}
+
+# What the example has gained since 0.15.1. That release knows all these keys, so a
+# rollback needs no edit.
+update_settings() {
+  record_setting coordinator http-host '"127.0.0.1"' '"0.0.0.0"'
+  record_setting serve http-host '"127.0.0.1"' '"0.0.0.0"'
+  for key in metrics-port metrics-host token-file; do
+    record_setting redis $key '' "$(setting "$example/host1.toml" redis $key)"
+  done
+}
+
+# The new host has the first one's settings, from TABLE on.
+add_host() { # NAME serve|redis
+  need_hosts
+  if [ -e "$1/whale.toml" ]; then
+    [ "$(grep -m1 '^\[' "$1/whale.toml")" = "[$2]" ] ||
+      fail "$1 exists with other services. To replace it, give only --tokens-from"
+    return
+  fi
+  model=$(first_config)
+  id=$(for host in $(hosts_with serve); do setting "$host/whale.toml" serve id; done | sort -n | tail -n 1)
+  new_directory "$1"
+  { echo "# /etc/whale/whale.toml of $1, which runs neither a coordinator nor etcd."
+    sed -e '/^\[/,$d; /^#/d' "$model"
+    sed -e "/^\[$2\]/,\$!d; s/^id = .*/id = $((id + 1))/" \
+      -e "s/^\([a-z]*-advertise\) = .*/\1 = \"$1\"/" "$model"
+  } >"$1/whale.toml"
+  [ ! -e "$model.done" ] || cp "$model.done" "$1"
+  if [ "$2" = redis ]; then
+    sign_for_gateway "$1"
+  else
+    sign_for_servers "$1"
+    cp ca.pem cert.pem key.pem "$1"
+    echo "$1 has the id $((id + 1))."
+  fi
+}
+
+remove_host() { # NAME
+  [ -e "$1/whale.toml" ] || fail "there is no host $1, only: $(all_hosts | xargs)"
+  [ ! -e "$1/etcd" ] || fail "$1 runs a coordinator and etcd, so it can only be replaced"
+  rm -r "$1"
+}
+
+print_client_settings() { # PREFIX TOKEN_FILE
+  echo "cluster = $(setting "$(first_config)" serve coordinator)"
+  for part in ca cert key; do echo "tls-$part = \"$1$part.pem\""; done
+  echo "token-file = \"$1$2\""
+}
+
+print_environment() {
+  cat <<END
+# Source this file in bash or zsh.
+whale_files=\$(cd "\$(dirname "\${BASH_SOURCE:-\$0}")" && pwd)
+export WHALE_CLUSTER=$(setting "$(first_config)" serve coordinator | tr -d '[]" ') WHALE_TOKEN_FILE="\$whale_files/token"
+export WHALE_TLS_CA="\$whale_files/ca.pem" WHALE_TLS_CERT="\$whale_files/cert.pem"
+export WHALE_TLS_KEY="\$whale_files/key.pem"
+END
+}
+
+print_scrape_configuration() {
+  cat <<END
+# For Prometheus. make_access.sh writes this file again with each change.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files: [alerts.yaml]
+scrape_configs:
+  - job_name: whale
+    static_configs:
+      - targets:
+END
+  for pair in coordinator:http-port serve:http-port redis:metrics-port; do
+    for host in $(hosts_with "${pair%:*}"); do
+      port=$(setting "$host/whale.toml" "${pair%:*}" "${pair#*:}")
+      [ -z "$port" ] || echo "          - $host:$port"
+    done
+  done
+}
+
+# A host gets only the secrets that its services need.
+fill_host() { # NAME
+  files='gateway.token backup.token tokens.taken whale.toml.changes'
+  if has_table "$1/whale.toml" serve; then files="$files server.token"; fi
+  if [ -e "$1/etcd" ]; then
+    files="$files tokens tokens.changes tokens.done"
+    # The manual of 0.15.1 had this added for a replacement. It keeps a new etcd from forming.
+    sed -i '/^ETCD_INITIAL_CLUSTER_STATE=/d' "$1/etcd"
+  fi
+  for file in $files; do [ ! -e "$file" ] || cp "$file" "$1"; done
+  [ ! -e backup.token ] || print_client_settings /etc/whale/ backup.token >"$1/client.toml"
+}
+
+write_derived_files() {
+  for host in $(all_hosts); do fill_host "$host"; done
+  for name in $(applications); do
+    [ -e "$name/env" ] || print_environment >"$name/env"
+    [ -e "$name/client.toml" ] || print_client_settings '' token >"$name/client.toml"
+  done
+  print_scrape_configuration >prometheus.yml
+}

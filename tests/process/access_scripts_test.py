@@ -1,0 +1,199 @@
+#!/usr/bin/python3 -B
+"""make_access.sh and install_access.sh after the first day, without a cluster.
+
+setup_test.sh and tests/life/ cover what needs services. Needs root; exits with 77 otherwise.
+"""
+import os
+import re
+import shutil
+import sys
+import tempfile
+import time
+import tomllib
+import unittest
+from contextlib import chdir
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.processes import run  # noqa: E402
+
+DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
+FIRST_DAY = "--hosts --pool-bytes 1GiB --workers 2 access host1 host2 host3"
+# The installer sees only the users of the test.
+AS_HOST = ("unshare", "--mount", "sh", "-ec",
+           'mount --bind passwd /etc/passwd; mount --bind group /etc/group; exec "$@"', "-")
+
+
+def make(arguments: str, code: int = 0) -> str:
+    return run(DEPLOY / "make_access.sh", *arguments.split(), code=code).stderr.decode()
+
+
+def install(source: str = "access/host1", to: str = "etc", code: int = 0) -> str:
+    return run(*AS_HOST, DEPLOY / "install_access.sh", source, to, code=code).stderr.decode()
+
+
+def text(file: str) -> str:
+    return Path(file).read_text().strip()
+
+
+def edit(file: object, pattern: str, replacement: str) -> None:
+    changed, count = re.subn(pattern, replacement, text(str(file)) + "\n")
+    assert count, f"{file} has no {pattern}"
+    Path(str(file)).write_text(changed.strip())  # as some editors, without a last newline
+
+
+def roles(directory: str = "etc") -> dict[str, str]:
+    lines = (line.partition("#")[0].split() for line in text(f"{directory}/tokens").splitlines())
+    return {token: role for role, token in filter(None, lines)}
+
+
+def settings(directory: str) -> dict[str, Any]:
+    return tomllib.loads(text(f"{directory}/whale.toml"))
+
+
+def contents(directory: str, pattern: str = "*") -> dict[Path, object]:
+    return {file: file.is_dir() or file.read_bytes() for file in Path(directory).rglob(pattern)}
+
+
+def verify(ca: str, holder: str, *flags: object) -> None:
+    run("openssl", "verify", *flags, "-trusted", f"{ca}/ca.pem", f"{holder}/cert.pem")
+
+
+class AccessTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.enterContext(chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        Path("passwd").write_text("root:x:0:0::/:/bin/sh\nwhale:x:999:999::/:/bin/false\n")
+        Path("group").write_text("root:x:0:\nwhale:x:999:\n")
+        make(FIRST_DAY)
+        install()
+        shutil.copy("access/host1/whale.toml", "etc")
+
+    def test_renewal_extends_all_and_keeps_tokens_that_were_edited(self) -> None:
+        run("openssl", "x509", "-in", "etc/ca.pem", "-signkey", "access/ca-key.pem", "-days", 10,
+            "-out", "access/ca.pem")
+        make("--add-gateway gate --tokens-from etc access")
+        edit("etc/tokens", text("access/application/token"), "a" * 32)
+        edit("etc/server.token", ".+", "b" * 32)
+        tokens = contents("etc", "*token*")
+        shutil.copytree("etc", "old")
+        make("--renew access 10.0.0.4")
+        self.assertIn("etc/tokens differs", install())
+        self.assertEqual(contents("etc", "*token*"), tokens)
+        for holder in "etc", "access/application", "access/operator", "access/gate":
+            verify(holder, holder, "-attime", int(time.time()) + 3600 * 86400)
+            verify("old", holder)
+            verify(holder, "old")
+        verify("etc", "etc", "-verify_ip", "10.0.0.4", "-verify_hostname", "host3")
+
+    def test_revoked_token_never_returns(self) -> None:
+        expected = roles()
+        make("--add-application shop --role read-only access")
+        make("--add-application blog access")
+        install()
+        shop, blog = text("access/shop/token"), text("access/blog/token")
+        self.assertEqual(roles(), expected | {shop: "read-only", blog: "read-write"})
+        shutil.copytree("access/host1", "outdated")
+        edit("etc/tokens", f".*{blog}.*", "")
+        del expected[text("access/application/token")]
+        for name in "shop", "application", "shop":
+            make(f"--revoke-application {name} access")
+        make("--renew access")
+        for source in "access/host1", "outdated", "access/host1":
+            install(source)
+            self.assertEqual(roles(), expected)
+        self.assertFalse(Path("access/application").exists())
+        self.assertEqual(os.stat("etc/tokens").st_uid, 999)
+        self.assertEqual({file.name for file in Path("etc").iterdir() if file.stat().st_mode & 7},
+                         {"ca.pem", "cert.pem"})
+
+    def test_new_host_has_the_survivors_tokens_and_later_changes(self) -> None:
+        make("--add-application shop access")
+        install()
+        edit("etc/tokens", text("access/shop/token"), "a" * 32)
+        edit("etc/server.token", ".+", "b" * 32)
+        expected = roles()
+        del expected[text("access/application/token")]
+        make("--revoke-application application access")
+        self.assertIn("does not accept shop/token", make("--tokens-from etc access"))
+        install("access/host3", "new")
+        self.assertEqual(roles("new"), expected)
+        self.assertEqual(text("new/server.token"), "b" * 32)
+
+    def test_added_machines_get_their_names_and_only_their_secrets(self) -> None:
+        for change in "--add-host four", "--add-gateway gate", "--add-host four":
+            make(f"{change} --tokens-from etc access")
+        self.assertEqual(settings("access/four")["serve"],
+                         settings("etc")["serve"] | {"id": 4, "fabric-advertise": "four"})
+        for name in "four", "gate":
+            install(f"access/{name}", name)
+            verify("etc", name, "-verify_hostname", name)
+            self.assertNotIn("coordinator", settings(f"access/{name}"))
+            self.assertNotIn(text("access/admin.token"), str(contents(f"access/{name}")))
+        self.assertNotIn(text("etc/server.token"), str(contents("access/gate")))
+        self.assertNotEqual(text("gate/key.pem"), text("etc/key.pem"))
+        self.assertIn("without a coordinator", install("access/four", code=2))
+        self.assertCountEqual(re.findall(r"- (\w+:\d+)", text("access/prometheus.yml")), [
+            "four:7408", "four:7410", "gate:7408",
+            *(f"host{n}:{port}" for n in "123" for port in (7408, 7409, 7410))])
+        make("--remove-host four access")
+        self.assertNotIn("four", text("access/prometheus.yml"))
+
+    def test_failed_repeat_changes_nothing(self) -> None:
+        make("other host1")
+        before = contents("access")
+        for arguments, why in (
+                (FIRST_DAY.replace("host3", "host9"), "--add-host adds host9"),
+                (FIRST_DAY.replace("workers 2", "workers 3"), "workers was chosen"),
+                ("--renew access 1.2.3", "1.2.3"),
+                ("--add-application host1 access", "is taken"),
+                ("--add-application ../up access", "not valid"),
+                ("--add-application operator access", "not with the role"),
+                ("--revoke-application host1 access", "no application"),
+                ("--revoke-application operator access", "last admin"),
+                ("--add-host four access", "--tokens-from"),
+                ("--add-host four --tokens-from absent access", "cannot copy"),
+                ("--tokens-from other access", "another CA"),
+                ("--remove-host host2 access", "only be replaced")):
+            self.assertIn(why, make(arguments, code=2))
+            self.assertEqual(contents("access"), before, arguments)
+        make("new 1.2.3", code=2)
+        self.assertFalse(Path("new").exists())
+        installed = contents("etc")
+        self.assertIn("another CA", install("other", code=2))
+        self.assertEqual(contents("etc"), installed)
+        make(FIRST_DAY)
+        self.assertEqual({file.name for file, content in contents("access").items()
+                          if before.get(file) != content}, {"cert.pem"})
+
+    def test_update_of_an_earlier_directory_keeps_edits(self) -> None:
+        expected = settings("etc")
+        # What 0.15.1 wrote. The life has that release's own files.
+        for pattern in "tokens.*", "gateway.token", "backup.token", "client.toml", "*.yml":
+            for file in contents(".", pattern):
+                file.unlink()
+        for file in contents(".", "tokens"):
+            edit(file, ".*#.*", "")
+        for file in contents(".", "whale.toml"):
+            edit(file, "metrics-.*|.*gateway.token.*", "")
+            edit(file, "http-host.*", 'http-host = "127.0.0.1"')
+        edit("etc/whale.toml", '127.0.0.1(?="\nhttp-port = 7410)', "10.0.0.1")
+        first = roles()
+        make("--renew access")
+        install()
+        self.assertEqual(roles(), first)
+        make("--update --pool-bytes 2GiB --first-version 77 access")
+        self.assertIn("[serve] http-host was edited", install())
+        expected["serve"] |= {"http-host": "10.0.0.1", "pool-bytes": "2GiB"}
+        expected["coordinator"]["first-version"] = "77"
+        self.assertEqual(settings("etc"), expected)
+        self.assertEqual(roles(), first | {text(f"etc/{service}.token"): "read-only"
+                                           for service in ("gateway", "backup")})
+        self.assertIn("backup.token", text("etc/client.toml"))
+
+
+if __name__ == "__main__":
+    if run("unshare", "--mount", "true", code=None).returncode != 0:
+        print("skipped: needs root, to make a mount namespace")
+        sys.exit(77)
+    unittest.main(argv=sys.argv[:1] + sys.argv[2:])
