@@ -11,7 +11,7 @@
 #   deploy/install_packages.sh --release  also for deploy/release.sh
 #   deploy/install_packages.sh --ssh    only for `tests/full.sh hosts`
 #   deploy/install_packages.sh --tests  also for tests/run.sh
-#   deploy/install_packages.sh --machine  only for tests/fresh_machine.sh
+#   deploy/install_packages.sh --machine  only for tests/fresh_machine.sh and tests/life
 #   deploy/install_packages.sh --kubernetes  only for `tests/full.sh kubernetes`
 #   deploy/install_packages.sh --list   prints the names and installs nothing
 #

@@ -43,7 +43,8 @@ until_ok "no warning of etcd" status_says "warning: the etcd member host3 at hos
 client status --check-host-loss
 [[ $? -eq 1 ]] || fail "the check passes without a member of etcd"
 old=$(on 1 etcdctl member list | grep host3 | cut -d, -f1)
-mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *etcdctl member //p" "${readme%/*}/recovery.md")
+mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *host1[$] etcdctl member //p" "${readme%/*}/recovery.md")
+[[ ${#steps[@]} -eq 3 ]] || fail "docs/recovery.md has other commands"
 for step in "${steps[@]}"; do
   # shellcheck disable=SC2086
   until_ok "etcdctl member $step" on 1 etcdctl member $step

@@ -38,23 +38,23 @@ shell_on() { # HOST SCRIPT
 client() { shell_on 4 ". access/operator/env; WHALE_TIMEOUT=$(client_timeout) whale $*"; }
 
 for host in 1 2 3 4; do boot $host; done
-mapfile -t commands < <(sed -n '/^## Set up three hosts/,/^## [^S]/s/^    \([a-z0-9]*\)[$#] /\1 /p' "$readme")
-[[ ${#commands[@]} -le 15 && ${commands[-1]} == "host4 whale put "* ]] ||
+mapfile -t commands < <(python3 -B "$here/../life/manual.py")
+[[ ${#commands[@]} -le 15 && ${commands[-1]} == "app whale put "* ]] ||
   fail "docs/deploy.md has more than 15 commands, or they do not end with a put"
 declare -A sourced
 export WHALE_TIMEOUT=60s
 for command in "${commands[@]}"; do
   machine=${command%% *} command=${command#* }
-  host=${machine/admin/host4}
+  host=${machine/#a*/host4} # admin and app
   shell_on "${host#host}" "${sourced[$machine]-}$command" || fail "$machine: $command"
   [[ $command != ". "* ]] || sourced[$machine]="$command; "
 done
 unset WHALE_TIMEOUT
 until_ok "a lost host would not be survived" client status --check-host-loss
-shell_on 4 '! cmp -s whale/key.pem access/key.pem' || fail "an application has the servers' key"
+shell_on 4 '! cmp -s application/key.pem access/key.pem' || fail "an application has the servers' key"
 until_ok "there are no key tags, or no gateway" shell_on 1 "redis-cli --no-auth-warning \
   --tls --cacert /etc/whale/ca.pem \
-  -a $(<"$disks/4/home/whale/token") eval 'return redis.call(\"mset\", KEYS[1], 1, KEYS[2], 2)' \
+  -a $(<"$disks/4/home/application/token") eval 'return redis.call(\"mset\", KEYS[1], 1, KEYS[2], 2)' \
   2 {t}a {t}b | grep -x OK"
 
 # Prints the HTTP status, or 000 for a refused handshake.
@@ -66,25 +66,37 @@ ask_etcd() { # PORT PATH USER [DIRECTORY_WITH_CERTIFICATE]
 for door in "2379 /version" "2380 /members"; do
   read -r etcd_port path <<<"$door"
   [[ $(ask_etcd "$etcd_port" "$path" whale /etc/whale) == 200 ]] || fail "$etcd_port refuses servers"
-  for caller in nobody "nobody /etc/whale" "root $disks/4/home/whale"; do
+  for caller in nobody "nobody /etc/whale" "root $disks/4/home/application"; do
     # shellcheck disable=SC2086
     [[ $(ask_etcd "$etcd_port" "$path" $caller) == 000 ]] || fail "$etcd_port admits $caller"
   done
 done
-exports=$(sed -n 's/^    \(export ETCDCTL_\)/\1/p' "${readme%/*}/recovery.md")
+exports=$(sed -n 's/^    host1# \(export ETCDCTL_\)/\1/p' "${readme%/*}/recovery.md")
 shell_on 1 "$exports; etcdctl get --prefix /whale --keys-only | grep -q state" ||
   fail "etcdctl does not work as docs/recovery.md says"
 # shellcheck disable=SC2016
-shell_on 1 'for file in tokens server.token; do
+shell_on 1 'for file in tokens {server,gateway,backup}.token client.toml; do
   ! setpriv --reuid etcd --regid etcd --init-groups test -r /etc/whale/$file || exit; done
   test ! -e /etc/whale/ca-key.pem' || fail "etcd may read tokens, or the CA's key is installed"
 
 shell_on 4 '/usr/share/whale/make_access.sh --renew access
-  ! cmp -s whale/cert.pem access/application/cert.pem || exit
+  ! cmp -s application/cert.pem access/application/cert.pem || exit
   scp -r access/host2 root@host1:other; scp -r access/host1 root@host1:renewed' || fail "no renewal"
 refusal=$(shell_on 1 '/usr/share/whale/install_access.sh --configure other' 2>&1)
 [[ $refusal == *"has other settings"* ]] || fail "another host's settings were installed: $refusal"
-shell_on 1 '/usr/share/whale/install_access.sh renewed' || fail "the renewal is not installed"
+refusal=$(shell_on 1 '/usr/share/whale/install_access.sh --join renewed' 2>&1)
+[[ $refusal == *--tokens-from* ]] || fail "a host joins without a survivor's tokens: $refusal"
+etcd_pid=$(shell_on 1 'pgrep -x etcd')
+shell_on 1 'echo "max-clients = 777" >>/etc/whale/whale.toml
+  /usr/share/whale/install_access.sh --configure renewed
+  cmp renewed/ca.pem /etc/whale/ca.pem
+  grep -q 777 /etc/whale/whale.toml' || fail "the renewal is not installed, or has undone an edit"
+[[ $(shell_on 1 'pgrep -x etcd') != "$etcd_pid" ]] || fail "etcd has not read the new CA"
+until_ok "root on a host cannot read" shell_on 1 'whale get greeting --config /etc/whale/client.toml'
+until_ok "cron could not read" shell_on 4 'cd application; whale get greeting --config client.toml'
+for target in host{1,2,3}:{7408,7409,7410}; do
+  until_ok "no metrics at $target" on 4 curl --noproxy '*' -sfo /dev/null "http://$target/metrics"
+done
 
 for host in 1 2 3; do
   stop -KILL "host$host" 2>/dev/null

@@ -1,0 +1,85 @@
+"""The blocks of commands in the operator's pages, and all that the life changes or leaves out.
+
+A block's name is PAGE#HEADING/N, for the Nth block below that heading.
+"""
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGES = ("deploy", "operations", "security", "recovery", "releases")
+OLD_RELEASE = "32e136a4"
+
+# The story gives the values in braces.
+SUBSTITUTES = {
+    "16GiB": "{pool}",
+    "32GiB": "320MiB",
+    "whale_NEW.deb": "whale_{release}.deb",
+    "VERSION": "{first_version}",
+    "3.17": "{break_id}",
+}
+
+NOT_RUN = {
+    "deploy#install/1": "needs a registry; the stage `package` runs its script",
+    "deploy#try-it-without-tls/1": "another cluster: hosts_test",
+    "deploy#try-it-without-tls/2": "another cluster: any_host_test",
+    "deploy#size/1": "a formula",
+    "deploy#containers/1": "needs a container engine: tests/full.sh kubernetes",
+    "recovery#replace-a-lost-host/2": "the cluster without TLS: any_host_test",
+    "recovery#choose-a-branch/1": "needs a forked shard, which no step of the manual may cause",
+    **{f"recovery#rehearse-it/{n}": "one script with `whale dev`: recovery_drill_test"
+       for n in range(1, 6)},
+}
+
+
+class Command(NamedTuple):
+    machine: str
+    user: str
+    text: str
+
+
+def blocks_of(page: str, text: str) -> dict[str, list[str]]:
+    """Fenced blocks keep their fences."""
+    blocks = {}
+    heading, number = "", 0
+    for match in re.finditer(r"^ *```[\s\S]*?```|^#+ (.*)|(?:^ {4}.*\n?)+", text, re.M):
+        if match[1]:
+            heading, number = re.sub(r"[^\w -]", "", match[1].lower()).replace(" ", "-"), 0
+            continue
+        number += 1
+        name = f"{page}#{heading}/{number}"
+        assert name not in blocks, f"two headings give {name}"
+        blocks[name] = [line.strip() for line in match[0].splitlines()]
+    return blocks
+
+
+def all_blocks() -> dict[str, list[str]]:
+    return {name: lines for page in PAGES
+            for name, lines in blocks_of(page, (ROOT / f"docs/{page}.md").read_text()).items()}
+
+
+def commands_of(lines: list[str], hosts: Iterable[int] = (1, 2, 3)) -> list[Command]:
+    """From the first line with $n on, the block is repeated for each host."""
+    first = next((index for index, line in enumerate(lines) if "$n" in line), len(lines))
+    commands = []
+    for line in lines[:first] + [line.replace("$n", str(n)) for n in hosts
+                                 for line in lines[first:]]:
+        match = re.fullmatch(r"(admin|app|host\d|gateway\d)([$#]) (.*)", line)
+        if not match:
+            raise ValueError(f"this command has no machine's prompt: {line}")
+        commands.append(Command(match[1], "root" if match[2] == "#" else "user", match[3]))
+    return commands
+
+
+def check_coverage(blocks: Iterable[str], followed: Iterable[str]) -> None:
+    if unmatched := set(blocks) ^ {*followed, *NOT_RUN}:
+        raise ValueError("each block must exist, and either story.py runs it or NOT_RUN of "
+                         f"manual.py says why not: {sorted(unmatched)}")
+
+
+if __name__ == "__main__":  # for setup_test.sh
+    for block, its_lines in all_blocks().items():
+        if block.startswith("deploy#set-up-three-hosts/"):
+            for command in commands_of(its_lines):
+                print(command.machine, command.text)

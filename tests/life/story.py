@@ -1,0 +1,291 @@
+#!/usr/bin/python3 -B
+"""The steps of a cluster's life, in order. run.sh makes the arguments.
+
+  story.py ROOT OLD_PACKAGE NEW_PACKAGE
+"""
+import os
+import re
+import secrets
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from life import manual  # noqa: E402
+from life.deployment import HOSTS, Deployment  # noqa: E402
+from life.machines import Machines  # noqa: E402
+from support.processes import Failure, run  # noqa: E402
+
+MAKE = "/usr/share/whale/make_access.sh"
+INSTALL = "/usr/share/whale/install_access.sh"
+ETCD_START = "systemctl show -P InvocationID etcd"
+
+
+def found(pattern: str, text: str) -> str:
+    match = re.search(pattern, text)
+    assert match, f"no {pattern} in:\n{text}"
+    return match[match.lastindex or 0]
+
+
+def first_day(site: Deployment) -> None:
+    """A new user's set-up, on machines of its own, since the life begins with the old release."""
+    site.provide("admin", "app", *HOSTS)
+    try:
+        site.follow("deploy#set-up-three-hosts/1", pool="900TiB")
+        raise AssertionError("a pool that cannot fit was installed")
+    except Failure as failure:
+        found("the server would not start", str(failure))
+    found("schedules no backups", site.follow("deploy#set-up-three-hosts/1"))
+    site.follow("deploy#set-up-three-hosts/2")
+    site.admin_until("whale status --check-host-loss")
+    monitor(site)
+    site.machines.destroy(*site.machines.running)
+
+
+def set_up_old_release(site: Deployment) -> None:
+    """By its own page, and with the edits that its manual asks for."""
+    site.provide("admin", "app", *HOSTS, release="OLD")
+    page = run("git", "-C", manual.ROOT, "show", f"{manual.OLD_RELEASE}:docs/deploy.md").stdout
+    blocks = manual.blocks_of("deploy", page.decode().replace("host4", "app"))
+    for command in manual.commands_of(blocks["deploy#set-up-three-hosts/1"]):
+        site.type(command)
+    old, new = site.token("read-only.token"), secrets.token_hex(24)
+    site.on_hosts(f"sed -i s/{old}/{new}/ /etc/whale/tokens; "
+                  "echo 'max-clients = 777' >>/etc/whale/whale.toml")
+    site.machines.until("host3", "whale status --config /etc/whale/whale.toml "
+                                 f"--token-file <(echo {new})")
+    site.revoked, site.valid = [old], [new, site.token("application/token")]
+    site.application = "whale"
+    site.start_counter(0)
+
+
+def upgrade(site: Deployment, release: str = "NEW") -> None:
+    site.follow("operations#upgrade/1", release=release)
+    site.on_hosts(f"dpkg-deb -x whale_{release}.deb {release}")
+    for host in HOSTS:
+        for unit in "coordinator", "server", "redis":
+            site.machines.until(host, f"cmp {release}/usr/bin/whale "
+                                      f"/proc/$(systemctl show -P MainPID whale-{unit})/exe")
+
+
+def follow_release_notes(site: Deployment) -> None:
+    site.on_hosts("! systemctl is-enabled whale-backup.timer")
+    site.machines.run("admin", "apt install ./whale_NEW.deb")
+    assert site.revoked[0] not in site.follow("releases#since-0151/1")
+    site.follow("releases#since-0151/2")
+    site.follow("releases#since-0151/3")
+    site.on_hosts("grep -x 'max-clients = 777' /etc/whale/whale.toml")
+
+
+def monitor(site: Deployment, *others: str) -> None:
+    found("hello", site.follow("operations#monitor/1"))
+    site.machines.refused("host1", "whale put k v --config /etc/whale/client.toml", "read")
+    site.machines.refused("host1", "whale status --config /etc/whale/client.toml", "denied", "user")
+    found("NOAUTH", site.machines.run(
+        "host1", "redis-cli --tls --cacert /etc/whale/ca.pem get greeting", "user"))
+    now = site.admin("date +%s").strip()
+    site.follow("operations#monitor/2")
+    site.await_instances(f"up == 1 and timestamp(up) > {now}", [
+        *others, *(f"{host}:{port}" for host in HOSTS for port in (7408, 7409, 7410))])
+    found("WhaleBackupOld", site.admin("curl -sf localhost:9090/api/v1/rules"))
+
+
+def schedule_backups(site: Deployment) -> None:
+    site.machines.refused("host1", "/usr/share/whale/scheduled_backup.sh enable /var/backups",
+                          "file system")
+    site.follow("operations#schedule-backups/1")
+    found("all files are intact", site.follow("operations#schedule-backups/2"))
+    site.machines.refused("host1", "cat /mnt/backup/store/newest", "denied", "user")
+    site.await_instances("whale_backup_last_complete_timestamp_seconds > 0", ["host1:7409"])
+    site.machines.run("host1", "mount --bind /mnt/backup /media; mount --make-private /media; "
+                               "umount /mnt/backup")
+    site.machines.refused("host1", "systemctl start whale-backup", "failed")
+    site.machines.run("host1", 'test -z "$(ls -A /mnt/backup)"; mount --bind /media /mnt/backup')
+
+
+def roll_back(site: Deployment) -> None:
+    upgrade(site, "OLD")
+
+
+def upgrade_for_good(site: Deployment) -> None:
+    upgrade(site)
+    site.follow("operations#upgrade/2")
+    site.machines.run("host1", "systemctl is-active whale-backup.timer")
+
+
+def reboot_one_host(site: Deployment) -> None:
+    site.follow("operations#stop-or-restart-a-server/1")
+
+
+def cut_all_power(site: Deployment) -> None:
+    site.machines.cut_power(*HOSTS)
+    site.machines.boot(*HOSTS)
+
+
+def add_application(site: Deployment) -> None:
+    site.follow("security#add-an-application/1")
+    site.admin_until(". access/shop/env; whale status --cluster host3:7400")
+    found("hello", site.follow("security#add-an-application/2"))
+    site.valid.append(site.token("shop/token"))
+    count = site.stop_counter()
+    site.machines.run("app", "apt install ./whale_NEW.deb")
+    site.application = "shop"
+    site.start_counter(count)
+
+
+def revoke_application(site: Deployment) -> None:
+    site.revoked.append(site.token("application/token"))
+    site.valid.remove(site.revoked[-1])
+    site.start_application("hold", "whale")
+    site.machines.until("app", "test -e whale/wrote", "user")
+    site.follow("security#revoke-access/1", hosts=[1, 2])
+    site.admin_until("whale status | grep 'different tokens'")
+    site.follow("security#revoke-access/1", hosts=[3])
+    site.follow("security#revoke-access/2")
+    site.machines.until("app", "test -e whale/refused", "user")
+    site.admin_until("whale status >status; ! grep 'different tokens' status")
+    site.follow("security#revoke-access/3")
+
+
+def add_host_and_gateway(site: Deployment) -> None:
+    site.provide("host4", "gateway1")
+    site.follow("operations#add-a-host/1")
+    site.follow("operations#add-a-host/2")
+    monitor(site, "host4:7408", "host4:7410", "gateway1:7408")
+
+
+def renew_certificates(site: Deployment) -> None:
+    # From here on, `access` is outdated until a step takes a survivor's tokens.
+    old, site.valid[0] = site.valid[0], secrets.token_hex(24)
+    site.revoked.append(old)
+    site.on_hosts(f"sed -i s/{old}/{site.valid[0]}/ /etc/whale/tokens")
+    starts, old_ca = site.on_hosts(ETCD_START), site.admin("cat access/ca.pem")
+    site.follow("security#renew-certificates/1", hosts=[1, 2, 3, 4])
+    site.follow("security#renew-certificates/2")
+    assert not set(starts) & set(site.on_hosts(ETCD_START)), "an etcd has the old CA"
+    ca = site.machines.run("app", "cat shop/ca.pem", "user")
+    assert ca != old_ca and site.on_hosts("cat /etc/whale/ca.pem") == [ca] * 3
+
+
+def renew_carelessly(site: Deployment) -> None:
+    """While a member of etcd is down, and then on all hosts at once."""
+    site.admin(f"{MAKE} --renew access; for n in 1 2 3; do scp -r access/host$n root@host$n:; done")
+    starts = site.on_hosts(ETCD_START)
+    site.machines.run("host3", "systemctl stop etcd")
+    site.machines.refused("host1", f"{INSTALL} host1", "host3:2380 is down")
+    assert site.machines.run("host1", ETCD_START) == starts[0]
+    site.machines.run("host3", "systemctl start etcd")
+    starts = site.on_hosts(ETCD_START)
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(lambda host: site.machines.run(host, f"{INSTALL} {host}"), HOSTS))
+    assert not set(starts) & set(site.on_hosts(ETCD_START)), "an etcd has the old CA"
+    outages = sorted([int(time) for time in times.split()] for times in site.on_hosts(
+        "for edge in Exit Enter; do systemctl show -P Active${edge}TimestampMonotonic etcd; done"))
+    assert sum(outages, []) == sorted(sum(outages, [])), f"restarts overlap: {outages}"
+
+
+def remove_host(site: Deployment) -> None:
+    site.admin("whale admin remove-server 4 --wait")
+    site.machines.until("host4", "systemctl show -P SubState whale-server | grep -xE 'dead|failed'")
+    site.follow("operations#remove-a-host/1")
+    site.machines.run("host4", 'test -n "$(ls /var/lib/whale)"; ! pgrep -u whale')
+    site.machines.run("host4", "! ls /etc/systemd/system/*.wants/whale*")
+    site.machines.destroy("host4", "gateway1")
+
+
+def grow_pools(site: Deployment) -> None:
+    size = "du --summarize --apparent-size -m /var/lib/whale | cut -f1"
+    before = site.on_hosts(size)
+    site.follow("operations#grow-a-cluster/1")
+    assert all(int(new) > int(old) for old, new in zip(before, site.on_hosts(size)))
+
+
+def replace_host(site: Deployment) -> None:
+    site.machines.refused("host1", f"{INSTALL} --replace-member host3", "host3 runs")
+    site.machines.destroy("host3")
+    site.provide("host3")
+    site.admin("scp -r access/host3 root@host3:")
+    site.machines.refused("host3", f"{INSTALL} --join host3", "--replace-member host3")
+    site.follow("recovery#replace-a-lost-host/1")
+    assert site.follow("recovery#run-etcdctl/1").count(", started,") == 3
+
+
+def restore_store(site: Deployment) -> None:
+    site.machines.run("host1", "systemctl start whale-backup")
+    site.follow("recovery#recover-the-configuration-store/1")
+    site.follow("recovery#recover-the-configuration-store/2")
+    site.follow("recovery#recover-the-configuration-store/3")
+
+
+def replace_two_hosts(site: Deployment) -> None:
+    site.machines.destroy("host2", "host3")
+    site.provide("host2", "host3")
+    site.follow("recovery#two-lost-hosts/1", hosts=[2, 3])
+    site.admin_until("whale admin recover | grep -c 'server [23] has a new pool' | grep -x 2")
+    site.follow("recovery#two-lost-hosts/2")
+
+
+def lose_all_pools(site: Deployment) -> None:
+    site.stop_counter()
+    site.on_hosts("systemctl kill --signal STOP whale-server")
+    site.on_hosts("rm -r /var/lib/whale/*; systemctl kill --signal KILL whale-server")
+    site.admin_until("whale status >status || true; grep declare-lost status")
+    site.follow("recovery#declare-a-shard-lost/1")
+    site.admin("whale status --wait-whole --max-wait 5m")
+    site.start_counter(0)
+    site.machines.refused("host1", "systemctl start whale-backup", "failed")
+    listed = site.machines.run("host1", "whale backup /mnt/backup/data --list")
+    site.follow("recovery#breaks/1", break_id=found(r"--close-break (\d+\.\d+)", listed))
+
+
+def restore_after_disaster(site: Deployment) -> None:
+    count = site.stop_counter()
+    last_run = site.machines.run("host1", "systemctl show -P ExecMainPID whale-backup").strip()
+    site.machines.run("host1", "systemctl is-active whale-backup.timer; "
+                      "printf '[Timer]\\nOnCalendar=\\nOnActiveSec=1\\nAccuracySec=1\\n"
+                      "RandomizedDelaySec=0' | "
+                      "install -Dm644 /dev/stdin /run/systemd/system/whale-backup.timer.d/a.conf; "
+                      "systemctl daemon-reload; systemctl restart whale-backup.timer")
+    site.machines.until("host1", f"test $(systemctl show -P ExecMainPID whale-backup) != {last_run}"
+                                 "; test $(systemctl show -P ActiveState whale-backup) = inactive")
+    site.start_counter(count)
+    assert site.stop_counter() > count
+    site.machines.destroy(*HOSTS)
+    site.provide(*HOSTS)
+    listed = site.follow("recovery#restore-after-a-disaster/1")
+    site.follow("recovery#restore-after-a-disaster/2",
+                first_version=found(r"--first-version (\d+)", listed))
+    assert "fencing" not in site.follow("recovery#restore-after-a-disaster/3")
+    site.start_counter(count)
+
+
+STEPS = (set_up_old_release, upgrade, follow_release_notes, monitor, schedule_backups, roll_back,
+         upgrade_for_good, reboot_one_host, cut_all_power, add_application, revoke_application,
+         add_host_and_gateway, renew_certificates, renew_carelessly, remove_host, grow_pools,
+         replace_host, restore_store, replace_two_hosts, lose_all_pools, restore_after_disaster)
+
+
+def main(root: Path, old: Path, new: Path) -> None:
+    os.umask(0o022)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    with ExitStack() as cleanup:
+        site = Deployment(Machines(root, cleanup), old, new)
+        try:
+            first_day(site)
+            for step in STEPS:
+                print(f"== {step.__name__} ==", flush=True)
+                step(site)
+                site.check()
+        except Exception:
+            site.explain()
+            raise
+    manual.check_coverage(site.blocks, site.followed)
+    print(f"passed: {len(STEPS)} steps, with {len(site.followed)} blocks of the manual")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 4:
+        sys.exit(__doc__)
+    main(*map(Path, sys.argv[1:]))
