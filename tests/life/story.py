@@ -228,16 +228,19 @@ def replace_two_hosts(site: Deployment) -> None:
 
 
 def lose_all_pools(site: Deployment) -> None:
-    site.stop_counter()
+    count = site.stop_counter()
+    # The two lost hosts have made a break, although the counts show that nothing is missing.
+    site.machines.refused("host1", "systemctl start whale-backup", "failed")
+    warned = site.machines.run("host1", "journalctl --sync; journalctl -u whale-backup")
+    site.follow("recovery#breaks/1", break_id=found(r"--close-break (\d[\d.,]*\d)", warned))
     site.on_hosts("systemctl kill --signal STOP whale-server")
     site.on_hosts("rm -r /var/lib/whale/*; systemctl kill --signal KILL whale-server")
     site.admin_until("whale status >status || true; grep declare-lost status")
     site.follow("recovery#declare-a-shard-lost/1")
     site.admin("whale status --wait-whole --max-wait 5m")
-    site.start_counter(0)
-    site.machines.refused("host1", "systemctl start whale-backup", "failed")
-    listed = site.machines.run("host1", "whale backup /mnt/backup/data --list")
-    site.follow("recovery#breaks/1", break_id=found(r"--close-break (\d+\.\d+)", listed))
+    site.check_counts(0)
+    site.follow("recovery#declare-a-shard-lost/2")
+    site.start_counter(count)
 
 
 def restore_after_disaster(site: Deployment) -> None:
