@@ -203,7 +203,10 @@ if [ -e "$etcd_ca" ]; then
   restart_etcd_in_turn "$parts" "$etcd_ca"
   rm "$etcd_ca"
 fi
-[ "$mode" != --join ] || start_services
+if [ "$mode" = --join ]; then
+  if runs coordinator; then check_etcd_has_joined; fi
+  start_services
+fi
 if [ -n "$mode" ] && runs coordinator && [ ! -e "$to/backup-destination" ]; then
   say "warning: this host schedules no backups. Unless another does, run /usr/share/whale/scheduled_backup.sh enable DESTINATION once the cluster serves"
 fi

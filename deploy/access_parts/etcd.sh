@@ -9,6 +9,7 @@ use_etcdctl() {
   ETCDCTL_ENDPOINTS=$(etcd_setting ADVERTISE_CLIENT_URLS)
   export ETCDCTL_ENDPOINTS ETCDCTL_CACERT=/etc/whale/ca.pem
   export ETCDCTL_CERT=/etc/whale/cert.pem ETCDCTL_KEY=/etc/whale/key.pem
+  export ETCDCTL_DIAL_TIMEOUT=20s ETCDCTL_COMMAND_TIMEOUT=20s
 }
 
 # etcd refuses requests during an election, and changes of members for 5 s after it.
@@ -86,6 +87,13 @@ join_etcd() {
   trap 'rm -f $drop_in; systemctl daemon-reload' EXIT
   systemctl daemon-reload
   systemctl restart etcd || fail "etcd has not joined; see journalctl -u etcd"
+}
+
+# After a mistaken --configure, the data may belong to the member that was removed.
+check_etcd_has_joined() {
+  use_etcdctl
+  (patiently etcdctl endpoint health) ||
+    fail "etcd has not joined. If this host is new, stop etcd, move $(etcd_setting DATA_DIR) away, and repeat this"
 }
 
 # A member that started empty under its old id would have forgotten its votes.

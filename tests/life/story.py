@@ -207,6 +207,9 @@ def replace_host(site: Deployment) -> None:
     site.machines.destroy("host3")
     site.provide("host3")
     site.admin("scp -r access/host3 root@host3:")
+    # The manual's steps must also repair these two mistakes, which install outdated tokens.
+    site.machines.run("host3", f"{INSTALL} --configure host3")
+    site.machines.until("host3", "systemctl is-failed etcd")
     site.machines.refused("host3", f"{INSTALL} --join host3", "--replace-member host3")
     site.follow("recovery#replace-a-lost-host/1")
     assert site.follow("recovery#run-etcdctl/1").count(", started,") == 3
