@@ -41,6 +41,9 @@ for host in 1 2 3 4; do boot $host; done
 mapfile -t commands < <(python3 -B "$here/../life/manual.py")
 [[ ${#commands[@]} -le 15 && ${commands[-1]} == "app whale put "* ]] ||
   fail "docs/deploy.md has more than 15 commands, or they do not end with a put"
+shell_on 4 "${commands[0]#* }; ${commands[1]#* }" || fail "host 1 gets no files"
+refusal=$(WHALE_POOL_BYTES=900TiB shell_on 1 "${commands[2]#* }" 2>&1)
+[[ $refusal == *"would not start"* ]] || fail "a pool that cannot fit is installed: $refusal"
 declare -A sourced
 export WHALE_TIMEOUT=60s
 for command in "${commands[@]}"; do
@@ -87,10 +90,11 @@ refusal=$(shell_on 1 '/usr/share/whale/install_access.sh --configure other' 2>&1
 refusal=$(shell_on 1 '/usr/share/whale/install_access.sh --join renewed' 2>&1)
 [[ $refusal == *--tokens-from* ]] || fail "a host joins without a survivor's tokens: $refusal"
 etcd_pid=$(shell_on 1 'pgrep -x etcd')
-shell_on 1 'echo "max-clients = 777" >>/etc/whale/whale.toml
-  /usr/share/whale/install_access.sh --configure renewed
-  cmp renewed/ca.pem /etc/whale/ca.pem
-  grep -q 777 /etc/whale/whale.toml' || fail "the renewal is not installed, or has undone an edit"
+shell_on 1 'echo "max-clients = 777" >>/etc/whale/whale.toml'
+# During an election of etcd, the installer may ask for a repeat.
+until_ok "the installer fails" shell_on 1 '/usr/share/whale/install_access.sh --configure renewed'
+shell_on 1 'cmp renewed/ca.pem /etc/whale/ca.pem; grep -q 777 /etc/whale/whale.toml' ||
+  fail "the renewal is not installed, or has undone an edit"
 [[ $(shell_on 1 'pgrep -x etcd') != "$etcd_pid" ]] || fail "etcd has not read the new CA"
 until_ok "root on a host cannot read" shell_on 1 'whale get greeting --config /etc/whale/client.toml'
 until_ok "cron could not read" shell_on 4 'cd application; whale get greeting --config client.toml'
