@@ -1,4 +1,4 @@
-"""The operator's hands and eyes: follows blocks of the manual, and checks the cluster."""
+"""Follows blocks of the manual on the machines, and checks their cluster."""
 import json
 import shutil
 from collections import defaultdict
@@ -33,9 +33,17 @@ class Deployment:
             for label, package in self.packages.items():
                 shutil.copy(package, self.machines.path(name, f"/root/whale_{label}.deb"))
             shutil.copy(HERE / "application.py", self.machines.path(name, APPLICATION))
+            # A run at the full hour would change which backup is the newest.
+            self.set_backup_timer(name, "1d")
             if name not in HOSTS:
                 self.machines.run(name, "systemctl disable --now etcd")
             self.machines.run(name, f"apt install ./whale_{release}.deb")
+
+    def set_backup_timer(self, name: str, delay: str) -> None:
+        directory = self.machines.path(name, "/etc/systemd/system/whale-backup.timer.d")
+        directory.mkdir(exist_ok=True)
+        (directory / "delay.conf").write_text(
+            f"[Timer]\nOnCalendar=\nOnActiveSec={delay}\nAccuracySec=1\n")
 
     def type(self, command: manual.Command, **values: str) -> str:
         text, shell = command.text, (command.machine, command.user)

@@ -112,7 +112,8 @@ def roll_back(site: Deployment) -> None:
 def upgrade_for_good(site: Deployment) -> None:
     upgrade(site)
     site.follow("operations#upgrade/2")
-    site.machines.run("host1", "systemctl is-active whale-backup.timer")
+    site.machines.run("host1", "systemctl is-active whale-backup.timer; "
+                               "systemctl cat whale-backup.timer | grep -x OnCalendar=hourly")
 
 
 def reboot_one_host(site: Deployment) -> None:
@@ -249,11 +250,8 @@ def lose_all_pools(site: Deployment) -> None:
 def restore_after_disaster(site: Deployment) -> None:
     count = site.stop_counter()
     last_run = site.machines.run("host1", "systemctl show -P ExecMainPID whale-backup").strip()
-    site.machines.run("host1", "systemctl is-active whale-backup.timer; "
-                      "printf '[Timer]\\nOnCalendar=\\nOnActiveSec=1\\nAccuracySec=1\\n"
-                      "RandomizedDelaySec=0' | "
-                      "install -Dm644 /dev/stdin /run/systemd/system/whale-backup.timer.d/a.conf; "
-                      "systemctl daemon-reload; systemctl restart whale-backup.timer")
+    site.set_backup_timer("host1", "1s")
+    site.machines.run("host1", "systemctl daemon-reload; systemctl try-restart whale-backup.timer")
     site.machines.until("host1", f"test $(systemctl show -P ExecMainPID whale-backup) != {last_run}"
                                  "; test $(systemctl show -P ActiveState whale-backup) = inactive")
     site.start_counter(count)
