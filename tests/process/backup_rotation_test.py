@@ -60,7 +60,8 @@ def main(cluster, backups):
     for member in COORDINATOR, 1:
         cluster.wipe(member)
     start()
-    assert [restored(path) for path in (backups, first, f"{backups}/.")] == ["e", "b", "unrotated"]
+    # The newest comes last, because no other one closes the break.
+    assert [restored(path) for path in (first, f"{backups}/.", backups)] == ["b", "unrotated", "e"]
     make_partial(partial)
     assert b"partial" in cluster.tool("backup", partial, "--list").stdout
     corrupt(broken)
