@@ -656,9 +656,9 @@ class Years {
 
 TEST(YearsTest, DirectoryKeepsAndOffersWhatTheOperatorNeeds) {
   Seen seen;
-  for (uint64_t seed = 1; seed <= SampleOrFull(2U, 30U); ++seed) {
+  for (uint64_t seed = 1; seed <= SampleOrFull(4U, 30U); ++seed) {
     SCOPED_TRACE(absl::StrCat("seed ", seed));
-    Years(seed, &seen).Run(SampleOrFull(3, 5) * 52 * kWeek);
+    Years(seed, &seen).Run(SampleOrFull(1, 5) * 52 * kWeek);
     ASSERT_FALSE(HasFailure());
   }
   EXPECT_GT(seen.refusals, 0);
