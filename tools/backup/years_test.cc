@@ -464,12 +464,12 @@ class Years {
     const Made& last = made_[gap.position - 1];
     return gap.meets_restore && !gap.has_lost_data && last.is_complete &&
            !last.has_bad_manifest &&
-           std::all_of(
-               made_.begin(), made_.begin() + gap.position,
-               [&last](const Made& made) {
-                 return made.series != last.series ||
-                        (made.data == TestData() && made.volumes.empty());
-               });
+           std::all_of(made_.begin(), made_.begin() + gap.position,
+                       [&last](const Made& made) {
+                         return made.series != last.series ||
+                                (made.data[0].empty() && made.data[1].empty() &&
+                                 made.volumes.empty());
+                       });
   }
 
   bool BringsBack(size_t source, const Gap& gap) const {
