@@ -16,7 +16,7 @@ import redis
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, TestCase  # noqa: E402
-from support.cluster import SERVERS, SHORT_LEASE, wait_for  # noqa: E402
+from support.cluster import SERVERS, wait_for  # noqa: E402
 
 KEYS = [f"key{i}{{{i % 500}}}" for i in range(2000)]
 HASHES = [f"hash{i}" for i in range(20)]
@@ -28,7 +28,6 @@ class RestoreLostTest(TestCase):
     def setUp(self) -> None:
         self.backups = self.directory / "backups"
         self.cluster = self.new_cluster()
-        self.cluster.lease = SHORT_LEASE  # declare-lost waits for it
         self.cluster.coordinator_flags.append("--key-tags")
         self.cluster.server_flags = ["--shards", "1", "--pool-bytes", "280MiB"]
         self.cluster.start()
