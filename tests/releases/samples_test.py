@@ -231,6 +231,27 @@ class SamplesTest(unittest.TestCase):
                 new.tool(*words)
                 self.assert_has_with_volume(new, name)
 
+    def test_backups_of_all_releases_refill_lost_shards(self):
+        for version in sample_or_full(["15.1"], [12, 13, 14, 15, "15.1"]):
+            name, backups = f"format{version}", self.work / "backup"
+            cluster = self.unpack(name)
+            cluster.coordinator_flags = cluster.server_flags = []
+            cluster.start()
+            cluster.wait_until_served_by(1, 2, 3)
+            self.assertIn(b"none was emptied",
+                          cluster.tool("restore", backups, "--lost", code=2).stderr)
+            cluster.tool("admin", "set-policy", "--min-replicas", 3, "--shards", 0)
+            cluster.kill(3)
+            wait_for("the loss", lambda: b"--lost" in cluster.tool(
+                "admin", "declare-lost", 0, "--discard-remains", "--confirm", code=None).stdout)
+            cluster.start(3)
+            cluster.wait_until_served_by(1, 2, 3)
+            report = json.loads(cluster.tool("restore", backups, "--lost", "--json").stdout)
+            self.assertGreater(report["keys"], 0)
+            self.assert_has_with_volume(cluster, name)
+            cluster.stop_all()
+            shutil.rmtree(backups)
+
     def test_directories_of_all_releases_take_new_backups(self):
         for name in sample_or_full(["format15"],
                                    [f"format{version}" for version in (*range(11, 16), "15.1")]):
