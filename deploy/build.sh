@@ -8,12 +8,12 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# Rough processor minutes of a build without caches.
+# CPU minutes of a build without caches, on a Xeon with 2 GHz.
 case "${1-}" in
-  "") targets=(whale) minutes=10 ;;
-  --sdk) targets=(whale whale_client whale_volume whale_c) minutes=11 ;;
-  --tests) targets=(tested) minutes=16 ;;
-  --all) targets=(all) minutes=19 ;;
+  "") targets=(whale) minutes=17 ;;
+  --sdk) targets=(whale whale_client whale_volume whale_c) minutes=18 ;;
+  --tests) targets=(tested) minutes=32 ;;
+  --all) targets=(all) minutes=35 ;;
   *)
     echo "usage: $0 [--sdk | --tests | --all]" >&2
     exit 2
@@ -24,6 +24,6 @@ processors=$(nproc)
 deploy/install_packages.sh
 cmake --preset release >/dev/null
 echo "== Build: about $(((minutes + processors - 1) / processors)) minutes on" \
-  "$processors processors, less if it was built before =="
+  "$processors cores of 2 GHz, less on faster ones or if it was built before =="
 NINJA_STATUS='[%f of %t, %e s] ' cmake --build --preset release \
   --target "${targets[@]}"
