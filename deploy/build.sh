@@ -26,4 +26,9 @@ cmake --preset release >/dev/null
 echo "== Build: about $(((minutes + processors - 1) / processors)) minutes on" \
   "$processors cores of 2 GHz, less on faster ones or if it was built before =="
 NINJA_STATUS='[%f of %t, %e s] ' cmake --build --preset release \
-  --target "${targets[@]}"
+  --target "${targets[@]}" || {
+  code=$?
+  echo "If an error names a precompiled header, a package was upgraded during the build:" \
+    "delete build/release/*.pch, and run this again." >&2
+  exit "$code"
+}
