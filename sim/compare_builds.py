@@ -27,7 +27,7 @@ def run(build: Path, command: list[str]) -> subprocess.CompletedProcess[str]:
 
 
 def seed_commands(count: int) -> Iterator[list[str]]:
-    for flags in ["--splits"], ["--crossing"], ["--small-pools"], []:
+    for flags in map(str.split, ("--splits", "--crossing", "--small-pools", "")):
         last = count // 10 if flags else count
         for first in range(1, last + 1, SEEDS_PER_RUN):
             yield ["sim/whale_sim", "--seeds", f"{first}..{min(last, first + SEEDS_PER_RUN - 1)}",
