@@ -88,6 +88,8 @@ class Core::Impl::RunningScan
       pending->flags = flags_;
       pending->key_hash = ask->shard;
       pending->argument = ask->max_entries;
+      pending->lifetime_ms = ask->scan_limit;
+      pending->expires_ms = 0;
       pending->value_bytes = static_cast<uint32_t>(ask->end.size());
       pending->Keep(ask->start, {}, ask->end);
       Route(pending);
@@ -95,10 +97,10 @@ class Core::Impl::RunningScan
     if (merge_.is_done()) FetchValues();
   }
 
-  void OnPage(ScanMerge::Tag tag, const OperationResult& page) {
+  void OnPage(ScanMerge::Tag tag, OperationResult& page) {
     if (merge_.is_done()) return;
     if (!page.status.ok()) return End(page.status);
-    switch (merge_.OnPage(tag, page.value)) {
+    switch (merge_.OnPage(tag, std::move(page.value))) {
       case ScanMerge::Outcome::kTaken:
         break;
       case ScanMerge::Outcome::kWrongRange:
@@ -188,7 +190,9 @@ Core::Impl::SendResult Core::Impl::SendList(Link* link,
                           "it, or list the keys")));
     return SendResult::kSent;
   }
-  if (is_scan && link->lists >= wire::kMaxListsPerClient) {
+  if (is_scan && link->lists >= ((link->features & wire::kJoinsScans) != 0
+                                     ? wire::kMaxJoinedScans
+                                     : wire::kMaxListsPerClient)) {
     OperationQueue::Remove(operation);
     link->held_scans.PushBack(operation);
     return SendResult::kSent;

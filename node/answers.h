@@ -62,6 +62,9 @@ class Answers {
     values_->EndAnswersFrom(memory);
   }
   void NotFound(fabric::ConnectionId connection, uint64_t tag, Lsn seen);
+  size_t RoomOfNext(fabric::ConnectionId connection) const {
+    return clients_->RoomOfNextAnswer(connection);
+  }
   // `page`: as wire::ListPage describes it.
   void Listed(fabric::ConnectionId connection, uint64_t tag,
               std::string_view page, Lsn seen);

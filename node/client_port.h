@@ -122,6 +122,12 @@ class ClientPort {
   // connection.
   bool FitsIntoNextAnswer(fabric::ConnectionId connection,
                           size_t value_bytes) const;
+  // The longest value for which that holds.
+  size_t RoomOfNextAnswer(fabric::ConnectionId connection) const {
+    return FitsIntoNextAnswer(connection, wire::kMaxLongValueBytes)
+               ? wire::kMaxLongValueBytes
+               : fabric::kMaxMessageBytes - sizeof(wire::Reply);
+  }
   // Answers a get with a value that lies in registered memory: in the message,
   // or by WRITE into the client's buffer first. True: that WRITE is in flight,
   // the value must stay unchanged until its completion, with

@@ -1,6 +1,7 @@
 #include "node/list_queue.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
@@ -26,7 +27,8 @@ wire::Result ListQueue::Add(const ClientRequest& request) {
       waiting_.begin(), waiting_.end(), [&request](const ListKeys& list) {
         return list.connection == request.connection;
       });
-  if (static_cast<size_t>(of_client) >= kMostPerClient) {
+  if (static_cast<size_t>(of_client) >=
+      (is_scan ? wire::kMaxJoinedScans : kMostPerClient)) {
     return wire::Result::kResourceExhausted;
   }
   waiting_.push_back(
@@ -36,7 +38,8 @@ wire::Result ListQueue::Add(const ClientRequest& request) {
        .from = from,
        .most_keys = request.header.argument,
        .flags = request.header.flags,
-       .end = is_scan ? std::string(request.value) : std::string()});
+       .end = is_scan ? std::string(request.value) : std::string(),
+       .scan_limit = is_scan ? request.header.lifetime_ms : 0});
   return wire::Result::kOk;
 }
 
@@ -49,6 +52,22 @@ void ListQueue::ServeTurn(const uint64_t* scanned_keys,
     const uint64_t before = *scanned_keys;
     serve(std::move(list));
     cost += *scanned_keys - before;
+  }
+}
+
+void ListQueue::Join(absl::FunctionRef<void(std::span<ListKeys* const>)> join) {
+  for (auto at = waiting_.begin(); at != waiting_.end();) {
+    std::array<ListKeys*, wire::kMaxJoinedScans> run;
+    size_t count = 0;
+    const ListKeys& first = *at;
+    do {
+      run[count++] = &*at++;
+    } while (first.scan_limit != 0 && at != waiting_.end() &&
+             count < run.size() && at->connection == first.connection &&
+             at->scan_limit == first.scan_limit && at->key == first.key &&
+             at->from.shard > run[count - 1]->from.shard);
+    if (count > 1) join({run.data(), count});
+    for (size_t i = 0; i < count; ++i) run[i]->scan_limit = 0;
   }
 }
 

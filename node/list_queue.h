@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <string>
 
 #include "absl/functional/function_ref.h"
@@ -34,6 +35,8 @@ struct ListKeys {
   // shard's time once the record at `time_record` is committed.
   bool has_time = false;
   Lsn time_record;
+  uint64_t scan_limit = 0;  // see wire::kJoinsScans; 0: none
+  std::string through;      // as in replica::KeyScanOptions
 
   bool Has(uint8_t flag) const { return (flags & flag) != 0; }
 };
@@ -51,6 +54,8 @@ class ListQueue {
   // keys that it visits for scans.
   void ServeTurn(const uint64_t* scanned_keys,
                  absl::FunctionRef<void(ListKeys)> serve);
+  // Calls `join` once for each run of several requests of one scan.
+  void Join(absl::FunctionRef<void(std::span<ListKeys* const>)> join);
   void OnConnectionLost(fabric::ConnectionId connection);
 
  private:

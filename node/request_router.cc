@@ -1,5 +1,6 @@
 #include "node/request_router.h"
 
+#include <algorithm>
 #include <cstring>
 #include <optional>
 #include <string>
@@ -9,6 +10,7 @@
 #include "common/hash.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "proto/scan_page.h"
 
 namespace whale::node {
 namespace {
@@ -222,8 +224,47 @@ void RequestRouter::ServeReads() {
   gets_.clear();
 }
 
+void RequestRouter::JoinScans(std::span<ListKeys* const> scans) const {
+  using Iterator = replica::SortedKeys::Iterator;
+  const ListKeys& first = *scans.front();
+  std::vector<Iterator> heap;
+  heap.reserve(scans.size());
+  double part = 0;
+  for (const ListKeys* scan : scans) {
+    const Replica& replica = *Find(scan->from.shard);
+    const replica::SortedKeys* const keys = replica.sorted_keys();
+    if (keys == nullptr) return;
+    const HashRange& range = replica.keys().served();
+    part += static_cast<double>(range.last - range.first) * 0x1p-64;
+    heap.push_back(keys->Seek(first.key));
+    if (heap.back().at_end()) heap.pop_back();
+  }
+  const uint64_t wanted =
+      wire::ScanShare(std::min<uint64_t>(first.scan_limit, UINT32_MAX), part);
+  if (wanted > wire::kMaxScanVisits) return;
+  const auto is_later = [](const Iterator& a, const Iterator& b) {
+    return a.key() > b.key();
+  };
+  std::ranges::make_heap(heap, is_later);
+  for (uint64_t i = 1; i < wanted && !heap.empty(); ++i) {
+    std::ranges::pop_heap(heap, is_later);
+    heap.back().Next();
+    if (heap.back().at_end()) {
+      heap.pop_back();
+    } else {
+      std::ranges::push_heap(heap, is_later);
+    }
+  }
+  if (!heap.empty() && IsReservedKey(heap.front().key())) return;
+  for (ListKeys* scan : scans) {
+    scan->most_keys = wanted;
+    if (!heap.empty()) scan->through = heap.front().key();
+  }
+}
+
 bool RequestRouter::ServeList() {
   if (lists_.empty()) return false;
+  lists_.Join([this](std::span<ListKeys* const> scans) { JoinScans(scans); });
   lists_.ServeTurn(&runtime_->counters.scanned_keys, [this](ListKeys list) {
     Replica* const replica = Find(list.from.shard);
     replica->Serve(std::move(list));

@@ -9,6 +9,8 @@
 #ifndef WHALE_PROTO_SCAN_PAGE_H_
 #define WHALE_PROTO_SCAN_PAGE_H_
 
+#include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 
@@ -44,6 +46,20 @@ static_assert(sizeof(ScanEntry) == 16);
 inline constexpr size_t kMaxScanValueBytes = 2048;
 // Keys that a server visits for one page, and for all scans in one turn.
 inline constexpr size_t kMaxScanVisits = 400;
+
+// In Hello::features of a server: it takes so many requests for pages of scans
+// from one client. Request::lifetime_ms may have the limit of the whole scan.
+// Pages of one scan that the server makes together then end at one key.
+inline constexpr uint32_t kJoinsScans = 32;
+inline constexpr size_t kMaxJoinedScans = 64;
+
+// So many of the next `left` keys are worth asking for in this part of all
+// hashes. Few scans then need a second request.
+inline uint64_t ScanShare(uint64_t left, double part) {
+  const double share = static_cast<double>(left) * part;
+  const double deviation = std::sqrt(share * std::max(1 - part, 0.0));
+  return std::min(static_cast<uint64_t>(share + 2 * deviation + 1.5), left);
+}
 
 }  // namespace whale::wire
 

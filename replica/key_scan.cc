@@ -71,13 +71,19 @@ class PageScanner {
 void PageScanner::Fill() {
   page_->assign(sizeof(header_), '\0');
   bool is_full = false;
-  while (!is_full && HasNext()) {
+  const auto is_wanted = [this] {
+    return HasNext() &&
+           (options_.through.empty() || next_.key() <= options_.through);
+  };
+  std::string_view last;
+  while (!is_full && is_wanted()) {
     const size_t wanted =
         std::min({kScanGroupKeys, options_.max_entries - header_.entries,
                   wire::kMaxScanVisits - visited_});
     std::array<Hashed, kScanGroupKeys> keys;
     size_t count = 0;
-    for (; count < wanted && HasNext(); ++count, next_.Next()) {
+    for (; count < wanted && is_wanted(); ++count, next_.Next()) {
+      last = next_.key();
       keys[count] = {next_.key(), HashKey(next_.key())};
       state_.index.Prefetch(keys[count].hash);
     }
@@ -86,6 +92,12 @@ void PageScanner::Fill() {
     is_full = group.empty() ||
               !std::all_of(group.begin(), group.end(),
                            [this](const Hashed& key) { return Visit(key); });
+  }
+  if (!is_full && HasNext()) {
+    is_full = true;
+    if (last != options_.through && Fits(options_.through.size())) {
+      dead_key_ = options_.through;
+    }
   }
   if (is_full) {
     header_.dead_key_bytes = static_cast<uint16_t>(dead_key_.size());

@@ -25,6 +25,8 @@ struct KeyScanOptions {
   uint64_t now_ms = 0;            // as in KeyListOptions
   bool keys_only = false;
   bool with_reserved = false;
+  // The page ends with this key, which may be of another shard. Empty: none.
+  std::string_view through = {};
 };
 
 // Writes the page, and adds the keys that it has visited to `*visited`. Erases

@@ -1,9 +1,10 @@
 #include "client/readers/scan_merge.h"
 
 #include <algorithm>
-#include <cmath>
+#include <span>
 #include <utility>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/strings/str_cat.h"
 #include "common/key_order.h"
 #include "common/placement.h"
@@ -15,12 +16,8 @@ namespace whale::client {
 namespace {
 
 // A shard with more unreturned bytes is not asked ahead of need.
-constexpr size_t kMaxBytesAhead = 8192;
-
-// Two standard deviations above the mean: few scans need a second request.
-uint64_t WithMargin(double share) {
-  return static_cast<uint64_t>(share + 2 * std::sqrt(share) + 1);
-}
+constexpr size_t kMaxBytesAhead = 24 * 1024;
+constexpr uint64_t kMaxReservedEntries = 128;
 
 // Returns the one shard that has all keys with this prefix, if there is one.
 std::optional<uint32_t> OnlyShardOf(std::string_view prefix,
@@ -68,6 +65,7 @@ ScanMerge::ScanMerge(const ScanOptions& options)
 
 void ScanMerge::Plan(const ShardCounts& counts, bool key_tags) {
   ++plan_;
+  first_asks_ = first_pages_ = 0;
   if (!result_.entries.empty()) start_ = AfterKey(result_.entries.back().key);
   const std::optional<uint32_t> only = OnlyShardOf(prefix_, counts, key_tags);
   sources_.assign(only ? 1 : counts.routed, Source());
@@ -82,31 +80,36 @@ void ScanMerge::Plan(const ShardCounts& counts, bool key_tags) {
 std::optional<ScanMerge::Ask> ScanMerge::NextAsk() {
   if (is_done_) return std::nullopt;
   const uint64_t left = limit_ - result_.entries.size();
-  for (Source& source : sources_) {
+  const bool is_first = first_pages_ < sources_.size();
+  for (Source& source :
+       std::span(sources_).subspan(is_first ? first_asks_ : 0)) {
     if (source.is_asked || source.has_ended ||
         source.unreturned().size() > kMaxBytesAhead) {
       continue;
     }
     // After a split, some shards have twice the keys of others.
     const double part =
-        std::ldexp(static_cast<double>(source.range.last - source.range.first),
-                   /*exp=*/-64);
-    const double share =
-        static_cast<double>(left) * (sources_.size() == 1 ? 1 : part);
+        sources_.size() == 1
+            ? 1
+            : static_cast<double>(source.range.last - source.range.first) *
+                  0x1p-64;
+    const double share = static_cast<double>(left) * part;
     // One that will soon hold the others up is asked together with them.
     if (source.count > 0 && static_cast<double>(source.count) >= share)
       continue;
     source.is_asked = true;
+    if (is_first) ++first_asks_;
     return Ask{.tag = {plan_, static_cast<uint32_t>(&source - sources_.data())},
                .shard = source.shard,
                .start = source.start,
                .end = asked_end_,
-               .max_entries = std::min(WithMargin(share), left) - source.count};
+               .max_entries = wire::ScanShare(left, part) - source.count,
+               .scan_limit = is_first ? left : 0};
   }
   return std::nullopt;
 }
 
-ScanMerge::Outcome ScanMerge::OnPage(Tag tag, std::string_view bytes) {
+ScanMerge::Outcome ScanMerge::OnPage(Tag tag, std::string bytes) {
   if (is_done_ || tag.plan != plan_) return Outcome::kTaken;
   Source& source = sources_[tag.source];
   const std::optional<PageView> page = ReadScanPage(bytes, source.start);
@@ -115,16 +118,17 @@ ScanMerge::Outcome ScanMerge::OnPage(Tag tag, std::string_view bytes) {
   if (page->range() != source.range && !Planted("scan-range-unchecked")) {
     return Outcome::kWrongRange;
   }
-  AddEntries(*page, &source);
   source.is_asked = false;
   source.start = AfterKey(page->last_key);
   source.has_ended = page->Has(wire::kScanEnded) || source.start.empty() ||
                      !IsBeforeEnd(source.start, end_);
-  ReturnWhatIsSafe();
+  AddEntries(*page, &bytes, &source);
+  if (++first_pages_ >= sources_.size()) ReturnWhatIsSafe();
   return Outcome::kTaken;
 }
 
-void ScanMerge::AddEntries(const PageView& page, Source* source) const {
+void ScanMerge::AddEntries(const PageView& page, std::string* owner,
+                           Source* source) const {
   // The server may have had only the beginning of the end.
   const bool is_cut = !IsBeforeEnd(page.last_key, end_);
   size_t bytes = is_cut ? 0 : page.entries.size();
@@ -134,27 +138,16 @@ void ScanMerge::AddEntries(const PageView& page, Source* source) const {
     bytes += entry->bytes();
     ++count;
   }
-  source->entries.erase(0, std::exchange(source->offset, 0));
-  source->entries.append(page.entries.substr(0, bytes));
-  source->count += count;
-  source->first = FirstEntryOf(source->entries).value_or(PageEntry());
-}
-
-ScanMerge::Source* ScanMerge::NextSource() {
-  Source* next = nullptr;
-  const Source* slowest = nullptr;
-  for (Source& source : sources_) {
-    if (source.count > 0) {
-      if (next == nullptr || source.first.key < next->first.key) next = &source;
-    } else if (!source.has_ended &&
-               (slowest == nullptr || source.start < slowest->start)) {
-      slowest = &source;
-    }
+  if (source->count == 0) {
+    source->offset = page.entries.data() - owner->data();
+    source->entries = std::move(*owner);
+    source->entries.resize(source->offset + bytes);
+  } else {
+    source->entries.erase(0, std::exchange(source->offset, 0));
+    source->entries.append(page.entries.substr(0, bytes));
   }
-  if (next == nullptr || slowest == nullptr) return next;
-  return next->first.key < slowest->start || Planted("scan-returns-early")
-             ? next
-             : nullptr;
+  source->count += count;
+  source->first = FirstEntryOf(source->unreturned()).value_or(PageEntry());
 }
 
 void ScanMerge::ReturnFirstOf(Source* source) {
@@ -176,11 +169,31 @@ void ScanMerge::ReturnFirstOf(Source* source) {
 }
 
 void ScanMerge::ReturnWhatIsSafe() {
+  const auto is_later = [](const Source* a, const Source* b) {
+    return a->first.key > b->first.key;
+  };
+  absl::InlinedVector<Source*, 8> heap;
+  const Source* slowest = nullptr;  // of those without entries
+  const auto enter = [&](Source* source) {
+    if (source->count > 0) {
+      heap.push_back(source);
+      std::push_heap(heap.begin(), heap.end(), is_later);
+    } else if (!source->has_ended &&
+               (slowest == nullptr || source->start < slowest->start)) {
+      slowest = source;
+    }
+  };
+  for (Source& source : sources_) enter(&source);
+  result_.entries.reserve(std::min(limit_, kMaxReservedEntries));
   bool is_full = false;
-  while (!is_full) {
-    Source* const next = NextSource();
-    if (next == nullptr) break;
+  while (!is_full && !heap.empty() &&
+         (slowest == nullptr || heap.front()->first.key < slowest->start ||
+          Planted("scan-returns-early"))) {
+    Source* const next = heap.front();
+    std::pop_heap(heap.begin(), heap.end(), is_later);
+    heap.pop_back();
     ReturnFirstOf(next);
+    enter(next);
     is_full =
         result_.entries.size() == limit_ || result_bytes_ >= kMaxScanBytes;
   }

@@ -43,6 +43,7 @@ class ScanMerge {
     std::string_view start;
     std::string_view end;  // at most wire::kMaxScanEndBytes
     uint64_t max_entries = 0;
+    uint64_t scan_limit = 0;  // see wire::kJoinsScans
   };
   enum class Outcome : uint8_t {
     kTaken,
@@ -59,7 +60,7 @@ class ScanMerge {
   void Plan(const ShardCounts& counts, bool key_tags);
   // Returns each request once.
   std::optional<Ask> NextAsk();
-  Outcome OnPage(Tag tag, std::string_view bytes);
+  Outcome OnPage(Tag tag, std::string bytes);
 
   bool is_done() const { return is_done_; }
   // Complete once the merge is done, except for the values of `unfetched`.
@@ -85,9 +86,9 @@ class ScanMerge {
     PageEntry first;   // of them
   };
 
-  void AddEntries(const PageView& page, Source* source) const;
-  // Returns the source with the next key, if all others have reached that.
-  Source* NextSource();
+  // `page` views `*owner`, which may be taken.
+  void AddEntries(const PageView& page, std::string* owner,
+                  Source* source) const;
   void ReturnFirstOf(Source* source);
   void ReturnWhatIsSafe();
 
@@ -99,6 +100,9 @@ class ScanMerge {
   std::string asked_end_;  // not before `end_`, and short enough for a request
   uint32_t plan_ = 0;
   std::vector<Source> sources_;
+  // No key can be returned before each source has sent its first page.
+  size_t first_asks_ = 0;
+  size_t first_pages_ = 0;
   ScanResult result_;
   uint64_t result_bytes_ = 0;
   std::vector<size_t> unfetched_;

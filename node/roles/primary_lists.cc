@@ -85,14 +85,16 @@ const logstore::RecordHeader* PrimaryLists::FillPage(const ListKeys& list) {
   const uint64_t now_ms = list.has_time ? 0 : parts_.NowMs();
   const bool with_reserved = list.Has(wire::kWithReserved);
   if (list.Has(wire::kOrdered)) {
+    const size_t room = parts_.answers->RoomOfNext(list.connection);
     return replica::FillScanPage(parts_.state,
                                  {.start = list.key,
                                   .end = list.end,
                                   .max_entries = max_keys,
-                                  .max_bytes = max_bytes,
+                                  .max_bytes = room,
                                   .now_ms = now_ms,
                                   .keys_only = list.Has(wire::kKeysOnly),
-                                  .with_reserved = with_reserved},
+                                  .with_reserved = with_reserved,
+                                  .through = list.through},
                                  &page_,
                                  &parts_.runtime->counters.scanned_keys);
   }

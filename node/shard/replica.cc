@@ -268,12 +268,13 @@ void Replica::Serve(const Get& get) {
 }
 
 void Replica::Serve(ListKeys list) {
-  SetDue();
+  if (sorted_keys() == nullptr) SetDue();
   ++runtime_->counters.lists;
   ++reads_;
   PrimaryRole* primary = this->primary();
   if (primary != nullptr && phase_ == Phase::kActive) {
     primary->Serve(std::move(list));
+    if (primary->has_unsent()) SetDue();  // a time record
     return;
   }
   // The role has ended since the request was admitted.

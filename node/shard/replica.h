@@ -42,6 +42,7 @@
 #include "primary/write.h"
 #include "proto/control.pb.h"
 #include "replica/replica_state.h"
+#include "replica/sorted_copy.h"
 
 namespace whale::node {
 
@@ -132,6 +133,14 @@ class Replica final {
   void AnnounceForReads();
   void Serve(const Get& get);
   void Serve(ListKeys list);
+  // Null unless the sorted copy is ready.
+  const replica::SortedKeys* sorted_keys() const {
+    const replica::SortedCopy* const copy = state_.sorted.get();
+    return copy != nullptr &&
+                   copy->phase() == replica::SortedCopy::Phase::kReady
+               ? &copy->keys()
+               : nullptr;
+  }
   // REQUIRES: Admit has permitted it.
   void Serve(const LogRead& read) {
     SetDue();
