@@ -19,7 +19,7 @@ whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_clien
 
 whale_library(whale_client
   SOURCES conversions.cc coordinator_link.cc grpc_use.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
-          own_ips.cc
+          get_bundler.cc own_ips.cc
           map_pool.cc sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
           lock/client_lock.cc sdk_lock.cc transact.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable

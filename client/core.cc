@@ -189,6 +189,25 @@ void Core::Impl::Submit(const Operation& operation, Done&& done) {
   Place(pending);
 }
 
+void Core::Impl::SubmitBundle(uint32_t shard, std::string_view keys,
+                              uint32_t count, int64_t timeout_ns, Done&& done) {
+  PendingOperation* pending = NewOperation();
+  pending->type = wire::RequestType::kGet;
+  pending->flags = wire::kBundled;
+  pending->timeout_ns = timeout_ns;
+  pending->done = std::move(done);
+  ++in_flight_;
+  StartDeadline(pending, DeadlineAfter(timeout_ns));
+  if (!has_map_ || shard >= shards_.size()) {
+    return Finish(pending, absl::OkStatus());  // each goes by itself
+  }
+  pending->Keep(keys, {}, {});
+  pending->key_hash = 1;
+  pending->shard = shards_[shard].get();
+  habits_.OnFurtherGets(count - 1);
+  if (!reads_at_home_ || !SendsHome(pending)) Place(pending);
+}
+
 void Core::Impl::SubmitList(const Operation& operation, Done done) {
   PendingOperation* pending = NewOperation();
   pending->type = wire::RequestType::kList;
@@ -424,6 +443,15 @@ void Core::SubmitBatch(const BatchRequest& batch, bool full_durability,
                        int64_t timeout_ns, Done&& done) {
   impl_->SubmitBatch(batch, full_durability, timeout_ns, std::move(done));
 }
+void Core::SubmitBundle(uint32_t shard, std::string_view keys, uint32_t count,
+                        int64_t timeout_ns, Done&& done) {
+  impl_->SubmitBundle(shard, keys, count, timeout_ns, std::move(done));
+}
+uint32_t Core::ShardOf(std::string_view key) const {
+  return impl_->ShardOf(key);
+}
+void Core::AvoidHomeFor(std::string_view key) { impl_->AvoidHomeFor(key); }
+bool Core::has_caller() const { return impl_->has_caller(); }
 absl::Status Core::Register(const fabric::Memory& memory) {
   return impl_->Register(memory);
 }

@@ -154,6 +154,15 @@ class Core {
   // of the failed condition. Else see BatchRequest::offsets.
   void SubmitBatch(const BatchRequest& batch, bool full_durability,
                    int64_t timeout_ns, Done&& done);
+  // As Submit, for `count` gets of one shard. `keys` and the result's value are
+  // as in proto/get_bundle.h. These three require a map.
+  void SubmitBundle(uint32_t shard, std::string_view keys, uint32_t count,
+                    int64_t timeout_ns, Done&& done);
+  uint32_t ShardOf(std::string_view key) const;
+  // The next get of this key goes to the primary.
+  void AvoidHomeFor(std::string_view key);
+  // Returns true inside OnBehalfOf.
+  bool has_caller() const;
   // As those of whale::Client.
   absl::Status Register(const fabric::Memory& memory);
   absl::Status Unregister(const void* data);

@@ -42,6 +42,7 @@
 #include "common/placement.h"
 #include "common/prng.h"
 #include "common/units.h"
+#include "proto/get_bundle.h"
 #include "tickets/ticket.h"
 
 namespace whale::client {
@@ -144,6 +145,15 @@ class Core::Impl {
                     std::span<const std::string_view> parts, Done&& done);
   void SubmitBatch(const BatchRequest& batch, bool full_durability,
                    int64_t timeout_ns, Done&& done);
+  void SubmitBundle(uint32_t shard, std::string_view keys, uint32_t count,
+                    int64_t timeout_ns, Done&& done);
+  uint32_t ShardOf(std::string_view key) const {
+    return placement_.ShardOf(key, HashKey(key)).value();
+  }
+  void AvoidHomeFor(std::string_view key) { habits_.OnPending(HashKey(key)); }
+  bool has_caller() const {
+    return caller_.name != nullptr || caller_.waited_ns != 0;
+  }
   absl::Status Register(const fabric::Memory& memory);
   absl::Status Unregister(const void* data) {
     return program_memory_.Unregister(data);

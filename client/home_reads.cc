@@ -72,8 +72,9 @@ Link* Core::Impl::HomeOf(const Shard& shard) const {
 }
 
 bool Core::Impl::SendsHome(PendingOperation* operation) {
-  if (operation->type != wire::RequestType::kGet || operation->flags != 0 ||
-      operation->any_replica || operation->replica != 0 ||
+  if (operation->type != wire::RequestType::kGet ||
+      (operation->flags & ~wire::kBundled) != 0 || operation->any_replica ||
+      operation->replica != 0 ||
       !habits_.OnGet(operation->key_hash, in_flight_)) {
     return false;
   }

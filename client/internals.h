@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "client/core.h"
+#include "client/read_sink.h"
 #include "control/rpc/security.h"
 #include "whale/client.h"
 
@@ -20,6 +21,9 @@ class ClientInternals {
       std::shared_ptr<control::TokenSource> token_source);
   static client::Core& CoreOf(Client& client);
   static Client::Impl& ImplOf(Client& client) { return *client.impl_; }
+  // As a linearizable GetAsync, for callers of Poll without a wait.
+  static void GetInto(Client& client, std::string_view key,
+                      client::ReadSink* sink, uint32_t index);
   static bool UsesSockets(const Client& client);
   // For a caller that watches the descriptor, level-triggered, and has not
   // found it readable: the next Poll need not ask the kernel again.

@@ -154,6 +154,12 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
   if (operation->type == wire::RequestType::kList) [[unlikely]] {
     return SendList(link, operation);
   }
+  if ((link->features & wire::kServesBundles) == 0 &&
+      operation->type == wire::RequestType::kGet &&
+      operation->flags == wire::kBundled) [[unlikely]] {
+    Finish(operation, absl::OkStatus());  // each goes by itself
+    return SendResult::kSent;
+  }
   BufferRange* range = nullptr;
   const SendResult prepared = PrepareBuffer(operation, &range);
   if (prepared != SendResult::kSent) return prepared;

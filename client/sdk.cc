@@ -62,7 +62,7 @@ absl::StatusOr<ReadResult> Client::Get(std::string_view key,
 
 void Client::GetAsync(std::string_view key, const ReadOptions& options,
                       ReadDone done) {
-  impl_->Submit(MakeGet(key, options), impl_->LaterRead(std::move(done)));
+  impl_->GetAsync(key, options, std::move(done));
 }
 
 absl::StatusOr<std::vector<absl::StatusOr<ReadResult>>> Client::MultiGet(

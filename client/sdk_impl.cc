@@ -63,6 +63,37 @@ Client::Impl::Call* Client::Impl::NewCall() {
   return call;
 }
 
+void Client::Impl::GetAsync(std::string_view key, const ReadOptions& options,
+                            ReadDone&& done) {
+  if (in_flight_ == 0 || options.consistency != Consistency::kLinearizable ||
+      options.any_replica || options.replica != 0 || core_.has_caller()) {
+    return Submit(client::MakeGet(key, options), LaterRead(std::move(done)));
+  }
+  Call* const call = NewCall();
+  call->impl = this;
+  call->read_done = std::move(done);
+  gets_of_calls_.Get(key, call, 0);
+}
+
+void Client::Impl::Call::OnValue(uint32_t, const client::ValueView& found) {
+  if (found.owner != nullptr) {
+    result.value = std::move(*found.owner);
+  } else {
+    result.value.assign(found.value);
+  }
+  result.version = found.version;
+  result.lifetime_ms = found.lifetime_ms;
+  result.expires_ms = found.expires_ms;
+  result.typed = found.typed;
+  OnNoValue(0, absl::OkStatus());
+}
+
+void Client::Impl::Call::OnNoValue(uint32_t, const absl::Status& status) {
+  result.status = status;
+  impl->finished_.PushBack(this);
+  ++impl->finished_count_;
+}
+
 size_t Client::Impl::Poll() {
   Step();
   return RunCallbacks();

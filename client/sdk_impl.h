@@ -25,6 +25,7 @@
 #include "client/coordinator_link.h"
 #include "client/core.h"
 #include "client/gathering.h"
+#include "client/get_bundler.h"
 #include "client/grpc_use.h"
 #include "client/intrusive_list.h"
 #include "client/readers/log_waits.h"
@@ -57,6 +58,11 @@ class Client::Impl {
   void Submit(client::Operation&& operation, Done&& done) {
     operation.timeout_ns = timeout_ns_;
     core_.Submit(operation, std::move(done));
+  }
+  void GetAsync(std::string_view key, const ReadOptions& options,
+                ReadDone&& done);
+  void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index) {
+    gets_of_sinks_.Get(key, sink, index);
   }
   void SubmitWrite(const Mutation& mutation, Done&& done);
   void StartReadChanges(const ChangesOptions& options, uint64_t most_bytes,
@@ -115,7 +121,11 @@ class Client::Impl {
  private:
   // An asynchronous call whose callback has not run yet. It has one of the
   // three. The first two need no wrapper, which would be allocated.
-  struct Call : client::ListNode<Call> {
+  struct Call final : client::ListNode<Call>, client::ReadSink {
+    void OnValue(uint32_t, const client::ValueView& found) override;
+    void OnNoValue(uint32_t, const absl::Status& status) override;
+
+    Impl* impl = nullptr;  // of a sink
     WriteDone write_done;
     ReadDone read_done;
     Done done;
@@ -133,7 +143,11 @@ class Client::Impl {
     };
   }
   Call* NewCall();
-  void Step() { current_core().Step(); }
+  void Step() {
+    gets_of_calls_.Flush();
+    gets_of_sinks_.Flush();
+    current_core().Step();
+  }
   bool TakeWake() {
     return is_woken_.exchange(false, std::memory_order_acquire);
   }
@@ -157,6 +171,11 @@ class Client::Impl {
   client::SharedReads shared_reads_{&core_, &log_waits_, timeout_ns_};
   std::atomic<bool> is_woken_ = false;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
+  client::GetBundler gets_of_calls_{&core_, timeout_ns_, uses_sockets_,
+                                    nullptr};
+  client::GetBundler gets_of_sinks_{
+      &core_, timeout_ns_, uses_sockets_,
+      [this](Done&& done) { return Later(std::move(done)); }};
   client::Core core_;  // last: its callbacks know the rest
 };
 

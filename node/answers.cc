@@ -190,6 +190,14 @@ void Answers::Listed(fabric::ConnectionId connection, uint64_t tag,
   clients_->Answer(connection, reply, page);
 }
 
+void Answers::Bundled(fabric::ConnectionId connection, uint64_t tag,
+                      std::string_view body, Lsn seen) {
+  wire::Reply reply = Make(wire::RequestType::kGet, tag, wire::Result::kOk);
+  reply.value_bytes = static_cast<uint32_t>(body.size());
+  reply.lsn = seen.value();
+  clients_->Answer(connection, reply, body);
+}
+
 wire::Reply Answers::MakeLogReply(uint64_t tag, Lsn committed) const {
   wire::Reply reply = Make(wire::RequestType::kReadLog, tag, wire::Result::kOk);
   reply.version = committed.value() - 1;

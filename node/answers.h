@@ -68,6 +68,9 @@ class Answers {
   // `page`: as wire::ListPage describes it.
   void Listed(fabric::ConnectionId connection, uint64_t tag,
               std::string_view page, Lsn seen);
+  // `body`: as proto/get_bundle.h describes it.
+  void Bundled(fabric::ConnectionId connection, uint64_t tag,
+               std::string_view body, Lsn seen);
   // Answers with the beginning of `bytes`, which stay in the log: as much as
   // the client has room for.
   void LogBytes(fabric::ConnectionId connection, uint64_t tag,

@@ -11,6 +11,7 @@
 #include "common/units.h"
 #include "common/version.h"
 #include "node/connection_shares.h"
+#include "proto/get_bundle.h"
 #include "proto/operator_hello.h"
 #include "proto/request_traits.h"
 #include "proto/scan_page.h"
@@ -199,7 +200,7 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
   answer.from_incarnation = runtime_->options.incarnation.value();
   answer.credits = runtime_->options.client_credits;
   answer.features = wire::kTakesExpiresAt | wire::kServesScans;
-  answer.features |= wire::kJoinsScans;
+  answer.features |= wire::kJoinsScans | wire::kServesBundles;
   if (client.takes_long_messages) answer.features |= wire::kTakesLongMessages;
   tickets::ProveAnswer(secret, hello, &answer);
   runtime_->fabric->Accept(event.connection,

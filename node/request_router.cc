@@ -10,6 +10,7 @@
 #include "common/hash.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "proto/get_bundle.h"
 #include "proto/scan_page.h"
 
 namespace whale::node {
@@ -107,6 +108,18 @@ void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
   const wire::RequestType type = request.header.type;
   if (!MayGoOn(request) || polled.replica == nullptr) [[unlikely]] {
     OnStray(polled);
+    return;
+  }
+  if ((request.header.flags & wire::kBundled) != 0 &&
+      type == wire::RequestType::kGet) {
+    // The sampler knows only single gets. An empty reply asks for those.
+    if (is_sampling()) {
+      wire::Reply reply = ReplyFor(request, wire::Result::kOk);
+      reply.epoch = request.header.epoch;
+      clients_->Answer(connection, reply);
+    } else if (polled.replica->Admit(request)) {
+      gets_.push_back(&polled);
+    }
     return;
   }
   if (is_sampling()) sampler_.OnRequest(request);
@@ -218,6 +231,10 @@ void RequestRouter::ServeReads() {
   for (const Polled* get : gets_) {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kLookup);
+    if ((get->request.header.flags & wire::kBundled) != 0) {
+      get->replica->ServeBundle(GetOf(get->request, 0));
+      continue;
+    }
     get->replica->Serve(GetOf(get->request, get->hash));
     if (is_sampling()) sampler_.OnHandedOver(get->request);
   }

@@ -52,6 +52,10 @@ class BackupRole final : public Role {
     OnReader();
     reads_.Serve(get);
   }
+  bool TakesBundle() {
+    OnReader();
+    return !behind();
+  }
 
   SplitParts ForSplit() {
     OnCopier();

@@ -1,0 +1,53 @@
+// A bundle: linearizable gets of one shard in one request, and their values in
+// one reply.
+//
+//   the key of a kGet with kBundled:  for each get: uint16_t length, key
+//   the value of its reply:           for each get: BundleEntry, [BundleTtl],
+//                                     value
+//
+// The gets are independent, as if each had come by itself. A server answers
+// only those that it can answer at once, and the reply may end before the last
+// one. The client sends all others again, each by itself.
+#ifndef WHALE_PROTO_GET_BUNDLE_H_
+#define WHALE_PROTO_GET_BUNDLE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <string_view>
+
+namespace whale::wire {
+
+inline constexpr uint32_t kServesBundles = 64;  // in Hello::features
+inline constexpr uint8_t kBundled = 32;         // in Request::flags of a kGet
+inline constexpr size_t kMaxBundleKeys = 64;
+
+struct BundleEntry {
+  enum Kind : uint16_t { kAskAlone = 0, kAbsent = 1, kFound = 2 };
+  uint64_t version;
+  uint32_t value_bytes;  // with kAskAlone: of a value that has found no room
+  Kind kind;
+  uint8_t is_typed;
+  uint8_t has_ttl;
+};
+static_assert(sizeof(BundleEntry) == 16);
+
+struct BundleTtl {
+  uint64_t lifetime_ms;
+  uint64_t expires_ms;  // Unix time
+};
+
+// Removes the first key from a request's list. Empty: there is none.
+inline std::string_view TakeBundledKey(std::string_view* keys) {
+  uint16_t bytes = 0;
+  if (keys->size() < sizeof(bytes)) return {};
+  std::memcpy(&bytes, keys->data(), sizeof(bytes));
+  if (keys->size() - sizeof(bytes) < bytes) return {};
+  const std::string_view key(keys->data() + sizeof(bytes), bytes);
+  keys->remove_prefix(sizeof(bytes) + bytes);
+  return key;
+}
+
+}  // namespace whale::wire
+
+#endif  // WHALE_PROTO_GET_BUNDLE_H_
