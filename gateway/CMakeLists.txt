@@ -8,7 +8,7 @@ whale_library(whale_gateway_commands
   SOURCES arguments.cc call.cc database.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
           readiness.cc shared_scripts.cc commands/sentinel.cc
-          script_cache.cc session.cc slow_log.cc stats.cc transaction.cc words.cc
+          script_cache.cc session.cc slow_log.cc stats.cc transaction.cc value_reads.cc words.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
           exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/overload.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc

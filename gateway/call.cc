@@ -217,7 +217,7 @@ void Call::Recycle() {
   state_.key_hashes.clear();
   state_.is_exclusive = state_.is_queued = state_.has_run = state_.is_admitted =
       state_.is_large_write = state_.is_finished = false;
-  state_.timed_for = 0;
+  state_.timed_for = state_.further_gets = 0;
   state_.written_key = nullptr;
 }
 

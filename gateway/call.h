@@ -25,6 +25,7 @@
 #include "gateway/mutation.h"
 #include "gateway/reply.h"
 #include "gateway/store.h"
+#include "gateway/value_reads.h"
 
 namespace whale::gateway {
 
@@ -51,7 +52,8 @@ class Call {
     bool is_large_write = false;
     bool is_finished = false;
     bool is_deferred = false;
-    uint32_t timed_for = 0;  // calls that its time stands for; 0: not timed
+    uint8_t further_gets = 0;  // that have joined it; see value_reads.h
+    uint32_t timed_for = 0;    // calls that its time stands for; 0: not timed
     int64_t started_ns = 0;
     // By Stats::now_ns. Until then, calls of its own client held it back.
     int64_t ready_ns = 0;
@@ -116,6 +118,11 @@ class Call {
   // finished.
   std::optional<int> DatabaseAt(size_t argument);
 
+  // As ValueReads::Start. Not on a draft.
+  void ReadValues(bool is_mget) {
+    if (values_ == nullptr) values_ = std::make_unique<ValueReads>(this);
+    values_->Start(is_mget);
+  }
   // These use the command's first key, and finish the call.
   void Read(Answer answer);
   // For what a mutation can say; see mutation.h. It needs no key, and refers
@@ -159,6 +166,7 @@ class Call {
   Mutation mutation_;
   ReplyForm reply_form_ = nullptr;
   Reply reply_;
+  std::unique_ptr<ValueReads> values_;
 };
 
 // The answer of GET.

@@ -23,6 +23,10 @@ class ClientStore final : public ClusterStore {
   void Get(std::string_view key, Client::ReadDone&& done) override {
     client_->GetAsync(key, {}, std::move(done));
   }
+  void GetInto(std::string_view key, client::ReadSink* sink,
+               uint32_t index) override {
+    ClientInternals::GetInto(*client_, key, sink, index);
+  }
   void Write(const Mutation& mutation, Client::WriteDone&& done) override {
     client_->WriteAsync(mutation, std::move(done));
   }

@@ -48,6 +48,8 @@ class Reply {
   void ErrorElement(std::string_view text);
   // An element that is complete.
   void Append(const Reply& element) { text_.append(element.text_); }
+  void Append(std::string_view element) { text_.append(element); }
+  void Reserve(size_t bytes) { text_.reserve(bytes); }
   void Array(size_t count);
   // An array that need not be the reply to a command.
   void Push(size_t count);

@@ -44,6 +44,7 @@ class ReplyQueue {
   std::string& output() { return output_; }
   const std::deque<std::unique_ptr<Call>>& calls() const { return calls_; }
   size_t running() const { return running_; }  // deferred calls included
+  size_t expected_bytes() const { return expected_bytes_; }
   bool has_deferred() const { return deferred_ > 0; }
   bool is_abandoned() const { return is_abandoned_; }
   size_t held_bytes() const {

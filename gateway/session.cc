@@ -97,8 +97,7 @@ void Session::Run() {
   uint64_t started = 0;
   while ((!is_over_ || IsReplaying()) && replies_.HasRoom() &&
          (next_ != nullptr || TakeNext()) && MayStart(*next_)) {
-    Start();
-    ++started;
+    started += Start();
   }
   is_running_ = false;
   if (started > 0) {
@@ -142,7 +141,7 @@ void Session::FindKeys(Call& call) const {
   ForEachKeyOf(call,
                [&](std::string_view key) { hashes.push_back(HashKey(key)); });
   if (hashes.size() < 2) return;
-  std::sort(hashes.begin(), hashes.end());
+  // Only one key or several matters. A hash may be there twice.
   hashes.erase(std::unique(hashes.begin(), hashes.end()), hashes.end());
 }
 
@@ -191,7 +190,25 @@ Session::KeyMode Session::ModeOf(const Call& call) {
   return (flags & kWrites) != 0 ? KeyMode::kWrite : KeyMode::kRead;
 }
 
-void Session::Start() {
+size_t Session::JoinGets(Call& call) {
+  // Long values go one by one, so that each can be deferred by itself.
+  constexpr size_t kMaxRunBytes = 48 * 1024;
+  Call::State& state = call.state();
+  if (state.is_queued || call.command().name != "get" ||
+      replies_.expected_bytes() > kMaxRunBytes) {
+    return 0;
+  }
+  while (call.size() <= ValueReads::kMaxGetsInRun) {
+    const std::string_view key = parser_.TakeAnother(call[0]);
+    if (key.empty()) break;
+    state.key_hashes.reserve(ValueReads::kMaxGetsInRun);
+    state.key_hashes.push_back(HashKey(key));
+    state.arguments.push_back(key);
+  }
+  return state.further_gets = call.size() - 2;
+}
+
+size_t Session::Start() {
   Call& call = replies_.Add(std::move(next_));
   if (replies_.running() == 1) common_mode_ = ModeOf(call);
   runs_exclusively_ = call.state().is_exclusive;
@@ -199,17 +216,20 @@ void Session::Start() {
   call.reply().Start(protocol_version);
   call.state().database = selected_;
   call.state().ready_ns = stats_->now_ns();
-  if (!Check(call)) return;
+  if (!Check(call)) return 1;
+  // While only reads run, no GET has to wait for its key.
+  const size_t count = common_mode_ == KeyMode::kRead ? 1 + JoinGets(call) : 1;
   call.state().has_run = true;
   Counter& calls = stats_->commands[IndexOf(call.command())].calls;
-  calls.Add(1);
+  calls.Add(count);
   if (calls.value() <= kTimingInterval ||
-      calls.value() % kTimingInterval == 0) {
+      calls.value() % kTimingInterval < count) {
     call.state().timed_for =
-        calls.value() <= kTimingInterval ? 1 : kTimingInterval;
+        calls.value() <= kTimingInterval ? count : kTimingInterval;
     call.state().started_ns = absl::GetCurrentTimeNanos();
   }
   Dispatch(call);
+  return count;
 }
 
 bool Session::Check(Call& call) {
@@ -299,6 +319,10 @@ void Session::GiveUp() {
   std::string text = std::move(output());
   for (const auto& call : replies_.calls()) {
     text += (call->state().is_finished ? call->reply() : uncertain).text();
+    if (call->state().is_finished) continue;
+    for (int i = 0; i < call->state().further_gets; ++i) {
+      text += uncertain.text();
+    }
   }
   // The rest of an EXEC's array.
   const bool is_next_queued = next_ != nullptr && next_->state().is_queued;
@@ -310,7 +334,7 @@ void Session::GiveUp() {
 }
 
 void Session::OnFinished(Call& call) {
-  if (call.reply().text().starts_with('-')) OnError(call);
+  if (call.reply().text().starts_with('-')) OnError(call, call.reply());
   if (call.state().timed_for > 0) {
     const int64_t time_ns =
         absl::GetCurrentTimeNanos() - call.state().started_ns;
@@ -331,8 +355,8 @@ void Session::OnFinished(Call& call) {
 }
 
 // Unknown commands and SELECT end within Start, so their arguments are valid.
-void Session::OnError(Call& call) {
-  const std::string_view code = call.reply().error_code();
+void Session::OnError(Call& call, Reply& error) {
+  const std::string_view code = error.error_code();
   if (call.state().command == nullptr) {
     stats_->CountError(call.size() == 0 ? "" : call[0], code);
     return;
@@ -353,7 +377,7 @@ void Session::OnError(Call& call) {
   // go-redis sends a whole pipeline again if its first reply is TRYAGAIN.
   if (code == "TRYAGAIN" && !facts_->has_plain_tryagain &&
       MayWriteAfter(call)) {
-    call.reply().AppendToErrorCode("_ALONE");
+    error.AppendToErrorCode("_ALONE");
   }
 }
 

@@ -154,6 +154,7 @@ class Session {
   ReplyQueue& replies() { return replies_; }
   void Defer(Call& call);
   void OnFinished(Call& call);
+  void OnError(Call& call, Reply& error);
 
  private:
   bool IsReplaying() const;
@@ -163,14 +164,16 @@ class Session {
   const Command* CommandNamed(std::string_view command_name);
   bool MayStart(const Call& call);
   void TrackKeysOf(const Call& call);
-  void Start();
+  // Returns the number of commands.
+  size_t Start();
+  // Adds the GETs that follow to this one, and returns their number.
+  size_t JoinGets(Call& call);
   // Refuses what the client may not do now, or queues it. Returns true if the
   // command is to run.
   bool Check(Call& call);
   // The error for a command that must not run or be queued; else empty.
   std::string WhyRefused(const Call& call) const;
   void Queue(Call& call);
-  void OnError(Call& call);
   // Returns true if a write that came after the call has run, or still may.
   bool MayWriteAfter(const Call& call) const;
   struct Activity;

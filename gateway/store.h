@@ -14,6 +14,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "client/read_sink.h"
 #include "common/placement.h"
 #include "whale/client.h"
 
@@ -40,6 +41,13 @@ class Store {
   virtual ~Store() = default;
 
   virtual void Get(std::string_view key, Client::ReadDone&& done) = 0;
+  virtual void GetInto(std::string_view key, client::ReadSink* sink,
+                       uint32_t index) {
+    Get(key, [sink, index](absl::StatusOr<ReadResult>&& read) {
+      if (!read.ok()) return sink->OnNoValue(index, read.status());
+      sink->OnValue(index, {.value = read->value, .typed = read->typed});
+    });
+  }
   virtual void Write(const Mutation& mutation, Client::WriteDone&& done) = 0;
   virtual void ListKeys(const ListOptions& options, Client::ListDone done) = 0;
 };

@@ -132,7 +132,11 @@ void RunSetRange(Call& call) {
 
 constexpr Command kStrings[] = {
     {"get", 2, kReads | kOnString, kOneKey, "string",
-     "Returns the value of a key", [](Call& call) { call.Read(&ReplyValue); }},
+     "Returns the value of a key",
+     [](Call& call) {
+       call.size() > 2 ? call.ReadValues(/*is_mget=*/false)
+                       : call.Read(&ReplyValue);
+     }},
     {"set", -3, kUpdating, kOneKey, "string",
      "Sets the value of a key, on conditions and for a time if asked", &RunSet},
     {"setnx", 3, kUpdating, kOneKey, "string",
