@@ -54,6 +54,7 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
     case 0:
       return absl::InvalidArgumentError("the operation has no type");
     case WHALE_GET:
+    case WHALE_GET_MANY:
     case WHALE_OBSERVE:
       return Traits{.flags = WHALE_ANY_REPLICA | WHALE_SESSION | WHALE_STALE |
                              WHALE_AT_REPLICA};
@@ -254,6 +255,7 @@ Mutation Request::mutation() const {
     case WHALE_COUNT_KEYS:
     case WHALE_OBSERVE:
     case WHALE_SCAN:
+    case WHALE_GET_MANY:
       WHALE_CHECK_MSG(false, "the operation is no write");
   }
   return made;

@@ -176,7 +176,11 @@ enum whale_operation_type {
   // Returns keys and their values in ascending byte order (see whale_result):
   // those that begin with `key`, from `value` on, and before `end`. Each of the
   // three may be empty. <whale/scan.h> has the guarantees, costs and errors.
-  WHALE_SCAN = 13
+  WHALE_SCAN = 13,
+  // Gets several keys at once; only for whale_start(). `key` has a uint32_t
+  // with the length of each key, and `value` all keys. The result's `value` has
+  // an int32_t for each key (a length; -1: absent; -2: typed), then all values.
+  WHALE_GET_MANY = 14
 };
 
 enum whale_flags {

@@ -15,7 +15,7 @@ from . import _requests as requests
 from . import _scans as scans
 from . import _transactions as transactions
 from ._changes import Changes
-from ._errors import Conflict, Error
+from ._errors import Conflict, Error, Unimplemented
 from ._lock import Lock
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
@@ -30,6 +30,7 @@ T = TypeVar("T")
 
 # The library waits for so long at a time. In between, Ctrl-C takes effect.
 _SLICE_US = 100_000
+_KEYS_AT_ONCE = 256
 
 _CLOSED = "the client is closed"
 
@@ -101,8 +102,13 @@ class Client:
                  any_replica: bool = False) -> List[Optional[bytes]]:
         """Gets several keys at the same time. They are not a snapshot: a write
         may fall between two of the gets."""
+        names = list(map(requests.to_bytes, keys))
+        with contextlib.suppress(Unimplemented):  # by an older library
+            return list(itertools.chain.from_iterable(self._run_all([
+                requests.get_many(names[at:at + _KEYS_AT_ONCE], consistency, any_replica)
+                for at in range(0, len(names), _KEYS_AT_ONCE)])))
         return self._run_all(
-            [requests.get(key, consistency, any_replica) for key in keys])
+            [requests.get(key, consistency, any_replica) for key in names])
 
     def delete(self, key: Data, *, replicated: bool = False) -> bool:
         """Deletes the key. Returns False if it did not exist."""

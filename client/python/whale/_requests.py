@@ -2,6 +2,7 @@
 of the C library becomes a value of Python."""
 import math
 import operator
+from array import array
 from ctypes import string_at
 from datetime import timedelta
 from typing import (Any, Callable, List, NamedTuple, Optional, Tuple, TypeVar,
@@ -142,6 +143,21 @@ def get(key: Data, consistency: str,
         any_replica: bool) -> Request[Optional[bytes]]:
     return _string, None, (lib.GET, read_flags(consistency, any_replica),
                           to_bytes(key), b"", 0, 0, 0)
+
+
+def get_many(keys: List[bytes], consistency: str,
+             any_replica: bool) -> Request[List[Optional[bytes]]]:
+    def values(result: Any) -> List[Optional[bytes]]:
+        data = _value(result)
+        end = 4 * len(keys)
+        lengths = array("i", data[:end])
+        if -2 in lengths:
+            raise typed_value_error()
+        return [data[end:(end := end + n)] if n >= 0 else None for n in lengths]
+
+    return values, RAISES, (
+        lib.GET_MANY, read_flags(consistency, any_replica),
+        array("I", map(len, keys)).tobytes(), b"".join(keys), 0, 0, 0)
 
 
 def get_entry(key: Data, consistency: str,
