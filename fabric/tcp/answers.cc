@@ -156,7 +156,18 @@ bool TcpFabric::CompleteUpTo(Connection& c, uint32_t number) {
     ++c.unsignaled;
     if (request.signaled) PushCompletion(c, request, Outcome::kOk);
   }
+  CompleteSent(c);
   return true;
+}
+
+void TcpFabric::CompleteSent(Connection& c) {
+  while (!c.sent.empty() && c.sent.front().is_done_if_sent &&
+         static_cast<int32_t>(c.output.sent_references() -
+                              c.sent.front().references) >= 0) {
+    ++c.unsignaled;
+    PushCompletion(c, c.sent.front(), Outcome::kOk);
+    c.sent.pop_front();
+  }
 }
 
 void TcpFabric::PushCompletion(Connection& c, const SentRequest& request,

@@ -49,6 +49,9 @@ struct SentRequest {
   bool signaled = false;
   // It breaks a rule on this side: it fails when all before it are done.
   bool is_wrong = false;
+  // It needs no answer, and completes once so many references are sent.
+  bool is_done_if_sent = false;
+  uint32_t references = 0;
 };
 
 // An answer that the peer will get. Answers keep the order of the requests.

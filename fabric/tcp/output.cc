@@ -35,6 +35,7 @@ void Output::Commit(size_t bytes) {
 }
 
 void Output::Refer(const void* data, size_t bytes) {
+  ++references_;
   pieces_.push_back(Piece{static_cast<const std::byte*>(data), bytes, false});
 }
 
@@ -61,7 +62,9 @@ void Output::Consume(size_t bytes) {
     piece.data += part;
     piece.bytes -= part;
     bytes -= part;
-    if (piece.bytes == 0) pieces_.pop_front();
+    if (piece.bytes > 0) break;
+    sent_references_ += piece.is_copy ? 0 : 1;
+    pieces_.pop_front();
   }
 }
 

@@ -22,6 +22,9 @@ class Output {
   bool empty() const { return pieces_.empty(); }
   // Bytes in buffers, not counting references.
   size_t copied_bytes() const { return copied_bytes_; }
+  // References ever made, and those of them that are sent.
+  uint32_t references() const { return references_; }
+  uint32_t sent_references() const { return sent_references_; }
 
   // Returns room for one copy, at most a buffer. One at a time; it is valid
   // until Commit, or until the next Reserve.
@@ -58,6 +61,8 @@ class Output {
   RingQueue<Piece> pieces_{8};
   RingQueue<Chunk> chunks_{2};
   size_t copied_bytes_ = 0;
+  uint32_t references_ = 0;
+  uint32_t sent_references_ = 0;
   bool reserved_ = false;
 };
 

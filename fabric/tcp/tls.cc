@@ -21,7 +21,7 @@ namespace {
 // The most bytes in one record.
 constexpr size_t kRecordBytes = 16 * 1024;
 // Each system call makes a packet, and wakes the peer.
-constexpr size_t kRecordsPerSend = 4;
+constexpr size_t kRecordsPerSend = 9;
 // The fastest cipher and the fastest group come first. PROFILE_MEDIUM refuses
 // certificates that are weaker than RSA with 2048 bits. The finite-field groups
 // are excluded: a stranger could make a worker compute for a long time.

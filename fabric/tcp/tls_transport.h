@@ -23,8 +23,8 @@ namespace whale::fabric::tcp {
 
 class TlsTransport {
  public:
-  // Four full records, with their headers and tags.
-  static constexpr size_t kMaxGatheredBytes = 65 * 1024;
+  // Nine full records, with their headers and tags.
+  static constexpr size_t kMaxGatheredBytes = 145 * 1024;
 
   explicit TlsTransport(std::unique_ptr<Stream> socket)
       : socket_(std::move(socket)) {}
@@ -55,7 +55,7 @@ class TlsTransport {
   Stream& socket() { return *socket_; }
 
  private:
-  static constexpr size_t kReadAheadBytes = 48 * 1024;
+  static constexpr size_t kReadAheadBytes = 65 * 1024;
   static_assert(kReadAheadBytes <= kMaxGatheredBytes);
 
   size_t SendOrKeep(std::span<const iovec> pieces);

@@ -47,6 +47,7 @@ void TcpFabric::Transmit(Connection& c) {
     held_by_streams_bytes_ += c.held_bytes;
     sent += moved.bytes;
     c.output.Consume(moved.bytes);
+    CompleteSent(c);
     traffic_.sends += c.has_batch && moved.bytes > 0;
     c.has_batch &= !c.output.empty();
     c.is_blocked = moved.is_blocked;

@@ -114,6 +114,13 @@ void TcpFabric::Append(Connection& c, const WorkRequest& request,
     AppendFrame(c, {.kind = FrameKind::kWrite, .flags = kAsksForAnswer}, {});
     return;
   }
+  // A value for a client: its completion only says that the source is free.
+  if (c.has_long_messages && request.opcode == Opcode::kWrite &&
+      request.signaled && request.length_bytes > kMaxMessageBytes) {
+    asks_for_answer = false;
+    c.sent.back().is_done_if_sent = true;
+    c.sent.back().references = c.output.references() + 1;
+  }
   const FrameHeader header{
       .kind = KindOf(request.opcode),
       .flags = static_cast<uint8_t>((asks_for_answer ? kAsksForAnswer : 0) |
