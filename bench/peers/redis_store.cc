@@ -143,7 +143,6 @@ void RedisStore::Read(std::string_view key, ReadDone done) {
   Connection& c = Claim();
   c.out.append("*2\r\n$3\r\nGET\r\n");
   AppendBulk(&c.out, key);
-  c.expected += value_head_.size() + options_.value_bytes + 2;
   c.due.push_back({std::move(done), nullptr});
   Submit(&c, false);
 }
@@ -154,7 +153,6 @@ void RedisStore::Write(std::string_view key, std::string_view value,
   c.out.append("*3\r\n$3\r\nSET\r\n");
   AppendBulk(&c.out, key);
   AppendBulk(&c.out, value);
-  c.expected += kSetAnswer.size();
   c.due.push_back({nullptr, std::move(done)});
   Submit(&c, true);
 }
@@ -166,7 +164,6 @@ void RedisStore::Insert(std::string_view key, std::string_view value,
   // Equal scores order the keys by their bytes.
   AppendCommand(&c.out, {"SET", key, value});
   AppendCommand(&c.out, {"ZADD", kIndexKey, "0", key});
-  c.expected += kSetAnswer.size() + kZaddAnswerBytes;
   c.due.push_back({nullptr, std::move(done), /*is_indexed=*/true});
   Submit(&c, true);
 }
@@ -200,8 +197,7 @@ size_t RedisStore::ContinueScan(Connection* connection) {
   if (strings->size() != records.size()) return Fail("MGET has another length");
   for (size_t i = 0; i < records.size(); ++i) records[i].value = (*strings)[i];
   connection->in.clear();
-  --in_flight_;
-  idle_.push_back(static_cast<uint32_t>(connection - connections_.data()));
+  Release(connection);
   std::exchange(connection->scan, nullptr)(std::exchange(records, {}));
   return 1;
 }
@@ -215,8 +211,7 @@ void RedisStore::Submit(Connection* connection, bool write) {
 void RedisStore::Send(Connection* connection) {
   if (connection->out_writes && options_.wait_replicas > 0) {
     connection->out.append(wait_);
-    connection->expected += wait_answer_.size();
-    connection->waits = true;
+    connection->due.emplace_back();
   }
   connection->out_writes = false;
   size_t sent = 0;
@@ -234,7 +229,6 @@ void RedisStore::Send(Connection* connection) {
 
 size_t RedisStore::Poll(int64_t) {
   if (in_flight_ == 0) return 0;
-  // A batch goes out when the one before it has been answered.
   if (options_.gather && !connections_[0].out.empty()) Send(&connections_[0]);
   if (!broken_.ok()) return Fail("");
   return connections_.size() == 1 ? Receive(&connections_[0]) : WaitForAny();
@@ -258,51 +252,69 @@ size_t RedisStore::Receive(Connection* connection) {
   connection->in.append(bytes.data(), n);
   const std::string& in = connection->in;
   if (connection->scan && in[0] == '*') return ContinueScan(connection);
-  if (in[0] == '-' || in.size() > connection->expected) {
-    return Fail("Redis answered " + in.substr(0, 200));
-  }
-  if (in.size() < connection->expected) return 0;
-  return Answer(connection);
+  return TakeReplies(connection);
 }
 
-absl::Status RedisStore::CheckWait(const Connection& connection) const {
-  if (!connection.waits || connection.in.ends_with(wait_answer_)) {
-    return absl::OkStatus();
-  }
-  return absl::UnavailableError("fewer replicas than asked for have the write");
-}
-
-// All that is due has come.
-size_t RedisStore::Answer(Connection* connection) {
-  const absl::Status waited = CheckWait(*connection);
-  const std::string in = std::exchange(connection->in, {});
-  std::deque<Due> due = std::exchange(connection->due, {});
-  connection->expected = 0;
-  connection->waits = false;
-  in_flight_ -= due.size();
-  if (!options_.gather) {
-    idle_.push_back(static_cast<uint32_t>(connection - connections_.data()));
-  }
-  std::string_view left = in;
-  for (Due& one : due) {
-    if (one.write) {
-      bool ok = left.starts_with(kSetAnswer);
-      left.remove_prefix(kSetAnswer.size());
-      if (one.is_indexed) {
-        ok &= left.starts_with(':');
-        left.remove_prefix(kZaddAnswerBytes);
-      }
-      one.write(ok ? waited : absl::UnavailableError("SET: " + in));
-    } else if (left.starts_with(value_head_)) {
-      left.remove_prefix(value_head_.size());
-      one.read(std::string(left.substr(0, options_.value_bytes)));
-      left.remove_prefix(options_.value_bytes + 2);
-    } else {
-      one.read(absl::UnavailableError("GET: " + in.substr(0, 200)));
-      left = {};
+size_t RedisStore::TakeReplies(Connection* connection) {
+  size_t ran = 0;
+  std::string_view left = connection->in;
+  const auto unexpected = [&] {
+    return ran + Fail("Redis replied " + std::string(left.substr(0, 200)));
+  };
+  while (!left.empty()) {
+    if (connection->due.empty()) return unexpected();
+    Due& next = connection->due.front();
+    std::string_view head = ":";
+    size_t bytes = wait_answer_.size();
+    if (next.read) {
+      head = value_head_;
+      bytes = head.size() + options_.value_bytes + 2;
+    } else if (next.write) {
+      head = next.is_indexed ? "+OK\r\n:" : kSetAnswer;
+      bytes = kSetAnswer.size() + (next.is_indexed ? kZaddAnswerBytes : 0);
     }
+    // An error or nil may be shorter than the expected reply.
+    if (!head.starts_with(left.substr(0, head.size()))) return unexpected();
+    if (left.size() < bytes) break;
+    Due due = std::move(next);
+    connection->due.pop_front();
+    ran += Finish(connection, std::move(due), left.substr(0, bytes));
+    left.remove_prefix(bytes);
   }
-  return due.size();
+  connection->in.erase(0, connection->in.size() - left.size());
+  return ran;
+}
+
+size_t RedisStore::Finish(Connection* connection, Due due,
+                          std::string_view reply) {
+  if (due.read) {
+    Release(connection);
+    due.read(
+        std::string(reply.substr(value_head_.size(), options_.value_bytes)));
+    return 1;
+  }
+  absl::Status status;
+  if (due.write) {
+    connection->unreplicated.push_back(std::move(due.write));
+    if (options_.wait_replicas > 0) return 0;
+  } else if (reply != wait_answer_) {
+    status =
+        absl::UnavailableError("fewer replicas than asked for have the write");
+  }
+  const size_t writes = connection->unreplicated.size();
+  for (WriteDone& done : connection->unreplicated) {
+    Release(connection);
+    done(status);
+  }
+  connection->unreplicated.clear();
+  return writes;
+}
+
+// Comes before an operation's callback, which may start the next one.
+void RedisStore::Release(Connection* connection) {
+  --in_flight_;
+  if (options_.gather) return;
+  idle_.push_back(static_cast<uint32_t>(connection - connections_.data()));
 }
 
 size_t RedisStore::Fail(const std::string& what) {
@@ -311,6 +323,10 @@ size_t RedisStore::Fail(const std::string& what) {
   idle_.clear();
   for (uint32_t i = 0; i < connections_.size(); ++i) {
     std::deque<Due> due = std::exchange(connections_[i].due, {});
+    std::erase_if(due, [](const Due& one) { return !one.read && !one.write; });
+    for (WriteDone& done : std::exchange(connections_[i].unreplicated, {})) {
+      due.push_back({nullptr, std::move(done)});
+    }
     in_flight_ -= due.size();
     idle_.push_back(i);
     if (ScanDone scan = std::exchange(connections_[i].scan, nullptr)) {

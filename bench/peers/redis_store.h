@@ -4,8 +4,9 @@
 // One operation at a time per connection: that is how Redis serves many
 // operations in flight that must each be replicated, because WAIT blocks its
 // connection. With `gather`, instead, all writes handed over between two polls
-// go out on the first connection as one pipeline with a single WAIT: what an
-// application can do that needs no answers one by one.
+// go out on the first connection as one pipeline with a single WAIT. Each
+// operation ends when its reply has come, a write with that of its WAIT, so the
+// caller refills its window while others are in flight, as with Whale.
 //
 // Scans need `index`: a sorted set of all keys, as in YCSB's binding for Redis.
 // A scan is ZRANGEBYLEX and then one MGET, where that binding sends a request
@@ -64,7 +65,7 @@ class RedisStore final : public ycsb::Store {
   size_t Poll(int64_t wait_ns) override;
 
  private:
-  // One operation whose answer is due; exactly one callback is set.
+  // A command whose reply is due. Without a callback, it is a WAIT.
   struct Due {
     ReadDone read;
     WriteDone write;
@@ -75,11 +76,10 @@ class RedisStore final : public ycsb::Store {
     std::string out;          // gathered, not yet sent
     bool out_writes = false;  // something in `out` asks for WAIT
     std::string in;           // answers as far as they have come
-    size_t expected = 0;      // bytes of answers due
-    bool waits = false;       // the last of them is WAIT's
     std::deque<Due> due;
-    ScanDone scan;                      // if set, nothing else is due
-    std::vector<ycsb::Record> scanned;  // their keys, while MGET is due
+    std::vector<WriteDone> unreplicated;  // until the reply of the next WAIT
+    ScanDone scan;                        // if set, nothing else is due
+    std::vector<ycsb::Record> scanned;    // their keys, while MGET is due
   };
 
   explicit RedisStore(const RedisOptions& options);
@@ -90,8 +90,9 @@ class RedisStore final : public ycsb::Store {
   size_t WaitForAny();
   size_t Receive(Connection* connection);
   size_t ContinueScan(Connection* connection);
-  absl::Status CheckWait(const Connection& connection) const;
-  size_t Answer(Connection* connection);
+  size_t TakeReplies(Connection* connection);
+  size_t Finish(Connection* connection, Due due, std::string_view reply);
+  void Release(Connection* connection);
   size_t Fail(const std::string& what);
 
   const RedisOptions options_;

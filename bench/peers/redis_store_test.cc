@@ -117,6 +117,28 @@ TEST_F(RedisStoreTest, GatheredWritesShareOneWait) {
   EXPECT_TRUE(written_[0].ok() && written_[1].ok());
 }
 
+TEST_F(RedisStoreTest, TheWindowIsRefilledWhileAWriteWaits) {
+  options_.gather = true;
+  Open();
+  Write("k");
+  std::string value;
+  store_->Read("k", [&](absl::StatusOr<std::string> v) { value = v.value(); });
+  Answer("+OK\r\n$3\r\nxyz\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  EXPECT_EQ(value, "xyz");
+  EXPECT_THAT(Received(), testing::EndsWith(std::string(kWait)));
+  Write("k");
+  // The first WAIT does not cover the second write.
+  Answer(":2\r\n+OK\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  EXPECT_EQ(Received(), std::string(kSet) + std::string(kWait));
+  Answer("-ERR\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  ASSERT_EQ(written_.size(), 2u);
+  EXPECT_TRUE(written_[0].ok());
+  EXPECT_FALSE(written_[1].ok());
+}
+
 TEST_F(RedisStoreTest, ScanAsksTheIndexAndThenGetsTheValues) {
   options_.index = true;
   Open();
