@@ -13,7 +13,7 @@ from plots import styles
 from publish import ROOT, check, release_of_source
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
-from publishing.pages import Manual, module_of, number
+from publishing.pages import Manual, cell, module_of, number
 from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row, summarize
 from support.processes import Failure
 from tables import NAMES
@@ -128,6 +128,17 @@ class FiguresTest(unittest.TestCase):
     def test_ratios_are_of_the_same_round(self):
         self.assertEqual(Ratio([1, 20, 300, 4, 50], [1, 10, 100, 1, 10]).summarize(),
                          {"value": 3, "quartiles": [2, 4], "turns": 5})
+
+    def test_a_ratio_whose_quartiles_include_one_is_a_tie(self):
+        for samples, text, lost in (([80, 90, 112], "0.90 (0.85–1.01), tie", None),
+                                    ([80, 90, 109.6], "0.90 (0.85–1.00), tie", None),
+                                    ([80, 90, 108], "0.90 (0.85–0.99)", "rate"),
+                                    ([88, 110, 120], "1.10 (0.99–1.15), tie", None)):
+            figure = Ratio(samples, [100] * 3, "rate").summarize()
+            self.assertEqual((cell(figure), figure.get("lost")), (text, lost))
+        ours, rival = (Percentile([[[ns, 99]] for ns in turns], 50)
+                       for turns in ((5, 11, 12), (10, 10, 10)))
+        self.assertNotIn("lost", LatencyContest(ours, [rival], "p50").summarize())
 
     def test_figures_are_of_all_requests(self):
         turns = [[[1000, 9970], [9000, 30]], [[2000, 9800], [5000, 200]]]

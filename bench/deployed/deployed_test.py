@@ -39,7 +39,8 @@ class DeployedTest(unittest.TestCase):
         before = files()
         result = run(*self.command, "--dir", "/dev/shm", "failover", "control", code=1)
         self.assertRegex(result.stderr, rb"failover FAILED: /dev/shm is not a directory on a disk")
-        self.assertRegex(result.stdout.decode(), r"TLS( \| [\d.]+ \([\d.–]+\)){2} \|\n\n.* Redis ")
+        self.assertRegex(result.stdout.decode(),
+                         r"TLS( \| [\d.]+ \([\d.–]+\)(, tie)?){2} \|\n\n.* Redis ")
         self.assertEqual(files(), before)
 
     def test_each_protocol_checks_replies(self):

@@ -6,7 +6,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Optional
 
-from publishing.rows import Saved
+from publishing.rows import Saved, is_tie
 from support.processes import Failure
 from tables import NAMES
 
@@ -28,7 +28,7 @@ def cell(figure: Saved) -> str:
     if "quartiles" in figure:
         digits = 2 if figure["value"] < 10 else 1
         return "{1:.{0}f} ({2:.{0}f}–{3:.{0}f})".format(
-            digits, figure["value"], *figure["quartiles"])
+            digits, figure["value"], *figure["quartiles"]) + ", tie" * is_tie(figure["quartiles"])
     return number(figure["value"]) if "value" in figure else str(figure.get("note", ""))
 
 

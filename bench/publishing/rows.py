@@ -13,6 +13,11 @@ Histogram = Sequence[Sequence[int]]  # pairs of a bucket's max nanoseconds and i
 Saved = dict[str, Any]
 
 
+def is_tie(quartiles: Sequence[float]) -> bool:
+    """Judges a ratio by the digits that a page shows."""
+    return round(quartiles[0], 2) <= 1 <= round(quartiles[1], 2)
+
+
 @dataclass
 class Median:
     samples: Sequence[float]  # one of each turn
@@ -35,7 +40,7 @@ class Ratio:
         median = statistics.median(ratios)
         low, _, high = (statistics.quantiles(ratios, method="inclusive") if len(ratios) > 1
                         else ratios * 3)
-        loses = self.contest and (median > 1 if self.lower_wins else median < 1)
+        loses = self.contest and not is_tie([low, high]) and (median > 1) == self.lower_wins
         return {"value": median, "quartiles": [low, high], "turns": len(ratios),
                 **({"lost": self.contest} if loses else {})}
 
@@ -61,6 +66,9 @@ class Percentile:
             return {"note": "too few requests", "requests": requests}
         return {"value": percentile_ms(self.histograms, self.percent), "requests": requests}
 
+    def by_turn(self) -> list[float]:
+        return [percentile_ms([histogram], self.percent) for histogram in self.histograms]
+
 
 @dataclass
 class Note:
@@ -73,7 +81,7 @@ class Note:
 
 @dataclass
 class LatencyContest:
-    """Shows Whale's latency. The page names `contest` if a rival's is lower."""
+    """Shows Whale's latency. The page names `contest` if a rival's is lower, and no tie."""
     ours: Percentile | Note  # a note: overloaded
     rivals: Sequence[Percentile | Note]
     contest: str
@@ -81,8 +89,13 @@ class LatencyContest:
     def summarize(self) -> Saved:
         saved = self.ours.summarize()
         ours = math.inf if isinstance(self.ours, Note) else saved.get("value", 0)
-        loses = any(rival.summarize().get("value", math.inf) < ours for rival in self.rivals)
+        loses = any(rival.summarize().get("value", math.inf) < ours and not self._ties(rival)
+                    for rival in self.rivals)
         return {**saved, **({"lost": self.contest} if loses else {})}
+
+    def _ties(self, rival: Percentile | Note) -> bool:
+        return isinstance(self.ours, Percentile) and isinstance(rival, Percentile) and is_tie(
+            Ratio(self.ours.by_turn(), rival.by_turn()).summarize()["quartiles"])
 
 
 @dataclass
