@@ -49,13 +49,15 @@ def measure(table: str, lab: Lab) -> Saved:
     busy = wait_until_idle(busy_cores) if is_timed else busy_cores()
     began = time.monotonic()
     lab.peers.clear()
+    lab.thread_gains.clear()
     # A cluster that fails prints its logs.
     with contextlib.redirect_stdout(sys.stderr), lab.scope():
         rows = summarize(table, module_of(table).rows(lab))
     return {"command": f"bench/publish.py {table}", "release": release, "commit": commit,
             "peers": sorted(lab.peers, key=str.lower, reverse=True), "machine": machine(),
             "date": str(datetime.date.today()), "busy_cores_before": round(busy, 2),
-            "seconds": round(time.monotonic() - began), "rows": rows}
+            "seconds": round(time.monotonic() - began), "rows": rows,
+            **({"gain_of_io_threads": dict(lab.thread_gains)} if lab.thread_gains else {})}
 
 
 def publish(tables: list[str], lab: Lab, manual: Manual) -> int:

@@ -11,6 +11,7 @@ from pathlib import Path
 from check_figures import agrees
 from plots import styles
 from publish import ROOT, check, release_of_source
+from publishing.best_valkey import THREADED, keep_better
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
 from publishing.pages import Manual, cell, module_of, number
@@ -139,6 +140,13 @@ class FiguresTest(unittest.TestCase):
         ours, rival = (Percentile([[[ns, 99]] for ns in turns], 50)
                        for turns in ((5, 11, 12), (10, 10, 10)))
         self.assertNotIn("lost", LatencyContest(ours, [rival], "p50").summarize())
+
+    def test_a_row_keeps_all_turns_of_the_better_valkey(self):
+        lab, plain = Lab(ROOT), [10, 10, 10]
+        for threaded, kept, gain in ([12, 5, 13], [12, 5, 13], 1.2), ([9, 50, 8], plain, 0.9):
+            turns = {"Whale": [1], "Valkey": plain, THREADED: threaded}
+            self.assertEqual(keep_better(lab, "gets", turns, list), {"Whale": [1], "Valkey": kept})
+            self.assertEqual(lab.thread_gains, {"gets": gain})
 
     def test_figures_are_of_all_requests(self):
         turns = [[[1000, 9970], [9000, 30]], [[2000, 9800], [5000, 200]]]

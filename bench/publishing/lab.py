@@ -37,6 +37,7 @@ class Lab:
     disk: Path = Path("/var/tmp")
     quick: bool = False
     peers: set[str] = field(default_factory=set)  # names and versions of those that have run
+    thread_gains: dict[str, float] = field(default_factory=dict)  # see best_valkey.py
     _scopes: list[ExitStack] = field(default_factory=list)
 
     @property

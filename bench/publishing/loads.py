@@ -51,6 +51,11 @@ def medians_ms(turns: Sequence[Turn]) -> list[float]:
     return [percentile_ms([turn.histogram], 50) for turn in turns]
 
 
+def promptness(turns: Sequence[Turn]) -> list[float]:
+    """Higher is better, as for a rate."""
+    return [1 / median for median in medians_ms(turns)]
+
+
 def latency(turns: Sequence[Turn], percent: float) -> Percentile | Note:
     """An overloaded turn leaves out the requests that would have waited longest."""
     if any(turn.is_overloaded for turn in turns):

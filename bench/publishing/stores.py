@@ -1,4 +1,5 @@
 """The one set-up of each store that tables compare. docs/performance.md explains the settings."""
+import os
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Optional, Sequence
@@ -7,7 +8,7 @@ from publishing.lab import Lab
 from support.cluster import SERVERS, Cluster
 from support.network import Network
 from support.peers import Etcd, Valkey, tls_flags
-from support.processes import Failure, Process
+from support.processes import Failure, Process, run
 
 DRIVER = "bench/deployed/whale_deployed_driver"
 POOL_MIB = 384
@@ -100,26 +101,32 @@ class Whale(Store):
             metric, lambda: self.cluster.samples(server, metric))]
 
     def gateway(self) -> Store:
-        assert self.access
         port = self.cluster.port + 1
-        gateway = self.cluster.start_gateway(port, "--tls", "--timeout", "50s",
-                                             *tls_flags(self.access))
+        tls = ["--tls", *tls_flags(self.access)] if self.access else []
+        gateway = self.cluster.start_gateway(port, "--timeout", "50s", *tls)
         return Store(self.conditions, [*self.servers, gateway],
                      {**self.endpoint, "role": "resp", "port": port})
 
 
-def valkey(lab: Lab, conditions: Conditions) -> Store:
+def valkey(lab: Lab, conditions: Conditions, has_threads: bool = False) -> Store:
     program = lab.peer(lab.valkey, "--valkey")
     network, access = _network(lab, conditions), _access(lab, conditions)
     directory = lab.directory(conditions.on_disk)
     # LD_PRELOAD cannot name a path with a space, which a build directory may have.
     no_delay = directory / "no_delay.so"
     no_delay.symlink_to(lab.program("bench/deployed/libwhale_no_delay.so"))
+    threads = max(2, min(8, len(os.sched_getaffinity(0)) // 2)) if has_threads else 1
     servers = lab.enter(Valkey(
         directory, lab.ports(), "--tls-ciphersuites", "TLS_AES_128_GCM_SHA256",
         "--appendonly", "yes" if conditions.on_disk else "no", "--appendfsync", "always",
         "--auto-aof-rewrite-percentage", 0, replicas=conditions.replicas - 1, program=program,
-        access=access, network=network, environment={"LD_PRELOAD": no_delay}))
+        access=access, network=network, primary_flags=("--io-threads", threads),
+        environment={"LD_PRELOAD": no_delay}))
+    if has_threads:
+        # Otherwise the threads of Valkey 9.1 start only after a turn is over, and then poll
+        # during the turns of the other stores. Earlier versions refuse the setting.
+        run("redis-cli", "-s", servers.socket(), "config", "set", "io-threads-always-active", "yes",
+            code=None)
     if "LD_PRELOAD" in servers.log("valkey-0"):
         raise Failure(f"Valkey cannot preload {no_delay}; choose another --dir")
     return Store(conditions, servers.members, _endpoint("resp", servers.port, access, waits=True),

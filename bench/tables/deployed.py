@@ -1,11 +1,12 @@
 """Whale as it is deployed, beside Valkey, etcd and the floor; also the README's table."""
 from typing import Iterator
 
+from publishing.best_valkey import keep_better, valkeys
 from publishing.lab import Lab
-from publishing.loads import (Shape, Turn, busiest_us, compete, connect, contest_of, latency,
-                              latency_among, medians_ms, rates)
+from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of, latency,
+                              latency_among, medians_ms, promptness, rates)
 from publishing.rows import Figure, Median, Ratio, Row
-from publishing.stores import Conditions, Store, Whale, etcd, floor, valkey
+from publishing.stores import Conditions, Store, Whale, etcd, floor
 
 PAGES = {"deployed": "docs/performance.md", "headline": "README.md"}
 LOW_RATE = 1000
@@ -19,7 +20,8 @@ def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = Fal
     return Row({"": title}, figures, marker="headline")
 
 
-def saturated(group: str, operation: str, turns: Turns) -> Iterator[Row]:
+def saturated(lab: Lab, group: str, operation: str, crowds: dict[str, Clients]) -> Iterator[Row]:
+    turns = keep_better(lab, f"{operation}s, {group}", compete(lab, crowds, operation), rates)
     for name, own in turns.items():
         figures: dict[str, Figure] = {f"{operation}s/s": Median(rates(own))}
         if name != "Valkey":
@@ -50,10 +52,11 @@ def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> I
     group = f"{conditions.place}, {shape}"
     crowds = connect(lab, {**stores, "etcd": etcd(lab, conditions),
                            "floor": floor(lab, conditions, shape.value_bytes)}, shape)
-    yield from saturated(group, "put", compete(lab, crowds, "put"))
+    yield from saturated(lab, group, "put", crowds)
     if not conditions.on_disk:  # no store reads its disk for a get
-        yield from saturated(group, "get", compete(lab, crowds, "get"))
+        yield from saturated(lab, group, "get", crowds)
     turns = compete(lab, crowds, "put", rate=LOW_RATE, seconds=0.2)
+    turns = keep_better(lab, f"latency, {group}", turns, promptness)
     yield from at_low_rate(group, turns)
     if conditions.on_disk:
         yield latency_headline(group, turns)
@@ -63,14 +66,14 @@ def pipelined(lab: Lab, stores: dict[str, Store]) -> Iterator[Row]:
     shape = Shape(clients=1, depth=32)
     crowds = connect(lab, stores, shape)
     for operation in "put", "get":
-        yield from saturated(f"in memory, {shape}", operation, compete(lab, crowds, operation))
+        yield from saturated(lab, f"in memory, {shape}", operation, crowds)
 
 
 def rows(lab: Lab) -> Iterator[Row]:
     for conditions in Conditions(on_disk=False), Conditions(on_disk=True):
         with lab.scope():
             whale = Whale(lab, conditions)
-            stores = {"Whale": whale, "gateway": whale.gateway(), "Valkey": valkey(lab, conditions)}
+            stores = {"Whale": whale, "gateway": whale.gateway(), **valkeys(lab, conditions)}
             with lab.scope():
                 yield from independent(lab, conditions, stores)
             if not conditions.on_disk:

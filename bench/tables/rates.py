@@ -2,10 +2,11 @@
 from typing import Iterator
 
 from plots import Plot
+from publishing.best_valkey import keep_better, valkeys
 from publishing.lab import Lab
-from publishing.loads import Shape, compete, connect, latency_among
+from publishing.loads import Shape, compete, connect, latency_among, promptness
 from publishing.rows import Row
-from publishing.stores import Conditions, Whale, etcd, floor, valkey
+from publishing.stores import Conditions, Whale, etcd, floor
 
 PAGES = {"rates": "docs/benchmarks.md"}
 RATES = (3000, 10_000, 20_000)
@@ -18,13 +19,14 @@ def rows(lab: Lab) -> Iterator[Row]:
     for conditions in Conditions(on_disk=False), Conditions(on_disk=True):
         with lab.scope():
             crowds = connect(lab, {
-                "Whale": Whale(lab, conditions), "Valkey": valkey(lab, conditions),
+                "Whale": Whale(lab, conditions), **valkeys(lab, conditions),
                 "etcd": etcd(lab, conditions),
                 "floor": floor(lab, conditions, shape.value_bytes)}, shape)
             for rate in RATES:
                 # A queue needs long turns to grow.
                 turns = compete(lab, crowds, "put", 4, seconds=1, rate=rate)
                 where = f"at {rate:,}/s {conditions.place}"
+                turns = keep_better(lab, where, turns, promptness)
                 for name in turns:
                     yield Row({"ms": f"{conditions.place}, {shape}, TLS", "store": name}, {
                         f"{rate:,}/s: p{percent}": latency_among(turns, name, percent, where)

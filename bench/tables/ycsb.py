@@ -2,10 +2,11 @@
 from functools import partial
 from typing import Iterator
 
+from publishing.best_valkey import keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import Shape, ycsb_rate
 from publishing.rows import Median, Ratio, Row
-from publishing.stores import Conditions, Store, Whale, etcd, valkey
+from publishing.stores import Conditions, Store, Whale, etcd
 
 PAGES = {"ycsb": "docs/benchmarks.md"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
@@ -30,7 +31,7 @@ def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> 
     turns = {name: lab.timed(partial(rate_of, lab, store, shape, "run", workload), TURN_SECONDS)
              for name, store in stores.items()}
     title = f"{workload.upper()}, {shape}"
-    rates = lab.alternate(title, turns, TURNS, warm_up=False)
+    rates = keep_better(lab, title, lab.alternate(title, turns, TURNS, warm_up=False), list)
     return Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
         **{name: Median(own) for name, own in rates.items()},
         **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")
@@ -43,7 +44,7 @@ def rows(lab: Lab) -> Iterator[Row]:
     # requests that depend on each other, so one connection cannot pipeline it.
     for shape, workloads in (INDEPENDENT, "abcdfe"), (PIPELINED, "abcdf"):
         with lab.scope():
-            stores = {"Whale": Whale(lab, conditions), "Valkey": valkey(lab, conditions),
+            stores = {"Whale": Whale(lab, conditions), **valkeys(lab, conditions),
                       "etcd": etcd(lab, conditions)}
             for store in stores.values():
                 rate_of(lab, store, PIPELINED, "load", "e")

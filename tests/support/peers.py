@@ -62,7 +62,7 @@ class Valkey(Processes):
 
     def __init__(self, directory: Path, port: int, *flags: object, replicas: int = 0,
                  program: str = "", access: Optional[Path] = None,
-                 network: Optional[Network] = None,
+                 network: Optional[Network] = None, primary_flags: Sequence[object] = (),
                  environment: Optional[Mapping[str, object]] = None) -> None:
         super().__init__(directory)
         self.port = port
@@ -81,7 +81,8 @@ class Valkey(Processes):
                     "--protected-mode", "no" if network else "yes", "--save", "",
                     "--dir", self.socket(n).parent, "--unixsocket", self.socket(n),
                     "--repl-diskless-sync", "no", *flags,
-                    *(("--replicaof", self.host, port) if n else ()), environment=environment))
+                    *(("--replicaof", self.host, port) if n else primary_flags),
+                    environment=environment))
                 self.wait_for(f"valkey-{n}", lambda: self._is_ready(n))
 
     def socket(self, member: int = 0) -> Path:
