@@ -11,6 +11,7 @@ from publishing.stores import Conditions, Store, Whale, etcd
 PAGES = {"ycsb": "docs/benchmarks.md"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
+ONE_PRIMARY = "`--primaries-on 1`"  # which is the shape of Valkey
 
 
 def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
@@ -33,9 +34,11 @@ def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> 
     title = f"{workload.upper()}, {shape}"
     rates = keep_better(lab, title, lab.alternate(title, turns, TURNS, warm_up=False), list)
     return Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
-        **{name: Median(own) for name, own in rates.items()},
+        **{name: Median(rates[name]) for name in ("Whale", "Valkey", "etcd")},
         **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")
-           for name in ("Valkey", "etcd")}})
+           for name in ("Valkey", "etcd")},
+        f"{ONE_PRIMARY} to Valkey": Ratio(rates[ONE_PRIMARY], rates["Valkey"],
+                                          f"{title}, with {ONE_PRIMARY}")})
 
 
 def rows(lab: Lab) -> Iterator[Row]:
@@ -45,6 +48,7 @@ def rows(lab: Lab) -> Iterator[Row]:
     for shape, workloads in (INDEPENDENT, "abcdfe"), (PIPELINED, "abcdf"):
         with lab.scope():
             stores = {"Whale": Whale(lab, conditions), **valkeys(lab, conditions),
+                      ONE_PRIMARY: Whale(lab, conditions, "--primaries-on", "1"),
                       "etcd": etcd(lab, conditions)}
             for store in stores.values():
                 rate_of(lab, store, PIPELINED, "load", "e")
