@@ -19,6 +19,8 @@ from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row
 from support.processes import Failure
 from tables import NAMES
 
+PAGES = ROOT / "README.md", ROOT / "bench/README.md", *ROOT.glob("docs/*.md")
+
 
 def results_of(table, *rows, release=release_of_source()):
     return {"release": release, "commit": "abc", "peers": ["Other 1.0"], "machine": "2 cores",
@@ -33,7 +35,7 @@ class RepositoryTest(unittest.TestCase):
         modules = {name: module_of(name) for name in NAMES}
         self.assertEqual(
             {(marker, str(page.relative_to(ROOT)))
-             for page in (ROOT / "README.md", *ROOT.glob("docs/*.md"))
+             for page in PAGES
              for marker in re.findall(r"<!-- /(\S+) -->", page.read_text())},
             {pair for module in modules.values() for pair in module.PAGES.items()})
         self.assertEqual(
@@ -51,7 +53,8 @@ class ManualTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a tree"
         (self.root / "docs").mkdir(parents=True)
-        for page in ROOT / "README.md", *ROOT.glob("docs/*.md"):
+        (self.root / "bench").mkdir()
+        for page in PAGES:
             shutil.copy(page, self.root / page.relative_to(ROOT))
         self.manual, self.readme = Manual(self.root), self.root / "README.md"
         for table in NAMES:
