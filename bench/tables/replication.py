@@ -14,7 +14,7 @@ PLOTS = {
     "replication-claim": Plot("Five replicas, one primary, values of 64 KiB (simulated)",
                               "GB/s of values", "median put, µs"),
     **{f"replication-load-{media}": Plot(
-        f"Throughput against latency, media of {media} GB/s (simulated)",
+        f"24, 96, 192 and 384 clients, media of {media} GB/s (simulated)",
         "million operations/s", "median put, µs", y_scale="log") for media in (3, 6)},
     "replication-shards": Plot("Write amplification against shards (simulated)",
                                "shards", "amplification", "steps"),
