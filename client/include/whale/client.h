@@ -348,6 +348,9 @@ struct Change {
   bool typed = false;                               // as in WriteOptions
   // The next change is of the same batch. A result never ends inside a batch.
   bool batch_continues = false;
+  // Only from a watch with `with_expiry`. Neither has a value.
+  bool expired = false;  // the TTL of this version has ended
+  bool synced = false;   // the mark after the present keys; its key is empty
 };
 
 struct ChangesResult {
@@ -544,8 +547,8 @@ class Client {
   //     options.from = result->next;
   //   }
   //
-  // This also works if servers fail in between. Each change comes once. A key
-  // that disappears by its lifetime is no change.
+  // This also works if servers fail in between. Each change comes once. Only
+  // a watch can report expiry.
   //
   // kOutOfRange: the changes from there on are not known any more, because the
   // log was cleaned or a value was lost. Then list all keys: call ReadChanges

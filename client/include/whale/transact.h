@@ -32,7 +32,13 @@ struct TransactOptions {
 
 // Fills a new transaction, and does not commit it. It may run several times,
 // and may see gets that are not of one moment, so it should have no other
-// effect. If it fails, nothing is committed, and Transact returns its error.
+// effect.
+//
+// If it returns an error, nothing is written. If it has read several keys and
+// one of them has changed, that is a conflict, since the error may rest on a
+// state that never existed. Otherwise Transact returns the error. Exceptions
+// pass on at once. So do kCancelled, kDeadlineExceeded and kDataLoss, which may
+// be of a write that took effect.
 using TransactFunction = absl::FunctionRef<absl::Status(Transaction&)>;
 
 // Errors: as Transaction::Commit.

@@ -66,6 +66,8 @@ class Transaction {
   void CommitAsync(Durability durability, Client::CommitDone done);
 
  private:
+  friend class TransactionInternals;  // for Transact
+
   // A commit, and how it has ended.
   struct Attempt {
     Batch batch;
@@ -86,6 +88,7 @@ class Transaction {
   std::shared_ptr<Attempt> last_;  // its callback may outlive the transaction
   Batch batch_;
   absl::Status misuse_;
+  bool is_unavailable_ = false;  // the last get has found the shard so
   std::map<std::string, std::optional<ReadResult>, std::less<>> reads_;
   std::map<std::string, size_t, std::less<>> writes_;  // index of the mutation
 };

@@ -9,8 +9,20 @@
 //   }
 //
 // Each change that commits after Start comes once, and those of one key come in
-// order. Expiry is not a change. A shard that does not reply delays only its
-// own changes.
+// order. A shard that does not reply delays only its own changes.
+//
+// With `with_expiry`, the watch mirrors its prefix: a map to which all its
+// changes are applied follows the store. Without it, expiry is not reported.
+//
+//   - The present keys come first, as puts in no order, mixed with the changes
+//     that commit meanwhile. Then one mark comes, a Change with `synced`. By
+//     then, each key that has existed since Start has come.
+//   - A key whose TTL ends comes as a delete with `expired`, once a server has
+//     confirmed that. If it is written again first, only that write may come.
+//   - An evicted key is an ordinary delete. A delete may name an absent key.
+//   - The start costs a ListKeys of the prefix and a get for each key, and an
+//     expiry costs a get. The watch keeps the names of keys with a TTL in
+//     memory, and until the mark those of all keys.
 //
 // To continue after a restart of the program, store position() together with
 // the effects of the changes, and give it to the next watch in its options.
@@ -49,6 +61,8 @@ struct WatchOptions {
   // Where to continue: Watch::position of a watch with the same two options.
   // Empty: at this moment.
   std::string position = {};
+  // Also reports the present keys, and expiries. Not with a position.
+  bool with_expiry = false;
 };
 
 // News of one shard. It is empty if the wait has ended without any.
@@ -81,8 +95,9 @@ class Watch {
 
   // An opaque, printable text for the place after all changes that Next has
   // returned, except for the last `unhandled` ones of its last result. Empty
-  // before Start. Results without changes advance it, too: store it now and
-  // then, or the log is cleaned past the position of a quiet prefix.
+  // before Start, and with `with_expiry`. Results without changes advance it,
+  // too: store it now and then, or the log is cleaned past the position of a
+  // quiet prefix.
   std::string position(size_t unhandled = 0) const;
 
   // As the asynchronous calls of Client; the watch may be destroyed before

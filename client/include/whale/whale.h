@@ -177,9 +177,9 @@ enum whale_operation_type {
   // those that begin with `key`, from `value` on, and before `end`. Each of the
   // three may be empty. <whale/scan.h> has the guarantees, costs and errors.
   WHALE_SCAN = 13,
-  // Gets several keys at once; only for whale_start(). `key` has a uint32_t
-  // with the length of each key, and `value` all keys. The result's `value` has
-  // an int32_t for each key (a length; -1: absent; -2: typed), then all values.
+  // Gets up to 1024 keys, at less cost than a WHALE_GET for each. It is not a
+  // snapshot. `key` has all keys without separators, and `key_lengths` their
+  // lengths. The result is WHALE_OK also if gets fail: see whale_read.
   WHALE_GET_MANY = 14
 };
 
@@ -223,6 +223,10 @@ enum whale_flags {
   // WHALE_SCAN: get WHALE_FAILED_PRECONDITION instead of making a server sort
   // its keys, which costs it memory.
   WHALE_IF_SORTED = 32768,
+  // Watches: mirror the prefix. The present keys come as puts, then a mark, and
+  // then changes and expiries (see whale_change). Such a watch has no position.
+  // <whale/watch.h> has the guarantees and costs.
+  WHALE_WITH_EXPIRY = 65536,
 };
 
 // Set `size` and `type`, and leave what you do not need 0:
@@ -252,6 +256,8 @@ typedef struct whale_operation {
   uint64_t most_keys;
   const void *end;  // WHALE_SCAN: the first key after the range
   size_t end_bytes;
+  const uint32_t *key_lengths;  // WHALE_GET_MANY: their sum is `key_bytes`
+  size_t key_count;
 } whale_operation;
 
 // The library makes it. Later versions may add members at the end.
@@ -293,6 +299,30 @@ whale_status whale_run(whale_client *client, const whale_operation *operation,
 // Frees a result of whale_run(), whale_write() or whale_get(). Accepts NULL.
 void whale_free(whale_result *result);
 
+// One get of a WHALE_GET_MANY. Each has the client's timeout, and a failure
+// does not affect the others. This struct never grows.
+//
+//   const uint32_t lengths[] = {3, 5};
+//   whale_operation gets = {.size = sizeof(gets), .type = WHALE_GET_MANY,
+//                           .key = "onethree", .key_bytes = 8,
+//                           .key_lengths = lengths, .key_count = 2};
+//   if (whale_run(client, &gets, &result) == WHALE_OK) {
+//     const whale_read *three = &whale_details_of(result)->reads[1];
+//     puts(three->status == WHALE_OK ? three->value : three->message);
+//   }
+typedef struct whale_read {
+  // As that of a WHALE_GET. Or WHALE_OUT_OF_RANGE: the values have more than
+  // 16 MiB together, and this one is left out. Then get its key again.
+  whale_status status;
+  int typed;          // see WHALE_TYPED
+  const char *value;  // NULL unless WHALE_OK. A 0 byte follows
+  size_t value_bytes;
+  uint64_t version;
+  int64_t lifetime_ms;      // as in whale_result
+  int64_t expires_unix_ms;  // as in whale_details
+  const char *message;      // as in whale_result
+} whale_read;
+
 // The rest of a result. The library makes it. Later versions may add members at
 // the end.
 typedef struct whale_details {
@@ -318,6 +348,8 @@ typedef struct whale_details {
   size_t version_count;
   size_t failed_condition;
   whale_write_outcome outcome;  // writes and commits
+  const whale_read *reads;      // WHALE_GET_MANY: in the order of the keys
+  size_t read_count;
 } whale_details;
 
 // `result` is a pointer from the library, not the address of a copy. The
@@ -477,8 +509,13 @@ void whale_transaction_free(whale_transaction *transaction);
 // Lets `function` fill a new transaction, and commits that with `flags`. After
 // a conflict it pauses and starts again, `max_attempts` times in all (0: 100);
 // then it returns WHALE_FAILED_PRECONDITION. It repeats after no other failure,
-// so at most one attempt takes effect. If `function` returns another status
-// than WHALE_OK, nothing is committed, and that status is returned.
+// so at most one attempt takes effect.
+//
+// If `function` returns another status than WHALE_OK, nothing is written. If it
+// has read several keys and one of them has changed, that is a conflict.
+// Otherwise its status is returned. WHALE_CANCELLED, WHALE_DEADLINE_EXCEEDED
+// and WHALE_DATA_LOSS, which may be of a write that took effect, are returned
+// at once.
 typedef whale_status whale_transact_function(void *context,
                                              whale_transaction *transaction);
 whale_status whale_transact(whale_client *client,
@@ -497,6 +534,9 @@ typedef struct whale_change {
   int64_t expires_unix_ms;  // as in whale_details
   int typed;                // see WHALE_TYPED
   int batch_continues;      // the next change is of the same transaction
+  // Only with WHALE_WITH_EXPIRY. `value` is NULL for both.
+  int expired;  // the TTL of this version has ended
+  int synced;   // the mark after the present keys; its key is empty
 } whale_change;
 
 // The library makes it. Later versions may add members at the end.
@@ -516,8 +556,9 @@ typedef struct whale_changes {
 // WHALE_INVALID_ARGUMENT. `from` is `next` of the call before, or 0 for this
 // moment. `flags` may have WHALE_WITH_RESERVED and WHALE_FOLLOWS_SPLITS.
 //
-// Each change comes once, also if servers fail in between. Expiry is not a
-// change. The call does not wait for changes; whale_wait_changes() does.
+// Each change comes once, also if servers fail in between. Only a watch
+// can report expiry. The call does not wait for changes; whale_wait_changes()
+// does.
 //
 // WHALE_OUT_OF_RANGE: the log was cleaned, or a value was lost. Then call it
 // with `from` 0, list all keys, and continue from `next`.
@@ -541,7 +582,8 @@ void whale_free_changes(whale_changes *changes);
 typedef struct whale_watch whale_watch;
 
 // Begins at this moment, with the keys that begin with `prefix`. `flags` may
-// have WHALE_WITH_RESERVED. `*watch` is NULL after a failure.
+// have WHALE_WITH_RESERVED and WHALE_WITH_EXPIRY. `*watch` is NULL after a
+// failure.
 whale_status whale_watch_open(whale_client *client, const void *prefix,
                               size_t prefix_bytes, uint32_t flags,
                               whale_watch **watch);
