@@ -34,7 +34,7 @@ if(WHALE_BUILD_BENCH)
   find_package(CLI11 REQUIRED)
   whale_library(whale_bench_peers
     SOURCES peers/etcd_store.cc peers/redis_store.cc
-    DEPS whale_bench_ycsb whale_proto_grpc)
+    DEPS whale_bench_ycsb whale_proto_etcd)
   whale_test(bench_peers_redis_store_test SOURCES peers/redis_store_test.cc
              DEPS whale_bench_peers)
   whale_program(whale_bench_peer SOURCES peers/main.cc DEPS whale_bench_peers CLI11::CLI11)

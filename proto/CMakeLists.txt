@@ -1,25 +1,37 @@
 # NAME.pb.* (messages only: servers, clients and the simulator use them as
 # plain data) and NAME.grpc.pb.* (the services: control plane processes).
-set(gen ${PROJECT_BINARY_DIR}/proto)
-foreach(name control etcd setup)
-  add_custom_command(
-    OUTPUT ${gen}/${name}.pb.cc ${gen}/${name}.pb.h ${gen}/${name}.grpc.pb.cc ${gen}/${name}.grpc.pb.h
-    COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR}
+function(whale_generate_grpc name prefix)
+  set(stem ${PROJECT_BINARY_DIR}/${prefix}/${name})
+  add_custom_command(OUTPUT ${stem}.pb.cc ${stem}.pb.h ${stem}.grpc.pb.cc ${stem}.grpc.pb.h
+    COMMAND protobuf::protoc -I ${prefix}=${CMAKE_CURRENT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR}
             --grpc_out=${PROJECT_BINARY_DIR} --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN}
-            ${PROJECT_SOURCE_DIR}/proto/${name}.proto
+            ${CMAKE_CURRENT_SOURCE_DIR}/${name}.proto
     DEPENDS ${name}.proto VERBATIM)
+endfunction()
+set(gen ${PROJECT_BINARY_DIR}/proto)
+
+# A file's path is part of its symbols and is its key in protobuf's registry, and a program
+# with the SDK may have a proto/control.proto of its own. So the SDK's files are compiled as
+# whale/proto/NAME.proto. Their headers are included as proto/NAME.pb.h, like all others.
+set(sdk ${PROJECT_BINARY_DIR}/whale/proto)
+foreach(name control setup)
+  whale_generate_grpc(${name} whale/proto)
+  foreach(header ${name}.pb.h ${name}.grpc.pb.h)
+    file(CONFIGURE OUTPUT ${gen}/${header} CONTENT "#include \"whale/proto/${header}\"\n")
+  endforeach()
 endforeach()
-whale_library(whale_proto SOURCES ${gen}/control.pb.cc ${gen}/control.pb.h DEPS whale_common protobuf::libprotobuf)
-# The services as one file, because most of the time goes into gRPC's headers.
-file(CONFIGURE OUTPUT ${gen}/services.cc CONTENT "#include \"proto/control.grpc.pb.cc\"
-#include \"proto/etcd.grpc.pb.cc\"
-#include \"proto/setup.grpc.pb.cc\"
-")
+whale_library(whale_proto SOURCES ${sdk}/control.pb.cc ${sdk}/control.pb.h DEPS whale_common protobuf::libprotobuf)
+# One object for each file, so that a program's own code from control.proto can replace ours.
 whale_library(whale_proto_grpc
-  SOURCES ${gen}/services.cc ${gen}/control.grpc.pb.h
-          ${gen}/setup.pb.cc ${gen}/setup.pb.h ${gen}/setup.grpc.pb.h
-          ${gen}/etcd.pb.cc ${gen}/etcd.pb.h ${gen}/etcd.grpc.pb.h
+  SOURCES ${sdk}/control.grpc.pb.cc ${sdk}/control.grpc.pb.h
+          ${sdk}/setup.pb.cc ${sdk}/setup.pb.h ${sdk}/setup.grpc.pb.cc ${sdk}/setup.grpc.pb.h
   DEPS whale_proto PkgConfig::GRPCPP)
+
+# Only coordinators and benchmarks link it: a program with the SDK may have an etcd client.
+whale_generate_grpc(etcd proto)
+whale_library(whale_proto_etcd
+  SOURCES ${gen}/etcd.pb.cc ${gen}/etcd.pb.h ${gen}/etcd.grpc.pb.cc ${gen}/etcd.grpc.pb.h
+  DEPS protobuf::libprotobuf PkgConfig::GRPCPP)
 
 # The messages of gRPC's standard services. Only coordinators link them: a
 # program with the SDK may have its own.

@@ -13,7 +13,7 @@ whale_program(whale_deployed_driver
   SOURCES driver/etcd_connection.cc driver/floor.cc driver/load.cc driver/main.cc
           driver/resp_connection.cc driver/sdk_connection.cc driver/spread_connection.cc
           driver/tls_stream.cc
-  DEPS whale_bench_schedule whale_client whale_proto_grpc OpenSSL::SSL)
+  DEPS whale_bench_schedule whale_client whale_proto_etcd OpenSSL::SSL)
 add_library(whale_no_delay MODULE no_delay.cc)
 target_link_options(whale_no_delay PRIVATE -Wl,--as-needed)
 add_dependencies(whale_deployed_driver whale_no_delay)

@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
 
 #include "absl/status/status.h"
+#include "absl/strings/strip.h"
 #include "proto/control.pb.h"
 #include "proto/health.pb.h"
 
@@ -29,6 +31,19 @@ bool IsServedFile(const FileDescriptor* file) {
   return std::ranges::count(ServedFiles(), file) != 0;
 }
 
+// Callers know a file by its path in the source, without the prefix that
+// proto/CMakeLists.txt gives it.
+std::string PublicName(const FileDescriptor* file) {
+  return std::string(absl::StripPrefix(file->name(), "whale/"));
+}
+
+const FileDescriptor* FindByPublicName(const std::string& name) {
+  for (const FileDescriptor* file : ServedFiles()) {
+    if (PublicName(file) == name) return file;
+  }
+  return nullptr;
+}
+
 void SetNotFound(ServerReflectionResponse* response) {
   auto* error = response->mutable_error_response();
   error->set_error_code(static_cast<int>(absl::StatusCode::kNotFound));
@@ -40,6 +55,7 @@ void SetFile(const FileDescriptor* file, ServerReflectionResponse* response) {
   google::protobuf::FileDescriptorProto description;
   file->CopyTo(&description);
   file->CopyJsonNameTo(&description);
+  description.set_name(PublicName(file));
   response->mutable_file_descriptor_response()->add_file_descriptor_proto(
       description.SerializeAsString());
 }
@@ -69,7 +85,7 @@ ServerReflectionResponse Reflect(const ServerReflectionRequest& request) {
   if (request.has_list_services()) {
     ListServices(&response);
   } else if (request.has_file_by_filename()) {
-    SetFile(pool.FindFileByName(request.file_by_filename()), &response);
+    SetFile(FindByPublicName(request.file_by_filename()), &response);
   } else if (request.has_file_containing_symbol()) {
     SetFile(pool.FindFileContainingSymbol(request.file_containing_symbol()),
             &response);

@@ -132,9 +132,10 @@ class AdminApiTest(TestCase):
             call = self.channel.stream_stream(
                 f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo",
                 request.SerializeToString, reflection.ServerReflectionResponse.FromString)
-            listed, described, unknown = call(iter([
+            listed, described, named, unknown = call(iter([
                 request(list_services=""),
                 request(file_containing_symbol="whale.proto.Admin.CheckPlan"),
+                request(file_by_filename="proto/control.proto"),
                 request(file_by_filename="proto/etcd.proto")]), metadata=bearer("read-only"))
             self.assertLessEqual(
                 {"whale.proto.Admin", "whale.proto.Cluster", "grpc.health.v1.Health"},
@@ -143,6 +144,8 @@ class AdminApiTest(TestCase):
                 *described.file_descriptor_response.file_descriptor_proto)
             self.assertEqual({message.name for message in file.message_type},
                              set(pb.DESCRIPTOR.message_types_by_name))
+            self.assertEqual(file.name, "proto/control.proto")
+            self.assertEqual(named.file_descriptor_response, described.file_descriptor_response)
             self.assertEqual(unknown.error_response.error_code, grpc.StatusCode.NOT_FOUND.value[0])
             self.assertEqual(self.refusal(lambda: list(call(iter([request(list_services="")])))),
                              "UNAUTHENTICATED")
