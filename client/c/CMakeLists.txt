@@ -14,7 +14,7 @@ target_link_options(whale_c_module PRIVATE -Wl,--wrap=${add_descriptors}
   -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/module.map)
 
 # The file names of the gRPC and the protobuf that the module uses, such as
-# libgrpc.so.29: library.cc must tell them from others.
+# libgrpc.so.29: loader.cc must tell them from others.
 function(whale_soname name result)
   find_library(library_${name} ${name} REQUIRED)
   file(REAL_PATH ${library_${name}} path)
@@ -24,7 +24,7 @@ endfunction()
 whale_soname(grpc grpc_library)
 whale_soname(protobuf protobuf_library)
 
-add_library(whale_c SHARED library.cc)
+add_library(whale_c SHARED library.cc loader.cc)
 # With exceptions, a destructor would need libstdc++.
 target_compile_options(whale_c PRIVATE -fno-exceptions)
 add_dependencies(whale_c whale_c_module)

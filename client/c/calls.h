@@ -6,8 +6,10 @@
 // static libraries of them cannot be part of a shared library, because they are
 // not compiled for it.)
 //
-// Both are always installed together and check each other's version. So this
-// boundary may change, while whale/whale.h only grows.
+// The module is loaded at the first call, which may come after an upgrade of
+// the package. So it serves the libraries of all releases from 0.15.1 on: the
+// tables here only grow at their ends, and nothing else changes
+// (tests/releases/interface.py).
 #ifndef WHALE_CLIENT_C_CALLS_H_
 #define WHALE_CLIENT_C_CALLS_H_
 
@@ -151,7 +153,7 @@ struct Calls {
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module
-// is of another version than the library that asks.
+// is older than the library that asks, or that is older than 0.15.1.
 inline constexpr char kCallsSymbol[] = "whale_module_calls";
 using GetCalls = const Calls*(const char* library_version);
 

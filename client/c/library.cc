@@ -1,17 +1,15 @@
 // libwhale.so.0: loads the module and passes calls on to it (calls.h). Uses
 // nothing that needs another library than libc.
-#include <dlfcn.h>
-#include <link.h>
-#include <unistd.h>
+#include <pthread.h>
 
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <climits>
 #include <cstdio>
 #include <cstring>
 
 #include "client/c/calls.h"
+#include "client/c/loader.h"
 #include "client/shared/no_cancel.h"
 
 namespace {
@@ -35,64 +33,13 @@ whale_status NoClient() {
               "the client is NULL; whale_connect() makes one");
 }
 
-// Returns true if the program has `symbol` from another library than the
-// module's. In the wheel, the module has renamed copies of its libraries.
-bool HasOther(const char* symbol, const char* folder, const char* library) {
-  void* const found = dlsym(RTLD_DEFAULT, symbol);
-  Dl_info info;
-  if (found == nullptr || dladdr(found, &info) == 0) return false;
-  char copy[PATH_MAX + NAME_MAX];
-  std::snprintf(copy, sizeof(copy), "%s/whale/%s.whale", folder, library);
-  return std::strstr(info.dli_fname, library) == nullptr ||
-         access(copy, F_OK) == 0;
-}
-
-// With RTLD_DEEPBIND, the module's libraries prefer each other's symbols to
-// those of the program. This disturbs programs that replace operator new, so it
-// is used only if the program has another gRPC or protobuf.
-int DeepBinding(const char* folder) {
-  return HasOther("grpc_init", folder, WHALE_GRPC_LIBRARY) ||
-                 HasOther("_ZN6google8protobuf23ShutdownProtobufLibraryEv",
-                          folder, WHALE_PROTOBUF_LIBRARY)
-             ? RTLD_DEEPBIND
-             : 0;
-}
-
 // Two threads may load at the same time, and get the same module.
 whale_status Load() {
   if (calls.load(std::memory_order_acquire) != nullptr) return WHALE_OK;
-  Dl_info info;
-  void* self = nullptr;
-  char folder[PATH_MAX];
-  char path[PATH_MAX + sizeof("/whale/client.so")];
-  if (dladdr1(&calls, &info, &self, RTLD_DL_LINKMAP) == 0 ||
-      dlinfo(self, RTLD_DI_ORIGIN, folder) != 0) {
-    return Fail(WHALE_INTERNAL, "%s", "libwhale cannot find its own folder");
-  }
-  std::snprintf(path, sizeof(path), "%s/whale/client.so", folder);
-  void* const module =
-      dlopen(path, RTLD_NOW | RTLD_LOCAL | DeepBinding(folder));
-  if (module == nullptr) {
-    const char* const why = dlerror();
-    if (std::strstr(why, std::strerror(EMFILE)) != nullptr) {
-      return Fail(WHALE_RESOURCE_EXHAUSTED,
-                  "%s; close some, or raise `ulimit -n`", why);
-    }
-    return Fail(WHALE_UNIMPLEMENTED,
-                "libwhale cannot load its module; install whale again: %s",
-                why);
-  }
-  auto* const get = reinterpret_cast<whale::c::GetCalls*>(
-      dlsym(module, whale::c::kCallsSymbol));
-  const Calls* const found = get != nullptr ? get(WHALE_VERSION) : nullptr;
-  if (found == nullptr) {
-    return Fail(WHALE_UNIMPLEMENTED,
-                "%.500s is not of version %s as libwhale is; restart this "
-                "program, or install whale again",
-                path, WHALE_VERSION);
-  }
-  calls.store(found, std::memory_order_release);
-  return WHALE_OK;
+  const Calls* found = nullptr;
+  const whale_status status = whale::c::LoadModule(&found, &last_message);
+  if (status == WHALE_OK) calls.store(found, std::memory_order_release);
+  return status;
 }
 
 // Calls through it are not ended by pthread_cancel.

@@ -352,6 +352,8 @@ google::protobuf::internal::AddDescriptorsRunner::AddDescriptorsRunner(
 
 extern "C" const whale::c::Calls* whale_module_calls(
     const char* library_version) {
-  return std::strcmp(library_version, WHALE_VERSION) == 0 ? &whale::c::kCalls
-                                                          : nullptr;
+  // Earlier libraries had other tables, and later ones may have longer ones.
+  const bool is_served = strverscmp(library_version, "0.15.1") >= 0 &&
+                         strverscmp(library_version, WHALE_VERSION) <= 0;
+  return is_served ? &whale::c::kCalls : nullptr;
 }
