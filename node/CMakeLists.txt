@@ -2,7 +2,7 @@ whale_library(whale_node
   SOURCES answers.cc callers.cc client_port.cc client_values.cc grants.cc link_watch.cc list_queue.cc peers.cc
           reports.cc request_router.cc scrubbing.cc server.cc slot_shares.cc value_buffers.cc volatile_cells.cc
           health/disk_watch.cc health/health_watch.cc health/link_deaths.cc health/peer_watch.cc health/recent_median.cc
-          copy/run_reads.cc link_load/link_load.cc
+          copy/history_copy.cc copy/run_reads.cc link_load/link_load.cc
           roles/backup_channel.cc roles/backup_reads.cc roles/backup_role.cc
           roles/backup_segments.cc roles/chain_sender.cc roles/copy_source.cc
           roles/epoch_confirm.cc roles/read_gate.cc roles/leases/peer_leases.cc roles/stalled_backups.cc

@@ -20,6 +20,21 @@ bool IsBeingHandedKeys(const logstore::Pool& pool, const Replica& replica) {
   return shard >= pool.shard_counts().kept && shard < pool.shard_counts().named;
 }
 
+// Their history for watches must not keep the others from sparing slots.
+void TellWhetherSlotsAreNeeded(
+    const logstore::Pool& pool,
+    const std::vector<std::unique_ptr<Replica>>& replicas) {
+  const bool are_needed =
+      std::ranges::any_of(replicas, [&](const auto& replica) {
+        return replica->IsOutOfRoom() ||
+               (!replica->is_absent() && IsBeingHandedKeys(pool, *replica) &&
+                replica->IsOverfull());
+      });
+  for (const auto& replica : replicas) {
+    replica->set_neighbor_needs_slots(are_needed);
+  }
+}
+
 }  // namespace
 
 // Nobody cleans a released log, and it stays until its shard is whole
@@ -90,6 +105,7 @@ void SlotShares::Turn(const std::vector<std::unique_ptr<Replica>>& replicas) {
   if (runtime_->now_ns < next_ns_ || !pool.slots_can_move()) return;
   next_ns_ = runtime_->now_ns + kPauseNs;
   MakeRoomForLearners(replicas);
+  TellWhetherSlotsAreNeeded(pool, replicas);
   const std::vector<uint32_t> shares = SetShares(replicas);
   MakeAreas(replicas);
   const Replica* taker = nullptr;

@@ -43,6 +43,17 @@ inline constexpr uint32_t kMostToSpare = 850;
 // From this fullness on, puts are refused.
 inline constexpr uint32_t kMostForPuts = 920;
 
+// Full segments that stay in the run for watches, also in a well-filled pool.
+inline constexpr uint64_t kMinHistorySegments = 2;
+
+// All records of a history may be dead, so it gets half of the free space.
+constexpr uint64_t HistorySegmentsThatFit(uint64_t capacity_bytes,
+                                          uint64_t live_bytes,
+                                          uint64_t segment_bytes) {
+  if (live_bytes >= capacity_bytes) return 0;
+  return (capacity_bytes - live_bytes) / 2 / segment_bytes;
+}
+
 class Cleaner {
  public:
   // Values that are being written to clients straight from the logs, counted
@@ -113,9 +124,17 @@ class Cleaner {
   void RecycleOverdue(absl::FunctionRef<void(uint32_t slot)> disconnect);
   // A member has just left, and will need the run from there on.
   void set_keeps_log(bool keeps_log) { keeps_log_ = keeps_log; }
+  // A learner copies the run from `segment` on. The floor stays there until
+  // `until_ns`, as far as it would for an absent member.
+  void KeepForLearner(uint64_t segment, int64_t until_ns) {
+    copied_segment_ = segment;
+    copied_until_ns_ = until_ns;
+  }
+  // A learner or a split's child on this server does not fit into its slots.
+  void set_neighbor_needs_slots(bool needs) { neighbor_needs_slots_ = needs; }
   // The server's slots, divided by its shards. Others may still have to give
   // this shard some of its share.
-  void set_share(uint32_t slots) { share_ = slots; }
+  void set_share(uint32_t slots);
   // Bytes of live data that fit into the shard's share; 0: not known yet.
   uint64_t share_capacity() const;
   // Live bytes in 1/1000 of what fits into the shard's slots or its share,
@@ -130,8 +149,9 @@ class Cleaner {
   // Slots are running out, tombstones are many, or a full pool may soon have
   // room.
   bool NeedsRoom() const;
-  // Hurries expiry for a while, although this pool has room. A smaller pool
-  // needs the primary's time, and a learner its count of live data.
+  // Hurries expiry and the dropping of tombstones for a while, although this
+  // pool has room. A smaller pool needs the primary's time, and a learner its
+  // count of live data.
   void OnOtherReplicaIsFull();
   // Other replicas miss the records at these LSNs, so no tombstone among them
   // is dropped. An incomplete list adds to the last one.
@@ -243,7 +263,16 @@ class Cleaner {
   bool HasRoomForNotes() const;
   // Full segments that the next floor leaves in the run.
   uint64_t KeptSegments() const;
-  uint64_t SegmentsForAbsent() const;
+  // The lower bound for that, which also holds in well-filled pools.
+  uint64_t MinKeptSegments() const;
+  // Returns how many of `kept` segments may stay, so that no write waits.
+  uint64_t YieldToWriters(uint64_t kept) const;
+  // REQUIRES: the segment is in the run.
+  bool IsEmptierThanSettled(uint64_t segment) const;
+  // Full segments that stay even if the run has many tombstones.
+  uint64_t SegmentsWithTombstones() const;
+  // Those before the segment `last` that stay for absent members and learners.
+  uint64_t SegmentsForOthers(uint64_t last) const;
   std::optional<uint64_t> NextFloor() const;
   void Uncount(const Notes& notes);
 
@@ -253,6 +282,10 @@ class Cleaner {
 
   ReplicaState* const state_;
   bool keeps_log_ = false;
+  bool neighbor_needs_slots_ = false;
+  uint64_t copied_segment_ = 0;  // see KeepForLearner
+  int64_t copied_until_ns_ = INT64_MIN;
+  int64_t other_is_full_until_ns_ = INT64_MIN;
   uint32_t share_ = 0;        // slots; 0: not known yet
   Lsn paced_at_;              // the log's end at the last turn that gathered
   uint64_t batch_bytes_ = 0;  // its last growth from one such turn to the next

@@ -18,8 +18,6 @@ using logstore::kCleanerSlots;
 using logstore::RecordHeader;
 using logstore::RecordType;
 
-// The run keeps this part of the slots that live data does not need.
-constexpr uint64_t kKeptPart = 4;
 // The last free slot is for copies: only they free others.
 constexpr uint32_t kSparedByNotes = 1;
 
@@ -37,61 +35,19 @@ bool Cleaner::HasRoomForNotes() const {
   return free > too_few_ && (free >= kCleanerSlots || gets_no_more);
 }
 
-// A stretch of the run stays for readers of changes, and for replicas that were
-// away for a moment. Its dead records take up room, so it is short where there
-// is little.
-uint64_t Cleaner::KeptSegments() const {
-  const uint64_t quota = state_->pool->quota(state_->shard);
-  const uint64_t live = state_->live.total().live;
-  if (!IsScarce()) {
-    return (quota - std::min(quota, live / SlotCapacity())) / kKeptPart;
-  }
-  if (Planted("run-dropped-at-once")) return 0;
-  // A learner copies the run with its dead records, and must fit into a share.
-  if (2 * live > capacity()) return 0;
-  // Small pools are scarce whenever they clean, however empty they are.
-  const uint64_t needed =
-      kCleanerSlots + kWriteSlots + live * 1000 / kMostToSpare / SlotCapacity();
-  const uint64_t unneeded = quota - std::min(quota, needed);
-  // A kept segment would take the place of the slot that another shard gets.
-  if (IsAboveShare() && unneeded <= 2) return 0;
-  return (unneeded + kKeptPart - 1) / kKeptPart;
-}
-
-// Writers still have the segments that were granted ahead when the last slot
-// for them is taken. Expired keys are dropped only below the run, so with TTLs
-// it gives way well before a put is refused or a key is evicted.
-uint64_t Cleaner::SegmentsForAbsent() const {
-  if (!keeps_log_ || Planted("log-not-kept")) return 0;
-  if (Planted("log-kept-from-writers")) return UINT64_MAX;
-  constexpr uint32_t kMaxWithTtls = 800;
-  const logstore::LiveBytes::Use& use = state_->live.total();
-  if (FreeSlots() <= kCleanerSlots || IsAboveShare() ||
-      now_ns_ < helps_until_ns_ ||
-      fullness() >= (use.expiring > 0 ? kMaxWithTtls : kMostToSpare)) {
-    return 0;
-  }
-  return (capacity() - use.live) / 2 / SlotCapacity();
-}
-
 std::optional<uint64_t> Cleaner::NextFloor() const {
   const logstore::Log& log = state_->log;
   const Lsn limit = Planted("floor-above-limit") ? kMaxLsn : state_->limit;
   const uint64_t highest = log.SegmentOf(std::min(limit, state_->Applied()));
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
-  uint64_t floor = last - std::min(last, KeptSegments());
-  // Every segment may end full of tombstones. The one that has just ended
-  // stays, or readers of changes would lose their place again and again.
-  // Deletes in a fuller pool may be meant to make room.
-  constexpr uint32_t kHalfFull = 500;
-  const bool spares_segment =
-      log.floor() + 1 >= last &&
-      (state_->live.total().expiring > 0 || fullness_of_share() < kHalfFull);
-  if (RunHasManyTombstones() && !spares_segment) {
+  if (highest <= log.floor()) return std::nullopt;
+  uint64_t floor =
+      last - std::min(last, std::max(KeptSegments(), MinKeptSegments()));
+  if (RunHasManyTombstones() && log.floor() + SegmentsWithTombstones() < last) {
     floor = std::max(floor, log.floor() + 1);
   }
-  floor =
-      std::min({floor, highest, last - std::min(last, SegmentsForAbsent())});
+  floor = std::min(
+      {floor, highest, last - std::min(last, SegmentsForOthers(last))});
   if (floor <= log.floor()) return std::nullopt;
   return floor;
 }

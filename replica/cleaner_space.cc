@@ -52,6 +52,15 @@ bool Cleaner::NeedsExpiry() const {
 
 void Cleaner::OnOtherReplicaIsFull() {
   if (state_->live.total().expiring > 0) helps_until_ns_ = now_ns_ + kHelpNs;
+  // The history's tombstones must go now, even if nobody writes.
+  if (now_ns_ >= other_is_full_until_ns_) tombstones_stay_until_ = Lsn();
+  other_is_full_until_ns_ = now_ns_ + kHelpNs;
+}
+
+void Cleaner::set_share(uint32_t slots) {
+  // The history's tombstones may not fit into a smaller share.
+  if (slots < share_) tombstones_stay_until_ = Lsn();
+  share_ = slots;
 }
 
 bool Cleaner::HasManyTombstones() const {

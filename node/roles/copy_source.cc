@@ -159,6 +159,12 @@ void CopySource::OnWantSegments(ServerId from,
     learner->heard_at_ns = parts_.runtime->now_ns;
     if (gets_on) learner->got_on_at_ns = parts_.runtime->now_ns;
   }
+  // The limit protects no copy of the history. A learner that is about to
+  // restart may begin at the floor.
+  parts_.state->cleaner.KeepForLearner(
+      first < log.floor() ? log.floor()
+                          : log.SegmentOf(NeededFrom(/*wait=*/true)),
+      parts_.runtime->now_ns + kLearnerStuckNs + grace_ns_);
   // A backup may have records that a cut removes, and lack committed values.
   const Lsn end = Planted("source-uncommitted")
                       ? state.backup_log.durable()

@@ -21,6 +21,10 @@ constexpr int64_t kAskNs = 5'000'000;
 constexpr int64_t kAskAgainNs = 100'000'000;
 // The cleaner and other shards make room meanwhile.
 constexpr int64_t kRestartNs = 1'000'000'000;
+// A new replica's share is known by then (node/slot_shares.h).
+constexpr int64_t kShareNs = 50'000'000;
+// So long a copy waits for slots of other shards before it drops its history.
+constexpr int64_t kHistoryWaitsNs = 250'000'000;
 // Writers that wait for the copy get more with each request.
 constexpr int64_t kAskForWritersNs = 20'000'000;
 // A copy that has got on within this time is not stalled. It is longer than the
@@ -50,13 +54,15 @@ std::vector<ServerId> BackupsToCopyFrom(const ShardParts& parts) {
 
 }  // namespace
 
-LearnerRole::LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch)
+LearnerRole::LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch,
+                         bool has_restarted)
     : Role(epoch),
       parts_(parts),
       source_(source),
       refill_end_(parts.wanted->refill_end()),
       reads_(parts, epoch),
       settled_(parts, source, epoch),
+      history_(parts.state, parts.wanted, has_restarted),
       disk_(&parts.state->pool->domain()),
       sources_(BackupsToCopyFrom(parts)),
       got_on_at_ns_(parts.runtime->now_ns),
@@ -143,8 +149,13 @@ bool LearnerRole::OnMessage(ServerId from, std::span<const std::byte> message) {
 void LearnerRole::OnCopyLimit(const wire::CopyLimit& message) {
   replica::ReplicaState& state = *parts_.state;
   if (at() < Lsn(message.begin)) {
+    const int64_t now_ns = parts_.runtime->now_ns;
+    if (history_.AwaitsShare() && now_ns < got_on_at_ns_ + kShareNs) {
+      ask_at_ns_ = now_ns + kAskNs;
+      return;
+    }
     RareBranch<"learn: the primary has cleaned what comes next">();
-    must_restart_at_ = Lsn(message.limit);
+    must_restart_at_ = history_.RestartAt(message);
     return;
   }
   if (ShouldRestart(message.header.count)) {
@@ -156,7 +167,7 @@ void LearnerRole::OnCopyLimit(const wire::CopyLimit& message) {
   committed_ = std::max(committed_, Lsn(message.committed));
   limit_ = std::max(committed_, refill_end_);
   if (Planted("refilled-tail-committed")) committed_ = limit_;
-  state.limit = std::max(state.limit, Lsn(message.limit));
+  state.limit = std::max(state.limit, history_.OwnLimit(message));
   segments_.ForgetBelow(state.log.SegmentOf(at()));
   ask_at_ns_ = parts_.runtime->now_ns + kAskNs;
 }
@@ -239,6 +250,7 @@ bool LearnerRole::Copy() {
   } else if (!lacks_segment_) {
     had_room_at_ns_ = now_ns;
   }
+  if (now_ns >= had_room_at_ns_ + kHistoryWaitsNs) history_.GiveUp();
   // The primary keeps its run for learners that get on.
   if (now_ns - asked_at_ns_ >=
           (race_.is_lost() ? kAskForWritersNs : kAskAgainNs) ||
@@ -270,9 +282,10 @@ bool LearnerRole::ReadRun() {
     Ask();
     return false;
   }
-  // Records of a session that is not known yet would be ignored.
+  // Records of a session that is not known yet would be ignored. So would the
+  // notes of answers, once the floor has risen.
   const bool lacks_sessions =
-      state.filling && state.filling->at.part == wire::kCopySessions;
+      state.filling && state.filling->at.part <= wire::kCopyAnswers;
   return !lacks_sessions && parts_.runtime->now_ns >= NextRunReadNs() &&
          StartRead(member, *segment);
 }
@@ -308,8 +321,12 @@ int64_t LearnerRole::NextReadNs() const {
       {read_at_ns_, parts_.runtime->link_load.copy_at_ns(), YieldsUntilNs()});
 }
 
+bool LearnerRole::IsRunLimited() const {
+  return at() < new_from_ && !history_.FallsBehind(committed_ - new_from_);
+}
+
 int64_t LearnerRole::NextRunReadNs() const {
-  return at() < new_from_ ? NextReadNs() : read_at_ns_;
+  return IsRunLimited() ? NextReadNs() : read_at_ns_;
 }
 
 void LearnerRole::CountRead(uint64_t bytes, bool limited) {
@@ -350,7 +367,7 @@ bool LearnerRole::StartRead(ServerId member, const fabric::Grant& segment) {
     reads_.Abandon();
     return false;
   }
-  const bool is_limited = at() < new_from_;
+  const bool is_limited = IsRunLimited();
   const uint64_t bytes = reads_.Post(*peer, segment, limit, is_limited);
   CountRead(bytes, is_limited);
   return bytes > 0;

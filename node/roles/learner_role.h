@@ -22,6 +22,7 @@
 #include "chain/copy_sources.h"
 #include "common/ids.h"
 #include "metadata_mcast/segment_grants.h"
+#include "node/copy/history_copy.h"
 #include "node/copy/run_reads.h"
 #include "node/roles/disk_pace.h"
 #include "node/roles/role.h"
@@ -34,8 +35,10 @@ namespace whale::node {
 class LearnerRole final : public Role {
  public:
   // REQUIRES: the shard's state has the history of `epoch`, and no record that
-  // the history does not allow.
-  LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch);
+  // the history does not allow. `has_restarted`: at must_restart_at() of the
+  // last role.
+  LearnerRole(const ShardParts& parts, ServerId source, Epoch epoch,
+              bool has_restarted = false);
 
   ServerId source() const { return source_; }
   Lsn refill_end() const { return refill_end_; }
@@ -68,6 +71,8 @@ class LearnerRole final : public Role {
   int64_t YieldsUntilNs() const;
   int64_t NextReadNs() const;
   int64_t NextCopyNs() const;
+  // Returns true if the next READ of the run counts for the speed of copying.
+  bool IsRunLimited() const;
   // When more of the run may be READ.
   int64_t NextRunReadNs() const;
   // `limited`: the bytes count for the speed of copying.
@@ -102,6 +107,7 @@ class LearnerRole final : public Role {
 
   RunReads reads_;
   SettledCopier settled_;
+  HistoryCopy history_;
   DiskPace disk_;
   std::optional<Lsn> must_restart_at_;
   metadata_mcast::SegmentGrants segments_;

@@ -203,7 +203,8 @@ bool Replica::RestartCopy() {
   state_.history = logstore::HistoryFrom(wanted_.history());
   state_.BeginCopy(*begin);
   durable_.BeginCopy(wanted_, state_);
-  role_.emplace<LearnerRole>(parts_, source, wanted_epoch());
+  role_.emplace<LearnerRole>(parts_, source, wanted_epoch(),
+                             /*has_restarted=*/true);
   return false;
 }
 

@@ -72,6 +72,9 @@ class Replica final {
   // See replica::Cleaner.
   bool IsOverfull() const { return state_.cleaner.fullness() > 1000; }
   void set_share(uint32_t slots) { state_.cleaner.set_share(slots); }
+  void set_neighbor_needs_slots(bool needs) {
+    state_.cleaner.set_neighbor_needs_slots(needs);
+  }
 
   // --- Splits ---
   const replica::ShardKeys& keys() const { return state_.keys; }

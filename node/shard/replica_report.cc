@@ -114,6 +114,8 @@ void Replica::FillReport(proto::ShardReport* report) const {
   if (wanted_.has_policy()) *report->mutable_policy() = wanted_.policy();
   report->set_log_bytes(uint64_t{state_.cleaner.UsedSlots()} *
                         state_.log.segment_bytes());
+  report->set_history_bytes(state_.committed -
+                            std::min(state_.committed, state_.log.begin()));
   report->set_has_lease(phase_ == Phase::kActive && gate_.HadLease());
   // Rounded up, because 0 stands for unknown.
   report->set_peer_round_trip_us((peer_leases_.round_trip_ns() + 999) / 1000);

@@ -138,6 +138,8 @@ proto::ShardDirective DirectiveFor(const ShardView& view,
   FillMembers(view, &directive);
   FillRefill(view, server.id(), &directive);
   directive.set_keeps_log(view.IsMember(server.id()) && KeepsLog(view));
+  directive.set_copies_history(directive.step() == proto::STEP_LEARN &&
+                               stored.members_size() >= stored.placed_size());
   directive.set_committed(stored.committed());
   directive.set_start(stored.start());
   *directive.mutable_history() = stored.history();
