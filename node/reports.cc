@@ -131,6 +131,7 @@ void Reports::Fill(const Replicas& replicas,
   *report->mutable_witness() = witness_;
   report->set_ticket_key(runtime_->keys.newest());
   FillStages(report);
+  report->set_evicted_keys(runtime_->counters.evicted);
   if (runtime_->cluster_clock.is_in_use()) {
     report->set_time_ms(runtime_->ClusterNowMs());
   }
