@@ -20,6 +20,7 @@ inline constexpr std::string_view kReservedPrefix =
 static_assert(kReservedPrefix.size() == 16);
 
 // The byte after the prefix says whose key it is.
+inline constexpr char kScriptKeyTag = 's';  // gateway/script_keys.h
 inline constexpr char kVolumeKeyTag = 'v';
 // In a volume's key, the next byte marks the head, and its name follows.
 inline constexpr char kVolumeHeadTag = 'h';
@@ -28,6 +29,11 @@ inline constexpr size_t kLiveVolumeHeadBytes = 80;
 
 constexpr bool IsReservedKey(std::string_view key) {
   return key.starts_with(kReservedPrefix);
+}
+
+constexpr bool IsScriptKey(std::string_view key) {
+  return IsReservedKey(key) &&
+         key.substr(kReservedPrefix.size()).starts_with(kScriptKeyTag);
 }
 
 constexpr bool IsVolumeKey(std::string_view key) {

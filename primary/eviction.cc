@@ -82,7 +82,9 @@ std::vector<logstore::Index::Walked> Eviction::NextVictims(uint64_t now_ms,
   std::erase_if(page, [&](const auto& entry) {
     if (!with_swept && state_->live.IsSwept(*entry.record)) return true;
     // The coordinator may not have known of a volume that was just created.
+    // Shared scripts are written once, so they would always be the oldest keys.
     return logstore::IsTombstone(*entry.record) ||
+           IsScriptKey(logstore::KeyOf(*entry.record)) ||
            IsVolumeKey(logstore::KeyOf(*entry.record)) ||
            !state_->keys.Serves(logstore::KeyOf(*entry.record),
                                 logstore::KeyHashOf(*entry.record));

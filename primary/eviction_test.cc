@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
+#include "common/reserved_keys.h"
 #include "replica/test_replica.h"
 
 namespace whale::primary::eviction_test {
@@ -42,7 +43,9 @@ class EvictionTest : public testing::Test,
     ordering_.OpenSession(Write{.session = kSession});
   }
   void Put(int number, uint64_t lifetime_ms = 0) {
-    const std::string key = absl::StrCat("key", number);
+    Put(absl::StrCat("key", number), lifetime_ms);
+  }
+  void Put(const std::string& key, uint64_t lifetime_ms = 0) {
     Write put{.type = wire::RequestType::kPut,
               .session = kSession,
               .request = RequestNumber(++requests_),
@@ -58,8 +61,8 @@ class EvictionTest : public testing::Test,
     state_.backup_log.OnAnnouncedUpTo(state_.log.end());
     state_.Apply();
   }
-  bool Has(int number) {
-    const std::string key = absl::StrCat("key", number);
+  bool Has(int number) { return Has(absl::StrCat("key", number)); }
+  bool Has(const std::string& key) {
     const auto* record = replica::FindOrdered(state_, HashKey(key), key);
     return record != nullptr && !logstore::IsTombstone(*record);
   }
@@ -93,6 +96,16 @@ TEST_F(EvictionTest, OldestKeysGoFirst) {
   CommitAll();
   EXPECT_EQ(eviction_.Turn(RoomFor(0)), 5u);
   for (int i = 0; i < 40; ++i) EXPECT_EQ(Has(i), i >= 5) << i;
+}
+
+TEST_F(EvictionTest, SharedScriptsStay) {
+  const std::string key = std::string(kReservedPrefix) + kScriptKeyTag + 'a';
+  Put(key);
+  for (int i = 0; i < 39; ++i) Put(i);
+  CommitAll();
+  eviction_.Turn(RoomFor(0));
+  EXPECT_TRUE(Has(key));
+  EXPECT_FALSE(Has(0));
 }
 
 TEST_F(EvictionTest, KeyThatWasJustWrittenAgainStays) {

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "common/reserved_keys.h"
-#include "gateway/script_keys.h"
 #include "tools/backup/history_record.h"
 
 namespace whale::tools {
@@ -30,7 +29,7 @@ constexpr bool IsReceiptKey(std::string_view key) {
 }
 // Returns false for keys that the files of shards leave out.
 constexpr bool IsBackedUpAsKey(std::string_view key) {
-  return !IsVolumeKey(key) && !IsReceiptKey(key) && !gateway::IsScriptKey(key);
+  return !IsVolumeKey(key) && !IsReceiptKey(key) && !IsScriptKey(key);
 }
 
 // Receipts store the numbers.

@@ -10,8 +10,8 @@
 #include "absl/time/time.h"
 #include "common/cluster_clock.h"
 #include "common/pool_advice.h"
+#include "common/reserved_keys.h"
 #include "common/status_macros.h"
-#include "gateway/script_keys.h"
 #include "tools/backup/receipt.h"
 #include "tools/commands/dump_format3.h"
 #include "tools/output.h"
@@ -80,7 +80,7 @@ absl::Status DumpShard(const std::vector<const PoolView*>& pools, ShardId shard,
                            SomeOf(keys.disputed)));
   }
   for (const logstore::RecordHeader* header : keys.records) {
-    if (IsReceiptKey(KeyOf(*header)) || gateway::IsScriptKey(KeyOf(*header))) {
+    if (IsReceiptKey(KeyOf(*header)) || IsScriptKey(KeyOf(*header))) {
       continue;
     }
     const uint64_t expiry = logstore::ExpiryOf(*header);
