@@ -4,7 +4,7 @@ whale_library(whale_client_core
           batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
           readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
-          home_reads.cc
+          get_bundler.cc gets.cc home_reads.cc
           lock/free_signal.cc lock/lock_core.cc lock/locker.cc readers/watch_position.cc
           outcome_payload.cc rollback/footprint.cc rollback/guard.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
@@ -19,7 +19,7 @@ whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_clien
 
 whale_library(whale_client
   SOURCES conversions.cc coordinator_link.cc grpc_use.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
-          get_bundler.cc own_ips.cc
+          own_ips.cc
           map_pool.cc sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
           lock/client_lock.cc sdk_lock.cc transact.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable

@@ -35,8 +35,8 @@ void Core::Impl::OnBehalfOf(const Caller& caller,
                             absl::FunctionRef<void()> submit) {
   // The name may be in use again.
   if (!canceled_.empty() && canceled_.contains(caller.name)) EndCanceled();
+  const absl::Cleanup reset = [this, outer = caller_] { caller_ = outer; };
   caller_ = caller;
-  const absl::Cleanup reset = [this] { caller_ = {}; };
   submit();
 }
 
@@ -48,6 +48,7 @@ void Core::Impl::Cancel(const void* name) {
 }
 
 void Core::Impl::EndCanceled() {
+  bundler_.Cancel(&canceled_);
   std::vector<PendingOperation*> ended;
   for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
        operation = deadlines_.Next(operation)) {

@@ -121,23 +121,25 @@ Operation MakeWrite(const Mutation& mutation) {
   return operation;
 }
 
+ReadLevel ReadLevelOf(Consistency consistency) {
+  switch (consistency) {
+    case Consistency::kSession:
+      return ReadLevel::kSession;
+    case Consistency::kStale:
+      return ReadLevel::kStale;
+    case Consistency::kLinearizable:
+      break;
+  }
+  return ReadLevel::kLinearizable;
+}
+
 Operation MakeGet(std::string_view key, const ReadOptions& options) {
   Operation operation;
   operation.type = OperationType::kGet;
   operation.key = key;
   operation.any_replica = options.any_replica;
   operation.replica = options.replica;
-  switch (options.consistency) {
-    case Consistency::kLinearizable:
-      operation.read_level = ReadLevel::kLinearizable;
-      break;
-    case Consistency::kSession:
-      operation.read_level = ReadLevel::kSession;
-      break;
-    case Consistency::kStale:
-      operation.read_level = ReadLevel::kStale;
-      break;
-  }
+  operation.read_level = ReadLevelOf(options.consistency);
   return operation;
 }
 

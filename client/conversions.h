@@ -24,6 +24,7 @@ namespace whale::client {
 const char* ContradictionIn(const Mutation& mutation);
 // Leaves out the pieces. REQUIRES: the mutation has no contradiction.
 Operation MakeWrite(const Mutation& mutation);
+ReadLevel ReadLevelOf(Consistency consistency);
 Operation MakeGet(std::string_view key, const ReadOptions& options);
 Operation MakeList(const ListOptions& options);
 BatchRequest MakeBatch(const Batch& batch);

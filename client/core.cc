@@ -100,6 +100,7 @@ void Core::Impl::Recycle(PendingOperation* operation) {
   operation->any_replica = operation->to_primary = false;
   operation->in_doubt = operation->room_is_guess = false;
   operation->replica = operation->value_bytes = operation->failures = 0;
+  operation->max_value_bytes = 0;
   operation->failure = Failure();
   operation->shard = nullptr;
   operation->link = operation->backup = nullptr;
@@ -187,25 +188,6 @@ void Core::Impl::Submit(const Operation& operation, Done&& done) {
     if (reads_at_home_ && SendsHome(pending)) return;
   }
   Place(pending);
-}
-
-void Core::Impl::SubmitBundle(uint32_t shard, std::string_view keys,
-                              uint32_t count, int64_t timeout_ns, Done&& done) {
-  PendingOperation* pending = NewOperation();
-  pending->type = wire::RequestType::kGet;
-  pending->flags = wire::kBundled;
-  pending->timeout_ns = timeout_ns;
-  pending->done = std::move(done);
-  ++in_flight_;
-  StartDeadline(pending, DeadlineAfter(timeout_ns));
-  if (!has_map_ || shard >= shards_.size()) {
-    return Finish(pending, absl::OkStatus());  // each goes by itself
-  }
-  pending->Keep(keys, {}, {});
-  pending->key_hash = 1;
-  pending->shard = shards_[shard].get();
-  habits_.OnFurtherGets(count - 1);
-  if (!reads_at_home_ || !SendsHome(pending)) Place(pending);
 }
 
 void Core::Impl::SubmitList(const Operation& operation, Done done) {
@@ -396,6 +378,7 @@ size_t Core::Impl::Step() {
   WHALE_CHECK_MSG(!stepping_, "Step called from a callback");
   stepping_ = true;
   now_ns_ = clock_->NowNs();
+  bundler_.Flush();
   if (now_ns_ >= check_at_ns_) [[unlikely]]
     CatchUp();
   // What is overdue takes a reply that has come, but is never sent.
@@ -410,7 +393,7 @@ size_t Core::Impl::Step() {
 }
 
 int64_t Core::Impl::NextDeadlineNs() const {
-  if (!finished_.empty()) return now_ns_;
+  if (!finished_.empty() || bundler_.open_count() > 0) return now_ns_;
   int64_t next = keep_alive_at_ns_;
   const auto at_latest = [&next](int64_t time) { next = std::min(next, time); };
   if (!deadlines_.empty()) {
@@ -443,15 +426,6 @@ void Core::SubmitBatch(const BatchRequest& batch, bool full_durability,
                        int64_t timeout_ns, Done&& done) {
   impl_->SubmitBatch(batch, full_durability, timeout_ns, std::move(done));
 }
-void Core::SubmitBundle(uint32_t shard, std::string_view keys, uint32_t count,
-                        int64_t timeout_ns, Done&& done) {
-  impl_->SubmitBundle(shard, keys, count, timeout_ns, std::move(done));
-}
-uint32_t Core::ShardOf(std::string_view key) const {
-  return impl_->ShardOf(key);
-}
-void Core::AvoidHomeFor(std::string_view key) { impl_->AvoidHomeFor(key); }
-bool Core::has_caller() const { return impl_->has_caller(); }
 absl::Status Core::Register(const fabric::Memory& memory) {
   return impl_->Register(memory);
 }

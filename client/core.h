@@ -17,12 +17,14 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/read_sink.h"
 #include "client/rollback/footprint.h"
 #include "common/clock.h"
 #include "common/version.h"
@@ -117,6 +119,19 @@ struct OperationResult {
   bool typed = false;        // gets
 };
 
+// Makes `result` that of a get which has found this, but for its status.
+inline void TakeValue(const ValueView& found, OperationResult* result) {
+  if (found.owner != nullptr) {
+    result->value = std::move(*found.owner);
+  } else {
+    result->value.assign(found.value);
+  }
+  result->version = found.version;
+  result->lifetime_ms = found.lifetime_ms;
+  result->expires_ms = found.expires_ms;
+  result->typed = found.typed;
+}
+
 struct CoreOptions {
   uint32_t max_in_flight = 256;      // writes per shard; more wait their turn
   uint64_t buffer_bytes = 16 << 20;  // registered, for large values
@@ -138,6 +153,19 @@ class Core {
   // It may take the result. What it leaves is the core's to use again.
   using Done = absl::AnyInvocable<void(OperationResult&&)>;
   using ScanDone = absl::AnyInvocable<void(absl::StatusOr<ScanResult>&&)>;
+  // Returns a callback that makes the given one run later, outside Step.
+  using Defer = absl::AnyInvocable<Done(Done&&)>;
+
+  // Gets with equal options can share a request. See Operation.
+  struct GetOptions {
+    bool operator==(const GetOptions&) const = default;
+
+    int64_t timeout_ns = 5'000'000'000;
+    Defer* defer = nullptr;  // null: the sink is called inside Step
+    uint32_t replica = 0;
+    ReadLevel read_level = ReadLevel::kLinearizable;
+    bool any_replica = false;
+  };
 
   Core(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
        MapSource* maps);
@@ -154,15 +182,11 @@ class Core {
   // of the failed condition. Else see BatchRequest::offsets.
   void SubmitBatch(const BatchRequest& batch, bool full_durability,
                    int64_t timeout_ns, Done&& done);
-  // As Submit, for `count` gets of one shard. `keys` and the result's value are
-  // as in proto/get_bundle.h. These three require a map.
-  void SubmitBundle(uint32_t shard, std::string_view keys, uint32_t count,
-                    int64_t timeout_ns, Done&& done);
-  uint32_t ShardOf(std::string_view key) const;
-  // The next get of this key goes to the primary.
-  void AvoidHomeFor(std::string_view key);
-  // Returns true inside OnBehalfOf.
-  bool has_caller() const;
+  // As Submit, for a get that may share its request with others that start
+  // before the next Step (client/get_bundler.h). `sink` gets the result with
+  // `index`. `max_value_bytes`: see ReadSink::OnTooLong; 0: no limit.
+  void Get(std::string_view key, const GetOptions& options, ReadSink* sink,
+           uint32_t index, uint32_t max_value_bytes = 0);
   // As those of whale::Client.
   absl::Status Register(const fabric::Memory& memory);
   absl::Status Unregister(const void* data);
@@ -178,7 +202,7 @@ class Core {
   // As whale::Client::Scan; the timeout is that of all its requests together.
   // `done`: as above.
   void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
-  // The operations that `submit` starts are the caller's.
+  // The operations that `submit` starts are the caller's. Calls may nest.
   void OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit);
   // The caller's unfinished operations are not sent any more, and end with
   // kCancelled in the next Step.
@@ -191,7 +215,7 @@ class Core {
   size_t Step();
   // Latest time of the next Step, even if nothing arrives on the fabric.
   int64_t NextDeadlineNs() const;
-  // Operations whose callback has not run.
+  // Operations whose callback has not run. A bundle of gets is one.
   size_t in_flight() const;
   // Returns true if a server owes replies that has not sent the last one.
   bool AwaitsOthers() const;

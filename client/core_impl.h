@@ -7,6 +7,7 @@
 //   requests.cc     sends operations as messages
 //   abandoning.cc   cancels calls, and holds later writes of their keys back
 //   pieces.cc       puts values that stay in the program's memory
+//   gets.cc         connects the bundler of gets with the operations
 //   batches.cc      sends batches
 //   scans.cc        runs ordered scans, and sends requests for pages of keys
 //   replies.cc      turns replies into results
@@ -34,15 +35,16 @@
 #include "client/buffers.h"
 #include "client/core.h"
 #include "client/credit_queue.h"
+#include "client/get_bundler.h"
 #include "client/held_ticket.h"
 #include "client/operation.h"
 #include "client/read_habits.h"
+#include "client/reply_times.h"
 #include "client/shard.h"
 #include "common/dial_target.h"
 #include "common/placement.h"
 #include "common/prng.h"
 #include "common/units.h"
-#include "proto/get_bundle.h"
 #include "tickets/ticket.h"
 
 namespace whale::client {
@@ -79,7 +81,8 @@ struct Link {
   int64_t round_trip_ns = 0;      // of the network, when it connected
   bool is_on_this_machine = false;
   int64_t avoided_until_ns = 0;  // as a home
-  uint32_t avoidances = 0;       // since it last served a get as one
+  uint32_t avoidances = 0;       // since it last served a get promptly as one
+  ReplyTimes reply_times;
 };
 
 // These say which of an operation's members must be checked against its type.
@@ -145,15 +148,8 @@ class Core::Impl {
                     std::span<const std::string_view> parts, Done&& done);
   void SubmitBatch(const BatchRequest& batch, bool full_durability,
                    int64_t timeout_ns, Done&& done);
-  void SubmitBundle(uint32_t shard, std::string_view keys, uint32_t count,
-                    int64_t timeout_ns, Done&& done);
-  uint32_t ShardOf(std::string_view key) const {
-    return placement_.ShardOf(key, HashKey(key)).value();
-  }
-  void AvoidHomeFor(std::string_view key) { habits_.OnPending(HashKey(key)); }
-  bool has_caller() const {
-    return caller_.name != nullptr || caller_.waited_ns != 0;
-  }
+  void Get(std::string_view key, const GetOptions& options, ReadSink* sink,
+           uint32_t index, uint32_t max_value_bytes);
   absl::Status Register(const fabric::Memory& memory);
   absl::Status Unregister(const void* data) {
     return program_memory_.Unregister(data);
@@ -168,7 +164,7 @@ class Core::Impl {
   int64_t NowNs() const { return clock_->NowNs(); }
   size_t Step();
   int64_t NextDeadlineNs() const;
-  size_t in_flight() const { return in_flight_; }
+  size_t in_flight() const { return in_flight_ + bundler_.open_count(); }
   bool AwaitsOthers() const;
   uint64_t gets_at_backups() const { return gets_at_backups_; }
   void OnMap(const proto::ClusterMap& map);
@@ -238,7 +234,8 @@ class Core::Impl {
   // Sees every reply first. Returns true if a backup has refused the operation,
   // which is now placed at the primary.
   [[gnu::noinline]] bool LeavesHome(Link* link, PendingOperation* operation,
-                                    wire::Reply* reply, uint64_t asked_epoch);
+                                    wire::Reply* reply, uint64_t asked_epoch,
+                                    int64_t sent_ns);
   [[gnu::noinline]] void LeaveSilentHomes();
 
   // connections.cc
@@ -313,6 +310,10 @@ class Core::Impl {
   SendResult SendPieces(Link* link, PendingOperation* operation);
   // Afterwards no server can read the operation's pieces.
   void EndPieces(PendingOperation* operation);
+
+  // gets.cc
+  class GetSender;
+  GetBundler::Send MakeGetSender();
 
   // batches.cc
   // `feature`: a plural.
@@ -446,6 +447,7 @@ class Core::Impl {
   Timers timers_;
   // Operations whose callback has not run, without internal ones.
   size_t in_flight_ = 0;
+  GetBundler bundler_{has_costly_packets_, MakeGetSender()};
   Caller caller_;
   absl::flat_hash_set<const void*> canceled_;  // since the last step
 

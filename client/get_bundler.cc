@@ -2,161 +2,263 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
+
+#include "client/statuses.h"
+#include "common/check.h"
+#include "common/units.h"
+#include "proto/get_bundle.h"
 
 namespace whale::client {
 namespace {
 
-constexpr size_t kMaxBundledKeyBytes = 510;
-constexpr int64_t kBundlePauseNs = 1'000'000'000;
+// Replies may have 40 KiB or 8 KiB. The rest is for values above the mean.
+constexpr size_t kLongBundleBytes = 24 * 1024;
+constexpr size_t kShortBundleBytes = 7 * 1024;
+constexpr size_t kBundledOverheadBytes =
+    sizeof(wire::BundleEntry) + sizeof(wire::BundleTtl);
+// A server sends once it has so many bytes of replies.
 constexpr size_t kFirstPacketBytes = 16 * 1024;
-// Fewer cost less each by itself.
-constexpr uint32_t kMinBundleKeys = 2;
+constexpr int64_t kBundlePauseNs = 1'000'000'000;
+// A bundle has the latest deadline of its gets. That may prolong a timeout by
+// 1/512 of itself.
+constexpr int kDeadlineSlackShift = 9;
 
 template <typename Part>
-bool TakePart(std::string_view* body, Part* part) {
+bool TakeBundlePart(std::string_view* body, Part* part) {
   if (body->size() < sizeof(Part)) return false;
   std::memcpy(part, body->data(), sizeof(Part));
   body->remove_prefix(sizeof(Part));
   return true;
 }
 
-template <typename Object>
-Object* TakeSpare(std::deque<Object>& all, std::vector<Object*>& free) {
-  if (free.empty()) return &all.emplace_back();
-  Object* const object = free.back();
-  free.pop_back();
-  return object;
+// Returns false if `body` does not begin with a well-formed entry.
+bool TakeBundleEntry(std::string_view* body, wire::BundleEntry* entry,
+                     ValueView* found) {
+  if (!TakeBundlePart(body, entry)) return false;
+  if (entry->kind != wire::BundleEntry::kFound) {
+    return entry->kind < wire::BundleEntry::kFound &&
+           entry->value_bytes <= kMaxValueBytes;
+  }
+  wire::BundleTtl ttl{};
+  if ((entry->has_ttl != 0 && !TakeBundlePart(body, &ttl)) ||
+      entry->value_bytes > body->size()) {
+    return false;
+  }
+  *found = {{body->data(), entry->value_bytes},
+            entry->version,
+            ttl.lifetime_ms,
+            ttl.expires_ms,
+            entry->is_typed != 0};
+  body->remove_prefix(entry->value_bytes);
+  return true;
+}
+
+bool ExceedsLimit(const GetBundler::Target& target, size_t value_bytes) {
+  return target.max_value_bytes != 0 && value_bytes > target.max_value_bytes;
 }
 
 }  // namespace
 
-void GetBundler::Get(std::string_view key, ReadSink* sink, uint32_t index) {
-  if (paused_until_ns_ != 0 && core_->NowNs() >= paused_until_ns_) {
-    paused_until_ns_ = 0;
-  }
-  if (max_keys_ < kMinBundleKeys || paused_until_ns_ != 0 || key.empty() ||
-      key.size() > kMaxBundledKeyBytes) {
-    return SendAlone(key, {sink, index}, timeout_ns_, false);
-  }
-  const uint32_t shard = core_->ShardOf(key);
-  if (shard >= open_.size()) open_.resize(shard + 1);
-  Bundle*& bundle = open_[shard];
-  if (bundle == nullptr) {
-    bundle = TakeSpare(bundles_, free_);
-    bundle->count = bundle->key_bytes = 0;
-    bundle->deadline_ns = core_->NowNs() + std::min(timeout_ns_, INT64_MAX / 2);
-    opened_.push_back(shard);
-  }
-  const auto length = static_cast<uint16_t>(key.size());
-  char* const out = bundle->keys.data() + bundle->key_bytes;
-  std::memcpy(out, &length, sizeof(length));
-  std::copy(key.begin(), key.end(), out + sizeof(length));
-  bundle->key_bytes += sizeof(length) + length;
-  bundle->targets[bundle->count++] = {sink, index};
-  if (bundle->count >= max_keys_ ||
-      bundle->key_bytes + sizeof(length) + kMaxBundledKeyBytes > kMaxKeyBytes) {
-    Send(shard);
-  }
-  // A caller that takes results in order can work on the first packet while the
-  // server makes the others, if that has the first gets of all shards.
-  const size_t before = expected_bytes_;
-  expected_bytes_ += mean_bytes_ + 32;
-  if (wrap_ && before < kFirstPacketBytes &&
-      expected_bytes_ >= kFirstPacketBytes) {
-    SendOpened();
-  }
+GetBundler::GetBundler(bool has_long_messages, Send send)
+    : reply_bytes_(has_long_messages ? kLongBundleBytes : kShortBundleBytes),
+      send_(std::move(send)) {
+  OnSizes(0, 0);
 }
 
-void GetBundler::SendOpened() {
-  for (const uint32_t shard : opened_) {
-    if (open_[shard] != nullptr) Send(shard);
-  }
-  opened_.clear();
+inline bool GetBundler::Fits(const Bundle& bundle, std::string_view key,
+                             const Core::GetOptions& options,
+                             int64_t deadline_ns) {
+  const int64_t spread_ns = std::max(bundle.max_deadline_ns, deadline_ns) -
+                            std::min(bundle.min_deadline_ns, deadline_ns);
+  return bundle.options == options &&
+         spread_ns <= options.timeout_ns >> kDeadlineSlackShift &&
+         bundle.key_bytes + wire::BundledKeyBytes(key) <= kMaxKeyBytes;
 }
 
-void GetBundler::Send(uint32_t shard) {
-  Bundle* const bundle = std::exchange(open_[shard], nullptr);
-  std::string_view keys(bundle->keys.data(), bundle->key_bytes);
-  const int64_t left_ns = bundle->deadline_ns - core_->NowNs();
-  if (bundle->count == 1) {
-    SendAlone(wire::TakeBundledKey(&keys), bundle->targets[0], left_ns, false);
-    return free_.push_back(bundle);
+void GetBundler::Add(std::string_view key, uint32_t shard,
+                     const Core::GetOptions& options, int64_t deadline_ns,
+                     const Target& target) {
+  // An invalid key goes alone, too, so that only its own get fails.
+  if (shard == kAlone || key.empty() || key.size() > kMaxKeyBytes / 2) {
+    Bundle* const single = NewBundle(options, deadline_ns);
+    single->targets.push_back(target);
+    return Submit(single, {.keys = key});
   }
-  Core::Done done = [this, bundle](OperationResult&& result) {
-    OnReply(bundle, result);
+  // The gateway mixes gets of both kinds, which would close each other's
+  // bundles.
+  const size_t slot = 2 * size_t{shard} + (options.defer != nullptr ? 1 : 0);
+  if (slot >= open_.size()) open_.resize(slot + 1);
+  if (open_[slot] != nullptr && !Fits(*open_[slot], key, options, deadline_ns))
+    Close(slot);
+  if (open_[slot] == nullptr) {
+    open_[slot] = NewBundle(options, deadline_ns);
+    opened_.push_back(slot);
+    ++open_count_;
+  }
+  Bundle& bundle = *open_[slot];
+  bundle.min_deadline_ns = std::min(bundle.min_deadline_ns, deadline_ns);
+  bundle.max_deadline_ns = std::max(bundle.max_deadline_ns, deadline_ns);
+  const size_t end = bundle.key_bytes + wire::BundledKeyBytes(key);
+  if (end > bundle.key_space.size()) bundle.key_space.resize(2 * end);
+  wire::PutBundledKey(key,
+                      &bundle.key_space[std::exchange(bundle.key_bytes, end)]);
+  bundle.targets.push_back(target);
+  if (bundle.targets.size() >= max_keys_) Close(slot);
+
+  // The gateway replies in order. It can work on the first packet while the
+  // server makes the others only if that has the first gets of all shards.
+  const bool was_first = expected_bytes_ < kFirstPacketBytes;
+  expected_bytes_ += mean_bytes_ + kBundledOverheadBytes;
+  if (was_first && expected_bytes_ >= kFirstPacketBytes &&
+      options.defer != nullptr)
+    CloseAll();
+}
+
+GetBundler::Bundle* GetBundler::NewBundle(const Core::GetOptions& options,
+                                          int64_t deadline_ns) {
+  if (free_.empty()) free_.push_back(&bundles_.emplace_back());
+  Bundle* const bundle = free_.back();
+  free_.pop_back();
+  WHALE_DCHECK(bundle->targets.empty());
+  bundle->options = options;
+  bundle->min_deadline_ns = bundle->max_deadline_ns = deadline_ns;
+  bundle->key_bytes = 0;
+  bundle->done = [this, bundle](OperationResult&& result) {
+    if (bundle->targets.size() == 1) {
+      OnSingleResult(bundle->targets[0], result);
+    } else {
+      OnBundleResult(*bundle, result);
+    }
+    bundle->targets.clear();
     free_.push_back(bundle);
   };
-  core_->SubmitBundle(shard, keys, bundle->count, left_ns,
-                      wrap_ ? wrap_(std::move(done)) : std::move(done));
+  // Now, so that the SDK counts an open bundle as in flight.
+  if (options.defer != nullptr)
+    bundle->done = (*options.defer)(std::move(bundle->done));
+  return bundle;
 }
 
-void GetBundler::SendAlone(std::string_view key, Target target,
-                           int64_t timeout_ns, bool is_late) {
-  Target* const kept = TakeSpare(targets_, free_targets_);
-  *kept = target;
-  Core::Done done = [this, kept](OperationResult&& result) {
-    const Target to = *kept;
-    free_targets_.push_back(kept);
-    OnSizes(result.value.size(), 1);
-    if (!result.status.ok()) return to.sink->OnNoValue(to.index, result.status);
-    to.sink->OnValue(to.index,
-                     {result.value, result.version, result.lifetime_ms,
-                      result.expires_ms, result.typed, &result.value});
-  };
-  if (is_late) core_->AvoidHomeFor(key);
-  core_->Submit({.key = key, .timeout_ns = timeout_ns},
-                wrap_ ? wrap_(std::move(done)) : std::move(done));
+void GetBundler::EndRound() {
+  CloseAll();
+  expected_bytes_ = 0;
 }
 
-void GetBundler::OnReply(Bundle* bundle, const OperationResult& result) {
-  static const absl::Status* const kAbsent =
-      new absl::Status(absl::StatusCode::kNotFound, "the key is not there");
-  const auto targets = std::span(bundle->targets).first(bundle->count);
-  if (!result.status.ok()) {
-    for (const Target& to : targets)
-      to.sink->OnNoValue(to.index, result.status);
+void GetBundler::CloseAll() {
+  for (const size_t slot : opened_) {
+    if (open_[slot] != nullptr) Close(slot);
+  }
+  opened_.clear();
+  WHALE_DCHECK(open_count_ == 0);
+}
+
+void GetBundler::Close(size_t slot) {
+  Bundle* const bundle = std::exchange(open_[slot], nullptr);
+  --open_count_;
+  std::string_view keys = bundle->keys();
+  Submit(
+      bundle,
+      {.keys = bundle->targets.size() == 1 ? wire::TakeBundledKey(&keys) : keys,
+       .shard = static_cast<uint32_t>(slot / 2)});
+}
+
+void GetBundler::Submit(Bundle* bundle, GetRequest request) {
+  WHALE_DCHECK(bundle->targets.size() <= wire::kMaxBundleKeys);
+  request.count = static_cast<uint32_t>(bundle->targets.size());
+  request.options = bundle->options;
+  request.deadline_ns = bundle->max_deadline_ns;
+  request.name = bundle;
+  request.max_value_bytes = bundle->targets[0].max_value_bytes;
+  send_(request, std::move(bundle->done));
+}
+
+void GetBundler::Repeat(const Bundle& bundle, const Target& target,
+                        GetRequest request) {
+  if (target.is_canceled)
+    return target.sink->OnNoValue(target.index, CanceledInTimeStatus());
+  Bundle* const single = NewBundle(bundle.options, bundle.max_deadline_ns);
+  single->targets.push_back(target);
+  request.is_repeated = true;
+  Submit(single, request);
+}
+
+void GetBundler::Cancel(absl::flat_hash_set<const void*>* callers) {
+  Flush();
+  for (Bundle& bundle : bundles_) {
+    for (Target& target : bundle.targets) {
+      if (!callers->contains(target.caller)) continue;
+      target.is_canceled = true;
+      callers->insert(&bundle);
+    }
+  }
+}
+
+void GetBundler::OnOldServer(int64_t now_ns) {
+  paused_until_ns_ = now_ns + kBundlePauseNs;
+}
+
+void GetBundler::OnSingleResult(const Target& target, OperationResult& result) {
+  const bool is_left_out =
+      !result.status.ok() && absl::IsOutOfRange(result.status);
+  const size_t bytes = is_left_out ? result.version : result.value.size();
+  OnSizes(std::min(bytes, reply_bytes_), 1);
+  if (ExceedsLimit(target, bytes)) {
+    target.sink->OnTooLong(target.index, bytes);
+  } else if (!result.status.ok()) {
+    target.sink->OnNoValue(target.index, result.status);
+  } else {
+    target.sink->OnValue(target.index,
+                         {result.value, result.version, result.lifetime_ms,
+                          result.expires_ms, result.typed, &result.value});
+  }
+}
+
+void GetBundler::OnBundleResult(const Bundle& bundle,
+                                const OperationResult& result) {
+  // These two codes are about single gets, and say nothing of the others.
+  const absl::Status& status = result.status;
+  if (!status.ok() && !absl::IsCancelled(status) && !absl::IsNotFound(status)) {
+    for (const Target& target : bundle.targets)
+      target.sink->OnNoValue(target.index, status);
     return;
   }
-  std::string_view keys(bundle->keys.data(), bundle->key_bytes);
+  std::string_view keys = bundle.keys();
   std::string_view body = result.value;
-  if (body.empty()) paused_until_ns_ = core_->NowNs() + kBundlePauseNs;
   size_t bytes = 0;
-  size_t values = 0;
-  for (const Target& to : targets) {
+  for (const Target& target : bundle.targets) {
     const std::string_view key = wire::TakeBundledKey(&keys);
     wire::BundleEntry entry{};
-    wire::BundleTtl ttl{};
-    const bool has_entry = TakePart(&body, &entry);
-    if (entry.kind == wire::BundleEntry::kAbsent) {
-      to.sink->OnNoValue(to.index, *kAbsent);
-    } else if (entry.kind == wire::BundleEntry::kFound &&
-               (entry.has_ttl == 0 || TakePart(&body, &ttl)) &&
-               entry.value_bytes <= body.size()) {
-      to.sink->OnValue(to.index,
-                       {body.substr(0, entry.value_bytes), entry.version,
-                        ttl.lifetime_ms, ttl.expires_ms, entry.is_typed != 0});
-      body.remove_prefix(entry.value_bytes);
-    } else {
-      if (entry.kind != wire::BundleEntry::kAskAlone) body = {};
-      SendAlone(key, to, bundle->deadline_ns - core_->NowNs(),
-                has_entry && entry.value_bytes == 0);
+    ValueView found;
+    if (!TakeBundleEntry(&body, &entry, &found)) {
+      body = {};
+      bytes += mean_bytes_;
+      Repeat(bundle, target, {.keys = key});
       continue;
     }
-    bytes += entry.value_bytes;
-    ++values;
+    // A rare long value must not end the bundles of all others.
+    bytes += std::min<size_t>(entry.value_bytes, reply_bytes_);
+    if (ExceedsLimit(target, entry.value_bytes)) {
+      target.sink->OnTooLong(target.index, entry.value_bytes);
+    } else if (entry.kind == wire::BundleEntry::kFound) {
+      target.sink->OnValue(target.index, found);
+    } else if (entry.kind == wire::BundleEntry::kAbsent) {
+      target.sink->OnNoValue(target.index, NotFoundStatus());
+    } else {
+      Repeat(bundle, target,
+             {.keys = key,
+              .was_pending = entry.value_bytes == 0,
+              .value_bytes = entry.value_bytes});
+    }
   }
-  OnSizes(bytes, values);
+  OnSizes(bytes, bundle.targets.size());
 }
 
-// A rare long value must not end the bundles of all others.
 void GetBundler::OnSizes(size_t bytes, size_t values) {
-  constexpr size_t kMemory = 16;
-  bytes = std::min(bytes, values * reply_bytes_);
-  mean_bytes_ = static_cast<uint32_t>(kMemory * mean_bytes_ + bytes) /
-                static_cast<uint32_t>(kMemory + values);
-  max_keys_ = std::min<uint32_t>(
-      wire::kMaxBundleKeys,
-      static_cast<uint32_t>(reply_bytes_) / (mean_bytes_ + 32));
+  constexpr size_t kRememberedValues = 64;
+  mean_bytes_ =
+      (kRememberedValues * mean_bytes_ + bytes) / (kRememberedValues + values);
+  max_keys_ = std::min(wire::kMaxBundleKeys,
+                       reply_bytes_ / (mean_bytes_ + kBundledOverheadBytes));
 }
 
 }  // namespace whale::client

@@ -12,6 +12,7 @@
 #include "common/hash.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "proto/get_bundle.h"
 #include "proto/long_messages.h"
 
 namespace whale::client {
@@ -23,9 +24,6 @@ constexpr int64_t kSilentRoundTrips = 4;
 constexpr int64_t kMinBackupSilenceNs = 10'000'000;
 // A silence may take this part of a get's timeout.
 constexpr int64_t kSilencesPerTimeout = 4;
-// A replica with a round trip so much longer than the primary's is in another
-// zone, and saves less than it costs.
-constexpr int64_t kMaxDetourNs = 250'000;
 constexpr int64_t kAvoidBaseNs = 100'000'000;
 constexpr uint32_t kMaxAvoidDoublings = 6;
 
@@ -38,6 +36,16 @@ void AvoidForAWhile(Link* link, int64_t now_ns) {
   if (now_ns < link->avoided_until_ns || Planted("home-not-avoided")) return;
   link->avoided_until_ns = now_ns + (kAvoidBaseNs << link->avoidances);
   link->avoidances = std::min(link->avoidances + 1, kMaxAvoidDoublings);
+}
+
+void JudgeSpeed(Link* home, const Shard& shard, int64_t sent_ns,
+                int64_t now_ns) {
+  // A map that names another primary takes the shard's gets from their home.
+  WHALE_DCHECK(shard.primary != nullptr);
+  const ReplyTimes::Speed speed = home->reply_times.OnHomeReply(
+      sent_ns, now_ns, shard.primary->reply_times);
+  if (speed == ReplyTimes::Speed::kPrompt) home->avoidances = 0;
+  if (speed == ReplyTimes::Speed::kSlow) AvoidForAWhile(home, now_ns);
 }
 
 // A stopped server still owes the gets that it was asked first. New ones need
@@ -93,9 +101,10 @@ bool Core::Impl::SendsHome(PendingOperation* operation) {
     return false;
   }
   const int64_t limit_ns = SilenceLimitNs(*home);
-  if (home->round_trip_ns > shard.primary->round_trip_ns + kMaxDetourNs ||
+  if (home->round_trip_ns >
+          shard.primary->round_trip_ns + ReplyTimes::kMaxDetourNs ||
       operation->deadline_ns - now_ns < kSilencesPerTimeout * limit_ns ||
-      OwesAbandonedGet(*home)) {
+      OwesAbandonedGet(*home) || home->reply_times.TakeProbe()) {
     return false;
   }
   // A stopped backup would keep the space that other gets need.
@@ -121,18 +130,22 @@ void Core::Impl::ConnectHome(Link* home, int64_t now_ns) {
 }
 
 bool Core::Impl::LeavesHome(Link* link, PendingOperation* operation,
-                            wire::Reply* reply, uint64_t asked_epoch) {
+                            wire::Reply* reply, uint64_t asked_epoch,
+                            int64_t sent_ns) {
   using wire::Result;
   if (reply->type != wire::RequestType::kGet) return false;
   const bool is_late = reply->result == Result::kOk &&
                        (reply->detail & wire::kAskedPrimary) != 0;
   if (is_late) reply->detail &= ~wire::kAskedPrimary;
   if (reply->result == Result::kOk) habits_.OnValue(reply->value_bytes);
-  if (std::exchange(operation->backup, nullptr) != link) return false;
+  if (std::exchange(operation->backup, nullptr) != link) {
+    link->reply_times.OnReply(now_ns_ - sent_ns);
+    return false;
+  }
   if ((reply->result == Result::kOk || reply->result == Result::kNotFound) &&
       reply->epoch >= asked_epoch) {
     ++gets_at_backups_;
-    link->avoidances = 0;
+    JudgeSpeed(link, *operation->shard, sent_ns, now_ns_);
     if (is_late) habits_.OnLateReply();
     return false;
   }

@@ -9,8 +9,19 @@ client::Core& ClientInternals::CoreOf(Client& client) {
 }
 
 void ClientInternals::GetInto(Client& client, std::string_view key,
-                              client::ReadSink* sink, uint32_t index) {
-  client.impl_->GetInto(key, sink, index);
+                              client::ReadSink* sink, uint32_t index,
+                              uint32_t max_value_bytes) {
+  Client::Impl& impl = *client.impl_;
+  impl.GetInto(key, {.timeout_ns = impl.timeout_ns()}, sink, index,
+               max_value_bytes);
+}
+
+void ClientInternals::GetInto(Client& client, std::string_view key,
+                              const ReadOptions& options,
+                              client::ReadSink* sink, uint32_t index,
+                              uint32_t max_value_bytes) {
+  Client::Impl& impl = *client.impl_;
+  impl.GetInto(key, impl.GetOptionsOf(options), sink, index, max_value_bytes);
 }
 
 bool ClientInternals::UsesSockets(const Client& client) {

@@ -21,9 +21,15 @@ class ClientInternals {
       std::shared_ptr<control::TokenSource> token_source);
   static client::Core& CoreOf(Client& client);
   static Client::Impl& ImplOf(Client& client) { return *client.impl_; }
-  // As a linearizable GetAsync, for callers of Poll without a wait.
+  // As GetAsync, with a sink in place of the callback: see Core::Get. The sink
+  // is called inside Poll. A request brings at most 40 KiB, or one value within
+  // its limit.
   static void GetInto(Client& client, std::string_view key,
-                      client::ReadSink* sink, uint32_t index);
+                      client::ReadSink* sink, uint32_t index,
+                      uint32_t max_value_bytes = 0);
+  static void GetInto(Client& client, std::string_view key,
+                      const ReadOptions& options, client::ReadSink* sink,
+                      uint32_t index, uint32_t max_value_bytes = 0);
   static bool UsesSockets(const Client& client);
   // For a caller that watches the descriptor, level-triggered, and has not
   // found it readable: the next Poll need not ask the kernel again.

@@ -8,6 +8,7 @@
 #include "client/key_list.h"
 #include "client/outcome_payload.h"
 #include "client/server_answer.h"
+#include "client/statuses.h"
 #include "common/planted_bug.h"
 #include "common/units.h"
 
@@ -283,6 +284,10 @@ absl::Status CanceledStatus(const PendingOperation& operation) {
         "outcome unknown: the write was canceled after it was "
         "sent; read the key to learn it");
   }
+  return CanceledInTimeStatus();
+}
+
+absl::Status CanceledInTimeStatus() {
   return WithOutcome(
       WriteOutcome::kNotApplied,
       absl::CancelledError("the call was canceled, and nothing happened"));

@@ -118,8 +118,9 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
   bool room_is_guess = false;
   uint32_t replica = 0;
   uint32_t value_bytes = 0;
-  uint32_t expected_bytes = 0;  // of the first part of the value
-  uint32_t failures = 0;        // in a row; sets the back-off
+  uint32_t expected_bytes = 0;   // of the first part of the value
+  uint32_t failures = 0;         // in a row; sets the back-off
+  uint32_t max_value_bytes = 0;  // gets: see GetRequest
   Failure failure;
 
   Shard* shard = nullptr;        // nullptr: no map yet

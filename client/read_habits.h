@@ -23,11 +23,7 @@ class ReadHabits {
   }
   // A backup has had to ask the primary.
   void OnLateReply() { Add(kLatePull); }
-  // A bundle has left this key out.
-  void OnPending(uint64_t key_hash) {
-    last_written_hash_ = key_hash;
-    OnLateReply();
-  }
+  // Those of a bundle, besides the one that OnGet counts.
   void OnFurtherGets(uint32_t count) { pull_ -= std::min(pull_, count); }
   void OnValue(size_t bytes) { mean_bytes_ = (7 * mean_bytes_ + bytes) / 8; }
 

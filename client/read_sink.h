@@ -2,6 +2,7 @@
 #ifndef WHALE_CLIENT_READ_SINK_H_
 #define WHALE_CLIENT_READ_SINK_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -25,6 +26,12 @@ class ReadSink {
   // One of them is called for each get. An absent key is kNotFound.
   virtual void OnValue(uint32_t index, const ValueView& found) = 0;
   virtual void OnNoValue(uint32_t index, const absl::Status& status) = 0;
+  // Only for a get with a limit, which the value exceeds.
+  virtual void OnTooLong(uint32_t index, size_t value_bytes) {
+    OnNoValue(index, absl::ResourceExhaustedError(
+                         "the value has " + std::to_string(value_bytes) +
+                         " bytes, which is more than this get may fetch"));
+  }
 
  protected:
   ~ReadSink() = default;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/core_impl.h"
+#include "client/statuses.h"
 #include "common/integer_text.h"
 #include "common/units.h"
 #include "proto/request_traits.h"
@@ -75,12 +76,6 @@ bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
              .has_value();
 }
 
-const absl::Status& NotFound() {
-  static const absl::Status* const kStatus =
-      new absl::Status(absl::StatusCode::kNotFound, "the key is not there");
-  return *kStatus;
-}
-
 }  // namespace
 
 void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
@@ -132,11 +127,13 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
         reply.value_bytes);
   }
   const uint64_t asked_epoch = attempt->epoch;
+  const int64_t sent_ns = attempt->sent_ns;
   operation->attempt = nullptr;
   operation->stage = Stage::kFree;
   operation->failure.server = link->server;
   ReleaseAttempt(attempt);
-  if (has_costly_packets_ && LeavesHome(link, operation, &reply, asked_epoch)) {
+  if (has_costly_packets_ &&
+      LeavesHome(link, operation, &reply, asked_epoch, sent_ns)) {
     return;
   }
   OnAnswer(operation, reply, asked_epoch);
@@ -243,7 +240,7 @@ void Core::Impl::OnOutcome(PendingOperation* operation,
     case Result::kNotFound:
       operation->shard->seen_lsn =
           std::max(operation->shard->seen_lsn, reply.lsn);
-      Finish(operation, NotFound());
+      Finish(operation, NotFoundStatus());
       break;
     case Result::kCompareFailed:
     case Result::kNotANumber:
@@ -280,6 +277,11 @@ void Core::Impl::OnSuccess(PendingOperation* operation,
 
 void Core::Impl::OnRoomNeeded(PendingOperation* operation,
                               const wire::Reply& reply) {
+  if (operation->max_value_bytes != 0 &&
+      reply.value_bytes > operation->max_value_bytes) {
+    operation->result.version = reply.value_bytes;
+    return Finish(operation, absl::OutOfRangeError(""));
+  }
   if (reply.value_bytes > buffer_.capacity_bytes()) {
     Finish(operation, absl::ResourceExhaustedError(absl::StrCat(
                           "the value has ", reply.value_bytes,

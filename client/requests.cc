@@ -6,6 +6,7 @@
 
 #include "client/core_impl.h"
 #include "common/planted_bug.h"
+#include "proto/get_bundle.h"
 #include "proto/long_messages.h"
 
 namespace whale::client {
@@ -154,10 +155,11 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
   if (operation->type == wire::RequestType::kList) [[unlikely]] {
     return SendList(link, operation);
   }
-  if ((link->features & wire::kServesBundles) == 0 &&
-      operation->type == wire::RequestType::kGet &&
-      operation->flags == wire::kBundled) [[unlikely]] {
-    Finish(operation, absl::OkStatus());  // each goes by itself
+  // An older server would take the list of keys for one key.
+  if (wire::IsBundle(operation->type, operation->flags) &&
+      (link->features & wire::kServesBundles) == 0) [[unlikely]] {
+    bundler_.OnOldServer(now_ns_);
+    Finish(operation, absl::OkStatus());  // without entries, so each goes alone
     return SendResult::kSent;
   }
   BufferRange* range = nullptr;

@@ -29,6 +29,24 @@ client::Operation MakeWaitReplicated(absl::Duration timeout) {
   return operation;
 }
 
+struct MultiGetSink final : client::ReadSink {
+  explicit MultiGetSink(size_t keys) : results(keys), left(keys) {}
+
+  void OnValue(uint32_t index, const client::ValueView& found) override {
+    OperationResult result;
+    client::TakeValue(found, &result);
+    results[index] = client::ToReadResult(std::move(result));
+    --left;
+  }
+  void OnNoValue(uint32_t index, const absl::Status& status) override {
+    results[index] = status;
+    --left;
+  }
+
+  std::vector<absl::StatusOr<ReadResult>> results;
+  size_t left;
+};
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(
@@ -67,17 +85,13 @@ void Client::GetAsync(std::string_view key, const ReadOptions& options,
 
 absl::StatusOr<std::vector<absl::StatusOr<ReadResult>>> Client::MultiGet(
     std::span<const std::string_view> keys, const ReadOptions& options) {
-  std::vector<absl::StatusOr<ReadResult>> results(keys.size());
-  size_t left = keys.size();
+  MultiGetSink sink(keys.size());
+  const client::Core::GetOptions get = impl_->GetOptionsOf(options);
   for (size_t i = 0; i < keys.size(); ++i) {
-    impl_->Submit(MakeGet(keys[i], options),
-                  [&left, &read = results[i]](OperationResult&& result) {
-                    read = client::ToReadResult(std::move(result));
-                    --left;
-                  });
+    impl_->core().Get(keys[i], get, &sink, static_cast<uint32_t>(i));
   }
-  impl_->StepUntil([&left] { return left == 0; }, INT64_MAX);
-  return results;
+  impl_->StepUntil([&sink] { return sink.left == 0; }, INT64_MAX);
+  return std::move(sink.results);
 }
 
 absl::StatusOr<Observation> Client::Observe(std::string_view key,

@@ -65,26 +65,26 @@ Client::Impl::Call* Client::Impl::NewCall() {
 
 void Client::Impl::GetAsync(std::string_view key, const ReadOptions& options,
                             ReadDone&& done) {
-  if (in_flight_ == 0 || options.consistency != Consistency::kLinearizable ||
-      options.any_replica || options.replica != 0 || core_.has_caller()) {
+  // A lone get would only pay for the bundler.
+  if (in_flight_ == 0) {
     return Submit(client::MakeGet(key, options), LaterRead(std::move(done)));
   }
   Call* const call = NewCall();
   call->impl = this;
   call->read_done = std::move(done);
-  gets_of_calls_.Get(key, call, 0);
+  core_.Get(key, GetOptionsOf(options), call, 0);
+}
+
+client::Core::GetOptions Client::Impl::GetOptionsOf(
+    const ReadOptions& options) const {
+  return {.timeout_ns = timeout_ns_,
+          .replica = options.replica,
+          .read_level = client::ReadLevelOf(options.consistency),
+          .any_replica = options.any_replica};
 }
 
 void Client::Impl::Call::OnValue(uint32_t, const client::ValueView& found) {
-  if (found.owner != nullptr) {
-    result.value = std::move(*found.owner);
-  } else {
-    result.value.assign(found.value);
-  }
-  result.version = found.version;
-  result.lifetime_ms = found.lifetime_ms;
-  result.expires_ms = found.expires_ms;
-  result.typed = found.typed;
+  client::TakeValue(found, &result);
   OnNoValue(0, absl::OkStatus());
 }
 

@@ -25,9 +25,9 @@
 #include "client/coordinator_link.h"
 #include "client/core.h"
 #include "client/gathering.h"
-#include "client/get_bundler.h"
 #include "client/grpc_use.h"
 #include "client/intrusive_list.h"
+#include "client/read_sink.h"
 #include "client/readers/log_waits.h"
 #include "client/readers/shared_reads.h"
 #include "client/sdk_connect.h"
@@ -61,8 +61,13 @@ class Client::Impl {
   }
   void GetAsync(std::string_view key, const ReadOptions& options,
                 ReadDone&& done);
-  void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index) {
-    gets_of_sinks_.Get(key, sink, index);
+  client::Core::GetOptions GetOptionsOf(const ReadOptions& options) const;
+  // As that of ClientInternals.
+  void GetInto(std::string_view key, client::Core::GetOptions options,
+               client::ReadSink* sink, uint32_t index,
+               uint32_t max_value_bytes) {
+    options.defer = &defer_;
+    core_.Get(key, options, sink, index, max_value_bytes);
   }
   void SubmitWrite(const Mutation& mutation, Done&& done);
   void StartReadChanges(const ChangesOptions& options, uint64_t most_bytes,
@@ -143,11 +148,7 @@ class Client::Impl {
     };
   }
   Call* NewCall();
-  void Step() {
-    gets_of_calls_.Flush();
-    gets_of_sinks_.Flush();
-    current_core().Step();
-  }
+  void Step() { current_core().Step(); }
   bool TakeWake() {
     return is_woken_.exchange(false, std::memory_order_acquire);
   }
@@ -171,11 +172,9 @@ class Client::Impl {
   client::SharedReads shared_reads_{&core_, &log_waits_, timeout_ns_};
   std::atomic<bool> is_woken_ = false;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
-  client::GetBundler gets_of_calls_{&core_, timeout_ns_, uses_sockets_,
-                                    nullptr};
-  client::GetBundler gets_of_sinks_{
-      &core_, timeout_ns_, uses_sockets_,
-      [this](Done&& done) { return Later(std::move(done)); }};
+  client::Core::Defer defer_ = [this](Done&& done) {
+    return Later(std::move(done));
+  };
   client::Core core_;  // last: its callbacks know the rest
 };
 

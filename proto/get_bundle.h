@@ -1,13 +1,12 @@
-// A bundle: linearizable gets of one shard in one request, and their values in
-// one reply.
+// A bundle: gets of one shard in one request, and their values in one reply.
 //
 //   the key of a kGet with kBundled:  for each get: uint16_t length, key
 //   the value of its reply:           for each get: BundleEntry, [BundleTtl],
 //                                     value
 //
-// The gets are independent, as if each had come by itself. A server answers
-// only those that it can answer at once, and the reply may end before the last
-// one. The client sends all others again, each by itself.
+// The gets are independent, as if each had come by itself with the request's
+// consistency. A server replies only to those that it can serve at once. The
+// client sends all others again, each by itself.
 #ifndef WHALE_PROTO_GET_BUNDLE_H_
 #define WHALE_PROTO_GET_BUNDLE_H_
 
@@ -16,16 +15,23 @@
 #include <cstring>
 #include <string_view>
 
+#include "proto/wire.h"
+
 namespace whale::wire {
 
 inline constexpr uint32_t kServesBundles = 64;  // in Hello::features
 inline constexpr uint8_t kBundled = 32;         // in Request::flags of a kGet
 inline constexpr size_t kMaxBundleKeys = 64;
 
+// The bit has other meanings in other types of requests.
+inline bool IsBundle(RequestType type, uint8_t flags) {
+  return (flags & kBundled) != 0 && type == RequestType::kGet;
+}
+
 struct BundleEntry {
   enum Kind : uint16_t { kAskAlone = 0, kAbsent = 1, kFound = 2 };
   uint64_t version;
-  uint32_t value_bytes;  // with kAskAlone: of a value that has found no room
+  uint32_t value_bytes;  // with kAskAlone: of a value that did not fit, or 0
   Kind kind;
   uint8_t is_typed;
   uint8_t has_ttl;
@@ -36,6 +42,17 @@ struct BundleTtl {
   uint64_t lifetime_ms;
   uint64_t expires_ms;  // Unix time
 };
+
+inline size_t BundledKeyBytes(std::string_view key) {
+  return sizeof(uint16_t) + key.size();
+}
+
+// REQUIRES: `out` has space for BundledKeyBytes.
+inline void PutBundledKey(std::string_view key, char* out) {
+  const auto bytes = static_cast<uint16_t>(key.size());
+  std::memcpy(out, &bytes, sizeof(bytes));
+  key.copy(out + sizeof(bytes), key.size());
+}
 
 // Removes the first key from a request's list. Empty: there is none.
 inline std::string_view TakeBundledKey(std::string_view* keys) {

@@ -50,6 +50,7 @@ void Core::Impl::EndRolledBack() {
     shard->active = false;
     shard->why_not = "the cluster was put back to an earlier state";
   }
+  bundler_.Flush();
   std::vector<PendingOperation*> unfinished;
   for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
        operation = deadlines_.Next(operation)) {

@@ -1,0 +1,20 @@
+// The results that single and bundled gets have in common.
+#ifndef WHALE_CLIENT_STATUSES_H_
+#define WHALE_CLIENT_STATUSES_H_
+
+#include "absl/status/status.h"
+
+namespace whale::client {
+
+inline const absl::Status& NotFoundStatus() {
+  static const absl::Status* const kStatus =
+      new absl::Status(absl::StatusCode::kNotFound, "the key is not there");
+  return *kStatus;
+}
+
+// Of a call that was canceled before it had any effect.
+absl::Status CanceledInTimeStatus();
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_STATUSES_H_
