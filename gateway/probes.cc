@@ -5,7 +5,6 @@
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
 #include "client/internals.h"
-#include "client/server_answer.h"
 #include "common/hash.h"
 #include "proto/shard_counts.h"
 
@@ -21,26 +20,26 @@ constexpr int64_t kProbeTimeoutNs = 5'000'000'000;
 void SendProbes(client::Core& core, Readiness::Round round, int64_t now_ns,
                 Readiness* readiness) {
   const proto::ClusterMap& map = core.map();
-  absl::flat_hash_set<uint32_t> asked;
+  const auto send = [&](const std::string& key, uint32_t server) {
+    core.Submit({.key = key, .replica = server, .timeout_ns = kProbeTimeoutNs},
+                [readiness, now_ns](const client::OperationResult& result) {
+                  if (result.status.ok() || absl::IsNotFound(result.status)) {
+                    readiness->OnAnswer(now_ns);
+                  }
+                });
+  };
+  absl::flat_hash_set<int> asked;
   for (int64_t i = 0; i < kProbedKeys; ++i) {
     // The name explains itself in `whale top`.
     const std::string key = absl::StrCat(
         "whale-gateway-probe:", now_ns / 1'000'000'000 * kProbedKeys + i);
     const int shard = PlacementOf(map).ShardOf(key, HashKey(key)).value();
-    for (const uint32_t server : map.shards(shard).members()) {
-      if (!asked.insert(server).second) continue;
-      // A get that names its server is also sent while the shard waits.
-      core.Submit({.key = key,
-                   .read_level = client::ReadLevel::kStale,
-                   .replica = server,
-                   .timeout_ns = kProbeTimeoutNs},
-                  [readiness](const client::OperationResult& result) {
-                    if (client::HasServerAnswered(result.status)) {
-                      readiness->OnAnswer();
-                    }
-                  });
-      if (round == Readiness::Round::kOneServer) return;
-    }
+    if (!asked.insert(shard).second) continue;
+    send(key, /*server=*/0);
+    if (round == Readiness::Round::kOneServer) return;
+    // Backups serve reads while a failover waits for a silent primary's lease,
+    // which may be longer than ten rounds.
+    for (const uint32_t server : map.shards(shard).members()) send(key, server);
   }
 }
 

@@ -1,4 +1,4 @@
-// Sends the gets by which the gateway learns whether it reaches any server.
+// Sends the gets by which the gateway learns whether any shard serves it.
 //
 // Thread-safety: as the client. Ownership: the facts outlive the client.
 #ifndef WHALE_GATEWAY_PROBES_H_

@@ -21,16 +21,20 @@ Readiness::Round Readiness::BeginRound(int64_t now_ns) {
   return silent_rounds_ == 1 ? Round::kOneServer : Round::kManyServers;
 }
 
-void Readiness::OnAnswer() {
+void Readiness::OnAnswer(int64_t round_ns) {
   is_suspect_ = false;
   const std::lock_guard lock(mutex_);
   silent_rounds_ = 0;
+  served_after_ns_ = std::max(served_after_ns_.load(), round_ns);
 }
 
 Readiness::Change Readiness::Judge(int64_t now_ns) {
   const std::lock_guard lock(mutex_);
   // No client would bring a new token to a gateway that stayed out.
-  if (now_ns > next_round_ns_ + kMaxRoundDelayNs) silent_rounds_ = 0;
+  if (now_ns > next_round_ns_ + kMaxRoundDelayNs) {
+    silent_rounds_ = 0;
+    served_after_ns_ = now_ns;
+  }
   // The newest round has had no time for its answer.
   const bool is_cut_off = silent_rounds_ > kMaxSilentRounds;
   if (is_cut_off_.exchange(is_cut_off) == is_cut_off) return Change::kNone;

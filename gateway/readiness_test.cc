@@ -38,7 +38,7 @@ TEST_F(ReadinessTest, IsLostAfterTenSilentRoundsAndRegainedByOneAnswer) {
   EXPECT_EQ(Tick(), Change::kNone);
   EXPECT_EQ(round_, Round::kManyServers);
   EXPECT_FALSE(readiness_.is_ready());
-  readiness_.OnAnswer();
+  readiness_.OnAnswer(now_ns_);
   EXPECT_EQ(Tick(), Change::kRegained);
   EXPECT_EQ(round_, Round::kOneServer);
   EXPECT_TRUE(readiness_.is_ready());
@@ -51,7 +51,7 @@ TEST_F(ReadinessTest, ProbesOnlyWhileItMatters) {
   readiness_.Suspect();
   Tick();
   EXPECT_EQ(round_, Round::kOneServer);
-  readiness_.OnAnswer();
+  readiness_.OnAnswer(now_ns_);
   Tick();
   EXPECT_EQ(round_, Round::kNone);
 }
@@ -62,6 +62,14 @@ TEST_F(ReadinessTest, ThreadsShareTheRounds) {
   for (int i = 0; i < 64; ++i) {
     EXPECT_EQ(readiness_.BeginRound(now_ns_ + i), Round::kNone);
   }
+}
+
+TEST_F(ReadinessTest, LateAnswerTellsOnlyOfItsOwnRound) {
+  LoseServers();
+  EXPECT_EQ(readiness_.served_after_ns(), 0);
+  readiness_.OnAnswer(7 * kSecondNs);
+  readiness_.OnAnswer(6 * kSecondNs);
+  EXPECT_EQ(readiness_.served_after_ns(), 7 * kSecondNs);
 }
 
 TEST_F(ReadinessTest, PauseOfTheProcessIsNoOutage) {
