@@ -7,7 +7,7 @@ whale_library(whale_collection SOURCES collection.cc DEPS whale_common absl::fla
 whale_library(whale_gateway_commands
   SOURCES arguments.cc call.cc database.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
-          readiness.cc shared_scripts.cc commands/sentinel.cc
+          peers.cc readiness.cc script_scans.cc sentinel_addresses.cc shared_scripts.cc commands/sentinel.cc
           script_cache.cc session.cc slow_log.cc stats.cc transaction.cc value_reads.cc words.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
           exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/overload.cc exec/step.cc
@@ -23,13 +23,14 @@ whale_library(whale_gateway_commands
        absl::random_random absl::status absl::statusor absl::str_format absl::strings absl::time)
 
 whale_library(whale_gateway
-  SOURCES accounts.cc connection.cc gateway.cc monitor.cc probes.cc worker.cc
+  SOURCES accounts.cc connection.cc gateway.cc monitor.cc peer_link.cc peer_watch.cc probes.cc worker.cc
   DEPS whale_gateway_commands whale_client whale_control_rpc whale_fabric)
 
 whale_test(gateway_tests
   SOURCES collections_test.cc commands_test.cc databases_test.cc diagnostics_test.cc groups_test.cc
           lua/pattern_trial_test.cc request_parser_test.cc scripts_test.cc
-          readiness_test.cc retries_test.cc sentinel_test.cc shared_scripts_test.cc
+          peers_test.cc readiness_test.cc retries_test.cc script_scans_test.cc
+          sentinel_test.cc shared_scripts_test.cc
           overload_test.cc session_test.cc text_test.cc transactions_test.cc
   DEPS whale_gateway_commands)
 whale_test(gateway_property_test

@@ -5,6 +5,7 @@
 #ifndef WHALE_GATEWAY_FACTS_H_
 #define WHALE_GATEWAY_FACTS_H_
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "gateway/eviction_facts.h"
 #include "gateway/readiness.h"
 #include "gateway/script_cache.h"
 #include "gateway/sentinel.h"
@@ -82,11 +84,14 @@ struct Facts {
   // Unix time until which INFO does not wait for the cluster's key count.
   std::atomic<int64_t> count_pauses_until_s = 0;
   std::atomic<int64_t> share_warning_pauses_until_s = 0;
+  // By a hash of the script, so that one script rarely hides another.
+  std::array<std::atomic<int64_t>, 16> script_warnings_pause_until_s = {};
   std::vector<Stats> stats;  // one for each thread
   ScriptCache scripts;
   SlowLog slow_log;
   Readiness readiness;
   Sentinel sentinel;
+  EvictionFacts eviction;
 };
 
 }  // namespace whale::gateway

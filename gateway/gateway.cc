@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/random/random.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "client/internals.h"
@@ -23,6 +24,7 @@
 #include "control/rpc/local_user.h"
 #include "fabric/tcp/sockets.h"
 #include "fabric/tcp/tls.h"
+#include "gateway/peer_watch.h"
 
 namespace whale::gateway {
 namespace {
@@ -46,6 +48,12 @@ std::string GroupsOf(const ClusterInfo& cluster) {
 }
 
 absl::Status CheckListener(const GatewayOptions& options) {
+  if (options.sentinel.port != 0 &&
+      options.sentinel.port == options.listen.port) {
+    return absl::InvalidArgumentError(
+        "--sentinel-port must differ from --port, which serves Sentinel's "
+        "commands anyway");
+  }
   if (options.tls && options.cluster.tls_ca_file.empty()) {
     return absl::InvalidArgumentError(
         "TLS for clients needs a certificate: give --tls-ca, --tls-cert and "
@@ -88,6 +96,7 @@ class GatewayImpl final : public Gateway {
     facts_.shares_scripts = options.shares_scripts;
     facts_.has_plain_tryagain = options.has_plain_tryagain;
     facts_.sentinel.options = options.sentinel;
+    facts_.sentinel.id = absl::Uniform<uint64_t>(absl::BitGen(), 1, UINT64_MAX);
     if (options.probes_always) facts_.readiness.ProbeAlways();
     if (options.log) facts_.log = options.log;
   }
@@ -101,6 +110,7 @@ class GatewayImpl final : public Gateway {
     if (thread_.joinable()) thread_.join();
     // Else a client that reconnects would wait in the backlog until the end.
     listeners_.clear();
+    peer_watch_.reset();
     for (const auto& worker : workers_) worker->Stop();
     monitor_.Leave();
     for (const auto& worker : workers_) worker->Join();
@@ -115,10 +125,18 @@ class GatewayImpl final : public Gateway {
 
   absl::Status Start() {
     WHALE_RETURN_IF_ERROR(CheckListener(options_));
-    WHALE_RETURN_IF_ERROR(PrepareTls());
+    WHALE_ASSIGN_OR_RETURN(tls_, NewTlsContext());
     WHALE_ASSIGN_OR_RETURN(
         users_, control::TrustedUsers::Create(options_.socket_group));
-    WHALE_RETURN_IF_ERROR(Listen());
+    WHALE_RETURN_IF_ERROR(Listen(options_.listen.port));
+    if (options_.sentinel.port != 0) {
+      WHALE_RETURN_IF_ERROR(Listen(options_.sentinel.port));
+    }
+    // Early, so that the first client already gets the peers' choice.
+    if (!options_.sentinel.peers.empty()) {
+      WHALE_ASSIGN_OR_RETURN(auto tls, NewTlsContext());
+      peer_watch_.emplace(std::move(tls), &facts_);
+    }
     WHALE_RETURN_IF_ERROR(StartWorkers());
     if (options_.waives_client_certificates && !has_tokens_) {
       return absl::InvalidArgumentError(
@@ -130,11 +148,12 @@ class GatewayImpl final : public Gateway {
   }
 
  private:
-  absl::Status Listen() {
-    WHALE_ASSIGN_OR_RETURN(FileDescriptor listener, ListenOn(options_.listen));
+  absl::Status Listen(uint16_t port) {
+    const HostPort address = {options_.listen.host, port};
+    WHALE_ASSIGN_OR_RETURN(FileDescriptor listener, ListenOn(address));
     listeners_.push_back(std::move(listener));
     if (!options_.also_on_ipv6_loopback) return absl::OkStatus();
-    auto second = ListenOn({"::1", options_.listen.port});
+    auto second = ListenOn({"::1", port});
     if (second.ok()) {
       listeners_.push_back(*std::move(second));
     } else if (absl::IsFailedPrecondition(second.status())) {
@@ -146,17 +165,19 @@ class GatewayImpl final : public Gateway {
     return absl::OkStatus();
   }
 
-  absl::Status PrepareTls() {
-    if (!options_.tls) return absl::OkStatus();
+  // Each thread needs its own. Null: plaintext.
+  absl::StatusOr<std::unique_ptr<fabric::tcp::TlsContext>> NewTlsContext()
+      const {
+    if (!options_.tls) return nullptr;
     WHALE_ASSIGN_OR_RETURN(
         const std::optional<fabric::TcpTls> certificates,
         control::TcpTlsOf({.ca = options_.cluster.tls_ca_file,
                            .certificate = options_.cluster.tls_certificate_file,
                            .key = options_.cluster.tls_key_file}));
-    WHALE_ASSIGN_OR_RETURN(tls_,
+    WHALE_ASSIGN_OR_RETURN(auto tls,
                            fabric::tcp::TlsContext::Create(*certificates));
-    if (options_.waives_client_certificates) tls_->WaiveClientCertificates();
-    return absl::OkStatus();
+    if (options_.waives_client_certificates) tls->WaiveClientCertificates();
+    return tls;
   }
 
   absl::Status StartWorkers() {
@@ -168,7 +189,10 @@ class GatewayImpl final : public Gateway {
       const bool needs_token = absl::IsUnauthenticated(client.status()) &&
                                options_.cluster.token.empty();
       if (!client.ok() && !needs_token) return client.status();
-      if (client.ok()) facts_.groups = GroupsOf((*client)->cluster());
+      if (client.ok()) {
+        facts_.groups = GroupsOf((*client)->cluster());
+        facts_.eviction.evicts = (*client)->cluster().evicts;
+      }
       has_tokens_ = needs_token || !options_.cluster.token.empty();
       workers_.push_back(std::make_unique<Worker>(
           worker,
@@ -229,6 +253,7 @@ class GatewayImpl final : public Gateway {
       Refuse(socket.get(), refusal);
       return;
     }
+    const uint16_t port = LocalAddressOf(socket.get()).Numeric().port;
     fabric::tcp::SetUpSocket(socket.get(), kDeadClientUs);
     std::unique_ptr<fabric::tcp::Stream> stream =
         tls_ == nullptr
@@ -243,7 +268,8 @@ class GatewayImpl final : public Gateway {
     (*least)->Admit({.stream = std::move(stream),
                      .id = ++last_id_,
                      .address = peer.Text(),
-                     .is_trusted = trusted.ok()});
+                     .is_trusted = trusted.ok(),
+                     .is_on_sentinel_port = port == options_.sentinel.port});
   }
 
   // Whether the client may do what the gateway may, without a token.
@@ -271,6 +297,7 @@ class GatewayImpl final : public Gateway {
   const std::function<size_t(size_t)> no_limit_;
   Facts facts_;
   Monitor monitor_;
+  std::optional<PeerWatch> peer_watch_;
   control::TrustedUsers users_;
   std::unique_ptr<fabric::tcp::TlsContext> tls_;  // null: plaintext
   bool has_tokens_ = false;                       // the cluster

@@ -24,6 +24,8 @@ constexpr size_t kMaxReportedRefusals = 8;
 // A gateway that has missed two reports counts as lost. A mistake only moves
 // some clients to another gateway.
 constexpr uint64_t kMaxReportAgeUs = 3'000'000;
+// The status of a large cluster is costly, and many gateways ask for it.
+constexpr int kStatusTimesPerCount = 30;
 
 std::string MachineName() {
   std::array<char, 256> name{};
@@ -147,8 +149,7 @@ void Monitor::Run() {
       report_token_ = caller->token;
       RenewIdAfterOutage(caller.get());
       Report(caller.get(), /*is_leaving=*/false);
-      if (facts_->sentinel.has_had_subscriber)
-        LookForLostGateways(caller.get());
+      ReadStatusIfNeeded(caller.get());
     }
     lock.lock();
     changed_.wait_for(lock,
@@ -166,6 +167,9 @@ bool Monitor::CheckToken(Caller* caller) {
   caller->is_refused = is_refused;
   if (is_refused) return true;
   if (known_.cluster_uuid().empty() || Follows(*map, known_)) known_ = *map;
+  facts_->eviction.evicts =
+      std::any_of(known_.shards().begin(), known_.shards().end(),
+                  [](const auto& shard) { return shard.policy().evicts(); });
   // A coordinator that has lost its store has no active shard, and the servers
   // still serve this gateway.
   if (!Follows(*map, known_) &&
@@ -186,11 +190,25 @@ void Monitor::RenewIdAfterOutage(Caller* caller) {
   others_.clear();
 }
 
-void Monitor::LookForLostGateways(Caller* caller) {
+void Monitor::ReadStatusIfNeeded(Caller* caller) {
+  const auto begin = std::chrono::steady_clock::now();
+  const bool has_subscriber = facts_->sentinel.has_had_subscriber;
+  const bool counts = facts_->eviction.evicts && begin >= count_evictions_at_;
+  if (!has_subscriber && !counts) return;
   const auto status = caller->coordinator.GetStatus(kMonitorTimeout);
+  count_evictions_at_ =
+      begin + (std::chrono::steady_clock::now() - begin) * kStatusTimesPerCount;
   if (!status.ok()) return;
+  for (const proto::ServerReport& report : status->reports()) {
+    facts_->eviction.OnServerCount(report.server_id(), report.incarnation(),
+                                   report.evicted_keys());
+  }
+  if (has_subscriber) LookForLostGateways(*status);
+}
+
+void Monitor::LookForLostGateways(const proto::ClusterStatus& status) {
   std::map<uint64_t, std::string> live;
-  for (const proto::GatewayStatus& gateway : status->gateways()) {
+  for (const proto::GatewayStatus& gateway : status.gateways()) {
     if (gateway.report().id() != id_ &&
         gateway.report_age_us() < kMaxReportAgeUs) {
       live[gateway.report().id()] = gateway.report().address();

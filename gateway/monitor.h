@@ -3,7 +3,8 @@
 // Once a second, the monitor asks whether the tokens in use are still valid and
 // whether the cluster is still the same one. It also reports the gateway's
 // counters for the status, and tells the sentinel when another gateway is gone.
-// A coordinator that does not answer changes nothing.
+// It keeps the facts about eviction up to date. A coordinator that does not
+// answer changes nothing.
 //
 // Thread-safety: all functions from any thread. Ownership: the facts outlive
 // the monitor.
@@ -11,6 +12,7 @@
 #define WHALE_GATEWAY_MONITOR_H_
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <map>
@@ -58,7 +60,8 @@ class Monitor {
   bool CheckToken(Caller* caller);
   void Report(Caller* caller, bool is_leaving);
   void RenewIdAfterOutage(Caller* caller);
-  void LookForLostGateways(Caller* caller);
+  void ReadStatusIfNeeded(Caller* caller);
+  void LookForLostGateways(const proto::ClusterStatus& status);
 
   const ClientOptions cluster_;
   const std::shared_ptr<control::TokenSource> token_source_;  // may be null
@@ -70,6 +73,7 @@ class Monitor {
   uint64_t outages_ = 0;  // of the readiness, when `id_` was chosen
   std::map<uint64_t, std::string> others_;  // addresses of live gateways, by id
   proto::ClusterMap known_;                 // the newest map
+  std::chrono::steady_clock::time_point count_evictions_at_;
   std::optional<std::string> report_token_;  // of the last report
 
   mutable std::mutex mutex_;

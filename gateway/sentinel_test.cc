@@ -41,7 +41,10 @@ TEST_F(SentinelTest, NamesItselfAsTheMaster) {
 }
 
 TEST_F(SentinelTest, ListsItsPeersWithoutItself) {
-  facts_.sentinel.options.peers = {{"10.0.0.1", 6379}, {"b", 1}};
+  facts_.sentinel.set_view({.peers = {{.listed = {"10.0.0.1", 6379}},
+                                      {.listed = {"b", 1}},
+                                      {.listed = {"alias", 6379},
+                                       .report = {.id = facts_.sentinel.id}}}});
   EXPECT_EQ(Say("sentinel sentinels m"),
             "*1\r\n" + Encode({"name", "b:1", "ip", "b", "port", "1", "flags",
                                "sentinel"}));
@@ -57,6 +60,57 @@ TEST_F(SentinelTest, NamesNoMasterUnlessReady) {
   EXPECT_THAT(Say("sentinel master m"), StartsWith("-ERR No such master"));
   facts_.sentinel.Switch({});
   EXPECT_EQ(Published(), "");
+}
+
+TEST_F(SentinelTest, PresumedMasterIsOnlyForThoseThatAskNoOtherSentinel) {
+  facts_.readiness.OnStop();
+  facts_.sentinel.set_view({.peers = {{.listed = {"b", 1},
+                                       .report = {.id = 2, .is_ready = true},
+                                       .silent_since_ns = 5}}});
+  EXPECT_EQ(Say("sentinel get-master-addr-by-name m"), Encode({"b", "1"}));
+  EXPECT_EQ(Say("sentinel masters"), "*0\r\n");
+  EXPECT_THAT(Say("sentinel master m"), StartsWith("-ERR No such master"));
+}
+
+TEST_F(SentinelTest, ChangeBetweenQuestionAndSubscriptionIsAnnounced) {
+  Peer peer = {.listed = {"b", 1}, .report = {.id = 2, .is_ready = true}};
+  do {
+    ASSERT_LT(++peer.report.id, 1000u);
+    facts_.sentinel.set_view({.peers = {peer}});
+  } while (Say("sentinel get-master-addr-by-name m") != Encode({"b", "1"}));
+  facts_.sentinel.set_view({});
+  Say("subscribe +switch-master");
+  EXPECT_EQ(Published(),
+            Encode({"message", "+switch-master", "m b 1 10.0.0.1 6379"}));
+  EXPECT_EQ(Published(), "");
+}
+
+TEST_F(SentinelTest, ClientOnLoopbackCountsAsThePeersSeeIt) {
+  PeerView view = {.own_ip = "10.0.0.1"};
+  for (uint16_t i = 2; i < 100; ++i) {
+    view.peers.push_back(
+        {.listed = {"b", i}, .report = {.id = i, .is_ready = true}});
+  }
+  facts_.sentinel.set_view(view);
+  const std::string on_loopback = Say("sentinel master m");
+  session_ = std::make_unique<Session>(this, 8, "10.0.0.1:2", nullptr);
+  EXPECT_EQ(Say("sentinel master m"), on_loopback);
+}
+
+TEST_F(SentinelTest, SentinelPortServesNoKeysAndNeedsNoToken) {
+  session_->sentinel_client.is_on_sentinel_port = true;
+  facts_.port = 7;
+  EXPECT_EQ(Say("ping"), "+PONG\r\n");
+  EXPECT_THAT(Say("info"), HasSubstr("redis_mode:sentinel"));
+  EXPECT_EQ(Say("info memory stats keyspace"), "$0\r\n\r\n");
+  EXPECT_THAT(Say("role"), StartsWith("*2\r\n$8\r\nsentinel"));
+  EXPECT_THAT(Say("client list"), StartsWith("-NOAUTH"));
+  EXPECT_EQ(Say("sentinel get-master-addr-by-name m"),
+            Encode({"10.0.0.1", "7"}));
+  EXPECT_EQ(Do({"auth", kToken}), "+OK\r\n");
+  for (const char* line : {"reset", "get k", "multi", "eval return 0"}) {
+    EXPECT_THAT(Say(line), StartsWith("-ERR unknown command")) << line;
+  }
 }
 
 TEST_F(SentinelTest, HandshakesNeedNoTokenAndGiveNoRights) {

@@ -277,6 +277,9 @@ std::string Session::WhyRefused(const Call& call) const {
     return absl::StrCat("ERR wrong number of arguments for '",
                         std::string(call.command().name), "' command");
   }
+  if (sentinel_client.is_on_sentinel_port) {
+    return WhyNotForSentinel(call.command());
+  }
   if (database_ == nullptr && (call.command().flags & kFree) == 0) {
     return std::string(kNoAuth);
   }

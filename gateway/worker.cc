@@ -11,6 +11,7 @@
 #include "common/epoll_wait.h"
 #include "gateway/exec/deadlines.h"
 #include "gateway/probes.h"
+#include "gateway/sentinel_addresses.h"
 
 namespace whale::gateway {
 namespace {
@@ -96,6 +97,8 @@ void Worker::Admit(Guest guest) {
         this, std::move(guest.stream), guest.id, std::move(guest.address),
         guest.is_trusted ? own_ : nullptr);
     Connection* const raw = connection.get();
+    raw->session().sentinel_client.is_on_sentinel_port =
+        guest.is_on_sentinel_port;
     connections_.emplace(raw, std::move(connection));
     epoll_event event{.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                       .data = {.ptr = raw}};
@@ -152,6 +155,8 @@ void Worker::Authenticate(
 absl::StatusOr<Account*> Worker::AccountOf(
     const std::string& token, absl::StatusOr<std::unique_ptr<Client>> client) {
   if (!client.ok()) return client.status();
+  // Without a token of its own, the gateway may not have seen a map yet.
+  facts_->eviction.evicts = (*client)->cluster().evicts;
   if (Account* const known = accounts_.Find(token)) return known;
   absl::StatusOr<Account*> account = accounts_.Add(token, *std::move(client));
   if (account.ok()) Watch(**account);
@@ -363,6 +368,13 @@ void Worker::Probe(int64_t now_ns) {
   const uint64_t outages = facts_->readiness.outages();
   if (std::exchange(outages_, outages) != outages && facts_->sentinel.is_used) {
     Drain(now_ns);
+  }
+  if (!SendsClientsAway(*facts_)) return;
+  // A client may have come back before its sentinel knew of the outage.
+  for (const auto& [connection, owner] : connections_) {
+    if (connection->is_idle()) continue;
+    connection->end_by_ns =
+        std::min(connection->end_by_ns, now_ns + kMaxDrainNs);
   }
 }
 

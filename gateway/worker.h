@@ -47,6 +47,7 @@ struct Guest {
   uint64_t id = 0;
   std::string address;
   bool is_trusted = false;  // has the gateway's own rights
+  bool is_on_sentinel_port = false;
 };
 
 class Worker {

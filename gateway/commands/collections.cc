@@ -9,6 +9,7 @@
 #include "gateway/command.h"
 #include "gateway/glob.h"
 #include "gateway/numbers.h"
+#include "gateway/script_scans.h"
 
 namespace whale::gateway {
 namespace {
@@ -37,25 +38,64 @@ std::vector<Collection::Element> InReplyOrder(const Collection& collection) {
   return elements;
 }
 
-// Returns nullopt, with the error as the reply, if an option is wrong.
-std::optional<std::string_view> ScanPatternOf(Call& call) {
+struct ElementScan {
   std::string_view pattern = "*";
+  uint64_t count = 0;  // 0: no COUNT
+};
+
+// Returns nullopt, with the error as the reply, if an option is wrong.
+std::optional<ElementScan> ElementScanOf(Call& call) {
+  ElementScan scan;
   std::string_view error;
   for (size_t i = 3; i < call.size() && error.empty(); i += 2) {
     const bool has_next = i + 1 < call.size();
     if (has_next && call.Is(i, "match")) {
-      pattern = call[i + 1];
+      scan.pattern = call[i + 1];
     } else if (has_next && call.Is(i, "count") && !ParseInteger(call[i + 1])) {
       error = kNotAnInteger;
     } else if (!has_next || !call.Is(i, "count") ||
                ParseInteger(call[i + 1]) < 1) {
       error = "ERR syntax error";
+    } else {
+      scan.count = ParseInteger(call[i + 1]).value_or(0);
     }
   }
-  if (pattern.size() > kMaxPatternBytes) error = kPatternTooLong;
-  if (error.empty()) return pattern;
+  if (scan.pattern.size() > kMaxPatternBytes) error = kPatternTooLong;
+  if (error.empty()) return scan;
   call.reply().Error(error);
   return std::nullopt;
+}
+
+std::vector<Collection::Element> ElementsMatching(const Collection& collection,
+                                                  std::string_view pattern) {
+  const Glob glob(pattern);
+  std::vector<Collection::Element> found = InReplyOrder(collection);
+  std::erase_if(found,
+                [&](const auto& each) { return !glob.Matches(each.name); });
+  return found;
+}
+
+// Returns the next cursor.
+uint64_t FindPageForScript(Call& call, const Collection& collection,
+                           const ElementScan& scan,
+                           std::vector<Collection::Element>* found) {
+  const ScanPager::Page page = call.draft()->scans->elements.Next(
+      {.subject = {call.database(), std::string(call[1]),
+                   std::string(scan.pattern)},
+       .cursor = static_cast<uint64_t>(ParseInteger(call[2]).value_or(0)),
+       .count = scan.count,
+       .values_per_name = collection.type() == CollectionType::kHash ? 2u : 1u},
+      [&] {
+        std::vector<std::string> names;
+        for (const auto& element : ElementsMatching(collection, scan.pattern)) {
+          names.emplace_back(element.name);
+        }
+        return names;
+      });
+  for (const std::string& name : page.names) {
+    if (const auto* element = collection.Find(name)) found->push_back(*element);
+  }
+  return page.cursor;
 }
 
 void ReplySampled(const Collection::Element& element, bool with_value,
@@ -128,18 +168,21 @@ bool HasScanCursor(Call& call) {
 }
 
 void ReplyScanned(Call& call, const Collection& collection) {
-  const std::optional<std::string_view> pattern =
-      collection.empty() ? "*" : ScanPatternOf(call);
-  if (!pattern) return;
-  const Glob glob(*pattern);
+  const std::optional<ElementScan> scan =
+      collection.empty() ? ElementScan() : ElementScanOf(call);
+  if (!scan) return;
   std::vector<Collection::Element> found;
-  for (const Collection::Element& element : InReplyOrder(collection)) {
-    if (glob.Matches(element.name)) found.push_back(element);
+  uint64_t cursor = 0;
+  if (call.draft() != nullptr && call.draft()->scans != nullptr &&
+      !collection.empty()) {
+    cursor = FindPageForScript(call, collection, *scan, &found);
+  } else {
+    found = ElementsMatching(collection, scan->pattern);
   }
   const bool is_hash = collection.type() == CollectionType::kHash;
   Reply& reply = call.reply();
   reply.Array(2);
-  reply.Bulk("0");
+  reply.Bulk(std::to_string(cursor));
   reply.Array(found.size() * (is_hash ? 2 : 1));
   for (const Collection::Element& element : found) {
     reply.Bulk(element.name);

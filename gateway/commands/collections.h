@@ -48,7 +48,8 @@ void RemoveNamed(Call& call, CollectionType type);
 // As a set of the protocol.
 void ReplyMembers(const Collection& set, Reply* reply);
 
-// HSCAN and SSCAN. The whole value is read anyway, so one reply has all.
+// HSCAN and SSCAN. The whole value is read anyway, so one reply has all, except
+// in scripts (script_scans.h).
 bool HasScanCursor(Call& call);
 void ReplyScanned(Call& call, const Collection& collection);
 

@@ -68,7 +68,8 @@ void SayHello(Call& call) {
   reply.Bulk("id");
   reply.Integer(static_cast<int64_t>(session.id()));
   reply.Bulk("mode");
-  reply.Bulk("standalone");
+  reply.Bulk(session.sentinel_client.is_on_sentinel_port ? "sentinel"
+                                                         : "standalone");
   reply.Bulk("role");
   reply.Bulk("master");
   reply.Bulk("modules");
@@ -166,7 +167,8 @@ void RunPing(Call& call) {
   if (call.size() > 2) return call.FinishWithWrongSize();
   const Session& session = call.session();
   // Programs test their password by PING, but a sentinel needs none.
-  if (session.database() == nullptr && !session.sentinel_client.has_asked) {
+  if (session.database() == nullptr && !session.sentinel_client.has_asked &&
+      !session.sentinel_client.is_on_sentinel_port) {
     return call.FinishWithError(kNoAuth);
   }
   if (session.sentinel_client.subscriptions() > 0 &&

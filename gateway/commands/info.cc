@@ -1,5 +1,7 @@
 // INFO, with the fields of Redis that monitoring tools read. Memory and
 // keyspace describe the cluster, and the other sections this gateway.
+#include "gateway/commands/info.h"
+
 #include <unistd.h>
 
 #include <cstdint>
@@ -12,7 +14,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
+#include "common/check.h"
 #include "gateway/command.h"
+#include "gateway/sentinel_addresses.h"
 #include "gateway/session.h"
 
 namespace whale::gateway {
@@ -69,6 +73,7 @@ void InfoClients(const InfoSource& source, InfoText& out) {
 
 void InfoMemory(const InfoSource& source, InfoText& out) {
   out.Field("number_of_cached_scripts", source.facts.scripts.size());
+  out.Field("maxmemory_policy", source.facts.eviction.policy());
   if (!source.count) return;
   const auto field = [&out](const std::string& name, uint64_t bytes) {
     out.Field(name, bytes);
@@ -95,6 +100,7 @@ void InfoStats(const InfoSource& source, InfoText& out) {
   out.Field("total_net_input_bytes", source.Sum(&Stats::received_bytes));
   out.Field("total_net_output_bytes", source.Sum(&Stats::sent_bytes));
   out.Field("rejected_connections", facts.refused_connections.load());
+  out.Field("evicted_keys", facts.eviction.evicted_keys.load());
   out.Field("keyspace_hits", source.Sum(&Stats::hits));
   out.Field("keyspace_misses", source.Sum(&Stats::misses));
   out.Field("cross_group_commands", facts.cross_group_commands.load());
@@ -186,16 +192,56 @@ void FinishInfo(Call& call, std::optional<KeyCount> count) {
   call.Finish();
 }
 
+// It needs no token, so it tells no more than HELLO and SENTINEL do.
+void FinishSentinelInfo(Call& call) {
+  const SentinelOptions& options = call.facts().sentinel.options;
+  InfoText out;
+  if (WantsSection(call, "Server")) {
+    out.Section("Server");
+    out.Field("redis_version", "7.0.15");
+    out.Field("redis_mode", "sentinel");
+    out.Field("tcp_port", options.port);
+  }
+  if (WantsSection(call, "Sentinel")) {
+    const std::optional<Master> master = MasterFor(call.session());
+    out.Section("Sentinel");
+    out.Field("sentinel_masters", master ? 1 : 0);
+    if (master) {
+      out.Field("master0",
+                absl::StrCat("name=", options.name, ",status=ok,address=",
+                             master->address.Text(), ",slaves=0,sentinels=",
+                             OtherSentinelsFor(call.session()).size() + 1));
+    }
+  }
+  call.reply().Text(out.text());
+  call.Finish();
+}
+
 void RunInfo(Call& call) {
-  const bool needs_count =
-      WantsSection(call, "Memory") || WantsSection(call, "Keyspace");
-  if (!needs_count || absl::ToUnixSeconds(absl::Now()) <
-                          call.session().facts().count_pauses_until_s) {
-    return FinishInfo(call, std::nullopt);
+  if (call.session().sentinel_client.is_on_sentinel_port) {
+    FinishSentinelInfo(call);
+  } else if (WantsSection(call, "Memory") || WantsSection(call, "Keyspace")) {
+    CountCluster(call, &FinishInfo);
+  } else {
+    FinishInfo(call, std::nullopt);
+  }
+}
+
+constexpr Command kInfo[] = {
+    {"info", -1, kExclusive, kNoKeys, "server",
+     "Tells about the gateway and the cluster", &RunInfo},
+};
+
+}  // namespace
+
+void CountCluster(Call& call, void (*finish)(Call&, std::optional<KeyCount>)) {
+  WHALE_CHECK(call.draft() == nullptr);
+  if (absl::ToUnixSeconds(absl::Now()) < call.facts().count_pauses_until_s) {
+    return finish(call, std::nullopt);
   }
   call.KeepArguments();
   WalkKeys(call.session().database()->cluster(), {.mode = ListMode::kEstimate},
-           [&call, sum = KeyCount()](const auto& page) mutable {
+           [&call, finish, sum = KeyCount()](const auto& page) mutable {
              if (absl::IsUnavailable(AsReadFailure(page.status()))) {
                call.facts().count_pauses_until_s =
                    absl::ToUnixSeconds(absl::Now()) + kCountPauseSeconds;
@@ -208,18 +254,12 @@ void RunInfo(Call& call) {
                sum.live_bytes += page->count->live_bytes;
                sum.capacity_bytes += page->count->capacity_bytes;
                if (!page->cursor.empty()) return true;
+               call.facts().eviction.capacity_bytes = sum.capacity_bytes;
              }
-             FinishInfo(call, has_count ? std::optional(sum) : std::nullopt);
+             finish(call, has_count ? std::optional(sum) : std::nullopt);
              return false;
            });
 }
-
-constexpr Command kInfo[] = {
-    {"info", -1, kExclusive, kNoKeys, "server",
-     "Tells about the gateway and the cluster", &RunInfo},
-};
-
-}  // namespace
 
 std::span<const Command> InfoCommands() { return kInfo; }
 

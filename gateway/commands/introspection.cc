@@ -1,13 +1,14 @@
 // Commands that tell about the gateway and its commands.
-#include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/time/clock.h"
 #include "gateway/command.h"
+#include "gateway/commands/info.h"
 #include "gateway/exec/draft.h"
 #include "gateway/glob.h"
 
@@ -26,16 +27,39 @@ bool HasTooManyNames(Call& call) {
 
 // ---------------------------------------------------------------------- CONFIG
 
-// Settings that clients and redis-benchmark ask for.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 5>
-    kSettings = {{{"appendonly", "yes"},
-                  {"databases", "16"},
-                  {"maxmemory", "0"},
-                  {"save", ""},
-                  {"timeout", "0"}}};
-
 // A longer pattern matches no setting.
 constexpr size_t kMaxSettingPatternBytes = 256;
+
+// Of the settings that clients and redis-benchmark ask for.
+std::map<std::string_view, std::string> MatchingSettings(const Call& call) {
+  const EvictionFacts& eviction = call.facts().eviction;
+  const std::pair<std::string_view, std::string> settings[] = {
+      {"appendonly", "yes"},
+      {"databases", "16"},
+      {"maxmemory", std::to_string(eviction.capacity_bytes)},
+      {"maxmemory-policy", eviction.policy()},
+      {"save", ""},
+      {"timeout", "0"}};
+  std::map<std::string_view, std::string> found;
+  for (size_t i = 2; i < call.size(); ++i) {
+    if (call[i].size() > kMaxSettingPatternBytes) continue;
+    const Glob pattern(call[i]);
+    for (const auto& setting : settings) {
+      if (pattern.Matches(setting.first)) found.insert(setting);
+    }
+  }
+  return found;
+}
+
+void FinishConfig(Call& call, std::optional<KeyCount> /*count*/) {
+  const auto found = MatchingSettings(call);
+  call.reply().Map(found.size());
+  for (const auto& [name, value] : found) {
+    call.reply().Bulk(name);
+    call.reply().Bulk(value);
+  }
+  call.Finish();
+}
 
 void RunConfig(Call& call) {
   if (!call.Is(1, "get") || call.size() < 3) {
@@ -43,20 +67,11 @@ void RunConfig(Call& call) {
         "ERR only CONFIG GET exists here; whale redis --help lists settings");
   }
   if (HasTooManyNames(call)) return;
-  std::map<std::string_view, std::string_view> found;
-  for (size_t i = 2; i < call.size(); ++i) {
-    if (call[i].size() > kMaxSettingPatternBytes) continue;
-    const Glob pattern(call[i]);
-    for (const auto& setting : kSettings) {
-      if (pattern.Matches(setting.first)) found.insert(setting);
-    }
+  // A transaction cannot wait for the shards, and gets the last count.
+  if (call.draft() == nullptr && MatchingSettings(call).contains("maxmemory")) {
+    return CountCluster(call, &FinishConfig);
   }
-  call.reply().Map(found.size());
-  for (const auto& [name, value] : found) {
-    call.reply().Bulk(name);
-    call.reply().Bulk(value);
-  }
-  call.Finish();
+  FinishConfig(call, std::nullopt);
 }
 
 // --------------------------------------------------------------------- COMMAND

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "common/check.h"
 #include "common/units.h"
 #include "common/version.h"
 #include "gateway/command.h"
@@ -18,6 +19,7 @@
 #include "gateway/glob.h"
 #include "gateway/numbers.h"
 #include "gateway/scan_cursor.h"
+#include "gateway/script_scans.h"
 #include "gateway/session.h"
 
 namespace whale::gateway {
@@ -96,8 +98,10 @@ void FinishWithKeys(Call& call, std::optional<uint64_t> cursor,
   Reply& reply = call.reply();
   if (cursor) {
     reply.Array(2);
-    reply.Bulk(std::to_string(
-        *cursor == 0 ? 0 : *cursor + CursorTag(call) * kCursorTagUnit));
+    reply.Bulk(
+        std::to_string(*cursor == 0 || IsPageCursor(*cursor)
+                           ? *cursor
+                           : *cursor + CursorTag(call) * kCursorTagUnit));
   }
   reply.Array(keys.size());
   for (const std::string& key : keys) reply.Bulk(key);
@@ -140,14 +144,10 @@ struct SearchOptions {
 
 void FinishSearch(Call& call, const SearchOptions& search, uint64_t cursor,
                   std::vector<std::string> keys) {
-  if (search.type && call.draft() == nullptr) {
+  if (search.type) {
     return std::make_shared<TypeFilter>(&call)->Start(std::move(keys),
                                                       *search.type, cursor);
   }
-  std::erase_if(keys, [&](const std::string& key) {
-    return search.type &&
-           call.draft()->entry(call.database(), key).type_name() != search.type;
-  });
   FinishWithKeys(call, search.is_scan ? std::optional(cursor) : std::nullopt,
                  keys);
 }
@@ -179,6 +179,37 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
   Walk(call, call.database(), std::move(options), take);
 }
 
+void ScanInScript(Call& call, const SearchOptions& search, uint64_t cursor,
+                  uint64_t count) {
+  if (search.pattern.size() > kMaxPatternBytes) {
+    return call.FinishWithError(kPatternTooLong);
+  }
+  Draft& draft = *call.draft();
+  // A transaction that contains SCAN does not run on a draft.
+  WHALE_CHECK(draft.scans != nullptr);
+  const auto is_of_other_type = [&](const std::string& key) {
+    return search.type &&
+           draft.entry(call.database(), key).type_name() != search.type;
+  };
+  ScanPager::Page page = draft.scans->keys.Next(
+      {.subject = {call.database(), search.type.value_or(""),
+                   std::string(search.pattern)},
+       .cursor = cursor,
+       .count = count},
+      [&] {
+        const Glob pattern(search.pattern);
+        std::vector<std::string> keys = draft.List(PrefixOf(search.pattern));
+        std::erase_if(keys, [&](const std::string& key) {
+          return !pattern.Matches(key) || is_of_other_type(key);
+        });
+        return keys;
+      });
+  std::erase_if(page.names, [&](const std::string& key) {
+    return draft.HasDeleted(key) || is_of_other_type(key);
+  });
+  FinishWithKeys(call, page.cursor, page.names);
+}
+
 // SCAN CURSOR [MATCH PATTERN] [COUNT N] [TYPE TYPE]
 void RunScan(Call& call) {
   const std::optional<int64_t> cursor = ParseInteger(call[1]);
@@ -189,8 +220,7 @@ void RunScan(Call& call) {
     return call.FinishWithError(
         "ERR invalid cursor: it is not of this cluster; start again at 0");
   }
-  ListOptions options{.cursor = ListCursorAt(number % kCursorTagUnit),
-                      .most_keys = 10};
+  std::optional<uint64_t> max_keys;
   SearchOptions search{.is_scan = true};
   for (size_t i = 2; i < call.size(); i += 2) {
     if (i + 1 == call.size()) return call.FinishWithSyntaxError();
@@ -200,14 +230,21 @@ void RunScan(Call& call) {
       const std::optional<int64_t> count = ParseInteger(call[i + 1]);
       if (!count) return call.FinishWithError(kNotAnInteger);
       if (*count < 1) return call.FinishWithSyntaxError();
-      options.most_keys = static_cast<uint64_t>(*count);
+      max_keys = static_cast<uint64_t>(*count);
     } else if (call.Is(i, "type")) {
       search.type = absl::AsciiStrToLower(std::string(call[i + 1]));
     } else {
       return call.FinishWithSyntaxError();
     }
   }
-  StartSearch(call, std::move(options), search);
+  if (call.draft() != nullptr) {
+    return ScanInScript(call, search, number, max_keys.value_or(0));
+  }
+  // A script's pages have another order, so only a new start misses no key.
+  const uint64_t place = IsPageCursor(number) ? 0 : number % kCursorTagUnit;
+  StartSearch(
+      call, {.cursor = ListCursorAt(place), .most_keys = max_keys.value_or(10)},
+      search);
 }
 
 void RunKeys(Call& call) { StartSearch(call, {}, {.pattern = call[1]}); }

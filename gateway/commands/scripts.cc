@@ -5,10 +5,14 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "common/hash.h"
 #include "gateway/command.h"
 #include "gateway/lua/interpreter.h"
 #include "gateway/numbers.h"
 #include "gateway/script_cache.h"
+#include "gateway/script_scans.h"
 #include "gateway/session.h"
 #include "gateway/shared_scripts.h"
 
@@ -32,13 +36,34 @@ void Evaluate(Call& call, const Script& script, Draft& draft) {
   const auto keys = static_cast<size_t>(LastKeyOf(call) + 1 - kFirstScriptKey);
   // SELECT in a script does not affect its caller.
   const int database = draft.effects().database;
+  ScriptScans scans;
+  draft.scans = &scans;
   lua::Run({.script = &script,
             .keys = rest.first(keys),
             .arguments = rest.subspan(keys),
             .may_write =
                 (call.command().flags & kWrites) != 0 && !script.is_read_only},
            draft, &call.reply());
+  draft.scans = nullptr;
   draft.effects().database = database;
+}
+
+// Redis would have run the script, so its program may not expect the error.
+// Symfony's RedisTagAwareAdapter continues, and serves stale entries.
+void WarnOfStoppedScript(Call& call, const Script& script) {
+  constexpr int64_t kPauseSeconds = 60;
+  auto& pauses = call.facts().script_warnings_pause_until_s;
+  auto& pause_until_s = pauses[HashKey(script.sha) % pauses.size()];
+  const int64_t now_s = absl::ToUnixSeconds(absl::Now());
+  if (now_s < pause_until_s) return;
+  pause_until_s = now_s + kPauseSeconds;
+  const std::string& error = call.reply().text();
+  call.facts().log(
+      Severity::kWarning, "a script was refused",
+      absl::StrCat(script.sha, ": ", error.substr(1, error.size() - 3),
+                   ". A cache that invalidates by this script, such as "
+                   "Symfony's RedisTagAwareAdapter, now serves stale entries; "
+                   "see Caches in docs/redis.md"));
 }
 
 // EVAL and its relatives, and SCRIPT LOAD.
@@ -63,6 +88,9 @@ struct ScriptStep final : Step {
       return call.session().database()->executor().Submit(*this);
     }
     Record();
+    if (effects.stop != Stop::kNone && call.reply().is_error()) {
+      WarnOfStoppedScript(call, *script);
+    }
     if (call.command().name == "script" && !call.reply().is_error() &&
         SharesScripts(call)) {
       return StoreScript(call, call[2], [this] { call.Finish(); });

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <initializer_list>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "gateway/command.h"
 #include "gateway/glob.h"
+#include "gateway/sentinel_addresses.h"
 #include "gateway/session.h"
 
 namespace whale::gateway {
@@ -49,24 +51,7 @@ constexpr std::array<std::string_view, 20> kSentinelEvents = {
     "+slave-reconf-done",
     "+replica-reconf-done"};
 
-HostPort MasterAddressFor(Session& session) {
-  const HostPort& advertised = session.facts().sentinel.options.advertised;
-  HostPort address = session.host().ReachedAt();
-  if (!advertised.host.empty()) address.host = advertised.host;
-  if (advertised.port != 0) address.port = advertised.port;
-  return address;
-}
-
 // -------------------------------------------------------------------- SENTINEL
-
-// All hosts may have the same list, with their own address in it.
-std::vector<HostPort> OtherSentinelsFor(Session& session) {
-  std::vector<HostPort> others = session.facts().sentinel.options.peers;
-  const std::string own = MasterAddressFor(session).Text();
-  std::erase_if(others,
-                [&own](const HostPort& peer) { return peer.Text() == own; });
-  return others;
-}
 
 void ReplyInstance(
     Reply& reply,
@@ -78,8 +63,7 @@ void ReplyInstance(
   }
 }
 
-void ReplyMaster(Call& call, const std::string& name) {
-  const HostPort address = MasterAddressFor(call.session());
+void ReplyMaster(Call& call, const std::string& name, const HostPort& address) {
   ReplyInstance(call.reply(),
                 {{"name", name},
                  {"ip", address.host},
@@ -106,20 +90,20 @@ void ReplySentinels(Call& call) {
 
 // SENTINEL SUBCOMMAND NAME. There is one master, whatever the client calls it.
 // Returns false if there is no such subcommand.
-bool ReplyAboutMaster(Call& call, bool is_ready) {
+bool ReplyAboutMaster(Call& call, const std::optional<Master>& master) {
   Reply& reply = call.reply();
   if (call.Is(1, "get-master-addr-by-name")) {
-    if (is_ready) {
-      const HostPort address = MasterAddressFor(call.session());
+    // Even a presumed one, because Lettuce asks no other sentinel.
+    if (master) {
       reply.Array(2);
-      reply.Bulk(address.host);
-      reply.Bulk(absl::StrCat(address.port));
+      reply.Bulk(master->address.host);
+      reply.Bulk(absl::StrCat(master->address.port));
     } else {
       reply.NullArray();
     }
   } else if (call.Is(1, "master")) {
-    if (is_ready) {
-      ReplyMaster(call, std::string(call[2]));
+    if (master && !master->is_presumed) {
+      ReplyMaster(call, std::string(call[2]), master->address);
     } else {
       // With a master that is flagged as down, node-redis asks no other one.
       reply.Error(
@@ -138,17 +122,25 @@ bool ReplyAboutMaster(Call& call, bool is_ready) {
 
 void RunSentinel(Call& call) {
   Facts& facts = call.facts();
-  const bool is_ready = facts.readiness.is_ready();
-  if (call.size() == 2 && call.Is(1, "masters")) {
-    call.reply().Array(is_ready ? 1 : 0);
-    if (is_ready) ReplyMaster(call, facts.sentinel.options.name);
+  SentinelClient& client = call.session().sentinel_client;
+  const std::optional<Master> master = MasterFor(call.session());
+  if (call.size() == 2 && call.Is(1, "peer")) {
+    call.reply().Simple(OwnReport(facts).Text());
+  } else if (call.size() == 2 && call.Is(1, "masters")) {
+    const bool is_known = master && !master->is_presumed;
+    call.reply().Array(is_known ? 1 : 0);
+    if (is_known) {
+      ReplyMaster(call, facts.sentinel.options.name, master->address);
+    }
   } else if (call.size() != 3 || !IsMasterName(call[2]) ||
-             !ReplyAboutMaster(call, is_ready)) {
+             !ReplyAboutMaster(call, master)) {
     return call.FinishWithError(
         "ERR only SENTINEL MASTERS, and GET-MASTER-ADDR-BY-NAME, MASTER, "
         "REPLICAS and SENTINELS with a master's name exist here");
   }
-  call.session().sentinel_client.has_asked = true;
+  // Jedis asks and then subscribes, and must hear of a change in between.
+  if (master && client.subscriptions() == 0) client.master = master->address;
+  client.has_asked = true;
   facts.sentinel.is_used = true;
   facts.readiness.ProbeAlways();
   call.Finish();
@@ -156,6 +148,13 @@ void RunSentinel(Call& call) {
 
 // Clients check the master that a sentinel has named.
 void RunRole(Call& call) {
+  if (call.session().sentinel_client.is_on_sentinel_port) {
+    call.reply().Array(2);
+    call.reply().Bulk("sentinel");
+    call.reply().Array(1);
+    call.reply().Bulk(call.facts().sentinel.options.name);
+    return call.Finish();
+  }
   call.reply().Array(3);
   call.reply().Bulk("master");
   call.reply().Integer(0);  // the offset of replication
@@ -223,6 +222,9 @@ void RunSubscribe(Call& call) {
   Sentinel& sentinel = call.facts().sentinel;
   if (client.subscriptions() == 0) {
     client.seen_switch = sentinel.last_switch().number;
+    if (client.master.host.empty()) {
+      client.master = MasterFor(call.session()).value_or(Master()).address;
+    }
   }
   client.has_asked = true;
   for (const std::string_view name : names) {
@@ -252,7 +254,7 @@ constexpr uint32_t kSubscribing = kFree | kExclusive | kAtOnce;
 
 constexpr Command kSentinelCommands[] = {
     {"sentinel", -2, kFree | kExclusive, kNoKeys, "sentinel",
-     "Names this gateway as the master", &RunSentinel},
+     "Names a ready gateway as the master", &RunSentinel},
     {"role", 1, 0, kNoKeys, "server", "Says that this is a master", &RunRole},
     {"subscribe", -2, kSubscribing, kNoKeys, "pubsub",
      "Subscribes to events of Sentinel", &RunSubscribe},
@@ -271,17 +273,36 @@ bool IsMasterName(std::string_view name) {
          std::ranges::all_of(name, absl::ascii_isgraph);
 }
 
+std::string WhyNotForSentinel(const Command& command) {
+  // RESET would make it an ordinary connection.
+  if (((command.flags & kFree) != 0 && command.name != "reset") ||
+      command.name == "info" || command.name == "role") {
+    return "";
+  }
+  return absl::StrCat("ERR unknown command '", std::string(command.name),
+                      "': this is the gateway's --sentinel-port; send it to "
+                      "the master");
+}
+
 bool PublishSwitch(const MasterSwitch& event, Session& session) {
   SentinelClient& client = session.sentinel_client;
   // The output of a busy session may end within the array of an EXEC.
-  if (client.subscriptions() == 0 || client.seen_switch == event.number ||
-      !session.is_done() || session.transaction().has_next() ||
-      session.is_over() || !session.facts().readiness.is_ready()) {
+  if (client.subscriptions() == 0 || !session.is_done() ||
+      session.transaction().has_next() || session.is_over() ||
+      session.facts().readiness.is_stopping()) {
     return false;
   }
-  client.seen_switch = event.number;
-  const HostPort to = MasterAddressFor(session);
-  const HostPort& from = event.from.host.empty() ? to : event.from;
+  const std::optional<Master> master = MasterFor(session);
+  if (!master) return false;
+  const HostPort& to = master->address;
+  HostPort from = std::exchange(client.master, to);
+  const bool is_new =
+      std::exchange(client.seen_switch, event.number) != event.number;
+  if (from.Text() == to.Text()) {
+    if (!is_new) return false;
+    from = event.from;
+  }
+  if (from.host.empty()) from = to;
   const std::string text = absl::StrCat(
       client.master_name.empty() ? session.facts().sentinel.options.name
                                  : client.master_name,

@@ -171,6 +171,13 @@ std::vector<std::string> Draft::List(const std::string& prefix) {
   return {keys.begin(), keys.end()};
 }
 
+bool Draft::HasDeleted(std::string_view key) const {
+  const auto& slots = shared_.keys.slots();
+  const auto found = slots.find(StoredKey(step_.effects.database, key));
+  return found != slots.end() && found->second.is_changed() &&
+         !found->second.entry().exists();
+}
+
 absl::Time Draft::Now() {
   std::vector<absl::Time>& times = shared_.times;
   if (shared_.next_time == times.size()) times.push_back(absl::Now());

@@ -37,6 +37,8 @@ std::string_view SecondGroupError(bool has_batches);
 size_t MaxKeysOf(const Step& step);
 std::string_view SizeErrorOf(const Step& step);
 
+struct ScriptScans;
+
 class Draft {
  public:
   // What the steps of one batch have in common.
@@ -73,6 +75,8 @@ class Draft {
                        bool overwrites = false);
   // All keys of the selected database with this prefix, also the step's own.
   std::vector<std::string> List(const std::string& prefix);
+  // Of the selected database. Does not read the key.
+  bool HasDeleted(std::string_view key) const;
   absl::Time Now();
   Prng& random() { return random_; }
 
@@ -90,6 +94,8 @@ class Draft {
   bool CheckTime();
   bool CheckReply(const Reply& reply);
   bool has_stopped() const { return step_.effects.stop != Stop::kNone; }
+
+  ScriptScans* scans = nullptr;  // set while a script runs
 
  private:
   Draft(Step* step, Shared* shared);

@@ -9,6 +9,7 @@
 #include "tools/options/cluster_flags.h"
 #include "tools/options/security_flags.h"
 #include "tools/options/serve_flags.h"
+#include "tools/output.h"
 #include "tools/program.h"
 
 namespace whale::tools {
@@ -53,9 +54,9 @@ int RunRedis(RedisFlags* flags, const Options& options) {
   // Both are addresses of `localhost`, and some clients try only the first.
   flags->gateway.also_on_ipv6_loopback = !options.Given("host");
   // Then the first client that asks gets a true reply.
-  flags->gateway.probes_always = options.Given("sentinel-name") ||
-                                 options.Given("sentinel-advertise") ||
-                                 options.Given("sentinel-peers");
+  flags->gateway.probes_always =
+      options.Given("sentinel-name") || options.Given("sentinel-advertise") ||
+      options.Given("sentinel-peers") || flags->gateway.sentinel.port != 0;
   WarnOfIdleFlags(*flags, options);
   const absl::Status status =
       daemon::RunGateway(flags->gateway, flags->metrics, flags->log);
@@ -90,7 +91,8 @@ void AddSentinelFlags(Options* options, gateway::SentinelOptions* sentinel) {
                });
   options->Add("sentinel-advertise", "HOST[:PORT]", "",
                "address that Sentinel clients get as the master's; default: "
-               "the one at which they have reached this gateway",
+               "its entry in --sentinel-peers, or the one at which they have "
+               "reached this gateway",
                [sentinel](std::string_view text) -> absl::Status {
                  const absl::StatusOr<std::string> host = ParseHost(text);
                  sentinel->advertised = {host.value_or(""), 0};
@@ -100,7 +102,8 @@ void AddSentinelFlags(Options* options, gateway::SentinelOptions* sentinel) {
                  return absl::OkStatus();
                });
   options->Add("sentinel-peers", "HOST:PORT[,..]", "",
-               "all gateways, which Sentinel clients get as further sentinels",
+               "all gateways, each with its --port; they then name the same "
+               "master to a client, and each other as sentinels",
                [sentinel](std::string_view text) -> absl::Status {
                  sentinel->peers.clear();
                  for (const std::string& part : ParseList(text)) {
@@ -110,6 +113,9 @@ void AddSentinelFlags(Options* options, gateway::SentinelOptions* sentinel) {
                  }
                  return absl::OkStatus();
                });
+  options->AddCount("sentinel-port", &sentinel->port,
+                    "a second port, usually 26379, for libraries that require "
+                    "a sentinel which serves no keys; 0: none");
 }
 
 }  // namespace
