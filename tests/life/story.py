@@ -111,7 +111,7 @@ def roll_back(site: Deployment) -> None:
 
 def upgrade_for_good(site: Deployment) -> None:
     upgrade(site)
-    site.follow("operations#upgrade/2")
+    found(r"has version \d+ now", site.follow("operations#upgrade/2"))
     site.machines.run("host1", "systemctl is-active whale-backup.timer; "
                                "systemctl cat whale-backup.timer | grep -x OnCalendar=hourly")
 

@@ -203,18 +203,18 @@ class SamplesTest(unittest.TestCase):
     def test_format14_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(14)
 
-    def test_format15_is_served_and_restored(self):
-        self.serve_raise_and_restore(15, is_newest=True)
+    def test_format15_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(15)
 
-    def test_format15_1_is_served_and_restored(self):
-        self.serve_raise_and_restore(15, is_newest=True, patch=".1")
+    def test_format15_1_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(15, patch=".1")
 
-    def serve_raise_and_restore(self, version, is_newest=False, patch=""):
+    def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
         cluster.coordinator_flags = cluster.server_flags = []
         run(WHALE, "dump", "--pool", ",".join(cluster.pools()), self.work / "pools.jsonl")
-        for raises in (False,) if is_newest else (True, False):
+        for raises in True, False:
             cluster.start()
             cluster.wait_until_served_by(1, 2, 3)
             self.assert_has_with_volume(cluster, name)

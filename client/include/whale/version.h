@@ -7,8 +7,8 @@
 #define WHALE_VERSION_H_
 
 #define WHALE_VERSION_MAJOR 0
-#define WHALE_VERSION_MINOR 15
-#define WHALE_VERSION_PATCH 1
+#define WHALE_VERSION_MINOR 16
+#define WHALE_VERSION_PATCH 0
 
 // For #if: true in this release and all later ones.
 #define WHALE_VERSION_AT_LEAST(major, minor, patch)             \
