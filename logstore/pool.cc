@@ -111,6 +111,7 @@ absl::StatusOr<std::unique_ptr<Pool>> Pool::Open(const Mapping& mapping) {
   pool->generation_ = superblock.generation;
   pool->counts_ = superblock.counts;
   pool->loss_mark_ = superblock.loss_mark;
+  pool->replicas_ = superblock.replicas;
   if (!superblock.copy_whole[0] || !superblock.copy_whole[1]) {
     pool->WriteSuperblock();
   }
@@ -139,8 +140,8 @@ void Pool::PersistFound() {
 
 void Pool::WriteSuperblock() {
   SuperblockPage page;
-  FillSuperblock(geometry_, version_, ++generation_, &page, counts_,
-                 loss_mark_);
+  FillSuperblock(geometry_, version_, ++generation_, &page, counts_, loss_mark_,
+                 replicas_);
   WriteBothCopies(domain(), page, mapping_.base, mapping_.base + kPageBytes);
 }
 
@@ -154,6 +155,16 @@ void Pool::RaiseLossMark(uint64_t mark) {
   if (mark <= loss_mark_) return;
   loss_mark_ = mark;
   if (version_ >= kVersion13) WriteSuperblock();
+}
+
+uint32_t Pool::replicas() const {
+  return version_ >= kVersion16 ? replicas_ : 0;
+}
+
+void Pool::SetReplicas(uint32_t replicas) {
+  if (replicas == replicas_) return;
+  replicas_ = replicas;
+  if (version_ >= kVersion16) WriteSuperblock();
 }
 
 void Pool::StoreShardCounts(const ShardCounts& counts) {

@@ -254,7 +254,7 @@ uint32_t SlotsAfterGrowth(const Geometry& geometry, uint64_t bytes) {
 void FillSuperblock(const Geometry& geometry, uint32_t version,
                     uint64_t generation, SuperblockPage* page,
                     const std::optional<ShardCounts>& counts,
-                    uint64_t loss_mark) {
+                    uint64_t loss_mark, uint32_t replicas) {
   *page = SuperblockPage{};
   page->magic = kPoolMagic;
   page->version = version;
@@ -277,6 +277,7 @@ void FillSuperblock(const Geometry& geometry, uint32_t version,
     page->kept_shards = counts->kept;
   }
   if (version >= kVersion13) page->loss_mark = loss_mark;
+  if (version >= kVersion16) page->replicas = replicas;
   page->checksum = PageChecksum(page);
 }
 
@@ -315,6 +316,7 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
   Superblock result{.geometry = GeometryOf(*best),
                     .counts = CountsOfPage(*best),
                     .loss_mark = best->loss_mark,
+                    .replicas = best->replicas,
                     .version = best->version,
                     .generation = best->generation};
   if (absl::Status status = CheckGeometry(result.geometry); !status.ok()) {

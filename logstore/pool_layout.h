@@ -59,7 +59,7 @@ struct SuperblockPage {
   uint32_t named_shards;
   uint32_t routed_shards;
   uint32_t kept_shards;
-  uint32_t zero116;
+  uint32_t replicas;   // from version 16 on; 0: not known
   uint64_t loss_mark;  // from version 13 on
   uint8_t zero[kPageBytes - 128];
 };
@@ -157,6 +157,7 @@ struct Superblock {
   Geometry geometry;
   ShardCounts counts;
   uint64_t loss_mark = 0;
+  uint32_t replicas = 0;
   uint32_t version = 0;
   uint64_t generation = 0;
   bool copy_whole[2] = {};  // which copies hold just this
@@ -172,7 +173,7 @@ std::optional<TableEntry> ReadTable(std::span<const std::byte> memory,
 void FillSuperblock(const Geometry& geometry, uint32_t version,
                     uint64_t generation, SuperblockPage* page,
                     const std::optional<ShardCounts>& counts = std::nullopt,
-                    uint64_t loss_mark = 0);
+                    uint64_t loss_mark = 0, uint32_t replicas = 0);
 
 struct StoredShardState {
   ShardState state;

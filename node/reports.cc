@@ -119,6 +119,7 @@ void Reports::Fill(const Replicas& replicas,
   report->set_shard_count(geometry.shard_count);
   report->set_key_tags(geometry.key_tags);
   report->set_loss_mark(runtime_->pool->loss_mark());
+  report->set_pool_replicas(runtime_->pool->replicas());
   SetShardCounts(runtime_->pool->shard_counts(), report);
   report->set_old_clients(old_clients_);
   report->set_refuses_clients(runtime_->counters.connections >=

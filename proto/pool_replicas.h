@@ -1,0 +1,39 @@
+// The number of replicas that a pool stores, from cluster version 16 on.
+//
+// If the store is lost, a recovery takes so many logs of a shard as the proof
+// that none is missing. So outdated logs must always be fewer than the highest
+// number in their pools (docs/spec/recovery_replicas.pml).
+//
+// Thread-safety: pure function.
+#ifndef WHALE_PROTO_POOL_REPLICAS_H_
+#define WHALE_PROTO_POOL_REPLICAS_H_
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/functional/function_ref.h"
+#include "common/planted_bug.h"
+#include "proto/control.pb.h"
+
+namespace whale {
+
+// Returns what must be durable before the server acts on `directive`.
+inline uint32_t NextPoolReplicas(
+    uint32_t stored, const proto::Directive& directive,
+    absl::FunctionRef<bool(uint32_t shard)> has_log) {
+  const uint32_t planned = directive.witness().replicas();
+  if (planned >= stored || Planted("dropped-copy-lowers")) return planned;
+  // A dropped copy misses later writes. With the lower number, it could pass
+  // for all copies. Few members alone are no proof that the server stays: it
+  // may stand in for placed servers that have failed.
+  const bool may_lower =
+      directive.witness().members_are_placed() &&
+      std::ranges::all_of(directive.shards(), [&](const auto& shard) {
+        return shard.step() == proto::STEP_ACTIVATE || !has_log(shard.shard());
+      });
+  return may_lower ? planned : stored;
+}
+
+}  // namespace whale
+
+#endif  // WHALE_PROTO_POOL_REPLICAS_H_
