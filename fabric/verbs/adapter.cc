@@ -54,12 +54,15 @@ void RaiseLockedMemoryLimit() {
 
 // An inline message saves the NIC a read over PCIe. No query tells a device's
 // limit, so this tries. With 220 bytes, a request of mlx5 takes 256.
-uint32_t FindInlineBytes(QueuePairConfig config) {
+absl::StatusOr<uint32_t> FindInlineBytes(QueuePairConfig config) {
   for (const uint32_t bytes : {220, 160, 128, 96}) {
     config.inline_bytes = bytes;
     if (MakeQueuePair(config).ok()) return bytes;
   }
-  return kMaxInlineBytes;
+  // Cells are always posted inline, so no connection would work with less.
+  config.inline_bytes = kMaxInlineBytes;
+  WHALE_RETURN_IF_ERROR(MakeQueuePair(config).status());
+  return config.inline_bytes;
 }
 
 }  // namespace
@@ -170,7 +173,7 @@ absl::Status Adapter::MakeQueues() {
   if (flush_.native) {
     config_.peer_rights |= static_cast<unsigned>(FlushAccessFlags(true));
   }
-  config_.inline_bytes = FindInlineBytes(config_);
+  WHALE_ASSIGN_OR_RETURN(config_.inline_bytes, FindInlineBytes(config_));
   return absl::OkStatus();
 }
 

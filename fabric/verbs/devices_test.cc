@@ -716,6 +716,25 @@ TEST_F(MockDevices, MessagesAreInlineAsFarAsTheDevicePermits) {
   }
 }
 
+TEST_F(MockDevices, InlineSizeThatTheDeviceLowersIsNotExceeded) {
+  constexpr uint32_t kLength = 200;
+  Host& a = Add({.max_inline_bytes = 128, .lowers_inline_bytes = true});
+  Host& b = Add({});
+  const ConnectionId id = Connect(a, b);
+  std::byte* const message = a.fabric->BeginMessage(id, kLength);
+  ASSERT_NE(message, nullptr);
+  std::memset(message, 'm', kLength);
+  a.fabric->EndMessage(id, kLength);
+  EXPECT_EQ(Await(b, b.accepted, {EventKind::kReceived}).event.length_bytes,
+            kLength);
+}
+
+TEST_F(MockDevices, DeviceThatCannotSendCellsInlineIsRefused) {
+  mock::UseProfile({.max_inline_bytes = 32, .lowers_inline_bytes = true});
+  const auto fabric = CreateVerbsFabric({}, hub_.Listen("host"));
+  EXPECT_THAT(fabric.status().ToString(), HasSubstr("only 32 bytes inline"));
+}
+
 // --- Order of WRITEs ---
 
 TEST_F(MockDevices, LateWriteIsPassedByAWriteButNotByARead) {

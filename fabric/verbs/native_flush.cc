@@ -45,21 +45,22 @@ uint64_t FlushAccessFlags(bool persistent) {
          (persistent ? IBV_ACCESS_FLUSH_PERSISTENT : 0);
 }
 
-ibv_qp* CreateFlushingQueuePair(ibv_pd* domain,
-                                const ibv_qp_init_attr& attributes) {
+ibv_qp* CreateFlushingQueuePair(ibv_pd* domain, ibv_qp_init_attr* attributes) {
   ibv_qp_init_attr_ex extended = {};
-  extended.send_cq = attributes.send_cq;
-  extended.recv_cq = attributes.recv_cq;
-  extended.srq = attributes.srq;
-  extended.cap = attributes.cap;
-  extended.qp_type = attributes.qp_type;
+  extended.send_cq = attributes->send_cq;
+  extended.recv_cq = attributes->recv_cq;
+  extended.srq = attributes->srq;
+  extended.cap = attributes->cap;
+  extended.qp_type = attributes->qp_type;
   extended.pd = domain;
   extended.comp_mask = IBV_QP_INIT_ATTR_PD | IBV_QP_INIT_ATTR_SEND_OPS_FLAGS;
   extended.send_ops_flags = IBV_QP_EX_WITH_RDMA_WRITE |
                             IBV_QP_EX_WITH_RDMA_WRITE_WITH_IMM |
                             IBV_QP_EX_WITH_RDMA_READ | IBV_QP_EX_WITH_SEND |
                             IBV_QP_EX_WITH_SEND_WITH_IMM | IBV_QP_EX_WITH_FLUSH;
-  return ibv_create_qp_ex(domain->context, &extended);
+  ibv_qp* const pair = ibv_create_qp_ex(domain->context, &extended);
+  attributes->cap = extended.cap;  // what was granted, as from ibv_create_qp
+  return pair;
 }
 
 ibv_wr_opcode FlushOpcode() { return IBV_WR_FLUSH; }
@@ -101,7 +102,7 @@ bool CanFlush(ibv_context*) { return false; }
 
 uint64_t FlushAccessFlags(bool) { return 0; }
 
-ibv_qp* CreateFlushingQueuePair(ibv_pd*, const ibv_qp_init_attr&) {
+ibv_qp* CreateFlushingQueuePair(ibv_pd*, ibv_qp_init_attr*) {
   errno = EOPNOTSUPP;
   return nullptr;
 }

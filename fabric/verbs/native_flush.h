@@ -15,8 +15,7 @@ bool CanFlush(ibv_context* context);
 // What memory must be registered with; `persistent`: memory that survives.
 uint64_t FlushAccessFlags(bool persistent);
 // As ibv_create_qp, able to post FLUSH; nullptr and errno.
-ibv_qp* CreateFlushingQueuePair(ibv_pd* domain,
-                                const ibv_qp_init_attr& attributes);
+ibv_qp* CreateFlushingQueuePair(ibv_pd* domain, ibv_qp_init_attr* attributes);
 // What ibv_post_send is for other queue pairs: posts `requests` with one
 // doorbell. A FLUSH among them is a request with FlushOpcode(), whose range is
 // in wr.rdma and in its one piece's length. 0 or an errno.

@@ -127,9 +127,17 @@ absl::StatusOr<QueuePairHandle> MakeQueuePair(const QueuePairConfig& config) {
   attributes.cap.max_inline_data = config.inline_bytes;
   attributes.qp_type = IBV_QPT_RC;
   QueuePairHandle pair(config.native_flush
-                           ? CreateFlushingQueuePair(config.domain, attributes)
+                           ? CreateFlushingQueuePair(config.domain, &attributes)
                            : ibv_create_qp(config.domain, &attributes));
   if (pair == nullptr) return VerbsError("create a queue pair", errno);
+  // The provider hns lowers the size instead of failing, and then refuses
+  // longer requests.
+  if (attributes.cap.max_inline_data < config.inline_bytes) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "verbs: ", config.choice.port.device, " sends only ",
+        attributes.cap.max_inline_data, " bytes inline, and Whale needs ",
+        config.inline_bytes, "; use another NIC, or --fabric tcp"));
+  }
   ibv_qp_attr state = {};
   state.qp_state = IBV_QPS_INIT;
   state.port_num = static_cast<uint8_t>(config.choice.port.number);

@@ -58,8 +58,9 @@ struct Profile {
   // The switch drops packets to this port that carry at least so many bytes.
   // Their sender repeats them as its queue pair says, while it is polled.
   uint32_t drops_from_bytes = kDropsNothing;
-  bool has_address = true;          // else the port has no GID
-  uint32_t max_inline_bytes = 256;  // at most that
+  bool has_address = true;           // else the port has no GID
+  uint32_t max_inline_bytes = 256;   // at most that
+  bool lowers_inline_bytes = false;  // grants less instead of failing, as hns
   // Of each command to the firmware that ends a connection: breaking or
   // destroying a queue pair, and deregistering memory.
   uint32_t command_delay_ms = 0;

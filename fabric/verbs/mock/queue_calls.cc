@@ -333,7 +333,8 @@ ibv_qp* ibv_create_qp(ibv_pd* pd, ibv_qp_init_attr* qp_init_attr) {
   const Device& device = DeviceOf(pd->context);
   if (device.has_failed) return NoObject(EIO);
   if (wanted.cap.max_inline_data > device.profile.max_inline_bytes) {
-    return NoObject(EINVAL);
+    if (!device.profile.lowers_inline_bytes) return NoObject(EINVAL);
+    qp_init_attr->cap.max_inline_data = device.profile.max_inline_bytes;
   }
   auto& pairs = TheNetwork().pairs;
   const auto index = TakeEntry(pairs);
