@@ -23,6 +23,10 @@ struct Output {
   const bool is_terminal = isatty(STDOUT_FILENO) == 1;
   int error = 0;  // errno of the first write that failed
 
+  void Append(std::string_view bytes) {
+    buffer.append(bytes);
+    if (buffer.size() >= kMostBufferedBytes) Flush();
+  }
   void Flush() {
     if (error == 0) error = WriteAll(STDOUT_FILENO, buffer);
     buffer.clear();
@@ -45,14 +49,12 @@ void ReserveStandardDescriptors() {
   }
 }
 
-void Print(std::string_view text) {
+void Print(std::string_view text) { StandardOutput().Append(Printable(text)); }
+
+void PrintData(std::string_view bytes) {
   Output& output = StandardOutput();
-  if (output.is_terminal) {
-    output.buffer.append(Printable(text));
-  } else {
-    output.buffer.append(text);
-  }
-  if (output.buffer.size() >= kMostBufferedBytes) output.Flush();
+  if (output.is_terminal) return Print(bytes);
+  output.Append(bytes);
 }
 
 void ClearTerminal() {

@@ -20,9 +20,11 @@ namespace whale::tools {
 // before the libraries are initialized.
 void ReserveStandardDescriptors();
 
-// Buffers `text` for standard output. An error shows in FlushOutput. A terminal
-// gets control characters escaped; files and pipes get the exact bytes.
+// Buffers `text` for standard output. An error shows in FlushOutput. Control
+// characters are escaped, also in files and pipes, which often are logs.
 void Print(std::string_view text);
+// The same for keys and values: files and pipes get their exact bytes.
+void PrintData(std::string_view bytes);
 // Does nothing unless standard output is a terminal.
 void ClearTerminal();
 

@@ -55,6 +55,22 @@ class TerminalTest(unittest.TestCase):
         self.assert_escaped(cluster.tool("status").stdout.decode())
         self.assert_escaped((work / "log" / "1.log").read_text())
         self.assertEqual(cluster.tool("get", HOSTILE).stdout.decode(), HOSTILE)
+        for words in (["list"], ["scan"], ["dump", "-"]):
+            self.assertIn(HOSTILE, cluster.tool(*words).stdout.decode())
+        for flags in ([], ["--verify"]):
+            logged = cluster.tool("backup", work / "two\nlines", *flags).stdout.decode()
+            self.assert_escaped(logged)
+            self.assertEqual(logged.count("\n"), 1)
+
+    def test_reports_take_any_path(self):
+        work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        work /= HOSTILE + os.fsdecode(b"\xff")
+        work.mkdir()
+        for flags in ([], ["--json"]):
+            report = subprocess.run([WHALE, "doctor", "--dir", work, *flags],
+                                    stdout=subprocess.PIPE, check=False).stdout.decode()
+            self.assert_escaped(report)
+        self.assertTrue(json.loads(report))
 
 
 if __name__ == "__main__":

@@ -204,7 +204,7 @@ absl::Status VerifyBackups(const std::string& path,
     if (options.json || options.quiet) continue;
     Print(absl::StrFormat(
         "%s: all files are intact; backup %d of %s has %d keys%s\n",
-        backup.directory, backup.number, manifest->time, *keys,
+        PrintableLine(backup.directory), backup.number, manifest->time, *keys,
         IsPartial(*manifest) ? ", and is partial" : ""));
     FlushOutput().IgnoreError();  // Program reports it
   }

@@ -16,6 +16,7 @@
 #include "control/store/file_store.h"
 #include "tools/commands/admin_common.h"
 #include "tools/commands/store_flags.h"
+#include "tools/json_text.h"
 #include "tools/output.h"
 
 namespace whale::tools {
@@ -73,7 +74,7 @@ absl::Status SaveStore(const SaveStoreFlags& flags) {
   const std::string cluster = control::UuidText(state.cluster_uuid());
   const nlohmann::ordered_json json = {{"cluster", cluster},
                                        {"revision", state.revision()}};
-  Print(flags.json ? json.dump() + "\n"
+  Print(flags.json ? JsonText(json)
                    : absl::StrCat("saved revision ", state.revision(),
                                   " of the store of cluster ", cluster, "\n"));
   return absl::OkStatus();

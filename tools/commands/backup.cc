@@ -39,8 +39,8 @@ void PrintBackup(const BackupFlags& flags, const std::string& directory,
   } else if (!flags.quiet) {
     const FileSummary total = TotalOf(manifest);
     Print(absl::StrFormat("backup %d in %s: %d entries, %d bytes in %.2f s\n",
-                          number, directory, total.entries, total.bytes,
-                          seconds));
+                          number, PrintableLine(directory), total.entries,
+                          total.bytes, seconds));
     for (const VolumeBackup& volume : manifest.volumes) {
       Print(absl::StrFormat("volume %s: %d pages of these entries\n",
                             volume.name, volume.file.entries));

@@ -8,10 +8,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/printable.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
 #include "daemon/signals.h"
 #include "tools/dev/cluster.h"
+#include "tools/json_text.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/formation_flags.h"
 #include "tools/options/security_flags.h"
@@ -92,12 +94,12 @@ void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev,
     Say(absl::StrCat("  redis        not served: port ", dev.redis_port,
                      " is in use; choose another with --redis-port"));
   }
-  Say(absl::StrCat("  data         ", cluster.dir(),
+  Say(absl::StrCat("  data         ", PrintableLine(cluster.dir()),
                    cluster.dir_is_private()
                        ? " (removed at the end; --dir DIR keeps it)"
                        : " (kept)"));
   if (dev.tls) {
-    Say(absl::StrCat("  tokens       ", cluster.dir(),
+    Say(absl::StrCat("  tokens       ", PrintableLine(cluster.dir()),
                      "/tls/ROLE.token (read-only, read-write or admin)"));
   }
   const std::string where =
@@ -137,7 +139,7 @@ class ReadyFile {
       json["servers"].push_back(
           {{"server", id}, {"http", cluster.http_address(id)}});
     }
-    return ReplaceFile(path_, json.dump(2) + "\n");
+    return ReplaceFile(path_, JsonText(json, 2));
   }
 
  private:

@@ -6,8 +6,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "common/printable.h"
 #include "tools/doctor/checks.h"
 #include "tools/doctor/service.h"
+#include "tools/json_text.h"
 #include "tools/options/choice.h"
 #include "tools/output.h"
 #include "tools/program.h"
@@ -38,14 +40,15 @@ void PrintJson(const Findings& findings) {
       list.back()["figures"][name] = value;
     }
   }
-  Print(list.dump(2) + "\n");
+  Print(JsonText(list, 2));
 }
 
 void PrintText(const Findings& findings) {
   for (const Finding& f : findings) {
-    Print(absl::StrFormat("%-8s %s: %s\n", VerdictName(f.verdict), f.what,
-                          f.text));
-    if (!f.cure.empty()) Print(absl::StrCat("         -> ", f.cure, "\n"));
+    Print(absl::StrFormat("%-8s %s: %s\n", VerdictName(f.verdict),
+                          PrintableLine(f.what), PrintableLine(f.text)));
+    if (!f.cure.empty())
+      Print(absl::StrCat("         -> ", PrintableLine(f.cure), "\n"));
   }
 }
 

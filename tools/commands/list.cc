@@ -84,11 +84,11 @@ class KeyPrinter {
       nlohmann::ordered_json out = KeyJson(key);
       out["version"] = listed.version;
       out["value_bytes"] = listed.value_bytes;
-      Print(out.dump() + "\n");
+      PrintData(out.dump() + "\n");
       return;
     }
-    if (is_first) Print(FileBeginning(RecordFormat::kTsv, key));
-    Print(EscapeField(key) + "\n");
+    if (is_first) PrintData(FileBeginning(RecordFormat::kTsv, key));
+    PrintData(EscapeField(key) + "\n");
   }
 
   const ListFlags& flags_;

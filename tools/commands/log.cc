@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/unit_text.h"
+#include "tools/json_text.h"
 #include "tools/output.h"
 #include "tools/pool/view.h"
 #include "tools/program.h"
@@ -74,7 +75,7 @@ void PrintRecord(ShardId shard, Lsn lsn, const logstore::RecordHeader& header,
     if (flags.values && keyed) {
       absl::StrAppend(&line, "\t", EscapeField(ValueOf(header)));
     }
-    Print(line + "\n");
+    PrintData(line + "\n");
     return;
   }
   Json json = {
@@ -91,7 +92,7 @@ void PrintRecord(ShardId shard, Lsn lsn, const logstore::RecordHeader& header,
     }
     json.update(fields);
   }
-  Print(json.dump() + "\n");
+  PrintData(json.dump() + "\n");
 }
 
 // Calls `run` for the shards asked for.
@@ -212,7 +213,7 @@ int RunLogVerify(const PoolLogFlags& flags) {
       });
   json["damaged_places"] = damaged;
   if (!status.ok()) return PrintError(status);
-  Print(flags.json ? json.dump(2) + "\n" : text);
+  Print(flags.json ? JsonText(json, 2) : text);
   if (damaged == 0) return kExitOk;
   return PrintError(absl::DataLossError(absl::StrCat(
       flags.file, ": ", damaged,

@@ -71,7 +71,7 @@ int PrintRead(const std::string& key, const absl::StatusOr<ReadResult>& result,
     if (result->typed) out["type"] = gateway::TypeNameOf(result->value);
     out["version"] = result->version;
     AddLifetime(result->lifetime, &out);
-    Print(out.dump() + "\n");
+    PrintData(out.dump() + "\n");
     return kExitOk;
   }
   if (result->typed) {
@@ -82,7 +82,7 @@ int PrintRead(const std::string& key, const absl::StatusOr<ReadResult>& result,
         "encoding")));
   }
   // Exactly the value's bytes; on a terminal the prompt gets its own line.
-  Print(result->value);
+  PrintData(result->value);
   if (OutputIsTerminal()) Print("\n");
   return kExitOk;
 }

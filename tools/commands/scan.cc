@@ -62,13 +62,13 @@ void PrintEntry(const ScanEntry& entry, bool is_first, const ScanFlags& flags) {
                   RecordFormat::kJson, entry.key, entry.value, 0, entry.typed));
     out["version"] = entry.version;
     out["value_bytes"] = entry.value_bytes;
-    Print(out.dump() + "\n");
+    PrintData(out.dump() + "\n");
     return;
   }
-  if (is_first) Print(FileBeginning(RecordFormat::kTsv, entry.key));
-  Print(flags.scan.keys_only ? EscapeField(entry.key) + "\n"
-                             : FormatRecord(RecordFormat::kTsv, entry.key,
-                                            entry.value, 0, entry.typed));
+  if (is_first) PrintData(FileBeginning(RecordFormat::kTsv, entry.key));
+  PrintData(flags.scan.keys_only ? EscapeField(entry.key) + "\n"
+                                 : FormatRecord(RecordFormat::kTsv, entry.key,
+                                                entry.value, 0, entry.typed));
 }
 
 absl::Status TakeEscapedKey(ScanFlags* flags) {

@@ -11,10 +11,12 @@
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
 #include "common/child_process.h"
+#include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "daemon/signals.h"
 #include "tools/installed.h"
+#include "tools/json_text.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
@@ -89,10 +91,10 @@ void SayThatDiskIsServed(const NbdFlags& flags, uint64_t bytes,
   if (flags.json) {
     const nlohmann::ordered_json json = {
         {"name", flags.volume.name}, {"bytes", bytes}, {"uri", uri}};
-    Print(json.dump() + "\n");
+    Print(JsonText(json));
   } else {
     Print(absl::StrCat("serving volume ", flags.volume.name, " (",
-                       HumanBytes(bytes), ") at ", uri, "\n"));
+                       HumanBytes(bytes), ") at ", PrintableLine(uri), "\n"));
   }
   FlushOutput().IgnoreError();  // Program reports it at the end
 }

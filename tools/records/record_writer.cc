@@ -36,7 +36,7 @@ absl::Status RecordWriter::Commit() {
 
 absl::Status RecordWriter::Append(std::string_view text) {
   if (file_) return file_->Write(text);
-  Print(text);
+  PrintData(text);
   return absl::OkStatus();
 }
 
