@@ -177,6 +177,10 @@ struct WorkRequest {
   uint32_t immediate = 0;
   void* local = nullptr;  // not written to by kWrite*
   uint32_t length_bytes = 0;
+  // A signaled kWrite: its completion need only prove that `local` is free.
+  // Over tcp, that saves the peer's reply. If it fails later, the connection
+  // dies.
+  bool only_frees_source = false;
   uint64_t remote_key = 0;      // Grant::key
   uint64_t remote_address = 0;  // within the grant
   uint64_t cookie = 0;          // comes back in the completion

@@ -199,8 +199,8 @@ void ClientPort::OnConnectRequest(const fabric::Event& event,
   answer.from_server = runtime_->options.id.value();
   answer.from_incarnation = runtime_->options.incarnation.value();
   answer.credits = runtime_->options.client_credits;
-  answer.features = wire::kTakesExpiresAt | wire::kServesScans;
-  answer.features |= wire::kJoinsScans | wire::kServesBundles;
+  answer.features = wire::kTakesExpiresAt | wire::kServesScans |
+                    wire::kJoinsScans | wire::kServesBundles;
   if (client.takes_long_messages) answer.features |= wire::kTakesLongMessages;
   tickets::ProveAnswer(secret, hello, &answer);
   runtime_->fabric->Accept(event.connection,
@@ -412,6 +412,7 @@ bool ClientPort::AnswerValue(fabric::ConnectionId connection, wire::Reply reply,
                                   .signaled = true,
                                   .local = const_cast<char*>(value.data()),
                                   .length_bytes = reply.value_bytes,
+                                  .only_frees_source = true,
                                   .remote_key = buffer.key,
                                   .remote_address = buffer.address,
                                   .cookie = kClientValueCookie};

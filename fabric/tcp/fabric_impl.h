@@ -228,6 +228,7 @@ class TcpFabric final : public Fabric,
   bool TakeData(Connection& c);
   // Completes all requests up to this number. False: the connection ended.
   bool CompleteUpTo(Connection& c, uint32_t number);
+  // Completes the first requests, if they only wait until they are sent.
   void CompleteSent(Connection& c);
   void PushCompletion(Connection& c, const SentRequest& request,
                       Outcome outcome);

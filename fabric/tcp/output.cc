@@ -78,6 +78,7 @@ void Output::ReleaseSentChunks() {
 
 void Output::Clear() {
   pieces_.clear();
+  sent_references_ = references_;
   while (!chunks_.empty()) {
     pool_->Give(std::move(chunks_.front().buffer));
     chunks_.pop_front();

@@ -20,7 +20,8 @@ namespace {
 
 // The most bytes in one record.
 constexpr size_t kRecordBytes = 16 * 1024;
-// Each system call makes a packet, and wakes the peer.
+// Each system call makes a packet, and wakes the peer. So many hold a value of
+// 128 KiB and its headers.
 constexpr size_t kRecordsPerSend = 9;
 // The fastest cipher and the fastest group come first. PROFILE_MEDIUM refuses
 // certificates that are weaker than RSA with 2048 bits. The finite-field groups

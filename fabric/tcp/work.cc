@@ -65,11 +65,21 @@ PostResult TcpFabric::Post(ConnectionId connection,
            requests[i].opcode == Opcode::kRemoteFlush;
   };
   for (size_t i = 0; i < requests.size(); ++i) {
-    bool asks_for_answer = requests[i].signaled;
+    // Completions keep their order, and only an answer completes unsignaled
+    // work.
+    const bool is_done_if_sent =
+        requests[i].only_frees_source && requests[i].signaled &&
+        requests[i].opcode == Opcode::kWrite && requests[i].length_bytes > 0 &&
+        (c->sent.empty() || c->sent.back().signaled);
+    bool asks_for_answer = requests[i].signaled && !is_done_if_sent;
     for (size_t next = i + 1; rides(next); ++next) {
       asks_for_answer |= requests[next].signaled;
     }
     Append(*c, requests[i], !rides(i), asks_for_answer);
+    if (is_done_if_sent && !c->has_wrong) {
+      c->sent.back().is_done_if_sent = true;
+      c->sent.back().references = c->output.references();
+    }
   }
   MarkUnsent(*c);  // shares a system call with what follows in this turn
   return PostResult::kOk;
@@ -113,13 +123,6 @@ void TcpFabric::Append(Connection& c, const WorkRequest& request,
     c.has_wrong = true;
     AppendFrame(c, {.kind = FrameKind::kWrite, .flags = kAsksForAnswer}, {});
     return;
-  }
-  // A value for a client: its completion only says that the source is free.
-  if (c.has_long_messages && request.opcode == Opcode::kWrite &&
-      request.signaled && request.length_bytes > kMaxMessageBytes) {
-    asks_for_answer = false;
-    c.sent.back().is_done_if_sent = true;
-    c.sent.back().references = c.output.references() + 1;
   }
   const FrameHeader header{
       .kind = KindOf(request.opcode),
