@@ -190,8 +190,20 @@ void Answers::Listed(fabric::ConnectionId connection, uint64_t tag,
   clients_->Answer(connection, reply, page);
 }
 
+void Answers::CountBundled(fabric::ConnectionId connection,
+                           std::string_view key, size_t value_bytes) {
+  ++bundled_gets_;
+  ++runtime_->counters.gets;
+  runtime_->counters.bytes_read += value_bytes;
+  if (!ClientPort::FitsIntoAnswer(value_bytes)) long_read_bytes_ += value_bytes;
+  if (LoadSampler* const sampler = runtime_->sampler) {
+    sampler->OnBundledGet(connection, shard_, key, value_bytes);
+  }
+}
+
 void Answers::Bundled(fabric::ConnectionId connection, uint64_t tag,
                       std::string_view body, Lsn seen) {
+  Sample(connection, tag);
   wire::Reply reply = Make(wire::RequestType::kGet, tag, wire::Result::kOk);
   reply.value_bytes = static_cast<uint32_t>(body.size());
   reply.lsn = seen.value();

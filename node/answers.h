@@ -68,6 +68,13 @@ class Answers {
   // `page`: as wire::ListPage describes it.
   void Listed(fabric::ConnectionId connection, uint64_t tag,
               std::string_view page, Lsn seen);
+  bool KnowsTypes(fabric::ConnectionId connection) const {
+    return clients_->KnowsTypes(connection);
+  }
+  // Counts a get that the next call of Bundled serves.
+  void CountBundled(fabric::ConnectionId connection, std::string_view key,
+                    size_t value_bytes);
+  uint64_t bundled_gets() const { return bundled_gets_; }
   // `body`: as proto/get_bundle.h describes it.
   void Bundled(fabric::ConnectionId connection, uint64_t tag,
                std::string_view body, Lsn seen);
@@ -115,6 +122,7 @@ class Answers {
   const replica::ShardTime* const time_;
   Epoch epoch_;
   uint64_t long_read_bytes_ = 0;
+  uint64_t bundled_gets_ = 0;
 };
 
 }  // namespace whale::node

@@ -8,6 +8,7 @@
 #include "common/ids.h"
 #include "fabric/fabric.h"
 #include "node/client_port.h"
+#include "proto/get_bundle.h"
 #include "proto/wire.h"
 
 namespace whale::node {
@@ -18,7 +19,8 @@ struct Get {
   fabric::ConnectionId connection;
   uint64_t tag = 0;
   ReadLevel level = ReadLevel::kLinearizable;
-  Lsn least_seen;  // of session reads
+  bool is_bundle = false;  // `key` has many, as in proto/get_bundle.h
+  Lsn least_seen;          // of session reads
   wire::BufferGrant buffer{};
   uint64_t hash = 0;
   std::string_view key;  // valid until the next Poll of the fabric
@@ -30,6 +32,8 @@ inline Get GetOf(const ClientRequest& request, uint64_t hash) {
           .buffer = request.buffer,
           .hash = hash,
           .key = request.key};
+  if (request.header.flags == 0) return get;
+  get.is_bundle = (request.header.flags & wire::kBundled) != 0;
   if ((request.header.flags & wire::kStaleRead) != 0) {
     get.level = ReadLevel::kStale;
   } else if ((request.header.flags & wire::kSessionRead) != 0) {

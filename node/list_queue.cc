@@ -12,6 +12,8 @@ namespace {
 
 // A request for a page of a scan costs as much as so many keys.
 constexpr uint64_t kScanRequestCost = 8;
+// A join reads neither the index nor the log.
+constexpr uint64_t kJoinedKeysPerCost = 4;
 
 }  // namespace
 
@@ -23,14 +25,12 @@ wire::Result ListQueue::Add(const ClientRequest& request) {
   if (from.place >= wire::kListEnd || from.shard != request.header.shard) {
     return wire::Result::kInvalid;
   }
-  const auto of_client = std::count_if(
-      waiting_.begin(), waiting_.end(), [&request](const ListKeys& list) {
-        return list.connection == request.connection;
-      });
-  if (static_cast<size_t>(of_client) >=
-      (is_scan ? wire::kMaxJoinedScans : kMostPerClient)) {
+  size_t& count = counts_[request.connection].Of(is_scan);
+  const bool may_have_more = is_scan && waiting_.size() < kSharedPlaces;
+  if (count >= (may_have_more ? wire::kMaxJoinedScans : kMostPerClient)) {
     return wire::Result::kResourceExhausted;
   }
+  ++count;
   waiting_.push_back(
       {.connection = request.connection,
        .tag = request.header.tag,
@@ -43,35 +43,43 @@ wire::Result ListQueue::Add(const ClientRequest& request) {
   return wire::Result::kOk;
 }
 
-void ListQueue::ServeTurn(const uint64_t* scanned_keys,
+void ListQueue::ServeTurn(const Runtime& runtime, Join join,
                           absl::FunctionRef<void(ListKeys)> serve) {
-  for (uint64_t cost = 0; !waiting_.empty() && cost < wire::kMaxScanVisits;) {
+  const Counters& counters = runtime.counters;
+  for (uint64_t cost = 0; !waiting_.empty() && cost < wire::kMaxScanVisits &&
+                          !runtime.pages.IsSpent(counters.turns);) {
+    if (waiting_.front().scan_limit != 0)
+      cost += JoinFirst(join) / kJoinedKeysPerCost;
     ListKeys list = std::move(waiting_.front());
     waiting_.pop_front();
+    --counts_.at(list.connection).Of(list.Has(wire::kOrdered));
     cost += list.Has(wire::kOrdered) ? kScanRequestCost : wire::kMaxScanVisits;
-    const uint64_t before = *scanned_keys;
+    const uint64_t before = counters.scanned_keys;
     serve(std::move(list));
-    cost += *scanned_keys - before;
+    cost += counters.scanned_keys - before;
   }
 }
 
-void ListQueue::Join(absl::FunctionRef<void(std::span<ListKeys* const>)> join) {
-  for (auto at = waiting_.begin(); at != waiting_.end();) {
-    std::array<ListKeys*, wire::kMaxJoinedScans> run;
-    size_t count = 0;
-    const ListKeys& first = *at;
-    do {
-      run[count++] = &*at++;
-    } while (first.scan_limit != 0 && at != waiting_.end() &&
-             count < run.size() && at->connection == first.connection &&
-             at->scan_limit == first.scan_limit && at->key == first.key &&
-             at->from.shard > run[count - 1]->from.shard);
-    if (count > 1) join({run.data(), count});
-    for (size_t i = 0; i < count; ++i) run[i]->scan_limit = 0;
+// A client sends the first requests of a scan together, by ascending shard.
+size_t ListQueue::JoinFirst(Join join) {
+  const ListKeys& first = waiting_.front();
+  std::array<ListKeys*, wire::kMaxJoinedScans> run;
+  size_t count = 0;
+  for (ListKeys& next : waiting_) {
+    if (count == run.size() || next.connection != first.connection ||
+        next.scan_limit != first.scan_limit || next.key != first.key ||
+        (count > 0 && next.from.shard <= run[count - 1]->from.shard)) {
+      break;
+    }
+    run[count++] = &next;
   }
+  const size_t visited = count > 1 ? join({run.data(), count}) : 0;
+  for (size_t i = 0; i < count; ++i) run[i]->scan_limit = 0;
+  return visited;
 }
 
 void ListQueue::OnConnectionLost(fabric::ConnectionId connection) {
+  counts_.erase(connection);
   std::erase_if(waiting_, [connection](const ListKeys& list) {
     return list.connection == connection;
   });

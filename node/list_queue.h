@@ -14,10 +14,12 @@
 #include <span>
 #include <string>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
 #include "common/ids.h"
 #include "fabric/fabric.h"
 #include "node/client_port.h"
+#include "node/runtime.h"
 #include "proto/wire.h"
 
 namespace whale::node {
@@ -45,21 +47,35 @@ class ListQueue {
  public:
   // Requests of one client that may wait at a time: they take up memory.
   static constexpr size_t kMostPerClient = wire::kMaxListsPerClient;
+  // While fewer wait in all, a client may have wire::kMaxJoinedScans of scans.
+  static constexpr size_t kSharedPlaces = 2048;
+
+  // Takes several requests of one scan, and returns how many keys it has
+  // visited.
+  using Join = absl::FunctionRef<size_t(std::span<ListKeys* const>)>;
 
   // Returns kInvalid if the position makes no sense, and kResourceExhausted if
   // the client has too many requests here. REQUIRES: it is a kList.
   wire::Result Add(const ClientRequest& request);
   bool empty() const { return waiting_.empty(); }
-  // Calls `serve` for the requests of one turn. `*scanned_keys` grows by the
-  // keys that it visits for scans.
-  void ServeTurn(const uint64_t* scanned_keys,
+  // Calls `serve` for the requests of one turn. `runtime` says how many keys
+  // and bytes their pages have taken.
+  void ServeTurn(const Runtime& runtime, Join join,
                  absl::FunctionRef<void(ListKeys)> serve);
-  // Calls `join` once for each run of several requests of one scan.
-  void Join(absl::FunctionRef<void(std::span<ListKeys* const>)> join);
   void OnConnectionLost(fabric::ConnectionId connection);
 
  private:
+  struct Counts {
+    size_t& Of(bool is_scan) { return is_scan ? scans : lists; }
+
+    size_t lists = 0;
+    size_t scans = 0;
+  };
+
+  size_t JoinFirst(Join join);
+
   std::deque<ListKeys> waiting_;
+  absl::flat_hash_map<fabric::ConnectionId, Counts> counts_;  // of `waiting_`
 };
 
 }  // namespace whale::node

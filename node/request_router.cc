@@ -1,6 +1,5 @@
 #include "node/request_router.h"
 
-#include <algorithm>
 #include <cstring>
 #include <optional>
 #include <string>
@@ -10,8 +9,8 @@
 #include "common/hash.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
+#include "node/scan_join.h"
 #include "proto/get_bundle.h"
-#include "proto/scan_page.h"
 
 namespace whale::node {
 namespace {
@@ -110,24 +109,14 @@ void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
     OnStray(polled);
     return;
   }
-  if ((request.header.flags & wire::kBundled) != 0 &&
-      type == wire::RequestType::kGet) {
-    // The sampler knows only single gets. An empty reply asks for those.
-    if (is_sampling()) {
-      wire::Reply reply = ReplyFor(request, wire::Result::kOk);
-      reply.epoch = request.header.epoch;
-      clients_->Answer(connection, reply);
-    } else if (polled.replica->Admit(request)) {
-      gets_.push_back(&polled);
-    }
-    return;
-  }
   if (is_sampling()) sampler_.OnRequest(request);
   if (!polled.replica->Admit(request)) return;
   if (type == wire::RequestType::kList || type == wire::RequestType::kReadLog) {
     OnListOrLogRead(polled);
   } else if (!request.key.empty() &&
-             !polled.replica->keys().Serves(request.key, polled.hash)) {
+             !polled.replica->keys().Serves(request.key, polled.hash) &&
+             // The keys of a bundle are checked one by one later.
+             !wire::IsBundle(type, request.header.flags)) {
     OnKeyNotServed(polled);
   } else if (type == wire::RequestType::kGet) {
     gets_.push_back(&polled);
@@ -231,58 +220,18 @@ void RequestRouter::ServeReads() {
   for (const Polled* get : gets_) {
     CountQueued();
     const StageTimer timer(&runtime_->stages, Stage::kLookup);
-    if ((get->request.header.flags & wire::kBundled) != 0) {
-      get->replica->ServeBundle(GetOf(get->request, 0));
-      continue;
-    }
     get->replica->Serve(GetOf(get->request, get->hash));
     if (is_sampling()) sampler_.OnHandedOver(get->request);
   }
   gets_.clear();
 }
 
-void RequestRouter::JoinScans(std::span<ListKeys* const> scans) const {
-  using Iterator = replica::SortedKeys::Iterator;
-  const ListKeys& first = *scans.front();
-  std::vector<Iterator> heap;
-  heap.reserve(scans.size());
-  double part = 0;
-  for (const ListKeys* scan : scans) {
-    const Replica& replica = *Find(scan->from.shard);
-    const replica::SortedKeys* const keys = replica.sorted_keys();
-    if (keys == nullptr) return;
-    const HashRange& range = replica.keys().served();
-    part += static_cast<double>(range.last - range.first) * 0x1p-64;
-    heap.push_back(keys->Seek(first.key));
-    if (heap.back().at_end()) heap.pop_back();
-  }
-  const uint64_t wanted =
-      wire::ScanShare(std::min<uint64_t>(first.scan_limit, UINT32_MAX), part);
-  if (wanted > wire::kMaxScanVisits) return;
-  const auto is_later = [](const Iterator& a, const Iterator& b) {
-    return a.key() > b.key();
-  };
-  std::ranges::make_heap(heap, is_later);
-  for (uint64_t i = 1; i < wanted && !heap.empty(); ++i) {
-    std::ranges::pop_heap(heap, is_later);
-    heap.back().Next();
-    if (heap.back().at_end()) {
-      heap.pop_back();
-    } else {
-      std::ranges::push_heap(heap, is_later);
-    }
-  }
-  if (!heap.empty() && IsReservedKey(heap.front().key())) return;
-  for (ListKeys* scan : scans) {
-    scan->most_keys = wanted;
-    if (!heap.empty()) scan->through = heap.front().key();
-  }
-}
-
 bool RequestRouter::ServeList() {
   if (lists_.empty()) return false;
-  lists_.Join([this](std::span<ListKeys* const> scans) { JoinScans(scans); });
-  lists_.ServeTurn(&runtime_->counters.scanned_keys, [this](ListKeys list) {
+  const auto join = [this](std::span<ListKeys* const> scans) {
+    return JoinScans(scans, *replicas_);
+  };
+  lists_.ServeTurn(*runtime_, join, [this](ListKeys list) {
     Replica* const replica = Find(list.from.shard);
     replica->Serve(std::move(list));
   });

@@ -85,8 +85,6 @@ class RequestRouter {
   [[gnu::noinline]] void OnKeyNotServed(const Polled& polled);
   // Takes a write whose value is not in a short message.
   [[gnu::noinline]] void OnLargeWrite(Polled& polled);
-  // Lets the pages end at one key. That only saves bytes: any key is correct.
-  void JoinScans(std::span<ListKeys* const> scans) const;
   void SendSample(const ClientRequest& request);
   bool is_sampling() const { return runtime_->sampler != nullptr; }
   void CountQueued();

@@ -17,6 +17,7 @@
 #include "node/counters.h"
 #include "node/link_load/link_load.h"
 #include "node/options.h"
+#include "node/page_buffer.h"
 #include "tickets/keys.h"
 
 namespace whale::node {
@@ -60,6 +61,7 @@ struct Runtime {
   int64_t began_ns = 0;
   // Where batches are planned; never holds anything between two posts.
   std::array<fabric::WorkRequest, 128> batch;
+  PageBuffer pages;
 
   // The cluster's time; 0 until the coordinator has told it.
   uint64_t ClusterNowMs() const {

@@ -93,6 +93,8 @@ void PageScanner::Fill() {
               !std::all_of(group.begin(), group.end(),
                            [this](const Hashed& key) { return Visit(key); });
   }
+  // The page has reached `through`. As a dead key, that tells the client that
+  // this shard has nothing more up to it.
   if (!is_full && HasNext()) {
     is_full = true;
     if (last != options_.through && Fits(options_.through.size())) {

@@ -4,11 +4,11 @@
 #include <cstring>
 #include <utility>
 
-#include "common/invariant.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "logstore/record.h"
 #include "node/roles/backup_role.h"
+#include "node/roles/bundle_reply.h"
 #include "replica/cells.h"
 
 namespace whale::node {
@@ -30,7 +30,7 @@ WorkCookie BackupReads::Cookie(WorkKind kind, size_t index) const {
 }
 
 void BackupReads::Serve(const Get& get) {
-  Waiting waiting{.get = get, .key = std::string(get.key)};
+  Waiting waiting{.get = get};
   const bool weak = get.level == ReadLevel::kStale ||
                     (get.level == ReadLevel::kSession &&
                      parts_.state->committed >= get.least_seen);
@@ -48,7 +48,8 @@ bool BackupReads::NeedsLease(const Waiting& waiting) const {
 }
 
 inline bool BackupReads::Passes(const Waiting& waiting) {
-  if (!NeedsLease(waiting) || parts_.gate->IsOpen() || waiting.has_passed) {
+  if (!NeedsLease(waiting) || parts_.gate->IsOpen() || waiting.has_passed ||
+      (waiting.get.is_bundle && Planted("bundle-skips-backup-gate"))) {
     return true;
   }
   AwaitGate(waiting);
@@ -60,18 +61,19 @@ void BackupReads::AwaitGate(Waiting waiting) {
   const ReadGate::Refusal refusal{waiting.get.connection,
                                   wire::RequestType::kGet, waiting.get.tag};
   waiting.has_passed = true;
+  waiting.KeepKey();
   parts_.gate->Await(refusal, [this, waiting = std::move(waiting)]() mutable {
     Look(std::move(waiting));
   });
 }
 
 replica::Visible BackupReads::Find(const Waiting& waiting) const {
-  return FindVisible(*parts_.state, waiting.get.hash, waiting.key,
+  return FindVisible(*parts_.state, waiting.get.hash, waiting.key(),
                      parts_.state->committed, waiting.read_cell,
                      waiting.not_this);
 }
 
-void BackupReads::Look(Waiting waiting) {
+void BackupReads::Look(Waiting&& waiting) {
   if (++waiting.tries > kMaxTries) {
     Refuse(waiting, wire::Result::kUnavailable, wire::Reason::kHole);
     return;
@@ -80,13 +82,18 @@ void BackupReads::Look(Waiting waiting) {
     Refuse(waiting, wire::Result::kNotServing);
     return;
   }
-  const replica::Visible visible = Find(waiting);
+  if (waiting.get.is_bundle) return AnswerBundle(waiting);
+  const ReadVerdict visible =
+      ReadAtBackup(parts_, waiting.get.hash, waiting.key(), waiting.read_cell,
+                   waiting.not_this);
   switch (visible.kind) {
     case replica::Visible::Kind::kUncommitted:
+      waiting.KeepKey();
       for_next_cell_.push_back(std::move(waiting));
       StartCommitCellRead();
       return;
     case replica::Visible::Kind::kElsewhere:
+      waiting.KeepKey();
       StartHoleRead(std::move(waiting), visible);
       return;
     case replica::Visible::Kind::kAbsent:
@@ -99,20 +106,28 @@ void BackupReads::Look(Waiting waiting) {
       AnswerLost(waiting);
       return;
     case replica::Visible::Kind::kHere:
-      AnswerRecord(waiting, *visible.record, /*in_log=*/true);
+      AnswerRecord(waiting, visible, /*in_log=*/true);
       return;
   }
 }
 
+void BackupReads::AnswerBundle(const Waiting& waiting) {
+  if (!Passes(waiting)) return;
+  const bool is_final = waiting.read_cell || Planted("bundle-skips-pending");
+  ReplyToBundle(parts_, waiting.get, [&](uint64_t hash, std::string_view key) {
+    return ReadAtBackup(parts_, hash, key, is_final);
+  });
+}
+
 void BackupReads::AnswerRecord(const Waiting& waiting,
-                               const logstore::RecordHeader& record,
-                               bool in_log) {
-  if (logstore::IsTombstone(record)) {
+                               const ReadVerdict& verdict, bool in_log) {
+  if (verdict.kind == ReadVerdict::Kind::kAbsent) {
     AnswerAbsent(waiting);
     return;
   }
   if (!Passes(waiting)) return;
-  if (logstore::ExpiryOf(record) != 0 && AwaitsTime(record)) {
+  if (verdict.awaits_time) {
+    WantTime();
     if (waiting.get.level == ReadLevel::kStale) {
       AnswerAbsent(waiting);
     } else {
@@ -121,7 +136,7 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
     return;
   }
   const Get& get = waiting.get;
-  WHALE_INVARIANT(Lsn(record.lsn) < parts_.state->committed);
+  const logstore::RecordHeader& record = *verdict.record;
   if (in_log && waiting.asked_primary) {
     parts_.answers->FoundLate(get.connection, get.tag, get.buffer, record,
                               parts_.state->committed);
@@ -134,17 +149,11 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
   }
 }
 
-bool BackupReads::AwaitsTime(const logstore::RecordHeader& record) {
+void BackupReads::WantTime() {
   const int64_t now_ns = parts_.runtime->now_ns;
-  if (Planted("expired-returned") ||
-      logstore::ExpiryOf(record) > parts_.NowMs()) {
-    return false;
-  }
-  if (now_ns >= want_time_at_ns_) {
-    want_time_at_ns_ = now_ns + kWantTimeNs;
-    role_->WantTime();
-  }
-  return true;
+  if (now_ns < want_time_at_ns_) return;
+  want_time_at_ns_ = now_ns + kWantTimeNs;
+  role_->WantTime();
 }
 
 void BackupReads::AnswerForwarded(Waiting waiting,
@@ -152,7 +161,7 @@ void BackupReads::AnswerForwarded(Waiting waiting,
   switch (replica::LifeOf(*parts_.state, record, parts_.state->committed,
                           waiting.read_cell)) {
     case replica::Life::kGoesOn:
-      AnswerRecord(waiting, record, /*in_log=*/false);
+      AnswerRecord(waiting, JudgeAtBackup(parts_, record), /*in_log=*/false);
       return;
     case replica::Life::kOver:
       // The time has moved on during the READ. A newer put may come before it.
@@ -327,7 +336,7 @@ void BackupReads::OnHole(size_t slot, fabric::Outcome outcome) {
     if (record->type == logstore::RecordType::kMissing) {
       RareBranch<"read: the primary lacks the value, too">();
       Refuse(waiting, wire::Result::kUnavailable, wire::Reason::kHole);
-    } else if (key == waiting.key) {
+    } else if (key == waiting.key()) {
       if (Planted("clear-forwarded")) {
         parts_.state->pending.Forget(waiting.get.hash);
       }

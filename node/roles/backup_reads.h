@@ -21,6 +21,7 @@
 
 #include "node/get.h"
 #include "node/roles/landing.h"
+#include "node/roles/read_rules.h"
 #include "node/roles/shard_parts.h"
 #include "node/work_cookie.h"
 #include "replica/replica_state.h"
@@ -41,10 +42,16 @@ class BackupReads {
   void Stop();
 
  private:
-  // A get that waits for a READ; owns its key.
+  // A get, which may have to wait for a READ.
   struct Waiting {
+    std::string_view key() const { return own_key.empty() ? get.key : own_key; }
+    // Before it waits, since the next poll frees the request.
+    void KeepKey() {
+      if (own_key.empty()) own_key = get.key;
+    }
+
     Get get;
-    std::string key;
+    std::string own_key;
     Lsn not_this;             // a hole that proved to be another key's
     bool read_cell = false;   // the commit cell was READ after the request came
     bool has_passed = false;  // it has waited at the read gate
@@ -54,14 +61,14 @@ class BackupReads {
 
   replica::Visible Find(const Waiting& waiting) const;
   // Answers, or starts waiting.
-  void Look(Waiting waiting);
+  void Look(Waiting&& waiting);
+  [[gnu::noinline]] void AnswerBundle(const Waiting& waiting);
   // `in_log`: the record stays where it is.
-  void AnswerRecord(const Waiting& waiting,
-                    const logstore::RecordHeader& record, bool in_log);
+  void AnswerRecord(const Waiting& waiting, const ReadVerdict& verdict,
+                    bool in_log);
   void AnswerAbsent(const Waiting& waiting);
-  // Returns true if the key has expired by this server's clock and not by the
-  // shard's time. Then the primary is asked for a newer time.
-  bool AwaitsTime(const logstore::RecordHeader& record);
+  // Asks the primary for a newer time.
+  void WantTime();
   // Answers with a record that was READ from the primary.
   void AnswerForwarded(Waiting waiting, const logstore::RecordHeader& record);
   void AnswerLost(const Waiting& waiting);

@@ -52,10 +52,6 @@ class BackupRole final : public Role {
     OnReader();
     reads_.Serve(get);
   }
-  bool TakesBundle() {
-    OnReader();
-    return !behind();
-  }
 
   SplitParts ForSplit() {
     OnCopier();

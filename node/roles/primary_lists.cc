@@ -34,8 +34,9 @@ void PrimaryLists::Answer(ListKeys list) {
   }
   if (list.Has(wire::kOrdered) && !PrepareScan(list)) return;
   const logstore::RecordHeader* expired = FillPage(list);
+  parts_.runtime->pages.CountPage(parts_.runtime->counters.turns);
   if (expired == nullptr) {
-    parts_.answers->Listed(list.connection, list.tag, page_, state.committed);
+    parts_.answers->Listed(list.connection, list.tag, page(), state.committed);
     return;
   }
   // The time of the request counts, because other keys may have expired, too.
@@ -57,8 +58,8 @@ bool PrimaryLists::PrepareScan(const ListKeys& list) {
     if (state.sorted != nullptr && state.sorted->phase() == Phase::kReady) {
       return true;
     }
-    replica::FillNotSorted(state, &page_);
-    parts_.answers->Listed(list.connection, list.tag, page_, state.committed);
+    replica::FillNotSorted(state, &page());
+    parts_.answers->Listed(list.connection, list.tag, page(), state.committed);
     return false;
   }
   if (state.sorted == nullptr) {
@@ -85,7 +86,11 @@ const logstore::RecordHeader* PrimaryLists::FillPage(const ListKeys& list) {
   const uint64_t now_ms = list.has_time ? 0 : parts_.NowMs();
   const bool with_reserved = list.Has(wire::kWithReserved);
   if (list.Has(wire::kOrdered)) {
-    const size_t room = parts_.answers->RoomOfNext(list.connection);
+    // The read gate or a commit may release the requests of many turns at once.
+    const Runtime& runtime = *parts_.runtime;
+    const size_t room = runtime.pages.IsSpent(runtime.counters.turns)
+                            ? max_bytes
+                            : parts_.answers->RoomOfNext(list.connection);
     return replica::FillScanPage(parts_.state,
                                  {.start = list.key,
                                   .end = list.end,
@@ -95,7 +100,7 @@ const logstore::RecordHeader* PrimaryLists::FillPage(const ListKeys& list) {
                                   .keys_only = list.Has(wire::kKeysOnly),
                                   .with_reserved = with_reserved,
                                   .through = list.through},
-                                 &page_,
+                                 &page(),
                                  &parts_.runtime->counters.scanned_keys);
   }
   return replica::FillKeyListWithLosses(*parts_.state,
@@ -105,7 +110,7 @@ const logstore::RecordHeader* PrimaryLists::FillPage(const ListKeys& list) {
                                          .most_bytes = max_bytes,
                                          .now_ms = now_ms,
                                          .with_reserved = with_reserved},
-                                        &page_);
+                                        &page());
 }
 
 void PrimaryLists::ServeAfterTime() {

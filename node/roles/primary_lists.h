@@ -31,8 +31,9 @@ class PrimaryLists {
   void Answer(ListKeys list);
   // Returns true if the shard's sorted copy can be read, and else replies.
   bool PrepareScan(const ListKeys& list);
-  // Fills `page_`. The result is that of replica::FillKeyList.
+  // Fills `page()`. The result is that of replica::FillKeyList.
   const logstore::RecordHeader* FillPage(const ListKeys& list);
+  std::string& page() const { return parts_.runtime->pages.page(); }
   void ServeAfterTime();
   void Refuse(const ListKeys& list, wire::Result result,
               wire::Reason reason = wire::Reason::kNone);
@@ -40,7 +41,6 @@ class PrimaryLists {
   const ShardParts parts_;
   primary::Ordering* const ordering_;
   std::vector<ListKeys> for_time_;  // wait until a time record is committed
-  std::string page_;                // of the list at hand
 };
 
 // Takes a step in building or freeing the shard's sorted copy. Returns true if

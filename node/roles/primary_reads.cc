@@ -1,17 +1,18 @@
 #include "node/roles/primary_reads.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 
-#include "common/invariant.h"
 #include "common/planted_bug.h"
+#include "node/roles/bundle_reply.h"
+#include "node/roles/read_rules.h"
 
 namespace whale::node {
 
 void PrimaryReads::Serve(const Get& get) {
-  if (get.level == ReadLevel::kStale || parts_.gate->IsOpen()) {
+  if (get.level == ReadLevel::kStale || parts_.gate->IsOpen() ||
+      (get.is_bundle && Planted("bundle-skips-gate"))) {
     Answer(get);
   } else {
     AnswerOnceConfirmed(get);
@@ -29,43 +30,45 @@ void PrimaryReads::AnswerOnceConfirmed(const Get& get) {
 }
 
 void PrimaryReads::Answer(const Get& get) {
-  const replica::ReplicaState& state = *parts_.state;
-  const logstore::RecordHeader* record = state.index.Find(get.hash, get.key);
-  WHALE_INVARIANT(record == nullptr || Lsn(record->lsn) < state.committed);
-  const replica::MissingValue* hiding =
-      replica::FindHiding(state, get.hash, get.key, record);
-  if (hiding != nullptr && hiding->expired) {
-    parts_.answers->NotFound(get.connection, get.tag, state.committed);
-  } else if (hiding != nullptr) {
-    parts_.answers->Refuse(
-        get.connection, wire::RequestType::kGet, get.tag,
-        hiding->lost ? wire::Result::kDataLoss : wire::Result::kUnavailable,
-        wire::Reason::kHole);
-  } else if (record == nullptr || logstore::IsTombstone(*record)) {
-    parts_.answers->NotFound(get.connection, get.tag, state.committed);
-  } else if (logstore::ExpiryOf(*record) == 0 || !AnswerExpired(get, *record)) {
-    parts_.answers->Found(get.connection, get.tag, get.buffer, *record,
-                          state.committed);
+  using Kind = ReadVerdict::Kind;
+  if (get.is_bundle) return AnswerBundle(get);
+  const ReadVerdict verdict =
+      ReadAtPrimary(parts_, get.hash, get.key, get.level);
+  if (verdict.awaits_time) {
+    AwaitTime(get, *verdict.record);
+  } else if (verdict.kind == Kind::kHere) {
+    parts_.answers->Found(get.connection, get.tag, get.buffer, *verdict.record,
+                          parts_.state->committed);
+  } else if (verdict.kind == Kind::kAbsent) {
+    parts_.answers->NotFound(get.connection, get.tag, parts_.state->committed);
+  } else {
+    parts_.answers->Refuse(get.connection, wire::RequestType::kGet, get.tag,
+                           verdict.kind == Kind::kLost
+                               ? wire::Result::kDataLoss
+                               : wire::Result::kUnavailable,
+                           wire::Reason::kHole);
   }
 }
 
-bool PrimaryReads::AnswerExpired(const Get& get,
-                                 const logstore::RecordHeader& record) {
-  const replica::ReplicaState& state = *parts_.state;
-  const uint64_t expiry = logstore::ExpiryOf(record);
-  if (expiry > std::max(parts_.NowMs(), state.time.ordered_ms())) return false;
-  if (expiry <= state.time.committed_ms() || get.level == ReadLevel::kStale) {
-    parts_.answers->NotFound(get.connection, get.tag, state.committed);
-  } else if (const std::optional<Lsn> since = ordering_->ReachTime(expiry)) {
+void PrimaryReads::AnswerBundle(const Get& bundle) {
+  ReplyToBundle(parts_, bundle, [&](uint64_t hash, std::string_view key) {
+    return ReadAtPrimary(parts_, hash, key, bundle.level);
+  });
+}
+
+void PrimaryReads::AwaitTime(const Get& get,
+                             const logstore::RecordHeader& record) {
+  if (const std::optional<Lsn> since =
+          ordering_->ReachTime(logstore::ExpiryOf(record))) {
     for_time_.push_back({get, std::string(get.key), *since});
   } else if (Planted("expired-without-room")) {
-    return false;
+    parts_.answers->Found(get.connection, get.tag, get.buffer, record,
+                          parts_.state->committed);
   } else {
     parts_.answers->Refuse(get.connection, wire::RequestType::kGet, get.tag,
                            wire::Result::kUnavailable,
                            wire::Reason::kWindowFull);
   }
-  return true;
 }
 
 // The key is looked up again: a put of it may have been ordered before the time

@@ -43,9 +43,9 @@ class PrimaryReads {
 
   void Answer(const Get& get);
   [[gnu::noinline]] void AnswerOnceConfirmed(const Get& get);
-  // Returns true if the key has expired; then the get is answered, or waits.
-  [[gnu::noinline]] bool AnswerExpired(const Get& get,
-                                       const logstore::RecordHeader& record);
+  [[gnu::noinline]] void AnswerBundle(const Get& bundle);
+  [[gnu::noinline]] void AwaitTime(const Get& get,
+                                   const logstore::RecordHeader& record);
   void ServeAfterTime();
 
   const ShardParts parts_;

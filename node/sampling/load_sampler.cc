@@ -6,6 +6,7 @@
 #include "common/hash.h"
 #include "primary/wait_reason.h"
 #include "proto/batch.h"
+#include "proto/get_bundle.h"
 #include "proto/request_traits.h"
 
 namespace whale::node {
@@ -78,9 +79,15 @@ void LoadSampler::OnRequest(const ClientRequest& request) {
   row.client = client->second;
   (writes ? row.writes : row.reads) = 1;
   row.bytes = writes ? header.value_bytes : 0;
-  for (Viewer& viewer : viewers_) viewer.window.CountRequest(row);
+  const bool is_bundle = wire::IsBundle(header.type, header.flags);
+  if (!is_bundle) {
+    for (Viewer& viewer : viewers_) viewer.window.CountRequest(row);
+  }
   row.shard = header.shard;
-  if (header.type == wire::RequestType::kBatch) {
+  if (is_bundle) {
+    std::string_view keys = request.key;
+    row.key.Set(wire::TakeBundledKey(&keys));
+  } else if (header.type == wire::RequestType::kBatch) {
     CountBatch(request.value, &row);
   } else if (wire::Is<wire::kKeyed>(header.type)) {
     CountKey(request.key, &row);
@@ -93,6 +100,19 @@ void LoadSampler::OnRequest(const ClientRequest& request) {
   row.type = header.type;
   row.wait.Set(request.value.size() < header.value_bytes ? "value" : "cpu");
   timed_[{request.connection, header.tag}] = {row, runtime_->now_ns};
+}
+
+void LoadSampler::OnBundledGet(fabric::ConnectionId connection, ShardId shard,
+                               std::string_view key, uint64_t value_bytes) {
+  const auto client = clients_.find(connection);
+  if (client == clients_.end()) return;
+  wire::SampleRow use;
+  use.client = client->second;
+  use.reads = 1;
+  use.bytes = value_bytes;
+  for (Viewer& viewer : viewers_) viewer.window.CountRequest(use);
+  use.shard = shard.value();
+  CountKey(key, &use);
 }
 
 void LoadSampler::CountKey(std::string_view key, wire::SampleRow* use) {

@@ -49,6 +49,9 @@ class LoadSampler {
   // calls before and after this one include it.
   [[gnu::cold]] void SkipWaits() { seen_ = runtime_->counters; }
   [[gnu::cold]] void OnHandedOver(const ClientRequest& request);
+  // A bundle is timed as one request, and each get that it serves is counted.
+  void OnBundledGet(fabric::ConnectionId connection, ShardId shard,
+                    std::string_view key, uint64_t value_bytes);
   [[gnu::cold]] void OnReply(fabric::ConnectionId connection, uint64_t tag,
                              uint64_t value_bytes);
 

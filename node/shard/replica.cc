@@ -251,8 +251,10 @@ void Replica::AnnounceForReads() {
 }
 
 void Replica::Serve(const Get& get) {
-  ++runtime_->counters.gets;
-  ++reads_;
+  if (!get.is_bundle) {
+    ++runtime_->counters.gets;
+    ++reads_;
+  }
   BackupRole* backup = this->backup();
   PrimaryRole* primary = this->primary();
   if (backup != nullptr && RoleWorks()) {
@@ -268,7 +270,7 @@ void Replica::Serve(const Get& get) {
 }
 
 void Replica::Serve(ListKeys list) {
-  if (sorted_keys() == nullptr) SetDue();
+  if (sorted_keys() == nullptr) SetDue();  // turns build the sorted copy
   ++runtime_->counters.lists;
   ++reads_;
   PrimaryRole* primary = this->primary();

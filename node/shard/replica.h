@@ -134,8 +134,6 @@ class Replica final {
   }
   // Learns of all that was delivered; before a batch of Serve.
   void AnnounceForReads();
-  // `has_passed`: it has waited at the read gate.
-  void ServeBundle(const Get& bundle, bool has_passed = false);
   void Serve(const Get& get);
   void Serve(ListKeys list);
   // Null unless the sorted copy is ready.

@@ -68,7 +68,7 @@ proto::ShardPhase Replica::ReportedPhase() const {
 
 void Replica::FillLoad(proto::ShardLoad* load) const {
   load->set_shard(shard_.value());
-  load->set_reads(reads_);
+  load->set_reads(reads_ + answers_.bundled_gets());
   load->set_read_bytes(answers_.long_read_bytes());
   load->set_writes(writes_);
   load->set_committed(state_.committed.value());
