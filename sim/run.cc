@@ -557,6 +557,9 @@ Report Run::Go() {
   report_.events = world_.events();
   report_.operations = workload_->operations();
   report_.answered = workload_->answered();
+  if (options_.workload.further_gets > 0) {
+    report_.bundled_values = workload_->bundled_values();
+  }
   report_.faults = faults_->counts();
   report_.plans = operator_->accepted();
   report_.given_up = operator_->given_up();

@@ -527,6 +527,11 @@ void AddFullLinks(uint64_t seed, ScenarioOptions* options) {
   options->reorders_chains = random.Chance(0.15) && !IsTimed(*options);
 }
 
+void AddBundles(uint64_t seed, ScenarioOptions* options) {
+  Prng random(seed ^ 0x62756e646c6573);
+  options->workload.further_gets = Pick<double>(random, {0, 0.1, 0.3});
+}
+
 // Clients use long messages and read at backups, as over tcp. Some runs have
 // programs of a release that does neither.
 void AddCostlyPackets(uint64_t seed, bool is_shipped,
@@ -658,6 +663,7 @@ ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
   AddSecondFaults(seed, &options);
   AddStops(seed, &options);
   AddFullLinks(seed, &options);
+  AddBundles(seed, &options);
   AddCostlyPackets(seed, is_shipped, &options);
   if (is_shipped) UseShippedDefaults(random, &options.cluster);
   AddExtras(seed, is_shipped, forced, &options);

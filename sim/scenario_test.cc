@@ -72,8 +72,8 @@ TEST(Draw, HasImperfectNetworks) {
 
 TEST(Draw, HasLongMessagesAndGetsAtBackups) {
   ExpectFairDraw([](uint64_t seed) { return Describe(DrawScenario(seed)); },
-                 {"packets are costly", "long messages", "splits", "lifetimes",
-                  "disks take", "an operator"},
+                 {"packets are costly", "long messages", "bundles", "splits",
+                  "lifetimes", "disks take", "an operator"},
                  {});
 }
 

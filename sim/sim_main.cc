@@ -123,6 +123,8 @@ struct Totals {
   uint64_t updates = 0;
   uint64_t power_losses = 0;
   uint64_t hash = 0;
+  uint64_t bundling_runs = 0;
+  uint64_t bundled_values = 0;
   uint64_t costly_runs = 0;
   whale::sim::CostlyCounts costly;
 
@@ -131,6 +133,9 @@ struct Totals {
     return costly_runs >= 5 &&
            std::min({costly.long_requests, costly.long_replies,
                      costly.gets_at_backups}) == 0;
+  }
+  bool MissesBundles() const {
+    return bundling_runs >= 5 && bundled_values == 0;
   }
   void Add(const Report& report) {
     ++runs;
@@ -153,6 +158,8 @@ struct Totals {
     splits += report.splits;
     power_losses += report.power_losses;
     hash = hash * 31 + report.trace_hash;
+    bundling_runs += report.bundled_values ? 1 : 0;
+    bundled_values += report.bundled_values.value_or(0);
     if (!report.costly) return;
     ++costly_runs;
     costly.long_requests += report.costly->long_requests;
@@ -179,6 +186,11 @@ struct Totals {
         changes.stored, changes.left_out, changes.joined, changes.moved, plans,
         given_up, lists, snapshots, updates, transfers, power_losses, splits);
     if (scans > 0) std::printf("scans %" PRIu64 "\n", scans);
+    if (bundling_runs > 0) {
+      std::printf("with bundles: runs %" PRIu64 ", values in bundles %" PRIu64
+                  "\n",
+                  bundling_runs, bundled_values);
+    }
     if (costly_runs > 0) {
       std::printf("with long values and the shipped defaults: runs %" PRIu64
                   ", long requests %" PRIu64 ", long replies %" PRIu64
@@ -294,6 +306,13 @@ int main(int argc, char** argv) {
   totals.Print(
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start)
           .count());
+  if (code == 0 && totals.MissesBundles()) {
+    std::printf(
+        "no value came in a bundle, so these seeds have not tested them\n"
+        "replay one of them: %s\n",
+        replay);
+    return kPathMissed;
+  }
   if (code == 0 && totals.MissesCostlyPaths()) {
     std::printf(
         "long requests, long replies or default gets at backups never "

@@ -161,8 +161,17 @@ void Workload::SubmitRandom(size_t position) {
       }
     }
   }
-  Submit(position, operation, name, /*final_read=*/false,
-         [this, position](size_t) { Next(position); });
+  const bool has_further = !writes && options_.further_gets > 0 &&
+                           random.Chance(options_.further_gets);
+  const uint64_t count = has_further ? 2 + random.Below(5) : 1;
+  const auto left = std::make_shared<uint64_t>(count);
+  for (uint64_t i = 0; i < count; ++i) {
+    if (i > 0) operation.key = keys_[random.Below(keys_.size())];
+    Submit(position, operation, name, /*final_read=*/false,
+           [this, position, left](size_t) {
+             if (--*left == 0) Next(position);
+           });
+  }
 }
 
 int64_t Workload::Stamp() {
@@ -196,14 +205,19 @@ void Workload::Submit(size_t position, const Operation& operation,
   const size_t number = history_->Invoke(std::move(record));
   ++operations_;
   ++client.in_flight;
-  client.node->Submit(operation,
-                      [this, position, number, alive = client.alive,
-                       done = std::move(done)](const OperationResult& result) {
-                        if (!*alive) return;
-                        --clients_[position].in_flight;
-                        Finish(number, result);
-                        done(number);
-                      });
+  auto finish = [this, position, number, alive = client.alive,
+                 done = std::move(done)](const OperationResult& result) {
+    if (!*alive) return;
+    --clients_[position].in_flight;
+    Finish(number, result);
+    done(number);
+  };
+  if (operation.type == OperationType::kGet && options_.further_gets > 0) {
+    gets_.Start(client.node->core(), operation, std::move(finish));
+    client.node->Wake();
+  } else {
+    client.node->Submit(operation, std::move(finish));
+  }
 }
 
 void Workload::Finish(size_t number, const OperationResult& result) {

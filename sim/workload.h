@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/testing/get_calls.h"
 #include "sim/checkers/history.h"
 #include "sim/cluster.h"
 
@@ -43,6 +44,7 @@ struct WorkloadOptions {
   uint64_t max_written_bytes = UINT64_MAX;  // then only gets
   double any_replica = 0.3;
   double pinned_replica = 0.3;
+  double further_gets = 0;  // share of the gets that start together with others
   double weak = 0.05;
   double full_durability = 0.05;
 };
@@ -75,6 +77,7 @@ class Workload {
   const std::vector<std::string>& keys() const { return keys_; }
   uint64_t operations() const { return operations_; }
   uint64_t answered() const { return answered_; }
+  uint64_t bundled_values() const { return gets_.bundled_values(); }
 
   // One operation of the client at `position`, recorded in the history;
   // `done` gets its number there.
@@ -104,6 +107,7 @@ class Workload {
   std::vector<std::string> keys_;
   // A version that some client was told, by name of the key.
   std::map<std::string, uint64_t> seen_versions_;
+  client::GetCalls gets_;
   std::vector<Client> clients_;
   bool stopped_ = false;
   uint32_t next_client_number_ = 1;
