@@ -73,30 +73,36 @@ absl::StatusOr<uint64_t> Recorder::Write(Mutation mutation,
   return status;
 }
 
-absl::Status Recorder::Get(const std::string& key, const ReadOptions& options,
-                           bool is_final) {
+absl::Status Recorder::Get(std::span<const std::string> keys,
+                           const ReadOptions& options, bool is_final) {
   using checkers::Answer;
-  operations_.push_back({.answer = Answer::kRefused,
-                         .final_read = is_final,
-                         .client = number_,
-                         .replica = options.replica,
-                         .key = key,
-                         .invoked = NowUs()});
-  checkers::Operation& operation = operations_.back();
-  const absl::StatusOr<ReadResult> result = client_->Get(key, options);
-  operation.answered = NowUs();
-  if (result.ok()) {
-    operation.answer = Answer::kOk;
-    operation.value = NameOfValue(result->value);
-    operation.version = result->version;
-  } else if (absl::IsNotFound(result.status())) {
-    operation.answer = Answer::kNotFound;
-  } else if (absl::IsDataLoss(result.status())) {
-    operation.answer = Answer::kLost;
-  } else {
-    return result.status();
+  absl::Status status;
+  for (const std::string& key : keys) {
+    operations_.push_back({.answer = Answer::kRefused,
+                           .final_read = is_final,
+                           .client = number_,
+                           .replica = options.replica,
+                           .key = key,
+                           .invoked = NowUs()});
+    const auto record = [this, &status, &operation = operations_.back()](
+                            const absl::StatusOr<ReadResult>& result) {
+      operation.answered = NowUs();
+      if (result.ok()) {
+        operation.answer = Answer::kOk;
+        operation.value = NameOfValue(result->value);
+        operation.version = result->version;
+      } else if (absl::IsNotFound(result.status())) {
+        operation.answer = Answer::kNotFound;
+      } else if (absl::IsDataLoss(result.status())) {
+        operation.answer = Answer::kLost;
+      } else {
+        status.Update(result.status());
+      }
+    };
+    client_->GetAsync(key, options, record);
   }
-  return absl::OkStatus();
+  while (client_->in_flight() > 0) client_->Poll(absl::Seconds(1));
+  return status;
 }
 
 void Recorder::MoveTo(checkers::History* history) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -28,8 +29,9 @@ class Recorder {
   // Takes all but the value from `mutation`, which is a put or a delete.
   // Returns the key's new version, or 0.
   absl::StatusOr<uint64_t> Write(Mutation mutation, uint64_t value_bytes);
-  absl::Status Get(const std::string& key, const ReadOptions& options,
-                   bool is_final);
+  // Starts all gets together. Returns the first error.
+  absl::Status Get(std::span<const std::string> keys,
+                   const ReadOptions& options, bool is_final);
 
   // Moves the operations so far.
   void MoveTo(checkers::History* history);

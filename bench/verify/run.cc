@@ -147,18 +147,27 @@ class Verification {
     for (std::thread& thread : threads) thread.join();
   }
 
+  std::string SharedKey(uint64_t index) const {
+    return absl::StrCat(settings_.prefix, "shared/", index);
+  }
+
   void Load(Recorder& recorder) {
     Prng random(HashKey(settings_.prefix) + recorder.number());
-    const uint64_t mean_gap_ns = kSecondNs * recorders_.size() / settings_.rate;
+    const bool writes = recorder.number() < settings_.writers;
+    const uint64_t mean_gap_ns = kSecondNs *
+                                 (writes ? 1 : settings_.gets_in_flight) *
+                                 recorders_.size() / settings_.rate;
     std::vector<uint64_t> versions(settings_.keys);
     while (!stops_ && MonotonicNs() < end_ns_) {
       const int64_t next_ns = MonotonicNs() + random.Below(2 * mean_gap_ns);
       const uint64_t index = random.Below(settings_.keys);
-      const std::string key = absl::StrCat(settings_.prefix, "shared/", index);
-      Count(recorder.number() < settings_.writers
-                ? Write(recorder, random, key, &versions[index])
-                : Read(recorder, random, key));
-      SleepUntil(next_ns);
+      const std::string key = SharedKey(index);
+      Count(writes ? Write(recorder, random, key, &versions[index])
+                   : Read(recorder, random, key));
+      // Many gets at a low rate make a long pause.
+      while (!stops_ && MonotonicNs() < std::min(next_ns, end_ns_)) {
+        SleepUntil(std::min(next_ns, MonotonicNs() + kWatchEveryNs));
+      }
     }
   }
 
@@ -198,14 +207,23 @@ class Verification {
       const std::vector<uint32_t> replicas = ReplicasOf(key);
       options.replica = replicas[random.Below(replicas.size())];
     }
-    return recorder.Get(key, options, /*is_final=*/false);
+    std::vector<std::string> keys = {key};
+    while (keys.size() < settings_.gets_in_flight) {
+      std::string other = SharedKey(random.Below(settings_.keys));
+      // With more servers than replicas, the chosen one has only some shards.
+      if (options.any_replica ||
+          std::ranges::count(ReplicasOf(other), options.replica) > 0) {
+        keys.push_back(std::move(other));
+      }
+    }
+    return recorder.Get(keys, options, /*is_final=*/false);
   }
 
   absl::Status ReadEverywhere(Recorder& recorder,
                               const std::string& key) const {
     for (const uint32_t replica : ReplicasOf(key)) {
       WHALE_RETURN_IF_ERROR(
-          recorder.Get(key, {.replica = replica}, /*is_final=*/true));
+          recorder.Get({&key, 1}, {.replica = replica}, /*is_final=*/true));
     }
     return absl::OkStatus();
   }

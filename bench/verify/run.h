@@ -26,9 +26,10 @@ struct Settings {
   bool reads_stale = false;
   std::string prefix;  // of all keys; no key has it yet
   uint64_t seconds = 60;
-  uint64_t rate = 2000;  // max operations per second, of all clients
-  uint32_t writers = 4;  // and as many readers
-  uint32_t keys = 64;    // that they contend for
+  uint64_t rate = 2000;         // max operations per second, of all clients
+  uint32_t writers = 4;         // and as many readers
+  uint32_t keys = 64;           // that they contend for
+  uint32_t gets_in_flight = 1;  // that a reader starts together
   uint64_t max_value_bytes = 1 << 20;
   // For which the final reads may make no progress.
   absl::Duration recovery_timeout = absl::Seconds(120);

@@ -177,6 +177,10 @@ void RegisterBenchVerify(Program& program) {
                    "clients that write; as many read", 1, 64);
   options.AddCount("keys", &settings.keys, "keys that all clients contend for",
                    1, 100'000);
+  options.AddCount(
+      "gets-in-flight", &settings.gets_in_flight,
+      "gets that a reader starts together, so that they share requests", 1,
+      1024);
   options.AddBytes("max-value-bytes", &settings.max_value_bytes,
                    "values have all sizes up to this");
   options.AddString("prefix", &settings.prefix,
