@@ -5,7 +5,7 @@ whale_library(whale_client_core
           readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
           get_bundler.cc gets.cc home_reads.cc
-          lock/free_signal.cc lock/lock_core.cc lock/locker.cc readers/watch_position.cc
+          lock/free_signal.cc lock/lock_core.cc lock/lock_waits.cc lock/locker.cc readers/watch_position.cc
           outcome_payload.cc rollback/footprint.cc rollback/guard.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cleanup absl::cord absl::flat_hash_set absl::function_ref absl::statusor absl::time)

@@ -27,6 +27,7 @@
 #include "client/gathering.h"
 #include "client/grpc_use.h"
 #include "client/intrusive_list.h"
+#include "client/lock/lock_waits.h"
 #include "client/read_sink.h"
 #include "client/readers/log_waits.h"
 #include "client/readers/shared_reads.h"
@@ -53,6 +54,7 @@ class Client::Impl {
   client::Core& core() { return core_; }
   int64_t timeout_ns() const { return timeout_ns_; }
   client::SharedReads& shared_reads() { return shared_reads_; }
+  client::LockWaits& lock_waits() { return lock_waits_; }
 
   // These start an operation with the client's timeout.
   void Submit(client::Operation&& operation, Done&& done) {
@@ -170,6 +172,7 @@ class Client::Impl {
   size_t in_flight_ = 0;
   client::LogWaits log_waits_;
   client::SharedReads shared_reads_{&core_, &log_waits_, timeout_ns_};
+  client::LockWaits lock_waits_{&core_, &shared_reads_};
   std::atomic<bool> is_woken_ = false;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
   client::Core::Defer defer_ = [this](Done&& done) {

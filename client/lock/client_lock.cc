@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/internals.h"
 #include "client/sdk_impl.h"
+#include "client/shared/forks.h"
 #include "common/clock.h"
 
 namespace whale::client {
@@ -64,9 +65,9 @@ void ClientLock::Submit(LockCall call, absl::Duration wait,
     const absl::Status begun = keeper->BeginJob();
     if (!begun.ok()) return done({.status = begun});
   }
-  locker_->Start(
-      {&impl.current_core(), &impl.shared_reads(), impl.timeout_ns()}, call,
-      absl::ToInt64Nanoseconds(wait), AsLockerDone(std::move(done)));
+  locker_->Start({&impl.current_core(), &impl.lock_waits(), impl.timeout_ns()},
+                 call, absl::ToInt64Nanoseconds(wait),
+                 AsLockerDone(std::move(done)));
   if (keeper == nullptr) return;
   // As a call in flight, because Poll does not sleep without one.
   locker_->WhenQuiet(AsLockerDone(
@@ -75,6 +76,8 @@ void ClientLock::Submit(LockCall call, absl::Duration wait,
 
 // The clock is read last, so a pause in between only shortens the result.
 absl::Duration ClientLock::remaining() const {
+  // A forked child would not learn that its parent has released the lock.
+  if (HasInheritedClients()) return absl::ZeroDuration();
   const int64_t until_ns = locker_->valid_until_ns();
   return absl::Nanoseconds(
       std::max<int64_t>(until_ns - BootClock().NowNs(), 0));

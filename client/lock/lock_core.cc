@@ -63,6 +63,16 @@ void LockCore::Acquire(int64_t wait_ns, int64_t now_ns) {
   Plan(may_own_key_ ? Step::kDrop : Step::kTake, now_ns);
 }
 
+void LockCore::Defer() {
+  WHALE_CHECK(phase_ == Phase::kAcquiring && !sent_);
+  // The drop of an own old key cannot wait, because that key blocks the others.
+  if (planned_ == Step::kTake) planned_ns_ = give_up_ns_;
+}
+
+void LockCore::OnTurn(int64_t now_ns) {
+  if (planned_ == Step::kTake) planned_ns_ = now_ns;
+}
+
 void LockCore::Release(int64_t now_ns) {
   OnTime(now_ns);
   if (phase_ == Phase::kIdle || phase_ == Phase::kReleasing) return;

@@ -48,6 +48,10 @@ class LockCore {
 
   // REQUIRES: the phase is kIdle or kLost, and the TTL is at least the min.
   void Acquire(int64_t wait_ns, int64_t now_ns);
+  // Call it right after Acquire if another waiter asks for this one. It then
+  // sends nothing before OnTurn, or before its last attempt is due.
+  void Defer();
+  void OnTurn(int64_t now_ns);
   // Also ends an Acquire. Does nothing in kIdle and kReleasing.
   void Release(int64_t now_ns);
   // Ignores the reply to a request that has been overtaken.

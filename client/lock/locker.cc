@@ -82,6 +82,7 @@ void Locker::Start(const Port& port, LockCall call, int64_t wait_ns,
   if (call == LockCall::kAcquire) {
     is_released_ = false;
     lock_.Acquire(wait_ns, now_ns);
+    JoinQueue();
   } else if (call == LockCall::kRelease) {
     is_released_ = true;
     lock_.Release(now_ns);
@@ -98,6 +99,17 @@ void Locker::WhenQuiet(Done done) {
   Advance();
 }
 
+void Locker::JoinQueue() {
+  WHALE_CHECK(place_ == 0);
+  if (port_.waits->HasQueue(name_)) lock_.Defer();
+  place_ = port_.waits->Join(name_, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->lock_.OnTurn(self->port_.core->NowNs());
+    self->Advance();
+  });
+}
+
 void Locker::Advance() {
   const int64_t now_ns = port_.core->NowNs();
   if (is_abandoned_) {
@@ -109,6 +121,10 @@ void Locker::Advance() {
   if (lock_.phase() == LockPhase::kHeld) token_ = lock_.token();
   valid_until_ns_ = lock_.valid_until_ns();
   if (!lock_.is_sleeping()) free_signal_ = nullptr;
+  // A holder leaves, too: the next waiter must notice if its key is lost.
+  if (place_ != 0 && lock_.phase() != LockPhase::kAcquiring) {
+    port_.waits->Leave(name_, std::exchange(place_, 0));
+  }
   if (request) Send(*request);
   SetAlarm(now_ns);
   EndWaits(now_ns);
@@ -152,14 +168,13 @@ void Locker::OnReply(uint64_t id, const OperationResult& result) {
        .ttl_ns = static_cast<int64_t>(result.lifetime_ms) * 1'000'000},
       port_.core->NowNs());
   if (lock_.is_sleeping() && free_signal_ == nullptr) {
-    free_signal_ = std::make_shared<FreeSignal>(
-        port_.core, port_.reads, name_, [weak = weak_from_this()] {
+    free_signal_ = port_.waits->free_signals().Add(
+        name_, result.watermark, [weak = weak_from_this()] {
           const auto self = weak.lock();
           if (!self) return;
           self->lock_.OnMaybeFree(self->port_.core->NowNs());
           self->Advance();
         });
-    free_signal_->ReadFrom(result.watermark);
   }
   Advance();
 }
@@ -202,11 +217,10 @@ void Locker::SetAlarm(int64_t now_ns) {
   }
   if (at_ns >= alarm_ns_) return;
   alarm_ns_ = at_ns;
-  port_.core->Sleep(at_ns - now_ns,
-                    [self = shared_from_this(), at_ns](const OperationResult&) {
-                      if (self->alarm_ns_ == at_ns) self->alarm_ns_ = INT64_MAX;
-                      self->Advance();
-                    });
+  port_.waits->SetAlarm(at_ns, [self = shared_from_this(), at_ns] {
+    if (self->alarm_ns_ == at_ns) self->alarm_ns_ = INT64_MAX;
+    self->Advance();
+  });
 }
 
 }  // namespace whale::client

@@ -19,7 +19,7 @@
 #include "client/lock/free_signal.h"
 #include "client/lock/lock_call.h"
 #include "client/lock/lock_core.h"
-#include "client/readers/shared_reads.h"
+#include "client/lock/lock_waits.h"
 #include "whale/lock.h"
 
 namespace whale::client {
@@ -30,7 +30,7 @@ class Locker : public std::enable_shared_from_this<Locker> {
   // What it needs of a client.
   struct Port {
     Core* core = nullptr;
-    SharedReads* reads = nullptr;
+    LockWaits* waits = nullptr;
     int64_t timeout_ns = 0;  // of each request
   };
 
@@ -59,6 +59,7 @@ class Locker : public std::enable_shared_from_this<Locker> {
   };
 
   absl::Status Refusal(LockCall call) const;
+  void JoinQueue();
   void Advance();
   void Send(const LockCore::Request& request);
   void OnReply(uint64_t id, const OperationResult& result);
@@ -72,6 +73,7 @@ class Locker : public std::enable_shared_from_this<Locker> {
   Port port_;
   LockCore lock_;
   std::shared_ptr<FreeSignal> free_signal_;  // while `lock_` sleeps
+  uint64_t place_ = 0;                       // in the queue, while it acquires
   std::vector<Waiter> waiters_;
   bool is_released_ = false;  // since the last Acquire
   int64_t alarm_ns_ = INT64_MAX;

@@ -9,6 +9,9 @@
 namespace whale::client {
 namespace {
 
+// Each call pays for looking at so many prefixes.
+constexpr size_t kPrefixesPerCall = 16;
+
 // Cuts sorted prefixes to `max_bytes`, and drops those that another one covers.
 std::vector<std::string> Shortened(const std::vector<std::string>& prefixes,
                                    size_t max_bytes) {
@@ -21,16 +24,22 @@ std::vector<std::string> Shortened(const std::vector<std::string>& prefixes,
   return kept;
 }
 
-std::string FilterOf(std::vector<std::string> prefixes) {
-  std::ranges::sort(prefixes);
-  prefixes = Shortened(prefixes, logstore::kMaxFilterPrefixBytes);
-  while (prefixes.size() > logstore::kMaxFilterPrefixes) {
+// Returns false if `cover` matches the prefix already.
+bool ExtendCover(const std::string& prefix, std::vector<std::string>* cover) {
+  const auto after = std::ranges::upper_bound(*cover, prefix);
+  if (after != cover->begin() && prefix.starts_with(*(after - 1))) return false;
+  cover->insert(after, prefix);
+  *cover = Shortened(*cover, logstore::kMaxFilterPrefixBytes);
+  while (cover->size() > logstore::kMaxFilterPrefixes) {
     size_t longest = 0;
-    for (const std::string& prefix : prefixes) {
-      longest = std::max(longest, prefix.size());
-    }
-    prefixes = Shortened(prefixes, longest - 1);
+    for (const std::string& kept : *cover)
+      longest = std::max(longest, kept.size());
+    *cover = Shortened(*cover, longest - 1);
   }
+  return true;
+}
+
+std::string FilterOf(const std::vector<std::string>& prefixes) {
   std::string filter;
   for (const std::string& prefix : prefixes) {
     if (prefix.empty()) return "";
@@ -43,34 +52,33 @@ std::string FilterOf(std::vector<std::string> prefixes) {
 }  // namespace
 
 WatchFilter::Hold WatchFilter::Add(std::string_view prefix) {
-  DropReleased();
   Hold hold = std::make_shared<const std::string>(prefix);
   prefixes_.push_back(hold);
-  is_stale_ = true;
+  DropReleased();
+  if (ExtendCover(*hold, &cover_)) Encode();
   return hold;
 }
 
 void WatchFilter::DropReleased() {
-  is_stale_ |= std::erase_if(prefixes_, [](const auto& prefix) {
-                 return prefix.expired();
-               }) > 0;
+  if (++calls_ * kPrefixesPerCall < prefixes_.size()) return;
+  calls_ = 0;
+  const auto is_released = [](const auto& prefix) { return prefix.expired(); };
+  if (std::erase_if(prefixes_, is_released) == 0) return;
+  cover_.clear();
+  for (const auto& prefix : prefixes_) {
+    if (const Hold hold = prefix.lock()) ExtendCover(*hold, &cover_);
+  }
+  Encode();
 }
 
-uint64_t WatchFilter::Generation() {
-  if (is_stale_) Current();
-  return generation_;
+void WatchFilter::Encode() {
+  std::string filter = FilterOf(cover_);
+  if (filter != filter_) ++generation_;
+  filter_ = std::move(filter);
 }
 
 const std::string& WatchFilter::Current() {
   DropReleased();
-  if (!std::exchange(is_stale_, false)) return filter_;
-  std::vector<std::string> prefixes;
-  for (const auto& prefix : prefixes_) {
-    if (const Hold hold = prefix.lock()) prefixes.push_back(*hold);
-  }
-  std::string filter = FilterOf(std::move(prefixes));
-  if (filter != filter_) ++generation_;
-  filter_ = std::move(filter);
   return filter_;
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "client/lock/lock_waits.h"
 #include "client/readers/shared_reads.h"
 #include "proto/shard_counts.h"
 #include "sim/cluster_fixture.h"
@@ -22,6 +23,7 @@ struct Application {
   std::shared_ptr<ClientNode> node;
   client::LogWaits waits;
   client::SharedReads reads{node->core(), &waits, kTimeoutNs};
+  client::LockWaits locks{node->core(), &reads};
 };
 
 class ApplicationTest : public ClusterTest {
