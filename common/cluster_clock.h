@@ -4,20 +4,18 @@
 // Milliseconds since 2025 began (UTC). The coordinator tells its time again and
 // again. In between, and where the coordinator's clock is suddenly another one,
 // this clock follows the machine's own, which also runs while the machine
-// sleeps: it is corrected by at most 2 % of the time that has passed. So a
+// sleeps: a correction only makes it run 2 % faster or slower. So a
 // coordinator with a wrong clock does not make keys of running servers expire.
 // A server that starts takes the time of the running servers, for the same
 // reason.
 //
-// Thread-safety: none. Never goes back once it is in use.
+// Thread-safety: none. Once it is in use, it jumps only by ClockBounds.
 #ifndef WHALE_COMMON_CLUSTER_CLOCK_H_
 #define WHALE_COMMON_CLUSTER_CLOCK_H_
 
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
-
-#include "common/planted_bug.h"
 
 namespace whale {
 
@@ -38,29 +36,22 @@ inline int64_t ExpiryAsUnixMs(uint64_t expiry_ms, uint64_t shard_ms,
          (has_jumped ? ahead_ms : 0);
 }
 
+// Keeps a clock with those of the other servers; as proto::ClockBounds.
+struct ClockBounds {
+  bool must_not_gain = false;
+  bool must_not_lose = false;
+  uint64_t min_ms = 0;
+  uint64_t max_ms = 0;
+};
+
 class ClusterClock {
  public:
   // `told_ms`: the coordinator's time, which is a moment old. `now_ns`: of the
   // machine's clock. `servers_ms`: the time of the running servers, or 0.
-  void OnTold(uint64_t told_ms, int64_t now_ns, uint64_t servers_ms = 0) {
-    const auto told_ns = static_cast<int64_t>(told_ms) * kNsPerMs;
-    if (told_ms == 0) return;
-    told_ahead_ns_ = told_ns - now_ns;
-    const auto servers_ns = static_cast<int64_t>(servers_ms) * kNsPerMs;
-    const bool has_jumped = servers_ms != 0 &&
-                            std::abs(servers_ns - told_ns) > kJumpNs &&
-                            !Planted("jump-taken-at-start");
-    const int64_t start_ns = (has_jumped ? servers_ns : told_ns) - now_ns;
-    if (!is_set() ||
-        (!is_in_use_ && std::abs(start_ns - ahead_ns_) > kJumpNs)) {
-      ahead_ns_ = start_ns;
-    } else {
-      // Twice as much as clocks may run apart.
-      const int64_t most_ns = (now_ns - corrected_at_ns_) / 50;
-      ahead_ns_ += std::clamp(told_ns - now_ns - ahead_ns_, -most_ns, most_ns);
-    }
-    corrected_at_ns_ = now_ns;
-  }
+  void OnTold(uint64_t told_ms, int64_t now_ns, uint64_t servers_ms = 0,
+              const ClockBounds& bounds = {});
+  // How often bounds have made it jump.
+  uint32_t jumps() const { return jumps_; }
 
   // Keys expire by this clock from now on, so it must not jump any more.
   void Use() { is_in_use_ = is_set(); }
@@ -70,7 +61,7 @@ class ClusterClock {
   bool is_set() const { return corrected_at_ns_ != INT64_MIN; }
   // REQUIRES: is_set().
   uint64_t NowMs(int64_t now_ns) const {
-    return static_cast<uint64_t>((now_ns + ahead_ns_) / kNsPerMs);
+    return static_cast<uint64_t>((now_ns + AheadNs(now_ns)) / kNsPerMs);
   }
   // The coordinator's time, without smoothing. REQUIRES: is_set().
   int64_t ToldMs(int64_t now_ns) const {
@@ -79,11 +70,21 @@ class ClusterClock {
 
  private:
   static constexpr int64_t kNsPerMs = 1'000'000;
-  // Smaller differences may come from messages that were late.
-  static constexpr int64_t kJumpNs = 2'000'000'000;
+  // 2 %, which is twice as much as clocks may run apart.
+  static constexpr int64_t kSlewDivisor = 50;
 
-  int64_t ahead_ns_ = 0;  // of the machine's clock
+  int64_t AheadNs(int64_t now_ns) const {
+    // A turn may have read the machine's clock before the directive came.
+    const int64_t max_ns =
+        std::max<int64_t>(now_ns - corrected_at_ns_, 0) / kSlewDivisor;
+    return ahead_ns_ + std::clamp(slew_ns_, -max_ns, max_ns);
+  }
+  void JumpInto(const ClockBounds& bounds, int64_t now_ns);
+
+  int64_t ahead_ns_ = 0;  // of the machine's clock, at `corrected_at_ns_`
+  int64_t slew_ns_ = 0;   // is added gradually from then on
   int64_t told_ahead_ns_ = 0;
+  uint32_t jumps_ = 0;
   bool is_in_use_ = false;
   int64_t corrected_at_ns_ = INT64_MIN;
 };

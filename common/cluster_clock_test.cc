@@ -24,12 +24,12 @@ TEST(ClusterClockTest, AWrongCoordinatorMovesItOnlySlowly) {
   clock.OnTold(700'000, 0);
   clock.Use();
   // Told every 100 ms for 10 s, by another coordinator an hour ahead.
-  for (int64_t ms = 100; ms <= 10'000; ms += 100) {
+  for (int64_t ms = 0; ms < 10'000; ms += 100) {
     clock.OnTold(700'000 + ms + kHourMs, ms * kMs);
   }
   EXPECT_EQ(clock.NowMs(10'000 * kMs), 710'200u);
-  uint64_t before = clock.NowMs(10'000 * kMs);
-  for (int64_t ms = 10'100; ms <= 20'000; ms += 100) {
+  uint64_t before = 0;
+  for (int64_t ms = 10'000; ms <= 20'000; ms += 100) {
     clock.OnTold(1, ms * kMs);  // and by one that is far behind
     EXPECT_GT(clock.NowMs(ms * kMs), before);
     before = clock.NowMs(ms * kMs);
@@ -62,7 +62,27 @@ TEST(ClusterClockTest, FollowsAClockThatRunsALittleFaster) {
   for (int64_t ms = 100; ms <= 100'000; ms += 100) {
     clock.OnTold(1000 + ms + ms / 100, ms * kMs);
   }
-  EXPECT_EQ(clock.NowMs(100'000 * kMs), 102'000u);
+  EXPECT_EQ(clock.NowMs(100'000 * kMs), 101'999u);
+}
+
+TEST(ClusterClockTest, SilenceNeitherSavesUpNorContinuesACorrection) {
+  ClusterClock clock;
+  clock.OnTold(1000, 0);
+  clock.Use();
+  clock.OnTold(1000 + 2 * kHourMs, kHourMs * kMs);
+  EXPECT_EQ(clock.NowMs(kHourMs * kMs), uint64_t{1000 + kHourMs});
+  EXPECT_EQ(clock.NowMs((kHourMs + 100) * kMs), uint64_t{1102 + kHourMs});
+  EXPECT_EQ(clock.NowMs(2 * kHourMs * kMs), uint64_t{1050 + 2 * kHourMs});
+}
+
+TEST(ClusterClockTest, LateLowerBoundDoesNotSetItBack) {
+  ClusterClock clock;
+  clock.OnTold(1000, 0);
+  clock.Use();
+  clock.OnTold(kHourMs, 0, 0, {.must_not_gain = true, .min_ms = 9000});
+  clock.OnTold(kHourMs, 1000 * kMs, 0, {.min_ms = 9100});
+  EXPECT_EQ(clock.NowMs(1000 * kMs), 10'000u);
+  EXPECT_EQ(clock.jumps(), 1u);
 }
 
 }  // namespace

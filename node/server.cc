@@ -220,8 +220,13 @@ void Server::Impl::OnDirective(const proto::Directive& directive) {
                    runtime_.clock->NowNs());
     if (lease_ns > 0) reports_.OnLeaseLength(lease_ns);
   }
+  const proto::ClockBounds& bounds = directive.clock_bounds();
   runtime_.cluster_clock.OnTold(directive.time_ms(), runtime_.clock->NowNs(),
-                                directive.servers_time_ms());
+                                directive.servers_time_ms(),
+                                {.must_not_gain = bounds.must_not_gain(),
+                                 .must_not_lose = bounds.must_not_lose(),
+                                 .min_ms = bounds.min_ms(),
+                                 .max_ms = bounds.max_ms()});
   directive_ = directive;
   has_directive_ = true;
 }

@@ -71,7 +71,13 @@ class ShardTime {
     return cluster_ms + lead_ms_ - std::min(lead_ms_, passed_ms / kLeadDivisor);
   }
   // Sets the shard's clock forward to the ordered time, if it shows less.
-  void Follow(uint64_t cluster_ms) {
+  // `jumps`: of the cluster's clock.
+  void Follow(uint64_t cluster_ms, uint32_t jumps) {
+    // A clock that has caught up would count its old lead twice.
+    if (jumps != jumps_) {
+      jumps_ = jumps;
+      lead_ms_ = 0;
+    }
     if (cluster_ms == 0 || ordered_ms() <= ClockMs(cluster_ms) ||
         Planted("shard-clock-waits")) {
       return;
@@ -90,6 +96,7 @@ class ShardTime {
   };
   uint64_t lead_ms_ = 0;    // of the shard's clock over the cluster's
   uint64_t led_at_ms_ = 0;  // the cluster's time when the lead was that
+  uint32_t jumps_ = 0;
   uint64_t committed_ms_ = 0;
   std::vector<Ordered> ordered_;  // few: one for each commit at most
 };

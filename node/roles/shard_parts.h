@@ -60,7 +60,7 @@ struct ShardParts {
   // Members call it when they begin to serve, and then regularly.
   void FollowTime() const {
     runtime->cluster_clock.Use();
-    state->time.Follow(runtime->ClusterNowMs());
+    state->time.Follow(runtime->ClusterNowMs(), runtime->cluster_clock.jumps());
   }
 };
 

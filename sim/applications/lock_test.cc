@@ -1,4 +1,5 @@
 // Locks exclude each other under faults, and their waiters cost little.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -23,7 +24,7 @@ constexpr int64_t kForEver = 3600 * kSecond;
 
 struct Owner {
   void Call(LockCall call, int64_t wait_ns, client::Locker::Done done) {
-    locker->Start({process->node->core(), &process->reads, timeout_ns}, call,
+    locker->Start({process->node->core(), &process->locks, timeout_ns}, call,
                   wait_ns, std::move(done));
     process->node->Wake();
   }
@@ -37,7 +38,7 @@ struct Owner {
     return process->node->core()->NowNs() < locker->valid_until_ns();
   }
 
-  std::unique_ptr<Application> process;
+  std::shared_ptr<Application> process;
   std::shared_ptr<client::Locker> locker;
   int64_t timeout_ns = Application::kTimeoutNs;
   std::optional<absl::Status> result = std::nullopt;
@@ -45,11 +46,13 @@ struct Owner {
 
 class LockTest : public ApplicationTest {
  protected:
-  Owner& AddOwner(int64_t ttl_ns, const std::string& name = "lock") {
+  // `process`: null for a new one.
+  Owner& AddOwner(int64_t ttl_ns, const std::string& name = "lock",
+                  const std::shared_ptr<Application>& process = nullptr) {
     const LockOptions options{.lifetime = absl::Nanoseconds(ttl_ns)};
     const std::string prefix = absl::StrCat(owners_.size(), "-");
     Owner& owner = owners_.emplace_back();
-    owner.process = Connect();
+    owner.process = process ? process : Connect();
     owner.locker = std::make_shared<client::Locker>(name, options, prefix);
     return owner;
   }
@@ -137,6 +140,62 @@ TEST_F(LockTest, WaiterSendsAboutOneRequestPerSecond) {
   EXPECT_LT(each, 2.0);
 }
 
+TEST_F(LockTest, WaitersOfOneClientCostAFewRequestsForEachTurn) {
+  FormShipped(5);
+  constexpr uint64_t kWaiters = 200;
+  const std::shared_ptr<Application> process = Connect();
+  for (uint64_t i = 0; i < kWaiters; ++i) {
+    Owner* const owner = &AddOwner(600 * kSecond, "lock", process);
+    owner->Call(LockCall::kAcquire, kForEver, [owner](const absl::Status&) {
+      owner->Call(LockCall::kHold, kMillisecond, [owner](const absl::Status&) {
+        owner->Call(LockCall::kRelease);
+      });
+    });
+  }
+  EXPECT_LT(MessagesWithin(5 * kSecond), 10 * kWaiters);
+  for (const Owner& owner : owners_) ASSERT_EQ(owner.result, absl::OkStatus());
+}
+
+TEST_F(LockTest, QueuedWaiterKeepsItsDeadlineAndFollowsThoseThatLeave) {
+  FormShipped(6);
+  Owner& holder = AddHolder(600 * kSecond);
+  const std::shared_ptr<Application> process = Connect();
+  const auto wait = [&](int64_t wait_ns) -> Owner& {
+    Owner& owner = AddOwner(600 * kSecond, "lock", process);
+    owner.Call(LockCall::kAcquire, wait_ns);
+    return owner;
+  };
+  Owner& first = wait(3 * kSecond);
+  Owner& canceled = wait(kForEver);
+  Owner& abandoned = wait(kForEver);
+  Owner& last = wait(kForEver);
+  EXPECT_TRUE(absl::IsAlreadyExists(Await(wait(0), 100 * kMillisecond)));
+  EXPECT_TRUE(absl::IsAlreadyExists(Await(wait(kSecond), 1100 * kMillisecond)));
+  EXPECT_TRUE(absl::IsAlreadyExists(Await(first, 3 * kSecond)));
+  abandoned.locker->Abandon();
+  canceled.Call(LockCall::kRelease);
+  holder.Call(LockCall::kRelease);
+  EXPECT_EQ(Await(last, 200 * kMillisecond), absl::OkStatus());
+}
+
+// Each begins at another position of the log.
+TEST_F(LockTest, WaitersForManyLocksShareTheirReadsAndTimers) {
+  FormShipped(7);
+  constexpr size_t kLocks = 300;
+  const std::shared_ptr<Application> process = Connect();
+  for (size_t i = 0; i < kLocks; ++i) {
+    ASSERT_EQ(Put(absl::StrCat(i), "another owner"), absl::OkStatus());
+    AddOwner(600 * kSecond, absl::StrCat(i), process).Call(LockCall::kAcquire);
+  }
+  Run(3 * kSecond);
+  EXPECT_LT(process->node->core()->in_flight(), kLocks / 10);
+  EXPECT_LT(process->reads.filter().Generation(), kLocks / 10);
+  for (size_t i = 0; i < kLocks; i += 7) {
+    ASSERT_TRUE(Do(OperationType::kDelete, absl::StrCat(i), "").status.ok());
+    ASSERT_EQ(Await(owners_[i], 200 * kMillisecond), absl::OkStatus());
+  }
+}
+
 // Owners take turns at random, while everything fails.
 class ContentionTest : public LockTest {
  protected:
@@ -217,6 +276,8 @@ class ContentionTest : public LockTest {
       if (i == 1) owner.timeout_ns = 500 * kMillisecond;
       Contend(&owner);
     }
+    if (seed % 3 == 0)
+      Contend(&AddOwner(5 * kSecond, "lock", owners_[0].process));
     BeginSplit(2);
     for (int fault = 0; fault < 30; ++fault) {
       ASSERT_NO_FATAL_FAILURE(RunAndCheck(UpTo(5 * kSecond)));
@@ -253,6 +314,110 @@ TEST_F(ContentionTest, GrantThatIsReadAfterAPauseDoesNotCount) {
   next.Call(LockCall::kAcquire);
   RunAndCheck(8 * kSecond);
   EXPECT_TRUE(next.believes());
+}
+
+// The parameter is the error of the coordinator's clock, in milliseconds.
+class WrongClockTest : public ContentionTest,
+                       public ::testing::WithParamInterface<int64_t> {
+ protected:
+  static constexpr int64_t kTtlNs = 20 * kSecond;
+  // 2 % of it are more than a holder leaves for differences between clocks.
+  static constexpr int64_t kSilenceNs = 200 * kSecond;
+
+  // The machines' clocks are exact: nothing can correct them during a silence.
+  void Begin(uint32_t min_replicas) {
+    ClusterSetup setup{.shards = 1};
+    Prng random(1);
+    UseShippedDefaults(random, &setup);
+    setup.min_replicas = min_replicas;
+    Form(1, setup);
+    Run(3 * kSecond);
+    for (int i = 0; i < 2; ++i) AddOwner(kTtlNs);
+  }
+  uint32_t Primary() { return cluster_->store().state()->shards(0).members(0); }
+  void MissDirectives(uint32_t server, bool reports_too) {
+    cluster_->network().CutLink(kCoordinatorNode, server);
+    if (reports_too) cluster_->network().CutLink(server, kCoordinatorNode);
+    cluster_->coordinator().Crash();
+    cluster_->coordinator().SetClockError(GetParam());
+    cluster_->coordinator().Start();
+    Run(kSilenceNs);
+  }
+  void Heal(uint32_t server) {
+    cluster_->network().HealLink(kCoordinatorNode, server);
+    cluster_->network().HealLink(server, kCoordinatorNode);
+  }
+  // The holder is paused, so it renews nothing.
+  void Grant() {
+    owners_[0].Call(LockCall::kAcquire);
+    ASSERT_EQ(Await(owners_[0], 5 * kSecond), absl::OkStatus());
+    granted_ns_ = world_->now_ns();
+    owners_[0].process->node->PauseUntil(granted_ns_ + kForEver);
+  }
+  void ExpectWholeTtl() {
+    Owner& next = owners_[1];
+    // A waiter would sleep for the TTL that it has seen first.
+    while (!next.believes() && world_->now_ns() < granted_ns_ + 2 * kTtlNs) {
+      Run(20 * kMillisecond);
+      next.Call(LockCall::kAcquire, 0);
+      Await(next, kTtlNs).IgnoreError();
+    }
+    EXPECT_FALSE(owners_[0].believes()) << "two owners hold the lock";
+    EXPECT_GE(world_->now_ns() - granted_ns_, kTtlNs / 100 * 97);
+    EXPECT_LE(world_->now_ns() - granted_ns_, kTtlNs / 100 * 103);
+  }
+
+  int64_t granted_ns_ = 0;
+};
+INSTANTIATE_TEST_SUITE_P(AheadAndBehind, WrongClockTest,
+                         ::testing::Values(120'000, -120'000));
+
+TEST_P(WrongClockTest, CoordinatorReturns) {
+  Begin(/*min_replicas=*/2);
+  cluster_->coordinator().Crash();
+  Run(kSilenceNs);
+  Grant();
+  cluster_->coordinator().SetClockError(GetParam());
+  cluster_->coordinator().Start();
+  ExpectWholeTtl();
+}
+
+TEST_P(WrongClockTest, PrimaryMissesDirectivesGrantsAndFailsOver) {
+  Begin(/*min_replicas=*/2);
+  const uint32_t server = Primary();
+  MissDirectives(server, /*reports_too=*/false);
+  Grant();
+  ASSERT_EQ(Primary(), server);
+  CrashPrimary();
+  ExpectWholeTtl();
+}
+
+TEST_P(WrongClockTest, PrimaryThatCannotBeSparedIsCutOffGrantsAndRestarts) {
+  Begin(/*min_replicas=*/3);
+  const uint32_t server = Primary();
+  MissDirectives(server, /*reports_too=*/true);
+  Heal(server);
+  Run(kSecond);
+  Grant();
+  ASSERT_EQ(Primary(), server);
+  cluster_->StartServer(CrashPrimary());
+  ExpectWholeTtl();
+}
+
+TEST_P(WrongClockTest, ExcludedServerReturnsGrantsAndFailsOver) {
+  Begin(/*min_replicas=*/2);
+  const uint32_t server = Primary();
+  MissDirectives(server, /*reports_too=*/true);
+  ASSERT_NE(Primary(), server);
+  // The others have continued to approach the coordinator's time.
+  EXPECT_THAT(cluster_->coordinator().Warnings(),
+              ::testing::HasSubstr("is 116 s"));
+  Heal(server);
+  ASSERT_TRUE(RunUntil([&] { return Primary() == server; }, 60 * kSecond));
+  Run(kSecond);
+  Grant();
+  CrashPrimary();
+  ExpectWholeTtl();
 }
 
 TEST_F(ContentionTest, NoTwoHoldAtOnceAndTokensGrow) {
