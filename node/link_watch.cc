@@ -206,7 +206,30 @@ void LinkWatch::OnProbeDone(const WorkCookie& cookie,
                             const fabric::Event& event) {
   if (cookie.index != 0 || event.outcome != fabric::Outcome::kOk) return;
   const uint32_t took_us = LowMicroseconds(runtime_->now_ns) - cookie.epoch_low;
-  peers_->OnRoundTrip(event.connection, int64_t{took_us} * 1000);
+  const int64_t took_ns = int64_t{took_us} * 1000;
+  peers_->OnRoundTrip(event.connection, took_ns);
+  for (auto& [id, link] : links_) {
+    if (link.cuts == 0 || (event.connection != link.delivery.connection &&
+                           event.connection != link.chain.connection)) {
+      continue;
+    }
+    // A sudden long delay looks like a cut until this probe is late, too.
+    if (took_ns < lease_ns_ / 2 && !Planted("cut-link-keeps-patience")) {
+      link.stalls -= link.cuts;
+    }
+    link.cuts = 0;
+  }
+}
+
+// Prompt probes alone must not end the patience: those of a slow disk or link
+// are prompt whenever it is idle, as after each change that it has caused.
+void LinkWatch::CountStall(Watched& link) {
+  if (link.stalls == kMaxStalls) return;
+  ++link.stalls;
+  const int64_t unacknowledged_ns =
+      std::min(runtime_->fabric->UnacknowledgedNs(link.delivery.connection),
+               runtime_->fabric->UnacknowledgedNs(link.chain.connection));
+  if (unacknowledged_ns >= lease_ns_ / 4 * 3) ++link.cuts;
 }
 
 bool LinkWatch::HasStalled(const Watched& link) const {
@@ -238,6 +261,7 @@ void LinkWatch::Judge(Watched& link, Peer& peer,
   if (!is_silent && deaths == LinkVerdict::kWorks) {
     if (now_ns - link.suspected_at_ns > kForgetLeases * lease_ns_) {
       link.stalls = 0;
+      link.cuts = 0;
     }
     link.failed = false;
     link.reason.clear();
@@ -265,7 +289,7 @@ void LinkWatch::Judge(Watched& link, Peer& peer,
   Log(link, peer);
   if (!has_stalled) return;
   RareBranch<"links: stalled connections are closed">();
-  link.stalls = std::min(link.stalls + 1, kMaxStalls);
+  CountStall(link);
   peers_->HangUp(peer, link.reason, closed);
 }
 

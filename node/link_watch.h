@@ -78,6 +78,9 @@ class LinkWatch {
     bool was_up = false;
     // Each stall doubles the patience, so that a slow peer gets enough time.
     int stalls = 0;
+    // Those of them in which not even the peer's host acknowledged anything,
+    // since a probe last completed.
+    int cuts = 0;
     int64_t suspected_at_ns = 0;
     bool failed = false;
     std::string reason;               // empty while nothing is suspected
@@ -95,6 +98,7 @@ class LinkWatch {
   LinkVerdict JudgeDeaths(const Watched& link, int64_t silent_ns) const;
   void Probe(fabric::ConnectionId connection);
   bool HasStalled(const Watched& link) const;
+  void CountStall(Watched& link);
   void Judge(Watched& link, Peer& peer,
              std::vector<fabric::ConnectionId>* closed);
   void Log(Watched& link, const Peer& peer) const;
