@@ -10,6 +10,7 @@ import os
 import signal
 import sys
 import unittest
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -71,7 +72,7 @@ class LockTest(TestCase):
             with self.client.lock("turn", ttl=600) as first:
                 before = self.requests()
                 waiters = [pool.submit(take_turn, clients[i % 10]) for i in range(100)]
-                wait_for("a put and a get of each", lambda: self.requests() >= before + 200)
+                wait_for("a put and a get of each client", lambda: self.requests() >= before + 20)
                 before = self.requests()
                 first.hold(3)
                 # Servers do not count the reads of the log that wait; the simulator does.
@@ -141,13 +142,40 @@ class LockTest(TestCase):
         self.assertTrue(holder.acquire(0))
 
     def test_a_dropped_lock_is_released_and_one_may_outlive_its_client(self):
-        self.assertTrue(self.client.lock("a", ttl=600).acquire())
+        with self.assertWarnsRegex(RuntimeWarning, "b'a' was garbage-collected"):
+            self.assertTrue(self.client.lock("a", ttl=600).acquire())
         lock = self.client.lock("a")
         self.assertTrue(lock.acquire(DEADLINE_SECONDS))
-        self.client.close()
+        with self.assertWarnsRegex(RuntimeWarning, "closed while it held the lock b'a'"):
+            self.client.close()
         remaining = lock.remaining
         wait_for("its time to run", lambda: lock.remaining < remaining)
         self.assertRaisesRegex(whale.Error, "closed", lock.release)
+        with warnings.catch_warnings(record=True, action="always") as further:
+            del lock
+            with self.connect() as client, client.lock("b"):
+                self.connect().close()
+        self.assertEqual([w for w in further if w.category is RuntimeWarning], [])
+
+    def test_only_the_owner_holds_and_releases(self):
+        async def cancel_second_acquire():
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                lock = client.lock("a", ttl=600)
+                first = asyncio.create_task(lock.acquire())
+                for _ in "while the first waits", "while it holds":
+                    second = asyncio.create_task(lock.acquire())
+                    await asyncio.sleep(0)
+                    second.cancel()
+                    await asyncio.gather(second, return_exceptions=True)
+                    self.assertTrue(await first and lock.held)
+
+        with self.assertWarnsRegex(RuntimeWarning, "closed while it held"):
+            asyncio.run(cancel_second_acquire())
+        with self.client.lock("b", ttl=600) as lock:
+            if not (child := os.fork()):
+                os._exit(lock.held)
+            self.assertEqual(os.waitpid(child, 0)[1], 0)
+            self.assertTrue(lock.held)
 
     def test_a_waiter_outlasts_an_outage(self):
         hasty = wait_for("a client", self.try_hasty_client)

@@ -16,7 +16,7 @@ from . import _scans as scans
 from . import _transactions as transactions
 from ._changes import Changes
 from ._errors import Conflict, Error, Unimplemented
-from ._lock import Lock
+from ._lock import Lock, warn_of_held_locks
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
@@ -328,6 +328,7 @@ class Client:
         if threading.get_ident() not in self._callers:  # else at that call's end
             with self._turn:
                 self._release()
+        warn_of_held_locks(self._session)
 
     def __enter__(self) -> "Client":
         return self

@@ -1,11 +1,15 @@
 """Locks, on those of the C library."""
 import contextlib
+import sys
+import warnings
+import weakref
 from ctypes import byref, c_void_p
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Iterator, Optional, Tuple, Type
+from typing import TYPE_CHECKING, Any, Callable, Dict, Iterator, Optional, Tuple, Type
 
 from . import _library as lib
-from ._errors import Aborted, AlreadyExists, Error, LockLost, LockTimeout, error_of
+from ._errors import (Aborted, AlreadyExists, Error, FailedPrecondition, LockLost, LockTimeout,
+                      error_of)
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_ms, to_wait_ms
 from ._session import Session
 
@@ -13,6 +17,18 @@ if TYPE_CHECKING:
     from . import _client, aio
 
 _ALLOW_EVICTION = 1
+# The locks of open clients, by id(). Unlike a WeakSet, it can be copied while threads add to it.
+_locks: "Dict[int, weakref.ref[_Handle]]" = {}
+
+
+def warn_of_held_locks(session: Session) -> None:
+    """For close(), which releases nothing: another thread may still work under a lock."""
+    for key, reference in _locks.copy().items():
+        lock = reference()
+        if lock is not None and lock._session is session and _locks.pop(key, None) and lock.held:
+            warnings.warn(f"the client was closed while it held the lock {lock._name!r}, which "
+                          "stays taken until its TTL ends; call release() before close()",
+                          RuntimeWarning, stacklevel=3)
 
 
 @contextlib.contextmanager
@@ -32,16 +48,21 @@ class _Handle:
         self._close = lib.later("lock_close")
         self._name = to_bytes(name)
         self._timeout = timeout
+        self._session = session
+        # The acquire() that runs. A dict, because setdefault() is atomic.
+        self._running: Dict[str, object] = {}
         status = lib.later("lock_open")(
             session.handle(), self._name, len(self._name), to_ms(ttl),
             _ALLOW_EVICTION if allow_eviction else 0, byref(self._handle))
         if status:
             raise error_of(status, lib.message())
+        _locks[id(self)] = weakref.ref(self)
 
     @property
     def held(self) -> bool:
         """Reads the clock, so it is right after a pause, too. A deleted key
-        shows with the next renewal, within a quarter of the ttl."""
+        shows with the next renewal, within a quarter of the ttl. It is false in
+        a forked child."""
         return self.remaining > 0
 
     @property
@@ -63,6 +84,26 @@ class _Handle:
     def _acquire_ms(self, timeout: Optional[Time]) -> int:
         return to_wait_ms(self._timeout if timeout is None else timeout)
 
+    @contextlib.contextmanager
+    def _attempt(self) -> Iterator[Callable[[], bool]]:
+        """Yields a function that tells whether this acquire() may still release the lock.
+
+        The library refuses a second acquire() too. But one that is canceled before
+        that reply would release the lock of the first."""
+        attempt = object()
+
+        def is_current() -> bool:
+            return self._running.get("acquire") is attempt
+
+        try:
+            if self._running.setdefault("acquire", attempt) is not attempt or self.held:
+                raise FailedPrecondition("this lock object is in use, and is not reentrant; "
+                                         "release it first, or make one for each thread or task")
+            yield is_current
+        finally:
+            if is_current():
+                self._running.clear()
+
     def _timed_out(self) -> LockTimeout:
         return LockTimeout(f"another owner still holds the lock {self._name!r}; raise "
                            "`timeout`, or try again later")
@@ -72,15 +113,24 @@ class _Handle:
         """An error of the release must not replace that of the block."""
         return () if kind is None else (Error,)
 
-    def __del__(self) -> None:
-        if self._handle:
-            self._close(self._handle)
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if not self._handle:
+            return
+        # A program may well keep a lock until it exits, when globals are gone.
+        is_surprise = not is_finalizing() and _locks.pop(id(self), None) and self.held
+        self._close(self._handle)
+        self._handle = c_void_p()
+        if is_surprise:
+            warnings.warn(f"the lock {self._name!r} was garbage-collected while it was held, so "
+                          "it is released; keep a reference to it, or use `with`",
+                          RuntimeWarning, stacklevel=2)
 
 
 class Lock(_Handle):
     """Client.lock() makes one. A thread of the library renews it, also while
     Python is busy. It is neither fair nor reentrant, so each thread needs its
-    own. One that is garbage-collected is released.
+    own. One that is garbage-collected is released, and one whose client is
+    closed stays taken for its ttl. Both give a RuntimeWarning.
 
     `held` is true for at most one owner at a time, unless the key is deleted or
     the cluster loses writes. But a holder may be paused just after it has
@@ -100,16 +150,18 @@ class Lock(_Handle):
         of Client.lock(); 0 tries once. Returns False if another owner still
         holds the lock, and raises the error of an outage that still lasts."""
         wait_ms = self._acquire_ms(timeout)
-        try:
-            self._ask("acquire", wait_ms)
-        except AlreadyExists:
-            return False
-        except Error:
-            raise
-        except BaseException:  # such as Ctrl-C; the library would keep waiting
-            with contextlib.suppress(Error):
-                self.release()
-            raise
+        with self._attempt() as is_current:
+            try:
+                self._ask("acquire", wait_ms)
+            except AlreadyExists:
+                return False
+            except Error:
+                raise
+            except BaseException:  # such as Ctrl-C; the library would keep waiting
+                if is_current():
+                    with contextlib.suppress(Error):
+                        self.release()
+                raise
         return True
 
     def hold(self, timeout: Optional[Time] = None) -> None:
@@ -119,6 +171,7 @@ class Lock(_Handle):
 
     def release(self) -> None:
         """Raises LockLost if the lock was lost before. It can be acquired again."""
+        self._running.clear()
         self._ask("release")
 
     def __enter__(self) -> "Lock":
@@ -157,22 +210,25 @@ class AsyncLock(_Handle):
 
     async def acquire(self, timeout: Optional[Time] = None) -> bool:
         wait_ms = self._acquire_ms(timeout)
-        try:
-            await self._ask("acquire", wait_ms)
-        except AlreadyExists:
-            return False
-        except (Error, GeneratorExit):  # after the second, __del__ ends the wait
-            raise
-        except BaseException:  # the task is canceled; the library would keep waiting
-            with contextlib.suppress(Error):
-                await self.release()
-            raise
+        with self._attempt() as is_current:
+            try:
+                await self._ask("acquire", wait_ms)
+            except AlreadyExists:
+                return False
+            except (Error, GeneratorExit):  # after the second, __del__ ends the wait
+                raise
+            except BaseException:  # the task is canceled; the library would keep waiting
+                if is_current():
+                    with contextlib.suppress(Error):
+                        await self.release()
+                raise
         return True
 
     async def hold(self, timeout: Optional[Time] = None) -> None:
         await self._ask("hold", to_wait_ms(timeout))
 
     async def release(self) -> None:
+        self._running.clear()
         await self._ask("release")
 
     async def __aenter__(self) -> "AsyncLock":

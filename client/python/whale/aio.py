@@ -29,7 +29,7 @@ from ._aio_changes import AsyncWatch, ChangeReader
 from ._changes import Changes
 from ._driver import Driver
 from ._errors import Conflict
-from ._lock import AsyncLock
+from ._lock import AsyncLock, warn_of_held_locks
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
@@ -220,6 +220,7 @@ class Client:
         writes is unknown."""
         self._driver.close()
         await self._changes.close()
+        warn_of_held_locks(self._session)
 
     async def __aenter__(self) -> "Client":
         return self
