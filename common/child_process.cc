@@ -13,12 +13,14 @@
 #include <cerrno>
 #include <charconv>
 #include <climits>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/file_descriptor.h"
 #include "common/guardian.h"
 #include "common/ownership.h"
+#include "common/printable.h"
 
 namespace whale {
 namespace {
@@ -41,10 +43,28 @@ void PassSocket(int socket, char* pid_text) {
   *std::to_chars(pid_text, pid_text + kPidDigits, getpid()).ptr = '\0';
 }
 
+// Runs in the child, as Exec. Unlike strerror, strerrordesc_np takes no lock.
+void SayWhyNotRun(const char* program, std::string_view shown, int error) {
+  const char* why = strerrordesc_np(error);
+  if (error == ENOENT && strchr(program, '/') != nullptr &&
+      access(program, F_OK) == 0) {
+    why =
+        "its interpreter is missing; check its #! line, also for a Windows "
+        "line end";
+  }
+  const std::string_view parts[] = {"whale: cannot run ", shown, ": ",
+                                    why != nullptr ? why : "unknown error",
+                                    "\n"};
+  for (const std::string_view part : parts) {
+    if (write(STDERR_FILENO, part.data(), part.size()) < 0) return;
+  }
+}
+
 // Runs in the child between fork and exec: only async-signal-safe calls.
 [[noreturn]] void Exec(const ChildOptions& options, pid_t parent, int output,
-                       const char* program, char* const* arguments,
-                       char* const* environment, char* pid_text) {
+                       const char* program, std::string_view shown,
+                       char* const* arguments, char* const* environment,
+                       char* pid_text) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != parent) _exit(127);  // it died before the line above
   sigset_t none;
@@ -63,6 +83,7 @@ void PassSocket(int socket, char* pid_text) {
   }
   if (pid_text != nullptr) PassSocket(options.listening_socket, pid_text);
   execvpe(program, arguments, environment);
+  SayWhyNotRun(program, shown, errno);
   _exit(127);
 }
 
@@ -98,6 +119,7 @@ absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
   }
   const std::string& program =
       options.program.empty() ? options.arguments[0] : options.program;
+  const std::string shown = PrintableLine(program);
   const std::vector<char*> argv = Pointers(&arguments);
   const std::vector<char*> envp = Pointers(&environment);
   int ends[2] = {-1, -1};
@@ -109,9 +131,9 @@ absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
   if (pid == 0) {
     if (options.has_guardian) {
       BecomeGuardian(std::exchange(parent, getpid()), to_parent.get(),
-                     options.kill_at_ns);
+                     options.job);
     }
-    Exec(options, parent, output.get(), program.c_str(), argv.data(),
+    Exec(options, parent, output.get(), program.c_str(), shown, argv.data(),
          envp.data(), pid_text);
   }
   if (pid < 0) {
@@ -124,17 +146,19 @@ absl::StatusOr<ChildProcess> ChildProcess::Start(const ChildOptions& options) {
          read(from_guardian.get(), &program_pid, sizeof(program_pid)) < 0 &&
          errno == EINTR) {
   }
-  return ChildProcess(pid, program_pid);
+  return ChildProcess(pid, program_pid, options.job != nullptr);
 }
 
 ChildProcess::ChildProcess(ChildProcess&& other) noexcept
     : pid_(std::exchange(other.pid_, -1)),
       program_pid_(other.program_pid_),
+      is_job_(other.is_job_),
       wait_status_(other.wait_status_) {}
 
 ChildProcess& ChildProcess::operator=(ChildProcess&& other) noexcept {
   std::swap(pid_, other.pid_);
   std::swap(program_pid_, other.program_pid_);
+  std::swap(is_job_, other.is_job_);
   std::swap(wait_status_, other.wait_status_);
   return *this;
 }
@@ -155,8 +179,9 @@ bool ChildProcess::WaitFor(absl::Duration timeout) {
   AwaitExit(pid_, timeout);
   int wait_status = 0;
   if (waitpid(pid_, &wait_status, WNOHANG) == pid_) wait_status_ = wait_status;
-  // The program dies with a guardian that is killed, but a moment later.
-  if (wait_status_ && killed() && program_pid_ != pid_) {
+  // The program dies with a guardian that is killed, but a moment later. That
+  // of a job may have ended long ago, so its id may be another's.
+  if (wait_status_ && killed() && program_pid_ != pid_ && !is_job_) {
     AwaitExit(program_pid_, absl::Seconds(5));
   }
   return wait_status_.has_value();

@@ -13,8 +13,6 @@
 
 #include <sys/types.h>
 
-#include <atomic>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -23,6 +21,8 @@
 #include "absl/time/time.h"
 
 namespace whale {
+
+struct GuardedJob;
 
 struct ChildOptions {
   // The first one is the name in lists of processes.
@@ -42,15 +42,14 @@ struct ChildOptions {
   // No descendant of the child outlives it or the parent either. For that, a
   // guardian stands between the two, which ends as the child has.
   bool has_guardian = false;
-  // The guardian also kills them all once BootClock reaches this time, even if
-  // the parent is stopped. To change it later, keep it in a shared mapping.
-  const std::atomic<int64_t>* kill_at_ns = nullptr;
+  // Lets the descendants outlive the child, until a deadline; see guardian.h.
+  GuardedJob* job = nullptr;
 };
 
 class ChildProcess {
  public:
-  // A program that cannot be run ends with exit code 127. Errors: kUnavailable
-  // (no process or no output file, with errno).
+  // A program that cannot be run says why, and ends with exit code 127. Errors:
+  // kUnavailable (no process or no output file, with errno).
   static absl::StatusOr<ChildProcess> Start(const ChildOptions& options);
 
   ChildProcess(ChildProcess&& other) noexcept;
@@ -59,6 +58,8 @@ class ChildProcess {
 
   // Of the program, also if it has a guardian.
   pid_t pid() const { return program_pid_; }
+  // As pid() if it has none.
+  pid_t guardian_pid() const { return pid_; }
   void Signal(int signal) const;
   // Returns true once the process has ended, false at the end of the time.
   bool WaitFor(absl::Duration timeout);
@@ -71,11 +72,12 @@ class ChildProcess {
   std::string HowItEnded() const;
 
  private:
-  ChildProcess(pid_t pid, pid_t program_pid)
-      : pid_(pid), program_pid_(program_pid) {}
+  ChildProcess(pid_t pid, pid_t program_pid, bool is_job)
+      : pid_(pid), program_pid_(program_pid), is_job_(is_job) {}
 
   pid_t pid_ = -1;
   pid_t program_pid_ = -1;
+  bool is_job_ = false;
   std::optional<int> wait_status_;
 };
 

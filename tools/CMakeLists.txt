@@ -42,7 +42,7 @@ target_compile_definitions(whale_tools PRIVATE WHALE_MODULES_FROM_PROGRAM="${mod
 # The commands that put other programs on volumes or under locks, and their benchmark.
 whale_library(whale_volume_use_commands
   SOURCES commands/bench_mirror.cc commands/mirror_link.cc commands/volume_run.cc commands/volume_serve.cc
-          commands/lock.cc
+          commands/lock.cc lock/locked_job.cc lock/process_tree.cc
   DEPS whale_tools whale_bench_mirror whale_volume_nbd whale_volume_pmem)
 
 # The commands that move streams of keys in and out.

@@ -1,15 +1,12 @@
 // whale lock: runs a command while it holds a lock.
 #include "whale/lock.h"
 
-#include <sys/mman.h>
-
-#include <atomic>
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <future>
 #include <memory>
-#include <new>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,8 +21,10 @@
 #include "common/guardian.h"
 #include "common/matched_texts.h"
 #include "common/outage.h"
+#include "common/printable.h"
 #include "common/status_macros.h"
 #include "tools/installed.h"
+#include "tools/lock/locked_job.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/value_parse.h"
 #include "tools/output.h"
@@ -36,14 +35,22 @@
 namespace whale::tools {
 namespace {
 
+constexpr absl::Duration kJobLook = absl::Nanoseconds(kGuardianLookNs);
+
 struct LockFlags {
   std::string name;
   std::vector<std::string> command;
   LockOptions lock;
   absl::Duration max_wait = absl::InfiniteDuration();
+  absl::Duration grace = absl::Seconds(10);
   int busy_exit_code = kExitNo;
   bool quiet = false;
   ClusterFlags cluster;
+};
+
+struct LockEnding {
+  int exit_code = 0;
+  bool is_interrupted = false;
 };
 
 // Tries once first, to say why it waits.
@@ -60,7 +67,8 @@ absl::Status AcquireAndTell(const LockFlags& flags, Lock* lock) {
     PrintNote(absl::StrCat("whale: warning: waiting for the cluster: ",
                            first.message()));
   } else if (!flags.quiet) {
-    PrintNote(absl::StrCat("lock: waiting for the holder of ", flags.name));
+    PrintNote(absl::StrCat("lock: waiting for the holder of ",
+                           PrintableLine(flags.name)));
   }
   return lock->Acquire(left);
 }
@@ -85,17 +93,6 @@ absl::StatusOr<int> AcquireUnlessSignaled(const LockFlags& flags,
   return ending;
 }
 
-// The guardian of the command reads it, so it lives as long as this process.
-absl::StatusOr<std::atomic<int64_t>*> NewSharedDeadline() {
-  void* const memory =
-      mmap(nullptr, sizeof(std::atomic<int64_t>), PROT_READ | PROT_WRITE,
-           MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) {
-    return absl::ResourceExhaustedError("this process is out of memory");
-  }
-  return new (memory) std::atomic<int64_t>(0);
-}
-
 // The clock is read first, so a pause in between only makes it earlier.
 int64_t KillTimeNs(const Lock& lock) {
   const int64_t now_ns = BootClock().NowNs();
@@ -103,40 +100,64 @@ int64_t KillTimeNs(const Lock& lock) {
          2 * kGuardianLookNs;
 }
 
+void EndForLostLock(const sigset_t& signals, LockedJob* job) {
+  // Just before the guardian, which names nobody.
+  const auto left = [job] {
+    return absl::Nanoseconds(job->kill_at_ns() - BootClock().NowNs()) -
+           kJobLook / 5;
+  };
+  // A lock whose key was deleted leaves no time for a graceful end.
+  if (left() > absl::ZeroDuration()) job->Signal(SIGTERM);
+  while (!job->Ended()) {
+    const absl::Duration wait = std::min(left(), kJobLook);
+    const bool is_over = wait <= absl::ZeroDuration();
+    if (is_over) job->Kill("the lock is lost");
+    job->ForwardSignal(signals, is_over ? kJobLook : wait);
+  }
+}
+
 // Returns once the command and its descendants have ended: true if that was in
 // time, without a signal for the end of the lock.
 bool Supervise(const LockFlags& flags, const sigset_t& signals,
-               const Lock& lock, std::atomic<int64_t>* kill_at_ns,
-               ChildProcess* child) {
-  const int64_t grace_ns = absl::ToInt64Nanoseconds(flags.lock.lifetime / 20);
+               const Lock& lock, LockedJob* job) {
+  const int64_t notice_ns = absl::ToInt64Nanoseconds(flags.lock.lifetime / 20);
+  int64_t first_ended_ns = INT64_MAX;
+  bool tells_of_wait = !flags.quiet && NotesAreOnTerminal();
   while (true) {
-    const bool has_ended = child->Ended();
+    const bool has_ended = job->Ended();
     // By the time that the guardian has. After a pause of this thread alone,
     // the lock may be renewed although the guardian has struck.
-    const int64_t left_ns = *kill_at_ns - BootClock().NowNs();
-    if (has_ended) return left_ns > 0;
-    if (left_ns <= 0) break;
-    *kill_at_ns = KillTimeNs(lock);
-    if (*kill_at_ns - BootClock().NowNs() <= grace_ns) break;
-    ForwardSignal(signals, *child);
+    const int64_t now_ns = BootClock().NowNs();
+    if (has_ended) return now_ns < job->kill_at_ns();
+    if (now_ns >= job->kill_at_ns()) break;
+    job->set_kill_at_ns(KillTimeNs(lock));
+    if (job->kill_at_ns() - BootClock().NowNs() <= notice_ns) break;
+
+    if (job->has_first_ended())
+      first_ended_ns = std::min(first_ended_ns, now_ns);
+    const absl::Duration waited = absl::Nanoseconds(now_ns - first_ended_ns);
+    if (waited >= flags.grace) {
+      job->Kill(
+          "the command has ended and --grace is over; raise it, or give "
+          "--grace none to wait for all");
+    } else if (tells_of_wait && waited >= absl::Seconds(1)) {
+      tells_of_wait = false;
+      PrintNote("lock: the command has ended; waiting for " + job->Names());
+    }
+    job->ForwardSignal(signals, kJobLook);
   }
-  // A lock whose key was deleted leaves no time for a graceful end.
-  child->Signal(*kill_at_ns > BootClock().NowNs() ? SIGTERM : SIGKILL);
-  while (!child->Ended()) ForwardSignal(signals, *child);
+  EndForLostLock(signals, job);
   return false;
 }
 
-// Returns the exit code.
-absl::StatusOr<int> RunHolding(const LockFlags& flags, const sigset_t& signals,
-                               ChildOptions options, Lock* lock) {
-  WHALE_ASSIGN_OR_RETURN(std::atomic<int64_t>* const kill_at_ns,
-                         NewSharedDeadline());
-  *kill_at_ns = KillTimeNs(*lock);
-  options.kill_at_ns = kill_at_ns;
+absl::StatusOr<LockEnding> RunHolding(const LockFlags& flags,
+                                      const sigset_t& signals,
+                                      ChildOptions options, Lock* lock) {
   SetVariable(&options.environment, "WHALE_LOCK_TOKEN",
               absl::StrCat(lock->token()));
-  WHALE_ASSIGN_OR_RETURN(ChildProcess child, ChildProcess::Start(options));
-  const bool is_in_time = Supervise(flags, signals, *lock, kill_at_ns, &child);
+  WHALE_ASSIGN_OR_RETURN(LockedJob job,
+                         LockedJob::Start(options, KillTimeNs(*lock)));
+  const bool is_in_time = Supervise(flags, signals, *lock, &job);
   const absl::Status released = lock->Release();
   if (absl::IsAborted(released) || !is_in_time) {
     return absl::AbortedError(absl::StrCat(
@@ -144,19 +165,18 @@ absl::StatusOr<int> RunHolding(const LockFlags& flags, const sigset_t& signals,
             ? released.message()
             : "the lock is lost, because it was not renewed in time; check the "
               "cluster, or raise --ttl",
-        ". The command ended with ", child.HowItEnded()));
+        ". The command ended with ", job.HowItEnded()));
   }
   if (!released.ok()) {
     PrintNote(absl::StrCat("whale: warning: ", released.message()));
   }
-  return child.exit_code();
+  return LockEnding{job.exit_code(), job.WasInterrupted()};
 }
 
-absl::StatusOr<int> RunLocked(const LockFlags& flags) {
+absl::StatusOr<LockEnding> RunLocked(const LockFlags& flags) {
   ChildOptions options = {.arguments = flags.command,
                           .environment = OwnEnvironment(),
-                          .in_foreground = true,
-                          .has_guardian = true};
+                          .in_foreground = true};
   WHALE_ASSIGN_OR_RETURN(options.program, FindProgram(flags.command[0], ""));
   WHALE_ASSIGN_OR_RETURN(const ClientOptions client_options,
                          ClientOptionsOf(flags.cluster));
@@ -170,18 +190,36 @@ absl::StatusOr<int> RunLocked(const LockFlags& flags) {
       AcquireUnlessSignaled(flags, signals, &lock);
   if (absl::IsAlreadyExists(signal.status())) {
     if (!flags.quiet) {
-      PrintNote(absl::StrCat("whale: another owner holds ", flags.name,
+      PrintNote(absl::StrCat("whale: another owner holds ",
+                             PrintableLine(flags.name),
                              ", so the command has not run"));
     }
-    return flags.busy_exit_code;
+    return LockEnding{flags.busy_exit_code};
   }
   if (absl::StrContains(signal.status().message(), kAllowEviction)) {
     return absl::InvalidArgumentError(
         absl::StrCat(signal.status().message(), ": --allow-eviction"));
   }
   WHALE_RETURN_IF_ERROR(signal.status());
-  if (*signal != 0) return 128 + *signal;
+  if (*signal != 0) return LockEnding{128 + *signal, *signal == SIGINT};
   return RunHolding(flags, signals, options, &lock);
+}
+
+// After Ctrl-C, bash continues a script unless its child has died of SIGINT.
+// Returns if the caller has made this process ignore that signal.
+void DieOfSigint() {
+  sigset_t interrupt;
+  sigemptyset(&interrupt);
+  sigaddset(&interrupt, SIGINT);
+  pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+  (void)std::raise(SIGINT);
+}
+
+absl::Status ParseTimeOrNone(std::string_view text, absl::Duration* time) {
+  *time = absl::InfiniteDuration();
+  if (text == "none") return absl::OkStatus();
+  WHALE_ASSIGN_OR_RETURN(*time, ParseDuration(text));
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -192,8 +230,12 @@ void RegisterLock(Program& program) {
       "Waits for the lock, and renews it while the command runs. "
       "WHALE_LOCK_TOKEN has the fencing token, which grows from holder to "
       "holder. The exit code is the command's, or 2 if the lock was lost.\n\n"
+      "When the command ends, the lock stays held while its descendants run. "
+      "After --grace they are killed, and named on standard error. Signals go "
+      "to the command while it lives, and afterwards to its descendants.\n\n"
       "The command and all its descendants are killed before the lock can "
-      "expire, even if whale lock is killed or stopped. If renewals fail, "
+      "expire, even if whale lock or its child \"guardian\" is killed or "
+      "stopped, but not if both are. If renewals fail, "
       "SIGTERM comes a twentieth of the TTL earlier.\nExample:\n"
       "  whale lock jobs/report --max-wait 0s -- ./report.sh");
   auto flags = std::make_shared<LockFlags>();
@@ -206,11 +248,15 @@ void RegisterLock(Program& program) {
       "so long a crashed holder blocks the others; at least 5s");
   options.Add("max-wait", "TIME", "none",
               "wait at most so long for the lock; 0s tries once",
-              [flags](std::string_view text) -> absl::Status {
-                if (text == "none") return absl::OkStatus();
-                WHALE_ASSIGN_OR_RETURN(flags->max_wait, ParseDuration(text));
-                return absl::OkStatus();
+              [flags](std::string_view text) {
+                return ParseTimeOrNone(text, &flags->max_wait);
               });
+  options.Add(
+      "grace", "TIME", "10s",
+      "how long descendants may outlive the command; none waits for all",
+      [flags](std::string_view text) {
+        return ParseTimeOrNone(text, &flags->grace);
+      });
   options.AddCount("busy-exit-code", &flags->busy_exit_code,
                    "exit code if another owner still holds the lock then", 0,
                    255);
@@ -220,8 +266,10 @@ void RegisterLock(Program& program) {
                   "do not say that another owner holds the lock");
   AddClusterFlags(&options, &flags->cluster);
   command.run = [flags] {
-    const absl::StatusOr<int> code = RunLocked(*flags);
-    return code.ok() ? *code : PrintError(code.status());
+    const absl::StatusOr<LockEnding> ending = RunLocked(*flags);
+    if (!ending.ok()) return PrintError(ending.status());
+    if (ending->is_interrupted) DieOfSigint();
+    return ending->exit_code;
   };
 }
 
