@@ -106,12 +106,20 @@ void EndForLostLock(const sigset_t& signals, LockedJob* job) {
     return absl::Nanoseconds(job->kill_at_ns() - BootClock().NowNs()) -
            kJobLook / 5;
   };
-  // A lock whose key was deleted leaves no time for a graceful end.
-  if (left() > absl::ZeroDuration()) job->Signal(SIGTERM);
+  // A wrapping shell ends at once, so its descendants get a SIGTERM of their
+  // own.
+  int terms = 0;
   while (!job->Ended()) {
     const absl::Duration wait = std::min(left(), kJobLook);
+    // A lock whose key was deleted leaves no time for a graceful end.
     const bool is_over = wait <= absl::ZeroDuration();
-    if (is_over) job->Kill("the lock is lost");
+    const int due_terms = job->has_first_ended() ? 2 : 1;
+    if (is_over) {
+      job->Kill("the lock is lost");
+    } else if (terms < due_terms) {
+      terms = due_terms;
+      job->Signal(SIGTERM);
+    }
     job->ForwardSignal(signals, is_over ? kJobLook : wait);
   }
 }
