@@ -6,6 +6,7 @@ whale_library(whale_client_core
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
           get_bundler.cc gets.cc home_reads.cc
           lock/free_signal.cc lock/lock_core.cc lock/lock_waits.cc lock/locker.cc readers/watch_position.cc
+          readers/prefix_mirror.cc readers/watcher_mirror.cc
           outcome_payload.cc rollback/footprint.cc rollback/guard.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cleanup absl::cord absl::flat_hash_set absl::function_ref absl::statusor absl::time)
@@ -49,7 +50,7 @@ if(WHALE_BUILD_TESTS)
     SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
             readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
             home_reads_test.cc
-            abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc
+            abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc readers/prefix_mirror_test.cc
             lock/lock_core_test.cc readers/watch_position_test.cc
     DEPS whale_client_testing whale_logstore)
   whale_test(client_sdk_test SOURCES map_pool_test.cc sdk_test.cc DEPS whale_client)

@@ -6,6 +6,7 @@
 #include "absl/strings/cord.h"
 #include "absl/time/clock.h"
 #include "client/key_list.h"
+#include "client/readers/changes.h"
 #include "client/readers/list_walk.h"
 #include "common/integer_text.h"
 #include "common/status_macros.h"
@@ -36,13 +37,7 @@ void SetExpires(absl::Time expires, Operation* operation) {
 
 void SetExpiry(const OperationResult& result, ReadResult* read) {
   read->lifetime = absl::Milliseconds(result.lifetime_ms);
-  const absl::Time estimated = absl::Now() + read->lifetime;
-  const absl::Time told =
-      absl::FromUnixMillis(static_cast<int64_t>(result.expires_ms));
-  // Older servers tell no moment, and a shard's clock may be far off.
-  const bool is_told = absl::AbsDuration(told - estimated) <=
-                       absl::Milliseconds(wire::kMaxClockSkewMs);
-  read->expires = is_told ? told : estimated;
+  read->expires = ExpiryOfGet(result.lifetime_ms, result.expires_ms);
 }
 
 OperationType OperationTypeOf(const Mutation& mutation) {

@@ -25,18 +25,20 @@ absl::StatusOr<std::unique_ptr<whale_watch>> NewWatch(whale_client* client,
                                                       size_t prefix_bytes,
                                                       uint32_t flags,
                                                       const char* position) {
-  if ((flags & ~uint32_t{WHALE_WITH_RESERVED}) != 0) {
+  if ((flags & ~uint32_t{WHALE_WITH_RESERVED | WHALE_WITH_EXPIRY}) != 0) {
     return absl::InvalidArgumentError(
-        "the only flag for a watch is WHALE_WITH_RESERVED");
+        "the flags for a watch are WHALE_WITH_RESERVED and WHALE_WITH_EXPIRY");
   }
   if ((prefix == nullptr && prefix_bytes != 0) || prefix_bytes > kMaxKeyBytes) {
     return absl::InvalidArgumentError(
         "the prefix is NULL but has bytes, or is longer than a key");
   }
   const std::string_view bytes(static_cast<const char*>(prefix), prefix_bytes);
-  const WatchOptions options{.prefix = std::string(bytes),
-                             .with_reserved = flags != 0,
-                             .position = position == nullptr ? "" : position};
+  const WatchOptions options{
+      .prefix = std::string(bytes),
+      .with_reserved = (flags & WHALE_WITH_RESERVED) != 0,
+      .position = position == nullptr ? "" : position,
+      .with_expiry = (flags & WHALE_WITH_EXPIRY) != 0};
   return std::make_unique<whale_watch>(
       whale_watch{client, std::make_shared<Watch>(client->driven, options)});
 }

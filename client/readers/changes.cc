@@ -6,8 +6,20 @@
 #include "absl/time/clock.h"
 #include "common/cluster_clock.h"
 #include "common/reserved_keys.h"
+#include "proto/wire.h"
 
 namespace whale::client {
+
+absl::Time ExpiryOfGet(uint64_t lifetime_ms, uint64_t expires_ms) {
+  if (lifetime_ms == 0) return absl::InfiniteFuture();
+  const absl::Time estimated = absl::Now() + absl::Milliseconds(lifetime_ms);
+  const absl::Time told =
+      absl::FromUnixMillis(static_cast<int64_t>(expires_ms));
+  // Older servers tell no moment, and a shard's clock may be far off.
+  const bool is_told = absl::AbsDuration(told - estimated) <=
+                       absl::Milliseconds(wire::kMaxClockSkewMs);
+  return is_told ? told : estimated;
+}
 
 void ChangeCollector::Add(const logstore::RecordHeader& record) {
   const std::string_view key = logstore::KeyOf(record);

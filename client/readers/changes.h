@@ -13,6 +13,10 @@
 
 namespace whale::client {
 
+// When a key that a get has just found disappears. The arguments are those of
+// its OperationResult.
+absl::Time ExpiryOfGet(uint64_t lifetime_ms, uint64_t expires_ms);
+
 struct ChangeCollector {
   // Ignores a record that is not asked for.
   void Add(const logstore::RecordHeader& record);

@@ -31,6 +31,7 @@ class SharedReads {
 
   // Replies may leave out the keys of other prefixes than these.
   WatchFilter& filter() { return filter_; }
+  int64_t timeout_ns() const { return timeout_ns_; }
 
   // `done` runs once, inside Core::Step.
   void Read(const FeedFollower::Read& read, Done done);

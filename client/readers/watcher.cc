@@ -35,7 +35,9 @@ Watcher::Watcher(Core* core, SharedReads* reads, WatchOptions options)
       reads_(reads),
       options_(std::move(options)),
       prefix_(reads->filter().Add(options_.prefix)),
-      follower_(core->map()) {}
+      follower_(core->map()),
+      mirror_(options_.with_expiry ? std::make_unique<PrefixMirror>()
+                                   : nullptr) {}
 
 void Watcher::Begin(Done done) {
   on_begun_ = std::move(done);
@@ -44,6 +46,11 @@ void Watcher::Begin(Done done) {
 }
 
 absl::Status Watcher::Resume() {
+  if (mirror_ != nullptr) {
+    return absl::InvalidArgumentError(
+        "a watch with expiry begins with the present keys, and cannot continue "
+        "at a position; start it without one");
+  }
   WHALE_ASSIGN_OR_RETURN(const WatchPosition stored,
                          ParsePosition(options_.position));
   if (stored.prefix != options_.prefix ||
@@ -95,27 +102,54 @@ void Watcher::Advance() {
     const bool is_needed =
         on_begun_ != nullptr ? !follower_.has_begun(feed) : is_wanted;
     if (is_needed && readers_[feed].read_at_ns <= core_->NowNs()) {
-      StartRead(feed);
+      StartRead(feed, /*hurries=*/false);
     }
+    if (is_wanted && MustHurry(feed) &&
+        readers_[feed].hurry_at_ns <= core_->NowNs()) {
+      StartRead(feed, /*hurries=*/true);
+    }
+  }
+  if (mirror_ != nullptr && is_wanted && on_begun_ == nullptr && end_.ok()) {
+    AdvanceMirror();
   }
   EndWaits();
   SetAlarm();
 }
 
-void Watcher::StartRead(size_t feed) {
-  readers_[feed].read_at_ns = INT64_MAX;
-  reads_->Read(follower_.NextRead(feed), [self = shared_from_this(), feed](
-                                             const FeedFollower::Reply& reply,
-                                             int64_t sent_ns) {
-    const bool is_busy = self->end_.ok() && self->OnReply(feed, sent_ns, reply);
+bool Watcher::MustHurry(size_t feed) const {
+  return mirror_ != nullptr && mirror_->Awaits(follower_.shard(feed)) &&
+         (readers_[feed].may_wait || readers_[feed].read_at_ns != INT64_MAX);
+}
+
+void Watcher::StartRead(size_t feed, bool hurries) {
+  Reader& reader = readers_[feed];
+  reader.at_ns(hurries) = INT64_MAX;
+  FeedFollower::Read read = follower_.NextRead(feed);
+  if (hurries) {
+    read.may_wait = read.may_be_shared = false;
+  } else {
+    reader.may_wait = read.may_wait;
+  }
+  reads_->Read(read, [self = shared_from_this(), feed, hurries,
+                      replies = reader.replies](
+                         const FeedFollower::Reply& reply, int64_t sent_ns) {
+    self->readers_[feed].at_ns(hurries) = 0;
+    // A read that the other one has overtaken only says that there may be more.
+    const bool is_busy = self->end_.ok() &&
+                         replies == self->readers_[feed].replies &&
+                         self->OnReply(feed, hurries, sent_ns, reply);
     self->Advance();
     return is_busy;
   });
 }
 
-bool Watcher::OnReply(size_t feed, int64_t sent_ns,
+bool Watcher::OnReply(size_t feed, bool hurries, int64_t sent_ns,
                       const FeedFollower::Reply& reply) {
   const uint32_t shard = follower_.shard(feed);
+  if (mirror_ != nullptr && reply.result.status.ok()) {
+    mirror_->OnFeed(shard, reply.source, reply.result.lifetime_ms,
+                    reply.now_ns);
+  }
   ChangeCollector collector{.prefix = options_.prefix,
                             .with_reserved = options_.with_reserved,
                             .shard_ms = reply.result.lifetime_ms};
@@ -127,10 +161,15 @@ bool Watcher::OnReply(size_t feed, int64_t sent_ns,
         collector.Add(record);
         if (collector.changes.size() > trail.after_change.size()) {
           trail.after_change.push_back(FeedFollower::PlaceAfter(shard, record));
+          if (mirror_ != nullptr) {
+            mirror_->OnChange(shard, collector.changes.back(),
+                              logstore::ExpiryOf(record));
+          }
         }
       });
   Reader& reader = readers_[feed];
-  reader.read_at_ns =
+  ++reader.replies;
+  reader.at_ns(hurries) =
       progress.ok() && progress->has_moved ? 0 : sent_ns + kReadPauseNs;
   const bool resumed = progress.ok() && std::exchange(reader.is_stalled, false);
   if (resumed || !collector.changes.empty()) {
@@ -143,6 +182,7 @@ bool Watcher::OnReply(size_t feed, int64_t sent_ns,
                         std::move(trail)});
   }
   if (!progress.ok()) OnFailure(feed, sent_ns, progress.status());
+  if (progress.ok() && mirror_ != nullptr) ReleaseMirrored(feed);
   return !results_.empty() ||
          (progress.ok() &&
           CommittedAfter(reply, follower_.position(feed)) > kBehindBytes);
@@ -190,8 +230,12 @@ void Watcher::SetAlarm() {
   int64_t at_ns = now_ns + kMaxAlarmNs;
   for (const Waiter& waiter : waiters_)
     at_ns = std::min(at_ns, waiter.until_ns);
-  for (const Reader& reader : readers_) {
-    at_ns = std::min(at_ns, reader.read_at_ns);
+  for (size_t feed = 0; feed < readers_.size(); ++feed) {
+    at_ns = std::min(at_ns, readers_[feed].read_at_ns);
+    if (MustHurry(feed)) at_ns = std::min(at_ns, readers_[feed].hurry_at_ns);
+  }
+  if (mirror_ != nullptr) {
+    at_ns = std::min(at_ns, mirror_->NextDeadlineNs(now_ns));
   }
   if (at_ns >= alarm_ns_) return;
   alarm_ns_ = at_ns;

@@ -42,6 +42,7 @@ struct WatchFlags {
   std::string prefix;
   std::string position_file;
   int database = 0;
+  bool with_expiry = false;
   bool quiet = false;
   bool json = false;
 };
@@ -73,6 +74,7 @@ void StopWatchOnSignal() {
 
 std::string ChangeText(const std::string& key, const Change& change,
                        uint64_t ttl_ms) {
+  if (change.expired) return Printable("expire\t" + EscapeField(key) + "\n");
   // Also into a pipe, whose end is often a terminal.
   return Printable(change.value ? "put\t" + FormatRecord(RecordFormat::kTsv,
                                                          key, *change.value,
@@ -88,6 +90,7 @@ std::string ChangeJson(const std::string& key, const Change& change,
                                  RecordFormat::kJson, key, *change.value,
                                  ttl_ms, change.typed))
                            : KeyJson(key));
+  if (change.expired) json["expired"] = true;
   json["version"] = change.version;
   json["shard"] = shard;
   if (!position.empty()) json["position"] = position;
@@ -101,6 +104,10 @@ void ShowChanges(const WatchFlags& flags, size_t hidden_bytes,
   size_t unshown = result.changes.size();
   for (const Change& change : result.changes) {
     --unshown;
+    if (change.synced) {
+      Print(flags.json ? "{\"change\":\"synced\"}\n" : "synced\n");
+      continue;
+    }
     const std::string position = shows_positions ? watch.position(unshown) : "";
     const std::string key = change.key.substr(hidden_bytes);
     const uint64_t ttl_ms =
@@ -136,14 +143,17 @@ absl::Status FollowChanges(const WatchFlags& flags, PositionFile* file,
   const bool resumes = !file->position().empty();
   Watch watch(client, {.prefix = prefix,
                        .with_reserved = flags.database != 0,
-                       .position = file->position()});
+                       .position = file->position(),
+                       .with_expiry = flags.with_expiry});
 
   WHALE_ASSIGN_OR_RETURN(
       const bool has_begun,
       Outlast([&] { return watch.Start(); }, WatchStopsAfter));
   if (!has_begun) return absl::OkStatus();
   WHALE_RETURN_IF_ERROR(StorePosition(watch, file));
-  if (!flags.quiet) {
+  if (!flags.quiet && flags.with_expiry) {
+    PrintNote("watch: listing the present keys, and following changes");
+  } else if (!flags.quiet) {
     PrintNote(resumes ? "watch: following changes from the stored position on"
                       : "watch: following changes from now on");
   }
@@ -163,6 +173,11 @@ absl::Status FollowChanges(const WatchFlags& flags, PositionFile* file,
 }
 
 int RunWatch(const WatchFlags& flags) {
+  if (flags.with_expiry && !flags.position_file.empty()) {
+    return PrintError(absl::InvalidArgumentError(
+        "--with-expiry begins with the present keys, and cannot continue at a "
+        "position; leave out --position-file"));
+  }
   StopWatchOnSignal();
   absl::StatusOr<PositionFile> file = PositionFile::Open(flags.position_file);
   if (!file.ok()) return PrintError(file.status());
@@ -191,7 +206,10 @@ void RegisterWatch(Program& program) {
       "change "
       "comes once, also across failovers, and those of one key come in order. "
       "A "
-      "new\nTTL is a put; expiry is not a change.\n\n"
+      "new\nTTL is a put.\n\n"
+      "With --with-expiry, the present keys come first, as puts, and then the "
+      "line \"synced\".\nA key whose TTL ends is expire TAB key; in JSON, a "
+      "delete with \"expired\":true.\n\n"
       "It ends with an error if it falls so far behind that the log was "
       "cleaned, or if the\ncluster is put back to an earlier state or "
       "replaced.");
@@ -207,6 +225,9 @@ void RegisterWatch(Program& program) {
       "position-file", &flags->position_file,
       "continue at the position in this file, if it has one, and keep it "
       "current; with --json, each line has its position, too");
+  command.options.AddFlag(
+      "with-expiry", &flags->with_expiry,
+      "mirror the prefix: also print the present keys, and expiries");
   command.options.AddFlag("quiet", &flags->quiet,
                           "do not say when the watch has begun");
   command.options.AddFlag("json", &flags->json,
