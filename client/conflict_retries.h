@@ -12,6 +12,18 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "whale/client.h"
+#include "whale/transaction.h"
+
+namespace whale {
+
+class TransactionInternals {
+ public:
+  // The function has failed with `error`. Returns true if gets of different
+  // moments may be the cause. Then the next commit only checks them.
+  static bool PrepareCheck(absl::StatusCode error, Transaction* transaction);
+};
+
+}  // namespace whale
 
 namespace whale::client {
 

@@ -1,7 +1,6 @@
 #include "whale/transact.h"
 
 #include "client/conflict_retries.h"
-#include "common/status_macros.h"
 
 namespace whale {
 namespace {
@@ -16,13 +15,37 @@ absl::StatusOr<BatchResult> TransactOn(AnyClient* any_client,
   client::ConflictRetries retries(options.max_attempts);
   while (true) {
     Transaction transaction(any_client);
-    WHALE_RETURN_IF_ERROR(function(transaction));
-    absl::StatusOr<BatchResult> result = transaction.Commit(options.durability);
+    const absl::Status filled = function(transaction);
+    if (!filled.ok() &&
+        !TransactionInternals::PrepareCheck(filled.code(), &transaction)) {
+      return filled;
+    }
+    absl::StatusOr<BatchResult> result = transaction.Commit(
+        filled.ok() ? options.durability : Durability::kCommitted);
+    if (!filled.ok() && !FailedCondition(result.status())) return filled;
     if (!retries.PauseAfter(result.status())) return result;
   }
 }
 
 }  // namespace
+
+bool TransactionInternals::PrepareCheck(absl::StatusCode error,
+                                        Transaction* transaction) {
+  // A write that the function has made by itself must not be repeated.
+  if (error == absl::StatusCode::kCancelled ||
+      error == absl::StatusCode::kDeadlineExceeded ||
+      error == absl::StatusCode::kDataLoss || transaction->last_ != nullptr) {
+    return false;
+  }
+  // One get is of one moment. And in an outage, the check would only take a
+  // second timeout.
+  if (transaction->reads_.size() < 2 || transaction->is_unavailable_)
+    return false;
+  transaction->batch_.mutations.clear();
+  transaction->writes_.clear();
+  transaction->misuse_ = absl::OkStatus();
+  return true;
+}
 
 absl::StatusOr<BatchResult> Transact(Client* client, TransactFunction function,
                                      const TransactOptions& options) {

@@ -27,6 +27,7 @@ std::optional<absl::StatusOr<ReadResult>> Transaction::Known(
 // Of two gets of a key that were in flight together, the first reply counts.
 absl::StatusOr<ReadResult> Transaction::Remember(
     absl::StatusOr<Observation> observed) {
+  is_unavailable_ = absl::IsUnavailable(observed.status());
   if (!observed.ok()) return std::move(observed).status();
   const auto [read, is_new] =
       reads_.try_emplace(observed->unchanged.key, std::move(observed->found));

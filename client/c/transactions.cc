@@ -114,8 +114,16 @@ whale_status TransactInC(whale_client* client,
     while (true) {
       whale_transaction transaction{client, Transaction(client->driven)};
       const whale_status filled = function(context, &transaction);
-      if (filled != WHALE_OK) return filled;
-      const absl::Status status = CommitOf(&transaction, *durability).status();
+      if (filled != WHALE_OK &&
+          !TransactionInternals::PrepareCheck(
+              static_cast<absl::StatusCode>(filled), &transaction.sdk)) {
+        return filled;
+      }
+      const absl::Status status =
+          CommitOf(&transaction,
+                   filled == WHALE_OK ? *durability : Durability::kCommitted)
+              .status();
+      if (filled != WHALE_OK && !FailedCondition(status)) return filled;
       if (status.ok()) return WHALE_OK;
       if (!retries.PauseAfter(status)) return Explain(status, why);
     }

@@ -2,6 +2,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <thread>
 
 #include "gtest/gtest.h"
@@ -9,6 +10,7 @@
 #include "whale/lock.h"
 #include "whale/shared_client.h"
 #include "whale/transact.h"
+#include "whale/watch.h"
 
 namespace whale::process_test::applications_test {
 namespace {
@@ -71,8 +73,52 @@ void CheckTransact(AnyClient* client) {
   EXPECT_EQ(client->Get("count").value().value, "22");
 }
 
+template <typename AnyClient>
+void CheckFailingTransact(AnyClient* client) {
+  int runs = 0;
+  absl::Status error = absl::InternalError("of the function");
+  const auto torn_twice = [&](Transaction& transaction) {
+    transaction.Get("{t}a").IgnoreError();
+    if (++runs <= 2) {
+      EXPECT_TRUE(client->Increment("{t}a").ok());
+    }
+    transaction.Get("{t}b").IgnoreError();
+    transaction.Put("{t}b", "never");
+    return error;
+  };
+  EXPECT_EQ(Transact(client, torn_twice).status(), error);
+  EXPECT_EQ(runs, 3);
+  runs = 0;
+  EXPECT_TRUE(FailedCondition(
+      Transact(client, torn_twice, {.max_attempts = 2}).status()));
+  runs = 0;
+  error = absl::DeadlineExceededError("of another write");
+  EXPECT_EQ(Transact(client, torn_twice).status(), error);
+  EXPECT_EQ(runs, 1);
+  EXPECT_TRUE(absl::IsNotFound(client->Get("{t}b").status()));
+  EXPECT_TRUE(client->Delete("{t}a").ok());
+}
+
+template <typename AnyClient>
+void CheckWatchWithExpiry(AnyClient* client) {
+  ASSERT_TRUE(client->Put("service", "up").ok());
+  Watch watch(client, {.prefix = "service", .with_expiry = true});
+  ASSERT_EQ(watch.Start(), absl::OkStatus());
+  std::string seen;
+  while (!seen.ends_with("expired ")) {
+    const WatchResult result = watch.Next(absl::Minutes(2)).value();
+    ASSERT_FALSE(result.changes.empty());
+    for (const Change& change : result.changes) {
+      seen += change.value.value_or(change.expired ? "expired" : "mark") + " ";
+      if (!change.synced) continue;
+      ASSERT_TRUE(client->SetLifetime("service", absl::Milliseconds(1)).ok());
+    }
+  }
+  EXPECT_EQ(seen, "up mark up expired ");
+}
+
 TEST(Applications, LocksAndTransactionsOfBothClients) {
-  Cluster cluster;
+  Cluster cluster({"--key-tags"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   const std::unique_ptr<Client> client = cluster.Connect();
   const auto shared =
@@ -81,6 +127,10 @@ TEST(Applications, LocksAndTransactionsOfBothClients) {
           .value();
   CheckTransact(client.get());
   CheckTransact(shared.get());
+  CheckFailingTransact(client.get());
+  CheckFailingTransact(shared.get());
+  CheckWatchWithExpiry(client.get());
+  CheckWatchWithExpiry(shared.get());
   CheckAsynchronousLock(client.get());
   CheckCloseEndsLocks(shared.get());
 }
