@@ -65,17 +65,30 @@ class Driver:
                 future.set_exception(
                     Error("the client was closed before the answer came"))
 
-    def start(self, request: "Request[T]") -> "asyncio.Future[T]":
-        loop = self._loop
+    @property
+    def loop(self) -> asyncio.AbstractEventLoop:
+        return self._loop
+
+    def check_caller(self) -> None:
+        """Raises unless the caller can wait for an operation. It would otherwise
+        get an error, and its write would be sent when this loop runs again."""
         if get_ident() != self._thread:
             raise RuntimeError("the client belongs to the event loop of "
                                "another thread; connect a client in each")
         if self._descriptor < 0:
             raise Error("the client is closed")
+        running: object = asyncio._get_running_loop()
+        # No loop runs yet in loop.run_until_complete(client.put(...)).
+        if running is not self._loop and (running is not None or self._loop.is_closed()):
+            raise RuntimeError("the client belongs to another event loop; "
+                               "connect a client in each")
+
+    def start(self, request: "Request[T]") -> "asyncio.Future[T]":
+        self.check_caller()
         if self._is_starting:
             raise RuntimeError("a signal handler has interrupted a call; use "
                                "the loop's add_signal_handler()")
-        future = _Call(loop=loop)
+        future = _Call(loop=self._loop)
         future.session, future.number = self._session, 0
         try:
             self._is_starting = True
@@ -92,6 +105,7 @@ class Driver:
 
     def call(self, function: Callable[[Session], None]) -> None:
         """For a call that does not wait, but may receive results."""
+        self.check_caller()
         self._turn_soon()
         function(self._session)
 
