@@ -82,7 +82,7 @@ SPELLINGS = {
     "found": ("version", "found"),
     "unchanged": ("absent_since", "unchanged"),
     "SetLifetime": ("set_lifetime", "set_ttl"),
-    "MultiGet": (None, "get_many"),
+    "MultiGet": ("get_many", "get_many"),
     "PutPieces": ("pieces", None),
     "CompareAndPutPieces": ("pieces", None),
 }
@@ -93,7 +93,6 @@ MISSING = {
     "C": {
         "Durability::kCommitted": "the default",
         "Consistency::kLinearizable": "the default",
-        "Client::MultiGet": "it only starts several gets, as whale_start() does",
     },
     "Python": {
         "Durability::kCommitted": "the default",
@@ -150,8 +149,9 @@ def python_names(sources, client_module):
     for module in ("_changes", "_mutations", "_reads", "_scans"):
         for node in ast.parse(sources[module]).body:
             if isinstance(node, ast.ClassDef):
-                places[node.name] = {member.target.id for member in node.body
-                                     if isinstance(member, ast.AnnAssign)}
+                places[node.name] = {getattr(member, "name", None) or member.target.id
+                                     for member in node.body
+                                     if isinstance(member, (ast.AnnAssign, ast.FunctionDef))}
     for node in ast.parse(sources["_transactions"]).body:
         if isinstance(node, ast.ClassDef):
             places[node.name] = {getattr(member, "name", None) or member.target.id
@@ -195,6 +195,10 @@ class LanguagesTest(unittest.TestCase):
         blocking, aio = ({name: names[name] for name in names["Client"] if name[0] != "_"}
                          for _, _, names in self.LANGUAGES[1:])
         self.assertEqual(blocking, aio)
+
+    def test_the_package_has_the_syntax_of_its_oldest_python(self):
+        for name, source in PYTHON.items():
+            ast.parse(source, name, feature_version=(3, 7))
 
     def test_additions_to_cpp_are_found(self):
         header = (CPP_HEADER

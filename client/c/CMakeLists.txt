@@ -1,7 +1,7 @@
 # libwhale.so.0 and its module, whale/client.so beside it. calls.h says why there
 # are two.
 whale_as_one_file(sources whale_c_module client.cc lanes.cc module.cc options.cc request.cc result.cc
-  locks.cc transactions.cc volumes.cc watches.cc)
+  locks.cc many_gets.cc transactions.cc volumes.cc watches.cc)
 add_library(whale_c_module MODULE ${sources} descriptors.cc)
 set(add_descriptors _ZN6google8protobuf8internal14AddDescriptorsEPKNS1_15DescriptorTableE)
 set_source_files_properties(descriptors.cc PROPERTIES

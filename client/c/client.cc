@@ -1,11 +1,12 @@
 #include "client/c/client.h"
 
-#include <cstring>
+#include <memory>
 #include <string>
 #include <utility>
-#include <vector>
 
+#include "client/c/many_gets.h"
 #include "client/internals.h"
+#include "client/sdk_impl.h"
 #include "common/clock.h"
 
 namespace whale::c {
@@ -79,66 +80,34 @@ ScanOptions ScanOptionsOf(const Request& request) {
           .if_sorted = request.if_sorted};
 }
 
-// The gets of a WHALE_GET_MANY. Their callbacks own it.
+// The client sees one call, so whale_poll() and whale_in_flight() count one.
 template <typename AnyFinish>
-struct ManyGets {
-  void Take(size_t index, absl::StatusOr<ReadResult>&& read) {
-    if (read.ok()) {
-      lengths[index] = read->typed ? -2 : std::ssize(read->value);
-      if (!read->typed) values[index] = std::move(read->value);
-      bytes += values[index].size();
-    } else if (!absl::IsNotFound(read.status())) {
-      failure.Update(read.status());
-    }
-    if (--left > 0) return;
-    if (!failure.ok()) return finish(failure);
-    ReadResult all{};
-    all.value.reserve(lengths.size() * sizeof(int32_t) + bytes);
-    all.value.append(reinterpret_cast<const char*>(lengths.data()),
-                     lengths.size() * sizeof(int32_t));
-    for (const std::string& value : values) all.value += value;
-    finish(absl::StatusOr<ReadResult>(std::move(all)));
-  }
+void StartManyGets(Client* sdk, const Request& request,
+                   const client::Caller& caller, AnyFinish finish) {
+  auto owned = std::make_unique<ManyGets>(sdk, request, caller);
+  ManyGets* const gets = owned.get();
+  gets->Start(ClientInternals::ImplOf(*sdk).Later(
+      [owned = std::move(owned),
+       finish = std::move(finish)](const client::OperationResult&) mutable {
+        finish(std::move(owned));
+      }));
+}
 
-  AnyFinish finish;
-  size_t left;
-  std::vector<int32_t> lengths = std::vector<int32_t>(left, -1);
-  std::vector<std::string> values = std::vector<std::string>(left);
-  size_t bytes = 0;
-  absl::Status failure = {};
-};
-
-template <typename AnyFinish>
-void StartManyGets(Client* sdk, const Request& request, AnyFinish finish) {
-  const size_t count = request.key.size() / sizeof(uint32_t);
-  if (count == 0) return sdk->GetAsync({}, {}, std::move(finish));  // fails
-  const auto gets = std::make_shared<ManyGets<AnyFinish>>(
-      ManyGets<AnyFinish>{std::move(finish), count});
-  // Gets that can be canceled one by one are not bundled.
-  ClientInternals::CoreOf(*sdk).OnBehalfOf({}, [&] {
-    std::string_view keys = request.value;
-    for (size_t i = 0; i < count; ++i) {
-      uint32_t bytes;
-      std::memcpy(&bytes, &request.key[i * sizeof(bytes)], sizeof(bytes));
-      const std::string_view key =
-          keys.substr(0, bytes > keys.size() ? 0 : bytes);
-      keys.remove_prefix(key.size());
-      sdk->GetAsync(key, request.read,
-                    [gets, i](absl::StatusOr<ReadResult>&& read) {
-                      gets->Take(i, std::move(read));
-                    });
-    }
-  });
+std::unique_ptr<ManyGets> RunManyGets(Client* sdk, const Request& request) {
+  auto gets = std::make_unique<ManyGets>(sdk, request, client::Caller{});
+  ClientInternals::ImplOf(*sdk).Await(
+      [&](client::Core::Done done) { gets->Start(std::move(done)); });
+  return gets;
 }
 
 template <typename AnyFinish>
 void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
-             AnyFinish finish) {
+             AnyFinish finish, const client::Caller& caller = {}) {
   switch (request.type) {
     case WHALE_GET:
       return sdk->GetAsync(request.key, request.read, std::move(finish));
     case WHALE_GET_MANY:
-      return StartManyGets(sdk, request, std::move(finish));
+      return StartManyGets(sdk, request, caller, std::move(finish));
     case WHALE_OBSERVE:
       return sdk->ObserveAsync(request.key, request.read, std::move(finish));
     case kCommitType:
@@ -163,10 +132,11 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
 template <typename AnyFinish>
 void StartNamed(whale_client* client, const Request& request, AnyFinish finish,
                 int64_t waited_ns = 0) {
-  ClientInternals::CoreOf(*client->driven)
-      .OnBehalfOf({finish.result->context, waited_ns}, [&] {
-        StartOn(client->driven, request, client->timeout, std::move(finish));
-      });
+  const client::Caller caller{finish.result->context, waited_ns};
+  ClientInternals::CoreOf(*client->driven).OnBehalfOf(caller, [&] {
+    StartOn(client->driven, request, client->timeout, std::move(finish),
+            caller);
+  });
 }
 
 }  // namespace
@@ -205,7 +175,7 @@ void whale_client::Run(const whale::c::Request& request,
     case WHALE_GET:
       return result->Set(sdk->Get(request.key, request.read));
     case WHALE_GET_MANY:
-      return result->Set(absl::InvalidArgumentError("use whale_start()"));
+      return result->Set(whale::c::RunManyGets(sdk.get(), request));
     case WHALE_OBSERVE:
       return result->Set(sdk->Observe(request.key, request.read));
     case whale::c::kCommitType:

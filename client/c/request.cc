@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstring>
+#include <numeric>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -23,8 +24,9 @@ constexpr size_t kFirstBatchSize =
     offsetof(whale_batch, mutation_count) + sizeof(whale_batch::mutation_count);
 // More than any version will need.
 constexpr size_t kMostSize = 4096;
+constexpr size_t kMaxManyKeys = 1024;
 
-constexpr uint32_t kKnownFlags = 2 * WHALE_IF_SORTED - 1;
+constexpr uint32_t kKnownFlags = 2 * WHALE_WITH_EXPIRY - 1;
 constexpr uint32_t kMutationOnlyFlags = WHALE_IF_ABSENT | WHALE_IF_PRESENT |
                                         WHALE_IF_VALUE | WHALE_RETURN_OLD |
                                         WHALE_TYPED;
@@ -219,6 +221,28 @@ absl::Status ParsePieces(const whale_mutation& given, Request* request) {
   return absl::OkStatus();
 }
 
+absl::Status ParseKeyLengths(const whale_operation& given, Request* request) {
+  if (given.type != WHALE_GET_MANY) {
+    return absl::InvalidArgumentError("only WHALE_GET_MANY has `key_lengths`");
+  }
+  if (given.key_count > kMaxManyKeys) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the operation has ", given.key_count,
+                     " keys; the limit is ", kMaxManyKeys, ", so split it"));
+  }
+  if (given.key_lengths == nullptr && given.key_count != 0) {
+    return absl::InvalidArgumentError("`key_lengths` is NULL but has a count");
+  }
+  std::vector<uint32_t>& lengths = request->key_lengths;
+  lengths.assign(given.key_lengths, given.key_lengths + given.key_count);
+  const uint64_t sum =
+      std::accumulate(lengths.begin(), lengths.end(), uint64_t{0});
+  if (sum == given.key_bytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("`key_lengths` add up to ", sum, ", but `key_bytes` is ",
+                   given.key_bytes, "; join the keys without separators"));
+}
+
 }  // namespace
 
 // Takes only the members that the type uses: whale_run() ignores the others.
@@ -284,6 +308,9 @@ absl::StatusOr<Request> Parse(const whale_operation* operation) {
   }
   request.timeout = absl::Milliseconds(given.timeout_ms);
   request.most_keys = given.most_keys;
+  if (given.type == WHALE_GET_MANY || given.key_count != 0) {
+    WHALE_RETURN_IF_ERROR(ParseKeyLengths(given, &request));
+  }
   if (given.end_bytes != 0) {
     if (given.type != WHALE_SCAN) {
       return absl::InvalidArgumentError("only WHALE_SCAN has an `end`");

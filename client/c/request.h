@@ -36,6 +36,7 @@ struct Request {
   std::string_view end;  // WHALE_SCAN, as the next two
   bool keys_only = false;
   bool if_sorted = false;
+  std::vector<uint32_t> key_lengths;  // WHALE_GET_MANY: the parts of `key`
   Batch batch;
 };
 

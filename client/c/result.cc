@@ -112,6 +112,13 @@ void Result::Set(absl::StatusOr<ScanResult> answer) {
   key_count = pointers_.size();
 }
 
+void Result::Set(std::unique_ptr<ManyGets> finished) {
+  if (!finished->status().ok()) return Set(finished->status());
+  gets_ = std::move(finished);
+  details_.reads = gets_->reads().data();
+  details_.read_count = gets_->reads().size();
+}
+
 void Result::SetValue(std::string text) {
   value_text_ = std::move(text);
   value = value_text_.c_str();
@@ -154,7 +161,9 @@ Changes::Changes(ChangesResult read)
                         .version = change.version,
                         .expires_unix_ms = UnixMsOf(change.expires),
                         .typed = change.typed,
-                        .batch_continues = change.batch_continues});
+                        .batch_continues = change.batch_continues,
+                        .expired = change.expired,
+                        .synced = change.synced});
     pointers_.push_back(&entries_.back());
   }
   changes = pointers_.data();

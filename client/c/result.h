@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/c/many_gets.h"
 #include "whale/client.h"
 #include "whale/whale.h"
 
@@ -32,6 +33,7 @@ class Result : public whale_result {
   void Set(absl::StatusOr<ScanResult> answer);
   void Set(absl::StatusOr<Observation> answer);
   void Set(absl::StatusOr<BatchResult> answer);
+  void Set(std::unique_ptr<ManyGets> finished);
 
   // Before Set: a page of keys is only to be counted.
   void CountListedKeys() { counts_keys_ = true; }
@@ -52,6 +54,7 @@ class Result : public whale_result {
   std::vector<uint64_t> versions_;
   std::vector<ListedKey> listed_;
   std::vector<ScanEntry> scanned_;
+  std::unique_ptr<ManyGets> gets_;
   std::vector<whale_key> keys_;
   std::vector<const whale_key*> pointers_;
 };

@@ -676,6 +676,84 @@ static void VolumesWork(void) {
   CHECK(whale_volume_delete(options, "c") == WHALE_OK);
 }
 
+static whale_operation ManyGets(const char *keys, const uint32_t *lengths,
+                                size_t count) {
+  whale_operation gets = Operation(WHALE_GET_MANY, keys, "");
+  gets.key_lengths = lengths;
+  gets.key_count = count;
+  return gets;
+}
+
+static void CheckManyGets(const whale_result *result) {
+  CHECK(result->status == WHALE_OK &&
+        whale_details_of(result)->read_count == 4);
+  const whale_read *reads = whale_details_of(result)->reads;
+  CHECK(reads[0].status == WHALE_OK && strcmp(reads[0].value, "one") == 0);
+  CHECK(reads[0].version > 0 && reads[0].lifetime_ms > 0 &&
+        reads[0].expires_unix_ms / 1000 > time(NULL));
+  CHECK(reads[1].status == WHALE_NOT_FOUND && reads[1].value == NULL);
+  CHECK(reads[2].status == WHALE_INVALID_ARGUMENT && *reads[2].message != 0);
+  CHECK(reads[3].value_bytes == 3 && *reads[3].message == 0);
+}
+
+static void ManyGetsAreBounded(whale_client *client) {
+  static char large[1 << 20];
+  CHECK(whale_put(client, "L", 1, large, sizeof(large), NULL) == WHALE_OK);
+  uint32_t ones[20];
+  for (size_t i = 0; i < 20; ++i) ones[i] = 1;
+  const whale_operation gets = ManyGets("LLLLLLLLLLLLLLLLLLLL", ones, 20);
+  whale_result *result = NULL;
+  CHECK(whale_run(client, &gets, &result) == WHALE_OK);
+  size_t found = 0, left_out = 0;
+  for (size_t i = 0; i < 20; ++i) {
+    const whale_read *one = &whale_details_of(result)->reads[i];
+    found += one->status == WHALE_OK && one->value_bytes == sizeof(large);
+    left_out += one->status == WHALE_OUT_OF_RANGE;
+  }
+  CHECK(found == 16 && left_out == 4);
+  whale_free(result);
+}
+
+static void ManyGetsAreOneOperation(const char *shared) {
+  const char *options[] = {"cluster", cluster, "timeout", "60s",
+                           "shared",  shared,  NULL};
+  whale_client *client = NULL;
+  CHECK(whale_connect(options, &client) == WHALE_OK);
+  whale_operation put = Operation(WHALE_PUT, "m1", "one");
+  put.lifetime_ms = 3600000;
+  CHECK(whale_run(client, &put, NULL) == WHALE_OK);
+  const uint32_t lengths[] = {2, 6, 0, 2};
+  const whale_operation gets = ManyGets("m1m-nonem1", lengths, 4);
+  whale_result *result = NULL;
+  CHECK(whale_run(client, &gets, &result) == WHALE_OK);
+  CheckManyGets(result);
+  whale_free(result);
+
+  char kept = 0, canceled = 0;
+  CHECK(whale_start(client, &gets, NULL, &canceled) == WHALE_OK);
+  CHECK(whale_start(client, &gets, NULL, &kept) == WHALE_OK);
+  CHECK(whale_in_flight(client) == 2);
+  whale_cancel(client, &canceled);
+  while (whale_in_flight(client) > 0) {
+    const whale_result *taken = NULL;
+    if (whale_take(client, 100000, &taken, 1) == 0) continue;
+    if (taken->context == &kept) CheckManyGets(taken);
+    CHECK(taken->context == &kept || taken->status == WHALE_CANCELLED);
+  }
+
+  const whale_operation none = ManyGets("", NULL, 0);
+  CHECK(whale_run(client, &none, NULL) == WHALE_OK);
+  const whale_operation wrong[] = {
+      ManyGets("m1", lengths, 2), ManyGets("m1", NULL, 1),
+      ManyGets("m1", NULL, 0), ManyGets("m1", lengths, 1025)};
+  for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); ++i) {
+    CHECK(whale_run(client, &wrong[i], NULL) == WHALE_INVALID_ARGUMENT);
+  }
+  ManyGetsAreBounded(client);
+  CHECK(whale_start(client, &gets, NULL, NULL) == WHALE_OK);
+  whale_close(client);  // drops it
+}
+
 // The program must not see the libraries that the library uses.
 static void LibrariesInsideStayInside(void) {
   const char *names[] = {"grpc_init", "_ZN4grpc7ChannelD1Ev",
@@ -716,6 +794,8 @@ int main(int argc, char **argv) {
   CallbackMayCloseTheClient();
   MessagesBelongToTheirThread();
   ThreadsShareAClient();
+  ManyGetsAreOneOperation("false");
+  ManyGetsAreOneOperation("true");
   VolumesWork();
   puts("all passed");
   return 0;

@@ -18,7 +18,7 @@ from support.cluster import SERVERS, growing_timeouts, import_sdk  # noqa: E402
 
 whale = import_sdk(WHALE)
 aio = importlib.import_module("whale.aio")
-NOT_FOUND, FAILED_PRECONDITION = 5, 9
+CANCELLED, NOT_FOUND, FAILED_PRECONDITION = 1, 5, 9
 
 
 def count(transaction):
@@ -62,6 +62,46 @@ class TransactTest(TestCase):
         self.assertRaisesRegex(whale.Conflict, "another commit", self.client.transact, fail)
         self.assertEqual(self.client.get("count"), b"30")
 
+    def test_an_error_after_torn_reads_is_a_conflict(self):
+        def fail(transaction, error):
+            self.runs += 1
+            if self.runs <= 2:
+                self.client.increment("a")
+            transaction.put("b", "never")
+            raise error
+
+        def blocking(error, **options):
+            def function(transaction):
+                transaction.get("a")
+                transaction.get("b")
+                fail(transaction, error)
+            self.client.transact(function, **options)
+
+        async def awaiting(error, **options):
+            async def function(transaction):
+                await asyncio.gather(transaction.get("a"), transaction.get("b"))
+                fail(transaction, error)
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                await client.transact(function, **options)
+
+        for transact in (blocking, lambda *a, **k: asyncio.run(awaiting(*a, **k))):
+            for error, runs in ((ValueError, 3), (whale.WrongType, 3), (KeyboardInterrupt, 1),
+                                (asyncio.CancelledError, 1), (whale.DeadlineExceeded, 1)):
+                self.runs = 0
+                self.assertRaises(error, transact, error)
+                self.assertEqual(self.runs, runs, error)
+            self.runs = 0
+            self.assertRaises(whale.Conflict, transact, ValueError, max_attempts=2)
+        self.assertIsNone(self.client.get("b"))
+
+        def close_and_fail(transaction):
+            transaction.get("a")
+            transaction.get("b")
+            self.client.close()
+            raise KeyError("the check fails, too")
+
+        self.assertRaises(KeyError, self.client.transact, close_and_fail)
+
     def test_an_unknown_outcome_is_not_repeated(self):
         def stall(transaction):
             count(transaction)
@@ -81,7 +121,7 @@ class TransactTest(TestCase):
     def test_c(self):
         library = ctypes.CDLL("libwhale.so.0")
 
-        def transact(conflicts, max_attempts):
+        def transact(conflicts, max_attempts, error=0):
             @ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
             def function(_, transaction):
                 self.runs += 1
@@ -89,7 +129,10 @@ class TransactTest(TestCase):
                                                        ctypes.c_size_t(5), None)
                 if self.runs <= conflicts:
                     self.client.increment("count")
-                return status
+                if error:
+                    library.whale_transaction_get(ctypes.c_void_p(transaction), b"other",
+                                                  ctypes.c_size_t(5), None)
+                return error or status
 
             self.runs = 0
             handle = self.client._session.handle()
@@ -98,6 +141,9 @@ class TransactTest(TestCase):
         self.assertEqual(transact(9, 0), (NOT_FOUND, 1))
         self.assertEqual(transact(2, 0), (0, 3))
         self.assertEqual(transact(9, 4), (FAILED_PRECONDITION, 4))
+        self.assertEqual(transact(2, 0, NOT_FOUND), (NOT_FOUND, 3))
+        self.assertEqual(transact(9, 4, NOT_FOUND), (FAILED_PRECONDITION, 4))
+        self.assertEqual(transact(9, 0, CANCELLED), (CANCELLED, 1))
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ from . import _transactions as transactions
 from ._changes import Changes
 from ._errors import Conflict, Error, Unimplemented
 from ._lock import Lock, warn_of_held_locks
+from ._many_gets import ManyGets
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
@@ -30,7 +31,6 @@ T = TypeVar("T")
 
 # The library waits for so long at a time. In between, Ctrl-C takes effect.
 _SLICE_US = 100_000
-_KEYS_AT_ONCE = 256
 
 _CLOSED = "the client is closed"
 
@@ -102,13 +102,15 @@ class Client:
                  any_replica: bool = False) -> List[Optional[bytes]]:
         """Gets several keys at the same time. They are not a snapshot: a write
         may fall between two of the gets."""
-        names = list(map(requests.to_bytes, keys))
-        with contextlib.suppress(Unimplemented):  # by an older library
-            return list(itertools.chain.from_iterable(self._run_all([
-                requests.get_many(names[at:at + _KEYS_AT_ONCE], consistency, any_replica)
-                for at in range(0, len(names), _KEYS_AT_ONCE)])))
-        return self._run_all(
-            [requests.get(key, consistency, any_replica) for key in names])
+        gets = ManyGets(keys, consistency, any_replica)
+        try:
+            self._run_all(gets.together())
+        except Unimplemented:
+            gets.fall_back()
+        alone = gets.alone()
+        if alone:
+            self._run_all(alone)
+        return gets.values
 
     def delete(self, key: Data, *, replicated: bool = False) -> bool:
         """Deletes the key. Returns False if it did not exist."""
@@ -184,11 +186,23 @@ class Client:
         what the function has returned. After a conflict it pauses and starts
         again, so the function should have no other effect. It repeats after no
         other error, so at most one attempt takes effect. Raises Conflict after
-        `max_attempts`."""
+        `max_attempts`.
+
+        If the function raises, nothing is written. If it has read several keys
+        and one of them has changed, that is a conflict, since the exception may
+        rest on a state that never existed. Otherwise the exception passes on.
+        Ctrl-C, cancellation, timeouts, Unavailable and DataLoss always do."""
         retries = transactions.ConflictRetries(max_attempts)
         while True:
             transaction = self.transaction()
-            result = function(transaction)
+            try:
+                result = function(transaction)
+            except Exception as error:
+                torn = transaction._conflict_behind(error)
+                if torn is None:
+                    raise
+                time.sleep(retries.pause_after(torn))
+                continue
             try:
                 transaction.commit(replicated=replicated)
                 return result
@@ -289,9 +303,9 @@ class Client:
                      follows_splits: bool = False) -> Changes:
         """Returns what has changed in a shard, also if nothing has. Shards
         count from 0. `position` is `next` of the call before, or 0 for this
-        moment. Each change comes once, also if servers fail in between. Expiry
-        is not a change. If the log ends at `position`, the server waits up to
-        `wait` seconds for more, at most 1 s.
+        moment. Each change comes once, also if servers fail in between. Only
+        watch() can report expiry. If the log ends at `position`, the server waits
+        up to `wait` seconds for more, at most 1 s.
 
         Raises OutOfRange if the log was cleaned, or a value was lost. Then call
         it with position 0, list all keys, and continue from `next`.
@@ -303,14 +317,20 @@ class Client:
         return self._call(lambda session: green.aside(
             lambda: session.read_changes(shard, position, with_reserved, wait, follows_splits)))
 
-    def watch(self, prefix: Data = b"", *, position: Optional[Data] = None) -> Watch:
+    def watch(self, prefix: Data = b"", *, position: Optional[Data] = None,
+              with_expiry: bool = False) -> Watch:
         """Returns an endless iterator over the changes, from now on, of keys
         that begin with `prefix`. Those of one key come in order. It follows all
         shards, across failovers and splits.
 
         With the `position` of an earlier watch of this prefix, it continues
-        there. It misses and repeats nothing, or raises as that watch would."""
-        return Watch(self._call, self._run, requests.to_bytes(prefix), position)
+        there. It misses and repeats nothing, or raises as that watch would.
+
+        With `with_expiry`, it mirrors the prefix, and has no position. The present
+        keys come as puts, and then one change that is `synced`. A key whose ttl
+        ends comes as a delete that is `expired`. A delete may name an absent
+        key. <whale/watch.h> has the guarantees and costs."""
+        return Watch(self._call, self._run, requests.to_bytes(prefix), position, with_expiry)
 
     def cluster(self) -> ClusterInfo:
         """Describes the cluster without asking it. The result is at least as

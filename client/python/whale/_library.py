@@ -16,7 +16,7 @@ INCREMENT, APPEND, COUNT_KEYS, OBSERVE, SCAN, GET_MANY = 9, 10, 11, 12, 13, 14
 REPLICATED, KEEP_LIFETIME, ANY_REPLICA, SESSION, STALE = 1, 2, 4, 8, 16
 IF_ABSENT, IF_PRESENT, IF_VALUE, RETURN_OLD = 32, 64, 128, 256
 WITH_RESERVED, ESTIMATE, AT_REPLICA, TYPED = 512, 1024, 2048, 4096
-FOLLOWS_SPLITS, KEYS_ONLY, IF_SORTED = 8192, 16384, 32768
+FOLLOWS_SPLITS, KEYS_ONLY, IF_SORTED, WITH_EXPIRY = 8192, 16384, 32768, 65536
 
 
 class Operation(Structure):
@@ -25,7 +25,8 @@ class Operation(Structure):
                 ("value", c_char_p), ("value_bytes", c_size_t),
                 ("version", c_uint64), ("lifetime_ms", c_int64),
                 ("timeout_ms", c_int64), ("most_keys", c_uint64),
-                ("end", c_char_p), ("end_bytes", c_size_t)]
+                ("end", c_char_p), ("end_bytes", c_size_t),
+                ("key_lengths", c_char_p), ("key_count", c_size_t)]
 
 
 class Key(Structure):
@@ -70,14 +71,16 @@ class Details(Structure):
                 ("live_bytes", c_uint64), ("capacity_bytes", c_uint64),
                 ("typed", c_int), ("wrong_type", c_int), ("watermark", c_uint64),
                 ("versions", POINTER(c_uint64)), ("version_count", c_size_t),
-                ("failed_condition", c_size_t), ("outcome", c_int)]
+                ("failed_condition", c_size_t), ("outcome", c_int),
+                ("reads", c_void_p), ("read_count", c_size_t)]
 
 
 class Change(Structure):
     _fields_ = [("key", c_void_p), ("key_bytes", c_size_t),
                 ("value", c_void_p), ("value_bytes", c_size_t),
                 ("version", c_uint64), ("expires_unix_ms", c_int64),
-                ("typed", c_int), ("batch_continues", c_int)]
+                ("typed", c_int), ("batch_continues", c_int),
+                ("expired", c_int), ("synced", c_int)]
 
 
 class Changes(Structure):

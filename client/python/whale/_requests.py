@@ -2,7 +2,6 @@
 of the C library becomes a value of Python."""
 import math
 import operator
-from array import array
 from ctypes import string_at
 from datetime import timedelta
 from typing import (Any, Callable, List, NamedTuple, Optional, Tuple, TypeVar,
@@ -112,7 +111,7 @@ def typed_value_error() -> WrongType:
                      "use a Redis client, or read() for its encoding")
 
 
-def _string(result: Any) -> bytes:
+def string_of(result: Any) -> bytes:
     if lib.KNOWS_TYPES and lib.details_of(result).typed:
         raise typed_value_error()
     return string_at(result.value, result.value_bytes)
@@ -120,7 +119,7 @@ def _string(result: Any) -> bytes:
 
 def _entry(result: Any) -> Entry:
     lifetime_ms = result.lifetime_ms
-    return Entry(_string(result), result.version,
+    return Entry(string_of(result), result.version,
                  lifetime_ms / 1000 if lifetime_ms else None)
 
 
@@ -141,23 +140,8 @@ def put(key: Data, value: Data, ttl: Optional[Time], keep_ttl: bool,
 
 def get(key: Data, consistency: str,
         any_replica: bool) -> Request[Optional[bytes]]:
-    return _string, None, (lib.GET, read_flags(consistency, any_replica),
-                          to_bytes(key), b"", 0, 0, 0)
-
-
-def get_many(keys: List[bytes], consistency: str,
-             any_replica: bool) -> Request[List[Optional[bytes]]]:
-    def values(result: Any) -> List[Optional[bytes]]:
-        data = _value(result)
-        end = 4 * len(keys)
-        lengths = array("i", data[:end])
-        if -2 in lengths:
-            raise typed_value_error()
-        return [data[end:(end := end + n)] if n >= 0 else None for n in lengths]
-
-    return values, RAISES, (
-        lib.GET_MANY, read_flags(consistency, any_replica),
-        array("I", map(len, keys)).tobytes(), b"".join(keys), 0, 0, 0)
+    return string_of, None, (lib.GET, read_flags(consistency, any_replica),
+                             to_bytes(key), b"", 0, 0, 0)
 
 
 def get_entry(key: Data, consistency: str,

@@ -47,6 +47,13 @@ def commit(mutations: Iterable[Member], conditions: Iterable[Condition],
         (lib.Mutation * len(writes))(*writes), len(writes))
 
 
+def _passes_at_once(error: Exception) -> bool:
+    """A timeout or a closed client may hide a write that took effect. In an
+    outage, a check would only take a second timeout."""
+    return type(error) is errors.Error or isinstance(
+        error, (TimeoutError, errors.DataLoss, errors.Unavailable))
+
+
 class ConflictRetries:
     """Decides whether transact() runs its function again."""
 
@@ -116,6 +123,14 @@ class _Collector:
             raise typed_value_error()
         return to_bytes(found.value)
 
+    def _suspects(self, error: Exception) -> List[Condition]:
+        """The conditions to check after the function of transact() has raised.
+        One get is of one moment, and a function that has committed by itself
+        must not run again."""
+        if len(self._reads) < 2 or self._has_committed or _passes_at_once(error):
+            return []
+        return [read.unchanged for read in self._reads.values()]
+
     def _drop(self) -> None:
         if self._reads or self._writes:
             self._reads, self._writes, self._failed = {}, {}, None
@@ -179,6 +194,16 @@ class Transaction(_Collector):
             return self._client.commit(attempt.mutations, attempt.conditions,
                                        replicated=replicated)
 
+    def _conflict_behind(self, error: Exception) -> Optional[errors.Conflict]:
+        """Checks the gets, and writes nothing."""
+        conditions = self._suspects(error)
+        try:
+            if conditions:
+                self._client.commit((), conditions)
+        except errors.Error as failure:
+            return failure if isinstance(failure, errors.Conflict) else None
+        return None
+
     def __enter__(self) -> "Transaction":
         self._has_committed = False
         return self
@@ -206,9 +231,19 @@ class AsyncTransaction(_Collector):
         return self._value(name)
 
     async def commit(self, *, replicated: bool = False) -> BatchResult:
+        self._client._driver.check_caller()  # or the outcome would count as unknown
         with self._attempt() as attempt:
             return await self._client.commit(attempt.mutations, attempt.conditions,
                                              replicated=replicated)
+
+    async def _conflict_behind(self, error: Exception) -> Optional[errors.Conflict]:
+        conditions = self._suspects(error)
+        try:
+            if conditions:
+                await self._client.commit((), conditions)
+        except errors.Error as failure:
+            return failure if isinstance(failure, errors.Conflict) else None
+        return None
 
     async def __aenter__(self) -> "AsyncTransaction":
         self._has_committed = False

@@ -8,7 +8,7 @@ from typing import Any, Callable, Deque, Iterator, Optional
 from . import _green as green
 from . import _library as lib
 from ._changes import Change, changes_of
-from ._errors import InvalidArgument, error_of
+from ._errors import InvalidArgument, Unimplemented, error_of
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_wait_ms
 from ._session import Session
 
@@ -28,12 +28,22 @@ def waits_of(timeout: Optional[Time]) -> Iterator[int]:
             return
 
 
+def _check_start(status: int) -> None:
+    if not status:
+        return
+    message = lib.message()
+    if message.startswith(b"the only flag for a watch"):  # of releases before 0.16
+        raise Unimplemented("this version of libwhale.so.0 has no with_expiry; update libwhale")
+    raise error_of(status, message)
+
+
 class Feed:
     """A watch of the library, and the changes that were taken from it."""
 
-    def __init__(self, prefix: bytes) -> None:
+    def __init__(self, prefix: bytes, with_expiry: bool) -> None:
         self.pending: Deque[Change] = deque()
         self._prefix = prefix
+        self._flags = lib.WITH_EXPIRY if with_expiry else 0
         self._handle = c_void_p()
         # It outlasts a Ctrl-C that arrives during the call which fills it.
         self._reply: Any = POINTER(lib.Changes)()
@@ -41,20 +51,16 @@ class Feed:
         self._close = lib.later("watch_close")
 
     def open(self, session: Session) -> None:
-        status = lib.later("watch_open")(session.handle(), self._prefix,
-                                         len(self._prefix), 0, byref(self._handle))
-        if status:
-            raise error_of(status, lib.message())
+        _check_start(lib.later("watch_open")(session.handle(), self._prefix, len(self._prefix),
+                                             self._flags, byref(self._handle)))
 
     def resume(self, session: Session, position: Data) -> None:
         """Waits for no server."""
         text = to_bytes(position)
         if b"\0" in text:  # the library would take zeros for no position
             raise InvalidArgument("this is not the position of a watch: it has a 0 byte")
-        status = lib.later("watch_resume")(session.handle(), self._prefix, len(self._prefix),
-                                           0, text, byref(self._handle))
-        if status:
-            raise error_of(status, lib.message())
+        _check_start(lib.later("watch_resume")(session.handle(), self._prefix, len(self._prefix),
+                                               self._flags, text, byref(self._handle)))
 
     def position(self) -> str:
         unhandled = self._reply.contents.count if self._reply else len(self.pending)
@@ -66,8 +72,9 @@ class Feed:
 
     def open_request(self) -> Request[None]:
         def start(client: Any, number: int) -> int:
-            return int(lib.later("start_watch")(client, self._prefix, len(self._prefix), 0,
-                                                byref(self._handle), None, number))
+            _check_start(lib.later("start_watch")(client, self._prefix, len(self._prefix),
+                                                  self._flags, byref(self._handle), None, number))
+            return 0
         return lambda _: None, RAISES, start
 
     def wait_request(self, wait_ms: int) -> Request[None]:
@@ -81,7 +88,7 @@ class Feed:
             status = lib.later("watch_next")(self._handle, wait_ms, byref(self._reply))
             if status:
                 raise error_of(status, lib.message())
-        changes = deque(changes_of(self._reply.contents).changes)
+        changes = deque(changes_of(self._reply.contents, bool(self._flags)).changes)
         reply, self._reply, self.pending = self._reply, POINTER(lib.Changes)(), changes
         self._free(reply)
 
@@ -101,11 +108,11 @@ class Watch:
 
     def __init__(self, call: Callable[[Callable[[Session], None]], None],
                  run: Callable[[Request[None]], None], prefix: bytes,
-                 position: Optional[Data] = None) -> None:
+                 position: Optional[Data] = None, with_expiry: bool = False) -> None:
         self._call = call
         self._run = run
         self._lock = threading.RLock()
-        self._feed = Feed(prefix)
+        self._feed = Feed(prefix, with_expiry)
         if position:
             call(lambda session: self._feed.resume(session, position or b""))
         else:
@@ -117,7 +124,7 @@ class Watch:
         that were returned. Store it together with their effects, and give it to
         Client.watch() after a restart. A next() that returns None advances it,
         too. Store it then as well, or the log is cleaned past the position of a
-        quiet prefix."""
+        quiet prefix. It is empty with `with_expiry`."""
         with self._lock:
             return self._feed.position()
 

@@ -26,10 +26,12 @@ from . import _requests as requests
 from . import _scans as scans
 from . import _transactions as transactions
 from ._aio_changes import AsyncWatch, ChangeReader
+from ._aio_gets import GetsFuture
 from ._changes import Changes
 from ._driver import Driver
 from ._errors import Conflict
 from ._lock import AsyncLock, warn_of_held_locks
+from ._many_gets import ManyGets
 from ._mutations import Append, Increment, Mutation, WriteResult
 from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, Observation,
                      ReadResult)
@@ -76,8 +78,7 @@ class Client:
     def get_many(self, keys: Iterable[Data], *,
                  consistency: str = "linearizable", any_replica: bool = False
                  ) -> "asyncio.Future[List[Optional[bytes]]]":
-        gets = [requests.get(key, consistency, any_replica) for key in keys]
-        return asyncio.gather(*(self._start(get) for get in gets))
+        return GetsFuture(self, self._driver, ManyGets(keys, consistency, any_replica))
 
     def delete(self, key: Data, *,
                replicated: bool = False) -> "asyncio.Future[bool]":
@@ -124,7 +125,16 @@ class Client:
         retries = transactions.ConflictRetries(max_attempts)
         while True:
             transaction = self.transaction()
-            result = await function(transaction)
+            try:
+                result = await function(transaction)
+            except (asyncio.CancelledError, asyncio.TimeoutError):
+                raise  # they are ordinary exceptions before Python 3.8 and 3.11
+            except Exception as error:
+                torn = await transaction._conflict_behind(error)
+                if torn is None:
+                    raise
+                await asyncio.sleep(retries.pause_after(torn))
+                continue
             try:
                 await transaction.commit(replicated=replicated)
                 return result
@@ -203,9 +213,11 @@ class Client:
         return self._changes.read(shard, position, with_reserved, wait,
                                   follows_splits)
 
-    async def watch(self, prefix: Data = b"", *, position: Optional[Data] = None) -> AsyncWatch:
+    async def watch(self, prefix: Data = b"", *, position: Optional[Data] = None,
+                    with_expiry: bool = False) -> AsyncWatch:
         """`async for change in await client.watch(): ...`"""
-        return await AsyncWatch(self, self._driver, requests.to_bytes(prefix))._begin(position)
+        watch = AsyncWatch(self, self._driver, requests.to_bytes(prefix), with_expiry)
+        return await watch._begin(position)
 
     def cluster(self) -> ClusterInfo:
         """Asks nobody, so there is nothing to await."""

@@ -99,9 +99,9 @@ def interrupts() -> None:
 
         setattr(client._session, "take", interrupt)
         with contextlib.suppress(KeyboardInterrupt):
-            client.get_many(["job"] * 200)
+            client.get_many(["job"] * 600)  # three operations
         codes: list[int] = []
-        while len(codes) < 200:
+        while len(codes) < 3:
             count, results = client._session.take(100_000)
             codes += [results[i].contents.status for i in range(count)]
         assert set(codes) == {1}, codes  # WHALE_CANCELLED
