@@ -18,7 +18,7 @@ foreach(package libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-de
 endforeach()
 install(PROGRAMS install_access.sh make_access.sh scheduled_backup.sh DESTINATION share/whale)
 # make_access.sh reads them, and systems may leave out share/doc.
-install(FILES example/etcd example/host1.toml DESTINATION share/whale/example)
+install(FILES example/etcd example/gateway.env example/host1.toml DESTINATION share/whale/example)
 install(FILES grafana/whale.json prometheus/alerts.yaml DESTINATION share/whale)
 
 if(WHALE_BUILD_TESTS)

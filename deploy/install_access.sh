@@ -141,6 +141,7 @@ install_own_tokens() {
 }
 
 install_settings() {
+  [ -e "$to/gateway.env" ] || put gateway.env root 640
   if has_settings "$to/whale.toml"; then
     replay "$from/whale.toml.changes" "$to/whale.toml" change_setting
     [ -z "$mode" ] || cmp -s "$from/whale.toml" "$to/whale.toml" ||

@@ -40,7 +40,8 @@
 #   --pool-bytes SIZE    for all servers
 #   --first-version N    for the cluster that takes a restore
 #   --update             adds what earlier releases did not write: tokens for gateways and
-#                        backups, and metrics ports that other machines can reach
+#                        backups, metrics ports that other machines can reach, and the
+#                        gateways' port and peers for Sentinel
 set -eu
 here=$(dirname "$(realpath "$0")")
 example=$here/example

@@ -22,6 +22,7 @@ write_first_hosts() { # CHOICES HOST1 HOST2 HOST3
   edits=s/^//
   # The example has these keys, set or as a comment.
   for choice in $1; do edits="$edits;s/^#* *${choice%=*} = .*/${choice%=*} = ${choice#*=}/"; done
+  cp "$example/gateway.env" .
   shift
   id=0
   for host; do
@@ -53,6 +54,26 @@ change_choice() { # KEY VALUE
   esac
 }
 
+# Gateways agree on Sentinel's master only if each one lists all. Entries that the operator
+# has added stay.
+update_peers() { # [REMOVED_HOST]
+  listed=$(setting "$(first_config)" redis sentinel-peers)
+  case $listed in \[*\]) ;; *)
+    say "warning: $(first_config) has no sentinel-peers as a list on one line, so list all gateways by hand"
+    return ;;
+  esac
+  peers=$({
+    echo "$listed" | tr -d "[]\"' " | tr , '\n'
+    for host in $(hosts_with redis); do
+      port=$(setting "$host/whale.toml" redis port | sed 's/#.*//; s/[^0-9]//g')
+      echo "$host:${port:-6379}"
+    done
+  } | awk -F: -v removed="${1-}" 'NF && $1 != removed && !seen[$0]++ { printf "%s\"%s\"", n++ ? ", " : "", $0 }')
+  [ "[$peers]" != "$listed" ] || return 0
+  record_setting redis sentinel-peers "$listed" "[$peers]"
+  echo "The list of gateways has changed. For Sentinel clients, run install_access.sh on the other hosts, too, and restart their whale-redis."
+}
+
 # What the example has gained since 0.15.1. That release knows all these keys, so a
 # rollback needs no edit.
 update_settings() {
@@ -61,6 +82,8 @@ update_settings() {
   for key in metrics-port metrics-host token-file; do
     record_setting redis $key '' "$(setting "$example/host1.toml" redis $key)"
   done
+  [ -e gateway.env ] || cp "$example/gateway.env" .
+  update_peers
 }
 
 # The new host has the first one's settings, from TABLE on.
@@ -87,12 +110,14 @@ add_host() { # NAME serve|redis
     cp ca.pem cert.pem key.pem "$1"
     echo "$1 has the id $((id + 1))."
   fi
+  update_peers
 }
 
 remove_host() { # NAME
   [ -e "$1/whale.toml" ] || fail "there is no host $1, only: $(all_hosts | xargs)"
   [ ! -e "$1/etcd" ] || fail "$1 runs a coordinator and etcd, so it can only be replaced"
   rm -r "$1"
+  update_peers "$1"
 }
 
 print_client_settings() { # PREFIX TOKEN_FILE
@@ -133,7 +158,7 @@ END
 
 # A host gets only the secrets that its services need.
 fill_host() { # NAME
-  files='gateway.token backup.token tokens.taken whale.toml.changes'
+  files='gateway.env gateway.token backup.token tokens.taken whale.toml.changes'
   if has_table "$1/whale.toml" serve; then files="$files server.token"; fi
   if [ -e "$1/etcd" ]; then
     files="$files tokens tokens.changes tokens.done"

@@ -85,6 +85,8 @@ def monitor(site: Deployment, *others: str) -> None:
     site.machines.refused("host1", "whale status --config /etc/whale/client.toml", "denied", "user")
     found("NOAUTH", site.machines.run(
         "host1", "redis-cli --tls --cacert /etc/whale/ca.pem get greeting", "user"))
+    site.machines.until("host1", "redis-cli --tls --cacert /etc/whale/ca.pem -p 26379 role "
+                                 "| grep -x sentinel", "user")
     now = site.admin("date +%s").strip()
     site.follow("operations#monitor/2")
     site.await_instances(f"up == 1 and timestamp(up) > {now}", [

@@ -136,7 +136,17 @@ class AccessTest(unittest.TestCase):
         self.assertCountEqual(re.findall(r"- (\w+:\d+)", text("access/prometheus.yml")), [
             "four:7408", "four:7410", "gate:7408",
             *(f"host{n}:{port}" for n in "123" for port in (7408, 7409, 7410))])
+        peers = [f"{name}:6379" for name in ("host1", "host2", "host3", "four", "gate")]
+        edit("etc/gateway.env", "26379", "0")
+        install()
+        for directory in "etc", "access/host3", "access/four", "access/gate":
+            self.assertEqual(settings(directory)["redis"]["sentinel-peers"], peers)
+        self.assertIn("WHALE_SENTINEL_PORT=26379", text("gate/gateway.env"))
+        self.assertIn("WHALE_SENTINEL_PORT=0", text("etc/gateway.env"))
         make("--remove-host four access")
+        install()
+        peers.remove("four:6379")
+        self.assertEqual(settings("etc")["redis"]["sentinel-peers"], peers)
         self.assertNotIn("four", text("access/prometheus.yml"))
 
     def test_failed_repeat_changes_nothing(self) -> None:
@@ -169,19 +179,21 @@ class AccessTest(unittest.TestCase):
     def test_update_of_an_earlier_directory_keeps_edits(self) -> None:
         expected = settings("etc")
         # What 0.15.1 wrote. The life has that release's own files.
-        for pattern in "tokens.*", "gateway.token", "backup.token", "client.toml", "*.yml":
+        for pattern in "tokens.*", "gateway.*", "backup.token", "client.toml", "*.yml":
             for file in contents(".", pattern):
                 file.unlink()
         for file in contents(".", "tokens"):
             edit(file, ".*#.*", "")
         for file in contents(".", "whale.toml"):
             edit(file, "metrics-.*|.*gateway.token.*", "")
+            edit(file, ', "host3:6379"', "")
             edit(file, "http-host.*", 'http-host = "127.0.0.1"')
         edit("etc/whale.toml", '127.0.0.1(?="\nhttp-port = 7410)', "10.0.0.1")
         first = roles()
         make("--renew access")
         install()
         self.assertEqual(roles(), first)
+        self.assertFalse(Path("etc/gateway.env").exists())
         make("--update --pool-bytes 2GiB --first-version 77 access")
         self.assertIn("[serve] http-host was edited", install())
         expected["serve"] |= {"http-host": "10.0.0.1", "pool-bytes": "2GiB"}
@@ -190,6 +202,7 @@ class AccessTest(unittest.TestCase):
         self.assertEqual(roles(), first | {text(f"etc/{service}.token"): "read-only"
                                            for service in ("gateway", "backup")})
         self.assertIn("backup.token", text("etc/client.toml"))
+        self.assertIn("WHALE_SENTINEL_PORT=26379", text("etc/gateway.env"))
 
 
 if __name__ == "__main__":

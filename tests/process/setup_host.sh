@@ -11,7 +11,7 @@ install_package() { # WHALE
   deploy=$(dirname "$(realpath "$0")")/../../deploy
   install -D -t /usr/share/whale "$deploy"/{make,install}_access.sh
   install -D -t /usr/share/whale/access_parts "$deploy"/access_parts/*
-  install -D -t /usr/share/whale/example "$deploy"/example/{etcd,host1.toml}
+  install -D -t /usr/share/whale/example "$deploy"/example/{etcd,gateway.env,host1.toml}
   install -D -t /usr/lib/systemd/system "$deploy"/systemd/*.service
   touch /usr/bin/whale
   mount --bind "$1" /usr/bin/whale
