@@ -3,6 +3,8 @@
 {{- $labels := include "whale.labels" (list . "gateway") }}
 {{- /* Its clients bring their own tokens. */}}
 {{- $pod := dict "root" . "component" "gateway" "token" "read-only" }}
+{{- /* Not a flag, which an image of 0.15.1 would refuse. */}}
+{{- $_ := set $pod "env" (dict "WHALE_SENTINEL_PORT" "26379") }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +12,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   selector: {{ $labels }}
-  ports: [{name: redis, port: 6379}]
+  ports: [{name: redis, port: 6379}, {name: sentinel, port: 26379}]
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -41,7 +43,10 @@ spec:
             {{- range .Values.gateway.extraArgs }}
             - {{ quote . }}
             {{- end }}
-          ports: [{name: redis, containerPort: 6379}, {name: http, containerPort: 7408}]
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: sentinel, containerPort: 26379}
+            - {name: http, containerPort: 7408}
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}
           readinessProbe: {httpGet: {path: /readyz, port: http}, timeoutSeconds: 3, periodSeconds: 2}
           # Until the service sends no new clients here.
