@@ -1,5 +1,6 @@
 #include "gateway/peers.h"
 
+#include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -50,8 +51,15 @@ HostPort WithAdvertised(HostPort address, const HostPort& advertised) {
 std::optional<Master> ChooseMaster(const Chooser& chooser,
                                    std::span<const Peer> peers,
                                    const std::string& client_ip) {
-  const auto rank = [&client_ip](const Peer& peer) {
-    return HashKey(absl::StrCat(peer.report.id, " ", client_ip));
+  // When this host is cut off, all peers fall silent some seconds before the
+  // gateway stops being ready. If they counted as lost, it would call all their
+  // subscribers to itself, and the peers would see no change to announce. So
+  // silence counts only once a later probe has succeeded. A lost peer is still
+  // a better guess than none.
+  const auto rank = [&](const Peer& peer) {
+    const bool is_lost = peer.silent_since_ns <= chooser.served_after_ns;
+    return std::pair(!is_lost,
+                     HashKey(absl::StrCat(peer.report.id, " ", client_ip)));
   };
   Peer self = chooser.self;
   const Peer* best = self.report.is_ready ? &self : nullptr;
@@ -60,11 +68,7 @@ std::optional<Master> ChooseMaster(const Chooser& chooser,
       self.listed = peer.listed;
       continue;
     }
-    // When this host is cut off, all peers fall silent some seconds before the
-    // gateway stops being ready. If it dropped them, it would call all their
-    // subscribers to itself, and the peers would see no change to announce.
-    const bool is_lost = peer.silent_since_ns <= chooser.served_after_ns;
-    if (!peer.report.is_ready || is_lost) continue;
+    if (!peer.report.is_ready) continue;
     if (best == nullptr || rank(peer) > rank(*best)) best = &peer;
   }
   if (best == nullptr) return std::nullopt;

@@ -51,7 +51,7 @@ struct Chooser {
 
 struct Master {
   HostPort address;
-  // It was ready until the chooser itself lost the cluster.
+  // The chooser is not ready, and this peer was when it last replied.
   bool is_presumed = false;
 };
 

@@ -66,12 +66,14 @@ TEST_F(PeersTest, SilentPeersAreDroppedOnlyByAGatewayThatStillServes) {
   EXPECT_EQ(NamedBy(0, 51), Names(300, "host0"));
 }
 
-TEST_F(PeersTest, IsolatedGatewayNamesNoPeerThatWasLostBefore) {
+TEST_F(PeersTest, IsolatedGatewayPrefersPeersThatWereNotLostBefore) {
   peers_[0].report.is_ready = false;
   peers_[1].silent_since_ns = 10;
   peers_[2].silent_since_ns = 50;
   EXPECT_EQ(NamedBy(0, 49), Names(300, "host2"));
   peers_[2].report.is_ready = false;
+  EXPECT_EQ(NamedBy(0, 49), Names(300, "host1"));
+  peers_[1].report.is_ready = false;
   EXPECT_EQ(NamedBy(0, 49), Names(300, ""));
 }
 
