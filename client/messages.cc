@@ -7,7 +7,6 @@
 #include "client/core_impl.h"
 #include "client/key_list.h"
 #include "client/outcome_payload.h"
-#include "client/server_answer.h"
 #include "client/statuses.h"
 #include "common/planted_bug.h"
 #include "common/units.h"
@@ -380,12 +379,6 @@ absl::Status Core::Impl::ExpiredStatus(
     return absl::Status(coordinator_error_.code(),
                         absl::StrCat("the coordinator refuses: ",
                                      coordinator_error_.message(), "; ", text));
-  }
-  if (failure.obstacle == Obstacle::kAnswered && operation.replica != 0 &&
-      failure.result != Result::kResourceExhausted) {
-    absl::Status refused = absl::UnavailableError(text);
-    refused.SetPayload(kServerRefusedPayload, absl::Cord());
-    return refused;
   }
   switch (failure.obstacle) {
     case Obstacle::kNone:
