@@ -64,6 +64,14 @@ TEST_F(DiagnosticsTest, ClientListWaitsForItsPipeline) {
   EXPECT_THAT(Exec({"ping", "client list"}), HasSubstr("not allowed"));
 }
 
+TEST_F(DiagnosticsTest, EvictedKeysDoNotFallWhenAServerRestarts) {
+  facts_.eviction.OnServerCount(1, /*incarnation=*/1, 100);
+  facts_.eviction.OnServerCount(2, /*incarnation=*/1, 20);
+  facts_.eviction.OnServerCount(2, /*incarnation=*/1, 20);
+  facts_.eviction.OnServerCount(1, /*incarnation=*/2, 3);
+  EXPECT_THAT(Say("info stats"), ::testing::HasSubstr("evicted_keys:123\r\n"));
+}
+
 TEST_F(DiagnosticsTest, BothNeedAValidToken) {
   is_valid_ = false;
   for (const char* line : {"slowlog get", "client list"}) {

@@ -36,7 +36,7 @@ def section(heading):
 
 def example(heading):
     """The section with this test's ports."""
-    ports = {"6379": FIRST, "6380": SECOND, "7408": HTTP}
+    ports = {"6379": FIRST, "6380": SECOND, "7408": HTTP, "26379": PORT + 6, "26380": PORT + 7}
     return re.sub("|".join(ports), lambda port: str(ports[port[0]]), section(heading))
 
 
@@ -106,13 +106,21 @@ class GatewayTest(TestCase):
             connection.sendall(b"PING\r\n")
             self.assertEqual(replies.readline(), b"+PONG\r\n")
 
-    def test_sentinel_client_continues_and_subscriber_hears_of_it(self):
-        cluster = self.serving_cluster()
-        (first, _), _ = self.follow(cluster, "Sentinel")
-        events = self.subscribe(SECOND)
+    def test_sentinel_example_continues(self):
+        gateways, _ = self.follow(self.serving_cluster(), "Sentinel")
         program = {}
         exec(re.search(r"```python\n(.*?)```", example("Sentinel"), re.S)[1], program)
-        self.assertEqual(program["master"].get("visits"), b"1")
+        used = gateways[program["master"].info("server")["tcp_port"] - FIRST]
+        used.kill()
+        used.wait()
+        self.assertEqual(wait_for("a failover", lambda: increments(program["master"])), 2)
+
+    def test_subscriber_hears_of_a_lost_gateway_without_peers(self):
+        cluster = self.serving_cluster()
+        first = cluster.start_gateway(FIRST, *PATIENT)
+        cluster.start_gateway(SECOND, *PATIENT)
+        events = self.subscribe(SECOND)
+        wait_for("the first gateway's report", lambda: f":{FIRST}" in str(cluster.status()))
 
         # Until an event has come, the second gateway may not have looked at the others.
         def hears_of_a_stop():
@@ -124,7 +132,6 @@ class GatewayTest(TestCase):
         wait_for("an event", hears_of_a_stop)
         first.kill()
         first.wait()
-        self.assertEqual(wait_for("a failover", lambda: increments(program["master"])), 2)
         expected = f"mymaster 127.0.0.1 {FIRST} 127.0.0.1 {SECOND}".encode()
         wait_for("+switch-master",
                  lambda: (events.get_message(timeout=1) or {}).get("data") == expected)
@@ -167,12 +174,13 @@ class GatewayTest(TestCase):
     def test_bad_flags_are_refused(self):
         for flags, fix in ((["--no-client-cert"], "--tls"), (["--sentinel-name", "a b"], "spaces"),
                            (["--sentinel-advertise", "a:b"], "port"),
+                           (["--sentinel-port", FIRST], "must differ"),
                            (["--sentinel-peers", "a"], "port")):
             result = run(WHALE, "redis", "--port", FIRST, "--cluster", f"127.0.0.1:{PORT}", *flags,
                          code=2)
             self.assertIn(fix, result.stderr.decode().lower())
 
-    def test_ready_while_any_server_answers(self):
+    def test_ready_while_a_shard_serves(self):
         cluster = self.new_cluster()
         cluster.use_tcp()
         cluster.spawn("idle", "redis", "--port", SECOND, "--metrics-port", SECOND_HTTP)
@@ -185,9 +193,9 @@ class GatewayTest(TestCase):
         self.assertIn("mymaster", self.client(FIRST).sentinel_masters())
         of_sentinel, plain = self.connect(FIRST), self.connect(SECOND)
 
+        # The last server still replies, but only refuses.
         cluster.kill(2, 3)
         wait_for("the shard to wait", lambda: cluster.status().get("all_active") is False)
-        cluster.pause(1)
         for port in HTTP, SECOND_HTTP:
             wait_for("503", lambda: http_status("/readyz", port) == 503)
             self.assertEqual(http_status("/healthz", port), 200)
@@ -197,20 +205,41 @@ class GatewayTest(TestCase):
         plain[0].sendall(b"PING\r\n")
         self.assertEqual(plain[1].readline(), b"+PONG\r\n")
 
-        # The shard still waits, and the coordinator is gone.
         events = self.subscribe(FIRST)
-        cluster.kill(COORDINATOR)
-        cluster.resume(1)
+        cluster.start(2, 3)
         for port in HTTP, SECOND_HTTP:
             wait_for("200", lambda: http_status("/readyz", port) == 200)
         self.assertEqual(events.get_message(timeout=DEADLINE_SECONDS)["type"], "message")
 
-        # After its restart, the server only refuses.
-        cluster.kill(1)
+    def test_one_shard_of_several_is_enough_without_a_coordinator(self):
+        cluster = self.new_cluster(shards=3)
+        cluster.coordinator_flags += ["--replicas", "2", "--servers", "3"]
+        cluster.use_tcp()
+        cluster.start()
+        cluster.tool("status", "--wait-whole")
+        cluster.start_gateway(FIRST, "--metrics-port", HTTP, *PATIENT)
+        self.client(FIRST).dbsize()
+        members = [replica["server"] for replica in cluster.status()["shards"][0]["replicas"]]
+        cluster.kill(COORDINATOR)
+        cluster.kill(*set(SERVERS) - set(members))
+        # Only a return to 200 shows that probes succeed.
+        cluster.pause(*members)
         wait_for("503", lambda: http_status("/readyz") == 503)
-        cluster.start(COORDINATOR, 1)
+        cluster.resume(*members)
         wait_for("200", lambda: http_status("/readyz") == 200)
-        self.assertIs(cluster.status()["all_active"], False)
+
+    def test_eviction_is_reported(self):
+        cluster = self.serving_cluster()
+        cluster.start_gateway(FIRST, *PATIENT)
+        client = self.client(FIRST)
+        self.assertEqual(client.config_get("maxmemory*"), {
+            "maxmemory": str(client.info()["maxmemory"]), "maxmemory-policy": "noeviction"})
+        self.assertEqual(client.info()["evicted_keys"], 0)
+        cluster.tool("admin", "set-policy", "--when-full", "evict")
+        wait_for("the policy", lambda: client.info()["maxmemory_policy"] == "allkeys-lrm")
+        for number in range(160):
+            client.set(number, bytes(500_000))
+        wait_for("the count", lambda: 0 < client.info()["evicted_keys"] == 160 - client.dbsize())
 
     def test_stop_replies_to_each_write_that_it_runs(self):
         cluster = self.serving_cluster()
