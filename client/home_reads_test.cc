@@ -37,6 +37,7 @@ class HomeReadsTest : public CoreTest {
                  const std::string& value = "value") {
     const auto outcome = Submit(operation);
     const SentRequest request = TakeOne();
+    clock_.Advance(reply_ns_[request.server]);
     Reply(request, Result::kOk, 16,
           operation.type == OperationType::kGet ? value : "");
     EXPECT_TRUE(outcome->has_value() && (*outcome)->status.ok());
@@ -58,6 +59,13 @@ class HomeReadsTest : public CoreTest {
     }
     return count;
   }
+  int GetsAtHomeOf(int gets) {
+    int count = 0;
+    for (int i = 0; i < gets; ++i) count += Serve() == kHome ? 1 : 0;
+    return count;
+  }
+
+  std::map<uint32_t, int64_t> reply_ns_;  // by server
 };
 
 TEST_F(HomeReadsTest, FewGetsOpenNoFurtherConnection) {
@@ -120,6 +128,24 @@ TEST_F(HomeReadsTest, FarReplicaIsNoHome) {
   Serve();
   fabric_.round_trip_ns = kMs;  // of connections from here on
   EXPECT_EQ(ServerAfter(100), kPrimary);
+}
+
+TEST_F(HomeReadsTest, HomeIsAvoidedWhileItIsSlow) {
+  reply_ns_ = {{kPrimary, kMs / 10}, {kHome, kMs / 10}};
+  StartAtHome();
+  reply_ns_[kHome] = kMs;
+  EXPECT_LT(GetsAtHomeOf(5000), 25);
+  reply_ns_[kHome] = kMs / 10;
+  Advance(kSecond);
+  EXPECT_EQ(GetsAtHomeOf(100), 100);
+}
+
+TEST_F(HomeReadsTest, SlowHomeIsKeptOnlyWhileThePrimaryIsSlowToo) {
+  reply_ns_ = {{kPrimary, kMs}, {kHome, kMs}};
+  StartAtHome();
+  EXPECT_GT(GetsAtHomeOf(1000), 950);
+  reply_ns_[kPrimary] = kMs / 10;
+  EXPECT_LT(GetsAtHomeOf(1000), 200);
 }
 
 TEST_F(HomeReadsTest, RefusalMovesGetsToThePrimaryForAWhile) {

@@ -39,7 +39,7 @@ whale_test(sim_cluster_tests
 whale_test(sim_feature_tests SOURCES batches_test.cc capacity_test.cc scans_test.cc scenario_test.cc split_test.cc
           expiry_test.cc stop_test.cc watch_filter_test.cc
   DEPS whale_sim_cluster whale_sim_crossing SHARDS 3)
-whale_test(sim_costly_packets_test SOURCES costly_packets_test.cc DEPS whale_sim_cluster)
+whale_test(sim_costly_packets_test SOURCES bundles_test.cc costly_packets_test.cc DEPS whale_sim_cluster)
 whale_program(whale_sim_program SOURCES sim_main.cc DEPS whale_sim_cluster)
 whale_program(whale_scale SOURCES scale_main.cc DEPS whale_sim_cluster)
 set_target_properties(whale_sim_program PROPERTIES OUTPUT_NAME whale_sim)
@@ -62,6 +62,7 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_seeds_1 1..20 sim)
     whale_sim_test(sim_seeds_21 21..40 sim)
     whale_sim_test(sim_long_messages 41..100000 sim --count 5 --with "long messages" --with shipped-defaults)
+    whale_sim_test(sim_bundles 1041..100000 sim --count 5 --with bundles)
     whale_sim_test(sim_determinism 1001..1004 sim --check-determinism)
     add_test(NAME sim_scale COMMAND whale_scale 10 32)
     set_tests_properties(sim_scale PROPERTIES TIMEOUT 900 LABELS sim)

@@ -52,6 +52,50 @@ TEST_P(TcpLongMessagesTest, ArriveIntactAndInOrderHoweverTheyAreSplit) {
   EXPECT_TRUE(server.messages == sent);
 }
 
+TEST_P(TcpLongMessagesTest, WriteThatOnlyFreesItsSourceCompletesOnceItIsSent) {
+  server_options_.limit_transfer = [this](size_t wanted) {
+    return 1 + random_.Below(wanted);
+  };
+  std::string source(4 << 20, '\0');
+  std::string target = source;
+  TestEnd client(client_options_), server(server_options_);
+  client.ConnectTo(server);
+  const auto add = [](TestEnd& end, std::string& memory) {
+    return end.fabric
+        ->Register({reinterpret_cast<std::byte*>(memory.data()), memory.size()},
+                   {true, true})
+        .value();
+  };
+  add(server, source);
+  const Grant grant =
+      client.fabric->MakeGrant(add(client, target), 0, target.size());
+  char letter = 'a';
+  const auto write = [&](uint32_t bytes, bool client_polls,
+                         bool after_unsignaled) {
+    std::fill_n(source.begin(), bytes, ++letter);
+    std::vector<WorkRequest> writes(after_unsignaled ? 2 : 1,
+                                    {.local = source.data(),
+                                     .length_bytes = bytes,
+                                     .only_frees_source = true,
+                                     .remote_key = grant.key,
+                                     .remote_address = grant.address});
+    writes.back().signaled = true;
+    ASSERT_EQ(server.fabric->Post(server.connections[0], writes),
+              PostResult::kOk);
+    for (server.completed = 0; server.completed == 0; server.Poll()) {
+      if (client_polls) client.Poll();
+    }
+    std::fill_n(source.begin(), bytes, '!');
+    while (target[bytes - 1] != letter && target[bytes - 1] != '!')
+      client.Poll();
+    EXPECT_EQ(std::count(target.begin(), target.end(), letter), bytes);
+  };
+  write(100, /*client_polls=*/false, /*after_unsignaled=*/false);
+  write(3000, /*client_polls=*/false, /*after_unsignaled=*/false);
+  write(3000, /*client_polls=*/true, /*after_unsignaled=*/true);
+  write(4 << 20, /*client_polls=*/true, /*after_unsignaled=*/false);
+}
+
 TEST_P(TcpLongMessagesTest, EndAConnectionThatHasNotAllowedThem) {
   TestEnd client(client_options_), server(server_options_);
   server.allows_long = false;

@@ -30,6 +30,8 @@ struct TestEnd {
         messages.emplace_back(reinterpret_cast<const char*>(event.data),
                               event.length_bytes);
         if (event.outcome == Outcome::kCanceled) ++cut;
+      } else if (event.kind == EventKind::kCompleted) {
+        ++completed;
       } else {
         ++ended;
       }
@@ -61,6 +63,7 @@ struct TestEnd {
   std::vector<ConnectionId> connections;
   std::vector<std::string> messages;
   int cut = 0;
+  int completed = 0;
   int ended = 0;
 };
 

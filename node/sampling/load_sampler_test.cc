@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "proto/batch.h"
+#include "proto/get_bundle.h"
 
 namespace whale::node::load_sampler_test {
 namespace {
@@ -68,6 +69,24 @@ class LoadSamplerTest : public ::testing::Test, public Clock {
   wire::SampleHeader header_;
   std::vector<wire::SampleRow> keys_, clients_, slow_;
 };
+
+TEST_F(LoadSamplerTest, CountsEachServedKeyOfABundle) {
+  ClientRequest bundle{};
+  bundle.connection = {1};
+  bundle.header.type = RequestType::kGet;
+  bundle.header.flags = wire::kBundled;
+  bundle.key = {"\1\0k\1\0k\1\0x", 9};
+  sampler_.OnRequest(bundle);
+  for (int i = 0; i < 2; ++i) sampler_.OnBundledGet({1}, ShardId(0), "k", 10);
+  Reply(bundle);
+  Look();
+  EXPECT_EQ(header_.requests, 2u);
+  ASSERT_EQ(keys_.size(), 1u);
+  EXPECT_EQ(keys_[0].reads, 2u);
+  EXPECT_EQ(keys_[0].bytes, 20u);
+  ASSERT_EQ(slow_.size(), 1u);
+  EXPECT_EQ(slow_[0].key.length, 1u);
+}
 
 TEST_F(LoadSamplerTest, FindsAKeyWithOnePercentOfTheRequests) {
   Reply(Send(2, RequestType::kPut, "hot"));

@@ -12,6 +12,7 @@
 #include "common/check.h"
 #include "common/units.h"
 #include "common/version.h"
+#include "proto/get_bundle.h"
 #include "proto/peer_messages.h"
 #include "proto/wire.h"
 #include "sim/server_node.h"
@@ -254,6 +255,8 @@ class Session {
                           (request.flags & wire::kIfEqual) != 0;
     request.key_bytes =
         keyed ? std::min<size_t>(request.key_bytes % 8, body.size()) : 0;
+    if (wire::IsBundle(request.type, request.flags))
+      request.key_bytes = body.size();
     std::string message;
     if ((request.flags & wire::kHasBuffer) != 0) {
       request.value_bytes %= MostValueBytes(request);

@@ -8,6 +8,7 @@
 #include "common/version.h"
 #include "control/store/file_store.h"
 #include "logstore/metadata_record.h"
+#include "proto/get_bundle.h"
 #include "proto/peer_messages.h"
 #include "proto/wire.h"
 #include "replica/cells.h"
@@ -72,8 +73,9 @@ std::string Pool() {
 }
 
 std::string Request(wire::RequestType type, uint64_t number,
-                    std::string_view body) {
+                    std::string_view body, uint8_t flags = 0) {
   wire::Request request{};
+  request.flags = flags;
   request.type = static_cast<wire::RequestType>(static_cast<int>(type) - 1);
   request.key_bytes = 1;
   request.session = 1;  // the first of its client
@@ -85,12 +87,25 @@ std::string Client(uint8_t members) {
   return Byte(members) + Request(wire::RequestType::kOpenSession, 0, "") +
          Request(wire::RequestType::kPut, 1, "kvalue") +
          Request(wire::RequestType::kGet, 0, "k") +
+         Request(wire::RequestType::kGet, 0, String("k") + String("absent"),
+                 wire::kBundled) +
          Request(wire::RequestType::kCompareAndPut, 2, "kother") +
          Request(wire::RequestType::kList, 0, std::string(16, '\0') + "k") +
          Request(wire::RequestType::kDelete, 3, "k") +
          Request(wire::RequestType::kIncrement, 4, "k") +
          Request(wire::RequestType::kAppend, 5, "k1") +
          Request(wire::RequestType::kReadLog, 0, "");
+}
+
+// Three gets without a limit, and the reply to their bundle.
+std::string BundleReply() {
+  using Entry = wire::BundleEntry;
+  return Byte(3) + std::string(3, '\0') +
+         String(Bytes(Entry{
+                    .value_bytes = 1, .kind = Entry::kFound, .has_ttl = 1}) +
+                Bytes(wire::BundleTtl{1, 1}) + "v" +
+                Bytes(Entry{.kind = Entry::kAbsent}) +
+                Bytes(Entry{.value_bytes = 50'000}));
 }
 
 // A stranger with a ticket of a reader.
@@ -134,6 +149,8 @@ int main(int argc, char** argv) {
   write("pool", "other_segments", Pool());
   write("messages", "client_alone", Client(0));
   write("messages", "client_at_primary", Client(2));
+  write("messages", "client_at_backup", Client(1));
+  write("bundle_reply", "all_kinds", BundleReply());
   write("messages", "hello", Hello());
   write("messages", "peers_of_backup", Peers(1));
   write("messages", "peers_of_primary", Peers(2));

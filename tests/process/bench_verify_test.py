@@ -19,6 +19,7 @@ class VerifyTest(TestCase):
 
     def setUp(self):
         self.cluster = self.new_cluster()
+        self.cluster.server_flags = ["--shards", "1", "--pool-bytes", "144MiB"]  # for a split
         self.cluster.use_tcp()
         self.cluster.start()
         self.cluster.wait_until_served_by(*SERVERS)
@@ -52,6 +53,26 @@ class VerifyTest(TestCase):
         self.assertEqual(result["verdict"], "passed")
         self.assertGreaterEqual(result["final_reads"], 2 * result["keys"])
         self.assertEqual(self.keys(), ["whale.verify.mine"])
+
+    def test_bundles_pass_across_a_paused_backup_a_failover_and_a_split(self):
+        self.verify = self.cluster.spawn(
+            "verify", "bench", "verify", "--quiet", "--json", "--keys", 16, "--gets-in-flight", 24,
+            "--max-value-bytes", "64KiB", "--seconds", 1000, "--rate", 2000, "--writers", 2,
+            "--timeout", "60s")
+        self.await_writes()
+        for rank, fail, repair in ((-1, self.cluster.pause, self.cluster.resume),
+                                   (0, self.cluster.kill, self.cluster.start)):
+            server = self.cluster.status()["shards"][0]["replicas"][rank]["server"]
+            fail(server)
+            self.await_writes()
+            repair(server)
+            self.cluster.wait_until_served_by(*SERVERS)
+        self.cluster.tool("admin", "split", "--shards", 2, "--end-old-clients", "--end-atomicity",
+                          "--wait")
+        self.await_writes()
+        result = self.finish(0)
+        self.assertEqual(result["verdict"], "passed")
+        self.assertGreaterEqual(result["reads"], 24)
 
     def test_fails_for_a_lost_and_a_corrupt_write(self):
         self.start()
