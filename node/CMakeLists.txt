@@ -23,5 +23,5 @@ whale_test(node_sampling_test SOURCES sampling/load_sampler_test.cc DEPS whale_n
 whale_test(node_tests
   SOURCES agenda_test.cc answers_test.cc client_values_test.cc roles/backup_reads_test.cc roles/backup_role_test.cc roles/chain_sender_test.cc roles/copy_source_test.cc roles/log_reads_test.cc roles/settled_copier_test.cc shard/durable_shard_test.cc shard/early_messages_test.cc shard/in_flight_test.cc
           roles/read_gate_test.cc roles/leases/read_tickets_test.cc shard/recovery_test.cc split/range_source_test.cc
-          health/recent_median_test.cc value_buffers_test.cc
+          copy/history_copy_test.cc health/recent_median_test.cc value_buffers_test.cc
   DEPS whale_node)

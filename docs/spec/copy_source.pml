@@ -70,7 +70,8 @@ active proctype World() {
        current == 1 -> current = 2;
        ordered = committed; announced[0] = committed; announced[1] = committed
      }
-  :: d_step { !copies -> copies = 1; below = committed; copied = committed }
+  :: d_step { !copies && below < committed -> below++ }  /* the rest is history */
+  :: d_step { !copies -> copies = 1; copied = below }
   :: Source(0)
   :: Source(1)
   :: timeout -> break
