@@ -45,6 +45,7 @@ struct Arguments {
   whale::sim::Extras forced;
   bool crossing = false;
   bool small_pools = false;
+  bool aged = false;
   bool trace = false;
   bool check_determinism = false;
   bool keep_going = false;
@@ -68,13 +69,14 @@ Report Run(uint64_t seed, const Arguments& arguments, FILE* trace) {
   namespace sim = whale::sim;
   if (arguments.crossing) return sim::RunCrossingScenario(seed, trace);
   if (arguments.small_pools) return sim::RunSmallPoolsScenario(seed, trace);
+  if (arguments.aged) return sim::RunAgedScenario(seed, trace);
   if (arguments.volumes) return sim::RunVolumeScenario(seed, trace);
   return sim::RunScenario(seed, arguments.forced, trace);
 }
 
 std::string Describe(uint64_t seed, const Arguments& arguments) {
   namespace sim = whale::sim;
-  if (arguments.crossing || arguments.small_pools) {
+  if (arguments.crossing || arguments.small_pools || arguments.aged) {
     return sim::DescribeCrossing(seed);
   }
   if (arguments.volumes) return sim::DescribeVolumes(seed);
@@ -91,6 +93,7 @@ void NoteReplay(uint64_t seed, const Arguments& arguments) {
   absl::StrAppend(&command, "whale_sim --seed ", seed,
                   arguments.crossing ? " --crossing" : "",
                   arguments.small_pools ? " --small-pools" : "",
+                  arguments.aged ? " --aged" : "",
                   arguments.volumes ? " --volumes" : "",
                   arguments.forced.transfers ? " --transfers" : "",
                   arguments.forced.hostile_nics ? " --hostile-nics" : "",
@@ -260,6 +263,8 @@ int main(int argc, char** argv) {
                "Cross all readers and writers with pairs of events instead");
   app.add_flag("--small-pools", arguments.small_pools,
                "Run plans on small pools with many shards instead");
+  app.add_flag("--aged", arguments.aged,
+               "Run all readers and writers on old, well-filled pools instead");
   app.add_flag("--trace", arguments.trace, "Print what happens");
   app.add_flag("--check-determinism", arguments.check_determinism,
                "Run each seed twice and compare the traces");

@@ -28,6 +28,7 @@
 #   hosts      bench/cluster.sh over ssh, on TCP and the mock, and in the guest; needs root,
 #              and installs openssh-server
 #   crossing   all readers and writers against all events, and pairs of them
+#   aged       applications on a large cluster with old, well-filled pools
 #   verbs      the process tests, schedules of faults and crossings on the mock of libibverbs;
 #              2,000 seeds with WRITEs out of order
 #   upgrade    a rolling upgrade from each release under load, with its clients,
@@ -44,7 +45,7 @@ exec </dev/null
 export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install release modern guest disks vm sanitizers
-  planted models fuzzers failover links network kubernetes hosts crossing verbs upgrade tables soak redis)
+  planted models fuzzers failover links network kubernetes hosts crossing aged verbs upgrade tables soak redis)
 # Of versions 15, 14, 13, 12 and 11.
 readonly RELEASES=(32e136a4 3cb31234 47ab039a 7ad75a8c fcaa507c d7ee058)
 
@@ -157,6 +158,11 @@ run_crossing() {
   done
   build/release/sim/whale_sim --small-pools --seeds 1..300
   tests/crossing/crossing_test.py build/release/tools/whale 0..131
+}
+run_aged() {
+  deploy/build.sh --tests
+  build/release/sim/whale_sim --aged --seeds 1..300
+  WHALE_FULL_TESTS=1 tests/crossing/aged_test.py build/release/tools/whale
 }
 run_verbs() {
   deploy/build.sh --tests

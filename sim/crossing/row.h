@@ -41,6 +41,8 @@ class Row {
   // It has made the keys that the others need.
   virtual bool is_ready() const { return settled_ns_ > 0; }
   virtual bool writes() const { return false; }
+  // Each step reads the logs to their ends.
+  virtual bool watches() const { return false; }
 
   // The cluster is about to be put back to its snapshot.
   virtual void OnRollback() {}
@@ -99,6 +101,10 @@ std::unique_ptr<Row> MakeTransactionRow(Stage* stage);
 // list_rows.cc
 std::unique_ptr<Row> MakeCountRow(Stage* stage);
 std::unique_ptr<Row> MakeListRow(Stage* stage);
+// lock_row.cc. Not for runs that lose writes. REQUIRES: the cluster has formed.
+void AddLockRows(Stage* stage, Rows* rows);
+// mirror_row.cc. The same holds.
+std::unique_ptr<Row> MakeMirrorRow(Stage* stage);
 // scan_row.cc
 std::unique_ptr<Row> MakeScanRow(Stage* stage);
 // volume_row.cc

@@ -1,11 +1,14 @@
 #include "sim/crossing/run.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "proto/shard_counts.h"
+#include "sim/crossing/aged.h"
 #include "sim/crossing/events.h"
 #include "sim/crossing/row.h"
 #include "sim/crossing/small_pools.h"
@@ -141,6 +144,14 @@ std::pair<const Event*, const Event*> EventsOf(uint64_t seed) {
           second == 0 ? nullptr : &events[second - 1]};
 }
 
+// Those that lose no write, which locks need.
+const Event& EventForAged(uint64_t seed) {
+  constexpr std::array<std::string_view, 4> kNames = {
+      "failover", "graceful-restart", "old-pool", "full-pool"};
+  return *std::ranges::find(Events(), kNames.at(seed % kNames.size()),
+                            &Event::name);
+}
+
 void Cross(const Event& first, const Event* second, const Scene& alone) {
   const auto run = [](const Event& event, const Scene& scene) {
     if (scene.stage.judge().has_failed()) return;
@@ -207,6 +218,30 @@ Report RunSmallPoolsScenario(uint64_t seed, FILE* trace) {
   crossing::Form(stage, admin);
   return crossing::Play(stage, admin, crossing::MakeKeyRows(&stage),
                         [&pools] { pools.Run(); });
+}
+
+Report RunAgedScenario(uint64_t seed, FILE* trace) {
+  World world(seed);
+  world.set_trace(trace);
+  ClusterSetup setup = crossing::DrawSetup(seed);
+  crossing::Aging::Adjust(&setup);
+  crossing::Stage stage(&world, setup);
+  crossing::Admin admin(&stage);
+  crossing::Form(stage, admin);
+  crossing::Rows rows = crossing::MakeRows(&stage);
+  crossing::AddLockRows(&stage, &rows);
+  rows.push_back(crossing::MakeMirrorRow(&stage));
+  std::vector<const crossing::Row*> watchers;
+  for (const auto& row : rows) {
+    if (row->watches()) watchers.push_back(row.get());
+  }
+  auto owned = std::make_unique<crossing::Aging>(&stage, &admin, watchers);
+  crossing::Aging& aging = *owned;
+  rows.push_back(std::move(owned));
+  return crossing::Play(stage, admin, rows, [&] {
+    aging.Run();
+    crossing::Cross(crossing::EventForAged(seed), nullptr, {stage, admin});
+  });
 }
 
 }  // namespace whale::sim

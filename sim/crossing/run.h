@@ -22,6 +22,9 @@ std::string DescribeCrossing(uint64_t seed);
 // sizes.
 Report RunSmallPoolsScenario(uint64_t seed, FILE* trace);
 
+// All rows and locks on a cluster that grows old (aged.h), and then one event.
+Report RunAgedScenario(uint64_t seed, FILE* trace);
+
 }  // namespace whale::sim
 
 #endif  // WHALE_SIM_CROSSING_RUN_H_

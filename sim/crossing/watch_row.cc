@@ -21,6 +21,7 @@ class WatchRow final : public Row {
  public:
   explicit WatchRow(Stage* stage) : Row(stage, "watch", 60 * kMillisecond) {}
 
+  bool watches() const override { return true; }
   void Finish(const FinalState&) override {
     for (const auto& [key, writes] : stage().ledger().writes()) {
       CheckNoneIsMissed(key, writes.size());
