@@ -31,7 +31,7 @@ class LockRow final : public Row {
 
  private:
   void Call(client::LockCall call, client::Locker::Done done) {
-    locker_->Start({client().core(), &reads_, kTimeoutNs}, call, 60 * kSecond,
+    locker_->Start({client().core(), &locks_, kTimeoutNs}, call, 60 * kSecond,
                    std::move(done));
     client().Wake();
   }
@@ -63,6 +63,7 @@ class LockRow final : public Row {
   const std::shared_ptr<Protected> resource_;
   client::LogWaits waits_;
   client::SharedReads reads_{client().core(), &waits_, kTimeoutNs};
+  client::LockWaits locks_{client().core(), &reads_};
   const std::shared_ptr<client::Locker> locker_;
 };
 
