@@ -8,7 +8,8 @@ whale_library(whale_gateway_commands
   SOURCES arguments.cc call.cc database.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
           peers.cc readiness.cc script_scans.cc sentinel_addresses.cc shared_scripts.cc commands/sentinel.cc
-          script_cache.cc session.cc slow_log.cc stats.cc transaction.cc value_reads.cc words.cc
+          script_cache.cc session.cc slow_log.cc stats.cc transaction.cc words.cc
+          fetch_budget.cc get_run.cc mget_reads.cc exec/attempt_limits.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
           exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/overload.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc
@@ -32,6 +33,7 @@ whale_test(gateway_tests
           peers_test.cc readiness_test.cc retries_test.cc script_scans_test.cc
           sentinel_test.cc shared_scripts_test.cc
           overload_test.cc session_test.cc text_test.cc transactions_test.cc
+          deadline_test.cc fetch_budget_test.cc get_run_test.cc
   DEPS whale_gateway_commands)
 whale_test(gateway_property_test
   SOURCES property_test.cc testing/collections_model.cc

@@ -1,12 +1,16 @@
 #include "gateway/call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/random/random.h"
 #include "absl/strings/match.h"
+#include "common/planted_bug.h"
 #include "gateway/arguments.h"
 #include "gateway/command.h"
 #include "gateway/exec/draft.h"
+#include "gateway/get_run.h"
+#include "gateway/mget_reads.h"
 #include "gateway/numbers.h"
 #include "gateway/session.h"
 
@@ -97,9 +101,56 @@ void Call::Finish() {
   session_->OnFinished(*this);
 }
 
-bool Call::Hold(size_t bytes) { return session_->replies().Hold(*this, bytes); }
+// Values exist twice while their reply is made.
+bool Call::Hold(size_t bytes) {
+  return session_->replies().Hold(*this, bytes) &&
+         memory_.Reserve(session_->fetch_budget(), 2 * state_.held_bytes);
+}
 
 void Call::Defer() { session_->Defer(*this); }
+
+int64_t Call::WaitedNs() const {
+  return session_->stats().now_ns() -
+         std::max(state_.waits_since_ns, session_->progress_ns());
+}
+
+// A command that has written a part keeps its place. Those before it have
+// earlier deadlines.
+bool Call::IsOverdue() const {
+  return WaitedNs() > facts().deadline.overdue_ns() &&
+         (step_ == nullptr || !step_->has_written());
+}
+
+void Call::OnProgress() {
+  state_.waits_since_ns = session_->stats().now_ns();
+  session_->OnProgressOf(*this);
+}
+
+int64_t Call::RequestTimeNs() const {
+  const Deadline& deadline = facts().deadline;
+  return std::max(deadline.reply_ns() - WaitedNs(), deadline.min_request_ns());
+}
+
+RequestScope Call::Requests() const {
+  const Deadline& deadline = facts().deadline;
+  // The client sorts its requests by deadline, which is free for equal
+  // timeouts.
+  const bool is_fresh =
+      WaitedNs() < deadline.timeout_ns / 128 || Planted("request-ignores-wait");
+  return {&session_->database()->cluster(),
+          is_fresh ? 0 : deadline.reply_ns() - RequestTimeNs()};
+}
+
+void Call::ReadAsMGet() {
+  if (mget_ == nullptr) mget_ = std::make_unique<MGetReads>(this);
+  mget_->Start();
+}
+
+void Call::ReadAsRun() {
+  if (run_ == nullptr || run_->is_split())
+    run_ = std::make_shared<GetRun>(this);
+  run_->Start();
+}
 
 std::optional<int> Call::DatabaseAt(size_t argument) {
   const std::optional<int> number = ParseDatabase((*this)[argument]);
@@ -149,7 +200,13 @@ void Call::Read(Answer answer) {
     }
     const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
     if (TakesTypeOf(entry)) answer(*this, entry);
-    if (!Hold(reply_.text().size())) return Defer();
+    // The connection counts the reply from now on, which suffices for a short
+    // one.
+    const size_t bytes = reply_.text().size();
+    const bool fits = bytes <= FetchBudget::kStepBytes
+                          ? session_->replies().Hold(*this, bytes)
+                          : Hold(bytes);
+    if (!fits) return Defer();
     CountLookup(first_key(), is_hit);
     Finish();
   });

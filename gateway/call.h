@@ -16,20 +16,23 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 #include "common/prng.h"
 #include "gateway/entry.h"
+#include "gateway/fetch_budget.h"
 #include "gateway/mutation.h"
 #include "gateway/reply.h"
 #include "gateway/store.h"
-#include "gateway/value_reads.h"
 
 namespace whale::gateway {
 
 class Draft;
+class GetRun;
+class MGetReads;
 class Session;
 struct Command;
 struct Facts;
@@ -52,11 +55,12 @@ class Call {
     bool is_large_write = false;
     bool is_finished = false;
     bool is_deferred = false;
-    uint8_t further_gets = 0;  // that have joined it; see value_reads.h
+    uint8_t further_gets = 0;  // that have joined it; see get_run.h
     uint32_t timed_for = 0;    // calls that its time stands for; 0: not timed
     int64_t started_ns = 0;
     // By Stats::now_ns. Until then, calls of its own client held it back.
     int64_t ready_ns = 0;
+    int64_t waits_since_ns = 0;  // for its deadline; see deadline.h
     // For the slow log, while a direct write is being finished.
     const std::string* written_key = nullptr;
     size_t argument_bytes = 0;
@@ -107,22 +111,40 @@ class Call {
   void FinishWithSyntaxError() { FinishWithError("ERR syntax error"); }
   void FinishWithWrongSize();
   // For reads, before they keep `bytes` more for their reply. Returns false if
-  // the client has too much to read first; then the call must be deferred.
+  // the client has too much to read first, or the gateway has no memory left;
+  // then the call must be deferred.
   bool Hold(size_t bytes);
   // Drops the reply. The command's function runs again when there is space.
   // REQUIRES: the call has kept its arguments and has written nothing.
   void Defer();
+  FetchBudget::Share& memory() { return memory_; }
+
+  // How much of the time until its deadline has passed.
+  int64_t WaitedNs() const;
+  // Returns true if it is to get TRYAGAIN rather than wait any longer.
+  bool IsOverdue() const;
+  // A part of its work is done, and more follows. Its time starts again.
+  void OnProgress();
+  // For requests after a wait, or after other requests.
+  RequestScope Requests() const;
+  // The time that they get.
+  int64_t RequestTimeNs() const;
+
   // No other call of its client runs or starts meanwhile.
   bool runs_alone() const { return state_.is_exclusive; }
   // Returns the database that an argument names; or nullopt, with the call
   // finished.
   std::optional<int> DatabaseAt(size_t argument);
 
-  // As ValueReads::Start. Not on a draft.
-  void ReadValues(bool is_mget) {
-    if (values_ == nullptr) values_ = std::make_unique<ValueReads>(this);
-    values_->Start(is_mget);
+  // These read all arguments, and finish the call. Not on a draft.
+  void ReadAsMGet();
+  void ReadAsRun();
+  // Null unless further GETs have joined the call, and it is running.
+  GetRun* run() const {
+    return state_.further_gets > 0 && !state_.is_finished ? run_.get()
+                                                          : nullptr;
   }
+  void set_run(std::shared_ptr<GetRun> run) { run_ = std::move(run); }
   // These use the command's first key, and finish the call.
   void Read(Answer answer);
   // For what a mutation can say; see mutation.h. It needs no key, and refers
@@ -166,7 +188,9 @@ class Call {
   Mutation mutation_;
   ReplyForm reply_form_ = nullptr;
   Reply reply_;
-  std::unique_ptr<ValueReads> values_;
+  FetchBudget::Share memory_;
+  std::unique_ptr<MGetReads> mget_;
+  std::shared_ptr<GetRun> run_;
 };
 
 // The answer of GET.

@@ -21,30 +21,34 @@ class ClientStore final : public ClusterStore {
   explicit ClientStore(Client* client) : client_(client) {}
 
   void Get(std::string_view key, Client::ReadDone&& done) override {
-    client_->GetAsync(key, {}, std::move(done));
+    Submit([&] { client_->GetAsync(key, {}, std::move(done)); });
   }
-  void GetInto(std::string_view key, client::ReadSink* sink,
-               uint32_t index) override {
-    ClientInternals::GetInto(*client_, key, sink, index);
+  void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index,
+               size_t max_bytes) override {
+    Submit([&] {
+      ClientInternals::GetInto(*client_, key, sink, index, max_bytes);
+    });
   }
   void Write(const Mutation& mutation, Client::WriteDone&& done) override {
-    client_->WriteAsync(mutation, std::move(done));
+    Submit([&] { client_->WriteAsync(mutation, std::move(done)); });
   }
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
-    client_->ListKeysAsync(options, std::move(done));
+    Submit([&] { client_->ListKeysAsync(options, std::move(done)); });
   }
   void WaitReplicated(absl::Duration timeout, Client::WaitDone done) override {
     client_->WaitReplicatedAsync(timeout, std::move(done));
   }
   void Observe(std::string_view key, Client::ObserveDone done) override {
-    client_->ObserveAsync(key, {}, std::move(done));
+    Submit([&] { client_->ObserveAsync(key, {}, std::move(done)); });
   }
   void Commit(const Batch& batch, CommitDone done) override {
-    client_->CommitAsync(
-        batch, [done = std::move(done)](
-                   const absl::StatusOr<BatchResult>& result) mutable {
-          done(result.status(), FailedCondition(result.status()));
-        });
+    Submit([&] {
+      client_->CommitAsync(
+          batch, [done = std::move(done)](
+                     const absl::StatusOr<BatchResult>& result) mutable {
+            done(result.status(), FailedCondition(result.status()));
+          });
+    });
   }
   KeyPlacement placement() const override {
     const ClusterInfo cluster = client_->cluster();
@@ -68,6 +72,14 @@ class ClientStore final : public ClusterStore {
   }
 
  private:
+  template <typename Start>
+  void Submit(Start start) {
+    if (waited_ns() == 0) [[likely]] {
+      return start();
+    }
+    ClientInternals::CoreOf(*client_).OnBehalfOf({.waited_ns = waited_ns()},
+                                                 start);
+  }
   const proto::ClusterMap& map() const {
     return ClientInternals::CoreOf(*client_).map();
   }

@@ -43,7 +43,11 @@ Facts& Connection::facts() { return worker_->facts(); }
 
 Stats& Connection::stats() { return worker_->stats(); }
 
+FetchBudget& Connection::fetch_budget() { return worker_->fetch_budget(); }
+
 void Connection::OnProgress() {
+  // A reply has left the fetch budget, whose space others are about to take.
+  if (held_bytes() > counted_bytes + kLongOutputBytes) worker_->Count(this);
   if (session_.is_idle() || session_.output().size() >= kLongOutputBytes) {
     worker_->List(this);
   } else {
@@ -98,6 +102,7 @@ void Connection::RunAside(absl::AnyInvocable<void()> job,
 
 bool Connection::Serve(int64_t now_ns) {
   if (stream_ == nullptr) return true;
+  if (std::exchange(has_event_, false)) event_ns_ = now_ns;
   Receive();
   session_.Run();
   Send(now_ns);
@@ -143,6 +148,7 @@ void Connection::Receive() {
     }
     if (moved.is_over) is_at_end_ = true;
     if (is_leaving_) continue;
+    if (moved.bytes > 0) input_ns_ = event_ns_;
     session_.parser().Filled(moved.bytes);
     session_.Run();
   }

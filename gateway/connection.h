@@ -27,7 +27,7 @@ class Connection final : public Session::Host {
   // epoll has reported the socket: it may be readable and writable again.
   // `is_ending`: the client sends nothing more than what has come.
   void OnSocket(bool is_ending) {
-    is_readable_ = is_writable_ = true;
+    is_readable_ = is_writable_ = has_event_ = true;
     is_ending_ |= is_ending;
   }
   // Reads, starts commands and sends replies, as far as that is possible now.
@@ -45,16 +45,21 @@ class Connection final : public Session::Host {
   int64_t waiting_since_ns() const { return waiting_since_ns_; }
   // The client was told everything, and need only close.
   bool is_leaving() const { return is_leaving_; }
-  size_t held_bytes() const { return session_.held_bytes() + sending_.size(); }
+  size_t held_bytes() const {
+    return session_.buffered_bytes() + sending_.size();
+  }
   std::string Describe() const { return session_.Describe(); }
 
   bool is_listed = false;         // for Worker
   bool is_delayed = false;        // for Worker
+  bool has_runs = false;          // for Worker
   size_t counted_bytes = 0;       // for Worker: held_bytes when it last looked
   int64_t end_by_ns = INT64_MAX;  // for Worker::Drain
 
   Facts& facts() override;
   Stats& stats() override;
+  FetchBudget& fetch_budget() override;
+  int64_t InputTimeNs() override { return input_ns_; }
   void OnProgress() override;
   bool HasValidToken() const override;
   bool HasUnreadInput() const override;
@@ -80,6 +85,11 @@ class Connection final : public Session::Host {
   std::string sending_;  // from sent_ on
   size_t sent_ = 0;
   int64_t waiting_since_ns_ = INT64_MAX;
+  // epoll reports each arrival, so no byte in the socket came after the last
+  // event.
+  int64_t event_ns_ = 0;
+  int64_t input_ns_ = 0;  // the same for the bytes in the parser
+  bool has_event_ = true;
   bool is_readable_ = true;
   bool is_writable_ = true;
   bool is_ending_ = false;

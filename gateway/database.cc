@@ -18,9 +18,9 @@ class NumberedStore final : public Store {
   void Get(std::string_view key, Client::ReadDone&& done) override {
     store_.Get(Stored(key), std::move(done));
   }
-  void GetInto(std::string_view key, client::ReadSink* sink,
-               uint32_t index) override {
-    store_.GetInto(Stored(key), sink, index);
+  void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index,
+               size_t max_bytes) override {
+    store_.GetInto(Stored(key), sink, index, max_bytes);
   }
   void Write(const Mutation& mutation, Client::WriteDone&& done) override {
     const std::string key = Stored(mutation.key);

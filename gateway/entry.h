@@ -56,6 +56,12 @@ class Entry {
   size_t value_bytes() const {
     return is_stale_ ? decoded_->collection.encoded_bytes() : value_.size();
   }
+  // About what the elements of a decoded hash or set take beside their bytes.
+  size_t decoded_bytes() const {
+    return decoded_ == nullptr
+               ? 0
+               : decoded_->collection.size() * 2 * sizeof(Collection::Element);
+  }
   // Returns null unless the value is a valid hash or set.
   const Collection* collection() const;
   const Expiry& expiry() const { return expiry_; }

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "gateway/deadline.h"
 #include "gateway/eviction_facts.h"
 #include "gateway/readiness.h"
 #include "gateway/script_cache.h"
@@ -66,8 +67,7 @@ struct Facts {
   // CPU time of a script, and of a draft on a worker's own thread.
   absl::Duration script_timeout = absl::Seconds(1);
   absl::Duration quick_time = absl::Milliseconds(2);
-  // A command that has waited so long for other clients' commands never runs.
-  int64_t max_wait_ns = 5'000'000'000;
+  Deadline deadline;
   // A step gives up when others have changed its keys for so long.
   absl::Duration max_losing_time = absl::Seconds(5);
   // TTLs are told by this machine's clock if the cluster's is so little behind.

@@ -73,6 +73,18 @@ absl::Status CheckListener(const GatewayOptions& options) {
       "where everybody is trusted"));
 }
 
+Deadline DeadlineOf(const GatewayOptions& options) {
+  return {absl::ToInt64Nanoseconds(
+      std::min(options.cluster.timeout, absl::Hours(24 * 365)))};
+}
+
+// For the clients that carry commands.
+ClientOptions StoreOptionsOf(const GatewayOptions& options) {
+  ClientOptions store = options.cluster;
+  store.timeout = absl::Nanoseconds(DeadlineOf(options).reply_ns());
+  return store;
+}
+
 class GatewayImpl final : public Gateway {
  public:
   explicit GatewayImpl(const GatewayOptions& options)
@@ -80,7 +92,7 @@ class GatewayImpl final : public Gateway {
         facts_(options.threads),
         monitor_(options.cluster, options.token_source, options.listen.Text(),
                  &facts_),
-        opener_(std::make_unique<Opener>(options.cluster)),
+        opener_(std::make_unique<Opener>(StoreOptionsOf(options))),
         stop_(eventfd(0, EFD_CLOEXEC)) {
     facts_.version = options.version;
     facts_.port = options.listen.port;
@@ -90,8 +102,7 @@ class GatewayImpl final : public Gateway {
     facts_.refuses_cross_group = options.refuses_cross_group;
     facts_.merges_writes = !options.keeps_writes_apart;
     facts_.script_timeout = options.script_timeout;
-    facts_.max_wait_ns = absl::ToInt64Nanoseconds(
-        std::min(options.cluster.timeout, absl::Hours(24 * 365)));
+    facts_.deadline = DeadlineOf(options);
     facts_.slow_ns = absl::ToInt64Nanoseconds(options.slowlog_threshold);
     facts_.shares_scripts = options.shares_scripts;
     facts_.has_plain_tryagain = options.has_plain_tryagain;
@@ -184,8 +195,8 @@ class GatewayImpl final : public Gateway {
     WorkerOptions worker = options_.worker;
     worker.buffer_bytes /= options_.threads;
     for (uint32_t i = 0; i < options_.threads; ++i) {
-      auto client =
-          ClientInternals::Connect(options_.cluster, options_.token_source);
+      auto client = ClientInternals::Connect(StoreOptionsOf(options_),
+                                             options_.token_source);
       const bool needs_token = absl::IsUnauthenticated(client.status()) &&
                                options_.cluster.token.empty();
       if (!client.ok() && !needs_token) return client.status();

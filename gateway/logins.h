@@ -6,6 +6,7 @@
 #define WHALE_GATEWAY_LOGINS_H_
 
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "gateway/deadline.h"
 
 namespace whale::gateway {
 
@@ -30,9 +32,24 @@ class Logins {
       done(absl::UnauthenticatedError("the token was just refused"));
       return false;
     }
-    std::vector<Done>& waiters = waiters_[token];
-    waiters.push_back(std::move(done));
-    return waiters.size() == 1;
+    const auto [entry, is_new] = waiters_.try_emplace(token);
+    entry->second.push_back({now_ns, std::move(done)});
+    return is_new;
+  }
+
+  bool empty() const { return waiters_.empty(); }
+  // Their attempts continue.
+  void FailOlderThan(int64_t time_ns) {
+    std::vector<Done> overdue;
+    for (auto& [token, waiters] : waiters_) {
+      while (!waiters.empty() && waiters.front().joined_ns < time_ns) {
+        overdue.push_back(std::move(waiters.front().done));
+        waiters.pop_front();
+      }
+    }
+    for (Done& done : overdue) {
+      done(WaitedTooLongFor("the coordinator to check its token"));
+    }
   }
 
   void Finish(const std::string& token, int64_t now_ns,
@@ -43,15 +60,19 @@ class Logins {
     if (absl::IsUnauthenticated(account.status())) {
       refused_until_ns_[token] = now_ns + kRefusalNs;
     }
-    std::vector<Done> waiters = std::move(waiters_[token]);
+    std::deque<Waiter> waiters = std::move(waiters_[token]);
     waiters_.erase(token);
-    for (Done& done : waiters) done(account);
+    for (Waiter& waiter : waiters) waiter.done(account);
   }
 
  private:
+  struct Waiter {
+    int64_t joined_ns;
+    Done done;
+  };
   static constexpr int64_t kRefusalNs = 1'000'000'000;
 
-  absl::flat_hash_map<std::string, std::vector<Done>> waiters_;
+  absl::flat_hash_map<std::string, std::deque<Waiter>> waiters_;
   absl::flat_hash_map<std::string, int64_t> refused_until_ns_;
 };
 

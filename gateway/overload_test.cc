@@ -27,13 +27,6 @@ class DeadlineTest : public SessionTest {
     stats().set_now_ns(seconds * kSecond);
     FailOverdueCalls(database_.executor(), stats().now_ns());
   }
-  void RunAside(absl::AnyInvocable<void()> job,
-                absl::AnyInvocable<void()> done) override {
-    stats().set_now_ns(stats().now_ns() + side_wait_ns_);
-    SessionTest::RunAside(std::move(job), std::move(done));
-  }
-
-  int64_t side_wait_ns_ = 0;
 };
 
 TEST_F(DeadlineTest, OverdueCommandsOfEachKindNeverRun) {
@@ -95,16 +88,6 @@ TEST_F(DeadlineTest, CommandThatHasWrittenAPartIsCompleted) {
   while (store_.values.contains("from")) ASSERT_TRUE(store_.RunOne());
   At(60);
   EXPECT_EQ(Receive(), ":1\r\n");
-}
-
-TEST_F(DeadlineTest, SlowScriptDoesNotWaitForEver) {
-  facts_.quick_time = absl::ZeroDuration();
-  const std::vector<std::string> slow = {
-      "eval", "for i = 1, 1e5 do end return redis.call('incr', 'n')", "0"};
-  side_wait_ns_ = 6 * kSecond;
-  EXPECT_THAT(Do(slow), StartsWith("-TRYAGAIN nothing was written"));
-  side_wait_ns_ = 4 * kSecond;
-  EXPECT_EQ(Do(slow), ":1\r\n");
 }
 
 // Clients on one key, in ticks of 10 ms. The key serves one of them per tick.
@@ -170,7 +153,7 @@ TEST_F(StormTest, OverloadedKeyServesInTimeAndRecovers) {
 
 TEST_F(StormTest, BurstGetsTheWholeTimeout) {
   Arrive(1000);
-  Run(480, 0);
+  Run(420, 0);
   EXPECT_EQ(refused_, 0);
 }
 
@@ -199,6 +182,20 @@ TEST(LoginsTest, EqualTokensShareAnAttemptAndARefusal) {
   EXPECT_TRUE(logins.Join("a", kSecond, done));
   logins.Finish("b", kSecond, absl::UnavailableError("no coordinator"));
   EXPECT_TRUE(logins.Join("b", kSecond, done));
+}
+
+TEST(LoginsTest, EachWaiterHasItsOwnDeadline) {
+  Logins logins;
+  std::vector<bool> results;
+  const auto done = [&](const auto& account) {
+    results.push_back(account.ok());
+  };
+  EXPECT_TRUE(logins.Join("a", 0, done));
+  logins.FailOlderThan(kSecond);
+  EXPECT_FALSE(logins.Join("a", 2 * kSecond, done));
+  logins.FailOlderThan(kSecond);
+  logins.Finish("a", 3 * kSecond, static_cast<Account*>(nullptr));
+  EXPECT_THAT(results, testing::ElementsAre(false, true));
 }
 
 }  // namespace

@@ -188,6 +188,7 @@ class World final : public Session::Host {
   MemoryStore& memory() { return store_.memory; }
 
   Facts& facts() override { return facts_; }
+  FetchBudget& fetch_budget() override { return *budget_; }
   void OnProgress() override {}
   void Authenticate(
       std::string,
@@ -220,6 +221,8 @@ class World final : public Session::Host {
     facts_.quick_time =
         random_.Chance(0.3) ? absl::ZeroDuration() : absl::InfiniteDuration();
     visitors_.clear();
+    // Without any memory, all commands but the oldest wait and read again.
+    budget_ = random_.Chance(0.3) ? &no_memory_ : &any_memory_;
     visitors_.resize(1 + random_.Below(3));
     for (size_t i = 0; i < visitors_.size(); ++i) {
       visitors_[i].pipeline =
@@ -240,6 +243,7 @@ class World final : public Session::Host {
         visitors_[0].has_left = true;
         visitors_[0].session->Abandon();
       }
+      budget_->Grant();
       std::vector<Visitor*> ready;
       for (Visitor& visitor : visitors_) {
         if (visitor.CanSend() || !visitor.session->output().empty()) {
@@ -369,6 +373,9 @@ class World final : public Session::Host {
   ShuffledStore store_{&random_};
   std::array<Database, 2> gateways_{Database(&store_), Database(&store_)};
   Facts facts_;
+  FetchBudget no_memory_{0};
+  FetchBudget any_memory_;
+  FetchBudget* budget_ = &any_memory_;
   std::vector<Visitor> visitors_;
   int64_t leaves_at_ = -1;
 };

@@ -1,6 +1,7 @@
 #include "gateway/reply_queue.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace whale::gateway {
@@ -48,16 +49,55 @@ bool ReplyQueue::Hold(Call& call, size_t bytes) {
   call.state().held_bytes += bytes;
   gathered_bytes_ += bytes;
   const size_t max_bytes = facts_->max_reply_bytes;
-  if (call.state().held_bytes <= max_bytes / kMaxRunning) return true;
+  // Runs that split make more calls than may start.
+  if (call.state().held_bytes <= max_bytes / kMaxRunning &&
+      running_ <= kMaxRunning) {
+    return true;
+  }
   if (is_abandoned_) return false;
   return ReplyBytes() <= 2 * max_bytes ||
          (&call == calls_.front().get() && UnreadBytes() < max_bytes);
 }
 
+std::vector<Call*> ReplyQueue::Split(Call& run) {
+  Call::State& first = run.state();
+  gathered_bytes_ -= std::exchange(first.held_bytes, 0);
+  run.memory().Release();
+  std::vector<Call*> all = {&run};
+  std::vector<std::unique_ptr<Call>> added;
+  for (size_t i = 1; i <= first.further_gets; ++i) {
+    Call& call = *added.emplace_back(NewCall(&run.session()));
+    call.state() = {.command = first.command,
+                    .database = first.database,
+                    .arguments = {run[0], run[i + 1]},
+                    .key_hashes = {first.key_hashes[i]},
+                    .has_run = true,
+                    .ready_ns = first.ready_ns,
+                    .waits_since_ns = first.waits_since_ns};
+    call.KeepArguments();
+    call.reply().Start(run.reply().protocol_version());
+    all.push_back(&call);
+  }
+  first.arguments.resize(2);
+  first.key_hashes.resize(1);
+  running_ += first.further_gets;
+  joined_ -= std::exchange(first.further_gets, 0);
+  const auto place = std::ranges::find_if(
+      calls_, [&run](const auto& call) { return call.get() == &run; });
+  calls_.insert(place + 1, std::make_move_iterator(added.begin()),
+                std::make_move_iterator(added.end()));
+  return all;
+}
+
 void ReplyQueue::Defer(Call& call) {
-  call.reply().Clear();
   call.state().is_deferred = true;
   ++deferred_;
+  call.memory().Release();
+  Drop(call);
+}
+
+void ReplyQueue::Drop(Call& call) {
+  call.reply().Clear();
   expected_bytes_ = std::max(expected_bytes_, call.state().held_bytes);
   gathered_bytes_ -= std::exchange(call.state().held_bytes, 0);
 }
@@ -82,6 +122,8 @@ void ReplyQueue::OnFinished(Call& call) {
   if (is_abandoned_) call.reply().Clear();
   state.is_finished = true;
   --running_;
+  joined_ -= state.further_gets;
+  call.memory().Release();
   running_bytes_ -= state.argument_bytes;
   gathered_bytes_ -= std::exchange(state.held_bytes, 0);
   if (state.is_large_write) --large_writes_;
@@ -101,6 +143,10 @@ void ReplyQueue::OnFinished(Call& call) {
 void ReplyQueue::Abandon() {
   is_abandoned_ = true;
   std::string().swap(output_);
+  for (const auto& call : calls_) {
+    if (call->state().is_finished) call->reply().Clear();
+  }
+  finished_bytes_ = 0;
 }
 
 }  // namespace whale::gateway

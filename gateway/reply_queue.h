@@ -31,9 +31,21 @@ class ReplyQueue {
   Call& Add(std::unique_ptr<Call> call);
   // The call may fetch a value, and cannot be deferred.
   void CountAsLargeWrite(Call& call);
+  // The call's last argument is the key of a GET that has joined it.
+  void OnJoined(Call& call) {
+    const size_t bytes = call.arguments().back().size();
+    call.state().argument_bytes += bytes;
+    running_bytes_ += bytes;
+    ++call.state().further_gets;
+    ++joined_;
+  }
+  // Gives each GET of a run its own running call. The first is `run` itself.
+  std::vector<Call*> Split(Call& run);
   // As in Call.
   bool Hold(Call& call, size_t bytes);
   void Defer(Call& call);
+  // Forgets the call's reply and what it has held.
+  void Drop(Call& call);
   // Returns the first deferred call if it may run again; else null.
   Call* Resume();
   // The call may be reused after this.
@@ -44,6 +56,8 @@ class ReplyQueue {
   std::string& output() { return output_; }
   const std::deque<std::unique_ptr<Call>>& calls() const { return calls_; }
   size_t running() const { return running_; }  // deferred calls included
+  size_t joined() const { return joined_; }    // further GETs of running calls
+  size_t gathered_bytes() const { return gathered_bytes_; }
   size_t expected_bytes() const { return expected_bytes_; }
   bool has_deferred() const { return deferred_ > 0; }
   bool is_abandoned() const { return is_abandoned_; }
@@ -67,6 +81,7 @@ class ReplyQueue {
   std::vector<std::unique_ptr<Call>> spare_;
   std::string output_;
   size_t running_ = 0;
+  size_t joined_ = 0;
   size_t deferred_ = 0;
   size_t large_writes_ = 0;    // running ones
   size_t running_bytes_ = 0;   // of the arguments of running calls

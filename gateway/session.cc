@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -11,6 +12,7 @@
 #include "gateway/arguments.h"
 #include "gateway/command.h"
 #include "gateway/dispatch.h"
+#include "gateway/get_run.h"
 
 namespace whale::gateway {
 namespace {
@@ -62,15 +64,56 @@ Session::Session(Host* host, uint64_t id, std::string address,
     : host_(host),
       facts_(&host->facts()),
       stats_(&host->stats()),
+      fetch_budget_(&host->fetch_budget()),
       id_(id),
       address_(std::move(address)),
       first_database_(database),
       database_(database) {}
 
 void Session::Defer(Call& call) {
+  if (call.memory().is_refused()) return WaitForMemory(call);
   replies_.Defer(call);
   Run();
   host_->OnProgress();
+}
+
+void Session::WaitForMemory(Call& call) {
+  replies_.Drop(call);
+  call.memory().Wait(call, [this, &call](const absl::Status& status) {
+    if (!status.ok()) return call.FinishWithError(status);
+    if (replies_.is_abandoned()) return call.Finish();
+    const RequestScope scope = call.Requests();
+    // Not Dispatch: an attempt would wait for the memory that the call has.
+    const Command& command = call.command();
+    (command.across != nullptr ? command.across : command.run)(call);
+  });
+}
+
+void Session::DispatchLate(Call& call) {
+  if (database_ == nullptr) return Dispatch(call);
+  if ((call.command().flags & (kReads | kWrites)) != 0 && call.IsOverdue()) {
+    return call.FinishWithError(
+        WaitedTooLongFor("earlier commands of its connection"));
+  }
+  const RequestScope scope = call.Requests();
+  Dispatch(call);
+}
+
+// Later calls do not count, or a busy connection would never time out.
+void Session::OnProgressOf(const Call& call) {
+  if (&call != replies_.calls().front().get()) return;
+  progress_ns_ = stats_->now_ns();
+  is_stalled_ = false;
+}
+
+void Session::SplitRunOlderThan(int64_t time_ns) {
+  if (replies_.calls().empty()) return;
+  const Call& first = *replies_.calls().front();
+  GetRun* const run = first.run();
+  if (run != nullptr && run->has_first_reply() &&
+      first.state().ready_ns < time_ns) {
+    run->Split();
+  }
 }
 
 bool Session::RunAlone(Call& call) {
@@ -92,7 +135,8 @@ void Session::Run() {
   is_running_ = true;
   while (Call* const call = replies_.Resume()) {
     call->state().ready_ns = stats_->now_ns();
-    replies_.is_abandoned() ? call->Finish() : Dispatch(*call);
+    if (!is_stalled_) call->state().waits_since_ns = stats_->now_ns();
+    replies_.is_abandoned() ? call->Finish() : DispatchLate(*call);
   }
   uint64_t started = 0;
   while ((!is_over_ || IsReplaying()) && replies_.HasRoom() &&
@@ -191,21 +235,22 @@ Session::KeyMode Session::ModeOf(const Call& call) {
 }
 
 size_t Session::JoinGets(Call& call) {
-  // Long values go one by one, so that each can be deferred by itself.
+  // After longer replies, a run would probably split, and saves little.
   constexpr size_t kMaxRunBytes = 48 * 1024;
   Call::State& state = call.state();
-  if (state.is_queued || call.command().name != "get" ||
+  if (state.is_queued || is_stalled_ || call.command().name != "get" ||
       replies_.expected_bytes() > kMaxRunBytes) {
     return 0;
   }
-  while (call.size() <= ValueReads::kMaxGetsInRun) {
+  while (call.size() <= GetRun::kMaxGets) {
     const std::string_view key = parser_.TakeAnother(call[0]);
     if (key.empty()) break;
-    state.key_hashes.reserve(ValueReads::kMaxGetsInRun);
+    state.key_hashes.reserve(GetRun::kMaxGets);
     state.key_hashes.push_back(HashKey(key));
     state.arguments.push_back(key);
+    replies_.OnJoined(call);
   }
-  return state.further_gets = call.size() - 2;
+  return state.further_gets;
 }
 
 size_t Session::Start() {
@@ -215,7 +260,7 @@ size_t Session::Start() {
   if (!common_mode_) TrackKeysOf(call);
   call.reply().Start(protocol_version);
   call.state().database = selected_;
-  call.state().ready_ns = stats_->now_ns();
+  call.state().ready_ns = call.state().waits_since_ns = stats_->now_ns();
   if (!Check(call)) return 1;
   // While only reads run, no GET has to wait for its key.
   const size_t count = common_mode_ == KeyMode::kRead ? 1 + JoinGets(call) : 1;
@@ -228,7 +273,12 @@ size_t Session::Start() {
         calls.value() <= kTimingInterval ? count : kTimingInterval;
     call.state().started_ns = absl::GetCurrentTimeNanos();
   }
-  Dispatch(call);
+  if (is_stalled_) [[unlikely]] {
+    call.state().waits_since_ns = host_->InputTimeNs();
+    DispatchLate(call);
+  } else {
+    Dispatch(call);
+  }
   return count;
 }
 
@@ -316,16 +366,18 @@ void Session::Abandon() {
 
 void Session::GiveUp() {
   if (replies_.is_abandoned()) return;
+  is_over_ = true;
+  std::vector<GetRun*> runs;
+  for (const auto& call : replies_.calls()) {
+    if (call->run() != nullptr) runs.push_back(call->run());
+  }
+  for (GetRun* const run : runs) run->Split();
   Reply uncertain;
   uncertain.Error(
       "UNCERTAIN the gateway stops, and the cluster has not replied");
   std::string text = std::move(output());
   for (const auto& call : replies_.calls()) {
     text += (call->state().is_finished ? call->reply() : uncertain).text();
-    if (call->state().is_finished) continue;
-    for (int i = 0; i < call->state().further_gets; ++i) {
-      text += uncertain.text();
-    }
   }
   // The rest of an EXEC's array.
   const bool is_next_queued = next_ != nullptr && next_->state().is_queued;
@@ -337,7 +389,12 @@ void Session::GiveUp() {
 }
 
 void Session::OnFinished(Call& call) {
-  if (call.reply().text().starts_with('-')) OnError(call, call.reply());
+  if (call.reply().is_error()) {
+    OnError(call);
+  } else if (!is_running_) {
+    // One that ends within Run, such as MULTI, says nothing about the store.
+    OnProgressOf(call);
+  }
   if (call.state().timed_for > 0) {
     const int64_t time_ns =
         absl::GetCurrentTimeNanos() - call.state().started_ns;
@@ -358,7 +415,8 @@ void Session::OnFinished(Call& call) {
 }
 
 // Unknown commands and SELECT end within Start, so their arguments are valid.
-void Session::OnError(Call& call, Reply& error) {
+void Session::OnError(Call& call) {
+  Reply& error = call.reply();
   const std::string_view code = error.error_code();
   if (call.state().command == nullptr) {
     stats_->CountError(call.size() == 0 ? "" : call[0], code);
@@ -377,6 +435,12 @@ void Session::OnError(Call& call, Reply& error) {
     is_select_refused_ = true;
   }
   if (code == "TRYAGAIN" || code == "UNCERTAIN") facts_->readiness.Suspect();
+  if (code == "TRYAGAIN" || code == "UNCERTAIN" ||
+      (code == "OOM" && call.IsOverdue())) {
+    is_stalled_ = true;
+  } else if (!is_running_) {
+    OnProgressOf(call);
+  }
   // go-redis sends a whole pipeline again if its first reply is TRYAGAIN.
   if (code == "TRYAGAIN" && !facts_->has_plain_tryagain &&
       MayWriteAfter(call)) {
@@ -454,9 +518,9 @@ std::string Session::RedisFields(int database, const Activity& activity) const {
 }
 
 std::string Session::Describe() const {
-  return absl::StrCat(RedisFields(selected_, CurrentActivity()),
-                      " tot-cmds=", commands_, " running=", replies_.running(),
-                      "\n");
+  return absl::StrCat(
+      RedisFields(selected_, CurrentActivity()), " tot-cmds=", commands_,
+      " running=", replies_.running() + replies_.joined(), "\n");
 }
 
 // Without the last fields of Describe, because go-redis fails on those that

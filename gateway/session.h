@@ -42,6 +42,12 @@ class Session {
     virtual Facts& facts() = 0;
     // Of the thread that runs the session.
     virtual Stats& stats() { return facts().stats.front(); }
+    virtual FetchBudget& fetch_budget() {
+      thread_local FetchBudget unlimited;
+      return unlimited;
+    }
+    // By Stats::now_ns, all that the parser has had arrived by then.
+    virtual int64_t InputTimeNs() { return stats().now_ns(); }
     // A call has ended outside Run: there may be output, or room for input.
     virtual void OnProgress() = 0;
     // Finds out what a token permits. `done` runs now or later. The database
@@ -101,6 +107,8 @@ class Session {
   // As Abandon, but each command that has started gets a reply now: UNCERTAIN,
   // unless it is finished. Without a reply, libraries would send it again.
   void GiveUp();
+  // Sends the replies that a slow GET of their run has held back since then.
+  void SplitRunOlderThan(int64_t time_ns);
   // No call is running.
   bool is_idle() const { return replies_.running() == 0; }
   // All commands that have come are answered.
@@ -109,6 +117,11 @@ class Session {
   size_t held_bytes() const {
     return parser_.buffer_bytes() + replies_.held_bytes() +
            transaction_.held_bytes();
+  }
+
+  // The same without what the fetch budget counts.
+  size_t buffered_bytes() const {
+    return held_bytes() - replies_.gathered_bytes();
   }
 
   // Its line in CLIENT LIST.
@@ -154,9 +167,16 @@ class Session {
   ReplyQueue& replies() { return replies_; }
   void Defer(Call& call);
   void OnFinished(Call& call);
-  void OnError(Call& call, Reply& error);
+  FetchBudget& fetch_budget() { return *fetch_budget_; }
+  // No call's time has run for longer than since then; see deadline.h.
+  int64_t progress_ns() const { return progress_ns_; }
+  void OnProgressOf(const Call& call);
 
  private:
+  void OnError(Call& call);
+  // As Dispatch, for a call of which some time may have passed.
+  void DispatchLate(Call& call);
+  void WaitForMemory(Call& call);
   bool IsReplaying() const;
   // Makes the next call, if its command has come.
   bool TakeNext();
@@ -183,6 +203,7 @@ class Session {
   Host* const host_;
   Facts* const facts_;
   Stats* const stats_;
+  FetchBudget* const fetch_budget_;
   const uint64_t id_;
   const std::string address_;
   Database* const first_database_;
@@ -211,6 +232,12 @@ class Session {
   const int64_t connected_ns_ = stats_->now_ns();
   int64_t active_ns_ = connected_ns_;  // when a command last started
   uint64_t commands_ = 0;
+
+  int64_t progress_ns_ = 0;
+  // A call has got TRYAGAIN or UNCERTAIN, and there was no progress since. Only
+  // then does the time before a call's start count: it has not passed because
+  // the client was slow to read.
+  bool is_stalled_ = false;
 
   bool is_running_ = false;  // Run is on the stack
   bool is_over_ = false;

@@ -51,10 +51,14 @@ void SlowLog::Add(Call& call, int64_t now_ns) {
             .client_name = call.session().name};
   const std::lock_guard lock(mutex_);
   if (std::exchange(second_, second) != second) added_in_second_ = 0;
-  if (++added_in_second_ >= kMaxEntries) full_second_ = second;
-  item.id = next_id_++;
-  items_.push_front(std::move(item));
-  if (items_.size() > kMaxEntries) items_.pop_back();
+  const size_t count = 1 + call.state().further_gets;
+  for (size_t i = 1; i <= count && second > full_second_; ++i) {
+    if (count > 1) item.words = {"get", Abridged(call[i], kMaxLoggedKeyBytes)};
+    if (++added_in_second_ >= kMaxEntries) full_second_ = second;
+    item.id = next_id_++;
+    items_.push_front(item);
+    if (items_.size() > kMaxEntries) items_.pop_back();
+  }
 }
 
 std::deque<SlowLog::Item> SlowLog::Items() const {

@@ -23,6 +23,9 @@ namespace whale::gateway {
 // Further requests of a command wait. Each takes memory, and its timeout runs.
 inline constexpr size_t kMaxKeysInFlight = 256;
 
+// For Store::GetInto.
+inline constexpr size_t kAnyLength = 0;
+
 // A read that times out leaves nothing uncertain, even if its command writes.
 inline absl::Status AsReadFailure(const absl::Status& status) {
   return absl::IsDeadlineExceeded(status)
@@ -41,10 +44,14 @@ class Store {
   virtual ~Store() = default;
 
   virtual void Get(std::string_view key, Client::ReadDone&& done) = 0;
+  // As ClientInternals::GetInto.
   virtual void GetInto(std::string_view key, client::ReadSink* sink,
-                       uint32_t index) {
-    Get(key, [sink, index](absl::StatusOr<ReadResult>&& read) {
+                       uint32_t index, size_t max_bytes) {
+    Get(key, [sink, index, max_bytes](absl::StatusOr<ReadResult>&& read) {
       if (!read.ok()) return sink->OnNoValue(index, read.status());
+      if (max_bytes != kAnyLength && read->value.size() > max_bytes) {
+        return sink->OnTooLong(index, read->value.size());
+      }
       sink->OnValue(index, {.value = read->value, .typed = read->typed});
     });
   }
@@ -83,6 +90,30 @@ class ClusterStore : public Store {
   virtual void RefreshMembers() {}
   // Differs between clusters.
   virtual uint64_t cluster_hash() const { return 0; }
+
+ protected:
+  // A request that starts now has so much less time than Deadline::reply_ns.
+  int64_t waited_ns() const { return waited_ns_; }
+
+ private:
+  friend class RequestScope;
+  int64_t waited_ns_ = 0;
+};
+
+// While it lives, requests get only the time that their command has left. One
+// without a scope, such as for the next page of a list, gets the whole time.
+class RequestScope {
+ public:
+  RequestScope(ClusterStore* store, int64_t waited_ns)
+      : store_(*store),
+        outer_ns_(std::exchange(store->waited_ns_, waited_ns)) {}
+  RequestScope(const RequestScope&) = delete;
+  RequestScope& operator=(const RequestScope&) = delete;
+  ~RequestScope() { store_.waited_ns_ = outer_ns_; }
+
+ private:
+  ClusterStore& store_;
+  const int64_t outer_ns_;
 };
 
 }  // namespace whale::gateway

@@ -31,6 +31,11 @@ constexpr int64_t kMaxDrainNs = 1'000'000'000;
 constexpr int64_t kDrainTickNs = 20'000'000;
 // With the default --timeout, one is 1 s. Jedis waits 2 s for a reply.
 constexpr int64_t kShortWaitsPerTimeout = 5;
+// A GET's reply waits so long for the others of its run, and at most half more.
+constexpr int64_t kMaxRunWaitNs = 50'000'000;
+// A client with a backlog of replies that takes none for so long is not
+// reading.
+constexpr int64_t kMaxReadPauseNs = 100'000'000;
 
 }  // namespace
 
@@ -178,7 +183,7 @@ void Worker::ListClients(Session::Host::ClientsDone done, size_t next,
 
 void Worker::AfterShortWait(absl::AnyInvocable<void()> task) {
   waiting_tasks_.emplace_back(
-      stats_->now_ns() + facts_->max_wait_ns / kShortWaitsPerTimeout,
+      stats_->now_ns() + facts_->deadline.timeout_ns / kShortWaitsPerTimeout,
       std::move(task));
 }
 
@@ -200,7 +205,8 @@ void Worker::Run() {
     has_worked |= ServeListed(begin_ns);
     has_worked |= PollStore();
     has_worked |= ServeListed(begin_ns);
-    if (has_worked) LimitMemory();
+    LimitMemory();
+    has_worked |= !listed_.empty();
     const int64_t now_ns = clock_.NowNs();
     if (IsDone(now_ns)) return;
     if (now_ns >= delayed_until_ns_) ListDelayed();
@@ -229,6 +235,7 @@ bool Worker::PollStore() {
         ClientInternals::SkipNextLook(*account->client);
       if (account->client->Poll() == 0) break;
       has_worked = true;
+      if (held_bytes_ > options_.buffer_bytes) break;
     }
   }
   return has_worked;
@@ -237,14 +244,16 @@ bool Worker::PollStore() {
 // Until something comes on a socket, from the store, or from another thread.
 void Worker::Sleep(int64_t now_ns) {
   if (!delayed_.empty()) return ListDelayed();
-  int64_t most_ns = tick_at_ns_ - now_ns;
-  if (!waiting_tasks_.empty()) {
+  int64_t most_ns = std::min(tick_at_ns_, split_at_ns_) - now_ns;
+  if (fetch_budget_.has_waiters()) most_ns = std::min(most_ns, kMaxReadPauseNs);
+  if (!waiting_tasks_.empty() || !logins_.empty() ||
+      fetch_budget_.has_waiters()) {
     most_ns = std::min(most_ns, sweep_at_ns_ - now_ns);
   }
   for (const auto& account : accounts_.all()) {
     most_ns = std::min(
         most_ns, absl::ToInt64Nanoseconds(account->client->PrepareWait()));
-    if (!account->database.executor().queues().empty()) {
+    if (account->database.executor().needs_sweeps()) {
       most_ns = std::min(most_ns, sweep_at_ns_ - now_ns);
     }
   }
@@ -253,16 +262,30 @@ void Worker::Sleep(int64_t now_ns) {
 
 void Worker::AdvanceTime(int64_t now_ns) {
   stats_->set_now_ns(now_ns);
+  if (now_ns >= split_at_ns_) SplitSlowRuns(now_ns);
   if (now_ns < sweep_at_ns_) return;
-  sweep_at_ns_ = now_ns + SweepIntervalNs(*facts_);
+  sweep_at_ns_ = now_ns + facts_->deadline.sweep_ns();
   for (const auto& account : accounts_.all()) {
     FailOverdueCalls(account->database.executor(), now_ns);
   }
+  fetch_budget_.FailOverdue();
+  // An attempt that began at once has failed by then, with a better message.
+  logins_.FailOlderThan(now_ns - facts_->deadline.reply_ns() -
+                        facts_->deadline.sweep_ns());
   while (!waiting_tasks_.empty() && waiting_tasks_.front().first < now_ns) {
     auto task = std::move(waiting_tasks_.front().second);
     waiting_tasks_.pop_front();
     task();
   }
+}
+
+void Worker::SplitSlowRuns(int64_t now_ns) {
+  std::erase_if(with_runs_, [now_ns](Connection* connection) {
+    connection->session().SplitRunOlderThan(now_ns - kMaxRunWaitNs);
+    connection->has_runs = connection->session().replies().joined() > 0;
+    return !connection->has_runs;
+  });
+  split_at_ns_ = with_runs_.empty() ? INT64_MAX : now_ns + kMaxRunWaitNs / 2;
 }
 
 bool Worker::TakeTasks() {
@@ -305,19 +328,36 @@ bool Worker::ServeListed(int64_t now_ns) {
   serving_.swap(listed_);
   for (Connection* const connection : serving_) {
     connection->is_listed = connection->is_delayed = false;
+    const int64_t blocked_ns = connection->waiting_since_ns();
     if (!connection->Serve(now_ns)) List(connection);
-    const size_t held = connection->held_bytes();
-    held_bytes_ += held - connection->counted_bytes;
-    connection->counted_bytes = held;
+    // Its socket was full, and has taken more.
+    if (blocked_ns != INT64_MAX &&
+        blocked_ns != connection->waiting_since_ns()) {
+      const bool has_more = connection->waiting_since_ns() != INT64_MAX;
+      drains_until_ns_ = has_more ? now_ns + kMaxReadPauseNs : 0;
+    }
+    Count(connection);
+    if (connection->session().replies().joined() > 0 &&
+        !std::exchange(connection->has_runs, true)) {
+      with_runs_.push_back(connection);
+      split_at_ns_ = std::min(split_at_ns_, now_ns + kMaxRunWaitNs / 2);
+    }
     if (connection->is_closed() && connection->is_idle()) Remove(connection);
   }
   serving_.clear();
   return true;
 }
 
+void Worker::Count(Connection* connection) {
+  const size_t held = connection->held_bytes();
+  held_bytes_ += held - std::exchange(connection->counted_bytes, held);
+  fetch_budget_.SetBuffered(held_bytes_, stats_->now_ns() < drains_until_ns_);
+}
+
 void Worker::Remove(Connection* connection) {
   if (connection->is_listed) std::erase(listed_, connection);
   std::erase(delayed_, connection);
+  if (connection->has_runs) std::erase(with_runs_, connection);
   held_bytes_ -= connection->counted_bytes;
   connections_.erase(connection);
   --clients_;
@@ -405,7 +445,18 @@ void Worker::ContinueDrain(Connection* connection, int64_t now_ns,
 }
 
 void Worker::LimitMemory() {
-  if (held_bytes_ <= options_.buffer_bytes) return;
+  // One turn may have filled the buffers of many clients.
+  for (size_t bytes = held_bytes_; bytes > options_.buffer_bytes;) {
+    const size_t freed_bytes = CutOffLargest();
+    if (freed_bytes == 0) break;
+    bytes -= std::min(bytes, freed_bytes);
+  }
+  if (!fetch_budget_.has_waiters()) return;
+  fetch_budget_.SetBuffered(held_bytes_, stats_->now_ns() < drains_until_ns_);
+  fetch_budget_.Grant();
+}
+
+size_t Worker::CutOffLargest() {
   Connection* largest = nullptr;
   for (const auto& [connection, owner] : connections_) {
     if (connection->is_closed()) continue;
@@ -414,10 +465,11 @@ void Worker::LimitMemory() {
       largest = connection;
     }
   }
-  if (largest == nullptr) return;
+  if (largest == nullptr) return 0;
   ++facts_->cut_off;
   largest->CutOff();
   List(largest);
+  return largest->counted_bytes;
 }
 
 }  // namespace whale::gateway

@@ -33,8 +33,8 @@
 namespace whale::gateway {
 
 struct WorkerOptions {
-  // Memory for what came from all clients and is to be sent to them. If it is
-  // exceeded, the client that holds most is cut off.
+  // Memory for requests, replies, and what commands fetch (fetch_budget.h). If
+  // the first two exceed it, the client that holds most is cut off.
   uint64_t buffer_bytes = 256 << 20;
   // A client that takes nothing for so long, although it was sent something, is
   // cut off.
@@ -80,6 +80,9 @@ class Worker {
 
   Facts& facts() { return *facts_; }
   Stats& stats() { return *stats_; }
+  FetchBudget& fetch_budget() { return fetch_budget_; }
+  // Notes how much memory the connection holds now.
+  void Count(Connection* connection);
   // The connection has something to do.
   void List(Connection* connection);
   // The connection has replies, but commands that came with theirs still run.
@@ -123,6 +126,9 @@ class Worker {
   void CutOffIfStalled(Connection* connection, int64_t now_ns);
   void Probe(int64_t now_ns);
   void LimitMemory();
+  // Returns what it has held; 0 if no connection is open.
+  size_t CutOffLargest();
+  void SplitSlowRuns(int64_t now_ns);
   void Remove(Connection* connection);
   void Watch(const Account& account);
   absl::StatusOr<Account*> AccountOf(
@@ -142,6 +148,7 @@ class Worker {
   std::vector<absl::AnyInvocable<void()>> tasks_;  // guarded by mutex_
   std::atomic<size_t> clients_ = 0;
 
+  FetchBudget fetch_budget_{options_.buffer_bytes};
   Accounts accounts_;
   Logins logins_;
   Account* own_ = nullptr;          // of the gateway
@@ -151,7 +158,10 @@ class Worker {
   std::vector<Connection*> serving_;
   std::vector<Connection*> delayed_;  // by ListSoon
   int64_t delayed_until_ns_ = INT64_MAX;
-  size_t held_bytes_ = 0;  // by all connections
+  size_t held_bytes_ = 0;               // by all connections
+  int64_t drains_until_ns_ = 0;         // see FetchBudget::SetBuffered
+  std::vector<Connection*> with_runs_;  // they may have runs of GETs
+  int64_t split_at_ns_ = INT64_MAX;
   int64_t tick_at_ns_ = 0;
   int64_t sweep_at_ns_ = 0;
   int64_t probe_at_ns_ = 0;

@@ -6,6 +6,7 @@
 #include "gateway/command.h"
 #include "gateway/dispatch.h"
 #include "gateway/exec/draft.h"
+#include "gateway/script_cache.h"
 
 namespace whale::gateway {
 namespace {
@@ -72,26 +73,38 @@ void RunRename(Call& call) {
 struct RenameAcrossGroups final : StepInParts {
   using StepInParts::StepInParts;
 
+  // Not the value itself, since a step that waits must hold no memory.
+  struct Copied {
+    uint64_t version = 0;
+    std::string sha;
+  };
+  static Copied CopiedOf(const Entry& source) {
+    return {source.version(), Sha1Hex(source.value())};
+  }
+
   void Run(Draft& draft) override {
     const int database = call.database();
     const Entry& source = draft.entry(database, call[1]);
-    next_copy = source.Copy();
     continues = false;
     if (parts == 0) {
       has_overwritten = draft.Exists(database, call[2]);
       continues = BeginRename(call, draft);
+      if (continues) next_copy = CopiedOf(source);
       return;
     }
-    if (source.version() == copy.version()) {
+    if (source.version() == copy.version) {
       ReplyRenamed(call, /*is_done=*/true);
       return draft.mutable_entry(database, call[1]).Delete();
     }
     Entry& target = draft.mutable_entry(database, call[2]);
-    if (!target.exists() || target.value() != copy.value()) {
+    if (!target.exists() || Sha1Hex(target.value()) != copy.sha) {
       return draft.Fail("another client has changed both keys");
     }
     continues = source.exists() && parts < kMaxRenameAttempts;
-    if (continues) return CopyToTarget(call, draft, source, database);
+    if (continues) {
+      next_copy = CopiedOf(source);
+      return CopyToTarget(call, draft, source, database);
+    }
     if (has_overwritten) {
       return draft.Fail("another client has changed the old key");
     }
@@ -110,8 +123,8 @@ struct RenameAcrossGroups final : StepInParts {
            "both keys";
   }
 
-  Entry copy;  // the source as the last part has written it
-  Entry next_copy;
+  Copied copy;  // the source as the last part has written it
+  Copied next_copy;
   bool has_overwritten = false;
 };
 

@@ -17,13 +17,17 @@ void Fanout::ForEach(size_t count, std::function<void(size_t)> request,
 
 void Fanout::Arrive() {
   --in_flight_;
+  if (next_ < count_ || (in_flight_ == 0 && error_.ok())) call_.OnProgress();
   Continue();
 }
 
 void Fanout::Continue() {
-  while (next_ < count_ && in_flight_ < kMaxKeysInFlight) {
-    ++in_flight_;
-    request_(next_++);
+  if (next_ < count_) {
+    const RequestScope scope = call_.Requests();
+    while (next_ < count_ && in_flight_ < kMaxKeysInFlight) {
+      ++in_flight_;
+      request_(next_++);
+    }
   }
   if (in_flight_ > 0) return;
   if (!error_.ok()) return FinishWithFailure(error_);

@@ -46,7 +46,10 @@ void Walk(Call& call, int database, ListOptions options, PageTaker take) {
   call.KeepArguments();
   WalkKeys(call.session().database()->store(database), std::move(options),
            [&call, take = std::move(take)](auto& page) mutable {
-             if (page.ok()) return take(*page);
+             if (page.ok()) {
+               call.OnProgress();
+               return take(*page);
+             }
              call.FinishWithError(page.status());
              return false;
            });
@@ -160,6 +163,7 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
   const PageTaker take =
       [&call, search, pattern = Glob(search.pattern), bytes = size_t{0},
        keys = std::vector<std::string>()](ListResult& page) mutable {
+        const size_t before = bytes + keys.size() * sizeof(std::string);
         for (ListedKey& listed : page.keys) {
           if (!pattern.Matches(listed.key)) continue;
           bytes += keys.emplace_back(std::move(listed.key)).size();
@@ -167,6 +171,11 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
         if (bytes > kMostKeyBytes) {
           call.FinishWithError(
               "ERR the keys have more than 64 MiB together; use SCAN");
+          return false;
+        }
+        const size_t added = bytes + keys.size() * sizeof(std::string) - before;
+        if (call.draft() == nullptr && !call.Hold(added)) {
+          call.Defer();
           return false;
         }
         const std::optional<uint64_t> cursor =
@@ -322,6 +331,7 @@ class Flush final : public Fanout {
     store_.ListKeys(options_, [this, self = shared_from_this()](
                                   absl::StatusOr<ListResult> page) {
       if (!page.ok()) return FinishWithFailure(AsReadFailure(page.status()));
+      call_.OnProgress();
       page_ = *std::move(page);
       DeletePage();
     });

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,14 +12,10 @@
 #include "gateway/command.h"
 #include "gateway/commands/fanout.h"
 #include "gateway/exec/draft.h"
+#include "gateway/mget_reads.h"
 
 namespace whale::gateway {
 namespace {
-
-// That one MGET may return.
-constexpr size_t kMostValueBytes = 64 << 20;
-constexpr char kValuesTooLong[] =
-    "the values have more than 64 MiB together; get fewer at a time";
 
 // DEL and EXISTS.
 void RunOnExisting(Call& call) {
@@ -47,10 +42,10 @@ void RunMGet(Call& call) {
     call.CountLookup(key, entry.exists());
     if (!entry.exists() || entry.is_typed()) {
       reply.Null();
-    } else if ((bytes += entry.value().size()) <= kMostValueBytes) {
+    } else if ((bytes += entry.value().size()) <= kMaxMGetBytes) {
       reply.Bulk(entry.value());
     } else {
-      return reply.Error(std::string("ERR ") + kValuesTooLong);
+      return reply.Error(std::string("ERR ") + kMGetTooLong);
     }
   }
 }
@@ -119,65 +114,33 @@ class WriteKeys final : public Fanout {
   int64_t deleted_ = 0;
 };
 
-// EXISTS and MGET.
-class ReadKeys final : public Fanout {
+// EXISTS.
+class CountKeys final : public Fanout {
  public:
   using Fanout::Fanout;
 
   void Start() {
     call_.KeepArguments();
-    if (call_.command().name == "mget") values_.resize(is_hit_.size());
     ForEach(
         is_hit_.size(),
         [this](size_t i) {
-          call_.store().Get(call_[i + 1], OnRead([this, i](auto& read) {
-                              if (read.ok()) Take(i, *read);
+          call_.store().Get(call_[i + 1], OnRead([this, i](const auto& read) {
+                              is_hit_[i] = read.ok();
                             }));
         },
         [this] { Finish(); });
   }
 
  private:
-  void Take(size_t i, ReadResult& read) {
-    is_hit_[i] = true;
-    if (values_.empty() || read.typed || is_deferred_) return;
-    bytes_ += read.value.size();
-    if (bytes_ > kMostValueBytes) {
-      Fail(absl::InvalidArgumentError(kValuesTooLong));
-    } else if (call_.Hold(read.value.size())) {
-      values_[i] = std::move(read.value);
-    } else {
-      is_deferred_ = true;
-      Stop();
-    }
-  }
-
   void Finish() {
-    if (is_deferred_) return call_.Defer();
     for (size_t i = 0; i < is_hit_.size(); ++i) {
       call_.CountLookup(call_[i + 1], is_hit_[i]);
     }
-    Reply& reply = call_.reply();
-    if (values_.empty()) {
-      reply.Integer(std::ranges::count(is_hit_, true));
-    } else {
-      reply.Array(values_.size());
-    }
-    for (std::optional<std::string>& value : values_) {
-      if (value) {
-        reply.Bulk(*value);
-        value.reset();
-      } else {
-        reply.Null();
-      }
-    }
+    call_.reply().Integer(std::ranges::count(is_hit_, true));
     call_.Finish();
   }
 
-  std::vector<std::optional<std::string>> values_;  // empty: only counts
-  size_t bytes_ = 0;
   std::vector<bool> is_hit_ = std::vector<bool>(call_.size() - 1);
-  bool is_deferred_ = false;
 };
 
 // MSETNX: looks whether all keys are absent, writes them on that condition, and
@@ -264,12 +227,12 @@ constexpr Command kSeveralKeys[] = {
     {"unlink", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
      &RunOnExisting, &FanOut<WriteKeys>},
     {"exists", -2, kReads | kAtomic, kOnlyKeys, "generic",
-     "Counts those of the keys that exist", &RunOnExisting, &FanOut<ReadKeys>},
+     "Counts those of the keys that exist", &RunOnExisting, &FanOut<CountKeys>},
     {"touch", -2, kReads | kAtomic, kOnlyKeys, "generic",
-     "Counts those of the keys that exist", &RunOnExisting, &FanOut<ReadKeys>},
+     "Counts those of the keys that exist", &RunOnExisting, &FanOut<CountKeys>},
     {"mget", -2, kReads | kAtomic, kOnlyKeys, "string",
      "Returns the values of keys", &RunMGet,
-     [](Call& call) { call.ReadValues(/*is_mget=*/true); }},
+     [](Call& call) { call.ReadAsMGet(); }},
     {"mset", -3, kWrites | kAtomic, kKeyValuePairs, "string",
      "Sets the values of keys", &RunMSet, &FanOut<WriteKeys>},
     {"msetnx", -3, kWrites | kAtomic, kKeyValuePairs, "string",

@@ -134,8 +134,7 @@ constexpr Command kStrings[] = {
     {"get", 2, kReads | kOnString, kOneKey, "string",
      "Returns the value of a key",
      [](Call& call) {
-       call.size() > 2 ? call.ReadValues(/*is_mget=*/false)
-                       : call.Read(&ReplyValue);
+       call.size() > 2 ? call.ReadAsRun() : call.Read(&ReplyValue);
      }},
     {"set", -3, kUpdating, kOneKey, "string",
      "Sets the value of a key, on conditions and for a time if asked", &RunSet},

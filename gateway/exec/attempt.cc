@@ -17,6 +17,9 @@ namespace {
 constexpr int kMaxSharedLosses = 3;
 // One run of all steps holds up its thread for so many times `quick_time`.
 constexpr int kQuickTimesPerRun = 4;
+// A run takes no further step after so many bytes of replies. Each of a
+// thousand steps may reply with the same large value.
+constexpr size_t kMaxRunReplyBytes = 4 << 20;
 
 // A lone step keeps its place for so many losses. Then the others get a try.
 constexpr int kLossesPerPlace = 64;
@@ -52,14 +55,16 @@ bool NoteLoss(Step& step, const std::string& key) {
   std::erase(step.contended, key);
   step.contended.push_back(key);
   if (step.losses++ == 0) step.first_lost = absl::Now();
-  return absl::Now() - step.first_lost < step.call.facts().max_losing_time;
+  return absl::Now() - step.first_lost < step.call.facts().max_losing_time &&
+         step.call.WaitedNs() <= step.call.facts().deadline.overdue_ns();
 }
 
 }  // namespace
 
 void Attempt::Start(Executor* executor, Step& first) {
   const auto attempt =
-      std::make_shared<Attempt>(executor, first.call.session().database());
+      std::make_shared<Attempt>(executor, first.call.session().database(),
+                                &first.call.session().fetch_budget());
   attempt->Take(first);
   attempt->TakeWaiting();
   attempt->early_steps_ = attempt->steps_.size();
@@ -71,12 +76,15 @@ void Attempt::Start(Executor* executor, Step& first) {
 }
 
 void Attempt::Yield(int round_trips) {
-  if (round_trips == 0) return Read();
-  database_.cluster().Observe(queues_.front()->key,
-                              [self = shared_from_this(), round_trips](
-                                  const absl::StatusOr<Observation>& read) {
-                                self->Yield(read.ok() ? round_trips - 1 : 0);
-                              });
+  if (round_trips == 0 || oldest().IsOverdue()) return Read();
+  const RequestScope scope = oldest().Requests();
+  database_.cluster().Observe(
+      queues_.front()->key, [self = shared_from_this(), round_trips](
+                                const absl::StatusOr<Observation>& read) {
+        if (!read.ok() && self->FailOnlyOverdue(AsReadFailure(read.status())))
+          return;
+        self->Yield(read.ok() ? round_trips - 1 : 0);
+      });
 }
 
 void Attempt::Take(Step& step) {
@@ -127,16 +135,21 @@ bool Attempt::MayTake(const Step& step) const {
          (step.losses < kMaxSharedLosses ||
           (first().losses > 0 &&
            first().contended.back() == step.contended.back())) &&
+         HaveSimilarDeadlines(first().call, step.call) &&
          KeyQueues::IsNext(step, this);
 }
 
 void Attempt::KeepFirst(size_t count) {
   for (; steps_.size() > count; steps_.pop_back()) {
     for (KeyQueue* const queue : steps_.back()->queues) --queue->taken;
+    steps_.back()->call.reply().Clear();
   }
 }
 
 void Attempt::Release(bool are_done) {
+  if (!are_done) {
+    for (Step* const step : steps_) step->call.reply().Clear();
+  }
   for (KeyQueue* const queue : queues_) {
     if (are_done) queue->DropTaken();
     queue->taken = 0;
@@ -147,12 +160,17 @@ void Attempt::Release(bool are_done) {
 
 void Attempt::Read() {
   if (draft_.keys.has_read_more_than(MaxKeysOf(first()))) return OnTooLarge();
+  if (!draft_.keys.has_wanted()) return OnRead();
+  const RequestScope scope = oldest().Requests();
   ObserveKeys(
       &database_.cluster(), draft_.keys.TakeWanted(),
       [this](Observation observation) {
+        if (memory_.is_refused() || draft_.keys.has_read_more_than(SIZE_MAX))
+          return false;
         if (observation.found) draft_.times.clear();
         draft_.keys.Add(std::move(observation));
-        return !draft_.keys.has_read_more_than(SIZE_MAX);
+        if (draft_.keys.reads() % kMaxKeysInFlight == 0) OnProgress();
+        return ReserveMemory() && !draft_.keys.has_read_more_than(SIZE_MAX);
       },
       [self = shared_from_this()](const absl::Status& status) {
         if (status.ok()) return self->OnRead();
@@ -161,14 +179,23 @@ void Attempt::Read() {
 }
 
 void Attempt::OnRead() {
+  if (memory_.is_refused()) return WaitForMemory();
   if (draft_.keys.has_read_more_than(SIZE_MAX)) return OnTooLarge();
   if (fetches_++ == 0) TakeWaiting();
   if (draft_.keys.has_wanted()) return Read();
   if (first().lists == nullptr) return Run();
   if (fetches_ > kMaxRunsAcrossGroups) return OnTooLarge();
+  if (!first().lists->has_wanted()) return Run();
+  const RequestScope scope = oldest().Requests();
   first().lists->ReadWanted(
-      &database_, [self = shared_from_this()](const absl::Status& status) {
-        status.ok() ? self->Run() : self->OnError(status, false);
+      &database_,
+      [this] {
+        first().call.OnProgress();
+        return ReserveMemory();
+      },
+      [self = shared_from_this()](const absl::Status& status) {
+        if (!status.ok()) return self->OnError(status, false);
+        self->memory_.is_refused() ? self->WaitForMemory() : self->Run();
       });
 }
 
@@ -180,37 +207,24 @@ void Attempt::Run() {
   OnRun();
 }
 
-void Attempt::RunAside() {
-  Session& session = first().call.session();
-  const Stats& stats = session.stats();
-  const int64_t deadline_ns = stats.now_ns() + session.facts().max_wait_ns;
-  steps_run_ = 0;
-  session.RunAside(
-      [this, &stats, deadline_ns] {
-        if (stats.now_ns() <= deadline_ns || first().has_written()) RunSteps();
-      },
-      [self = shared_from_this()] {
-        if (self->steps_run_ > 0) return self->OnRun();
-        self->OnError(WaitedTooLongFor("other slow scripts"),
-                      /*may_be_of_one=*/false);
-      });
-}
-
 void Attempt::RunSteps() {
   draft_.keys.BeginRun();
-  draft_.next_time = draft_.written_bytes = steps_run_ = 0;
+  draft_.next_time = draft_.written_bytes = steps_run_ = reply_bytes_ = 0;
   absl::Duration left = kQuickTimesPerRun * first().call.facts().quick_time;
   for (Step* const step : steps_) {
     left -= Draft::RunStep(step, &draft_);
     ++steps_run_;
+    reply_bytes_ += step->call.reply().text().size();
     if (step->effects.stop != Stop::kNone || step->uses_several_keys ||
-        left < absl::ZeroDuration()) {
+        left < absl::ZeroDuration() || reply_bytes_ > kMaxRunReplyBytes) {
       break;
     }
   }
 }
 
 void Attempt::OnRun() {
+  decoded_bytes_ = draft_.keys.DecodedBytes();
+  if (!ReserveMemory()) return WaitForMemory();
   Step& last = *steps_[steps_run_ - 1];
   if (draft_.keys.has_wanted() && last.plan.keys.empty() && queues_.empty() &&
       !last.runs_alone) {
@@ -221,6 +235,8 @@ void Attempt::OnRun() {
     return executor_.Submit(last);
   }
   if (draft_.keys.has_wanted() || (last.lists && last.lists->has_wanted())) {
+    // A script follows a chain of keys.
+    if (fetches_ > 2) OnProgress();
     return Read();
   }
   const Stop stop = last.effects.stop;
@@ -249,7 +265,7 @@ void Attempt::Commit() {
     });
   } else if (first().spans_groups && !batch_.mutations.empty()) {
     first().Record();
-    WriteKeyByKey(first().call, std::move(batch_));
+    WriteKeyByKey(first().call, std::move(batch_), shared_from_this());
     Release(/*are_done=*/true);
     return executor_.Continue();
   }
@@ -261,19 +277,24 @@ void Attempt::Commit() {
                                           std::optional<size_t> failed) {
     self->OnCommitted(status, failed);
   };
-  if (IsOneWrite(batch_) &&
-      !(draft_.has_batches && draft_.keys.NeedsTombstone())) {
-    return CommitAsWrite(&database_.cluster(), batch_, std::move(done));
+  const bool is_write = IsOneWrite(batch_) &&
+                        !(draft_.has_batches && draft_.keys.NeedsTombstone());
+  if (!is_write && !FitsInBatch(batch_)) return OnTooLarge();
+  const RequestScope scope = oldest().Requests();
+  if (is_write) {
+    CommitAsWrite(&database_.cluster(), batch_, std::move(done));
+  } else {
+    database_.cluster().Commit(batch_, std::move(done));
   }
-  if (!FitsInBatch(batch_)) return OnTooLarge();
-  database_.cluster().Commit(batch_, std::move(done));
+  has_writes_ = !batch_.mutations.empty();
+  FreeValues();
 }
 
 void Attempt::OnCommitted(const absl::Status& status,
                           std::optional<size_t> failed) {
   if (status.ok()) return Conclude();
   if (!failed) {
-    return OnError(batch_.mutations.empty() ? AsReadFailure(status) : status,
+    return OnError(has_writes_ ? status : AsReadFailure(status),
                    absl::IsResourceExhausted(status) ||
                        absl::IsUnimplemented(status) ||
                        absl::IsInvalidArgument(status));
@@ -339,6 +360,7 @@ void Attempt::OnLost(const std::string& key) {
 }
 
 void Attempt::OnError(const absl::Status& status, bool may_be_of_one) {
+  if (absl::IsUnavailable(status) && FailOnlyOverdue(status)) return;
   // An idle client learns of a split from the refusal of its batch.
   const bool was_split =
       absl::IsInvalidArgument(status) && may_be_of_one &&

@@ -11,11 +11,15 @@
 // A step that stops leaves with all later ones, and the others run again
 // without it. So a failure undoes only its own writes.
 //
-// Thread-safety: none. Ownership: it lives as long as the store or the side
-// thread has a callback of it.
+// Its requests end at the earliest deadline of its steps. If the fetch budget
+// refuses its memory, it drops all values, waits, and reads again.
+//
+// Thread-safety: none. Ownership: it lives as long as the store, the budget or
+// the side thread has a callback of it.
 #ifndef WHALE_GATEWAY_EXEC_ATTEMPT_H_
 #define WHALE_GATEWAY_EXEC_ATTEMPT_H_
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -32,11 +36,28 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
   // REQUIRES: the step is first in all its queues.
   static void Start(Executor* executor, Step& first);
-  Attempt(Executor* executor, Database* database)
-      : executor_(*executor), database_(*database) {}
+  Attempt(Executor* executor, Database* database, FetchBudget* budget)
+      : executor_(*executor), database_(*database), budget_(*budget) {}
+
+  // For sweeps, while it is in Executor::aside.
+  void CheckDeadlineAside();
 
  private:
+  enum class Aside : uint8_t { kWaits, kRuns, kGivenUp };
+
   Step& first() const { return *steps_.front(); }
+
+  // Time and memory; in attempt_limits.cc.
+  const Call& oldest() const;
+  void OnProgress();
+  // Returns false if none is overdue. Else the others return to their queues.
+  bool FailOnlyOverdue(const absl::Status& status);
+  // Returns false if the attempt must call WaitForMemory.
+  bool ReserveMemory();
+  void WaitForMemory();
+  // The store has its own copy of the writes.
+  void FreeValues();
+  void RunAside();
 
   // Which steps it has.
   void Take(Step& step);
@@ -52,7 +73,6 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void Read();
   void OnRead();
   void Run();
-  void RunAside();
   void RunSteps();
   void OnRun();
   void Commit();
@@ -67,6 +87,11 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
 
   Executor& executor_;
   Database& database_;
+  FetchBudget& budget_;
+  FetchBudget::Share memory_;
+  size_t reply_bytes_ = 0;    // of the last run
+  size_t decoded_bytes_ = 0;  // likewise
+  std::atomic<Aside> aside_ = Aside::kWaits;
   std::vector<Step*> steps_;
   std::vector<KeyQueue*> queues_;
   size_t planned_keys_ = 0;
@@ -77,6 +102,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   size_t steps_run_ = 0;  // by the last run
   Draft::Shared draft_;
   Batch batch_;
+  bool has_writes_ = false;  // the batch had some when it was sent
 };
 
 }  // namespace whale::gateway

@@ -4,13 +4,12 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
-#include "absl/strings/str_cat.h"
+#include "gateway/exec/attempt.h"
 #include "gateway/exec/step.h"
 
 namespace whale::gateway {
 namespace {
 
-constexpr int64_t kSweepsPerTimeout = 50;
 // Refused clients return at once, so a shorter wait costs more CPU time.
 constexpr int64_t kSweepsUntilShed = 2;
 // They keep an overloaded key busy until the refused clients are back.
@@ -38,7 +37,7 @@ void ChooseToShed(const KeyQueue& queue, int64_t now_ns, CallSet* shed) {
     const bool has_begun =
         step != nullptr && (step->has_written() || step->losses > 0);
     if (!has_begun && now_ns - call.state().ready_ns >
-                          kSweepsUntilShed * SweepIntervalNs(call.facts())) {
+                          kSweepsUntilShed * call.facts().deadline.sweep_ns()) {
       shed->insert(&call);
     }
   }
@@ -53,7 +52,7 @@ CallSet JudgeQueues(const std::vector<KeyQueue*>& queues, int64_t now_ns) {
                                    .served = queue->served,
                                    .failed = queue->failed};
     const Facts& facts = queue->waiters.back().call->facts();
-    if (queue->overload.OnSweep(sweep, facts.max_wait_ns)) {
+    if (queue->overload.OnSweep(sweep, facts.deadline.timeout_ns)) {
       overloaded.push_back(queue);
     }
   }
@@ -62,31 +61,19 @@ CallSet JudgeQueues(const std::vector<KeyQueue*>& queues, int64_t now_ns) {
   return shed;
 }
 
-bool IsOverdue(const Call& call, int64_t now_ns) {
-  const Facts& facts = call.facts();
-  const int64_t late_ns = now_ns + SweepIntervalNs(facts) -
-                          call.state().ready_ns - facts.max_wait_ns;
-  const Step* const step = call.step();
-  if (late_ns <= 0 || step == nullptr) return late_ns > 0;
-  // One that has lost a conflict began in time.
-  return !step->has_written() &&
-         (step->losses == 0 ||
-          absl::Nanoseconds(late_ns) > facts.max_losing_time);
-}
-
 }  // namespace
 
-int64_t SweepIntervalNs(const Facts& facts) {
-  return facts.max_wait_ns / kSweepsPerTimeout;
-}
-
 void FailOverdueCalls(Executor& executor, int64_t now_ns) {
+  // A copy, since the next calls of their clients may join it.
+  const std::vector<Attempt*> aside(executor.aside().begin(),
+                                    executor.aside().end());
+  for (Attempt* const attempt : aside) attempt->CheckDeadlineAside();
   const std::vector<KeyQueue*> queues = executor.queues().WithBacklog();
   const CallSet shed = JudgeQueues(queues, now_ns);
   std::vector<Step*> overdue;
   for (KeyQueue* const queue : queues) {
     const auto leaves = [&](const KeyQueue::Waiter& waiter) {
-      if (!IsOverdue(*waiter.call, now_ns) && !shed.contains(waiter.call)) {
+      if (!waiter.call->IsOverdue() && !shed.contains(waiter.call)) {
         return false;
       }
       ++queue->failed;
@@ -111,10 +98,11 @@ void FailOverdueCalls(Executor& executor, int64_t now_ns) {
   executor.Continue();
 }
 
-absl::Status WaitedTooLongFor(const char* what) {
-  return absl::UnavailableError(
-      absl::StrCat("nothing was written: the command waited for ", what,
-                   " until the gateway's --timeout"));
+bool HaveSimilarDeadlines(const Call& first, const Call& next) {
+  const int64_t half_ns = first.facts().deadline.reply_ns() / 2;
+  if (first.WaitedNs() < half_ns && next.WaitedNs() < half_ns) return true;
+  return next.RequestTimeNs() <= 2 * first.RequestTimeNs() &&
+         first.RequestTimeNs() <= 2 * next.RequestTimeNs();
 }
 
 }  // namespace whale::gateway

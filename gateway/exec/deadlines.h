@@ -1,10 +1,9 @@
 // Fails the calls that have waited too long for their keys, so that a backlog
 // ends with its load.
 //
-// A call's time runs while no earlier call of its own client is in its way,
-// whether or not that client is still connected. Periodic sweeps cost a call
-// that does not wait nothing. Each fails the calls that would be overdue at the
-// next one, so none starts late.
+// gateway/deadline.h says how a call's time runs. It does so whether or not the
+// client is still connected. Periodic sweeps cost a call that does not wait
+// nothing.
 //
 // At an overloaded key (overload.h), a sweep also fails the calls that the last
 // two have seen, except for the newest. The others keep their order.
@@ -15,17 +14,17 @@
 
 #include <cstdint>
 
-#include "absl/status/status.h"
 #include "gateway/exec/executor.h"
 #include "gateway/facts.h"
 
 namespace whale::gateway {
 
-int64_t SweepIntervalNs(const Facts& facts);
 // REQUIRES: no call or callback of the executor is on the stack.
 void FailOverdueCalls(Executor& executor, int64_t now_ns);
-// Becomes TRYAGAIN.
-absl::Status WaitedTooLongFor(const char* what);
+
+// Returns true if two calls may share a request. It ends at the earlier of
+// their deadlines, which must not make a fresh write UNCERTAIN.
+bool HaveSimilarDeadlines(const Call& first, const Call& next);
 
 }  // namespace whale::gateway
 

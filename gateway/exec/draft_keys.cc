@@ -54,6 +54,15 @@ void DraftKeys::Add(Observation observation) {
   read_bytes_ += slot.read->value_bytes();
 }
 
+size_t DraftKeys::DecodedBytes() const {
+  size_t bytes = 0;
+  for (const auto& [key, slot] : slots_) {
+    if (slot.read) bytes += slot.read->decoded_bytes();
+    if (slot.written) bytes += slot.written->decoded_bytes();
+  }
+  return bytes;
+}
+
 void DraftKeys::BeginRun() {
   std::erase_if(slots_, [](const auto& slot) { return !slot.second.read; });
   for (auto& [key, slot] : slots_) {

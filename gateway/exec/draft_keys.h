@@ -65,6 +65,13 @@ class DraftKeys {
            reads_ + wanted_.size() > max_keys;
   }
 
+  size_t reads() const { return reads_; }
+  // With their slots.
+  size_t fetched_bytes() const { return read_bytes_ + reads_ * sizeof(Slot); }
+  size_t DecodedBytes() const;
+  // Frees the keys. Only WatcherAt still works.
+  void DropValues() { slots_.clear(); }
+
   // Forgets the last run, and keeps the reads.
   void BeginRun();
   // With kNothing, the caller replaces the key's value and TTL, or deletes it.

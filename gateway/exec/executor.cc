@@ -7,6 +7,7 @@
 
 #include "common/units.h"
 #include "gateway/exec/attempt.h"
+#include "gateway/exec/deadlines.h"
 #include "gateway/session.h"
 
 namespace whale::gateway {
@@ -40,11 +41,24 @@ bool Merges(const Mutation& first, const Mutation& next, int64_t* sum) {
          (!appends || std::cmp_less_equal(*sum, kMaxValueBytes));
 }
 
+// Nothing was written. If the request has ended at the deadline of its oldest
+// call, the others wait again.
+void SpareThoseWithTimeLeft(KeyQueue* queue) {
+  const auto begin = queue->waiters.begin();
+  const auto spared = std::stable_partition(
+      begin, begin + queue->taken,
+      [](const KeyQueue::Waiter& waiter) { return waiter.call->IsOverdue(); });
+  if (spared != begin) queue->taken = spared - begin;
+}
+
 }  // namespace
 
 void Executor::Start(std::unique_ptr<Step> step) {
   Step& started = *step;
   started.call.Adopt(std::move(step));
+  if (started.call.IsOverdue()) {
+    return started.Fail(WaitedTooLongFor("earlier commands of its connection"));
+  }
   if (started.plan.is_one_group) return Submit(started);
   started.effects.stop = Stop::kNotAtomic;
   started.call.reply().Error(
@@ -131,6 +145,8 @@ ptrdiff_t Executor::CountDirect(const KeyQueue& queue) {
   ptrdiff_t count = 1;
   while (count < max && queue.waiters[count].is_direct &&
          Merges(mutation, queue.waiters[count].call->mutation(), &sum)) {
+    if (!HaveSimilarDeadlines(*first.call, *queue.waiters[count].call))
+      return count;
     ++count;
   }
   return count == max || first.call->step() != nullptr ? count : 0;
@@ -149,6 +165,11 @@ void Executor::SendDirect(KeyQueue* queue, ptrdiff_t count) {
     }
     sum.value = suffix;
   }
+  const Call* oldest = queue->waiters.front().call;
+  for (const auto& waiter : std::span(queue->waiters).subspan(1, count - 1)) {
+    if (waiter.call->WaitedNs() > oldest->WaitedNs()) oldest = waiter.call;
+  }
+  const RequestScope scope = oldest->Requests();
   store_->Write(sum, [this, queue](absl::StatusOr<WriteResult>&& result) {
     OnDirect(queue, std::move(result));
   });
@@ -160,6 +181,7 @@ void Executor::OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result) {
   if (result.ok()) {
     outcome = {true, result->number, std::move(result->old_value)};
   } else if (!DependsOnKey(result.status())) {
+    if (absl::IsUnavailable(result.status())) SpareThoseWithTimeLeft(queue);
     return FinishDirect(queue, result.status());
   } else {
     outcome = OutcomeOfRefusal(sent.front().call->mutation(), result.status());

@@ -10,6 +10,7 @@
 #define WHALE_GATEWAY_EXEC_EXECUTOR_H_
 
 #include <cstddef>
+#include <list>
 #include <memory>
 #include <string_view>
 
@@ -41,6 +42,9 @@ class Executor {
 
   // --- For attempts and deadlines ---
   KeyQueues& queues() { return queues_; }
+  // Those that wait for the side thread or run there, in their order.
+  std::list<Attempt*>& aside() { return aside_; }
+  bool needs_sweeps() const { return !queues_.empty() || !aside_.empty(); }
   // Starts what is due.
   void Continue();
   // The step of a call in this queue. A mutation gets one when it needs it.
@@ -56,6 +60,7 @@ class Executor {
 
   ClusterStore* const store_;
   KeyQueues queues_;
+  std::list<Attempt*> aside_;
   bool is_continuing_ = false;  // Continue is on the stack
 };
 

@@ -48,7 +48,8 @@ void RequireVersion(uint64_t version, Mutation* mutation) {
 
 class KeyByKey final : public Fanout {
  public:
-  KeyByKey(Call* call, Batch batch) : Fanout(call), batch_(std::move(batch)) {}
+  KeyByKey(Call* call, Batch batch, std::shared_ptr<const void> memory)
+      : Fanout(call), batch_(std::move(batch)), memory_(std::move(memory)) {}
 
   void Start() {
     ForEach(
@@ -75,6 +76,7 @@ class KeyByKey final : public Fanout {
   }
 
   const Batch batch_;  // its conditions are sorted by key
+  const std::shared_ptr<const void> memory_;
 };
 
 }  // namespace
@@ -110,8 +112,10 @@ void CommitAsWrite(ClusterStore* store, const Batch& batch,
   });
 }
 
-void WriteKeyByKey(Call& call, Batch batch) {
-  std::make_shared<KeyByKey>(&call, std::move(batch))->Start();
+void WriteKeyByKey(Call& call, Batch batch,
+                   std::shared_ptr<const void> memory) {
+  std::make_shared<KeyByKey>(&call, std::move(batch), std::move(memory))
+      ->Start();
 }
 
 }  // namespace whale::gateway

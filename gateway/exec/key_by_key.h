@@ -4,6 +4,7 @@
 #ifndef WHALE_GATEWAY_EXEC_KEY_BY_KEY_H_
 #define WHALE_GATEWAY_EXEC_KEY_BY_KEY_H_
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -30,7 +31,9 @@ void CommitAsWrite(ClusterStore* store, const Batch& batch,
 // A put keeps the batch's condition on its own key, so it loses no update of
 // another client. If that fails, the reply is UNCERTAIN, or TRYAGAIN if nothing
 // was written. A delete needs no condition: it could as well have come later.
-void WriteKeyByKey(Call& call, Batch batch);
+//
+// `memory` accounts for the batch, and is kept as long.
+void WriteKeyByKey(Call& call, Batch batch, std::shared_ptr<const void> memory);
 
 }  // namespace whale::gateway
 

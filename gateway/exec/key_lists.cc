@@ -28,14 +28,14 @@ const KeyLists::Keys* KeyLists::Find(int database, const std::string& prefix) {
   return nullptr;
 }
 
-void KeyLists::ReadWanted(Database* cluster,
+void KeyLists::ReadWanted(Database* cluster, std::function<bool()> on_page,
                           absl::AnyInvocable<void(const absl::Status&)> done) {
   if (lists_.size() + wanted_.size() > kMaxLists) return done(OverListLimits());
   if (wanted_.empty()) return done(absl::OkStatus());
   const Name name = wanted_.extract(wanted_.begin()).value();
   WalkKeys(
       cluster->store(name.first), {.prefix = name.second},
-      [this, cluster, &keys = lists_[name],
+      [this, cluster, &keys = lists_[name], on_page = std::move(on_page),
        done = std::move(done)](absl::StatusOr<ListResult>& page) mutable {
         for (size_t i = 0; page.ok() && i < page->keys.size(); ++i) {
           bytes_ += page->keys[i].key.size() + kListedKeyOverheadBytes;
@@ -45,8 +45,12 @@ void KeyLists::ReadWanted(Database* cluster,
           done(page.ok() ? OverListLimits() : AsReadFailure(page.status()));
           return false;
         }
+        if (!on_page()) {
+          done(absl::OkStatus());
+          return false;
+        }
         if (!page->cursor.empty()) return true;
-        ReadWanted(cluster, std::move(done));
+        ReadWanted(cluster, std::move(on_page), std::move(done));
         return false;
       });
 }

@@ -9,6 +9,7 @@
 #define WHALE_GATEWAY_EXEC_KEY_LISTS_H_
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -36,10 +37,12 @@ class KeyLists {
 
   // Returns null, and wants the list, if it has not been read.
   const Keys* Find(int database, const std::string& prefix);
+  size_t bytes() const { return bytes_; }
   bool has_wanted() const { return !wanted_.empty(); }
   // Reads the wanted lists. `done` runs at once if there are none, and may
   // destroy this. kInvalidArgument: the lists are too many or too long.
-  void ReadWanted(Database* cluster,
+  // It ends early, with incomplete lists, if `on_page` returns false.
+  void ReadWanted(Database* cluster, std::function<bool()> on_page,
                   absl::AnyInvocable<void(const absl::Status&)> done);
 
  private:

@@ -71,7 +71,9 @@ void Step::Conclude() {
     owner.DropStep();
     return RunAcrossGroups(owner);
   }
-  if (!plan.may_write && !owner.Hold(owner.reply().text().size())) {
+  // Its attempt has counted the reply in the fetch budget.
+  if (!plan.may_write &&
+      !owner.session().replies().Hold(owner, owner.reply().text().size())) {
     owner.DropStep();
     return owner.Defer();
   }
@@ -87,6 +89,7 @@ void StepInParts::Conclude() {
   if (!continues) return Step::Conclude();
   Record();
   ++parts;
+  call.OnProgress();
   call.session().database()->executor().Submit(*this);
 }
 

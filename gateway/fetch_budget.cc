@@ -1,0 +1,105 @@
+#include "gateway/fetch_budget.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/check.h"
+#include "common/planted_bug.h"
+#include "gateway/call.h"
+#include "gateway/facts.h"
+
+namespace whale::gateway {
+namespace {
+
+constexpr size_t kMaxSmallShareBytes = 64 * 1024;
+
+}  // namespace
+
+void FetchBudget::Share::ShrinkTo(size_t bytes) {
+  if (bytes < bytes_ && budget_ != nullptr) budget_->Resize(*this, bytes);
+}
+
+void FetchBudget::Share::Wait(const Call& call, Done done) {
+  WHALE_CHECK(is_refused());
+  // A command on many keys learns its need bit by bit, and would otherwise
+  // start again for each of them.
+  if (std::exchange(has_waited_, true)) needed_bytes_ *= 2;
+  ShrinkTo(0);
+  budget_->waiters_.emplace(ticket_, Waiter{this, &call, std::move(done)});
+}
+
+FetchBudget::~FetchBudget() {
+  while (Share* const share = shares_.PopFront()) share->budget_ = nullptr;
+}
+
+bool FetchBudget::Grow(Share& share, size_t bytes) {
+  if (share.budget_ == nullptr) {
+    share.budget_ = this;
+    share.ticket_ = ++last_ticket_;
+    shares_.PushBack(&share);
+  }
+  bytes = (bytes / kStepBytes + 1) * kStepBytes;
+  const bool may_exceed =
+      &share == shares_.front() && (!is_draining_ || share.has_waited_);
+  if (share.is_refused() || !(may_exceed || Fits(share, bytes))) {
+    share.needed_bytes_ = std::max(share.needed_bytes_, bytes);
+    return false;
+  }
+  Resize(share, bytes);
+  return true;
+}
+
+bool FetchBudget::Fits(const Share& share, size_t bytes) const {
+  if (Planted("fetches-ignore-budget")) return true;
+  const size_t more_bytes = bytes - share.bytes_;
+  if (bytes <= kMaxSmallShareBytes) {
+    return small_bytes_ + more_bytes <= limit_bytes_ / 8;
+  }
+  if (has_waiters() && waiters_.begin()->first < share.ticket_) return false;
+  return buffered_bytes_ + used_bytes_ + more_bytes <= limit_bytes_ / 4 * 3;
+}
+
+void FetchBudget::Resize(Share& share, size_t bytes) {
+  if (share.bytes_ <= kMaxSmallShareBytes) small_bytes_ -= share.bytes_;
+  if (bytes <= kMaxSmallShareBytes) small_bytes_ += bytes;
+  used_bytes_ += bytes - std::exchange(share.bytes_, bytes);
+}
+
+void FetchBudget::Remove(Share& share) {
+  Resize(share, 0);
+  client::IntrusiveList<Share, Share>::Remove(&share);
+  share.budget_ = nullptr;
+  share.has_waited_ = false;
+  if (std::exchange(share.needed_bytes_, 0) > 0) waiters_.erase(share.ticket_);
+}
+
+void FetchBudget::Grant() {
+  while (has_waiters()) {
+    Waiter& first = waiters_.begin()->second;
+    Share& share = *first.share;
+    const bool may_exceed =
+        &share == shares_.front() &&
+        (!is_draining_ ||
+         first.call->WaitedNs() > first.call->facts().deadline.timeout_ns / 2);
+    if (!may_exceed && !Fits(share, share.needed_bytes_)) return;
+    Resize(share, std::exchange(share.needed_bytes_, 0));
+    Done done = std::move(first.done);
+    waiters_.erase(waiters_.begin());
+    done(absl::OkStatus());
+  }
+}
+
+void FetchBudget::FailOverdue() {
+  std::vector<Done> overdue;
+  for (auto next = waiters_.begin(); next != waiters_.end();) {
+    Waiter& waiter = (next++)->second;
+    if (!waiter.call->IsOverdue()) continue;
+    overdue.push_back(std::move(waiter.done));
+    waiter.share->Release();
+  }
+  // Only now, because their clients' next commands may wait, too.
+  for (Done& done : overdue) done(WaitedTooLongFor("memory (--buffer-bytes)"));
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,93 @@
+// A store for tests whose shards can stall. Their requests then time out as
+// those of the real client do, by the clock of the gateway's thread.
+//
+// Thread-safety: none. Ownership: its arguments outlive it.
+#ifndef WHALE_GATEWAY_TESTING_STALLING_STORE_H_
+#define WHALE_GATEWAY_TESTING_STALLING_STORE_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "gateway/facts.h"
+#include "gateway/store.h"
+
+namespace whale::gateway {
+
+class StallingStore final : public ClusterStore {
+ public:
+  StallingStore(ClusterStore* healthy, const Facts* facts)
+      : healthy_(*healthy), facts_(*facts) {}
+
+  void Get(std::string_view key, Client::ReadDone&& done) override {
+    if (StallsRead(key)) return Stall(std::move(done));
+    healthy_.Get(key, std::move(done));
+  }
+  void Observe(std::string_view key, Client::ObserveDone done) override {
+    if (StallsRead(key)) return Stall(std::move(done));
+    healthy_.Observe(key, std::move(done));
+  }
+  void ListKeys(const ListOptions& options, Client::ListDone done) override {
+    if (StallsRead("")) return Stall(std::move(done));
+    healthy_.ListKeys(options, std::move(done));
+  }
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override {
+    if (!Stalls(mutation.key)) return healthy_.Write(mutation, std::move(done));
+    ++stalled_writes;
+    Stall(std::move(done));
+  }
+  void Commit(const Batch& batch, CommitDone done) override {
+    if (!Stalls("")) return healthy_.Commit(batch, std::move(done));
+    ++stalled_writes;
+    Stall([done = std::move(done)](const absl::Status& status) mutable {
+      done(status, std::nullopt);
+    });
+  }
+  void WaitReplicated(absl::Duration timeout, Client::WaitDone done) override {
+    healthy_.WaitReplicated(timeout, std::move(done));
+  }
+  uint32_t cluster_version() const override {
+    return healthy_.cluster_version();
+  }
+  KeyPlacement placement() const override { return healthy_.placement(); }
+
+  // Ends the stalled requests whose time is over.
+  void Expire() {
+    while (!stalled_.empty() && stalled_.begin()->first <= now_ns()) {
+      stalled_.extract(stalled_.begin()).mapped()(timeout);
+    }
+  }
+
+  // New requests for keys that begin with this stall.
+  std::optional<std::string> stalled_prefix;
+  bool serves_reads = false;  // even those
+  // kUnavailable stands for requests that could not be sent.
+  absl::Status timeout = absl::DeadlineExceededError("no reply");
+  int stalled_writes = 0;
+
+ private:
+  using Fail = absl::AnyInvocable<void(const absl::Status&)>;
+
+  int64_t now_ns() const { return facts_.stats.front().now_ns(); }
+  bool Stalls(std::string_view key) const {
+    return stalled_prefix && key.starts_with(*stalled_prefix);
+  }
+  bool StallsRead(std::string_view key) const {
+    return !serves_reads && Stalls(key);
+  }
+  void Stall(Fail fail) {
+    stalled_.emplace(now_ns() + facts_.deadline.reply_ns() - waited_ns(),
+                     std::move(fail));
+  }
+
+  ClusterStore& healthy_;
+  const Facts& facts_;
+  std::multimap<int64_t, Fail> stalled_;  // by deadline
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_TESTING_STALLING_STORE_H_
