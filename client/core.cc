@@ -386,7 +386,7 @@ size_t Core::Impl::Step() {
     PumpLinks();
   TakeEvents();
   RunTimers();
-  const size_t callbacks = RunCallbacks();
+  const size_t callbacks = finished_.empty() ? 0 : RunCallbacks();
   PumpLinks();
   stepping_ = false;
   return callbacks;

@@ -55,7 +55,7 @@ void Output::Consume(size_t bytes) {
       copied_bytes_ -= part;
       // Copies are sent in the order of their chunks. An open Reserve may have
       // kept a chunk that was sent before.
-      ReleaseSentChunks();
+      if (chunks_.front().sent == chunks_.front().used) ReleaseSentChunks();
       chunks_.front().sent += part;
       ReleaseSentChunks();
     }

@@ -127,8 +127,9 @@ size_t TcpFabric::TakeQueued(std::span<Event> events) {
 }
 
 void TcpFabric::ServeListed() {
-  serving_.swap(listed_);  // all keep their room
   taken_bytes_ = 0;
+  if (listed_.empty()) return;
+  serving_.swap(listed_);  // all keep their room
   for (const ConnectionId id : serving_) {
     Connection* c = Find(id);
     if (c == nullptr || c->state != State::kOpen) continue;

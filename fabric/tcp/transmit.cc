@@ -74,6 +74,7 @@ void TcpFabric::MarkUnsent(Connection& c) {
 }
 
 void TcpFabric::FlushMessages() {
+  if (unsent_.empty()) return;
   sending_.swap(unsent_);  // both keep their room
   for (const ConnectionId id : sending_) {
     Connection* c = Find(id);
