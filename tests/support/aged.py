@@ -14,6 +14,8 @@ FULL_AT_SPLIT = 0.25  # it needs space for a copy of half the keys
 MAX_FOR_PUTS = 0.92  # the status counts capacity up to here
 MIN_OVERWRITES = 3
 HOT_KEYS = 8  # their records die young, so that the history has dead ones, too
+# With many more, the history would be the cheapest to clean, and yield on a busy machine.
+HOT_WRITES = 0.1
 
 
 class AgedCluster:
@@ -52,14 +54,14 @@ class AgedCluster:
 
     def overwrite(self, pools: float) -> None:
         for _ in range(int(pools * self.pool_bytes / self.value_bytes)):
-            is_hot = self._random.random() < 0.3
+            is_hot = self._random.random() < HOT_WRITES
             self._put(self._random.randrange(HOT_KEYS if is_hot else len(self.writes)))
 
     def fail_over(self) -> None:
         server = self._primary()
         self.cluster.kill(server)
         self.cluster.wait_until_served_by(*set(self.servers) - {server})
-        self.overwrite(0.05)
+        self.overwrite(SEGMENT_BYTES / self.pool_bytes)
         self.cluster.start(server)
         self.cluster.wait_until_served_by(*self.servers)
 
