@@ -173,6 +173,9 @@ std::string Program::UnknownFlag(const Command& command,
                                  const std::string& word,
                                  const std::vector<std::string>& words) const {
   std::string text = "there is no flag " + word.substr(0, word.find('='));
+  if (command.flag_hints.contains(word)) {
+    return absl::StrCat(text, "; ", command.flag_hints.at(word));
+  }
   if (absl::StartsWith(word, "--")) {
     const std::string name = word.substr(2, word.find('=') - 2);
     const std::string nearest = Nearest(name, command.options.names());

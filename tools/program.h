@@ -31,6 +31,8 @@ struct Command {
   CLI::App* app;
   Options options;
   std::function<int()> run;
+  // What to do instead of a flag that people know from a similar program.
+  std::map<std::string, std::string> flag_hints;
 };
 
 class Program {

@@ -156,6 +156,11 @@ const char* WhyNoEffect(const std::string& name) {
   if (name == "fieldlengthhistogram") {
     return "fieldlengthdistribution is not histogram";
   }
+  if (name == "exportfile" || name == "exporter" || name == "measurementtype" ||
+      name == "status.interval" || absl::StartsWith(name, "hdrhistogram.")) {
+    return "this harness has no such property; use --json, or the Java YCSB "
+           "with Whale's binding (docs/ycsb.md)";
+  }
   return "this harness has no such property";
 }
 
@@ -169,7 +174,9 @@ std::vector<std::string> WarningsOf(PropertyReader& in) {
        {std::pair{"readallfields", true}, std::pair{"writeallfields", true},
         std::pair{"readallfieldsbyname", false}}) {
     if (in.Flag(name).value_or(honoured) != honoured) {
-      warn(name, "a record is one value, which is read and written whole");
+      warn(name,
+           "a record is one value, which is read and written whole; for single "
+           "fields, run the Java YCSB with Whale's binding (docs/ycsb.md)");
     }
   }
   for (const auto& entry : in.unread()) {

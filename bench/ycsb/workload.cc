@@ -123,12 +123,14 @@ Chooser::Chooser(const Workload& workload, InsertSequence* sequence,
   if (workload.distribution != Distribution::kZipfian) return;
   // As in YCSB, there is room for twice the expected inserts. So the popular
   // records stay the same while new ones come.
-  const bool has_room =
-      operations != kNoOperationLimit && first_ + count_ == sequence->loaded();
-  const double inserts = has_room ? static_cast<double>(operations) *
-                                        workload.inserts / sequence->processes()
-                                  : 0;
-  zipfian_.emplace(count_ + static_cast<uint64_t>(std::min(2 * inserts, 1e18)));
+  const double inserts = operations != kNoOperationLimit
+                             ? static_cast<double>(operations) *
+                                   workload.inserts / sequence->processes()
+                             : 0;
+  // YCSB's range includes its upper end. Its size is the modulus of a hash, so
+  // with one record less, all popular records would be others.
+  zipfian_.emplace(count_ + 1 +
+                   static_cast<uint64_t>(std::min(2 * inserts, 1e18)));
 }
 
 OperationKind Chooser::NextKind() {
@@ -162,7 +164,9 @@ uint64_t Chooser::NextRecord() {
 }
 
 uint64_t Chooser::NextZipfian() {
-  const uint64_t stored = sequence_->stored() - first_;
+  // The records after this client's part may not have been loaded.
+  const bool is_last_part = first_ + count_ == sequence_->loaded();
+  const uint64_t stored = is_last_part ? sequence_->stored() - first_ : count_;
   uint64_t drawn = zipfian_->Next(prng_);
   for (int i = 0; drawn >= stored && i < kMaxRedraws; ++i) {
     drawn = zipfian_->Next(prng_);

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <thread>
 #include <vector>
@@ -30,6 +31,24 @@ void ExpectShares(std::string_view name, double read, double update,
   EXPECT_NEAR(shares[1], update, 0.01) << name;
   EXPECT_NEAR(shares[2], insert, 0.01) << name;
   EXPECT_NEAR(shares[3], modify, 0.01) << name;
+}
+
+// Of 1,000 records. Also checks that all choices are within the range.
+int64_t Hottest(const char* workload, const RecordRange& range) {
+  InsertSequence sequence(1000);
+  Chooser chooser(*WorkloadByName(workload), &sequence, 1, range,
+                  /*operations=*/1000);
+  std::vector<int> counts(range.CountAmong(1000));
+  for (int i = 0; i < 20'000; ++i)
+    ++counts.at(chooser.NextRecord() - range.first);
+  return range.first + (std::ranges::max_element(counts) - counts.begin());
+}
+
+// The numbers are those of the Java YCSB.
+TEST(Chooser, ZipfianHeatsTheRecordsThatYcsbDoes) {
+  EXPECT_EQ(Hottest("a", {}), 144);
+  EXPECT_EQ(Hottest("e", {}), 903);
+  EXPECT_EQ(Hottest("a", {.first = 100, .count = 500}), 139);
 }
 
 TEST(Workload, MixesAreYcsbs) {

@@ -22,6 +22,16 @@ WORKLOAD = ("\ufeff# scans of ordered keys\r\n"
             "fieldcount=2\r\nfieldlengthdistribution=uniform\r\ntable=users\r\n")
 
 
+class FlagsTest(unittest.TestCase):
+    def test_flags_of_the_java_ycsb_get_a_hint(self):
+        for theirs, ours in (("-threads 8", "--threads"), ("-target 100", "--rate"),
+                             ("-load", "--phase load"), ("-t", "--phase run"), ("-s", "--quiet"),
+                             ("-db site.ycsb.BasicDB", "binding")):
+            refused = run(WHALE, "bench", "ycsb", "--cluster", f"127.0.0.1:{PORT}",
+                          *theirs.split(), code=2)
+            self.assertRegex(refused.stderr.decode(), f"no flag {theirs.split()[0]}; .*{ours}")
+
+
 class YcsbTest(unittest.TestCase):
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))

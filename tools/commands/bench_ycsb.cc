@@ -567,6 +567,16 @@ void RegisterBenchYcsb(Program& program) {
       "Loads the records, runs the operations, prints YCSB's summary. A record "
       "is one key and one\nvalue; an update writes the whole value. A property "
       "without effect is named in a warning.");
+  command.flag_hints = {
+      {"-threads", "write --threads"},
+      {"-target", "write --rate"},
+      {"-load", "write --phase load"},
+      {"-t", "write --phase run"},
+      {"-s", "progress lines are printed unless you give --quiet"},
+      {"-l", "progress lines have no label"},
+      {"-db",
+       "name the cluster with --cluster, or run the Java YCSB with Whale's "
+       "binding (docs/ycsb.md)"}};
   auto flags = std::make_shared<YcsbFlags>();
   Options& options = command.options;
   flags->options = &options;
