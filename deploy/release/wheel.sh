@@ -37,9 +37,12 @@ for file in "${libraries[@]}"; do
 done
 for file in "$private"/*; do
   patchelf "${renames[@]}" "$file"
+  # A RUNPATH would hide the interpreter's RPATH. A Python of conda would then get the system's
+  # libstdc++, which is too old for its own modules.
   # shellcheck disable=SC2016  # the loader expands it
-  patchelf --set-rpath '$ORIGIN' "$file"
+  patchelf --force-rpath --set-rpath '$ORIGIN' "$file"
 done
+"$here/weaken.py" "$private"/*
 copy_licenses unpacked/whale/lib/licenses "${libraries[@]}" /usr/include/xxhash.h
 
 minor=$(manylinux_of "$library" "$module" "${libraries[@]}")

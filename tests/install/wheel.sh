@@ -8,8 +8,9 @@
 set -euo pipefail
 wheel=$(realpath "${1:?usage: wheel.sh WHEEL WHALE [--alone]}")
 whale=$(realpath "$2")
+support=$(realpath "$(dirname "$0")/../support")
 # shellcheck source=tests/support/cluster.sh
-source "$(dirname "$0")/../support/cluster.sh"
+source "$support/cluster.sh"
 cd "$work"
 start_dev --tls --fabric tcp --dir "$work/data" --redis-port 0 --pool-bytes 256MiB
 /usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-index --target site "$wheel"
@@ -40,5 +41,12 @@ else
   put_between '' "$use_grpc"
   put_between 'import ctypes; other = ctypes.CDLL("libgrpc.so", ctypes.RTLD_GLOBAL)' \
     'assert not other.grpc_is_initialized()'
+  "$support/clashing_grpc.sh" "$work/libgrpc.so.999"
+  load_clashing="import ctypes; assert ctypes.CDLL('$work/libgrpc.so.999').has_own_objects()"
+  put_between "$load_clashing" ''
+  put_between '' "$load_clashing"
+  if readelf -d site/whale/lib/libwhale.so.0 site/whale/lib/whale/* | grep RUNPATH; then
+    fail "a RUNPATH hides the libstdc++ of a Python of conda"
+  fi
 fi
 echo "the wheel is good"
