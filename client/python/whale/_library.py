@@ -8,6 +8,7 @@ from ctypes import (POINTER, Structure, c_char_p, c_int, c_int64, c_size_t,
 from typing import Any
 
 from ._errors import Unimplemented
+from ._other_grpc import guard_imports
 
 GET, PUT, DELETE, COMPARE_AND_PUT, DELETE_IF = 1, 2, 3, 4, 5
 SET_LIFETIME, LIST_KEYS, WAIT_REPLICATED = 6, 7, 8
@@ -106,6 +107,7 @@ def _function(library: ctypes.CDLL, name: str, result: Any,
 def _library_path() -> str:
     in_wheel = os.path.join(os.path.dirname(__file__), "lib", "libwhale.so.0")
     if not os.path.exists(in_wheel):
+        guard_imports()
         return "libwhale.so.0"
     # Only the system's own copy finds its NICs' drivers. The wheel's stands in.
     with contextlib.suppress(OSError):
