@@ -80,11 +80,12 @@ set(python_examples_test_arguments process_test_examples_cpp process_test_exampl
 set(in_place_test_arguments process_test_in_place_writer)
 set(python_mixed_test_arguments process_test_check_histories)
 set(redis_test_arguments process_test_check_histories)
+set(python_beside_test_arguments process_test_own_protos)
 set(c_client_test_arguments process_test_c_client whale_c process_test_other_grpc process_test_cpp_sdk)
 
 file(GLOB scripts CONFIGURE_DEPENDS process/*_test.sh process/*_test.py)
 if(WHALE_SANITIZE)
-  list(FILTER scripts EXCLUDE REGEX "/(c_client|python)[a-z_]*_test\\.[a-z]+$")
+  list(FILTER scripts EXCLUDE REGEX "/(c_client|java|python)[a-z_]*_test\\.[a-z]+$")
   list(FILTER scripts EXCLUDE REGEX "/volume_(disk|pmem)_test\\.py$")
 endif()
 foreach(script IN LISTS scripts)
@@ -121,6 +122,15 @@ if(NOT WHALE_SANITIZE)
   add_library(process_test_other_grpc MODULE process/other_grpc.c)
   add_library(process_test_cpp_sdk MODULE process/cpp_sdk.cc)
   target_link_libraries(process_test_cpp_sdk PRIVATE whale_client)
+  # Its .proto file has the path of one of Whale's.
+  set(own ${CMAKE_CURRENT_BINARY_DIR}/own_protos)
+  configure_file(process/programs/own_protos.proto ${own}/proto/control.proto COPYONLY)
+  add_custom_command(OUTPUT ${own}/proto/control.pb.cc ${own}/proto/control.pb.h
+    COMMAND protobuf::protoc -I ${own} --cpp_out=${own} ${own}/proto/control.proto
+    DEPENDS ${own}/proto/control.proto VERBATIM)
+  add_executable(process_test_own_protos process/programs/own_protos.cc ${own}/proto/control.pb.cc)
+  target_include_directories(process_test_own_protos BEFORE PRIVATE ${own})
+  target_link_libraries(process_test_own_protos PRIVATE whale_client)
   foreach(language cpp c)
     add_custom_command(OUTPUT examples.${language}
       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/examples.py ${language} examples.${language}

@@ -197,6 +197,20 @@ def c_declarations(header: str) -> Iterator[str]:
         yield f"c function {function}"
 
 
+def module_tables(header: str) -> Iterator[str]:
+    """Yields what a running libwhale expects of the module of a later release."""
+    text = " ".join(re.sub(r"//.*", "", header).split())
+    for name, body in re.findall(r"struct (\w+) \{(.*?); \}", text):
+        if name == "Message":  # the library allocates it, so it cannot grow
+            yield f"module {name}{body}"
+            continue
+        for place, member in enumerate(body.split(";")):
+            yield f"module {name} {place} {member.strip()}"
+    for name, body in re.findall(r"enum class (\w+) \{(.*?)\}", text):
+        for place, constant in enumerate(body.split(",")):
+            yield f"module {name} {place} {constant.strip()}"
+
+
 def python_signatures(module: str, source: str) -> Iterator[str]:
     """Yields public classes, functions and methods, and fields with their
     places. Each keyword-only argument is a fact of its own."""
@@ -230,6 +244,8 @@ def client_libraries(source: Path) -> Iterator[str]:
     client = source / "client"
     for header in (client / "include/whale").glob("whale*.h"):
         yield from c_declarations(header.read_text())
+    if (lock_call := client / "lock/lock_call.h").exists():
+        yield from module_tables((client / "c/calls.h").read_text() + lock_call.read_text())
     package = client / "python/whale"
     public = re.findall(r'"(\w+)"', (package / "__init__.py").read_text()
                         .split("__all__")[1])

@@ -75,6 +75,13 @@ class InterfaceTest(unittest.TestCase):
         self.assertEqual(missing(facts, "python whale.connect ", "python whale.Client"),
                          ["python whale.connect timeout = 5.0"])
 
+    def test_changed_table_of_the_module_is_found(self):
+        header = (SOURCE / "client/c/calls.h").read_text()
+        facts = interface.module_tables(
+            header.replace("const LockCalls* locks;", "int added; const LockCalls* locks;"))
+        self.assertEqual(missing(facts, "module Calls "),
+                         ["module Calls 26 const LockCalls* locks"])
+
     def test_changed_json_is_found(self):
         facts = interface.json_output("put", b'{"key": "k", "version": "7"}')
         self.assertEqual(missing(facts, "json put:"),
