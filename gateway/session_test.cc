@@ -263,6 +263,21 @@ TEST_F(UpdatesTest, ManyIncrementsNeedFewWrites) {
   EXPECT_EQ(Receive(), expected);
 }
 
+TEST_F(UpdatesTest, KeysKeepTheirQueuesWhileTheTableGrows) {
+  constexpr int kKeys = 17'000;
+  std::vector<std::unique_ptr<Session>> clients;
+  for (int first = 0; first < 2 * kKeys; first += 100) {
+    std::string pipeline;
+    for (int i = first; i < first + 100; ++i)
+      absl::StrAppend(&pipeline, "INCR k", i % kKeys, "\r\n");
+    clients.push_back(Other(pipeline, &database_));
+  }
+  EXPECT_EQ(store_.in_flight(), size_t{kKeys});
+  Receive();
+  EXPECT_TRUE(database_.executor().queues().empty());
+  EXPECT_EQ(Say("incr k0"), ":3\r\n");
+}
+
 TEST_F(UpdatesTest, PipelineOnOneKeySharesAWrite) {
   Send("SET k 1\r\nINCR k\r\nAPPEND k 0\r\nGETDEL k\r\nSET k 5\r\nGET k\r\n");
   EXPECT_EQ(Receive(), "+OK\r\n:2\r\n:2\r\n$2\r\n20\r\n+OK\r\n$1\r\n5\r\n");

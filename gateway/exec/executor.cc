@@ -110,7 +110,7 @@ bool Executor::TryOverwrite(Call* call, std::string_view key) {
   if (!Overwrites(call->mutation()) || !SuitsStore(call->mutation())) {
     return false;
   }
-  const auto [queue, is_new] = queues_.Open(call->database(), key);
+  const auto [queue, is_new] = queues_.Open(*call, key);
   if (!is_new) return false;
   queue->waiters.push_back({call});
   queue->taken = 1;
@@ -124,7 +124,7 @@ bool Executor::TryOverwrite(Call* call, std::string_view key) {
 }
 
 void Executor::Write(Call* call, std::string_view key, bool needs_read) {
-  const auto [queue, is_new] = queues_.Open(call->database(), key);
+  const auto [queue, is_new] = queues_.Open(*call, key);
   const bool is_direct = !needs_read && SuitsStore(call->mutation());
   queue->waiters.push_back({call, is_direct});
   if (!is_new) return;

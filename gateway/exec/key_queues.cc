@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/hash/hash.h"
+#include "common/check.h"
+#include "common/hash.h"
 #include "gateway/database_keys.h"
 #include "gateway/exec/step.h"
 
@@ -17,28 +19,63 @@ static_assert(kKeptWaiters < KeyOverload::kMinClients);
 
 }  // namespace
 
-std::pair<KeyQueue*, bool> KeyQueues::Open(int database, std::string_view key) {
-  if (spare_.empty()) spare_.push_back(std::make_unique<KeyQueue>());
-  KeyQueue* const fresh = spare_.back().get();
-  fresh->key.assign(key);
-  if (database != 0) fresh->key.insert(0, DatabasePrefix(database));
-  fresh->hash = absl::Hash<absl::string_view>()(fresh->key);
-  const auto [found, is_new] = queues_.try_emplace(fresh);
-  if (is_new) {
-    found->second = std::move(spare_.back());
-    spare_.pop_back();
+std::pair<KeyQueue*, bool> KeyQueues::Open(const Call& call,
+                                           std::string_view key) {
+  WHALE_DCHECK(call.state().key_hashes[0] == HashKey(key));
+  if (call.database() == 0) return OpenStored(key, call.state().key_hashes[0]);
+  const std::string stored = StoredKey(call.database(), key);
+  return OpenStored(stored, HashKey(stored));
+}
+
+std::pair<KeyQueue*, bool> KeyQueues::OpenStored(std::string_view key,
+                                                 uint64_t key_hash) {
+  if (count_ == buckets_.size()) Rehash(2 * count_);
+  // The keys of one shard have similar hashes, and clients can choose them.
+  const size_t hash = absl::Hash<uint64_t>()(key_hash);
+  std::unique_ptr<KeyQueue>* link = &BucketOf(hash);
+  for (; *link != nullptr; link = &(*link)->next) {
+    if ((*link)->hash == hash && (*link)->key == key)
+      return {link->get(), false};
   }
-  return {found->second.get(), is_new};
+  if (spare_.empty()) spare_.push_back(std::make_unique<KeyQueue>());
+  link->swap(spare_.back());
+  spare_.pop_back();
+  ++count_;
+  KeyQueue& queue = **link;
+  queue.hash = hash;
+  if (queue.key.size() == key.size()) {
+    key.copy(queue.key.data(), key.size());
+  } else {
+    queue.key.assign(key);
+  }
+  return {&queue, true};
 }
 
 void KeyQueues::Close(KeyQueue* queue) {
   queue->streak = 0;
-  const auto found = queues_.find(queue);
+  std::unique_ptr<KeyQueue>* link = &BucketOf(queue->hash);
+  while (link->get() != queue) link = &(*link)->next;
+  std::unique_ptr<KeyQueue> closed = std::move(*link);
+  link->swap(closed->next);
   if (spare_.size() < kMaxSpareQueues &&
       queue->waiters.capacity() <= kKeptWaiters) {
-    spare_.push_back(std::move(found->second));
+    spare_.push_back(std::move(closed));
   }
-  queues_.erase(found);
+  // Sweeps visit every bucket.
+  if (--count_ == 0 && buckets_.size() > 4 * kMinBuckets) Rehash(kMinBuckets);
+}
+
+void KeyQueues::Rehash(size_t buckets) {
+  std::vector<std::unique_ptr<KeyQueue>> old(buckets);
+  old.swap(buckets_);
+  for (std::unique_ptr<KeyQueue>& first : old) {
+    while (first != nullptr) {
+      std::unique_ptr<KeyQueue>& bucket = BucketOf(first->hash);
+      std::unique_ptr<KeyQueue> rest =
+          std::exchange(first->next, std::move(bucket));
+      bucket = std::exchange(first, std::move(rest));
+    }
+  }
 }
 
 // A step that only reads or only overwrites waits for nobody until it loses.
@@ -49,7 +86,7 @@ void KeyQueues::Join(Step& step) {
       keys.size() <= kMaxBatchEntries &&
       std::ranges::any_of(keys, [](const auto& key) { return key.second; });
   const auto join = [this, &step](const std::string& key) {
-    step.queues.push_back(Open(0, key).first);
+    step.queues.push_back(OpenStored(key, HashKey(key)).first);
     step.queues.back()->waiters.push_back({&step.call});
   };
   step.queues.clear();
@@ -81,8 +118,12 @@ bool KeyQueues::IsNext(const Step& step, const Attempt* attempt) {
 
 std::vector<KeyQueue*> KeyQueues::WithBacklog() const {
   std::vector<KeyQueue*> found;
-  for (const auto& [key, queue] : queues_) {
-    if (queue->taken < std::ssize(queue->waiters)) found.push_back(queue.get());
+  if (empty()) return found;
+  for (const auto& first : buckets_) {
+    for (KeyQueue* queue = first.get(); queue != nullptr;
+         queue = queue->next.get()) {
+      if (queue->taken < std::ssize(queue->waiters)) found.push_back(queue);
+    }
   }
   return found;
 }

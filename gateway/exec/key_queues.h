@@ -17,7 +17,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "gateway/call.h"
 #include "gateway/exec/overload.h"
 
@@ -38,6 +37,7 @@ struct KeyQueue {
 
   std::string key;  // stored
   size_t hash = 0;
+  std::unique_ptr<KeyQueue> next;  // in its bucket
   std::vector<Waiter> waiters;
   ptrdiff_t taken = 0;               // so many of the first ones are at work
   const Attempt* attempt = nullptr;  // that has taken them, unless direct
@@ -51,7 +51,8 @@ struct KeyQueue {
 class KeyQueues {
  public:
   // Returns the key's queue, and whether it is new.
-  std::pair<KeyQueue*, bool> Open(int database, std::string_view key);
+  // REQUIRES: it is the call's first key.
+  std::pair<KeyQueue*, bool> Open(const Call& call, std::string_view key);
   // REQUIRES: it is empty, and not due.
   void Close(KeyQueue* queue);
 
@@ -62,7 +63,7 @@ class KeyQueues {
   // Returns true if only calls that `attempt` has taken are before the step.
   static bool IsNext(const Step& step, const Attempt* attempt);
 
-  bool empty() const { return queues_.empty(); }
+  bool empty() const { return count_ == 0; }
   // The queues in which a call is not at work.
   std::vector<KeyQueue*> WithBacklog() const;
 
@@ -71,18 +72,20 @@ class KeyQueues {
   KeyQueue* TakeDue();
 
  private:
-  struct HashOfKey {
-    size_t operator()(const KeyQueue* queue) const { return queue->hash; }
-  };
-  struct SameKey {
-    bool operator()(const KeyQueue* a, const KeyQueue* b) const {
-      return a == b || a->key == b->key;
-    }
-  };
+  static constexpr size_t kMinBuckets = 4096;
 
-  absl::flat_hash_map<const KeyQueue*, std::unique_ptr<KeyQueue>, HashOfKey,
-                      SameKey>
-      queues_;
+  // `key_hash`: its HashKey.
+  std::pair<KeyQueue*, bool> OpenStored(std::string_view key,
+                                        uint64_t key_hash);
+  std::unique_ptr<KeyQueue>& BucketOf(size_t hash) {
+    return buckets_[hash & (buckets_.size() - 1)];
+  }
+  void Rehash(size_t buckets);
+
+  // Each write opens and closes a queue. With chains, that only links
+  // a node, while a flat map probes twice and leaves a tombstone.
+  std::vector<std::unique_ptr<KeyQueue>> buckets_{kMinBuckets};
+  size_t count_ = 0;
   std::vector<std::unique_ptr<KeyQueue>> spare_;  // with their memory
   std::vector<KeyQueue*> due_;
 };
