@@ -283,6 +283,32 @@ class GatewayTest(TestCase):
         self.assertRegex(replies.read(), rb"^-UNCERTAIN the gateway stops[^\n]*\n$")
         self.assertEqual(gateway.wait(DEADLINE_SECONDS), 0)
 
+    def test_pipeline_behind_a_stall_gets_its_errors_and_never_runs(self):
+        cluster = self.serving_cluster()
+        cluster.start_gateway(FIRST, "--timeout", "3s")
+        cluster.start_gateway(SECOND, *PATIENT)
+        connection, replies = self.connect(FIRST)
+        cluster.pause(*SERVERS)
+        # With a timeout for each, these would take ten minutes.
+        connection.sendall(b"GET n\r\nINCR n\r\n" * 100)
+        self.assertRegex(replies.readline(), rb"^-TRYAGAIN_ALONE .* 2700 ms")
+        for _ in range(199):
+            self.assertRegex(replies.readline(), rb"^-TRYAGAIN.* waited for earlier commands")
+        cluster.resume(*SERVERS)
+        self.assertIsNone(self.client(SECOND).get("n"))
+
+    def test_writes_that_fetch_more_than_the_buffer_take_turns(self):
+        cluster = self.serving_cluster()
+        cluster.start_gateway(FIRST, "--buffer-bytes", "1MiB", *PATIENT)
+        client = self.client(FIRST)
+        for number in range(12):
+            client.hset(f"h{number}", "long", "v" * 150_000)
+        connections = [self.connect(FIRST) for _ in range(12)]
+        for number, (connection, _) in enumerate(connections):
+            connection.sendall(b"HINCRBY h%d n 1\r\n" % number)
+        for _, replies in connections:
+            self.assertEqual(replies.readline(), b":1\r\n")
+
     def test_shared_scripts_are_no_data(self):
         cluster = self.serving_cluster(shards=2)
         backups = self.directory / "backups"

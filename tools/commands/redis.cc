@@ -168,7 +168,8 @@ void RegisterRedis(Program& program) {
   options.AddCount("metrics-port", &flags->metrics.port,
                    "port of /metrics, /healthz, /readyz; 0: none");
   options.AddBytes("buffer-bytes", &gateway.worker.buffer_bytes,
-                   "memory for requests and replies; when it is full, the "
+                   "memory for requests, replies and fetched values; commands "
+                   "wait for it, and if requests and replies fill it, the "
                    "client that holds the most is disconnected");
   options.AddDuration(
       "stall-timeout", &gateway.worker.stall_timeout,
