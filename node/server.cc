@@ -28,6 +28,7 @@
 #include "node/store_witness.h"
 #include "node/volatile_cells.h"
 #include "node/work_cookie.h"
+#include "proto/pool_replicas.h"
 #include "proto/shard_counts.h"
 
 namespace whale::node {
@@ -77,6 +78,7 @@ class Server::Impl {
   // Until there are so many. Errors: as Replica::Recover.
   absl::Status AddReplicas(uint32_t shards);
   bool TakeSplits();
+  void TakeReplicas();
   void OnPeerConnectionClosed(fabric::ConnectionId connection);
   void TellOfClosedPeers();
   bool IsOfEarlierTerm(const proto::Directive& directive) const;
@@ -291,6 +293,16 @@ bool Server::Impl::TakeSplits() {
   return added.ok();
 }
 
+// Durable before any replica takes part in a longer chain.
+void Server::Impl::TakeReplicas() {
+  logstore::Pool& pool = *runtime_.pool;
+  const uint32_t before = pool.replicas();
+  pool.SetReplicas(NextPoolReplicas(before, directive_, [this](uint32_t shard) {
+    return shard < replicas_.size() && !replicas_[shard]->is_absent();
+  }));
+  if (pool.replicas() != before) reports_.SendNow();
+}
+
 void Server::Impl::TakeDirective() {
   if (!has_directive_) return;
   has_directive_ = false;
@@ -302,6 +314,7 @@ void Server::Impl::TakeDirective() {
   if (!CheckCluster(directive_)) return;
   // Durable before any replica takes part in an epoch after the loss.
   runtime_.pool->RaiseLossMark(directive_.witness().loss_mark());
+  TakeReplicas();
   if (!TakeVersion(directive_.version())) return;
   if (directive_.key_tags() && !runtime_.pool->geometry().key_tags) {
     runtime_.pool->SetKeyTags();

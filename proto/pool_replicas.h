@@ -24,10 +24,9 @@ inline uint32_t NextPoolReplicas(
   const uint32_t planned = directive.witness().replicas();
   if (planned >= stored || Planted("dropped-copy-lowers")) return planned;
   // A dropped copy misses later writes. With the lower number, it could pass
-  // for all copies. Few members alone are no proof that the server stays: it
-  // may stand in for placed servers that have failed.
+  // for all copies. The coordinator may not have heard of it yet.
   const bool may_lower =
-      directive.witness().members_are_placed() &&
+      directive.witness().may_lower_replicas() &&
       std::ranges::all_of(directive.shards(), [&](const auto& shard) {
         return shard.step() == proto::STEP_ACTIVATE || !has_log(shard.shard());
       });

@@ -210,6 +210,16 @@ class AdminService final : public proto::Admin::CallbackService {
                                      proto::AdminReply* response) override {
     return Change(context, PlanChain, request, response);
   }
+  grpc::ServerUnaryReactor* SetReplicas(
+      grpc::CallbackServerContext* context,
+      const proto::SetReplicasRequest* request,
+      proto::AdminReply* response) override {
+    return front_->Handle(
+        context, Role::kAdmin, [=](CoordinatorLoop& loop, auto* reactor) {
+          loop.SetReplicas(*request, AnswerTo(reactor, *request, response));
+        });
+  }
+
   grpc::ServerUnaryReactor* Balance(grpc::CallbackServerContext* context,
                                     const proto::BalanceRequest* request,
                                     proto::AdminReply* response) override {

@@ -434,6 +434,12 @@ absl::StatusOr<proto::AdminReply> ClusterClient::SetChain(
                                    absl::ZeroDuration(), timeout);
 }
 
+absl::StatusOr<proto::AdminReply> ClusterClient::SetReplicas(
+    const proto::SetReplicasRequest& request, absl::Duration timeout) {
+  return impl_->Call<proto::Admin>(&proto::Admin::Stub::SetReplicas, request,
+                                   absl::ZeroDuration(), timeout);
+}
+
 absl::StatusOr<proto::AdminReply> ClusterClient::Balance(
     absl::Duration timeout) {
   return impl_->Call<proto::Admin>(&proto::Admin::Stub::Balance,

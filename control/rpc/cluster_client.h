@@ -63,6 +63,8 @@ class ClusterClient {
       const proto::MoveShardRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> SetChain(
       const proto::SetChainRequest& request, absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> SetReplicas(
+      const proto::SetReplicasRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Balance(absl::Duration timeout);
   // kUnimplemented: the coordinator is too old.
   absl::StatusOr<proto::PlanProgress> CheckPlan(

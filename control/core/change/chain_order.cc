@@ -11,6 +11,7 @@
 #include "common/status_macros.h"
 #include "control/core/members/activation.h"
 #include "control/core/members/links.h"
+#include "control/core/state/next_policy.h"
 #include "control/core/state/server_list.h"
 #include "control/core/state/shard_plan.h"
 #include "control/core/state/zones.h"
@@ -86,9 +87,7 @@ absl::Status CheckZonesOfChain(const proto::StoredState& state,
                                const proto::StoredShard& shard,
                                const ChainOrder& order) {
   const Zones zones(state);
-  const size_t copies =
-      1 + (shard.has_next_policy() ? shard.next_policy() : shard.policy())
-              .mirrors();
+  const size_t copies = 1 + PlannedPolicy(shard).mirrors();
   const size_t possible =
       std::min(copies, ZonesOfFirst(zones, order, order.size()));
   const size_t used = ZonesOfFirst(zones, order, copies);

@@ -11,6 +11,7 @@
 #include "control/core/members/links.h"
 #include "control/core/members/member_health.h"
 #include "control/core/members/membership.h"
+#include "control/core/state/next_policy.h"
 #include "control/core/view/peer_leases.h"
 #include "proto/shard_counts.h"
 
@@ -80,7 +81,7 @@ std::optional<std::string> WhyChange(const ShardView& view) {
   const bool must_not_stop =
       serves && (DamageForbidsChange(view) || StoreForbidsChange(view));
   // A hand-over brings the next policy with it.
-  if (view.stored().has_next_policy() && !must_not_stop &&
+  if (PolicyNeedsChange(view.stored()) && !must_not_stop &&
       !(serves && (AwaitsHandOver(view) || !HandingOver(view).empty()))) {
     return "a new policy was set";
   }

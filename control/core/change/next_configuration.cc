@@ -16,6 +16,7 @@
 #include "control/core/members/stand_ins.h"
 #include "control/core/state/epoch_starts.h"
 #include "control/core/state/epochs.h"
+#include "control/core/state/next_policy.h"
 #include "control/core/state/shard_plan.h"
 #include "control/core/view/known_pools.h"
 #include "control/core/view/peer_leases.h"
@@ -164,7 +165,8 @@ proto::StoredShard NextConfiguration(const ShardView& view,
     next.mutable_policy()->Swap(next.mutable_next_policy());
     next.clear_next_policy();
   }
-  MirrorAllIfPrimaryStays(view, change, &next);
+  CapMinReplicas(&next);
+  MirrorAllIfPrimaryStays(change, &next);
   SetNextPeerLeases(view, change, &next);
   return next;
 }

@@ -135,17 +135,14 @@ bool TakesOver(const ShardView& view, uint32_t server) {
          has_stopping(view.stored().placed());
 }
 
-void MirrorAllIfPrimaryStays(const ShardView& view, const Change& change,
-                             proto::StoredShard* next) {
-  const uint32_t backups = std::min(static_cast<uint32_t>(next->members_size()),
-                                    view.cluster.stored.replicas()) -
-                           1;
+void MirrorAllIfPrimaryStays(const Change& change, proto::StoredShard* next) {
+  const auto backups = static_cast<uint32_t>(next->members_size() - 1);
   if (!change.hands_over || !Contains(change.leaving, next->members(0)) ||
       next->policy().mirrors() >= backups) {
     return;
   }
   RareBranch<"hand-over: only the stopping primary has all values">();
-  *next->mutable_next_policy() = next->policy();
+  if (!next->has_next_policy()) *next->mutable_next_policy() = next->policy();
   next->mutable_policy()->set_mirrors(backups);
 }
 

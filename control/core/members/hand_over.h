@@ -33,8 +33,7 @@ bool TakesOver(const ShardView& view, uint32_t server);
 
 // A stopping primary stays if nobody else has all values, and under load nobody
 // ever would. Then `next` makes all backups mirrors, for one epoch.
-void MirrorAllIfPrimaryStays(const ShardView& view, const Change& change,
-                             proto::StoredShard* next);
+void MirrorAllIfPrimaryStays(const Change& change, proto::StoredShard* next);
 
 }  // namespace whale::control
 

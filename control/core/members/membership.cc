@@ -10,6 +10,7 @@
 #include "control/core/members/member_health.h"
 #include "control/core/members/second_member.h"
 #include "control/core/members/stand_ins.h"
+#include "control/core/state/next_policy.h"
 #include "control/core/view/facts.h"
 #include "logstore/history_message.h"
 
@@ -61,8 +62,8 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
 }
 
 // A member without a free slot stops all writes, also those that make room.
-// That risk is taken only if no write is possible without the learner, or if
-// the primary is overfull, too.
+// That risk is taken only if writes have too few copies without the learner,
+// or if the primary is overfull, too.
 bool WouldOverflow(const proto::StoredShard& stored,
                    const proto::ShardReport& learner,
                    const proto::ShardReport& primary) {
@@ -70,8 +71,7 @@ bool WouldOverflow(const proto::StoredShard& stored,
                             (learner.capacity_bytes() > 0 &&
                              primary.live_bytes() > learner.capacity_bytes());
   return is_too_small && primary.fullness() <= kWholePool &&
-         static_cast<uint32_t>(stored.members_size()) >=
-             stored.policy().min_replicas();
+         !HasTooFewMembers(stored);
 }
 
 bool HasCaughtUp(const ShardView& view, uint32_t server) {

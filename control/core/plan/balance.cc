@@ -4,6 +4,7 @@
 #include <compare>
 #include <tuple>
 
+#include "common/check.h"
 #include "control/core/plan/pool_fit.h"
 #include "control/core/state/server_list.h"
 #include "control/core/state/workers.h"
@@ -46,13 +47,16 @@ struct Gain {
   auto operator<=>(const Gain&) const = default;
 };
 
+int NoPreference(const proto::StoredShard&, uint32_t) { return 0; }
+
 // The server in service that should hold the replica on `from` instead: one
 // whose pool can hold it, in the zone with the fewest other replicas, and there
 // the one with the least load. 0: all that can hold the shard do.
 uint32_t BestPlace(const proto::StoredShard& shard, uint32_t from,
-                   const Servers& servers) {
+                   const Servers& servers,
+                   Preference preference = NoPreference) {
   uint32_t best = 0;
-  std::tuple<bool, bool, int, Fit, int> least;
+  std::tuple<bool, bool, int, int, Fit, int> least;
   for (const auto& [server, load] : servers.loads) {
     if (Contains(shard.placed(), server) ||
         !CanHold(servers.workers, server, shard.shard())) {
@@ -61,6 +65,7 @@ uint32_t BestPlace(const proto::StoredShard& shard, uint32_t from,
     const Fit fit = servers.pools.Of(server, /*more=*/1);
     const std::tuple cost(
         !servers.pools.CanReceive(server, shard), fit == Fit::kNone,
+        -preference(shard, server),
         servers.zones.Neighbours(server, shard.placed(), from), fit, load);
     if (best != 0 && cost >= least) continue;
     best = server;
@@ -164,6 +169,39 @@ void Balance(proto::StoredState* state) {
 
 void BalanceIfPossible(proto::StoredState* state) {
   if (state->replicas() < kMaxReplicas) Balance(state);
+}
+
+void AddPlaces(Preference preference, proto::StoredState* state) {
+  Servers servers(*state);
+  for (proto::StoredShard& shard : *state->mutable_shards()) {
+    while (static_cast<uint32_t>(shard.placed_size()) < state->replicas()) {
+      const uint32_t to = BestPlace(shard, /*from=*/0, servers, preference);
+      WHALE_CHECK(to != 0);
+      shard.add_placed(to);
+      servers.pools.OnMove(shard, /*from=*/0, to);
+      servers.loads.at(to) += WeightOf(*state, shard);
+    }
+  }
+}
+
+void DropPlaces(Preference preference, proto::StoredState* state) {
+  const Zones zones(*state);
+  std::map<uint32_t, int> loads = Loads(*state);
+  for (proto::StoredShard& shard : *state->mutable_shards()) {
+    ServerList& placed = *shard.mutable_placed();
+    const auto worth = [&](uint32_t server) {
+      return std::tuple(preference(shard, server),
+                        -zones.Neighbours(server, placed), -loads[server],
+                        server == shard.members(0));
+    };
+    while (static_cast<uint32_t>(placed.size()) > state->replicas()) {
+      const auto dropped = std::min_element(
+          placed.begin(), placed.end(),
+          [&](uint32_t a, uint32_t b) { return worth(a) < worth(b); });
+      loads[*dropped] -= WeightOf(*state, shard);
+      placed.erase(dropped);
+    }
+  }
 }
 
 uint32_t BetterPlace(const proto::StoredState& state,

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 
+#include "absl/functional/function_ref.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
@@ -25,6 +26,16 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
 void Balance(proto::StoredState* state);
 // The same, unless shards have so many replicas that none can move.
 void BalanceIfPossible(proto::StoredState* state);
+
+// Says how much a shard wants a server, before zones and loads count.
+using Preference =
+    absl::FunctionRef<int(const proto::StoredShard& shard, uint32_t server)>;
+
+// Both make each shard's `placed` as long as `state->replicas()`, and move no
+// replica. REQUIRES of the first: enough servers in service can hold each
+// shard.
+void AddPlaces(Preference preference, proto::StoredState* state);
+void DropPlaces(Preference preference, proto::StoredState* state);
 
 // Returns a server that keeps the shard's replicas in more zones than `server`
 // does, in its place; 0: there is none.

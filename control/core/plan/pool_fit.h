@@ -38,6 +38,7 @@ class PoolFit {
   // not fit.
   absl::Status Check(uint32_t server) const;
 
+  // `from` is 0 for a replica that is added.
   void OnMove(const proto::StoredShard& shard, uint32_t from, uint32_t to);
 
  private:

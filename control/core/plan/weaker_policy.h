@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/state/next_policy.h"
 #include "proto/control.pb.h"
 
 namespace whale::control {
@@ -23,17 +24,21 @@ inline std::set<std::string> WeakerGuarantees(const proto::StoredState& before,
         "durability is lower: ", name, " falls from ", old_value, " to ", value,
         ", so writes may be acknowledged with fewer copies"));
   };
-  const auto planned = [](const proto::StoredShard& shard) {
-    return shard.has_next_policy() ? shard.next_policy() : shard.policy();
-  };
+  compare("the number of replicas", before.replicas(), after.replicas());
   for (int s = 0; s < std::min(before.shards_size(), after.shards_size());
        ++s) {
-    const proto::Policy old = planned(before.shards(s));
-    const proto::Policy now = planned(after.shards(s));
+    const proto::Policy& old = PlannedPolicy(before.shards(s));
+    const proto::Policy& now = PlannedPolicy(after.shards(s));
     compare("mirrors", old.mirrors(), now.mirrors());
     compare("min_replicas", old.min_replicas(), now.min_replicas());
     compare("by_value_max_bytes", old.by_value_max_bytes(),
             now.by_value_max_bytes());
+    if (after.replicas() < before.replicas() &&
+        now.min_replicas() == after.replicas()) {
+      warnings.insert(absl::StrCat(
+          "availability is lower: with a min_replicas of ", now.min_replicas(),
+          ", a shard stops whenever one of its servers is down"));
+    }
     if (now.evicts() && !old.evicts()) {
       warnings.insert("durability is lower: a full pool now evicts keys");
     }

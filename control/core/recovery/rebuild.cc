@@ -14,6 +14,7 @@
 #include "control/core/recovery/formation.h"
 #include "control/core/recovery/losses.h"
 #include "control/core/recovery/rebuild_shard.h"
+#include "control/core/recovery/recovered_replicas.h"
 #include "control/core/recovery/split_rebuild.h"
 #include "control/core/state/epochs.h"
 #include "control/core/state/loss_mark.h"
@@ -33,7 +34,7 @@ using Reports = std::vector<const proto::ServerReport*>;
 // What running servers remember of the store, together.
 struct Remembered {
   std::set<uint32_t> servers;
-  uint32_t replicas = 0;
+  bool has_all_servers = false;
   uint64_t longest_lease_us = 0;
 };
 
@@ -42,10 +43,16 @@ Remembered RememberedBy(const Reports& pools) {
   for (const proto::ServerReport* report : pools) {
     const proto::StoreWitness& witness = report->witness();
     all.servers.insert(witness.servers().begin(), witness.servers().end());
-    all.replicas = std::max(all.replicas, witness.replicas());
     all.longest_lease_us =
         std::max(all.longest_lease_us, witness.longest_lease_us());
   }
+  // A process that was cut off knows nothing of a later growth, and those that
+  // knew may have restarted. Older pools have never seen a growth.
+  all.has_all_servers = !all.servers.empty() &&
+                        std::ranges::none_of(pools, [](const auto* report) {
+                          return report->pool_replicas() != 0 &&
+                                 report->witness().servers().empty();
+                        });
   return all;
 }
 
@@ -81,7 +88,8 @@ absl::StatusOr<Reports> PoolsOfCluster(const ClusterView& cluster) {
 // All but servers and shards.
 proto::StoredState RebuildCommon(const ClusterView& cluster,
                                  const Reports& pools,
-                                 const Remembered& remembered) {
+                                 const Remembered& remembered,
+                                 const RecoveredReplicas& replicas) {
   const proto::ServerReport& first = *pools.front();
   proto::StoredState state = cluster.wanted;
   state.clear_servers();
@@ -92,15 +100,8 @@ proto::StoredState RebuildCommon(const ClusterView& cluster,
   state.set_ring_slots(first.ring_slots());
   state.set_workers(WorkersOf(first));
   state.set_fabric(first.fabric());
-  ClusterOptions options = cluster.options.cluster;
-  options.confirms_reads &= first.pool_version() >= kVersion14;
-  if (remembered.replicas != 0) options.replicas = remembered.replicas;
-  if (state.replicas() == 0) state.set_replicas(options.replicas);
-  if (!state.has_policy()) {
-    *state.mutable_policy() = PolicyOf(options, first.fabric());
-    state.mutable_policy()->set_min_replicas(
-        std::min(state.policy().min_replicas(), state.replicas()));
-  }
+  state.set_replicas(replicas.planned());
+  *state.mutable_policy() = replicas.DefaultPolicy();
   state.mutable_policy()->set_evicts(false);
   state.set_longest_lease_us(
       std::max({state.longest_lease_us(), state.policy().lease_us(),
@@ -131,20 +132,20 @@ proto::StoredState RebuildCommon(const ClusterView& cluster,
 // Servers that are known to have had a pool of the cluster.
 std::set<uint32_t> ExpectedServers(const ClusterView& cluster,
                                    const Remembered& remembered,
-                                   const proto::StoredState& state) {
+                                   uint32_t replicas, uint32_t workers) {
   std::set<uint32_t> expected = remembered.servers;
   if (!expected.empty()) return expected;
   for (const proto::StoredServer& server : cluster.wanted.servers()) {
     if (!server.pool_uuid().empty()) expected.insert(server.server_id());
   }
   // Any ids will do, if there are enough of them.
-  if (!expected.empty() || cluster.registry.servers().size() >=
-                               size_t{state.replicas()} * state.workers()) {
+  if (!expected.empty() ||
+      cluster.registry.servers().size() >= size_t{replicas} * workers) {
     return expected;
   }
   ClusterOptions options;
-  options.replicas = state.replicas();
-  for (const uint32_t id : Founders(options, state.workers())) {
+  options.replicas = replicas;
+  for (const uint32_t id : Founders(options, workers)) {
     expected.insert(id);
   }
   return expected;
@@ -177,10 +178,10 @@ void RebuildServers(const ClusterView& cluster, std::set<uint32_t> servers,
 }
 
 RebuiltShard RebuildOne(const ClusterView& cluster, uint32_t number,
+                        const RecoveredReplicas& replicas,
                         const Rebuilt& rebuilt) {
   proto::StoredShard old;
   old.set_shard(number);
-  *old.mutable_policy() = rebuilt.state.policy();
   if (number < cluster.wanted.shard_count()) {
     old = cluster.wanted.shards(static_cast<int>(number));
   }
@@ -191,6 +192,7 @@ RebuiltShard RebuildOne(const ClusterView& cluster, uint32_t number,
   }
   RebuiltShard shard =
       RebuildShard(old, reports, rebuilt.state.segment_bytes());
+  replicas.SetPolicies(&shard.shard);
   NoteForksAmong(reports, old, &shard.shard);
   return shard;
 }
@@ -237,8 +239,8 @@ void AssumeFirstVersion(uint64_t first_version,
 
 // Each acknowledged write is known to `min_replicas` pools. So some pool that
 // is there knows it, unless that many are missing.
-bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
-                       const Rebuilt& rebuilt) {
+bool MayHaveLostWrites(const RecoveredReplicas& replicas,
+                       const RebuiltShard& shard, const Rebuilt& rebuilt) {
   const proto::StoredState& state = rebuilt.state;
   const uint32_t number = shard.shard.shard();
   auto missing = static_cast<size_t>(
@@ -246,17 +248,10 @@ bool MayHaveLostWrites(const ClusterView& cluster, const RebuiltShard& shard,
         return !Contains(rebuilt.servers, server.server_id()) &&
                CanHold(state, server.server_id(), number);
       }));
-  if (shard.witnesses < state.replicas()) {
-    missing = std::max<size_t>(missing, state.replicas() - shard.witnesses);
+  if (shard.witnesses < replicas.expected()) {
+    missing = std::max<size_t>(missing, replicas.expected() - shard.witnesses);
   }
-  uint32_t min_replicas = shard.shard.policy().min_replicas();
-  if (number < cluster.wanted.shard_count()) {
-    const auto& old = cluster.wanted.shards(static_cast<int>(number));
-    if (old.has_next_policy()) {
-      min_replicas = std::min(min_replicas, old.next_policy().min_replicas());
-    }
-  }
-  return !shard.is_complete || missing >= min_replicas ||
+  return !shard.is_complete || missing >= replicas.MinCopies(shard.shard) ||
          (Planted("loss-invented") && !rebuilt.risks.empty());
 }
 
@@ -321,12 +316,13 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
             first_lsn, &stored);
   }
   *stored.mutable_reserved_members() = stored.members();
-  stored.mutable_policy()->set_evicts(false);
+  CapMinReplicas(&stored);
   // Pools do not say which leases their epoch had.
   stored.set_older_peer_lease_us(
       FailsOverFast(state, stored.policy()) ? kMaxPeerLeaseUs : 0);
   state.set_longest_lease_us(
-      std::max(state.longest_lease_us(), stored.policy().lease_us()));
+      std::max({state.longest_lease_us(), stored.policy().lease_us(),
+                PlannedPolicy(stored).lease_us()}));
   *state.add_shards() = std::move(stored);
   return absl::OkStatus();
 }
@@ -336,16 +332,19 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
 absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
   WHALE_ASSIGN_OR_RETURN(const Reports pools, PoolsOfCluster(cluster));
   const Remembered remembered = RememberedBy(pools);
-  Rebuilt rebuilt;
+  const RecoveredReplicas replicas(cluster, pools);
+  Rebuilt rebuilt{.assumption = replicas.Assumption()};
   proto::StoredState& state = rebuilt.state;
-  state = RebuildCommon(cluster, pools, remembered);
-  RebuildServers(cluster, ExpectedServers(cluster, remembered, state),
+  state = RebuildCommon(cluster, pools, remembered, replicas);
+  RebuildServers(cluster,
+                 ExpectedServers(cluster, remembered, replicas.expected(),
+                                 state.workers()),
                  *pools.front(), &rebuilt);
 
   std::vector<RebuiltShard> shards;
   for (uint32_t s = 0; s < state.shard_count(); ++s) {
     const RebuiltShard& shard =
-        shards.emplace_back(RebuildOne(cluster, s, rebuilt));
+        shards.emplace_back(RebuildOne(cluster, s, replicas, rebuilt));
     AddLostHandovers(s, std::max(shard.longest_log, shard.known_committed),
                      pools, &state);
     if (state.has_split() && s == state.split().child()) continue;  // restarts
@@ -353,13 +352,16 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
     if (!shard.is_complete) {
       rebuilt.risks.push_back(
           absl::StrCat("shard ", s, " is complete in no pool"));
-    } else if (remembered.servers.empty() &&
-               shard.holders.size() < state.replicas()) {
-      rebuilt.risks.push_back(absl::StrCat(
-          "shard ", s, " is in ", shard.holders.size(), " of ",
-          state.replicas(), " pools, and no server remembers the others"));
+    } else if (!remembered.has_all_servers &&
+               shard.holders.size() < replicas.expected()) {
+      rebuilt.risks.push_back(
+          absl::StrCat("shard ", s, " is in ", shard.holders.size(), " of ",
+                       replicas.expected(), " pools, and ",
+                       remembered.servers.empty()
+                           ? "no server remembers the others"
+                           : "restarted servers may have known others"));
     }
-    if (MayHaveLostWrites(cluster, shard, rebuilt)) {
+    if (MayHaveLostWrites(replicas, shard, rebuilt)) {
       rebuilt.lossy_shards.push_back(s);
       if (rebuilt.risks.empty()) {
         rebuilt.risks.push_back(absl::StrCat("too many pools of shard ", s,
@@ -379,7 +381,7 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
   if (!mark.is_exact) SkipPossibleMarks(shards, &state);
   // The coordinator judges silence by the lease of the default policy.
   if (cluster.wanted.shards().empty()) {
-    *state.mutable_policy() = state.shards(0).policy();
+    *state.mutable_policy() = PlannedPolicy(state.shards(0));
   }
   const bool all_is_known =
       rebuilt.risks.empty() || remembered.longest_lease_us != 0;

@@ -6,6 +6,7 @@
 #define WHALE_CONTROL_CORE_RECOVERY_REBUILD_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,7 @@ struct Rebuilt {
   std::vector<std::string> risks;
   // Those that may really have lost some. They raise the loss mark.
   std::vector<uint32_t> lossy_shards;
+  std::optional<std::string> assumption;  // about the number of replicas
   // No lease that the lost store knew of is longer.
   uint64_t old_lease_us = 0;
 };

@@ -12,7 +12,7 @@
 namespace whale::control {
 namespace {
 
-// Takes epoch, history, A, T and policy from the newest epoch that is known.
+// Takes epoch, history, A and T from the newest epoch that is known.
 void TakeNewestEpoch(const std::vector<SealedMember>& reports,
                      uint64_t first_lsn, RebuiltShard* rebuilt) {
   proto::StoredShard& shard = rebuilt->shard;
@@ -29,7 +29,6 @@ void TakeNewestEpoch(const std::vector<SealedMember>& reports,
     const proto::ShardReport& report = *holder.report;
     if (report.epoch() != shard.epoch()) continue;
     committed = std::max(committed, report.epoch_committed());
-    if (report.has_policy()) *shard.mutable_policy() = report.policy();
     if (report.damaged()) continue;
     committed = std::max(committed, report.committed());
   }
@@ -140,7 +139,6 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   shard.set_reached(old.reached());
   *shard.mutable_history() = old.history();
   *shard.mutable_lineage() = old.lineage();
-  *shard.mutable_policy() = old.policy();
   *shard.mutable_lost() = old.lost();
   shard.set_proven_loss_epoch(old.proven_loss_epoch());
   TakeNewestEpoch(reports, first_lsn, &rebuilt);

@@ -18,7 +18,8 @@
 namespace whale::control {
 
 struct RebuiltShard {
-  // Without `placed`. Without members if no pool has a log of the shard.
+  // Without `placed` and policy. Without members if no pool has a log of the
+  // shard.
   proto::StoredShard shard;
   // Servers that have a log of it, the members first.
   std::vector<uint32_t> holders;
@@ -31,7 +32,7 @@ struct RebuiltShard {
 };
 
 // `reports`: about this shard. `old`: as an old store has it; with only its
-// number and policy if there is no store.
+// number if there is no store.
 RebuiltShard RebuildShard(const proto::StoredShard& old,
                           const std::vector<SealedMember>& reports,
                           uint64_t first_lsn);

@@ -7,6 +7,7 @@
 #include "control/core/members/member_health.h"
 #include "control/core/recovery/lost_shard.h"
 #include "control/core/state/epochs.h"
+#include "control/core/state/next_policy.h"
 #include "control/core/view/facts.h"
 #include "control/core/view/peer_leases.h"
 
@@ -26,10 +27,6 @@ uint64_t HighestLsn(const ShardView& view) {
   return highest;
 }
 
-const proto::Policy& NewestPolicy(const proto::StoredShard& shard) {
-  return shard.has_next_policy() ? shard.next_policy() : shard.policy();
-}
-
 // `child` has its number, servers and policy.
 void EmptyChild(const ShardView& parent, uint64_t epoch, uint64_t above_lsn,
                 proto::StoredShard* child, proto::StoredSplit* split) {
@@ -39,6 +36,7 @@ void EmptyChild(const ShardView& parent, uint64_t epoch, uint64_t above_lsn,
       Planted("split-first-lsn-low") && above_lsn == 0
           ? parent.first_lsn()
           : (std::max(HighestLsn(parent), above_lsn) / gap + 2) * gap;
+  CapMinReplicas(child);
   BeginEmptyLogs(epoch, start, parent.first_lsn(),
                  /*lost_end=*/parent.first_lsn(), child);
 
@@ -69,7 +67,7 @@ void AddChild(const ShardView& parent, const ServerList& servers,
   child.set_shard(state->shard_count());
   *child.mutable_placed() = servers;
   *child.mutable_members() = servers;
-  *child.mutable_policy() = NewestPolicy(parent.wanted());
+  *child.mutable_policy() = PlannedPolicy(parent.wanted());
   EmptyChild(parent, state->canceled_epoch() + 1, /*above_lsn=*/0, &child,
              state->mutable_split());
   *state->add_shards() = std::move(child);
@@ -93,7 +91,7 @@ bool OnlyEmptyChildContinues(const ShardView& child) {
       std::any_of(present.begin(), present.end(),
                   [&](uint32_t server) { return !child.IsMember(server); });
   return static_cast<uint32_t>(present.size()) >=
-             wanted.policy().min_replicas() &&
+             PlannedPolicy(wanted).min_replicas() &&
          (adds_member || !IsBeingEmptied(wanted));
 }
 
@@ -104,7 +102,7 @@ void RestartChild(const ShardView& parent, const ShardView& child,
   next.set_shard(child.shard);
   InheritPeerLeases(child.wanted(), &next);
   *next.mutable_placed() = child.wanted().placed();
-  *next.mutable_policy() = NewestPolicy(child.wanted());
+  *next.mutable_policy() = PlannedPolicy(child.wanted());
   // All stay members, so that the change fences those that are unreachable.
   *next.mutable_members() = child.wanted().members();
   if (CannotContinue(child)) {

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/by_value.h"
+#include "common/check.h"
 #include "common/status_macros.h"
 #include "control/core/state/server_list.h"
 #include "control/core/state/shard_plan.h"
@@ -33,6 +34,20 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
   if (options.confirms_reads) policy.set_confirms_reads(true);
   policy.set_min_replicas(
       options.min_replicas.value_or(options.replicas >= 3 ? 2 : 1));
+  return policy;
+}
+
+proto::Policy PolicyForReplicas(proto::Policy policy, uint32_t from,
+                                uint32_t to) {
+  WHALE_CHECK(from > 0 && to > 0);
+  const proto::Policy before = PolicyOf({.replicas = from}, "");
+  const proto::Policy after = PolicyOf({.replicas = to}, "");
+  policy.set_mirrors(policy.mirrors() == before.mirrors()
+                         ? after.mirrors()
+                         : std::min(policy.mirrors(), to - 1));
+  policy.set_min_replicas(policy.min_replicas() == before.min_replicas()
+                              ? after.min_replicas()
+                              : std::min(policy.min_replicas(), to));
   return policy;
 }
 
@@ -123,16 +138,6 @@ proto::Policy Completed(const proto::Policy& wanted,
     policy.set_waits_for_lease(true);
   }
   return policy;
-}
-
-bool SamePolicy(const proto::Policy& a, const proto::Policy& b) {
-  return a.mirrors() == b.mirrors() &&
-         a.by_value_max_bytes() == b.by_value_max_bytes() &&
-         a.window_bytes() == b.window_bytes() && a.lease_us() == b.lease_us() &&
-         a.session_lease_us() == b.session_lease_us() &&
-         a.min_replicas() == b.min_replicas() && a.evicts() == b.evicts() &&
-         a.waits_for_lease() == b.waits_for_lease() &&
-         a.confirms_reads() == b.confirms_reads();
 }
 
 absl::StatusOr<proto::Policy> WithFieldsOf(
@@ -226,16 +231,15 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
   return policy;
 }
 
-const proto::Policy& PlannedPolicy(const proto::StoredShard& shard) {
-  return shard.has_next_policy() ? shard.next_policy() : shard.policy();
-}
-
 bool AsksForOneReplica(const proto::SetPolicyRequest& request) {
-  return request.policy().min_replicas() == 1 &&
-         (request.fields().empty() || NamesField(request, "min_replicas"));
+  return request.policy().min_replicas() == 1 && NamesMinReplicas(request);
 }
 
 }  // namespace
+
+bool NamesMinReplicas(const proto::SetPolicyRequest& request) {
+  return request.fields().empty() || NamesField(request, "min_replicas");
+}
 
 bool NamesShard(const proto::SetPolicyRequest& request, uint32_t shard) {
   return request.shards().empty() || Contains(request.shards(), shard);
@@ -279,11 +283,7 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
         std::max(next.longest_lease_us(), policy.lease_us()));
     CopyImmediateFields(policy, shard.mutable_policy());
     if (!policy.balances_load()) shard.clear_chosen_primary();
-    if (SamePolicy(shard.policy(), policy)) {
-      shard.clear_next_policy();
-    } else {
-      *shard.mutable_next_policy() = policy;
-    }
+    SetPlannedPolicy(policy, &shard);
   }
   *state = std::move(next);
   return "the policy is accepted";

@@ -57,6 +57,12 @@ proto::StoreWitness WitnessOf(const proto::StoredState& stored,
   for (const proto::StoredServer& server : stored.servers()) {
     if (!server.pool_uuid().empty()) witness.add_servers(server.server_id());
   }
+  for (const proto::StoredShard& shard : stored.shards()) {
+    if (!shard.has_next_policy()) continue;
+    proto::NextPolicy* next = witness.add_next_policies();
+    next->set_shard(shard.shard());
+    *next->mutable_policy() = shard.next_policy();
+  }
   return witness;
 }
 

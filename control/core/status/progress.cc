@@ -14,10 +14,12 @@
 #include "control/core/members/member_health.h"
 #include "control/core/plan/balance.h"
 #include "control/core/plan/misfits.h"
+#include "control/core/plan/replicas.h"
 #include "control/core/recovery/not_serving.h"
 #include "control/core/state/policy.h"
 #include "control/core/state/shard_plan.h"
 #include "control/core/state/workers.h"
+#include "control/core/status/shard_status.h"
 
 namespace whale::control {
 namespace {
@@ -132,6 +134,33 @@ class PlanCheck {
     }
   }
 
+  void HasReplicas(uint32_t replicas) {
+    if (!IsPlannedWith(state_, replicas)) {
+      return Fail(absl::StrCat("the shards are not to have ", replicas,
+                               " replicas any more", kWhoUndoes));
+    }
+    AllAreFinished();
+    for (const proto::StoredShard& shard : state_.shards()) {
+      if (!shard.has_next_policy()) continue;
+      WaitFor(absl::StrCat("shard ", shard.shard(),
+                           " does not have its new policy yet"));
+    }
+    // Until then, a recovery of the store would go back to the higher number.
+    // But it stays for as long as a server is unreachable.
+    for (const proto::StoredServer& server : state_.servers()) {
+      if (!server.pool_uuid().empty() &&
+          !cluster_.IsPresent(server.server_id()))
+        return;
+    }
+    for (const auto& [id, server] : cluster_.registry.servers()) {
+      if (cluster_.IsPresent(id) && server.report.pool_replicas() > replicas) {
+        WaitFor(absl::StrCat(
+            "server ", id,
+            " stores the new number once all dropped replicas are freed"));
+      }
+    }
+  }
+
   void IsSplit(const proto::SplitRequest& split) {
     if (state_.has_split()) {
       return WaitFor(absl::StrCat("the split that makes shard ",
@@ -159,8 +188,10 @@ class PlanCheck {
         Fail(absl::StrCat(shard, " is to have another policy", kWhoUndoes));
       } else if (!view.serves()) {
         WaitFor(absl::StrCat(shard, ": ", WhyNotServing(view)));
-      } else if (view.stored().has_next_policy()) {
+      } else if (PolicyNeedsChange(view.stored())) {
         WaitFor(absl::StrCat(shard, " cannot change its configuration yet"));
+      } else if (NamesMinReplicas(request) && HasTooFewMembers(view.stored())) {
+        WaitFor(absl::StrCat(shard, ": ", WhyFewerCopies(view.stored())));
       }
     }
     return absl::OkStatus();
@@ -258,6 +289,9 @@ absl::StatusOr<proto::PlanProgress> ProgressOf(
       break;
     case proto::CheckPlanRequest::kSetChain:
       WHALE_RETURN_IF_ERROR(check.IsOrdered(request.set_chain()));
+      break;
+    case proto::CheckPlanRequest::kSetReplicas:
+      check.HasReplicas(request.set_replicas().replicas());
       break;
     case proto::CheckPlanRequest::kBalance:
       check.IsBalanced();

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/check.h"
 #include "control/core/health/fitness.h"
 #include "control/core/health/suspicions.h"
 #include "control/core/members/activation.h"
@@ -15,6 +16,7 @@
 #include "control/core/members/second_member.h"
 #include "control/core/members/stand_ins.h"
 #include "control/core/recovery/not_serving.h"
+#include "control/core/state/next_policy.h"
 
 namespace whale::control {
 namespace {
@@ -109,8 +111,21 @@ std::string WhyFewerReplicas(const ShardView& view) {
     std::string text = TextOfLearner(view, server);
     if (!text.empty()) others.push_back(std::move(text));
   }
+  // A recovery has known too few servers.
+  if (static_cast<uint32_t>(view.stored().placed_size()) < wanted) {
+    others.emplace_back(
+        "too few are planned; add servers, and run `whale admin set-replicas`");
+  }
   return absl::StrCat(has, " of ", wanted,
                       " replicas: ", absl::StrJoin(others, ", "));
+}
+
+std::string WhyFewerCopies(const proto::StoredShard& shard) {
+  WHALE_CHECK(HasTooFewMembers(shard));
+  return absl::StrCat(
+      "writes have fewer copies than asked: ", shard.members_size(),
+      " instead of the ", PlannedPolicy(shard).min_replicas(),
+      " of --min-replicas, until more replicas have joined");
 }
 
 std::string WhyStillDamaged(const ShardView& view) {

@@ -18,6 +18,9 @@ proto::ShardEntry EntryFor(const ShardView& view);
 // that are copying it; empty: it has all.
 std::string WhyFewerReplicas(const ShardView& view);
 
+// REQUIRES: HasTooFewMembers(shard).
+std::string WhyFewerCopies(const proto::StoredShard& shard);
+
 // Why a damaged member is not replaced; empty: it is, or there is none.
 std::string WhyStillDamaged(const ShardView& view);
 

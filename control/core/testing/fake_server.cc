@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/version.h"
+#include "proto/pool_replicas.h"
 #include "tickets/ticket.h"
 
 namespace whale::control {
@@ -77,6 +78,11 @@ bool FakeServer::Obey(const proto::Directive& directive) {
   if (base.pool_version() >= kVersion13) {
     base.set_loss_mark(
         std::max(base.loss_mark(), directive.witness().loss_mark()));
+  }
+  if (directive.version() >= kVersion16) {
+    base.set_pool_replicas(NextPoolReplicas(
+        base.pool_replicas(), directive,
+        [this](uint32_t shard) { return shards_[shard].epoch() != 0; }));
   }
   const bool fresh = base.cluster_uuid().empty();
   base.set_cluster_uuid(directive.cluster_uuid());

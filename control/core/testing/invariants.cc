@@ -42,6 +42,19 @@ void CheckLoadable(proto::StoredState state) {
   WHALE_CHECK_MSG(written_state.ok(), written_state.ToString().c_str());
 }
 
+// Older releases may have stored such a configuration, so only new ones count.
+void CheckMinReplicas(const proto::StoredState& stored,
+                      const proto::StoredState& written) {
+  for (int s = 0; s < written.shards_size(); ++s) {
+    const proto::StoredShard& shard = written.shards(s);
+    if (s < stored.shards_size() && stored.shards(s).epoch() == shard.epoch())
+      continue;
+    WHALE_CHECK_MSG(shard.policy().min_replicas() <=
+                        static_cast<uint32_t>(shard.members_size()),
+                    "a configuration has min_replicas members");
+  }
+}
+
 }  // namespace
 
 void CheckShardInvariants(const proto::StoredShard& stored,
@@ -55,7 +68,13 @@ void CheckShardInvariants(const proto::StoredShard& stored,
 
 void CheckInvariants(const CoordinatorCore& core, const Effects& effects,
                      int64_t now_ns) {
-  if (effects.store) CheckLoadable(effects.store->state);
+  if (effects.store) {
+    CheckLoadable(effects.store->state);
+    CheckMinReplicas(core.state().exists()
+                         ? core.state().stored()
+                         : proto::StoredState::default_instance(),
+                     effects.store->state);
+  }
   core.VisitShards(now_ns, [](const ShardView& view) {
     CheckShardInvariants(view.stored(), view.state);
   });

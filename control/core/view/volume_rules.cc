@@ -4,6 +4,7 @@
 #include <map>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/state/next_policy.h"
 
 namespace whale::control {
 namespace {
@@ -33,8 +34,7 @@ std::string VolumesText(uint64_t volumes) {
 }
 
 bool IsToEvict(const proto::StoredShard& shard) {
-  return (shard.has_next_policy() ? shard.next_policy() : shard.policy())
-      .evicts();
+  return PlannedPolicy(shard).evicts();
 }
 
 }  // namespace

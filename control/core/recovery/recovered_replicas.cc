@@ -1,0 +1,142 @@
+#include "control/core/recovery/recovered_replicas.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "common/check.h"
+#include "common/planted_bug.h"
+#include "common/version.h"
+#include "control/core/state/next_policy.h"
+#include "control/core/state/policy.h"
+
+namespace whale::control {
+namespace {
+
+uint32_t MaxLogsOfAShard(const std::vector<const proto::ServerReport*>& pools) {
+  std::map<uint32_t, uint32_t> logs;
+  uint32_t max_logs = 0;
+  for (const proto::ServerReport* pool : pools) {
+    for (const proto::ShardReport& shard : pool->shards()) {
+      if (shard.epoch() != 0)
+        max_logs = std::max(max_logs, ++logs[shard.shard()]);
+    }
+  }
+  return max_logs;
+}
+
+std::pair<uint64_t, uint64_t> RevisionHeardBy(
+    const proto::ServerReport& report) {
+  return {report.witness().leader_term(), report.witness().revision()};
+}
+
+}  // namespace
+
+RecoveredReplicas::RecoveredReplicas(
+    const ClusterView& cluster,
+    const std::vector<const proto::ServerReport*>& pools)
+    : cluster_(cluster), pools_(pools) {
+  WHALE_CHECK(!pools.empty());
+  // The highest, because dropped copies keep the number from before a shrink.
+  for (const proto::ServerReport* pool : pools) {
+    expected_ =
+        std::max({expected_, pool->witness().replicas(),
+                  Planted("pools-number-ignored") ? 0 : pool->pool_replicas()});
+  }
+  if (expected_ == 0) expected_ = cluster.wanted.replicas();
+  is_assumed_ = expected_ == 0;
+  if (is_assumed_) expected_ = cluster.options.cluster.replicas;
+  planned_ = expected_ = std::min(expected_, kMaxReplicas);
+  // A shard that was moving has one log more. That is no sign that the other
+  // shards are missing one, so `expected_` stays.
+  if (is_assumed_ && !Planted("found-copies-dropped")) {
+    planned_ = std::clamp(MaxLogsOfAShard(pools), expected_, kMaxReplicas);
+  }
+}
+
+std::optional<std::string> RecoveredReplicas::Assumption() const {
+  if (!is_assumed_) return std::nullopt;
+  return absl::StrCat(
+      "the number of replicas is ", planned_,
+      planned_ == expected_ ? ", as the coordinator's --replicas says"
+                            : ", since so many pools have a log of one shard",
+      ". Pools store it only from cluster version ", kVersion16,
+      " on. If it was higher, pools are missing: start their servers first");
+}
+
+proto::Policy RecoveredReplicas::PolicyOfFlags(uint32_t replicas) const {
+  ClusterOptions options = cluster_.options.cluster;
+  options.replicas = replicas;
+  options.confirms_reads &= pools_.front()->pool_version() >= kVersion14;
+  proto::Policy policy = PolicyOf(options, pools_.front()->fabric());
+  policy.set_min_replicas(std::min(policy.min_replicas(), replicas));
+  return policy;
+}
+
+proto::Policy RecoveredReplicas::DefaultPolicy() const {
+  const proto::StoredState& old = cluster_.wanted;
+  if (old.replicas() == 0) return PolicyOfFlags(planned_);
+  return PolicyForReplicas(old.policy(), old.replicas(), planned_);
+}
+
+const proto::StoredShard* RecoveredReplicas::OldShard(uint32_t shard) const {
+  const proto::StoredState& old = cluster_.wanted;
+  if (old.replicas() == 0 || shard >= old.shard_count()) return nullptr;
+  return &old.shards(static_cast<int>(shard));
+}
+
+const proto::ServerReport* RecoveredReplicas::NewestWitness(
+    const proto::StoredShard& shard) const {
+  const proto::ServerReport* newest = nullptr;
+  for (const proto::ServerReport* pool : pools_) {
+    const proto::ShardReport* own =
+        cluster_.registry.FindShard(pool->server_id(), shard.shard());
+    if (own == nullptr || own->epoch() != shard.epoch() || !own->has_policy())
+      continue;
+    if (newest == nullptr || RevisionHeardBy(*pool) >= RevisionHeardBy(*newest))
+      newest = pool;
+  }
+  return newest;
+}
+
+void RecoveredReplicas::SetPolicies(proto::StoredShard* shard) const {
+  proto::Policy policy = DefaultPolicy();
+  proto::Policy next = policy;
+  if (const proto::ServerReport* server = NewestWitness(*shard)) {
+    next = policy =
+        cluster_.registry.FindShard(server->server_id(), shard->shard())
+            ->policy();
+    // Else a `min_replicas` that waits for new members would stay low for ever.
+    for (const proto::NextPolicy& asked : server->witness().next_policies()) {
+      if (asked.shard() == shard->shard()) next = asked.policy();
+    }
+  } else if (const proto::StoredShard* old = OldShard(shard->shard())) {
+    const uint32_t before = cluster_.wanted.replicas();
+    policy = PolicyForReplicas(old->policy(), before, planned_);
+    next = PolicyForReplicas(PlannedPolicy(*old), before, planned_);
+  }
+  policy.set_evicts(false);
+  next.set_evicts(false);
+  *shard->mutable_policy() = policy;
+  SetPlannedPolicy(next, shard);
+}
+
+uint32_t RecoveredReplicas::MinCopies(const proto::StoredShard& shard) const {
+  uint32_t copies = std::min(shard.policy().min_replicas(),
+                             PlannedPolicy(shard).min_replicas());
+  const proto::StoredShard* old = OldShard(shard.shard());
+  if (old != nullptr && old->has_next_policy()) {
+    copies = std::min(copies, old->next_policy().min_replicas());
+  }
+  if (NewestWitness(shard) != nullptr) return copies;
+  // A lower number in the flags or the old store may be the present one: then
+  // the pools are dropped copies, and the policy was not that for their number.
+  return std::min(
+      copies,
+      old != nullptr
+          ? old->policy().min_replicas()
+          : PolicyOfFlags(cluster_.options.cluster.replicas).min_replicas());
+}
+
+}  // namespace whale::control
