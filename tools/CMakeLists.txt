@@ -62,7 +62,7 @@ whale_library(whale_bulk_commands
 
 # A library, so that a test can run the commands as the next release would.
 whale_library(whale_commands
-  SOURCES commands/all.cc commands/admin.cc commands/admin_common.cc commands/admin_policy.cc
+  SOURCES commands/all.cc commands/admin.cc commands/admin_common.cc commands/admin_policy.cc commands/admin_replicas.cc
           commands/admin_choose_branch.cc commands/admin_restore_store.cc commands/admin_save_store.cc commands/host_access.cc
           commands/admin_declare_lost.cc commands/admin_recover.cc commands/admin_chain.cc commands/admin_split.cc
           commands/bench_ycsb.cc commands/cas.cc commands/coordinator.cc commands/delete.cc commands/dev.cc

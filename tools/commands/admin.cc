@@ -200,6 +200,7 @@ void RegisterAdmin(Program& program) {
   program.Group("admin", "Changes a running cluster");
   for (const Simple& simple : SimpleCommands()) RegisterSimple(program, simple);
   RegisterSetChain(program);
+  RegisterSetReplicas(program);
   RegisterSplit(program);
   RegisterSetPolicy(program);
   RegisterRotateKey(program);

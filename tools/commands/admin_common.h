@@ -63,6 +63,7 @@ void RegisterRestoreStore(Program& program);
 void RegisterSaveStore(Program& program);
 void RegisterSetChain(Program& program);
 void RegisterSetPolicy(Program& program);
+void RegisterSetReplicas(Program& program);
 
 }  // namespace whale::tools
 

@@ -1,6 +1,7 @@
 #include "tools/commands/forecast.h"
 
 #include "daemon/status_json.h"
+#include "tools/commands/admin_common.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
@@ -31,6 +32,10 @@ absl::Status PrintForecast(const proto::ForecastRequest& request,
         "Nothing was changed");
   }
   if (!reply.ok()) return reply.status();
+  if (reply->has_reply() && !flags.json) {
+    PrintWarnings(reply->reply());
+    Print(reply->reply().message() + "\n");
+  }
   Print(flags.json ? daemon::ForecastJson(*reply)
                    : reply->message() + "\ndry run: nothing was changed\n");
   return absl::OkStatus();
