@@ -83,7 +83,7 @@ void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev,
   Say("whale: a cluster is running on this machine");
   Say(absl::StrCat("  look at it   ", cluster.page()));
   Say(absl::StrCat("  coordinator  ", cluster.coordinator()));
-  for (uint32_t id = 1; id <= cluster.replicas(); ++id) {
+  for (uint32_t id = 1; id <= cluster.last_server(); ++id) {
     if (!cluster.runs(id)) continue;
     Say(absl::StrCat("  server ", id, "     http://", cluster.http_address(id),
                      "/metrics"));
@@ -135,7 +135,7 @@ class ReadyFile {
                                    {"dir", cluster.dir()},
                                    {"redis", cluster.redis_address()},
                                    {"servers", nlohmann::json::array()}};
-    for (uint32_t id = 1; id <= cluster.replicas(); ++id) {
+    for (uint32_t id = 1; id <= cluster.last_server(); ++id) {
       json["servers"].push_back(
           {{"server", id}, {"http", cluster.http_address(id)}});
     }

@@ -15,6 +15,7 @@
 #include "common/own_program.h"
 #include "common/status_macros.h"
 #include "control/rpc/local_user.h"
+#include "control/store/file_store.h"
 #include "daemon/host.h"
 #include "daemon/net.h"
 #include "daemon/pool_growth.h"
@@ -56,6 +57,13 @@ uint64_t SizeOf(const std::string& path) {
   return error ? 0 : size;
 }
 
+// Empty if there is none. The coordinator says what is wrong with a bad one.
+proto::StoredState StoredStateIn(const std::string& dir) {
+  return control::DecodeStateFile(
+             ReadText(dir + "/coordinator/state").value_or(""))
+      .value_or(proto::StoredState());
+}
+
 bool PortsAreFree(uint16_t port, uint32_t replicas) {
   if (!daemon::CheckPortIsFree({"127.0.0.1", port}).ok()) return false;
   for (uint32_t i = 0; i < replicas; ++i) {
@@ -82,6 +90,7 @@ absl::StatusOr<std::unique_ptr<DevCluster>> DevCluster::Start(
   WHALE_RETURN_IF_ERROR(cluster->Prepare());
   cluster->AddMembers();
   for (Member& member : cluster->members_) {
+    if (member.stopped) continue;
     WHALE_RETURN_IF_ERROR(cluster->StartMember(&member));
   }
   WHALE_RETURN_IF_ERROR(cluster->WaitUntilReady(interrupted));
@@ -115,12 +124,13 @@ std::string DevCluster::http_address(uint32_t server) const {
 absl::Status DevCluster::Prepare() {
   WHALE_RETURN_IF_ERROR(TakeDirectory());
   WHALE_RETURN_IF_ERROR(CheckFormat());
-  WHALE_RETURN_IF_ERROR(CheckReplicas());
+  WHALE_RETURN_IF_ERROR(FindServers());
   RaisePoolBytes();
   LimitGrowth();
   WHALE_RETURN_IF_ERROR(CheckPorts());
   WHALE_RETURN_IF_ERROR(CheckPoolSpace());
-  for (uint32_t id = 1; id <= replicas(); ++id) {
+  for (uint32_t id = 1; id <= last_server_; ++id) {
+    if (removed_.contains(id)) continue;
     WHALE_RETURN_IF_ERROR(daemon::MakeDirectory(ServerDir(dir_, id)));
   }
   if (!options_.server.fabric.socket_group.empty()) {
@@ -192,10 +202,10 @@ void DevCluster::LimitGrowth() {
 }
 
 void DevCluster::ReportIgnoredFlags() const {
-  for (uint32_t id = 1; id <= replicas(); ++id) {
+  for (uint32_t id = 1; id <= last_server_; ++id) {
     const Member& server = members_[id];
     auto log = InputFile::Open(server.log_path);
-    if (!log.ok()) continue;
+    if (!log.ok() || removed_.contains(id)) continue;
     lseek(log->fd(), static_cast<off_t>(server.log_start), SEEK_SET);
     LineReader lines(BytesOf(&*log));
     for (std::string line; lines.Next(&line).value_or(false);) {
@@ -212,29 +222,46 @@ void DevCluster::ReportIgnoredFlags() const {
   }
 }
 
-absl::Status DevCluster::CheckReplicas() {
+absl::Status DevCluster::FindServers() {
+  const proto::StoredState stored = StoredStateIn(dir_);
   uint32_t existing = 0;
   while (fs::exists(ServerDir(dir_, existing + 1))) ++existing;
-  has_served_ = existing > 0;
-  if (existing == 0 || existing == replicas()) return absl::OkStatus();
-  if (options_.replicas_given) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        dir_, " holds a cluster of ", existing, " replicas, not of ",
-        replicas(), "; omit --replicas, or give another --dir"));
+  last_server_ = existing;
+  for (const proto::StoredServer& server : stored.servers()) {
+    if (!fs::exists(ServerDir(dir_, server.server_id()))) continue;
+    last_server_ = std::max(last_server_, server.server_id());
   }
-  options_.cluster.replicas = existing;
+  removed_ = {stored.removed_servers().begin(), stored.removed_servers().end()};
+  has_served_ = last_server_ > 0;
+  uint32_t& replicas = options_.cluster.replicas;
+  if (!has_served_) {
+    last_server_ = replicas;
+    return absl::OkStatus();
+  }
+  // After `whale admin set-replicas`, there may be more servers than replicas.
+  const uint32_t actual = stored.replicas() != 0 ? stored.replicas() : existing;
+  if (options_.replicas_given && replicas != actual) {
+    const std::string differs = absl::StrCat(
+        dir_, " holds a cluster of ", actual, " replicas, not of ", replicas);
+    if (replicas != existing) {
+      return absl::FailedPreconditionError(
+          differs + "; omit --replicas, or give another --dir");
+    }
+    report_(differs + "; `whale admin set-replicas` changes that");
+  }
+  replicas = actual;
   return absl::OkStatus();
 }
 
 absl::Status DevCluster::CheckPorts() const {
-  if (options_.port + kHttpPortOffset + replicas() > 65535) {
+  if (options_.port + kHttpPortOffset + last_server_ > 65535) {
     return absl::InvalidArgumentError(
         absl::StrCat("--port ", options_.port,
                      " leaves no room for the servers' ports above it; choose "
                      "a smaller one"));
   }
   std::vector<int> ports = {options_.port, options_.port + kHttpPortOffset - 1};
-  for (uint32_t i = 0; i < replicas(); ++i) {
+  for (uint32_t i = 0; i < last_server_; ++i) {
     ports.push_back(static_cast<int>(options_.port + kHttpPortOffset + i));
   }
   for (const int port : ports) {
@@ -243,10 +270,11 @@ absl::Status DevCluster::CheckPorts() const {
     if (!status.ok()) {
       return absl::Status(
           status.code(),
-          absl::StrCat(status.message(), " (--port; a cluster of ", replicas(),
-                       " uses ports ", options_.port, " and ",
+          absl::StrCat(status.message(), " (--port; a cluster of ",
+                       last_server_, " uses ports ", options_.port, " and ",
                        options_.port + kHttpPortOffset - 1, " to ",
-                       options_.port + kHttpPortOffset + replicas() - 1, ")"));
+                       options_.port + kHttpPortOffset + last_server_ - 1,
+                       ")"));
     }
   }
   return absl::OkStatus();
@@ -254,10 +282,11 @@ absl::Status DevCluster::CheckPorts() const {
 
 absl::Status DevCluster::CheckPoolSpace() const {
   uint64_t needed = 0;
-  for (uint32_t id = 1; id <= replicas(); ++id) {
+  for (uint32_t id = 1; id <= last_server_; ++id) {
     const std::string pool =
         absl::StrCat(ServerDir(dir_, id), "/", daemon::kPoolName);
-    if (!fs::exists(pool)) needed += options_.server.pool.pool_bytes;
+    if (!removed_.contains(id) && !fs::exists(pool))
+      needed += options_.server.pool.pool_bytes;
   }
   return daemon::CheckSpace(dir_, needed);
 }
@@ -281,9 +310,10 @@ void DevCluster::AddMembers() {
       coordinator.arguments.push_back(std::move(argument));
     }
   }
-  for (uint32_t id = 1; id <= replicas(); ++id) {
+  for (uint32_t id = 1; id <= last_server_; ++id) {
     Member& server = members_.emplace_back();
     server.name = absl::StrCat("server ", id);
+    server.stopped = removed_.contains(id);
     server.log_path = absl::StrCat(dir_, "/log/server-", id, ".log");
     server.arguments = {
         "whale", "serve", "--id", absl::StrCat(id), "--dir",
@@ -379,7 +409,7 @@ std::string DevCluster::LastWords(const Member& member) const {
 }
 
 std::string DevCluster::WhyNotReady() const {
-  for (uint32_t id = 1; id <= replicas(); ++id) {
+  for (uint32_t id = 1; id <= last_server_; ++id) {
     if (!runs(id)) continue;
     const auto address = ParseHostPort(http_address(id));
     const auto answer = daemon::HttpGet(*address, "/readyz", absl::Seconds(1));
@@ -444,7 +474,7 @@ absl::Status DevCluster::OnEnd(Member* member) {
   const std::string text =
       absl::StrCat(member->name, " stopped (", how, "): ", LastWords(*member));
   const bool others_run =
-      std::any_of(members_.begin() + 1, members_.begin() + 1 + replicas(),
+      std::any_of(members_.begin() + 1, members_.begin() + 1 + last_server_,
                   [](const Member& server) { return !server.stopped; });
   if (!has_served_ || member == &members_[0] || !others_run) {
     return absl::UnavailableError(text);
