@@ -28,7 +28,7 @@ whale_library(whale_sim_cluster
   SOURCES bank.cc client_node.cc clock_faults.cc cluster.cc cluster_setup.cc coordinator_node.cc faults.cc final_operations.cc follower.cc lister.cc
           link_faults.cc operator.cc pool_faults.cc run.cc scenario.cc server_node.cc updater.cc workload.cc
           failover/false_alarms.cc network/second_faults.cc
-          lying_leases.cc piece_puts.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
+          lying_leases.cc piece_puts.cc resizer.cc scanner.cc scenario_base.cc scenario_text.cc splitter.cc stop_faults.cc store_faults.cc
   DEPS whale_sim whale_checkers whale_node whale_control_checks whale_client_core)
 whale_test(sim_cluster_tests
   SOURCES access_test.cc change_test.cc cleaning_test.cc holes_test.cc repair_test.cc room_test.cc server_access_test.cc
@@ -63,6 +63,7 @@ if(WHALE_BUILD_TESTS)
     whale_sim_test(sim_seeds_21 21..40 sim)
     whale_sim_test(sim_long_messages 41..100000 sim --count 5 --with "long messages" --with shipped-defaults)
     whale_sim_test(sim_bundles 1041..100000 sim --count 5 --with bundles)
+    whale_sim_test(sim_replicas 41..100000 sim --count 4 --with set-replicas)
     whale_sim_test(sim_determinism 1001..1004 sim --check-determinism)
     add_test(NAME sim_scale COMMAND whale_scale 10 32)
     set_tests_properties(sim_scale PROPERTIES TIMEOUT 900 LABELS sim)

@@ -363,10 +363,11 @@ checkers::Verdict Cluster::CompareLogs(bool lacks_values) {
 template <typename Predicate>
 bool Cluster::AllServe(Predicate and_has) {
   const proto::ClusterMap* map = coordinator().map();
-  if (map == nullptr || map->shards().empty()) return false;
+  if (map == nullptr || map->shards().empty() || store_.state() == nullptr)
+    return false;
   for (const proto::ShardEntry& entry : map->shards()) {
     if (!entry.active() ||
-        entry.members_size() != static_cast<int>(setup_.Replicas())) {
+        entry.members_size() != static_cast<int>(store_.state()->replicas())) {
       return false;
     }
     for (const uint32_t member : entry.members()) {

@@ -42,6 +42,10 @@ class CoordinatorNode {
   // over. This life goes on; it notices as a leader does whose term is not
   // prolonged any more.
   void LoseStore(int64_t term_ns);
+  // Its --replicas, from the next start on.
+  void SetReplicasFlag(uint32_t replicas) {
+    options_.cluster.replicas = replicas;
+  }
   // By its own clock.
   int64_t NowNs() const { return clock_->NowNs(); }
   void OnLeadership(int64_t end_ns);
@@ -82,6 +86,7 @@ class CoordinatorNode {
   // Refused, if the cluster is not ready for it.
   absl::Status RaiseVersion(bool end_old_clients = false);
   absl::Status Split(const proto::SplitRequest& request);
+  absl::Status SetReplicas(const proto::SetReplicasRequest& request);
 
   // What it has handled since CountWork.
   struct Work {
@@ -110,7 +115,7 @@ class CoordinatorNode {
   World* const world_;
   SimClock* const clock_;
   SimConfigStore* const store_;
-  const control::CoreOptions options_;
+  control::CoreOptions options_;
   const DirectiveSink directives_;
 
   std::unique_ptr<control::CoordinatorCore> core_;

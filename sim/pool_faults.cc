@@ -114,8 +114,8 @@ void PoolFaults::CorruptEnd(ShardId shard, int tries,
 }
 
 void PoolFaults::PutBackOldCopy() {
-  const size_t index =
-      MembersOf(AnyShard())[random_.Below(cluster_->setup().Replicas())];
+  const std::vector<size_t> holders = MembersOf(AnyShard());
+  const size_t index = holders[random_.Below(holders.size())];
   ServerNode& server = cluster_->server(index);
   const std::byte* base = server.memory()->base();
   std::vector<std::byte> copy(base, base + server.memory()->length_bytes());

@@ -27,6 +27,7 @@
 #include "sim/network/routes.h"
 #include "sim/network/second_faults.h"
 #include "sim/operator.h"
+#include "sim/resizer.h"
 #include "sim/scanner.h"
 #include "sim/scenario.h"
 #include "sim/splitter.h"
@@ -57,6 +58,7 @@ class Run {
     clock_faults_ = std::make_unique<ClockFaults>(cluster_.get(), seed);
     operator_ = std::make_unique<Operator>(cluster_.get(), seed);
     reorderer_ = std::make_unique<Reorderer>(cluster_.get(), seed);
+    resizer_ = std::make_unique<Resizer>(cluster_.get(), seed);
     routes_ = std::make_unique<Routes>(cluster_.get(), seed);
     second_faults_ = std::make_unique<SecondFaults>(cluster_.get(), seed);
     store_faults_ = std::make_unique<StoreFaults>(cluster_.get(), seed);
@@ -146,6 +148,7 @@ class Run {
   std::unique_ptr<StopFaults> stop_faults_;
   std::unique_ptr<FalseAlarms> false_alarms_;
   std::unique_ptr<Reorderer> reorderer_;
+  std::unique_ptr<Resizer> resizer_;
   std::unique_ptr<Routes> routes_;
   std::unique_ptr<SecondFaults> second_faults_;
   std::unique_ptr<Lister> lister_;
@@ -337,6 +340,7 @@ bool Run::Safety() {
   if (options_.stops_servers) stop_faults_->Start();
   if (options_.false_alarms) false_alarms_->Start();
   if (options_.reorders_chains) reorderer_->Start();
+  if (options_.resizes_from > 0) resizer_->Start(options_.resizes_from);
   if (options_.with_lister) lister_->Start();
   if (scanner_ != nullptr) scanner_->Start();
   if (options_.with_follower) follower_->Start();
@@ -375,6 +379,7 @@ bool Run::Heal() {
   faults_->Heal();
   operator_->Stop();
   reorderer_->Stop();
+  resizer_->Stop();
   routes_->Stop();
   store_faults_->Stop();
   if (RunUntil(kQuietNs, [this] {
@@ -539,7 +544,8 @@ bool Run::Check() {
   if (cluster_->store().state() == nullptr) return true;  // never formed
   const proto::Policy& policy = cluster_->store().state()->policy();
   const checkers::Verdict verdict = checkers::CheckCopies(
-      history_, std::min(policy.mirrors() + 1, policy.min_replicas()));
+      history_, std::min({policy.mirrors() + 1, policy.min_replicas(),
+                          resizer_->min_copies()}));
   if (!verdict.ok()) return Fails(Result::kSafety, verdict.problem);
   return true;
 }
@@ -562,6 +568,7 @@ Report Run::Go() {
   }
   report_.faults = faults_->counts();
   report_.plans = operator_->accepted();
+  report_.resizes = resizer_->resizes();
   report_.given_up = operator_->given_up();
   report_.lists = lister_->listed();
   report_.snapshots = follower_->snapshots();

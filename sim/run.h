@@ -29,6 +29,7 @@ struct Report {
   uint64_t answered = 0;
   std::array<uint64_t, kFaultKinds> faults{};
   uint64_t plans = 0;         // of operators, accepted
+  uint64_t resizes = 0;       // changes of the number of replicas
   uint64_t given_up = 0;      // values
   uint64_t lists = 0;         // of all keys, to the end
   uint64_t scans = 0;         // calls that succeeded

@@ -600,6 +600,22 @@ void AddFalseAlarms(uint64_t seed, ScenarioOptions* options) {
   if (random.Chance(0.2)) options->faults.enabled = {};
 }
 
+// The number of replicas changes. Faults that take a copy or the store were
+// drawn for the first number, so with them it never falls below that.
+void AddResizes(uint64_t seed, ScenarioOptions* options) {
+  Prng random(seed ^ 0x7265706c69636173);
+  if (!options->with_operator ||
+      options->cluster.server_versions.newest < kVersion16 ||
+      !random.Chance(0.6))
+    return;
+  const auto& enabled = options->faults.enabled;
+  const bool needs_copies = enabled[static_cast<size_t>(Fault::kLosePool)] ||
+                            enabled[static_cast<size_t>(Fault::kRotLog)] ||
+                            options->replaces_store ||
+                            !options->pool_faults.Names().empty();
+  options->resizes_from = needs_copies ? options->cluster.Replicas() : 1;
+}
+
 void AddHostileNics(ScenarioOptions* options) {
   options->extras.hostile_nics = true;
   NetworkOptions& network = options->cluster.network;
@@ -673,6 +689,7 @@ ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced) {
   AddFalseAlarms(seed, &options);
   AddDelays(seed, &options);
   StopClocks(seed, &options);
+  AddResizes(seed, &options);
   if (forced.hostile_nics) AddHostileNics(&options);
   if (is_shipped) StretchToLease(&options);
   return options;

@@ -48,6 +48,7 @@ struct ScenarioOptions {
   bool stops_servers = false;    // see stop_faults.h
   bool has_long_values = false;  // many, and a client that only reads
   bool changes_delays = false;   // see network/routes.h
+  uint32_t resizes_from = 0;     // the lowest number of resizer.h; 0: it is off
   int second_faults = 0;         // episodes; see network/second_faults.h
   uint64_t ballast_bytes = 0;    // that are written before them
 };

@@ -122,6 +122,7 @@ struct Totals {
   uint64_t given_up = 0;
   uint64_t lists = 0;
   uint64_t scans = 0;
+  uint64_t resizes = 0;
   uint64_t snapshots = 0;
   uint64_t updates = 0;
   uint64_t power_losses = 0;
@@ -154,6 +155,7 @@ struct Totals {
     plans += report.plans;
     given_up += report.given_up;
     lists += report.lists;
+    resizes += report.resizes;
     scans += report.scans;
     snapshots += report.snapshots;
     updates += report.updates;
@@ -194,6 +196,7 @@ struct Totals {
                   "\n",
                   bundling_runs, bundled_values);
     }
+    if (resizes > 0) std::printf("resizes %" PRIu64 "\n", resizes);
     if (costly_runs > 0) {
       std::printf("with long values and the shipped defaults: runs %" PRIu64
                   ", long requests %" PRIu64 ", long replies %" PRIu64

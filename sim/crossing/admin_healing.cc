@@ -29,15 +29,14 @@ bool Serves(ServerNode& server, const proto::ShardEntry& shard) {
 bool Admin::HasAllReplicas() const {
   Cluster& cluster = stage_->cluster();
   const proto::ClusterMap* map = cluster.coordinator().map();
-  if (map == nullptr || map->shards().empty() ||
+  if (map == nullptr || map->shards().empty() || stored() == nullptr ||
       cluster.store().lacks_values()) {
     return false;
   }
   const auto is_complete = [&](const proto::ShardEntry& shard) {
     const auto& members = shard.members();
     return shard.active() &&
-           static_cast<uint32_t>(members.size()) >=
-               cluster.setup().Replicas() &&
+           static_cast<uint32_t>(members.size()) >= stored()->replicas() &&
            std::all_of(members.begin(), members.end(), [&](uint32_t id) {
              return Serves(stage_->server(id), shard);
            });
