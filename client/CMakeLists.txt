@@ -41,6 +41,9 @@ endif()
 include(install.cmake)
 add_subdirectory(c)
 add_subdirectory(python)
+if(PROJECT_IS_TOP_LEVEL)
+  add_subdirectory(java)
+endif()
 
 if(WHALE_BUILD_TESTS)
   whale_library(whale_client_testing

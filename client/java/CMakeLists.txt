@@ -1,0 +1,48 @@
+# whale.jar and libwhale_jni.so. Without a JDK, the target whale_java is empty.
+add_custom_target(whale_java)
+find_program(javac javac HINTS ENV JAVA_HOME PATH_SUFFIXES bin NO_CACHE)
+# A JVM cannot load a library with a sanitizer.
+if(NOT javac OR WHALE_SANITIZE OR WHALE_FUZZ)
+  return()
+endif()
+file(REAL_PATH ${javac} javac)
+get_filename_component(jdk ${javac}/../.. ABSOLUTE)
+# The flag --release needs ct.sym and JDK 9, with which lib/modules came.
+if(NOT EXISTS ${jdk}/include/jni.h OR NOT EXISTS ${jdk}/lib/modules OR NOT EXISTS ${jdk}/lib/ct.sym)
+  message(STATUS "No Java client: ${jdk} is not a complete JDK of version 9 or later")
+  return()
+endif()
+
+# A later JDK's new warnings must not stop a user's build. tests/process/java_test.py makes
+# them errors.
+file(GLOB sources CONFIGURE_DEPENDS src/whale/*.java)
+file(CONFIGURE OUTPUT manifest CONTENT
+  "Automatic-Module-Name: whale\nImplementation-Version: ${PROJECT_VERSION}\n")
+set(out ${CMAKE_CURRENT_BINARY_DIR})
+add_custom_command(OUTPUT whale.jar whale-sources.jar
+  COMMAND ${CMAKE_COMMAND} -E rm -rf classes
+  COMMAND ${javac} -J-XX:TieredStopAtLevel=1 --release 8 -Xlint:-options -g -d classes ${sources}
+  COMMAND ${jdk}/bin/jar cfm whale.jar manifest -C classes .
+  COMMAND ${jdk}/bin/jar cf whale-sources.jar -C ${CMAKE_CURRENT_SOURCE_DIR}/src .
+  DEPENDS ${sources} ${out}/manifest VERBATIM)
+add_custom_target(whale_jar DEPENDS whale.jar)
+
+add_library(whale_jni MODULE jni.cc)
+target_include_directories(whale_jni SYSTEM PRIVATE ${jdk}/include ${jdk}/include/linux)
+target_link_libraries(whale_jni PRIVATE whale_c)
+target_link_options(whale_jni PRIVATE -Wl,--as-needed)
+file(RELATIVE_PATH libwhale_from_lib ${CMAKE_INSTALL_PREFIX}/lib ${CMAKE_INSTALL_FULL_LIBDIR})
+set_target_properties(whale_jni PROPERTIES CXX_VISIBILITY_PRESET hidden
+  INSTALL_RPATH "$ORIGIN/${libwhale_from_lib}")
+add_dependencies(whale_jni whale_jar)
+add_dependencies(whale_java whale_jni)
+
+# Every JVM searches /usr/lib. Under another prefix, Native.java finds lib/ from share/java/.
+install(TARGETS whale_jni LIBRARY DESTINATION lib)
+install(FILES ${out}/whale.jar DESTINATION share/java)
+set(maven share/maven-repo/whale/whale/${PROJECT_VERSION})
+install(FILES pom.xml DESTINATION ${maven} RENAME whale-${PROJECT_VERSION}.pom)
+install(FILES ${out}/whale.jar DESTINATION ${maven} RENAME whale-${PROJECT_VERSION}.jar)
+install(FILES ${out}/whale-sources.jar DESTINATION ${maven} RENAME whale-${PROJECT_VERSION}-sources.jar)
+install(FILES ycsb/WhaleDB.java DESTINATION share/whale/ycsb)
+install(PROGRAMS ycsb/add_binding.sh DESTINATION share/whale/ycsb)

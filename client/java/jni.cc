@@ -1,0 +1,288 @@
+// The native methods of whale.Native, on libwhale.so.0.
+//
+// REQUIRES: no argument is null, and the client is open; Client.java checks.
+// Arrays are copied, because a call may wait for seconds, and a pinned array
+// would hold up the garbage collector.
+//
+// A running JVM may load this library after an upgrade of the package, with the
+// classes of an earlier release. So signatures never change.
+#include <jni.h>
+
+#include <cstdint>
+#include <cstdlib>
+#include <cstring>
+#include <iterator>
+#include <memory>
+
+#include "whale/whale.h"
+
+namespace {
+
+jclass native_class;
+jmethodID make_entry;
+jmethodID make_failure;
+jclass entry_class;
+
+using Result = std::unique_ptr<whale_result, decltype(&whale_free)>;
+
+whale_client* ClientOf(jlong handle) {
+  return reinterpret_cast<whale_client*>(handle);
+}
+
+// The copy of a Java array. Without memory for it, an exception is pending.
+class Bytes {
+ public:
+  Bytes(JNIEnv* env, jbyteArray array) {
+    if (env->ExceptionCheck()) return;
+    size_ = env->GetArrayLength(array);
+    if (size_ > sizeof(small_)) data_ = static_cast<char*>(std::malloc(size_));
+    if (data_ != nullptr) {
+      env->GetByteArrayRegion(array, 0, size_, reinterpret_cast<jbyte*>(data_));
+    } else if (jclass error = env->FindClass("java/lang/OutOfMemoryError")) {
+      env->ThrowNew(error, "no native memory for the copy of an array");
+    }
+  }
+  Bytes(const Bytes&) = delete;
+  Bytes& operator=(const Bytes&) = delete;
+  ~Bytes() {
+    if (data_ != small_) std::free(data_);
+  }
+
+  const char* data() const { return size_ > 0 ? data_ : nullptr; }
+  size_t size() const { return size_; }
+
+ private:
+  char small_[2048];
+  char* data_ = small_;
+  size_t size_ = 0;
+};
+
+// Returns null if an exception is pending, before or afterwards.
+jbyteArray ToJava(JNIEnv* env, const char* data, size_t bytes) {
+  if (env->ExceptionCheck()) return nullptr;
+  jbyteArray array = env->NewByteArray(bytes);
+  if (array == nullptr) return nullptr;
+  env->SetByteArrayRegion(array, 0, bytes,
+                          reinterpret_cast<const jbyte*>(data));
+  return array;
+}
+
+// The message goes as bytes, because JNI's strings are not UTF-8.
+void Throw(JNIEnv* env, whale_status status, const char* message,
+           whale_write_outcome outcome = WHALE_OUTCOME_NOT_APPLIED) {
+  jbyteArray text = ToJava(env, message, std::strlen(message));
+  if (text == nullptr) return;
+  jobject failure = env->CallStaticObjectMethod(native_class, make_failure,
+                                                status, outcome, text);
+  if (!env->ExceptionCheck()) env->Throw(static_cast<jthrowable>(failure));
+}
+
+// `Found` is whale_result, whale_read or whale_key.
+template <typename Found>
+jobject NewEntry(JNIEnv* env, jobject key, const Found& read, int64_t ttl_ms,
+                 int typed) {
+  jbyteArray value = ToJava(env, read.value, read.value_bytes);
+  if (value == nullptr) return nullptr;
+  return env->NewObject(entry_class, make_entry, key, value, read.version,
+                        ttl_ms, typed != 0);
+}
+
+// Returns null if the key is absent or an exception is pending.
+Result Read(JNIEnv* env, jlong client, const whale_operation& operation) {
+  if (env->ExceptionCheck()) return {nullptr, whale_free};
+  whale_result* result = nullptr;
+  const whale_status status = whale_run(ClientOf(client), &operation, &result);
+  if (status == WHALE_OK) return {result, whale_free};
+  if (status != WHALE_NOT_FOUND) Throw(env, status, whale_message());
+  whale_free(result);
+  return {nullptr, whale_free};
+}
+
+jobject Get(JNIEnv* env, jlong client, uint32_t flags, jbyteArray key) {
+  const Bytes bytes(env, key);
+  const Result got = Read(env, client,
+                          {.size = sizeof(whale_operation),
+                           .type = WHALE_GET,
+                           .flags = flags,
+                           .key = bytes.data(),
+                           .key_bytes = bytes.size()});
+  if (got == nullptr) return nullptr;
+  return NewEntry(env, key, *got, got->lifetime_ms,
+                  whale_details_of(got.get())->typed);
+}
+
+// Returns the array of what `entry_at` returns for each index.
+template <typename EntryAt>
+jobjectArray NewEntries(JNIEnv* env, size_t count, EntryAt entry_at) {
+  constexpr jint kMaxReferences = 4;
+  jobjectArray entries = env->NewObjectArray(count, entry_class, nullptr);
+  for (size_t i = 0; i < count && !env->ExceptionCheck(); ++i) {
+    if (env->PushLocalFrame(kMaxReferences) != 0) break;
+    jobject entry = entry_at(i);
+    if (!env->ExceptionCheck()) env->SetObjectArrayElement(entries, i, entry);
+    env->PopLocalFrame(nullptr);
+  }
+  return entries;
+}
+
+// A strong reference would keep an application's class loader, and with it this
+// library, from being unloaded and loaded again.
+jclass FindClass(JNIEnv* env, const char* name) {
+  jclass found = env->FindClass(name);
+  return found != nullptr ? static_cast<jclass>(env->NewWeakGlobalRef(found))
+                          : nullptr;
+}
+
+}  // namespace
+
+extern "C" {
+
+JNIEXPORT void Java_whale_Native_initialize(JNIEnv* env, jclass) {
+  native_class = FindClass(env, "whale/Native");
+  if (native_class == nullptr) return;
+  entry_class = FindClass(env, "whale/Entry");
+  if (entry_class == nullptr) return;
+  make_entry = env->GetMethodID(entry_class, "<init>", "([B[BJJZ)V");
+  if (make_entry == nullptr) return;
+  make_failure = env->GetStaticMethodID(native_class, "failure",
+                                        "(II[B)Ljava/lang/RuntimeException;");
+}
+
+JNIEXPORT jlong Java_whale_Native_connect(JNIEnv* env, jclass,
+                                          jbyteArray words) {
+  constexpr size_t kMaxWords = 256;
+  const Bytes text(env, words);
+  if (env->ExceptionCheck()) return 0;
+  const char* options[kMaxWords + 1] = {};
+  for (size_t at = 0, count = 0; at < text.size(); ++count) {
+    if (count == kMaxWords) {
+      Throw(env, WHALE_INVALID_ARGUMENT, "there are too many options");
+      return 0;
+    }
+    options[count] = text.data() + at;
+    at += std::strlen(options[count]) + 1;
+  }
+  whale_client* client = nullptr;
+  const whale_status status = whale_connect(options, &client);
+  if (status != WHALE_OK) Throw(env, status, whale_message());
+  return reinterpret_cast<jlong>(client);
+}
+
+JNIEXPORT void Java_whale_Native_shutdown(JNIEnv*, jclass, jlong client) {
+  whale_shutdown(ClientOf(client));
+}
+
+JNIEXPORT void Java_whale_Native_close(JNIEnv*, jclass, jlong client) {
+  whale_close(ClientOf(client));
+}
+
+JNIEXPORT jobject Java_whale_Native_get(JNIEnv* env, jclass, jlong client,
+                                        jint flags, jbyteArray key) {
+  return Get(env, client, flags, key);
+}
+
+JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass,
+                                                 jlong client, jint flags,
+                                                 jobjectArray keys,
+                                                 jbyteArray joined,
+                                                 jintArray key_lengths) {
+  uint32_t lengths[1024];  // Native.MAX_GETS
+  const size_t count = env->GetArrayLength(keys);
+  if (count > std::size(lengths)) {
+    Throw(env, WHALE_INVALID_ARGUMENT, "there are too many keys");
+    return nullptr;
+  }
+  env->GetIntArrayRegion(key_lengths, 0, count,
+                         reinterpret_cast<jint*>(lengths));
+  const Bytes bytes(env, joined);
+  const Result got = Read(env, client,
+                          {.size = sizeof(whale_operation),
+                           .type = WHALE_GET_MANY,
+                           .flags = static_cast<uint32_t>(flags),
+                           .key = bytes.data(),
+                           .key_bytes = bytes.size(),
+                           .key_lengths = lengths,
+                           .key_count = count});
+  if (got == nullptr) return nullptr;
+  const whale_read* const reads = whale_details_of(got.get())->reads;
+  return NewEntries(env, count, [&](size_t i) -> jobject {
+    auto* const key =
+        static_cast<jbyteArray>(env->GetObjectArrayElement(keys, i));
+    const whale_read& read = reads[i];
+    switch (read.status) {
+      case WHALE_OK:
+        return NewEntry(env, key, read, read.lifetime_ms, read.typed);
+      case WHALE_NOT_FOUND:
+        return nullptr;
+      case WHALE_OUT_OF_RANGE:  // the result had no space for this value
+        return Get(env, client, flags, key);
+      default:
+        Throw(env, read.status, read.message);
+        return nullptr;
+    }
+  });
+}
+
+JNIEXPORT jobjectArray Java_whale_Native_scan(JNIEnv* env, jclass, jlong client,
+                                              jbyteArray prefix_array,
+                                              jbyteArray start_array,
+                                              jbyteArray end_array,
+                                              jint limit) {
+  const Bytes prefix(env, prefix_array);
+  const Bytes start(env, start_array);
+  const Bytes end(env, end_array);
+  const Result page = Read(env, client,
+                           {.size = sizeof(whale_operation),
+                            .type = WHALE_SCAN,
+                            .key = prefix.data(),
+                            .key_bytes = prefix.size(),
+                            .value = start.data(),
+                            .value_bytes = start.size(),
+                            .most_keys = static_cast<uint64_t>(limit),
+                            .end = end.data(),
+                            .end_bytes = end.size()});
+  if (page == nullptr) return nullptr;
+  return NewEntries(env, page->key_count + 1, [&](size_t i) {
+    if (i == page->key_count) return NewEntry(env, nullptr, *page, 0, 0);
+    const whale_key& found = *page->keys[i];
+    return NewEntry(env, ToJava(env, found.key, found.key_bytes), found,
+                    /*ttl_ms=*/0, found.typed);
+  });
+}
+
+JNIEXPORT jlong Java_whale_Native_write(JNIEnv* env, jclass, jlong client,
+                                        jint type, jint flags,
+                                        jbyteArray key_array,
+                                        jbyteArray value_array, jlong number,
+                                        jlong ttl_ms) {
+  const Bytes key(env, key_array);
+  const Bytes value(env, value_array);
+  if (env->ExceptionCheck()) return 0;
+  const bool increments = type == WHALE_INCREMENT;
+  const whale_mutation mutation = {
+      .size = sizeof(mutation),
+      .type = static_cast<uint32_t>(type),
+      .flags = static_cast<uint32_t>(flags),
+      .key = key.data(),
+      .key_bytes = key.size(),
+      .value = value.data(),
+      .value_bytes = value.size(),
+      .version = static_cast<uint64_t>(increments ? 0 : number),
+      .lifetime_ms = ttl_ms,
+      .amount = increments ? number : 0};
+  whale_result* result = nullptr;
+  const whale_status status = whale_write(ClientOf(client), &mutation, &result);
+  const Result owner(result, whale_free);
+  if (status == WHALE_OK) {
+    return increments ? whale_details_of(result)->number
+                      : static_cast<jlong>(result->version);
+  }
+  const bool is_reply =
+      (type == WHALE_DELETE && status == WHALE_NOT_FOUND) ||
+      (type == WHALE_COMPARE_AND_PUT &&
+       (status == WHALE_FAILED_PRECONDITION || status == WHALE_NOT_FOUND));
+  if (!is_reply) Throw(env, status, whale_message(), whale_failure_outcome());
+  return 0;
+}
+
+}  // extern "C"

@@ -1,0 +1,228 @@
+package whale;
+
+import java.io.ByteArrayOutputStream;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.locks.StampedLock;
+import java.util.function.LongFunction;
+
+/**
+ * A client of one Whale cluster.
+ *
+ * <pre>{@code
+ * try (Client client = Client.connect("127.0.0.1:7400")) {
+ *   client.put(key, value);
+ *   Entry entry = client.get(key);
+ * }
+ * }</pre>
+ *
+ * <p>The operations of all clients on one key are linearizable. Each request is retried until the
+ * client's timeout, also across a failover, and a retried write takes effect once. A call that
+ * fails throws a {@link WhaleException}, which is an {@link UnknownOutcomeException} if a write may
+ * have taken effect.
+ *
+ * <p>It is thread-safe. Share one client, since calls that wait together share packets. An
+ * interrupt does not end a call, but {@link #close} does. A call of a virtual thread occupies its
+ * carrier thread. The garbage collector does not close a client.
+ */
+public final class Client implements AutoCloseable {
+  /** The max length of a key. The min is 1. */
+  public static final int MAX_KEY_BYTES = 4096;
+  /** The max length of a value. */
+  public static final int MAX_VALUE_BYTES = 4 << 20;
+
+  private static final Duration MAX_DURATION = Duration.ofMillis(Long.MAX_VALUE);
+  private static final byte[] EMPTY = {};
+
+  // Calls share it and close() takes it alone, so that no call uses a freed client.
+  private final StampedLock life = new StampedLock();
+  private final Object closing = new Object();
+  private volatile long handle; // 0 once close() has begun
+
+  private Client(ClientOptions options) {
+    handle = Native.connect(options.toWords());
+  }
+
+  /** Connects without TLS to the coordinators, given as HOST:PORT and separated by commas. */
+  public static Client connect(String cluster) {
+    return connect(new ClientOptions().cluster(cluster));
+  }
+
+  /** Connects, and returns once a coordinator has named the cluster's servers. */
+  public static Client connect(ClientOptions options) {
+    return new Client(options);
+  }
+
+  /** Returns the key's entry, or null if the key is absent. */
+  public Entry get(byte[] key, ReadOption... options) {
+    checkKey(key);
+    return call(client -> Native.get(client, ReadOption.flagsOf(options), key));
+  }
+
+  /**
+   * Gets any number of keys, at less cost than one by one. It is not a snapshot. It throws if one
+   * of the gets fails.
+   *
+   * @return the entries in the order of the keys, with null for each absent key
+   */
+  public List<Entry> getMany(List<byte[]> keys, ReadOption... options) {
+    byte[][] all = keys.toArray(new byte[0][]);
+    int flags = ReadOption.flagsOf(options);
+    return call(client -> {
+      List<Entry> entries = new ArrayList<>(all.length);
+      for (int first = 0; first < all.length; first += Native.MAX_GETS) {
+        int end = Math.min(first + Native.MAX_GETS, all.length);
+        Collections.addAll(entries, getPart(client, flags, Arrays.copyOfRange(all, first, end)));
+      }
+      return entries;
+    });
+  }
+
+  /** Stores the value without a TTL, and returns the key's new version. */
+  public long put(byte[] key, byte[] value) {
+    return write(Native.PUT, 0, key, value, 0, 0);
+  }
+
+  /** Stores the value for the TTL, at most 10 years, and returns the key's new version. */
+  public long put(byte[] key, byte[] value, Duration ttl) {
+    return write(Native.PUT, 0, key, value, 0, millisOf("TTL", ttl));
+  }
+
+  /**
+   * Stores the value without a TTL, but only if the key has this version.
+   *
+   * @param version that of an entry or an earlier write, or 0 if the key must be absent
+   * @return the new version, or 0 if the key has another version and nothing was written
+   */
+  public long compareAndPut(byte[] key, long version, byte[] value) {
+    return write(Native.COMPARE_AND_PUT, 0, key, value, version, 0);
+  }
+
+  /** As {@link #compareAndPut(byte[], long, byte[])}, and the key expires after the TTL. */
+  public long compareAndPut(byte[] key, long version, byte[] value, Duration ttl) {
+    return write(Native.COMPARE_AND_PUT, 0, key, value, version, millisOf("TTL", ttl));
+  }
+
+  /** Deletes the key. Returns false if it was absent. */
+  public boolean delete(byte[] key) {
+    return write(Native.DELETE, 0, key, EMPTY, 0, 0) != 0;
+  }
+
+  /**
+   * Atomically adds the amount to the number that the key has as decimal text, and returns the sum.
+   * An absent key counts as 0. The key keeps its TTL.
+   */
+  public long increment(byte[] key, long amount) {
+    return write(Native.INCREMENT, 0, key, EMPTY, amount, 0);
+  }
+
+  /** As {@link #scan(byte[], byte[], byte[], int)}, to the last key with the prefix. */
+  public List<Entry> scan(byte[] prefix, byte[] start, int limit) {
+    return scan(prefix, start, EMPTY, limit);
+  }
+
+  /**
+   * Returns entries in ascending order of their keys' unsigned bytes. It is not a snapshot. To
+   * continue a scan, start at its last key with a 0 byte appended.
+   *
+   * @param prefix what the keys begin with, or an empty array
+   * @param start the first key of the range, with its prefix, or an empty array
+   * @param end the first key after the range, or an empty array
+   * @param limit the max number of entries. Fewer mean that the range has no more
+   */
+  public List<Entry> scan(byte[] prefix, byte[] start, byte[] end, int limit) {
+    checkLength("prefix", prefix, 0, MAX_KEY_BYTES);
+    checkLength("start", start, 0, MAX_KEY_BYTES + 1);
+    checkLength("end", end, 0, MAX_KEY_BYTES + 1);
+    if (limit < 0) {
+      throw new IllegalArgumentException("the limit is " + limit + "; it must not be negative");
+    }
+    return call(client -> {
+      List<Entry> entries = new ArrayList<>();
+      byte[] next = start;
+      while (entries.size() < limit) {
+        Entry[] page = Native.scan(client, prefix, next, end, limit - entries.size());
+        entries.addAll(Arrays.asList(page).subList(0, page.length - 1));
+        next = page[page.length - 1].value();
+        if (next.length == 0) {
+          break;
+        }
+      }
+      return entries;
+    });
+  }
+
+  /**
+   * Closes the connections. Calls that wait fail with {@link WhaleException.Code#CANCELLED}, and
+   * later ones with an {@link IllegalStateException}. It may be repeated.
+   */
+  @Override
+  public void close() {
+    synchronized (closing) {
+      long client = handle;
+      if (client == 0) {
+        return;
+      }
+      handle = 0;
+      Native.shutdown(client);
+      life.unlockWrite(life.writeLock());
+      Native.close(client);
+    }
+  }
+
+  long write(int type, int flags, byte[] key, byte[] value, long number, long ttlMs) {
+    checkKey(key);
+    checkLength("value", value, 0, MAX_VALUE_BYTES);
+    return call(client -> Native.write(client, type, flags, key, value, number, ttlMs));
+  }
+
+  static void checkKey(byte[] key) {
+    checkLength("key", key, 1, MAX_KEY_BYTES);
+  }
+
+  static long millisOf(String name, Duration time) {
+    Objects.requireNonNull(time, name);
+    if (time.isNegative() || time.isZero() || time.compareTo(MAX_DURATION) > 0) {
+      throw new IllegalArgumentException(
+          "the " + name + " is " + time + "; it must be positive and finite");
+    }
+    // The C library would take 0 for "never".
+    return Math.max(1, time.toMillis());
+  }
+
+  private static void checkLength(String name, byte[] bytes, int min, int max) {
+    int length = Objects.requireNonNull(bytes, name).length;
+    if (length < min || length > max) {
+      throw new IllegalArgumentException(
+          "the " + name + " has " + length + " bytes; it must have " + min + " to " + max);
+    }
+  }
+
+  private static Entry[] getPart(long client, int flags, byte[][] keys) {
+    ByteArrayOutputStream joined = new ByteArrayOutputStream();
+    int[] lengths = new int[keys.length];
+    for (int i = 0; i < keys.length; i++) {
+      checkKey(keys[i]);
+      lengths[i] = keys[i].length;
+      joined.write(keys[i], 0, lengths[i]);
+    }
+    return Native.getMany(client, flags, keys, joined.toByteArray(), lengths);
+  }
+
+  private <T> T call(LongFunction<T> function) {
+    long stamp = life.readLock();
+    try {
+      long client = handle;
+      if (client == 0) {
+        throw new IllegalStateException("the client is closed");
+      }
+      return function.apply(client);
+    } finally {
+      life.unlockRead(stamp);
+    }
+  }
+}

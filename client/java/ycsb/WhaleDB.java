@@ -1,0 +1,181 @@
+package whale.ycsb;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Paths;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Set;
+import java.util.Vector;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
+import site.ycsb.ByteArrayByteIterator;
+import site.ycsb.ByteIterator;
+import site.ycsb.DB;
+import site.ycsb.DBException;
+import site.ycsb.Status;
+import whale.Client;
+import whale.ClientOptions;
+import whale.Entry;
+import whale.Records;
+import whale.WhaleException;
+
+/**
+ * YCSB's binding for Whale. add_binding.sh compiles it against an installed YCSB.
+ *
+ * <p>A record is the hash TABLE/KEY. A property whale.NAME is the client's option NAME, and
+ * whale.token-file keeps the token out of the command line, which YCSB prints.
+ */
+public final class WhaleDB extends DB {
+  private static final String PREFIX = "whale.";
+  // Contention is to show as latency, and not as errors.
+  private static final Duration RETRY_TIME = Duration.ofMinutes(1);
+  private static final Set<Object> REPORTED = ConcurrentHashMap.newKeySet();
+
+  // YCSB makes a binding for each thread. They share a client, so that their calls share packets.
+  private static Client client;
+  private static Records records;
+  private static int users;
+  // Otherwise each thread in turn would wait for an unreachable cluster.
+  private static String connectFailure;
+
+  private boolean writesAllFields;
+
+  @Override
+  public void init() throws DBException {
+    writesAllFields = Boolean.parseBoolean(getProperties().getProperty("writeallfields"));
+    synchronized (WhaleDB.class) {
+      if (users == 0 && connectFailure == null) {
+        connect(getProperties());
+      }
+      if (connectFailure != null) {
+        throw new DBException("whale: " + connectFailure);
+      }
+      users++;
+    }
+  }
+
+  @Override
+  public void cleanup() {
+    synchronized (WhaleDB.class) {
+      if (--users == 0) {
+        client.close();
+      }
+    }
+  }
+
+  @Override
+  public Status read(
+      String table, String key, Set<String> names, Map<String, ByteIterator> result) {
+    return statusOf(() -> {
+      Map<String, byte[]> fields = records.get(keyOf(table, key));
+      if (fields != null) {
+        select(fields, names, result);
+      }
+      return fields != null;
+    });
+  }
+
+  @Override
+  public Status scan(String table, String start, int count, Set<String> names,
+      Vector<HashMap<String, ByteIterator>> result) {
+    return statusOf(() -> {
+      for (Entry entry : client.scan(keyOf(table, ""), keyOf(table, start), count)) {
+        HashMap<String, ByteIterator> selected = new HashMap<>();
+        select(Records.fieldsOf(entry), names, selected);
+        result.add(selected);
+      }
+      return true;
+    });
+  }
+
+  @Override
+  public Status update(String table, String key, Map<String, ByteIterator> fields) {
+    if (writesAllFields) {
+      return insert(table, key, fields);
+    }
+    return statusOf(() -> records.update(keyOf(table, key), bytesOf(fields)));
+  }
+
+  @Override
+  public Status insert(String table, String key, Map<String, ByteIterator> fields) {
+    Map<String, byte[]> bytes = bytesOf(fields);
+    Status status = statusOf(() -> {
+      records.put(keyOf(table, key), bytes);
+      return true;
+    });
+    if (status != Status.OK) {
+      // YCSB repeats a failed insert with the same iterators, which are now used up.
+      select(bytes, null, fields);
+    }
+    return status;
+  }
+
+  @Override
+  public Status delete(String table, String key) {
+    return statusOf(() -> client.delete(keyOf(table, key)));
+  }
+
+  private static void connect(Properties properties) {
+    ClientOptions options = new ClientOptions();
+    try {
+      for (String name : properties.stringPropertyNames()) {
+        String value = properties.getProperty(name);
+        if (name.equals(PREFIX + "token-file")) {
+          options.token(new String(Files.readAllBytes(Paths.get(value)), UTF_8).trim());
+        } else if (name.startsWith(PREFIX)) {
+          options.set(name.substring(PREFIX.length()), value);
+        }
+      }
+      client = Client.connect(options);
+      records = new Records(client, RETRY_TIME);
+    } catch (IOException failure) {
+      connectFailure = "cannot read whale.token-file: " + failure;
+    } catch (WhaleException | IllegalArgumentException | UnsatisfiedLinkError failure) {
+      connectFailure = failure.getMessage();
+    }
+  }
+
+  // After an exception, YCSB would exit with code 0 and no summary.
+  private static Status statusOf(BooleanSupplier isFound) {
+    try {
+      return isFound.getAsBoolean() ? Status.OK : Status.NOT_FOUND;
+    } catch (WhaleException failure) {
+      reportOnce(failure.code(), failure);
+      return Status.ERROR;
+    } catch (IllegalArgumentException failure) {
+      reportOnce(Status.BAD_REQUEST, failure);
+      return Status.BAD_REQUEST;
+    }
+  }
+
+  private static void reportOnce(Object kind, Exception failure) {
+    if (REPORTED.add(kind)) {
+      System.err.println("whale: " + failure.getMessage());
+    }
+  }
+
+  private static byte[] keyOf(String table, String key) {
+    return (table + "/" + key).getBytes(UTF_8);
+  }
+
+  private static Map<String, byte[]> bytesOf(Map<String, ByteIterator> fields) {
+    Map<String, byte[]> bytes = new HashMap<>();
+    fields.forEach((name, value) -> bytes.put(name, value.toArray()));
+    return bytes;
+  }
+
+  /** Adds the fields of these names to the result, or all if the names are null. */
+  private static void select(
+      Map<String, byte[]> fields, Set<String> names, Map<String, ByteIterator> result) {
+    fields.forEach((name, value) -> {
+      if (names == null || names.contains(name)) {
+        result.put(name, new ByteArrayByteIterator(value));
+      }
+    });
+  }
+}
