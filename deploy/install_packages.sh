@@ -39,6 +39,9 @@ readonly OPTIONAL=" grpc-proto promtool "
 test_packages+=(grpc-proto promtool)
 test_packages+=(strace)
 release_packages=(git ibverbs-providers patchelf python3-pip python3-setuptools python3-wheel)
+# Without a JDK, a build leaves out the Java client.
+test_packages+=(default-jdk-headless)
+release_packages+=(default-jdk-headless)
 # For the QEMU guest with soft-RoCE and an emulated NVDIMM.
 guest_packages=(qemu-system-x86 busybox-static kmod cpio xz-utils iproute2
                 rdma-core ibverbs-providers ibverbs-utils ndctl e2fsprogs jq curl
@@ -50,7 +53,7 @@ case "${1-}" in
   "") ;;
   --tests) packages+=("${test_packages[@]}" "${volume_packages[@]}") ;;
   --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy lld libclang-rt-dev spin
-                  libclang-dev llvm-dev valgrind gcovr mypy shellcheck flake8 eslint
+                  libclang-dev llvm-dev valgrind gcovr mypy shellcheck flake8 eslint checkstyle
                   "${release_packages[@]}" "${guest_packages[@]}" "${volume_packages[@]}") ;;
   --release) packages+=("${release_packages[@]}") ;;
   --guest) packages=("${guest_packages[@]}") ;;

@@ -3,6 +3,7 @@
   C and C++    clang-tidy with the static analyzer (.clang-tidy)
   shell        shellcheck
   Python       flake8 (.flake8), and mypy --strict except for tests
+  Java         checkstyle (.checkstyle.xml)
   JavaScript   eslint (.eslintrc.json)
 
 .ci/lint/exempt.txt lists the old files that are exempt. A run of the whole tree

@@ -1,4 +1,4 @@
-"""The linters for shell, Python and JavaScript."""
+"""The linters for shell, Python, Java and JavaScript."""
 import os
 import re
 from collections.abc import Mapping
@@ -17,8 +17,9 @@ def run_linter(command: list[str], files: list[str], pattern: str,
     findings = [
         Finding(os.path.relpath(ROOT / match["path"], ROOT), int(match["line"]),
                 match["check"] or command[0], match["message"])
-        for match in re.finditer(r"^(?P<path>[^:\n]+):(?P<line>\d+):" + pattern + "$",
-                                 output, re.MULTILINE)]
+        for match in re.finditer(
+            r"^(\[WARN\] )?(?P<path>[^:\n]+):(?P<line>\d+):" + pattern + "$",
+            output, re.MULTILINE)]
     if failed and not findings:
         raise LintError(f"{command[0]} failed:\n{output}")
     return findings
@@ -47,6 +48,11 @@ def mypy(files: list[str]) -> list[Finding]:
             {"MYPYPATH": "client/python:tests:tests/guest/vm"})]
 
 
+def checkstyle(files: list[str]) -> list[Finding]:
+    return run_linter(["checkstyle", "-c", ".checkstyle.xml"], files,
+                      r"(\d+:)? (?P<message>.*) \[(?P<check>\w+)\]")
+
+
 def eslint(files: list[str]) -> list[Finding]:
     return run_linter(
         ["eslint", "--format=unix", "--no-ignore"], files,
@@ -63,4 +69,5 @@ def lint(files: list[str], exempt: exemptions.Exemptions) -> list[Finding]:
     return (shellcheck(written_in("shell"))
             + flake8([file for file in python if exempt.get(file) != exemptions.FLAKE8])
             + mypy([file for file in python if not tree.is_test(file)])
+            + checkstyle(written_in("java"))
             + eslint(written_in("javascript")))

@@ -10,6 +10,7 @@ SUFFIXES = {
     ".h": "header", ".hh": "header", ".hpp": "header",
     ".sh": "shell", ".bash": "shell",
     ".py": "python", ".pyi": "python",
+    ".java": "java",
     ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript",
 }
 FIRST_LINES = {
