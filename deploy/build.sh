@@ -2,7 +2,8 @@
 # Installs missing packages and builds the release.
 #
 #   deploy/build.sh          builds the program `whale`
-#   deploy/build.sh --sdk    also the libraries for C++, C and Python: all that is installed
+#   deploy/build.sh --sdk    also the libraries for C++, C, Python and, with a JDK, Java: all
+#                            that is installed
 #   deploy/build.sh --tests  builds what the tests need
 #   deploy/build.sh --all    builds everything: also SDK, tests and benchmarks
 set -euo pipefail
@@ -11,7 +12,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # CPU minutes of a build without caches, on a Xeon with 2 GHz.
 case "${1-}" in
   "") targets=(whale) minutes=17 ;;
-  --sdk) targets=(whale whale_client whale_volume whale_c) minutes=18 ;;
+  --sdk) targets=(whale whale_client whale_volume whale_c whale_java) minutes=18 ;;
   --tests) targets=(tested) minutes=32 ;;
   --all) targets=(all) minutes=35 ;;
   *)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes the Debian package of a build and checks its files, program, units,
-# example configurations, the libraries for C and Python, and the modules for volumes
-# (deploy/install_packages.sh --volumes, before the build).
+# example configurations, the libraries for C, Python and Java, and the modules for volumes
+# (deploy/install_packages.sh --tests, before the build).
 #
 #   deploy/test_package.sh BUILD_DIR            unpacks the package
 #   deploy/test_package.sh BUILD_DIR --install  also installs it, starts the documented
@@ -29,8 +29,10 @@ grep -q '^ Suggests: nbdkit, qemu-system-x86$' "$work/info" || fail "nbdkit and 
 if grep -E '^ (Depends|Recommends):' "$work/info" | grep -E 'nbdkit|qemu|pmemobj'; then
   fail "the package needs what only users of volumes need"
 fi
+if grep -E '^ (Depends|Recommends):.*(jre|jdk)' "$work/info"; then fail "the package needs Java"; fi
 
 root=$work/root
+release=$(dpkg-deb --field "$package" Version)
 dpkg-deb -x "$package" "$root"
 for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-coordinator.service \
@@ -38,6 +40,8 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-backup.{service,timer} usr/share/whale/scheduled_backup.sh \
     usr/share/doc/whale/{README,operations}.md usr/share/doc/whale/example/host1.toml \
     usr/share/doc/whale/licenses/{libcli11,libtomlplusplus,libxxhash,nlohmann-json3}-dev \
+    usr/share/java/whale.jar usr/lib/libwhale_jni.so usr/share/whale/ycsb/{WhaleDB.java,add_binding.sh} \
+    "usr/share/maven-repo/whale/whale/$release/whale-$release"{.pom,.jar,-sources.jar} \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done
@@ -79,13 +83,17 @@ use_volumes() { # whale
   server=
 }
 
-# Runs the examples for C and Python on a cluster of the package's program.
+# Runs the examples for C, Python and Java on a cluster of the package's program.
 use_libraries() { # whale
   cc -std=c11 -Wall -Wextra -Wpedantic -Werror "$examples/main.c" \
     $(pkg-config --cflags --libs whale) -o "$work/c_example"
   whale=$1 start_dev --redis-port 0 --pool-bytes 256MiB
   "$work/c_example" "127.0.0.1:$port"
   (cd / && /usr/bin/python3 -B "$examples/main.py" "127.0.0.1:$port")
+  env -u LD_LIBRARY_PATH java -cp "${1%/bin/whale}/share/java/whale.jar" "$examples/Main.java" "127.0.0.1:$port"
+  # An application has a copy of the jar, which finds the library where the JVM looks.
+  cp "$root/usr/share/java/whale.jar" "$work/copy.jar"
+  java -cp "$work/copy.jar" "$examples/Main.java" "127.0.0.1:$port"
   WHALE_CLUSTER=127.0.0.1:$port use_volumes "$1"
   stop dev
 }

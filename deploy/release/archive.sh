@@ -26,6 +26,7 @@ for launcher in bin/{whale,whale_replication} fallback/openssl; do
 done
 cp -L /usr/lib/ssl/openssl.cnf "$root/fallback"
 cp -r "$installed/share" "$root"
+rm -rf "$root"/share/{java,maven-repo,whale/ycsb} # they need the C library
 compiled_in=(/usr/include/{CLI/CLI.hpp,nlohmann/json.hpp,toml++/toml.h,xxhash.h})
 copy_licenses "$root/share/licenses" /usr/bin/openssl "${drivers[0]}" "${libraries[@]}" \
   "${compiled_in[@]}"

@@ -35,6 +35,7 @@ class VersionTest(unittest.TestCase):
         chart = ROOT / "deploy/helm/whale/Chart.yaml"
         for path, line in ((chart, f"version: {RELEASE}"), (chart, f"appVersion: {RELEASE}"),
                            (ROOT / "client/python/pyproject.toml", f'version = "{RELEASE}"'),
+                           (ROOT / "client/java/pom.xml", f"  <version>{RELEASE}</version>"),
                            (BUILD / "client/c/whale.pc", f"Version: {RELEASE}")):
             self.assertIn(line, path.read_text().splitlines(), path)
 
