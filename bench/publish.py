@@ -92,6 +92,17 @@ def stale(tables: list[str], manual: Manual) -> list[str]:
             if (manual.results(table) or {}).get("release") != release_of_source()]
 
 
+def measurable(tables: list[str]) -> list[str]:
+    kept = []
+    for table in tables:
+        variable = getattr(module_of(table), "NEEDS_VARIABLE", None)
+        if variable and not os.environ.get(variable):
+            say(f"{table} is left as it is, because {variable} is not set (bench/README.md)")
+        else:
+            kept.append(table)
+    return kept
+
+
 def check(tables: list[str], manual: Manual) -> int:
     problems = manual.differences()
     if names := stale(tables, manual):
@@ -134,7 +145,8 @@ def main() -> int:
             manual.write(table)
         return 0
     lab = Lab(flags.build.resolve(), flags.valkey, flags.etcd, flags.dir.resolve(), flags.quick)
-    return publish(stale(tables, manual) if flags.stale else tables, lab, manual)
+    tables = stale(tables, manual) if flags.stale else tables
+    return publish(tables if flags.tables else measurable(tables), lab, manual)
 
 
 def stop(number: int, _: object) -> None:
