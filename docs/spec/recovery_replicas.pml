@@ -99,7 +99,7 @@ inline recover() {
 #ifdef GROWS_BESIDE_DROPPED
 #define MAY_GROW true
 #else
-#define MAY_GROW (WITHIN(logs | outgoing, set) || WITHIN(set & ~placed, logs))
+#define MAY_GROW WITHIN(logs | outgoing, set)
 #endif
 #ifdef SHRINKS_UNHEARD
 #define MAY_SHRINK true

@@ -217,11 +217,10 @@ absl::Status CheckResized(const ClusterView& cluster,
     WHALE_RETURN_IF_ERROR(CheckChainLength(shard));
     if (plan.replicas() < cluster.wanted.replicas())
       WHALE_RETURN_IF_ERROR(CheckStayingAreIntact(cluster, shard));
+    if (shard.placed_size() <= before.size()) continue;
+    WHALE_RETURN_IF_ERROR(CheckNoneIsLeftOver(cluster, shard));
     for (const uint32_t id : shard.placed()) {
-      if (Contains(before, id)) continue;
-      receivers.insert(id);
-      if (!HasReplica(cluster, shard, id))
-        WHALE_RETURN_IF_ERROR(CheckNoneIsLeftOver(cluster, shard));
+      if (!Contains(before, id)) receivers.insert(id);
     }
   }
   return CheckDataFits(cluster, plan, receivers);
