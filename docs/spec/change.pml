@@ -114,16 +114,12 @@ hidden byte x, y, best, holes, at, from, w;
 #define COMPLETE(r) (announced[r] >= A[epoch_of[r]])
 #define SERVES(r) (STANDS(r) && lease[r] && COMPLETE(r))
 
-/* Enough members to acknowledge writes. */
-#ifdef EMPTY_LEARNER_COUNTS
-#define AT_ONCE(e) members[e]
-#define ENOUGH(e) (COUNT(members[e]) >= MIN_REPLICAS)
+/* The min_replicas that is in force. No server checks it: a write waits for all
+   members. Any survivors may continue, as they do if the operator lowers it. */
+#ifdef MINIMUM_NOT_CAPPED
+#define IN_FORCE(e) MIN_REPLICAS
 #else
-#define AT_ONCE(e) survivors[e]
-#define FULL(r, e)                                       \
-  (IN(r, survivors[e]) ||                                \
-   (IN(r, members[e]) && flushed[primary[e] * N + (r)] >= A[e]))
-#define ENOUGH(e) (FULL(0, e) + FULL(1, e) + FULL(2, e) >= MIN_REPLICAS)
+#define IN_FORCE(e) MINIMUM(MIN_REPLICAS, COUNT(members[e]))
 #endif
 
 #ifdef COMPLETE_AT_T
@@ -162,16 +158,8 @@ hidden byte x, y, best, holes, at, from, w;
 #define CELL(r) MINIMUM(announced[r], \
                         MAXIMUM(committed[r], committed[PRIMARY_OF(r)]))
 #define PENDING(r, k) (NEWEST(r, k, announced[r]) > NEWEST(r, k, committed[r]))
-/* Committed, but by whom is not known here: the key is unavailable. */
-#ifdef BELOW_MINIMUM_OLD
-#define REFUSED(r, k, wm) false
-#else
-#define REFUSED(r, k, wm) \
-  (NEWEST(r, k, MINIMUM(announced[r], A[epoch_of[r]])) > NEWEST(r, k, wm))
-#endif
 #define WRONG(r, k, wm)                                             \
-  (!REFUSED(r, k, wm) &&                                            \
-   (NEWEST(r, k, wm) == 0 || VALUE_IN(epoch_of[r], NEWEST(r, k, wm) - 1)) && \
+  ((NEWEST(r, k, wm) == 0 || VALUE_IN(epoch_of[r], NEWEST(r, k, wm) - 1)) && \
    (NEWEST(r, k, wm) < newest[k] ||                                 \
     (NEWEST(r, k, wm) > 0 &&                                        \
      exposed[NEWEST(r, k, wm) - 1] != tag[AT(r, NEWEST(r, k, wm) - 1)])))
@@ -196,11 +184,13 @@ inline expose(r, i) {
 inline acknowledge(r, i) {
   y = tag[AT(r, i)];
   assert(exposed[i] == y);
-  assert(MIN_REPLICAS <= MIRRORS || /* too few members to keep the promise */
+  assert(IN_FORCE(epoch_of[r]) <= MIRRORS || /* too few members to keep the promise */
          ON_POOL(0, i, y) + ON_POOL(1, i, y) + ON_POOL(2, i, y) + damages +
            freed > MIRRORS);
+  /* The retry of a write of an earlier epoch does not wait for new members. */
   assert(HAS(r, 0, i) + HAS(r, 1, i) + HAS(r, 2, i) + damages + freed >=
-         MIN_REPLICAS);
+         (i < A[epoch_of[r]] -> MINIMUM(MIN_REPLICAS, COUNT(survivors[epoch_of[r]]))
+                             : IN_FORCE(epoch_of[r])));
   acknowledged[y & 3] = 1
 }
 
@@ -242,8 +232,7 @@ inline read_against_history(r, last) {
 proctype Replica(byte r) {
   do
   :: atomic { /* order a write, or the retry of one that is not known here */
-       ACTING(r) && announced[r] < L && announced[r] >= T[epoch_of[r]] &&
-       ENOUGH(epoch_of[r]) ->
+       ACTING(r) && announced[r] < L && announced[r] >= T[epoch_of[r]] ->
        if
        :: !acknowledged[1] && !KNOWS(r, 1) -> w = 1
 #if WRITES > 1
@@ -328,7 +317,7 @@ proctype Replica(byte r) {
        announced[r]++
      }
   :: atomic { /* commit */
-       ACTING(r) && committed[r] < announced[r] && ENOUGH(epoch_of[r]) &&
+       ACTING(r) && committed[r] < announced[r] &&
        committed[r] < durable[r] &&
        (committed[r] < A[epoch_of[r]] || IN(committed[r], value[r])) &&
        (r == 0 || !IN(0, members[epoch_of[r]]) || flushed[r * N + 0] > committed[r]) &&
@@ -344,7 +333,7 @@ proctype Replica(byte r) {
        committed[r]++
      }
   :: atomic { /* the reply, or that to a retry */
-       ACTING(r) && ENOUGH(epoch_of[r]) ->
+       ACTING(r) ->
        if
        :: committed[r] > 0 && !acknowledged[tag[AT(r, 0)] & 3] -> at = 0
 #if WRITES > 1
@@ -355,14 +344,15 @@ proctype Replica(byte r) {
        if
        :: at == NONE
 #ifndef RETRY_ACKNOWLEDGED_AT_ONCE
-       :: at != NONE && at < A[epoch_of[r]] && COPIES_IN(epoch_of[r], at) <= MIRRORS
+       :: at != NONE && at < A[epoch_of[r]] &&
+          COPIES_IN(epoch_of[r], at) < MINIMUM(MIRRORS + 1, COUNT(members[epoch_of[r]]))
 #endif
        :: else -> acknowledge(r, at)
        fi
      }
 #ifdef CUT_WITHOUT_UNDO
   :: atomic { /* a retry finds the outcome of what was cut away */
-       ACTING(r) && ENOUGH(epoch_of[r]) && IN(1, outcomes[r]) && !KNOWS(r, 1) &&
+       ACTING(r) && IN(1, outcomes[r]) && !KNOWS(r, 1) &&
        announced[r] >= T[epoch_of[r]] ->
        assert(false)
      }
@@ -482,7 +472,6 @@ inline end_at(r) {
   answered = answered | BIT(r);
   if
   :: IN(r, chosen) ->
-     reached = MAXIMUM(reached, committed[r]);
      if
      :: COUNTS(r, base)
      :: else ->
@@ -618,7 +607,7 @@ inline activate(r) {
 #ifdef TAIL_COUNTS_AS_COMMITTED
   committed[r] = end;
 #else
-  committed[r] = (COUNT(AT_ONCE(epoch)) >= MIN_REPLICAS -> start : reached);
+  committed[r] = start;
 #endif
   flushed[r * N + 0] = 0;
   flushed[r * N + 1] = 0;
@@ -656,7 +645,7 @@ inline activate(r) {
 }
 
 proctype Coordinator() {
-  byte base, epoch, chosen, learners, done, answered, start, end, reached, r;
+  byte base, epoch, chosen, learners, done, answered, start, end, r;
   byte report[N];
 
 again:
@@ -667,7 +656,6 @@ again:
     answered = 0;
     start = 0;
     end = 0;
-    reached = 0;
     report[0] = 0;
     report[1] = 0;
     report[2] = 0;
@@ -839,8 +827,7 @@ proctype Reader() {
      od;
      atomic {
        if
-       :: up[r] && epoch_of[r] == e && COMPLETE(r) &&
-          !REFUSED(r, 0, committed[r]) ->
+       :: up[r] && epoch_of[r] == e && COMPLETE(r) ->
           answer = NEWEST(r, 0, committed[r]);
           assert(answer >= before ||
                  (answer > 0 && !VALUE_IN(e, answer - 1)))
