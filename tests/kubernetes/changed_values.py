@@ -23,7 +23,7 @@ ACCOUNT = Path("hooks").resolve()
 BASE = "image=whale,shards=2,coordinators=1,poolSize=256Mi,storage.size=2Gi"
 # A change of each checked value, and what its refusal says.
 FIXED = {
-    "replicas=2": "replicas from 3 to 2", "shards=3": "shards from 2 to 3",
+    "shards=3": "shards from 2 to 3",
     "keyTags=true": "keyTags from false", "server.workers=2": "server.workers from 1 to 2",
     "storage.dax=true": "storage.dax from false", "rdma.resource=a/b": "rdma.resource from unset",
     "etcd.endpoints={http://a:1}": "etcd.endpoints from unset",
@@ -41,7 +41,7 @@ OTHERS = """
     gateway.resources.limits.memory=1Gi gateway.extraArgs={--threads=2} backup.claim=a
     backup.schedule=@hourly backup.directory=b backup.fullEveryDays=1 backup.keepFull=1
     backup.resources.limits.memory=1Gi restore.claim=a restore.directory=b/. monitoring.enabled=true
-    backup.closeBreak=1.2 restore.backup=2
+    backup.closeBreak=1.2 restore.backup=2 replicas=4
     monitoring.labels.a=b podAnnotations.a=b podLabels.team=a priorityClassName=system-node-critical
     affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack
     extraVolumes[0].name=more extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more
@@ -131,12 +131,13 @@ class Hooks(unittest.TestCase):
         cls.cluster.start()
         cls.cluster.wait_until_served_by(1, 2, 3)
 
-    def hook(self, job, *values, fails=False, namespace=DB.name):
+    def hook(self, job, *values, fails=False, namespace=DB.name, settle_seconds=0):
         container, = (pod["spec"]["containers"][0] for name, pod in pods(render(*values))
                       if name.startswith(f"whale-{job}"))
         env = {entry["name"]: entry.get("value", "") for entry in container["env"]
                if not entry["name"].startswith("WHALE_")}
-        env.update(NAMESPACE=namespace, WHALE_CLUSTER=self.cluster.address, SETTLE_SECONDS=0)
+        env.update(NAMESPACE=namespace, WHALE_CLUSTER=self.cluster.address,
+                   SETTLE_SECONDS=settle_seconds)
         script = container["command"][2]
         for path, here in (("/tmp", tempfile.mkdtemp()), ("/dev/termination-log", "log"),
                            ("/var/lib/whale", os.getcwd()),
@@ -158,8 +159,29 @@ class Hooks(unittest.TestCase):
 
     def test_2_other_values_change(self):
         self.hook("access", *OTHERS, "poolSize=1Gi")
-        self.hook("upgrade", *OTHERS, "poolSize=1Gi,servers=3")
+        self.hook("upgrade", *OTHERS, "poolSize=1Gi,servers=3,replicas=3")
         apply(render(*OTHERS), "--dry-run=server")
+
+    def test_2_replicas_change_between_adding_and_draining(self):
+        def placed():
+            return {tuple(sorted(shard["placed"])) for shard in self.cluster.status()["shards"]}
+
+        def wait(replicas):
+            self.cluster.tool("admin", "set-replicas", replicas, "--wait", "--interval", "100ms")
+
+        def upgrade(*values, fails=False):
+            return self.hook("upgrade", *values, fails=fails, settle_seconds=60)
+        self.assertIn("set-policy --min-replicas 1", upgrade("servers=4,replicas=1", fails=True))
+        upgrade("replicas=1,coordinator.extraArgs={--replicas,3}")
+        self.assertEqual(placed(), {(1, 2, 3)})
+        upgrade("servers=4,replicas=4")
+        self.assertEqual(placed(), {(1, 2, 3, 4)})
+        self.cluster.start(4)
+        wait(4)
+        upgrade()
+        self.assertEqual(placed(), {(1, 2, 3)})
+        self.cluster.stop(4)
+        wait(3)
 
     def test_3_hook_of_a_copy_stops(self):
         self.assertIn("Copy a namespace", self.hook("access", namespace="drill", fails=True))

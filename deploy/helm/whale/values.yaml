@@ -20,8 +20,9 @@ allowDegraded: ""
 # Of each server, in Mi or Gi. Memory and volume follow from it. It cannot shrink.
 poolSize: 1Gi
 
-# Fixed at the first install. To get more shards later, use `whale admin split`.
+# Of each shard. An upgrade changes it with `whale admin set-replicas`.
 replicas: 3
+# Fixed at the first install. To get more shards later, use `whale admin split`.
 shards: 3
 keyTags: false
 # `leased` is faster, but a paused VM may then serve an old value.

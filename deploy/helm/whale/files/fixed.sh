@@ -14,7 +14,6 @@ fixed_values() {
       "segment-bytes": (flag("segment-bytes") // "unset"),
       "ring-slots": (flag("ring-slots") // "unset")} else {} end) +
     (.coordinator | if . then {
-      replicas: flag("replicas"),
       keyTags: (any(. == "--key-tags") | tostring),
       "etcd.endpoints": (flag("store") | if test("^etcd:") then .[5:] else "unset" end),
       clusterDomain: (flag("advertise") | sub("^.*?[.]svc[.]"; "") | rtrimstr(":7400"))}

@@ -1,15 +1,33 @@
 # shellcheck shell=bash
-# Makes pods 1 to $SERVERS those of the cluster. It can be repeated at any time. With workers, pod
-# 2 runs the servers 201, 202 and so on, and `whale admin` takes 2 for all of them.
+# Makes pods 1 to $SERVERS those of the cluster, with $REPLICAS of each shard. It can be repeated
+# at any time. With workers, pod 2 runs the servers 201, 202 and so on, and `whale admin` takes 2
+# for all of them.
 until [[ -e status.json ]] || has_cluster; do sleep 1; done
 
 for id in $(seq "$SERVERS"); do whale admin add-server "$id"; done
-mapfile -t leaving < <(jq '[.servers[].server, .shards[].placed[], .drained[], .draining[]]
-  | map(if env.WORKERS == "1" then . else . / 100 | floor end)
-  | unique[] | select(. > (env.SERVERS | tonumber))' status.json)
+known=$(jq '[.servers[].server, .shards[].placed[], .drained[], .draining[]]
+  | map(if env.WORKERS == "1" then . else . / 100 | floor end) | unique' status.json)
+mapfile -t leaving < <(jq '.[] | select(. > (env.SERVERS | tonumber))' <<<"$known")
+
+# Only for a change, since the coordinators of an older image have no such call.
+replicas=$(jq '[.shards[].placed | length] | min' status.json)
+if [[ $replicas -ne $REPLICAS ]]; then
+  drop=()
+  [[ $REPLICAS -gt $replicas ]] || drop=("${leaving[@]/#/--drop=}")
+  # It does not wait: new pods start only after this hook.
+  if ! said=$(whale admin set-replicas "$REPLICAS" "${drop[@]}" 2>&1); then
+    # Or replicas would wait for pods that never start.
+    for id in $(jq 'range(max + 1; (env.SERVERS | tonumber) + 1)' <<<"$known"); do
+      whale admin remove-server "$id"
+    done
+    fail "replicas cannot change from $replicas to $REPLICAS: ${said##*whale: }"
+  fi
+  echo "$said"
+fi
 
 undo() {
   for id in "${leaving[@]}"; do whale admin add-server "$id"; done
+  [[ $REPLICAS -ge $replicas ]] || whale admin set-replicas "$replicas" || true
   fail "servers ${leaving[*]} could not be drained, and stay; see above, and raise servers," \
     "poolSize or drainTimeoutSeconds"
 }

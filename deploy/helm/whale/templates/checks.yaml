@@ -8,7 +8,7 @@
 {{- fail "no image is named: build deploy/Dockerfile, push it, and give --set image=NAME:TAG" }}
 {{- end }}
 {{- if lt (int .servers) (int .replicas) }}
-{{- fail (printf "servers=%v cannot hold replicas=%v of each shard: raise servers, or lower replicas for a new cluster" .servers .replicas) }}
+{{- fail (printf "servers=%v cannot hold replicas=%v of each shard: raise servers, or lower replicas" .servers .replicas) }}
 {{- end }}
 {{- $pool := include "whale.mib" .poolSize | int64 }}
 {{- $workers := include "whale.workers" $ | int }}

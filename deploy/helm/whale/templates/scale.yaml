@@ -1,5 +1,8 @@
 {{- $pod := dict "root" . "component" "scale" "token" "admin" }}
-{{- $scale := dict "SERVERS" .Values.servers "WORKERS" (include "whale.workers" .)
+{{- /* From the flags, since coordinator.extraArgs may override the value. */}}
+{{- $flags := include "whale.coordinatorArgs" . | fromYamlArray | join " " }}
+{{- $replicas := regexFindAll "--replicas[= ][0-9]+" $flags -1 | last | regexFind "[0-9]+" }}
+{{- $scale := dict "SERVERS" .Values.servers "REPLICAS" $replicas "WORKERS" (include "whale.workers" .)
       "DRAIN_SECONDS" (int .Values.drainTimeoutSeconds) }}
 {{- $ready := dict "CHANGE" (include "whale.change" .) "ALLOWED" (.Values.allowDegraded | default "")
       "POOL_MIB" (include "whale.mib" .Values.poolSize) "READS" .Values.reads
