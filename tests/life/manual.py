@@ -26,6 +26,8 @@ NOT_RUN = {
     "deploy#try-it-without-tls/2": "another cluster: any_host_test",
     "deploy#size/1": "a formula",
     "deploy#containers/1": "needs a container engine: tests/full.sh kubernetes",
+    **{f"operations#from-one-host-to-three/{n}": "another cluster: one_to_three_test"
+       for n in range(1, 5)},
     "recovery#replace-a-lost-host/2": "the cluster without TLS: any_host_test",
     "recovery#choose-a-branch/1": "needs a forked shard, which no step of the manual may cause",
     **{f"recovery#rehearse-it/{n}": "one script with `whale dev`: recovery_drill_test"
