@@ -190,6 +190,7 @@ run_upgrade() {
   for commit in "${RELEASES[@]}"; do
     old=${OLD_WHALE:-$(build_release "$commit")}
     tests/releases/rolling_upgrade.py "$old" build/release/tools/whale
+    WHALE_LAST_RELEASE=$old tests/process/set_replicas_test.py build/release/tools/whale UnderLoad
     # Version 11 has no volumes.
     if [[ $("$old" --version) != *"speaks version 11,"* ]]; then
       WHALE_LAST_RELEASE=$old tests/process/loss_mark_test.py build/release/tools/whale

@@ -1,3 +1,3 @@
 whale_test(sim_recovery_tests
-  SOURCES advice.cc branches_test.cc cell.cc refill_test.cc table_test.cc
+  SOURCES advice.cc branches_test.cc cell.cc refill_test.cc replicas_table_test.cc table_test.cc
   DEPS whale_sim_cluster SHARDS 2 TIMEOUT 3600)
