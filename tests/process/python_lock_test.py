@@ -152,7 +152,7 @@ class LockTest(TestCase):
         wait_for("its time to run", lambda: lock.remaining < remaining)
         self.assertRaisesRegex(whale.Error, "closed", lock.release)
         with warnings.catch_warnings(record=True, action="always") as further:
-            del lock
+            lock = None
             with self.connect() as client, client.lock("b"):
                 self.connect().close()
         self.assertEqual([w for w in further if w.category is RuntimeWarning], [])

@@ -23,9 +23,9 @@ _locks: "Dict[int, weakref.ref[_Handle]]" = {}
 
 def warn_of_held_locks(session: Session) -> None:
     """For close(), which releases nothing: another thread may still work under a lock."""
-    for key, reference in _locks.copy().items():
+    for reference in _locks.copy().values():
         lock = reference()
-        if lock is not None and lock._session is session and _locks.pop(key, None) and lock.held:
+        if lock is not None and lock._session is session and lock._forget() and lock.held:
             warnings.warn(f"the client was closed while it held the lock {lock._name!r}, which "
                           "stays taken until its TTL ends; call release() before close()",
                           RuntimeWarning, stacklevel=3)
@@ -113,11 +113,15 @@ class _Handle:
         """An error of the release must not replace that of the block."""
         return () if kind is None else (Error,)
 
+    def _forget(self) -> bool:
+        """Returns True only once, so that a lock gives at most one warning."""
+        return _locks.pop(id(self), None) is not None
+
     def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
         if not self._handle:
             return
         # A program may well keep a lock until it exits, when globals are gone.
-        is_surprise = not is_finalizing() and _locks.pop(id(self), None) and self.held
+        is_surprise = not is_finalizing() and self._forget() and self.held
         self._close(self._handle)
         self._handle = c_void_p()
         if is_surprise:
