@@ -398,8 +398,8 @@ bool ClientPort::AnswerValue(fabric::ConnectionId connection, wire::Reply reply,
                              const wire::BufferGrant& buffer,
                              std::string_view value) {
   reply.value_bytes = static_cast<uint32_t>(value.size());
-  runtime_->counters.bytes_read += value.size();
   if (FitsIntoNextAnswer(connection, value.size())) {
+    runtime_->counters.bytes_read += value.size();
     Answer(connection, reply, value);
     return false;
   }
@@ -419,7 +419,9 @@ bool ClientPort::AnswerValue(fabric::ConnectionId connection, wire::Reply reply,
   const bool posted =
       runtime_->fabric->Post(connection, std::span(&write, 1)) ==
       fabric::PostResult::kOk;
-  if (!posted) {
+  if (posted) {
+    runtime_->counters.bytes_read += value.size();
+  } else {
     reply.result = wire::Result::kResourceExhausted;
     reply.detail = static_cast<uint32_t>(wire::Reason::kQueueFull);
     reply.value_bytes = 0;
