@@ -114,7 +114,9 @@ void BackupReads::Look(Waiting&& waiting) {
 void BackupReads::AnswerBundle(const Waiting& waiting) {
   if (!Passes(waiting)) return;
   const bool is_final = waiting.read_cell || Planted("bundle-skips-pending");
-  ReplyToBundle(parts_, waiting.get, [&](uint64_t hash, std::string_view key) {
+  Get bundle = waiting.get;
+  bundle.key = waiting.key();
+  ReplyToBundle(parts_, bundle, [&](uint64_t hash, std::string_view key) {
     return ReadAtBackup(parts_, hash, key, is_final);
   });
 }

@@ -17,6 +17,8 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "node/get.h"
@@ -47,7 +49,7 @@ class BackupReads {
     std::string_view key() const { return own_key.empty() ? get.key : own_key; }
     // Before it waits, since the next poll frees the request.
     void KeepKey() {
-      if (own_key.empty()) own_key = get.key;
+      if (own_key.empty()) own_key = std::exchange(get.key, {});
     }
 
     Get get;
