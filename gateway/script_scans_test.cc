@@ -107,15 +107,6 @@ TEST_F(ScriptScansTest, CollectionsAreEmptiedInBatches) {
             ":6000\r\n");
 }
 
-TEST_F(ScriptScansTest, KeysAreDeletedInBatches) {
-  for (const std::string& name : Names(8100)) Do({"set", name, "v"});
-  Say("set other v");
-  EXPECT_EQ(Loop("'scan', at, 'match', 'n*', 'count', 1000",
-                 "redis.call('unlink', unpack(p))"),
-            ":8100\r\n");
-  EXPECT_EQ(Say("dbsize"), ":1\r\n");
-}
-
 TEST_F(ScriptScansTest, PagesOmitWhatTheScriptHasDeleted) {
   Fill({"sadd", "s"}, 8000);
   EXPECT_EQ(Loop("'sscan', 's', at, 'count', 100",

@@ -30,7 +30,7 @@ class Line(contextlib.ExitStack):
         self.socket = socket.create_connection(address, DEADLINE_SECONDS, (source, 0))
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=address[0])
-        self.replies = self.enterContext(self.enterContext(self.socket).makefile("rb"))
+        self.replies = self.enter_context(self.enter_context(self.socket).makefile("rb"))
 
     def __call__(self, command):
         self.socket.sendall(command.encode() + b"\r\n")

@@ -213,10 +213,13 @@ class GatewayTest(TestCase):
 
     def test_one_shard_of_several_is_enough_without_a_coordinator(self):
         cluster = self.new_cluster(shards=3)
-        cluster.coordinator_flags += ["--replicas", "2", "--servers", "3"]
+        cluster.coordinator_flags += ["--replicas", "2"]
         cluster.use_tcp()
-        cluster.start()
-        cluster.tool("status", "--wait-whole")
+        cluster.start(COORDINATOR, 1, 2)
+        cluster.wait_until_served_by(1, 2)
+        cluster.tool("admin", "add-server", 3)
+        cluster.start(3)
+        cluster.tool("admin", "add-server", 3, "--wait")
         cluster.start_gateway(FIRST, "--metrics-port", HTTP, *PATIENT)
         self.client(FIRST).dbsize()
         members = [replica["server"] for replica in cluster.status()["shards"][0]["replicas"]]
@@ -227,6 +230,21 @@ class GatewayTest(TestCase):
         wait_for("503", lambda: http_status("/readyz") == 503)
         cluster.resume(*members)
         wait_for("200", lambda: http_status("/readyz") == 200)
+
+    def test_script_deletes_more_keys_than_unpack_takes(self):
+        self.serving_cluster(shards=2).start_gateway(FIRST, "--script-timeout", "60s", *PATIENT)
+        client = self.client(FIRST)
+        client.mset({"other": 1} | {f"page:{n}": n for n in range(9000)})
+        cursor, first = client.eval("return redis.call('scan', 0, 'count', 500)", 0)
+        self.assertEqual(len(first), 500)
+        self.assertEqual(client.scan(cursor), client.scan(0))
+        self.assertEqual(client.eval("""local at, gone = '0', 0
+            repeat
+              local page = redis.call('scan', at, 'match', 'page:*', 'count', 1000)
+              gone, at = gone + redis.call('unlink', unpack(page[2])), page[1]
+            until at == '0'
+            return gone""", 0), 9000)
+        self.assertEqual(client.keys(), [b"other"])
 
     def test_eviction_is_reported(self):
         cluster = self.serving_cluster()
