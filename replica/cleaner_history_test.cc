@@ -57,7 +57,7 @@ TEST_F(CleanerHistoryTest, TwoSegmentsStayWhileFourAreFree) {
 // Its share has space for a history, but other shards do not give it the slots.
 TEST_F(CleanerHistoryTest, YieldsToWriters) {
   cleaner().set_share(2 * kSlots);
-  FillTo(1000);
+  FillTo(970);
   Churn(kSlots);
   EXPECT_LT(History(), 2U);
   Compare();
@@ -73,6 +73,7 @@ TEST_F(CleanerHistoryTest, YieldsToANeighborThatDoesNotFit) {
 }
 
 TEST_F(CleanerHistoryTest, TombstonesStayInItUntilSpaceIsShort) {
+  cleaner().set_share(kSlots);
   FillTo(600);
   Churn(kSlots);
   // They fill more than three segments.

@@ -66,8 +66,9 @@ TEST_F(ExpiryTest, SmallKeysLeaveTheIndex) {
   Run(kSecond);
   ExpectFullness(340, 400);
   Run(8 * kSecond);
-  ExpectFullness(0, 90);
-  EXPECT_LT(ReportOf(1).records(), 2500U);
+  // The open segment and two of history stay, with 1,024 records each.
+  ExpectFullness(0, 111);
+  EXPECT_LT(ReportOf(1).records(), 3 * 1024U);
 }
 
 TEST_F(ExpiryTest, FullPoolWritesNothingWhileNoKeyIsDue) {

@@ -37,6 +37,7 @@ std::string AgedValue(size_t index, uint64_t write) {
 void Aging::Adjust(ClusterSetup* setup) {
   setup->servers = setup->Replicas() + 1;
   setup->shards = 1;
+  setup->key_tags = true;  // for transactions after the split
   setup->window_bytes *= kAgedSegmentBytes / setup->segment_bytes;
   setup->segment_bytes = kAgedSegmentBytes;
   setup->segment_slots = kAgedSlots;
@@ -48,6 +49,8 @@ Aging::Aging(Stage* stage, Admin* admin, std::vector<const Row*> watchers)
       watchers_(std::move(watchers)) {}
 
 void Aging::Step() {
+  // Some watchers have stopped, too.
+  if (is_stopped()) return CheckOneKey();
   if (std::ranges::any_of(watchers_, [this](const Row* watcher) {
         return watcher->settled_ns() <= written_at_ns_;
       })) {

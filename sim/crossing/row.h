@@ -35,6 +35,7 @@ class Row {
   // Takes one step after the other, until Stop.
   void Start();
   void Stop() { is_stopped_ = true; }
+  bool is_stopped() const { return is_stopped_; }
   bool is_busy() const { return is_busy_; }
   // A step that began then has had a result, not just "try again".
   int64_t settled_ns() const { return settled_ns_; }

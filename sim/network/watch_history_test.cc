@@ -39,7 +39,9 @@ class WatchHistoryTest : public NetworkTest {
   }
   void BeginMove() {
     ASSERT_TRUE(cluster_->coordinator().Ask([](proto::StoredState* state) {
-      state->mutable_shards(0)->set_placed(0, 4);
+      proto::StoredShard& shard = *state->mutable_shards(0);
+      shard.set_placed(0, 4);
+      *shard.mutable_fixed_chain() = shard.placed();
       return absl::StatusOr<std::string>("");
     }));
   }
