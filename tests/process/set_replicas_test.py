@@ -9,6 +9,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import sys
 import threading
 import unittest
@@ -18,7 +19,7 @@ import redis
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
-from support.cluster import DevCluster, run, wait_for  # noqa: E402
+from support.cluster import DevCluster, children_of, pause, run, wait_for  # noqa: E402
 from support.peers import Etcd  # noqa: E402
 
 LARGE = {f"large{i}": random.Random(i).randbytes(200_000) for i in range(40)}
@@ -65,7 +66,8 @@ class UnderLoad(TestCase):
 
     def start_coordinator(self, port):
         return self.cluster.spawn(f"coordinator-{port}", "coordinator", "--port", port, "--store",
-                                  self.store, "--replicas", 1, "--shards", 2, "--lease", "5s")
+                                  self.store, "--replicas", 1, "--shards", 2, "--lease", "5s",
+                                  "--window-bytes", "4MiB")  # or learners join before they copy
 
     def start_host(self, host):
         self.cluster.server_flags = [
@@ -73,6 +75,15 @@ class UnderLoad(TestCase):
             "--spin", "0", "--zone", f"zone{host}", "--fabric", "tcp",
             "--fabric-listen", f"127.0.0.1:{PORT + 20 + 2 * host}"]
         self.cluster.start(host)
+
+    def kill_host(self, host):
+        supervisor = self.cluster.processes[host].pid
+        pause(supervisor)
+        for worker in children_of(supervisor):
+            os.kill(worker, signal.SIGKILL)
+            wait_for("its end", lambda: "Threads:\t1\n" in (
+                status := Path(f"/proc/{worker}/status").read_text()) and "zombie" in status)
+        self.cluster.kill(host)
 
     def admin(self, *words, code=0):
         result = self.cluster.tool("admin", *words, code=code)
@@ -108,7 +119,7 @@ class UnderLoad(TestCase):
             for one in self.cluster.status().get("coordinators", []) if one["leads"]), None))
         self.coordinators[leader].kill()
         self.coordinators[leader].wait()
-        self.cluster.kill(victim)
+        self.kill_host(victim)
         self.coordinators[leader] = self.start_coordinator(leader)
         wait_for("the next leader", lambda: self.cluster.status().get("moves"))
         self.start_host(victim)
@@ -120,10 +131,11 @@ class UnderLoad(TestCase):
         self.grow(3, victim=2)
         self.grow(5, victim=1)
         # A busy machine may have excluded a server, for which the request is refused.
-        wait_for("the shrink", lambda: "falls from 5 to 3" in self.admin(
+        wait_for("the shrink", lambda: "\ndone\n" in self.admin(
             "set-replicas", 3, "--drop", "1,2", *WAIT, code=None))
         self.expect_served_by(3, 4, 5)
-        self.cluster.kill(1, 2)
+        self.kill_host(1)
+        self.kill_host(2)
         self.expect_served_by(3, 4, 5)
         for writer in self.writers:
             writer.stops.set()
@@ -143,8 +155,8 @@ class Dev(TestCase):
         (data / "server-2").mkdir()
         with DevCluster(WHALE, self.directory, PORT, *flags) as dev:
             dev.tool("admin", "set-policy", "--mirrors", 0, *WAIT)
-            wait_for("the shrink", lambda: not dev.tool(
-                "admin", "set-replicas", 1, "--drop", 1, *WAIT, code=None).returncode)
+            wait_for("the shrink", lambda: b"falls from 2 to 1" in dev.tool(
+                "admin", "set-replicas", 1, "--drop", 1, *WAIT, code=None).stderr)
         with DevCluster(WHALE, self.directory, PORT, *flags, "--replicas", 1) as dev:
             self.assertNotIn("was started for", str(dev.status()["warnings"]))
             dev.tool("admin", "remove-server", 1, *WAIT)
