@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "control/core/state/server_list.h"
+#include "sim/links/link_fixture.h"
 #include "sim/recovery/recovery_fixture.h"
 #include "sim/resizer.h"
 
@@ -201,6 +202,33 @@ TEST_F(ResizedTest, NumberReachesThePoolsWithAnUpgrade) {
   LoseStore(/*flag=*/3, /*kills_all=*/true);
   ASSERT_EQ(RecoverWith(All()).status(), absl::OkStatus());
   ExpectHealed(2);
+}
+
+using ShrinkTest = LinkTest;
+
+// The servers that stay are behind in the chain, and the load never lets them
+// catch up.
+TEST_F(ShrinkTest, PrimaryAndMirrorLeaveUnderLargeValues) {
+  for (const uint32_t replicas : {3, 1}) {
+    ClusterSetup setup = SetupOf(replicas + 2, /*mbit=*/40);
+    setup.mirrors = replicas / 2;
+    setup.min_replicas = 1;
+    setup.window_bytes = 2 << 20;
+    Start(setup);
+    const Writer& writer = AddWriter({.value_bytes = 100'000, .in_flight = 8});
+    Run(kSecond);
+    proto::CheckPlanRequest plan;
+    plan.mutable_set_replicas()->set_replicas(replicas);
+    for (const uint32_t id : {1, 2}) plan.mutable_set_replicas()->add_drop(id);
+    ASSERT_EQ(cluster_->coordinator().SetReplicas(plan.set_replicas()),
+              absl::OkStatus());
+    EXPECT_TRUE(Await(20 * kSecond, [&] {
+      return cluster_->coordinator().IsDone(plan);
+    })) << replicas;
+    EXPECT_EQ(cluster_->store().state()->shards(0).policy().mirrors(),
+              setup.mirrors);
+    EXPECT_EQ(writer.failures(), 0U);
+  }
 }
 
 }  // namespace

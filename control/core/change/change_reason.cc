@@ -82,6 +82,7 @@ std::optional<std::string> WhyChange(const ShardView& view) {
       serves && (DamageForbidsChange(view) || StoreForbidsChange(view));
   // A hand-over brings the next policy with it.
   if (PolicyNeedsChange(view.stored()) && !must_not_stop &&
+      !MirrorsForLeavingPrimary(view) &&
       !(serves && (AwaitsHandOver(view) || !HandingOver(view).empty()))) {
     return "a new policy was set";
   }

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <variant>
 
+#include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "control/core/members/member_health.h"
 #include "control/core/members/stand_ins.h"
+#include "control/core/state/next_policy.h"
 #include "control/core/state/server_list.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/view/facts.h"
 
 namespace whale::control {
@@ -137,13 +140,27 @@ bool TakesOver(const ShardView& view, uint32_t server) {
 
 void MirrorAllIfPrimaryStays(const Change& change, proto::StoredShard* next) {
   const auto backups = static_cast<uint32_t>(next->members_size() - 1);
-  if (!change.hands_over || !Contains(change.leaving, next->members(0)) ||
+  if (!Contains(change.leaving, next->members(0)) ||
       next->policy().mirrors() >= backups) {
     return;
   }
-  RareBranch<"hand-over: only the stopping primary has all values">();
+  RareBranch<"hand-over: only the leaving primary has all values">();
   if (!next->has_next_policy()) *next->mutable_next_policy() = next->policy();
   next->mutable_policy()->set_mirrors(backups);
+}
+
+bool MirrorsForLeavingPrimary(const ShardView& view) {
+  const proto::StoredShard& stored = view.stored();
+  const uint32_t primary = stored.members(0);
+  const bool leaves =
+      IsStopping(view.cluster, primary)
+          ? CanLeaveSoon(view, *view.cluster.registry.Find(primary))
+          : !view.IsPlaced(primary) && !AwaitsPlaced(stored);
+  if (!leaves || Planted("mirrors-never-serve")) return false;
+  // No other setting waits for the primary.
+  proto::Policy mirrored = PlannedPolicy(stored);
+  mirrored.set_mirrors(static_cast<uint32_t>(stored.members_size() - 1));
+  return SamePolicy(mirrored, stored.policy());
 }
 
 }  // namespace whale::control

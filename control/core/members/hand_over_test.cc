@@ -128,6 +128,7 @@ TEST(HandOver, OnlyHolderOfValuesPassesThemOnToMirrorsFirst) {
   cluster.Settle();
   EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3));
   EXPECT_EQ(cluster.stored_shard(0).policy().mirrors(), 0U);
+  EXPECT_EQ(cluster.stored_shard(0).epoch(), 3U) << "the mirrors never served";
   EXPECT_FALSE(cluster.stored_shard(0).lacks_values());
   EXPECT_TRUE(cluster.AllActive());
 }
