@@ -5,7 +5,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 
 /**
- * Small records that this process has just read or written, so that an update can skip its get.
+ * Small records that this process has just read, so that an update can skip its get.
  *
  * <p>They are only guesses, which a compare-and-put checks. No read is served from here. It keeps
  * at most 4 MiB. Thread-safe.
@@ -29,15 +29,8 @@ final class RecentRecords {
 
   /** The entry must be a valid hash, whose arrays never change. */
   void remember(Entry entry) {
-    if (entry.key().length + entry.value().length > MAX_RECORD_BYTES) {
-      forget(entry.key());
-      return;
-    }
-    // A slow read may return after a later write.
-    Entry known = guess(entry.key());
-    if (known == null || known.version() <= entry.version()) {
-      slots.set(slotOf(entry.key()), new Seen(entry));
-    }
+    boolean isSmall = entry.key().length + entry.value().length <= MAX_RECORD_BYTES;
+    slots.set(slotOf(entry.key()), isSmall ? new Seen(entry) : null);
   }
 
   void forget(byte[] key) {

@@ -107,9 +107,9 @@ public final class Records {
     byte[] value = HashFormat.encode(fields);
     long version = client.write(
         Native.COMPARE_AND_PUT, Native.TYPED | Native.KEEP_TTL, old.key(), value, old.version(), 0);
-    if (version != 0) {
-      recent.remember(new Entry(old.key(), value, version, 0, true));
-    }
+    // If the next update used the new record without a get, a busy process would write back to
+    // back, and could starve the updates of others.
+    recent.forget(old.key());
     return version != 0;
   }
 }
