@@ -138,8 +138,7 @@ final class ClientChecks {
     Check.equal(client.scan(NONE, NONE, 0).size(), 0);
     byte[] longest = Check.bytes("l".repeat(Client.MAX_KEY_BYTES));
     client.put(longest, KEY);
-    byte[] after = Arrays.copyOf(longest, longest.length + 1);
-    Check.equal(client.scan(NONE, after, 1).get(0).key(), keys.get(0));
+    Check.equal(client.scan(NONE, longest, 1).get(0).key(), longest);
   }
 
   // Together they are more than one result of the C library holds.

@@ -127,7 +127,7 @@ public final class Client implements AutoCloseable {
 
   /**
    * Returns entries in ascending order of their keys' unsigned bytes. It is not a snapshot. To
-   * continue a scan, start at its last key with a 0 byte appended.
+   * continue a scan, start at its last key, and skip that key.
    *
    * @param prefix what the keys begin with, or an empty array
    * @param start the first key of the range, with its prefix, or an empty array
@@ -136,8 +136,8 @@ public final class Client implements AutoCloseable {
    */
   public List<Entry> scan(byte[] prefix, byte[] start, byte[] end, int limit) {
     checkLength("prefix", prefix, 0, MAX_KEY_BYTES);
-    checkLength("start", start, 0, MAX_KEY_BYTES + 1);
-    checkLength("end", end, 0, MAX_KEY_BYTES + 1);
+    checkLength("start", start, 0, MAX_KEY_BYTES);
+    checkLength("end", end, 0, MAX_KEY_BYTES);
     if (limit < 0) {
       throw new IllegalArgumentException("the limit is " + limit + "; it must not be negative");
     }
