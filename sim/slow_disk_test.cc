@@ -115,6 +115,12 @@ TEST_F(SlowDiskTest, ChangesEndIfAVerySlowDiskCannotBeExcluded) {
   EXPECT_EQ(Shard().epoch(), epoch);
   // A put may queue behind some ten writes of that disk.
   EXPECT_LT(pauses.longest_ns(), 30 * kLeaseNs);
+  // Unlike after a cut, prompt probes do not end the patience.
+  DiskOf(2).set_delay_ns(100 * kMicrosecond);
+  Run(3 * kSecond);
+  DiskOf(2).set_delay_ns(2 * kLeaseNs);
+  Run(20 * kSecond);
+  EXPECT_EQ(Shard().epoch(), epoch);
 }
 
 // The clients write faster than the learner's disk.

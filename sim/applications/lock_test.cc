@@ -332,7 +332,11 @@ class WrongClockTest : public ContentionTest,
     setup.min_replicas = min_replicas;
     Form(1, setup);
     Run(3 * kSecond);
-    for (int i = 0; i < 2; ++i) AddOwner(kTtlNs);
+    // Without a coordinator, only clients that are connected continue.
+    for (int i = 0; i < 2; ++i) {
+      AddHolder(kTtlNs).Call(LockCall::kRelease);
+      Run(kSecond);
+    }
   }
   uint32_t Primary() { return cluster_->store().state()->shards(0).members(0); }
   void MissDirectives(uint32_t server, bool reports_too) {
@@ -413,8 +417,14 @@ TEST_P(WrongClockTest, ExcludedServerReturnsGrantsAndFailsOver) {
   EXPECT_THAT(cluster_->coordinator().Warnings(),
               ::testing::HasSubstr("is 116 s"));
   Heal(server);
-  ASSERT_TRUE(RunUntil([&] { return Primary() == server; }, 60 * kSecond));
-  Run(kSecond);
+  Run(5 * kSecond);
+  for (int i = 0; i < 2 && Primary() != server; ++i) {
+    const size_t index = CrashPrimary();
+    Run(3 * kSecond);
+    cluster_->StartServer(index);
+    Run(5 * kSecond);
+  }
+  ASSERT_EQ(Primary(), server);
   Grant();
   CrashPrimary();
   ExpectWholeTtl();
