@@ -21,6 +21,14 @@ _ALLOW_EVICTION = 1
 _locks: "Dict[int, weakref.ref[_Handle]]" = {}
 
 
+def _level_of_program() -> int:
+    """The caller's `stacklevel` for the first line outside this package."""
+    level, frame = 1, sys._getframe(1)
+    while frame.f_back and frame.f_globals.get("__package__") == __package__:
+        level, frame = level + 1, frame.f_back
+    return level
+
+
 def warn_of_held_locks(session: Session) -> None:
     """For close(), which releases nothing: another thread may still work under a lock."""
     for reference in _locks.copy().values():
@@ -28,7 +36,7 @@ def warn_of_held_locks(session: Session) -> None:
         if lock is not None and lock._session is session and lock._forget() and lock.held:
             warnings.warn(f"the client was closed while it held the lock {lock._name!r}, which "
                           "stays taken until its TTL ends; call release() before close()",
-                          RuntimeWarning, stacklevel=3)
+                          RuntimeWarning, stacklevel=_level_of_program())
 
 
 @contextlib.contextmanager
