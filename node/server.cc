@@ -553,7 +553,7 @@ bool Server::Impl::Step() {
   }
   // Keys of gets lie in receive buffers, which the next Poll frees.
   requests_->ServeReads();
-  clients_.Turn();
+  if (clients_.has_backlog()) clients_.Turn();
   slot_shares_.Turn(replicas_);
   scrubbing_->Turn(replicas_);
   if (health_.IsDue() && health_.Turn()) reports_.SendNow();
