@@ -82,8 +82,11 @@ void FetchBudget::Grant() {
         &share == shares_.front() &&
         (!is_draining_ ||
          first.call->WaitedNs() > first.call->facts().deadline.timeout_ns / 2);
-    if (!may_exceed && !Fits(share, share.needed_bytes_)) return;
-    Resize(share, std::exchange(share.needed_bytes_, 0));
+    const bool fits = Fits(share, share.needed_bytes_);
+    if (!fits && !may_exceed) return;
+    // The oldest grows as it needs, and its estimate may be too high.
+    if (fits) Resize(share, share.needed_bytes_);
+    share.needed_bytes_ = 0;
     Done done = std::move(first.done);
     waiters_.erase(waiters_.begin());
     done(absl::OkStatus());
