@@ -7,13 +7,6 @@
 namespace whale::gateway {
 namespace {
 
-// Commands of one client that are running, or wait for the reply to an earlier
-// one. Further ones stay at the client.
-constexpr size_t kMaxCalls = 1024;
-constexpr size_t kMaxRunning = 128;
-constexpr size_t kMaxRunningBytes = 1 << 20;
-// Running writes that may each fetch a value of 4 MiB.
-constexpr size_t kMaxLargeWrites = 16;
 constexpr size_t kSpareCalls = 16;
 
 }  // namespace
@@ -25,19 +18,13 @@ std::unique_ptr<Call> ReplyQueue::NewCall(Session* session) {
   return call;
 }
 
-bool ReplyQueue::HasRoom() const {
-  return calls_.size() < kMaxCalls && running_ < kMaxRunning &&
-         running_bytes_ < kMaxRunningBytes && deferred_ == 0 &&
-         large_writes_ < kMaxLargeWrites &&
-         ReplyBytes() + running_ * expected_bytes_ < facts_->max_reply_bytes;
-}
-
 Call& ReplyQueue::Add(std::unique_ptr<Call> call) {
   size_t bytes = 0;
   for (const std::string_view word : call->arguments()) bytes += word.size();
   call->state().argument_bytes = bytes;
   running_bytes_ += bytes;
   ++running_;
+  ++call_count_;
   return *calls_.emplace_back(std::move(call));
 }
 
@@ -81,6 +68,7 @@ std::vector<Call*> ReplyQueue::Split(Call& run) {
   first.arguments.resize(2);
   first.key_hashes.resize(1);
   running_ += first.further_gets;
+  call_count_ += first.further_gets;
   joined_ -= std::exchange(first.further_gets, 0);
   const auto place = std::ranges::find_if(
       calls_, [&run](const auto& call) { return call.get() == &run; });
@@ -132,6 +120,7 @@ void ReplyQueue::OnFinished(Call& call) {
   while (!calls_.empty() && calls_.front()->state().is_finished) {
     std::unique_ptr<Call> first = std::move(calls_.front());
     calls_.pop_front();
+    --call_count_;
     finished_bytes_ -= first->reply().text().size();
     if (!is_abandoned_) first->reply().MoveTo(&output_);
     if (spare_.size() == kSpareCalls) continue;

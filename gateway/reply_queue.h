@@ -27,7 +27,12 @@ class ReplyQueue {
 
   std::unique_ptr<Call> NewCall(Session* session);
   // Returns true if another call may start.
-  bool HasRoom() const;
+  bool HasRoom() const {
+    return call_count_ < kMaxCalls && running_ < kMaxRunning &&
+           running_bytes_ < kMaxRunningBytes && deferred_ == 0 &&
+           large_writes_ < kMaxLargeWrites &&
+           ReplyBytes() + running_ * expected_bytes_ < facts_->max_reply_bytes;
+  }
   Call& Add(std::unique_ptr<Call> call);
   // The call may fetch a value, and cannot be deferred.
   void CountAsLargeWrite(Call& call);
@@ -66,6 +71,14 @@ class ReplyQueue {
   }
 
  private:
+  // Commands of one client that are running, or wait for the reply to an
+  // earlier one. Further ones stay at the client.
+  static constexpr size_t kMaxCalls = 1024;
+  static constexpr size_t kMaxRunning = 128;
+  static constexpr size_t kMaxRunningBytes = 1 << 20;
+  // Running writes that may each reply with a value of 4 MiB.
+  static constexpr size_t kMaxLargeWrites = 16;
+
   // Replies that the client must read before more are made. The writes of an
   // EXEC do not wait for it.
   size_t UnreadBytes() const {
@@ -80,6 +93,7 @@ class ReplyQueue {
   std::deque<std::unique_ptr<Call>> calls_;
   std::vector<std::unique_ptr<Call>> spare_;
   std::string output_;
+  size_t call_count_ = 0;  // a deque has to compute its size
   size_t running_ = 0;
   size_t joined_ = 0;
   size_t deferred_ = 0;

@@ -128,10 +128,7 @@ bool Session::IsReplaying() const {
   return next_ != nullptr ? next_->state().is_queued : transaction_.has_next();
 }
 
-void Session::Run() {
-  const bool has_nothing = !replies_.has_deferred() && next_ == nullptr &&
-                           parser_.is_drained() && !transaction_.has_next();
-  if (is_running_ || has_nothing) return;
+void Session::StartCalls() {
   is_running_ = true;
   while (Call* const call = replies_.Resume()) {
     call->state().ready_ns = stats_->now_ns();
@@ -182,6 +179,10 @@ bool Session::TakeNext() {
 
 void Session::FindKeys(Call& call) const {
   auto& hashes = call.state().key_hashes;
+  // Most commands have kOneKey.
+  if (call.command().keys.last == 1 && call.size() > 1) {
+    return hashes.push_back(HashKey(call[1]));
+  }
   ForEachKeyOf(call,
                [&](std::string_view key) { hashes.push_back(HashKey(key)); });
   if (hashes.size() < 2) return;

@@ -90,7 +90,11 @@ class Session {
   }
   // Starts all commands that may start. Call it when bytes have come, and when
   // output has left.
-  void Run();
+  void Run() {
+    const bool has_nothing = !replies_.has_deferred() && next_ == nullptr &&
+                             parser_.is_drained() && !transaction_.has_next();
+    if (!has_nothing && !is_running_) StartCalls();
+  }
   // Replies to be sent. The caller takes away what it has sent.
   std::string& output() { return replies_.output(); }
   // Once the output is sent, the connection must be closed.
@@ -177,6 +181,7 @@ class Session {
   // As Dispatch, for a call of which some time may have passed.
   void DispatchLate(Call& call);
   void WaitForMemory(Call& call);
+  void StartCalls();
   bool IsReplaying() const;
   // Makes the next call, if its command has come.
   bool TakeNext();

@@ -68,12 +68,28 @@ void RunMSet(Call& call) {
 
 // --------------------------------------------------------------- across groups
 
+// The session has hashed the keys, and a few hashes are compared quickly.
+bool HasFewDistinctHashes(const Call& call, size_t key_count) {
+  constexpr size_t kMaxCompared = 32;
+  const auto& hashes = call.state().key_hashes;
+  if (key_count > kMaxCompared || hashes.size() != key_count) return false;
+  for (const uint64_t& hash : hashes) {
+    if (std::find(hashes.data(), &hash, hash) != &hash) return false;
+  }
+  return true;
+}
+
 // The arguments that are keys, without those that are named again later.
 std::vector<size_t> DistinctKeys(const Call& call) {
   const auto step = static_cast<size_t>(call.command().keys.step);
   if (call.size() == 1 + step) return {1};
   std::vector<size_t> keys;
   keys.reserve(call.size() / step);
+  if (HasFewDistinctHashes(call, (call.size() - 1) / step)) {
+    for (size_t end = call.size(); end > 1; end -= step)
+      keys.push_back(end - step);
+    return keys;
+  }
   absl::flat_hash_set<std::string_view> seen;
   seen.reserve(call.size() / step);
   for (size_t end = call.size(); end > 1; end -= step) {

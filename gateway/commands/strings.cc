@@ -53,6 +53,7 @@ absl::Status ParseSetOptions(const Call& call, WriteOptions* options) {
 
 void RunSet(Call& call) {
   Mutation put{.value = call[2]};
+  if (call.size() == 3) return call.Write(put, &ReplyOkIfDone);
   const absl::Status parsed = ParseSetOptions(call, &put.options);
   if (!parsed.ok()) return call.FinishWithError(std::string(parsed.message()));
   call.Write(put, put.options.return_old ? &ReplyOldValue : &ReplyOkIfDone);
