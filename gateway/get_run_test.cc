@@ -76,6 +76,7 @@ TEST_F(GetRunTest, ClientThatNeverReadsHoldsLittle) {
     Do({"set", "k", std::string(bytes, 'v')});
     Connect(&database_);
     Send(Gets(std::vector<std::string>(bytes > 100'000 ? 64 : 2048, "k")));
+    EXPECT_LE(store_.in_flight(), 128u);
     while (store_.RunOne()) ASSERT_LT(session_->held_bytes(), 4u << 20);
     session_->Abandon();
     Serve();

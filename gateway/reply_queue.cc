@@ -36,11 +36,7 @@ bool ReplyQueue::Hold(Call& call, size_t bytes) {
   call.state().held_bytes += bytes;
   gathered_bytes_ += bytes;
   const size_t max_bytes = facts_->max_reply_bytes;
-  // Runs that split make more calls than may start.
-  if (call.state().held_bytes <= max_bytes / kMaxRunning &&
-      running_ <= kMaxRunning) {
-    return true;
-  }
+  if (call.state().held_bytes <= max_bytes / kMaxRunning) return true;
   if (is_abandoned_) return false;
   return ReplyBytes() <= 2 * max_bytes ||
          (&call == calls_.front().get() && UnreadBytes() < max_bytes);

@@ -28,7 +28,7 @@ class ReplyQueue {
   std::unique_ptr<Call> NewCall(Session* session);
   // Returns true if another call may start.
   bool HasRoom() const {
-    return call_count_ < kMaxCalls && running_ < kMaxRunning &&
+    return call_count_ < kMaxCalls && running_ + joined_ < kMaxRunning &&
            running_bytes_ < kMaxRunningBytes && deferred_ == 0 &&
            large_writes_ < kMaxLargeWrites &&
            ReplyBytes() + running_ * expected_bytes_ < facts_->max_reply_bytes;
@@ -74,6 +74,7 @@ class ReplyQueue {
   // Commands of one client that are running, or wait for the reply to an
   // earlier one. Further ones stay at the client.
   static constexpr size_t kMaxCalls = 1024;
+  // Each GET of a run counts: its value may be fetched in vain.
   static constexpr size_t kMaxRunning = 128;
   static constexpr size_t kMaxRunningBytes = 1 << 20;
   // Running writes that may each reply with a value of 4 MiB.
