@@ -130,7 +130,7 @@ absl::Status DevCluster::Prepare() {
   WHALE_RETURN_IF_ERROR(CheckPorts());
   WHALE_RETURN_IF_ERROR(CheckPoolSpace());
   for (uint32_t id = 1; id <= last_server_; ++id) {
-    if (removed_.contains(id)) continue;
+    if (skipped_.contains(id)) continue;
     WHALE_RETURN_IF_ERROR(daemon::MakeDirectory(ServerDir(dir_, id)));
   }
   if (!options_.server.fabric.socket_group.empty()) {
@@ -205,7 +205,7 @@ void DevCluster::ReportIgnoredFlags() const {
   for (uint32_t id = 1; id <= last_server_; ++id) {
     const Member& server = members_[id];
     auto log = InputFile::Open(server.log_path);
-    if (!log.ok() || removed_.contains(id)) continue;
+    if (!log.ok() || skipped_.contains(id)) continue;
     lseek(log->fd(), static_cast<off_t>(server.log_start), SEEK_SET);
     LineReader lines(BytesOf(&*log));
     for (std::string line; lines.Next(&line).value_or(false);) {
@@ -231,7 +231,12 @@ absl::Status DevCluster::FindServers() {
     if (!fs::exists(ServerDir(dir_, server.server_id()))) continue;
     last_server_ = std::max(last_server_, server.server_id());
   }
-  removed_ = {stored.removed_servers().begin(), stored.removed_servers().end()};
+  skipped_ = {stored.removed_servers().begin(), stored.removed_servers().end()};
+  for (uint32_t id = existing + 1; id < last_server_; ++id) {
+    if (std::ranges::count(stored.servers(), id,
+                           &proto::StoredServer::server_id) == 0)
+      skipped_.insert(id);
+  }
   has_served_ = last_server_ > 0;
   uint32_t& replicas = options_.cluster.replicas;
   if (!has_served_) {
@@ -285,7 +290,7 @@ absl::Status DevCluster::CheckPoolSpace() const {
   for (uint32_t id = 1; id <= last_server_; ++id) {
     const std::string pool =
         absl::StrCat(ServerDir(dir_, id), "/", daemon::kPoolName);
-    if (!removed_.contains(id) && !fs::exists(pool))
+    if (!skipped_.contains(id) && !fs::exists(pool))
       needed += options_.server.pool.pool_bytes;
   }
   return daemon::CheckSpace(dir_, needed);
@@ -313,7 +318,7 @@ void DevCluster::AddMembers() {
   for (uint32_t id = 1; id <= last_server_; ++id) {
     Member& server = members_.emplace_back();
     server.name = absl::StrCat("server ", id);
-    server.stopped = removed_.contains(id);
+    server.stopped = skipped_.contains(id);
     server.log_path = absl::StrCat(dir_, "/log/server-", id, ".log");
     server.arguments = {
         "whale", "serve", "--id", absl::StrCat(id), "--dir",
