@@ -107,9 +107,7 @@ class Client:
             self._run_all(gets.together())
         except Unimplemented:
             gets.fall_back()
-        alone = gets.alone()
-        if alone:
-            self._run_all(alone)
+        self._run_all(gets.alone())
         return gets.values
 
     def delete(self, key: Data, *, replicated: bool = False) -> bool:
@@ -392,7 +390,7 @@ class Client:
         return self._call(lambda session: self._exchange(session, request))
 
     def _run_all(self, all_requests: "List[Request[T]]") -> List[T]:
-        if threading.get_ident() in self._callers:
+        if not all_requests or threading.get_ident() in self._callers:
             return [self._run(each) for each in all_requests]
         return self._call(lambda session: self._gather(session, all_requests))
 

@@ -30,13 +30,16 @@ class ManyGets:
 
     def together(self) -> List[Request[None]]:
         """An older library refuses these with Unimplemented."""
+        if len(self._keys) == 1:  # a plain get costs less
+            self.fall_back()
+            return []
         return [self._request(first) for first in range(0, len(self._keys), _KEYS_AT_ONCE)]
 
     def fall_back(self) -> None:
         self._alone = list(range(len(self._keys)))
 
     def alone(self) -> List[Request[None]]:
-        """The keys whose values have not fitted into a result, each once."""
+        """Single gets, such as of values that were left out. Each comes once."""
         places, self._alone = self._alone, []
         return [(functools.partial(self._take_one, place), None,
                  (lib.GET, self._flags, self._keys[place], b"", 0, 0, 0)) for place in places]
