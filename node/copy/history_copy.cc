@@ -21,10 +21,8 @@ uint64_t HistoryCopy::WantedSegments() const {
       Planted("history-not-copied")) {
     return 0;
   }
-  if (wanted_->copies_history()) return UINT64_MAX;
-  // A replica is missing, and the run may be far longer than the live data. If
-  // only one is left, even a corrupt dead record there must not stop the copy.
-  return members > 1 ? replica::kMinHistorySegments : 0;
+  // The run may be far longer than the live data, and must not delay a repair.
+  return wanted_->copies_history() ? UINT64_MAX : replica::kMinHistorySegments;
 }
 
 bool HistoryCopy::AwaitsShare() const {

@@ -42,8 +42,10 @@ TEST_F(HistoryCopyTest, MoveTakesWhatFits) {
 TEST_F(HistoryCopyTest, RepairTakesLittleAndNothingIfWritesWait) {
   wanted_.set_copies_history(false);
   EXPECT_EQ(copy_.RestartAt(primary_), Segment(98));
-  wanted_.mutable_policy()->set_min_replicas(3);
+  wanted_.mutable_members()->RemoveLast();
   EXPECT_EQ(copy_.RestartAt(primary_), Segment(100));
+  wanted_.mutable_policy()->set_min_replicas(1);
+  EXPECT_EQ(copy_.RestartAt(primary_), Segment(98));
 }
 
 TEST_F(HistoryCopyTest, NeverBeginsAboveTheLimit) {
