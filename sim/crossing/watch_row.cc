@@ -42,6 +42,7 @@ class WatchRow final : public Row {
       origin_ns_ = stage().now_ns();
       followed_ns_ = INT64_MAX;
       next_.clear();
+      look_alike_.clear();
     }
     ReadFeed(0);
   }
@@ -110,6 +111,7 @@ class WatchRow final : public Row {
     }
     if (match) {
       CheckNoneIsMissed(key, *match);
+      look_alike_[key] = !found && next_[key] == 0 ? FirstDueIfDelete(key) : 0;
       next_[key] = *match + 1;
       return;
     }
@@ -118,12 +120,25 @@ class WatchRow final : public Row {
                        " comes out of order, or twice"));
   }
 
+  // A key's first change may be taken for a delete from while the watch began,
+  // and really be the first write that must come. Returns that one, or 0.
+  uint64_t FirstDueIfDelete(const std::string& key) const {
+    const auto& writes = stage().ledger().writes().at(key);
+    for (uint64_t number = 1; number < writes.size(); ++number) {
+      if (IsDue(writes[number])) return writes[number].is_delete ? number : 0;
+    }
+    return 0;
+  }
+  bool IsDue(const Ledger::Write& write) const {
+    return write.outcome == Ledger::Outcome::kChanged &&
+           write.span.begin_ns > followed_ns_;
+  }
+
   void CheckNoneIsMissed(const std::string& key, uint64_t end) {
     const Ledger& ledger = stage().ledger();
     for (uint64_t number = next_[key]; number < end; ++number) {
       const Ledger::Write& write = ledger.writes().at(key)[number];
-      if (write.outcome == Ledger::Outcome::kChanged &&
-          write.span.begin_ns > followed_ns_ &&
+      if (IsDue(write) && number != look_alike_[key] &&
           !ledger.MayBeUndone(key, write.span.begin_ns)) {
         Wrong(absl::StrCat("write ", number, " of ", key, " has not come"));
       }
@@ -136,6 +151,7 @@ class WatchRow final : public Row {
   int64_t origin_ns_ = 0;
   int64_t followed_ns_ = INT64_MAX;       // all later writes must come
   std::map<std::string, uint64_t> next_;  // the first write that may still come
+  std::map<std::string, uint64_t> look_alike_;  // see FirstDueIfDelete
 };
 
 }  // namespace
