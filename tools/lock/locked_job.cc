@@ -134,11 +134,14 @@ void LockedJob::ForwardSignal(const sigset_t& signals, absl::Duration wait) {
   // Not if the first process has just handled it, and has left nobody.
   has_sigint_after_first_ |=
       signal == SIGINT && status >= 0 && (has_drained_ || !Names().empty());
-  if (!is_key) return Signal(signal);
-  if (status < 0) return;
-  // The terminal sends its keys itself, but only to this process group.
+  // The terminal sends its keys itself, but only to this process group. Not
+  // Signal(): the first process may have died of this signal since the check.
+  if (status < 0) {
+    if (!is_key) child_.Signal(signal);
+    return;
+  }
   for (const pid_t process : Processes()) {
-    if (getpgid(process) != getpgrp()) kill(process, signal);
+    if (!is_key || getpgid(process) != getpgrp()) kill(process, signal);
   }
 }
 
