@@ -51,5 +51,5 @@ jar cf "$binding/whale-binding.jar" -C "$classes" .
 [[ $jar -ef $binding/whale.jar ]] || ln -sf "$jar" "$binding/whale.jar"
 # YCSB's list ends without a newline.
 grep -q '^whale:' "$list" || printf '\nwhale:whale.ycsb.WhaleDB\n' >>"$list"
-echo "Added the binding. In $ycsb, run:"
+echo "Added the binding to YCSB. In its directory, run:"
 echo "  bin/ycsb.sh load whale -P workloads/workloada -p whale.cluster=127.0.0.1:7400"
