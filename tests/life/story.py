@@ -73,9 +73,9 @@ def upgrade(site: Deployment, release: str = "NEW") -> None:
 def follow_release_notes(site: Deployment) -> None:
     site.on_hosts("! systemctl is-enabled whale-backup.timer")
     site.machines.run("admin", "apt install ./whale_NEW.deb")
-    assert site.revoked[0] not in site.follow("releases#since-0151/1")
-    site.follow("releases#since-0151/2")
-    site.follow("releases#since-0151/3")
+    assert site.revoked[0] not in site.follow("releases#0160/1")
+    site.follow("releases#0160/2")
+    site.follow("releases#0160/3")
     site.on_hosts("grep -x 'max-clients = 777' /etc/whale/whale.toml")
 
 
