@@ -27,33 +27,36 @@ size_t JoinScans(std::span<ListKeys* const> scans,
   // The margins of a long scan are small beside its shares.
   if (wanted > wire::kMaxScanVisits) return 0;
 
-  absl::InlinedVector<Iterator, wire::kMaxJoinedScans> heap;
-  const auto is_later = [](const Iterator& a, const Iterator& b) {
-    return a.key() > b.key();
+  WHALE_CHECK(scans.size() <= wire::kMaxJoinedScans);  // so no place moves
+  absl::InlinedVector<Iterator, wire::kMaxJoinedScans> places;
+  absl::InlinedVector<Iterator*, wire::kMaxJoinedScans> heap;
+  const auto is_later = [](const Iterator* a, const Iterator* b) {
+    return a->key() > b->key();
   };
   const auto place_last = [&] {
-    if (heap.back().at_end() || !IsBeforeEnd(heap.back().key(), first.end)) {
+    if (heap.back()->at_end() || !IsBeforeEnd(heap.back()->key(), first.end)) {
       heap.pop_back();
     } else {
       std::push_heap(heap.begin(), heap.end(), is_later);
     }
   };
   for (const ListKeys* scan : scans) {
-    heap.push_back(replicas[scan->from.shard]->sorted_keys()->Seek(first.key));
+    heap.push_back(&places.emplace_back(
+        replicas[scan->from.shard]->sorted_keys()->Seek(first.key)));
     place_last();
   }
   size_t visited = 1;
   for (; visited < wanted && !heap.empty(); ++visited) {
     std::pop_heap(heap.begin(), heap.end(), is_later);
-    heap.back().Next();
+    heap.back()->Next();
     place_last();
   }
   // A page must not name a reserved key to a client that has not asked for
   // those.
-  if (!heap.empty() && IsReservedKey(heap.front().key())) return visited;
+  if (!heap.empty() && IsReservedKey(heap.front()->key())) return visited;
   for (ListKeys* scan : scans) {
     scan->most_keys = wanted;
-    if (!heap.empty()) scan->through = heap.front().key();
+    if (!heap.empty()) scan->through = heap.front()->key();
   }
   return visited;
 }

@@ -58,7 +58,7 @@ inline constexpr size_t kMaxJoinedScans = 64;
 inline uint64_t ScanShare(uint64_t left, double part) {
   const double share = static_cast<double>(left) * part;
   const double deviation = std::sqrt(share * std::max(1 - part, 0.0));
-  return std::min(static_cast<uint64_t>(share + 2 * deviation + 1.5), left);
+  return std::min(static_cast<uint64_t>(share + 1.5 * deviation + 1.5), left);
 }
 
 }  // namespace whale::wire
