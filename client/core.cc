@@ -130,7 +130,8 @@ void Core::Impl::FillInWrite(const Operation& operation,
   if (operation.if_absent) pending->type = wire::RequestType::kCompareAndPut;
 }
 
-void Core::Impl::FillIn(const Operation& operation, PendingOperation* pending) {
+inline void Core::Impl::FillInInline(const Operation& operation,
+                                     PendingOperation* pending) {
   pending->type = RequestTypeOf(operation.type);
   if (operation.type == OperationType::kGet) {
     if (operation.read_level == ReadLevel::kSession) {
@@ -157,6 +158,10 @@ void Core::Impl::FillIn(const Operation& operation, PendingOperation* pending) {
                                                     : std::string_view());
 }
 
+void Core::Impl::FillIn(const Operation& operation, PendingOperation* pending) {
+  FillInInline(operation, pending);
+}
+
 void Core::Impl::Submit(const Operation& operation, Done&& done) {
   if (operation.type == OperationType::kWaitReplicated ||
       operation.type == OperationType::kList) {
@@ -176,7 +181,7 @@ void Core::Impl::Submit(const Operation& operation, Done&& done) {
     absl::Status limits = CheckLimits(operation);
     if (!limits.ok()) return Finish(pending, std::move(limits));
   }
-  FillIn(operation, pending);
+  FillInInline(operation, pending);
   if (has_map_ && operation.typed) [[unlikely]] {
     ToShard(pending);
     return;

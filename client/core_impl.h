@@ -183,6 +183,9 @@ class Core::Impl {
   PendingOperation* NewOperation();
   void Recycle(PendingOperation* operation);
   void FillIn(const Operation& operation, PendingOperation* pending);
+  // The same for Submit, whose every operation would pay for the call.
+  [[gnu::always_inline]] inline void FillInInline(const Operation& operation,
+                                                  PendingOperation* pending);
   static void FillInWrite(const Operation& operation,
                           PendingOperation* pending);
   void SubmitList(const Operation& operation, Done done);

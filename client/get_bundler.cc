@@ -81,30 +81,26 @@ void GetBundler::Add(std::string_view key, uint32_t shard,
                      const Target& target) {
   // An invalid key goes alone, too, so that only its own get fails.
   if (shard == kAlone || key.empty() || key.size() > kMaxKeyBytes / 2) {
-    Bundle* const single = NewBundle(options, deadline_ns);
-    single->targets.push_back(target);
-    return Submit(single, {.keys = key});
+    return AddAlone(key, options, deadline_ns, target);
   }
   // The gateway mixes gets of both kinds, which would close each other's
   // bundles.
   const size_t slot = 2 * size_t{shard} + (options.defer != nullptr ? 1 : 0);
-  if (slot >= open_.size()) open_.resize(slot + 1);
-  if (open_[slot] != nullptr && !Fits(*open_[slot], key, options, deadline_ns))
-    Close(slot);
-  if (open_[slot] == nullptr) {
-    open_[slot] = NewBundle(options, deadline_ns);
-    opened_.push_back(slot);
-    ++open_count_;
+  const size_t bytes = wire::BundledKeyBytes(key);
+  Bundle* bundle = slot < open_.size() ? open_[slot] : nullptr;
+  if (bundle == nullptr || bundle->options != options ||
+      deadline_ns < bundle->max_deadline_ns ||
+      deadline_ns - bundle->min_deadline_ns > options.timeout_ns >>
+          kDeadlineSlackShift ||
+      bundle->key_bytes + bytes > bundle->key_space.size()) {
+    bundle = Prepare(slot, key, options, deadline_ns);
+  } else {
+    bundle->max_deadline_ns = deadline_ns;
   }
-  Bundle& bundle = *open_[slot];
-  bundle.min_deadline_ns = std::min(bundle.min_deadline_ns, deadline_ns);
-  bundle.max_deadline_ns = std::max(bundle.max_deadline_ns, deadline_ns);
-  const size_t end = bundle.key_bytes + wire::BundledKeyBytes(key);
-  if (end > bundle.key_space.size()) bundle.key_space.resize(2 * end);
-  wire::PutBundledKey(key,
-                      &bundle.key_space[std::exchange(bundle.key_bytes, end)]);
-  bundle.targets.push_back(target);
-  if (bundle.targets.size() >= max_keys_) Close(slot);
+  bundle->targets.push_back(target);
+  wire::PutBundledKey(key, &bundle->key_space[bundle->key_bytes]);
+  bundle->key_bytes += bytes;
+  if (bundle->targets.size() >= max_keys_) Close(slot);
 
   // The gateway replies in order. It can work on the first packet while the
   // server makes the others only if that has the first gets of all shards.
@@ -113,6 +109,33 @@ void GetBundler::Add(std::string_view key, uint32_t shard,
   if (was_first && expected_bytes_ >= kFirstPacketBytes &&
       options.defer != nullptr)
     CloseAll();
+}
+
+void GetBundler::AddAlone(std::string_view key, const Core::GetOptions& options,
+                          int64_t deadline_ns, const Target& target) {
+  Bundle* const single = NewBundle(options, deadline_ns);
+  single->targets.push_back(target);
+  Submit(single, {.keys = key});
+}
+
+GetBundler::Bundle* GetBundler::Prepare(size_t slot, std::string_view key,
+                                        const Core::GetOptions& options,
+                                        int64_t deadline_ns) {
+  if (slot >= open_.size()) open_.resize(slot + 1);
+  Bundle*& bundle = open_[slot];
+  if (bundle != nullptr && !Fits(*bundle, key, options, deadline_ns))
+    Close(slot);
+  if (bundle == nullptr) {
+    bundle = NewBundle(options, deadline_ns);
+    opened_.push_back(slot);
+    ++open_count_;
+  }
+  bundle->min_deadline_ns = std::min(bundle->min_deadline_ns, deadline_ns);
+  bundle->max_deadline_ns = std::max(bundle->max_deadline_ns, deadline_ns);
+  const size_t end = bundle->key_bytes + wire::BundledKeyBytes(key);
+  if (end > bundle->key_space.size())
+    bundle->key_space.resize(std::min<size_t>(2 * end, kMaxKeyBytes));
+  return bundle;
 }
 
 GetBundler::Bundle* GetBundler::NewBundle(const Core::GetOptions& options,

@@ -81,7 +81,7 @@ class GetBundler {
     int64_t min_deadline_ns = 0;
     int64_t max_deadline_ns = 0;
     std::vector<Target> targets;  // empty while it is free
-    std::string key_space;
+    std::string key_space;        // at most kMaxKeyBytes
     size_t key_bytes = 0;
     Core::Done done;  // until it is sent
   };
@@ -89,9 +89,18 @@ class GetBundler {
   static bool Fits(const Bundle& bundle, std::string_view key,
                    const Core::GetOptions& options, int64_t deadline_ns);
   Bundle* NewBundle(const Core::GetOptions& options, int64_t deadline_ns);
+  // These are not inlined, since most calls of Add need none of them.
+  [[gnu::noinline]] void AddAlone(std::string_view key,
+                                  const Core::GetOptions& options,
+                                  int64_t deadline_ns, const Target& target);
+  // Returns the slot's bundle, which is a new one unless the get fits into the
+  // old.
+  [[gnu::noinline]] Bundle* Prepare(size_t slot, std::string_view key,
+                                    const Core::GetOptions& options,
+                                    int64_t deadline_ns);
   [[gnu::noinline]] void EndRound();
-  void CloseAll();
-  void Close(size_t slot);
+  [[gnu::noinline]] void CloseAll();
+  [[gnu::noinline]] void Close(size_t slot);
   // These complete `request`.
   void Submit(Bundle* bundle, GetRequest request);
   void Repeat(const Bundle& bundle, const Target& target, GetRequest request);

@@ -104,8 +104,9 @@ void Core::Impl::Get(std::string_view key, const GetOptions& options,
                {sink, caller_.name, index, max_value_bytes});
 }
 
-void Core::Get(std::string_view key, const GetOptions& options, ReadSink* sink,
-               uint32_t index, uint32_t max_value_bytes) {
+[[gnu::flatten]] void Core::Get(std::string_view key, const GetOptions& options,
+                                ReadSink* sink, uint32_t index,
+                                uint32_t max_value_bytes) {
   impl_->Get(key, options, sink, index, max_value_bytes);
 }
 

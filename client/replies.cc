@@ -113,7 +113,9 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
         event.length_bytes == sizeof(reply) && reply.value_bytes > 0;
     const std::byte* value =
         in_buffer ? buffer_.Data(*attempt->range) : event.data + sizeof(reply);
-    operation->result.value.assign(reinterpret_cast<const char*>(value),
+    // Cheaper than assign, which allows for an overlap.
+    operation->result.value.clear();
+    operation->result.value.append(reinterpret_cast<const char*>(value),
                                    reply.value_bytes);
     if ((in_buffer || room_bytes > 0) && reply.type == RequestType::kGet &&
         event.length_bytes <= fabric::kMaxMessageBytes) {

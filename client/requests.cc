@@ -156,8 +156,8 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
     return SendList(link, operation);
   }
   // An older server would take the list of keys for one key.
-  if (wire::IsBundle(operation->type, operation->flags) &&
-      (link->features & wire::kServesBundles) == 0) [[unlikely]] {
+  if ((link->features & wire::kServesBundles) == 0 &&
+      wire::IsBundle(operation->type, operation->flags)) [[unlikely]] {
     bundler_.OnOldServer(now_ns_);
     Finish(operation, absl::OkStatus());  // without entries, so each goes alone
     return SendResult::kSent;
