@@ -41,9 +41,12 @@ std::optional<uint64_t> Cleaner::NextFloor() const {
   const uint64_t highest = log.SegmentOf(std::min(limit, state_->Applied()));
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
   if (highest <= log.floor()) return std::nullopt;
-  uint64_t floor =
-      last - std::min(last, std::max(KeptSegments(), MinKeptSegments()));
-  if (RunHasManyTombstones() && log.floor() + SegmentsWithTombstones() < last) {
+  // Watches cannot read what is still in flight, which may be several segments.
+  const uint64_t applied = log.SegmentOf(state_->Applied());
+  uint64_t floor = std::min(last - std::min(last, KeptSegments()),
+                            applied - std::min(applied, MinKeptSegments()));
+  if (RunHasManyTombstones() &&
+      log.floor() + SegmentsWithTombstones() < applied) {
     floor = std::max(floor, log.floor() + 1);
   }
   floor = std::min(

@@ -2,6 +2,7 @@
 // will copy it (docs/internals/cleaning.md, "History").
 #include <algorithm>
 
+#include "common/check.h"
 #include "common/planted_bug.h"
 #include "replica/cleaner.h"
 #include "replica/replica_state.h"
@@ -58,16 +59,18 @@ uint64_t Cleaner::YieldToWriters(uint64_t kept) const {
   if (Planted("history-kept-from-writers")) return kept;
   const logstore::Log& log = state_->log;
   const uint64_t last = log.SegmentOf(state_->backup_log.announced());
+  const uint64_t applied = log.SegmentOf(state_->Applied());
+  WHALE_CHECK(log.floor() <= applied);
   // The older segments, which go now, may be enough.
-  if (log.floor() + kept < last) return kept;
+  if (log.floor() + kept < applied) return kept;
   uint64_t ahead = FreeSlots() - std::min(FreeSlots(), kCleanerSlots);
   for (uint64_t i = 1; i < kWriteSlots && log.HasSegment(last + i); ++i) {
     ++ahead;
   }
-  for (uint64_t age = last - log.floor(); age > ahead; --age) {
+  for (uint64_t age = applied - log.floor(); age > ahead; --age) {
     // Writers that outrun the cleaner gain nothing from a segment which it
     // would not choose. Under evenly spread writes, the newest are the fullest.
-    if (IsEmptierThanSettled(last - age)) return age - 1;
+    if (IsEmptierThanSettled(applied - age)) return age - 1;
   }
   return kept;
 }

@@ -54,6 +54,20 @@ TEST_F(CleanerHistoryTest, TwoSegmentsStayWhileFourAreFree) {
   Compare();
 }
 
+TEST_F(CleanerHistoryTest, RecordsInFlightDoNotCount) {
+  FillTo(700);
+  Churn(kSlots);
+  logstore::Log& log = state_->log;
+  const uint64_t last = Last();
+  for (const uint64_t next : {last + 1, last + 2}) {
+    ASSERT_TRUE(log.AddSegment(next));
+    state_->backup_log.OnAnnouncedUpTo(log.SegmentStart(next));
+  }
+  ASSERT_TRUE(cleaner().NeedsRoom());
+  Settle();
+  EXPECT_EQ(log.floor(), last - 2);
+}
+
 // Its share has space for a history, but other shards do not give it the slots.
 TEST_F(CleanerHistoryTest, YieldsToWriters) {
   cleaner().set_share(2 * kSlots);
