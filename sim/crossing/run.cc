@@ -240,7 +240,14 @@ Report RunAgedScenario(uint64_t seed, FILE* trace) {
   rows.push_back(std::move(owned));
   return crossing::Play(stage, admin, rows, [&] {
     aging.Run();
-    crossing::Cross(crossing::EventForAged(seed), nullptr, {stage, admin});
+    const crossing::Event& event = crossing::EventForAged(seed);
+    // A relayed value may be only at the primary and in the pool that is put
+    // back. It is missing if the primary returns last, and that ends watches.
+    if (std::string_view(event.name) == "old-pool" &&
+        setup.network.links.has_rate()) {
+      stage.judge().Begin(crossing::Excuse::kFeedGap);
+    }
+    crossing::Cross(event, nullptr, {stage, admin});
   });
 }
 
