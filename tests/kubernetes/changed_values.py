@@ -171,10 +171,17 @@ class Hooks(unittest.TestCase):
 
         def upgrade(*values, fails=False):
             return self.hook("upgrade", *values, fails=fails, settle_seconds=60)
-        self.assertIn("set-policy --min-replicas 1", upgrade("servers=4,replicas=1", fails=True))
-        upgrade("replicas=1,coordinator.extraArgs={--replicas,3}")
+        self.assertIn("set-policy --min-replicas 1", upgrade("replicas=1", fails=True))
+        self.assertIn("keeps its 3 replicas", self.hook("admit", "replicas=2"))
+        self.cluster.tool("admin", "set-chain", 0, "1,2,3")
+        self.assertIn("fixed chain", upgrade("servers=4,replicas=4", fails=True))
+        self.cluster.tool("admin", "set-chain", 0, "auto")
+        upgrade("replicas=1,coordinator.extraArgs={--replicas=3}")
         self.assertEqual(placed(), {(1, 2, 3)})
-        upgrade("servers=4,replicas=4")
+        upgrade("servers=7,replicas=4")
+        self.assertEqual({len(servers) for servers in placed()}, {4})
+        for server in 5, 6, 7:
+            self.cluster.tool("admin", "remove-server", server)
         self.assertEqual(placed(), {(1, 2, 3, 4)})
         self.cluster.start(4)
         wait(4)
