@@ -66,7 +66,7 @@ build() { # search model definitions...
   local search=$1 model=$2 flags=()
   shift 2
   case $search in
-    all) flags=(-O2 -DCOLLAPSE) ;;
+    all | deep) flags=(-O2 -DCOLLAPSE) ;;
     found) flags=(-O0 -DCOLLAPSE) ;;
     backwards) flags=(-O2 -DCOLLAPSE -DT_REVERSE) ;;
     hashed) flags=(-O2 -DBITSTATE) ;;
@@ -86,6 +86,7 @@ search() { # search
     hashed)
       timeout -s INT "$SECONDS_HASHED" ./pan -n -E -m300000 -w32 -k3
       ;;
+    deep) ./pan -n -E -m10000000 -w24 ;;
     *) ./pan -n -E -m300000 -w24 ;;
   esac >pan.log 2>&1
 }
