@@ -144,7 +144,9 @@ absl::Status CheckNoneIsLeftOver(const ClusterView& cluster,
   if (id == 0 || Planted("grows-beside-dropped")) return absl::OkStatus();
   if (cluster.IsPresent(id)) {
     return RefuseResize("shard ", shard.shard(), " is still leaving server ",
-                        id, ": wait until it has left; see `whale status`");
+                        id,
+                        ": start any new servers, and wait until it has left; "
+                        "see `whale status`");
   }
   return RefuseResize(
       "server ", id,

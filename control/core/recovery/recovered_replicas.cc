@@ -62,7 +62,8 @@ std::optional<std::string> RecoveredReplicas::Assumption() const {
       planned_ == expected_ ? ", as the coordinator's --replicas says"
                             : ", since so many pools have a log of one shard",
       ". Pools store it only from cluster version ", kVersion16,
-      " on. If it was higher, pools are missing: start their servers first");
+      " on. If it was another, first restart the coordinator with that "
+      "--replicas, or missing pools may go unnoticed");
 }
 
 proto::Policy RecoveredReplicas::PolicyOfFlags(uint32_t replicas) const {
