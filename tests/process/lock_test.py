@@ -94,6 +94,12 @@ class LockTest(TestCase):
         done = self.lock("a", "--grace", "100ms", script=("setsid sleep 600 & echo $!",))
         self.assertRegex(done.stderr.decode(), rf"killing \w+ \(pid {int(done.stdout)}\).*--grace")
         self.check_successor("a", 0, [int(done.stdout)])
+        holder, _, (first, child) = self.hold("b", "1h", first="trap 'exit 0' USR1; ")
+        os.kill(first, signal.SIGUSR1)
+        await_end(first)
+        holder.terminate()
+        self.assertEqual(holder.wait(DEADLINE_SECONDS), 0)
+        self.assertRegex(self.children.log("b"), rf"signal 15 .* went to .*\(pid {child}\)")
 
     def test_signals_go_to_the_first_process_and_then_to_its_descendants(self):
         script = ('trap "echo trapped" USR1; "$0" -c "$1" & wait; wait', sys.executable, LISTENER)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstring>
 #include <new>
 
 #include "absl/algorithm/container.h"
@@ -14,6 +15,7 @@
 #include "common/status_macros.h"
 #include "tools/lock/process_tree.h"
 #include "tools/output.h"
+#include "tools/program_signals.h"
 
 namespace whale::tools {
 namespace {
@@ -140,8 +142,16 @@ void LockedJob::ForwardSignal(const sigset_t& signals, absl::Duration wait) {
     if (!is_key) child_.Signal(signal);
     return;
   }
-  for (const pid_t process : Processes()) {
+  const std::vector<pid_t> processes = Processes();
+  const std::string names = NamesOfProcesses(processes);
+  for (const pid_t process : processes) {
     if (!is_key || getpgid(process) != getpgrp()) kill(process, signal);
+  }
+  // The exit code will be 0, although the signal may cut their work off.
+  if (status == 0 && EndsProgram(signal) && !names.empty()) {
+    PrintNote(absl::StrCat("whale: warning: the command has ended, so signal ",
+                           signal, " (", strsignal(signal), ") went to ",
+                           names));
   }
 }
 
