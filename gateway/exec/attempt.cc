@@ -164,7 +164,7 @@ void Attempt::Read() {
   const RequestScope scope = oldest().Requests();
   ObserveKeys(
       &database_.cluster(), draft_.keys.TakeWanted(),
-      [this](Observation observation) {
+      [this](Observation&& observation) {
         if (memory_.is_refused() || draft_.keys.has_read_more_than(SIZE_MAX))
           return false;
         if (observation.found) draft_.times.clear();

@@ -41,10 +41,12 @@ const Entry& DraftKeys::Slot::entry() const {
 }
 
 void DraftKeys::Want(const std::string& key) {
-  if (slots_.try_emplace(key).second) wanted_.push_back(key);
+  const size_t before = slots_.size();
+  slots_.try_emplace(slots_.end(), key);  // a plan's keys come in order
+  if (slots_.size() > before) wanted_.push_back(key);
 }
 
-void DraftKeys::Add(Observation observation) {
+void DraftKeys::Add(Observation&& observation) {
   Slot& slot = slots_[std::move(observation.unchanged.key)];
   slot.read =
       observation.found ? Entry(*std::move(observation.found)) : Entry();

@@ -59,7 +59,7 @@ class DraftKeys {
   void Want(const std::string& key);
   bool has_wanted() const { return !wanted_.empty(); }
   std::vector<std::string> TakeWanted() { return std::exchange(wanted_, {}); }
-  void Add(Observation observation);
+  void Add(Observation&& observation);
   bool has_read_more_than(size_t max_keys) const {
     return read_bytes_ > kMaxDraftValueBytes ||
            reads_ + wanted_.size() > max_keys;

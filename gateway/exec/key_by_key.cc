@@ -15,7 +15,7 @@ namespace {
 struct Observer {
   ClusterStore* store;
   std::vector<std::string> keys;
-  absl::AnyInvocable<bool(Observation)> take;
+  absl::AnyInvocable<bool(Observation&&)> take;
   absl::AnyInvocable<void(absl::Status)> done;
   size_t next = 0;
   size_t in_flight = 0;
@@ -26,7 +26,7 @@ void ObserveMore(const std::shared_ptr<Observer>& of) {
   for (; of->next < of->keys.size() && of->in_flight < kMaxKeysInFlight;
        ++of->in_flight) {
     of->store->Observe(of->keys[of->next++],
-                       [of](absl::StatusOr<Observation> read) {
+                       [of](absl::StatusOr<Observation>&& read) {
                          --of->in_flight;
                          of->status.Update(AsReadFailure(read.status()));
                          if (!read.ok() || !of->take(*std::move(read)))
@@ -82,7 +82,7 @@ class KeyByKey final : public Fanout {
 }  // namespace
 
 void ObserveKeys(ClusterStore* store, std::vector<std::string> keys,
-                 absl::AnyInvocable<bool(Observation)> take,
+                 absl::AnyInvocable<bool(Observation&&)> take,
                  absl::AnyInvocable<void(absl::Status)> done) {
   ObserveMore(std::make_shared<Observer>(
       Observer{store, std::move(keys), std::move(take), std::move(done)}));

@@ -17,7 +17,7 @@ namespace whale::gateway {
 // false to stop early. `done` runs when no read is in flight; at once if there
 // is no key.
 void ObserveKeys(ClusterStore* store, std::vector<std::string> keys,
-                 absl::AnyInvocable<bool(Observation)> take,
+                 absl::AnyInvocable<bool(Observation&&)> take,
                  absl::AnyInvocable<void(absl::Status)> done);
 
 // Returns true if a plain write can do all that the batch does. That needs no
