@@ -2,6 +2,7 @@
 
 #include <sys/ioctl.h>
 
+#include <algorithm>
 #include <array>
 #include <span>
 #include <utility>
@@ -18,6 +19,14 @@ constexpr size_t kMostReceivedAtOnce = 256 * 1024;
 constexpr size_t kKeptOutputBytes = 16 * 1024;
 // Replies wait for no others if they have so many bytes.
 constexpr size_t kLongOutputBytes = 8 * 1024;
+
+// A buffer doubles as replies are added. The unused end of a very long one is
+// never touched, so it takes no memory.
+size_t UnusedBytesOf(const std::string& buffer) {
+  constexpr size_t kMaxBytes = 1 << 20;
+  return std::min(
+      {buffer.capacity() - buffer.size(), buffer.size(), kMaxBytes});
+}
 
 }  // namespace
 
@@ -39,6 +48,11 @@ void Connection::Use(Account* account) {
   if (account_ != nullptr) ++account_->users;
 }
 
+size_t Connection::held_bytes() {
+  return session_.buffered_bytes() + UnusedBytesOf(session_.output()) +
+         sending_.size() + UnusedBytesOf(sending_);
+}
+
 Facts& Connection::facts() { return worker_->facts(); }
 
 Stats& Connection::stats() { return worker_->stats(); }
@@ -47,7 +61,9 @@ FetchBudget& Connection::fetch_budget() { return worker_->fetch_budget(); }
 
 void Connection::OnProgress() {
   // A reply has left the fetch budget, whose space others are about to take.
-  if (held_bytes() > counted_bytes + kLongOutputBytes) worker_->Count(this);
+  if (session_.replies().reply_bytes() >= kLongOutputBytes) {
+    worker_->Count(this);
+  }
   if (session_.is_idle() || session_.output().size() >= kLongOutputBytes) {
     worker_->List(this);
   } else {

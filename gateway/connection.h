@@ -45,9 +45,7 @@ class Connection final : public Session::Host {
   int64_t waiting_since_ns() const { return waiting_since_ns_; }
   // The client was told everything, and need only close.
   bool is_leaving() const { return is_leaving_; }
-  size_t held_bytes() const {
-    return session_.buffered_bytes() + sending_.size();
-  }
+  size_t held_bytes();
   std::string Describe() const { return session_.Describe(); }
 
   bool is_listed = false;         // for Worker

@@ -62,6 +62,7 @@ class ReplyQueue {
   const std::deque<std::unique_ptr<Call>>& calls() const { return calls_; }
   size_t running() const { return running_; }  // deferred calls included
   size_t joined() const { return joined_; }    // further GETs of running calls
+  size_t reply_bytes() const { return output_.size() + finished_bytes_; }
   size_t gathered_bytes() const { return gathered_bytes_; }
   size_t expected_bytes() const { return expected_bytes_; }
   bool has_deferred() const { return deferred_ > 0; }
