@@ -26,7 +26,10 @@ void FetchBudget::Share::Wait(const Call& call, Done done) {
   // start again for each of them.
   if (std::exchange(has_waited_, true)) needed_bytes_ *= 2;
   ShrinkTo(0);
-  budget_->waiters_.emplace(ticket_, Waiter{this, &call, std::move(done)});
+  Waiters& waiters = needed_bytes_ <= kMaxSmallShareBytes
+                         ? budget_->small_waiters_
+                         : budget_->large_waiters_;
+  waiters.emplace(ticket_, Waiter{this, &call, std::move(done)});
 }
 
 FetchBudget::~FetchBudget() {
@@ -41,7 +44,7 @@ bool FetchBudget::Grow(Share& share, size_t bytes) {
   }
   bytes = (bytes / kStepBytes + 1) * kStepBytes;
   const bool may_exceed =
-      &share == shares_.front() && (!is_draining_ || share.has_waited_);
+      MayExceed(share, bytes) && (!is_draining_ || share.has_waited_);
   if (share.is_refused() || !(may_exceed || Fits(share, bytes))) {
     share.needed_bytes_ = std::max(share.needed_bytes_, bytes);
     return false;
@@ -50,14 +53,33 @@ bool FetchBudget::Grow(Share& share, size_t bytes) {
   return true;
 }
 
+bool FetchBudget::HasOlderWaiter(const Share& share) const {
+  return !large_waiters_.empty() &&
+         large_waiters_.begin()->first < share.ticket_;
+}
+
+size_t FetchBudget::FreeBytes() const {
+  const size_t max_bytes = limit_bytes_ / 4 * 3;
+  return max_bytes - std::min(max_bytes, buffered_bytes_ + used_bytes_);
+}
+
+bool FetchBudget::MayExceed(const Share& share, size_t bytes) const {
+  if (&share == shares_.front()) return true;
+  // Older small ones may be stalled, and would free next to nothing.
+  const size_t own_bytes =
+      share.bytes_ > kMaxSmallShareBytes ? share.bytes_ : 0;
+  return bytes > kMaxSmallShareBytes &&
+         used_bytes_ - small_bytes_ == own_bytes && !HasOlderWaiter(share);
+}
+
 bool FetchBudget::Fits(const Share& share, size_t bytes) const {
   if (Planted("fetches-ignore-budget")) return true;
   const size_t more_bytes = bytes - share.bytes_;
   if (bytes <= kMaxSmallShareBytes) {
-    return small_bytes_ + more_bytes <= limit_bytes_ / 8;
+    return small_bytes_ + more_bytes <= limit_bytes_ / 8 ||
+           more_bytes <= FreeBytes();
   }
-  if (has_waiters() && waiters_.begin()->first < share.ticket_) return false;
-  return buffered_bytes_ + used_bytes_ + more_bytes <= limit_bytes_ / 4 * 3;
+  return !HasOlderWaiter(share) && more_bytes <= FreeBytes();
 }
 
 void FetchBudget::Resize(Share& share, size_t bytes) {
@@ -71,35 +93,46 @@ void FetchBudget::Remove(Share& share) {
   client::IntrusiveList<Share, Share>::Remove(&share);
   share.budget_ = nullptr;
   share.has_waited_ = false;
-  if (std::exchange(share.needed_bytes_, 0) > 0) waiters_.erase(share.ticket_);
+  if (std::exchange(share.needed_bytes_, 0) == 0) return;
+  small_waiters_.erase(share.ticket_);
+  large_waiters_.erase(share.ticket_);
 }
 
 void FetchBudget::Grant() {
-  while (has_waiters()) {
-    Waiter& first = waiters_.begin()->second;
+  Grant(large_waiters_);
+  Grant(small_waiters_);
+}
+
+void FetchBudget::Grant(Waiters& waiters) {
+  while (!waiters.empty()) {
+    Waiter& first = waiters.begin()->second;
     Share& share = *first.share;
     const bool may_exceed =
-        &share == shares_.front() &&
+        MayExceed(share, share.needed_bytes_) &&
         (!is_draining_ ||
          first.call->WaitedNs() > first.call->facts().deadline.timeout_ns / 2);
     const bool fits = Fits(share, share.needed_bytes_);
     if (!fits && !may_exceed) return;
-    // The oldest grows as it needs, and its estimate may be too high.
-    if (fits) Resize(share, share.needed_bytes_);
-    share.needed_bytes_ = 0;
+    // Beyond the limit it grows as it needs, since its estimate may be too
+    // high. It must count as large, or the next waiter would exceed the limit,
+    // too.
+    const size_t max_bytes = std::max(FreeBytes(), kMaxSmallShareBytes + 1);
+    Resize(share, std::min(std::exchange(share.needed_bytes_, 0), max_bytes));
     Done done = std::move(first.done);
-    waiters_.erase(waiters_.begin());
+    waiters.erase(waiters.begin());
     done(absl::OkStatus());
   }
 }
 
 void FetchBudget::FailOverdue() {
   std::vector<Done> overdue;
-  for (auto next = waiters_.begin(); next != waiters_.end();) {
-    Waiter& waiter = (next++)->second;
-    if (!waiter.call->IsOverdue()) continue;
-    overdue.push_back(std::move(waiter.done));
-    waiter.share->Release();
+  for (Waiters* const waiters : {&small_waiters_, &large_waiters_}) {
+    for (auto next = waiters->begin(); next != waiters->end();) {
+      Waiter& waiter = (next++)->second;
+      if (!waiter.call->IsOverdue()) continue;
+      overdue.push_back(std::move(waiter.done));
+      waiter.share->Release();
+    }
   }
   // Only now, because their clients' next commands may wait, too.
   for (Done& done : overdue) done(WaitedTooLongFor("memory (--buffer-bytes)"));

@@ -6,8 +6,8 @@
 // holds memory, and the oldest gets any amount, so all of them end.
 //
 // Large commands may fill three quarters of the limit, together with the
-// connections' buffers. Small ones have an eighth of their own, so that they
-// do not wait for large ones on a stalled shard.
+// connections' buffers. Small ones also have an eighth of their own, so that
+// they do not wait for large ones on a stalled shard.
 //
 // Thread-safety: none. Ownership: budget and shares may end in any order.
 #ifndef WHALE_GATEWAY_FETCH_BUDGET_H_
@@ -80,7 +80,9 @@ class FetchBudget {
   void Grant();
   void FailOverdue();
 
-  bool has_waiters() const { return !waiters_.empty(); }
+  bool has_waiters() const {
+    return !small_waiters_.empty() || !large_waiters_.empty();
+  }
   size_t used_bytes() const { return used_bytes_; }
 
  private:
@@ -90,6 +92,12 @@ class FetchBudget {
     Done done;
   };
 
+  using Waiters = std::map<uint64_t, Waiter>;  // by ticket
+
+  void Grant(Waiters& waiters);
+  bool HasOlderWaiter(const Share& share) const;
+  size_t FreeBytes() const;
+  bool MayExceed(const Share& share, size_t bytes) const;
   bool Grow(Share& share, size_t bytes);
   bool Fits(const Share& share, size_t bytes) const;
   void Resize(Share& share, size_t bytes);
@@ -102,7 +110,7 @@ class FetchBudget {
   size_t small_bytes_ = 0;  // the part of it in small shares
   uint64_t last_ticket_ = 0;
   client::IntrusiveList<Share, Share> shares_;  // by age, waiting ones too
-  std::map<uint64_t, Waiter> waiters_;          // by ticket
+  Waiters small_waiters_, large_waiters_;
 };
 
 }  // namespace whale::gateway

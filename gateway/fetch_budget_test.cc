@@ -118,6 +118,19 @@ TEST_F(FetchBudgetTest, SmallCommandsPassThoseThatWait) {
   EXPECT_EQ(CodesOf(large), ":1 :0 $1 w");
 }
 
+TEST_F(FetchBudgetTest, SmallCommandsOnAStalledShardHoldUpNobody) {
+  shards_.stalled_prefix = "stalled";
+  Do({"mset", "short", std::string(1000, 'v'), "huge",
+      std::string(kBufferBytes, 'v')});
+  for (int i = 0; i < 100; ++i) Arrive("mget short stalled\r\n");
+  Serve();
+  ASSERT_GT(budget_.used_bytes(), kBufferBytes / 8);
+  Session& client =
+      Arrive("hset h0 f v\r\nsetbit huge 0 1\r\nhset small f v\r\n");
+  Serve();
+  EXPECT_EQ(CodesOf(client), ":1 :0 :1");
+}
+
 TEST_F(FetchBudgetTest, OldestProceedsWithoutAnySpace) {
   budget_.SetBuffered(kBufferBytes, /*is_draining=*/false);
   for (int i = 0; i < kClients; ++i) Arrive(Numbered("hset h# f v", i));
