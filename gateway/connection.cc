@@ -19,6 +19,7 @@ constexpr size_t kMostReceivedAtOnce = 256 * 1024;
 constexpr size_t kKeptOutputBytes = 16 * 1024;
 // Replies wait for no others if they have so many bytes.
 constexpr size_t kLongOutputBytes = 8 * 1024;
+constexpr size_t kMaxAheadBytes = 1 << 20;
 
 // A buffer doubles as replies are added. The unused end of a very long one is
 // never touched, so it takes no memory.
@@ -49,8 +50,9 @@ void Connection::Use(Account* account) {
 }
 
 size_t Connection::held_bytes() {
-  return session_.buffered_bytes() + UnusedBytesOf(session_.output()) +
-         sending_.size() + UnusedBytesOf(sending_);
+  return session_.buffered_bytes() + ahead_bytes_ +
+         UnusedBytesOf(session_.output()) + sending_.size() +
+         UnusedBytesOf(sending_);
 }
 
 Facts& Connection::facts() { return worker_->facts(); }
@@ -88,6 +90,7 @@ bool Connection::HasValidToken() const {
 
 // TLS may hold bytes while is_readable_, and epoll may not have told of others.
 bool Connection::HasUnreadInput() const {
+  if (!ahead_.empty()) return true;
   if (stream_ == nullptr || is_at_end_) return false;
   int bytes = 0;
   return is_readable_ || ioctl(stream_->fd(), FIONREAD, &bytes) != 0 ||
@@ -131,12 +134,16 @@ bool Connection::Serve(int64_t now_ns) {
     waiting_since_ns_ = now_ns;
     stream_->EndSending();
   }
-  if (is_at_end_ && is_sent && (is_leaving_ || session_.is_done())) CutOff();
+  if (is_at_end_ && is_sent && ahead_.empty() &&
+      (is_leaving_ || session_.is_done())) {
+    CutOff();
+  }
   return !MayReceive();
 }
 
 bool Connection::MayReceive() const {
-  return stream_ != nullptr && is_readable_ && !is_at_end_ &&
+  return stream_ != nullptr &&
+         ((is_readable_ && !is_at_end_) || !ahead_.empty()) &&
          (is_leaving_ || session_.wants_input());
 }
 
@@ -144,28 +151,53 @@ void Connection::CutOff() {
   session_.Abandon();
   stream_.reset();
   waiting_since_ns_ = INT64_MAX;
+  ahead_.clear();
+  ahead_bytes_ = 0;
   std::string().swap(sending_);
   sent_ = 0;
+}
+
+size_t Connection::ReceiveInto(std::span<char> room) {
+  const fabric::tcp::Moved moved =
+      stream_->Receive(std::as_writable_bytes(room));
+  session_.stats().received_bytes.Add(moved.bytes);
+  // epoll does not report the end again.
+  if (moved.is_blocked && (!is_ending_ || moved.bytes == 0)) {
+    is_readable_ = false;
+  }
+  if (moved.is_over) is_at_end_ = true;
+  return moved.bytes;
+}
+
+void Connection::ReadAhead(int64_t now_ns) {
+  while (is_held_back() && ahead_bytes_ < kMaxAheadBytes) {
+    std::array<char, 4096> room;
+    const size_t bytes = ReceiveInto(room);
+    if (bytes == 0) return;
+    ahead_.push_back({has_event_ ? now_ns : event_ns_, {room.data(), bytes}});
+    ahead_bytes_ += bytes;
+  }
 }
 
 void Connection::Receive() {
   size_t received = 0;
   while (MayReceive() && received < kMostReceivedAtOnce) {
-    std::array<char, 4096> ignored;
-    const std::span<char> room =
-        is_leaving_ ? std::span<char>(ignored) : session_.parser().Room();
-    const fabric::tcp::Moved moved =
-        stream_->Receive(std::as_writable_bytes(room));
-    received += moved.bytes;
-    session_.stats().received_bytes.Add(moved.bytes);
-    // epoll does not report the end again.
-    if (moved.is_blocked && (!is_ending_ || moved.bytes == 0)) {
-      is_readable_ = false;
+    if (!ahead_.empty()) {
+      const Arrival& first = ahead_.front();
+      if (!is_leaving_) session_.parser().Append(first.bytes);
+      input_ns_ = first.time_ns;
+      received += first.bytes.size();
+      ahead_bytes_ -= first.bytes.size();
+      ahead_.pop_front();
+    } else if (is_leaving_) {
+      std::array<char, 4096> ignored;
+      received += ReceiveInto(ignored);
+    } else {
+      const size_t bytes = ReceiveInto(session_.parser().Room());
+      session_.parser().Filled(bytes);
+      if (bytes > 0) input_ns_ = event_ns_;
+      received += bytes;
     }
-    if (moved.is_over) is_at_end_ = true;
-    if (is_leaving_) continue;
-    if (moved.bytes > 0) input_ns_ = event_ns_;
-    session_.parser().Filled(moved.bytes);
     session_.Run();
   }
 }

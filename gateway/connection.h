@@ -6,7 +6,9 @@
 #define WHALE_GATEWAY_CONNECTION_H_
 
 #include <cstdint>
+#include <list>
 #include <memory>
+#include <span>
 #include <string>
 
 #include "fabric/tcp/stream.h"
@@ -33,6 +35,14 @@ class Connection final : public Session::Host {
   // Reads, starts commands and sends replies, as far as that is possible now.
   // Returns false if there is more to read, and others should come first.
   bool Serve(int64_t now_ns);
+  // Returns true if the socket has commands that wait for running ones.
+  bool is_held_back() const {
+    return stream_ != nullptr && is_readable_ && !is_at_end_ &&
+           !session_.is_idle() && !session_.wants_input();
+  }
+  // Takes such commands from the socket, to note when they have arrived. Else
+  // a client that keeps sending would postpone their deadlines.
+  void ReadAhead(int64_t now_ns);
   // Ends the connection at once.
   void CutOff();
   Session& session() { return session_; }
@@ -50,7 +60,7 @@ class Connection final : public Session::Host {
 
   bool is_listed = false;         // for Worker
   bool is_delayed = false;        // for Worker
-  bool has_runs = false;          // for Worker
+  bool is_watched = false;        // for Worker
   size_t counted_bytes = 0;       // for Worker: held_bytes when it last looked
   int64_t end_by_ns = INT64_MAX;  // for Worker::Drain
 
@@ -71,7 +81,14 @@ class Connection final : public Session::Host {
                 absl::AnyInvocable<void()> done) override;
 
  private:
+  struct Arrival {
+    int64_t time_ns;
+    std::string bytes;
+  };
+
   bool MayReceive() const;
+  // Returns the number of bytes.
+  size_t ReceiveInto(std::span<char> room);
   void Receive();
   void Send(int64_t now_ns);
   void Use(Account* account);
@@ -86,7 +103,9 @@ class Connection final : public Session::Host {
   // epoll reports each arrival, so no byte in the socket came after the last
   // event.
   int64_t event_ns_ = 0;
-  int64_t input_ns_ = 0;  // the same for the bytes in the parser
+  int64_t input_ns_ = 0;      // the same for the bytes in the parser
+  std::list<Arrival> ahead_;  // by ReadAhead
+  size_t ahead_bytes_ = 0;
   bool has_event_ = true;
   bool is_readable_ = true;
   bool is_writable_ = true;

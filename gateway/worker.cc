@@ -37,6 +37,11 @@ constexpr int64_t kMaxRunWaitNs = 50'000'000;
 // reading.
 constexpr int64_t kMaxReadPauseNs = 100'000'000;
 
+bool MayNeedHelp(Connection& connection) {
+  return connection.session().replies().joined() > 0 ||
+         connection.is_held_back();
+}
+
 }  // namespace
 
 Worker::Worker(const WorkerOptions& options, const Shared& shared,
@@ -244,7 +249,7 @@ bool Worker::PollStore() {
 // Until something comes on a socket, from the store, or from another thread.
 void Worker::Sleep(int64_t now_ns) {
   if (!delayed_.empty()) return ListDelayed();
-  int64_t most_ns = std::min(tick_at_ns_, split_at_ns_) - now_ns;
+  int64_t most_ns = std::min(tick_at_ns_, help_at_ns_) - now_ns;
   if (fetch_budget_.has_waiters()) most_ns = std::min(most_ns, kMaxReadPauseNs);
   if (!waiting_tasks_.empty() || !logins_.empty() ||
       fetch_budget_.has_waiters()) {
@@ -262,7 +267,7 @@ void Worker::Sleep(int64_t now_ns) {
 
 void Worker::AdvanceTime(int64_t now_ns) {
   stats_->set_now_ns(now_ns);
-  if (now_ns >= split_at_ns_) SplitSlowRuns(now_ns);
+  if (now_ns >= help_at_ns_) HelpSlowPipelines(now_ns);
   if (now_ns < sweep_at_ns_) return;
   sweep_at_ns_ = now_ns + facts_->deadline.sweep_ns();
   for (const auto& account : accounts_.all()) {
@@ -279,13 +284,19 @@ void Worker::AdvanceTime(int64_t now_ns) {
   }
 }
 
-void Worker::SplitSlowRuns(int64_t now_ns) {
-  std::erase_if(with_runs_, [now_ns](Connection* connection) {
+void Worker::HelpSlowPipelines(int64_t now_ns) {
+  std::erase_if(watched_, [this, now_ns](Connection* connection) {
     connection->session().SplitRunOlderThan(now_ns - kMaxRunWaitNs);
-    connection->has_runs = connection->session().replies().joined() > 0;
-    return !connection->has_runs;
+    // Reading ahead must not get a client disconnected.
+    if (connection->is_held_back() && held_bytes_ < options_.buffer_bytes / 2 &&
+        connection->session().progress_ns() < now_ns - kMaxRunWaitNs) {
+      connection->ReadAhead(now_ns);
+      Count(connection);
+    }
+    connection->is_watched = MayNeedHelp(*connection);
+    return !connection->is_watched;
   });
-  split_at_ns_ = with_runs_.empty() ? INT64_MAX : now_ns + kMaxRunWaitNs / 2;
+  help_at_ns_ = watched_.empty() ? INT64_MAX : now_ns + kMaxRunWaitNs / 2;
 }
 
 bool Worker::TakeTasks() {
@@ -337,10 +348,10 @@ bool Worker::ServeListed(int64_t now_ns) {
       drains_until_ns_ = has_more ? now_ns + kMaxReadPauseNs : 0;
     }
     Count(connection);
-    if (connection->session().replies().joined() > 0 &&
-        !std::exchange(connection->has_runs, true)) {
-      with_runs_.push_back(connection);
-      split_at_ns_ = std::min(split_at_ns_, now_ns + kMaxRunWaitNs / 2);
+    if (MayNeedHelp(*connection) &&
+        !std::exchange(connection->is_watched, true)) {
+      watched_.push_back(connection);
+      help_at_ns_ = std::min(help_at_ns_, now_ns + kMaxRunWaitNs / 2);
     }
     if (connection->is_closed() && connection->is_idle()) Remove(connection);
   }
@@ -357,7 +368,7 @@ void Worker::Count(Connection* connection) {
 void Worker::Remove(Connection* connection) {
   if (connection->is_listed) std::erase(listed_, connection);
   std::erase(delayed_, connection);
-  if (connection->has_runs) std::erase(with_runs_, connection);
+  if (connection->is_watched) std::erase(watched_, connection);
   held_bytes_ -= connection->counted_bytes;
   connections_.erase(connection);
   --clients_;

@@ -128,7 +128,8 @@ class Worker {
   void LimitMemory();
   // Returns what it has held; 0 if no connection is open.
   size_t CutOffLargest();
-  void SplitSlowRuns(int64_t now_ns);
+  // Splits slow runs of GETs, and reads what waits behind slow commands.
+  void HelpSlowPipelines(int64_t now_ns);
   void Remove(Connection* connection);
   void Watch(const Account& account);
   absl::StatusOr<Account*> AccountOf(
@@ -158,10 +159,10 @@ class Worker {
   std::vector<Connection*> serving_;
   std::vector<Connection*> delayed_;  // by ListSoon
   int64_t delayed_until_ns_ = INT64_MAX;
-  size_t held_bytes_ = 0;               // by all connections
-  int64_t drains_until_ns_ = 0;         // see FetchBudget::SetBuffered
-  std::vector<Connection*> with_runs_;  // they may have runs of GETs
-  int64_t split_at_ns_ = INT64_MAX;
+  size_t held_bytes_ = 0;             // by all connections
+  int64_t drains_until_ns_ = 0;       // see FetchBudget::SetBuffered
+  std::vector<Connection*> watched_;  // by HelpSlowPipelines
+  int64_t help_at_ns_ = INT64_MAX;
   int64_t tick_at_ns_ = 0;
   int64_t sweep_at_ns_ = 0;
   int64_t probe_at_ns_ = 0;

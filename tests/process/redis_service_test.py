@@ -315,6 +315,20 @@ class GatewayTest(TestCase):
         cluster.resume(*SERVERS)
         self.assertIsNone(self.client(SECOND).get("n"))
 
+    def test_commands_that_are_read_ahead_keep_their_order(self):
+        cluster = self.serving_cluster()
+        cluster.start_gateway(FIRST, *PATIENT)
+        client = self.client(FIRST)
+        connection, replies = self.connect(FIRST)
+        cluster.pause(*SERVERS)
+        long = b"ECHO " + b"x" * 1000 + b"\r\n"
+        connection.sendall(b"GET n\r\n" + (b"INCR n\r\n" + long) * 600)
+        connection.shutdown(socket.SHUT_WR)
+        wait_for("the input", lambda: client.info("stats")["total_net_input_bytes"] > 600_000)
+        cluster.resume(*SERVERS)
+        self.assertEqual([int(line[1:]) for line in replies if line.startswith(b":")],
+                         list(range(1, 601)))
+
     def test_writes_that_fetch_more_than_the_buffer_take_turns(self):
         cluster = self.serving_cluster()
         cluster.start_gateway(FIRST, "--buffer-bytes", "1MiB", *PATIENT)
