@@ -62,7 +62,7 @@ case "${1-}" in
                           debootstrap etcd-server iproute2 iptables jq openssl podman
                           podman-compose aardvark-dns netavark crun) ;;
   --machine) packages=(debootstrap git) ;;
-  --bench) packages+=("${test_packages[@]}" redis-server fio) ;;
+  --bench) packages+=("${test_packages[@]}" redis-server python3-hiredis fio) ;;
   --browser) packages=(chromium-driver curl jq) ;;
   --ssh) packages=(openssh-client openssh-server) ;;
   --redis-clients) packages=(gcc libhiredis-dev php-cli php-redis python3-django-redis

@@ -5,6 +5,7 @@ yields raw samples. With `PLOT` and `X_OF_COLUMN`, the rows that name a curve ar
 `PLOTS` are drawn from `Points` instead. With `IS_SIMULATED`, it needs no idle machine.
 With `NEEDS_VARIABLE`, a run of all tables leaves it out unless the environment has that one.
 """
-NAMES = ("deployed", "failover", "control", "options", "ycsb", "threads", "values", "rates",
+NAMES = ("deployed", "many_keys",
+         "failover", "control", "options", "ycsb", "threads", "values", "rates",
          "full_pools", "operations", "links", "link_cases", "real", "volumes", "nbd", "mirror",
          "vm_checkpoints", "ycsb_java", "sizes", "simulated", "replication")
