@@ -74,7 +74,7 @@ def publish(tables: list[str], lab: Lab, manual: Manual) -> int:
         try:
             results = measure(table, lab)
             for marker in module_of(table).PAGES:
-                print(render(table, marker, results), flush=True)
+                print(render(marker, {table: results}), flush=True)
             if not lab.quick:
                 manual.save(table, results)
         except Exception as error:  # the other tables still run

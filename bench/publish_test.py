@@ -75,6 +75,14 @@ class ManualTest(unittest.TestCase):
                       "2 cores.\n<!-- /headline -->", self.readme.read_text())
         self.assertEqual((self.check("deployed")[0], self.check(*NAMES)[0]), (0, 1))
 
+    def test_tables_share_a_marker_and_keep_their_stamps(self):
+        self.manual.save("deployed", results_of("deployed", *self.rows))
+        rows = [Row({"": "b"}, {"rate": Median([7])}, marker) for marker in ("links", "headline")]
+        for release, stamps in (release_of_source(), 1), ("0.1.0", 2):
+            self.manual.save("links", results_of("links", *rows, release=release))
+            self.assertIn("| a | 1,230 |\n| b | 7 |\n", self.readme.read_text())
+            self.assertEqual(self.readme.read_text().count("(commit abc), Other 1.0 on"), stamps)
+
     def test_results_of_an_older_release_fail_the_check(self):
         self.manual.save("deployed", results_of("deployed", *self.rows, release="0.1.0"))
         self.assertEqual(self.check("deployed")[0], 1)

@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 from types import ModuleType
-from typing import Optional
+from typing import Iterable, Mapping, Optional
 
 from publishing.rows import Saved, is_tie
 from support.processes import Failure
@@ -44,22 +44,35 @@ def markdown(rows: list[Saved]) -> str:
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
-def render(table: str, marker: str, results: Optional[Saved]) -> str:
-    if results is None:
-        return f"Not measured yet: run `bench/publish.py {table}`.\n"
-    rows = [row for row in results["rows"] if row["marker"] == marker]
+def stamps(all_results: Iterable[Saved]) -> str:
+    """A line for each build and machine."""
+    peers: dict[tuple[str, str], list[str]] = {}
+    for results in all_results:
+        build = f"Whale {results['release']} (commit {results['commit']})"
+        peers.setdefault((build, results["machine"]), []).extend(results["peers"])
+    return "".join(f"{', '.join([build, *dict.fromkeys(names)])} on {machine}.\n"
+                   for (build, machine), names in peers.items())
+
+
+def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
+    measured = {table: results for table, results in results_by_table.items() if results}
+    parts = [f"Not measured yet: run `bench/publish.py {table}`.\n"
+             for table in results_by_table if table not in measured]
+    rows, plots = [], []
+    for table, results in measured.items():
+        if not (own := [row for row in results["rows"] if row["marker"] == marker]):
+            raise Failure(f"the results of {table} have no rows for {marker}; delete them, and "
+                          "measure it again")
+        rows += own
+        if any("curve" in row for row in own):
+            plots.append(f"![{module_of(table).PLOT.title}](plots/{table}.svg)\n")
     if not rows:
-        raise Failure(f"the results of {table} have no rows for {marker}; measure it again")
-    losses = [figure["lost"] for row in rows for figure in row["figures"].values()
-              if "lost" in figure]
-    parts = [markdown(rows)]
-    if losses:
+        return "\n".join(parts)
+    parts.append(markdown(rows))
+    if losses := [figure["lost"] for row in rows for figure in row["figures"].values()
+                  if "lost" in figure]:
         parts.append(f"Whale loses in: {'; '.join(losses)}.\n")
-    if any("curve" in row for row in rows):
-        parts.append(f"![{module_of(table).PLOT.title}](plots/{table}.svg)\n")
-    parts.append(", ".join([f"Whale {results['release']} (commit {results['commit']})",
-                            *results["peers"]]) + f" on {results['machine']}.\n")
-    return "\n".join(parts)
+    return "\n".join([*parts, *plots, stamps(measured.values())])
 
 
 class Manual:
@@ -75,7 +88,7 @@ class Manual:
         try:
             results: Saved = json.loads(self.file_of(table).read_text())
             for marker in module_of(table).PAGES:
-                render(table, marker, results)
+                render(marker, {table: results})
             return results
         except FileNotFoundError:
             return None
@@ -86,7 +99,7 @@ class Manual:
     def save(self, table: str, results: Saved) -> None:
         """Changes nothing unless the results have rows for each page."""
         for marker in module_of(table).PAGES:
-            render(table, marker, results)
+            render(marker, {table: results})
         file = self.file_of(table)
         file.parent.mkdir(exist_ok=True)
         file.with_suffix(".new").write_text(
@@ -119,13 +132,14 @@ class Manual:
                 if text != page.read_text()]
 
     def _rendered(self, table: str) -> dict[Path, str]:
-        results = self.results(table)
         texts: dict[Path, str] = {}
         for marker, name in module_of(table).PAGES.items():
             page = self.root / name
+            results = {one: self.results(one) for one in NAMES
+                       if module_of(one).PAGES.get(marker) == name}
             texts[page], count = re.subn(
                 rf"(?<=<!-- {marker} -->\n).*?(?=<!-- /{marker} -->)",
-                lambda _: render(table, marker, results), texts.get(page) or page.read_text(),
+                lambda _: render(marker, results), texts.get(page) or page.read_text(),
                 flags=re.DOTALL)
             if count != 1:
                 raise Failure(f"{name} needs one pair of <!-- {marker} --> and <!-- /{marker} -->")

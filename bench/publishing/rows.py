@@ -129,6 +129,14 @@ class Row:
     curve: str = ""  # its name in the table's plot, if it is there
 
 
+def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False) -> Row:
+    """A row of the README's table."""
+    figures: dict[str, Figure] = {name: Median(samples[name])
+                                  for name in ("Whale", "Valkey", "etcd") if name in samples}
+    figures["Whale to Valkey"] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
+    return Row({"": title}, figures, marker="headline")
+
+
 def summarize(table: str, rows: Iterable[Row]) -> list[Saved]:
     merged: dict[object, Saved] = {}
     for row in rows:

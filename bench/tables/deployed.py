@@ -5,19 +5,12 @@ from publishing.best_valkey import keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of, latency,
                               latency_among, medians_ms, promptness, rates)
-from publishing.rows import Figure, Median, Ratio, Row
+from publishing.rows import Figure, Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, etcd, floor
 
 PAGES = {"deployed": "docs/performance.md", "headline": "README.md"}
 LOW_RATE = 1000
 Turns = dict[str, list[Turn]]
-
-
-def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False) -> Row:
-    figures: dict[str, Figure] = {name: Median(samples[name])
-                                  for name in ("Whale", "Valkey", "etcd") if name in samples}
-    figures["Whale to Valkey"] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
-    return Row({"": title}, figures, marker="headline")
 
 
 def saturated(lab: Lab, group: str, operation: str, crowds: dict[str, Clients]) -> Iterator[Row]:

@@ -13,14 +13,14 @@ from functools import partial
 from typing import Any, Callable, Iterator, Optional
 
 from publishing.lab import Lab
-from publishing.rows import Median, Row
+from publishing.rows import Median, Row, headline
 from support.cluster import SERVERS
 from support.faults import FaultyCluster, lose_host
 from support.peers import Etcd, Valkey
 from support.processes import Failure, wait_for
 from support.rising_keys import RespStore, RisingKeys, Store
 
-PAGES = {"failover": "docs/performance.md"}
+PAGES = {"failover": "docs/performance.md", "headline": "README.md"}
 # Also long enough for the servers to learn their usual figures.
 WARM_UP_SECONDS = 3
 MAX_SLOW_SECONDS = 60
@@ -175,7 +175,7 @@ FAULTS: dict[str, Callable[[Lab], float]] = {
     "the primary's host is lost": partial(hit_primary, lambda c, n: lose_host(c.processes[n].pid)),
     "that host also led the coordinators and etcd": lose_leaders,
     "the primary's disk hangs": partial(hit_primary, FaultyCluster.hang_disk),
-    "a backup runs for a tenth of the time: until no write waits for it": slow_backup,
+    "a replica becomes ten times slower: time until it is excluded": slow_backup,
 }
 
 
@@ -187,3 +187,5 @@ def rows(lab: Lab) -> Iterator[Row]:
                            warm_up=False)
     for title, seconds in pauses.items():
         yield Row({"fault; on disk, no TLS": title}, {"writes pause, s": Median(seconds)})
+    crashes = dict(zip(("Whale", "etcd", "Valkey"), pauses.values()))
+    yield headline("the primary crashes: pause of writes, s", crashes, lower_wins=True)

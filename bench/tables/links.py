@@ -5,10 +5,10 @@ from typing import Iterator
 from plots import Plot
 from publishing.lab import Lab
 from publishing.loads import ycsb_rate
-from publishing.rows import Median, Ratio, Row
+from publishing.rows import Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, valkey
 
-PAGES = {"links": "docs/replication.md"}
+PAGES = {"links": "docs/replication.md", "headline": "README.md"}
 MBIT = 40  # so low that two cores are not the limit
 IN_FLIGHT = 64
 X_OF_COLUMN = {"100 B": 100, "1,000 B": 1000, "16 KiB": 16 << 10, "64 KiB": 64 << 10}
@@ -50,3 +50,6 @@ def rows(lab: Lab) -> Iterator[Row]:
                               curve=name if replicas == 3 else "")
                 yield Row({**group, "": "1 shard to Valkey"}, {column: Ratio(
                     shares["Whale, 1 shard"], shares["Valkey"], f"{column}, {replicas} replicas")})
+                if (replicas, column) == (3, "64 KiB"):
+                    yield headline(f"puts of {column} on a saturated link: its utilization",
+                                   {**shares, "Whale": shares["Whale, 1 shard"]})
