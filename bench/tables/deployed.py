@@ -3,8 +3,8 @@ from typing import Iterator
 
 from publishing.best_valkey import keep_better, valkeys
 from publishing.lab import Lab
-from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of, latency,
-                              latency_among, medians_ms, promptness, rates)
+from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of,
+                              latency, latency_among, medians_ms, promptness, rates)
 from publishing.rows import Figure, Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, etcd, floor
 

@@ -68,7 +68,7 @@ def rows(lab: Lab) -> Iterator[Row]:
     for store in stores.values():
         fill(store)
     yield compare(lab, f"Python: `get_many` or `mget` of {BATCH} keys", {
-        name: python(lab, store) for name, store in {**stores, "Whale": whale}.items()})
+        name: python(lab, whale if name == "Whale" else store) for name, store in stores.items()})
     for title in COMMANDS:
         yield compare(lab, title, {name: partial(benchmark, store, title)
                                    for name, store in stores.items()})

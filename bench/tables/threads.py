@@ -22,7 +22,7 @@ def rate_of(lab: Lab, store: Store, kind: str, threads: int, puts: int) -> float
 def rows(lab: Lab) -> Iterator[Row]:
     conditions = Conditions(tls=False)
     whale = Whale(lab, conditions)
-    stores = {"own": whale, **valkeys(lab, conditions), "shared": whale}
+    stores: dict[str, Store] = {"own": whale, **valkeys(lab, conditions), "shared": whale}
     for threads in lab.size((1, 8, 64), (1, 4, 8)):
         turns = {kind: lab.timed(partial(rate_of, lab, store, kind, threads), TURN_SECONDS)
                  for kind, store in stores.items()}
