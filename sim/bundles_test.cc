@@ -90,6 +90,13 @@ class BundlesTest : public ClusterTest {
     }
     Await([&] { return Put("other", "value").ok(); });
     PutAll(keys_, "new");
+    // The server still has its role and the values, so only the gate stops it.
+    client_ = reader;
+    ASSERT_EQ(Do({.key = keys_[0],
+                  .read_level = client::ReadLevel::kStale,
+                  .replica = server})
+                  .value,
+              "old");
     EXPECT_EQ(Count("old", *reader, server), 0u);
   }
   void StartScan(const Keys& expected, int* left) {
@@ -170,6 +177,8 @@ TEST_F(BundlesTest, BackupServesNoValueThatAPendingWriteHasReplaced) {
     EXPECT_EQ(Count(value, *client_, Member(2)), keys_.size());
     Run(2 * kMillisecond);
   }
+  EXPECT_GT(Sum(&node::Counters::commit_cell_reads), 0u)
+      << "no key was pending";
 }
 
 TEST_F(BundlesTest, KeysThatASplitHasMovedAreReadAtTheirNewShard) {
