@@ -62,6 +62,12 @@ for key in small large; do
 done
 [[ -n ${WHALE_OLDER-} ]] ||
   expect "values in pieces" 0 '^OK$' "${on_mock[@]}" "$3" "$WHALE_CLUSTER"
+for workload in c e; do
+  [[ -z ${WHALE_OLDER-} ]] || break # it may have no scans
+  expect "bundles and scans: $workload" 0 operations "${on_mock[@]}" "$whale" bench ycsb --quiet \
+    --json-only --workload $workload --records 100 --operations 200 --threads 1 --pipeline 16 \
+    --warmup 0s -p dataintegrity=true --timeout 50s
+done
 expect "clients have no rights" 0 '^isolated$' echo "$(rights_of_clients 1)"
 
 await "$whale" admin add-server 4
