@@ -93,7 +93,11 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
       change.survivors.push_back(server);
     }
   }
-  if (healthy && change.joining.empty()) ChooseLeaving(view, &change);
+  // A member that is cut off still reports that it serves. If it is the one
+  // that was to stay, the shard needs the one that was to leave.
+  const bool may_leave =
+      Planted("leaves-beside-cut-off") ? healthy : change.is_planned;
+  if (may_leave && change.joining.empty()) ChooseLeaving(view, &change);
   for (const uint32_t server : change.joining) BeginPause(view, server);
   if (change.hands_over && Planted("stopper-not-sealed")) {
     for (const uint32_t server : change.leaving) {
@@ -117,11 +121,9 @@ void ShardMachine::BeginChange(const ShardView& view, std::string reason,
   state_.phase = std::move(change);
 }
 
-// REQUIRES: all members serve.
+// REQUIRES: all members serve, and are survivors.
 void ShardMachine::ChooseLeaving(const ShardView& view, Change* change) {
-  if (std::ssize(change->survivors) == view.stored().members_size()) {
-    change->leaving = HandingOver(view);
-  }
+  change->leaving = HandingOver(view);
   change->hands_over = !change->leaving.empty();
   if (!change->hands_over) {
     change->leaving = Leaving(view);
