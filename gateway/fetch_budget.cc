@@ -21,7 +21,7 @@ void FetchBudget::Share::ShrinkTo(size_t bytes) {
 }
 
 void FetchBudget::Share::Wait(const Call& call, Done done) {
-  WHALE_CHECK(is_refused());
+  WHALE_CHECK(is_refused() && budget_ != nullptr);
   // A command on many keys learns its need bit by bit, and would otherwise
   // start again for each of them.
   if (std::exchange(has_waited_, true)) needed_bytes_ *= 2;
