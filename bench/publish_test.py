@@ -77,9 +77,10 @@ class ManualTest(unittest.TestCase):
 
     def test_tables_share_a_marker_and_keep_their_stamps(self):
         self.manual.save("deployed", results_of("deployed", *self.rows))
-        rows = [Row({"": "b"}, {"rate": Median([7])}, marker) for marker in ("links", "headline")]
+        rows = [Row({"": "b"}, {"rate": Median([7])}, marker)
+                for marker in ("failover", "headline")]
         for release, stamps in (release_of_source(), 1), ("0.1.0", 2):
-            self.manual.save("links", results_of("links", *rows, release=release))
+            self.manual.save("failover", results_of("failover", *rows, release=release))
             self.assertIn("| a | 1,230 |\n| b | 7 |\n", self.readme.read_text())
             self.assertEqual(self.readme.read_text().count("(commit abc), Other 1.0 on"), stamps)
 

@@ -55,7 +55,7 @@ def stamps(all_results: Iterable[Saved]) -> str:
 
 
 def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
-    measured = {table: results for table, results in results_by_table.items() if results}
+    measured = {table: saved for table, saved in results_by_table.items() if saved is not None}
     parts = [f"Not measured yet: run `bench/publish.py {table}`.\n"
              for table in results_by_table if table not in measured]
     rows, plots = [], []

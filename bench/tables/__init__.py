@@ -6,7 +6,6 @@ yields raw samples. With `PLOT` and `X_OF_COLUMN`, the rows that name a curve ar
 With `NEEDS_VARIABLE`, a run of all tables leaves it out unless the environment has that one.
 Tables that name the same marker of a page share it.
 """
-NAMES = ("deployed", "many_keys",
-         "failover", "control", "options", "ycsb", "threads", "values", "rates",
-         "full_pools", "operations", "links", "link_cases", "real", "volumes", "nbd", "mirror",
-         "vm_checkpoints", "ycsb_java", "sizes", "simulated", "replication")
+NAMES = ("deployed", "many_keys", "failover", "control", "options", "ycsb", "threads", "values",
+         "rates", "full_pools", "operations", "links", "link_cases", "real", "volumes", "nbd",
+         "mirror", "vm_checkpoints", "ycsb_java", "sizes", "simulated", "replication")
