@@ -4,9 +4,11 @@ import contextlib
 import io
 import re
 import shutil
+import signal
 import tempfile
 import unittest
 from pathlib import Path
+from types import SimpleNamespace
 
 from check_figures import agrees
 from plots import styles
@@ -128,6 +130,14 @@ class FiguresTest(unittest.TestCase):
         with contextlib.redirect_stderr(io.StringIO()):
             turns = Lab(ROOT).alternate("", dict.fromkeys("ab", lambda: next(speeds)), turns=4)
         self.assertEqual(turns, {"a": [102, 105, 106, 109], "b": [103, 104, 107, 108]})
+
+    def test_a_confined_process_runs_only_in_its_own_turns(self):
+        lab, signals = Lab(ROOT), []
+        with contextlib.redirect_stderr(io.StringIO()), lab.scope():
+            lab.confine("b", SimpleNamespace(send_signal=signals.append))
+            turns = lab.alternate("", dict.fromkeys("ab", lambda: signals[-1]), 2, warm_up=False)
+        self.assertEqual(turns, {"a": [signal.SIGSTOP] * 2, "b": [signal.SIGCONT] * 2})
+        self.assertEqual(signals[-1], signal.SIGCONT)
 
     def test_a_table_waits_for_an_idle_machine_or_fails(self):
         self.assertEqual(wait_until_idle(iter([2, 0.5, 0.1, 0]).__next__), 0.1)

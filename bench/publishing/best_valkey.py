@@ -10,7 +10,10 @@ THREADED = "Valkey with I/O threads"
 
 
 def valkeys(lab: Lab, conditions: Conditions) -> dict[str, Store]:
-    return {"Valkey": valkey(lab, conditions), THREADED: valkey(lab, conditions, has_threads=True)}
+    threaded = valkey(lab, conditions, has_threads=True)
+    # Its threads poll for seconds after a load, which would take a core from the next store.
+    lab.confine(THREADED, threaded.servers[0])
+    return {"Valkey": valkey(lab, conditions), THREADED: threaded}
 
 
 def keep_better(lab: Lab, what: str, turns: dict[str, list[T]],

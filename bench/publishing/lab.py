@@ -1,6 +1,7 @@
 """What a table measures with: programs, directories, ports, and the order of turns."""
 import re
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -10,7 +11,7 @@ from pathlib import Path
 from typing import Callable, Iterator, Mapping, TypeVar
 
 from support.cluster import ROOT, reserve_ports
-from support.processes import Failure, Processes, run
+from support.processes import Failure, Process, Processes, run
 
 K = TypeVar("K")
 T = TypeVar("T")
@@ -38,6 +39,7 @@ class Lab:
     quick: bool = False
     peers: set[str] = field(default_factory=set)  # names and versions of those that have run
     thread_gains: dict[str, float] = field(default_factory=dict)  # see best_valkey.py
+    _confined: dict[object, Process] = field(default_factory=dict)
     _scopes: list[ExitStack] = field(default_factory=list)
 
     @property
@@ -96,6 +98,15 @@ class Lab:
         run(ROOT / "deploy/make_access.sh", directory, "localhost")
         return directory
 
+    def confine(self, contender: object, process: Process) -> None:
+        """Suspends `process` during the turns of all other contenders."""
+        self._confined[contender] = process
+        self._scopes[-1].callback(self._confined.pop, contender)
+
+    def _let_run(self, *contenders: object) -> None:
+        for owner, process in self._confined.items():
+            process.send_signal(signal.SIGCONT if owner in contenders else signal.SIGSTOP)
+
     def alternate(self, what: str, contenders: Mapping[K, Callable[[], T]], turns: int = TURNS,
                   warm_up: bool = True) -> dict[K, list[T]]:
         """Returns the results of each contender's turns. Every other round runs backwards,
@@ -104,9 +115,13 @@ class Lab:
         results: dict[K, list[T]] = {name: [] for name in contenders}
         for turn in contenders.values() if warm_up else ():
             turn()
-        for number in range(self.size(turns, 1)):
-            for name in list(contenders)[::-1 if number % 2 else 1]:
-                results[name].append(contenders[name]())
+        try:
+            for number in range(self.size(turns, 1)):
+                for name in list(contenders)[::-1 if number % 2 else 1]:
+                    self._let_run(name)
+                    results[name].append(contenders[name]())
+        finally:
+            self._let_run(*self._confined)
         return results
 
     def timed(self, rate_of: Callable[[int], float], seconds: float) -> Callable[[], float]:

@@ -8,7 +8,7 @@ from publishing.lab import Lab
 from support.cluster import SERVERS, Cluster
 from support.network import Network
 from support.peers import Etcd, Valkey, tls_flags
-from support.processes import Failure, Process, run
+from support.processes import Failure, Process
 
 DRIVER = "bench/deployed/whale_deployed_driver"
 POOL_MIB = 384
@@ -122,11 +122,6 @@ def valkey(lab: Lab, conditions: Conditions, has_threads: bool = False) -> Store
         "--auto-aof-rewrite-percentage", 0, replicas=conditions.replicas - 1, program=program,
         access=access, network=network, primary_flags=("--io-threads", threads),
         environment={"LD_PRELOAD": no_delay}))
-    if has_threads:
-        # Otherwise the threads of Valkey 9.1 start only after a turn is over, and then poll
-        # during the turns of the other stores. Earlier versions refuse the setting.
-        run("redis-cli", "-s", servers.socket(), "config", "set", "io-threads-always-active", "yes",
-            code=None)
     if "LD_PRELOAD" in servers.log("valkey-0"):
         raise Failure(f"Valkey cannot preload {no_delay}; choose another --dir")
     return Store(conditions, servers.members, _endpoint("resp", servers.port, access, waits=True),
