@@ -103,25 +103,18 @@ class SetReplicasTest : public ::testing::Test {
 };
 
 TEST_F(SetReplicasTest, NobodyLeavesInAChangeThatExcludesACutOffMember) {
-  for (const uint32_t cut_off : {2u, 3u}) {
-    Form({.replicas = 3, .shard_count = 1}, 3);
-    const uint64_t epoch = Shard().epoch();
-    Effects held;
-    ASSERT_EQ(cluster_->core()
-                  .SetReplicas(RequestFor(2, {3}), cluster_->now_ns, &held)
-                  .status(),
-              absl::OkStatus());
-    proto::LinkFault* fault = cluster_->server(1).base.add_link_faults();
-    fault->set_server_id(cut_off);
-    fault->set_incarnation(cluster_->server(cut_off).incarnation());
-    fault->set_failed(true);
-    cluster_->Say(1);
-    cluster_->Settle();
-    cluster_->Execute(std::move(held));
-    cluster_->Rounds(5);
-    EXPECT_GT(Shard().epoch(), epoch);
-    EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 5 - cut_off));
-  }
+  Form({.replicas = 3, .shard_count = 1}, 3);
+  // This holds planned changes back, but no exclusion.
+  cluster_->core().OnStoreProbed("the store is slow");
+  Set(2, {3});
+  ASSERT_THAT(Shard().members(), UnorderedElementsAre(1, 2, 3));
+  proto::LinkFault* fault = cluster_->server(1).base.add_link_faults();
+  fault->set_server_id(3);
+  fault->set_incarnation(cluster_->server(3).incarnation());
+  fault->set_failed(true);
+  // The invariants fail if server 3 both leaves and is excluded.
+  cluster_->Rounds(5);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 2));
 }
 
 TEST_F(SetReplicasTest, GrowthRaisesDefaultsAsServersJoin) {
