@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/planted_bug.h"
 #include "replica/request_answers.h"
 
 namespace whale::node {
@@ -194,7 +195,8 @@ bool PrimaryWrites::Turn() {
   if (ordering_.has_deferred()) ordering_.RetryDeferred();
   const bool admitted = (gate_.has_waiting() || is_paced_) && AdmitWaiting();
   ExpireSessions();
-  if (parts_.state->live.total().expiring > 0 &&
+  if ((parts_.state->live.total().expiring > 0 ||
+       parts_.state->time.committed_ms() != 0) &&
       parts_.runtime->now_ns >= time_at_ns_) {
     KeepTime();
   }
@@ -219,6 +221,13 @@ void PrimaryWrites::SetPaced(bool is_paced) {
 // ahead is known only from the log after a restart.
 bool PrimaryWrites::WantsTime() const {
   const replica::ReplicaState& state = *parts_.state;
+  // A member that restarts takes the shard's lead from the last time record.
+  // If that were old, the member would later grant TTLs that end too early.
+  if (parts_.NowMs() >= parts_.runtime->ClusterNowMs() + kFarAheadMs &&
+      !Planted("lead-not-recorded")) {
+    return true;
+  }
+  if (state.live.total().expiring == 0) return false;
   if (parts_.ClockAheadMs() >= kFarAheadMs) return true;
   // Sweeps do not see when missing values expire.
   if (!state.missing.empty() && state.cleaner.NeedsRoom()) return true;

@@ -430,6 +430,31 @@ TEST_P(WrongClockTest, ExcludedServerReturnsGrantsAndFailsOver) {
   ExpectWholeTtl();
 }
 
+TEST_P(WrongClockTest, MemberRestartsWhileTheShardLeadsGrantsAndFailsOver) {
+  Begin(/*min_replicas=*/2);
+  cluster_->coordinator().Crash();
+  cluster_->coordinator().SetClockError(-120'000);
+  for (size_t i = 0; i < 3; ++i) cluster_->CrashServer(i, /*power=*/false);
+  Run(kSecond);
+  cluster_->coordinator().Start();
+  for (size_t i = 0; i < 3; ++i) cluster_->StartServer(i);
+  Run(5 * kSecond);
+  // The lead stays, even if the coordinator's clock then overtakes the shard's.
+  cluster_->coordinator().SetClockError(GetParam());
+  Run(10 * kSecond);
+  const uint32_t server = Primary();
+  for (int i = 0; i == 0 || (i < 3 && Primary() != server); ++i) {
+    const size_t index = CrashPrimary();
+    Run(3 * kSecond);
+    cluster_->StartServer(index);
+    Run(5 * kSecond);
+  }
+  ASSERT_EQ(Primary(), server);
+  Grant();
+  CrashPrimary();
+  ExpectWholeTtl();
+}
+
 TEST_F(ContentionTest, NoTwoHoldAtOnceAndTokensGrow) {
   const int seeds = SampleOrFull(6, 200);
   for (int seed = 1; seed <= seeds && !HasFailure(); ++seed) {
