@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/lock/locker.h"
+#include "control/core/change/chain_order.h"
 #include "sim/applications/application_fixture.h"
 #include "tests/support/test_size.h"
 
@@ -443,12 +444,14 @@ TEST_P(WrongClockTest, MemberRestartsWhileTheShardLeadsGrantsAndFailsOver) {
   cluster_->coordinator().SetClockError(GetParam());
   Run(10 * kSecond);
   const uint32_t server = Primary();
-  for (int i = 0; i == 0 || (i < 3 && Primary() != server); ++i) {
-    const size_t index = CrashPrimary();
-    Run(3 * kSecond);
-    cluster_->StartServer(index);
-    Run(5 * kSecond);
-  }
+  cluster_->StartServer(CrashPrimary());
+  Run(5 * kSecond);
+  proto::SetChainRequest chain;
+  for (uint32_t i = 0; i < 3; ++i) chain.add_servers((server - 1 + i) % 3 + 1);
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanChain(chain, state);
+  }));
+  Run(5 * kSecond);
   ASSERT_EQ(Primary(), server);
   Grant();
   CrashPrimary();
