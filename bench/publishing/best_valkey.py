@@ -16,11 +16,18 @@ def valkeys(lab: Lab, conditions: Conditions) -> dict[str, Store]:
     return {"Valkey": valkey(lab, conditions), THREADED: threaded}
 
 
+def for_workload(contenders: dict[str, T], workload: str) -> dict[str, T]:
+    """With I/O threads, Valkey 9.1.0 can leave a connection without a reply in YCSB's E."""
+    return {name: one for name, one in contenders.items() if (name, workload) != (THREADED, "e")}
+
+
 def keep_better(lab: Lab, what: str, turns: dict[str, list[T]],
                 speeds: Callable[[list[T]], Sequence[float]]) -> dict[str, list[T]]:
     """Returns the turns with only one Valkey, and records the threads' gain under `what`.
 
     It chooses once for all turns: the better of each round would count noise as speed."""
+    if THREADED not in turns:
+        return turns
     turns = dict(turns)
     threaded = turns.pop(THREADED)
     lab.thread_gains[what] = statistics.median(

@@ -2,7 +2,7 @@
 from functools import partial
 from typing import Iterator
 
-from publishing.best_valkey import keep_better, valkeys
+from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import Shape, ycsb_rate
 from publishing.rows import Median, Ratio, Row
@@ -30,7 +30,7 @@ def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
 
 def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> Row:
     turns = {name: lab.timed(partial(rate_of, lab, store, shape, "run", workload), TURN_SECONDS)
-             for name, store in stores.items()}
+             for name, store in for_workload(stores, workload).items()}
     title = f"{workload.upper()}, {shape}"
     rates = keep_better(lab, title, lab.alternate(title, turns, TURNS, warm_up=False), list)
     return Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
-from publishing.best_valkey import keep_better, valkeys
+from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab, say
 from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Whale
@@ -82,7 +82,7 @@ def compare(lab: Lab, contenders: dict[str, Contender], workload: str, all_field
         for name in "Whale", "Valkey":
             contenders[name].warm_up(((workload, all_fields),), lab.size(WARM_UP_SECONDS / 5, 0))
     turns = {name: lab.timed(partial(contender.rate, workload, all_fields), TURN_SECONDS)
-             for name, contender in contenders.items()}
+             for name, contender in for_workload(contenders, workload).items()}
     rates = keep_better(lab, title, lab.alternate(title, turns, TURNS), list)
     return Row({"operations/s": title}, {
         **{name: Median(rates[name]) for name in ("Whale", "Valkey")},
