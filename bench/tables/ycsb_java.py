@@ -5,10 +5,9 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
-from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab, say
 from publishing.rows import Median, Ratio, Row
-from publishing.stores import Conditions, Whale
+from publishing.stores import Conditions, Whale, valkey
 from support.cluster import ROOT
 from support.java import jar_of, successes, ycsb_with_binding
 from support.processes import Failure
@@ -16,7 +15,7 @@ from support.processes import Failure
 PAGES = {"ycsb_java": "docs/ycsb.md"}
 NEEDS_VARIABLE = "YCSB_HOME"
 RECORDS, THREADS = 50_000, 16
-TURNS, TURN_SECONDS, WARM_UP_SECONDS = 7, 0.5, 15
+TURNS, TURN_SECONDS, WARM_UP_SECONDS = 12, 0.5, 15
 WHALE_BINDING, REDIS_BINDING = "whale.ycsb.WhaleDB", "site.ycsb.db.RedisClient"
 # A workload, and `writeallfields`, which changes nothing without updates. D and E add records,
 # and from E on Whale keeps its keys sorted, so they are last.
@@ -79,11 +78,11 @@ class Contender:
 def compare(lab: Lab, contenders: dict[str, Contender], workload: str, all_fields: bool) -> Row:
     title = workload.upper() + " with `writeallfields=true`" * all_fields
     if workload in "de":  # their code has not run yet
-        for name in "Whale", "Valkey":
-            contenders[name].warm_up(((workload, all_fields),), lab.size(WARM_UP_SECONDS / 5, 0))
+        for contender in contenders.values():
+            contender.warm_up(((workload, all_fields),), lab.size(WARM_UP_SECONDS / 5, 0))
     turns = {name: lab.timed(partial(contender.rate, workload, all_fields), TURN_SECONDS)
-             for name, contender in for_workload(contenders, workload).items()}
-    rates = keep_better(lab, title, lab.alternate(title, turns, TURNS), list)
+             for name, contender in contenders.items()}
+    rates = lab.alternate(title, turns, TURNS)
     return Row({"operations/s": title}, {
         **{name: Median(rates[name]) for name in ("Whale", "Valkey")},
         "Whale to Valkey": Ratio(rates["Whale"], rates["Valkey"], title)})
@@ -95,21 +94,22 @@ def rows(lab: Lab) -> Iterator[Row]:
         raise Failure("YCSB_HOME has no redis-binding/lib; use YCSB's complete release")
     lab.peers.add("YCSB " + next(home.glob("lib/core-*.jar")).stem.removeprefix("core-"))
     conditions, records = Conditions(tls=False), lab.size(RECORDS, 200)
-    whale, others = Whale(lab, conditions), valkeys(lab, conditions)
+    # With I/O threads, Valkey 9.1.0 can stop replying to a connection, and YCSB then exits.
+    whale, other = Whale(lab, conditions), valkey(lab, conditions)
     # YCSB's time includes connecting. For Whale that takes several calls to the coordinator,
     # which a run of the usual length would not show. So its client stays open between turns.
     ours = Jvm(lab, home, "whale", f"-Dwhale.cluster={whale.cluster.address}",
                "-Dwhale.timeout=50s", kept=WHALE_BINDING)
     theirs = Jvm(lab, home, "redis")
     say("  load and warm-up")
-    contenders = {"Whale": Contender(ours, records, {"db": WHALE_BINDING})}
-    for name, store in others.items():
-        contenders[name] = Contender(theirs, records, {
-            "db": REDIS_BINDING, "redis.host": "127.0.0.1", "redis.port": store.endpoint["port"],
-            "redis.timeout": 50_000})
-    for name in "Whale", "Valkey":
-        contenders[name].warm_up(CASES[:-2], lab.size(WARM_UP_SECONDS, 0))
+    contenders = {
+        "Whale": Contender(ours, records, {"db": WHALE_BINDING}),
+        "Valkey": Contender(theirs, records, {
+            "db": REDIS_BINDING, "redis.host": "127.0.0.1", "redis.port": other.endpoint["port"],
+            "redis.timeout": 50_000})}
+    for contender in contenders.values():
+        contender.warm_up(CASES[:-2], lab.size(WARM_UP_SECONDS, 0))
     done = {case: compare(lab, contenders, *case) for case in CASES}
-    for store in whale, *others.values():
+    for store in whale, other:
         store.check()
     yield from (done[case] for case in sorted(done, key=lambda case: case[::-1]))
