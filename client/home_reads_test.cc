@@ -134,7 +134,7 @@ TEST_F(HomeReadsTest, HomeIsAvoidedWhileItIsSlow) {
   reply_ns_ = {{kPrimary, kMs / 10}, {kHome, kMs / 10}};
   StartAtHome();
   reply_ns_[kHome] = kMs;
-  EXPECT_LT(GetsAtHomeOf(5000), 25);
+  EXPECT_LT(GetsAtHomeOf(5000), 75);
   reply_ns_[kHome] = kMs / 10;
   Advance(kSecond);
   EXPECT_EQ(GetsAtHomeOf(100), 100);
@@ -143,9 +143,9 @@ TEST_F(HomeReadsTest, HomeIsAvoidedWhileItIsSlow) {
 TEST_F(HomeReadsTest, SlowHomeIsKeptOnlyWhileThePrimaryIsSlowToo) {
   reply_ns_ = {{kPrimary, kMs}, {kHome, kMs}};
   StartAtHome();
-  EXPECT_GT(GetsAtHomeOf(1000), 950);
+  EXPECT_GT(GetsAtHomeOf(1000), 995);
   reply_ns_[kPrimary] = kMs / 10;
-  EXPECT_LT(GetsAtHomeOf(1000), 200);
+  EXPECT_LT(GetsAtHomeOf(10000), 2500);
 }
 
 TEST_F(HomeReadsTest, RefusalMovesGetsToThePrimaryForAWhile) {

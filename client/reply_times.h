@@ -55,8 +55,10 @@ class ReplyTimes {
 
  private:
   static constexpr int64_t kMinRiseNs = 10'000;
-  static constexpr uint32_t kSlowRoundTrips = 16;
-  static constexpr uint32_t kRoundTripsPerProbe = 64;
+  // Under saturation all replies are late, and each get at a primary wakes a
+  // server that would otherwise sleep. So both must be rare.
+  static constexpr uint32_t kSlowRoundTrips = 64;
+  static constexpr uint32_t kRoundTripsPerProbe = 1024;
 
   int64_t usual_ns_ = 0;
   int64_t counted_at_ns_ = INT64_MIN;
