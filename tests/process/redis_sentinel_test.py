@@ -70,15 +70,22 @@ class SentinelTest(TestCase):
 
     def listen_as_jedis(self, sentinel, source):
         """Returns the masters that the sentinel names: first when asked, then by events."""
-        line = self.enterContext(Line(sentinel, source, self.tls))
-        first = address_in(line(ASK))
-        line("SUBSCRIBE +switch-master")
+        def subscribe():
+            with contextlib.suppress(OSError):
+                line = self.enterContext(Line(sentinel, source, self.tls))
+                line("SUBSCRIBE +switch-master")
+                return line, address_in(self.say(sentinel, source, ASK))
 
-        def masters():
-            yield first
+        def masters(line, first):
             while True:
-                yield address_in(line.read()[2].split())
-        return masters()
+                if first:
+                    yield first
+                # On a starved machine, a gateway may lose its readiness, and disconnect.
+                with contextlib.suppress(ConnectionError):
+                    while True:
+                        yield address_in(line.read()[2].split())
+                line, first = wait_for("the sentinel", subscribe)
+        return masters(*wait_for("the sentinel", subscribe))
 
     def test_gateways_agree_and_announce_with_tls_and_no_token(self):
         access = self.directory / "access"

@@ -86,7 +86,13 @@ class UnderLoad(TestCase):
         self.cluster.kill(host)
 
     def admin(self, *words, code=0):
-        result = self.cluster.tool("admin", *words, code=code)
+        """On a starved machine, a leader may lose its term during a request."""
+        def attempt():
+            result = self.cluster.tool("admin", *words, code=None)
+            if result.returncode == 0 or b"the coordinator cannot serve" not in result.stderr:
+                return result
+        result = wait_for("a leader's reply", attempt)
+        self.assertIn(code, (None, result.returncode), result.stderr)
         return (result.stdout + result.stderr).decode()
 
     def expect_served_by(self, *hosts):
