@@ -241,7 +241,8 @@ def lose_all_pools(site: Deployment) -> None:
     site.follow("recovery#breaks/1", break_id=found(r"--close-break (\d[\d.,]*\d)", warned))
     site.on_hosts("systemctl kill --signal STOP whale-server")
     site.on_hosts("rm -r /var/lib/whale/*; systemctl kill --signal KILL whale-server")
-    site.admin_until("whale status >status || true; grep declare-lost status")
+    # Until the last server is back, the advice has --discard-remains.
+    site.admin_until("whale status >status || true; grep 'declare-lost 0,1,2 --confirm' status")
     site.follow("recovery#declare-a-shard-lost/1")
     site.admin("whale status --wait-whole --max-wait 5m")
     site.check_counts(0)
