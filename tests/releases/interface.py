@@ -6,7 +6,8 @@
 Each line is one fact. The facts are commands, arguments, flags and their
 defaults, JSON keys with their types, metrics with their types and labels, HTTP
 routes, the gRPC API, the symbols and declarations of the C library, and the
-signatures of the Python package. JSON and metrics come from a healthy cluster.
+signatures of the Python package and of the Java client. JSON and
+metrics come from a healthy cluster with a gateway.
 """
 import ast
 import json
@@ -16,11 +17,14 @@ import sys
 import tempfile
 import urllib.error
 import urllib.request
+import zipfile
 from pathlib import Path
 from typing import Iterator, Optional
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import COORDINATOR, Cluster, reserve_ports, run, wait_for  # noqa: E402
+from support.cluster import (COORDINATOR, Cluster, accepts, reserve_ports, run,  # noqa: E402
+                             wait_for)
+from support.java import jar_of  # noqa: E402
 
 RELEASED = Path(__file__).resolve().parent / "released.txt"
 DESCRIPTION_COLUMN = 30
@@ -33,7 +37,8 @@ CLUSTER_COMMANDS = (
     "backup {0}/backup --verify", "restore {0}/backup --overwrite",
     "admin declare-lost 0", "volume create disk --size 4096", "volume list",
     "volume export disk {0}/image", "volume import copy {0}/image",
-    "volume delete disk", "scan")
+    "volume delete disk", "scan", "usage", "admin set-replicas 2 --dry-run",
+    "admin add-server 4 --dry-run")
 LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
                   "doctor --dir {0}")
 
@@ -240,6 +245,25 @@ def python_signatures(module: str, source: str) -> Iterator[str]:
     yield from walk(module, ast.parse(source).body)
 
 
+def java_listing(jar: Path) -> str:
+    with zipfile.ZipFile(jar) as archive:
+        classes = [name.removesuffix(".class") for name in archive.namelist()
+                   if name.endswith(".class")]
+    return run("javap", "-protected", "-constants", "-cp", jar, *classes).stdout.decode()
+
+
+def java_signatures(listing: str) -> Iterator[str]:
+    """Yields the public classes of javap's listing, with their supertypes and members."""
+    listing = re.sub(r"\b(?:synchronized|native|final) ", "", listing)
+    for name, supertypes, body in re.findall(
+            r"^public [\w ]*?(?:class|interface) (\S+)(.*?) \{$(.*?)^\}", listing, re.M | re.S):
+        yield f"java {name}"
+        for supertype in re.findall(r"\w+\.[^ ,]+", supertypes):
+            yield f"java {name} is {supertype}"
+        for member in re.findall(r"^  (.*);$", body, re.M):
+            yield f"java {name}: {member}"
+
+
 def client_libraries(source: Path) -> Iterator[str]:
     client = source / "client"
     for header in (client / "include/whale").glob("whale*.h"):
@@ -264,6 +288,8 @@ def collect(whale: str, source: Path, library: Optional[str]) -> set[str]:
         facts.update(client_libraries(source))
     if library:
         facts.update(symbols(library))
+        if (source / "client" / "java").exists():
+            facts.update(java_signatures(java_listing(jar_of(whale))))
     port = reserve_ports()
     with tempfile.TemporaryDirectory() as work:
         with Cluster(whale, Path(work), port) as cluster:
@@ -275,6 +301,10 @@ def collect(whale: str, source: Path, library: Optional[str]) -> set[str]:
             facts.update(http("coordinator", cluster.http_port(COORDINATOR)))
             for server in (1, 2, 3):
                 facts.update(http("server", cluster.http_port(server)))
+            if "flag whale redis --metrics-port VALUE" in facts:
+                cluster.start_gateway(port + 40, "--metrics-port", port + 41)
+                wait_for("the gateway's metrics", lambda: accepts(port + 41))
+                facts.update(http("gateway", port + 41))
         facts |= set(ready_file(whale, Path(work), port, facts))
     return facts
 

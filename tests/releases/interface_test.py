@@ -4,7 +4,7 @@
   interface_test.py WHALE [LIBWHALE]
 
 Additions pass. Do not edit released.txt to make this test pass: restore what
-is missing. Builds with a sanitizer have no LIBWHALE.
+is missing. Builds with a sanitizer have no LIBWHALE, and no Java client.
 """
 import shlex
 import sys
@@ -33,7 +33,7 @@ class InterfaceTest(unittest.TestCase):
     def test_nothing_released_is_missing(self):
         facts = interface.collect(WHALE, SOURCE, LIBRARY)
         self.assertEqual([fact for fact in missing(facts, "")
-                          if LIBRARY or not fact.startswith("symbol ")], [])
+                          if LIBRARY or not fact.startswith(("symbol ", "java "))], [])
 
     def test_changed_command_line_is_found(self):
         changed = self.work / "whale"
@@ -68,12 +68,29 @@ class InterfaceTest(unittest.TestCase):
                          ["c constant WHALE_STALE = 16",
                           "c member whale_operation 10 uint64_t most_keys",
                           "c member whale_operation 11 const void *end",
-                          "c member whale_operation 12 size_t end_bytes"])
+                          "c member whale_operation 12 size_t end_bytes",
+                          "c member whale_operation 13 const uint32_t *key_lengths",
+                          "c member whale_operation 14 size_t key_count"])
         source = (SOURCE / "client/python/whale/_client.py").read_text()
         facts = interface.python_signatures(
             "whale", source.replace("timeout: Time = 5.0", "timeout: Time = 1"))
         self.assertEqual(missing(facts, "python whale.connect ", "python whale.Client"),
                          ["python whale.connect timeout = 5.0"])
+
+    def test_changed_java_client_is_found(self):
+        facts = interface.java_signatures("""public final class whale.Entry {
+  public synchronized byte[] key();
+  public byte[] value();
+  public int version();
+  public java.util.Optional<java.time.Duration> ttl();
+  public boolean isTyped();
+}
+public final class whale.UnknownOutcomeException extends java.lang.Exception {
+}
+""")
+        self.assertEqual(missing(facts, "java whale.Entry", "java whale.UnknownOutcome"),
+                         ["java whale.Entry: public long version()",
+                          "java whale.UnknownOutcomeException is whale.WhaleException"])
 
     def test_changed_table_of_the_module_is_found(self):
         header = (SOURCE / "client/c/calls.h").read_text()
