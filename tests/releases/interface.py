@@ -303,7 +303,8 @@ def collect(whale: str, source: Path, library: Optional[str]) -> set[str]:
                 facts.update(http("server", cluster.http_port(server)))
             if "flag whale redis --metrics-port VALUE" in facts:
                 cluster.start_gateway(port + 40, "--metrics-port", port + 41)
-                wait_for("the gateway's metrics", lambda: accepts(port + 41))
+                wait_for("the gateway's first metrics", lambda: accepts(port + 41) and any(
+                    fact.startswith("metric ") for fact in http("gateway", port + 41)))
                 facts.update(http("gateway", port + 41))
         facts |= set(ready_file(whale, Path(work), port, facts))
     return facts
