@@ -3,7 +3,7 @@
 # mistake must be found. Needs spin and gcc (Debian packages of those names).
 #
 #   run.sh            everything
-#   run.sh --quick    a part that takes three minutes on two processors
+#   run.sh --quick    the small configurations, in parallel
 #   run.sh NAME...    configurations whose names begin with one of these
 #   run.sh --list     only prints them
 #
