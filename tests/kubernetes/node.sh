@@ -63,11 +63,11 @@ maxOpenFiles: $(ulimit -Hn)
 volumePluginDir: /var/lib/plugins
 END
 containerd --config containerd.toml &>>containerd.log &
+until ctr version &>/dev/null; do sleep 0.2; done
 if [[ ! -e has_images ]]; then
-  for image in ../images/*.tar; do ctr --connect-timeout 60s -n k8s.io images import "$image"; done
+  for image in ../images/*.tar; do ctr -n k8s.io images import "$image"; done
   touch has_images
 fi
-until ctr version &>/dev/null; do sleep 0.2; done
 kubelet --config kubelet.yaml --kubeconfig ../config --node-ip "10.88.0.1$number" &>>kubelet.log &
 # The size of the table of connections is the machine's.
 kube-proxy --kubeconfig ../config --cluster-cidr 10.89.0.0/16 --conntrack-max-per-core 0 \
