@@ -7,9 +7,7 @@
 
 #include <cstdint>
 
-#if defined(__x86_64__)
-#include <x86intrin.h>
-#else
+#if !defined(__x86_64__)
 #include <time.h>
 #endif
 
@@ -17,7 +15,7 @@ namespace whale {
 
 inline uint64_t CycleCount() {
 #if defined(__x86_64__)
-  return __rdtsc();
+  return __builtin_ia32_rdtsc();  // <x86intrin.h> is slow to compile
 #else
   timespec t;
   clock_gettime(CLOCK_MONOTONIC, &t);
