@@ -122,7 +122,11 @@ class Driver {
 
 // What is counted: names without mangling, for the script; kept apart though
 // alike.
+#ifdef __clang__
+#define WHALE_COUNTED __attribute__((noinline))
+#else
 #define WHALE_COUNTED __attribute__((noinline, no_icf))
+#endif
 extern "C" {
 WHALE_COUNTED void put_submit(Driver* driver) {
   driver->PutOrBatch(driver->Any());

@@ -14,7 +14,7 @@
 namespace whale::tools {
 namespace {
 
-constexpr size_t kMostReads = 256;
+constexpr size_t kMostDumpReads = 256;
 // Values that wait behind a slow one.
 constexpr size_t kMostWaitingBytes = 64 << 20;
 
@@ -62,7 +62,8 @@ absl::Status ClusterDump::DumpKeys(LineReader* lines) {
 }
 
 absl::Status ClusterDump::Add(std::string key) {
-  while (reads_.size() >= kMostReads || waiting_bytes_ > kMostWaitingBytes) {
+  while (reads_.size() >= kMostDumpReads ||
+         waiting_bytes_ > kMostWaitingBytes) {
     WHALE_RETURN_IF_ERROR(Turn());
   }
   Read* read = &reads_.emplace_back();  // stays there until it is written

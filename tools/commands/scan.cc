@@ -18,7 +18,7 @@ namespace {
 
 struct ScanFlags {
   ClusterFlags cluster;
-  ScanOptions scan;
+  whale::ScanOptions scan;
   std::string after;
   std::string after_escaped;
   std::string after_base64;
@@ -26,11 +26,11 @@ struct ScanFlags {
   bool json = false;
 };
 
-absl::StatusOr<ScanOptions> ScanOptionsOf(const ScanFlags& flags) {
+absl::StatusOr<whale::ScanOptions> ScanOptionsOf(const ScanFlags& flags) {
   if (!flags.after.empty() && !flags.scan.start.empty()) {
     return absl::InvalidArgumentError("give --start or --after, not both");
   }
-  ScanOptions options = flags.scan;
+  whale::ScanOptions options = flags.scan;
   if (!flags.after.empty()) options.start = flags.after;
   if (!options.end.empty() && options.end < options.start) {
     return absl::InvalidArgumentError(
@@ -104,7 +104,7 @@ absl::Status TakeEscapedKey(ScanFlags* flags) {
 int RunScan(ScanFlags flags) {
   if (const absl::Status taken = TakeEscapedKey(&flags); !taken.ok())
     return PrintError(taken);
-  const absl::StatusOr<ScanOptions> options = ScanOptionsOf(flags);
+  const absl::StatusOr<whale::ScanOptions> options = ScanOptionsOf(flags);
   if (!options.ok()) return PrintError(options.status());
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());

@@ -20,7 +20,7 @@
 namespace whale::tools {
 namespace {
 
-using Clock = std::chrono::steady_clock;
+using SteadyClock = std::chrono::steady_clock;
 using Seconds = std::chrono::duration<double>;
 
 constexpr Seconds kMeasuredFor{0.4};  // each of both figures
@@ -50,12 +50,12 @@ absl::Status MeasureSyncs(const pmem::TemporaryFile& file, DiskSpeed* speed) {
       pmem::WriteZeros(file.file.get(), file.path, kSyncedBytes, nullptr));
   const std::vector<std::byte> block(pmem::kDiskBlockBytes, std::byte{1});
   std::vector<double> times_us;
-  const Clock::time_point begin = Clock::now();
-  for (uint64_t at = 0; Clock::now() - begin < kMeasuredFor;
+  const SteadyClock::time_point begin = SteadyClock::now();
+  for (uint64_t at = 0; SteadyClock::now() - begin < kMeasuredFor;
        at = (at + block.size()) % kSyncedBytes) {
-    const Clock::time_point before = Clock::now();
+    const SteadyClock::time_point before = SteadyClock::now();
     WHALE_RETURN_IF_ERROR(WriteSynced(file, at, block));
-    times_us.push_back(Seconds(Clock::now() - before).count() * 1e6);
+    times_us.push_back(Seconds(SteadyClock::now() - before).count() * 1e6);
   }
   std::sort(times_us.begin(), times_us.end());
   speed->sync_us = times_us[times_us.size() / 2];
@@ -72,13 +72,13 @@ absl::Status MeasureRate(const pmem::TemporaryFile& file, DiskSpeed* speed) {
     byte = static_cast<std::byte>(number >> 56);
   }
   uint64_t written = 0;
-  const Clock::time_point begin = Clock::now();
-  while (written < kMostBytes && Clock::now() - begin < kMeasuredFor) {
+  const SteadyClock::time_point begin = SteadyClock::now();
+  while (written < kMostBytes && SteadyClock::now() - begin < kMeasuredFor) {
     WHALE_RETURN_IF_ERROR(WriteSynced(file, written, chunk));
     written += chunk.size();
   }
-  speed->bytes_per_second =
-      static_cast<double>(written) / Seconds(Clock::now() - begin).count();
+  speed->bytes_per_second = static_cast<double>(written) /
+                            Seconds(SteadyClock::now() - begin).count();
   return absl::OkStatus();
 }
 

@@ -10,7 +10,7 @@
 namespace whale::tools {
 namespace {
 
-constexpr size_t kReadBytes = 64 * kKiB;
+constexpr size_t kLineReadBytes = 64 * kKiB;
 constexpr size_t kMostMarkBytes = 3;
 
 }  // namespace
@@ -33,8 +33,8 @@ ByteSource BytesOf(std::string text) {
 absl::StatusOr<bool> LineReader::Fill() {
   buffer_.erase(0, std::exchange(position_, 0));
   const size_t had = buffer_.size();
-  buffer_.resize(had + kReadBytes);
-  const auto got = source_(buffer_.data() + had, kReadBytes);
+  buffer_.resize(had + kLineReadBytes);
+  const auto got = source_(buffer_.data() + had, kLineReadBytes);
   buffer_.resize(had + got.value_or(0));
   if (!got.ok()) return got.status();
   return *got > 0;
@@ -49,7 +49,7 @@ absl::Status LineReader::SkipMark() {
   return absl::OkStatus();
 }
 
-// Looks as far as a newline, or kReadBytes past the first carriage return.
+// Looks as far as a newline, or kLineReadBytes past the first carriage return.
 absl::Status LineReader::ChooseLineEnd() {
   size_t first_return = std::string::npos;
   for (size_t seen = 0;;) {
@@ -60,7 +60,7 @@ absl::Status LineReader::ChooseLineEnd() {
       first_return = std::min(first_return, seen + at);
     }
     seen += fresh.size();
-    if (seen - std::min(seen, first_return) > kReadBytes ||
+    if (seen - std::min(seen, first_return) > kLineReadBytes ||
         seen > kMaxLineBytes) {
       break;
     }
