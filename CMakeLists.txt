@@ -5,6 +5,10 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${version_header}
 file(STRINGS ${version_header} whale_release REGEX "^#define WHALE_VERSION_(MAJOR|MINOR|PATCH) ")
 list(TRANSFORM whale_release REPLACE ".* " "")
 list(JOIN whale_release . whale_release)
+# Clang builds Whale much faster than GCC. CXX=g++ chooses that instead.
+if(NOT CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX} AND CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+  find_program(CMAKE_CXX_COMPILER NAMES clang++ c++)
+endif()
 project(whale VERSION ${whale_release} LANGUAGES CXX DESCRIPTION "Chain-replicated, log-structured key-value store for RDMA and persistent memory")
 
 # What peers may see of each other's memory is reasoned from x86's order of stores
@@ -32,7 +36,6 @@ option(WHALE_BUILD_SERVER "Build the program whale. Off: only the clients, which
 option(WHALE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_BUILD_BENCH "Build the benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_UNITY "Compile each library as one file: the whole tree builds several times faster, one changed file slower" ON)
-option(WHALE_LTO "Optimize the program whale at link time, in a release build with GCC" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_PLANTED_BUGS "Compile in the mistakes that the simulator must find; never for use" OFF)
 option(WHALE_FUZZ "Build the fuzzers (tests/fuzz) and nothing else; needs clang" OFF)
 option(WHALE_COVERAGE "Count the lines that run (tests/coverage.sh)" OFF)
@@ -59,10 +62,10 @@ else()
   set(WHALE_BUILD_BENCH OFF)
 endif()
 
-include(cmake/whale.cmake)
 if(WHALE_PLANTED_BUGS)
-  add_compile_definitions(WHALE_PLANTED_BUGS)
+  add_compile_options(-DWHALE_PLANTED_BUGS)
 endif()
+include(cmake/whale.cmake)
 
 add_subdirectory(common ${only_on_demand})
 add_subdirectory(proto ${only_on_demand})

@@ -1,36 +1,55 @@
-# Clang's precompiled system headers, which take most of a file's time otherwise.
+# Clang's precompiled headers: one for all code, and two on top of it for tests.
 
-# whale_precompile(NAME COMPILER FLAG...): clang refuses a header that was made with
-# other such flags, so its users get them, too.
+# whale_precompile(NAME [ON other]) compiles cmake/NAME.h.
 #
-# The header is made without ccache, because it contains absolute paths. For the
-# same reason, ccache hashes its preprocessed text (NAME.pch.sum) instead of itself.
-function(whale_precompile name compiler)
+# It is made without ccache, because it contains absolute paths. NAME.pch.sum has its
+# preprocessed text, which ccache hashes instead, and which changes only if a header does.
+function(whale_precompile name)
+  cmake_parse_arguments(ARG "" "ON" "" ${ARGN})
   string(TOUPPER ${CMAKE_BUILD_TYPE} type)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}}")
-  set(header ${PROJECT_SOURCE_DIR}/cmake/precompiled.h)
+  get_directory_property(options COMPILE_OPTIONS)
+  list(FILTER options EXCLUDE REGEX "-W")
+  set(header ${PROJECT_SOURCE_DIR}/cmake/${name}.h)
   set(pch ${PROJECT_BINARY_DIR}/${name}.pch)
-  set(compile ${compiler} -std=c++20 ${flags} ${whale_sanitizer_flags} ${ARGN} -x c++-header ${header})
-  # An upgraded package has headers with old dates, which clang notices and Ninja does not.
+  set(compile ${CMAKE_CXX_COMPILER} -std=c++20 ${flags} ${options} -fPIC -fvisibility-inlines-hidden
+    -I${PROJECT_SOURCE_DIR} -I${PROJECT_BINARY_DIR} -I${PROJECT_SOURCE_DIR}/client/include -x c++-header ${header})
+  # An upgraded package has headers with old dates, which Ninja does not notice.
   file(GLOB packages /var/lib/dpkg/status)
-  add_custom_command(OUTPUT ${pch} ${pch}.sum
-    COMMAND ${compile} -fpch-instantiate-templates -MD -MF ${pch}.d -o ${pch}
-    COMMAND ${compile} -E -P -o ${pch}.sum
-    DEPENDS ${header} ${packages} DEPFILE ${pch}.d VERBATIM)
-  add_custom_target(whale_precompiled_${name} DEPENDS ${pch})
-  set(whale_precompiled_${name}_flags ${ARGN} "SHELL:-include-pch '${pch}'" PARENT_SCOPE)
+  add_custom_command(OUTPUT ${pch}.sum
+    COMMAND ${compile} -E -P -dD -MD -MT ${pch}.sum -MF ${pch}.d -o ${pch}.new
+    COMMAND ${CMAKE_COMMAND} -E copy_if_different ${pch}.new ${pch}.sum
+    DEPENDS ${header} ${packages} whale_proto_header DEPFILE ${pch}.d VERBATIM)
+  if(ARG_ON)
+    set(base ${PROJECT_BINARY_DIR}/${ARG_ON}.pch)
+    list(APPEND compile -include-pch ${base} -Xclang -fno-validate-pch)
+  endif()
+  add_custom_command(OUTPUT ${pch}
+    COMMAND ${whale_huge_pages} ${compile} -fpch-instantiate-templates -Xclang -fmodules-embed-all-files -o ${pch}
+    DEPENDS ${pch}.sum ${base} VERBATIM)
+  add_custom_target(whale_${name} DEPENDS ${pch})
 endfunction()
 
-function(whale_use_precompiled target name)
-  foreach(flag IN LISTS whale_precompiled_${name}_flags)
-    target_compile_options(${target} PRIVATE "$<$<COMPILE_LANGUAGE:CXX>:${flag}>")
-  endforeach()
-  add_dependencies(${target} whale_precompiled_${name})
+function(whale_use_precompiled target)
+  get_target_property(libraries ${target} LINK_LIBRARIES)
+  set(name precompiled)
+  if(libraries MATCHES "whale_test_main|GTest::")
+    set(name precompiled_tests)
+    if(libraries MATCHES "whale_sim_(cluster|crossing|volumes)")
+      set(name precompiled_sim)
+    endif()
+  endif()
+  set(pch ${PROJECT_BINARY_DIR}/${name}.pch)
+  # Clang would refuse the header at another level of optimization.
+  target_compile_options(${target} PRIVATE "SHELL:-include-pch '${pch}' -Xclang -fno-validate-pch")
+  get_target_property(sources ${target} SOURCES)
+  set_property(SOURCE ${sources} TARGET_DIRECTORY ${target} APPEND PROPERTY OBJECT_DEPENDS ${pch})
+  add_dependencies(${target} whale_${name})
 endfunction()
 
-if(CCACHE)
-  list(TRANSFORM CMAKE_CXX_COMPILER_LAUNCHER APPEND ,pch_defines,time_macros REGEX SLOPPINESS)
-  # Clang is faster with its heap in huge pages.
-  list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 3 CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true
-    GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
-endif()
+# Clang is faster with its heap in huge pages.
+set(whale_huge_pages env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${whale_huge_pages})
+whale_precompile(precompiled)
+whale_precompile(precompiled_tests ON precompiled)
+whale_precompile(precompiled_sim ON precompiled_tests)

@@ -1,5 +1,5 @@
 // The system headers that take most of the time to compile. Builds precompile
-// them (release_build.cmake, check_builds.cmake). The linter and the preset
+// them (precompile.cmake). The linter and the preset
 // `dev` do not, so they find a missing include.
 #include <algorithm>
 #include <array>
@@ -33,8 +33,4 @@
 #include "google/protobuf/message.h"
 #include "grpcpp/grpcpp.h"
 #include "nlohmann/json.hpp"
-
-#ifdef GTEST_HAS_PTHREAD  // the flag of all tests
-#include "gmock/gmock.h"
-#include "gtest/gtest.h"
-#endif
+#include "proto/control.pb.h"

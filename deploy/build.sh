@@ -11,10 +11,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # CPU minutes of a build without caches, on a Xeon with 2 GHz.
 case "${1-}" in
-  "") targets=(whale) minutes=17 ;;
-  --sdk) targets=(whale whale_client whale_volume whale_c whale_java) minutes=18 ;;
-  --tests) targets=(tested) minutes=32 ;;
-  --all) targets=(all) minutes=35 ;;
+  "") targets=(whale) minutes=8 ;;
+  --sdk) targets=(whale whale_client whale_volume whale_c whale_java) minutes=9 ;;
+  --tests) targets=(tested) minutes=17 ;;
+  --all) targets=(all) minutes=20 ;;
   *)
     echo "usage: $0 [--sdk | --tests | --all]" >&2
     exit 2
@@ -27,9 +27,4 @@ cmake --preset release >/dev/null
 echo "== Build: about $(((minutes + processors - 1) / processors)) minutes on" \
   "$processors cores of 2 GHz, less on faster ones or if it was built before =="
 NINJA_STATUS='[%f of %t, %e s] ' cmake --build --preset release \
-  --target "${targets[@]}" || {
-  code=$?
-  echo "If an error names a precompiled header, a package was upgraded during the build:" \
-    "delete build/release/*.pch, and run this again." >&2
-  exit "$code"
-}
+  --target "${targets[@]}"

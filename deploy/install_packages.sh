@@ -20,7 +20,7 @@
 set -euo pipefail
 
 packages=(
-  cmake g++ clang ninja-build pkg-config ccache
+  cmake g++ clang lld ninja-build pkg-config ccache
   libabsl-dev libgrpc++-dev libprotobuf-dev protobuf-compiler
   protobuf-compiler-grpc
   libcli11-dev libspdlog-dev libtomlplusplus-dev nlohmann-json3-dev libcsv-dev
@@ -52,7 +52,7 @@ volume_packages=(nbdkit nbdkit-plugin-dev qemu-utils fio libpmemobj-dev qemu-sys
 case "${1-}" in
   "") ;;
   --tests) packages+=("${test_packages[@]}" "${volume_packages[@]}") ;;
-  --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy lld libclang-rt-dev spin
+  --ci) packages+=("${test_packages[@]}" tcl clang-format clang-tidy libclang-rt-dev spin
                   libclang-dev llvm-dev valgrind gcovr mypy shellcheck flake8 eslint checkstyle
                   "${release_packages[@]}" "${guest_packages[@]}" "${volume_packages[@]}") ;;
   --release) packages+=("${release_packages[@]}") ;;

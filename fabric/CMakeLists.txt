@@ -81,9 +81,8 @@ if(IBVERBS_FOUND)
 endif()
 if(IBVERBS_FOUND AND WHALE_BUILD_TESTS)
   # The mock of libibverbs: objects for tests, and a library for LD_PRELOAD.
-  whale_as_one_file(mock_sources whale_mock_verbs verbs/mock/device_calls.cc verbs/mock/mock.cc verbs/mock/network.cc
+  add_library(whale_mock_verbs_objects OBJECT verbs/mock/device_calls.cc verbs/mock/mock.cc verbs/mock/network.cc
     verbs/mock/queue_calls.cc verbs/mock/transfer.cc)
-  add_library(whale_mock_verbs_objects OBJECT ${mock_sources})
   set_target_properties(whale_mock_verbs_objects PROPERTIES POSITION_INDEPENDENT_CODE ON)
   target_link_libraries(whale_mock_verbs_objects PUBLIC ${ibverbs} Threads::Threads)
   add_library(whale_mock_verbs MODULE verbs/mock/stop_calls.cc)

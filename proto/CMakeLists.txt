@@ -20,6 +20,7 @@ foreach(name control setup)
     file(CONFIGURE OUTPUT ${gen}/${header} CONTENT "#include \"whale/proto/${header}\"\n")
   endforeach()
 endforeach()
+add_custom_target(whale_proto_header DEPENDS ${sdk}/control.pb.h)
 whale_library(whale_proto SOURCES ${sdk}/control.pb.cc ${sdk}/control.pb.h DEPS whale_common protobuf::libprotobuf)
 # One object for each file, so that a program's own code from control.proto can replace ours.
 whale_library(whale_proto_grpc

@@ -50,7 +50,6 @@ add_dependencies(whale_process_fixture
 # All process/*_test.cc are one program, and each of its suites is a test.
 file(GLOB suites CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} process/*_test.cc)
 whale_program(process_tests SOURCES ${suites} DEPS whale_process_fixture whale_test_main)
-target_compile_options(process_tests PRIVATE ${test_optimization})
 whale_test_suites(process_tests LABEL process FIRST process_bad_pool process_failover process_edges)
 
 # Each process/*_test.sh and process/*_test.py is a test. Its arguments are `whale`

@@ -46,7 +46,7 @@ configure() {
     CXXFLAGS="-isystem $PREFIX/include" \
     LDFLAGS="-L$PREFIX/lib -Wl,-rpath,$PREFIX/lib,--allow-shlib-undefined" \
     cmake -B "$BUILD" -G Ninja -DCMAKE_PREFIX_PATH="$PREFIX" -DCMAKE_COMPILE_WARNING_AS_ERROR=ON \
-    -DWHALE_BUILD_BENCH=OFF -DWHALE_LTO=OFF >/dev/null
+    -DWHALE_BUILD_BENCH=OFF >/dev/null
   echo "GCC $("$PREFIX/bin/g++" -dumpfullversion); gRPC, protobuf and Abseil:" \
     "$("$PREFIX/bin/pkg-config" --modversion grpc++ protobuf absl_base | xargs)"
 }
@@ -56,9 +56,7 @@ deploy/install_packages.sh --tests
 configure
 if [[ $# -eq 1 ]]; then
   # "FILE^" is the object of that file. Ninja knows generated sources by their absolute paths.
-  ninja -C "$BUILD" -j "$(nproc)" "$BUILD/client/whale_client.cc^" \
-    "$BUILD"/control/{rpc/whale_control_rpc,store/whale_control_store}.cc^ \
-    "$BUILD/control/coordinator/whale_control_coordinator.cc^"
+  ninja -C "$BUILD" -j "$(nproc)" "$BUILD"/units/whale_{client.hot,control_rpc.cold,daemon.cold}.cc^
   exit
 fi
 cmake --build "$BUILD" -j "$(nproc)" --target whale whale_c channel_test setup_exchange_test \

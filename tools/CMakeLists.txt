@@ -69,8 +69,7 @@ whale_library(whale_commands
           commands/doctor.cc commands/forecast.cc commands/get.cc commands/put.cc commands/redis.cc commands/serve.cc commands/status.cc
           commands/ttl.cc commands/vm.cc commands/vm_report.cc commands/ycsb_workload.cc
           commands/bench_verify.cc commands/ycsb_hosts.cc commands/top.cc top/frame.cc top/sample_links.cc
-  DEPS whale_tools whale_bench_cluster whale_vm)
-target_link_libraries(whale_commands PUBLIC whale_bulk_commands whale_stream_commands whale_volume_use_commands)
+  DEPS whale_tools whale_bench_cluster whale_vm whale_bulk_commands whale_stream_commands whale_volume_use_commands)
 whale_program(whale SOURCES main.cc DEPS whale_commands)
 add_dependencies(whale whale_modules)
 install(TARGETS whale RUNTIME)

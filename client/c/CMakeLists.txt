@@ -1,11 +1,9 @@
 # libwhale.so.0 and its module, whale/client.so beside it. calls.h says why there
 # are two.
-whale_as_one_file(sources whale_c_module client.cc lanes.cc module.cc options.cc request.cc result.cc
-  locks.cc many_gets.cc transactions.cc volumes.cc watches.cc)
-add_library(whale_c_module MODULE ${sources} descriptors.cc)
+add_library(whale_c_module MODULE client.cc lanes.cc module.cc options.cc request.cc result.cc
+  locks.cc many_gets.cc transactions.cc volumes.cc watches.cc descriptors.cc)
 set(add_descriptors _ZN6google8protobuf8internal14AddDescriptorsEPKNS1_15DescriptorTableE)
-set_source_files_properties(descriptors.cc PROPERTIES
-  COMPILE_DEFINITIONS WHALE_ADD_DESCRIPTORS="${add_descriptors}")
+target_compile_definitions(whale_c_module PRIVATE WHALE_ADD_DESCRIPTORS="${add_descriptors}")
 target_link_libraries(whale_c_module PRIVATE whale_client whale_volume)
 set_target_properties(whale_c_module PROPERTIES PREFIX "" OUTPUT_NAME client
   LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/whale

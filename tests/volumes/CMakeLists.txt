@@ -2,7 +2,6 @@
 whale_program(volume_test_writer SOURCES writer_process.cc DEPS whale_volume)
 whale_program(volume_process_tests SOURCES commands_test.cc kills_test.cc library_test.cc refusals_test.cc
   DEPS whale_volume whale_process_fixture whale_test_main)
-target_compile_options(volume_process_tests PRIVATE ${test_optimization})
 add_dependencies(volume_process_tests volume_test_writer)
 # The fixture finds the other programs from there.
 set_target_properties(volume_process_tests PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
