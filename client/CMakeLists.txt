@@ -52,7 +52,7 @@ if(WHALE_BUILD_TESTS)
   whale_test(client_core_tests
     SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
             readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
-            get_bundler_test.cc home_reads_test.cc
+            get_bundler_test.cc home_reads_test.cc random_life_test.cc
             abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc readers/prefix_mirror_test.cc
             lock/lock_core_test.cc readers/watch_position_test.cc
     DEPS whale_client_testing whale_logstore)

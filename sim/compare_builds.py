@@ -16,7 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 SEEDS_PER_RUN = 10
-TESTS = ("control/core/control_core_tests", "sim/**/sim_*_test", "sim/**/sim_*_tests")
+TESTS = ("client/client_core_tests", "control/core/control_core_tests",
+         "sim/**/sim_*_test", "sim/**/sim_*_tests")
 HASH = re.compile(r"\btrace [0-9a-f]{16}$|^digest .*", re.MULTILINE)
 
 

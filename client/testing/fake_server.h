@@ -52,7 +52,7 @@ struct FakeServer {
   wire::Hello last_caller = {};
 };
 
-class FakeFabric final : public fabric::Fabric {
+class FakeFabric : public fabric::Fabric {
  public:
   std::string_view provider = "fake";
   int64_t round_trip_ns = 0;
