@@ -1,13 +1,14 @@
 # The core needs no gRPC and no particular fabric: the simulator runs it, too.
 whale_library(whale_client_core
-  SOURCES abandoning.cc buffer_waits.cc credit_queue.cc readers/shared_reads.cc
-          batch_request.cc batches.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc pieces.cc program_memory.cc replies.cc requests.cc
-          readers/scan_merge.cc retries.cc routing.cc scans.cc sessions.cc tickets.cc types.cc
+  SOURCES buffer_waits.cc credit_queue.cc readers/shared_reads.cc
+          batch_request.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc program_memory.cc replies.cc requests.cc
+          readers/scan_merge.cc scans.cc sessions.cc types.cc
           readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
           get_bundler.cc gets.cc home_reads.cc
+          attempts.cc call.cc cluster_view.cc dispatcher.cc map_updates.cc operations.cc router.cc submitter.cc
           lock/free_signal.cc lock/lock_core.cc lock/lock_waits.cc lock/locker.cc readers/watch_position.cc
           readers/prefix_mirror.cc readers/watcher_mirror.cc
-          outcome_payload.cc rollback/footprint.cc rollback/guard.cc
+          outcome_payload.cc rollback/footprint.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cleanup absl::cord absl::flat_hash_set absl::function_ref absl::statusor absl::time)
 target_include_directories(whale_client_core PUBLIC

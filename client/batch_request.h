@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/core.h"
+#include "client/call.h"
 #include "common/placement.h"
 #include "proto/batch.h"
 

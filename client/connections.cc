@@ -1,15 +1,23 @@
-// Connections to servers: one each, opened with the first operation that needs
-// it and again after a loss, as long as operations wait for it.
+#include "client/connections.h"
+
 #include <algorithm>
 #include <cstring>
+#include <memory>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/core_impl.h"
+#include "client/operator_mode.h"
+#include "client/program_memory.h"
 #include "common/check.h"
 #include "common/matched_texts.h"
+#include "common/planted_bug.h"
+#include "common/version.h"
 #include "proto/long_messages.h"
+#include "proto/operator_hello.h"
+#include "tickets/ticket.h"
 
 namespace whale::client {
 namespace {
@@ -66,34 +74,68 @@ bool HasGrants(const Link& link) {
   return false;
 }
 
+// A server that holds back a read of its log, as it was asked to, is not
+// silent.
+bool MayStillWait(const Attempt& attempt, int64_t at_ns) {
+  return attempt.type == wire::RequestType::kReadLog &&
+         attempt.operation != nullptr &&
+         at_ns - attempt.sent_ns <
+             static_cast<int64_t>(attempt.operation->lifetime_ms) * 1'000'000;
+}
+
 }  // namespace
 
-void Core::Impl::Connect(Link* link) {
+wire::Hello Connections::MakeHello(const Link& link) {
+  wire::Hello hello = {};
+  hello.magic = wire::kHelloMagic;
+  hello.version = static_cast<uint16_t>(std::min(
+      env_.options().versions.newest, cluster_.map().cluster_version()));
+  hello.purpose = wire::Purpose::kClient;
+  // Also at version 11, because the connection outlasts an upgrade.
+  if (env_.options().versions.Has(kVersion12)) {
+    hello.features = wire::kKnowsTypes;
+  }
+  if (env_.has_costly_packets() && !Planted("long-messages-unused")) {
+    hello.features |= wire::kTakesLongMessages;
+  }
+  if (is_operator_process) hello.features |= wire::kIsOperator;
+  std::memcpy(hello.cluster_uuid, cluster_.map().cluster_uuid().data(),
+              sizeof(hello.cluster_uuid));
+  hello.to_server = link.server;
+  hello.to_incarnation = link.incarnation;
+  hello.nonce = ++nonce_;
+  tickets::Prove(ticket_.pass(), &hello);
+  return hello;
+}
+
+void Connections::Connect(Link* link) {
+  WHALE_DCHECK(link->state == Link::State::kIdle && ticket_.exists());
   link->asked = MakeHello(*link);
   link->secret = ticket_.pass().secret;
   link->shown_key = ticket_.pass().ticket.key;
   link->connection =
-      fabric_->Connect(link->target.For(link->address),
-                       std::as_bytes(std::span(&link->asked, 1)));
+      env_.fabric().Connect(link->target.For(link->address),
+                            std::as_bytes(std::span(&link->asked, 1)));
   link->state = Link::State::kConnecting;
-  link->retry_at_ns = now_ns_ + kConnectTimeoutNs;
+  link->retry_at_ns = env_.now_ns() + kConnectTimeoutNs;
   links_by_connection_[link->connection.value] = link;
 }
 
 // If the server's kernel has accepted, the request waits in a queue. A new one
 // would go to its end, so that in a crowd nobody ever got in. TCP's fabric has
 // its own, longer limit.
-void Core::Impl::OnConnectLate(Link* link) {
-  if (fabric_->name() == "tcp" && fabric_->RoundTripNs(link->connection) > 0) {
-    link->retry_at_ns = now_ns_ + kConnectTimeoutNs;
+void Connections::OnConnectLate(Link* link) {
+  if (env_.fabric().name() == "tcp" &&
+      env_.fabric().RoundTripNs(link->connection) > 0) {
+    link->retry_at_ns = env_.now_ns() + kConnectTimeoutNs;
     link->error = "it has not answered the connection request yet";
-    WantMap();
+    cluster_.WantMap();
   } else {
     LoseLink(link, "it does not answer the connection request");
   }
 }
 
-Link* Core::Impl::LinkOf(fabric::ConnectionId connection) {
+Link* Connections::LinkOf(fabric::ConnectionId connection) {
   if (last_heard_ == nullptr || last_heard_->state == Link::State::kIdle ||
       last_heard_->connection.value != connection.value) {
     const auto found = links_by_connection_.find(connection.value);
@@ -102,52 +144,31 @@ Link* Core::Impl::LinkOf(fabric::ConnectionId connection) {
   return last_heard_;
 }
 
-bool Core::Impl::AwaitsOthers() const {
-  return std::ranges::any_of(links_, [this](const auto& link) {
+bool Connections::AwaitsOthers() const {
+  return std::ranges::any_of(cluster_.links(), [this](const auto& link) {
     return link.get() != last_heard_ && !link->attempts.empty();
   });
 }
 
-void Core::Impl::OnEvent(const fabric::Event& event) {
-  if (event.kind == fabric::EventKind::kConnectRequest) {
-    fabric_->Reject(event.connection, "this is a client");
-    return;
-  }
-  Link* link = LinkOf(event.connection);
-  if (link == nullptr) return;  // given up before
-  switch (event.kind) {
-    case fabric::EventKind::kReceived:
-      OnReply(link, event);
-      break;
-    case fabric::EventKind::kConnected:
-      OnConnected(link, event);
-      break;
-    case fabric::EventKind::kConnectFailed:
-    case fabric::EventKind::kDisconnected:
-      LoseLink(link,
-               event.detail == nullptr ? "connection lost"
-                                       : std::string(event.detail),
-               /*alive=*/false);
-      if (event.kind == fabric::EventKind::kConnectFailed &&
-          event.outcome == fabric::Outcome::kRemoteAccess) {
-        FailQueue(link, absl::PermissionDeniedError(
-                            absl::StrCat("no connection to server ",
-                                         link->server, ": ", link->error)));
-      }
-      break;
-    case fabric::EventKind::kReceivedImm:
-    case fabric::EventKind::kCompleted:
-    case fabric::EventKind::kConnectRequest:
-      break;  // not for a client
+void Connections::OnDisconnected(Link* link, const fabric::Event& event) {
+  LoseLink(
+      link,
+      event.detail == nullptr ? "connection lost" : std::string(event.detail),
+      /*alive=*/false);
+  if (event.kind == fabric::EventKind::kConnectFailed &&
+      event.outcome == fabric::Outcome::kRemoteAccess) {
+    dispatcher_.FailQueue(link, absl::PermissionDeniedError(absl::StrCat(
+                                    "no connection to server ", link->server,
+                                    ": ", link->error)));
   }
 }
 
-void Core::Impl::OnConnected(Link* link, const fabric::Event& event) {
+void Connections::OnConnected(Link* link, const fabric::Event& event) {
   wire::Hello hello = {};
   if (event.length_bytes >= sizeof(hello)) {
     std::memcpy(&hello, event.data, sizeof(hello));
   }
-  std::string fault = HelloFault(hello, *link, map_.cluster_uuid());
+  std::string fault = HelloFault(hello, *link, cluster_.map().cluster_uuid());
   if (!fault.empty() || link->state != Link::State::kConnecting) {
     LoseLink(link, fault.empty() ? "it connected twice" : std::move(fault));
     return;
@@ -156,52 +177,45 @@ void Core::Impl::OnConnected(Link* link, const fabric::Event& event) {
   link->queue.SetCredits(std::min(hello.credits, kMaxCredits));
   link->features = hello.features;
   if ((hello.features & wire::kTakesLongMessages) != 0) {
-    fabric_->AllowLongMessages(link->connection);
+    env_.fabric().AllowLongMessages(link->connection);
   }
-  if (reads_at_home_) {
-    link->round_trip_ns = fabric_->RoundTripNs(link->connection);
+  if (env_.reads_at_home()) {
+    link->round_trip_ns = env_.fabric().RoundTripNs(link->connection);
   }
 }
 
 // Ends the connection, so that the peer can touch no buffer any more.
 // `alive`: the fabric has not reported its end.
-void Core::Impl::EndConnection(Link* link, bool alive) {
+void Connections::EndConnection(Link* link, bool alive) {
   if (link->state != Link::State::kIdle) {
     links_by_connection_.erase(link->connection.value);
     if (HasGrants(*link)) {
       const bool fenced =
-          fabric_->Revoke(link->connection) == fabric::Revocation::kFenced;
+          env_.fabric().Revoke(link->connection) == fabric::Revocation::kFenced;
       if (!fenced) CondemnGrants(link);
     } else if (alive) {
-      fabric_->Close(link->connection);
+      env_.fabric().Close(link->connection);
     }
   }
   link->state = Link::State::kIdle;
   link->connection = {};
   link->send_queue_full = link->has_sent_pieces = false;
-  ReleaseAttempts(link);
+  attempts_.ReleaseAttempts(link);
 }
 
-void Core::Impl::CondemnGrants(Link* link) {
+void Connections::EndAll() {
+  for (const auto& link : cluster_.links()) {
+    EndConnection(link.get(), /*alive=*/true);
+  }
+}
+
+void Connections::CondemnGrants(Link* link) {
   for (Attempt* a = link->attempts.front(); a; a = link->attempts.Next(a)) {
-    if (a->range != nullptr) buffer_.Condemn(a->range);
+    if (a->range != nullptr) memory_.buffer.Condemn(a->range);
   }
 }
 
-void Core::Impl::ReleaseAttempts(Link* link) {
-  while (Attempt* attempt = link->attempts.front()) {
-    if (attempt->operation != nullptr) DetachAttempt(attempt->operation);
-    ReleaseAttempt(attempt);
-  }
-  WHALE_CHECK(link->queue.used() == 0);
-  link->lists = 0;
-  link->queue.PushFront(link->held_scans);
-  // A server ends a client's earlier connection before it serves the next.
-  link->abandoned = {};
-  link->queue.PushFront(link->held_writes);
-}
-
-void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
+void Connections::LoseLink(Link* link, std::string error, bool alive) {
   if (link->state == Link::State::kConnecting) {
     link->target.OnFailed(link->target.by_name, error);
   }
@@ -215,7 +229,7 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
   if (link->state == Link::State::kConnecting) {
     if (IsDeadOrFull(error)) {
       link->failures = std::max(link->failures, kFailuresOfRefusal);
-    } else if (!alive || now_ns_ < link->retry_at_ns) {
+    } else if (!alive || env_.now_ns() < link->retry_at_ns) {
       ticket_.WantAnother();
     }
   }
@@ -225,63 +239,77 @@ void Core::Impl::LoseLink(Link* link, std::string error, bool alive) {
   }
   link->error = std::move(error);
   link->retry_at_ns =
-      now_ns_ + Jittered(kReconnectBaseNs, kReconnectMostNs, link->failures);
+      env_.now_ns() +
+      env_.Jittered(kReconnectBaseNs, kReconnectMostNs, link->failures);
   ++link->failures;
-  WantMap();
+  cluster_.WantMap();
   for (PendingOperation* operation : homeless) {
     operation->stage = Stage::kFree;
     operation->failure.obstacle = Obstacle::kConnectionLost;
     operation->failure.server = link->server;
-    Place(operation);
+    dispatcher_.Place(operation);
   }
 }
 
-// For reasons that waiting does not cure.
-void Core::Impl::FailQueue(Link* link, const absl::Status& why) {
-  while (PendingOperation* operation = link->queue.All().front()) {
-    if (operation->is_internal) {
-      Shard* shard = operation->shard;
-      const bool opening = shard->opening == operation;
-      EndInternal(operation);
-      if (!opening) continue;
-      shard->session_state = Shard::Session::kNone;
-      FailTurn(shard, why);
-    } else if (operation->in_doubt) {
-      FinishInDoubt(operation);
-    } else {
-      Finish(operation, why);
+void Connections::EndPieces(PendingOperation* operation) {
+  const std::unique_ptr<PieceList> list = std::move(operation->pieces);
+  for (const auto& [link, tag] : list->attempts) {
+    if (attempts_.FindAttempt(link, tag) != nullptr &&
+        !Planted("pieces-not-fenced")) {
+      LoseLink(link, "it did not reply to a put from registered memory");
     }
+  }
+  ProgramMemory::Release(list->pieces);
+}
+
+void Connections::CheckLinks() {
+  for (const auto& link : cluster_.links()) {
+    if (link->state == Link::State::kConnecting &&
+        env_.now_ns() >= link->retry_at_ns) {
+      OnConnectLate(link.get());
+      continue;
+    }
+    const Attempt* oldest = link->attempts.front();
+    while (oldest != nullptr &&
+           MayStillWait(*oldest, env_.now_ns() - kCheckNs)) {
+      oldest = link->attempts.Next(oldest);
+    }
+    if (oldest != nullptr && env_.now_ns() - oldest->sent_ns >= kCheckNs) {
+      cluster_.WantMap();
+    }
+    DropSilentLink(link.get());
   }
 }
 
 // A server that is stopped keeps its connection but answers nothing: once only
 // requests that nobody waits for hold what others need, start afresh.
-void Core::Impl::DropSilentLink(Link* link) {
+void Connections::DropSilentLink(Link* link) {
   const Attempt* oldest = link->attempts.front();
   if (oldest == nullptr) return;
   bool hoards = oldest->operation == nullptr && link->queue.IsStarved();
   for (const Attempt* a = oldest;
-       a != nullptr && now_ns_ - a->sent_ns >= kSilenceNs && !hoards;
+       a != nullptr && env_.now_ns() - a->sent_ns >= kSilenceNs && !hoards;
        a = link->attempts.Next(a)) {
     hoards = a->operation == nullptr &&
              (!link->held_writes.empty() ||
-              (a->range != nullptr && buffer_waits_.may_have_waiters()));
+              (a->range != nullptr && memory_.waits.may_have_waiters()));
   }
-  if (hoards && now_ns_ - oldest->sent_ns >= kSilenceNs) {
+  if (hoards && env_.now_ns() - oldest->sent_ns >= kSilenceNs) {
     LoseLink(link, "it has stopped answering");
   }
 }
 
-int64_t Core::Impl::LinkDeadlineNs(const Link& link) const {
+int64_t Connections::LinkDeadlineNs(const Link& link,
+                                    int64_t check_at_ns) const {
   if (link.state == Link::State::kConnecting) {
-    return std::max(link.retry_at_ns, check_at_ns_);
+    return std::max(link.retry_at_ns, check_at_ns);
   }
   if (link.queue.empty()) return INT64_MAX;
   if (link.state == Link::State::kIdle) {
     return ticket_.exists() ? link.retry_at_ns : INT64_MAX;
   }
   if (!link.queue.MayAdvance()) return INT64_MAX;
-  return link.send_queue_full ? now_ns_ + kSendRetryNs : now_ns_;
+  return link.send_queue_full ? env_.now_ns() + kSendRetryNs : env_.now_ns();
 }
 
 }  // namespace whale::client

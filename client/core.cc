@@ -1,416 +1,341 @@
 #include "client/core.h"
 
 #include <algorithm>
+#include <array>
+#include <optional>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
+#include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
-#include "client/core_impl.h"
-#include "client/key_list.h"
+#include "client/attempts.h"
+#include "client/batch_request.h"
+#include "client/cluster_view.h"
+#include "client/connections.h"
+#include "client/dispatcher.h"
+#include "client/env.h"
+#include "client/get_bundler.h"
+#include "client/gets.h"
+#include "client/held_ticket.h"
+#include "client/home_reads.h"
+#include "client/map_updates.h"
+#include "client/messages.h"
+#include "client/operations.h"
+#include "client/read_habits.h"
+#include "client/replies.h"
+#include "client/requests.h"
+#include "client/router.h"
+#include "client/scans.h"
+#include "client/sessions.h"
+#include "client/submitter.h"
+#include "client/value_memory.h"
 #include "common/check.h"
 #include "common/hash.h"
-#include "common/version.h"
-#include "proto/request_traits.h"
+#include "tickets/ticket.h"
 
 namespace whale::client {
 namespace {
 
-// A recycled operation keeps the memory of its request and result up to this.
-constexpr size_t kKeptBytes = 16 * 1024;
+// Events beyond so many polls wait for the ordinary ones.
+constexpr int kMaxCatchUpPolls = 16;
+// A question to the coordinator is put again after this.
+constexpr int64_t kAskAgainNs = 1'000'000'000;
+// Between an answer and the next question for a ticket.
+constexpr int64_t kTicketPauseNs = 20'000'000;
 
-// Longer timeouts mean this one: a year.
-constexpr int64_t kMaxTimeoutNs = int64_t{365} * 86'400 * 1'000'000'000;
-
-wire::RequestType RequestTypeOf(OperationType type) {
-  switch (type) {
-    case OperationType::kGet:
-      return wire::RequestType::kGet;
-    case OperationType::kPut:
-      return wire::RequestType::kPut;
-    case OperationType::kDelete:
-      return wire::RequestType::kDelete;
-    case OperationType::kCompareAndPut:
-      return wire::RequestType::kCompareAndPut;
-    case OperationType::kDeleteIf:
-      return wire::RequestType::kDeleteIf;
-    case OperationType::kSetLifetime:
-      return wire::RequestType::kSetLifetime;
-    case OperationType::kIncrement:
-      return wire::RequestType::kIncrement;
-    case OperationType::kAppend:
-      return wire::RequestType::kAppend;
-    case OperationType::kWaitReplicated:
-      return wire::RequestType::kWaitReplicated;
-    case OperationType::kList:
-      return wire::RequestType::kList;
-  }
-  WHALE_CHECK_MSG(false, "unknown operation type");
-  return wire::RequestType::kGet;
-}
-
-void Trim(std::string* text) {
-  text->clear();
-  if (text->capacity() > kKeptBytes) text->shrink_to_fit();
+// Returns true if asking the coordinator again is of no use: token, role or
+// certificate are not what it wants.
+bool IsFinal(const absl::Status& status) {
+  return absl::IsPermissionDenied(status) || absl::IsUnauthenticated(status) ||
+         absl::IsInvalidArgument(status);
 }
 
 }  // namespace
 
-Core::Impl::Impl(const CoreOptions& options, fabric::Fabric* fabric,
-                 Clock* clock, MapSource* maps)
-    : options_(options),
-      fabric_(fabric),
-      clock_(clock),
-      maps_(maps),
-      now_ns_(clock->NowNs()),
-      prng_(options.seed),
-      buffer_(fabric, options.buffer_bytes),
-      program_memory_(fabric),
-      spread_(prng_.Next()) {}
+// Owns the parts, and gives each event to those that it concerns.
+class Core::Impl {
+ public:
+  Impl(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
+       MapSource* maps)
+      : maps_(maps),
+        env_(options, fabric, clock),
+        memory_(fabric, options.buffer_bytes) {}
+  ~Impl() {
+    connections_.EndAll();
+    operations_.DropAll();
+  }
 
-Core::Impl::~Impl() {
-  for (const auto& link : links_) {
-    EndConnection(link.get(), /*alive=*/true);
-  }
-  // Lists must be empty before their elements go.
-  for (PendingOperation& operation : operations_) {
-    buffer_.Release(operation.range);
-    if (operation.ListNode<InQueue>::linked()) {
-      OperationQueue::Remove(&operation);
-    }
-    if (operation.ListNode<ByDeadline>::linked()) {
-      DeadlineList::Remove(&operation);
-    }
-  }
-}
+  size_t Step();
+  int64_t NextDeadlineNs() const;
+  void Get(std::string_view key, const GetOptions& options, ReadSink* sink,
+           uint32_t index, uint32_t max_value_bytes);
+  void OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit);
+  void Cancel(const void* name);
+  void OnMapError(const absl::Status& status);
+  void OnTicket(const proto::TicketReply& reply);
 
-PendingOperation* Core::Impl::NewOperation() {
-  if (free_operations_.empty()) return &operations_.emplace_back();
-  PendingOperation* operation = free_operations_.back();
-  free_operations_.pop_back();
-  return operation;
-}
+ private:
+  friend class Core;  // calls a part itself where one suffices
 
-void Core::Impl::Recycle(PendingOperation* operation) {
-  operation->key = operation->value = {};
-  if (operation->bytes.size() > kKeptBytes) operation->bytes = RequestBytes();
-  Trim(&operation->result.value);
-  operation->done = nullptr;
-  operation->stage = Stage::kFree;
-  operation->flags = 0;
-  operation->is_write = operation->is_internal = false;
-  operation->any_replica = operation->to_primary = false;
-  operation->in_doubt = operation->room_is_guess = false;
-  operation->replica = operation->value_bytes = operation->failures = 0;
-  operation->max_value_bytes = 0;
-  operation->failure = Failure();
-  operation->shard = nullptr;
-  operation->link = operation->backup = nullptr;
-  operation->room_bytes = 0;
-  operation->argument = operation->session = operation->number = 0;
-  operation->lifetime_ms = operation->expected_bytes = 0;
-  operation->result.version = 0;
-  operation->result.copies = 0;
-  operation->result.lifetime_ms = 0;
-  free_operations_.push_back(operation);
-}
+  // Handles the events of one poll, and returns their number.
+  [[gnu::always_inline]] size_t TakeEvents() {
+    const size_t count = env_.fabric().Poll(
+        std::span(events_).first(env_.fabric().events_at_once()));
+    for (size_t i = 0; i < count; ++i) OnEvent(events_[i]);
+    return count;
+  }
+  void OnEvent(const fabric::Event& event);
+  void CatchUp();
+  void RunTimers();
+  size_t RunCallbacks();
+  void AskCoordinator();
+  void EndCanceled();
+  void BecomeAnother();
 
-void Core::Impl::FillInWrite(const Operation& operation,
-                             PendingOperation* pending) {
-  pending->is_write = true;
-  pending->argument = operation.type == OperationType::kIncrement
-                          ? static_cast<uint64_t>(operation.increment)
-                          : operation.expected_version;
-  pending->lifetime_ms = operation.lifetime_ms;
-  pending->expires_ms = operation.expires_ms;
-  if (operation.keep_lifetime) pending->flags |= wire::kKeepLifetime;
-  if (operation.full_durability) pending->flags |= wire::kFullDurability;
-  if (operation.typed) pending->flags |= wire::kTypedValue;
-  if (operation.returns_old) pending->flags |= wire::kReturnOld;
-  if (operation.if_present) pending->flags |= wire::kIfPresent;
-  // Version 0 stands for no value.
-  if (operation.if_absent) pending->type = wire::RequestType::kCompareAndPut;
-}
+  MapSource* const maps_;
 
-inline void Core::Impl::FillInInline(const Operation& operation,
-                                     PendingOperation* pending) {
-  pending->type = RequestTypeOf(operation.type);
-  if (operation.type == OperationType::kGet) {
-    if (operation.read_level == ReadLevel::kSession) {
-      pending->flags |= wire::kSessionRead;
-    } else if (operation.read_level == ReadLevel::kStale) {
-      pending->flags |= wire::kStaleRead;
-    }
-    pending->any_replica = operation.any_replica;
-    pending->replica = operation.replica;
-    pending->room_bytes = room_guess_bytes_;
-    pending->room_is_guess = true;
-  } else {
-    FillInWrite(operation, pending);
-  }
-  pending->key_hash = HashKey(operation.key);
-  std::string_view expected;
-  if (operation.if_value) {
-    expected = *operation.if_value;
-    pending->flags |= wire::kIfEqual;
-    pending->expected_bytes = static_cast<uint32_t>(expected.size());
-  }
-  StoreBytes(pending, operation.key, expected,
-             wire::Is<wire::kValued>(pending->type) ? operation.value
-                                                    : std::string_view());
-}
+  // A part uses only those above it.
+  Env env_;
+  ValueMemory memory_;
+  ClusterView cluster_;
+  HeldTicket ticket_;
+  ReadHabits habits_;
+  Attempts attempts_{&env_, &memory_};
+  Operations operations_{&env_, &memory_, &attempts_};
+  Router router_{&env_, &cluster_, &operations_};
+  Sessions sessions_{&env_, &cluster_, &ticket_, &operations_, &router_};
+  ErrorTexts errors_{&cluster_, &ticket_, &memory_};
+  Dispatcher dispatcher_{&env_,        &memory_, &cluster_,  &habits_,
+                         &operations_, &router_, &sessions_, &errors_};
+  Connections connections_{&env_,    &memory_,   &cluster_,
+                           &ticket_, &attempts_, &dispatcher_};
+  HomeReads home_reads_{&env_,        &cluster_,    &ticket_,     &habits_,
+                        &operations_, &dispatcher_, &connections_};
+  Submitter submitter_{&env_,        &memory_,     &cluster_,
+                       &operations_, &dispatcher_, &home_reads_};
+  GetSender gets_{&env_,        &memory_,     &cluster_,    &habits_,
+                  &operations_, &dispatcher_, &home_reads_, &submitter_};
+  GetBundler bundler_{env_.has_costly_packets(),
+                      [this](const GetRequest& request, Done&& done) {
+                        gets_.Send(request, std::move(done));
+                      }};
+  Sender sender_{&env_,        &memory_,      &cluster_,
+                 &ticket_,     &attempts_,    &operations_,
+                 &dispatcher_, &connections_, &bundler_};
+  Replies replies_{&env_,        &memory_,      &cluster_,   &ticket_,
+                   &attempts_,   &operations_,  &sessions_,  &errors_,
+                   &dispatcher_, &connections_, &home_reads_};
+  MapUpdates map_updates_{&env_,        &memory_,      &cluster_,    &ticket_,
+                          &dispatcher_, &connections_, &home_reads_, &bundler_};
 
-void Core::Impl::FillIn(const Operation& operation, PendingOperation* pending) {
-  FillInInline(operation, pending);
-}
-
-void Core::Impl::Submit(const Operation& operation, Done&& done) {
-  if (operation.type == OperationType::kWaitReplicated ||
-      operation.type == OperationType::kList) {
-    if (operation.type == OperationType::kList) {
-      SubmitList(operation, std::move(done));
-    } else {
-      SubmitWaitReplicated(operation, std::move(done));
-    }
-    return;
-  }
-  PendingOperation* pending = NewOperation();
-  pending->done = std::move(done);
-  pending->timeout_ns = operation.timeout_ns;
-  ++in_flight_;
-  StartDeadline(pending, DeadlineAfter(operation.timeout_ns));
-  if (!IsPlain(operation)) {
-    absl::Status limits = CheckLimits(operation);
-    if (!limits.ok()) return Finish(pending, std::move(limits));
-  }
-  FillInInline(operation, pending);
-  if (has_map_ && operation.typed) [[unlikely]] {
-    ToShard(pending);
-    return;
-  }
-  if (has_map_) {
-    pending->shard =
-        shards_[placement_.ShardOf(pending->key, pending->key_hash).value()]
-            .get();
-    if (reads_at_home_ && SendsHome(pending)) return;
-  }
-  Place(pending);
-}
-
-void Core::Impl::SubmitList(const Operation& operation, Done done) {
-  PendingOperation* pending = NewOperation();
-  pending->type = wire::RequestType::kList;
-  pending->flags = operation.with_reserved ? wire::kWithReserved : 0;
-  pending->argument = operation.most_keys;
-  pending->timeout_ns = operation.timeout_ns;
-  pending->done = std::move(done);
-  ++in_flight_;
-  StartDeadline(pending, DeadlineAfter(operation.timeout_ns));
-  absl::Status limits = CheckList(operation);
-  if (!limits.ok()) {
-    Finish(pending, std::move(limits));
-    return;
-  }
-  wire::ListPosition from = *ParseCursor(operation.value);
-  from.mode = operation.list_mode;
-  pending->key_hash = from.shard;
-  StoreBytes(pending, operation.key, {},
-             {reinterpret_cast<const char*>(&from), sizeof(from)});
-  if (has_map_) {
-    ToShard(pending);
-  } else {
-    Place(pending);
-  }
-}
-
-void Core::Impl::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
-                         int64_t timeout_ns, uint64_t wait_ms,
-                         std::string_view filter, Done&& done) {
-  PendingOperation* pending = NewOperation();
-  pending->type = wire::RequestType::kReadLog;
-  pending->lifetime_ms = std::min(wait_ms, wire::kMaxLogWaitMs);
-  pending->expires_ms = 0;
-  timeout_ns = std::min(timeout_ns, kMaxTimeoutNs) +
-               static_cast<int64_t>(pending->lifetime_ms) * 1'000'000;
-  pending->key_hash = shard;
-  pending->argument = lsn;
-  pending->room_bytes = most_bytes;
-  // Older servers take a filter for a malformed request.
-  if (!filter.empty() && map_.cluster_version() >= kVersion15) {
-    pending->Keep(filter, {}, {});
-  }
-  pending->timeout_ns = timeout_ns;
-  pending->done = std::move(done);
-  ++in_flight_;
-  StartDeadline(pending, DeadlineAfter(timeout_ns));
-  if (most_bytes > buffer_.capacity_bytes()) {
-    Finish(pending, absl::ResourceExhaustedError(absl::StrCat(
-                        "a record takes ", most_bytes,
-                        " bytes and this client's buffer has only ",
-                        buffer_.capacity_bytes(), "; raise buffer_bytes")));
-  } else if (has_map_) {
-    ToShard(pending);
-  } else {
-    Place(pending);
-  }
-}
-
-// One request per shard that this client has written to since it last knew
-// everything there to be replicated; done when all of them are.
-void Core::Impl::SubmitWaitReplicated(const Operation& operation, Done done) {
-  struct Gathering {
-    size_t left = 1;
-    OperationResult result;
-    Done done;
-    void Arrive(OperationResult part) {
-      if (result.status.ok()) result.status = std::move(part.status);
-      if (--left == 0) done(std::move(result));
-    }
-  };
-  auto gathering = std::make_shared<Gathering>();
-  gathering->done = std::move(done);
-  for (const auto& shard : shards_) {
-    if (shard->written_lsn <= shard->replicated_lsn) continue;
-    ++gathering->left;
-    SubmitWait(shard.get(), operation.timeout_ns,
-               [gathering](OperationResult part) {
-                 gathering->Arrive(std::move(part));
-               });
-  }
-  // The part that `left` began with: callbacks run inside Step.
-  PendingOperation* last = NewOperation();
-  last->done = [gathering](OperationResult part) {
-    gathering->Arrive(std::move(part));
-  };
-  ++in_flight_;
-  StartDeadline(last, INT64_MAX);
-  Finish(last, absl::OkStatus());
-}
-
-void Core::Impl::SubmitWait(Shard* shard, int64_t timeout_ns, Done done) {
-  PendingOperation* pending = NewOperation();
-  pending->type = wire::RequestType::kWaitReplicated;
-  pending->shard = shard;
-  pending->argument = shard->written_lsn;
-  pending->timeout_ns = timeout_ns;
-  pending->done = std::move(done);
-  ++in_flight_;
-  StartDeadline(pending, DeadlineAfter(timeout_ns));
-  Place(pending);
-}
-
-int64_t Core::Impl::DeadlineAfter(int64_t timeout_ns) const {
-  return clock_->NowNs() + std::clamp<int64_t>(timeout_ns, 0, kMaxTimeoutNs) -
-         caller_.waited_ns;
-}
-
-// Nearly always the timeouts are equal, so that the place is the end.
-void Core::Impl::StartDeadline(PendingOperation* operation,
-                               int64_t deadline_ns) {
-  operation->deadline_ns = deadline_ns;
-  operation->caller = caller_.name;
-  PendingOperation* before = deadlines_.back();
-  while (before != nullptr && before->deadline_ns > deadline_ns) {
-    before = deadlines_.Previous(before);
-  }
-  deadlines_.InsertAfter(before, operation);
-}
-
-void Core::Impl::Place(PendingOperation* operation) {
-  Shard* shard = operation->shard;
-  if (shard == nullptr) {
-    operation->stage = Stage::kTurn;
-    operation->failure.obstacle = Obstacle::kNoMap;
-    without_map_.PushBack(operation);
-    WantMap();
-    return;
-  }
-  if (operation->is_write && operation->number == 0) {
-    if (reads_at_home_) habits_.OnWrite(operation->key_hash);
-    operation->stage = Stage::kTurn;
-    shard->turn.PushBack(operation);
-    PumpTurn(shard);
-    return;
-  }
-  ToLink(operation);
-}
-
-void Core::Impl::Unplace(PendingOperation* operation) {
-  switch (operation->stage) {
-    case Stage::kTurn:
-    case Stage::kLink:
-    case Stage::kBuffer:
-      OperationQueue::Remove(operation);
-      break;
-    case Stage::kSent:
-      DetachAttempt(operation);
-      break;
-    case Stage::kTimer:
-      timers_.erase(operation->timer);
-      break;
-    case Stage::kFree:
-    case Stage::kFinished:
-      break;
-  }
-  operation->stage = Stage::kFree;
-}
-
-void Core::Impl::Finish(PendingOperation* operation, absl::Status status) {
-  Unplace(operation);
-  DeadlineList::Remove(operation);
-  if (operation->number != 0) ReleaseNumber(operation);
-  if (operation->range != nullptr) {
-    buffer_waits_.Release(std::exchange(operation->range, nullptr), now_ns_);
-  }
-  operation->result.status = std::move(status);
-  operation->stage = Stage::kFinished;
-  finished_.PushBack(operation);
-}
-
-size_t Core::Impl::RunCallbacks() {
-  OperationQueue batch;  // what callbacks submit and finish waits for its turn
-  batch.TakeAll(finished_);
-  size_t count = 0;
-  while (PendingOperation* operation = batch.PopFront()) {
-    if (operation->pieces != nullptr) EndPieces(operation);
-    --in_flight_;
-    ++count;
-    operation->done(std::move(operation->result));
-    Recycle(operation);
-  }
-  return count;
-}
+  absl::flat_hash_set<const void*> canceled_;  // since the last step
+  // Events of one Poll. The fabric says how many to take.
+  std::array<fabric::Event, fabric::kMostEventsAtOnce> events_;
+  bool stepping_ = false;
+  int64_t check_at_ns_ = 0;
+};
 
 size_t Core::Impl::Step() {
   WHALE_CHECK_MSG(!stepping_, "Step called from a callback");
   stepping_ = true;
-  now_ns_ = clock_->NowNs();
+  env_.ReadClock();
   bundler_.Flush();
-  if (now_ns_ >= check_at_ns_) [[unlikely]]
+  if (env_.now_ns() >= check_at_ns_) [[unlikely]]
     CatchUp();
   // What is overdue takes a reply that has come, but is never sent.
-  if (deadlines_.empty() || deadlines_.front()->deadline_ns > now_ns_)
-    PumpLinks();
+  if (operations_.unfinished().empty() ||
+      operations_.unfinished().front()->deadline_ns > env_.now_ns())
+    sender_.PumpLinks();
   TakeEvents();
   RunTimers();
-  const size_t callbacks = finished_.empty() ? 0 : RunCallbacks();
-  PumpLinks();
+  const size_t callbacks = operations_.has_finished() ? RunCallbacks() : 0;
+  sender_.PumpLinks();
   stepping_ = false;
   return callbacks;
 }
 
 int64_t Core::Impl::NextDeadlineNs() const {
-  if (!finished_.empty() || bundler_.open_count() > 0) return now_ns_;
-  int64_t next = keep_alive_at_ns_;
-  const auto at_latest = [&next](int64_t time) { next = std::min(next, time); };
-  if (!deadlines_.empty()) {
-    at_latest(deadlines_.front()->deadline_ns);
-    at_latest(check_at_ns_);
-    at_latest(home_due_ns_);
+  if (operations_.has_finished() || bundler_.open_count() > 0) {
+    return env_.now_ns();
   }
-  if (!timers_.empty()) at_latest(timers_.begin()->first);
-  if (map_wanted_) at_latest(map_ask_at_ns_);
+  int64_t next = sessions_.keep_alive_at_ns();
+  const auto at_latest = [&next](int64_t time) { next = std::min(next, time); };
+  if (!operations_.unfinished().empty()) {
+    at_latest(operations_.unfinished().front()->deadline_ns);
+    at_latest(check_at_ns_);
+    at_latest(home_reads_.due_ns());
+  }
+  at_latest(operations_.next_timer_ns());
+  at_latest(cluster_.next_request_ns());
   at_latest(ticket_.next_request_ns());
-  for (const auto& link : links_) at_latest(LinkDeadlineNs(*link));
+  for (const auto& link : cluster_.links()) {
+    at_latest(connections_.LinkDeadlineNs(*link, check_at_ns_));
+  }
   return next;
+}
+
+void Core::Impl::OnEvent(const fabric::Event& event) {
+  if (event.kind == fabric::EventKind::kConnectRequest) {
+    env_.fabric().Reject(event.connection, "this is a client");
+    return;
+  }
+  Link* link = connections_.LinkOf(event.connection);
+  if (link == nullptr) return;  // given up before
+  switch (event.kind) {
+    case fabric::EventKind::kReceived:
+      replies_.OnReply(link, event);
+      break;
+    case fabric::EventKind::kConnected:
+      connections_.OnConnected(link, event);
+      break;
+    case fabric::EventKind::kConnectFailed:
+    case fabric::EventKind::kDisconnected:
+      connections_.OnDisconnected(link, event);
+      break;
+    case fabric::EventKind::kReceivedImm:
+    case fabric::EventKind::kCompleted:
+    case fabric::EventKind::kConnectRequest:
+      break;  // not for a client
+  }
+}
+
+// A blocking client does not step between its calls. Whatever has happened
+// since, it must know before it sends: a write that is sent on a dead
+// connection is in doubt. A busy client gets here once in kCheckNs.
+void Core::Impl::CatchUp() {
+  check_at_ns_ = env_.now_ns() + kCheckNs;
+  for (int polls = 0; polls < kMaxCatchUpPolls; ++polls) {
+    if (TakeEvents() == 0) break;
+  }
+  sessions_.CatchUp();
+  if (!canceled_.empty()) EndCanceled();
+  connections_.CheckLinks();
+  sender_.ShowTickets();
+  if (memory_.waits.may_have_waiters()) sender_.ReclaimBuffer();
+}
+
+void Core::Impl::RunTimers() {
+  dispatcher_.ResumeBackedOff();
+  if (env_.now_ns() >= home_reads_.due_ns()) home_reads_.LeaveSilentHomes();
+  dispatcher_.ExpireOperations();
+  sessions_.SendKeepAlives();
+  AskCoordinator();
+}
+
+size_t Core::Impl::RunCallbacks() {
+  return operations_.RunCallbacks([this](PendingOperation* operation) {
+    if (operation->pieces != nullptr) connections_.EndPieces(operation);
+  });
+}
+
+void Core::Impl::AskCoordinator() {
+  if (env_.now_ns() >= cluster_.next_request_ns()) {
+    cluster_.PauseRequestsUntil(env_.now_ns() + kAskAgainNs);
+    // Those that name an unknown shard need a reply even without news.
+    maps_->RequestMap(cluster_.has_map() && !dispatcher_.awaits_map()
+                          ? cluster_.map().version()
+                          : 0);
+  }
+  if (ticket_.TakeRequest(env_.now_ns(), kAskAgainNs)) {
+    maps_->RequestTicket(tickets::RenewalOf(ticket_.pass()));
+  }
+  // With nothing left to do there is no need to know better.
+  if (cluster_.has_map() && operations_.unfinished().empty()) {
+    cluster_.WantNoMap();
+  }
+}
+
+void Core::Impl::OnMapError(const absl::Status& status) {
+  env_.ReadClock();
+  cluster_.PauseRequestsUntil(env_.now_ns() + kMapPauseNs);
+  ticket_.PauseRequestsUntil(env_.now_ns() + kMapPauseNs);
+  cluster_.set_coordinator_error(status);
+  if (sessions_.awaits_ticket()) sessions_.StopAwaitingTicket();
+  if (!IsFinal(status)) return;
+  const absl::Status why(
+      status.code(),
+      absl::StrCat("the coordinator refuses: ", status.message()));
+  dispatcher_.FailWithoutMap(why);
+  // With a ticket, the servers still answer.
+  if (ticket_.exists()) return;
+  for (const auto& shard : cluster_.shards()) {
+    sessions_.FailTurn(shard.get(), why);
+  }
+  for (const auto& link : cluster_.links()) {
+    dispatcher_.FailQueue(link.get(), why);
+  }
+}
+
+void Core::Impl::OnTicket(const proto::TicketReply& reply) {
+  env_.ReadClock();
+  const std::optional<tickets::Pass> pass = tickets::PassOf(reply);
+  if (!pass || reply.session_lease_us() == 0) {
+    cluster_.set_coordinator_error(absl::InternalError(
+        "the coordinator sent a malformed ticket; use matching releases"));
+    return;
+  }
+  const wire::Ticket before = ticket_.pass().ticket;
+  ticket_.Replace(*pass, static_cast<int64_t>(reply.renew_after_us()) * 1000,
+                  env_.now_ns());
+  sessions_.SetLease(static_cast<int64_t>(reply.session_lease_us()) * 1000);
+  if (before.holder != ticket_.pass().ticket.holder ||
+      before.role != ticket_.pass().ticket.role) {
+    BecomeAnother();
+  }
+  if (before.key != ticket_.pass().ticket.key) {
+    // A server that refused the old ticket may take this one.
+    for (const auto& link : cluster_.links()) {
+      if (link->state == Link::State::kIdle) link->retry_at_ns = 0;
+    }
+  }
+  // A connection that was lost above is no reason to ask again.
+  ticket_.WantNoOther();
+  ticket_.PauseRequestsUntil(env_.now_ns() + kTicketPauseNs);
+  sessions_.StopAwaitingTicket();
+}
+
+// Connections and sessions are those of the former number or role.
+void Core::Impl::BecomeAnother() {
+  sessions_.DropSessions();
+  for (const auto& link : cluster_.links()) {
+    if (link->state == Link::State::kIdle) continue;
+    connections_.LoseLink(link.get(), "this client has another ticket now");
+  }
+}
+
+void Core::Impl::Get(std::string_view key, const GetOptions& options,
+                     ReadSink* sink, uint32_t index, uint32_t max_value_bytes) {
+  const uint32_t shard =
+      cluster_.has_map() && !bundler_.IsPaused(env_.now_ns())
+          ? cluster_.placement().ShardOf(key, HashKey(key)).value()
+          : GetBundler::kAlone;
+  bundler_.Add(key, shard, options,
+               operations_.DeadlineAfter(options.timeout_ns),
+               {sink, operations_.caller().name, index, max_value_bytes});
+}
+
+void Core::Impl::OnBehalfOf(const Caller& caller,
+                            absl::FunctionRef<void()> submit) {
+  // The name may be in use again.
+  if (!canceled_.empty() && canceled_.contains(caller.name)) EndCanceled();
+  const absl::Cleanup reset = [this, outer = operations_.caller()] {
+    operations_.set_caller(outer);
+  };
+  operations_.set_caller(caller);
+  submit();
+}
+
+// One walk in the next step serves any number of cancellations.
+void Core::Impl::Cancel(const void* name) {
+  if (name == nullptr) return;
+  canceled_.insert(name);
+  check_at_ns_ = 0;
+}
+
+void Core::Impl::EndCanceled() {
+  bundler_.Cancel(&canceled_);
+  dispatcher_.EndCanceled(canceled_);
+  canceled_.clear();
 }
 
 // ------------------------------------------------------------------- Core
@@ -421,47 +346,76 @@ Core::Core(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
 Core::~Core() = default;
 
 void Core::Submit(const Operation& operation, Done&& done) {
-  impl_->Submit(operation, std::move(done));
+  impl_->submitter_.Submit(operation, std::move(done));
 }
 void Core::SubmitPieces(const Operation& operation,
                         std::span<const std::string_view> pieces, Done&& done) {
-  impl_->SubmitPieces(operation, pieces, std::move(done));
+  impl_->submitter_.SubmitPieces(operation, pieces, std::move(done));
 }
 void Core::SubmitBatch(const BatchRequest& batch, bool full_durability,
                        int64_t timeout_ns, Done&& done) {
-  impl_->SubmitBatch(batch, full_durability, timeout_ns, std::move(done));
+  impl_->submitter_.SubmitBatch(batch, full_durability, timeout_ns,
+                                std::move(done));
 }
 absl::Status Core::Register(const fabric::Memory& memory) {
-  return impl_->Register(memory);
+  return impl_->submitter_.Register(memory);
 }
 absl::Status Core::Unregister(const void* data) {
-  return impl_->Unregister(data);
+  return impl_->memory_.program.Unregister(data);
 }
 void Core::ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
                    int64_t timeout_ns, Done&& done, uint64_t wait_ms,
                    std::string_view filter) {
-  impl_->ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, filter,
-                 std::move(done));
+  impl_->submitter_.ReadLog(shard, lsn, most_bytes, timeout_ns, wait_ms, filter,
+                            std::move(done));
 }
 void Core::OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit) {
   impl_->OnBehalfOf(caller, submit);
 }
 void Core::Cancel(const void* name) { impl_->Cancel(name); }
 void Core::Sleep(int64_t duration_ns, Done&& done) {
-  impl_->Sleep(duration_ns, std::move(done));
+  // It is never placed, so only its deadline ends it.
+  impl_->operations_.Start(std::move(done), duration_ns);
 }
-int64_t Core::NowNs() const { return impl_->NowNs(); }
-uint64_t Core::SourceOf(uint32_t shard) const { return impl_->SourceOf(shard); }
-bool Core::is_cluster_replaced() const { return impl_->is_cluster_replaced(); }
+int64_t Core::NowNs() const { return impl_->env_.NowNs(); }
+uint64_t Core::SourceOf(uint32_t shard) const {
+  return impl_->cluster_.SourceOf(shard);
+}
+bool Core::is_cluster_replaced() const {
+  return impl_->map_updates_.is_cluster_replaced();
+}
 size_t Core::Step() { return impl_->Step(); }
 int64_t Core::NextDeadlineNs() const { return impl_->NextDeadlineNs(); }
-size_t Core::in_flight() const { return impl_->in_flight(); }
-bool Core::AwaitsOthers() const { return impl_->AwaitsOthers(); }
-uint64_t Core::gets_at_backups() const { return impl_->gets_at_backups(); }
-void Core::OnMap(const proto::ClusterMap& map) { impl_->OnMap(map); }
-void Core::RefreshMap() { impl_->WantMap(); }
+size_t Core::in_flight() const {
+  return impl_->operations_.in_flight() + impl_->bundler_.open_count();
+}
+bool Core::AwaitsOthers() const { return impl_->connections_.AwaitsOthers(); }
+uint64_t Core::gets_at_backups() const {
+  return impl_->home_reads_.gets_at_backups();
+}
+void Core::OnMap(const proto::ClusterMap& map) {
+  impl_->map_updates_.OnMap(map);
+}
+void Core::RefreshMap() { impl_->cluster_.WantMap(); }
 void Core::OnMapError(const absl::Status& status) { impl_->OnMapError(status); }
 void Core::OnTicket(const proto::TicketReply& reply) { impl_->OnTicket(reply); }
-const proto::ClusterMap& Core::map() const { return impl_->map(); }
+const proto::ClusterMap& Core::map() const { return impl_->cluster_.map(); }
+[[gnu::flatten]] void Core::Get(std::string_view key, const GetOptions& options,
+                                ReadSink* sink, uint32_t index,
+                                uint32_t max_value_bytes) {
+  impl_->Get(key, options, sink, index, max_value_bytes);
+}
+void Core::Scan(const ScanOptions& options, int64_t timeout_ns,
+                ScanDone&& done) {
+  StartScan(&impl_->cluster_, &impl_->operations_, &impl_->dispatcher_,
+            &impl_->submitter_, options, timeout_ns, std::move(done));
+}
+Footprint Core::footprint() const { return impl_->cluster_.footprint(); }
+void Core::EndAtRollback(Footprint borrowed) {
+  impl_->map_updates_.EndAtRollback(std::move(borrowed));
+}
+bool Core::is_rolled_back() const {
+  return impl_->map_updates_.is_rolled_back();
+}
 
 }  // namespace whale::client

@@ -67,8 +67,7 @@ GetBundler::GetBundler(bool has_long_messages, Send send)
 }
 
 inline bool GetBundler::Fits(const Bundle& bundle, std::string_view key,
-                             const Core::GetOptions& options,
-                             int64_t deadline_ns) {
+                             const GetOptions& options, int64_t deadline_ns) {
   const int64_t spread_ns = std::max(bundle.max_deadline_ns, deadline_ns) -
                             std::min(bundle.min_deadline_ns, deadline_ns);
   return bundle.options == options &&
@@ -77,7 +76,7 @@ inline bool GetBundler::Fits(const Bundle& bundle, std::string_view key,
 }
 
 void GetBundler::Add(std::string_view key, uint32_t shard,
-                     const Core::GetOptions& options, int64_t deadline_ns,
+                     const GetOptions& options, int64_t deadline_ns,
                      const Target& target) {
   // An invalid key goes alone, too, so that only its own get fails.
   if (shard == kAlone || key.empty() || key.size() > kMaxKeyBytes / 2) {
@@ -111,7 +110,7 @@ void GetBundler::Add(std::string_view key, uint32_t shard,
     CloseAll();
 }
 
-void GetBundler::AddAlone(std::string_view key, const Core::GetOptions& options,
+void GetBundler::AddAlone(std::string_view key, const GetOptions& options,
                           int64_t deadline_ns, const Target& target) {
   Bundle* const single = NewBundle(options, deadline_ns);
   single->targets.push_back(target);
@@ -119,7 +118,7 @@ void GetBundler::AddAlone(std::string_view key, const Core::GetOptions& options,
 }
 
 GetBundler::Bundle* GetBundler::Prepare(size_t slot, std::string_view key,
-                                        const Core::GetOptions& options,
+                                        const GetOptions& options,
                                         int64_t deadline_ns) {
   if (slot >= open_.size()) open_.resize(slot + 1);
   Bundle*& bundle = open_[slot];
@@ -138,7 +137,7 @@ GetBundler::Bundle* GetBundler::Prepare(size_t slot, std::string_view key,
   return bundle;
 }
 
-GetBundler::Bundle* GetBundler::NewBundle(const Core::GetOptions& options,
+GetBundler::Bundle* GetBundler::NewBundle(const GetOptions& options,
                                           int64_t deadline_ns) {
   if (free_.empty()) free_.push_back(&bundles_.emplace_back());
   Bundle* const bundle = free_.back();

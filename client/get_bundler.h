@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
-#include "client/core.h"
+#include "client/call.h"
 #include "client/read_sink.h"
 
 namespace whale::client {
@@ -28,7 +28,7 @@ struct GetRequest {
   std::string_view keys;  // one key, or those of a bundle in their wire format
   uint32_t count = 1;
   uint32_t shard = 0;  // of a bundle
-  Core::GetOptions options;
+  GetOptions options;
   int64_t deadline_ns = 0;
   const void* name = nullptr;  // as Caller::name
   // The rest is for single gets. If a value above this limit needs the client's
@@ -42,7 +42,7 @@ struct GetRequest {
 class GetBundler {
  public:
   // It copies the keys, and never calls back at once.
-  using Send = absl::AnyInvocable<void(const GetRequest&, Core::Done&&)>;
+  using Send = absl::AnyInvocable<void(const GetRequest&, Done&&)>;
   // In place of a shard: the get shares no request.
   static constexpr uint32_t kAlone = UINT32_MAX;
 
@@ -57,9 +57,8 @@ class GetBundler {
 
   GetBundler(bool has_long_messages, Send send);
 
-  void Add(std::string_view key, uint32_t shard,
-           const Core::GetOptions& options, int64_t deadline_ns,
-           const Target& target);
+  void Add(std::string_view key, uint32_t shard, const GetOptions& options,
+           int64_t deadline_ns, const Target& target);
   // Sends all that was added.
   void Flush() {
     if (expected_bytes_ != 0) EndRound();
@@ -77,26 +76,26 @@ class GetBundler {
   struct Bundle {
     std::string_view keys() const { return {key_space.data(), key_bytes}; }
 
-    Core::GetOptions options;
+    GetOptions options;
     int64_t min_deadline_ns = 0;
     int64_t max_deadline_ns = 0;
     std::vector<Target> targets;  // empty while it is free
     std::string key_space;        // at most kMaxKeyBytes
     size_t key_bytes = 0;
-    Core::Done done;  // until it is sent
+    Done done;  // until it is sent
   };
 
   static bool Fits(const Bundle& bundle, std::string_view key,
-                   const Core::GetOptions& options, int64_t deadline_ns);
-  Bundle* NewBundle(const Core::GetOptions& options, int64_t deadline_ns);
+                   const GetOptions& options, int64_t deadline_ns);
+  Bundle* NewBundle(const GetOptions& options, int64_t deadline_ns);
   // These are not inlined, since most calls of Add need none of them.
   [[gnu::noinline]] void AddAlone(std::string_view key,
-                                  const Core::GetOptions& options,
+                                  const GetOptions& options,
                                   int64_t deadline_ns, const Target& target);
   // Returns the slot's bundle, which is a new one unless the get fits into the
   // old.
   [[gnu::noinline]] Bundle* Prepare(size_t slot, std::string_view key,
-                                    const Core::GetOptions& options,
+                                    const GetOptions& options,
                                     int64_t deadline_ns);
   [[gnu::noinline]] void EndRound();
   [[gnu::noinline]] void CloseAll();

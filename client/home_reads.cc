@@ -1,14 +1,14 @@
-// Linearizable gets at the client's home replica, where packets are costly.
-//
-// A get goes to a backup at most once, and only on its first attempt. Whatever
-// else becomes of it, it is then placed like any other, at the primary.
+#include "client/home_reads.h"
+
 #include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
 
-#include "client/core_impl.h"
+#include "absl/status/statusor.h"
+#include "client/reply_times.h"
 #include "common/address.h"
+#include "common/check.h"
 #include "common/hash.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
@@ -58,19 +58,21 @@ bool OwesAbandonedGet(const Link& link) {
 
 }  // namespace
 
-bool Core::Impl::IsOnThisMachine(const proto::ServerEntry& server) const {
+bool HomeReads::IsOnThisMachine(const proto::ServerEntry& server) const {
   const absl::StatusOr<HostPort> address =
       ParseHostPort(server.fabric_address());
-  return std::ranges::any_of(options_.own_ips, [&](const std::string& ip) {
-    return ip == server.fabric_ip() || (address.ok() && ip == address->host);
-  });
+  return std::ranges::any_of(env_.options().own_ips,
+                             [&](const std::string& ip) {
+                               return ip == server.fabric_ip() ||
+                                      (address.ok() && ip == address->host);
+                             });
 }
 
 // Each client ranks all servers in its own order. So it has few homes, and the
 // gets of many clients spread evenly over any number of servers.
-Link* Core::Impl::HomeOf(const Shard& shard) const {
+Link* HomeReads::HomeOf(const Shard& shard) const {
   const auto rank = [this](const Link* link) {
-    const std::array<uint64_t, 2> words{options_.seed, link->server};
+    const std::array<uint64_t, 2> words{env_.options().seed, link->server};
     return std::pair(
         link->is_on_this_machine,
         HashKey({reinterpret_cast<const char*>(words.data()), sizeof(words)}));
@@ -79,11 +81,11 @@ Link* Core::Impl::HomeOf(const Shard& shard) const {
   return home == shard.members.end() ? nullptr : *home;
 }
 
-bool Core::Impl::SendsHome(PendingOperation* operation) {
+bool HomeReads::SendsHome(PendingOperation* operation) {
   if (operation->type != wire::RequestType::kGet ||
       (operation->flags & ~wire::kBundled) != 0 || operation->any_replica ||
       operation->replica != 0 ||
-      !habits_.OnGet(operation->key_hash, in_flight_)) {
+      !habits_.OnGet(operation->key_hash, operations_.in_flight())) {
     return false;
   }
   const Shard& shard = *operation->shard;
@@ -94,7 +96,7 @@ bool Core::Impl::SendsHome(PendingOperation* operation) {
       operation->room_bytes > wire::kMaxLongValueBytes) {
     return false;
   }
-  const int64_t now_ns = clock_->NowNs();
+  const int64_t now_ns = env_.NowNs();
   if (now_ns < home->avoided_until_ns) return false;
   if (home->state != Link::State::kReady) {
     ConnectHome(home, now_ns);
@@ -113,25 +115,26 @@ bool Core::Impl::SendsHome(PendingOperation* operation) {
   operation->placed_ns = now_ns;
   operation->stage = Stage::kLink;
   home->queue.PushBack(operation);
-  if (in_flight_ == 1) home_due_ns_ = INT64_MAX;
+  if (operations_.in_flight() == 1) home_due_ns_ = INT64_MAX;
   home_due_ns_ = std::min(home_due_ns_, now_ns + limit_ns);
   return true;
 }
 
 // No get waits for this connection, so attempts become rare if it never opens.
-void Core::Impl::ConnectHome(Link* home, int64_t now_ns) {
+void HomeReads::ConnectHome(Link* home, int64_t now_ns) {
   if (home->state != Link::State::kIdle || home->address.empty() ||
       now_ns < home->retry_at_ns || !ticket_.exists()) {
     return;
   }
-  now_ns_ = now_ns;  // a blocking client has not stepped since its last call
+  // A blocking client has not stepped since its last call.
+  env_.set_now_ns(now_ns);
   if (home->failures > 0) AvoidForAWhile(home, now_ns);
-  Connect(home);
+  connections_.Connect(home);
 }
 
-bool Core::Impl::LeavesHome(Link* link, PendingOperation* operation,
-                            wire::Reply* reply, uint64_t asked_epoch,
-                            int64_t sent_ns) {
+bool HomeReads::LeavesHome(Link* link, PendingOperation* operation,
+                           wire::Reply* reply, uint64_t asked_epoch,
+                           int64_t sent_ns) {
   using wire::Result;
   if (reply->type != wire::RequestType::kGet) return false;
   const bool is_late = reply->result == Result::kOk &&
@@ -139,32 +142,33 @@ bool Core::Impl::LeavesHome(Link* link, PendingOperation* operation,
   if (is_late) reply->detail &= ~wire::kAskedPrimary;
   if (reply->result == Result::kOk) habits_.OnValue(reply->value_bytes);
   if (std::exchange(operation->backup, nullptr) != link) {
-    link->reply_times.OnReply(now_ns_ - sent_ns);
+    link->reply_times.OnReply(env_.now_ns() - sent_ns);
     return false;
   }
   if ((reply->result == Result::kOk || reply->result == Result::kNotFound) &&
       reply->epoch >= asked_epoch) {
     ++gets_at_backups_;
-    JudgeSpeed(link, *operation->shard, sent_ns, now_ns_);
+    JudgeSpeed(link, *operation->shard, sent_ns, env_.now_ns());
     if (is_late) habits_.OnLateReply();
     return false;
   }
-  AvoidForAWhile(link, now_ns_);
+  AvoidForAWhile(link, env_.now_ns());
   // Its next attempt needs the size.
   if (reply->result == Result::kBufferTooSmall) return false;
   RareBranch<"client: its home refuses a get">();
   // The primary of an ended epoch may never reply.
-  if (reply->result == Result::kWrongEpoch) WantMap();
+  if (reply->result == Result::kWrongEpoch) cluster_.WantMap();
   operation->result.value.clear();
-  Place(operation);
+  dispatcher_.Place(operation);
   return true;
 }
 
-void Core::Impl::LeaveSilentHomes() {
+void HomeReads::LeaveSilentHomes() {
   home_due_ns_ = INT64_MAX;
   if (Planted("home-silence-ignored")) return;
-  for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
-       operation = deadlines_.Next(operation)) {
+  for (PendingOperation* operation = operations_.unfinished().front();
+       operation != nullptr;
+       operation = operations_.unfinished().Next(operation)) {
     Link* const backup = operation->backup;
     const bool is_sent = operation->stage == Stage::kSent;
     if (backup == nullptr || operation->link != backup ||
@@ -174,15 +178,15 @@ void Core::Impl::LeaveSilentHomes() {
     const int64_t due_ns =
         (is_sent ? operation->attempt->sent_ns : operation->placed_ns) +
         SilenceLimitNs(*backup);
-    if (due_ns > now_ns_) {
+    if (due_ns > env_.now_ns()) {
       home_due_ns_ = std::min(home_due_ns_, due_ns);
       continue;
     }
     RareBranch<"client: its home is silent">();
-    AvoidForAWhile(backup, now_ns_);
+    AvoidForAWhile(backup, env_.now_ns());
     operation->backup = nullptr;
-    Unplace(operation);
-    Place(operation);
+    operations_.Unplace(operation);
+    dispatcher_.Place(operation);
   }
 }
 

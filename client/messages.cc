@@ -1,11 +1,9 @@
-// The text of errors: what happened, at which server, and what cures it.
-#include <string>
+#include "client/messages.h"
+
+#include <string_view>
 
 #include "absl/strings/cord.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "client/core_impl.h"
-#include "client/key_list.h"
 #include "client/outcome_payload.h"
 #include "client/statuses.h"
 #include "common/planted_bug.h"
@@ -101,31 +99,6 @@ std::string AnswerText(const Failure& failure) {
   return absl::StrCat(server, " sent a reply that does not fit the request");
 }
 
-absl::Status CheckConditions(const Operation& operation) {
-  if (operation.type == OperationType::kGet) {
-    return absl::InvalidArgumentError("only writes have conditions");
-  }
-  if (operation.typed && operation.type != OperationType::kPut &&
-      operation.type != OperationType::kCompareAndPut) {
-    return absl::InvalidArgumentError("only puts write a typed value");
-  }
-  if (operation.if_absent && operation.type != OperationType::kPut) {
-    return absl::InvalidArgumentError(
-        "only Put can ask for a key that does not exist");
-  }
-  if (operation.if_absent && (operation.if_present || operation.if_value)) {
-    return absl::InvalidArgumentError(
-        "a key cannot exist and not exist; give one condition");
-  }
-  if (operation.returns_old && (operation.type == OperationType::kIncrement ||
-                                operation.type == OperationType::kAppend)) {
-    return absl::InvalidArgumentError(
-        "an increment or append returns the new number or length, not the old "
-        "value");
-  }
-  return absl::OkStatus();
-}
-
 bool MayHaveWritten(const PendingOperation& operation) {
   return operation.is_write &&
          (operation.attempt != nullptr ||
@@ -146,74 +119,6 @@ const char* LargeValueHint(const PendingOperation& operation) {
 }
 
 }  // namespace
-
-absl::Status CheckLifetime(const Operation& operation) {
-  if (operation.type == OperationType::kGet ||
-      operation.type == OperationType::kDelete ||
-      operation.type == OperationType::kDeleteIf) {
-    return absl::InvalidArgumentError(
-        "only writes of a value can give a key a lifetime");
-  }
-  if (operation.keep_lifetime && operation.lifetime_ms != 0) {
-    return absl::InvalidArgumentError(
-        "a key either gets a new lifetime or keeps the one that it has");
-  }
-  if (operation.lifetime_ms < 0 ||
-      operation.lifetime_ms > static_cast<int64_t>(wire::kMaxLifetimeMs)) {
-    return absl::InvalidArgumentError(
-        "a key's lifetime is at least 1 ms and at most 10 years (87600h)");
-  }
-  return absl::OkStatus();
-}
-
-absl::Status CheckList(const Operation& operation) {
-  if (operation.key.size() > kMaxKeyBytes) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the prefix has ", operation.key.size(),
-                     " bytes; keys have at most ", kMaxKeyBytes));
-  }
-  if (!ParseCursor(operation.value)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("\"",
-                     absl::CHexEscape(absl::string_view(
-                         operation.value.data(), operation.value.size())),
-                     "\" is no cursor; use one that came with a page of keys, "
-                     "or none to begin"));
-  }
-  return absl::OkStatus();
-}
-
-absl::Status Core::Impl::CheckLimits(const Operation& operation) const {
-  const size_t key_bytes = operation.key.size();
-  const size_t value_bytes =
-      operation.value.size() +
-      (operation.if_value ? operation.if_value->size() : 0);
-  if (key_bytes == 0 || key_bytes > kMaxKeyBytes) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the key has ", key_bytes, " bytes; keys have 1 to ", kMaxKeyBytes));
-  }
-  if (value_bytes > kMaxValueBytes) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the value has ", value_bytes,
-        operation.if_value ? " bytes with the expected one" : " bytes",
-        "; values have at most ", kMaxValueBytes));
-  }
-  if (HasConditions(operation)) {
-    absl::Status conditions = CheckConditions(operation);
-    if (!conditions.ok()) return conditions;
-  }
-  if (HasLifetime(operation)) {
-    absl::Status lifetime = CheckLifetime(operation);
-    if (!lifetime.ok()) return lifetime;
-  }
-  if (!FitsInline(key_bytes, value_bytes) &&
-      value_bytes > buffer_.capacity_bytes()) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the value has ", value_bytes, " bytes and this client's buffer only ",
-        buffer_.capacity_bytes(), "; raise buffer_bytes"));
-  }
-  return absl::OkStatus();
-}
 
 // Why a write had no effect. The answer is one of those that depend on the key.
 absl::Status NoEffectStatus(const PendingOperation& operation,
@@ -286,19 +191,13 @@ absl::Status CanceledStatus(const PendingOperation& operation) {
   return CanceledInTimeStatus();
 }
 
-absl::Status CanceledInTimeStatus() {
-  return WithOutcome(
-      WriteOutcome::kNotApplied,
-      absl::CancelledError("the call was canceled, and nothing happened"));
-}
-
 // Why writes without a number have none yet.
-std::string Core::Impl::DescribeTurn(const Shard& shard) const {
+std::string ErrorTexts::DescribeTurn(const Shard& shard) const {
   switch (shard.session_state) {
     case Shard::Session::kNone:
     case Shard::Session::kUnsure:
       return absl::StrCat("no ticket from the coordinator: ",
-                          CoordinatorText(coordinator_error_));
+                          CoordinatorText(cluster_.coordinator_error()));
     case Shard::Session::kOpening:
       return Describe(*shard.opening);
     case Shard::Session::kOpen:
@@ -309,18 +208,19 @@ std::string Core::Impl::DescribeTurn(const Shard& shard) const {
 }
 
 // What stands in the operation's way, as far as is known.
-std::string Core::Impl::Describe(const PendingOperation& operation) const {
+std::string ErrorTexts::Describe(const PendingOperation& operation) const {
   if (operation.stage == Stage::kTurn && operation.shard != nullptr) {
     return DescribeTurn(*operation.shard);
   }
   if (operation.stage == Stage::kBuffer) {
-    return absl::StrCat("this client's buffer of ", buffer_.capacity_bytes(),
+    return absl::StrCat("this client's buffer of ",
+                        memory_.buffer.capacity_bytes(),
                         " bytes is full of values on their way");
   }
   switch (operation.failure.obstacle) {
     case Obstacle::kNoMap:
       return absl::StrCat("no map from the coordinator: ",
-                          CoordinatorText(coordinator_error_));
+                          CoordinatorText(cluster_.coordinator_error()));
     case Obstacle::kShardInactive:
       return absl::StrCat("shard ", operation.shard->number, " is not active: ",
                           operation.shard->why_not.empty()
@@ -340,7 +240,7 @@ std::string Core::Impl::Describe(const PendingOperation& operation) const {
   }
   if (!ticket_.exists()) {
     return absl::StrCat("no ticket from the coordinator: ",
-                        CoordinatorText(coordinator_error_));
+                        CoordinatorText(cluster_.coordinator_error()));
   }
   if (operation.link == nullptr) return "it was not sent yet";
   const Link& link = *operation.link;
@@ -353,7 +253,7 @@ std::string Core::Impl::Describe(const PendingOperation& operation) const {
                       link.error.empty() ? "still connecting" : link.error);
 }
 
-absl::Status Core::Impl::ExpiredStatus(
+absl::Status ErrorTexts::ExpiredStatus(
     const PendingOperation& operation) const {
   const std::string time =
       absl::StrCat("within ", operation.timeout_ns / 1'000'000, " ms");
@@ -374,11 +274,12 @@ absl::Status Core::Impl::ExpiredStatus(
       opening != nullptr ? opening->failure : operation.failure;
   // Servers refuse a ticket that has ended, and no new one will come.
   if (failure.obstacle != Obstacle::kAnswered && operation.attempt == nullptr &&
-      (absl::IsUnauthenticated(coordinator_error_) ||
-       absl::IsPermissionDenied(coordinator_error_))) {
-    return absl::Status(coordinator_error_.code(),
-                        absl::StrCat("the coordinator refuses: ",
-                                     coordinator_error_.message(), "; ", text));
+      (absl::IsUnauthenticated(cluster_.coordinator_error()) ||
+       absl::IsPermissionDenied(cluster_.coordinator_error()))) {
+    return absl::Status(
+        cluster_.coordinator_error().code(),
+        absl::StrCat("the coordinator refuses: ",
+                     cluster_.coordinator_error().message(), "; ", text));
   }
   switch (failure.obstacle) {
     case Obstacle::kNone:

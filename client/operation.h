@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "client/buffers.h"
-#include "client/core.h"
+#include "client/call.h"
 #include "client/intrusive_list.h"
 #include "client/program_memory.h"
 #include "proto/wire.h"
@@ -150,7 +150,7 @@ struct PendingOperation : ListNode<InQueue>, ListNode<ByDeadline> {
   // `value` refers to this.
   std::unique_ptr<PieceList> pieces;
   OperationResult result;
-  Core::Done done;
+  Done done;
 };
 
 struct Attempt : ListNode<OfLink> {

@@ -1,15 +1,17 @@
-// What servers answer: checked, matched with its attempt, turned into an
-// outcome or another try.
+#include "client/replies.h"
+
 #include <algorithm>
 #include <cstring>
-#include <utility>
+#include <string_view>
 
 #include "absl/strings/str_cat.h"
-#include "client/core_impl.h"
+#include "client/key_list.h"
+#include "client/readers/scan_page.h"
 #include "client/statuses.h"
 #include "common/integer_text.h"
 #include "common/units.h"
 #include "proto/request_traits.h"
+#include "proto/shard_counts.h"
 
 namespace whale::client {
 namespace {
@@ -78,15 +80,15 @@ bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
 
 }  // namespace
 
-void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
+void Replies::OnReply(Link* link, const fabric::Event& event) {
   if (event.length_bytes < sizeof(wire::Reply) ||
       link->state != Link::State::kReady) {
-    LoseLink(link, "it sent a malformed reply");
+    connections_.LoseLink(link, "it sent a malformed reply");
     return;
   }
   wire::Reply reply;
   std::memcpy(&reply, event.data, sizeof(reply));
-  Attempt* attempt = FindAttempt(link, reply.tag);
+  Attempt* attempt = attempts_.FindAttempt(link, reply.tag);
   if (attempt == nullptr) return;  // a second answer; the first one counted
   const uint64_t room_bytes =
       attempt->range == nullptr ? 0 : attempt->range->length_bytes;
@@ -94,12 +96,14 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
       !LengthsFit(reply, event.length_bytes, room_bytes) ||
       (wire::Is<wire::kNumberReply>(reply.type) &&
        !IsAnswerToUpdate(reply, event))) {
-    LoseLink(link, "it sent a malformed reply");
+    connections_.LoseLink(link, "it sent a malformed reply");
     return;
   }
   if (reply.type == RequestType::kList) [[unlikely]] {
     const auto result = TakeListReply(*attempt, event, reply.result);
-    if (!result) return LoseLink(link, "it sent a malformed reply");
+    if (!result) {
+      return connections_.LoseLink(link, "it sent a malformed reply");
+    }
     reply.result = *result;
   }
   link->failures = 0;
@@ -111,8 +115,8 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
   if (wire::Is<wire::kBodyReply>(reply.type) && reply.result == Result::kOk) {
     const bool in_buffer =
         event.length_bytes == sizeof(reply) && reply.value_bytes > 0;
-    const std::byte* value =
-        in_buffer ? buffer_.Data(*attempt->range) : event.data + sizeof(reply);
+    const std::byte* value = in_buffer ? memory_.buffer.Data(*attempt->range)
+                                       : event.data + sizeof(reply);
     // Cheaper than assign, which allows for an overlap.
     operation->result.value.clear();
     operation->result.value.append(reinterpret_cast<const char*>(value),
@@ -121,7 +125,7 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
         event.length_bytes <= fabric::kMaxMessageBytes) {
       // A small value means that the next ones may well be small, too. After a
       // long message, the server may have no room for another.
-      room_guess_bytes_ = in_buffer ? attempt->range->length_bytes : 0;
+      memory_.room_guess_bytes = in_buffer ? attempt->range->length_bytes : 0;
     }
   } else if (reply.result == Result::kOk && reply.value_bytes > 0) {
     operation->result.value.assign(
@@ -133,16 +137,38 @@ void Core::Impl::OnReply(Link* link, const fabric::Event& event) {
   operation->attempt = nullptr;
   operation->stage = Stage::kFree;
   operation->failure.server = link->server;
-  ReleaseAttempt(attempt);
-  if (has_costly_packets_ &&
-      LeavesHome(link, operation, &reply, asked_epoch, sent_ns)) {
+  attempts_.ReleaseAttempt(attempt);
+  if (env_.has_costly_packets() &&
+      home_reads_.LeavesHome(link, operation, &reply, asked_epoch, sent_ns)) {
     return;
   }
   OnAnswer(operation, reply, asked_epoch);
 }
 
+std::optional<wire::Result> Replies::TakeListReply(const Attempt& attempt,
+                                                   const fabric::Event& event,
+                                                   wire::Result result) {
+  --attempt.link->lists;
+  attempt.link->queue.PushFront(attempt.link->held_scans);
+  const PendingOperation* const operation = attempt.operation;
+  if (result != wire::Result::kOk || operation == nullptr) return result;
+  const std::string_view bytes(
+      reinterpret_cast<const char*>(event.data) + sizeof(wire::Reply),
+      event.length_bytes - sizeof(wire::Reply));
+  if ((operation->flags & wire::kOrdered) == 0) {
+    return IsKeyPage(bytes) ? std::optional(result) : std::nullopt;
+  }
+  const std::optional<PageView> page = ReadScanPage(bytes, operation->key);
+  if (!page) return std::nullopt;
+  // The merge plans by the map, so it must not get a page from ahead of it.
+  const ShardCounts counts = CountsOf(cluster_.map());
+  const bool fits_map = page->range() == RangeOf(operation->shard->number,
+                                                 counts.first, counts.routed);
+  return fits_map ? result : wire::Result::kWrongEpoch;
+}
+
 // Its operation has expired or was retried elsewhere.
-void Core::Impl::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
+void Replies::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
   if (attempt->type == RequestType::kShowTicket &&
       reply.result != Result::kOk) {
     attempt->link->shown_key = 0;  // again
@@ -150,16 +176,16 @@ void Core::Impl::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
   if (attempt->link->abandoned.OnReply(reply.tag)) {
     attempt->link->queue.PushFront(attempt->link->held_writes);
   }
-  ReleaseAttempt(attempt);
+  attempts_.ReleaseAttempt(attempt);
 }
 
-void Core::Impl::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
-                          uint64_t asked_epoch) {
+void Replies::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
+                       uint64_t asked_epoch) {
   operation->failure.obstacle = Obstacle::kAnswered;
   operation->failure.result = reply.result;
   operation->failure.reason = static_cast<wire::Reason>(reply.detail);
   if (operation->is_internal) {
-    OnInternalAnswer(operation, reply.result);
+    sessions_.OnInternalAnswer(operation, reply.result);
     return;
   }
   switch (reply.result) {
@@ -177,33 +203,33 @@ void Core::Impl::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
         operation->in_doubt |= operation->is_write;
         operation->failure.result = Result::kWrongEpoch;
         operation->result.value.clear();
-        OnWrongEpoch(operation);
+        dispatcher_.OnWrongEpoch(operation);
       } else {
         OnOutcome(operation, reply);
       }
       break;
     case Result::kEpochEnded:
       operation->in_doubt |= operation->is_write;
-      OnWrongEpoch(operation);
+      dispatcher_.OnWrongEpoch(operation);
       break;
     case Result::kWrongEpoch:
-      OnWrongEpoch(operation);
+      dispatcher_.OnWrongEpoch(operation);
       break;
     case Result::kNotServing:
       if (operation->any_replica && !operation->to_primary &&
           operation->replica == 0) {
         operation->to_primary = true;
-        Place(operation);
+        dispatcher_.Place(operation);
       } else {
-        OnWrongEpoch(operation);
+        dispatcher_.OnWrongEpoch(operation);
       }
       break;
     case Result::kUnavailable:
       if (operation->failure.reason == wire::Reason::kStarting &&
           operation->failures >= kTriesBeforeMap) {
-        WantMap();
+        cluster_.WantMap();
       }
-      BackOff(operation);
+      operations_.BackOff(operation);
       break;
     case Result::kResourceExhausted:
       OnResourceExhausted(operation);
@@ -215,7 +241,7 @@ void Core::Impl::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
       OnUnknownSession(operation);
       break;
     case Result::kMoved:
-      OnMoved(operation);
+      dispatcher_.OnMoved(operation);
       break;
     case Result::kInvalid:
       OnInvalid(operation);
@@ -226,8 +252,7 @@ void Core::Impl::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
   }
 }
 
-void Core::Impl::OnOutcome(PendingOperation* operation,
-                           const wire::Reply& reply) {
+void Replies::OnOutcome(PendingOperation* operation, const wire::Reply& reply) {
   operation->result.version = reply.version;
   operation->result.typed = (reply.detail & wire::kFoundTyped) != 0;
   operation->result.watermark = reply.lsn;
@@ -242,7 +267,7 @@ void Core::Impl::OnOutcome(PendingOperation* operation,
     case Result::kNotFound:
       operation->shard->seen_lsn =
           std::max(operation->shard->seen_lsn, reply.lsn);
-      Finish(operation, NotFoundStatus());
+      dispatcher_.Finish(operation, NotFoundStatus());
       break;
     case Result::kCompareFailed:
     case Result::kNotANumber:
@@ -251,16 +276,15 @@ void Core::Impl::OnOutcome(PendingOperation* operation,
     case Result::kWrongType:
       operation->shard->seen_lsn =
           std::max(operation->shard->seen_lsn, reply.lsn);
-      Finish(operation, NoEffectStatus(*operation, reply));
+      dispatcher_.Finish(operation, NoEffectStatus(*operation, reply));
       break;
     default:
-      Finish(operation, DataLossStatus(*operation));
+      dispatcher_.Finish(operation, DataLossStatus(*operation));
   }
 }
 
 // An acknowledged write at LSN x is below every watermark from x + 1 on.
-void Core::Impl::OnSuccess(PendingOperation* operation,
-                           const wire::Reply& reply) {
+void Replies::OnSuccess(PendingOperation* operation, const wire::Reply& reply) {
   Shard& shard = *operation->shard;
   if (operation->type == RequestType::kWaitReplicated) {
     shard.replicated_lsn = std::max(shard.replicated_lsn, operation->argument);
@@ -274,80 +298,78 @@ void Core::Impl::OnSuccess(PendingOperation* operation,
       shard.replicated_lsn = std::max(shard.replicated_lsn, reply.version + 1);
     }
   }
-  Finish(operation, absl::OkStatus());
+  dispatcher_.Finish(operation, absl::OkStatus());
 }
 
-void Core::Impl::OnRoomNeeded(PendingOperation* operation,
-                              const wire::Reply& reply) {
+void Replies::OnRoomNeeded(PendingOperation* operation,
+                           const wire::Reply& reply) {
   if (operation->max_value_bytes != 0 &&
       reply.value_bytes > operation->max_value_bytes) {
     operation->result.version = reply.value_bytes;
-    return Finish(operation, absl::OutOfRangeError(""));
+    return dispatcher_.Finish(operation, absl::OutOfRangeError(""));
   }
-  if (reply.value_bytes > buffer_.capacity_bytes()) {
-    Finish(operation, absl::ResourceExhaustedError(absl::StrCat(
-                          "the value has ", reply.value_bytes,
-                          " bytes and this client's buffer only ",
-                          buffer_.capacity_bytes(), "; raise buffer_bytes")));
+  if (reply.value_bytes > memory_.buffer.capacity_bytes()) {
+    dispatcher_.Finish(operation, absl::ResourceExhaustedError(absl::StrCat(
+                                      "the value has ", reply.value_bytes,
+                                      " bytes and this client's buffer only ",
+                                      memory_.buffer.capacity_bytes(),
+                                      "; raise buffer_bytes")));
     return;
   }
   operation->room_bytes = reply.value_bytes;
   operation->room_is_guess = false;
-  Place(operation);
+  dispatcher_.Place(operation);
 }
 
-// Either side may be the one that is behind: ask for a newer map, and ask the
-// server again soon.
-void Core::Impl::OnWrongEpoch(PendingOperation* operation) {
-  WantMap();
-  BackOff(operation);
-}
-
-// No attempt has had an effect in the old shard, so a write is in doubt no
-// more. It gets a new number in the session of its new shard.
-void Core::Impl::OnMoved(PendingOperation* operation) {
-  operation->in_doubt = false;
-  if (operation->number != 0) ReleaseNumber(operation);
-  const absl::StatusOr<Shard*> shard = ShardOfKeys(*operation);
-  if (!shard.ok()) return Finish(operation, shard.status());
-  if (*shard == operation->shard) return OnWrongEpoch(operation);
-  operation->shard = *shard;
-  operation->failures = 0;
-  operation->to_primary = false;
-  Place(operation);
+// The server has executed nothing of this request now, but may have done so
+// earlier, before the session ended.
+void Replies::OnUnknownSession(PendingOperation* operation) {
+  if (operation->number == 0) {
+    OnInvalid(operation);
+    return;
+  }
+  sessions_.OnEnded(*operation);
+  if (operation->in_doubt) {
+    dispatcher_.FinishInDoubt(operation);
+    return;
+  }
+  sessions_.ReleaseNumber(operation);
+  dispatcher_.Place(operation);
 }
 
 // Replicas that are behind catch up soon. Only deletes make room in a pool that
 // is full of live data, so waiting for that is the caller's decision.
-void Core::Impl::OnResourceExhausted(PendingOperation* operation) {
+void Replies::OnResourceExhausted(PendingOperation* operation) {
   const wire::Reason reason = operation->failure.reason;
   if (reason == wire::Reason::kQueueFull && operation->value_bytes > 0) {
-    operation->link->long_puts_from_ns = now_ns_ + kLongPutPauseNs;
+    operation->link->long_puts_from_ns = env_.now_ns() + kLongPutPauseNs;
   }
   if ((reason != wire::Reason::kPoolFull &&
        reason != wire::Reason::kScanMemory) ||
       operation->in_doubt) {
-    BackOff(operation);
+    operations_.BackOff(operation);
     return;
   }
-  Finish(operation, absl::ResourceExhaustedError(absl::StrCat(
-                        "nothing happened: ", Describe(*operation))));
+  dispatcher_.Finish(operation,
+                     absl::ResourceExhaustedError(absl::StrCat(
+                         "nothing happened: ", errors_.Describe(*operation))));
 }
 
-void Core::Impl::OnInvalid(PendingOperation* operation) {
+void Replies::OnInvalid(PendingOperation* operation) {
   if (operation->in_doubt) {
-    FinishInDoubt(operation);
+    dispatcher_.FinishInDoubt(operation);
     return;
   }
-  Finish(operation, absl::InvalidArgumentError(absl::StrCat(
-                        "server ", operation->failure.server,
-                        " refused the request as malformed or over its "
-                        "limits; use matching releases")));
+  dispatcher_.Finish(operation,
+                     absl::InvalidArgumentError(absl::StrCat(
+                         "server ", operation->failure.server,
+                         " refused the request as malformed or over its "
+                         "limits; use matching releases")));
 }
 
-void Core::Impl::OnForbidden(PendingOperation* operation) {
+void Replies::OnForbidden(PendingOperation* operation) {
   if (operation->in_doubt) {
-    FinishInDoubt(operation);
+    dispatcher_.FinishInDoubt(operation);
     return;
   }
   // The session belongs to another ticket, which this client had before.
@@ -356,14 +378,11 @@ void Core::Impl::OnForbidden(PendingOperation* operation) {
     OnUnknownSession(operation);
     return;
   }
-  Finish(operation, absl::PermissionDeniedError(absl::StrCat(
-                        "server ", operation->failure.server,
-                        " says that this client's ticket does not permit the "
-                        "request")));
-}
-
-void Core::Impl::FinishInDoubt(PendingOperation* operation) {
-  Finish(operation, ExpiredStatus(*operation));
+  dispatcher_.Finish(operation,
+                     absl::PermissionDeniedError(absl::StrCat(
+                         "server ", operation->failure.server,
+                         " says that this client's ticket does not permit the "
+                         "request")));
 }
 
 }  // namespace whale::client

@@ -1,56 +1,93 @@
-// From queue to fabric: credits, the client's buffer, the message itself.
+#include "client/requests.h"
+
 #include <algorithm>
 #include <cstring>
-#include <memory>
-#include <utility>
+#include <span>
 
-#include "client/core_impl.h"
+#include "absl/strings/str_cat.h"
+#include "client/program_memory.h"
+#include "common/check.h"
 #include "common/planted_bug.h"
+#include "common/units.h"
 #include "proto/get_bundle.h"
 #include "proto/long_messages.h"
+#include "proto/scan_page.h"
 
 namespace whale::client {
 namespace {
 
-// A tag is the attempt's index and a generation that never comes again.
-constexpr int kIndexBits = 20;
-constexpr size_t kMaxAttempts = size_t{1} << kIndexBits;
-
 static_assert(sizeof(wire::Request) + kMaxKeyBytes + wire::kMaxLongValueBytes <=
               fabric::kMaxLongMessageBytes);
+static_assert(sizeof(wire::Request) + kMaxKeyBytes +
+                  wire::kMaxPieces * sizeof(wire::BufferGrant) <=
+              fabric::kMaxMessageBytes);
+
+// The header of the operation's next request. REQUIRES: it has a link.
+[[gnu::always_inline]] inline wire::Request RequestOf(
+    const PendingOperation& operation, uint64_t tag) {
+  wire::Request request = {};
+  request.type = operation.type;
+  request.flags = operation.flags;
+  request.shard = operation.shard->number;
+  request.key_bytes = static_cast<uint16_t>(operation.key.size());
+  request.value_bytes = operation.value_bytes;
+  request.expected_bytes = operation.expected_bytes;
+  request.tag = tag;
+  request.epoch = operation.shard->epoch;
+  request.session = operation.session;
+  request.request = operation.number;
+  if (operation.number != 0) {
+    // The window is that of the shard's present session.
+    request.unsettled =
+        operation.session == operation.shard->session
+            ? operation.shard->window.UnsettledBefore(operation.number)
+            : wire::kSessionWindow - 1;
+  }
+  request.argument = (operation.flags & wire::kSessionRead) != 0
+                         ? operation.shard->seen_lsn
+                         : operation.argument;
+  if (operation.lifetime_ms != 0) {
+    const bool is_absolute =
+        operation.expires_ms != 0 &&
+        (operation.link->features & wire::kTakesExpiresAt) != 0;
+    request.lifetime_ms =
+        is_absolute
+            ? wire::TtlWithMoment(operation.lifetime_ms, operation.expires_ms)
+            : operation.lifetime_ms;
+  }
+  return request;
+}
 
 }  // namespace
 
-uint64_t Core::Impl::TagOf(const Attempt& attempt) {
-  return attempt.generation << kIndexBits | attempt.index;
-}
-
-void Core::Impl::PumpLinks() {
-  for (const auto& link : links_) {
+void Sender::PumpLinks() {
+  for (const auto& link : cluster_.links()) {
     if (!link->queue.empty()) PumpLink(link.get());
   }
-  if (buffer_waits_.may_have_waiters()) [[unlikely]] {
+  if (memory_.waits.may_have_waiters()) [[unlikely]] {
     ServeBufferWaiters();
-    for (const auto& link : links_) {
+    for (const auto& link : cluster_.links()) {
       if (!link->queue.empty()) PumpLink(link.get());
     }
   }
-  if (unflushed_) fabric_->FlushMessages();
+  if (unflushed_) env_.fabric().FlushMessages();
   unflushed_ = false;
 }
 
-void Core::Impl::PumpLink(Link* link) {
+void Sender::PumpLink(Link* link) {
   if (link->state == Link::State::kIdle) {
     if (link->address.empty()) {
-      Disperse(link);
-    } else if (now_ns_ >= link->retry_at_ns && ticket_.exists()) {
-      Connect(link);
+      dispatcher_.Disperse(link);
+    } else if (env_.now_ns() >= link->retry_at_ns && ticket_.exists()) {
+      connections_.Connect(link);
     }
   }
   if (link->state != Link::State::kReady) return;
   link->send_queue_full = false;
   while (PendingOperation* operation = link->queue.Next()) {
-    if (!link->abandoned.empty() && HoldsBack(link, operation)) continue;
+    if (!link->abandoned.empty() && attempts_.HoldsBack(link, operation)) {
+      continue;
+    }
     switch (Send(link, operation)) {
       case SendResult::kSent:
         break;
@@ -58,80 +95,53 @@ void Core::Impl::PumpLink(Link* link) {
         link->send_queue_full = true;
         return;
       case SendResult::kNoBuffer:
-        buffer_waits_.Wait(operation);
+        memory_.waits.Wait(operation);
         break;
     }
   }
 }
 
-void Core::Impl::ServeBufferWaiters() {
-  buffer_waits_.Serve(now_ns_, [this](PendingOperation* operation) {
-    if (operation->range == nullptr) return Finish(operation, buffer_.status());
-    Unplace(operation);
-    Place(operation);
+void Sender::ServeBufferWaiters() {
+  memory_.waits.Serve(env_.now_ns(), [this](PendingOperation* operation) {
+    if (operation->range == nullptr) {
+      return dispatcher_.Finish(operation, memory_.buffer.status());
+    }
+    operations_.Unplace(operation);
+    dispatcher_.Place(operation);
   });
 }
 
 // Values that cannot be sent at present wait on the heap instead.
-void Core::Impl::ReclaimBuffer() {
-  for (PendingOperation* operation = deadlines_.front(); operation != nullptr;
-       operation = deadlines_.Next(operation)) {
+void Sender::ReclaimBuffer() {
+  for (PendingOperation* operation = operations_.unfinished().front();
+       operation != nullptr;
+       operation = operations_.unfinished().Next(operation)) {
     if (operation->stage != Stage::kLink ||
         operation->link->state != Link::State::kReady) {
-      buffer_waits_.Reclaim(operation, now_ns_);
+      memory_.waits.Reclaim(operation, env_.now_ns());
     }
   }
 }
 
-// Whether the value travels in the request itself.
-bool Core::Impl::FitsInline(size_t key_bytes, size_t value_bytes) const {
-  return value_bytes <= options_.inline_value_max_bytes &&
-         sizeof(wire::Request) + key_bytes + value_bytes <=
-             fabric::kMaxMessageBytes;
-}
-
-// A READ of the value would cost two more packets.
-bool Core::Impl::MayBeLongPut(size_t value_bytes) const {
-  return has_costly_packets_ && value_bytes <= wire::kMaxLongValueBytes;
-}
-
-bool Core::Impl::IsLongPut(const PendingOperation& operation) const {
+bool Sender::IsLongPut(const PendingOperation& operation) const {
   const Link& link = *operation.link;
-  return now_ns_ >= link.long_puts_from_ns &&
-         (fabric_->HasRoomForLongMessage(link.connection) ||
+  return env_.now_ns() >= link.long_puts_from_ns &&
+         (env_.fabric().HasRoomForLongMessage(link.connection) ||
           Planted("long-put-to-old-server"));
 }
 
-// Straight into the buffer when it is large and there is room.
-void Core::Impl::StoreBytes(PendingOperation* operation, std::string_view key,
-                            std::string_view expected, std::string_view value) {
-  const size_t length = expected.size() + value.size();
-  operation->value_bytes = static_cast<uint32_t>(length);
-  if (!FitsInline(key.size(), length) && has_map_ && !MayBeLongPut(length))
-      [[unlikely]] {
-    Shard* shard =
-        shards_[placement_.ShardOf(key, operation->key_hash).value()].get();
-    if (shard->active) {
-      operation->range = buffer_waits_.TryTake(shard->number, length, now_ns_);
-    }
-  }
-  if (operation->range == nullptr) return operation->Keep(key, expected, value);
-  operation->Keep(key, {}, {});
-  auto* const out = reinterpret_cast<char*>(buffer_.Data(*operation->range));
-  CopyBytes(value, CopyBytes(expected, out));
-}
-
 // What the request grants; the attempt's own hold on it.
-Core::Impl::SendResult Core::Impl::PrepareBuffer(PendingOperation* operation,
-                                                 BufferRange** range) {
+Sender::SendResult Sender::PrepareBuffer(PendingOperation* operation,
+                                         BufferRange** range) {
   *range = nullptr;
   if (operation->range == nullptr) {
     if (operation->room_bytes == 0 &&
-        (FitsInline(operation->key.size(), operation->value.size()) ||
-         (MayBeLongPut(operation->value.size()) && IsLongPut(*operation)))) {
+        (env_.FitsInline(operation->key.size(), operation->value.size()) ||
+         (env_.MayBeLongPut(operation->value.size()) &&
+          IsLongPut(*operation)))) {
       return SendResult::kSent;
     }
-    if (!buffer_waits_.TryGive(operation, now_ns_)) {
+    if (!memory_.waits.TryGive(operation, env_.now_ns())) {
       if (!operation->room_is_guess) return SendResult::kNoBuffer;
       operation->room_bytes = 0;  // do without; the answer tells the size
       return SendResult::kSent;
@@ -139,16 +149,15 @@ Core::Impl::SendResult Core::Impl::PrepareBuffer(PendingOperation* operation,
   }
   *range = operation->range;
   if (operation->room_bytes == 0) {
-    buffer_.Hold(*range);
+    memory_.buffer.Hold(*range);
   } else {
     operation->range = nullptr;  // each attempt has its own space for a reply
   }
   return SendResult::kSent;
 }
 
-Core::Impl::SendResult Core::Impl::Send(Link* link,
-                                        PendingOperation* operation) {
-  if (free_attempts_.empty() && attempts_.size() >= kMaxAttempts) {
+Sender::SendResult Sender::Send(Link* link, PendingOperation* operation) {
+  if (attempts_.is_full()) {
     return SendResult::kLinkBlocked;
   }
   if (operation->pieces != nullptr) return SendPieces(link, operation);
@@ -158,8 +167,9 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
   // An older server would take the list of keys for one key.
   if ((link->features & wire::kServesBundles) == 0 &&
       wire::IsBundle(operation->type, operation->flags)) [[unlikely]] {
-    bundler_.OnOldServer(now_ns_);
-    Finish(operation, absl::OkStatus());  // without entries, so each goes alone
+    bundler_.OnOldServer(env_.now_ns());
+    dispatcher_.Finish(
+        operation, absl::OkStatus());  // without entries, so each goes alone
     return SendResult::kSent;
   }
   BufferRange* range = nullptr;
@@ -168,20 +178,20 @@ Core::Impl::SendResult Core::Impl::Send(Link* link,
   const size_t size = sizeof(wire::Request) +
                       (range != nullptr ? sizeof(wire::BufferGrant) : 0) +
                       operation->key.size() + operation->value.size();
-  std::byte* out = fabric_->BeginMessage(link->connection, size);
+  std::byte* out = env_.fabric().BeginMessage(link->connection, size);
   if (out == nullptr) {
-    if (range != nullptr) buffer_waits_.Release(range, now_ns_);
+    if (range != nullptr) memory_.waits.Release(range, env_.now_ns());
     return SendResult::kLinkBlocked;
   }
-  const Attempt* attempt = BeginAttempt(link, operation, range);
-  WriteMessage(*operation, TagOf(*attempt), range, out);
-  fabric_->EndMessage(link->connection, size);
+  const Attempt* attempt = attempts_.BeginAttempt(link, operation, range);
+  WriteMessage(*operation, Attempts::TagOf(*attempt), range, out);
+  EndMessage(*link, size);
   return SendResult::kSent;
 }
 
-inline void Core::Impl::WriteMessage(const PendingOperation& operation,
-                                     uint64_t tag, const BufferRange* range,
-                                     std::byte* out) {
+inline void Sender::WriteMessage(const PendingOperation& operation,
+                                 uint64_t tag, const BufferRange* range,
+                                 std::byte* out) {
   wire::Request request = RequestOf(operation, tag);
   if (range != nullptr) request.flags |= wire::kHasBuffer;
   std::memcpy(out, &request, sizeof(request));
@@ -189,7 +199,7 @@ inline void Core::Impl::WriteMessage(const PendingOperation& operation,
   if (range != nullptr) {
     const uint64_t length = operation.range != nullptr ? operation.value_bytes
                                                        : range->length_bytes;
-    const wire::BufferGrant grant = buffer_.MakeGrant(*range, length);
+    const wire::BufferGrant grant = memory_.buffer.MakeGrant(*range, length);
     std::memcpy(out, &grant, sizeof(grant));
     out += sizeof(grant);
   }
@@ -198,51 +208,99 @@ inline void Core::Impl::WriteMessage(const PendingOperation& operation,
               reinterpret_cast<char*>(out));
 }
 
-void Core::Impl::WriteListMessage(const PendingOperation& operation,
-                                  uint64_t tag, std::byte* out) {
-  WriteMessage(operation, tag, nullptr, out);
-}
-
-Attempt* Core::Impl::NewAttempt() {
-  if (free_attempts_.empty()) {
-    Attempt* attempt =
-        attempts_.emplace_back(std::make_unique<Attempt>()).get();
-    attempt->index = static_cast<uint32_t>(attempts_.size() - 1);
-    attempt->generation = 1;
-    return attempt;
+Sender::SendResult Sender::SendPieces(Link* link, PendingOperation* operation) {
+  if (!operation->value.empty() &&
+      !memory_.waits.TryGive(operation, env_.now_ns())) {
+    return SendResult::kNoBuffer;
   }
-  Attempt* attempt = free_attempts_.back();
-  free_attempts_.pop_back();
-  return attempt;
+  const std::span pieces(operation->pieces->pieces);
+  const size_t size = sizeof(wire::Request) + operation->key.size() +
+                      pieces.size() * sizeof(wire::BufferGrant);
+  std::byte* out = env_.fabric().BeginMessage(link->connection, size);
+  if (out == nullptr) return SendResult::kLinkBlocked;
+  if (operation->range != nullptr) memory_.buffer.Hold(operation->range);
+  const uint64_t tag = Attempts::TagOf(
+      *attempts_.BeginAttempt(link, operation, operation->range));
+  operation->pieces->attempts.emplace_back(link, tag);
+  link->has_sent_pieces = true;
+
+  const auto append = [&out](const void* data, size_t length_bytes) {
+    std::memcpy(out, data, length_bytes);
+    out += length_bytes;
+  };
+  wire::Request request = RequestOf(*operation, tag);
+  request.flags |= wire::kHasBuffer;
+  append(&request, sizeof(request));
+  for (const ProgramMemory::Piece& piece : pieces) {
+    // Pieces outside registered memory make up the value in the buffer.
+    WHALE_CHECK(piece.region != nullptr || operation->range != nullptr);
+    const wire::BufferGrant grant =
+        piece.region != nullptr
+            ? memory_.program.MakeGrant(piece)
+            : memory_.buffer.MakeGrant(*operation->range, piece.length_bytes,
+                                       piece.offset);
+    append(&grant, sizeof(grant));
+    if (&piece == &pieces.front()) {
+      append(operation->key.data(), operation->key.size());
+    }
+  }
+  EndMessage(*link, size);
+  return SendResult::kSent;
 }
 
-// The server has answered or can do so no more.
-void Core::Impl::ReleaseAttempt(Attempt* attempt) {
-  attempt->link->queue.Refund(attempt->shard);
-  AttemptList::Remove(attempt);
-  BufferRange* range = std::exchange(attempt->range, nullptr);
-  attempt->operation = nullptr;
-  attempt->link = nullptr;
-  ++attempt->generation;  // its tag is void
-  free_attempts_.push_back(attempt);
-  if (range != nullptr) buffer_waits_.Release(range, now_ns_);
+Sender::SendResult Sender::SendList(Link* link, PendingOperation* operation) {
+  const bool is_scan = (operation->flags & wire::kOrdered) != 0;
+  if (is_scan && (link->features & wire::kServesScans) == 0) {
+    dispatcher_.Finish(operation,
+                       absl::UnimplementedError(absl::StrCat(
+                           "server ", link->server,
+                           " is of a release without ordered scans; upgrade "
+                           "it, or list the keys")));
+    return SendResult::kSent;
+  }
+  if (is_scan && link->lists >= ((link->features & wire::kJoinsScans) != 0
+                                     ? wire::kMaxJoinedScans
+                                     : wire::kMaxListsPerClient)) {
+    OperationQueue::Remove(operation);
+    link->held_scans.PushBack(operation);
+    return SendResult::kSent;
+  }
+  const size_t size =
+      sizeof(wire::Request) + operation->key.size() + operation->value.size();
+  std::byte* out = env_.fabric().BeginMessage(link->connection, size);
+  if (out == nullptr) return SendResult::kLinkBlocked;
+  const Attempt* attempt = attempts_.BeginAttempt(link, operation, nullptr);
+  WriteMessage(*operation, Attempts::TagOf(*attempt), nullptr, out);
+  EndMessage(*link, size);
+  ++link->lists;
+  return SendResult::kSent;
 }
 
-// The operation no longer waits for this attempt; the server may still act on
-// it.
-void Core::Impl::DetachAttempt(PendingOperation* operation) {
-  Attempt* attempt = std::exchange(operation->attempt, nullptr);
-  attempt->operation = nullptr;
-  operation->in_doubt |= operation->is_write;
-  if (operation->is_write) NoteAbandoned(*operation, *attempt);
+void Sender::ShowTickets() {
+  for (const auto& link : cluster_.links()) {
+    if (link->state == Link::State::kReady &&
+        link->shown_key != ticket_.pass().ticket.key &&
+        link->queue.has_credit()) {
+      ShowTicket(link.get());
+    }
+  }
 }
 
-Attempt* Core::Impl::FindAttempt(Link* link, uint64_t tag) {
-  const uint64_t index = tag & (kMaxAttempts - 1);
-  if (index >= attempts_.size()) return nullptr;
-  Attempt* attempt = attempts_[index].get();
-  if (TagOf(*attempt) != tag || attempt->link != link) return nullptr;
-  return attempt;
+// Nobody waits for the answer: without it, the server closes the connection
+// when the old ticket ends.
+void Sender::ShowTicket(Link* link) {
+  const wire::Hello hello = connections_.MakeHello(*link);
+  wire::Request request = {};
+  request.type = wire::RequestType::kShowTicket;
+  request.value_bytes = sizeof(hello);
+  std::byte* out = env_.fabric().BeginMessage(link->connection,
+                                              sizeof(request) + sizeof(hello));
+  if (out == nullptr) return;
+  request.tag = Attempts::TagOf(*attempts_.BeginUnawaited(link, request.type));
+  std::memcpy(out, &request, sizeof(request));
+  std::memcpy(out + sizeof(request), &hello, sizeof(hello));
+  EndMessage(*link, sizeof(request) + sizeof(hello));
+  link->shown_key = ticket_.pass().ticket.key;
 }
 
 }  // namespace whale::client

@@ -1,15 +1,11 @@
-// Runs ordered scans, and keeps requests for pages of keys within what a server
-// admits.
-#include <algorithm>
-#include <memory>
-#include <string>
-#include <utility>
+#include "client/scans.h"
 
-#include "absl/strings/str_cat.h"
-#include "client/core_impl.h"
-#include "client/key_list.h"
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
 #include "client/readers/scan_merge.h"
-#include "client/readers/scan_page.h"
 #include "proto/shard_counts.h"
 
 namespace whale::client {
@@ -21,26 +17,27 @@ uint8_t ScanFlagsOf(const ScanOptions& options) {
          (options.if_sorted ? wire::kIfSorted : 0);
 }
 
-}  // namespace
-
 // Does the I/O of a ScanMerge. The callbacks of its requests own it.
-class Core::Impl::RunningScan
-    : public std::enable_shared_from_this<RunningScan> {
+class RunningScan : public std::enable_shared_from_this<RunningScan> {
  public:
-  RunningScan(Impl* core, const ScanOptions& options, int64_t timeout_ns,
-              ScanDone done)
-      : core_(core),
+  RunningScan(const ClusterView* cluster, Operations* operations,
+              Dispatcher* dispatcher, Submitter* submitter,
+              const ScanOptions& options, int64_t timeout_ns, ScanDone done)
+      : cluster_(*cluster),
+        operations_(*operations),
+        dispatcher_(*dispatcher),
+        submitter_(*submitter),
         merge_(options),
         flags_(ScanFlagsOf(options)),
         timeout_ns_(timeout_ns),
-        deadline_ns_(core->DeadlineAfter(timeout_ns)),
+        deadline_ns_(operations->DeadlineAfter(timeout_ns)),
         done_(std::move(done)) {}
 
   // `check`: of the options.
   void Start(absl::Status check) {
     if (!check.ok() || merge_.is_done()) {
       // Callbacks run inside Step.
-      core_->Finish(
+      dispatcher_.Finish(
           NewOperation([](RunningScan& scan, OperationResult&& result) {
             scan.End(std::move(result.status));
           }),
@@ -57,26 +54,16 @@ class Core::Impl::RunningScan
   // scan has ended before.
   template <typename Take>
   PendingOperation* NewOperation(Take take) {
-    PendingOperation* pending = core_->NewOperation();
-    pending->timeout_ns = timeout_ns_;
-    pending->done = [scan = shared_from_this(),
-                     take](OperationResult&& result) {
-      if (scan->done_ != nullptr) take(*scan, std::move(result));
-    };
-    ++core_->in_flight_;
-    core_->StartDeadline(pending, deadline_ns_);
-    return pending;
+    return operations_.StartUntil(
+        [scan = shared_from_this(), take](OperationResult&& result) {
+          if (scan->done_ != nullptr) take(*scan, std::move(result));
+        },
+        timeout_ns_, deadline_ns_);
   }
 
-  void Route(PendingOperation* pending) {
-    if (core_->has_map_) {
-      core_->ToShard(pending);
-    } else {
-      core_->Place(pending);
-    }
+  void Plan() {
+    merge_.Plan(CountsOf(cluster_.map()), cluster_.map().key_tags());
   }
-
-  void Plan() { merge_.Plan(CountsOf(core_->map_), core_->map_.key_tags()); }
 
   void Continue() {
     while (const std::optional<ScanMerge::Ask> ask = merge_.NextAsk()) {
@@ -92,7 +79,7 @@ class Core::Impl::RunningScan
       pending->expires_ms = 0;
       pending->value_bytes = static_cast<uint32_t>(ask->end.size());
       pending->Keep(ask->start, {}, ask->end);
-      Route(pending);
+      dispatcher_.Route(pending);
     }
     if (merge_.is_done()) FetchValues();
   }
@@ -124,12 +111,12 @@ class Core::Impl::RunningScan
           NewOperation([index](RunningScan& scan, OperationResult&& read) {
             scan.OnValue(index, std::move(read));
           });
-      core_->FillIn({.key = entry.key}, pending);
+      submitter_.FillIn({.key = entry.key}, pending);
       // Shorter values come in the reply itself.
       if (sizeof(wire::Reply) + entry.value_bytes > fabric::kMaxMessageBytes) {
         pending->room_bytes = entry.value_bytes;
       }
-      Route(pending);
+      dispatcher_.Route(pending);
     }
   }
 
@@ -160,7 +147,10 @@ class Core::Impl::RunningScan
     }
   }
 
-  Impl* const core_;
+  const ClusterView& cluster_;
+  Operations& operations_;
+  Dispatcher& dispatcher_;
+  Submitter& submitter_;
   ScanMerge merge_;
   const uint8_t flags_;
   const int64_t timeout_ns_;
@@ -169,64 +159,15 @@ class Core::Impl::RunningScan
   size_t fetching_ = 0;
 };
 
-void Core::Impl::Scan(const ScanOptions& options, int64_t timeout_ns,
-                      ScanDone&& done) {
-  std::make_shared<RunningScan>(this, options, timeout_ns, std::move(done))
+}  // namespace
+
+void StartScan(const ClusterView* cluster, Operations* operations,
+               Dispatcher* dispatcher, Submitter* submitter,
+               const ScanOptions& options, int64_t timeout_ns,
+               ScanDone&& done) {
+  std::make_shared<RunningScan>(cluster, operations, dispatcher, submitter,
+                                options, timeout_ns, std::move(done))
       ->Start(CheckScan(options));
-}
-
-void Core::Scan(const ScanOptions& options, int64_t timeout_ns,
-                ScanDone&& done) {
-  impl_->Scan(options, timeout_ns, std::move(done));
-}
-
-Core::Impl::SendResult Core::Impl::SendList(Link* link,
-                                            PendingOperation* operation) {
-  const bool is_scan = (operation->flags & wire::kOrdered) != 0;
-  if (is_scan && (link->features & wire::kServesScans) == 0) {
-    Finish(operation, absl::UnimplementedError(absl::StrCat(
-                          "server ", link->server,
-                          " is of a release without ordered scans; upgrade "
-                          "it, or list the keys")));
-    return SendResult::kSent;
-  }
-  if (is_scan && link->lists >= ((link->features & wire::kJoinsScans) != 0
-                                     ? wire::kMaxJoinedScans
-                                     : wire::kMaxListsPerClient)) {
-    OperationQueue::Remove(operation);
-    link->held_scans.PushBack(operation);
-    return SendResult::kSent;
-  }
-  const size_t size =
-      sizeof(wire::Request) + operation->key.size() + operation->value.size();
-  std::byte* out = fabric_->BeginMessage(link->connection, size);
-  if (out == nullptr) return SendResult::kLinkBlocked;
-  const Attempt* attempt = BeginAttempt(link, operation, nullptr);
-  WriteListMessage(*operation, TagOf(*attempt), out);
-  fabric_->EndMessage(link->connection, size);
-  ++link->lists;
-  return SendResult::kSent;
-}
-
-std::optional<wire::Result> Core::Impl::TakeListReply(
-    const Attempt& attempt, const fabric::Event& event, wire::Result result) {
-  --attempt.link->lists;
-  attempt.link->queue.PushFront(attempt.link->held_scans);
-  const PendingOperation* const operation = attempt.operation;
-  if (result != wire::Result::kOk || operation == nullptr) return result;
-  const std::string_view bytes(
-      reinterpret_cast<const char*>(event.data) + sizeof(wire::Reply),
-      event.length_bytes - sizeof(wire::Reply));
-  if ((operation->flags & wire::kOrdered) == 0) {
-    return IsKeyPage(bytes) ? std::optional(result) : std::nullopt;
-  }
-  const std::optional<PageView> page = ReadScanPage(bytes, operation->key);
-  if (!page) return std::nullopt;
-  // The merge plans by the map, so it must not get a page from ahead of it.
-  const ShardCounts counts = CountsOf(map_);
-  const bool fits_map = page->range() == RangeOf(operation->shard->number,
-                                                 counts.first, counts.routed);
-  return fits_map ? result : wire::Result::kWrongEpoch;
 }
 
 }  // namespace whale::client

@@ -3,6 +3,7 @@
 #define WHALE_CLIENT_STATUSES_H_
 
 #include "absl/status/status.h"
+#include "client/outcome_payload.h"
 
 namespace whale::client {
 
@@ -13,7 +14,11 @@ inline const absl::Status& NotFoundStatus() {
 }
 
 // Of a call that was canceled before it had any effect.
-absl::Status CanceledInTimeStatus();
+inline absl::Status CanceledInTimeStatus() {
+  return WithOutcome(
+      WriteOutcome::kNotApplied,
+      absl::CancelledError("the call was canceled, and nothing happened"));
+}
 
 }  // namespace whale::client
 

@@ -2,7 +2,7 @@
 #include <string>
 
 #include "absl/strings/cord.h"
-#include "client/core.h"
+#include "client/call.h"
 #include "common/integer_text.h"
 #include "whale/client.h"
 
