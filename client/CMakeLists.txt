@@ -1,14 +1,20 @@
 # The core needs no gRPC and no particular fabric: the simulator runs it, too.
 whale_library(whale_client_core
-  SOURCES buffer_waits.cc credit_queue.cc readers/shared_reads.cc
-          batch_request.cc buffers.cc connections.cc core.cc key_list.cc log_part.cc messages.cc program_memory.cc replies.cc requests.cc
-          readers/scan_merge.cc scans.cc sessions.cc types.cc
-          readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/watch_filter.cc readers/watcher.cc
-          get_bundler.cc gets.cc home_reads.cc
-          attempts.cc call.cc cluster_view.cc dispatcher.cc map_updates.cc operations.cc router.cc submitter.cc
-          lock/free_signal.cc lock/lock_core.cc lock/lock_waits.cc lock/locker.cc readers/watch_position.cc
-          readers/prefix_mirror.cc readers/watcher_mirror.cc
-          outcome_payload.cc rollback/footprint.cc
+  SOURCES base/batch_request.cc base/call.cc base/footprint.cc base/key_list.cc base/log_part.cc
+          base/outcome_payload.cc base/scan_merge.cc base/types.cc
+          core/core.cc core/map_updates.cc
+          core/calls/gets.cc core/calls/scans.cc core/calls/submitter.cc
+          core/route/dispatcher.cc core/route/get_bundler.cc core/route/messages.cc
+          core/route/router.cc core/route/sessions.cc
+          core/state/attempts.cc core/state/buffer_waits.cc core/state/buffers.cc
+          core/state/cluster_view.cc core/state/credit_queue.cc core/state/operations.cc
+          core/state/program_memory.cc
+          core/transport/connections.cc core/transport/home_reads.cc core/transport/replies.cc
+          core/transport/requests.cc
+          lock/free_signal.cc lock/lock_core.cc lock/lock_waits.cc lock/locker.cc
+          readers/changes.cc readers/feed_follower.cc readers/list_walk.cc readers/prefix_mirror.cc
+          readers/shared_reads.cc readers/watch_filter.cc readers/watch_position.cc
+          readers/watcher.cc readers/watcher_mirror.cc
   DEPS whale_tickets whale_common whale_proto whale_fabric absl::any_invocable absl::flat_hash_map
        absl::cleanup absl::cord absl::flat_hash_set absl::function_ref absl::statusor absl::time)
 target_include_directories(whale_client_core PUBLIC
@@ -20,10 +26,11 @@ whale_library(whale_client_sharing SOURCES shared/bells.cc shared/combiner.cc sh
 whale_test(client_sharing_tests SOURCES shared/combiner_test.cc DEPS whale_client_sharing)
 
 whale_library(whale_client
-  SOURCES conversions.cc coordinator_link.cc grpc_use.cc internals.cc sdk.cc sdk_changes.cc sdk_connect.cc sdk_impl.cc sdk_scans.cc
-          own_ips.cc
-          map_pool.cc sdk_watch.cc sdk_writes.cc shared/shared_client.cc transaction.cc version_watch.cc
-          lock/client_lock.cc sdk_lock.cc transact.cc
+  SOURCES sdk/client_lock.cc sdk/conversions.cc sdk/coordinator_link.cc sdk/grpc_use.cc
+          sdk/internals.cc sdk/map_pool.cc sdk/own_ips.cc sdk/sdk.cc sdk/sdk_changes.cc
+          sdk/sdk_connect.cc sdk/sdk_impl.cc sdk/sdk_lock.cc sdk/sdk_scans.cc sdk/sdk_watch.cc
+          sdk/sdk_writes.cc sdk/transact.cc sdk/transaction.cc sdk/version_watch.cc
+          shared/shared_client.cc
   DEPS whale_client_core whale_client_sharing whale_control_rpc whale_fabric absl::any_invocable
        absl::cord absl::status absl::statusor absl::strings absl::time)
 target_compile_features(whale_client PUBLIC cxx_std_20)
@@ -51,13 +58,18 @@ if(WHALE_BUILD_TESTS)
     SOURCES testing/core_fixture.cc testing/fake_server.cc
     DEPS whale_client_core GTest::gtest)
   whale_test(client_core_tests
-    SOURCES buffers_test.cc core_test.cc gathering_test.cc hostile_test.cc key_list_test.cc log_part_test.cc retries_test.cc sessions_test.cc
-            readers/scan_merge_test.cc rollback/footprint_test.cc scans_test.cc tickets_test.cc
-            get_bundler_test.cc home_reads_test.cc random_life_test.cc
-            abandoning_test.cc credit_queue_test.cc readers/list_walk_test.cc readers/prefix_mirror_test.cc
-            lock/lock_core_test.cc readers/watch_position_test.cc
+    SOURCES base/footprint_test.cc base/key_list_test.cc base/log_part_test.cc
+            base/scan_merge_test.cc
+            core/core_test.cc core/random_life_test.cc core/tickets_test.cc
+            core/calls/scans_test.cc
+            core/route/get_bundler_test.cc core/route/retries_test.cc core/route/sessions_test.cc
+            core/state/abandoning_test.cc core/state/buffers_test.cc core/state/credit_queue_test.cc
+            core/transport/home_reads_test.cc core/transport/hostile_test.cc
+            lock/lock_core_test.cc
+            readers/list_walk_test.cc readers/prefix_mirror_test.cc readers/watch_position_test.cc
+            sdk/gathering_test.cc
     DEPS whale_client_testing whale_logstore)
-  whale_test(client_sdk_test SOURCES map_pool_test.cc sdk_test.cc DEPS whale_client)
+  whale_test(client_sdk_test SOURCES sdk/map_pool_test.cc sdk/sdk_test.cc DEPS whale_client)
   add_test(NAME client_languages_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/languages_test.py)
   set_tests_properties(client_languages_test PROPERTIES LABELS unit)
 endif()

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
-#include "client/internals.h"
+#include "client/sdk/internals.h"
 #include "common/hash.h"
 #include "gateway/store.h"
 #include "whale/client.h"

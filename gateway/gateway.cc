@@ -17,7 +17,7 @@
 #include "absl/random/random.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "client/internals.h"
+#include "client/sdk/internals.h"
 #include "common/socket_address.h"
 #include "common/status_macros.h"
 #include "control/rpc/credentials.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/read_sink.h"
+#include "client/base/read_sink.h"
 #include "gateway/bulk_strings.h"
 
 namespace whale::gateway {

@@ -9,7 +9,7 @@
 
 #include "absl/random/random.h"
 #include "absl/time/clock.h"
-#include "client/sdk_connect.h"
+#include "client/sdk/sdk_connect.h"
 #include "control/rpc/cluster_client.h"
 
 namespace whale::gateway {

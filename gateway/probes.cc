@@ -4,7 +4,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
-#include "client/internals.h"
+#include "client/sdk/internals.h"
 #include "common/hash.h"
 #include "proto/shard_counts.h"
 

@@ -1,6 +1,6 @@
 #include "gateway/scan_cursor.h"
 
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 
 namespace whale::gateway {
 

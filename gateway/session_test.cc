@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/outcome_payload.h"
+#include "client/base/outcome_payload.h"
 #include "common/units.h"
 #include "gateway/testing/session_fixture.h"
 

@@ -14,7 +14,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "client/read_sink.h"
+#include "client/base/read_sink.h"
 #include "common/placement.h"
 #include "whale/client.h"
 

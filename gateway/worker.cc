@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/internals.h"
+#include "client/sdk/internals.h"
 #include "common/epoll_wait.h"
 #include "gateway/exec/deadlines.h"
 #include "gateway/probes.h"

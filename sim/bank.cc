@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/log_part.h"
+#include "client/base/log_part.h"
 #include "common/hash.h"
 #include "common/integer_text.h"
 #include "common/placement.h"

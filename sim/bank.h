@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "client/batch_request.h"
+#include "client/base/batch_request.h"
 #include "common/prng.h"
 #include "sim/checkers/transfers.h"
 #include "sim/client_node.h"

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/batch_request.h"
-#include "client/log_part.h"
+#include "client/base/batch_request.h"
+#include "client/base/log_part.h"
 #include "common/version.h"
 #include "sim/cluster_fixture.h"
 

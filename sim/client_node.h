@@ -9,7 +9,7 @@
 #include <functional>
 #include <memory>
 
-#include "client/core.h"
+#include "client/core/core.h"
 #include "sim/coordinator_node.h"
 #include "sim/piece_puts.h"
 #include "sim/sim_clock.h"

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/core.h"
+#include "client/core/core.h"
 #include "sim/checkers/history.h"
 #include "sim/workload.h"
 #include "sim/world.h"

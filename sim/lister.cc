@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "sim/bank.h"
 #include "sim/network/page_timeout.h"
 #include "sim/updater.h"

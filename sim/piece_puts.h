@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/functional/any_invocable.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "common/prng.h"
 #include "common/range_allocator.h"
 

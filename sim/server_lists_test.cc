@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "node/list_queue.h"

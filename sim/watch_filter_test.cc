@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/batch_request.h"
+#include "client/base/batch_request.h"
 #include "client/readers/watcher.h"
 #include "common/prng.h"
 #include "common/version.h"

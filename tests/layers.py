@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks includes against the two tables of layers in docs/internals/architecture.md.
+"""Checks includes against the tables of layers in docs/internals/architecture.md.
 
 A file includes only from its own row and those above it. Tests may include anything.
 Prints each line that breaks this, and each directory that has no row.
@@ -11,7 +11,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = "docs/internals/architecture.md"
-CORE = "control/core/"
+LAYERED = {"control/core/": "coordinator", "client/": "client"}
 TEST = re.compile(r"_tests?\.cc$|/testing/")
 INCLUDE = re.compile(r'#include "([^"]+)"')
 
@@ -26,16 +26,15 @@ def read_table(page: str, heading: str, prefix: str) -> dict[str, int]:
 
 def layer_of(file: str, directories: dict[str, int],
              layers: dict[str, int]) -> tuple[int, int] | None:
-    if file.startswith(CORE):
-        row = layers.get(file.rpartition("/")[0] + "/")
-        return None if row is None else (directories[CORE], row)
-    names = [name for name in directories if file.startswith(name)]
-    return (directories[max(names, key=len)], 0) if names else None
+    top = max((name for name in directories if file.startswith(name)), key=len, default=None)
+    row = layers.get(file.rpartition("/")[0] + "/") if top in LAYERED else 0
+    return None if top is None or row is None else (directories[top], row)
 
 
 def problems(page: str, sources: dict[str, str]) -> Iterator[str]:
     tables = (read_table(page, "Directories", ""),
-              read_table(page, "Layers of the coordinator", CORE))
+              {name: row for top, title in LAYERED.items()
+               for name, row in read_table(page, f"Layers of the {title}", top).items()})
     for file, text in sorted(sources.items()):
         own = layer_of(file, *tables)
         if own is None:

@@ -14,6 +14,7 @@ class LayersTest(unittest.TestCase):
     def test_only_rows_above_may_be_included(self):
         for upper, lower in (("common", "proto"), ("control/core/status", "control/rpc"),
                              ("control/core/state", "control/core/leader"),
+                             ("client/core/route", "client/core/transport"),
                              ("control/core/status", "control/core"), ("volume", "client/c")):
             self.assertEqual(found(f"{lower}/a.cc", f"{upper}/b.h"), [])
             self.assertEqual(found(f"{upper}/a_test.cc", f"{lower}/b.h"), [])

@@ -23,7 +23,7 @@ rule "print by tools/output.h, which notices a full disk" \
   tools daemon
 rule "read files that people name by common/input_file.h" \
   'ifstream|std::cin|fopen\(|STDIN_FILENO' \
-  '^(tools/(output|doctor/(host|pmem))|daemon/host|control/rpc/local_user|client/grpc_use)\.cc:' \
+  '^(tools/(output|doctor/(host|pmem))|daemon/host|control/rpc/local_user|client/sdk/grpc_use)\.cc:' \
   tools daemon control client
 rule "replace files by common/replacement_file.h, which keeps the old one" \
   'ofstream|O_TRUNC' '^control/rpc/test_tls_files\.h:' tools daemon control client

@@ -3,7 +3,7 @@
 #include <iterator>
 #include <string_view>
 
-#include "client/operator_mode.h"
+#include "client/base/operator_mode.h"
 #include "tools/output.h"
 #include "tools/program.h"
 

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
-#include "client/internals.h"
+#include "client/sdk/internals.h"
 #include "common/clock.h"
 #include "volume/core/store.h"
 #include "whale/client.h"

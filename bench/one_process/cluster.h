@@ -18,7 +18,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "common/clock.h"
 #include "control/core/coordinator_core.h"
 #include "fabric/fabric.h"

@@ -11,7 +11,7 @@
 #include "bench/one_process/cluster.h"
 #include "bench/ycsb/generators.h"
 #include "bench/ycsb/values.h"
-#include "client/batch_request.h"
+#include "client/base/batch_request.h"
 #include "common/hash.h"
 #include "common/prng.h"
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "client/c/many_gets.h"
-#include "client/internals.h"
-#include "client/sdk_impl.h"
+#include "client/sdk/internals.h"
+#include "client/sdk/sdk_impl.h"
 #include "common/clock.h"
 
 namespace whale::c {

@@ -7,7 +7,7 @@
 #include "client/c/client.h"
 #include "client/c/failure.h"
 #include "client/c/result.h"
-#include "client/lock/client_lock.h"
+#include "client/sdk/client_lock.h"
 #include "common/units.h"
 
 struct whale_lock {

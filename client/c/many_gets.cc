@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "absl/time/time.h"
-#include "client/internals.h"
 #include "client/readers/changes.h"
-#include "client/sdk_impl.h"
+#include "client/sdk/internals.h"
+#include "client/sdk/sdk_impl.h"
 #include "common/check.h"
 
 namespace whale::c {

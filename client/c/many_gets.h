@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "client/base/read_sink.h"
 #include "client/c/request.h"
-#include "client/core.h"
-#include "client/read_sink.h"
+#include "client/core/core.h"
 #include "whale/client.h"
 #include "whale/whale.h"
 

@@ -10,7 +10,7 @@
 #include "client/c/options.h"
 #include "client/c/request.h"
 #include "client/c/result.h"
-#include "client/internals.h"
+#include "client/sdk/internals.h"
 #include "common/status_macros.h"
 #include "google/protobuf/generated_message_reflection.h"
 #include "whale/client.h"

@@ -8,7 +8,7 @@
 #include "client/c/failure.h"
 #include "client/c/request.h"
 #include "client/c/result.h"
-#include "client/conflict_retries.h"
+#include "client/sdk/conflict_retries.h"
 #include "whale/transact.h"
 #include "whale/transaction.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
-#include "client/log_part.h"
+#include "client/base/log_part.h"
 #include "common/hash.h"
 #include "proto/shard_counts.h"
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "client/readers/shared_reads.h"
 
 namespace whale::client {

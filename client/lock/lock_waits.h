@@ -13,7 +13,7 @@
 #include <string>
 
 #include "absl/functional/any_invocable.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "client/lock/free_signal.h"
 #include "client/readers/shared_reads.h"
 

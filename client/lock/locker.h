@@ -15,7 +15,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "client/lock/free_signal.h"
 #include "client/lock/lock_call.h"
 #include "client/lock/lock_core.h"

@@ -5,7 +5,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "client/log_part.h"
+#include "client/base/log_part.h"
 #include "common/check.h"
 #include "common/outage.h"
 #include "common/planted_bug.h"

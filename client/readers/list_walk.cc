@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "common/planted_bug.h"
 
 namespace whale::client {

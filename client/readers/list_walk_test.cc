@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "common/prng.h"
 
 namespace whale::client::list_walk_test {

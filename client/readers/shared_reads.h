@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "client/readers/feed_follower.h"
 #include "client/readers/log_waits.h"
 #include "client/readers/watch_filter.h"

@@ -21,7 +21,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "client/readers/bookmark.h"
 #include "client/readers/feed_follower.h"
 #include "client/readers/prefix_mirror.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "client/readers/changes.h"
 #include "client/readers/list_walk.h"
 #include "client/readers/watcher.h"

@@ -22,7 +22,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "client/intrusive_list.h"
+#include "client/base/intrusive_list.h"
 #include "client/shared/bells.h"
 
 namespace whale::client {

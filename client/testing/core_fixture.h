@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/core.h"
+#include "client/core/core.h"
 #include "client/testing/fake_server.h"
 
 namespace whale::client {

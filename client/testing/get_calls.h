@@ -8,7 +8,7 @@
 #include <map>
 #include <utility>
 
-#include "client/core.h"
+#include "client/core/core.h"
 #include "common/check.h"
 
 namespace whale::client {

@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/batch_request.h"
+#include "client/base/batch_request.h"
 #include "client/readers/watcher.h"
 #include "sim/applications/application_fixture.h"
 #include "tests/support/test_size.h"

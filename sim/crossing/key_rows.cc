@@ -2,7 +2,7 @@
 #include <array>
 
 #include "absl/strings/str_cat.h"
-#include "client/batch_request.h"
+#include "client/base/batch_request.h"
 #include "sim/crossing/row.h"
 #include "whale/write_outcome.h"
 

@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "client/readers/list_walk.h"
 #include "proto/shard_counts.h"
 #include "sim/crossing/row.h"

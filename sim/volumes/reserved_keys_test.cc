@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "sim/cluster_fixture.h"
 #include "volume/core/head.h"
 #include "volume/core/layout.h"

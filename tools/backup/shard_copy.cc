@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "client/key_list.h"
+#include "client/base/key_list.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/units.h"

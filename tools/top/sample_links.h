@@ -16,7 +16,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
-#include "client/sdk_connect.h"
+#include "client/sdk/sdk_connect.h"
 #include "common/clock.h"
 #include "common/dial_target.h"
 #include "control/rpc/cluster_client.h"

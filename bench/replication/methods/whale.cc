@@ -8,7 +8,7 @@
 
 #include "bench/replication/client.h"
 #include "bench/replication/methods.h"
-#include "client/core.h"
+#include "client/core/core.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "logstore/pool.h"

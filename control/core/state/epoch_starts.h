@@ -1,5 +1,5 @@
 // Where the last epochs of a shard began. By them, clients notice that the
-// cluster was put back to a snapshot (client/rollback/footprint.h).
+// cluster was put back to a snapshot (client/base/footprint.h).
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_STATE_EPOCH_STARTS_H_

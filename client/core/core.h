@@ -1,0 +1,135 @@
+// The client's core. It turns operations into requests on the fabric, and
+// replies into results. The SDK and the simulator run the same core.
+//
+// The core keeps the cluster's map, one connection per server, the client's
+// ticket, and all unfinished operations. It retries an operation until its
+// deadline, always with the same request number. So a write takes effect once
+// (protocol, section 9).
+//
+// Thread-safety: none. Ownership: everything passed to the constructor outlives
+// the core. Callbacks run inside Step().
+#ifndef WHALE_CLIENT_CORE_CORE_H_
+#define WHALE_CLIENT_CORE_CORE_H_
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "client/base/call.h"
+#include "client/base/footprint.h"
+#include "client/base/read_sink.h"
+#include "common/clock.h"
+#include "fabric/fabric.h"
+#include "proto/control.pb.h"
+
+namespace whale::client {
+
+// Asks the coordinator. Answers arrive by Core::OnMap, OnMapError and OnTicket,
+// never inside these calls. The core asks again if no answer comes.
+class MapSource {
+ public:
+  virtual ~MapSource() = default;
+  // Requests the newest map. The answer may wait while `known_version` is the
+  // newest.
+  virtual void RequestMap(uint64_t known_version) = 0;
+  virtual void RequestTicket(const proto::GetTicketRequest& request) = 0;
+};
+
+class BatchRequest;
+
+class Core {
+ public:
+  using Done = client::Done;
+  using ScanDone = client::ScanDone;
+  using Defer = client::Defer;
+  using GetOptions = client::GetOptions;
+
+  Core(const CoreOptions& options, fabric::Fabric* fabric, Clock* clock,
+       MapSource* maps);
+  ~Core();
+
+  // Starts an operation. `done` runs once, inside Step(), unless the core is
+  // destroyed first. `done` may call Submit, but not Step.
+  void Submit(const Operation& operation, Done&& done);
+  // As Submit, for a kPut or kCompareAndPut whose value is the concatenation of
+  // `pieces`. Client::PutPieces says which of them are copied.
+  void SubmitPieces(const Operation& operation,
+                    std::span<const std::string_view> pieces, Done&& done);
+  // As Submit. With kFailedPrecondition, `version` of the result is the index
+  // of the failed condition. Else see BatchRequest::offsets.
+  void SubmitBatch(const BatchRequest& batch, bool full_durability,
+                   int64_t timeout_ns, Done&& done);
+  // As Submit, for a get that may share its request with others that start
+  // before the next Step (client/core/route/get_bundler.h). `sink` gets the
+  // result with `index`. `max_value_bytes`: see ReadSink::OnTooLong; 0: no
+  // limit.
+  void Get(std::string_view key, const GetOptions& options, ReadSink* sink,
+           uint32_t index, uint32_t max_value_bytes = 0);
+  // As those of whale::Client.
+  absl::Status Register(const fabric::Memory& memory);
+  absl::Status Unregister(const void* data);
+  // Reads a shard's log from an LSN on; 0: from the commit watermark. The
+  // result has bytes as proto/wire.h describes them, at most `most_bytes` if
+  // that is more than fits into a message, and `version`. `done`: as above.
+  // The server may wait for records for `wait_ms`, which adds to the timeout.
+  // It may leave out records that `filter` does not match
+  // (logstore/log_filter.h).
+  void ReadLog(uint32_t shard, uint64_t lsn, uint64_t most_bytes,
+               int64_t timeout_ns, Done&& done, uint64_t wait_ms = 0,
+               std::string_view filter = {});
+  // As whale::Client::Scan; the timeout is that of all its requests together.
+  // `done`: as above.
+  void Scan(const ScanOptions& options, int64_t timeout_ns, ScanDone&& done);
+  // The operations that `submit` starts are the caller's. Calls may nest.
+  void OnBehalfOf(const Caller& caller, absl::FunctionRef<void()> submit);
+  // The caller's unfinished operations are not sent any more, and end with
+  // kCancelled in the next Step.
+  void Cancel(const void* name);
+  // Runs `done` after this time, as that of an operation.
+  void Sleep(int64_t duration_ns, Done&& done);
+  int64_t NowNs() const;
+  // Sends, receives, retries, and ends operations whose deadline has passed.
+  // Returns the number of callbacks that ran.
+  size_t Step();
+  // Latest time of the next Step, even if nothing arrives on the fabric.
+  int64_t NextDeadlineNs() const;
+  // Operations whose callback has not run. A bundle of gets is one.
+  size_t in_flight() const;
+  // Returns true if a server owes replies that has not sent the last one.
+  bool AwaitsOthers() const;
+  // Gets that the client's home has served as a backup.
+  uint64_t gets_at_backups() const;
+
+  // The answer to RequestMap. A map that is not newer than the known one only
+  // ends the request, unless the coordinator keeps to it for seconds.
+  void OnMap(const proto::ClusterMap& map);
+  // Asks for a newer map. An idle client does not hear of one by itself.
+  void RefreshMap();
+  // The request for a map or a ticket failed.
+  void OnMapError(const absl::Status& status);
+  void OnTicket(const proto::TicketReply& reply);
+  const proto::ClusterMap& map() const;
+  // The coordinator's last map was that of another cluster, which serves.
+  bool is_cluster_replaced() const;
+  // Returns a number that changes with the shard's epoch, and with the
+  // connection to its primary.
+  uint64_t SourceOf(uint32_t shard) const;
+
+  // From now on, all operations fail if the cluster is put back to a state
+  // without something that this client has seen, or another one has: see
+  // `borrowed`. None of them reaches that state. Call it outside Step.
+  void EndAtRollback(Footprint borrowed = {});
+  bool is_rolled_back() const;
+  Footprint footprint() const;
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_CORE_CORE_H_

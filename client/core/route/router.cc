@@ -1,0 +1,61 @@
+#include "client/core/route/router.h"
+
+#include "common/check.h"
+
+namespace whale::client {
+
+Link* Router::ChooseReplica(const Shard& shard) {
+  const size_t count = shard.members.size();
+  for (size_t i = 0; i < count; ++i) {
+    Link* link = shard.members[spread_++ % count];
+    // A primary that is busy with this client's writes gets fewer reads.
+    const Link& next = *shard.members[spread_ % count];
+    if (link == shard.primary && next.state == Link::State::kReady &&
+        link->queue.used() > next.queue.used() + 1) {
+      continue;
+    }
+    // One that was lost gets a read now and then, to see whether it is back.
+    if (link->failures == 0 || link->state == Link::State::kReady ||
+        env_.now_ns() >= link->retry_at_ns) {
+      return link;
+    }
+  }
+  return shard.primary;
+}
+
+// nullptr: nobody; the operation's failure says why.
+Link* Router::ChooseLink(PendingOperation* operation) {
+  const Shard& shard = *operation->shard;
+  Link* link = shard.primary;
+  if (operation->replica != 0) {
+    link = cluster_.FindLink(operation->replica);
+  } else if (!shard.active ||
+             (shard.hands_over &&
+              operation->type == wire::RequestType::kReadLog)) {
+    operation->failure.obstacle = Obstacle::kShardInactive;
+    return nullptr;
+  } else if (operation->any_replica && !operation->to_primary) {
+    link = ChooseReplica(shard);
+  }
+  if (link == nullptr || link->address.empty()) {
+    operation->failure.obstacle = Obstacle::kUnknownServer;
+    return nullptr;
+  }
+  return link;
+}
+
+void Router::ToLink(PendingOperation* operation) {
+  WHALE_DCHECK(operation->shard != nullptr);
+  WHALE_DCHECK(operation->is_write == (operation->number != 0));
+  Link* link = ChooseLink(operation);
+  if (link == nullptr) {
+    cluster_.WantMap();
+    operations_.BackOff(operation);
+    return;
+  }
+  operation->link = link;
+  operation->stage = Stage::kLink;
+  link->queue.PushBack(operation);
+}
+
+}  // namespace whale::client

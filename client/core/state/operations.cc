@@ -1,0 +1,150 @@
+#include "client/core/state/operations.h"
+
+#include <algorithm>
+#include <string>
+
+#include "common/check.h"
+
+namespace whale::client {
+namespace {
+
+// A recycled operation keeps the memory of its request and result up to this.
+constexpr size_t kKeptBytes = 16 * 1024;
+
+constexpr int64_t kBackOffBaseNs = 200'000;
+constexpr int64_t kBackOffMostNs = 100'000'000;
+
+void Trim(std::string* text) {
+  text->clear();
+  if (text->capacity() > kKeptBytes) text->shrink_to_fit();
+}
+
+}  // namespace
+
+PendingOperation* Operations::NewOperation() {
+  if (free_operations_.empty()) return &operations_.emplace_back();
+  PendingOperation* operation = free_operations_.back();
+  free_operations_.pop_back();
+  return operation;
+}
+
+void Operations::Recycle(PendingOperation* operation) {
+  operation->key = operation->value = {};
+  if (operation->bytes.size() > kKeptBytes) operation->bytes = RequestBytes();
+  Trim(&operation->result.value);
+  operation->done = nullptr;
+  operation->stage = Stage::kFree;
+  operation->flags = 0;
+  operation->is_write = operation->is_internal = false;
+  operation->any_replica = operation->to_primary = false;
+  operation->in_doubt = operation->room_is_guess = false;
+  operation->replica = operation->value_bytes = operation->failures = 0;
+  operation->max_value_bytes = 0;
+  operation->failure = Failure();
+  operation->shard = nullptr;
+  operation->link = operation->backup = nullptr;
+  operation->room_bytes = 0;
+  operation->argument = operation->session = operation->number = 0;
+  operation->lifetime_ms = operation->expected_bytes = 0;
+  operation->result.version = 0;
+  operation->result.copies = 0;
+  operation->result.lifetime_ms = 0;
+  free_operations_.push_back(operation);
+}
+
+int64_t Operations::DeadlineAfter(int64_t timeout_ns) const {
+  return env_.NowNs() + std::clamp<int64_t>(timeout_ns, 0, kMaxTimeoutNs) -
+         caller_.waited_ns;
+}
+
+// Nearly always the timeouts are equal, so that the place is the end.
+void Operations::StartDeadline(PendingOperation* operation,
+                               int64_t deadline_ns) {
+  operation->deadline_ns = deadline_ns;
+  operation->caller = caller_.name;
+  PendingOperation* before = deadlines_.back();
+  while (before != nullptr && before->deadline_ns > deadline_ns) {
+    before = deadlines_.Previous(before);
+  }
+  deadlines_.InsertAfter(before, operation);
+}
+
+// A repeated get has an old deadline. In a call with very many keys, its
+// place is far from the end of the list, but near that of the last repeated
+// one.
+PendingOperation* Operations::StartRepeated(Done&& done, int64_t timeout_ns,
+                                            int64_t deadline_ns) {
+  PendingOperation* pending = NewCall(std::move(done), timeout_ns);
+  PendingOperation* before = std::exchange(last_repeated_, pending);
+  if (before == nullptr || !before->ListNode<ByDeadline>::linked() ||
+      before->deadline_ns > deadline_ns) {
+    StartDeadline(pending, deadline_ns);
+  } else {
+    while (deadlines_.Next(before) != nullptr &&
+           deadlines_.Next(before)->deadline_ns < deadline_ns) {
+      before = deadlines_.Next(before);
+    }
+    pending->deadline_ns = deadline_ns;
+    deadlines_.InsertAfter(before, pending);
+  }
+  return pending;
+}
+
+PendingOperation* Operations::StartInternal(int64_t deadline_ns) {
+  PendingOperation* operation = NewOperation();
+  operation->is_internal = true;
+  StartDeadline(operation, deadline_ns);
+  return operation;
+}
+
+void Operations::Unplace(PendingOperation* operation) {
+  switch (operation->stage) {
+    case Stage::kTurn:
+    case Stage::kLink:
+    case Stage::kBuffer:
+      OperationQueue::Remove(operation);
+      break;
+    case Stage::kSent:
+      attempts_.DetachAttempt(operation);
+      break;
+    case Stage::kTimer:
+      timers_.erase(operation->timer);
+      break;
+    case Stage::kFree:
+    case Stage::kFinished:
+      break;
+  }
+  operation->stage = Stage::kFree;
+}
+
+void Operations::BackOff(PendingOperation* operation) {
+  WHALE_DCHECK(operation->attempt == nullptr);
+  const int64_t at =
+      env_.now_ns() +
+      env_.Jittered(kBackOffBaseNs, kBackOffMostNs, operation->failures);
+  ++operation->failures;
+  operation->stage = Stage::kTimer;
+  operation->timer = timers_.emplace(at, operation);
+}
+
+void Operations::Discard(PendingOperation* operation) {
+  WHALE_DCHECK(operation->is_internal);
+  Unplace(operation);
+  DeadlineList::Remove(operation);
+  Recycle(operation);
+}
+
+void Operations::DropAll() {
+  // Lists must be empty before their elements go.
+  for (PendingOperation& operation : operations_) {
+    memory_.buffer.Release(operation.range);
+    if (operation.ListNode<InQueue>::linked()) {
+      OperationQueue::Remove(&operation);
+    }
+    if (operation.ListNode<ByDeadline>::linked()) {
+      DeadlineList::Remove(&operation);
+    }
+  }
+}
+
+}  // namespace whale::client

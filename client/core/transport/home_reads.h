@@ -1,0 +1,71 @@
+// Linearizable gets at the client's home replica, where packets are costly.
+//
+// A get goes to a backup at most once, and only on its first attempt. Whatever
+// else becomes of it, it is then placed like any other, at the primary.
+//
+// Thread-safety: that of its core.
+#ifndef WHALE_CLIENT_CORE_TRANSPORT_HOME_READS_H_
+#define WHALE_CLIENT_CORE_TRANSPORT_HOME_READS_H_
+
+#include <cstdint>
+
+#include "client/core/route/dispatcher.h"
+#include "client/core/state/cluster_view.h"
+#include "client/core/state/env.h"
+#include "client/core/state/held_ticket.h"
+#include "client/core/state/link.h"
+#include "client/core/state/operation.h"
+#include "client/core/state/operations.h"
+#include "client/core/state/read_habits.h"
+#include "client/core/state/shard.h"
+#include "client/core/transport/connections.h"
+#include "proto/control.pb.h"
+#include "proto/wire.h"
+
+namespace whale::client {
+
+class HomeReads {
+ public:
+  HomeReads(Env* env, ClusterView* cluster, const HeldTicket* ticket,
+            ReadHabits* habits, Operations* operations, Dispatcher* dispatcher,
+            Connections* connections)
+      : env_(*env),
+        cluster_(*cluster),
+        ticket_(*ticket),
+        habits_(*habits),
+        operations_(*operations),
+        dispatcher_(*dispatcher),
+        connections_(*connections) {}
+
+  bool IsOnThisMachine(const proto::ServerEntry& server) const;
+  Link* HomeOf(const Shard& shard) const;
+  // Returns true if it has placed a new operation at a backup.
+  [[gnu::noinline]] bool SendsHome(PendingOperation* operation);
+  // Sees every reply first. Returns true if a backup has refused the operation,
+  // which is now placed at the primary.
+  [[gnu::noinline]] bool LeavesHome(Link* link, PendingOperation* operation,
+                                    wire::Reply* reply, uint64_t asked_epoch,
+                                    int64_t sent_ns);
+  // Call it at `due_ns`.
+  [[gnu::noinline]] void LeaveSilentHomes();
+  int64_t due_ns() const { return home_due_ns_; }
+  uint64_t gets_at_backups() const { return gets_at_backups_; }
+
+ private:
+  void ConnectHome(Link* home, int64_t now_ns);
+
+  Env& env_;
+  ClusterView& cluster_;
+  const HeldTicket& ticket_;
+  ReadHabits& habits_;
+  Operations& operations_;
+  Dispatcher& dispatcher_;
+  Connections& connections_;
+
+  int64_t home_due_ns_ = INT64_MAX;  // no get at a backup is overdue before
+  uint64_t gets_at_backups_ = 0;
+};
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_CORE_TRANSPORT_HOME_READS_H_

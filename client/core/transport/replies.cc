@@ -1,0 +1,388 @@
+#include "client/core/transport/replies.h"
+
+#include <algorithm>
+#include <cstring>
+#include <string_view>
+
+#include "absl/strings/str_cat.h"
+#include "client/base/key_list.h"
+#include "client/base/scan_page.h"
+#include "client/base/statuses.h"
+#include "common/integer_text.h"
+#include "common/units.h"
+#include "proto/request_traits.h"
+#include "proto/shard_counts.h"
+
+namespace whale::client {
+namespace {
+
+using wire::RequestType;
+using wire::Result;
+
+// A shard is set up in less time than so many tries take. If a server still
+// refuses, the shard may have moved to other servers.
+constexpr uint32_t kTriesBeforeMap = 8;
+// A server without room for a long put READs the next values instead. Puts wait
+// for room in their turn then.
+constexpr int64_t kLongPutPauseNs = 1'000'000'000;
+
+// Whether this result is possible for a request of that type.
+bool ResultFits(Result result, RequestType type) {
+  switch (result) {
+    case Result::kNotFound:
+      return type == RequestType::kGet || type == RequestType::kReadLog ||
+             wire::Is<wire::kWrites>(type);
+    case Result::kCompareFailed:
+    case Result::kTooLong:
+    case Result::kWrongType:
+      return wire::Is<wire::kWrites>(type);
+    case Result::kNotANumber:
+    case Result::kOverflow:
+      return type == RequestType::kIncrement;
+    case Result::kMoved:
+      return type == RequestType::kGet || wire::Is<wire::kWrites>(type);
+    case Result::kBufferTooSmall:
+      return type == RequestType::kGet;
+    default:
+      return result <= Result::kForbidden;
+  }
+}
+
+// Whether the message is as long as its header says and within the limits.
+// `room_bytes`: the buffer that was granted.
+bool LengthsFit(const wire::Reply& reply, size_t message_bytes,
+                uint64_t room_bytes) {
+  const size_t body = message_bytes - sizeof(reply);
+  if (reply.result == Result::kBufferTooSmall) {
+    return body == 0 && reply.value_bytes > 0 &&
+           reply.value_bytes <= kMaxValueBytes;
+  }
+  if (reply.result != Result::kOk) return body == 0;
+  if (!wire::Is<wire::kBodyReply>(reply.type)) {
+    return body == reply.value_bytes && body <= 1 + kMaxOldValueBytes;
+  }
+  if (reply.value_bytes > kMaxValueBytes &&
+      reply.type != RequestType::kReadLog) {
+    return false;
+  }
+  return body == reply.value_bytes ||
+         (body == 0 && reply.value_bytes <= room_bytes);
+}
+
+// Increments and appends are answered with a number.
+bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
+  return reply.result != Result::kOk ||
+         ParseInteger(
+             {reinterpret_cast<const char*>(message.data) + sizeof(reply),
+              reply.value_bytes})
+             .has_value();
+}
+
+}  // namespace
+
+void Replies::OnReply(Link* link, const fabric::Event& event) {
+  if (event.length_bytes < sizeof(wire::Reply) ||
+      link->state != Link::State::kReady) {
+    connections_.LoseLink(link, "it sent a malformed reply");
+    return;
+  }
+  wire::Reply reply;
+  std::memcpy(&reply, event.data, sizeof(reply));
+  Attempt* attempt = attempts_.FindAttempt(link, reply.tag);
+  if (attempt == nullptr) return;  // a second answer; the first one counted
+  const uint64_t room_bytes =
+      attempt->range == nullptr ? 0 : attempt->range->length_bytes;
+  if (reply.type != attempt->type || !ResultFits(reply.result, reply.type) ||
+      !LengthsFit(reply, event.length_bytes, room_bytes) ||
+      (wire::Is<wire::kNumberReply>(reply.type) &&
+       !IsAnswerToUpdate(reply, event))) {
+    connections_.LoseLink(link, "it sent a malformed reply");
+    return;
+  }
+  if (reply.type == RequestType::kList) [[unlikely]] {
+    const auto result = TakeListReply(*attempt, event, reply.result);
+    if (!result) {
+      return connections_.LoseLink(link, "it sent a malformed reply");
+    }
+    reply.result = *result;
+  }
+  link->failures = 0;
+  PendingOperation* operation = attempt->operation;
+  if (operation == nullptr) {
+    OnLateReply(attempt, reply);
+    return;
+  }
+  if (wire::Is<wire::kBodyReply>(reply.type) && reply.result == Result::kOk) {
+    const bool in_buffer =
+        event.length_bytes == sizeof(reply) && reply.value_bytes > 0;
+    const std::byte* value = in_buffer ? memory_.buffer.Data(*attempt->range)
+                                       : event.data + sizeof(reply);
+    // Cheaper than assign, which allows for an overlap.
+    operation->result.value.clear();
+    operation->result.value.append(reinterpret_cast<const char*>(value),
+                                   reply.value_bytes);
+    if ((in_buffer || room_bytes > 0) && reply.type == RequestType::kGet &&
+        event.length_bytes <= fabric::kMaxMessageBytes) {
+      // A small value means that the next ones may well be small, too. After a
+      // long message, the server may have no room for another.
+      memory_.room_guess_bytes = in_buffer ? attempt->range->length_bytes : 0;
+    }
+  } else if (reply.result == Result::kOk && reply.value_bytes > 0) {
+    operation->result.value.assign(
+        reinterpret_cast<const char*>(event.data) + sizeof(reply),
+        reply.value_bytes);
+  }
+  const uint64_t asked_epoch = attempt->epoch;
+  const int64_t sent_ns = attempt->sent_ns;
+  operation->attempt = nullptr;
+  operation->stage = Stage::kFree;
+  operation->failure.server = link->server;
+  attempts_.ReleaseAttempt(attempt);
+  if (env_.has_costly_packets() &&
+      home_reads_.LeavesHome(link, operation, &reply, asked_epoch, sent_ns)) {
+    return;
+  }
+  OnAnswer(operation, reply, asked_epoch);
+}
+
+std::optional<wire::Result> Replies::TakeListReply(const Attempt& attempt,
+                                                   const fabric::Event& event,
+                                                   wire::Result result) {
+  --attempt.link->lists;
+  attempt.link->queue.PushFront(attempt.link->held_scans);
+  const PendingOperation* const operation = attempt.operation;
+  if (result != wire::Result::kOk || operation == nullptr) return result;
+  const std::string_view bytes(
+      reinterpret_cast<const char*>(event.data) + sizeof(wire::Reply),
+      event.length_bytes - sizeof(wire::Reply));
+  if ((operation->flags & wire::kOrdered) == 0) {
+    return IsKeyPage(bytes) ? std::optional(result) : std::nullopt;
+  }
+  const std::optional<PageView> page = ReadScanPage(bytes, operation->key);
+  if (!page) return std::nullopt;
+  // The merge plans by the map, so it must not get a page from ahead of it.
+  const ShardCounts counts = CountsOf(cluster_.map());
+  const bool fits_map = page->range() == RangeOf(operation->shard->number,
+                                                 counts.first, counts.routed);
+  return fits_map ? result : wire::Result::kWrongEpoch;
+}
+
+// Its operation has expired or was retried elsewhere.
+void Replies::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
+  if (attempt->type == RequestType::kShowTicket &&
+      reply.result != Result::kOk) {
+    attempt->link->shown_key = 0;  // again
+  }
+  if (attempt->link->abandoned.OnReply(reply.tag)) {
+    attempt->link->queue.PushFront(attempt->link->held_writes);
+  }
+  attempts_.ReleaseAttempt(attempt);
+}
+
+void Replies::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
+                       uint64_t asked_epoch) {
+  operation->failure.obstacle = Obstacle::kAnswered;
+  operation->failure.result = reply.result;
+  operation->failure.reason = static_cast<wire::Reason>(reply.detail);
+  if (operation->is_internal) {
+    sessions_.OnInternalAnswer(operation, reply.result);
+    return;
+  }
+  switch (reply.result) {
+    case Result::kOk:
+    case Result::kNotFound:
+    case Result::kCompareFailed:
+    case Result::kDataLoss:
+    case Result::kNotANumber:
+    case Result::kOverflow:
+    case Result::kTooLong:
+    case Result::kWrongType:
+      // From an epoch that this request has left behind: it need not hold in
+      // the epoch that was asked (protocol, section 9).
+      if (reply.epoch < asked_epoch) {
+        operation->in_doubt |= operation->is_write;
+        operation->failure.result = Result::kWrongEpoch;
+        operation->result.value.clear();
+        dispatcher_.OnWrongEpoch(operation);
+      } else {
+        OnOutcome(operation, reply);
+      }
+      break;
+    case Result::kEpochEnded:
+      operation->in_doubt |= operation->is_write;
+      dispatcher_.OnWrongEpoch(operation);
+      break;
+    case Result::kWrongEpoch:
+      dispatcher_.OnWrongEpoch(operation);
+      break;
+    case Result::kNotServing:
+      if (operation->any_replica && !operation->to_primary &&
+          operation->replica == 0) {
+        operation->to_primary = true;
+        dispatcher_.Place(operation);
+      } else {
+        dispatcher_.OnWrongEpoch(operation);
+      }
+      break;
+    case Result::kUnavailable:
+      if (operation->failure.reason == wire::Reason::kStarting &&
+          operation->failures >= kTriesBeforeMap) {
+        cluster_.WantMap();
+      }
+      operations_.BackOff(operation);
+      break;
+    case Result::kResourceExhausted:
+      OnResourceExhausted(operation);
+      break;
+    case Result::kBufferTooSmall:
+      OnRoomNeeded(operation, reply);
+      break;
+    case Result::kUnknownSession:
+      OnUnknownSession(operation);
+      break;
+    case Result::kMoved:
+      dispatcher_.OnMoved(operation);
+      break;
+    case Result::kInvalid:
+      OnInvalid(operation);
+      break;
+    case Result::kForbidden:
+      OnForbidden(operation);
+      break;
+  }
+}
+
+void Replies::OnOutcome(PendingOperation* operation, const wire::Reply& reply) {
+  operation->result.version = reply.version;
+  operation->result.typed = (reply.detail & wire::kFoundTyped) != 0;
+  operation->result.watermark = reply.lsn;
+  operation->result.lifetime_ms = reply.lifetime_ms;
+  if (reply.lifetime_ms != 0) {
+    operation->result.expires_ms = wire::ExpiresAtOf(reply);
+  }
+  switch (reply.result) {
+    case Result::kOk:
+      OnSuccess(operation, reply);
+      break;
+    case Result::kNotFound:
+      operation->shard->seen_lsn =
+          std::max(operation->shard->seen_lsn, reply.lsn);
+      dispatcher_.Finish(operation, NotFoundStatus());
+      break;
+    case Result::kCompareFailed:
+    case Result::kNotANumber:
+    case Result::kOverflow:
+    case Result::kTooLong:
+    case Result::kWrongType:
+      operation->shard->seen_lsn =
+          std::max(operation->shard->seen_lsn, reply.lsn);
+      dispatcher_.Finish(operation, NoEffectStatus(*operation, reply));
+      break;
+    default:
+      dispatcher_.Finish(operation, DataLossStatus(*operation));
+  }
+}
+
+// An acknowledged write at LSN x is below every watermark from x + 1 on.
+void Replies::OnSuccess(PendingOperation* operation, const wire::Reply& reply) {
+  Shard& shard = *operation->shard;
+  if (operation->type == RequestType::kWaitReplicated) {
+    shard.replicated_lsn = std::max(shard.replicated_lsn, operation->argument);
+  } else {
+    shard.seen_lsn = std::max({shard.seen_lsn, reply.lsn, reply.version + 1});
+  }
+  if (operation->is_write) {
+    operation->result.copies = reply.copies;
+    shard.written_lsn = std::max(shard.written_lsn, reply.version + 1);
+    if ((operation->flags & wire::kFullDurability) != 0) {
+      shard.replicated_lsn = std::max(shard.replicated_lsn, reply.version + 1);
+    }
+  }
+  dispatcher_.Finish(operation, absl::OkStatus());
+}
+
+void Replies::OnRoomNeeded(PendingOperation* operation,
+                           const wire::Reply& reply) {
+  if (operation->max_value_bytes != 0 &&
+      reply.value_bytes > operation->max_value_bytes) {
+    operation->result.version = reply.value_bytes;
+    return dispatcher_.Finish(operation, absl::OutOfRangeError(""));
+  }
+  if (reply.value_bytes > memory_.buffer.capacity_bytes()) {
+    dispatcher_.Finish(operation, absl::ResourceExhaustedError(absl::StrCat(
+                                      "the value has ", reply.value_bytes,
+                                      " bytes and this client's buffer only ",
+                                      memory_.buffer.capacity_bytes(),
+                                      "; raise buffer_bytes")));
+    return;
+  }
+  operation->room_bytes = reply.value_bytes;
+  operation->room_is_guess = false;
+  dispatcher_.Place(operation);
+}
+
+// The server has executed nothing of this request now, but may have done so
+// earlier, before the session ended.
+void Replies::OnUnknownSession(PendingOperation* operation) {
+  if (operation->number == 0) {
+    OnInvalid(operation);
+    return;
+  }
+  sessions_.OnEnded(*operation);
+  if (operation->in_doubt) {
+    dispatcher_.FinishInDoubt(operation);
+    return;
+  }
+  sessions_.ReleaseNumber(operation);
+  dispatcher_.Place(operation);
+}
+
+// Replicas that are behind catch up soon. Only deletes make room in a pool that
+// is full of live data, so waiting for that is the caller's decision.
+void Replies::OnResourceExhausted(PendingOperation* operation) {
+  const wire::Reason reason = operation->failure.reason;
+  if (reason == wire::Reason::kQueueFull && operation->value_bytes > 0) {
+    operation->link->long_puts_from_ns = env_.now_ns() + kLongPutPauseNs;
+  }
+  if ((reason != wire::Reason::kPoolFull &&
+       reason != wire::Reason::kScanMemory) ||
+      operation->in_doubt) {
+    operations_.BackOff(operation);
+    return;
+  }
+  dispatcher_.Finish(operation,
+                     absl::ResourceExhaustedError(absl::StrCat(
+                         "nothing happened: ", errors_.Describe(*operation))));
+}
+
+void Replies::OnInvalid(PendingOperation* operation) {
+  if (operation->in_doubt) {
+    dispatcher_.FinishInDoubt(operation);
+    return;
+  }
+  dispatcher_.Finish(operation,
+                     absl::InvalidArgumentError(absl::StrCat(
+                         "server ", operation->failure.server,
+                         " refused the request as malformed or over its "
+                         "limits; use matching releases")));
+}
+
+void Replies::OnForbidden(PendingOperation* operation) {
+  if (operation->in_doubt) {
+    dispatcher_.FinishInDoubt(operation);
+    return;
+  }
+  // The session belongs to another ticket, which this client had before.
+  if (operation->number != 0 &&
+      wire::ClientOf(operation->session) != ticket_.pass().ticket.holder) {
+    OnUnknownSession(operation);
+    return;
+  }
+  dispatcher_.Finish(operation,
+                     absl::PermissionDeniedError(absl::StrCat(
+                         "server ", operation->failure.server,
+                         " says that this client's ticket does not permit the "
+                         "request")));
+}
+
+}  // namespace whale::client

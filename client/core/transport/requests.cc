@@ -1,0 +1,306 @@
+#include "client/core/transport/requests.h"
+
+#include <algorithm>
+#include <cstring>
+#include <span>
+
+#include "absl/strings/str_cat.h"
+#include "client/core/state/program_memory.h"
+#include "common/check.h"
+#include "common/planted_bug.h"
+#include "common/units.h"
+#include "proto/get_bundle.h"
+#include "proto/long_messages.h"
+#include "proto/scan_page.h"
+
+namespace whale::client {
+namespace {
+
+static_assert(sizeof(wire::Request) + kMaxKeyBytes + wire::kMaxLongValueBytes <=
+              fabric::kMaxLongMessageBytes);
+static_assert(sizeof(wire::Request) + kMaxKeyBytes +
+                  wire::kMaxPieces * sizeof(wire::BufferGrant) <=
+              fabric::kMaxMessageBytes);
+
+// The header of the operation's next request. REQUIRES: it has a link.
+[[gnu::always_inline]] inline wire::Request RequestOf(
+    const PendingOperation& operation, uint64_t tag) {
+  wire::Request request = {};
+  request.type = operation.type;
+  request.flags = operation.flags;
+  request.shard = operation.shard->number;
+  request.key_bytes = static_cast<uint16_t>(operation.key.size());
+  request.value_bytes = operation.value_bytes;
+  request.expected_bytes = operation.expected_bytes;
+  request.tag = tag;
+  request.epoch = operation.shard->epoch;
+  request.session = operation.session;
+  request.request = operation.number;
+  if (operation.number != 0) {
+    // The window is that of the shard's present session.
+    request.unsettled =
+        operation.session == operation.shard->session
+            ? operation.shard->window.UnsettledBefore(operation.number)
+            : wire::kSessionWindow - 1;
+  }
+  request.argument = (operation.flags & wire::kSessionRead) != 0
+                         ? operation.shard->seen_lsn
+                         : operation.argument;
+  if (operation.lifetime_ms != 0) {
+    const bool is_absolute =
+        operation.expires_ms != 0 &&
+        (operation.link->features & wire::kTakesExpiresAt) != 0;
+    request.lifetime_ms =
+        is_absolute
+            ? wire::TtlWithMoment(operation.lifetime_ms, operation.expires_ms)
+            : operation.lifetime_ms;
+  }
+  return request;
+}
+
+}  // namespace
+
+void Sender::PumpLinks() {
+  for (const auto& link : cluster_.links()) {
+    if (!link->queue.empty()) PumpLink(link.get());
+  }
+  if (memory_.waits.may_have_waiters()) [[unlikely]] {
+    ServeBufferWaiters();
+    for (const auto& link : cluster_.links()) {
+      if (!link->queue.empty()) PumpLink(link.get());
+    }
+  }
+  if (unflushed_) env_.fabric().FlushMessages();
+  unflushed_ = false;
+}
+
+void Sender::PumpLink(Link* link) {
+  if (link->state == Link::State::kIdle) {
+    if (link->address.empty()) {
+      dispatcher_.Disperse(link);
+    } else if (env_.now_ns() >= link->retry_at_ns && ticket_.exists()) {
+      connections_.Connect(link);
+    }
+  }
+  if (link->state != Link::State::kReady) return;
+  link->send_queue_full = false;
+  while (PendingOperation* operation = link->queue.Next()) {
+    if (!link->abandoned.empty() && attempts_.HoldsBack(link, operation)) {
+      continue;
+    }
+    switch (Send(link, operation)) {
+      case SendResult::kSent:
+        break;
+      case SendResult::kLinkBlocked:
+        link->send_queue_full = true;
+        return;
+      case SendResult::kNoBuffer:
+        memory_.waits.Wait(operation);
+        break;
+    }
+  }
+}
+
+void Sender::ServeBufferWaiters() {
+  memory_.waits.Serve(env_.now_ns(), [this](PendingOperation* operation) {
+    if (operation->range == nullptr) {
+      return dispatcher_.Finish(operation, memory_.buffer.status());
+    }
+    operations_.Unplace(operation);
+    dispatcher_.Place(operation);
+  });
+}
+
+// Values that cannot be sent at present wait on the heap instead.
+void Sender::ReclaimBuffer() {
+  for (PendingOperation* operation = operations_.unfinished().front();
+       operation != nullptr;
+       operation = operations_.unfinished().Next(operation)) {
+    if (operation->stage != Stage::kLink ||
+        operation->link->state != Link::State::kReady) {
+      memory_.waits.Reclaim(operation, env_.now_ns());
+    }
+  }
+}
+
+bool Sender::IsLongPut(const PendingOperation& operation) const {
+  const Link& link = *operation.link;
+  return env_.now_ns() >= link.long_puts_from_ns &&
+         (env_.fabric().HasRoomForLongMessage(link.connection) ||
+          Planted("long-put-to-old-server"));
+}
+
+// What the request grants; the attempt's own hold on it.
+Sender::SendResult Sender::PrepareBuffer(PendingOperation* operation,
+                                         BufferRange** range) {
+  *range = nullptr;
+  if (operation->range == nullptr) {
+    if (operation->room_bytes == 0 &&
+        (env_.FitsInline(operation->key.size(), operation->value.size()) ||
+         (env_.MayBeLongPut(operation->value.size()) &&
+          IsLongPut(*operation)))) {
+      return SendResult::kSent;
+    }
+    if (!memory_.waits.TryGive(operation, env_.now_ns())) {
+      if (!operation->room_is_guess) return SendResult::kNoBuffer;
+      operation->room_bytes = 0;  // do without; the answer tells the size
+      return SendResult::kSent;
+    }
+  }
+  *range = operation->range;
+  if (operation->room_bytes == 0) {
+    memory_.buffer.Hold(*range);
+  } else {
+    operation->range = nullptr;  // each attempt has its own space for a reply
+  }
+  return SendResult::kSent;
+}
+
+Sender::SendResult Sender::Send(Link* link, PendingOperation* operation) {
+  if (attempts_.is_full()) {
+    return SendResult::kLinkBlocked;
+  }
+  if (operation->pieces != nullptr) return SendPieces(link, operation);
+  if (operation->type == wire::RequestType::kList) [[unlikely]] {
+    return SendList(link, operation);
+  }
+  // An older server would take the list of keys for one key.
+  if ((link->features & wire::kServesBundles) == 0 &&
+      wire::IsBundle(operation->type, operation->flags)) [[unlikely]] {
+    bundler_.OnOldServer(env_.now_ns());
+    dispatcher_.Finish(
+        operation, absl::OkStatus());  // without entries, so each goes alone
+    return SendResult::kSent;
+  }
+  BufferRange* range = nullptr;
+  const SendResult prepared = PrepareBuffer(operation, &range);
+  if (prepared != SendResult::kSent) return prepared;
+  const size_t size = sizeof(wire::Request) +
+                      (range != nullptr ? sizeof(wire::BufferGrant) : 0) +
+                      operation->key.size() + operation->value.size();
+  std::byte* out = env_.fabric().BeginMessage(link->connection, size);
+  if (out == nullptr) {
+    if (range != nullptr) memory_.waits.Release(range, env_.now_ns());
+    return SendResult::kLinkBlocked;
+  }
+  const Attempt* attempt = attempts_.BeginAttempt(link, operation, range);
+  WriteMessage(*operation, Attempts::TagOf(*attempt), range, out);
+  EndMessage(*link, size);
+  return SendResult::kSent;
+}
+
+inline void Sender::WriteMessage(const PendingOperation& operation,
+                                 uint64_t tag, const BufferRange* range,
+                                 std::byte* out) {
+  wire::Request request = RequestOf(operation, tag);
+  if (range != nullptr) request.flags |= wire::kHasBuffer;
+  std::memcpy(out, &request, sizeof(request));
+  out += sizeof(request);
+  if (range != nullptr) {
+    const uint64_t length = operation.range != nullptr ? operation.value_bytes
+                                                       : range->length_bytes;
+    const wire::BufferGrant grant = memory_.buffer.MakeGrant(*range, length);
+    std::memcpy(out, &grant, sizeof(grant));
+    out += sizeof(grant);
+  }
+  std::copy_n(operation.key.data(),
+              operation.key.size() + operation.value.size(),
+              reinterpret_cast<char*>(out));
+}
+
+Sender::SendResult Sender::SendPieces(Link* link, PendingOperation* operation) {
+  if (!operation->value.empty() &&
+      !memory_.waits.TryGive(operation, env_.now_ns())) {
+    return SendResult::kNoBuffer;
+  }
+  const std::span pieces(operation->pieces->pieces);
+  const size_t size = sizeof(wire::Request) + operation->key.size() +
+                      pieces.size() * sizeof(wire::BufferGrant);
+  std::byte* out = env_.fabric().BeginMessage(link->connection, size);
+  if (out == nullptr) return SendResult::kLinkBlocked;
+  if (operation->range != nullptr) memory_.buffer.Hold(operation->range);
+  const uint64_t tag = Attempts::TagOf(
+      *attempts_.BeginAttempt(link, operation, operation->range));
+  operation->pieces->attempts.emplace_back(link, tag);
+  link->has_sent_pieces = true;
+
+  const auto append = [&out](const void* data, size_t length_bytes) {
+    std::memcpy(out, data, length_bytes);
+    out += length_bytes;
+  };
+  wire::Request request = RequestOf(*operation, tag);
+  request.flags |= wire::kHasBuffer;
+  append(&request, sizeof(request));
+  for (const ProgramMemory::Piece& piece : pieces) {
+    // Pieces outside registered memory make up the value in the buffer.
+    WHALE_CHECK(piece.region != nullptr || operation->range != nullptr);
+    const wire::BufferGrant grant =
+        piece.region != nullptr
+            ? memory_.program.MakeGrant(piece)
+            : memory_.buffer.MakeGrant(*operation->range, piece.length_bytes,
+                                       piece.offset);
+    append(&grant, sizeof(grant));
+    if (&piece == &pieces.front()) {
+      append(operation->key.data(), operation->key.size());
+    }
+  }
+  EndMessage(*link, size);
+  return SendResult::kSent;
+}
+
+Sender::SendResult Sender::SendList(Link* link, PendingOperation* operation) {
+  const bool is_scan = (operation->flags & wire::kOrdered) != 0;
+  if (is_scan && (link->features & wire::kServesScans) == 0) {
+    dispatcher_.Finish(operation,
+                       absl::UnimplementedError(absl::StrCat(
+                           "server ", link->server,
+                           " is of a release without ordered scans; upgrade "
+                           "it, or list the keys")));
+    return SendResult::kSent;
+  }
+  if (is_scan && link->lists >= ((link->features & wire::kJoinsScans) != 0
+                                     ? wire::kMaxJoinedScans
+                                     : wire::kMaxListsPerClient)) {
+    OperationQueue::Remove(operation);
+    link->held_scans.PushBack(operation);
+    return SendResult::kSent;
+  }
+  const size_t size =
+      sizeof(wire::Request) + operation->key.size() + operation->value.size();
+  std::byte* out = env_.fabric().BeginMessage(link->connection, size);
+  if (out == nullptr) return SendResult::kLinkBlocked;
+  const Attempt* attempt = attempts_.BeginAttempt(link, operation, nullptr);
+  WriteMessage(*operation, Attempts::TagOf(*attempt), nullptr, out);
+  EndMessage(*link, size);
+  ++link->lists;
+  return SendResult::kSent;
+}
+
+void Sender::ShowTickets() {
+  for (const auto& link : cluster_.links()) {
+    if (link->state == Link::State::kReady &&
+        link->shown_key != ticket_.pass().ticket.key &&
+        link->queue.has_credit()) {
+      ShowTicket(link.get());
+    }
+  }
+}
+
+// Nobody waits for the answer: without it, the server closes the connection
+// when the old ticket ends.
+void Sender::ShowTicket(Link* link) {
+  const wire::Hello hello = connections_.MakeHello(*link);
+  wire::Request request = {};
+  request.type = wire::RequestType::kShowTicket;
+  request.value_bytes = sizeof(hello);
+  std::byte* out = env_.fabric().BeginMessage(link->connection,
+                                              sizeof(request) + sizeof(hello));
+  if (out == nullptr) return;
+  request.tag = Attempts::TagOf(*attempts_.BeginUnawaited(link, request.type));
+  std::memcpy(out, &request, sizeof(request));
+  std::memcpy(out + sizeof(request), &hello, sizeof(hello));
+  EndMessage(*link, sizeof(request) + sizeof(hello));
+  link->shown_key = ticket_.pass().ticket.key;
+}
+
+}  // namespace whale::client

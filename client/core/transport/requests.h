@@ -1,0 +1,82 @@
+// From queue to fabric: credits, the client's buffer, the message itself.
+//
+// Only this class sends messages.
+//
+// Thread-safety: that of its core.
+#ifndef WHALE_CLIENT_CORE_TRANSPORT_REQUESTS_H_
+#define WHALE_CLIENT_CORE_TRANSPORT_REQUESTS_H_
+
+#include <cstddef>
+#include <cstdint>
+
+#include "client/core/route/dispatcher.h"
+#include "client/core/route/get_bundler.h"
+#include "client/core/state/attempts.h"
+#include "client/core/state/cluster_view.h"
+#include "client/core/state/env.h"
+#include "client/core/state/held_ticket.h"
+#include "client/core/state/link.h"
+#include "client/core/state/operation.h"
+#include "client/core/state/operations.h"
+#include "client/core/state/value_memory.h"
+#include "client/core/transport/connections.h"
+
+namespace whale::client {
+
+class Sender {
+ public:
+  Sender(const Env* env, ValueMemory* memory, const ClusterView* cluster,
+         const HeldTicket* ticket, Attempts* attempts, Operations* operations,
+         Dispatcher* dispatcher, Connections* connections, GetBundler* bundler)
+      : env_(*env),
+        memory_(*memory),
+        cluster_(*cluster),
+        ticket_(*ticket),
+        attempts_(*attempts),
+        operations_(*operations),
+        dispatcher_(*dispatcher),
+        connections_(*connections),
+        bundler_(*bundler) {}
+
+  // Sends all that may be sent now, and connects where operations wait.
+  void PumpLinks();
+  // Shows a renewed ticket on open connections. The next PumpLinks flushes
+  // that.
+  void ShowTickets();
+  void ReclaimBuffer();
+
+ private:
+  enum class SendResult : uint8_t { kSent, kLinkBlocked, kNoBuffer };
+
+  void EndMessage(const Link& link, size_t size) {
+    env_.fabric().EndMessage(link.connection, size);
+    unflushed_ = true;
+  }
+  void PumpLink(Link* link);
+  [[gnu::noinline]] void ServeBufferWaiters();
+  [[gnu::noinline]] bool IsLongPut(const PendingOperation& operation) const;
+  SendResult PrepareBuffer(PendingOperation* operation, BufferRange** range);
+  SendResult Send(Link* link, PendingOperation* operation);
+  [[gnu::always_inline]] inline void WriteMessage(
+      const PendingOperation& operation, uint64_t tag, const BufferRange* range,
+      std::byte* out);
+  SendResult SendPieces(Link* link, PendingOperation* operation);
+  SendResult SendList(Link* link, PendingOperation* operation);
+  void ShowTicket(Link* link);
+
+  const Env& env_;
+  ValueMemory& memory_;
+  const ClusterView& cluster_;
+  const HeldTicket& ticket_;
+  Attempts& attempts_;
+  Operations& operations_;
+  Dispatcher& dispatcher_;
+  Connections& connections_;
+  GetBundler& bundler_;
+
+  bool unflushed_ = false;
+};
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_CORE_TRANSPORT_REQUESTS_H_

@@ -1,0 +1,35 @@
+#include "client/sdk/internals.h"
+
+#include "client/sdk/sdk_impl.h"
+
+namespace whale {
+
+client::Core& ClientInternals::CoreOf(Client& client) {
+  return client.impl_->core();
+}
+
+void ClientInternals::GetInto(Client& client, std::string_view key,
+                              client::ReadSink* sink, uint32_t index,
+                              uint32_t max_value_bytes) {
+  Client::Impl& impl = *client.impl_;
+  impl.GetInto(key, {.timeout_ns = impl.timeout_ns()}, sink, index,
+               max_value_bytes);
+}
+
+void ClientInternals::GetInto(Client& client, std::string_view key,
+                              const ReadOptions& options,
+                              client::ReadSink* sink, uint32_t index,
+                              uint32_t max_value_bytes) {
+  Client::Impl& impl = *client.impl_;
+  impl.GetInto(key, impl.GetOptionsOf(options), sink, index, max_value_bytes);
+}
+
+bool ClientInternals::UsesSockets(const Client& client) {
+  return client.impl_->uses_sockets();
+}
+
+void ClientInternals::SkipNextLook(Client& client) {
+  client.impl_->SkipNextLook();
+}
+
+}  // namespace whale
