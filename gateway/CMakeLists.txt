@@ -5,11 +5,11 @@ pkg_check_modules(LUA REQUIRED IMPORTED_TARGET GLOBAL lua5.1-cjson lua5.1-bitop 
 # The encoding of hashes and sets, which `whale load` also writes.
 whale_library(whale_collection SOURCES collection.cc DEPS whale_common absl::flat_hash_map)
 whale_library(whale_gateway_commands
-  SOURCES arguments.cc call.cc database.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
+  SOURCES arguments.cc call.cc keyspace.cc dispatch.cc entry.cc glob.cc lifetime_arguments.cc
           mutation.cc numbers.cc reply.cc reply_queue.cc request_parser.cc scan_cursor.cc
           peers.cc readiness.cc script_scans.cc sentinel_addresses.cc shared_scripts.cc commands/sentinel.cc
           script_cache.cc session.cc slow_log.cc stats.cc transaction.cc words.cc
-          fetch_budget.cc get_run.cc mget_reads.cc exec/attempt_limits.cc
+          fetch_budget.cc get_run.cc mget_reads.cc key_order.cc slow_calls.cc exec/command_step.cc exec/attempt_limits.cc
           exec/attempt.cc exec/draft.cc exec/draft_keys.cc exec/executor.cc exec/key_by_key.cc
           exec/deadlines.cc exec/key_lists.cc exec/key_queues.cc exec/overload.cc exec/step.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc lua/pattern_trial.cc

@@ -6,6 +6,7 @@
 #include "common/reserved_keys.h"
 #include "common/units.h"
 #include "gateway/database_keys.h"
+#include "gateway/keyspace.h"
 #include "gateway/numbers.h"
 
 namespace whale::gateway {
@@ -71,12 +72,6 @@ int TargetDatabaseOf(const Call& call, int database) {
     }
   }
   return database;
-}
-
-std::optional<int> ParseDatabase(std::string_view text) {
-  const int64_t number = ParseInteger(text).value_or(-1);
-  if (number < 0 || number >= kDatabaseCount) return std::nullopt;
-  return static_cast<int>(number);
 }
 
 }  // namespace whale::gateway

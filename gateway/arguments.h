@@ -37,9 +37,6 @@ std::string WhyNotStorable(const Call& call, int database);
 // The database of the second key of a kNamesDatabase command.
 int TargetDatabaseOf(const Call& call, int database);
 
-// Returns nullopt if the text is not the number of a database.
-std::optional<int> ParseDatabase(std::string_view text);
-
 }  // namespace whale::gateway
 
 #endif  // WHALE_GATEWAY_ARGUMENTS_H_

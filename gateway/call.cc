@@ -6,13 +6,9 @@
 #include "absl/random/random.h"
 #include "absl/strings/match.h"
 #include "common/planted_bug.h"
-#include "gateway/arguments.h"
 #include "gateway/command.h"
 #include "gateway/exec/draft.h"
-#include "gateway/get_run.h"
-#include "gateway/mget_reads.h"
 #include "gateway/numbers.h"
-#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -22,11 +18,11 @@ constexpr size_t kKeptArguments = 256;
 
 }  // namespace
 
-Call::Call(Session* session) : session_(session) {}
+Call::Call(CallOwner* owner) : owner_(owner) {}
 
-Call::Call(Session* session, Draft* draft, const Command& command,
+Call::Call(CallOwner* owner, Draft* draft, const Command& command,
            std::span<const std::string_view> arguments, int database)
-    : session_(session),
+    : owner_(owner),
       draft_(draft),
       state_{&command, database, {arguments.begin(), arguments.end()}},
       has_kept_(true) {}
@@ -65,14 +61,14 @@ bool Call::Is(size_t i, std::string_view word) const {
       absl::string_view(word.data(), word.size()));
 }
 
-Facts& Call::facts() const { return session_->facts(); }
+Facts& Call::facts() const { return owner_->facts(); }
 
 Prng& Call::random() {
   thread_local Prng of_thread(absl::Uniform<uint64_t>(absl::BitGen()));
   return draft_ != nullptr ? draft_->random() : of_thread;
 }
 
-Store& Call::store() { return session_->database()->store(database()); }
+Store& Call::store() { return owner_->keyspace().store(database()); }
 
 std::string_view Call::first_key() const {
   return (*this)[command().keys.first];
@@ -83,35 +79,29 @@ void Call::CountLookup(std::string_view key, bool is_hit) {
     ++(is_hit ? draft_->effects().hits : draft_->effects().misses);
     return;
   }
-  (is_hit ? session_->stats().hits : session_->stats().misses).Add(1);
+  (is_hit ? owner_->stats().hits : owner_->stats().misses).Add(1);
   if (is_hit) OnKeyFound(key);
 }
 
 void Call::OnKeyFound(std::string_view key) {
-  session_->transaction().OnKeyFound(database(), key);
+  owner_->OnKeyFound(database(), key);
 }
 
 void Call::Finish() {
-  if (draft_ != nullptr) return;
-  const int64_t now_ns = session_->stats().now_ns();
-  if (now_ns - state_.ready_ns >= facts().slow_ns) [[unlikely]] {
-    facts().slow_log.Add(*this, now_ns);
-  }
-  step_.reset();
-  session_->OnFinished(*this);
+  if (draft_ == nullptr) owner_->OnFinished(*this);
 }
 
 // Values exist twice while their reply is made.
 bool Call::Hold(size_t bytes) {
-  return session_->replies().Hold(*this, bytes) &&
-         memory_.Reserve(session_->fetch_budget(), 2 * state_.held_bytes);
+  return HoldReply(bytes) &&
+         memory_.Reserve(owner_->fetch_budget(), 2 * state_.held_bytes);
 }
 
-void Call::Defer() { session_->Defer(*this); }
+void Call::Defer() { owner_->Defer(*this); }
 
 int64_t Call::WaitedNs() const {
-  return session_->stats().now_ns() -
-         std::max(state_.waits_since_ns, session_->progress_ns());
+  return owner_->stats().now_ns() -
+         std::max(state_.waits_since_ns, owner_->progress_ns());
 }
 
 // A command that has written a part keeps its place. Those before it have
@@ -121,9 +111,23 @@ bool Call::IsOverdue() const {
          (step_ == nullptr || !step_->has_written());
 }
 
+FetchBudget::AgeOf Call::Age() const {
+  return [this] {
+    if (IsOverdue()) return FetchBudget::Age::kOverdue;
+    return WaitedNs() > facts().deadline.timeout_ns / 2
+               ? FetchBudget::Age::kOverHalf
+               : FetchBudget::Age::kYoung;
+  };
+}
+
+bool Call::AdmitCrossGroup() {
+  return std::exchange(state_.is_admitted, true) ||
+         facts().AdmitCrossGroup(command().name);
+}
+
 void Call::OnProgress() {
-  state_.waits_since_ns = session_->stats().now_ns();
-  session_->OnProgressOf(*this);
+  state_.waits_since_ns = owner_->stats().now_ns();
+  owner_->OnProgressOf(*this);
 }
 
 int64_t Call::RequestTimeNs() const {
@@ -137,19 +141,8 @@ RequestScope Call::Requests() const {
   // timeouts.
   const bool is_fresh =
       WaitedNs() < deadline.timeout_ns / 128 || Planted("request-ignores-wait");
-  return {&session_->database()->cluster(),
+  return {&owner_->keyspace().cluster(),
           is_fresh ? 0 : deadline.reply_ns() - RequestTimeNs()};
-}
-
-void Call::ReadAsMGet() {
-  if (mget_ == nullptr) mget_ = std::make_unique<MGetReads>(this);
-  mget_->Start();
-}
-
-void Call::ReadAsRun() {
-  if (run_ == nullptr || run_->is_split())
-    run_ = std::make_shared<GetRun>(this);
-  run_->Start();
 }
 
 std::optional<int> Call::DatabaseAt(size_t argument) {
@@ -160,9 +153,8 @@ std::optional<int> Call::DatabaseAt(size_t argument) {
                         : kNotAnInteger);
     return std::nullopt;
   }
-  if (*number == 0 ||
-      (draft_ != nullptr ? draft_->has_batches()
-                         : session_->database()->has_numbered())) {
+  if (*number == 0 || (draft_ != nullptr ? draft_->has_batches()
+                                         : owner_->keyspace().has_numbered())) {
     return number;
   }
   FinishWithError(
@@ -203,9 +195,8 @@ void Call::Read(Answer answer) {
     // The connection counts the reply from now on, which suffices for a short
     // one.
     const size_t bytes = reply_.text().size();
-    const bool fits = bytes <= FetchBudget::kStepBytes
-                          ? session_->replies().Hold(*this, bytes)
-                          : Hold(bytes);
+    const bool fits =
+        bytes <= FetchBudget::kStepBytes ? HoldReply(bytes) : Hold(bytes);
     if (!fits) return Defer();
     CountLookup(first_key(), is_hit);
     Finish();
@@ -221,16 +212,7 @@ void Call::Write(const Mutation& mutation, ReplyForm form) {
         draft_->mutable_entry(database(), key, Overwrites(mutation))));
   }
   mutation_ = mutation;
-  // The store's reply would not tell WATCH whether the key was there.
-  const bool needs_read =
-      session_->transaction().WatchesAbsent(database(), key);
-  Executor& executor = session_->database()->executor();
-  if (!needs_read && executor.TryOverwrite(this, key)) return;
-  KeepMutation();
-  if (needs_read || !SuitsStore(mutation) || mutation.options.return_old) {
-    session_->replies().CountAsLargeWrite(*this);
-  }
-  executor.Write(this, key, needs_read);
+  owner_->Write(*this, key);
 }
 
 void Call::ReplyTo(const Outcome& outcome) {
@@ -245,7 +227,7 @@ Entry* Call::Update() {
 
 void Call::Adopt(std::unique_ptr<Step> step) {
   KeepArguments();
-  session_->replies().CountAsLargeWrite(*this);
+  owner_->CountAsLargeWrite(*this);
   step_ = std::move(step);
 }
 
@@ -276,6 +258,13 @@ void Call::Recycle() {
       state_.is_large_write = state_.is_finished = false;
   state_.timed_for = state_.further_gets = 0;
   state_.written_key = nullptr;
+}
+
+bool HaveSimilarDeadlines(const Call& first, const Call& next) {
+  const int64_t half_ns = first.facts().deadline.reply_ns() / 2;
+  if (first.WaitedNs() < half_ns && next.WaitedNs() < half_ns) return true;
+  return next.RequestTimeNs() <= 2 * first.RequestTimeNs() &&
+         first.RequestTimeNs() <= 2 * next.RequestTimeNs();
 }
 
 }  // namespace whale::gateway

@@ -22,6 +22,7 @@
 #include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 #include "common/prng.h"
+#include "gateway/call_owner.h"
 #include "gateway/entry.h"
 #include "gateway/fetch_budget.h"
 #include "gateway/mutation.h"
@@ -33,9 +34,7 @@ namespace whale::gateway {
 class Draft;
 class GetRun;
 class MGetReads;
-class Session;
 struct Command;
-struct Facts;
 struct Step;
 
 class Call {
@@ -67,9 +66,9 @@ class Call {
     size_t held_bytes = 0;  // by Hold
   };
 
-  explicit Call(Session* session);
+  explicit Call(CallOwner* owner);
   // A command of a transaction or script. The arguments outlive the call.
-  Call(Session* session, Draft* draft, const Command& command,
+  Call(CallOwner* owner, Draft* draft, const Command& command,
        std::span<const std::string_view> arguments, int database);
   ~Call();
   Call(const Call&) = delete;
@@ -88,7 +87,8 @@ class Call {
   // Returns true if argument `i` is this word, in any case.
   bool Is(size_t i, std::string_view word) const;
 
-  Session& session() { return *session_; }
+  CallOwner& owner() { return *owner_; }
+  Session& session() { return owner_->session(); }
   Facts& facts() const;
   // On a draft, each run of the step gets the same numbers.
   Prng& random();
@@ -114,6 +114,8 @@ class Call {
   // the client has too much to read first, or the gateway has no memory left;
   // then the call must be deferred.
   bool Hold(size_t bytes);
+  // The same for bytes that need no share of the fetch budget.
+  bool HoldReply(size_t bytes) { return owner_->Hold(*this, bytes); }
   // Drops the reply. The command's function runs again when there is space.
   // REQUIRES: the call has kept its arguments and has written nothing.
   void Defer();
@@ -123,6 +125,8 @@ class Call {
   int64_t WaitedNs() const;
   // Returns true if it is to get TRYAGAIN rather than wait any longer.
   bool IsOverdue() const;
+  // For a wait for memory, which the call outlives.
+  FetchBudget::AgeOf Age() const;
   // A part of its work is done, and more follows. Its time starts again.
   void OnProgress();
   // For requests after a wait, or after other requests.
@@ -130,21 +134,22 @@ class Call {
   // The time that they get.
   int64_t RequestTimeNs() const;
 
+  // As Facts::AdmitCrossGroup, but a call counts once, and so does an EXEC.
+  bool AdmitCrossGroup();
   // No other call of its client runs or starts meanwhile.
   bool runs_alone() const { return state_.is_exclusive; }
   // Returns the database that an argument names; or nullopt, with the call
   // finished.
   std::optional<int> DatabaseAt(size_t argument);
 
-  // These read all arguments, and finish the call. Not on a draft.
-  void ReadAsMGet();
-  void ReadAsRun();
+  // The call keeps their readers for its next use. They may be null.
+  std::shared_ptr<MGetReads>& kept_mget() { return mget_; }
+  std::shared_ptr<GetRun>& kept_run() { return run_; }
   // Null unless further GETs have joined the call, and it is running.
   GetRun* run() const {
     return state_.further_gets > 0 && !state_.is_finished ? run_.get()
                                                           : nullptr;
   }
-  void set_run(std::shared_ptr<GetRun> run) { run_ = std::move(run); }
   // These use the command's first key, and finish the call.
   void Read(Answer answer);
   // For what a mutation can say; see mutation.h. It needs no key, and refers
@@ -154,6 +159,8 @@ class Call {
   Entry* Update();
   // That of Write, without its key, while the executor has it.
   const Mutation& mutation() const { return mutation_; }
+  // As KeepArguments, for those that the mutation refers to.
+  void KeepMutation();
   // Writes the reply to Write.
   void ReplyTo(const Outcome& outcome);
 
@@ -176,10 +183,8 @@ class Call {
   std::string_view first_key() const;
   // Copies the bytes of the views, and makes them refer to the copies.
   void Keep(std::span<std::string_view> views);
-  // As KeepArguments, for those that the mutation refers to.
-  void KeepMutation();
 
-  Session* const session_;
+  CallOwner* const owner_;
   Draft* const draft_ = nullptr;
   State state_;
   std::unique_ptr<Step> step_;
@@ -189,7 +194,7 @@ class Call {
   ReplyForm reply_form_ = nullptr;
   Reply reply_;
   FetchBudget::Share memory_;
-  std::unique_ptr<MGetReads> mget_;
+  std::shared_ptr<MGetReads> mget_;
   std::shared_ptr<GetRun> run_;
 };
 
@@ -197,6 +202,10 @@ class Call {
 inline void ReplyValue(Call& call, const Entry& entry) {
   entry.exists() ? call.reply().Bulk(entry.value()) : call.reply().Null();
 }
+
+// Returns true if two calls may share a request. It ends at the earlier of
+// their deadlines, which must not make a fresh write UNCERTAIN.
+bool HaveSimilarDeadlines(const Call& first, const Call& next);
 
 }  // namespace whale::gateway
 

@@ -9,9 +9,9 @@
 #include <span>
 #include <string_view>
 
-#include "gateway/call.h"
-
 namespace whale::gateway {
+
+class Call;
 
 enum CommandFlag : uint32_t {
   kReads = 1 << 0,

@@ -1,42 +1,24 @@
-// The cluster with the rights of one token, as Redis's numbered databases.
+// The keys that one token reaches, and the executor of its writes.
 //
 // Thread-safety: none. Ownership: the store outlives this.
 #ifndef WHALE_GATEWAY_DATABASE_H_
 #define WHALE_GATEWAY_DATABASE_H_
 
-#include <array>
-#include <memory>
-
 #include "common/placement.h"
-#include "gateway/database_keys.h"
 #include "gateway/exec/executor.h"
+#include "gateway/keyspace.h"
 #include "gateway/store.h"
 
 namespace whale::gateway {
 
-class Database {
+class Database : public Keyspace {
  public:
-  explicit Database(ClusterStore* store) : store_(store), executor_(store) {}
+  explicit Database(ClusterStore* store) : Keyspace(store), executor_(store) {}
 
-  // The keys of one database, under the names that its clients use.
-  Store& store(int number) { return number == 0 ? *store_ : Open(number); }
-  // Servers before cluster version 12 would list the keys of the other
-  // databases as those of database 0.
-  bool has_numbered() const;
-
-  ClusterStore& cluster() { return *store_; }
   Executor& executor() { return executor_; }
-  // Which stored keys one step can change. Without batches, each is by itself.
-  KeyPlacement placement() const;
-  // Returns true if a group can have more than one key.
-  bool has_groups() const;
 
  private:
-  Store& Open(int number);
-
-  ClusterStore* const store_;
   Executor executor_;
-  std::array<std::unique_ptr<Store>, kDatabaseCount - 1> numbered_;
 };
 
 }  // namespace whale::gateway

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "gateway/command.h"
 
 namespace whale::gateway {
@@ -15,7 +16,7 @@ void Dispatch(Call& call) {
       return command.across(call);
     }
     if (call.state().key_hashes.size() > 1 &&
-        !call.session().database()->has_groups()) {
+        !call.owner().keyspace().has_groups()) {
       return RunAcrossGroups(call);
     }
   }
@@ -23,12 +24,25 @@ void Dispatch(Call& call) {
 }
 
 void RunAtomically(Call& call) {
-  call.session().database()->executor().Start(std::make_unique<Step>(&call));
+  call.owner().executor().Start(std::make_unique<CommandStep>(&call));
 }
 
-void RunAcrossGroups(Call& call) {
-  if (call.session().AdmitCrossGroup(call)) return call.command().across(call);
-  call.FinishWithError(kCrossGroupRefused);
+void StepInParts::Conclude() {
+  if (effects.stop != Stop::kNone) {
+    const std::string& error = call.reply().text();
+    return Fail(absl::InvalidArgumentError(error.substr(1, error.size() - 3)));
+  }
+  if (!continues) return CommandStep::Conclude();
+  Record();
+  ++parts;
+  call.OnProgress();
+  call.owner().executor().Submit(*this);
+}
+
+void StepInParts::Fail(const absl::Status& status) {
+  if (parts == 0) return CommandStep::Fail(status);
+  call.FinishWithError(absl::StrCat("UNCERTAIN ", std::string(progress()), " (",
+                                    status.message(), ")"));
 }
 
 }  // namespace whale::gateway

@@ -6,8 +6,7 @@
 
 #include "common/check.h"
 #include "common/planted_bug.h"
-#include "gateway/call.h"
-#include "gateway/facts.h"
+#include "gateway/deadline.h"
 
 namespace whale::gateway {
 namespace {
@@ -20,7 +19,7 @@ void FetchBudget::Share::ShrinkTo(size_t bytes) {
   if (bytes < bytes_ && budget_ != nullptr) budget_->Resize(*this, bytes);
 }
 
-void FetchBudget::Share::Wait(const Call& call, Done done) {
+void FetchBudget::Share::Wait(AgeOf age, Done done) {
   WHALE_CHECK(is_refused() && budget_ != nullptr);
   // A command on many keys learns its need bit by bit, and would otherwise
   // start again for each of them.
@@ -29,7 +28,7 @@ void FetchBudget::Share::Wait(const Call& call, Done done) {
   Waiters& waiters = needed_bytes_ <= kMaxSmallShareBytes
                          ? budget_->small_waiters_
                          : budget_->large_waiters_;
-  waiters.emplace(ticket_, Waiter{this, &call, std::move(done)});
+  waiters.emplace(ticket_, Waiter{this, std::move(age), std::move(done)});
 }
 
 FetchBudget::~FetchBudget() {
@@ -107,10 +106,8 @@ void FetchBudget::Grant(Waiters& waiters) {
   while (!waiters.empty()) {
     Waiter& first = waiters.begin()->second;
     Share& share = *first.share;
-    const bool may_exceed =
-        MayExceed(share, share.needed_bytes_) &&
-        (!is_draining_ ||
-         first.call->WaitedNs() > first.call->facts().deadline.timeout_ns / 2);
+    const bool may_exceed = MayExceed(share, share.needed_bytes_) &&
+                            (!is_draining_ || first.age() != Age::kYoung);
     const bool fits = Fits(share, share.needed_bytes_);
     if (!fits && !may_exceed) return;
     // Beyond the limit it grows as it needs, since its estimate may be too
@@ -129,7 +126,7 @@ void FetchBudget::FailOverdue() {
   for (Waiters* const waiters : {&small_waiters_, &large_waiters_}) {
     for (auto next = waiters->begin(); next != waiters->end();) {
       Waiter& waiter = (next++)->second;
-      if (!waiter.call->IsOverdue()) continue;
+      if (waiter.age() != Age::kOverdue) continue;
       overdue.push_back(std::move(waiter.done));
       waiter.share->Release();
     }

@@ -23,11 +23,12 @@
 
 namespace whale::gateway {
 
-class Call;
-
 class FetchBudget {
  public:
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
+  // How much of its time a waiting command has used.
+  enum class Age : uint8_t { kYoung, kOverHalf, kOverdue };
+  using AgeOf = absl::AnyInvocable<Age()>;
   // Shares grow in such steps, so that most values cost one comparison.
   static constexpr size_t kStepBytes = 4 * 1024;
 
@@ -47,9 +48,9 @@ class FetchBudget {
     bool is_refused() const { return needed_bytes_ > 0; }
     void ShrinkTo(size_t bytes);
     // Frees its bytes, and keeps its age. `done` runs later: with OK when the
-    // need is reserved, or with an error when `call` is overdue.
+    // need is reserved, or with an error when it is overdue.
     // REQUIRES: it is refused.
-    void Wait(const Call& call, Done done);
+    void Wait(AgeOf age, Done done);
     void Release() {
       if (budget_ != nullptr) budget_->Remove(*this);
     }
@@ -88,7 +89,7 @@ class FetchBudget {
  private:
   struct Waiter {
     Share* share;
-    const Call* call;
+    AgeOf age;
     Done done;
   };
 

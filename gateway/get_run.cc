@@ -3,9 +3,17 @@
 #include "common/check.h"
 #include "gateway/call.h"
 #include "gateway/command.h"
-#include "gateway/session.h"
+#include "gateway/reply_queue.h"
 
 namespace whale::gateway {
+
+void GetRun::Read(Call& call, ReplyQueue& replies) {
+  std::shared_ptr<GetRun>& run = call.kept_run();
+  if (run == nullptr || run->is_split()) {
+    run = std::make_shared<GetRun>(&call, &replies);
+  }
+  run->Start();
+}
 
 void GetRun::Start() {
   WHALE_CHECK(!is_split() && call_.size() - 1 <= kMaxGets);
@@ -75,8 +83,8 @@ Call& GetRun::OwnCallOf(uint32_t index) {
 void GetRun::Split() {
   // The call of a get in flight keeps this alive.
   WHALE_CHECK(!is_split() && in_flight_ > 0);
-  calls_ = call_.session().replies().Split(call_);
-  for (Call* const call : calls_) call->set_run(shared_from_this());
+  calls_ = replies_.Split(call_);
+  for (Call* const call : calls_) call->kept_run() = shared_from_this();
   for (uint32_t i = 0; i < count_; ++i) {
     if (!slots_[i].has_arrived) continue;
     Call& call = *calls_[i];

@@ -23,16 +23,17 @@
 namespace whale::gateway {
 
 class Call;
+class ReplyQueue;
 
 class GetRun final : public client::ReadSink,
                      public std::enable_shared_from_this<GetRun> {
  public:
   static constexpr size_t kMaxGets = 16;
 
-  explicit GetRun(Call* call) : call_(*call) {}
+  GetRun(Call* call, ReplyQueue* replies) : call_(*call), replies_(*replies) {}
 
-  // Finishes the call later.
-  void Start();
+  // Reads all arguments, and finishes the call later. Not on a draft.
+  static void Read(Call& call, ReplyQueue& replies);
   // Returns true if the first GET only waits for later ones.
   bool has_first_reply() const { return slots_[0].has_arrived; }
   // Gives each GET its own call, and finishes those whose value has arrived.
@@ -50,12 +51,14 @@ class GetRun final : public client::ReadSink,
     bool has_arrived = false;
   };
 
+  void Start();
   void Arrive(uint32_t index, BulkStrings::Place place);
   // Splits if necessary. Finishing the result may destroy this.
   Call& OwnCallOf(uint32_t index);
   void ReplyAlone(uint32_t index, const client::ValueView& found);
 
   Call& call_;  // until the split
+  ReplyQueue& replies_;
   std::array<Slot, kMaxGets> slots_;
   uint32_t count_ = 0;
   uint32_t in_flight_ = 0;

@@ -7,6 +7,12 @@
 
 namespace whale::gateway {
 
+void MGetReads::Read(Call& call) {
+  std::shared_ptr<MGetReads>& reads = call.kept_mget();
+  if (reads == nullptr) reads = std::make_shared<MGetReads>(&call);
+  reads->Start();
+}
+
 void MGetReads::Start() {
   WHALE_CHECK(in_flight_ == 0 && call_.size() > 1);
   call_.KeepArguments();

@@ -27,8 +27,9 @@ class MGetReads final : public client::ReadSink {
  public:
   explicit MGetReads(Call* call) : call_(*call) {}
 
-  // Finishes or defers the call, later.
-  void Start();
+  // Reads all arguments, and finishes or defers the call, later. Not on a
+  // draft.
+  static void Read(Call& call);
   void OnValue(uint32_t index, const client::ValueView& found) override;
   void OnNoValue(uint32_t index, const absl::Status& status) override;
   void OnTooLong(uint32_t index, size_t value_bytes) override;
@@ -42,6 +43,7 @@ class MGetReads final : public client::ReadSink {
   };
 
   bool has_stopped() const { return is_deferred_ || !error_.ok(); }
+  void Start();
   void Ask();
   // Returns false if the call has stopped, for this or another reason.
   bool Hold(Slot& slot, size_t bytes);

@@ -11,8 +11,8 @@ constexpr size_t kSpareCalls = 16;
 
 }  // namespace
 
-std::unique_ptr<Call> ReplyQueue::NewCall(Session* session) {
-  if (spare_.empty()) return std::make_unique<Call>(session);
+std::unique_ptr<Call> ReplyQueue::NewCall(CallOwner* owner) {
+  if (spare_.empty()) return std::make_unique<Call>(owner);
   std::unique_ptr<Call> call = std::move(spare_.back());
   spare_.pop_back();
   return call;
@@ -49,7 +49,7 @@ std::vector<Call*> ReplyQueue::Split(Call& run) {
   std::vector<Call*> all = {&run};
   std::vector<std::unique_ptr<Call>> added;
   for (size_t i = 1; i <= first.further_gets; ++i) {
-    Call& call = *added.emplace_back(NewCall(&run.session()));
+    Call& call = *added.emplace_back(NewCall(&run.owner()));
     call.state() = {.command = first.command,
                     .database = first.database,
                     .arguments = {run[0], run[i + 1]},

@@ -25,7 +25,7 @@ class ReplyQueue {
   ReplyQueue(const Facts* facts, const Transaction* transaction)
       : facts_(facts), transaction_(transaction) {}
 
-  std::unique_ptr<Call> NewCall(Session* session);
+  std::unique_ptr<Call> NewCall(CallOwner* owner);
   // Returns true if another call may start.
   bool HasRoom() const {
     return call_count_ < kMaxCalls && running_ + joined_ < kMaxRunning &&

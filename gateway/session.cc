@@ -13,6 +13,7 @@
 #include "gateway/command.h"
 #include "gateway/dispatch.h"
 #include "gateway/get_run.h"
+#include "gateway/slow_calls.h"
 
 namespace whale::gateway {
 namespace {
@@ -61,14 +62,25 @@ bool IsOwnWrite(const Call& call) {
 
 Session::Session(Host* host, uint64_t id, std::string address,
                  Database* database)
-    : host_(host),
-      facts_(&host->facts()),
-      stats_(&host->stats()),
-      fetch_budget_(&host->fetch_budget()),
+    : CallOwner(&host->facts(), &host->stats(), &host->fetch_budget()),
+      host_(host),
       id_(id),
       address_(std::move(address)),
       first_database_(database),
       database_(database) {}
+
+void Session::Write(Call& call, std::string_view key) {
+  const Mutation& mutation = call.mutation();
+  // The store's reply would not tell WATCH whether the key was there.
+  const bool needs_read = transaction_.WatchesAbsent(call.database(), key);
+  Executor& executor = database_->executor();
+  if (!needs_read && executor.TryOverwrite(&call, key)) return;
+  call.KeepMutation();
+  if (needs_read || !SuitsStore(mutation) || mutation.options.return_old) {
+    replies_.CountAsLargeWrite(call);
+  }
+  executor.Write(&call, key, needs_read);
+}
 
 void Session::Defer(Call& call) {
   if (call.memory().is_refused()) return WaitForMemory(call);
@@ -79,7 +91,7 @@ void Session::Defer(Call& call) {
 
 void Session::WaitForMemory(Call& call) {
   replies_.Drop(call);
-  call.memory().Wait(call, [this, &call](const absl::Status& status) {
+  call.memory().Wait(call.Age(), [this, &call](const absl::Status& status) {
     if (!status.ok()) return call.FinishWithError(status);
     if (replies_.is_abandoned()) return call.Finish();
     const RequestScope scope = call.Requests();
@@ -117,7 +129,7 @@ void Session::SplitRunOlderThan(int64_t time_ns) {
 }
 
 bool Session::RunAlone(Call& call) {
-  call.state().is_exclusive = runs_exclusively_ = true;
+  order_.MakeExclusive(call);
   if (replies_.running() == 1) return true;
   call.KeepArguments();
   Defer(call);
@@ -137,7 +149,7 @@ void Session::StartCalls() {
   }
   uint64_t started = 0;
   while ((!is_over_ || IsReplaying()) && replies_.HasRoom() &&
-         (next_ != nullptr || TakeNext()) && MayStart(*next_)) {
+         (next_ != nullptr || TakeNext()) && order_.MayStart(*next_)) {
     started += Start();
   }
   is_running_ = false;
@@ -200,41 +212,6 @@ const Command* Session::CommandNamed(std::string_view command_name) {
   return command;
 }
 
-bool Session::MayStart(const Call& call) {
-  if (runs_exclusively_) return false;
-  if (call.state().is_exclusive) return replies_.running() == 0;
-  if (replies_.running() == 0 || call.state().key_hashes.empty()) return true;
-  const KeyMode mode = ModeOf(call);
-  if (common_mode_) {
-    if (mode == *common_mode_ && mode != KeyMode::kWrite) return true;
-    common_mode_.reset();
-    for (const auto& other : replies_.calls()) {
-      if (!other->state().is_finished) TrackKeysOf(*other);
-    }
-  }
-  for (const uint64_t hash : call.state().key_hashes) {
-    const auto found = keys_.find(hash);
-    if (found == keys_.end()) continue;
-    if (mode == KeyMode::kWrite || mode != found->second.mode) return false;
-  }
-  return true;
-}
-
-void Session::TrackKeysOf(const Call& call) {
-  for (const uint64_t hash : call.state().key_hashes) {
-    KeyUsers& use = keys_[hash];
-    use.mode = ModeOf(call);
-    ++use.calls;
-  }
-}
-
-Session::KeyMode Session::ModeOf(const Call& call) {
-  if (call.state().command == nullptr) return KeyMode::kRead;
-  const uint32_t flags = call.command().flags;
-  if ((flags & kUpdating) == kUpdating) return KeyMode::kUpdate;
-  return (flags & kWrites) != 0 ? KeyMode::kWrite : KeyMode::kRead;
-}
-
 size_t Session::JoinGets(Call& call) {
   // After longer replies, a run would probably split, and saves little.
   constexpr size_t kMaxRunBytes = 48 * 1024;
@@ -256,15 +233,13 @@ size_t Session::JoinGets(Call& call) {
 
 size_t Session::Start() {
   Call& call = replies_.Add(std::move(next_));
-  if (replies_.running() == 1) common_mode_ = ModeOf(call);
-  runs_exclusively_ = call.state().is_exclusive;
-  if (!common_mode_) TrackKeysOf(call);
+  order_.OnStarted(call);
   call.reply().Start(protocol_version);
   call.state().database = selected_;
   call.state().ready_ns = call.state().waits_since_ns = stats_->now_ns();
   if (!Check(call)) return 1;
   // While only reads run, no GET has to wait for its key.
-  const size_t count = common_mode_ == KeyMode::kRead ? 1 + JoinGets(call) : 1;
+  const size_t count = order_.has_only_reads() ? 1 + JoinGets(call) : 1;
   call.state().has_run = true;
   Counter& calls = stats_->commands[IndexOf(call.command())].calls;
   calls.Add(count);
@@ -390,6 +365,11 @@ void Session::GiveUp() {
 }
 
 void Session::OnFinished(Call& call) {
+  if (stats_->now_ns() - call.state().ready_ns >= facts_->slow_ns)
+      [[unlikely]] {
+    LogSlowCall(call, address_, name, stats_->now_ns());
+  }
+  if (call.step() != nullptr) call.set_step(nullptr);
   if (call.reply().is_error()) {
     OnError(call);
   } else if (!is_running_) {
@@ -402,13 +382,7 @@ void Session::OnFinished(Call& call) {
     stats_->commands[IndexOf(call.command())].time_ns.Add(
         std::max<int64_t>(time_ns, 0) * call.state().timed_for);
   }
-  if (call.state().is_exclusive) runs_exclusively_ = false;
-  if (!common_mode_) {
-    for (const uint64_t hash : call.state().key_hashes) {
-      const auto found = keys_.find(hash);
-      if (--found->second.calls == 0) keys_.erase(found);
-    }
-  }
+  order_.OnFinished(call);
   replies_.OnFinished(call);
   if (is_running_) return;
   Run();
@@ -471,11 +445,6 @@ void Session::Authenticate(std::string token,
                         if (database.ok()) database_ = *database;
                         done(database.status());
                       });
-}
-
-bool Session::AdmitCrossGroup(Call& call) {
-  return std::exchange(call.state().is_admitted, true) ||
-         facts_->AdmitCrossGroup(call.command().name);
 }
 
 // What changes while a command runs.

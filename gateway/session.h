@@ -12,18 +12,18 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "common/address.h"
 #include "gateway/call.h"
+#include "gateway/call_owner.h"
 #include "gateway/database.h"
 #include "gateway/facts.h"
+#include "gateway/key_order.h"
 #include "gateway/reply_queue.h"
 #include "gateway/request_parser.h"
 #include "gateway/sentinel.h"
@@ -33,7 +33,7 @@
 
 namespace whale::gateway {
 
-class Session {
+class Session final : public CallOwner {
  public:
   // The connection. Its functions may be called while the session runs.
   class Host {
@@ -135,8 +135,6 @@ class Session {
 
   // --- For commands ---
   Host& host() { return *host_; }
-  Facts& facts() { return *facts_; }
-  Stats& stats() { return *stats_; }
   uint64_t id() const { return id_; }
   const std::string& address() const { return address_; }
   std::string name;  // by CLIENT SETNAME
@@ -156,27 +154,34 @@ class Session {
     selected_ = number;
     is_select_refused_ = false;
   }
-  void RunAside(absl::AnyInvocable<void()> job,
-                absl::AnyInvocable<void()> done) {
-    host_->RunAside(std::move(job), std::move(done));
-  }
-  // As Facts::AdmitCrossGroup, but a call counts once, and so does an EXEC.
-  bool AdmitCrossGroup(Call& call);
   // Lets the call run while no other one does. Returns false if earlier ones
   // still run; then the command's function runs again later.
   bool RunAlone(Call& call);
   Transaction& transaction() { return transaction_; }
-
-  // --- For calls ---
   ReplyQueue& replies() { return replies_; }
-  void Defer(Call& call);
-  void OnFinished(Call& call);
-  FetchBudget& fetch_budget() { return *fetch_budget_; }
-  // No call's time has run for longer than since then; see deadline.h.
-  int64_t progress_ns() const { return progress_ns_; }
-  void OnProgressOf(const Call& call);
 
  private:
+  Session& session() override { return *this; }
+  Keyspace& keyspace() override { return *database_; }
+  Executor& executor() override { return database_->executor(); }
+  void Write(Call& call, std::string_view key) override;
+  void RunAside(absl::AnyInvocable<void()> job,
+                absl::AnyInvocable<void()> done) override {
+    host_->RunAside(std::move(job), std::move(done));
+  }
+  bool Hold(Call& call, size_t bytes) override {
+    return replies_.Hold(call, bytes);
+  }
+  void CountAsLargeWrite(Call& call) override {
+    replies_.CountAsLargeWrite(call);
+  }
+  void Defer(Call& call) override;
+  void OnKeyFound(int database, std::string_view key) override {
+    transaction_.OnKeyFound(database, key);
+  }
+  void OnProgressOf(const Call& call) override;
+  void OnFinished(Call& call) override;
+
   void OnError(Call& call);
   // As Dispatch, for a call of which some time may have passed.
   void DispatchLate(Call& call);
@@ -187,8 +192,6 @@ class Session {
   bool TakeNext();
   void FindKeys(Call& call) const;
   const Command* CommandNamed(std::string_view command_name);
-  bool MayStart(const Call& call);
-  void TrackKeysOf(const Call& call);
   // Returns the number of commands.
   size_t Start();
   // Adds the GETs that follow to this one, and returns their number.
@@ -206,9 +209,6 @@ class Session {
   std::string RedisFields(int database, const Activity& activity) const;
 
   Host* const host_;
-  Facts* const facts_;
-  Stats* const stats_;
-  FetchBudget* const fetch_budget_;
   const uint64_t id_;
   const std::string address_;
   Database* const first_database_;
@@ -218,18 +218,7 @@ class Session {
   std::unique_ptr<Call> next_;  // waits until it may start
   Transaction transaction_;     // before the calls, whose steps use it
   ReplyQueue replies_{facts_, &transaction_};
-  bool runs_exclusively_ = false;
-  // Calls of one mode share a key, but for those that write.
-  enum class KeyMode : uint8_t { kRead, kUpdate, kWrite };
-  struct KeyUsers {
-    KeyMode mode = KeyMode::kRead;
-    uint32_t calls = 0;
-  };
-  static KeyMode ModeOf(const Call& call);
-  // The mode of all running calls that have keys, as long as they cannot
-  // conflict. Otherwise `keys_` has their keys, by hash.
-  std::optional<KeyMode> common_mode_;
-  absl::flat_hash_map<uint64_t, KeyUsers> keys_;
+  KeyOrder order_{&replies_};
   // Clients repeat their commands. The name is as they have sent it.
   std::string last_name_;
   const Command* last_command_ = nullptr;
@@ -238,7 +227,6 @@ class Session {
   int64_t active_ns_ = connected_ns_;  // when a command last started
   uint64_t commands_ = 0;
 
-  int64_t progress_ns_ = 0;
   // A call has got TRYAGAIN or UNCERTAIN, and there was no progress since. Only
   // then does the time before a call's start count: it has not passed because
   // the client was slow to read.

@@ -17,8 +17,6 @@
 
 namespace whale::gateway {
 
-class Call;
-
 class SlowLog {
  public:
   static constexpr size_t kMaxEntries = 128;
@@ -31,8 +29,9 @@ class SlowLog {
     std::string client_name;
   };
 
-  // The call is being finished.
-  [[gnu::noinline]] void Add(Call& call, int64_t now_ns);
+  bool IsFullIn(int64_t second) const { return second <= full_second_; }
+  // Gives them their ids.
+  void Add(std::vector<Item> items, int64_t second);
   // The newest first.
   std::deque<Item> Items() const;
   void Reset();

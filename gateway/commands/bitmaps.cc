@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/units.h"
+#include "gateway/call.h"
 #include "gateway/command.h"
 #include "gateway/numbers.h"
 

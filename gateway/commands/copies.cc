@@ -130,7 +130,8 @@ struct RenameAcrossGroups final : StepInParts {
 
 constexpr Command kCopies[] = {
     {"copy", -3, kWrites | kAtomic | kNamesDatabase, kTwoKeys, "generic",
-     "Gives the value of a key to another one", &RunCopy, &SpanGroups<Step>},
+     "Gives the value of a key to another one", &RunCopy,
+     &SpanGroups<CommandStep>},
     {"rename", 3, kWrites | kAtomic, kTwoKeys, "generic",
      "Gives a key another name", &RunRename, &SpanGroups<RenameAcrossGroups>},
     {"renamenx", 3, kWrites | kAtomic, kTwoKeys, "generic",

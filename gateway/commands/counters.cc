@@ -4,6 +4,7 @@
 #include <limits>
 #include <optional>
 
+#include "gateway/call.h"
 #include "gateway/command.h"
 #include "gateway/numbers.h"
 

@@ -8,7 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/hash.h"
+#include "gateway/arguments.h"
 #include "gateway/command.h"
+#include "gateway/exec/command_step.h"
 #include "gateway/lua/interpreter.h"
 #include "gateway/numbers.h"
 #include "gateway/script_cache.h"
@@ -67,9 +69,9 @@ void WarnOfStoppedScript(Call& call, const Script& script) {
 }
 
 // EVAL and its relatives, and SCRIPT LOAD.
-struct ScriptStep final : Step {
+struct ScriptStep final : CommandStep {
   ScriptStep(Call* owner, std::shared_ptr<const Script> to_run)
-      : Step(owner), script(std::move(to_run)) {}
+      : CommandStep(owner), script(std::move(to_run)) {}
 
   void Run(Draft& draft) override {
     if (call.command().name != "script") return Evaluate(call, *script, draft);
@@ -80,7 +82,7 @@ struct ScriptStep final : Step {
     // Other commands of the pipeline may have overtaken a call that is not
     // alone.
     if (effects.stop == Stop::kListsKeys && call.runs_alone()) {
-      if (!call.session().AdmitCrossGroup(call)) {
+      if (!call.AdmitCrossGroup()) {
         return call.FinishWithError(kCrossGroupRefused);
       }
       lists = std::make_unique<KeyLists>();

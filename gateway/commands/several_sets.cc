@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/units.h"
+#include "gateway/arguments.h"
 #include "gateway/commands/collections.h"
 #include "gateway/dispatch.h"
 #include "gateway/numbers.h"
@@ -153,22 +154,24 @@ constexpr uint32_t kWritesSets = kWrites | kAtomic;
 
 constexpr Command kSeveralSets[] = {
     {"sinter", -2, kReadsSets, kOnlyKeys, "set",
-     "Returns the intersection of sets", &RunCombination, &SpanGroups<Step>},
+     "Returns the intersection of sets", &RunCombination,
+     &SpanGroups<CommandStep>},
     {"sunion", -2, kReadsSets, kOnlyKeys, "set", "Returns the union of sets",
-     &RunCombination, &SpanGroups<Step>},
+     &RunCombination, &SpanGroups<CommandStep>},
     {"sdiff", -2, kReadsSets, kOnlyKeys, "set",
      "Returns the members that only the first set has", &RunCombination,
-     &SpanGroups<Step>},
+     &SpanGroups<CommandStep>},
     {"sinterstore", -3, kWritesSets, kOnlyKeys, "set",
-     "Stores the intersection of sets", &StoreCombination, &SpanGroups<Step>},
+     "Stores the intersection of sets", &StoreCombination,
+     &SpanGroups<CommandStep>},
     {"sunionstore", -3, kWritesSets, kOnlyKeys, "set",
-     "Stores the union of sets", &StoreCombination, &SpanGroups<Step>},
+     "Stores the union of sets", &StoreCombination, &SpanGroups<CommandStep>},
     {"sdiffstore", -3, kWritesSets, kOnlyKeys, "set",
      "Stores the members that only the first set has", &StoreCombination,
-     &SpanGroups<Step>},
+     &SpanGroups<CommandStep>},
     {"sintercard", -3, kReadsSets | kCountsKeys, CountedKeysFrom(2), "set",
      "Counts the members of the intersection of sets", &RunSInterCard,
-     &SpanGroups<Step>},
+     &SpanGroups<CommandStep>},
     {"smove", 4, kWritesSets, kTwoKeys, "set", "Moves a member to another set",
      &RunSMove, &SpanGroups<MoveAcrossGroups>},
 };

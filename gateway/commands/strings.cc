@@ -8,8 +8,10 @@
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "gateway/command.h"
+#include "gateway/get_run.h"
 #include "gateway/lifetime_arguments.h"
 #include "gateway/numbers.h"
+#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -135,7 +137,8 @@ constexpr Command kStrings[] = {
     {"get", 2, kReads | kOnString, kOneKey, "string",
      "Returns the value of a key",
      [](Call& call) {
-       call.size() > 2 ? call.ReadAsRun() : call.Read(&ReplyValue);
+       call.size() > 2 ? GetRun::Read(call, call.session().replies())
+                       : call.Read(&ReplyValue);
      }},
     {"set", -3, kUpdating, kOneKey, "string",
      "Sets the value of a key, on conditions and for a time if asked", &RunSet},

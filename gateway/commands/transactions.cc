@@ -10,6 +10,7 @@
 
 #include "gateway/command.h"
 #include "gateway/database_keys.h"
+#include "gateway/exec/command_step.h"
 #include "gateway/exec/draft.h"
 #include "gateway/exec/key_by_key.h"
 #include "gateway/session.h"
@@ -50,13 +51,13 @@ void StartReplay(Call& exec, bool is_admitted) {
   transaction.Execute(is_admitted);
 }
 
-struct ExecStep final : Step {
+struct ExecStep final : CommandStep {
   explicit ExecStep(Call* exec)
-      : Step(exec), transaction(exec->session().transaction()) {
+      : CommandStep(exec), transaction(exec->session().transaction()) {
     int database = call.database();
     for (const auto& queued : transaction.queue()) {
       needs_replay |= NeedsReplay(call, *queued, &database);
-      plan.AddKeysOf(*queued, database);
+      AddKeysOf(*queued, database);
     }
     watched = transaction.watched();
     for (const Condition& condition : watched) plan.Add(condition.key, false);
@@ -77,7 +78,7 @@ struct ExecStep final : Step {
       // On the side thread, only scripts have a time limit.
       if (draft.is_quick() && !draft.CheckTime()) return;
       element.Start(reply.protocol_version());
-      draft.Run(queued->command(), queued->arguments(), &element);
+      RunOnDraft(draft, queued->command(), queued->arguments(), &element);
       reply.Append(element);
       if (!draft.CheckReply(reply)) return;
     }

@@ -6,9 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/version.h"
-#include "gateway/exec/deadlines.h"
 #include "gateway/exec/key_by_key.h"
-#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -63,8 +61,8 @@ bool NoteLoss(Step& step, const std::string& key) {
 
 void Attempt::Start(Executor* executor, Step& first) {
   const auto attempt =
-      std::make_shared<Attempt>(executor, first.call.session().database(),
-                                &first.call.session().fetch_budget());
+      std::make_shared<Attempt>(executor, &first.call.owner().keyspace(),
+                                &first.call.owner().fetch_budget());
   attempt->Take(first);
   attempt->TakeWaiting();
   attempt->early_steps_ = attempt->steps_.size();
@@ -212,7 +210,8 @@ void Attempt::RunSteps() {
   draft_.next_time = draft_.written_bytes = steps_run_ = reply_bytes_ = 0;
   absl::Duration left = kQuickTimesPerRun * first().call.facts().quick_time;
   for (Step* const step : steps_) {
-    left -= Draft::RunStep(step, &draft_);
+    left -= Draft::RunStep(step, step->call.database(), step->call.reply(),
+                           &draft_);
     ++steps_run_;
     reply_bytes_ += step->call.reply().text().size();
     if (step->effects.stop != Stop::kNone || step->uses_several_keys ||

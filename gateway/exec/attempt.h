@@ -26,9 +26,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/database.h"
 #include "gateway/exec/draft.h"
 #include "gateway/exec/executor.h"
+#include "gateway/keyspace.h"
 
 namespace whale::gateway {
 
@@ -36,7 +36,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
   // REQUIRES: the step is first in all its queues.
   static void Start(Executor* executor, Step& first);
-  Attempt(Executor* executor, Database* database, FetchBudget* budget)
+  Attempt(Executor* executor, Keyspace* database, FetchBudget* budget)
       : executor_(*executor), database_(*database), budget_(*budget) {}
 
   // For sweeps, while it is in Executor::aside.
@@ -86,7 +86,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void OnError(const absl::Status& status, bool may_be_of_one);
 
   Executor& executor_;
-  Database& database_;
+  Keyspace& database_;
   FetchBudget& budget_;
   FetchBudget::Share memory_;
   size_t reply_bytes_ = 0;    // of the last run

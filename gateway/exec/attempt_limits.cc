@@ -5,7 +5,6 @@
 
 #include "common/check.h"
 #include "gateway/exec/attempt.h"
-#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -65,7 +64,7 @@ void Attempt::WaitForMemory() {
   reply_bytes_ = decoded_bytes_ = 0;
   planned_keys_ = step.plan.keys.size();
   fetches_ = 0;
-  memory_.Wait(step.call,
+  memory_.Wait(step.call.Age(),
                [this, self = shared_from_this()](const absl::Status& status) {
                  if (!status.ok())
                    return OnError(status, /*may_be_of_one=*/false);
@@ -87,7 +86,7 @@ void Attempt::RunAside() {
   WHALE_CHECK(steps_.size() == 1);
   aside_ = Aside::kWaits;
   const auto place = executor_.aside().insert(executor_.aside().end(), this);
-  first().call.session().RunAside(
+  first().call.owner().RunAside(
       [this] {
         Aside waits = Aside::kWaits;
         if (aside_.compare_exchange_strong(waits, Aside::kRuns)) RunSteps();

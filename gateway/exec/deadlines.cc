@@ -19,10 +19,10 @@ using CallSet = absl::flat_hash_set<const Call*>;
 
 // Returns the number of clients in the queue.
 int64_t RestartHeldBack(const KeyQueue& queue, int64_t now_ns) {
-  absl::flat_hash_set<const Session*> ahead;
+  absl::flat_hash_set<const CallOwner*> ahead;
   for (ptrdiff_t i = 0; i < std::ssize(queue.waiters); ++i) {
     Call& call = *queue.waiters[i].call;
-    if (!ahead.insert(&call.session()).second && i >= queue.taken) {
+    if (!ahead.insert(&call.owner()).second && i >= queue.taken) {
       call.state().ready_ns = now_ns;
     }
   }
@@ -96,13 +96,6 @@ void FailOverdueCalls(Executor& executor, int64_t now_ns) {
                    : WaitedTooLongFor("other commands on its keys"));
   }
   executor.Continue();
-}
-
-bool HaveSimilarDeadlines(const Call& first, const Call& next) {
-  const int64_t half_ns = first.facts().deadline.reply_ns() / 2;
-  if (first.WaitedNs() < half_ns && next.WaitedNs() < half_ns) return true;
-  return next.RequestTimeNs() <= 2 * first.RequestTimeNs() &&
-         first.RequestTimeNs() <= 2 * next.RequestTimeNs();
 }
 
 }  // namespace whale::gateway

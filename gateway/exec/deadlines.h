@@ -22,10 +22,6 @@ namespace whale::gateway {
 // REQUIRES: no call or callback of the executor is on the stack.
 void FailOverdueCalls(Executor& executor, int64_t now_ns);
 
-// Returns true if two calls may share a request. It ends at the earlier of
-// their deadlines, which must not make a fresh write UNCERTAIN.
-bool HaveSimilarDeadlines(const Call& first, const Call& next);
-
 }  // namespace whale::gateway
 
 #endif  // WHALE_GATEWAY_EXEC_DEADLINES_H_

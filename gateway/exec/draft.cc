@@ -19,7 +19,7 @@ constexpr int kManyRuns = 16;
 // A script that needs all of its time can still run twice: once to find its
 // keys, and once to use them.
 absl::Duration TimeLimitOf(const Step& step) {
-  const Facts& facts = step.call.facts();
+  const Facts& facts = step.facts;
   const absl::Duration limit =
       std::clamp(2 * facts.script_timeout - step.cpu_time, absl::ZeroDuration(),
                  facts.script_timeout);
@@ -58,11 +58,11 @@ Draft::Draft(Step* step, Shared* shared)
       random_(step->seed),
       budget_(TimeLimitOf(*step)) {}
 
-absl::Duration Draft::RunStep(Step* step, Shared* shared) {
-  Reply& reply = step->call.reply();
+absl::Duration Draft::RunStep(Step* step, int database, Reply& reply,
+                              Shared* shared) {
   reply.Clear();
   ++step->runs;
-  step->effects.Reset(step->call.database());
+  step->effects.Reset(database);
   Draft draft(step, shared);
   if (!step->spans_groups && !step->plan.IsOneGroupIn(shared->placement)) {
     draft.Fail(SecondGroupError(shared->has_batches), Stop::kNotAtomic);
@@ -84,26 +84,6 @@ bool Draft::WatchHolds() {
            effects().seen.emplace_back(watched.key, false);
            return shared_.keys.Expect(watched, shared_.has_batches, &step_);
          });
-}
-
-void Draft::Run(const Command& command,
-                std::span<const std::string_view> arguments, Reply* reply) {
-  Call call(&step_.call.session(), this, command, arguments,
-            effects().database);
-  call.reply().Start(reply->protocol_version());
-  const std::string error = WhyNotStorable(call, effects().database);
-  if (error.empty()) {
-    command.run(call);
-    CountWrittenBytes();
-  } else {
-    call.reply().Error(error);
-  }
-  std::swap(*reply, call.reply());
-  auto& all = effects().calls;
-  auto* calls = std::ranges::find(all, &command, &Effects::Calls::command);
-  if (calls == all.end()) calls = &all.emplace_back(Effects::Calls{&command});
-  ++calls->count;
-  if (reply->is_error()) ++calls->failed;
 }
 
 DraftKeys::Slot& Draft::SlotOf(int database, std::string_view key, KeyUse use) {

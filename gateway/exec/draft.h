@@ -18,10 +18,10 @@
 #include "absl/time/time.h"
 #include "common/placement.h"
 #include "common/prng.h"
-#include "gateway/arguments.h"
 #include "gateway/cpu_budget.h"
 #include "gateway/exec/draft_keys.h"
 #include "gateway/exec/step.h"
+#include "gateway/reply.h"
 
 namespace whale::gateway {
 
@@ -55,13 +55,8 @@ class Draft {
   };
 
   // Returns the CPU time that it took.
-  static absl::Duration RunStep(Step* step, Shared* shared);
-
-  // Runs a command, whose reply replaces `reply` in the same protocol version.
-  // REQUIRES: it has the right number of arguments, and is not kExclusive
-  // unless it only lists keys.
-  void Run(const Command& command, std::span<const std::string_view> arguments,
-           Reply* reply);
+  static absl::Duration RunStep(Step* step, int database, Reply& reply,
+                                Shared* shared);
 
   // These stop the run if the key is outside its group. `overwrites`: the
   // caller sets value and TTL or deletes the key, and looks at nothing.
@@ -81,11 +76,14 @@ class Draft {
   Prng& random() { return random_; }
 
   Effects& effects() { return step_.effects; }
-  Facts& facts() const { return step_.call.facts(); }
+  Facts& facts() const { return step_.facts; }
+  Call& call() const { return step_.call; }
   bool has_batches() const { return shared_.has_batches; }
   // It runs between other clients' commands, and has small limits.
   bool is_quick() const { return !step_.is_slow; }
 
+  // After each command.
+  void CountWrittenBytes();
   // The first reason counts.
   void Fail(std::string_view error, Stop stop = Stop::kError);
   // As Fail, but a quick run is repeated with the full limits.
@@ -101,7 +99,6 @@ class Draft {
   Draft(Step* step, Shared* shared);
   bool WatchHolds();
   DraftKeys::Slot& SlotOf(int database, std::string_view key, KeyUse use);
-  void CountWrittenBytes();
 
   Step& step_;
   Shared& shared_;

@@ -7,14 +7,13 @@
 
 #include "common/units.h"
 #include "gateway/exec/attempt.h"
-#include "gateway/exec/deadlines.h"
-#include "gateway/session.h"
+#include "gateway/exec/command_step.h"
 
 namespace whale::gateway {
 namespace {
 
-struct MutationStep final : Step {
-  using Step::Step;
+struct MutationStep final : CommandStep {
+  using CommandStep::CommandStep;
 
   void Run(Draft& draft) override {
     const auto [database, key] = SplitStoredKey(plan.keys.begin()->first);
@@ -62,7 +61,7 @@ void Executor::Start(std::unique_ptr<Step> step) {
   if (started.plan.is_one_group) return Submit(started);
   started.effects.stop = Stop::kNotAtomic;
   started.call.reply().Error(
-      SecondGroupError(started.call.session().database()->has_numbered()));
+      SecondGroupError(started.call.owner().keyspace().has_numbered()));
   started.Conclude();
 }
 

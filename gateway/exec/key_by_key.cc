@@ -7,7 +7,6 @@
 
 #include "common/any_version.h"
 #include "gateway/commands/fanout.h"
-#include "gateway/session.h"
 
 namespace whale::gateway {
 namespace {
@@ -67,7 +66,7 @@ class KeyByKey final : public Fanout {
         read != batch_.conditions.end() && read->key == mutation.key) {
       RequireVersion(read->version, &mutation);
     }
-    call_.session().database()->cluster().Write(
+    call_.owner().keyspace().cluster().Write(
         mutation, OnWritten([this](const auto& written) {
           if (!absl::IsFailedPrecondition(written.status())) return;
           Fail(absl::UnavailableError(

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "gateway/database.h"
+#include "gateway/keyspace.h"
 
 namespace whale::gateway {
 namespace {
@@ -28,7 +28,7 @@ const KeyLists::Keys* KeyLists::Find(int database, const std::string& prefix) {
   return nullptr;
 }
 
-void KeyLists::ReadWanted(Database* cluster, std::function<bool()> on_page,
+void KeyLists::ReadWanted(Keyspace* cluster, std::function<bool()> on_page,
                           absl::AnyInvocable<void(const absl::Status&)> done) {
   if (lists_.size() + wanted_.size() > kMaxLists) return done(OverListLimits());
   if (wanted_.empty()) return done(absl::OkStatus());

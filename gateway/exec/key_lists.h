@@ -21,7 +21,7 @@
 
 namespace whale::gateway {
 
-class Database;
+class Keyspace;
 
 // Max keys that a script with lists may read and write, and max runs of it.
 inline constexpr size_t kMaxKeysAcrossGroups = 100'000;
@@ -42,7 +42,7 @@ class KeyLists {
   // Reads the wanted lists. `done` runs at once if there are none, and may
   // destroy this. kInvalidArgument: the lists are too many or too long.
   // It ends early, with incomplete lists, if `on_page` returns false.
-  void ReadWanted(Database* cluster, std::function<bool()> on_page,
+  void ReadWanted(Keyspace* cluster, std::function<bool()> on_page,
                   absl::AnyInvocable<void(const absl::Status&)> done);
 
  private:

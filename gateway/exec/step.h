@@ -18,18 +18,19 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "common/placement.h"
-#include "gateway/call.h"
+#include "gateway/command.h"
 #include "gateway/exec/key_lists.h"
 #include "gateway/facts.h"
+#include "gateway/store.h"
 
 namespace whale::gateway {
 
+class Call;
+class Draft;
 struct KeyQueue;
 
 // Which keys a step names, before it runs.
 struct KeyPlan {
-  // `database`: the one in which the call will run.
-  void AddKeysOf(const Call& call, int database);
   void Add(std::string key, bool needs_value);
   // A split can part the keys of a group.
   bool IsOneGroupIn(const KeyPlacement& present) const;
@@ -76,27 +77,24 @@ struct Effects {
   std::vector<std::pair<std::string, bool>> seen = {};
 };
 
-// By default, the step is the call's command.
 struct Step {
-  // Plans the keys that the call names.
-  explicit Step(Call* owner, bool may_span_groups = false);
-  Step(Call* owner, KeyPlan keys);
+  Step(Call* owner, Facts* of_gateway, KeyPlan keys, uint64_t random)
+      : call(*owner), facts(*of_gateway), plan(std::move(keys)), seed(random) {}
   virtual ~Step() = default;
 
   // Writes the call's reply. May run many times, so it must change nothing
   // outside the draft.
-  virtual void Run(Draft& draft);
+  virtual void Run(Draft& draft) = 0;
   // One of these follows the last run. They finish the call or pass it on, and
   // so may destroy the step.
-  virtual void Conclude();
-  virtual void Fail(const absl::Status& status) {
-    call.FinishWithError(status);
-  }
+  virtual void Conclude() = 0;
+  virtual void Fail(const absl::Status& status) = 0;
   virtual bool has_written() const { return false; }
   // Counts and logs what the last run has done.
-  void Record() const;
+  virtual void Record() const = 0;
 
   Call& call;
+  Facts& facts;
   KeyPlan plan;
   // If one of these does not hold, the reply is nil. Their keys are planned.
   std::span<const Condition> watched;
@@ -120,20 +118,6 @@ struct Step {
   std::vector<std::string> contended;
   int losses = 0;
   absl::Time first_lost;
-};
-
-// A command across groups that is committed in parts, each with one write. An
-// error after the first part is UNCERTAIN, and so is a run that stops then.
-struct StepInParts : Step {
-  using Step::Step;
-  void Conclude() override;
-  void Fail(const absl::Status& status) override;
-  bool has_written() const override { return parts > 0; }
-  // What the client must know then.
-  virtual std::string_view progress() const = 0;
-
-  int parts = 0;           // that are committed
-  bool continues = false;  // set by Run: another part follows
 };
 
 }  // namespace whale::gateway

@@ -19,7 +19,7 @@
 #include "common/prng.h"
 #include "gateway/cpu_budget.h"
 #include "gateway/exec/draft.h"
-#include "gateway/lua/interpreter.h"
+#include "gateway/lua/invocation.h"
 #include "gateway/reply.h"
 
 namespace whale::gateway::lua {

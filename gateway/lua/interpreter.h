@@ -8,21 +8,12 @@
 #ifndef WHALE_GATEWAY_LUA_INTERPRETER_H_
 #define WHALE_GATEWAY_LUA_INTERPRETER_H_
 
-#include <span>
-#include <string_view>
-
 #include "gateway/exec/draft.h"
+#include "gateway/lua/invocation.h"
 #include "gateway/reply.h"
 #include "gateway/script_cache.h"
 
 namespace whale::gateway::lua {
-
-struct Invocation {
-  const Script* script = nullptr;
-  std::span<const std::string_view> keys;       // KEYS
-  std::span<const std::string_view> arguments;  // ARGV
-  bool may_write = false;
-};
 
 // Returns false if the draft has stopped, or `reply` has the compiler's error.
 bool Compile(const Script& script, Draft& draft, Reply* reply);

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "gateway/arguments.h"
 #include "gateway/command.h"
+#include "gateway/exec/command_step.h"
 #include "gateway/lua/conversions.h"
 #include "gateway/lua/libraries.h"
 
@@ -73,14 +74,14 @@ void RunWords(Context& context) {
     if ((command->flags & kWrites) != 0) {
       return context.draft->Fail(kAllKeysInDraft);
     }
-    context.draft->Run(*command, context.words, &reply);
+    RunOnDraft(*context.draft, *command, context.words, &reply);
   } else if (!IsForScripts(*command)) {
     reply.Error(kNotForScripts);
   } else if ((command->flags & kWrites) != 0 &&
              !context.invocation->may_write) {
     reply.Error("ERR Write commands are not allowed from read-only scripts.");
   } else {
-    context.draft->Run(*command, context.words, &reply);
+    RunOnDraft(*context.draft, *command, context.words, &reply);
   }
 }
 

@@ -1,4 +1,4 @@
-#include "gateway/database.h"
+#include "gateway/keyspace.h"
 
 #include <string>
 #include <string_view>
@@ -6,6 +6,7 @@
 
 #include "common/units.h"
 #include "common/version.h"
+#include "gateway/numbers.h"
 
 namespace whale::gateway {
 namespace {
@@ -55,23 +56,29 @@ class NumberedStore final : public Store {
 
 }  // namespace
 
-bool Database::has_numbered() const {
+bool Keyspace::has_numbered() const {
   return store_->cluster_version() >= kVersion12;
 }
 
-KeyPlacement Database::placement() const {
+KeyPlacement Keyspace::placement() const {
   return has_numbered() ? store_->placement() : KeyPlacement{.shards = 2};
 }
 
-bool Database::has_groups() const {
+bool Keyspace::has_groups() const {
   const KeyPlacement groups = placement();
   return groups.shards == 1 || groups.key_tags;
 }
 
-Store& Database::Open(int number) {
+Store& Keyspace::Open(int number) {
   std::unique_ptr<Store>& store = numbered_[number - 1];
   if (store == nullptr) store = std::make_unique<NumberedStore>(store_, number);
   return *store;
+}
+
+std::optional<int> ParseDatabase(std::string_view text) {
+  const int64_t number = ParseInteger(text).value_or(-1);
+  if (number < 0 || number >= kDatabaseCount) return std::nullopt;
+  return static_cast<int>(number);
 }
 
 }  // namespace whale::gateway
