@@ -20,7 +20,7 @@ inline constexpr std::string_view kReservedPrefix =
 static_assert(kReservedPrefix.size() == 16);
 
 // The byte after the prefix says whose key it is.
-inline constexpr char kScriptKeyTag = 's';  // gateway/script_keys.h
+inline constexpr char kScriptKeyTag = 's';  // gateway/store/script_keys.h
 inline constexpr char kVolumeKeyTag = 'v';
 // In a volume's key, the next byte marks the head, and its name follows.
 inline constexpr char kVolumeHeadTag = 'h';

@@ -14,7 +14,7 @@
 #include "common/address.h"
 #include "daemon/http_endpoint.h"
 #include "daemon/token_watch.h"
-#include "gateway/facts.h"
+#include "gateway/state/facts.h"
 
 namespace whale::daemon {
 

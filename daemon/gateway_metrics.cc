@@ -1,7 +1,7 @@
 #include "daemon/gateway_metrics.h"
 
 #include "daemon/metric_families.h"
-#include "gateway/accounts.h"
+#include "gateway/server/accounts.h"
 
 namespace whale::daemon {
 

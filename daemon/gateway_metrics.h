@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "gateway/facts.h"
+#include "gateway/state/facts.h"
 
 namespace whale::daemon {
 

@@ -24,7 +24,7 @@
 #include "control/rpc/local_user.h"
 #include "fabric/tcp/sockets.h"
 #include "fabric/tcp/tls.h"
-#include "gateway/peer_watch.h"
+#include "gateway/server/peer_watch.h"
 
 namespace whale::gateway {
 namespace {

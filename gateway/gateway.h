@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "common/address.h"
 #include "control/rpc/security.h"
-#include "gateway/worker.h"
+#include "gateway/server/worker.h"
 #include "whale/client.h"
 
 namespace whale::gateway {

@@ -11,7 +11,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = "docs/internals/architecture.md"
-LAYERED = {"control/core/": "coordinator", "client/": "client"}
+LAYERED = {"control/core/": "coordinator", "client/": "client", "gateway/": "gateway"}
 TEST = re.compile(r"_tests?\.cc$|/testing/")
 INCLUDE = re.compile(r'#include "([^"]+)"')
 

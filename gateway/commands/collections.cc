@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
-#include "gateway/command.h"
-#include "gateway/glob.h"
-#include "gateway/numbers.h"
-#include "gateway/script_scans.h"
+#include "gateway/lua/script_scans.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/glob.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/call.h"
-#include "gateway/collection.h"
-#include "gateway/exec/draft.h"
+#include "gateway/call/call.h"
+#include "gateway/draft/draft.h"
+#include "gateway/store/collection.h"
 
 namespace whale::gateway {
 

@@ -6,10 +6,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gateway/command.h"
-#include "gateway/exec/draft.h"
-#include "gateway/numbers.h"
-#include "gateway/session.h"
+#include "gateway/draft/draft.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

@@ -3,10 +3,10 @@
 #include <optional>
 #include <string_view>
 
-#include "gateway/command.h"
-#include "gateway/dispatch.h"
-#include "gateway/exec/draft.h"
-#include "gateway/script_cache.h"
+#include "gateway/draft/draft.h"
+#include "gateway/exec/dispatch.h"
+#include "gateway/protocol/command.h"
+#include "gateway/state/script_cache.h"
 
 namespace whale::gateway {
 namespace {

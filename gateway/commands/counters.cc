@@ -4,9 +4,9 @@
 #include <limits>
 #include <optional>
 
-#include "gateway/call.h"
-#include "gateway/command.h"
-#include "gateway/numbers.h"
+#include "gateway/call/call.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {

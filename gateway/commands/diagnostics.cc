@@ -3,9 +3,9 @@
 #include <string>
 #include <utility>
 
-#include "gateway/command.h"
-#include "gateway/numbers.h"
-#include "gateway/session.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "absl/functional/function_ref.h"
-#include "gateway/command.h"
 #include "gateway/commands/collections.h"
-#include "gateway/numbers.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {

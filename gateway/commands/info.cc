@@ -15,9 +15,9 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "common/check.h"
-#include "gateway/command.h"
-#include "gateway/sentinel_addresses.h"
-#include "gateway/session.h"
+#include "gateway/protocol/command.h"
+#include "gateway/session/sentinel_addresses.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

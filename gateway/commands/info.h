@@ -6,7 +6,7 @@
 
 #include <optional>
 
-#include "gateway/call.h"
+#include "gateway/call/call.h"
 #include "whale/client.h"
 
 namespace whale::gateway {

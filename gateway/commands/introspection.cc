@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "absl/time/clock.h"
-#include "gateway/command.h"
 #include "gateway/commands/info.h"
-#include "gateway/exec/draft.h"
-#include "gateway/glob.h"
+#include "gateway/draft/draft.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/glob.h"
 
 namespace whale::gateway {
 namespace {

@@ -4,9 +4,9 @@
 #include <optional>
 
 #include "absl/time/time.h"
-#include "gateway/command.h"
-#include "gateway/numbers.h"
-#include "gateway/session.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

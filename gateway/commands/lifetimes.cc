@@ -7,10 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "gateway/command.h"
-#include "gateway/dispatch.h"
-#include "gateway/facts.h"
-#include "gateway/lifetime_arguments.h"
+#include "gateway/call/lifetime_arguments.h"
+#include "gateway/exec/dispatch.h"
+#include "gateway/protocol/command.h"
+#include "gateway/state/facts.h"
 
 namespace whale::gateway {
 namespace {

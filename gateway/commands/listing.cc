@@ -13,14 +13,14 @@
 #include "common/check.h"
 #include "common/units.h"
 #include "common/version.h"
-#include "gateway/command.h"
-#include "gateway/commands/fanout.h"
-#include "gateway/exec/draft.h"
-#include "gateway/glob.h"
-#include "gateway/numbers.h"
-#include "gateway/scan_cursor.h"
-#include "gateway/script_scans.h"
-#include "gateway/session.h"
+#include "gateway/call/fanout.h"
+#include "gateway/draft/draft.h"
+#include "gateway/lua/script_scans.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/glob.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/protocol/scan_cursor.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gateway/command.h"
+#include "gateway/protocol/command.h"
 
 namespace whale::gateway {
 namespace {

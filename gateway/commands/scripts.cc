@@ -8,15 +8,15 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/hash.h"
-#include "gateway/arguments.h"
-#include "gateway/command.h"
-#include "gateway/exec/command_step.h"
+#include "gateway/call/arguments.h"
+#include "gateway/call/command_step.h"
 #include "gateway/lua/interpreter.h"
-#include "gateway/numbers.h"
-#include "gateway/script_cache.h"
-#include "gateway/script_scans.h"
-#include "gateway/session.h"
-#include "gateway/shared_scripts.h"
+#include "gateway/lua/script_scans.h"
+#include "gateway/lua/shared_scripts.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/session/session.h"
+#include "gateway/state/script_cache.h"
 
 namespace whale::gateway {
 namespace {

@@ -1,6 +1,6 @@
 // The commands of Redis Sentinel, and subscriptions to its events. They need no
 // token, because clients often give sentinels no password.
-#include "gateway/sentinel.h"
+#include "gateway/state/sentinel.h"
 
 #include <algorithm>
 #include <array>
@@ -14,10 +14,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gateway/command.h"
-#include "gateway/glob.h"
-#include "gateway/sentinel_addresses.h"
-#include "gateway/session.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/glob.h"
+#include "gateway/session/sentinel_addresses.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

@@ -3,9 +3,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/command.h"
 #include "gateway/commands/collections.h"
-#include "gateway/numbers.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
-#include "gateway/command.h"
-#include "gateway/commands/fanout.h"
-#include "gateway/exec/draft.h"
-#include "gateway/mget_reads.h"
+#include "gateway/call/fanout.h"
+#include "gateway/call/mget_reads.h"
+#include "gateway/draft/draft.h"
+#include "gateway/protocol/command.h"
 
 namespace whale::gateway {
 namespace {

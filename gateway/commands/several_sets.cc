@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "common/units.h"
-#include "gateway/arguments.h"
+#include "gateway/call/arguments.h"
 #include "gateway/commands/collections.h"
-#include "gateway/dispatch.h"
-#include "gateway/numbers.h"
+#include "gateway/exec/dispatch.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {

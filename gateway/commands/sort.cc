@@ -8,10 +8,10 @@
 #include <tuple>
 #include <vector>
 
-#include "gateway/command.h"
 #include "gateway/commands/collections.h"
-#include "gateway/database_keys.h"
-#include "gateway/numbers.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/store/database_keys.h"
 
 namespace whale::gateway {
 namespace {

@@ -7,11 +7,11 @@
 #include "absl/status/statusor.h"
 #include "common/status_macros.h"
 #include "common/units.h"
-#include "gateway/command.h"
-#include "gateway/get_run.h"
-#include "gateway/lifetime_arguments.h"
-#include "gateway/numbers.h"
-#include "gateway/session.h"
+#include "gateway/call/lifetime_arguments.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+#include "gateway/session/get_run.h"
+#include "gateway/session/session.h"
 
 namespace whale::gateway {
 namespace {

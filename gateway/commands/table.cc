@@ -5,7 +5,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/ascii.h"
-#include "gateway/command.h"
+#include "gateway/protocol/command.h"
 
 namespace whale::gateway {
 namespace {

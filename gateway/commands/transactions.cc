@@ -8,13 +8,13 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/command.h"
-#include "gateway/database_keys.h"
-#include "gateway/exec/command_step.h"
-#include "gateway/exec/draft.h"
+#include "gateway/call/command_step.h"
+#include "gateway/draft/draft.h"
 #include "gateway/exec/key_by_key.h"
-#include "gateway/session.h"
-#include "gateway/shared_scripts.h"
+#include "gateway/lua/shared_scripts.h"
+#include "gateway/protocol/command.h"
+#include "gateway/session/session.h"
+#include "gateway/store/database_keys.h"
 
 namespace whale::gateway {
 namespace {

@@ -26,9 +26,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/exec/draft.h"
+#include "gateway/draft/draft.h"
 #include "gateway/exec/executor.h"
-#include "gateway/keyspace.h"
+#include "gateway/store/keyspace.h"
 
 namespace whale::gateway {
 

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
+#include "gateway/draft/step.h"
 #include "gateway/exec/attempt.h"
-#include "gateway/exec/step.h"
 
 namespace whale::gateway {
 namespace {

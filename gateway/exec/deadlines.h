@@ -1,9 +1,9 @@
 // Fails the calls that have waited too long for their keys, so that a backlog
 // ends with its load.
 //
-// gateway/deadline.h says how a call's time runs. It does so whether or not the
-// client is still connected. Periodic sweeps cost a call that does not wait
-// nothing.
+// gateway/state/deadline.h says how a call's time runs. It does so whether or
+// not the client is still connected. Periodic sweeps cost a call that does not
+// wait nothing.
 //
 // At an overloaded key (overload.h), a sweep also fails the calls that the last
 // two have seen, except for the newest. The others keep their order.
@@ -15,7 +15,7 @@
 #include <cstdint>
 
 #include "gateway/exec/executor.h"
-#include "gateway/facts.h"
+#include "gateway/state/facts.h"
 
 namespace whale::gateway {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "common/units.h"
+#include "gateway/call/command_step.h"
 #include "gateway/exec/attempt.h"
-#include "gateway/exec/command_step.h"
 
 namespace whale::gateway {
 namespace {

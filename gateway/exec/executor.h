@@ -14,9 +14,9 @@
 #include <memory>
 #include <string_view>
 
-#include "gateway/call.h"
+#include "gateway/call/call.h"
 #include "gateway/exec/key_queues.h"
-#include "gateway/store.h"
+#include "gateway/store/store.h"
 
 namespace whale::gateway {
 

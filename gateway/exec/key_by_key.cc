@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "common/any_version.h"
-#include "gateway/commands/fanout.h"
+#include "gateway/call/fanout.h"
 
 namespace whale::gateway {
 namespace {

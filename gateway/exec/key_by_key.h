@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "gateway/call.h"
-#include "gateway/store.h"
+#include "gateway/call/call.h"
+#include "gateway/store/store.h"
 
 namespace whale::gateway {
 

@@ -5,8 +5,8 @@
 #include "absl/hash/hash.h"
 #include "common/check.h"
 #include "common/hash.h"
-#include "gateway/database_keys.h"
-#include "gateway/exec/step.h"
+#include "gateway/draft/step.h"
+#include "gateway/store/database_keys.h"
 
 namespace whale::gateway {
 namespace {

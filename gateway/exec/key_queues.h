@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/call.h"
+#include "gateway/call/call.h"
 #include "gateway/exec/overload.h"
 
 namespace whale::gateway {

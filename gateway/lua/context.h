@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "common/prng.h"
-#include "gateway/cpu_budget.h"
-#include "gateway/exec/draft.h"
+#include "gateway/draft/cpu_budget.h"
+#include "gateway/draft/draft.h"
 #include "gateway/lua/invocation.h"
-#include "gateway/reply.h"
+#include "gateway/protocol/reply.h"
 
 namespace whale::gateway::lua {
 

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "gateway/numbers.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway::lua {
 namespace {

@@ -8,10 +8,10 @@
 #ifndef WHALE_GATEWAY_LUA_INTERPRETER_H_
 #define WHALE_GATEWAY_LUA_INTERPRETER_H_
 
-#include "gateway/exec/draft.h"
+#include "gateway/draft/draft.h"
 #include "gateway/lua/invocation.h"
-#include "gateway/reply.h"
-#include "gateway/script_cache.h"
+#include "gateway/protocol/reply.h"
+#include "gateway/state/script_cache.h"
 
 namespace whale::gateway::lua {
 

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-#include "gateway/script_cache.h"
+#include "gateway/state/script_cache.h"
 
 namespace whale::gateway::lua {
 

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gateway/arguments.h"
-#include "gateway/command.h"
-#include "gateway/exec/command_step.h"
+#include "gateway/call/arguments.h"
+#include "gateway/call/command_step.h"
 #include "gateway/lua/conversions.h"
 #include "gateway/lua/libraries.h"
+#include "gateway/protocol/command.h"
 
 namespace whale::gateway::lua {
 namespace {

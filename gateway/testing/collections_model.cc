@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "gateway/command.h"
-#include "gateway/numbers.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {

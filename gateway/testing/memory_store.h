@@ -27,7 +27,7 @@
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "common/version.h"
-#include "gateway/store.h"
+#include "gateway/store/store.h"
 
 namespace whale::gateway {
 
@@ -154,7 +154,7 @@ class MemoryStore final : public ClusterStore {
     requests_.push_back(std::move(request));
   }
 
-  // Written apart from gateway/mutation.h, which tests compare with it.
+  // Written apart from gateway/store/mutation.h, which tests compare with it.
   absl::StatusOr<WriteResult> Perform(const Mutation& mutation) {
     const std::string key(mutation.key);
     BeginWrite(key);

@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "common/units.h"
-#include "gateway/command.h"
+#include "gateway/protocol/command.h"
 
 namespace whale::gateway {
 namespace {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "common/check.h"
-#include "gateway/numbers.h"
+#include "gateway/protocol/numbers.h"
 #include "gateway/testing/collections_model.h"
 
 namespace whale::gateway {

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
-#include "gateway/command.h"
+#include "gateway/protocol/command.h"
 #include "gateway/testing/random_pipelines.h"
 
 namespace whale::gateway {

@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gateway/session.h"
+#include "gateway/session/session.h"
 #include "gateway/testing/memory_store.h"
 
 namespace whale::gateway {

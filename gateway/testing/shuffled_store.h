@@ -16,7 +16,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "common/prng.h"
-#include "gateway/store.h"
+#include "gateway/store/store.h"
 #include "gateway/testing/memory_store.h"
 
 namespace whale::gateway {

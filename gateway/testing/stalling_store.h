@@ -12,8 +12,8 @@
 #include <string_view>
 #include <utility>
 
-#include "gateway/facts.h"
-#include "gateway/store.h"
+#include "gateway/state/facts.h"
+#include "gateway/store/store.h"
 
 namespace whale::gateway {
 

@@ -5,7 +5,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "common/check.h"
-#include "gateway/session.h"
+#include "gateway/session/session.h"
 #include "gateway/testing/memory_store.h"
 
 namespace whale::gateway {

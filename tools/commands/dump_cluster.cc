@@ -7,7 +7,7 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/version.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/output.h"
 #include "tools/records/records.h"
 

@@ -2,7 +2,7 @@
 
 #include "common/reserved_keys.h"
 #include "common/status_macros.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 
 namespace whale::tools {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "common/status_macros.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"

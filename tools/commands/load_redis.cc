@@ -11,7 +11,7 @@
 #include "common/input_file.h"
 #include "common/status_macros.h"
 #include "daemon/signals.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/load/own_gateway.h"
 #include "tools/load/redis_connection.h"
 #include "tools/load/redis_scan.h"

@@ -8,7 +8,7 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/units.h"
-#include "gateway/collection.h"
+#include "gateway/store/collection.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/records/records.h"

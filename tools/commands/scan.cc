@@ -6,7 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/key_order.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"

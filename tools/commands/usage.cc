@@ -15,7 +15,7 @@
 #include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/commands/key_selection.h"
 #include "tools/commands/operation.h"
 #include "tools/options/cluster_flags.h"

@@ -22,7 +22,7 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "daemon/signals.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/commands/position_file.h"
 #include "tools/options/cluster_flags.h"

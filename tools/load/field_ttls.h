@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gateway/collection.h"
+#include "gateway/store/collection.h"
 #include "tools/load/redis_connection.h"
 
 namespace whale::tools {

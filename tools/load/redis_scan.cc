@@ -12,7 +12,7 @@
 #include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "common/units.h"
-#include "gateway/collection.h"
+#include "gateway/store/collection.h"
 #include "proto/wire.h"
 #include "tools/load/field_ttls.h"
 

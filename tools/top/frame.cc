@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/printable.h"
 #include "common/unit_text.h"
-#include "gateway/database_keys.h"
+#include "gateway/store/database_keys.h"
 #include "tools/commands/operation.h"
 #include "tools/table.h"
 

@@ -1,0 +1,270 @@
+#include "gateway/call/call.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/random/random.h"
+#include "absl/strings/match.h"
+#include "common/planted_bug.h"
+#include "gateway/draft/draft.h"
+#include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
+
+namespace whale::gateway {
+namespace {
+
+constexpr size_t kKeptArgumentBytes = 4 * 1024;
+constexpr size_t kKeptArguments = 256;
+
+}  // namespace
+
+Call::Call(CallOwner* owner) : owner_(owner) {}
+
+Call::Call(CallOwner* owner, Draft* draft, const Command& command,
+           std::span<const std::string_view> arguments, int database)
+    : owner_(owner),
+      draft_(draft),
+      state_{&command, database, {arguments.begin(), arguments.end()}},
+      has_kept_(true) {}
+
+Call::~Call() = default;
+
+void Call::KeepArguments() {
+  if (has_kept_) return;
+  has_kept_ = true;
+  Keep(state_.arguments);
+}
+
+void Call::KeepMutation() {
+  if (has_kept_) return;
+  std::optional<std::string_view>& expected = mutation_.options.if_value;
+  std::string_view views[] = {mutation_.value, expected.value_or("")};
+  Keep(views);
+  mutation_.value = views[0];
+  if (expected) expected = views[1];
+}
+
+void Call::Keep(std::span<std::string_view> views) {
+  size_t bytes = 0;
+  for (const std::string_view view : views) bytes += view.size();
+  if (kept_.size() < bytes) kept_.resize(bytes);
+  char* out = kept_.data();
+  for (std::string_view& view : views) {
+    view = {out, view.copy(out, view.size())};
+    out += view.size();
+  }
+}
+
+bool Call::Is(size_t i, std::string_view word) const {
+  return absl::EqualsIgnoreCase(
+      absl::string_view((*this)[i].data(), (*this)[i].size()),
+      absl::string_view(word.data(), word.size()));
+}
+
+Facts& Call::facts() const { return owner_->facts(); }
+
+Prng& Call::random() {
+  thread_local Prng of_thread(absl::Uniform<uint64_t>(absl::BitGen()));
+  return draft_ != nullptr ? draft_->random() : of_thread;
+}
+
+Store& Call::store() { return owner_->keyspace().store(database()); }
+
+std::string_view Call::first_key() const {
+  return (*this)[command().keys.first];
+}
+
+void Call::CountLookup(std::string_view key, bool is_hit) {
+  if (draft_ != nullptr) {
+    ++(is_hit ? draft_->effects().hits : draft_->effects().misses);
+    return;
+  }
+  (is_hit ? owner_->stats().hits : owner_->stats().misses).Add(1);
+  if (is_hit) OnKeyFound(key);
+}
+
+void Call::OnKeyFound(std::string_view key) {
+  owner_->OnKeyFound(database(), key);
+}
+
+void Call::Finish() {
+  if (draft_ == nullptr) owner_->OnFinished(*this);
+}
+
+// Values exist twice while their reply is made.
+bool Call::Hold(size_t bytes) {
+  return HoldReply(bytes) &&
+         memory_.Reserve(owner_->fetch_budget(), 2 * state_.held_bytes);
+}
+
+void Call::Defer() { owner_->Defer(*this); }
+
+int64_t Call::WaitedNs() const {
+  return owner_->stats().now_ns() -
+         std::max(state_.waits_since_ns, owner_->progress_ns());
+}
+
+// A command that has written a part keeps its place. Those before it have
+// earlier deadlines.
+bool Call::IsOverdue() const {
+  return WaitedNs() > facts().deadline.overdue_ns() &&
+         (step_ == nullptr || !step_->has_written());
+}
+
+FetchBudget::AgeOf Call::Age() const {
+  return [this] {
+    if (IsOverdue()) return FetchBudget::Age::kOverdue;
+    return WaitedNs() > facts().deadline.timeout_ns / 2
+               ? FetchBudget::Age::kOverHalf
+               : FetchBudget::Age::kYoung;
+  };
+}
+
+bool Call::AdmitCrossGroup() {
+  return std::exchange(state_.is_admitted, true) ||
+         facts().AdmitCrossGroup(command().name);
+}
+
+void Call::OnProgress() {
+  state_.waits_since_ns = owner_->stats().now_ns();
+  owner_->OnProgressOf(*this);
+}
+
+int64_t Call::RequestTimeNs() const {
+  const Deadline& deadline = facts().deadline;
+  return std::max(deadline.reply_ns() - WaitedNs(), deadline.min_request_ns());
+}
+
+RequestScope Call::Requests() const {
+  const Deadline& deadline = facts().deadline;
+  // The client sorts its requests by deadline, which is free for equal
+  // timeouts.
+  const bool is_fresh =
+      WaitedNs() < deadline.timeout_ns / 128 || Planted("request-ignores-wait");
+  return {&owner_->keyspace().cluster(),
+          is_fresh ? 0 : deadline.reply_ns() - RequestTimeNs()};
+}
+
+std::optional<int> Call::DatabaseAt(size_t argument) {
+  const std::optional<int> number = ParseDatabase((*this)[argument]);
+  if (!number) {
+    FinishWithError(ParseInteger((*this)[argument])
+                        ? "ERR DB index is out of range"
+                        : kNotAnInteger);
+    return std::nullopt;
+  }
+  if (*number == 0 || (draft_ != nullptr ? draft_->has_batches()
+                                         : owner_->keyspace().has_numbered())) {
+    return number;
+  }
+  FinishWithError(
+      "ERR databases other than 0 need cluster version 12: upgrade all "
+      "programs, then run `whale admin raise-version`");
+  return std::nullopt;
+}
+
+void Call::FinishWithError(std::string_view text) {
+  reply_.Error(text);
+  Finish();
+}
+
+void Call::FinishWithError(const absl::Status& status) {
+  reply_.Error(status, (command().flags & kWrites) != 0 || step_ != nullptr);
+  Finish();
+}
+
+void Call::FinishWithWrongSize() {
+  FinishWithError("ERR wrong number of arguments for '" +
+                  std::string(command().name) + "' command");
+}
+
+void Call::Read(Answer answer) {
+  if (draft_ != nullptr) {
+    const Entry& entry = draft_->entry(database(), first_key());
+    if (TakesTypeOf(entry)) answer(*this, entry);
+    return CountLookup(first_key(), entry.exists());
+  }
+  KeepArguments();
+  store().Get(first_key(), [this, answer](absl::StatusOr<ReadResult>&& result) {
+    const bool is_hit = result.ok();
+    if (!is_hit && !absl::IsNotFound(result.status())) {
+      return FinishWithError(AsReadFailure(result.status()));
+    }
+    const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
+    if (TakesTypeOf(entry)) answer(*this, entry);
+    // The connection counts the reply from now on, which suffices for a short
+    // one.
+    const size_t bytes = reply_.text().size();
+    const bool fits =
+        bytes <= FetchBudget::kStepBytes ? HoldReply(bytes) : Hold(bytes);
+    if (!fits) return Defer();
+    CountLookup(first_key(), is_hit);
+    Finish();
+  });
+}
+
+void Call::Write(const Mutation& mutation, ReplyForm form) {
+  reply_form_ = form;
+  const std::string_view key = (*this)[1];
+  if (draft_ != nullptr) {
+    return ReplyTo(ApplyMutation(
+        mutation,
+        draft_->mutable_entry(database(), key, Overwrites(mutation))));
+  }
+  mutation_ = mutation;
+  owner_->Write(*this, key);
+}
+
+void Call::ReplyTo(const Outcome& outcome) {
+  if (!outcome.error.empty()) return reply_.Error(outcome.error);
+  reply_form_(outcome, &reply_);
+}
+
+Entry* Call::Update() {
+  Entry& entry = draft_->mutable_entry(database(), first_key());
+  return TakesTypeOf(entry) ? &entry : nullptr;
+}
+
+void Call::Adopt(std::unique_ptr<Step> step) {
+  KeepArguments();
+  owner_->CountAsLargeWrite(*this);
+  step_ = std::move(step);
+}
+
+void Call::set_step(std::unique_ptr<Step> step) { step_ = std::move(step); }
+
+void Call::DropStep() {
+  step_.reset();
+  reply_.Clear();
+}
+
+bool Call::TakesTypeOf(const Entry& entry) {
+  if (!entry.is_typed() || (command().flags & kOnString) == 0) return true;
+  reply_.Error(kWrongType);
+  return false;
+}
+
+void Call::Recycle() {
+  state_.command = nullptr;
+  state_.arguments.clear();
+  if (state_.arguments.capacity() > kKeptArguments) {
+    state_.arguments.shrink_to_fit();
+  }
+  has_kept_ = false;
+  if (kept_.size() > kKeptArgumentBytes) std::string().swap(kept_);
+  reply_.Start(2);
+  state_.key_hashes.clear();
+  state_.is_exclusive = state_.is_queued = state_.has_run = state_.is_admitted =
+      state_.is_large_write = state_.is_finished = false;
+  state_.timed_for = state_.further_gets = 0;
+  state_.written_key = nullptr;
+}
+
+bool HaveSimilarDeadlines(const Call& first, const Call& next) {
+  const int64_t half_ns = first.facts().deadline.reply_ns() / 2;
+  if (first.WaitedNs() < half_ns && next.WaitedNs() < half_ns) return true;
+  return next.RequestTimeNs() <= 2 * first.RequestTimeNs() &&
+         first.RequestTimeNs() <= 2 * next.RequestTimeNs();
+}
+
+}  // namespace whale::gateway

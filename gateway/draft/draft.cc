@@ -1,0 +1,202 @@
+#include "gateway/draft/draft.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "gateway/store/database_keys.h"
+
+namespace whale::gateway {
+namespace {
+
+constexpr size_t kMaxDraftReplyBytes = 64 << 20;
+// A longer list is copied on the side thread.
+constexpr size_t kMaxQuickListedKeys = 1000;
+// More runs than this are the likely cause of a timeout.
+constexpr int kManyRuns = 16;
+
+// A script that needs all of its time can still run twice: once to find its
+// keys, and once to use them.
+absl::Duration TimeLimitOf(const Step& step) {
+  const Facts& facts = step.facts;
+  const absl::Duration limit =
+      std::clamp(2 * facts.script_timeout - step.cpu_time, absl::ZeroDuration(),
+                 facts.script_timeout);
+  return step.is_slow ? limit : std::min(limit, facts.quick_time);
+}
+
+}  // namespace
+
+std::string_view SecondGroupError(bool has_batches) {
+  return has_batches
+             ? "CROSSSLOT a script, SORT, or a transaction after WATCH may use "
+               "only keys of one group; nothing was written. Several keys are "
+               "a group if the cluster has one shard, or has --key-tags and "
+               "they have the same {tag}"
+             : "CROSSSLOT a script, SORT, or a transaction after WATCH may use "
+               "only one key; nothing was written. Groups of keys need cluster "
+               "version 12: upgrade all programs, then run `whale admin "
+               "raise-version`";
+}
+
+size_t MaxKeysOf(const Step& step) {
+  if (step.lists != nullptr) return kMaxKeysAcrossGroups;
+  return step.spans_groups ? SIZE_MAX : kMaxBatchEntries;
+}
+
+std::string_view SizeErrorOf(const Step& step) {
+  if (step.lists != nullptr) return kOverLimitsAcrossGroups;
+  if (!step.spans_groups) return kOverBatchLimits;
+  return "ERR the sets have more than 64 MiB together; name fewer at a time";
+}
+
+Draft::Draft(Step* step, Shared* shared)
+    : step_(*step),
+      shared_(*shared),
+      group_(step->plan.keys.empty() ? "" : step->plan.keys.begin()->first),
+      random_(step->seed),
+      budget_(TimeLimitOf(*step)) {}
+
+absl::Duration Draft::RunStep(Step* step, int database, Reply& reply,
+                              Shared* shared) {
+  reply.Clear();
+  ++step->runs;
+  step->effects.Reset(database);
+  Draft draft(step, shared);
+  if (!step->spans_groups && !step->plan.IsOneGroupIn(shared->placement)) {
+    draft.Fail(SecondGroupError(shared->has_batches), Stop::kNotAtomic);
+  } else if (draft.WatchHolds()) {
+    step->Run(draft);
+    draft.CountWrittenBytes();
+  } else {
+    reply.NullArray();
+  }
+  if (draft.has_stopped()) reply.Error(draft.error_);
+  const absl::Duration spent = draft.budget_.Spent();
+  step->cpu_time += spent;
+  return spent;
+}
+
+bool Draft::WatchHolds() {
+  return !step_.is_watch_broken &&
+         std::ranges::all_of(step_.watched, [this](const Condition& watched) {
+           effects().seen.emplace_back(watched.key, false);
+           return shared_.keys.Expect(watched, shared_.has_batches, &step_);
+         });
+}
+
+DraftKeys::Slot& Draft::SlotOf(int database, std::string_view key, KeyUse use) {
+  std::string stored = StoredKey(database, key);
+  if (group_.empty()) group_ = stored;
+  step_.uses_several_keys |= stored != group_;
+  if (!step_.spans_groups && !shared_.placement.SameGroup(group_, stored)) {
+    Fail(SecondGroupError(shared_.has_batches));
+  }
+  if (shared_.keys.used() >= MaxKeysOf(step_) &&
+      !shared_.keys.slots().contains(stored)) {
+    Fail(SizeErrorOf(step_), Stop::kNotAtomic);
+  }
+  if (has_stopped()) return void_slot_;
+  DraftKeys::Slot& slot = shared_.keys.Use(stored, use);
+  if (!slot.is_replaced && std::exchange(slot.last_user, &step_) != &step_) {
+    effects().seen.emplace_back(std::move(stored), slot.entry().exists());
+  }
+  return slot;
+}
+
+Entry& Draft::mutable_entry(int database, std::string_view key,
+                            bool overwrites) {
+  DraftKeys::Slot& slot =
+      SlotOf(database, key, overwrites ? KeyUse::kNothing : KeyUse::kValue);
+  uncounted_.push_back(&slot);
+  return slot.written ? *slot.written
+                      : slot.written.emplace(slot.entry().Copy());
+}
+
+void Draft::CountWrittenBytes() {
+  for (DraftKeys::Slot* const slot : uncounted_) {
+    slot->has_existed |= slot->entry().exists();
+    const size_t bytes = slot->entry().value_bytes();
+    shared_.written_bytes += bytes - std::exchange(slot->counted_bytes, bytes);
+  }
+  uncounted_.clear();
+  if (shared_.written_bytes > kMaxDraftValueBytes) {
+    Fail(SizeErrorOf(step_), Stop::kNotAtomic);
+  }
+}
+
+std::vector<std::string> Draft::List(const std::string& prefix) {
+  if (step_.lists == nullptr) {
+    Fail(kAllKeysInDraft, Stop::kListsKeys);
+    return {};
+  }
+  const KeyLists::Keys* listed = step_.lists->Find(effects().database, prefix);
+  if (listed == nullptr) return {};
+  if (is_quick() && listed->size() > kMaxQuickListedKeys) FailAtLimit({});
+  if (!CheckTime()) return {};
+  KeyLists::Keys keys = *listed;
+  for (const auto& [stored, slot] : shared_.keys.slots()) {
+    const auto [database, key] = SplitStoredKey(stored);
+    if (database != effects().database || !key.starts_with(prefix) ||
+        !slot.is_changed()) {
+      continue;
+    }
+    if (slot.entry().exists()) {
+      keys.emplace(key);
+    } else {
+      keys.erase(std::string(key));
+    }
+  }
+  return {keys.begin(), keys.end()};
+}
+
+bool Draft::HasDeleted(std::string_view key) const {
+  const auto& slots = shared_.keys.slots();
+  const auto found = slots.find(StoredKey(step_.effects.database, key));
+  return found != slots.end() && found->second.is_changed() &&
+         !found->second.entry().exists();
+}
+
+absl::Time Draft::Now() {
+  std::vector<absl::Time>& times = shared_.times;
+  if (shared_.next_time == times.size()) times.push_back(absl::Now());
+  return times[shared_.next_time++];
+}
+
+void Draft::Fail(std::string_view error, Stop stop) {
+  if (has_stopped()) return;
+  effects().stop = stop;
+  error_ = error;
+}
+
+void Draft::FailAtLimit(std::string_view error) {
+  Fail(error, is_quick() ? Stop::kTooSlow : Stop::kError);
+}
+
+bool Draft::CheckTime() {
+  if (!has_stopped() && budget_.IsSpent()) {
+    FailAtLimit(absl::StrCat(
+        "ERR the script has reached its time limit of ",
+        absl::FormatDuration(facts().script_timeout),
+        " (--script-timeout), or twice that in all its runs; nothing was "
+        "written",
+        step_.runs < kManyRuns
+            ? ""
+            : absl::StrCat(". It ran ", step_.runs,
+                           " times, once more for each key that it learned "
+                           "from another key's value and for each conflict; "
+                           "declare its keys in KEYS")));
+  }
+  return !has_stopped();
+}
+
+bool Draft::CheckReply(const Reply& reply) {
+  if (reply.text().size() > kMaxDraftReplyBytes) {
+    Fail("ERR the reply has more than 64 MiB; nothing was written",
+         Stop::kNotAtomic);
+  }
+  return !has_stopped();
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,151 @@
+#include "gateway/draft/draft_keys.h"
+
+#include <algorithm>
+
+#include "common/any_version.h"
+#include "gateway/store/store.h"
+
+namespace whale::gateway {
+namespace {
+
+// Returns nullopt if the key stays as it is.
+std::optional<Mutation> MutationOf(const std::string& key,
+                                   const DraftKeys::Slot& slot,
+                                   bool has_batches) {
+  if (!slot.is_changed()) return std::nullopt;
+  const Entry& entry = slot.entry();
+  const bool was_absent =
+      slot.use != KeyUse::kNothing && slot.read && !slot.read->exists();
+  if (!entry.exists()) {
+    if (was_absent && !(has_batches && slot.came_and_went()))
+      return std::nullopt;
+    return DeleteOf(key);
+  }
+  Mutation put{.key = key,
+               .value = entry.value(),
+               .options = {.typed = entry.is_typed()}};
+  if (entry.has_new_lifetime()) {
+    put.options = entry.expiry().In(put.options);
+  } else {
+    put.options.keep_lifetime = !was_absent;
+  }
+  return put;
+}
+
+}  // namespace
+
+const Entry& DraftKeys::Slot::entry() const {
+  static const Entry* const kAbsent = new Entry();
+  if (written) return *written;
+  return read ? *read : *kAbsent;
+}
+
+void DraftKeys::Want(const std::string& key) {
+  const size_t before = slots_.size();
+  slots_.try_emplace(slots_.end(), key);  // a plan's keys come in order
+  if (slots_.size() > before) wanted_.push_back(key);
+}
+
+void DraftKeys::Add(Observation&& observation) {
+  Slot& slot = slots_[std::move(observation.unchanged.key)];
+  slot.read =
+      observation.found ? Entry(*std::move(observation.found)) : Entry();
+  slot.absent_since = observation.unchanged.absent_since;
+  slot.watermark = observation.watermark;
+  ++reads_;
+  read_bytes_ += slot.read->value_bytes();
+}
+
+size_t DraftKeys::DecodedBytes() const {
+  size_t bytes = 0;
+  for (const auto& [key, slot] : slots_) {
+    if (slot.read) bytes += slot.read->decoded_bytes();
+    if (slot.written) bytes += slot.written->decoded_bytes();
+  }
+  return bytes;
+}
+
+void DraftKeys::BeginRun() {
+  std::erase_if(slots_, [](const auto& slot) { return !slot.second.read; });
+  for (auto& [key, slot] : slots_) {
+    slot = {std::move(slot.read), slot.absent_since, slot.watermark};
+  }
+  used_ = 0;
+  watched_.clear();
+  watchers_.clear();
+}
+
+DraftKeys::Slot& DraftKeys::Use(const std::string& key, KeyUse use) {
+  Slot& slot = slots_[key];
+  const bool is_new = slot.use == KeyUse::kNothing && !slot.is_replaced;
+  if (is_new) ++used_;
+  if (use == KeyUse::kNothing) {
+    slot.is_replaced = true;
+    slot.written.emplace();
+  } else if (!slot.is_replaced) {
+    if (is_new && !slot.read) wanted_.push_back(key);
+    slot.use = std::max(slot.use, use);
+  }
+  return slot;
+}
+
+bool DraftKeys::Expect(const Condition& watched, bool has_batches, Step* step) {
+  const Slot& slot = slots_[watched.key];
+  if (slot.is_changed()) return false;
+  if (slot.read || !has_batches) {
+    // The read may be older than the WATCH, so the batch checks it in any case.
+    const Entry& read = Use(watched.key, KeyUse::kValue).entry();
+    if (read.version() != watched.version) return false;
+    // Only a batch notices that an absent key came and went.
+    if (read.exists() || !has_batches) return true;
+  }
+  watched_.push_back(watched);
+  watchers_.push_back(step);
+  return true;
+}
+
+bool DraftKeys::NeedsTombstone() const {
+  return std::ranges::any_of(
+      slots_, [](const auto& slot) { return slot.second.came_and_went(); });
+}
+
+Batch DraftKeys::ToBatch(bool writes, bool has_batches,
+                         bool has_any_version) const {
+  Batch batch{.conditions = watched_};
+  for (const auto& [key, slot] : slots_) {
+    const auto mutation =
+        writes ? MutationOf(key, slot, has_batches) : std::nullopt;
+    if (mutation) batch.Add(*mutation);
+  }
+  AddChecksOfReads(has_any_version, &batch);
+  return batch;
+}
+
+// Steps take effect when the batch is decided. If they only read, the moment of
+// the last read will do: then one hot key that is read last spoils nothing.
+void DraftKeys::AddChecksOfReads(bool has_any_version, Batch* batch) const {
+  uint64_t first = UINT64_MAX;
+  uint64_t last = 0;
+  bool needs_values = !has_any_version;
+  for (const auto& [key, slot] : slots_) {
+    if (slot.use == KeyUse::kNothing) continue;
+    first = std::min(first, slot.watermark);
+    last = std::max(last, slot.watermark);
+    needs_values |= slot.use == KeyUse::kValue;
+  }
+  const bool is_at_last_read = batch->mutations.empty() && watched_.empty() &&
+                               (needs_values || first == last);
+  for (const auto& [key, slot] : slots_) {
+    if (slot.use == KeyUse::kNothing || !slot.read) continue;
+    const uint64_t version = slot.read->version();
+    if (!is_at_last_read) {
+      const bool takes_any =
+          has_any_version && slot.use == KeyUse::kPresence && version != 0;
+      batch->conditions.push_back({key, takes_any ? kAnyVersion : version});
+    } else if (slot.watermark != last) {
+      batch->conditions.push_back({key, version, slot.absent_since});
+    }
+  }
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,110 @@
+// Keys as they were read, what steps have made of them, and the batch that
+// stores the result.
+//
+// A key that has not been read counts as absent, and is wanted. The run is void
+// then, but continues, so that one round trip gets all its keys. The reads need
+// not be of one moment: only the batch's conditions show that.
+//
+// Thread-safety: none. It may be handed to the side thread.
+#ifndef WHALE_GATEWAY_DRAFT_DRAFT_KEYS_H_
+#define WHALE_GATEWAY_DRAFT_DRAFT_KEYS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gateway/store/entry.h"
+#include "whale/client.h"
+
+namespace whale::gateway {
+
+struct Step;
+
+// Of the values that a draft has read, and again of those that it has written.
+inline constexpr size_t kMaxDraftValueBytes = 64 << 20;
+
+// What a command needs to know of a key. The less, the fewer writes of others
+// make it run again.
+enum class KeyUse : uint8_t { kNothing, kPresence, kValue };
+
+// All keys are stored keys (database_keys.h).
+class DraftKeys {
+ public:
+  struct Slot {
+    const Entry& entry() const;
+    bool is_changed() const { return written && written->is_changed(); }
+    // Only a tombstone tells a WATCH of the absent key about this.
+    bool came_and_went() const {
+      return has_existed && is_changed() && !entry().exists() &&
+             !(use != KeyUse::kNothing && read && read->exists());
+    }
+
+    std::optional<Entry> read;
+    uint64_t absent_since = 0;
+    uint64_t watermark = 0;
+    // Of the present run.
+    std::optional<Entry> written;
+    KeyUse use = KeyUse::kNothing;  // of `read`
+    bool is_replaced = false;       // `written` does not depend on `read`
+    bool has_existed = false;       // after some write
+    size_t counted_bytes = 0;
+    const Step* last_user = nullptr;
+  };
+
+  // Does nothing if the key is known or wanted.
+  void Want(const std::string& key);
+  bool has_wanted() const { return !wanted_.empty(); }
+  std::vector<std::string> TakeWanted() { return std::exchange(wanted_, {}); }
+  void Add(Observation&& observation);
+  bool has_read_more_than(size_t max_keys) const {
+    return read_bytes_ > kMaxDraftValueBytes ||
+           reads_ + wanted_.size() > max_keys;
+  }
+
+  size_t reads() const { return reads_; }
+  // With their slots.
+  size_t fetched_bytes() const { return read_bytes_ + reads_ * sizeof(Slot); }
+  size_t DecodedBytes() const;
+  // Frees the keys. Only WatcherAt still works.
+  void DropValues() { slots_.clear(); }
+
+  // Forgets the last run, and keeps the reads.
+  void BeginRun();
+  // With kNothing, the caller replaces the key's value and TTL, or deletes it.
+  Slot& Use(const std::string& key, KeyUse use);
+  // Returns false if the key of a WATCH has changed, also by an earlier step.
+  // What no read can tell becomes a condition of the batch.
+  bool Expect(const Condition& watched, bool has_batches, Step* step);
+  const std::map<std::string, Slot>& slots() const { return slots_; }
+  // How many keys this run has used.
+  size_t used() const { return used_; }
+
+  // Has the run's writes if `writes`. Is empty if the replies stand without it.
+  Batch ToBatch(bool writes, bool has_batches, bool has_any_version) const;
+  // Returns true if the writes need a batch, whose deletes leave tombstones of
+  // absent keys.
+  bool NeedsTombstone() const;
+  // The step whose WATCH is this condition of the batch; or null.
+  Step* WatcherAt(size_t condition) const {
+    return condition < watchers_.size() ? watchers_[condition] : nullptr;
+  }
+
+ private:
+  void AddChecksOfReads(bool has_any_version, Batch* batch) const;
+
+  std::map<std::string, Slot> slots_;
+  std::vector<std::string> wanted_;
+  size_t reads_ = 0;
+  size_t read_bytes_ = 0;
+  size_t used_ = 0;
+  std::vector<Condition> watched_;
+  std::vector<Step*> watchers_;  // of each of them
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_DRAFT_DRAFT_KEYS_H_

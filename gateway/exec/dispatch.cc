@@ -1,0 +1,48 @@
+#include "gateway/exec/dispatch.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gateway/protocol/command.h"
+
+namespace whale::gateway {
+
+void Dispatch(Call& call) {
+  const Command& command = call.command();
+  if ((command.flags & kAtomic) == 0) return command.run(call);
+  if (command.across != nullptr) {
+    // On one key, that form is atomic, and takes the fewest requests.
+    if (std::cmp_equal(call.size(), 1 + command.keys.step)) {
+      return command.across(call);
+    }
+    if (call.state().key_hashes.size() > 1 &&
+        !call.owner().keyspace().has_groups()) {
+      return RunAcrossGroups(call);
+    }
+  }
+  RunAtomically(call);
+}
+
+void RunAtomically(Call& call) {
+  call.owner().executor().Start(std::make_unique<CommandStep>(&call));
+}
+
+void StepInParts::Conclude() {
+  if (effects.stop != Stop::kNone) {
+    const std::string& error = call.reply().text();
+    return Fail(absl::InvalidArgumentError(error.substr(1, error.size() - 3)));
+  }
+  if (!continues) return CommandStep::Conclude();
+  Record();
+  ++parts;
+  call.OnProgress();
+  call.owner().executor().Submit(*this);
+}
+
+void StepInParts::Fail(const absl::Status& status) {
+  if (parts == 0) return CommandStep::Fail(status);
+  call.FinishWithError(absl::StrCat("UNCERTAIN ", std::string(progress()), " (",
+                                    status.message(), ")"));
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,230 @@
+#include "gateway/server/connection.h"
+
+#include <sys/ioctl.h>
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <utility>
+
+#include "common/socket_address.h"
+#include "gateway/server/worker.h"
+
+namespace whale::gateway {
+namespace {
+
+// Read from one client before others have their turn.
+constexpr size_t kMostReceivedAtOnce = 256 * 1024;
+// A buffer that was longer gives its memory back.
+constexpr size_t kKeptOutputBytes = 16 * 1024;
+// Replies wait for no others if they have so many bytes.
+constexpr size_t kLongOutputBytes = 8 * 1024;
+constexpr size_t kMaxAheadBytes = 1 << 20;
+
+// A buffer doubles as replies are added. The unused end of a very long one is
+// never touched, so it takes no memory.
+size_t UnusedBytesOf(const std::string& buffer) {
+  constexpr size_t kMaxBytes = 1 << 20;
+  return std::min(
+      {buffer.capacity() - buffer.size(), buffer.size(), kMaxBytes});
+}
+
+}  // namespace
+
+Connection::Connection(Worker* worker,
+                       std::unique_ptr<fabric::tcp::Stream> stream, uint64_t id,
+                       std::string address, Account* account)
+    : worker_(worker),
+      stream_(std::move(stream)),
+      session_(this, id, std::move(address),
+               account == nullptr ? nullptr : &account->database) {
+  Use(account);
+}
+
+Connection::~Connection() { Use(nullptr); }
+
+void Connection::Use(Account* account) {
+  if (account_ != nullptr) --account_->users;
+  account_ = account;
+  if (account_ != nullptr) ++account_->users;
+}
+
+size_t Connection::held_bytes() {
+  return session_.buffered_bytes() + ahead_bytes_ +
+         UnusedBytesOf(session_.output()) + sending_.size() +
+         UnusedBytesOf(sending_);
+}
+
+Facts& Connection::facts() { return worker_->facts(); }
+
+Stats& Connection::stats() { return worker_->stats(); }
+
+FetchBudget& Connection::fetch_budget() { return worker_->fetch_budget(); }
+
+void Connection::OnProgress() {
+  // A reply has left the fetch budget, whose space others are about to take.
+  if (session_.replies().reply_bytes() >= kLongOutputBytes) {
+    worker_->Count(this);
+  }
+  if (session_.is_idle() || session_.output().size() >= kLongOutputBytes) {
+    worker_->List(this);
+  } else {
+    worker_->ListSoon(this);
+  }
+}
+
+void Connection::Authenticate(
+    std::string token,
+    absl::AnyInvocable<void(absl::StatusOr<Database*>)> done) {
+  worker_->Authenticate(token, [this, done = std::move(done)](
+                                   absl::StatusOr<Account*> account) mutable {
+    if (!account.ok()) return done(account.status());
+    Use(*account);
+    done(&(*account)->database);
+  });
+}
+
+bool Connection::HasValidToken() const {
+  return account_ != nullptr && worker_->IsValid(*account_);
+}
+
+// TLS may hold bytes while is_readable_, and epoll may not have told of others.
+bool Connection::HasUnreadInput() const {
+  if (!ahead_.empty()) return true;
+  if (stream_ == nullptr || is_at_end_) return false;
+  int bytes = 0;
+  return is_readable_ || ioctl(stream_->fd(), FIONREAD, &bytes) != 0 ||
+         bytes > 0;
+}
+
+HostPort Connection::ReachedAt() const {
+  if (stream_ == nullptr) return {};
+  HostPort address = LocalAddressOf(stream_->fd()).Numeric();
+  // The client checks the certificate, which has names rather than addresses.
+  const absl::StatusOr<std::string> name = ParseHost(stream_->server_name());
+  if (name.ok()) address.host = *name;
+  return address;
+}
+
+void Connection::AfterShortWait(absl::AnyInvocable<void()> task) {
+  worker_->AfterShortWait(std::move(task));
+}
+
+void Connection::ListClients(ClientsDone done) {
+  worker_->ListClients(std::move(done));
+}
+
+void Connection::RunAside(absl::AnyInvocable<void()> job,
+                          absl::AnyInvocable<void()> done) {
+  worker_->RunAside(std::move(job), std::move(done));
+}
+
+bool Connection::Serve(int64_t now_ns) {
+  if (stream_ == nullptr) return true;
+  if (std::exchange(has_event_, false)) event_ns_ = now_ns;
+  Receive();
+  session_.Run();
+  Send(now_ns);
+  if (stream_ == nullptr) return true;
+  // Replies that have left make room for further commands.
+  const bool is_sent = sending_.empty() && session_.output().empty();
+  if (is_sent && !is_leaving_ && session_.is_over()) {
+    // Closed now, what the client still sends could cost it the last reply.
+    is_leaving_ = true;
+    waiting_since_ns_ = now_ns;
+    stream_->EndSending();
+  }
+  if (is_at_end_ && is_sent && ahead_.empty() &&
+      (is_leaving_ || session_.is_done())) {
+    CutOff();
+  }
+  return !MayReceive();
+}
+
+bool Connection::MayReceive() const {
+  return stream_ != nullptr &&
+         ((is_readable_ && !is_at_end_) || !ahead_.empty()) &&
+         (is_leaving_ || session_.wants_input());
+}
+
+void Connection::CutOff() {
+  session_.Abandon();
+  stream_.reset();
+  waiting_since_ns_ = INT64_MAX;
+  ahead_.clear();
+  ahead_bytes_ = 0;
+  std::string().swap(sending_);
+  sent_ = 0;
+}
+
+size_t Connection::ReceiveInto(std::span<char> room) {
+  const fabric::tcp::Moved moved =
+      stream_->Receive(std::as_writable_bytes(room));
+  session_.stats().received_bytes.Add(moved.bytes);
+  // epoll does not report the end again.
+  if (moved.is_blocked && (!is_ending_ || moved.bytes == 0)) {
+    is_readable_ = false;
+  }
+  if (moved.is_over) is_at_end_ = true;
+  return moved.bytes;
+}
+
+void Connection::ReadAhead(int64_t now_ns) {
+  while (is_held_back() && ahead_bytes_ < kMaxAheadBytes) {
+    std::array<char, 4096> room;
+    const size_t bytes = ReceiveInto(room);
+    if (bytes == 0) return;
+    ahead_.push_back({has_event_ ? now_ns : event_ns_, {room.data(), bytes}});
+    ahead_bytes_ += bytes;
+  }
+}
+
+void Connection::Receive() {
+  size_t received = 0;
+  while (MayReceive() && received < kMostReceivedAtOnce) {
+    if (!ahead_.empty()) {
+      const Arrival& first = ahead_.front();
+      if (!is_leaving_) session_.parser().Append(first.bytes);
+      input_ns_ = first.time_ns;
+      received += first.bytes.size();
+      ahead_bytes_ -= first.bytes.size();
+      ahead_.pop_front();
+    } else if (is_leaving_) {
+      std::array<char, 4096> ignored;
+      received += ReceiveInto(ignored);
+    } else {
+      const size_t bytes = ReceiveInto(session_.parser().Room());
+      session_.parser().Filled(bytes);
+      if (bytes > 0) input_ns_ = event_ns_;
+      received += bytes;
+    }
+    session_.Run();
+  }
+}
+
+void Connection::Send(int64_t now_ns) {
+  while (is_writable_) {
+    if (sending_.empty()) {
+      if (session_.output().empty()) break;
+      sending_.swap(session_.output());
+      session_.Run();  // there is room again
+    }
+    const iovec piece{sending_.data() + sent_, sending_.size() - sent_};
+    const fabric::tcp::Moved moved = stream_->Send(std::span(&piece, 1));
+    if (moved.is_over) return CutOff();
+    sent_ += moved.bytes;
+    session_.stats().sent_bytes.Add(moved.bytes);
+    if (moved.bytes > 0) waiting_since_ns_ = INT64_MAX;
+    if (sent_ == sending_.size()) {
+      sending_.clear();
+      if (sending_.capacity() > kKeptOutputBytes) sending_.shrink_to_fit();
+      sent_ = 0;
+    }
+    if (moved.is_blocked) is_writable_ = false;
+  }
+  if (!sending_.empty() && waiting_since_ns_ == INT64_MAX) {
+    waiting_since_ns_ = now_ns;
+  }
+}
+
+}  // namespace whale::gateway

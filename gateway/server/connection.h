@@ -1,0 +1,119 @@
+// A client's socket and what is said over it.
+//
+// Thread-safety: none. Ownership: the connection owns its socket. It must live
+// until its session is idle.
+#ifndef WHALE_GATEWAY_SERVER_CONNECTION_H_
+#define WHALE_GATEWAY_SERVER_CONNECTION_H_
+
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "fabric/tcp/stream.h"
+#include "gateway/server/accounts.h"
+#include "gateway/session/session.h"
+
+namespace whale::gateway {
+
+class Worker;
+
+class Connection final : public Session::Host {
+ public:
+  // `account`: what the client may use without a token; null: nothing.
+  Connection(Worker* worker, std::unique_ptr<fabric::tcp::Stream> stream,
+             uint64_t id, std::string address, Account* account);
+  ~Connection() override;
+
+  // epoll has reported the socket: it may be readable and writable again.
+  // `is_ending`: the client sends nothing more than what has come.
+  void OnSocket(bool is_ending) {
+    is_readable_ = is_writable_ = has_event_ = true;
+    is_ending_ |= is_ending;
+  }
+  // Reads, starts commands and sends replies, as far as that is possible now.
+  // Returns false if there is more to read, and others should come first.
+  bool Serve(int64_t now_ns);
+  // Returns true if the socket has commands that wait for running ones.
+  bool is_held_back() const {
+    return stream_ != nullptr && is_readable_ && !is_at_end_ &&
+           !session_.is_idle() && !session_.wants_input();
+  }
+  // Takes such commands from the socket, to note when they have arrived. Else
+  // a client that keeps sending would postpone their deadlines.
+  void ReadAhead(int64_t now_ns);
+  // Ends the connection at once.
+  void CutOff();
+  Session& session() { return session_; }
+
+  // Nothing comes or goes any more. The object may go once it is idle.
+  bool is_closed() const { return stream_ == nullptr; }
+  bool is_idle() const { return session_.is_idle(); }
+  // Since when the client has not taken what it was sent, or been leaving;
+  // INT64_MAX: it is not slow.
+  int64_t waiting_since_ns() const { return waiting_since_ns_; }
+  // The client was told everything, and need only close.
+  bool is_leaving() const { return is_leaving_; }
+  size_t held_bytes();
+  std::string Describe() const { return session_.Describe(); }
+
+  bool is_listed = false;         // for Worker
+  bool is_delayed = false;        // for Worker
+  bool is_watched = false;        // for Worker
+  size_t counted_bytes = 0;       // for Worker: held_bytes when it last looked
+  int64_t end_by_ns = INT64_MAX;  // for Worker::Drain
+
+  Facts& facts() override;
+  Stats& stats() override;
+  FetchBudget& fetch_budget() override;
+  int64_t InputTimeNs() override { return input_ns_; }
+  void OnProgress() override;
+  bool HasValidToken() const override;
+  bool HasUnreadInput() const override;
+  HostPort ReachedAt() const override;
+  void AfterShortWait(absl::AnyInvocable<void()> task) override;
+  void ListClients(ClientsDone done) override;
+  void Authenticate(
+      std::string token,
+      absl::AnyInvocable<void(absl::StatusOr<Database*>)> done) override;
+  void RunAside(absl::AnyInvocable<void()> job,
+                absl::AnyInvocable<void()> done) override;
+
+ private:
+  struct Arrival {
+    int64_t time_ns;
+    std::string bytes;
+  };
+
+  bool MayReceive() const;
+  // Returns the number of bytes.
+  size_t ReceiveInto(std::span<char> room);
+  void Receive();
+  void Send(int64_t now_ns);
+  void Use(Account* account);
+
+  Worker* const worker_;
+  std::unique_ptr<fabric::tcp::Stream> stream_;
+  Account* account_ = nullptr;
+  Session session_;
+  std::string sending_;  // from sent_ on
+  size_t sent_ = 0;
+  int64_t waiting_since_ns_ = INT64_MAX;
+  // epoll reports each arrival, so no byte in the socket came after the last
+  // event.
+  int64_t event_ns_ = 0;
+  int64_t input_ns_ = 0;      // the same for the bytes in the parser
+  std::list<Arrival> ahead_;  // by ReadAhead
+  size_t ahead_bytes_ = 0;
+  bool has_event_ = true;
+  bool is_readable_ = true;
+  bool is_writable_ = true;
+  bool is_ending_ = false;
+  bool is_at_end_ = false;  // everything has been received
+  bool is_leaving_ = false;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_SERVER_CONNECTION_H_

@@ -1,0 +1,486 @@
+#include "gateway/server/worker.h"
+
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "client/sdk/internals.h"
+#include "common/epoll_wait.h"
+#include "gateway/exec/deadlines.h"
+#include "gateway/server/probes.h"
+#include "gateway/session/sentinel_addresses.h"
+
+namespace whale::gateway {
+namespace {
+
+constexpr int64_t kGatewayTickNs = 1'000'000'000;
+// A client that was told everything has so long to close.
+constexpr int64_t kLeavingNs = 1'000'000'000;
+// Polls of the store before the sockets have their turn. That turn costs a
+// system call.
+constexpr int kMostPolls = 8;
+// A reply waits so long for those behind it.
+constexpr int64_t kMostDelayNs = 50'000;
+// Commands that still run so long after Stop are given up.
+constexpr int64_t kMaxStoppingNs = 5'000'000'000;
+// See Drain.
+constexpr int64_t kMaxDrainNs = 1'000'000'000;
+constexpr int64_t kDrainTickNs = 20'000'000;
+// With the default --timeout, one is 1 s. Jedis waits 2 s for a reply.
+constexpr int64_t kShortWaitsPerTimeout = 5;
+// A GET's reply waits so long for the others of its run, and at most half more.
+constexpr int64_t kMaxRunWaitNs = 50'000'000;
+// A client with a backlog of replies that takes none for so long is not
+// reading.
+constexpr int64_t kMaxReadPauseNs = 100'000'000;
+
+bool MayNeedHelp(Connection& connection) {
+  return connection.session().replies().joined() > 0 ||
+         connection.is_held_back();
+}
+
+}  // namespace
+
+Worker::Worker(const WorkerOptions& options, const Shared& shared,
+               std::unique_ptr<Client> client, bool has_tokens)
+    : options_(options),
+      facts_(shared.facts),
+      stats_(shared.stats),
+      opener_(shared.opener),
+      monitor_(shared.monitor),
+      workers_(*shared.workers),
+      has_tokens_(has_tokens),
+      epoll_(epoll_create1(EPOLL_CLOEXEC)),
+      wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  epoll_event event{.events = EPOLLIN, .data = {.ptr = nullptr}};
+  epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event);
+  if (client != nullptr) {
+    own_ = *accounts_.Add("", std::move(client));
+    ++own_->users;  // it stays
+    Watch(*own_);
+  }
+  thread_ = std::thread([this] { Run(); });
+}
+
+Worker::~Worker() = default;
+
+void Worker::Stop() {
+  Post([this] {
+    const int64_t now_ns = clock_.NowNs();
+    give_up_at_ns_ = now_ns + kMaxStoppingNs;
+    stop_at_ns_ = give_up_at_ns_ + kLeavingNs;
+    Drain(now_ns);
+  });
+}
+
+bool Worker::IsDone(int64_t now_ns) const {
+  return now_ns >= stop_at_ns_ ||
+         (stop_at_ns_ != INT64_MAX && connections_.empty());
+}
+
+// Its descriptor ends the worker's sleep.
+void Worker::Watch(const Account& account) {
+  if (ClientInternals::UsesSockets(*account.client)) {
+    spin_.SpinOnlyWhileItPays();
+  }
+  epoll_event event{.events = EPOLLIN, .data = {.ptr = &accounts_}};
+  epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, account.client->descriptor(), &event);
+}
+
+void Worker::Post(absl::AnyInvocable<void()> task) {
+  {
+    const std::lock_guard lock(mutex_);
+    tasks_.push_back(std::move(task));
+  }
+  eventfd_write(wake_.get(), 1);
+}
+
+void Worker::Admit(Guest guest) {
+  ++clients_;
+  // AnyInvocable takes what can only be moved.
+  Post([this, guest = std::move(guest)]() mutable {
+    const int socket = guest.stream->fd();
+    auto connection = std::make_unique<Connection>(
+        this, std::move(guest.stream), guest.id, std::move(guest.address),
+        guest.is_trusted ? own_ : nullptr);
+    Connection* const raw = connection.get();
+    raw->session().sentinel_client.is_on_sentinel_port =
+        guest.is_on_sentinel_port;
+    connections_.emplace(raw, std::move(connection));
+    epoll_event event{.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
+                      .data = {.ptr = raw}};
+    if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, socket, &event) != 0) {
+      raw->CutOff();  // no memory
+    }
+    List(raw);
+  });
+}
+
+void Worker::List(Connection* connection) {
+  if (std::exchange(connection->is_listed, true)) return;
+  listed_.push_back(connection);
+}
+
+void Worker::ListSoon(Connection* connection) {
+  if (connection->is_listed || std::exchange(connection->is_delayed, true)) {
+    return;
+  }
+  if (delayed_.empty()) delayed_until_ns_ = clock_.NowNs() + kMostDelayNs;
+  delayed_.push_back(connection);
+}
+
+void Worker::ListDelayed() {
+  for (Connection* const connection : delayed_) {
+    if (connection->is_delayed) List(connection);
+  }
+  delayed_.clear();
+  delayed_until_ns_ = INT64_MAX;
+}
+
+void Worker::Authenticate(
+    const std::string& token,
+    absl::AnyInvocable<void(absl::StatusOr<Account*>)> done) {
+  if (!has_tokens_) {
+    done(absl::NotFoundError("the cluster uses no tokens"));
+    return;
+  }
+  Account* const known = token.empty() ? nullptr : accounts_.Find(token);
+  if (known != nullptr && monitor_->IsValid(token)) {
+    done(known);
+    return;
+  }
+  if (!logins_.Join(token, stats_->now_ns(), std::move(done))) return;
+  opener_->Open(token, [this, token](auto client) {
+    if (client.ok()) monitor_->Watch(token);
+    Post([this, token, client = std::move(client)]() mutable {
+      logins_.Finish(token, stats_->now_ns(),
+                     AccountOf(token, std::move(client)));
+    });
+  });
+}
+
+absl::StatusOr<Account*> Worker::AccountOf(
+    const std::string& token, absl::StatusOr<std::unique_ptr<Client>> client) {
+  if (!client.ok()) return client.status();
+  // Without a token of its own, the gateway may not have seen a map yet.
+  facts_->eviction.evicts = (*client)->cluster().evicts;
+  if (Account* const known = accounts_.Find(token)) return known;
+  absl::StatusOr<Account*> account = accounts_.Add(token, *std::move(client));
+  if (account.ok()) Watch(**account);
+  return account;
+}
+
+void Worker::ListClients(Session::Host::ClientsDone done, size_t next,
+                         std::string lines) {
+  Worker* const worker = next < workers_.size() ? workers_[next].get() : this;
+  worker->Post([this, worker, next, done = std::move(done),
+                lines = std::move(lines)]() mutable {
+    if (next == workers_.size()) return done(lines);
+    for (const auto& [connection, owner] : worker->connections_) {
+      lines += connection->Describe();
+    }
+    ListClients(std::move(done), next + 1, std::move(lines));
+  });
+}
+
+void Worker::AfterShortWait(absl::AnyInvocable<void()> task) {
+  waiting_tasks_.emplace_back(
+      stats_->now_ns() + facts_->deadline.timeout_ns / kShortWaitsPerTimeout,
+      std::move(task));
+}
+
+void Worker::RunAside(absl::AnyInvocable<void()> job,
+                      absl::AnyInvocable<void()> done) {
+  side_.Add([this, job = std::move(job), done = std::move(done)]() mutable {
+    job();
+    Post(std::move(done));
+  });
+}
+
+void Worker::Run() {
+  bool sleep_found_work = false;
+  while (true) {
+    const int64_t begin_ns = clock_.NowNs();
+    AdvanceTime(begin_ns);
+    bool has_worked =
+        std::exchange(sleep_found_work, false) || LookAtSockets(0);
+    has_worked |= ServeListed(begin_ns);
+    has_worked |= PollStore();
+    has_worked |= ServeListed(begin_ns);
+    LimitMemory();
+    has_worked |= !listed_.empty();
+    const int64_t now_ns = clock_.NowNs();
+    if (IsDone(now_ns)) return;
+    if (now_ns >= delayed_until_ns_) ListDelayed();
+    if (now_ns >= tick_at_ns_) {
+      Tick(now_ns);
+      has_worked |= !listed_.empty();  // or they would wait for the next one
+    }
+    if (has_worked) {
+      spin_.OnWork(now_ns);
+    } else if (!spin_.KeepLooking(now_ns)) {
+      spin_.OnSleep();
+      Sleep(now_ns);
+      sleep_found_work = !listed_.empty();
+    }
+  }
+}
+
+// Over TCP, each client would ask an epoll of its own in each poll. This
+// worker's epoll has just said whether that finds anything, and says it again.
+bool Worker::PollStore() {
+  const bool is_readable = std::exchange(store_is_readable_, false);
+  bool has_worked = false;
+  for (const auto& account : accounts_.all()) {
+    for (int i = 0; i < kMostPolls; ++i) {
+      if (i > 0 || !is_readable)
+        ClientInternals::SkipNextLook(*account->client);
+      if (account->client->Poll() == 0) break;
+      has_worked = true;
+      if (held_bytes_ > options_.buffer_bytes) break;
+    }
+  }
+  return has_worked;
+}
+
+// Until something comes on a socket, from the store, or from another thread.
+void Worker::Sleep(int64_t now_ns) {
+  if (!delayed_.empty()) return ListDelayed();
+  int64_t most_ns = std::min(tick_at_ns_, help_at_ns_) - now_ns;
+  if (fetch_budget_.has_waiters()) most_ns = std::min(most_ns, kMaxReadPauseNs);
+  if (!waiting_tasks_.empty() || !logins_.empty() ||
+      fetch_budget_.has_waiters()) {
+    most_ns = std::min(most_ns, sweep_at_ns_ - now_ns);
+  }
+  for (const auto& account : accounts_.all()) {
+    most_ns = std::min(
+        most_ns, absl::ToInt64Nanoseconds(account->client->PrepareWait()));
+    if (account->database.executor().needs_sweeps()) {
+      most_ns = std::min(most_ns, sweep_at_ns_ - now_ns);
+    }
+  }
+  if (most_ns > 0) LookAtSockets(most_ns);
+}
+
+void Worker::AdvanceTime(int64_t now_ns) {
+  stats_->set_now_ns(now_ns);
+  if (now_ns >= help_at_ns_) HelpSlowPipelines(now_ns);
+  if (now_ns < sweep_at_ns_) return;
+  sweep_at_ns_ = now_ns + facts_->deadline.sweep_ns();
+  for (const auto& account : accounts_.all()) {
+    FailOverdueCalls(account->database.executor(), now_ns);
+  }
+  fetch_budget_.FailOverdue();
+  // An attempt that began at once has failed by then, with a better message.
+  logins_.FailOlderThan(now_ns - facts_->deadline.reply_ns() -
+                        facts_->deadline.sweep_ns());
+  while (!waiting_tasks_.empty() && waiting_tasks_.front().first < now_ns) {
+    auto task = std::move(waiting_tasks_.front().second);
+    waiting_tasks_.pop_front();
+    task();
+  }
+}
+
+void Worker::HelpSlowPipelines(int64_t now_ns) {
+  std::erase_if(watched_, [this, now_ns](Connection* connection) {
+    connection->session().SplitRunOlderThan(now_ns - kMaxRunWaitNs);
+    // Reading ahead must not get a client disconnected.
+    if (connection->is_held_back() && held_bytes_ < options_.buffer_bytes / 2 &&
+        connection->session().progress_ns() < now_ns - kMaxRunWaitNs) {
+      connection->ReadAhead(now_ns);
+      Count(connection);
+    }
+    connection->is_watched = MayNeedHelp(*connection);
+    return !connection->is_watched;
+  });
+  help_at_ns_ = watched_.empty() ? INT64_MAX : now_ns + kMaxRunWaitNs / 2;
+}
+
+bool Worker::TakeTasks() {
+  AdvanceTime(clock_.NowNs());  // the thread may have slept
+  std::vector<absl::AnyInvocable<void()>> tasks;
+  {
+    const std::lock_guard lock(mutex_);
+    tasks.swap(tasks_);
+  }
+  for (auto& task : tasks) task();
+  return !tasks.empty();
+}
+
+// Returns whether there was something, not counting what came from the store.
+bool Worker::LookAtSockets(int64_t timeout_ns) {
+  epoll_event events[64];
+  const int count = EpollWait(epoll_.get(), events, timeout_ns);
+  bool has_worked = false;
+  for (int i = 0; i < count; ++i) {
+    if (events[i].data.ptr == &accounts_) {
+      store_is_readable_ = true;
+      continue;
+    }
+    auto* const connection = static_cast<Connection*>(events[i].data.ptr);
+    if (connection == nullptr) {
+      eventfd_t wakes;
+      if (eventfd_read(wake_.get(), &wakes) == 0) has_worked |= TakeTasks();
+      continue;
+    }
+    connection->OnSocket(
+        (events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
+    List(connection);
+    has_worked = true;
+  }
+  return has_worked;
+}
+
+bool Worker::ServeListed(int64_t now_ns) {
+  if (listed_.empty()) return false;
+  serving_.swap(listed_);
+  for (Connection* const connection : serving_) {
+    connection->is_listed = connection->is_delayed = false;
+    const int64_t blocked_ns = connection->waiting_since_ns();
+    if (!connection->Serve(now_ns)) List(connection);
+    // Its socket was full, and has taken more.
+    if (blocked_ns != INT64_MAX &&
+        blocked_ns != connection->waiting_since_ns()) {
+      const bool has_more = connection->waiting_since_ns() != INT64_MAX;
+      drains_until_ns_ = has_more ? now_ns + kMaxReadPauseNs : 0;
+    }
+    Count(connection);
+    if (MayNeedHelp(*connection) &&
+        !std::exchange(connection->is_watched, true)) {
+      watched_.push_back(connection);
+      help_at_ns_ = std::min(help_at_ns_, now_ns + kMaxRunWaitNs / 2);
+    }
+    if (connection->is_closed() && connection->is_idle()) Remove(connection);
+  }
+  serving_.clear();
+  return true;
+}
+
+void Worker::Count(Connection* connection) {
+  const size_t held = connection->held_bytes();
+  held_bytes_ += held - std::exchange(connection->counted_bytes, held);
+  fetch_budget_.SetBuffered(held_bytes_, stats_->now_ns() < drains_until_ns_);
+}
+
+void Worker::Remove(Connection* connection) {
+  if (connection->is_listed) std::erase(listed_, connection);
+  std::erase(delayed_, connection);
+  if (connection->is_watched) std::erase(watched_, connection);
+  held_bytes_ -= connection->counted_bytes;
+  connections_.erase(connection);
+  --clients_;
+  --facts_->clients;
+}
+
+void Worker::Tick(int64_t now_ns) {
+  tick_at_ns_ = now_ns + kGatewayTickNs;
+  if (now_ns >= probe_at_ns_) Probe(now_ns);
+  const MasterSwitch master_switch = facts_->sentinel.last_switch();
+  const bool drains_commands = std::any_of(
+      connections_.begin(), connections_.end(), [](const auto& entry) {
+        return entry.first->end_by_ns != INT64_MAX && !entry.first->is_idle();
+      });
+  for (const auto& [connection, owner] : connections_) {
+    if (connection->is_closed()) continue;
+    if (PublishSwitch(master_switch, connection->session())) List(connection);
+    if (connection->end_by_ns != INT64_MAX) {
+      ContinueDrain(connection, now_ns, drains_commands);
+    }
+    CutOffIfStalled(connection, now_ns);
+  }
+}
+
+void Worker::CutOffIfStalled(Connection* connection, int64_t now_ns) {
+  const int64_t since_ns = connection->waiting_since_ns();
+  const int64_t most_ns =
+      connection->is_leaving()
+          ? kLeavingNs
+          : absl::ToInt64Nanoseconds(options_.stall_timeout);
+  if (now_ns < since_ns || now_ns - since_ns < most_ns) return;
+  if (!connection->is_leaving()) ++facts_->cut_off;
+  connection->CutOff();
+  List(connection);
+}
+
+void Worker::Probe(int64_t now_ns) {
+  probe_at_ns_ = now_ns + kGatewayTickNs;
+  const auto valid =
+      std::ranges::find_if(accounts_.all(), [this](const auto& account) {
+        return monitor_->IsValid(account->token);
+      });
+  CheckReadiness(
+      valid == accounts_.all().end() ? nullptr : (*valid)->client.get(), now_ns,
+      facts_);
+  // Clients ask their sentinels again only when they lose their connection.
+  // Without Sentinel, they would have nowhere else to go.
+  const uint64_t outages = facts_->readiness.outages();
+  if (std::exchange(outages_, outages) != outages && facts_->sentinel.is_used) {
+    Drain(now_ns);
+  }
+  if (!SendsClientsAway(*facts_)) return;
+  // A client may have come back before its sentinel knew of the outage.
+  for (const auto& [connection, owner] : connections_) {
+    if (connection->is_idle()) continue;
+    connection->end_by_ns =
+        std::min(connection->end_by_ns, now_ns + kMaxDrainNs);
+  }
+}
+
+void Worker::Drain(int64_t now_ns) {
+  for (const auto& [connection, owner] : connections_) {
+    connection->end_by_ns =
+        std::min(connection->end_by_ns, now_ns + kMaxDrainNs);
+  }
+  tick_at_ns_ = now_ns;
+}
+
+void Worker::ContinueDrain(Connection* connection, int64_t now_ns,
+                           bool drains_commands) {
+  tick_at_ns_ = now_ns + kDrainTickNs;
+  Session& session = connection->session();
+  if (connection->is_leaving()) return;
+  const bool is_late = now_ns >= connection->end_by_ns;
+  if (now_ns >= give_up_at_ns_) {
+    session.GiveUp();
+  } else if (session.sentinel_client.subscriptions() > 0) {
+    // When node-redis loses its subscription, it drops its other connection,
+    // and sends the commands that were running there again.
+    if (is_late && !drains_commands) session.End();
+  } else if (is_late || !session.has_input()) {
+    session.End();
+  }
+  List(connection);
+}
+
+void Worker::LimitMemory() {
+  // One turn may have filled the buffers of many clients.
+  for (size_t bytes = held_bytes_; bytes > options_.buffer_bytes;) {
+    const size_t freed_bytes = CutOffLargest();
+    if (freed_bytes == 0) break;
+    bytes -= std::min(bytes, freed_bytes);
+  }
+  if (!fetch_budget_.has_waiters()) return;
+  fetch_budget_.SetBuffered(held_bytes_, stats_->now_ns() < drains_until_ns_);
+  fetch_budget_.Grant();
+}
+
+size_t Worker::CutOffLargest() {
+  Connection* largest = nullptr;
+  for (const auto& [connection, owner] : connections_) {
+    if (connection->is_closed()) continue;
+    if (largest == nullptr ||
+        connection->counted_bytes > largest->counted_bytes) {
+      largest = connection;
+    }
+  }
+  if (largest == nullptr) return 0;
+  ++facts_->cut_off;
+  largest->CutOff();
+  List(largest);
+  return largest->counted_bytes;
+}
+
+}  // namespace whale::gateway

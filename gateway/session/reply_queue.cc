@@ -1,0 +1,137 @@
+#include "gateway/session/reply_queue.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace whale::gateway {
+namespace {
+
+constexpr size_t kSpareCalls = 16;
+
+}  // namespace
+
+std::unique_ptr<Call> ReplyQueue::NewCall(CallOwner* owner) {
+  if (spare_.empty()) return std::make_unique<Call>(owner);
+  std::unique_ptr<Call> call = std::move(spare_.back());
+  spare_.pop_back();
+  return call;
+}
+
+Call& ReplyQueue::Add(std::unique_ptr<Call> call) {
+  size_t bytes = 0;
+  for (const std::string_view word : call->arguments()) bytes += word.size();
+  call->state().argument_bytes = bytes;
+  running_bytes_ += bytes;
+  ++running_;
+  ++call_count_;
+  return *calls_.emplace_back(std::move(call));
+}
+
+void ReplyQueue::CountAsLargeWrite(Call& call) {
+  if (!std::exchange(call.state().is_large_write, true)) ++large_writes_;
+}
+
+bool ReplyQueue::Hold(Call& call, size_t bytes) {
+  call.state().held_bytes += bytes;
+  gathered_bytes_ += bytes;
+  const size_t max_bytes = facts_->max_reply_bytes;
+  if (call.state().held_bytes <= max_bytes / kMaxRunning) return true;
+  if (is_abandoned_) return false;
+  return ReplyBytes() <= 2 * max_bytes ||
+         (&call == calls_.front().get() && UnreadBytes() < max_bytes);
+}
+
+std::vector<Call*> ReplyQueue::Split(Call& run) {
+  Call::State& first = run.state();
+  gathered_bytes_ -= std::exchange(first.held_bytes, 0);
+  run.memory().Release();
+  std::vector<Call*> all = {&run};
+  std::vector<std::unique_ptr<Call>> added;
+  for (size_t i = 1; i <= first.further_gets; ++i) {
+    Call& call = *added.emplace_back(NewCall(&run.owner()));
+    call.state() = {.command = first.command,
+                    .database = first.database,
+                    .arguments = {run[0], run[i + 1]},
+                    .key_hashes = {first.key_hashes[i]},
+                    .has_run = true,
+                    .ready_ns = first.ready_ns,
+                    .waits_since_ns = first.waits_since_ns};
+    call.KeepArguments();
+    call.reply().Start(run.reply().protocol_version());
+    all.push_back(&call);
+  }
+  first.arguments.resize(2);
+  first.key_hashes.resize(1);
+  running_ += first.further_gets;
+  call_count_ += first.further_gets;
+  joined_ -= std::exchange(first.further_gets, 0);
+  const auto place = std::ranges::find_if(
+      calls_, [&run](const auto& call) { return call.get() == &run; });
+  calls_.insert(place + 1, std::make_move_iterator(added.begin()),
+                std::make_move_iterator(added.end()));
+  return all;
+}
+
+void ReplyQueue::Defer(Call& call) {
+  call.state().is_deferred = true;
+  ++deferred_;
+  call.memory().Release();
+  Drop(call);
+}
+
+void ReplyQueue::Drop(Call& call) {
+  call.reply().Clear();
+  expected_bytes_ = std::max(expected_bytes_, call.state().held_bytes);
+  gathered_bytes_ -= std::exchange(call.state().held_bytes, 0);
+}
+
+Call* ReplyQueue::Resume() {
+  if (deferred_ == 0) return nullptr;
+  Call& call = **std::ranges::find_if(
+      calls_, [](const auto& other) { return other->state().is_deferred; });
+  if (call.runs_alone() && running_ > 1) return nullptr;
+  const size_t needed_bytes =
+      &call == calls_.front().get()
+          ? UnreadBytes()
+          : ReplyBytes() + (running_ - deferred_ + 1) * expected_bytes_;
+  if (!is_abandoned_ && needed_bytes >= facts_->max_reply_bytes) return nullptr;
+  call.state().is_deferred = false;
+  --deferred_;
+  return &call;
+}
+
+void ReplyQueue::OnFinished(Call& call) {
+  Call::State& state = call.state();
+  if (is_abandoned_) call.reply().Clear();
+  state.is_finished = true;
+  --running_;
+  joined_ -= state.further_gets;
+  call.memory().Release();
+  running_bytes_ -= state.argument_bytes;
+  gathered_bytes_ -= std::exchange(state.held_bytes, 0);
+  if (state.is_large_write) --large_writes_;
+  finished_bytes_ += call.reply().text().size();
+  expected_bytes_ = std::max(call.reply().text().size(), expected_bytes_ / 2);
+  while (!calls_.empty() && calls_.front()->state().is_finished) {
+    std::unique_ptr<Call> first = std::move(calls_.front());
+    calls_.pop_front();
+    --call_count_;
+    finished_bytes_ -= first->reply().text().size();
+    if (!is_abandoned_) first->reply().MoveTo(&output_);
+    if (spare_.size() == kSpareCalls) continue;
+    first->Recycle();
+    spare_.push_back(std::move(first));
+  }
+}
+
+void ReplyQueue::Abandon() {
+  is_abandoned_ = true;
+  std::string().swap(output_);
+  for (const auto& call : calls_) {
+    if (call->state().is_finished) call->reply().Clear();
+  }
+  finished_bytes_ = 0;
+}
+
+}  // namespace whale::gateway

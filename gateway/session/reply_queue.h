@@ -1,0 +1,112 @@
+// The calls of one client from their start until their replies have left, in
+// order, and the memory that they hold.
+//
+// The size of a reply is not known before the store has replied. A read whose
+// value does not fit beside the unread replies drops it and runs again later.
+//
+// Thread-safety: none. Ownership: it owns the calls, and keeps some for reuse.
+#ifndef WHALE_GATEWAY_SESSION_REPLY_QUEUE_H_
+#define WHALE_GATEWAY_SESSION_REPLY_QUEUE_H_
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gateway/call/call.h"
+#include "gateway/session/transaction.h"
+#include "gateway/state/facts.h"
+
+namespace whale::gateway {
+
+class ReplyQueue {
+ public:
+  ReplyQueue(const Facts* facts, const Transaction* transaction)
+      : facts_(facts), transaction_(transaction) {}
+
+  std::unique_ptr<Call> NewCall(CallOwner* owner);
+  // Returns true if another call may start.
+  bool HasRoom() const {
+    return call_count_ < kMaxCalls && running_ + joined_ < kMaxRunning &&
+           running_bytes_ < kMaxRunningBytes && deferred_ == 0 &&
+           large_writes_ < kMaxLargeWrites &&
+           ReplyBytes() + running_ * expected_bytes_ < facts_->max_reply_bytes;
+  }
+  Call& Add(std::unique_ptr<Call> call);
+  // The call may fetch a value, and cannot be deferred.
+  void CountAsLargeWrite(Call& call);
+  // The call's last argument is the key of a GET that has joined it.
+  void OnJoined(Call& call) {
+    const size_t bytes = call.arguments().back().size();
+    call.state().argument_bytes += bytes;
+    running_bytes_ += bytes;
+    ++call.state().further_gets;
+    ++joined_;
+  }
+  // Gives each GET of a run its own running call. The first is `run` itself.
+  std::vector<Call*> Split(Call& run);
+  // As in Call.
+  bool Hold(Call& call, size_t bytes);
+  void Defer(Call& call);
+  // Forgets the call's reply and what it has held.
+  void Drop(Call& call);
+  // Returns the first deferred call if it may run again; else null.
+  Call* Resume();
+  // The call may be reused after this.
+  void OnFinished(Call& call);
+  // Drops all replies from now on.
+  void Abandon();
+
+  std::string& output() { return output_; }
+  const std::deque<std::unique_ptr<Call>>& calls() const { return calls_; }
+  size_t running() const { return running_; }  // deferred calls included
+  size_t joined() const { return joined_; }    // further GETs of running calls
+  size_t reply_bytes() const { return output_.size() + finished_bytes_; }
+  size_t gathered_bytes() const { return gathered_bytes_; }
+  size_t expected_bytes() const { return expected_bytes_; }
+  bool has_deferred() const { return deferred_ > 0; }
+  bool is_abandoned() const { return is_abandoned_; }
+  size_t held_bytes() const {
+    return running_bytes_ + output_.size() + finished_bytes_ + gathered_bytes_;
+  }
+
+ private:
+  // Commands of one client that are running, or wait for the reply to an
+  // earlier one. Further ones stay at the client.
+  static constexpr size_t kMaxCalls = 1024;
+  // Each GET of a run counts: its value may be fetched in vain.
+  static constexpr size_t kMaxRunning = 128;
+  static constexpr size_t kMaxRunningBytes = 1 << 20;
+  // Running writes that may each reply with a value of 4 MiB.
+  static constexpr size_t kMaxLargeWrites = 16;
+
+  // Replies that the client must read before more are made. The writes of an
+  // EXEC do not wait for it.
+  size_t UnreadBytes() const {
+    return transaction_->has_writes_left() ? 0 : output_.size();
+  }
+  size_t ReplyBytes() const {
+    return UnreadBytes() + finished_bytes_ + gathered_bytes_;
+  }
+
+  const Facts* const facts_;
+  const Transaction* const transaction_;
+  std::deque<std::unique_ptr<Call>> calls_;
+  std::vector<std::unique_ptr<Call>> spare_;
+  std::string output_;
+  size_t call_count_ = 0;  // a deque has to compute its size
+  size_t running_ = 0;
+  size_t joined_ = 0;
+  size_t deferred_ = 0;
+  size_t large_writes_ = 0;    // running ones
+  size_t running_bytes_ = 0;   // of the arguments of running calls
+  size_t finished_bytes_ = 0;  // of replies that wait for earlier ones
+  size_t gathered_bytes_ = 0;  // that running calls hold for their replies
+  size_t expected_bytes_ = 0;  // of each reply to come, by the last ones
+  bool is_abandoned_ = false;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_SESSION_REPLY_QUEUE_H_

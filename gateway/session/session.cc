@@ -1,0 +1,514 @@
+#include "gateway/session/session.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "common/hash.h"
+#include "common/planted_bug.h"
+#include "gateway/call/arguments.h"
+#include "gateway/call/slow_calls.h"
+#include "gateway/exec/dispatch.h"
+#include "gateway/protocol/command.h"
+#include "gateway/session/get_run.h"
+
+namespace whale::gateway {
+namespace {
+
+// One call in so many of a command is timed, and all of the first so many.
+constexpr uint32_t kTimingInterval = 16;
+// Limit for clients that have no rights yet.
+constexpr size_t kMaxStrangersRequestBytes = 16 * 1024;
+constexpr size_t kMaxRequestBytes = 32 << 20;
+// The error shows so much of an unknown command.
+constexpr size_t kMostShownBytes = 128;
+
+std::string UnknownCommand(const Call& call) {
+  const std::string name(call[0].substr(0, kMostShownBytes));
+  const std::string_view type = MissingTypeOf(call[0]);
+  if (!type.empty()) {
+    return absl::StrCat("ERR unknown command '", name, "': Whale has no ",
+                        std::string(type));
+  }
+  std::string shown;
+  for (size_t i = 1; i < call.size() && shown.size() < kMostShownBytes; ++i) {
+    absl::StrAppend(
+        &shown, "'",
+        std::string(call[i].substr(0, kMostShownBytes - shown.size())), "' ");
+  }
+  return absl::StrCat("ERR unknown command '", name,
+                      "', with args beginning with: ", shown);
+}
+
+// A page in a browser can send such requests to this machine.
+bool IsHttp(std::string_view name) {
+  const absl::string_view text(name.data(), name.size());
+  return absl::EqualsIgnoreCase(text, "post") ||
+         absl::EqualsIgnoreCase(text, "host:");
+}
+
+// After TRYAGAIN, the writes of the same EXEC are skipped. Those of a later one
+// count by that EXEC.
+bool IsOwnWrite(const Call& call) {
+  const Command* const command = call.state().command;
+  return command != nullptr && !call.state().is_queued &&
+         ((command->flags & kWrites) != 0 || command->name == "exec");
+}
+
+}  // namespace
+
+Session::Session(Host* host, uint64_t id, std::string address,
+                 Database* database)
+    : CallOwner(&host->facts(), &host->stats(), &host->fetch_budget()),
+      host_(host),
+      id_(id),
+      address_(std::move(address)),
+      first_database_(database),
+      database_(database) {}
+
+void Session::Write(Call& call, std::string_view key) {
+  const Mutation& mutation = call.mutation();
+  // The store's reply would not tell WATCH whether the key was there.
+  const bool needs_read = transaction_.WatchesAbsent(call.database(), key);
+  Executor& executor = database_->executor();
+  if (!needs_read && executor.TryOverwrite(&call, key)) return;
+  call.KeepMutation();
+  if (needs_read || !SuitsStore(mutation) || mutation.options.return_old) {
+    replies_.CountAsLargeWrite(call);
+  }
+  executor.Write(&call, key, needs_read);
+}
+
+void Session::Defer(Call& call) {
+  if (call.memory().is_refused()) return WaitForMemory(call);
+  replies_.Defer(call);
+  Run();
+  host_->OnProgress();
+}
+
+void Session::WaitForMemory(Call& call) {
+  replies_.Drop(call);
+  call.memory().Wait(call.Age(), [this, &call](const absl::Status& status) {
+    if (!status.ok()) return call.FinishWithError(status);
+    if (replies_.is_abandoned()) return call.Finish();
+    const RequestScope scope = call.Requests();
+    // Not Dispatch: an attempt would wait for the memory that the call has.
+    const Command& command = call.command();
+    (command.across != nullptr ? command.across : command.run)(call);
+  });
+}
+
+void Session::DispatchLate(Call& call) {
+  if (database_ == nullptr) return Dispatch(call);
+  if ((call.command().flags & (kReads | kWrites)) != 0 && call.IsOverdue()) {
+    return call.FinishWithError(
+        WaitedTooLongFor("earlier commands of its connection"));
+  }
+  const RequestScope scope = call.Requests();
+  Dispatch(call);
+}
+
+// Later calls do not count, or a busy connection would never time out.
+void Session::OnProgressOf(const Call& call) {
+  if (&call != replies_.calls().front().get()) return;
+  progress_ns_ = stats_->now_ns();
+  is_stalled_ = false;
+}
+
+void Session::SplitRunOlderThan(int64_t time_ns) {
+  if (replies_.calls().empty()) return;
+  const Call& first = *replies_.calls().front();
+  GetRun* const run = first.run();
+  if (run != nullptr && run->has_first_reply() &&
+      first.state().ready_ns < time_ns) {
+    run->Split();
+  }
+}
+
+bool Session::RunAlone(Call& call) {
+  order_.MakeExclusive(call);
+  if (replies_.running() == 1) return true;
+  call.KeepArguments();
+  Defer(call);
+  return false;
+}
+
+bool Session::IsReplaying() const {
+  return next_ != nullptr ? next_->state().is_queued : transaction_.has_next();
+}
+
+void Session::StartCalls() {
+  is_running_ = true;
+  while (Call* const call = replies_.Resume()) {
+    call->state().ready_ns = stats_->now_ns();
+    if (!is_stalled_) call->state().waits_since_ns = stats_->now_ns();
+    replies_.is_abandoned() ? call->Finish() : DispatchLate(*call);
+  }
+  uint64_t started = 0;
+  while ((!is_over_ || IsReplaying()) && replies_.HasRoom() &&
+         (next_ != nullptr || TakeNext()) && order_.MayStart(*next_)) {
+    started += Start();
+  }
+  is_running_ = false;
+  if (started > 0) {
+    commands_ += started;
+    active_ns_ = stats_->now_ns();
+    facts().commands.fetch_add(started, std::memory_order_relaxed);
+  }
+}
+
+bool Session::TakeNext() {
+  if (transaction_.has_next()) {
+    next_ = transaction_.TakeNext();
+    // Others must not see a later write without the earlier ones.
+    next_->state().is_exclusive =
+        (next_->state().command->flags & (kReads | kExclusive)) != kReads;
+    return true;
+  }
+  parser_.set_max_request_bytes(database_ == nullptr ? kMaxStrangersRequestBytes
+                                                     : kMaxRequestBytes);
+  const RequestParser::Result result = parser_.Next();
+  if (result == RequestParser::Result::kIncomplete) return false;
+  next_ = replies_.NewCall(this);
+  if (result != RequestParser::Result::kRequest) return true;
+  Call::State& state = next_->state();
+  parser_.SwapArguments(&state.arguments);
+  state.command = CommandNamed((*next_)[0]);
+  if (state.command != nullptr) {
+    FindKeys(*next_);
+    const uint32_t flags = state.command->flags;
+    // A script may use any key of its group, and any at all if it names none.
+    state.is_exclusive = (flags & kExclusive) != 0 ||
+                         ((flags & (kScript | kFindsKeys)) != 0 &&
+                          (state.key_hashes.empty() || database_ == nullptr ||
+                           database_->has_groups()));
+  }
+  return true;
+}
+
+void Session::FindKeys(Call& call) const {
+  auto& hashes = call.state().key_hashes;
+  // Most commands have kOneKey.
+  if (call.command().keys.last == 1 && call.size() > 1) {
+    return hashes.push_back(HashKey(call[1]));
+  }
+  ForEachKeyOf(call,
+               [&](std::string_view key) { hashes.push_back(HashKey(key)); });
+  if (hashes.size() < 2) return;
+  // Only one key or several matters. A hash may be there twice.
+  hashes.erase(std::unique(hashes.begin(), hashes.end()), hashes.end());
+}
+
+const Command* Session::CommandNamed(std::string_view command_name) {
+  if (command_name == last_name_) return last_command_;
+  const Command* const command = FindCommand(command_name);
+  if (command != nullptr) {
+    last_name_ = command_name;
+    last_command_ = command;
+  }
+  return command;
+}
+
+size_t Session::JoinGets(Call& call) {
+  // After longer replies, a run would probably split, and saves little.
+  constexpr size_t kMaxRunBytes = 48 * 1024;
+  Call::State& state = call.state();
+  if (state.is_queued || is_stalled_ || call.command().name != "get" ||
+      replies_.expected_bytes() > kMaxRunBytes) {
+    return 0;
+  }
+  while (call.size() <= GetRun::kMaxGets) {
+    const std::string_view key = parser_.TakeAnother(call[0]);
+    if (key.empty()) break;
+    state.key_hashes.reserve(GetRun::kMaxGets);
+    state.key_hashes.push_back(HashKey(key));
+    state.arguments.push_back(key);
+    replies_.OnJoined(call);
+  }
+  return state.further_gets;
+}
+
+size_t Session::Start() {
+  Call& call = replies_.Add(std::move(next_));
+  order_.OnStarted(call);
+  call.reply().Start(protocol_version);
+  call.state().database = selected_;
+  call.state().ready_ns = call.state().waits_since_ns = stats_->now_ns();
+  if (!Check(call)) return 1;
+  // While only reads run, no GET has to wait for its key.
+  const size_t count = order_.has_only_reads() ? 1 + JoinGets(call) : 1;
+  call.state().has_run = true;
+  Counter& calls = stats_->commands[IndexOf(call.command())].calls;
+  calls.Add(count);
+  if (calls.value() <= kTimingInterval ||
+      calls.value() % kTimingInterval < count) {
+    call.state().timed_for =
+        calls.value() <= kTimingInterval ? count : kTimingInterval;
+    call.state().started_ns = absl::GetCurrentTimeNanos();
+  }
+  if (is_stalled_) [[unlikely]] {
+    call.state().waits_since_ns = host_->InputTimeNs();
+    DispatchLate(call);
+  } else {
+    Dispatch(call);
+  }
+  return count;
+}
+
+bool Session::Check(Call& call) {
+  if (!parser_.error().empty() && call.size() == 0) {
+    End();
+    call.FinishWithError("ERR Protocol error: " + parser_.error());
+    return false;
+  }
+  if (call.size() > 0 && call.state().command == nullptr && IsHttp(call[0])) {
+    End();
+    output().clear();
+    call.Finish();
+    return false;
+  }
+  std::string error = WhyRefused(call);
+  if (call.state().is_queued && (call.command().flags & kWrites) != 0) {
+    const std::string_view skipped = transaction_.OnWriteDue();
+    if (error.empty()) error = skipped;
+  }
+  if (!error.empty()) {
+    transaction_.OnCommandRefused();
+    call.FinishWithError(error);
+    return false;
+  }
+  const uint32_t flags = call.command().flags;
+  if (transaction_.is_queuing() && (flags & kAtOnce) == 0) {
+    Queue(call);
+    return false;
+  }
+  return true;
+}
+
+std::string Session::WhyRefused(const Call& call) const {
+  if (call.size() == 0) {
+    return database_ == nullptr
+               ? std::string(kNoAuth)
+               : "ERR the command is longer than 32 MiB, which is the limit";
+  }
+  if (call.state().command == nullptr) {
+    return transaction_.is_queuing() && IsServerControl(call[0])
+               ? "ERR Command not allowed inside a transaction"
+               : UnknownCommand(call);
+  }
+  if (HasWrongSize(call.command(), call.size())) {
+    return absl::StrCat("ERR wrong number of arguments for '",
+                        std::string(call.command().name), "' command");
+  }
+  if (sentinel_client.is_on_sentinel_port) {
+    return WhyNotForSentinel(call.command());
+  }
+  if (database_ == nullptr && (call.command().flags & kFree) == 0) {
+    return std::string(kNoAuth);
+  }
+  if (is_select_refused_ && (call.command().flags & (kReads | kWrites)) != 0) {
+    return "ERR the last SELECT of this connection has failed; select a "
+           "database that exists";
+  }
+  return WhyNotStorable(call, selected_);
+}
+
+void Session::Queue(Call& call) {
+  std::unique_ptr<Call> queued = replies_.NewCall(this);
+  queued->state().command = call.state().command;
+  queued->state().arguments = call.state().arguments;
+  queued->KeepArguments();
+  queued->state().key_hashes = call.state().key_hashes;
+  queued->state().is_queued = true;
+  const size_t bytes = sizeof(Call) + call.state().argument_bytes +
+                       call.size() * sizeof(std::string_view);
+  if (!transaction_.Add(std::move(queued), bytes)) {
+    transaction_.OnCommandRefused();
+    call.FinishWithError("ERR the transaction is longer than 32 MiB");
+    return;
+  }
+  call.reply().Simple("QUEUED");
+  call.Finish();
+}
+
+void Session::Abandon() {
+  is_over_ = true;
+  replies_.Abandon();
+  Run();
+}
+
+void Session::GiveUp() {
+  if (replies_.is_abandoned()) return;
+  is_over_ = true;
+  std::vector<GetRun*> runs;
+  for (const auto& call : replies_.calls()) {
+    if (call->run() != nullptr) runs.push_back(call->run());
+  }
+  for (GetRun* const run : runs) run->Split();
+  Reply uncertain;
+  uncertain.Error(
+      "UNCERTAIN the gateway stops, and the cluster has not replied");
+  std::string text = std::move(output());
+  for (const auto& call : replies_.calls()) {
+    text += (call->state().is_finished ? call->reply() : uncertain).text();
+  }
+  // The rest of an EXEC's array.
+  const bool is_next_queued = next_ != nullptr && next_->state().is_queued;
+  for (size_t i = 0; i < transaction_.calls_left() + is_next_queued; ++i) {
+    text += uncertain.text();
+  }
+  Abandon();
+  output() = std::move(text);
+}
+
+void Session::OnFinished(Call& call) {
+  if (stats_->now_ns() - call.state().ready_ns >= facts_->slow_ns)
+      [[unlikely]] {
+    LogSlowCall(call, address_, name, stats_->now_ns());
+  }
+  if (call.step() != nullptr) call.set_step(nullptr);
+  if (call.reply().is_error()) {
+    OnError(call);
+  } else if (!is_running_) {
+    // One that ends within Run, such as MULTI, says nothing about the store.
+    OnProgressOf(call);
+  }
+  if (call.state().timed_for > 0) {
+    const int64_t time_ns =
+        absl::GetCurrentTimeNanos() - call.state().started_ns;
+    stats_->commands[IndexOf(call.command())].time_ns.Add(
+        std::max<int64_t>(time_ns, 0) * call.state().timed_for);
+  }
+  order_.OnFinished(call);
+  replies_.OnFinished(call);
+  if (is_running_) return;
+  Run();
+  host_->OnProgress();
+}
+
+// Unknown commands and SELECT end within Start, so their arguments are valid.
+void Session::OnError(Call& call) {
+  Reply& error = call.reply();
+  const std::string_view code = error.error_code();
+  if (call.state().command == nullptr) {
+    stats_->CountError(call.size() == 0 ? "" : call[0], code);
+    return;
+  }
+  const std::string_view command = call.command().name;
+  stats_->CountError(command, code);
+  CommandStats& of_command = stats_->commands[IndexOf(call.command())];
+  (call.state().has_run ? of_command.failed : of_command.rejected).Add(1);
+  if (call.state().is_queued) transaction_.OnError(code);
+  // Clients ignore these errors, and then rely on what they have asked for.
+  if (command == "watch" && !transaction_.is_queuing()) {
+    transaction_.OnWatchRefused();
+  }
+  if (command == "select" && !(call.size() == 2 && call[1] == "0")) {
+    is_select_refused_ = true;
+  }
+  if (code == "TRYAGAIN" || code == "UNCERTAIN") facts_->readiness.Suspect();
+  if (code == "TRYAGAIN" || code == "UNCERTAIN" ||
+      (code == "OOM" && call.IsOverdue())) {
+    is_stalled_ = true;
+  } else if (!is_running_) {
+    OnProgressOf(call);
+  }
+  // go-redis sends a whole pipeline again if its first reply is TRYAGAIN.
+  if (code == "TRYAGAIN" && !facts_->has_plain_tryagain &&
+      MayWriteAfter(call)) {
+    error.AppendToErrorCode("_ALONE");
+  }
+}
+
+bool Session::MayWriteAfter(const Call& call) const {
+  for (auto at = replies_.calls().rbegin(); at->get() != &call; ++at) {
+    Call& later = **at;
+    const bool had_no_effect =
+        later.state().is_finished &&
+        (!later.state().has_run ||
+         later.reply().error_code().starts_with("TRYAGAIN"));
+    if (IsOwnWrite(later) && !had_no_effect) return true;
+  }
+  if (Planted("tryagain-ignores-input")) return false;
+  return (next_ != nullptr && IsOwnWrite(*next_)) || parser_.has_input() ||
+         host_->HasUnreadInput();
+}
+
+void Session::Authenticate(std::string token,
+                           absl::AnyInvocable<void(absl::Status)> done) {
+  host_->Authenticate(std::move(token),
+                      [this, done = std::move(done)](
+                          absl::StatusOr<Database*> database) mutable {
+                        if (database.ok()) database_ = *database;
+                        done(database.status());
+                      });
+}
+
+// What changes while a command runs.
+struct Session::Activity {
+  int64_t idle_ns = 0;
+  const char* flags = "x";
+  int64_t queued = -1;  // by MULTI
+  size_t input_bytes = 0;
+  size_t reply_bytes = 0;
+  size_t total_bytes = 0;
+  std::string_view command = "client";
+};
+
+Session::Activity Session::CurrentActivity() const {
+  return {.idle_ns = stats_->now_ns() - active_ns_,
+          .flags = is_over_                              ? "c"
+                   : transaction_.is_queuing()           ? "x"
+                   : sentinel_client.subscriptions() > 0 ? "P"
+                                                         : "N",
+          .queued =
+              transaction_.is_queuing() ? std::ssize(transaction_.queue()) : -1,
+          .input_bytes = parser_.buffer_bytes(),
+          .reply_bytes = replies_.held_bytes(),
+          .total_bytes = held_bytes(),
+          .command = last_command_ == nullptr ? "NULL" : last_command_->name};
+}
+
+// redis-py requires all these numbers, also those that have no meaning here.
+std::string Session::RedisFields(int database, const Activity& activity) const {
+  constexpr int64_t kSecondNs = 1'000'000'000;
+  return absl::StrCat(
+      "id=", id_, " addr=", address_, " name=", name,
+      " age=", (stats_->now_ns() - connected_ns_) / kSecondNs,
+      " idle=", activity.idle_ns / kSecondNs, " flags=", activity.flags,
+      " db=", database, " sub=", sentinel_client.channels.size(),
+      " psub=", sentinel_client.patterns.size(), " multi=", activity.queued,
+      " qbuf=", activity.input_bytes,
+      " qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=", activity.reply_bytes,
+      " tot-mem=", activity.total_bytes, " cmd=", std::string(activity.command),
+      " resp=", protocol_version);
+}
+
+std::string Session::Describe() const {
+  return absl::StrCat(
+      RedisFields(selected_, CurrentActivity()), " tot-cmds=", commands_,
+      " running=", replies_.running() + replies_.joined(), "\n");
+}
+
+// Without the last fields of Describe, because go-redis fails on those that
+// Redis 7.0 does not have. A draft may run on the side thread, while the worker
+// changes the activity.
+std::string Session::DescribeTo(const Call& call) const {
+  return RedisFields(call.database(),
+                     call.draft() != nullptr ? Activity() : CurrentActivity()) +
+         "\n";
+}
+
+void Session::Reset() {
+  name.clear();
+  protocol_version = 2;
+  sentinel_client = {};
+  database_ = first_database_;
+  Select(0);
+  transaction_.Discard();
+}
+
+}  // namespace whale::gateway

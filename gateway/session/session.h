@@ -1,0 +1,244 @@
+// The conversation with one client, without its socket.
+//
+// Commands start as soon as they have come, so that a client that sends many at
+// once waits for the store once. Replies leave in the order of the commands.
+// Commands of the same key, of which one writes, run one after the other.
+//
+// Thread-safety: none. Ownership: the host outlives the session. A session must
+// live until it is idle, also if its client is gone, unless the store will not
+// call back any more.
+#ifndef WHALE_GATEWAY_SESSION_SESSION_H_
+#define WHALE_GATEWAY_SESSION_SESSION_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "common/address.h"
+#include "gateway/call/call.h"
+#include "gateway/call/call_owner.h"
+#include "gateway/exec/database.h"
+#include "gateway/protocol/request_parser.h"
+#include "gateway/session/key_order.h"
+#include "gateway/session/reply_queue.h"
+#include "gateway/session/transaction.h"
+#include "gateway/state/facts.h"
+#include "gateway/state/sentinel.h"
+#include "gateway/state/stats.h"
+#include "gateway/store/store.h"
+
+namespace whale::gateway {
+
+class Session final : public CallOwner {
+ public:
+  // The connection. Its functions may be called while the session runs.
+  class Host {
+   public:
+    virtual ~Host() = default;
+    virtual Facts& facts() = 0;
+    // Of the thread that runs the session.
+    virtual Stats& stats() { return facts().stats.front(); }
+    virtual FetchBudget& fetch_budget() {
+      thread_local FetchBudget unlimited;
+      return unlimited;
+    }
+    // By Stats::now_ns, all that the parser has had arrived by then.
+    virtual int64_t InputTimeNs() { return stats().now_ns(); }
+    // A call has ended outside Run: there may be output, or room for input.
+    virtual void OnProgress() = 0;
+    // Finds out what a token permits. `done` runs now or later. The database
+    // lives as long as the session. Errors: kUnauthenticated: nobody has such a
+    // token; kNotFound: the cluster uses no tokens.
+    virtual void Authenticate(
+        std::string token,
+        absl::AnyInvocable<void(absl::StatusOr<Database*>)> done) = 0;
+    // Returns false once the coordinator refuses the client's token.
+    virtual bool HasValidToken() const { return true; }
+    // Returns true if the client may have sent more than the parser has.
+    virtual bool HasUnreadInput() const { return false; }
+    // The address at which the client has reached the gateway.
+    virtual HostPort ReachedAt() const { return {}; }
+    // Runs `task` on the session's thread, well before a request to the store
+    // would time out. The session may be gone by then.
+    virtual void AfterShortWait(absl::AnyInvocable<void()> /*task*/) {}
+    // Gives `done` the Describe of all sessions that the host knows of, now or
+    // later.
+    using ClientsDone = absl::AnyInvocable<void(const std::string&)>;
+    virtual void ListClients(ClientsDone done) { done(""); }
+    // Runs `job` where it holds up no other session, and then `done` on the
+    // session's thread.
+    virtual void RunAside(absl::AnyInvocable<void()> job,
+                          absl::AnyInvocable<void()> done) {
+      job();
+      done();
+    }
+  };
+
+  // `database`: what the client may use without a token; null: nothing.
+  Session(Host* host, uint64_t id, std::string address, Database* database);
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  // Bytes of the client go into the parser, but only while it wants them.
+  RequestParser& parser() { return parser_; }
+  bool wants_input() const {
+    return next_ == nullptr && !is_over_ && replies_.HasRoom();
+  }
+  // Starts all commands that may start. Call it when bytes have come, and when
+  // output has left.
+  void Run() {
+    const bool has_nothing = !replies_.has_deferred() && next_ == nullptr &&
+                             parser_.is_drained() && !transaction_.has_next();
+    if (!has_nothing && !is_running_) StartCalls();
+  }
+  // Replies to be sent. The caller takes away what it has sent.
+  std::string& output() { return replies_.output(); }
+  // Once the output is sent, the connection must be closed.
+  bool is_over() const {
+    return is_over_ && (replies_.calls().empty() || replies_.is_abandoned());
+  }
+  // Returns true if the client has sent something that has not started.
+  bool has_input() const {
+    return next_ != nullptr || parser_.has_input() || host_->HasUnreadInput();
+  }
+  // The client is gone, and replies are dropped. Nothing more starts but the
+  // rest of an EXEC that has begun.
+  void Abandon();
+  // As Abandon, but each command that has started gets a reply now: UNCERTAIN,
+  // unless it is finished. Without a reply, libraries would send it again.
+  void GiveUp();
+  // Sends the replies that a slow GET of their run has held back since then.
+  void SplitRunOlderThan(int64_t time_ns);
+  // No call is running.
+  bool is_idle() const { return replies_.running() == 0; }
+  // All commands that have come are answered.
+  bool is_done() const { return replies_.calls().empty() && next_ == nullptr; }
+  // Memory for bytes that came or are to be sent.
+  size_t held_bytes() const {
+    return parser_.buffer_bytes() + replies_.held_bytes() +
+           transaction_.held_bytes();
+  }
+
+  // The same without what the fetch budget counts.
+  size_t buffered_bytes() const {
+    return held_bytes() - replies_.gathered_bytes();
+  }
+
+  // Its line in CLIENT LIST.
+  std::string Describe() const;
+  // The same for its own CLIENT INFO.
+  std::string DescribeTo(const Call& call) const;
+
+  // --- For commands ---
+  Host& host() { return *host_; }
+  uint64_t id() const { return id_; }
+  const std::string& address() const { return address_; }
+  std::string name;  // by CLIENT SETNAME
+  int protocol_version = 2;
+  SentinelClient sentinel_client;
+  Database* database() const { return database_; }
+  // Uses the database of a token from now on.
+  void Authenticate(std::string token,
+                    absl::AnyInvocable<void(absl::Status)> done);
+  // Ends the connection once earlier commands are answered.
+  void End() { is_over_ = true; }
+  // As if the client had just connected.
+  void Reset();
+
+  // Also lifts the refusal of data commands after a SELECT that has failed.
+  void Select(int number) {
+    selected_ = number;
+    is_select_refused_ = false;
+  }
+  // Lets the call run while no other one does. Returns false if earlier ones
+  // still run; then the command's function runs again later.
+  bool RunAlone(Call& call);
+  Transaction& transaction() { return transaction_; }
+  ReplyQueue& replies() { return replies_; }
+
+ private:
+  Session& session() override { return *this; }
+  Keyspace& keyspace() override { return *database_; }
+  Executor& executor() override { return database_->executor(); }
+  void Write(Call& call, std::string_view key) override;
+  void RunAside(absl::AnyInvocable<void()> job,
+                absl::AnyInvocable<void()> done) override {
+    host_->RunAside(std::move(job), std::move(done));
+  }
+  bool Hold(Call& call, size_t bytes) override {
+    return replies_.Hold(call, bytes);
+  }
+  void CountAsLargeWrite(Call& call) override {
+    replies_.CountAsLargeWrite(call);
+  }
+  void Defer(Call& call) override;
+  void OnKeyFound(int database, std::string_view key) override {
+    transaction_.OnKeyFound(database, key);
+  }
+  void OnProgressOf(const Call& call) override;
+  void OnFinished(Call& call) override;
+
+  void OnError(Call& call);
+  // As Dispatch, for a call of which some time may have passed.
+  void DispatchLate(Call& call);
+  void WaitForMemory(Call& call);
+  void StartCalls();
+  bool IsReplaying() const;
+  // Makes the next call, if its command has come.
+  bool TakeNext();
+  void FindKeys(Call& call) const;
+  const Command* CommandNamed(std::string_view command_name);
+  // Returns the number of commands.
+  size_t Start();
+  // Adds the GETs that follow to this one, and returns their number.
+  size_t JoinGets(Call& call);
+  // Refuses what the client may not do now, or queues it. Returns true if the
+  // command is to run.
+  bool Check(Call& call);
+  // The error for a command that must not run or be queued; else empty.
+  std::string WhyRefused(const Call& call) const;
+  void Queue(Call& call);
+  // Returns true if a write that came after the call has run, or still may.
+  bool MayWriteAfter(const Call& call) const;
+  struct Activity;
+  Activity CurrentActivity() const;
+  std::string RedisFields(int database, const Activity& activity) const;
+
+  Host* const host_;
+  const uint64_t id_;
+  const std::string address_;
+  Database* const first_database_;
+  Database* database_;
+
+  RequestParser parser_;
+  std::unique_ptr<Call> next_;  // waits until it may start
+  Transaction transaction_;     // before the calls, whose steps use it
+  ReplyQueue replies_{facts_, &transaction_};
+  KeyOrder order_{&replies_};
+  // Clients repeat their commands. The name is as they have sent it.
+  std::string last_name_;
+  const Command* last_command_ = nullptr;
+
+  const int64_t connected_ns_ = stats_->now_ns();
+  int64_t active_ns_ = connected_ns_;  // when a command last started
+  uint64_t commands_ = 0;
+
+  // A call has got TRYAGAIN or UNCERTAIN, and there was no progress since. Only
+  // then does the time before a call's start count: it has not passed because
+  // the client was slow to read.
+  bool is_stalled_ = false;
+
+  bool is_running_ = false;  // Run is on the stack
+  bool is_over_ = false;
+
+  int selected_ = 0;
+  bool is_select_refused_ = false;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_SESSION_SESSION_H_

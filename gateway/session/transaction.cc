@@ -1,0 +1,90 @@
+#include "gateway/session/transaction.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "gateway/protocol/command.h"
+
+namespace whale::gateway {
+namespace {
+
+constexpr size_t kMaxQueuedBytes = 32 << 20;
+
+}  // namespace
+
+bool Transaction::Add(std::unique_ptr<Call> call, size_t bytes) {
+  if (bytes_ + bytes > kMaxQueuedBytes) return false;
+  bytes_ += bytes;
+  queue_.push_back(std::move(call));
+  return true;
+}
+
+void Transaction::Discard() {
+  queue_.clear();
+  if (replay_.empty()) bytes_ = 0;
+  is_queuing_ = is_command_refused_ = false;
+  Unwatch();
+}
+
+void Transaction::Watch(Condition unchanged) {
+  if (watched_.size() > kMaxBatchEntries) return;
+  if (!watched_keys_.insert(unchanged.key).second) return;
+  watched_bytes_ += 2 * unchanged.key.size();
+  watched_.push_back(std::move(unchanged));
+}
+
+void Transaction::Unwatch() {
+  watched_.clear();
+  watched_keys_.clear();
+  watched_bytes_ = 0;
+  is_watch_refused_ = watches_absent_ = has_appeared_ = false;
+}
+
+void Transaction::OnCommandRefused() {
+  if (is_queuing_) is_command_refused_ = true;
+}
+
+std::string_view Transaction::WhyAborted() const {
+  if (is_command_refused_) {
+    return "EXECABORT Transaction discarded because of previous errors.";
+  }
+  if (is_watch_refused_) {
+    return "EXECABORT Transaction discarded because WATCH was refused on this "
+           "connection.";
+  }
+  return {};
+}
+
+void Transaction::Execute(bool is_admitted) {
+  for (const auto& call : queue_) call->state().is_admitted = is_admitted;
+  replay_.swap(queue_);
+  skip_error_ = {};
+  writes_left_ = std::ranges::count_if(replay_, [](const auto& call) {
+    return (call->command().flags & kWrites) != 0;
+  });
+}
+
+std::unique_ptr<Call> Transaction::TakeNext() {
+  std::unique_ptr<Call> call = std::move(replay_.front());
+  replay_.pop_front();
+  if (replay_.empty()) bytes_ = 0;
+  return call;
+}
+
+std::string_view Transaction::OnWriteDue() {
+  --writes_left_;
+  return skip_error_;
+}
+
+void Transaction::OnError(std::string_view code) {
+  if (!skip_error_.empty()) return;
+  if (code == "OOM") {
+    skip_error_ =
+        "OOM skipped: an earlier command of the transaction found no space";
+  } else if (code == "TRYAGAIN" || code == "UNCERTAIN") {
+    skip_error_ =
+        "TRYAGAIN skipped: an earlier command of the transaction has failed";
+  }
+}
+
+}  // namespace whale::gateway

@@ -1,0 +1,92 @@
+// What one client has watched, its commands between MULTI and EXEC, and their
+// replay if they cannot be atomic.
+//
+// In a replay the commands run one after the other, and other clients can see
+// the states in between. Once the store has failed one of them, the remaining
+// writes are skipped: a later write often relies on an earlier one.
+//
+// Thread-safety: none.
+#ifndef WHALE_GATEWAY_SESSION_TRANSACTION_H_
+#define WHALE_GATEWAY_SESSION_TRANSACTION_H_
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "gateway/call/call.h"
+#include "whale/client.h"
+
+namespace whale::gateway {
+
+class Transaction {
+ public:
+  void Begin() { is_queuing_ = true; }
+  void EndQueuing() { is_queuing_ = false; }
+  bool is_queuing() const { return is_queuing_; }
+  // Returns false if the queue is too long. `bytes`: the call's memory.
+  bool Add(std::unique_ptr<Call> call, size_t bytes);
+  const std::deque<std::unique_ptr<Call>>& queue() const { return queue_; }
+  // Forgets the queue, the watched keys, and what was refused.
+  void Discard();
+
+  // Conditions on stored keys, in the order of WATCH.
+  const std::vector<Condition>& watched() const { return watched_; }
+  // Keeps one more than a batch can check, so that EXEC is refused.
+  void Watch(Condition unchanged);
+  void Unwatch();
+
+  // Without batches, nothing tells that an absent key came and went. But the
+  // client must not act on a value that it has seen in between. Such a cluster
+  // has only database 0, and one watched key.
+  void WatchForAppearance() { watches_absent_ = true; }
+  bool WatchesAbsent(int database, std::string_view key) const {
+    return watches_absent_ && database == 0 && watched_.front().key == key;
+  }
+  void OnKeyFound(int database, std::string_view key) {
+    if (WatchesAbsent(database, key)) has_appeared_ = true;
+  }
+  bool has_appeared() const { return has_appeared_; }
+
+  // EXEC must not run the queue after these.
+  void OnCommandRefused();
+  void OnWatchRefused() { is_watch_refused_ = true; }
+  // The error for EXEC; empty if the queue may run.
+  std::string_view WhyAborted() const;
+
+  // Starts the replay. REQUIRES: no call of an earlier replay is running.
+  // `is_admitted`: EXEC has counted as a command across groups.
+  void Execute(bool is_admitted);
+  bool has_next() const { return !replay_.empty(); }
+  size_t calls_left() const { return replay_.size(); }
+  std::unique_ptr<Call> TakeNext();
+  bool has_writes_left() const { return writes_left_ > 0; }
+  // A write of the replay is due. Returns its error if it must be skipped.
+  std::string_view OnWriteDue();
+  // A call of the replay has ended with an error that has this code.
+  void OnError(std::string_view code);
+
+  size_t held_bytes() const { return bytes_ + watched_bytes_; }
+
+ private:
+  bool is_queuing_ = false;
+  bool is_command_refused_ = false;
+  bool is_watch_refused_ = false;
+  std::vector<Condition> watched_;
+  absl::flat_hash_set<std::string> watched_keys_;
+  size_t watched_bytes_ = 0;
+  bool watches_absent_ = false;
+  bool has_appeared_ = false;
+  size_t bytes_ = 0;
+  std::deque<std::unique_ptr<Call>> queue_;
+  std::deque<std::unique_ptr<Call>> replay_;
+  size_t writes_left_ = 0;
+  std::string_view skip_error_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_SESSION_TRANSACTION_H_

@@ -1,0 +1,89 @@
+#include "gateway/state/readiness.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+namespace whale::gateway::readiness_test {
+namespace {
+
+using Change = Readiness::Change;
+using Round = Readiness::Round;
+
+constexpr int64_t kSecondNs = 1'000'000'000;
+
+class ReadinessTest : public ::testing::Test {
+ protected:
+  // A second passes, and a thread with a token has its turn.
+  Change Tick() {
+    now_ns_ += kSecondNs;
+    round_ = readiness_.BeginRound(now_ns_);
+    return readiness_.Judge(now_ns_);
+  }
+  void LoseServers() {
+    readiness_.ProbeAlways();
+    for (int i = 0; i < Readiness::kMaxSilentRounds; ++i) {
+      ASSERT_EQ(Tick(), Change::kNone);
+    }
+    ASSERT_EQ(Tick(), Change::kLost);
+  }
+
+  Readiness readiness_;
+  int64_t now_ns_ = 0;
+  Round round_ = Round::kNone;
+};
+
+TEST_F(ReadinessTest, IsLostAfterTenSilentRoundsAndRegainedByOneAnswer) {
+  LoseServers();
+  EXPECT_EQ(Tick(), Change::kNone);
+  EXPECT_EQ(round_, Round::kManyServers);
+  EXPECT_FALSE(readiness_.is_ready());
+  readiness_.OnAnswer(now_ns_);
+  EXPECT_EQ(Tick(), Change::kRegained);
+  EXPECT_EQ(round_, Round::kOneServer);
+  EXPECT_TRUE(readiness_.is_ready());
+  EXPECT_EQ(readiness_.outages(), 1u);
+}
+
+TEST_F(ReadinessTest, ProbesOnlyWhileItMatters) {
+  Tick();
+  EXPECT_EQ(round_, Round::kNone);
+  readiness_.Suspect();
+  Tick();
+  EXPECT_EQ(round_, Round::kOneServer);
+  readiness_.OnAnswer(now_ns_);
+  Tick();
+  EXPECT_EQ(round_, Round::kNone);
+}
+
+TEST_F(ReadinessTest, ThreadsShareTheRounds) {
+  readiness_.ProbeAlways();
+  Tick();
+  for (int i = 0; i < 64; ++i) {
+    EXPECT_EQ(readiness_.BeginRound(now_ns_ + i), Round::kNone);
+  }
+}
+
+TEST_F(ReadinessTest, LateAnswerTellsOnlyOfItsOwnRound) {
+  LoseServers();
+  EXPECT_EQ(readiness_.served_after_ns(), 0);
+  readiness_.OnAnswer(7 * kSecondNs);
+  readiness_.OnAnswer(6 * kSecondNs);
+  EXPECT_EQ(readiness_.served_after_ns(), 7 * kSecondNs);
+}
+
+TEST_F(ReadinessTest, PauseOfTheProcessIsNoOutage) {
+  readiness_.ProbeAlways();
+  Tick();
+  now_ns_ += 3600 * kSecondNs;
+  EXPECT_EQ(Tick(), Change::kNone);
+}
+
+TEST_F(ReadinessTest, GatewayThatLosesItsTokensIsReady) {
+  LoseServers();
+  EXPECT_EQ(readiness_.Judge(now_ns_ + 2 * kSecondNs), Change::kNone);
+  EXPECT_EQ(readiness_.Judge(now_ns_ + 7 * kSecondNs), Change::kRegained);
+}
+
+}  // namespace
+}  // namespace whale::gateway::readiness_test

@@ -1,0 +1,92 @@
+// The store as a client of the SDK reaches it.
+#ifndef WHALE_GATEWAY_STORE_CLIENT_STORE_H_
+#define WHALE_GATEWAY_STORE_CLIENT_STORE_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "absl/time/time.h"
+#include "client/sdk/internals.h"
+#include "common/hash.h"
+#include "gateway/store/store.h"
+#include "whale/client.h"
+
+namespace whale::gateway {
+
+// The client outlives it.
+class ClientStore final : public ClusterStore {
+ public:
+  explicit ClientStore(Client* client) : client_(client) {}
+
+  void Get(std::string_view key, Client::ReadDone&& done) override {
+    Submit([&] { client_->GetAsync(key, {}, std::move(done)); });
+  }
+  void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index,
+               size_t max_bytes) override {
+    Submit([&] {
+      ClientInternals::GetInto(*client_, key, sink, index, max_bytes);
+    });
+  }
+  void Write(const Mutation& mutation, Client::WriteDone&& done) override {
+    Submit([&] { client_->WriteAsync(mutation, std::move(done)); });
+  }
+  void ListKeys(const ListOptions& options, Client::ListDone done) override {
+    Submit([&] { client_->ListKeysAsync(options, std::move(done)); });
+  }
+  void WaitReplicated(absl::Duration timeout, Client::WaitDone done) override {
+    client_->WaitReplicatedAsync(timeout, std::move(done));
+  }
+  void Observe(std::string_view key, Client::ObserveDone done) override {
+    Submit([&] { client_->ObserveAsync(key, {}, std::move(done)); });
+  }
+  void Commit(const Batch& batch, CommitDone done) override {
+    Submit([&] {
+      client_->CommitAsync(
+          batch, [done = std::move(done)](
+                     const absl::StatusOr<BatchResult>& result) mutable {
+            done(result.status(), FailedCondition(result.status()));
+          });
+    });
+  }
+  KeyPlacement placement() const override {
+    const ClusterInfo cluster = client_->cluster();
+    return {.shards = cluster.shards, .key_tags = cluster.key_tags};
+  }
+  uint32_t cluster_version() const override {
+    return client_->cluster().version;
+  }
+  int64_t min_backups() const override {
+    int members = INT32_MAX;
+    for (const proto::ShardEntry& shard : map().shards()) {
+      members = std::min(members, shard.members_size());
+    }
+    return std::max(members - 1, 0);
+  }
+  void RefreshMembers() override {
+    ClientInternals::CoreOf(*client_).RefreshMap();
+  }
+  uint64_t cluster_hash() const override {
+    return HashKey(map().cluster_uuid());
+  }
+
+ private:
+  template <typename Start>
+  void Submit(Start start) {
+    if (waited_ns() == 0) [[likely]] {
+      return start();
+    }
+    ClientInternals::CoreOf(*client_).OnBehalfOf({.waited_ns = waited_ns()},
+                                                 start);
+  }
+  const proto::ClusterMap& map() const {
+    return ClientInternals::CoreOf(*client_).map();
+  }
+
+  Client* const client_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_STORE_CLIENT_STORE_H_

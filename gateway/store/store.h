@@ -1,0 +1,121 @@
+// The calls of whale::Client that the gateway needs, so that tests can answer
+// them without a cluster. whale/client.h describes them and their errors.
+//
+// Thread-safety: none. Callbacks never run inside the call that they belong to.
+#ifndef WHALE_GATEWAY_STORE_STORE_H_
+#define WHALE_GATEWAY_STORE_STORE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "client/base/read_sink.h"
+#include "common/placement.h"
+#include "whale/client.h"
+
+namespace whale::gateway {
+
+// Further requests of a command wait. Each takes memory, and its timeout runs.
+inline constexpr size_t kMaxKeysInFlight = 256;
+
+// For Store::GetInto.
+inline constexpr size_t kAnyLength = 0;
+
+// A read that times out leaves nothing uncertain, even if its command writes.
+inline absl::Status AsReadFailure(const absl::Status& status) {
+  return absl::IsDeadlineExceeded(status)
+             ? absl::UnavailableError(status.message())
+             : status;
+}
+
+inline Mutation DeleteOf(std::string_view key,
+                         std::optional<uint64_t> if_version = std::nullopt) {
+  return {.type = MutationType::kDelete, .key = key, .if_version = if_version};
+}
+
+// The keys of one database.
+class Store {
+ public:
+  virtual ~Store() = default;
+
+  virtual void Get(std::string_view key, Client::ReadDone&& done) = 0;
+  // As ClientInternals::GetInto.
+  virtual void GetInto(std::string_view key, client::ReadSink* sink,
+                       uint32_t index, size_t max_bytes) {
+    Get(key, [sink, index, max_bytes](absl::StatusOr<ReadResult>&& read) {
+      if (!read.ok()) return sink->OnNoValue(index, read.status());
+      if (max_bytes != kAnyLength && read->value.size() > max_bytes) {
+        return sink->OnTooLong(index, read->value.size());
+      }
+      sink->OnValue(index, {.value = read->value, .typed = read->typed});
+    });
+  }
+  virtual void Write(const Mutation& mutation, Client::WriteDone&& done) = 0;
+  virtual void ListKeys(const ListOptions& options, Client::ListDone done) = 0;
+};
+
+// Gives `take` one page after the other, as long as it returns true. After the
+// last page, that starts again.
+inline void WalkKeys(
+    Store& store, ListOptions options,
+    absl::AnyInvocable<bool(absl::StatusOr<ListResult>&)> take) {
+  store.ListKeys(options, [&store, options, take = std::move(take)](
+                              absl::StatusOr<ListResult> page) mutable {
+    if (page.ok()) options.cursor = page->cursor;
+    if (take(page)) WalkKeys(store, std::move(options), std::move(take));
+  });
+}
+
+// All keys under their stored names, which is also database 0.
+class ClusterStore : public Store {
+ public:
+  // `failed`: the first condition that did not hold, if that is the error.
+  using CommitDone = absl::AnyInvocable<void(const absl::Status& status,
+                                             std::optional<size_t> failed)>;
+
+  virtual void WaitReplicated(absl::Duration timeout,
+                              Client::WaitDone done) = 0;
+  virtual void Observe(std::string_view key, Client::ObserveDone done) = 0;
+  virtual void Commit(const Batch& batch, CommitDone done) = 0;
+  virtual uint32_t cluster_version() const = 0;
+  virtual KeyPlacement placement() const = 0;
+  // Of the shard with the fewest replicas, without its primary.
+  virtual int64_t min_backups() const { return INT64_MAX; }
+  // Later calls of min_backups know of replicas that have joined.
+  virtual void RefreshMembers() {}
+  // Differs between clusters.
+  virtual uint64_t cluster_hash() const { return 0; }
+
+ protected:
+  // A request that starts now has so much less time than Deadline::reply_ns.
+  int64_t waited_ns() const { return waited_ns_; }
+
+ private:
+  friend class RequestScope;
+  int64_t waited_ns_ = 0;
+};
+
+// While it lives, requests get only the time that their command has left. One
+// without a scope, such as for the next page of a list, gets the whole time.
+class RequestScope {
+ public:
+  RequestScope(ClusterStore* store, int64_t waited_ns)
+      : store_(*store),
+        outer_ns_(std::exchange(store->waited_ns_, waited_ns)) {}
+  RequestScope(const RequestScope&) = delete;
+  RequestScope& operator=(const RequestScope&) = delete;
+  ~RequestScope() { store_.waited_ns_ = outer_ns_; }
+
+ private:
+  ClusterStore& store_;
+  const int64_t outer_ns_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_STORE_STORE_H_
