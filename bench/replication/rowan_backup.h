@@ -34,8 +34,6 @@ class RowanBackup final : public Node {
   int64_t NextDeadlineNs() const override { return digest_at_ns_; }
 
   const Store& store() const { return store_; }
-  // Bytes of the stream that cleaning has freed.
-  uint64_t released_bytes() const { return log_.released(); }
 
  private:
   struct Layout {

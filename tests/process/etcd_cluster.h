@@ -19,7 +19,6 @@ namespace whale::process_test {
 class EtcdCluster final : public Cluster {
  public:
   static constexpr int kCoordinators = 2;
-  static constexpr int kEtcdMembers = Etcd::kMembers;
   static constexpr int kShards = 4;
 
   EtcdCluster()
