@@ -6,10 +6,12 @@
 import base64
 import hashlib
 import json
+import lzma
 import shlex
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 import time
 import unittest
@@ -49,8 +51,9 @@ class SamplesTest(unittest.TestCase):
         self.work = Path(work)
 
     def unpack(self, name, shards=1):
-        run("tar", "--no-same-owner", "-xSf", SAMPLES / f"{name}.tar.xz", "-C",
-            self.work)
+        # GNU tar writes sparse files in 512-byte pieces, which takes minutes on a busy machine.
+        with tarfile.open(SAMPLES / f"{name}.tar.xz", copybufsize=1 << 20) as archive:
+            archive.extractall(self.work, members=iter(archive))
         return self.enterContext(
             Cluster(WHALE, self.work / name, PORT, shards))
 
@@ -103,10 +106,10 @@ class SamplesTest(unittest.TestCase):
         return old
 
     def test_samples_are_packed_with_holes(self):
-        # Only those with a crash have pools that are full of records.
-        for sample in SAMPLES.glob("*[0-9].tar.xz"):
-            totals = run("xz", "--robot", "--list", sample).stdout.splitlines()[-1].split()
-            self.assertLess(int(totals[4]), 50 << 20, f"pack {sample.name} with pack.py")
+        for sample in SAMPLES.glob("*.tar.xz"):
+            with lzma.open(sample) as archive:
+                blocks = iter(lambda: archive.read(1 << 16), b"")
+                self.assertFalse(bytes(1 << 16) in blocks, f"pack {sample.name} with pack.py")
 
     def test_format3_migrates(self):
         self.migrate("format3")
@@ -209,6 +212,9 @@ class SamplesTest(unittest.TestCase):
     def test_format15_1_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(15, patch=".1")
 
+    def test_format16_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(16)
+
     def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
@@ -232,7 +238,7 @@ class SamplesTest(unittest.TestCase):
                 self.assert_has_with_volume(new, name)
 
     def test_backups_of_all_releases_refill_lost_shards(self):
-        for version in sample_or_full(["15.1"], [12, 13, 14, 15, "15.1"]):
+        for version in sample_or_full(["15.1"], [12, 13, 14, 15, "15.1", 16]):
             name, backups = f"format{version}", self.work / "backup"
             cluster = self.unpack(name)
             cluster.coordinator_flags = cluster.server_flags = []
@@ -254,7 +260,7 @@ class SamplesTest(unittest.TestCase):
 
     def test_directories_of_all_releases_take_new_backups(self):
         for name in sample_or_full(["format15"],
-                                   [f"format{version}" for version in (*range(11, 16), "15.1")]):
+                                   [f"format{version}" for version in (*range(11, 17), "15.1")]):
             self.unpack(name)
             new = self.empty_cluster()
             backups = (self.work / f"{name}-backup" if name == "format11"
