@@ -4,6 +4,8 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <chrono>
+#include <future>
 #include <map>
 #include <memory>
 #include <regex>
@@ -361,9 +363,15 @@ TEST(EdgesTest, ASessionThatIsNotHeardOfEndsAndItsClientGoesOn) {
     return std::any_of(open.begin(), open.end(),
                        [](uint64_t count) { return count > 0; });
   };
-  EXPECT_TRUE(WaitFor(
-      [&] { return client->Put("session", "again").ok() && open_somewhere(); },
-      kLoadTimeoutMs));
+  // `whale status` may take longer than the lease, so puts continue meanwhile.
+  std::future<bool> is_seen = std::async(std::launch::async, [&] {
+    return WaitFor(open_somewhere, kLoadTimeoutMs);
+  });
+  while (is_seen.wait_for(std::chrono::milliseconds(20)) !=
+         std::future_status::ready) {
+    client->Put("session", "again").IgnoreError();
+  }
+  EXPECT_TRUE(is_seen.get());
   // Nobody polls this client, so it cannot keep its sessions alive.
   EXPECT_TRUE(WaitFor([&] { return !open_somewhere(); }, kLoadTimeoutMs))
       << "sessions do not end";
