@@ -1,4 +1,4 @@
-// A directory in shared memory that belongs to one run of `whale dev`.
+// A directory that belongs to one run of `whale dev`.
 //
 // Named whale-dev-PID-XXXXXX, private to its user, locked while its owner
 // lives, removed by the destructor. Folders of killed runs are recognised

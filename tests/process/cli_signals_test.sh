@@ -33,14 +33,14 @@ stop_by() {
   stop "-$1" dev
   expect "a clean stop by $1" 0 '' test $? -eq 0
   expect_sh "no process left by $1" 1 '' "pgrep -f -- '[-]-coordinator $WHALE_CLUSTER '"
-  expect_sh "nothing left in shared memory by $1" 2 '' \
-    "ls -d /dev/shm/whale-dev-$pid-*"
+  expect_sh "nothing left in shared memory by $1" 1 '' \
+    "ls /dev/shm /var/tmp | grep ^whale-dev-$pid-"
   expect "no ready file left by $1" 1 '' test -e "$work/ready/dev"
 }
 stop_by HUP
 for signal in HUP QUIT; do
   start_dev
-  expect_sh "data in shared memory" 0 '' "ls -d /dev/shm/whale-dev-${pids[dev]}-*"
+  expect_sh "data in shared memory" 0 '' "ls /dev/shm /var/tmp | grep ^whale-dev-${pids[dev]}-"
   stop_by "$signal"
 done
 
@@ -73,11 +73,11 @@ killed=${pids[dev]}
 foreign=/dev/shm/whale-dev-cli-test-$$
 mkdir "$foreign"
 stop -KILL dev 2>/dev/null
-expect_sh "left-overs of a killed run" 0 '' "ls -d /dev/shm/whale-dev-$killed-*"
+expect_sh "left-overs of a killed run" 0 '' "ls /dev/shm /var/tmp | grep ^whale-dev-$killed-"
 # The killed run's children end with it, but not at the same instant: until
 # then their ports are in use.
 until try_dev || ! grep -q 'in use' "$work/dev.log"; do :; done
-expect_sh "left-overs are gone" 2 '' "ls -d /dev/shm/whale-dev-$killed-*"
+expect_sh "left-overs are gone" 1 '' "ls /dev/shm /var/tmp | grep ^whale-dev-$killed-"
 expect "what is not the project's stays" 0 '' test -d "$foreign"
 stop_by INT
 rmdir "$foreign"

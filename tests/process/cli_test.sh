@@ -185,8 +185,9 @@ expect "a pool larger than the memory" 2 'file system has' \
 small_shm=(unshare --user --map-root-user --mount sh -c
   'mount -t tmpfs -o size=16m tmpfs /dev/shm && "$@"' sh)
 if "${small_shm[@]}" true 2>/dev/null; then
-  expect "/dev/shm too small" 2 '/dev/shm.*--dir' \
-    "${small_shm[@]}" "$whale" dev --port "$port"
+  expect "/dev/shm too small" 0 'the data is in /var/tmp, because /dev/shm' \
+    "${small_shm[@]}" "$whale" bench ycsb --dev --port "$port" --lease "$lease" --shards 1 \
+    --records 10 --operations 10 --timeout 60s
 fi
 mv "$work/data/server-1/pool" "$work/own"
 start_whale dev dev --port "$port" --lease "$lease" -- --dir "$work/data" --ring-slots 64

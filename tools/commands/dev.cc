@@ -185,7 +185,8 @@ void RegisterDev(Program& program) {
       "ports begin at --port + 10. Needs neither root nor an RDMA NIC. With "
       "--dir "
       "the data survives a restart. Otherwise it is in\nshared memory, or in "
-      "/var/tmp with --domain disk, and is deleted at the end. Ctrl-C\nstops "
+      "/var/tmp with --domain disk or if /dev/shm is too small, and is "
+      "deleted at the end. Ctrl-C\nstops "
       "everything.");
   auto flags = std::make_shared<DevFlags>();
   Options& options = command.options;

@@ -14,6 +14,7 @@
 #include "common/input_file.h"
 #include "common/own_program.h"
 #include "common/status_macros.h"
+#include "common/unit_text.h"
 #include "control/rpc/local_user.h"
 #include "control/store/file_store.h"
 #include "daemon/host.h"
@@ -144,12 +145,35 @@ absl::Status DevCluster::Prepare() {
   return daemon::MakeDirectory(dir_ + "/log");
 }
 
+const char* DevCluster::ChooseParent() const {
+  const daemon::PoolOptions& pool = options_.server.pool;
+  if (pool.domain == "disk") return kDisk;
+  // Logs and the coordinator's store are beside the pools.
+  const uint64_t needed =
+      options_.cluster.replicas * pool.pool_bytes + 4 * kMiB;
+  const uint64_t available =
+      daemon::SpaceAt(kSharedMemory).value_or(daemon::Space{}).available_bytes;
+  // An RDMA NIC cannot use the page cache. If the pools fit nowhere, the error
+  // is to name the usual place.
+  if (available >= needed || options_.server.fabric.name == "verbs" ||
+      !daemon::CheckSpace(kDisk, needed).ok()) {
+    return kSharedMemory;
+  }
+  report_(absl::StrCat("the data is in ", kDisk, ", because ", kSharedMemory,
+                       " has only ", HumanBytes(available), " free of the ",
+                       HumanBytes(needed),
+                       " that it needs (containers: --shm-size)"));
+  return kDisk;
+}
+
 absl::Status DevCluster::TakeDirectory() {
   if (options_.dir.empty()) {
-    const char* const parent =
-        options_.server.pool.domain == "disk" ? kDisk : kSharedMemory;
-    daemon::PrivateDirectory::RemoveLeftOvers(parent);
-    WHALE_ASSIGN_OR_RETURN(private_, daemon::PrivateDirectory::Create(parent));
+    for (const char* parent : {kSharedMemory, kDisk}) {
+      daemon::PrivateDirectory::RemoveLeftOvers(parent);
+    }
+    RaisePoolBytes();
+    WHALE_ASSIGN_OR_RETURN(private_,
+                           daemon::PrivateDirectory::Create(ChooseParent()));
     dir_ = private_->path();
     return absl::OkStatus();
   }
