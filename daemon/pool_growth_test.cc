@@ -11,6 +11,7 @@
 #include "common/version.h"
 #include "daemon/host.h"
 #include "daemon/memory_room.h"
+#include "tests/support/pool_directory.h"
 
 namespace whale::daemon::pool_growth_test {
 namespace {
@@ -71,8 +72,8 @@ class GrowPoolTest : public ::testing::Test {
 
 TEST_F(GrowPoolTest, PoolsOfAllDomainsGrowTwice) {
   for (const auto& [parent, domain] :
-       {std::pair("/dev/shm", "shm"), std::pair("/dev/shm", "pmem"),
-        std::pair("/var/tmp", "disk")}) {
+       {std::pair(PoolDirectory(), "shm"), std::pair(PoolDirectory(), "pmem"),
+        std::pair(std::string("/var/tmp"), "disk")}) {
     ASSERT_NO_FATAL_FAILURE(Make(parent, domain));
     opened_.pool->RaiseVersion(kVersion12);
     for (const uint32_t slots : {9u, 11u, 11u}) {
@@ -85,7 +86,7 @@ TEST_F(GrowPoolTest, PoolsOfAllDomainsGrowTwice) {
 }
 
 TEST_F(GrowPoolTest, DefaultAndSmallerSizesAndAnIntervalChangeNothing) {
-  ASSERT_NO_FATAL_FAILURE(Make("/dev/shm", "shm"));
+  ASSERT_NO_FATAL_FAILURE(Make(PoolDirectory(), "shm"));
   opened_.pool->RaiseVersion(kVersion12);
   options_.pool_bytes = 200 * kMiB;
   ASSERT_NO_FATAL_FAILURE(Restart());
@@ -97,7 +98,7 @@ TEST_F(GrowPoolTest, DefaultAndSmallerSizesAndAnIntervalChangeNothing) {
 }
 
 TEST_F(GrowPoolTest, StartCompletesAGrowthThatEndedAfterTheFile) {
-  ASSERT_NO_FATAL_FAILURE(Make("/dev/shm", "shm"));
+  ASSERT_NO_FATAL_FAILURE(Make(PoolDirectory(), "shm"));
   opened_.pool->RaiseVersion(kVersion12);
   ASSERT_TRUE(opened_.file->Grow(82 * kMiB, {}).ok());
   ASSERT_NO_FATAL_FAILURE(Restart());
@@ -123,7 +124,8 @@ TEST_F(GrowPoolTest, WarningsNameTheCureAndThePoolStays) {
 }
 
 TEST_F(GrowPoolTest, PoolsThatWouldNotFitIntoMemoryStay) {
-  ASSERT_NO_FATAL_FAILURE(Make("/dev/shm", "shm"));
+  if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
+  ASSERT_NO_FATAL_FAILURE(Make(PoolDirectory(), "shm"));
   opened_.pool->RaiseVersion(kVersion12);
   EXPECT_EQ(WhyPoolsCannotGrow(directory_, 100 * kMiB), "");
   // Some machines have memory for any pool.

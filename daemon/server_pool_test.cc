@@ -10,6 +10,7 @@
 #include "daemon/host.h"
 #include "daemon/pool_checks.h"
 #include "logstore/pool_layout.h"
+#include "tests/support/pool_directory.h"
 
 namespace whale::daemon::server_pool_test {
 namespace {
@@ -42,6 +43,7 @@ TEST_F(ServerPoolTest, NewPoolOnADiskIsOfDomainDiskAndKeepsIt) {
 }
 
 TEST_F(ServerPoolTest, NewPoolInMemoryIsOfDomainShm) {
+  if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
   MakeDirectoryIn("/dev/shm");
   const auto pool = Open("auto");
   ASSERT_TRUE(pool.ok()) << pool.status();
@@ -104,6 +106,7 @@ TEST_F(ServerPoolTest, PageCacheOfADiskIsNotPinned) {
 }
 
 TEST_F(ServerPoolTest, OnlyGivenFlagsThatDifferAreCalledIgnored) {
+  if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
   MakeDirectoryIn("/dev/shm");
   const auto pool = Open("auto");
   ASSERT_TRUE(pool.ok()) << pool.status();

@@ -15,6 +15,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (DEADLINE_SECONDS, ROOT, SERVERS, Cluster,  # noqa: E402
                              reserve_ports, run, sample_or_full, wait_for)
+from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE, REPLICATION = (str(Path(sys.argv.pop(1)).resolve()) for _ in range(2))
 PORT = reserve_ports()
@@ -29,7 +30,7 @@ exec env -i PATH="$PATH" PMEM_IS_PMEM_FORCE="${IS_DAX:-0}" sh -c "$*"
 
 class HostsTest(unittest.TestCase):
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         (self.directory / "launcher").write_text(LAUNCHER)
         self.launch = ("--launch", f"sh {self.directory}/launcher {{host}}")
         self.bin, self.pools = self.directory / "it's $HOME", self.directory / "the pools"

@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.append(str(ROOT / "tests"))
 from support.network import Network, address_of  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 from support.processes import Processes, run, wait_for  # noqa: E402
 
 HOSTS = range(5)
@@ -91,7 +92,7 @@ def evaluate(network: Network, home: Path, build: Path, name: str, *flags: str) 
 
 def main(build: Path) -> None:
     mock = shlex.quote(shlex.quote(str(next(build.glob("fabric/**/libwhale_mock_verbs.so")))))
-    with tempfile.TemporaryDirectory(prefix="whale-hosts.", dir="/dev/shm") as directory, \
+    with tempfile.TemporaryDirectory(prefix="whale-hosts.", dir=POOL_DIRECTORY) as directory, \
             Network(servers=len(HOSTS) - 1, mbit=10_000) as network, \
             Processes(home := Path(directory)) as sshds:
         ssh = start_sshds(network, sshds)

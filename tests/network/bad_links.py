@@ -18,6 +18,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from network.router import Router, address_of  # noqa: E402
 from support.cluster import COORDINATOR, SERVERS, Cluster, wait_for  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 from support.rising_keys import RespStore, RisingKeys  # noqa: E402
 
 MIB = 1 << 20
@@ -60,7 +61,7 @@ def ycsb(phase, records, *flags):
 class NetworkTest(unittest.TestCase):
     def start(self, *policy):
         ROUTER.heal()
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         cluster = self.enterContext(Hosts(directory, *policy))
         cluster.start(COORDINATOR, *SERVERS)
         cluster.wait_until_served_by(*SERVERS)

@@ -16,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import (COORDINATOR, ROOT, SERVERS, SHORT_LEASE,  # noqa: E402
                              growing_timeouts, run, wait_for)
+from support.pools import needs_pools_in_memory  # noqa: E402
 
 KEYS = [f"key{i}" for i in range(20)]
 NEW_SERIES = ("--full-every", "1ns", "--keep-full", 1)
@@ -176,6 +177,7 @@ class BreaksTest(TestCase):
         self.assertIn(b"the cluster was rolled back",
                       cluster.tool("backup", self.backups, *NEW_SERIES, code=2).stderr)
 
+    @needs_pools_in_memory
     def test_power_loss_only_warns(self):
         cluster = self.new_cluster()
         cluster.coordinator_flags += ["--replicas", "1"]

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "common/check.h"
+#include "tests/support/pool_directory.h"
 
 namespace whale::process_test {
 namespace {
@@ -25,8 +26,9 @@ constexpr char kPoolBytes[] = "264MiB";
 std::string MakeFolder(const std::vector<std::string>& dev_arguments) {
   const bool needs_disk = std::find(dev_arguments.begin(), dev_arguments.end(),
                                     "disk") != dev_arguments.end();
-  for (const char* parent : {needs_disk ? "/var/tmp" : "/dev/shm", "/tmp"}) {
-    std::string folder = std::string(parent) + "/whale-test.XXXXXX";
+  for (const std::string& parent :
+       {needs_disk ? "/var/tmp" : PoolDirectory(), std::string("/tmp")}) {
+    std::string folder = parent + "/whale-test.XXXXXX";
     if (mkdtemp(folder.data()) != nullptr) return folder;
   }
   WHALE_CHECK_MSG(false, "no folder for a test cluster");

@@ -2,4 +2,4 @@
 // loads it with LD_PRELOAD.
 #include "whale/client.h"
 
-extern "C" auto ConnectOfSdk() { return &whale::Client::Connect; }
+auto ConnectOfSdk() { return &whale::Client::Connect; }

@@ -17,6 +17,7 @@
 #include "gtest/gtest.h"
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/load.h"
+#include "tests/support/pool_directory.h"
 #include "tests/support/test_size.h"
 
 namespace whale::process_test::crash_test {
@@ -55,6 +56,10 @@ INSTANTIATE_TEST_SUITE_P(
         {std::vector<std::string>{"--domain", "disk"}})));
 
 TEST_P(CrashOfAllTest, NothingAcknowledgedIsLost) {
+  if (!PoolsFitInMemory() &&
+      testing::Value(GetParam(), testing::Contains("--persist"))) {
+    GTEST_SKIP() << kSmallSharedMemory;
+  }
   const uint64_t seed = Seed();
   std::cout << "PROCESS_TEST_SEED=" << seed << "\n";
   Prng random(seed);
@@ -110,6 +115,7 @@ bool DisksAreCurrent(const Cluster& cluster) {
 }
 
 TEST(CrashTest, LossOfPowerTakesAtMostTheInterval) {
+  if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
   Cluster cluster({"--domain", "disk", "--persist", "interval=500ms"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   ASSERT_EQ(cluster.Whale({"put", "old", "value"}).exit_code, 0);
@@ -135,6 +141,7 @@ TEST(CrashTest, LossOfPowerTakesAtMostTheInterval) {
 // The machine of a server and the coordinator: the others go on with what they
 // have in memory, and it comes back by itself, with a disk that is behind.
 TEST(CrashTest, LossOfPowerAtOneMachineTakesNothing) {
+  if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
   Cluster cluster({"--domain", "disk", "--persist", "interval=500ms"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   Load load(&cluster, {.seed = Seed() + 3,

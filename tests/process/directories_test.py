@@ -13,6 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import COORDINATOR, DevCluster, run  # noqa: E402
+from support.pools import needs_pools_in_memory  # noqa: E402
 
 SERVICE = 65534
 AS_SERVICE = ("setpriv", f"--reuid={SERVICE}", f"--regid={SERVICE}", "--clear-groups",
@@ -84,6 +85,7 @@ class DirectoriesTest(TestCase):
         cluster.tool("backup", self.home / "plain", code=2)
         self.assertEqual((other.read_text(), other.stat().st_uid), ("text", 0))
 
+    @needs_pools_in_memory
     def test_service_continues_the_cluster_that_root_began(self):
         cluster = self.one_server()
         cluster.server_flags += ["--domain", "disk", "--persist", "interval"]

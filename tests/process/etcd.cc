@@ -9,6 +9,7 @@
 #include "common/check.h"
 #include "gtest/gtest.h"
 #include "tests/process/processes.h"
+#include "tests/support/pool_directory.h"
 
 namespace whale::process_test {
 namespace {
@@ -17,7 +18,7 @@ constexpr size_t kShownEtcdLogBytes = 5000;
 
 // In memory if possible: a busy disk must not cost elections.
 std::string MakeEtcdFolder() {
-  std::string folder = "/dev/shm/whale-test.XXXXXX";
+  std::string folder = PoolDirectory() + "/whale-test.XXXXXX";
   if (mkdtemp(folder.data()) != nullptr) return folder;
   folder = "/tmp/whale-test.XXXXXX";
   WHALE_CHECK(mkdtemp(folder.data()) != nullptr);

@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import SERVERS, Cluster, import_sdk, reserve_ports, run, wait_for  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE, CHECK = sys.argv[1:3]
 SEED = int(sys.argv[3]) if sys.argv[3:] else 1
@@ -77,7 +78,7 @@ class MixedTest(unittest.TestCase):
         return sorted({change.key.decode() for change in changes})[:3]
 
     def test_history_is_linearizable_and_nothing_starves_or_stays(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         cluster = self.enterContext(Cluster(WHALE, self.directory, reserve_ports(), shards=2))
         cluster.server_flags = ["--shards", "2", "--pool-bytes", "256MiB"]
         cluster.start()

@@ -17,6 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (COORDINATOR, ROOT, SERVERS, Cluster, import_sdk,  # noqa: E402
                              reserve_ports, run, sample_or_full, wait_for)
 from support.heap_peaks import heap_peaks_mib  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -31,7 +32,7 @@ MAX_HEAP_MIB = 64 + 192
 
 class TcpPathsTest(unittest.TestCase):
     def start(self, tls):
-        work = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        work = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         cluster = self.cluster = self.enterContext(Cluster(WHALE, work, PORT))
         cluster.domain = "shm"
         cluster.use_tcp()

@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import SERVERS, Cluster, import_sdk, reserve_ports, wait_for  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -21,7 +22,7 @@ aio = importlib.import_module("whale.aio")
 
 class ScansTest(unittest.TestCase):
     def start(self, *server_flags):
-        directory = self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        directory = self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY))
         self.cluster = self.enterContext(Cluster(WHALE, Path(directory), PORT, shards=2))
         self.cluster.server_flags += server_flags
         self.cluster.start()

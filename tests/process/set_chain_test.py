@@ -10,6 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import Cluster, reserve_ports  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -17,7 +18,7 @@ PORT = reserve_ports()
 
 class SetChainTest(unittest.TestCase):
     def test_fixes_an_order_and_refuses_wrong_ones(self):
-        with tempfile.TemporaryDirectory(dir="/dev/shm") as directory, \
+        with tempfile.TemporaryDirectory(dir=POOL_DIRECTORY) as directory, \
                 Cluster(WHALE, Path(directory), PORT) as cluster:
             def chain():
                 return [replica["server"] for replica in cluster.status()["shards"][0]["replicas"]]

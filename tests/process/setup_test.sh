@@ -17,6 +17,8 @@ for line in "server:After=.*whale-coordinator" "coordinator:After=.*etcd" \
 done
 
 # An overlay's upper layer cannot be on another overlay, as /tmp is in a container.
+[[ $("$(dirname "$0")/../support/pool_directory.sh") == /dev/shm ]] ||
+  { echo "skipped: /dev/shm has less than 2 GiB"; exit 77; }
 disks=$(mktemp -d /dev/shm/whale-setup.XXXXXX)
 chmod 755 "$disks"
 before_cleanup() {

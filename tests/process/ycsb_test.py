@@ -9,6 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import SERVERS, Cluster, growing_timeouts, reserve_ports, run  # noqa: E402
+from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 PORT = reserve_ports()
@@ -34,7 +35,7 @@ class FlagsTest(unittest.TestCase):
 
 class YcsbTest(unittest.TestCase):
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT, shards=2))
         self.cluster.start()
         self.cluster.wait_until_served_by(*SERVERS)

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Optional
 
 from support.cluster import SERVERS, Cluster, reserve_ports
+from support.pools import POOL_DIRECTORY
 from support.processes import Processes
 
 
@@ -28,12 +29,12 @@ PORT = reserve_ports()
 class TestCase(unittest.TestCase):
     """Each test has its own directory and processes, which end with it."""
 
-    in_memory = False  # true puts the directory into /dev/shm
+    in_memory = False  # true puts the directory into /dev/shm, if that is large enough
 
     @cached_property
     def directory(self) -> Path:
         return Path(self.enterContext(tempfile.TemporaryDirectory(
-            prefix="whale-test.", dir="/dev/shm" if self.in_memory else None)))
+            prefix="whale-test.", dir=POOL_DIRECTORY if self.in_memory else None)))
 
     @cached_property
     def children(self) -> Processes:

@@ -11,4 +11,4 @@ add_test(NAME verbs_process_test COMMAND ${on_mock} $<TARGET_FILE:process_tests>
 add_test(NAME verbs_crossing_test COMMAND ${on_mock} env WHALE_FABRIC=verbs TMPDIR=/dev/shm
   ${PROJECT_SOURCE_DIR}/tests/crossing/crossing_test.py $<TARGET_FILE:whale> split+failover)
 set_tests_properties(verbs_cluster_test verbs_process_test verbs_crossing_test
-  PROPERTIES LABELS process TIMEOUT 1200)
+  PROPERTIES LABELS process TIMEOUT 1200 SKIP_RETURN_CODE 77)

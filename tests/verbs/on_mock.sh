@@ -8,6 +8,8 @@ if [[ $# -lt 2 ]]; then
   sed -n '2,5s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
+[[ $("$(dirname "$0")/../support/pool_directory.sh") == /dev/shm ]] ||
+  { echo "skipped: /dev/shm has less than 2 GiB"; exit 77; }
 mock=$(realpath -e "$1")
 shift
 directory=$(mktemp -d /dev/shm/whale-mock-verbs.XXXXXX)

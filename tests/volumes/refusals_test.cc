@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/support/pool_directory.h"
 #include "tests/volumes/support.h"
 
 namespace whale::volume_tests::refusals_test {
@@ -88,6 +89,7 @@ TEST(VolumeRefusals, FullPoolLetsItFoldAndLosesNothing) {
 }
 
 TEST(VolumeDisks, DisksThatMayLagAreRefused) {
+  if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
   Cluster cluster({"--domain", "disk", "--persist", "interval", "--shards", "1",
                    "--pool-bytes", "72MiB"});
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
