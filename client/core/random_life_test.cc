@@ -5,6 +5,7 @@
 // compares that of two builds. The simulator's trace has none of these texts.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <deque>
@@ -73,6 +74,7 @@ class Life final : public FakeFabric, public MapSource, public ReadSink {
     for (int i = 0; i < 8; ++i) Call();  // these end with the core
     Step(kMs);
     core_ = nullptr;
+    EXPECT_LE(std::ranges::max(ends_), 1);
     return digest_;
   }
 

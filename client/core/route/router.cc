@@ -5,6 +5,7 @@
 namespace whale::client {
 
 Link* Router::ChooseReplica(const Shard& shard) {
+  WHALE_DCHECK(shard.active);
   const size_t count = shard.members.size();
   for (size_t i = 0; i < count; ++i) {
     Link* link = shard.members[spread_++ % count];

@@ -49,6 +49,7 @@ void Sessions::PumpTurn(Shard* shard) {
 }
 
 void Sessions::OpenSession(Shard* shard) {
+  WHALE_DCHECK(shard->session_state != Shard::Session::kOpen);
   if (shard->session_state == Shard::Session::kOpening) return;
   if (!ticket_.exists() || await_ticket_until_ns_ != INT64_MAX) return;
   const bool is_new = shard->session_state == Shard::Session::kNone;
@@ -176,6 +177,7 @@ void Sessions::OnInternalAnswer(PendingOperation* operation,
 }
 
 void Sessions::EndInternal(PendingOperation* operation) {
+  WHALE_DCHECK(operation->is_internal && operation->number == 0);
   Shard* shard = operation->shard;
   if (shard->opening == operation) shard->opening = nullptr;
   operations_.Discard(operation);

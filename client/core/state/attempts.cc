@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/core/state/abandoned_writes.h"
+#include "common/check.h"
 #include "common/hash.h"
 #include "proto/batch.h"
 
@@ -66,6 +67,8 @@ Attempt* Attempts::FindAttempt(Link* link, uint64_t tag) {
 // The operation no longer waits for this attempt; the server may still act on
 // it.
 void Attempts::DetachAttempt(PendingOperation* operation) {
+  WHALE_DCHECK(operation->attempt != nullptr &&
+               operation->attempt->operation == operation);
   Attempt* attempt = std::exchange(operation->attempt, nullptr);
   attempt->operation = nullptr;
   operation->in_doubt |= operation->is_write;
@@ -74,6 +77,7 @@ void Attempts::DetachAttempt(PendingOperation* operation) {
 
 // The server has answered or can do so no more.
 void Attempts::ReleaseAttempt(Attempt* attempt) {
+  WHALE_DCHECK(attempt->link != nullptr);
   attempt->link->queue.Refund(attempt->shard);
   AttemptList::Remove(attempt);
   BufferRange* range = std::exchange(attempt->range, nullptr);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/version.h"
 #include "proto/shard_counts.h"
 
@@ -38,6 +39,7 @@ absl::Status ClusterView::RequireVersion12(const char* feature) {
 }
 
 void ClusterView::Adopt(const proto::ClusterMap& map, int64_t now_ns) {
+  WHALE_DCHECK(map.shards_size() > 0);
   map_ = map;
   map_wanted_ = false;
   map_ask_at_ns_ = now_ns;

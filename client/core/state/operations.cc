@@ -29,6 +29,7 @@ PendingOperation* Operations::NewOperation() {
 }
 
 void Operations::Recycle(PendingOperation* operation) {
+  WHALE_DCHECK(operation->attempt == nullptr && operation->number == 0);
   operation->key = operation->value = {};
   if (operation->bytes.size() > kKeptBytes) operation->bytes = RequestBytes();
   Trim(&operation->result.value);

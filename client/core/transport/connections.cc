@@ -252,6 +252,7 @@ void Connections::LoseLink(Link* link, std::string error, bool alive) {
 }
 
 void Connections::EndPieces(PendingOperation* operation) {
+  WHALE_DCHECK(operation->pieces != nullptr);
   const std::unique_ptr<PieceList> list = std::move(operation->pieces);
   for (const auto& [link, tag] : list->attempts) {
     if (attempts_.FindAttempt(link, tag) != nullptr &&
