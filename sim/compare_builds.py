@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Shows that a refactoring changes no behaviour of the coordinator or the simulated cluster.
+"""Shows that a refactoring changes no behaviour of client, coordinator or simulated cluster.
 
 Runs seeds and tests in two builds, and compares the hashes of their traces and of all that their
-coordinators said and stored. Tests that only one build has are left out.
+coordinators said and stored, and the digest of client/core/random_life_test.cc. Tests that only
+one build has are left out.
 
 Exit code 1: something differs or fails. 2: bad arguments, or a program is missing.
 """
@@ -42,9 +43,9 @@ def tests_of(build: Path, program: str) -> set[str]:
             for line in lines.splitlines()}
 
 
-def test_commands(before: Path, after: Path) -> Iterator[list[str]]:
+def test_commands(before: Path, after: Path, patterns: list[str]) -> Iterator[list[str]]:
     """One for each suite, since a moved file changes the order of suites."""
-    for pattern in TESTS:
+    for pattern in patterns:
         if not (paths := sorted(before.glob(pattern))):
             raise FileNotFoundError(f"{before} has no {pattern}")
         for program in (str(path.relative_to(before)) for path in paths):
@@ -79,9 +80,12 @@ def main() -> int:
                         help="and a tenth of that with each of --splits, --crossing and "
                         "--small-pools (default: %(default)s)")
     parser.add_argument("--no-tests", action="store_true", help="run only seeds")
+    parser.add_argument("--tests", nargs="+", metavar="GLOB", default=TESTS,
+                        help="the test programs in a build (default: %(default)s)")
     flags = parser.parse_args()
     builds = flags.before.resolve(), flags.after.resolve()
-    commands = [*([] if flags.no_tests else test_commands(*builds)), *seed_commands(flags.seeds)]
+    commands = [*test_commands(*builds, [] if flags.no_tests else flags.tests),
+                *seed_commands(flags.seeds)]
     if not commands or builds[0] == builds[1]:
         parser.error("nothing to compare: give two different builds, and seeds or tests")
     with ThreadPoolExecutor(os.cpu_count()) as pool:
