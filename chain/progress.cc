@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/planted_bug.h"
 
 namespace whale::chain {
@@ -33,8 +34,8 @@ void ReplicatedTracker::OnOwnWritten(Lsn lsn) {
   Advance();
 }
 
-void ReplicatedTracker::OnDelivered(size_t backup, Lsn acked,
-                                    Lsn last_metadata_end) {
+WHALE_INLINE void ReplicatedTracker::OnDelivered(size_t backup, Lsn acked,
+                                                 Lsn last_metadata_end) {
   WHALE_CHECK(backup < count_);
   Backup& b = backups_[backup];
   b.acked = std::max(b.acked, acked);

@@ -120,7 +120,7 @@ class StageTimer {
       : costs_(costs->Count(stage) ? costs : nullptr), stage_(stage) {
     if (costs_ != nullptr) begin_ = CycleCount();
   }
-  ~StageTimer() {
+  [[gnu::always_inline]] ~StageTimer() {
     if (costs_ != nullptr) costs_->Add(stage_, CycleCount() - begin_);
   }
   StageTimer(const StageTimer&) = delete;

@@ -12,6 +12,7 @@
 
 #include "common/check.h"
 #include "common/huge_pages.h"
+#include "common/inline.h"
 
 namespace whale::logstore {
 namespace {
@@ -250,8 +251,8 @@ void Index::PrefetchRecord(uint64_t hash) const {
   whale::Prefetch(record + 64);  // most keys end in the second line
 }
 
-bool Index::Apply(uint64_t hash, const RecordHeader* record,
-                  const RecordHeader** replaced) {
+WHALE_INLINE bool Index::Apply(uint64_t hash, const RecordHeader* record,
+                               const RecordHeader** replaced) {
   WHALE_DCHECK(IsKeyed(*record));
   const Entry fresh = EntryOf(StoredBits(hash), record);
   Entry* entry = FindKey(hash, KeyOf(*record));

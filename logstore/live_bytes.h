@@ -53,9 +53,13 @@ class LiveBytes {
         slots_(pool.geometry().segment_slots) {}
 
   // The record, which is in a slot of the shard, counts from now on.
-  void Add(const RecordHeader& record) { Count(record, 1); }
+  [[gnu::always_inline]] void Add(const RecordHeader& record) {
+    Count(record, 1);
+  }
   // The record does not count any more. REQUIRES: it did.
-  void Remove(const RecordHeader& record) { Count(record, -1); }
+  [[gnu::always_inline]] void Remove(const RecordHeader& record) {
+    Count(record, -1);
+  }
   // No record of the slot counts any more. This corrects the sums if a header
   // was damaged between Add and Remove.
   void Clear(uint32_t slot) {
@@ -84,7 +88,7 @@ class LiveBytes {
   bool IsSwept(const RecordHeader& record) const;
 
  private:
-  void Count(const RecordHeader& record, int64_t sign) {
+  [[gnu::always_inline]] void Count(const RecordHeader& record, int64_t sign) {
     const size_t at = reinterpret_cast<const std::byte*>(&record) - base_;
     Use& use = slots_[at >> shift_];
     if (IsTombstone(record)) {

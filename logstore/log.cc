@@ -7,6 +7,7 @@
 
 #include "common/check.h"
 #include "common/crc32c_inline.h"
+#include "common/inline.h"
 #include "common/prefetch.h"
 
 namespace whale::logstore {
@@ -133,9 +134,9 @@ void Log::WriteParts(Lsn lsn, const RecordFields& fields, std::string_view key,
   std::memcpy(record, &checksum, sizeof(checksum));
 }
 
-const RecordHeader* Log::TryAppend(const RecordFields& fields,
-                                   std::string_view key,
-                                   std::string_view value) {
+WHALE_INLINE const RecordHeader* Log::TryAppend(const RecordFields& fields,
+                                                std::string_view key,
+                                                std::string_view value) {
   const uint64_t bytes = RecordBytes(key.size(), value.size());
   if (!Fits(bytes)) return nullptr;
   std::byte* const record = At(end_);

@@ -41,7 +41,7 @@ class PlainPuts {
   // valid put without flags that lies within the stretch. Else returns nullptr,
   // and Check decides. REQUIRES: `lsn` is `begin`, or after a record from
   // there.
-  const char* Read(Lsn lsn, RecordHeader* header) const {
+  [[gnu::always_inline]] const char* Read(Lsn lsn, RecordHeader* header) const {
     if (lsn + sizeof(RecordHeader) > end_) return nullptr;
     const std::byte* const record = bytes_ + (lsn - begin_);
     *header = LoadRemote<RecordHeader>(record);

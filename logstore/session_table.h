@@ -147,8 +147,8 @@ class SessionTable {
   Lsn oldest_end_;    // not above any of theirs; while there are some
 };
 
-inline SessionTable::Found SessionTable::Lookup(SessionId session,
-                                                RequestNumber request) const {
+[[gnu::always_inline]] inline SessionTable::Found SessionTable::Lookup(
+    SessionId session, RequestNumber request) const {
   const Session* found = Find(session);
   if (found == nullptr || found->ended()) return {};
   const uint64_t r = request.value();
@@ -161,8 +161,10 @@ inline SessionTable::Found SessionTable::Lookup(SessionId session,
   return {.answer = Answer::kDuplicate, .lsn = Lsn(lsn)};
 }
 
-inline void SessionTable::Record(SessionId session, RequestNumber request,
-                                 Lsn lsn, uint64_t unsettled) {
+[[gnu::always_inline]] inline void SessionTable::Record(SessionId session,
+                                                        RequestNumber request,
+                                                        Lsn lsn,
+                                                        uint64_t unsettled) {
   Session* found = Find(session);
   const uint64_t r = request.value();
   if (found == nullptr || found->ended() || r == 0) return;

@@ -144,9 +144,8 @@ class Announcer {
   uint64_t unjudged_records_ = 0;  // announced since then
 };
 
-inline bool Announcer::FindPlainPut(const logstore::Log& log,
-                                    const logstore::PlainPuts& puts,
-                                    Announced& out) {
+[[gnu::always_inline]] inline bool Announcer::FindPlainPut(
+    const logstore::Log& log, const logstore::PlainPuts& puts, Announced& out) {
   if (ring_read_ < ring_end_) return false;
   const char* const key = puts.Read(announced_, &out.header);
   if (key == nullptr) return false;

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "logstore/metadata_record.h"
@@ -131,9 +132,11 @@ bool DeliverySender::NeedsClaim(const RecordHeader& header) const {
          !Planted("claim-not-stored");
 }
 
-size_t DeliverySender::Plan(const logstore::Log& log, Lsn end, Lsn committed,
-                            WorkRequest* out, size_t capacity,
-                            const MetadataStaging& staging, uint64_t cookie) {
+WHALE_INLINE size_t DeliverySender::Plan(const logstore::Log& log, Lsn end,
+                                         Lsn committed, WorkRequest* out,
+                                         size_t capacity,
+                                         const MetadataStaging& staging,
+                                         uint64_t cookie) {
   WHALE_DCHECK(staging.slots == config_.ring_slots);
   blocked_on_segment_.reset();
   blocked_on_ring_ = false;
@@ -173,8 +176,8 @@ Lsn DeliverySender::ShortBatchEnd(const logstore::Log& log, Lsn end) const {
 
 // A segment must have been granted for metadata too: what is delivered has its
 // place.
-Lsn DeliverySender::PlanRecords(const logstore::Log& log, Lsn end,
-                                Batch& batch) {
+WHALE_INLINE Lsn DeliverySender::PlanRecords(const logstore::Log& log, Lsn end,
+                                             Batch& batch) {
   Lsn lsn = SkipImplicitPad(log, posted_, end);
   while (lsn < end) {
     const fabric::Grant* segment = SegmentOf(log, lsn);

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/matched_texts.h"
 #include "common/planted_bug.h"
 #include "common/units.h"
@@ -332,7 +333,8 @@ void ClientPort::OnImmediate(fabric::ConnectionId connection) {
   CloseBad(connection, "sent an immediate, which only servers do");
 }
 
-bool ClientPort::Parse(const fabric::Event& event, ClientRequest* request) {
+WHALE_INLINE bool ClientPort::Parse(const fabric::Event& event,
+                                    ClientRequest* request) {
   wire::Request& header = request->header;
   if (event.length_bytes < sizeof(header)) return false;
   std::memcpy(&header, event.data, sizeof(header));

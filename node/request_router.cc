@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/hash.h"
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "node/scan_join.h"
@@ -31,7 +32,7 @@ wire::Reply ReplyFor(const ClientRequest& request, wire::Result result) {
 
 }  // namespace
 
-inline void RequestRouter::CountQueued() {
+WHALE_INLINE inline void RequestRouter::CountQueued() {
   if (runtime_->stages.Count(Stage::kQueue)) {
     runtime_->stages.Add(Stage::kQueue, CycleCount() - polled_cycles_);
   }
@@ -98,7 +99,8 @@ void RequestRouter::SendSample(const ClientRequest& request) {
   clients_->Answer(request.connection, reply, *sample);
 }
 
-void RequestRouter::OnMessage(fabric::ConnectionId connection, size_t index) {
+WHALE_INLINE void RequestRouter::OnMessage(fabric::ConnectionId connection,
+                                           size_t index) {
   Polled& polled = polled_[index];
   ClientRequest& request = polled.request;
   if (!clients_->Take(connection, polled.is_request ? &request : nullptr)) {

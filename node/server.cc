@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/inline.h"
 #include "common/status_macros.h"
 #include "node/callers.h"
 #include "node/client_port.h"
@@ -338,7 +339,7 @@ void Server::Impl::TakeDirective() {
 
 // --- Data ---
 
-inline void Server::Impl::OnMessage(size_t index) {
+WHALE_INLINE inline void Server::Impl::OnMessage(size_t index) {
   const fabric::Event& event = events_[index];
   if (clients_.IsClient(event.connection)) {  // most are
     runtime_.urgent = true;
@@ -392,7 +393,7 @@ void Server::Impl::OnConnectionGone(const fabric::Event& event) {
   OnConnectionEvent(event);
 }
 
-void Server::Impl::OnCompletion(const fabric::Event& event) {
+WHALE_INLINE void Server::Impl::OnCompletion(const fabric::Event& event) {
   const WorkCookie cookie = WorkCookie::Decode(event.cookie);
   runtime_.urgent |= !IsBackground(cookie.kind);
   links_.OnCompletion(event);
@@ -409,7 +410,7 @@ void Server::Impl::OnCompletion(const fabric::Event& event) {
 }
 
 // Completions were taken before.
-inline void Server::Impl::Dispatch(size_t index) {
+WHALE_INLINE inline void Server::Impl::Dispatch(size_t index) {
   const fabric::EventKind kind = events_[index].kind;
   if (kind == fabric::EventKind::kCompleted) return;
   if (kind == fabric::EventKind::kReceived) {
@@ -512,7 +513,7 @@ void Server::Impl::CheckDisk() {
 
 // Another one begins each time, because only the first that needs it may clean
 // long records.
-bool Server::Impl::TurnReplicas() {
+WHALE_INLINE bool Server::Impl::TurnReplicas() {
   bool busy = false;
   runtime_.agenda.Run(runtime_.now_ns, runtime_.counters.turns,
                       [&](size_t shard) {

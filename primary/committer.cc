@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/inline.h"
 #include "common/invariant.h"
 #include "common/planted_bug.h"
 #include "replica/cells.h"
@@ -60,8 +61,8 @@ void Committer::OnProgress(size_t backup, const replica::ProgressCell& cell) {
   replicated_.OnProgress(backup, cell);
 }
 
-void Committer::Wait(const Write& write, wire::Result result, uint64_t version,
-                     Lsn after, ReplyKind kind) {
+WHALE_INLINE void Committer::Wait(const Write& write, wire::Result result,
+                                  uint64_t version, Lsn after, ReplyKind kind) {
   if (Planted("uncommitted-answer") ||
       (Planted("no-effect-uncommitted") && kind == ReplyKind::kRead)) {
     effects_->Answer(MakeReply(write, result, version, after, kind));

@@ -5,6 +5,7 @@
 #include "common/check.h"
 #include "common/cluster_clock.h"
 #include "common/hash.h"
+#include "common/inline.h"
 #include "common/invariant.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
@@ -42,7 +43,7 @@ void Ordering::Submit(const Write& write) {
   if (!TryPlainPut(write)) OrderOrDefer(write);
 }
 
-inline bool Ordering::TryPlainPut(const Write& write) {
+WHALE_INLINE inline bool Ordering::TryPlainPut(const Write& write) {
   logstore::Log& log = state_->log;
   const Lsn lsn = log.end();
   const uint64_t bytes =
@@ -71,8 +72,8 @@ inline bool Ordering::TryPlainPut(const Write& write) {
   return true;
 }
 
-inline void Ordering::OnAppended(Lsn lsn, const logstore::RecordHeader& record,
-                                 uint64_t hash) {
+WHALE_INLINE inline void Ordering::OnAppended(
+    Lsn lsn, const logstore::RecordHeader& record, uint64_t hash) {
   // Nothing that is ordered now is committed yet.
   WHALE_INVARIANT(lsn >= state_->committed);
   const Lsn end = state_->log.end();

@@ -64,8 +64,8 @@ class PendingTable {
   // Copied from where they had just been written, they would wait until
   // everything stored before them, the log's lines too, is in the cache.
   // REQUIRES: the record's LSN is above that of every record here.
-  void Push(const logstore::RecordHeader& header, uint64_t hash,
-            bool has_value) {
+  [[gnu::always_inline]] void Push(const logstore::RecordHeader& header,
+                                   uint64_t hash, bool has_value) {
     WHALE_DCHECK(empty() || At(next_ - 1).record.lsn < Lsn(header.lsn));
     if (size() > mask_ || mask_ >= least_capacity_) [[unlikely]] {
       AdjustCapacity();

@@ -5,6 +5,7 @@
 
 #include "common/check.h"
 #include "common/hash.h"
+#include "common/inline.h"
 #include "common/invariant.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
@@ -43,8 +44,8 @@ bool ReplicaState::HasMovedKeys() const {
          keys.served() != pool->shard_counts().Kept(shard.value());
 }
 
-void ReplicaState::Learn(Lsn lsn, const RecordHeader& header, uint64_t hash,
-                         bool has_value) {
+WHALE_INLINE void ReplicaState::Learn(Lsn lsn, const RecordHeader& header,
+                                      uint64_t hash, bool has_value) {
   if (header.type != RecordType::kPut || !has_value ||
       lsn < backup_log.announced()) [[unlikely]] {
     LearnAny(lsn, header, hash, has_value);
@@ -138,7 +139,8 @@ bool ReplicaState::TakeChain(Lsn sent_upto) {
   return true;
 }
 
-void ReplicaState::ApplyRecord(uint64_t hash, const RecordHeader& header) {
+WHALE_INLINE void ReplicaState::ApplyRecord(uint64_t hash,
+                                            const RecordHeader& header) {
   if (!logstore::IsKeyed(header)) [[unlikely]] {
     ApplyUnkeyed(hash, header);
     return;

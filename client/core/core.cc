@@ -31,6 +31,7 @@
 #include "client/core/transport/requests.h"
 #include "common/check.h"
 #include "common/hash.h"
+#include "common/inline.h"
 #include "tickets/ticket.h"
 
 namespace whale::client {
@@ -174,7 +175,7 @@ int64_t Core::Impl::NextDeadlineNs() const {
   return next;
 }
 
-void Core::Impl::OnEvent(const fabric::Event& event) {
+WHALE_INLINE void Core::Impl::OnEvent(const fabric::Event& event) {
   if (event.kind == fabric::EventKind::kConnectRequest) {
     env_.fabric().Reject(event.connection, "this is a client");
     return;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/inline.h"
 #include "fabric/shm/epoll_tags.h"
 #include "fabric/shm/fabric_impl.h"
 
@@ -37,7 +38,7 @@ size_t ShmFabric::TakeEvents(std::span<Event> events) {
   return count;
 }
 
-void ShmFabric::ReleaseHandedOut() {
+WHALE_INLINE void ShmFabric::ReleaseHandedOut() {
   outstanding_ = false;
   payloads_.clear();
   graveyard_.clear();
@@ -99,7 +100,7 @@ size_t ShmFabric::TakeQueued(std::span<Event> events) {
   return count;
 }
 
-size_t ShmFabric::TakeMessages(std::span<Event> events) {
+WHALE_INLINE size_t ShmFabric::TakeMessages(std::span<Event> events) {
   size_t count = 0;
   const uint32_t first_word = next_ready_ / 64 % used_words_;
   any_ready_ = false;  // until one is left over

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "common/inline.h"
 #include "common/units.h"
 
 namespace whale::fabric::shm {
@@ -130,7 +131,7 @@ RingHeader* RingReceiver::header() const {
   return reinterpret_cast<RingHeader*>(memory_.base());
 }
 
-RingReceiver::Result RingReceiver::Next(Record* record) {
+WHALE_INLINE RingReceiver::Result RingReceiver::Next(Record* record) {
   for (;;) {
     if (position_ == tail_) {
       const uint64_t tail = __atomic_load_n(&header()->tail, __ATOMIC_ACQUIRE);

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
+#include "common/inline.h"
 #include "common/prefetch.h"
 #include "fabric/shm/copy.h"
 #include "fabric/shm/fabric_impl.h"
@@ -91,7 +92,7 @@ PostResult ShmFabric::Post(ConnectionId connection,
   return PostResult::kOk;
 }
 
-inline bool ShmFabric::ArePlainWrites(
+WHALE_INLINE inline bool ShmFabric::ArePlainWrites(
     const Connection& c, std::span<const WorkRequest> requests) const {
   const RemoteRegion* region = c.last_region;
   if (region == nullptr || c.peer_needs_flush || !c.pending.empty()) {
@@ -274,7 +275,8 @@ void ShmFabric::CommitRecord(Connection& c, const WorkRequest& request) {
   }
 }
 
-void ShmFabric::Complete(Connection& c, const WorkRequest& request) {
+WHALE_INLINE void ShmFabric::Complete(Connection& c,
+                                      const WorkRequest& request) {
   ++c.unsignaled;
   if (!request.signaled) return;
   QueuedEvent& queued = queue_.Push();

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
 #include "common/version.h"
@@ -412,7 +413,7 @@ bool BackupRole::ForwardSome() {
   return forwards;
 }
 
-void BackupRole::TimedApply() {
+WHALE_INLINE void BackupRole::TimedApply() {
   StageCosts& stages = parts_.runtime->stages;
   const uint64_t begin = CycleCount();
   const Lsn before = parts_.state->Applied();

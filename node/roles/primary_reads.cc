@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "node/roles/bundle_reply.h"
 #include "node/roles/read_rules.h"
@@ -29,7 +30,7 @@ void PrimaryReads::AnswerOnceConfirmed(const Get& get) {
       });
 }
 
-void PrimaryReads::Answer(const Get& get) {
+WHALE_INLINE void PrimaryReads::Answer(const Get& get) {
   using Kind = ReadVerdict::Kind;
   if (get.is_bundle) return AnswerBundle(get);
   const ReadVerdict verdict =

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "common/version.h"
 #include "node/grants.h"
@@ -227,12 +228,12 @@ bool PrimaryRole::Turn() {
   return busy;
 }
 
-bool PrimaryRole::Begin() {
+WHALE_INLINE bool PrimaryRole::Begin() {
   return !writes_.is_open() && ReadyBackups() == backups_.size() &&
          writes_.Begin();
 }
 
-bool PrimaryRole::ReadProgress() {
+WHALE_INLINE bool PrimaryRole::ReadProgress() {
   const int64_t now_ns = parts_.runtime->now_ns;
   // A full backup may have made room for what waits.
   const bool all_is_known = writes_.committer().replicated() >= sendable_ &&
@@ -254,7 +255,7 @@ bool PrimaryRole::ReadProgress() {
 
 // Below the limit every replica has all records, and no learner needs the run.
 // Where slots are running out, writes wait for learners that get on.
-void PrimaryRole::RaiseLimit() {
+WHALE_INLINE void PrimaryRole::RaiseLimit() {
   replica::ReplicaState& state = *parts_.state;
   const logstore::Log& log = state.log;
   Lsn limit = std::min(writes_.committer().replicated(), state.committed);
@@ -336,7 +337,7 @@ void PrimaryRole::PaceWriters() {
       copy_source_.EndLimit(configuration_.window_bytes / kLearnerWindowPart));
 }
 
-bool PrimaryRole::PersistOwn() {
+WHALE_INLINE bool PrimaryRole::PersistOwn() {
   TakeDurable();
   replica::ReplicaState& state = *parts_.state;
   const Lsn end = state.log.end();
@@ -412,7 +413,7 @@ inline int64_t PrimaryRole::CommitDueNs(const BackupChannel& backup) const {
   return last_delivery_ns_ + (is_late ? kLateCommitNs : idle_commit_ns_);
 }
 
-bool PrimaryRole::Deliver() {
+WHALE_INLINE bool PrimaryRole::Deliver() {
   bool posted = false;
   for (BackupChannel& backup : backups_) {
     if (!backup.is_ready()) continue;
@@ -444,7 +445,7 @@ void PrimaryRole::FeedChain() {
   }
 }
 
-void PrimaryRole::WakeWhereNeeded() {
+WHALE_INLINE void PrimaryRole::WakeWhereNeeded() {
   const primary::Ordering& ordering = writes_.ordering();
   const bool everybody =
       writes_.committer().awaits_replication() || ordering.has_deferred() ||

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "replica/request_answers.h"
 
@@ -59,8 +60,9 @@ bool PrimaryWrites::Begin() {
 
 // ------------------------------------------------------------------ requests
 
-void PrimaryWrites::Take(const ClientRequest& request, uint64_t hash,
-                         const primary::ValueOwner* value_owner) {
+WHALE_INLINE void PrimaryWrites::Take(const ClientRequest& request,
+                                      uint64_t hash,
+                                      const primary::ValueOwner* value_owner) {
   const wire::Request& header = request.header;
   constexpr uint8_t kOldValueFlags =
       wire::kIfPresent | wire::kIfEqual | wire::kReturnOld;
@@ -130,7 +132,7 @@ void PrimaryWrites::Take(const ClientRequest& request, uint64_t hash,
   Submit(write);
 }
 
-void PrimaryWrites::Submit(const primary::Write& write) {
+WHALE_INLINE void PrimaryWrites::Submit(const primary::Write& write) {
   const bool has_time =
       write.lifetime_ms == 0 || parts_.runtime->cluster_clock.is_set();
   if (!is_open_ || !has_time) {

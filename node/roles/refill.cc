@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/hash.h"
+#include "common/inline.h"
 #include "common/rare_branch.h"
 #include "logstore/missing.h"
 #include "node/grants.h"
@@ -53,7 +54,7 @@ bool Refill::IsWanted(Lsn lsn) const {
          !IsOrdered(value->hash, value->version);
 }
 
-bool Refill::StartRead() {
+WHALE_INLINE bool Refill::StartRead() {
   if (reading_ || fetched_ || offers_.empty()) return false;
   const Offered offer = offers_.front();
   offers_.pop_front();
@@ -110,7 +111,7 @@ bool Refill::IsSuperseded(const logstore::RecordHeader& record) const {
          logstore::VersionOf(*newest) > logstore::VersionOf(record);
 }
 
-bool Refill::AppendFetched(primary::Ordering* ordering) {
+WHALE_INLINE bool Refill::AppendFetched(primary::Ordering* ordering) {
   if (!fetched_) return false;
   const Lsn lsn = *fetched_;
   const std::byte* record = parts_.landing->refill();
@@ -187,7 +188,7 @@ void Refill::TellMissing() {
   ++parts_.news->generation;
 }
 
-bool Refill::Turn(PrimaryWrites* writes) {
+WHALE_INLINE bool Refill::Turn(PrimaryWrites* writes) {
   TellMissing();
   const int64_t now_ns = parts_.runtime->now_ns;
   if (!writes->is_open() || now_ns < next_try_ns_) return false;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
 #include "node/read_message.h"
@@ -229,7 +230,7 @@ bool Replica::RoleWorks() const {
 
 // ------------------------------------------------------------------- clients
 
-bool Replica::Admit(const ClientRequest& request) {
+WHALE_INLINE bool Replica::Admit(const ClientRequest& request) {
   const wire::Request& header = request.header;
   wire::Result result = wire::Result::kOk;
   if (phase_ != Phase::kActive && !Planted("fenced-serves")) {
@@ -250,7 +251,7 @@ void Replica::AnnounceForReads() {
   if (BackupRole* backup = this->backup()) backup->Announce();
 }
 
-void Replica::Serve(const Get& get) {
+WHALE_INLINE void Replica::Serve(const Get& get) {
   if (!get.is_bundle) {
     ++runtime_->counters.gets;
     ++reads_;
@@ -339,8 +340,8 @@ void Replica::OnImmediate() {
   role()->OnWake();
 }
 
-void Replica::OnCompletion(const WorkCookie& cookie,
-                           const fabric::Event& event) {
+WHALE_INLINE void Replica::OnCompletion(const WorkCookie& cookie,
+                                        const fabric::Event& event) {
   SetDue();
   if (cookie.kind == WorkKind::kRefill) {
     refill_.OnCompletion(event);

@@ -1,6 +1,7 @@
 #include "client/core/route/router.h"
 
 #include "common/check.h"
+#include "common/inline.h"
 
 namespace whale::client {
 
@@ -25,7 +26,7 @@ Link* Router::ChooseReplica(const Shard& shard) {
 }
 
 // nullptr: nobody; the operation's failure says why.
-Link* Router::ChooseLink(PendingOperation* operation) {
+WHALE_INLINE Link* Router::ChooseLink(PendingOperation* operation) {
   const Shard& shard = *operation->shard;
   Link* link = shard.primary;
   if (operation->replica != 0) {

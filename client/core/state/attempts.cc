@@ -7,6 +7,7 @@
 #include "client/core/state/abandoned_writes.h"
 #include "common/check.h"
 #include "common/hash.h"
+#include "common/inline.h"
 #include "proto/batch.h"
 
 namespace whale::client {
@@ -32,7 +33,7 @@ AbandonedWrites::Write WriteOf(const PendingOperation& operation,
 
 }  // namespace
 
-Attempt* Attempts::NewAttempt() {
+WHALE_INLINE Attempt* Attempts::NewAttempt() {
   if (free_attempts_.empty()) {
     Attempt* attempt =
         attempts_.emplace_back(std::make_unique<Attempt>()).get();
@@ -76,7 +77,7 @@ void Attempts::DetachAttempt(PendingOperation* operation) {
 }
 
 // The server has answered or can do so no more.
-void Attempts::ReleaseAttempt(Attempt* attempt) {
+WHALE_INLINE void Attempts::ReleaseAttempt(Attempt* attempt) {
   WHALE_DCHECK(attempt->link != nullptr);
   attempt->link->queue.Refund(attempt->shard);
   AttemptList::Remove(attempt);

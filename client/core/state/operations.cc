@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/check.h"
+#include "common/inline.h"
 
 namespace whale::client {
 namespace {
@@ -28,7 +29,7 @@ PendingOperation* Operations::NewOperation() {
   return operation;
 }
 
-void Operations::Recycle(PendingOperation* operation) {
+WHALE_INLINE void Operations::Recycle(PendingOperation* operation) {
   WHALE_DCHECK(operation->attempt == nullptr && operation->number == 0);
   operation->key = operation->value = {};
   if (operation->bytes.size() > kKeptBytes) operation->bytes = RequestBytes();
@@ -98,7 +99,7 @@ PendingOperation* Operations::StartInternal(int64_t deadline_ns) {
   return operation;
 }
 
-void Operations::Unplace(PendingOperation* operation) {
+WHALE_INLINE void Operations::Unplace(PendingOperation* operation) {
   switch (operation->stage) {
     case Stage::kTurn:
     case Stage::kLink:

@@ -12,6 +12,7 @@
 #include "client/base/operator_mode.h"
 #include "client/core/state/program_memory.h"
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/matched_texts.h"
 #include "common/planted_bug.h"
 #include "common/version.h"
@@ -135,7 +136,7 @@ void Connections::OnConnectLate(Link* link) {
   }
 }
 
-Link* Connections::LinkOf(fabric::ConnectionId connection) {
+WHALE_INLINE Link* Connections::LinkOf(fabric::ConnectionId connection) {
   if (last_heard_ == nullptr || last_heard_->state == Link::State::kIdle ||
       last_heard_->connection.value != connection.value) {
     const auto found = links_by_connection_.find(connection.value);

@@ -8,6 +8,7 @@
 #include "client/base/key_list.h"
 #include "client/base/scan_page.h"
 #include "client/base/statuses.h"
+#include "common/inline.h"
 #include "common/integer_text.h"
 #include "common/units.h"
 #include "proto/request_traits.h"
@@ -80,7 +81,7 @@ bool IsAnswerToUpdate(const wire::Reply& reply, const fabric::Event& message) {
 
 }  // namespace
 
-void Replies::OnReply(Link* link, const fabric::Event& event) {
+WHALE_INLINE void Replies::OnReply(Link* link, const fabric::Event& event) {
   if (event.length_bytes < sizeof(wire::Reply) ||
       link->state != Link::State::kReady) {
     connections_.LoseLink(link, "it sent a malformed reply");
@@ -179,8 +180,9 @@ void Replies::OnLateReply(Attempt* attempt, const wire::Reply& reply) {
   attempts_.ReleaseAttempt(attempt);
 }
 
-void Replies::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
-                       uint64_t asked_epoch) {
+WHALE_INLINE void Replies::OnAnswer(PendingOperation* operation,
+                                    const wire::Reply& reply,
+                                    uint64_t asked_epoch) {
   operation->failure.obstacle = Obstacle::kAnswered;
   operation->failure.result = reply.result;
   operation->failure.reason = static_cast<wire::Reason>(reply.detail);
@@ -252,7 +254,8 @@ void Replies::OnAnswer(PendingOperation* operation, const wire::Reply& reply,
   }
 }
 
-void Replies::OnOutcome(PendingOperation* operation, const wire::Reply& reply) {
+WHALE_INLINE void Replies::OnOutcome(PendingOperation* operation,
+                                     const wire::Reply& reply) {
   operation->result.version = reply.version;
   operation->result.typed = (reply.detail & wire::kFoundTyped) != 0;
   operation->result.watermark = reply.lsn;
@@ -284,7 +287,8 @@ void Replies::OnOutcome(PendingOperation* operation, const wire::Reply& reply) {
 }
 
 // An acknowledged write at LSN x is below every watermark from x + 1 on.
-void Replies::OnSuccess(PendingOperation* operation, const wire::Reply& reply) {
+WHALE_INLINE void Replies::OnSuccess(PendingOperation* operation,
+                                     const wire::Reply& reply) {
   Shard& shard = *operation->shard;
   if (operation->type == RequestType::kWaitReplicated) {
     shard.replicated_lsn = std::max(shard.replicated_lsn, operation->argument);

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/core/state/program_memory.h"
 #include "common/check.h"
+#include "common/inline.h"
 #include "common/planted_bug.h"
 #include "common/units.h"
 #include "proto/get_bundle.h"
@@ -131,8 +132,8 @@ bool Sender::IsLongPut(const PendingOperation& operation) const {
 }
 
 // What the request grants; the attempt's own hold on it.
-Sender::SendResult Sender::PrepareBuffer(PendingOperation* operation,
-                                         BufferRange** range) {
+WHALE_INLINE Sender::SendResult Sender::PrepareBuffer(
+    PendingOperation* operation, BufferRange** range) {
   *range = nullptr;
   if (operation->range == nullptr) {
     if (operation->room_bytes == 0 &&
@@ -156,7 +157,8 @@ Sender::SendResult Sender::PrepareBuffer(PendingOperation* operation,
   return SendResult::kSent;
 }
 
-Sender::SendResult Sender::Send(Link* link, PendingOperation* operation) {
+WHALE_INLINE Sender::SendResult Sender::Send(Link* link,
+                                             PendingOperation* operation) {
   if (attempts_.is_full()) {
     return SendResult::kLinkBlocked;
   }
