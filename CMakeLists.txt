@@ -5,9 +5,17 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${version_header}
 file(STRINGS ${version_header} whale_release REGEX "^#define WHALE_VERSION_(MAJOR|MINOR|PATCH) ")
 list(TRANSFORM whale_release REPLACE ".* " "")
 list(JOIN whale_release . whale_release)
-# Clang builds Whale much faster than GCC. CXX=g++ chooses that instead.
-if(NOT CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX} AND CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
-  find_program(CMAKE_CXX_COMPILER NAMES clang++ c++)
+# Clang builds Whale much faster than GCC. But flags of the user's are meant for the system's
+# compiler, unless CXX names another.
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND NOT CMAKE_CXX_COMPILER
+    AND "$ENV{CXX}$ENV{CXXFLAGS}${CMAKE_CXX_FLAGS}${CMAKE_TOOLCHAIN_FILE}" STREQUAL "")
+  find_program(WHALE_CLANG clang++ DOC "The compiler of a new build directory; OFF: GCC")
+  if(WHALE_CLANG)
+    set(CMAKE_CXX_COMPILER ${WHALE_CLANG} CACHE FILEPATH "C++ compiler")
+    set(WHALE_CHOSE_CLANG ON CACHE INTERNAL "")
+  endif()
+elseif(WHALE_CHOSE_CLANG AND NOT WHALE_CLANG)
+  message(FATAL_ERROR "This build directory already uses clang. Repeat the command with --fresh.")
 endif()
 project(whale VERSION ${whale_release} LANGUAGES CXX DESCRIPTION "Chain-replicated, log-structured key-value store for RDMA and persistent memory")
 
@@ -36,6 +44,8 @@ option(WHALE_BUILD_SERVER "Build the program whale. Off: only the clients, which
 option(WHALE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_BUILD_BENCH "Build the benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(WHALE_UNITY "Compile each library as one file: the whole tree builds several times faster, one changed file slower" ON)
+option(WHALE_OPTIMIZE_ALL "Fully optimize also the code off the data path (cmake/units.cmake)" OFF)
+option(WHALE_LTO "Optimize the program whale at link time, in a release build" OFF)
 option(WHALE_PLANTED_BUGS "Compile in the mistakes that the simulator must find; never for use" OFF)
 option(WHALE_FUZZ "Build the fuzzers (tests/fuzz) and nothing else; needs clang" OFF)
 option(WHALE_COVERAGE "Count the lines that run (tests/coverage.sh)" OFF)

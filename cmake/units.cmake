@@ -2,40 +2,56 @@
 # headers and templates that its neighbours have, too. So each target is compiled as one file
 # per level:
 #
-#   hot    runs per request or per byte     -O2
+#   hot    runs per request or per byte              -O2
 #   warm   runs per report, or per key of a tool     -O1 with little inlining
-#   cold   runs per command, or is a test   -O0, in 0.4 of the time of -O1
+#   cold   runs per command, or at a start           -O0
+#   test   is not installed                          -O0
+#
+# WHALE_OPTIMIZE_ALL makes warm and cold code as fast as hot code. The units stay the same, so
+# that the default build finds all names that clash.
 
 # The first line that matches the path of a source decides. Other sources are hot.
 set(whale_levels
+  "test  _tests?\\.cc|^sim/.*_main"
+  "warm  ^control/core/testing/(invariants|output_digest)|^sim/(crossing|volumes)/"
+  "test  (^|/)(tests|testing|example|conformance|reference)/|/test_|^fabric/hostile|^sim/recovery/"
   "hot   ^daemon/(placement|snapshot|turn_times|worker_loop)\\.cc"
-  "warm  ^control/core/testing/(invariants|output_digest)\\.cc"
-  "cold  _tests?\\.cc|(^|/)(tests|testing|example|conformance)/|/test_|^fabric/hostile|^sim/.*_main"
-  "cold  ^sim/recovery/|^control/(coordinator|store|rpc)/|^daemon/"
-  "warm  ^control/|^whale/proto/control\\.pb|^sim/(crossing|volumes)/"
+  "warm  ^daemon/(.*_metrics|log_queue|network_watch|status_)"
+  "cold  ^daemon/|^control/store/|^control/coordinator/(reflection|standard_services)"
+  "warm  ^control/|^whale/proto/control\\."
   "cold  \\.pb\\.cc"
   "cold  ^bench/(hosts/|mirror/results|verify/findings|ycsb/(core_|propert|report|result_|team))"
   "cold  ^bench/replication/(flags|json|main|processes)|^bench/deployed/driver/main"
   "cold  ^volume/(nbd/listener|vm/(arguments|monitor_log|qemu|qmp|run|trial))"
   "hot   ^tools/(records/|output|progress|commands/persist_)"
-  "warm  ^tools/(format3|pool|volume)/|^tools/load/(loader|redis_conn|redis_scan|source|volume)"
-  "warm  ^tools/backup/(cluster_target|earlier|entry_file|refill\\.|shard_|skipping|volume_)"
-  "warm  ^tools/commands/(dump_|key_selection|list|scan|usage|watch)"
+  "cold  ^tools/backup/(breaks|choice|cluster_facts|folder|history|job|losses|manifest|pruning|rotation)"
+  "warm  ^tools/(backup|format3|load|pool|volume)/"
+  "warm  ^tools/commands/(delete_prefix|dump|key_sel|list|load|log|restore\\.|scan|status_text|usage|watch)"
   "cold  ^tools/")
-set(whale_hot_flags "")
-set(whale_warm_flags -O1)
-set(whale_cold_flags -O0)
-if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND NOT WHALE_SANITIZE)
-  list(APPEND whale_warm_flags -mllvm -inline-threshold=15 -mllvm -inlinehint-threshold=15)
+
+# Other builds, such as one for a debugger or within another project, keep their own flags.
+if(WHALE_SANITIZE OR (PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL Release
+    AND NOT WHALE_FUZZ AND NOT WHALE_COVERAGE))
+  set(whale_has_levels ON)
+  set(whale_test_flags -O0)
+  if(NOT WHALE_OPTIMIZE_ALL)
+    set(whale_cold_flags -O0)
+    set(whale_warm_flags -O1)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+      list(APPEND whale_warm_flags -mllvm -inline-threshold=15 -mllvm -inlinehint-threshold=15)
+    endif()
+  endif()
 endif()
+# These builds run each test about once, so they optimize only where tests spend their time.
+set(whale_optimized_targets ".")
 if(WHALE_SANITIZE MATCHES thread)
-  # These builds run each test about once, so compiling takes longer than running.
-  list(TRANSFORM whale_levels REPLACE "^[a-z]+ +(.*)" "cold \\1")
-  list(APPEND whale_levels "hot ^fabric/" "cold .")
-elseif(WHALE_SANITIZE)
-  list(PREPEND whale_levels "cold ^(bench|daemon|gateway|tools|volume|fabric/verbs|sim/crossing|sim/volumes)/")
-elseif(NOT PROJECT_IS_TOP_LEVEL OR NOT CMAKE_BUILD_TYPE STREQUAL Release OR WHALE_FUZZ OR WHALE_COVERAGE)
-  set(whale_levels)
+  set(whale_optimized_targets "^whale_fabric$")
+elseif(WHALE_SANITIZE OR WHALE_PLANTED_BUGS)
+  set(whale_optimized_targets
+    "^whale_(checkers|client_core|common|control_core|fabric|linearizability|node|proto|sim|tickets)$")
+  if(WHALE_PLANTED_BUGS)
+    string(APPEND whale_optimized_targets "|^whale_sim_cluster$")
+  endif()
 endif()
 
 # whale_library makes these libraries parts of one. In the server, the compiler then inlines
@@ -84,10 +100,13 @@ function(whale_make_units target)
       string(APPEND text_${level} "#include \"${path}\"\n")
       set(source ${PROJECT_BINARY_DIR}/units/${target}.${level}.cc)
     endif()
+    if(NOT target MATCHES "${whale_optimized_targets}")
+      set(level test)
+    endif()
     set_property(SOURCE ${source} TARGET_DIRECTORY ${target} PROPERTY COMPILE_OPTIONS ${whale_${level}_flags})
     list(APPEND units ${source})
   endforeach()
-  foreach(level hot warm cold)
+  foreach(level hot warm cold test)
     if(text_${level})
       file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/units/${target}.${level}.cc CONTENT "${text_${level}}" @ONLY)
     endif()
@@ -99,24 +118,52 @@ endfunction()
 # The linker keeps the first copy of each template, and link options come before all other input.
 # bench/instructions.sh fails if hot code calls cold copies.
 function(whale_link_hot_first program libraries)
-  foreach(level hot warm)
+  list(FILTER libraries INCLUDE REGEX "${whale_optimized_targets}")
+  foreach(objects "[.]hot[.]cc" "[.]warm[.]cc" "/control[.]pb[.]cc")
     foreach(library IN LISTS libraries)
       get_target_property(type ${library} TYPE)
-      if(type STREQUAL STATIC_LIBRARY)
-        target_link_options(${program} PRIVATE "$<FILTER:$<TARGET_OBJECTS:${library}>,INCLUDE,[.]${level}[.]cc>")
+      if(TARGET ${library}_lto AND program IN_LIST whale_lto_programs)
+        target_link_options(${program} BEFORE PRIVATE $<TARGET_OBJECTS:${library}_lto>)
+        add_dependencies(${program} ${library}_lto)
+        set_property(TARGET ${program} PROPERTY INTERPROCEDURAL_OPTIMIZATION ON)
+      elseif(type STREQUAL STATIC_LIBRARY)
+        target_link_options(${program} PRIVATE "$<FILTER:$<TARGET_OBJECTS:${library}>,INCLUDE,${objects}>")
       endif()
     endforeach()
   endforeach()
 endfunction()
 
+# WHALE_LTO: these programs take the data path from a second compilation. So the archives keep
+# machine code, which any compiler can link, and the tests' links stay quick.
+set(whale_lto_programs whale whale_one_process)
+function(whale_compile_for_lto library)
+  get_target_property(sources ${library} SOURCES)
+  get_target_property(directory ${library} SOURCE_DIR)
+  list(TRANSFORM sources PREPEND ${directory}/ REGEX "^[^/]")
+  add_library(${library}_lto OBJECT EXCLUDE_FROM_ALL ${sources})
+  set_property(TARGET ${library}_lto PROPERTY INTERPROCEDURAL_OPTIMIZATION ON)
+  foreach(name COMPILE_DEFINITIONS INCLUDE_DIRECTORIES)
+    set_property(TARGET ${library}_lto PROPERTY ${name} $<TARGET_PROPERTY:${library},${name}>)
+  endforeach()
+  target_link_libraries(${library}_lto PRIVATE ${library})
+endfunction()
+
 function(whale_arrange_targets)
+  if(WHALE_LTO AND WHALE_BUILD_SERVER AND whale_has_levels)
+    foreach(library chain client client_core common fabric gateway gateway_commands logstore
+        metadata_mcast node pmem primary replica)
+      if(NOT whale_${library}_is_part_of)
+        whale_compile_for_lto(whale_${library})
+      endif()
+    endforeach()
+  endif()
   whale_compiled_targets(targets ${PROJECT_SOURCE_DIR})
   foreach(target IN LISTS targets)
     whale_make_units(${target})
     get_target_property(type ${target} TYPE)
     set(libraries)
     whale_link_closure(${target} libraries)
-    if(whale_levels AND type MATCHES "EXECUTABLE|MODULE")
+    if(whale_has_levels AND type MATCHES "EXECUTABLE|MODULE")
       whale_link_hot_first(${target} "${libraries}")
     endif()
     # The others are preloaded or must need no C++ library.

@@ -28,9 +28,11 @@ endif()
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 # Links five times as fast as the default linker. Debian's mold makes a few
 # programs that cannot start (rui314/mold#1151). Gold warns about each function
-# of clang's sanitizers.
+# of clang's sanitizers, and misses libgcc's __cpu_features2 with link-time optimization.
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   set(linker lld)
+elseif(WHALE_LTO)
+  set(linker bfd)
 else()
   set(linker gold)
 endif()
@@ -44,7 +46,7 @@ add_link_options(-Wl,--as-needed)
 add_compile_options(-Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fno-omit-frame-pointer)
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   # A macro of libibverbs.
-  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-deprecated-enum-enum-conversion>)
+  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-deprecated-enum-enum-conversion> -momit-leaf-frame-pointer)
   # Newer versions mangle some templates unlike the GCC that built the system's libraries.
   string(APPEND CMAKE_CXX_FLAGS " -fclang-abi-compat=14")
 elseif(WHALE_UNITY)
@@ -115,7 +117,7 @@ function(whale_compiled_targets result directory)
 endfunction()
 
 include(${CMAKE_CURRENT_LIST_DIR}/units.cmake)
-if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND WHALE_BUILD_SERVER AND whale_levels)
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND WHALE_BUILD_SERVER AND whale_has_levels)
   include(${CMAKE_CURRENT_LIST_DIR}/precompile.cmake)
   if(WHALE_BUILD_TESTS AND WHALE_SANITIZE MATCHES address)
     set(whale_fuzzers_share_build ON)
