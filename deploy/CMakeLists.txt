@@ -22,6 +22,8 @@ install(FILES example/etcd example/gateway.env example/host1.toml DESTINATION sh
 install(FILES grafana/whale.json prometheus/alerts.yaml DESTINATION share/whale)
 
 if(WHALE_BUILD_TESTS)
+  add_test(NAME machine_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/machine_test.py)
+  set_tests_properties(machine_test PROPERTIES LABELS unit)
   add_test(NAME alerts_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/prometheus/test_alerts.sh)
   set_tests_properties(alerts_test PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
   add_test(NAME release_files_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/release/files_test.sh)

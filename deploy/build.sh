@@ -6,6 +6,9 @@
 #                            that is installed
 #   deploy/build.sh --tests  builds what the tests need
 #   deploy/build.sh --all    builds everything: also SDK, tests and benchmarks
+#
+# It builds in build/release. With WHALE_PRESET=shipped, it makes the fully optimized build of
+# the packages, in build/shipped. CMAKE_BUILD_PARALLEL_LEVEL overrides the number of jobs.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -20,11 +23,17 @@ case "${1-}" in
     exit 2
     ;;
 esac
-processors=$(nproc)
+preset=${WHALE_PRESET:-release}
+[[ $preset != shipped ]] || minutes=$((minutes + 10))
 
 deploy/install_packages.sh
-cmake --preset release >/dev/null
-echo "== Build: about $(((minutes + processors - 1) / processors)) minutes on" \
-  "$processors cores of 2 GHz, less on faster ones or if it was built before =="
-NINJA_STATUS='[%f of %t, %e s] ' cmake --build --preset release \
+jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(deploy/jobs.sh)}
+# A directory of release 0.16.0 would keep its slower compiler and flags.
+if [[ -d build/$preset/machine_code ]]; then
+  rm -rf "build/$preset"/{machine_code,CMakeCache.txt,CMakeFiles}
+fi
+cmake --preset "$preset" >/dev/null
+echo "== Build: about $(((minutes + jobs - 1) / jobs)) minutes with $jobs jobs on" \
+  "cores of 2 GHz, less on faster ones or if it was built before =="
+NINJA_STATUS='[%f of %t, %e s] ' cmake --build --preset "$preset" -j "$jobs" \
   --target "${targets[@]}"

@@ -125,6 +125,12 @@ END
   exit 1
 }
 
+if [[ $(uname -sm) != "Linux x86_64" ]]; then
+  echo "$0: Whale needs Linux on x86-64, and this is $(uname -sm). Nothing was installed." \
+    "Programs here can reach a cluster elsewhere by a Redis client (docs/redis.md)." >&2
+  exit 1
+fi
+
 export LC_ALL=C
 command -v apt-get >/dev/null ||
   suggest_archive "this system has no apt-get. --list names the Debian packages that a build needs."

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Builds the files of a release, and their checksums, on Debian. Installs missing packages.
+# All come from the preset `shipped`, which optimizes everything.
 #
 #   deploy/release.sh [--out DIR] [KIND...]
 #
@@ -32,9 +33,9 @@ umask 022
 mkdir -p "$out"
 
 "$top/deploy/install_packages.sh" --release
-"$top/deploy/build.sh" --sdk
-build=$top/build/release
-cmake --build "$build" --target whale_replication
+WHALE_PRESET=shipped "$top/deploy/build.sh" --sdk
+build=$top/build/shipped
+cmake --build "$build" -j "$("$top/deploy/jobs.sh")" --target whale_replication
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-release.XXXXXX")
 trap 'rm -rf "$work"' EXIT

@@ -56,10 +56,10 @@ deploy/install_packages.sh --tests
 configure
 if [[ $# -eq 1 ]]; then
   # "FILE^" is the object of that file. Ninja knows generated sources by their absolute paths.
-  ninja -C "$BUILD" -j "$(nproc)" "$BUILD"/units/whale_{client.hot,control_rpc.cold,daemon.cold}.cc^
+  ninja -C "$BUILD" -j "$(deploy/jobs.sh)" "$BUILD"/units/whale_{client.hot,control_rpc.warm,daemon.warm,daemon.cold}.cc^
   exit
 fi
-cmake --build "$BUILD" -j "$(nproc)" --target whale whale_c channel_test setup_exchange_test \
+cmake --build "$BUILD" -j "$(deploy/jobs.sh)" --target whale whale_c channel_test setup_exchange_test \
   client_sdk_test process_test_{c_client,other_grpc,cpp_sdk,canceled_thread}
 # This gRPC cannot restart after a fork. gevent would load the system's older libstdc++.
 export WHALE_TEST_NEW_GRPC=1 LD_PRELOAD=$PREFIX/lib/libstdc++.so.6

@@ -42,7 +42,7 @@ use_sdk() { # URL, or nothing for add_subdirectory
     fail "Whale writes files for the whole project"
   ctest --test-dir out -N | grep -x 'Total Tests: 0' >/dev/null || fail "Whale adds tests"
   rm -f out/whale_example
-  quietly cmake --build out -j "$(nproc)"
+  quietly cmake --build out -j "$("$top/deploy/jobs.sh")"
   [[ -z $(find out/_deps/whale-build -type f -perm -u+x) ]] || fail "Whale builds programs"
   quietly cmake --install out --prefix "$work/prefix"
   [[ ! -e prefix ]] || fail "Whale installs files with the user's project"

@@ -1,0 +1,72 @@
+#!/usr/bin/python3
+"""The build's scripts on other machines: their cores, memory, cgroups and processor."""
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+
+
+class MachineTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.write("bin/nproc", "#!/bin/sh\necho 16")
+        self.write("proc/meminfo", f"MemAvailable: {64 << 20} kB")
+
+    def write(self, name, text):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"{text}\n")
+        path.chmod(0o755)
+
+    def script(self, name, *arguments):
+        return subprocess.run(
+            [HERE / name, *arguments], capture_output=True, text=True, check=False,
+            env={"PATH": f"{self.root}/bin:{os.environ['PATH']}", "WHALE_TEST_ROOT": self.root})
+
+    def jobs(self, *arguments):
+        return int(self.script("jobs.sh", *arguments).stdout)
+
+    def test_cores_and_memory_bound_the_jobs(self):
+        self.assertEqual((self.jobs(), self.jobs("3", "1024")), (16, 48))
+        self.write("proc/meminfo", f"MemAvailable: {4 << 20} kB")
+        self.assertEqual((self.jobs(), self.jobs("3", "1024")), (3, 4))
+        self.write("proc/meminfo", "MemAvailable: 1000 kB")
+        self.assertEqual(self.jobs(), 1)
+
+    def test_limits_of_a_cgroup_and_its_parents(self):
+        self.write("proc/self/cgroup", "0::/a/b")
+        self.write("sys/fs/cgroup/a/b/memory.max", "max")
+        self.write("sys/fs/cgroup/a/b/cpu.max", "max 100000")
+        self.assertEqual(self.jobs(), 16)
+        self.write("sys/fs/cgroup/a/memory.max", 8 << 30)
+        self.assertEqual(self.jobs(), 6)
+        self.write("sys/fs/cgroup/cpu.max", "150000 100000")
+        self.assertEqual((self.jobs(), self.jobs("3", "1024")), (2, 6))
+
+    def test_container_with_cgroups_of_version_1(self):
+        self.write("proc/self/cgroup", "4:memory:/docker/x\n3:cpu,cpuacct:/docker/x")
+        self.write("sys/fs/cgroup/memory/memory.limit_in_bytes", 6 << 30)
+        self.write("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", 100000)
+        for quota, jobs in (-1, 5), (300000, 3):
+            self.write("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", quota)
+            self.assertEqual(self.jobs(), jobs)
+
+    def test_bad_arguments_get_the_usage(self):
+        for arguments in ["--help"], ["3"], ["1", "0"]:
+            self.assertIn("PER_CORE", self.script("jobs.sh", *arguments).stderr)
+
+    def test_another_processor_is_refused_before_any_installation(self):
+        self.write("bin/uname", "#!/bin/sh\necho Linux aarch64")
+        for name in "apt-get", "apt-cache", "dpkg-query", "sudo", "cmake":
+            self.write(f"bin/{name}", f"#!/bin/sh\ntouch {self.root}/called; exit 1")
+        result = self.script("quickstart.sh")
+        self.assertEqual(result.returncode, 1)
+        self.assertIn("needs Linux on x86-64", result.stderr)
+        self.assertFalse((self.root / "called").exists())
+
+
+if __name__ == "__main__":
+    unittest.main()
