@@ -11,7 +11,8 @@
       Prints `N passed, N failed, N skipped` for the tests of CTest's JUnit file, and
       fails if one has failed. Lists the skipped tests and cases in skipped.txt beside it.
   check_tests.py sources BUILD
-      Fails on each *_test.{c,cc,js,py,sh} that no test of that build runs.
+      Fails on each *_test.{c,cc,js,py,sh} that no test of that build runs, and on each
+      name in tests/thorough.txt that is no test, or a unit test.
 
 A test that skips all of itself ends with exit code 77. One that skips a part prints a
 line `skipped: WHAT: WHY`, as tests/support/test_main.cc does for GTEST_SKIP.
@@ -25,6 +26,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -129,6 +131,13 @@ def files_that_run(commands: list[list[str]], compiled: list[dict[str, str]]) ->
     return files
 
 
+def misplaced(thorough: str, tests: list[dict[str, Any]]) -> list[str]:
+    """Returns the names in the text of thorough.txt that cannot be in the second tier."""
+    allowed = {test["name"] for test in tests
+               if {"name": "LABELS", "value": ["unit"]} not in test.get("properties", [])}
+    return [name for name in re.sub("#.*", "", thorough).split() if name not in allowed]
+
+
 def check_sources(build: Path) -> bool:
     def output(*command: str | Path) -> str:
         return subprocess.check_output(command, cwd=ROOT, text=True)
@@ -143,7 +152,10 @@ def check_sources(build: Path) -> bool:
     for name in missed:
         print(f"{name}: no test runs it; add it to a whale_test or add_test in CMakeLists.txt")
     print(f"{len(names) - len(missed)} of {len(names)} test files are run.")
-    return not missed
+    wrong = misplaced((ROOT / "tests/thorough.txt").read_text(), tests)
+    for name in wrong:
+        print(f"tests/thorough.txt: {name} is no test, or a unit test; remove it")
+    return not missed and not wrong
 
 
 def main() -> int:

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests the scripts that judge the other tests and the linters."""
+import os
 import shutil
 import subprocess
 import tempfile
@@ -105,6 +106,13 @@ class GateTest(unittest.TestCase):
         (self.root / "build/release/results.xml").write_text(junit("some_test", "fail", ""))
         self.assertIn("release: test some_test", self.gate("release")[2])
 
+    def test_quick_runs_the_first_tier_and_the_gate_both(self):
+        self.program("tests/run.sh")
+        output = self.gate("quick")[1]
+        for line in "== format", "ran tests/lint.sh --changed\n", "ran tests/run.sh \n":
+            self.assertIn(line, output)
+        self.assertIn("ran tests/run.sh --all\n", self.gate("release")[1])
+
     def test_unknown_stage_runs_nothing(self):
         code, output, _ = self.gate("lint", "bench")
         self.assertEqual(code, 2)
@@ -116,10 +124,12 @@ class LastLineTest(unittest.TestCase):
 
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for directory in ".ci", "tests", "deploy", "build/release":
+        for directory in ".ci", "tests/support", "deploy", "build/release":
             (self.root / directory).mkdir(parents=True)
-        for name in ".ci/check_tests.py", "tests/run.sh", "CMakePresets.json":
+        for name in (".ci/check_tests.py", "tests/run.sh", "tests/support/pool_directory.sh",
+                     "deploy/jobs.sh", "CMakePresets.json"):
             shutil.copy(check_tests.ROOT / name, self.root / name)
+        (self.root / "tests/thorough.txt").write_text("# not good_part\nbad missing\n")
         for name in "install_packages.sh", "build.sh":
             (self.root / "deploy" / name).write_text("#!/bin/sh\n")
             (self.root / "deploy" / name).chmod(0o755)
@@ -134,7 +144,9 @@ class LastLineTest(unittest.TestCase):
 
     def ending(self, *arguments):
         result = subprocess.run([self.root / "tests/run.sh", *arguments], text=True, check=False,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                env=os.environ | {"WHALE_PRESET": "release"})
+        self.output = result.stdout
         self.assertNotIn("needs root", result.stdout)
         return result.returncode == 0, result.stdout.splitlines()[-1]
 
@@ -144,7 +156,12 @@ class LastLineTest(unittest.TestCase):
                               ["good_part: Suite.Case: needs root", "good_skip: no browser"])
 
     def test_failed_and_missing_tests_fail(self):
-        self.assertEqual(self.ending(), (False, "1 passed, 2 failed, 2 skipped"))
+        self.assertEqual(self.ending("--all"), (False, "1 passed, 2 failed, 2 skipped"))
+        self.assertNotIn("Left out", self.output)
+
+    def test_first_tier_says_what_it_left_out(self):
+        self.assertEqual(self.ending(), (True, "1 passed, 0 failed, 2 skipped"))
+        self.assertIn("Left out: the 2 longer tests", self.output)
 
     def test_run_without_tests_fails(self):
         self.assertEqual(self.ending("-R", "none"), (False, "0 passed, 1 failed, 0 skipped"))
@@ -156,6 +173,12 @@ class LastLineTest(unittest.TestCase):
 
 
 class SourcesTest(unittest.TestCase):
+
+    def test_second_tier_has_no_unit_test_and_no_unknown_name(self):
+        tests = [{"name": label, "properties": [{"name": "LABELS", "value": [label]}]}
+                 for label in ("unit", "process")]
+        self.assertEqual(check_tests.misplaced("# why\nunit process\ngone\n", tests),
+                         ["unit", "gone"])
 
     def test_source_counts_only_if_a_test_runs_its_program(self):
         with tempfile.NamedTemporaryFile("w") as unity:

@@ -82,6 +82,11 @@ set(redis_test_arguments process_test_check_histories)
 set(python_beside_test_arguments process_test_own_protos)
 set(c_client_test_arguments process_test_c_client whale_c process_test_other_grpc process_test_cpp_sdk)
 
+# These scripts are in thorough.txt. One case of each also runs in the first tier, as NAME_short.
+set(volume_disk_test_short qemu_img_copies_an_image)
+set(volume_pmem_test_short volume_equals_the_pool)
+set(ycsb_test_short all_workloads_run)
+
 file(GLOB scripts CONFIGURE_DEPENDS process/*_test.sh process/*_test.py)
 if(WHALE_SANITIZE)
   list(FILTER scripts EXCLUDE REGEX "/(c_client|java|python)[a-z_]*_test\\.[a-z]+$")
@@ -92,6 +97,11 @@ foreach(script IN LISTS scripts)
   list(TRANSFORM ${test}_arguments REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE arguments)
   add_test(NAME ${test} COMMAND ${script} $<TARGET_FILE:whale> ${arguments})
   set_tests_properties(${test} PROPERTIES LABELS process TIMEOUT 1200 SKIP_RETURN_CODE 77)
+  if(DEFINED ${test}_short)
+    string(REPLACE _test _short short ${test})
+    add_test(NAME ${short} COMMAND ${script} $<TARGET_FILE:whale> ${arguments} -k ${${test}_short})
+    set_tests_properties(${short} PROPERTIES LABELS process TIMEOUT 1200 SKIP_RETURN_CODE 77)
+  endif()
 endforeach()
 # The longest begin first.
 set_tests_properties(bad_network_test fast_failover_test redis_test tools_truth_test PROPERTIES COST 60)

@@ -46,12 +46,12 @@ export WHALE_FULL_TESTS=1
 
 readonly PARTS=(tests busy files fresh browser install release modern guest disks vm sanitizers
   planted models fuzzers failover links network kubernetes hosts crossing aged verbs upgrade tables soak redis)
-# Of versions 15, 14, 13, 12 and 11.
-readonly RELEASES=(32e136a4 3cb31234 47ab039a 7ad75a8c fcaa507c d7ee058)
+# Of versions 16 to 11.
+readonly RELEASES=(0a12ca9c 32e136a4 3cb31234 47ab039a 7ad75a8c fcaa507c d7ee058)
 
 run_tests() {
-  tests/run.sh
-  ctest --test-dir build/release --output-on-failure -j "$(nproc)" -L long
+  tests/run.sh --all
+  ctest --test-dir build/release --output-on-failure -j "$(deploy/jobs.sh)" -L long
   WHALE_SCAN_KEYS=1000000 build/release/sim/sim_feature_tests --gtest_filter='*.PrefixVisits*'
 }
 run_busy() (

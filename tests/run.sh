@@ -3,15 +3,22 @@
 # a sample of their rounds and variants; tests/full.sh runs them in full.
 # The last line is `N passed, N failed, N skipped`.
 #
-#   tests/run.sh                all tests
-#   tests/run.sh -L process     arguments go to ctest
+#   tests/run.sh                all unit tests, and tests of each feature on real processes
+#   tests/run.sh --all          also those of tests/thorough.txt, as the gate does
+#   tests/run.sh -L process     arguments go to ctest, and choose among all tests
+#
+# WHALE_PRESET=shipped tests the build of the packages.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-readonly RESULTS=$PWD/build/release/results.xml
+readonly PRESET=${WHALE_PRESET:-release}
+readonly RESULTS=$PWD/build/$PRESET/results.xml
+left_out=()
 
 summarize() {
   local code=$?
   if grep -qs '<testcase' "$RESULTS"; then
+    [[ ${#left_out[@]} -eq 0 ]] ||
+      echo "Left out: the ${#left_out[@]} longer tests of tests/thorough.txt. --all runs them, too."
     .ci/check_tests.py summary "$RESULTS" || code=1
   elif [[ $code -ne 0 ]]; then
     echo "No test results: the step above counts as one failure."
@@ -19,12 +26,31 @@ summarize() {
   fi
   exit "$code"
 }
+if [[ ${1-} == --help || ${1-} == -h ]]; then
+  sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' tests/run.sh
+  exit
+fi
 rm -f "$RESULTS"
 trap summarize EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+if [[ $# -eq 0 ]]; then
+  read -ra left_out < <(grep -v '^#' tests/thorough.txt | xargs)
+  set -- -E "^($(IFS='|' && echo "${left_out[*]}"))\$"
+elif [[ $1 == --all ]]; then
+  shift
+fi
 deploy/install_packages.sh --tests
+
+# Tests of processes mostly wait. The pools of one take up to 1 GiB.
+jobs=$(deploy/jobs.sh 3 1024)
+pools=$(tests/support/pool_directory.sh)
+free_gib=$(($(df --output=avail -m "$pools" | tail -n 1) / 1024))
+jobs=$((free_gib >= jobs ? jobs : free_gib > 0 ? free_gib : 1))
+[[ $pools == /dev/shm ]] || echo "/dev/shm has less than 2 GiB, so the tests keep their pools in" \
+  "$pools. The few that need them in memory are skipped (containers: --shm-size=8g)."
+
 deploy/build.sh --tests
-# Tests of processes mostly wait.
-ctest --preset release -j "$((3 * $(nproc)))" --output-junit "$RESULTS" "$@"
+echo "== Tests: $jobs at a time, with pools in $pools =="
+ctest --preset "$PRESET" -j "$jobs" --output-junit "$RESULTS" "$@"

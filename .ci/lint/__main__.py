@@ -14,12 +14,11 @@ Results of clang-tidy are cached by content in ~/.cache/whale-lint.
 Exit code 1 if there are findings, 2 if a linter cannot run.
 """
 import argparse
-import os
 import sys
 from pathlib import Path
 
 from . import canary, clang_tidy, exemptions, scripts, tree
-from .findings import ROOT, Finding, LintError
+from .findings import ROOT, Finding, LintError, run
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -28,12 +27,14 @@ def parse_arguments() -> argparse.Namespace:
         formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("paths", metavar="PATH", nargs="*", type=Path,
                         help="a file or a directory")
+    parser.add_argument("--changed", action="store_true",
+                        help="only files that differ from the upstream branch, or else from main")
     parser.add_argument("--build", metavar="DIR", type=Path,
                         help="use the compile commands of this Ninja build "
                         "(default: configure build/release)")
     parser.add_argument("--jobs", metavar="N", type=int,
-                        default=len(os.sched_getaffinity(0)),
-                        help="runs of clang-tidy at once (default: one per core)")
+                        default=int(run(["deploy/jobs.sh"])[1]),
+                        help="runs of clang-tidy at once (default: by cores and memory)")
     return parser.parse_args()
 
 
@@ -49,17 +50,30 @@ def select(files: list[str], paths: list[Path]) -> list[str]:
     return sorted(selected)
 
 
+def changed_files() -> set[str]:
+    """Returns the new and changed files, committed or not. Canaries have mistakes on purpose."""
+    bases = (run(["git", "merge-base", "HEAD", branch], (0, 1, 128))
+             for branch in ("@{upstream}", "main", "HEAD"))
+    base = next(commit.strip() for failed, commit in bases if not failed)
+    paths = ["-z", "--", ":!.ci/lint/canaries"]
+    names = (run(["git", "diff", "--name-only", base, *paths])[1]
+             + run(["git", "ls-files", "--others", "--exclude-standard", *paths])[1])
+    return set(names.split("\0"))
+
+
 def lint(arguments: argparse.Namespace) -> list[Finding]:
     files = tree.files()
     exempt = exemptions.load()
     chosen = select(files, arguments.paths) if arguments.paths else files
+    if arguments.changed:
+        chosen = sorted(set(chosen) & changed_files())
     sources = [file for file in chosen if tree.language(file)]
     linted = [file for file in sources if exempt.get(file) != exemptions.ALL]
     print(f"Linting {len(linted)} files; {len(sources) - len(linted)} are exempt.",
           flush=True)
     findings = scripts.lint(linted, exempt)
     findings += clang_tidy.lint(linted, exempt, arguments.build, arguments.jobs)
-    if arguments.paths:
+    if arguments.paths or arguments.changed:
         return findings
     return canary.reconcile(files, findings) + exemptions.check(files, exempt)
 
