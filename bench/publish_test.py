@@ -21,7 +21,7 @@ from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row
 from support.processes import Failure
 from tables import NAMES
 
-PAGES = ROOT / "README.md", ROOT / "bench/README.md", *ROOT.glob("docs/*.md")
+PAGES = ROOT / "README.md", ROOT / "bench/README.md", *ROOT.glob("docs/**/*.md")
 
 
 def results_of(table, *rows, release=release_of_source()):
@@ -54,9 +54,8 @@ class RepositoryTest(unittest.TestCase):
 class ManualTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a tree"
-        (self.root / "docs").mkdir(parents=True)
-        (self.root / "bench").mkdir()
         for page in PAGES:
+            (self.root / page.relative_to(ROOT)).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(page, self.root / page.relative_to(ROOT))
         self.manual, self.readme = Manual(self.root), self.root / "README.md"
         for table in NAMES:
@@ -121,7 +120,7 @@ class ManualTest(unittest.TestCase):
             "won": Ratio([2], [1], "rate"), "lost": Ratio([1], [2], "other rate"),
             "late": Ratio([2], [1], "latency", lower_wins=True), "no contest": Ratio([1], [2])})))
         self.assertIn("\nWhale loses in: other rate; latency.\n",
-                      (self.root / "docs/benchmarks.md").read_text())
+                      (self.root / "docs/evaluation/benchmarks.md").read_text())
 
 
 class FiguresTest(unittest.TestCase):

@@ -6,7 +6,7 @@ install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.con
 install(DIRECTORY example DESTINATION share/doc/whale)
 install(DIRECTORY access_parts DESTINATION share/whale)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale
-  PATTERN spec EXCLUDE REGEX "/docs/[^/]*\\.md$" EXCLUDE)
+  PATTERN spec EXCLUDE PATTERN evaluation EXCLUDE REGEX "/docs/[^/]*\\.md$" EXCLUDE)
 install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
   set(staged [[${CMAKE_CURRENT_BINARY_DIR}/manual]])
   include([[${CMAKE_CURRENT_SOURCE_DIR}/install_manual.cmake]])")
@@ -16,7 +16,8 @@ foreach(package libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-de
   file(REAL_PATH /usr/share/doc/${package}/copyright notice)
   install(FILES ${notice} DESTINATION share/doc/whale/licenses RENAME ${package} OPTIONAL)
 endforeach()
-install(PROGRAMS install_access.sh make_access.sh scheduled_backup.sh DESTINATION share/whale)
+install(PROGRAMS install_access.sh make_access.sh restore_drill.sh scheduled_backup.sh
+  DESTINATION share/whale)
 # make_access.sh reads them, and systems may leave out share/doc.
 install(FILES example/etcd example/gateway.env example/host1.toml DESTINATION share/whale/example)
 install(FILES grafana/whale.json prometheus/alerts.yaml DESTINATION share/whale)

@@ -38,16 +38,16 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-coordinator.service \
     usr/lib/systemd/system/whale-redis.service usr/lib/sysusers.d/whale.conf \
     usr/lib/systemd/system/whale-backup.{service,timer} usr/share/whale/scheduled_backup.sh \
-    usr/share/doc/whale/{README,operations}.md usr/share/doc/whale/example/host1.toml \
+    usr/share/doc/whale/{README,CHANGELOG,operations}.md usr/share/doc/whale/example/host1.toml \
     usr/share/doc/whale/licenses/{libcli11,libtomlplusplus,libxxhash,nlohmann-json3}-dev \
     usr/share/java/whale.jar usr/lib/libwhale_jni.so usr/share/whale/ycsb/{WhaleDB.java,add_binding.sh} \
     "usr/share/maven-repo/whale/whale/$release/whale-$release"{.pom,.jar,-sources.jar} \
-    usr/share/whale/whale.json usr/share/whale/alerts.yaml; do
+    usr/share/whale/whale.json usr/share/whale/alerts.yaml usr/share/whale/restore_drill.sh; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done
 # Links between the manual's pages must lead somewhere.
 for page in $(grep -ohP '\]\(\K[^):#]+\.md' "$root"/usr/share/doc/whale/[a-z]*.md \
-  "$root/usr/share/doc/whale/README.md" --exclude='*-README.md' | sort -u); do
+  "$root"/usr/share/doc/whale/{README,CHANGELOG}.md --exclude='*-README.md' | sort -u); do
   [[ -s $root/usr/share/doc/whale/$page ]] || fail "the manual links to $page, which is missing"
 done
 for module in "$build"/tools/*.so; do

@@ -145,7 +145,8 @@ def large_load(flags: argparse.Namespace) -> Load:
     title, cost = "Puts of 64 KiB, one primary", 20
     if is_trial(flags):  # it may have little memory
         return Load(title, 1, cost, [*LARGE_VALUES, "--shards", 1], 16 << 20)
-    # As in docs/replication.md. With segments smaller than a server's, Whale would mostly wait
+    # As in docs/evaluation/replication.md.
+    # With segments smaller than a server's, Whale would mostly wait
     # for the next one.
     return Load(title, 2, cost, [*LARGE_VALUES, "--shards", 2, "--segment-bytes", 8 << 20],
                 64 << 20)

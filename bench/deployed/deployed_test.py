@@ -34,7 +34,7 @@ class DeployedTest(unittest.TestCase):
 
     def test_measures_and_continues_after_a_failure(self):
         def files():
-            return {file: file.read_bytes() for pattern in ("docs/*.md", "docs/results/*")
+            return {file: file.read_bytes() for pattern in ("docs/**/*.md", "docs/results/*")
                     for file in ROOT.glob(pattern)}
         before = files()
         result = run(*self.command, "--dir", "/dev/shm", "failover", "control", code=1)

@@ -65,7 +65,7 @@ def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
                           "measure it again")
         rows += own
         if any("curve" in row for row in own):
-            plots.append(f"![{module_of(table).PLOT.title}](plots/{table}.svg)\n")
+            plots.append(f"![{module_of(table).PLOT.title}](../plots/{table}.svg)\n")
     if not rows:
         return "\n".join(parts)
     parts.append(markdown(rows))

@@ -1,4 +1,5 @@
-// whale_replication: compares methods of replication (docs/replication.md).
+// whale_replication: compares methods of replication
+// (docs/evaluation/replication.md).
 #include <malloc.h>
 
 #include <climits>

@@ -7,7 +7,7 @@ from publishing.lab import Lab
 from publishing.rows import Median, Row
 from support.processes import run
 
-PAGES = {"real": "docs/replication.md"}
+PAGES = {"real": "docs/evaluation/replication.md"}
 METHODS = ("rpc", "write", "batch", "rowan", "chain", "craq", "hermes", "whale")
 
 

@@ -8,7 +8,7 @@ from publishing.rows import Exact, Note, Points, Row
 from publishing.simulator import Case, Simulator
 
 PAGES = dict.fromkeys(("headline", "paper", "assumptions", "receiver", "shards", "by-value",
-                       "sustained", "unloaded"), "docs/replication.md")
+                       "sustained", "unloaded"), "docs/evaluation/replication.md")
 IS_SIMULATED = True
 PLOTS = {
     "replication-claim": Plot("Five replicas, one primary, values of 64 KiB (simulated)",

@@ -8,8 +8,8 @@ from publishing.rows import Median, Row
 from support.processes import Failure, run
 from tables.mirror import EPOCHS, METHODS
 
-PAGES = {"scale": "docs/benchmarks.md", "simulated-mirror": "bench/README.md",
-         "power-losses": "bench/README.md", "latency": "docs/replication.md"}
+PAGES = {"scale": "docs/evaluation/benchmarks.md", "simulated-mirror": "bench/README.md",
+         "power-losses": "bench/README.md", "latency": "docs/evaluation/replication.md"}
 IS_SIMULATED = True
 
 # What whale_scale prints for each row, and the row's unit. Several numbers are added.

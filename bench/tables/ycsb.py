@@ -8,7 +8,7 @@ from publishing.loads import Shape, ycsb_rate
 from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale, etcd
 
-PAGES = {"ycsb": "docs/benchmarks.md"}
+PAGES = {"ycsb": "docs/evaluation/benchmarks.md"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
 ONE_PRIMARY = "`--primaries-on 1`"  # which is the shape of Valkey

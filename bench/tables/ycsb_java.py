@@ -12,7 +12,7 @@ from support.cluster import ROOT
 from support.java import jar_of, successes, ycsb_with_binding
 from support.processes import Failure
 
-PAGES = {"ycsb_java": "docs/ycsb.md"}
+PAGES = {"ycsb_java": "docs/evaluation/benchmarks.md"}
 NEEDS_VARIABLE = "YCSB_HOME"
 RECORDS, THREADS = 50_000, 16
 TURNS, TURN_SECONDS, WARM_UP_SECONDS = 12, 0.5, 15

@@ -174,7 +174,7 @@ TEST_F(BackgroundTest, SplitLeavesAShortBacklog) {
   EXPECT_LT(MaxUnwrittenWhileCopying(), 2 * kMiB);
 }
 
-// The advice of docs/replication.md.
+// The advice of docs/performance.md.
 TEST_F(BackgroundTest, PutByValueWaitsForOneSync) {
   const auto p50_ns = [this](const char* name, uint64_t by_value_max_bytes) {
     ClusterSetup setup = OnDisks();

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = ("deploy", "operations", "security", "recovery", "releases")
+PAGES = ("docs/deploy.md", "docs/monitoring.md", "docs/backups.md", "docs/hosts.md",
+         "docs/operations.md", "docs/security.md", "docs/recovery.md", "CHANGELOG.md")
 OLD_RELEASE = "32e136a4"
 
 # The story gives the values in braces.
@@ -29,9 +30,7 @@ NOT_RUN = {
     **{f"operations#from-one-host-to-three/{n}": "another cluster: one_to_three_test"
        for n in range(1, 5)},
     "recovery#replace-a-lost-host/2": "the cluster without TLS: any_host_test",
-    "recovery#choose-a-branch/1": "needs a forked shard, which no step of the manual may cause",
-    **{f"recovery#rehearse-it/{n}": "one script with `whale dev`: recovery_drill_test"
-       for n in range(1, 6)},
+    "monitoring#find-the-cause-of-a-load/1": "runs until it is interrupted",
 }
 
 
@@ -58,7 +57,7 @@ def blocks_of(page: str, text: str) -> dict[str, list[str]]:
 
 def all_blocks() -> dict[str, list[str]]:
     return {name: lines for page in PAGES
-            for name, lines in blocks_of(page, (ROOT / f"docs/{page}.md").read_text()).items()}
+            for name, lines in blocks_of(Path(page).stem.lower(), (ROOT / page).read_text()).items()}
 
 
 def commands_of(lines: list[str], hosts: Iterable[int] = (1, 2, 3)) -> list[Command]:

@@ -73,14 +73,14 @@ def upgrade(site: Deployment, release: str = "NEW") -> None:
 def follow_release_notes(site: Deployment) -> None:
     site.on_hosts("! systemctl is-enabled whale-backup.timer")
     site.machines.run("admin", "apt install ./whale_NEW.deb")
-    assert site.revoked[0] not in site.follow("releases#0160/1")
-    site.follow("releases#0160/2")
-    site.follow("releases#0160/3")
+    assert site.revoked[0] not in site.follow("changelog#0160/1")
+    site.follow("changelog#0160/2")
+    site.follow("changelog#0160/3")
     site.on_hosts("grep -x 'max-clients = 777' /etc/whale/whale.toml")
 
 
 def monitor(site: Deployment, *others: str) -> None:
-    found("hello", site.follow("operations#monitor/1"))
+    found("hello", site.follow("monitoring#read-the-status/1"))
     site.machines.refused("host1", "whale put k v --config /etc/whale/client.toml", "read")
     site.machines.refused("host1", "whale status --config /etc/whale/client.toml", "denied", "user")
     found("NOAUTH", site.machines.run(
@@ -88,7 +88,7 @@ def monitor(site: Deployment, *others: str) -> None:
     site.machines.until("host1", "redis-cli --tls --cacert /etc/whale/ca.pem -p 26379 role "
                                  "| grep -x sentinel", "user")
     now = site.admin("date +%s").strip()
-    site.follow("operations#monitor/2")
+    site.follow("monitoring#set-up-alerts/1")
     site.await_instances(f"up == 1 and timestamp(up) > {now}", [
         *others, *(f"{host}:{port}" for host in HOSTS for port in (7408, 7409, 7410))])
     found("WhaleBackupOld", site.admin("curl -sf localhost:9090/api/v1/rules"))
@@ -97,8 +97,8 @@ def monitor(site: Deployment, *others: str) -> None:
 def schedule_backups(site: Deployment) -> None:
     site.machines.refused("host1", "/usr/share/whale/scheduled_backup.sh enable /var/backups",
                           "file system")
-    site.follow("operations#schedule-backups/1")
-    found("all files are intact", site.follow("operations#schedule-backups/2"))
+    site.follow("backups#schedule-backups/1")
+    found("all files are intact", site.follow("backups#schedule-backups/2"))
     site.machines.refused("host1", "cat /mnt/backup/store/newest", "denied", "user")
     site.await_instances("whale_backup_last_complete_timestamp_seconds > 0", ["host1:7409"])
     site.machines.run("host1", "mount --bind /mnt/backup /media; mount --make-private /media; "
@@ -154,8 +154,8 @@ def revoke_application(site: Deployment) -> None:
 
 def add_host_and_gateway(site: Deployment) -> None:
     site.provide("host4", "gateway1")
-    site.follow("operations#add-a-host/1")
-    site.follow("operations#add-a-host/2")
+    site.follow("hosts#add-a-host/1")
+    site.follow("hosts#add-a-host/2")
     monitor(site, "host4:7408", "host4:7410", "gateway1:7408")
 
 
@@ -192,7 +192,7 @@ def renew_carelessly(site: Deployment) -> None:
 def remove_host(site: Deployment) -> None:
     site.admin("whale admin remove-server 4 --wait")
     site.machines.until("host4", "systemctl show -P SubState whale-server | grep -xE 'dead|failed'")
-    site.follow("operations#remove-a-host/1")
+    site.follow("hosts#remove-a-host/1")
     site.machines.run("host4", 'test -n "$(ls /var/lib/whale)"; ! pgrep -u whale')
     site.machines.run("host4", "! ls /etc/systemd/system/*.wants/whale*")
     site.machines.destroy("host4", "gateway1")
@@ -238,15 +238,15 @@ def lose_all_pools(site: Deployment) -> None:
     # The two lost hosts have made a break, although the counts show that nothing is missing.
     site.machines.refused("host1", "systemctl start whale-backup", "failed")
     warned = site.machines.run("host1", "journalctl --sync; journalctl -u whale-backup")
-    site.follow("recovery#breaks/1", break_id=found(r"--close-break (\d[\d.,]*\d)", warned))
+    site.follow("backups#breaks/1", break_id=found(r"--close-break (\d[\d.,]*\d)", warned))
     site.on_hosts("systemctl kill --signal STOP whale-server")
     site.on_hosts("rm -r /var/lib/whale/*; systemctl kill --signal KILL whale-server")
     # Until the last server is back, the advice has --discard-remains.
     site.admin_until("whale status >status || true; grep 'declare-lost 0,1,2 --confirm' status")
-    site.follow("recovery#declare-a-shard-lost/1")
+    site.follow("backups#declare-a-shard-lost/1")
     site.admin("whale status --wait-whole --max-wait 5m")
     site.check_counts(0)
-    site.follow("recovery#declare-a-shard-lost/2")
+    site.follow("backups#declare-a-shard-lost/2")
     site.start_counter(count)
 
 
@@ -261,10 +261,10 @@ def restore_after_disaster(site: Deployment) -> None:
     assert site.stop_counter() > count
     site.machines.destroy(*HOSTS)
     site.provide(*HOSTS)
-    listed = site.follow("recovery#restore-after-a-disaster/1")
-    site.follow("recovery#restore-after-a-disaster/2",
+    listed = site.follow("backups#restore-after-a-disaster/1")
+    site.follow("backups#restore-after-a-disaster/2",
                 first_version=found(r"--first-version (\d+)", listed))
-    assert "fencing" not in site.follow("recovery#restore-after-a-disaster/3")
+    assert "fencing" not in site.follow("backups#restore-after-a-disaster/3")
     site.start_counter(count)
 
 

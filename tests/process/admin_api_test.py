@@ -124,7 +124,7 @@ class AdminApiTest(TestCase):
 
     def test_page_names_every_call(self):
         for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
-            self.assertIn(f"| `{method.name}` |", PAGE)
+            self.assertIn(f"| `{method.name}` |", (ROOT / "proto/README.md").read_text())
 
     def test_reflection_describes_the_calls_to_callers_with_a_token(self):
         request = reflection.ServerReflectionRequest

@@ -1,11 +1,10 @@
 #!/usr/bin/python3 -B
-"""Runs the drill of docs/recovery.md in an operator's shell. Only ports and sizes differ.
+"""Runs deploy/restore_drill.sh in an operator's shell. Only ports and sizes differ.
 
   recovery_drill_test.py WHALE
 """
 import contextlib
 import os
-import re
 import signal
 import sys
 import unittest
@@ -17,10 +16,11 @@ from support.cluster import DEADLINE_SECONDS, LONG_LEASE, ROOT  # noqa: E402
 from support.deployed import deployed_environment  # noqa: E402
 from support.examples import as_trial  # noqa: E402
 
-PAGE = (ROOT / "docs/recovery.md").read_text()
-SECTION = PAGE.partition("## Restore after a disaster")[2].partition("\n## ")[0]
+SHOWN = ("all files are intact", "has 1 keys", "it follows a break",
+         "the last complete backup before it", "$ whale restore backups/full", "1 keys", "hello",
+         "backup 2 in")
 DRILL = as_trial(
-    "".join(re.findall(r"```sh\n(.*?)```", SECTION, re.S)), PORT,
+    (ROOT / "deploy/restore_drill.sh").read_text(), PORT,
     f"WHALE_SHARDS=1 WHALE_POOL_BYTES=72MiB WHALE_LEASE={LONG_LEASE} WHALE_TIMEOUT=60s")
 
 
@@ -38,7 +38,7 @@ class DrillTest(TestCase):
         output = self.children.log("drill")
         self.assertEqual(code, 0, output)
         rest = output
-        for shown in re.findall(r"^# (.*)", DRILL, re.M):
+        for shown in SHOWN:
             self.assertIn(shown, rest, output)
             rest = rest.partition(shown)[2]
         self.assertNotIn("break", rest)

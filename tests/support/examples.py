@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Joins the examples of docs/clients.md into one program per language.
+"""Joins the examples of docs/clients.md and client/README.md into one program per language.
 
   examples.py cpp|c|python FILE
 
@@ -40,7 +40,7 @@ def with_addresses(text: str, getenv: str) -> str:
 
 
 def program_of(language: str) -> str:
-    first, *others = blocks_of("clients.md", language)
+    first, *others = blocks_of("clients.md", language) + blocks_of("../client/README.md", language)
     rest = "".join(others)
     if language == "python":
         return "import os\n" + with_addresses(first + rest, "os.getenv")

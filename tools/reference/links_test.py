@@ -82,8 +82,14 @@ class LinksTest(unittest.TestCase):
         self.assertEqual(problems(ROOT), [])
 
     def test_pages_that_released_programs_print_stay(self):
-        for name in "hardware", "kubernetes", "rdma", "redis", "vm", "volumes":
+        for name in "hardware", "kubernetes", "rdma", "redis", "troubleshooting", "vm", "volumes":
             self.assertTrue((ROOT / f"docs/{name}.md").exists(), name)
+
+    def test_headings_that_released_programs_name_stay(self):
+        for name, heading in (("kubernetes", "# Copy a namespace"), ("redis", "# Caches"),
+                              ("operations", "# Replace a lost host"), ("ycsb", "# The Java YCSB"),
+                              ("security", "Your own CA")):
+            self.assertIn(heading, prose(ROOT / f"docs/{name}.md"), name)
 
     def test_each_kind_of_mistake_is_found(self):
         with tempfile.TemporaryDirectory() as directory:
