@@ -148,6 +148,23 @@ def metrics_in_sources() -> set[str]:
     return {f"whale_{name}" for name in names}
 
 
+def alerts_table() -> str:
+    rules = (ROOT / "deploy/prometheus/alerts.yaml").read_text(encoding="utf-8")
+    rows = ["| alert | severity | after | summary |", "|---|---|---|---|"]
+    for rule in rules.split("- alert: ")[1:]:
+        name = rule.split()[0]
+        severity = re.search(r"severity: (\w+)", rule)
+        summary = re.search(r'summary: "?(.*?)"?$', rule, re.M)
+        if not severity or not summary:
+            sys.exit(f"the alert {name} needs a severity and a summary")
+        wait = re.search(r"^ +for: (\w+)", rule, re.M)
+        text = re.sub(r"{{ \$(?:labels\.)?(\w+).*?}}",
+                      lambda variable: variable[1].upper(), summary[1])
+        rows.append(f"| `{name}` | {severity[1]} | {wait[1] if wait else ''} "
+                    f"| {escape(text)} |")
+    return "\n".join(rows)
+
+
 def metrics_page(all_metrics: str) -> str:
     processes = read_metrics(all_metrics)
     missing = metrics_in_sources() - {
@@ -168,6 +185,7 @@ def metrics_page(all_metrics: str) -> str:
         blocks += [f"## {process}", "\n".join(
             ["| metric | type | labels | meaning |", "|---|---|---|---|"] +
             [m.row() for m in sorted(metrics, key=lambda m: m.name)])]
+    blocks += ["## Alerts", alerts_table()]
     return "\n\n".join(blocks) + "\n"
 
 
