@@ -11,7 +11,7 @@ STYLES = {HOLDS: "good", FAILS: "bad", UNDECIDED: "open"}
 
 def headline(judgment: Judgment) -> str:
     verb = "is undecided" if judgment.verdict == UNDECIDED else judgment.verdict
-    return f"The paper's claim {verb} on these hosts. {judgment.reason}"
+    return f"Whale's claim {verb} on these hosts. {judgment.reason}"
 
 
 def claim_row(claim: Claim) -> list[Optional[str]]:
@@ -40,8 +40,11 @@ def answer(results: Any) -> Iterator[str]:
     judgment = judge(results)
     yield tag("p", headline(judgment), STYLES[judgment.verdict])
     yield from problems(results)
-    yield tag("p", "The claim of Lu et al.: with large values, Whale has the throughput of chain "
-              "replication at a lower latency.")
+    yield tag("p", "The claim: with large values, Whale has the throughput of chain replication "
+              "at a lower latency. The abstract of Lu et al. claims more: a much higher "
+              "throughput and a lower latency than the leading protocols.")
+    yield tag("p", "All methods are Whale's own implementations. Unlike the published Rowan, ours "
+              "has no multi-packet receive queue, and polls its completion queue.")
     if judgment.conditions:
         yield tag("h3", "Conditions of this verdict")
         yield bullets(judgment.conditions)

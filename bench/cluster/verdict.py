@@ -37,7 +37,7 @@ class Claim(NamedTuple):
 
 
 class Judgment(NamedTuple):
-    verdict: str  # of the paper's claim: large values, against chain replication
+    verdict: str  # of Whale's claim: large values, against chain replication
     reason: str
     conditions: list[str]
     claims: dict[str, list[Claim]]  # by the comparison's title
@@ -158,7 +158,7 @@ def conditions_of(results: Any, cases: Cases) -> list[str]:
     return conditions + link_conditions(results, cases)
 
 
-def judge_paper(is_trial: bool, rate: Claim, latency: Claim) -> tuple[str, str]:
+def judge_claim(is_trial: bool, rate: Claim, latency: Claim) -> tuple[str, str]:
     if not rate.ratio:
         return UNDECIDED, "Whale and chain replication were not both measured."
     if not latency.ratio:
@@ -182,7 +182,7 @@ def judge(results: Any) -> Judgment:
     if large is None:
         return Judgment(UNDECIDED, "The step replication has not measured large values.", [],
                         claims, None)
-    verdict, reason = judge_paper(
+    verdict, reason = judge_claim(
         large.get("is_trial", False), *(one for one in claims[large["title"]] if one.against_chain))
     return Judgment(verdict, reason, conditions_of(results, large["cases"]), claims,
                     utilization_of(results, large["cases"], "whale"))

@@ -1,4 +1,4 @@
-"""In simulated time: Whale and seven other methods of replication, with the README's plot."""
+"""In simulated time: Whale and seven other methods of replication."""
 from dataclasses import dataclass
 from typing import Iterator, Optional
 
@@ -27,6 +27,7 @@ METHODS = ("rpc", "write", "batch", "rowan", "chain", "craq", "hermes", "whale")
 # Rowan's advantage in Wang et al., OSDI 2023.
 PUBLISHED = {"rpc": "1.22, 1.77", "write": "1.39, 2.11", "batch": "the highest latency",
              "hermes": "1.98 in throughput"}
+NO_MIRROR = "whale, `--mirrors 0 --by-value-max-bytes 0`"
 MIB = 1 << 20
 PAPER = Case(20_000, dict(shards=72, keys=128, clients=192, media_gb_per_s=6))
 LAYOUTS = {**{method: PAPER.but(method=method) for method in METHODS},
@@ -125,13 +126,15 @@ def settings() -> Iterator[Cell]:
 
 
 def one_primary() -> Iterator[Cell]:
-    for name in "rpc", "rowan", "chain", "whale", "whale, all mirrors":
+    for name in "rpc", "rowan", "chain", "whale", "whale, all mirrors", NO_MIRROR:
         for replicas in 3, 5:
             # So many operations that all logs wrap and are cleaned.
             for kib, operations in (4, 80_000), (64, 5000):
                 flags = dict(method=name.split(",")[0], replicas=replicas, value_bytes=kib << 10)
                 if name.endswith("all mirrors"):
                     flags["mirrors"] = replicas - 1
+                if name == NO_MIRROR:
+                    flags.update(mirrors=0, by_value_max_bytes=0)
                 column = f"{replicas} replicas, {kib} KiB"
                 yield Cell("sustained", "GB/s, p99 in us", name, column,
                            busy_primary(operations, clients=32, **flags),
