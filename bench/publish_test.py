@@ -38,7 +38,7 @@ class RepositoryTest(unittest.TestCase):
         self.assertEqual(
             {(marker, str(page.relative_to(ROOT)))
              for page in PAGES
-             for marker in re.findall(r"<!-- /(\S+) -->", page.read_text())},
+             for marker in re.findall(r"<!-- /(\S+) -->", page.read_text()) if marker != "stamps"},
             {pair for module in modules.values() for pair in module.PAGES.items()})
         self.assertEqual(
             {file.stem for file in ROOT.glob("docs/plots/*")},
@@ -84,6 +84,15 @@ class ManualTest(unittest.TestCase):
             self.manual.save("failover", results_of("failover", *rows, release=release))
             self.assertIn("| a | 1,230 |\n| b | 7 |\n", self.readme.read_text())
             self.assertEqual(self.readme.read_text().count("(commit abc), Other 1.0 on"), stamps)
+
+    def test_a_page_has_one_stamp_unless_its_tables_differ(self):
+        page, row = self.root / "docs/evaluation/benchmarks.md", Row({"": "a"}, {"b": Median([7])})
+        for table in "threads", "values":
+            self.manual.save(table, results_of(table, row))
+        self.assertEqual(page.read_text().count("commit abc"), 1)
+        self.manual.save("values", results_of("values", row, release="0.1.0"))
+        self.assertIn("- values: Whale 0.1.0 ", page.read_text())
+        self.assertIn(f"- threads: Whale {release_of_source()} ", page.read_text())
 
     def test_results_of_an_older_release_fail_the_check(self):
         self.manual.save("deployed", results_of("deployed", *self.rows, release="0.1.0"))

@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 from types import ModuleType
-from typing import Iterable, Mapping, Optional
+from typing import Mapping, Optional
 
 from publishing.rows import Saved, is_tie
 from support.processes import Failure
@@ -21,18 +21,18 @@ def number(value: float) -> str:
     return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
 
 
-def cell(figure: Saved) -> str:
+def cell(figure: Saved, quartiles: bool = True) -> str:
     if "values" in figure:
         return ", ".join(f"{value:.{decimals}f}"
                          for value, decimals in zip(figure["values"], figure["decimals"]))
     if "quartiles" in figure:
         digits = 2 if figure["value"] < 10 else 1
-        return "{1:.{0}f} ({2:.{0}f}–{3:.{0}f})".format(
-            digits, figure["value"], *figure["quartiles"]) + ", tie" * is_tie(figure["quartiles"])
+        spread = " ({1:.{0}f}–{2:.{0}f})".format(digits, *figure["quartiles"]) if quartiles else ""
+        return f"{figure['value']:.{digits}f}{spread}" + ", tie" * is_tie(figure["quartiles"])
     return number(figure["value"]) if "value" in figure else str(figure.get("note", ""))
 
 
-def markdown(rows: list[Saved]) -> str:
+def markdown(rows: list[Saved], quartiles: bool) -> str:
     labels = list(rows[0]["labels"])
     columns = list(dict.fromkeys(column for row in rows for column in row["figures"]))
     lines = [labels + columns, ["---"] * len(labels + columns)]
@@ -40,21 +40,36 @@ def markdown(rows: list[Saved]) -> str:
         texts = [row["labels"][label] for label in labels]
         if index and len(labels) > 1 and texts[0] == rows[index - 1]["labels"][labels[0]]:
             texts[0] = ""
-        lines.append(texts + [cell(row["figures"].get(column, {})) for column in columns])
+        lines.append(texts + [cell(row["figures"].get(column, {}), quartiles)
+                              for column in columns])
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
-def stamps(all_results: Iterable[Saved]) -> str:
-    """A line for each build and machine."""
-    peers: dict[tuple[str, str], list[str]] = {}
-    for results in all_results:
-        build = f"Whale {results['release']} (commit {results['commit']})"
-        peers.setdefault((build, results["machine"]), []).extend(results["peers"])
-    return "".join(f"{', '.join([build, *dict.fromkeys(names)])} on {machine}.\n"
-                   for (build, machine), names in peers.items())
+def stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
+    """A line for each build and machine. If there are several, each names its tables."""
+    builds: dict[tuple[str, str], dict[str, list[str]]] = {}
+    for table, results in results_by_table.items():
+        if results is not None:
+            build = f"Whale {results['release']} (commit {results['commit']})"
+            builds.setdefault((build, results["machine"]), {})[table] = results["peers"]
+    text = ""
+    for (build, machine), peers in builds.items():
+        names = dict.fromkeys(name for of_table in peers.values() for name in of_table)
+        tables = f"- {', '.join(peers)}: " if len(builds) > 1 else ""
+        text += f"{tables}{', '.join([build, *names])} on {machine}.\n"
+    return text
 
 
-def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
+def with_block(name: str, page: str, marker: str, block: str) -> str:
+    text, count = re.subn(rf"(?<=<!-- {marker} -->\n).*?(?=<!-- /{marker} -->)",
+                          lambda _: block, page, flags=re.DOTALL)
+    if count != 1:
+        raise Failure(f"{name} needs one pair of <!-- {marker} --> and <!-- /{marker} -->")
+    return text
+
+
+def render(marker: str, results_by_table: Mapping[str, Optional[Saved]], *,
+           quartiles: bool = True, stamped: bool = True) -> str:
     measured = {table: saved for table, saved in results_by_table.items() if saved is not None}
     parts = [f"Not measured yet: run `bench/publish.py {table}`.\n"
              for table in results_by_table if table not in measured]
@@ -68,11 +83,11 @@ def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
             plots.append(f"![{module_of(table).PLOT.title}](../plots/{table}.svg)\n")
     if not rows:
         return "\n".join(parts)
-    parts.append(markdown(rows))
+    parts.append(markdown(rows, quartiles))
     if losses := [figure["lost"] for row in rows for figure in row["figures"].values()
                   if "lost" in figure]:
         parts.append(f"Whale loses in: {'; '.join(losses)}.\n")
-    return "\n".join([*parts, *plots, stamps(measured.values())])
+    return "\n".join(parts + plots + ([stamps(measured)] if stamped else []))
 
 
 class Manual:
@@ -135,12 +150,13 @@ class Manual:
         texts: dict[Path, str] = {}
         for marker, name in module_of(table).PAGES.items():
             page = self.root / name
-            results = {one: self.results(one) for one in NAMES
+            of_page = {one: self.results(one) for one in NAMES
+                       if name in module_of(one).PAGES.values()}
+            results = {one: saved for one, saved in of_page.items()
                        if module_of(one).PAGES.get(marker) == name}
-            texts[page], count = re.subn(
-                rf"(?<=<!-- {marker} -->\n).*?(?=<!-- /{marker} -->)",
-                lambda _: render(marker, results), texts.get(page) or page.read_text(),
-                flags=re.DOTALL)
-            if count != 1:
-                raise Failure(f"{name} needs one pair of <!-- {marker} --> and <!-- /{marker} -->")
+            # The README has one short table. Other pages have many, which share a stamp.
+            is_readme = name == "README.md"
+            text = with_block(name, texts.get(page) or page.read_text(), marker,
+                              render(marker, results, quartiles=not is_readme, stamped=is_readme))
+            texts[page] = text if is_readme else with_block(name, text, "stamps", stamps(of_page))
         return texts

@@ -4,7 +4,7 @@ from typing import Iterator
 from publishing.best_valkey import keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of,
-                              latency, latency_among, medians_ms, promptness, rates)
+                              latency_among, promptness, rates)
 from publishing.rows import Figure, Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, etcd, floor
 
@@ -32,14 +32,6 @@ def at_low_rate(group: str, turns: Turns) -> Iterator[Row]:
             "p99, ms": latency_among(turns, name, 99, group)})
 
 
-def latency_headline(group: str, turns: Turns) -> Row:
-    """Its figures are those of `at_low_rate`. Only the ratio is by turns."""
-    row = headline(f"median put at {LOW_RATE:,}/s, ms, {group}",
-                   {name: medians_ms(own) for name, own in turns.items()}, lower_wins=True)
-    row.figures.update({name: latency(turns[name], 50) for name in row.figures if name in turns})
-    return row
-
-
 def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> Iterator[Row]:
     shape = Shape(clients=lab.size(64, 4))
     group = f"{conditions.place}, {shape}"
@@ -51,15 +43,14 @@ def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> I
     turns = compete(lab, crowds, "put", rate=LOW_RATE, seconds=0.2)
     turns = keep_better(lab, f"latency, {group}", turns, promptness)
     yield from at_low_rate(group, turns)
-    if conditions.on_disk:
-        yield latency_headline(group, turns)
 
 
 def pipelined(lab: Lab, stores: dict[str, Store]) -> Iterator[Row]:
     shape = Shape(clients=1, depth=32)
     crowds = connect(lab, stores, shape)
     for operation in "put", "get":
-        yield from saturated(lab, f"in memory, {shape}", operation, crowds)
+        yield from (row for row in saturated(lab, f"in memory, {shape}", operation, crowds)
+                    if row.marker != "headline")
 
 
 def rows(lab: Lab) -> Iterator[Row]:
