@@ -57,7 +57,8 @@ def blocks_of(page: str, text: str) -> dict[str, list[str]]:
 
 def all_blocks() -> dict[str, list[str]]:
     return {name: lines for page in PAGES
-            for name, lines in blocks_of(Path(page).stem.lower(), (ROOT / page).read_text()).items()}
+            for name, lines in blocks_of(Path(page).stem.lower(),
+                                         (ROOT / page).read_text()).items()}
 
 
 def commands_of(lines: list[str], hosts: Iterable[int] = (1, 2, 3)) -> list[Command]:
