@@ -213,22 +213,25 @@ class GatewayTest(TestCase):
 
     def test_one_shard_of_several_is_enough_without_a_coordinator(self):
         cluster = self.new_cluster(shards=3)
-        cluster.coordinator_flags += ["--replicas", "2"]
+        # With more replicas, the shard would wait for the coordinator if that died during a
+        # move of its primary, or if one replica saw the other paused for a lease.
+        cluster.coordinator_flags += ["--replicas", "1"]
         cluster.use_tcp()
-        cluster.start(COORDINATOR, 1, 2)
-        cluster.wait_until_served_by(1, 2)
-        cluster.tool("admin", "add-server", 3)
-        cluster.start(3)
-        cluster.tool("admin", "add-server", 3, "--wait")
+        cluster.start(COORDINATOR, 1)
+        cluster.wait_until_served_by(1)
+        cluster.tool("admin", "add-server", 2)
+        cluster.start(2)
+        cluster.tool("admin", "add-server", 2, "--wait")
         cluster.start_gateway(FIRST, "--metrics-port", HTTP, *PATIENT)
         self.client(FIRST).dbsize()
-        members = [replica["server"] for replica in cluster.status()["shards"][0]["replicas"]]
+        self.assertCountEqual([replica["server"] for shard in cluster.status()["shards"]
+                               for replica in shard["replicas"]], [1, 1, 2])
         cluster.kill(COORDINATOR)
-        cluster.kill(*set(SERVERS) - set(members))
+        cluster.kill(1)
         # Only a return to 200 shows that probes succeed.
-        cluster.pause(*members)
+        cluster.pause(2)
         wait_for("503", lambda: http_status("/readyz") == 503)
-        cluster.resume(*members)
+        cluster.resume(2)
         wait_for("200", lambda: http_status("/readyz") == 200)
 
     def test_script_deletes_more_keys_than_unpack_takes(self):
