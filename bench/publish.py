@@ -43,6 +43,15 @@ def version_of(lab: Lab) -> tuple[str, str]:
     return found[1], found[2]
 
 
+def build_of(lab: Lab) -> str:
+    """Names the preset by its settings, since a directory may have any name."""
+    cache = (lab.build / "CMakeCache.txt").read_text().splitlines()
+    chosen = [f"{option}:BOOL=ON" in cache for option in ("WHALE_OPTIMIZE_ALL", "WHALE_LTO")]
+    if "CMAKE_BUILD_TYPE:STRING=Release" not in cache or any(chosen) != all(chosen):
+        return "custom"
+    return "shipped" if all(chosen) else "default"
+
+
 def measure(table: str, lab: Lab) -> Saved:
     release, commit = version_of(lab)
     is_timed = not (lab.quick or getattr(module_of(table), "IS_SIMULATED", False))
@@ -54,6 +63,7 @@ def measure(table: str, lab: Lab) -> Saved:
     with contextlib.redirect_stdout(sys.stderr), lab.scope():
         rows = summarize(table, module_of(table).rows(lab))
     return {"command": f"bench/publish.py {table}", "release": release, "commit": commit,
+            "build": build_of(lab),
             "peers": sorted(lab.peers, key=str.lower, reverse=True), "machine": machine(),
             "date": str(datetime.date.today()), "busy_cores_before": round(busy, 2),
             "seconds": round(time.monotonic() - began), "rows": rows,

@@ -25,7 +25,8 @@ PAGES = ROOT / "README.md", ROOT / "bench/README.md", *ROOT.glob("docs/**/*.md")
 
 
 def results_of(table, *rows, release=release_of_source()):
-    return {"release": release, "commit": "abc", "peers": ["Other 1.0"], "machine": "2 cores",
+    return {"release": release, "commit": "abc", "build": "default",
+            "peers": ["Other 1.0"], "machine": "2 cores",
             "rows": summarize(table, rows)}
 
 
@@ -72,7 +73,8 @@ class ManualTest(unittest.TestCase):
                       self.readme.read_text())
         self.assertEqual((self.manual.differences(), self.check("deployed")[0]), ([], 1))
         self.manual.save("deployed", results_of("deployed", *self.rows))
-        self.assertIn(f"| a | 1,230 |\n\nWhale {release_of_source()} (commit abc), Other 1.0 on "
+        self.assertIn(f"| a | 1,230 |\n\nWhale {release_of_source()} (commit abc, default build), "
+                      "Other 1.0 on "
                       "2 cores.\n<!-- /headline -->", self.readme.read_text())
         self.assertEqual((self.check("deployed")[0], self.check(*NAMES)[0]), (0, 1))
 
@@ -83,7 +85,8 @@ class ManualTest(unittest.TestCase):
         for release, stamps in (release_of_source(), 1), ("0.1.0", 2):
             self.manual.save("failover", results_of("failover", *rows, release=release))
             self.assertIn("| a | 1,230 |\n| b | 7 |\n", self.readme.read_text())
-            self.assertEqual(self.readme.read_text().count("(commit abc), Other 1.0 on"), stamps)
+            self.assertEqual(self.readme.read_text().count("abc, default build), Other 1.0 on"),
+                             stamps)
 
     def test_a_page_has_one_stamp_unless_its_tables_differ(self):
         page, row = self.root / "docs/evaluation/benchmarks.md", Row({"": "a"}, {"b": Median([7])})

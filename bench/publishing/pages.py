@@ -50,7 +50,9 @@ def stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
     builds: dict[tuple[str, str], dict[str, list[str]]] = {}
     for table, results in results_by_table.items():
         if results is not None:
-            build = f"Whale {results['release']} (commit {results['commit']})"
+            # Up to 0.16.0 there was one build, which was also that of the packages.
+            preset = results.get("build", "shipped")
+            build = f"Whale {results['release']} (commit {results['commit']}, {preset} build)"
             builds.setdefault((build, results["machine"]), {})[table] = results["peers"]
     text = ""
     for (build, machine), peers in builds.items():
