@@ -62,6 +62,13 @@ done
 if find "$root" -type f -perm /022 | grep -q .; then fail "files that others may write"; fi
 "$root/usr/bin/whale" --version
 
+# Intermediate code of link-time optimization would tie users to one compiler.
+for archive in "$root"/usr/lib*/libwhale_*.a; do
+  if ! readelf --sections --wide "$archive" >"$work/sections" || grep -q '\.gnu\.lto_' "$work/sections"; then
+    fail "${archive##*/} has more than machine code"
+  fi
+done
+
 # All commands must know every key of the examples. They stop at the first file or
 # group that this machine lacks.
 for config in "$root"/usr/share/doc/whale/example/host*.toml; do
@@ -83,11 +90,15 @@ use_volumes() { # whale
   server=
 }
 
-# Runs the examples for C, Python and Java on a cluster of the package's program.
+# Runs the examples for C++, C, Python and Java on a cluster of the package's program.
 use_libraries() { # whale
   cc -std=c11 -Wall -Wextra -Wpedantic -Werror "$examples/main.c" \
     $(pkg-config --cflags --libs whale) -o "$work/c_example"
+  # With GCC, whichever compiler has built the SDK.
+  CXX=g++ cmake -S "$examples" -B "$work/cpp" -G Ninja -DCMAKE_PREFIX_PATH="${1%/bin/whale}" >/dev/null
+  cmake --build "$work/cpp" --target whale_example
   whale=$1 start_dev --redis-port 0 --pool-bytes 256MiB
+  "$work/cpp/whale_example" --cluster "127.0.0.1:$port"
   "$work/c_example" "127.0.0.1:$port"
   (cd / && /usr/bin/python3 -B "$examples/main.py" "127.0.0.1:$port")
   env -u LD_LIBRARY_PATH java -cp "${1%/bin/whale}/share/java/whale.jar" "$examples/Main.java" "127.0.0.1:$port"
