@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Instructions per operation, counted by callgrind: a figure that a busy machine
-# does not change. Compared with the budget in bench/instructions.txt: more than
-# 5 % over it fails.
+# does not change. More than 5 % over the budget fails. That of the preset `shipped` is
+# bench/instructions.txt, and that of the default build bench/instructions_default.txt.
 #
 #   bench/instructions.sh [--program whale_one_process] [--build DIRECTORY] [--record]
 #
@@ -21,7 +21,6 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 build=build/release
 program=
-budget=bench/instructions.txt
 record=0
 while [[ $# -gt 0 ]]; do
   case $1 in
@@ -34,6 +33,8 @@ while [[ $# -gt 0 ]]; do
       ;;
   esac
 done
+budget=bench/instructions_default.txt
+! grep -qsx WHALE_OPTIMIZE_ALL:BOOL=ON "$build/CMakeCache.txt" || budget=bench/instructions.txt
 program=${program:-$build/bench/whale_one_process}
 for needed in valgrind callgrind_annotate "$program"; do
   command -v "$needed" >/dev/null || {
@@ -101,7 +102,8 @@ awk '
 if [[ $record -eq 1 ]]; then
   {
     echo "# Instructions per operation, by bench/instructions.sh --record"
-    cat "$work/counts"
+    # A single MULTI varies too much. Only the ratio above counts.
+    grep -v ^gateway_multi "$work/counts"
   } >"$budget"
   cat "$budget"
   exit 0
