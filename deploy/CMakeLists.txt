@@ -6,7 +6,7 @@ install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.con
 install(DIRECTORY example DESTINATION share/doc/whale)
 install(DIRECTORY access_parts DESTINATION share/whale)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale
-  PATTERN spec EXCLUDE PATTERN evaluation EXCLUDE REGEX "/docs/[^/]*\\.md$" EXCLUDE)
+  PATTERN spec EXCLUDE PATTERN "*.md" EXCLUDE)
 install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
   set(staged [[${CMAKE_CURRENT_BINARY_DIR}/manual]])
   include([[${CMAKE_CURRENT_SOURCE_DIR}/install_manual.cmake]])")
