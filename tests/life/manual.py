@@ -30,6 +30,7 @@ NOT_RUN = {
     **{f"operations#from-one-host-to-three/{n}": "another cluster: one_to_three_test"
        for n in range(1, 5)},
     "recovery#replace-a-lost-host/2": "the cluster without TLS: any_host_test",
+    "monitoring#read-the-status/2": "output",
     "monitoring#find-the-cause-of-a-load/1": "runs until it is interrupted",
 }
 
