@@ -8,18 +8,22 @@
 #include <cerrno>
 #include <cstring>
 #include <mutex>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 namespace whale {
 namespace {
 
+// Used only through std::atomic_ref. With the constructor of std::atomic, clang
+// would write all 8 MiB of the table at each start.
 struct Place {
-  std::atomic<uintptr_t> base{0};  // set last; 0: free
-  std::atomic<uint64_t> bytes{0};
-  std::atomic<const char*> path{nullptr};  // null: a peer's
-  std::atomic<const char*> cure{nullptr};
+  uintptr_t base;  // set last; 0: free
+  uint64_t bytes;
+  const char* path;  // null: a peer's
+  const char* cure;
 };
+static_assert(std::is_trivially_default_constructible_v<Place>);
 // Several mappings for each of the most connections that there may be. Pages of
 // the table are taken as they are used.
 constexpr int kPlaces = 1 << 18;
@@ -64,10 +68,10 @@ bool PutZeros(uintptr_t base, uint64_t bytes) {
 bool OnLoss(uintptr_t address) {
   const int used = used_places.load();
   for (int i = 0; i < used; ++i) {
-    const uintptr_t base = places[i].base.load();
-    const uint64_t bytes = places[i].bytes.load();
+    const uintptr_t base = std::atomic_ref(places[i].base).load();
+    const uint64_t bytes = std::atomic_ref(places[i].bytes).load();
     if (base == 0 || address < base || address - base >= bytes) continue;
-    const char* const path = places[i].path.load();
+    const char* const path = std::atomic_ref(places[i].path).load();
     if (path == nullptr) return PutZeros(base, bytes);
     alarm(5);  // ends the process even if nobody reads standard error
     Say("whale: the memory under ");
@@ -75,7 +79,7 @@ bool OnLoss(uintptr_t address) {
     Say(" cannot be used at offset ");
     SayNumber(address - base);
     Say(" (SIGBUS: damaged, or the file was cut off)");
-    Say(places[i].cure.load());
+    Say(std::atomic_ref(places[i].cure).load());
     Say("\n");
     return false;
   }
@@ -105,10 +109,10 @@ int TakePlace(const std::byte* base, uint64_t bytes, const char* path,
   } else {
     ++used_places;
   }
-  places[place].bytes = bytes;
-  places[place].path = path;
-  places[place].cure = cure;
-  places[place].base = reinterpret_cast<uintptr_t>(base);
+  std::atomic_ref(places[place].bytes) = bytes;
+  std::atomic_ref(places[place].path) = path;
+  std::atomic_ref(places[place].cure) = cure;
+  std::atomic_ref(places[place].base) = reinterpret_cast<uintptr_t>(base);
   return place;
 }
 
@@ -139,7 +143,7 @@ WatchedMapping WatchedMapping::OfPeer(const std::byte* base, uint64_t bytes) {
 
 WatchedMapping::~WatchedMapping() {
   if (place_ < 0) return;
-  places[place_].base = 0;
+  std::atomic_ref(places[place_].base) = 0;
   FreePlaces& free = Free();
   const std::lock_guard lock(free.mutex);
   free.places.push_back(place_);
