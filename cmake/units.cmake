@@ -26,6 +26,8 @@ set(whale_levels
   "hot   ^tools/(records/|output|progress|commands/persist_)"
   "cold  ^tools/backup/(breaks|choice|cluster_facts|folder|history|job|losses|manifest|pruning|rotation)"
   "warm  ^tools/(backup|format3|load|pool|volume)/"
+  # CLI11 defines all flags at each start.
+  "warm  ^tools/(program|options/(help|options|repeated_flag))\\."
   "warm  ^tools/commands/(delete_prefix|dump|key_sel|list|load|log|restore\\.|scan|status_text|usage|watch)"
   "cold  ^tools/")
 
