@@ -34,7 +34,7 @@ class VerdictTest(TestCase):
     def verdict_of_page(self):
         port = self.cluster.http_port(COORDINATOR)
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, 60)) as page:
-            with contextlib.suppress(ConnectionRefusedError):
+            with contextlib.suppress(ConnectionError):
                 page.request("GET", "/status.json")
                 return json.load(page.getresponse()).get("verdict", {})
         return {}

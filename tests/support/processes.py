@@ -94,7 +94,7 @@ def accepts(port: int) -> bool:
     try:
         socket.create_connection(("127.0.0.1", port), DEADLINE_SECONDS).close()
         return True
-    except ConnectionRefusedError:
+    except ConnectionError:  # a dying process resets it
         return False
 
 
