@@ -30,7 +30,7 @@ class BulkStrings {
   };
 
   // `count`: how many values are expected in all.
-  Place Add(std::string_view value, size_t count) {
+  [[gnu::always_inline]] Place Add(std::string_view value, size_t count) {
     const size_t max_bytes = value.size() + kMaxFramingBytes;
     if (capacity_ - size_ < max_bytes) [[unlikely]] {
       Grow(max_bytes, count);
@@ -47,7 +47,7 @@ class BulkStrings {
     size_ += place.bytes;
     return place;
   }
-  void AppendTo(Reply& reply, Place place) const {
+  [[gnu::always_inline]] void AppendTo(Reply& reply, Place place) const {
     if (place.bytes == 0) return reply.Null();
     reply.Append({text_.get() + place.offset, place.bytes});
   }

@@ -9,6 +9,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "common/inline.h"
 #include "gateway/protocol/numbers.h"
 #include "gateway/protocol/words.h"
 
@@ -190,7 +191,8 @@ bool RequestParser::TakeWholeArray() {
   return true;
 }
 
-std::string_view RequestParser::TakeAnother(std::string_view name) {
+WHALE_INLINE std::string_view RequestParser::TakeAnother(
+    std::string_view name) {
   constexpr int64_t kMaxBytes = 512;
   const char* next = at(position_);
   const char* const end = at(end_);

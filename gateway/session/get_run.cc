@@ -26,7 +26,8 @@ void GetRun::Start() {
   }
 }
 
-inline void GetRun::Arrive(uint32_t index, BulkStrings::Place place) {
+[[gnu::always_inline]] inline void GetRun::Arrive(uint32_t index,
+                                                  BulkStrings::Place place) {
   slots_[index] = {place, /*has_arrived=*/true};
   if (--in_flight_ > 0) return;
   call_.reply().Reserve(values_.size());
