@@ -1,5 +1,6 @@
 #include "gateway/session/key_order.h"
 
+#include "common/check.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
@@ -40,6 +41,7 @@ KeyOrder::KeyMode KeyOrder::ModeOf(const Call& call) {
 }
 
 void KeyOrder::OnStarted(const Call& call) {
+  WHALE_DCHECK(replies_.running() > 0);
   if (replies_.running() == 1) common_mode_ = ModeOf(call);
   runs_exclusively_ = call.state().is_exclusive;
   if (!common_mode_) TrackKeysOf(call);
@@ -50,6 +52,7 @@ void KeyOrder::OnFinished(const Call& call) {
   if (!common_mode_) {
     for (const uint64_t hash : call.state().key_hashes) {
       const auto found = keys_.find(hash);
+      WHALE_DCHECK(found != keys_.end());
       if (--found->second.calls == 0) keys_.erase(found);
     }
   }
