@@ -18,7 +18,7 @@ class PagesTest(unittest.TestCase):
 
     def test_commands_have_prompts_and_waits_have_limits(self) -> None:
         for name, lines in BLOCKS.items():
-            if name.startswith(("recovery#rehearse-it/", "deploy#size/")):  # a script, a formula
+            if manual.NOT_RUN.get(name) in ("a formula", "output"):
                 continue
             for command in manual.commands_of(lines):
                 if "--wait-whole" in command.text:
