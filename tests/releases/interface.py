@@ -188,6 +188,9 @@ def grpc(proto: Path) -> Iterator[str]:
 def symbols(library: str) -> Iterator[str]:
     for line in run("nm", "-D", "--defined-only", library).stdout.splitlines():
         yield "symbol " + line.split()[-1].decode()
+    # The loader reads these definitions. Only GNU's linkers also make a symbol of each.
+    versions = run("readelf", "--version-info", library).stdout.decode()
+    yield from (f"symbol {name}" for name in re.findall(r"Index: .* Name: (WHALE_\S+)", versions))
 
 
 def c_declarations(header: str) -> Iterator[str]:
