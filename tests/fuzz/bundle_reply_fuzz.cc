@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "client/core/core.h"
 #include "client/core/route/get_bundler.h"
 #include "common/check.h"
 #include "tests/fuzz/input.h"
