@@ -1,0 +1,342 @@
+/* One clock for each shard (requests.md, section 14): how long a TTL lasts
+   through restarts, stopped clocks, late records, failovers, learners and a
+   split. expiry.pml checks that replicas agree on what has expired.
+
+   One put is watched, and its TTL may be any. It ends early if the primary's
+   clock ever passes `allowed`: the clock at the put, plus the time since. A
+   fast tick stands for the 50 in which a correction of 2 % gains one.
+
+   There is one log, of which replica r has learned known[r] records. A restart
+   is one step, and the outage is the time until the next epoch.
+
+   Bounds: N, TICKS, CHANGES, RESTARTS, PAUSES. SET_BACK: the cluster has
+   started with a clock that is behind the log. AHEAD: the coordinator's clock
+   has jumped forward. LEARNERS and SPLIT add those. VERSION_16 is the rule of
+   earlier cluster versions, which holds only without PAUSES and OUTAGE.
+   Every other #ifdef is a rule broken on purpose. */
+#ifndef N
+#define N 2
+#endif
+#ifndef TICKS
+#define TICKS 3
+#endif
+#ifndef CHANGES
+#define CHANGES 2
+#endif
+#ifndef RESTARTS
+#define RESTARTS 2
+#endif
+#ifndef PAUSES
+#define PAUSES 0
+#endif
+
+#define L (CHANGES + TICKS + 5)
+#define NONE 255
+#define RECENT 1 /* a put needs no time record if the last is no older */
+#define MAXIMUM(a, b) ((a) > (b) -> (a) : (b))
+#define EACH(r) for (r : 0 .. N - 1)
+
+/* The log: the ordered time and its lag, as of each record. */
+byte ordered[L], lag[L], length;
+byte put_at = NONE;
+byte start; /* T */
+#define ORDERED ordered[length - 1]
+
+byte told;      /* the coordinator's clock */
+byte server[N]; /* follows it */
+byte count[N];  /* the shard's clock at this replica */
+bit runs[N];    /* the replica has one */
+bit member[N];
+byte known[N];
+byte primary;
+
+mtype = { WHOLE, COPIES, HAS_TIME, SERVES };
+mtype split = WHOLE; /* from COPIES on, the replicas are the child's */
+byte parent;         /* the parent's clock */
+#define IS_SERVING (primary != NONE && (split == WHOLE || split == SERVES))
+
+byte ticks, changes, restarts, pauses;
+bit has_put, has_swept, was_fast;
+
+/* Ghosts. `due` is the least that the primary's clock must show. */
+byte allowed = NONE, due;
+bit clocks_may_lag; /* a server's, behind the coordinator's */
+
+hidden byte i, gain, lacking, any;
+
+inline append(time) {
+  assert(length == 0 || time >= ORDERED); /* no expired key returns */
+  ordered[length] = time;
+  lag[length] = (server[primary] > time -> server[primary] - time : 0);
+  length++;
+  known[primary] = length
+}
+
+inline forget(r) { runs[r] = 0; count[r] = 0 }
+
+inline cut_at(end) {
+  do
+  :: length > end -> length--; ordered[length] = 0; lag[length] = 0
+  :: else -> break
+  od;
+  EACH(i) { known[i] = (known[i] > length -> length : known[i]) }
+}
+
+inline find_lacking() {
+  lacking = 0;
+  EACH(i) { lacking = lacking || (member[i] && known[i] < length) }
+}
+
+inline learn(r) {
+  if
+#ifdef VERSION_16
+  :: true -> count[r] = MAXIMUM(count[r], ordered[known[r]]); runs[r] = 1
+#else
+  /* A record of an earlier epoch may be days old. */
+  :: runs[r] || known[r] >= start ->
+     if
+#ifdef ONLY_TIME_RECORDS
+     :: known[r] == put_at
+#endif
+#ifdef OLD_BACKUP
+     :: r == 1 && count[r] > ordered[known[r]]
+#endif
+     :: else -> count[r] = ordered[known[r]]; runs[r] = 1
+     fi
+  :: else
+#endif
+  fi;
+  known[r]++
+}
+
+/* The clocks of `stopped` stand still, and `deaf` misses its directives. */
+inline tick(fast, stopped, deaf) {
+  ticks++;
+  told++;
+  EACH(i) {
+    if
+    :: i != stopped ->
+       gain = fast && i != deaf && server[i] + 1 < told;
+#ifdef SAVED_UP
+       gain = gain * (told - server[i] - 1);
+#endif
+       server[i] = server[i] + 1 + gain;
+#if defined(CORRECTIONS_ADD)
+       gain = gain + (fast && count[i] + 1 + gain < server[i]);
+#elif !defined(VERSION_16)
+       gain = fast && count[i] + 1 < server[i];
+#endif
+       count[i] = (count[i] > 0 -> count[i] + 1 + gain : 0)
+    :: else
+    fi
+  }
+  parent = (split == COPIES -> parent + 1 : 0);
+  allowed = (allowed == NONE -> NONE : allowed + 1 + fast);
+  /* Time is lost only while a record is late, or a clock stands still. */
+  find_lacking();
+  due = (due > 0 && !lacking && stopped == NONE -> due + 1 : due);
+#if defined(VERSION_16) && defined(SET_BACK) && !defined(LEAD_NOT_RECORDED)
+  if
+  :: primary != NONE ->
+     append(count[primary]);
+     EACH(i) {
+       do
+       :: known[i] < length -> learn(i)
+       :: else -> break
+       od
+     }
+  :: else
+  fi;
+#endif
+  skip
+}
+
+inline take_clock(p) {
+  any = 0;
+  EACH(i) { any = any || (member[i] && runs[i]) }
+  if
+  :: !any -> /* all were down at once */
+     due = 0;
+     allowed = (clocks_may_lag -> NONE : allowed)
+  :: else
+  fi;
+#ifdef VERSION_16
+  EACH(i) {
+    count[i] = MAXIMUM(MAXIMUM(count[i], server[i]), ordered[known[i] - 1])
+  }
+#else
+#ifndef NO_ADVANCE
+  EACH(i) {
+    if
+#ifdef ADVANCE_WITHOUT_LOG
+    :: member[i] && runs[i] ->
+#else
+    :: member[i] && runs[i] && (put_at == NONE || known[i] > put_at) ->
+#endif
+       count[p] = MAXIMUM(count[p], count[i])
+    :: else
+    fi
+  }
+#endif
+#ifdef LAG_FORGOTTEN
+  count[p] = (any -> count[p] : server[p]);
+#else
+  count[p] = (any -> count[p] : server[p] - lag[length - 1]);
+#endif
+  count[p] = MAXIMUM(count[p], ORDERED);
+  append(count[p]);
+#endif
+  runs[p] = 1
+}
+
+inline begin_epoch(p) {
+  changes++;
+  primary = p;
+  find_lacking();
+  if /* the child takes over once all of its members have the time */
+  :: split == HAS_TIME && !lacking -> split = SERVES
+  :: else
+  fi;
+  cut_at(known[p]);
+  start = length;
+  if
+  :: put_at != NONE && put_at >= length -> put_at = NONE; allowed = NONE
+  :: else
+  fi;
+  EACH(i) { /* learners join with their copy */
+    known[i] = (member[i] -> known[i] : length);
+    member[i] = 1
+  }
+  if
+  :: IS_SERVING -> take_clock(p)
+  :: else -> forget(p)
+  fi
+}
+
+#if defined(VERSION_16) && !defined(OUTAGE)
+#define TIME_PASSES (ticks < TICKS && primary != NONE)
+#else
+#define TIME_PASSES (ticks < TICKS)
+#endif
+
+proctype Replica(byte r) {
+  do
+  :: d_step { member[r] && known[r] < length -> learn(r) }
+  :: d_step { /* it starts with the time of a running server */
+       restarts < RESTARTS ->
+       restarts++;
+       forget(r);
+       server[r] = server[(r + 1) % N];
+       primary = (member[r] -> NONE : primary)
+     }
+  :: d_step {
+       changes < CHANGES && member[r] &&
+       (split != HAS_TIME || known[r] == length) -> begin_epoch(r)
+     }
+  :: d_step {
+       TIME_PASSES && pauses < PAUSES ->
+       pauses++;
+       clocks_may_lag = 1;
+       tick(0, r, NONE)
+     }
+#if defined(AHEAD) && (!defined(VERSION_16) || defined(CLOCKS_APART))
+  :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, r) }
+#endif
+#ifdef LEARNERS
+  :: d_step {
+       member[r] && primary != NONE && primary != r ->
+       member[r] = 0;
+#ifndef LEARNER_KEEPS_CLOCK
+       forget(r)
+#endif
+     }
+#endif
+  od
+}
+
+proctype Shard() {
+  do
+  :: d_step { TIME_PASSES -> tick(0, NONE, NONE) }
+#ifdef AHEAD
+  :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, NONE) }
+#endif
+  :: d_step {
+       IS_SERVING && !has_put ->
+       has_put = 1;
+       if
+       :: count[primary] > ORDERED + RECENT -> append(count[primary])
+       :: else
+       fi;
+       put_at = length;
+       allowed = count[primary];
+       due = (due > ORDERED -> ORDERED : due);
+       ordered[length] = ORDERED;
+       lag[length] = lag[length - 1];
+       length++;
+       known[primary] = length
+     }
+  :: d_step { /* another key is due */
+       IS_SERVING && !has_swept && count[primary] > ORDERED ->
+       has_swept = 1;
+       append(count[primary])
+     }
+#ifdef SPLIT
+  :: d_step { /* the child has the key, and a time from the parent's log */
+       IS_SERVING && split == WHOLE && put_at != NONE ->
+       split = COPIES;
+       parent = count[primary];
+       ordered[0] = ORDERED;
+       cut_at(1);
+       start = 1;
+       EACH(i) { count[i] = server[i]; runs[i] = member[i] }
+       put_at = 0
+     }
+#ifdef CHILD_ORDERS_TIME
+  :: d_step {
+       split == COPIES && primary != NONE && count[primary] > ORDERED ->
+       append(count[primary])
+     }
+#endif
+  :: d_step {
+       split == COPIES && primary != NONE ->
+       split = HAS_TIME;
+#ifdef SPLIT_ONLY_FORWARD
+       parent = MAXIMUM(parent, count[primary]);
+#endif
+       count[primary] = MAXIMUM(parent, ORDERED);
+       runs[primary] = 1;
+       parent = 0;
+       append(count[primary])
+     }
+#endif
+  :: IS_SERVING && count[primary] > allowed -> assert(false) /* ends early */
+#ifndef VERSION_16
+  :: IS_SERVING && count[primary] < due -> assert(false) /* ends too late */
+#endif
+  od
+}
+
+init {
+  atomic {
+    told = 10;
+    ordered[0] = 10;
+#ifdef SET_BACK
+    ordered[0] = 20;
+#endif
+    length = 1;
+    due = ORDERED;
+    EACH(i) {
+      server[i] = told;
+      count[i] = ORDERED;
+      runs[i] = 1;
+      member[i] = 1;
+      known[i] = 1;
+      run Replica(i)
+    }
+#ifdef AHEAD
+    told = 30;
+    clocks_may_lag = 1;
+#endif
+    run Shard()
+  }
+}
