@@ -112,8 +112,14 @@ void Committer::Release() {
 }
 
 bool Committer::HasCopies(Lsn lsn) const {
-  return replicated_.CopiesOf(lsn + 1) >=
-         std::min<size_t>(options_.mirrors, options_.backups) + 1;
+  // A member that has just joined may be missing records below A, and counts
+  // for min_replicas all the same.
+  const bool is_delivered = replicated_.CopiesOf(lsn + 1, [](size_t) {
+    return true;
+  }) > options_.backups || Planted("retry-skips-new-member");
+  return is_delivered &&
+         replicated_.CopiesOf(lsn + 1) >=
+             std::min<size_t>(options_.mirrors, options_.backups) + 1;
 }
 
 }  // namespace whale::primary

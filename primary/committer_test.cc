@@ -202,6 +202,17 @@ TEST_F(CommitterTest, ARetryFromAnEarlierEpochWaitsForAsManyCopies) {
   EXPECT_THAT(Advance(), ElementsAre(lsn.value()));
 }
 
+TEST_F(CommitterTest, ARetryFromAnEarlierEpochWaitsForANewMember) {
+  const Lsn lsn = Append("k", "v");
+  Begin();
+  committer_->SetStart(/*backup=*/1, lsn, lsn);  // its copy ends before it
+  Wait(lsn, /*full_durability=*/false, ReplyKind::kEarlierWrite);
+  EXPECT_THAT(Advance(), IsEmpty());
+  Append("k", "later");
+  Deliver(1);
+  EXPECT_THAT(Advance(), ElementsAre(lsn.value()));
+}
+
 TEST_F(CommitterTest, WhatStillWaitsWhenTheEpochEndsIsAbandonedOnce) {
   Begin();
   const Lsn lsn = Append("k", "v");

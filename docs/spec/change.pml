@@ -14,7 +14,8 @@
    looked at. Without it, as a property of every state: whoever may serve would
    answer nothing that is too old and nothing that is not committed. READS adds
    a reader that takes its steps one by one, CONFIRM one at a primary without a
-   lease. RELEASE lets one former member free its log at any time.
+   lease. RELEASE lets one former member free its log at any time. PREFERRED
+   names a replica that leads if it can.
    Every other #ifdef is a rule broken on purpose.
 
    Scratch variables are hidden, so they are no part of a state; each is set
@@ -66,7 +67,7 @@ byte late[N], late_at[N]; /* in flight from a primary that "has stopped" */
 #endif
 
 /* The configuration store, and what has been used up of the bounds. */
-byte members[EPOCHS + 1], survivors[EPOCHS + 1], mirrors[EPOCHS + 1];
+byte members[EPOCHS + 1], mirrors[EPOCHS + 1];
 byte primary[EPOCHS + 1], A[EPOCHS + 1], T[EPOCHS + 1];
 byte stored, reserved;
 byte crashes, restarts, damages;
@@ -142,6 +143,12 @@ hidden byte x, y, best, holes, at, from, w;
   (IN(s, members[epoch_of[r]]) && tag[AT(s, i)] == tag[AT(r, i)] && \
    durable[s] > (i))
 
+/* Primary r knows that every backup has record i. */
+#define DELIVERED_TO(r, s, i) \
+  ((r) == (s) || !IN(s, members[epoch_of[r]]) || flushed[(r) * N + (s)] > (i))
+#define DELIVERED(r, i) \
+  (DELIVERED_TO(r, 0, i) && DELIVERED_TO(r, 1, i) && DELIVERED_TO(r, 2, i))
+
 /* Reads. The newest version of key k at r below watermark wm; 0: absent. */
 #define HIT(r, k, i, wm) \
   ((wm) > (i) && tag[AT(r, i)] != 0 && KEY(tag[AT(r, i)]) == (k))
@@ -187,10 +194,8 @@ inline acknowledge(r, i) {
   assert(IN_FORCE(epoch_of[r]) <= MIRRORS || /* too few members to keep the promise */
          ON_POOL(0, i, y) + ON_POOL(1, i, y) + ON_POOL(2, i, y) + damages +
            freed > MIRRORS);
-  /* The retry of a write of an earlier epoch does not wait for new members. */
   assert(HAS(r, 0, i) + HAS(r, 1, i) + HAS(r, 2, i) + damages + freed >=
-         (i < A[epoch_of[r]] -> MINIMUM(MIN_REPLICAS, COUNT(survivors[epoch_of[r]]))
-                             : IN_FORCE(epoch_of[r])));
+         IN_FORCE(epoch_of[r]));
   acknowledged[y & 3] = 1
 }
 
@@ -307,22 +312,11 @@ proctype Replica(byte r) {
        :: else
        fi
      }
-  :: atomic { /* the primary fetches what it lacks below T */
-       ACTING(r) && announced[r] < T[epoch_of[r]] &&
-       VALUE_IN(epoch_of[r], announced[r]) ->
-       at = announced[r];
-       from = (GIVES(0, epoch_of[r], at) -> 0 : (GIVES(1, epoch_of[r], at) -> 1 : 2));
-       tag[AT(r, at)] = tag[AT(from, at)];
-       value[r] = value[r] | BIT(at);
-       announced[r]++
-     }
   :: atomic { /* commit */
        ACTING(r) && committed[r] < announced[r] &&
        committed[r] < durable[r] &&
        (committed[r] < A[epoch_of[r]] || IN(committed[r], value[r])) &&
-       (r == 0 || !IN(0, members[epoch_of[r]]) || flushed[r * N + 0] > committed[r]) &&
-       (r == 1 || !IN(1, members[epoch_of[r]]) || flushed[r * N + 1] > committed[r]) &&
-       (r == 2 || !IN(2, members[epoch_of[r]]) || flushed[r * N + 2] > committed[r]) ->
+       DELIVERED(r, committed[r]) ->
        at = committed[r];
        x = epoch_of[r] + 1; /* no later configuration has cut it away */
        do
@@ -343,6 +337,9 @@ proctype Replica(byte r) {
        fi;
        if
        :: at == NONE
+#ifndef RETRY_SKIPS_NEW_MEMBER
+       :: at != NONE && !DELIVERED(r, at)
+#endif
 #ifndef RETRY_ACKNOWLEDGED_AT_ONCE
        :: at != NONE && at < A[epoch_of[r]] &&
           COPIES_IN(epoch_of[r], at) < MINIMUM(MIRRORS + 1, COUNT(members[epoch_of[r]]))
@@ -439,6 +436,12 @@ proctype Replica(byte r) {
 #define REPORTED_VALUE(s, i) (REPORTED(s, i) && IN(i, value[s]))
 #define SOME_VALUE(i) \
   (REPORTED_VALUE(0, i) || REPORTED_VALUE(1, i) || REPORTED_VALUE(2, i))
+/* A restarted primary keeps only what a member that kept running has, too. */
+#define KEPT_RUNNING(s) (IN(s, chosen) && epoch_of[s] > 0)
+#define RUNS_WITH(s, i) (KEPT_RUNNING(s) && report[s] > (i))
+#define MAY_STAY(i)                                         \
+  (RUNS_WITH(0, i) || RUNS_WITH(1, i) || RUNS_WITH(2, i) || \
+   !(KEPT_RUNNING(0) || KEPT_RUNNING(1) || KEPT_RUNNING(2)))
 #define SAME_AT(s, u, i) \
   (!REPORTED(s, i) || !REPORTED(u, i) || announced[s] <= (i) || \
    announced[u] <= (i) || tag[AT(s, i)] == tag[AT(u, i)])
@@ -498,15 +501,6 @@ inline cut() {
      x++
   :: else -> break
   od;
-  end = start;
-  do
-#ifdef CUT_AT_GREATEST
-  :: end < L && (REPORTED(0, end) || REPORTED(1, end) || REPORTED(2, end)) -> end++
-#else
-  :: end < L && SOME_VALUE(end) -> end++
-#endif
-  :: else -> break
-  od;
   best = 255;
   y = 0;
   w = 0;
@@ -518,7 +512,7 @@ inline cut() {
         holes = 0;
         x = 0;
         do
-        :: x < end ->
+        :: x < start ->
            if
            :: REPORTED_VALUE(from, x)
            :: else -> holes++
@@ -528,6 +522,9 @@ inline cut() {
         od;
         if
         :: holes < best -> best = holes; y = from
+#ifdef PREFERRED
+        :: holes == best && from == PREFERRED -> y = from
+#endif
         :: else
         fi
      :: else
@@ -535,8 +532,16 @@ inline cut() {
      w++
   :: else -> break
   od;
+  end = start;
+  do
+#ifdef CUT_AT_GREATEST
+  :: end < L && (REPORTED(0, end) || REPORTED(1, end) || REPORTED(2, end)) -> end++
+#else
+  :: end < L && REPORTED_VALUE(y, end) && MAY_STAY(end) -> end++
+#endif
+  :: else -> break
+  od;
   members[epoch] = chosen | learners;
-  survivors[epoch] = chosen;
   primary[epoch] = y;
   A[epoch] = start;
   T[epoch] = end;
@@ -854,7 +859,6 @@ init {
     :: else -> break
     od;
     members[1] = ALL;
-    survivors[1] = ALL;
     mirrors[1] = (MIRRORS > 0 -> BIT(1) : 0);
     stored = 1;
     reserved = 1;

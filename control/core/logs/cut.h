@@ -54,7 +54,8 @@ struct CutRules {
 // its values: records from there on that only others have are not committed. If
 // nobody has all values below A, the first member that has all that anybody has
 // leads. If each lacks what another has, the one that lacks least leads, and
-// members that have what it lacks are excluded.
+// members that have what it lacks are excluded. If the primary has restarted,
+// T is at most what one of the members that kept running has announced.
 //
 // Errors: kFailedPrecondition: too few are left. The message says which, why
 // and what to do.
