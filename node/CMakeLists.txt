@@ -6,7 +6,7 @@ whale_library(whale_node
           roles/backup_channel.cc roles/backup_reads.cc roles/backup_role.cc
           roles/backup_segments.cc roles/chain_sender.cc roles/copy_source.cc
           roles/epoch_confirm.cc roles/read_gate.cc roles/leases/peer_leases.cc roles/stalled_backups.cc
-          roles/late_writes.cc
+          roles/late_writes.cc roles/primary_clock.cc
           roles/landing.cc roles/learner_role.cc roles/log_reads.cc roles/primary_lists.cc roles/primary_reads.cc
           roles/primary_role.cc roles/primary_route.cc roles/primary_segments.cc roles/primary_writes.cc
           roles/progress_sender.cc roles/refill.cc roles/settled_copier.cc roles/value_offers.cc

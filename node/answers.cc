@@ -96,7 +96,7 @@ wire::Reply Answers::MakeFound(fabric::ConnectionId connection, uint64_t tag,
   reply.version = logstore::VersionOf(record);
   reply.lsn = seen.value();
   if (const uint64_t expiry = logstore::ExpiryOf(record); expiry != 0) {
-    const uint64_t now_ms = time_->ClockMs(runtime_->ClusterNowMs());
+    const uint64_t now_ms = clock_->NowMs(runtime_->TurnMoment());
     reply.lifetime_ms = expiry > now_ms ? expiry - now_ms : 1;
     wire::SetExpiresAt(kClusterTimeBeginsMs + expiry, &reply);
   }
@@ -215,7 +215,7 @@ wire::Reply Answers::MakeLogReply(uint64_t tag, Lsn committed) const {
   reply.version = committed.value() - 1;
   reply.lsn = committed.value();
   // With it, the client converts the expiry times in the records.
-  reply.lifetime_ms = time_->ClockMs(runtime_->ClusterNowMs());
+  reply.lifetime_ms = clock_->NowMs(runtime_->TurnMoment());
   return reply;
 }
 

@@ -14,19 +14,19 @@
 #include "node/runtime.h"
 #include "primary/reply_queue.h"
 #include "proto/wire.h"
-#include "replica/shard_time.h"
+#include "replica/shard_clock.h"
 
 namespace whale::node {
 
 class Answers {
  public:
   Answers(Runtime* runtime, ClientPort* clients, ClientValues* values,
-          ShardId shard, const replica::ShardTime* time)
+          ShardId shard, const replica::ShardClock* clock)
       : runtime_(runtime),
         clients_(clients),
         values_(values),
         shard_(shard),
-        time_(time) {}
+        clock_(clock) {}
 
   // The epoch that replies carry.
   void set_epoch(Epoch epoch) { epoch_ = epoch; }
@@ -119,7 +119,7 @@ class Answers {
   ClientPort* const clients_;
   ClientValues* const values_;
   const ShardId shard_;
-  const replica::ShardTime* const time_;
+  const replica::ShardClock* const clock_;
   Epoch epoch_;
   uint64_t long_read_bytes_ = 0;
   uint64_t bundled_gets_ = 0;

@@ -18,6 +18,7 @@
 #include "node/link_load/link_load.h"
 #include "node/options.h"
 #include "node/page_buffer.h"
+#include "replica/shard_clock.h"
 #include "tickets/keys.h"
 
 namespace whale::node {
@@ -66,6 +67,13 @@ struct Runtime {
   // The cluster's time; 0 until the coordinator has told it.
   uint64_t ClusterNowMs() const {
     return cluster_clock.is_set() ? cluster_clock.NowMs(now_ns) : 0;
+  }
+
+  replica::Moment TurnMoment() const { return {now_ns, ClusterNowMs()}; }
+  // Not before anything that has arrived in this turn, even after a pause.
+  replica::Moment ReadMoment() const {
+    const int64_t read_ns = clock->NowNs();
+    return {read_ns, cluster_clock.is_set() ? cluster_clock.NowMs(read_ns) : 0};
   }
 
   // Values of clients that were copied in this turn.

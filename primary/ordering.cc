@@ -22,8 +22,8 @@ namespace {
 using logstore::RecordType;
 using logstore::SessionTable;
 
-// A put with a TTL follows a time record that is at most this old. If the clock
-// is set back later, the shard's clock runs on from that record.
+// A put with a TTL follows a time record that is at most this old. The backups'
+// clocks run on from that record, so a failover may lose as much time.
 constexpr uint64_t kRecentTimeMs = 250;
 
 }  // namespace
@@ -402,9 +402,15 @@ bool Ordering::OrderTime() {
   if (now_ms <= state_->time.ordered_ms() || now_ms > logstore::kMaxExpiry) {
     return false;
   }
-  time_is_awaited_ = !Admit(logstore::RecordBytes(0, 0));
-  if (time_is_awaited_) return false;
-  AppendControl(RecordType::kTime, SessionId(), 0, {}, RequestNumber(now_ms));
+  time_is_awaited_ = !RecordTime({now_ms, effects_->LagMs()});
+  return !time_is_awaited_;
+}
+
+bool Ordering::RecordTime(replica::ShardTime::Stamp stamp) {
+  WHALE_CHECK(stamp.time_ms >= state_->time.ordered_ms());
+  if (!Admit(logstore::RecordBytes(0, 0))) return false;
+  AppendControl(RecordType::kTime, SessionId(stamp.lag_ms), 0, {},
+                RequestNumber(stamp.time_ms));
   return true;
 }
 

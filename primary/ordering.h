@@ -41,8 +41,10 @@ class OrderingEffects {
   // Whether the log of some member may have a missing record in the place of
   // this value, which is below T, and nothing that settles it yet.
   virtual bool OthersMayLack(Lsn lsn) const = 0;
-  // The shard's clock (replica::ShardTime); 0 while no write is taken.
+  // The shard's clock (replica::ShardClock); 0 while no write is taken.
   virtual uint64_t NowMs() const = 0;
+  // See replica::ShardTime::Stamp.
+  virtual uint64_t LagMs() const { return 0; }
   // A request came again, and was recognised. For metrics.
   virtual void OnRetry() {}
   // A write has begun to wait. For metrics.
@@ -96,8 +98,6 @@ class Ordering {
   // one or a newer one. `must_fit`: the limit for puts applies.
   enum class Imported : uint8_t { kDone, kLater, kNoSpace };
   Imported Import(const logstore::RecordHeader& record, bool must_fit);
-  // Makes the ordered time reach the parent's. False: no room just now.
-  bool ImportTime(uint64_t time_ms);
 
   // Deletes the key of an applied record. Returns false if there is no room
   // just now, or if the record is not the key's newest one.
@@ -110,6 +110,9 @@ class Ordering {
   // Orders a time record if the clock is ahead of the shard's time. False if it
   // is not, or if there is no room just now.
   bool OrderTime();
+  // Orders this time record. False if there is no room just now. REQUIRES: it
+  // is not before the ordered time.
+  bool RecordTime(replica::ShardTime::Stamp stamp);
   // Takes up deferred writes as far as they can go now. Refuses those for which
   // live data leaves no room.
   void RetryDeferred();

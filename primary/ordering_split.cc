@@ -52,15 +52,4 @@ Ordering::Imported Ordering::Import(const logstore::RecordHeader& record,
   return Imported::kDone;
 }
 
-bool Ordering::ImportTime(uint64_t time_ms) {
-  if (time_ms <= state_->time.ordered_ms() || time_ms > logstore::kMaxExpiry ||
-      Planted("split-time-low")) {
-    return true;
-  }
-  if (!Admit(logstore::RecordBytes(0, 0))) return false;
-  AppendControl(logstore::RecordType::kTime, SessionId(), 0, {},
-                RequestNumber(time_ms));
-  return true;
-}
-
 }  // namespace whale::primary

@@ -84,6 +84,16 @@ struct VolatileBackupReady {
 };
 static_assert(sizeof(VolatileBackupReady) == 144);
 
+// A kBackupReady from cluster version 17 on, if the backup has the shard's
+// clock (replica/shard_clock.h). Without volatile cells, their grant is all
+// zeros.
+struct TimedBackupReady {
+  VolatileBackupReady untimed;
+  uint64_t count_ms;
+  uint64_t announced;  // LSN: the count is right for the keys below it
+};
+static_assert(sizeof(TimedBackupReady) == 160);
+
 struct PrimaryReady {
   PeerHeader header;
   BufferGrant commit_cells;
@@ -210,7 +220,7 @@ struct Range {
   BufferGrant records;  // length 0: none
   uint64_t lag_bytes;   // of the replicated run, after `next`
   uint64_t end;         // not 0: the copy is complete; see proto::SplitCopy
-  uint64_t time_ms;     // the parent's clock
+  uint64_t time_ms;     // the parent's clock with `end`, else its time or 0
   uint32_t checksum;    // CRC-32C of the records
   RangeResult result;
 };

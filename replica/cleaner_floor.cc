@@ -94,7 +94,7 @@ std::optional<Cleaner::Notes> Cleaner::WriteNotes(uint64_t floor) {
   };
   const uint64_t time_ms = state_->time.committed_ms();
   if (time_ms != 0 && !Planted("time-forgotten")) {
-    add(logstore::MakeTimeRecord(state_->shard, start, time_ms));
+    add(state_->time.Note(state_->shard, start));
   }
   state_->sessions.ForEach([&](SessionId session) {
     if (!has_room) return;

@@ -20,7 +20,7 @@ using logstore::RecordType;
 void Cleaner::ApplySettled(const RecordHeader& record) {
   const bool is_time = record.type == RecordType::kTime;
   if (is_time && !Planted("time-forgotten")) {
-    state_->time.LearnCommitted(record.request);
+    state_->time.LearnCommitted(record.request, record.session);
   }
   const bool is_session = record.type == RecordType::kSessionNote;
   if (is_time || is_session || record.type == RecordType::kAnswerNote) {

@@ -86,7 +86,7 @@ void ReplicaState::LearnAny(Lsn lsn, const RecordHeader& header, uint64_t hash,
       sessions.End(session, lsn);
       return;
     case RecordType::kTime:
-      time.Learn(lsn, header.request);
+      time.Learn(lsn, header.request, header.session);
       return;
     default:
       if (!logstore::IsKeyed(header)) return;

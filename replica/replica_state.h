@@ -32,6 +32,7 @@
 #include "replica/missing_values.h"
 #include "replica/pending_table.h"
 #include "replica/range_drop.h"
+#include "replica/shard_clock.h"
 #include "replica/shard_keys.h"
 #include "replica/shard_time.h"
 
@@ -92,6 +93,7 @@ struct ReplicaState {
   MissingValues missing;
   Lsn committed;  // the commit watermark known here
   ShardTime time;
+  ShardClock clock{&time};
   // No replica's floor may pass it; the primary says so. Never goes back.
   Lsn limit;
   // At a learner: settled records below an LSN are being copied from the

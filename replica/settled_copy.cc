@@ -47,8 +47,7 @@ class Buffer {
 bool AddSessions(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
                  Buffer* buffer) {
   if (at->after == 0 && state.time.committed_ms() != 0) {
-    buffer->Add(logstore::MakeTimeRecord(state.shard, below,
-                                         state.time.committed_ms()));
+    buffer->Add(state.time.Note(state.shard, below));
   }
   std::vector<SessionId> sessions;
   state.sessions.ForEach([&](SessionId session) {

@@ -130,7 +130,9 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
   if (!Passes(waiting)) return;
   if (verdict.awaits_time) {
     WantTime();
-    if (waiting.get.level == ReadLevel::kStale) {
+    // This server's clock may be ahead of the primary's.
+    if (waiting.get.level == ReadLevel::kStale &&
+        logstore::HasExpired(*verdict.record, parts_.MinMs())) {
       AnswerAbsent(waiting);
     } else {
       Refuse(waiting, wire::Result::kNotServing);

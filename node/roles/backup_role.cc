@@ -119,6 +119,10 @@ BackupRole::BackupRole(const ShardParts& parts,
   parts.state->Apply();
   parts.FollowTime();
   AnnounceSelf();
+  // No time record begins this epoch, and any count is right without TTLs.
+  if (parts.state->time.ordered_ms() == 0) {
+    parts.state->clock.Advance(parts.NowMs(), parts.runtime->TurnMoment());
+  }
   segments_.Turn();
 }
 
@@ -135,8 +139,8 @@ void BackupRole::AnnounceSelf() {
   const Runtime& runtime = *parts_.runtime;
   const uint32_t ring_slots = parts_.state->pool->geometry().ring_slots;
   constexpr uint64_t kPairBytes = 2 * logstore::kCellBytes;
-  wire::VolatileBackupReady message{};
-  wire::BackupReady& ready = message.ready;
+  wire::TimedBackupReady message{};
+  wire::BackupReady& ready = message.untimed.ready;
   ready.header = {.type = wire::PeerMessageType::kBackupReady,
                   .shard = parts_.state->shard.value(),
                   .epoch = epoch().value()};
@@ -149,14 +153,19 @@ void BackupRole::AnnounceSelf() {
   ready.delivery_cells = ToWire(runtime.GrantOf(
       area_.delivery_cells, logstore::kDeliveryCells * logstore::kCellBytes));
   ready.epoch_cells = ToWire(runtime.GrantOf(area_.epoch_cells, kPairBytes));
+  size_t bytes = sizeof(ready);
   if (volatile_cells_ != nullptr) {
-    message.volatile_cells =
+    message.untimed.volatile_cells =
         ToWire(volatile_cells_->GrantOf(parts_.state->shard));
+    bytes = sizeof(message.untimed);
   }
-  parts_.peers->Send(
-      configuration_.primary(),
-      std::as_bytes(std::span(&message, 1))
-          .first(volatile_cells_ != nullptr ? sizeof(message) : sizeof(ready)));
+  if (parts_.state->clock.is_shared() && parts_.state->clock.runs()) {
+    message.count_ms = parts_.MinMs();
+    message.announced = parts_.state->backup_log.announced().value();
+    bytes = sizeof(message);
+  }
+  parts_.peers->Send(configuration_.primary(),
+                     std::as_bytes(std::span(&message, 1)).first(bytes));
 
   const auto predecessor = configuration_.PredecessorOf(
       *configuration_.PositionOf(runtime.options.id));
@@ -305,6 +314,7 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
   pmem::PersistenceDomain& domain = state.pool->domain();
   const bool lags = domain.lags() && !Planted("not-given-to-disk");
   const Lsn begin = announcer_.announced();
+  bool sets_clock = false;
   const size_t count = announcer_.Announce(
       state.log, state.history,
       [&](const metadata_mcast::Announced& record) {
@@ -316,9 +326,13 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
         if (bytes > configuration_.by_value_max_bytes) {
           by_value_from_ = std::max(by_value_from_, record.lsn + bytes);
         }
+        if (replica::MaySetClock(record.header)) [[unlikely]] {
+          sets_clock = sets_clock || SetsClock(record.header);
+        }
         state.Learn(record.lsn, record.header, record.hash, record.by_value);
       },
       most, most_bytes);
+  if (sets_clock) state.clock.SetByLog(parts_.runtime->ReadMoment());
   if (lags && count > 0) {
     domain.WriteBack(area_.delivery_cells,
                      logstore::kDeliveryCells * logstore::kCellBytes);
@@ -340,6 +354,15 @@ size_t BackupRole::AnnounceUpTo(size_t most, uint64_t most_bytes) {
     chain_.ForgetSegmentsBelow(segment);
   }
   return count;
+}
+
+bool BackupRole::SetsClock(const logstore::RecordHeader& record) const {
+  const replica::ReplicaState& state = *parts_.state;
+  // A new epoch delivers again from the first hole on. And after a restart, a
+  // record of an earlier epoch would start a count that is days behind.
+  const Lsn first =
+      state.clock.runs() ? ring_complete_at_ : configuration_.start;
+  return Lsn(record.lsn) >= first && replica::SetsClock(record, state.log);
 }
 
 // The chain has no remote flush. A disk that lags has got them by GiveToDisk.

@@ -141,6 +141,7 @@ class BackupRole final : public Role {
   void TellDurableProgress();
   // Returns true if the disk has what a cell says that was not told yet.
   bool HasDurableProgress() const;
+  [[gnu::noinline]] bool SetsClock(const logstore::RecordHeader& record) const;
   WorkCookie Cookie(WorkKind kind, uint8_t index = 0) const;
 
   const ShardParts parts_;

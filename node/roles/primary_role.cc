@@ -140,17 +140,25 @@ bool PrimaryRole::OnMessage(ServerId from, std::span<const std::byte> message) {
 
 bool PrimaryRole::OnBackupReady(ServerId from,
                                 std::span<const std::byte> message) {
-  wire::VolatileBackupReady longer{};
+  wire::TimedBackupReady timed{};
+  wire::VolatileBackupReady& longer = timed.untimed;
   const wire::BackupReady& ready = longer.ready;
   const bool is_known =
       ReadMessage(message, &longer.ready) ||
       (parts_.runtime->options.versions.Has(kVersion12) &&
        ReadMessage(message, &longer) &&
-       CoversCells(longer.volatile_cells, logstore::kDeliveryCells));
+       CoversCells(longer.volatile_cells, logstore::kDeliveryCells)) ||
+      (parts_.runtime->options.versions.Has(kVersion17) &&
+       ReadMessage(message, &timed) &&
+       (longer.volatile_cells.length_bytes == 0 ||
+        CoversCells(longer.volatile_cells, logstore::kDeliveryCells)));
   BackupChannel* backup = Find(from);
   if (backup == nullptr || !is_known ||
       !backup->OnReady(ready, longer.volatile_cells)) {
     return false;
+  }
+  if (timed.count_ms != 0) {
+    writes_.clock().OnBackupCount(timed.count_ms, Lsn(timed.announced));
   }
   const Lsn start(ready.deliver_from);
   writes_.committer().SetStart(backup - backups_.data(), Lsn(ready.durable),

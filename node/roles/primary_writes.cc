@@ -54,7 +54,9 @@ PrimaryWrites::PrimaryWrites(const ShardParts& parts,
 
 bool PrimaryWrites::Begin() {
   if (is_open_) return false;
-  is_open_ = ordering_.BeginEpoch(committed_start_);
+  if (!has_first_record_)
+    has_first_record_ = ordering_.BeginEpoch(committed_start_);
+  is_open_ = has_first_record_ && clock_.Begin();
   return is_open_;
 }
 
@@ -113,6 +115,7 @@ WHALE_INLINE void PrimaryWrites::Take(const ClientRequest& request,
         Refuse(write, wire::Result::kUnavailable, wire::Reason::kStarting);
         return;
       }
+      clock_.BeforeTtl();
       ++counters.compares;
       // Without a request number, nobody has checked whose session it names.
       if (header.request == 0) write.session = SessionId();
@@ -140,6 +143,7 @@ WHALE_INLINE void PrimaryWrites::Submit(const primary::Write& write) {
     return;
   }
   parts_.state->sessions.Touch(write.session, parts_.runtime->now_ns);
+  if (write.lifetime_ms != 0) clock_.BeforeTtl();
   gate_.Submit(write);
   window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
 }
@@ -223,12 +227,7 @@ void PrimaryWrites::SetPaced(bool is_paced) {
 // ahead is known only from the log after a restart.
 bool PrimaryWrites::WantsTime() const {
   const replica::ReplicaState& state = *parts_.state;
-  // A member that restarts takes the shard's lead from the last time record.
-  // If that were old, the member would later grant TTLs that end too early.
-  if (parts_.NowMs() >= parts_.runtime->ClusterNowMs() + kFarAheadMs &&
-      !Planted("lead-not-recorded")) {
-    return true;
-  }
+  if (state.clock.NeedsRecords(parts_.runtime->TurnMoment())) return true;
   if (state.live.total().expiring == 0) return false;
   if (parts_.ClockAheadMs() >= kFarAheadMs) return true;
   // Sweeps do not see when missing values expire.
@@ -310,8 +309,6 @@ bool PrimaryWrites::OthersMayLack(Lsn lsn) const {
                        return value.lsn() == lsn.value();
                      });
 }
-
-uint64_t PrimaryWrites::NowMs() const { return is_open_ ? parts_.NowMs() : 0; }
 
 inline uint32_t PrimaryWrites::CopiesOf(Lsn lsn) const {
   // A committed record that went by value is everywhere. So are settled

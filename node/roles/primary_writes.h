@@ -13,6 +13,7 @@
 #include "node/client_port.h"
 #include "node/configuration.h"
 #include "node/roles/backup_channel.h"
+#include "node/roles/primary_clock.h"
 #include "node/roles/primary_reads.h"
 #include "node/roles/shard_parts.h"
 #include "primary/committer.h"
@@ -38,7 +39,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   // Begins the epoch with its first record, unless that was done. Returns true
   // if it was done just now. REQUIRES: all backups are ready.
   bool Begin();
-  // Returns true if writes are taken: the epoch has its first record.
+  // Returns true if writes are taken: the epoch has its first record, and the
+  // primary has the clock.
   bool is_open() const { return is_open_; }
 
   // Takes up waiting writes, and ends sessions whose lease is over. Returns
@@ -53,6 +55,7 @@ class PrimaryWrites final : private primary::OrderingEffects,
   primary::Ordering& ordering() { return ordering_; }
   const primary::Ordering& ordering() const { return ordering_; }
   primary::WriteGate& gate() { return gate_; }
+  PrimaryClock& clock() { return clock_; }
   // The most bytes that were committed and not replicated, in this epoch.
   uint64_t window_high_water_bytes() const { return window_high_water_; }
 
@@ -81,7 +84,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   void Refuse(const primary::Write& write, wire::Result result,
               wire::Reason reason) override;
   bool OthersMayLack(Lsn lsn) const override;
-  uint64_t NowMs() const override;
+  uint64_t NowMs() const override { return clock_.NowMs(); }
+  uint64_t LagMs() const override { return clock_.LagMs(); }
   // primary::CommitEffects
   void Answer(const primary::WaitingReply& reply) override;
 
@@ -95,7 +99,9 @@ class PrimaryWrites final : private primary::OrderingEffects,
   primary::Committer committer_;
   primary::Ordering ordering_;
   primary::WriteGate gate_;
+  PrimaryClock clock_{parts_, &ordering_};
   bool is_paced_ = false;  // counted in LinkLoad::paced_shards
+  bool has_first_record_ = false;
   bool is_open_ = false;
   int64_t session_scan_at_ns_ = 0;
   int64_t time_at_ns_ = 0;

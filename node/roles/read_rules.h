@@ -44,7 +44,8 @@ struct ReadVerdict : replica::Visible {
   const bool has_expired =
       expiry != 0 && expiry <= std::max(parts.NowMs(), state.time.ordered_ms());
   if (has_expired &&
-      (expiry <= state.time.committed_ms() || level == ReadLevel::kStale)) {
+      (expiry <= state.time.committed_ms() ||
+       (level == ReadLevel::kStale && expiry <= parts.MinMs()))) {
     return {{.kind = Kind::kAbsent}};
   }
   return {{.kind = Kind::kHere, .record = record}, has_expired};

@@ -48,9 +48,9 @@ struct ShardParts {
   const proto::ShardDirective* wanted;  // the newest
 
   // The clock by which the shard's keys expire; 0 while the time is not known.
-  uint64_t NowMs() const {
-    return state->time.ClockMs(runtime->ClusterNowMs());
-  }
+  uint64_t NowMs() const { return state->clock.NowMs(runtime->TurnMoment()); }
+  // Keys that expire up to then have had their TTL.
+  uint64_t MinMs() const { return state->clock.MinMs(runtime->TurnMoment()); }
   // How far that clock is ahead of the coordinator's.
   int64_t ClockAheadMs() const {
     if (!runtime->cluster_clock.is_set()) return 0;
@@ -60,7 +60,7 @@ struct ShardParts {
   // Members call it when they begin to serve, and then regularly.
   void FollowTime() const {
     runtime->cluster_clock.Use();
-    state->time.Follow(runtime->ClusterNowMs(), runtime->cluster_clock.jumps());
+    state->clock.Turn(runtime->TurnMoment(), runtime->cluster_clock.jumps());
   }
 };
 

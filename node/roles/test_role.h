@@ -22,7 +22,7 @@ class RoleTest : public ClientsTest {
 
   replica::ReplicaState state_{pool_.pool.get(), kShard};
   Peers peers_{&runtime_};
-  Answers answers_{&runtime_, &clients_, values_.get(), kShard, &state_.time};
+  Answers answers_{&runtime_, &clients_, values_.get(), kShard, &state_.clock};
   std::unique_ptr<Landing> landing_ =
       *Landing::Create(&fabric_, pool_.pool->geometry());
   BootClock clock_;

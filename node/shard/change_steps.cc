@@ -143,6 +143,7 @@ bool Replica::Activate() {
   }
   state_.keys = replica::ShardKeys(runtime_->pool->shard_counts(),
                                    runtime_->pool->geometry().key_tags, shard_);
+  state_.clock.BeginEpoch(runtime_->pool->version());
   answers_.set_epoch(epoch);
   gate_.OnActivated();
   if (*position == 0) {

@@ -183,6 +183,7 @@ void Replica::BeginCopy() {
   const Lsn keep = std::max(state_.log.begin(),
                             std::min(known_end(), state_.backup_log.durable()));
   state_.Discard(keep);
+  if (!Planted("learner-keeps-clock")) state_.clock.Forget();
   state_.history = history;
   durable_.BeginCopy(wanted_, state_);
   SetPhase(Phase::kLearning);

@@ -114,6 +114,10 @@ bool RangeImport::Append(const SplitParts& child,
 }
 
 bool RangeImport::AppendRecords(const SplitParts& child) {
+  PrimaryClock& clock = child.writes->clock();
+  // First, because the records may need the space of keys that have expired.
+  if (reply_.end == 0 && !clock.Import(reply_.time_ms, /*is_final=*/false))
+    return false;
   while (appended_bytes_ < records_.size()) {
     auto& record =
         *reinterpret_cast<logstore::RecordHeader*>(&records_[appended_bytes_]);
@@ -123,7 +127,7 @@ bool RangeImport::AppendRecords(const SplitParts& child) {
     if (!Append(child, record)) return false;
     appended_bytes_ += logstore::OwnBytes(record);
   }
-  return reply_.end == 0 || child.writes->ordering().ImportTime(reply_.time_ms);
+  return reply_.end == 0 || clock.Import(reply_.time_ms, /*is_final=*/true);
 }
 
 void RangeImport::FinishReply(const SplitParts& child) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -317,9 +318,11 @@ TEST_F(ContentionTest, GrantThatIsReadAfterAPauseDoesNotCount) {
   EXPECT_TRUE(next.believes());
 }
 
-// The parameter is the error of the coordinator's clock, in milliseconds.
-class WrongClockTest : public ContentionTest,
-                       public ::testing::WithParamInterface<int64_t> {
+// The parameters are the error of the coordinator's clock, in milliseconds, and
+// the cluster version.
+class WrongClockTest
+    : public ContentionTest,
+      public ::testing::WithParamInterface<std::tuple<int64_t, uint32_t>> {
  protected:
   static constexpr int64_t kTtlNs = 20 * kSecond;
   // 2 % of it are more than a holder leaves for differences between clocks.
@@ -331,6 +334,7 @@ class WrongClockTest : public ContentionTest,
     Prng random(1);
     UseShippedDefaults(random, &setup);
     setup.min_replicas = min_replicas;
+    setup.server_versions.newest = std::get<1>(GetParam());
     Form(1, setup);
     Run(3 * kSecond);
     // Without a coordinator, only clients that are connected continue.
@@ -344,7 +348,7 @@ class WrongClockTest : public ContentionTest,
     cluster_->network().CutLink(kCoordinatorNode, server);
     if (reports_too) cluster_->network().CutLink(server, kCoordinatorNode);
     cluster_->coordinator().Crash();
-    cluster_->coordinator().SetClockError(GetParam());
+    cluster_->coordinator().SetClockError(std::get<0>(GetParam()));
     cluster_->coordinator().Start();
     Run(kSilenceNs);
   }
@@ -374,15 +378,17 @@ class WrongClockTest : public ContentionTest,
 
   int64_t granted_ns_ = 0;
 };
-INSTANTIATE_TEST_SUITE_P(AheadAndBehind, WrongClockTest,
-                         ::testing::Values(120'000, -120'000));
+INSTANTIATE_TEST_SUITE_P(
+    AheadAndBehind, WrongClockTest,
+    ::testing::Combine(::testing::Values(120'000, -120'000),
+                       ::testing::Values(kVersion16, kVersion17)));
 
 TEST_P(WrongClockTest, CoordinatorReturns) {
   Begin(/*min_replicas=*/2);
   cluster_->coordinator().Crash();
   Run(kSilenceNs);
   Grant();
-  cluster_->coordinator().SetClockError(GetParam());
+  cluster_->coordinator().SetClockError(std::get<0>(GetParam()));
   cluster_->coordinator().Start();
   ExpectWholeTtl();
 }
@@ -441,7 +447,7 @@ TEST_P(WrongClockTest, MemberRestartsWhileTheShardLeadsGrantsAndFailsOver) {
   for (size_t i = 0; i < 3; ++i) cluster_->StartServer(i);
   Run(5 * kSecond);
   // The lead stays, even if the coordinator's clock then overtakes the shard's.
-  cluster_->coordinator().SetClockError(GetParam());
+  cluster_->coordinator().SetClockError(std::get<0>(GetParam()));
   Run(10 * kSecond);
   const uint32_t server = Primary();
   cluster_->StartServer(CrashPrimary());

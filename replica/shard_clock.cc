@@ -1,0 +1,133 @@
+#include "replica/shard_clock.h"
+
+#include <algorithm>
+
+#include "common/check.h"
+#include "common/planted_bug.h"
+#include "common/version.h"
+
+namespace whale::replica {
+namespace {
+
+constexpr int64_t kClockNsPerMs = 1'000'000;
+// A peer may send any number, and nanoseconds must not overflow.
+constexpr uint64_t kMaxCountMs = 2 * logstore::kMaxExpiry;
+// 2 %. A lock's holder leaves 3 %, of which the drift of machines takes one.
+constexpr int64_t kCorrectionDivisor = 50;
+// A recorded lag is taken to shrink by 1 %. The server's clock may itself have
+// gained 2 % since, and together they must stay within 3 %.
+constexpr uint64_t kLagDivisor = 100;
+// A count that is further behind the server's clock is not just late.
+constexpr uint64_t kMaxLateCountMs = 2000;
+
+}  // namespace
+
+bool SetsClock(const logstore::RecordHeader& record, const logstore::Log& log) {
+  using logstore::RecordType;
+  if (record.type == RecordType::kTime) return true;
+  if (Planted("clock-ignores-puts")) return false;
+  if (record.type != RecordType::kBatch) {
+    // A relocated record has an old TTL, and follows no recent time record.
+    return record.type != RecordType::kRelocated &&
+           logstore::ExpiryOf(record) != 0;
+  }
+  bool has_ttl = false;
+  logstore::ForEachMember(log.HeaderAt(Lsn(record.lsn)),
+                          [&](const logstore::RecordHeader& member) {
+                            has_ttl |= logstore::ExpiryOf(member) != 0;
+                          });
+  return has_ttl;
+}
+
+void ShardClock::BeginEpoch(uint32_t cluster_version) {
+  is_shared_ = cluster_version >= kVersion17 && !Planted("clock-per-member");
+  leads_ = false;
+}
+
+void ShardClock::Set(uint64_t time_ms, Moment now) {
+  count_ns_ = static_cast<int64_t>(std::min(time_ms, kMaxCountMs)) * kClockNsPerMs;
+  counted_at_ns_ = now.machine_ns;
+}
+
+void ShardClock::SetByLog(Moment now) {
+  WHALE_CHECK(!leads_);
+  Set(time_->ordered_ms(), now);
+}
+
+void ShardClock::Advance(uint64_t time_ms, Moment now) {
+  if (time_ms > CountMs(now)) Set(time_ms, now);
+}
+
+void ShardClock::Lead(Moment now) {
+  leads_ = true;
+  if (!is_shared_) return Set(lead_.ClockMs(now.server_ms), now);
+  // Before the first time record, no key depends on the count.
+  if (!runs() || time_->ordered_ms() == 0) Set(ByServerMs(now), now);
+  // The member whose count this is may be missing the last time record.
+  Advance(time_->ordered_ms(), now);
+}
+
+void ShardClock::Turn(Moment now, uint32_t jumps) {
+  // A turn's moment is older than one that was read within the turn.
+  if (now.server_ms == 0 || now.machine_ns < counted_at_ns_) return;
+  if (!is_shared_) lead_.Follow(time_->ordered_ms(), now.server_ms, jumps);
+  // The epoch may have begun before the server's clock was set.
+  if (leads_ && (!is_shared_ || !runs())) return Lead(now);
+  count_ns_ = CountNs(now);
+  counted_at_ns_ = now.machine_ns;
+}
+
+int64_t ShardClock::CountNs(Moment now) const {
+  if (!runs()) return 0;
+  const int64_t passed_ns =
+      std::max<int64_t>(now.machine_ns - counted_at_ns_, 0);
+  const int64_t plain_ns = count_ns_ + passed_ns;
+  const int64_t server_ns = static_cast<int64_t>(now.server_ms) * kClockNsPerMs;
+  // Any time within the server's millisecond is right.
+  const int64_t wanted_ns =
+      std::clamp(plain_ns, server_ns, server_ns + kClockNsPerMs - 1);
+  const int64_t max_ns =
+      passed_ns / kCorrectionDivisor * (Planted("clock-hurries") ? 3 : 1);
+  return std::clamp(wanted_ns, plain_ns - max_ns, plain_ns + max_ns);
+}
+
+uint64_t ShardClock::CountMs(Moment now) const {
+  return static_cast<uint64_t>(CountNs(now) / kClockNsPerMs);
+}
+
+// The ordered time, plus what has passed on servers' clocks since its record.
+uint64_t ShardClock::ByServerMs(Moment now) const {
+  const ShardTime::Stamp last = time_->ordered();
+  const uint64_t then_ms = last.time_ms + last.lag_ms;
+  const uint64_t passed_ms = now.server_ms - std::min(now.server_ms, then_ms);
+  return last.time_ms + passed_ms +
+         std::min(last.lag_ms, passed_ms / kLagDivisor);
+}
+
+uint64_t ShardClock::NowMs(Moment now) const {
+  if (now.server_ms == 0) return 0;
+  if (!is_shared_) {
+    // The primary may have read a later moment for a write of this turn.
+    const auto read_ms = static_cast<uint64_t>(count_ns_ / kClockNsPerMs);
+    return std::max(lead_.ClockMs(now.server_ms), leads_ ? read_ms : 0);
+  }
+  if (!runs()) return ByServerMs(now);
+  const uint64_t count_ms = CountMs(now);
+  if (leads_) return count_ms;
+  // By its count alone, a backup would serve each key for as much longer as the
+  // last record was late, even while all clocks are right.
+  const uint64_t server_ms = ByServerMs(now);
+  return server_ms > count_ms + kMaxLateCountMs ? count_ms
+                                                : std::max(count_ms, server_ms);
+}
+
+uint64_t ShardClock::MinMs(Moment now) const {
+  return std::max(time_->ordered_ms(), is_shared_ ? CountMs(now) : NowMs(now));
+}
+
+uint64_t ShardClock::LagMs(uint64_t time_ms, Moment now) const {
+  if (!is_shared_ || Planted("clock-lag-forgotten")) return 0;
+  return now.server_ms - std::min(now.server_ms, time_ms);
+}
+
+}  // namespace whale::replica

@@ -1,0 +1,96 @@
+// The clock by which a shard's keys expire, as one replica has it
+// (docs/internals/requests.md, section 14; docs/spec/clock.pml).
+//
+// The log sets it, in both directions, and it counts on by the machine's clock.
+// A record is learned after it was ordered. So for no key in this replica's log
+// has the count gained more than the time since the put, plus the 2 % by which
+// it approaches the server's clock. Any replica can therefore lead with it.
+//
+// Epochs below cluster version 17 go by ClockLead. The count runs beside it, so
+// that the first later epoch has it.
+//
+// Thread-safety: none. Durability: none; a restarted replica has no count.
+#ifndef WHALE_REPLICA_SHARD_CLOCK_H_
+#define WHALE_REPLICA_SHARD_CLOCK_H_
+
+#include <cstdint>
+
+#include "logstore/log.h"
+#include "logstore/record.h"
+#include "replica/clock_lead.h"
+#include "replica/shard_time.h"
+
+namespace whale::replica {
+
+// One moment on a server's two clocks.
+struct Moment {
+  int64_t machine_ns = 0;
+  uint64_t server_ms = 0;  // its ClusterClock; 0 until that is set
+};
+
+// Returns true for a time record, and for a client's write with a TTL.
+// REQUIRES: a batch is whole in `log`.
+bool SetsClock(const logstore::RecordHeader& record, const logstore::Log& log);
+// False if SetsClock is, for most records. A batch has its length in the place
+// of the expiry time.
+inline bool MaySetClock(const logstore::RecordHeader& record) {
+  return (record.expires_low | record.expires_high) != 0 ||
+         record.type == logstore::RecordType::kTime;
+}
+
+class ShardClock {
+ public:
+  // `time` outlives it.
+  explicit ShardClock(const ShardTime* time) : time_(time) {}
+
+  // The replica becomes a member of an epoch, and does not lead yet.
+  void BeginEpoch(uint32_t cluster_version);
+  // False below cluster version 17.
+  bool is_shared() const { return is_shared_; }
+  // Returns true if the replica has a count.
+  bool runs() const { return count_ns_ != 0; }
+
+  // The moments of the next two must be read after the news has arrived.
+  // The replica has learned a record that SetsClock.
+  void SetByLog(Moment now);
+  // Sets the count forward. REQUIRES: `time_ms` is the ordered time, or the
+  // count of a member that has learned all writes with a TTL in this log.
+  void Advance(uint64_t time_ms, Moment now);
+  // The log is going to get records that do not set the count.
+  void Forget() { count_ns_ = 0; }
+  // From now on this clock gives expiry times. Without a count, the time that
+  // has passed on the server's clock counts.
+  void Lead(Moment now);
+  // Members call it regularly, and the primary before a write with a TTL, so
+  // that no correction is saved up. `jumps`: of the server's clock.
+  void Turn(Moment now, uint32_t jumps);
+
+  // What the primary's clock shows; elsewhere an estimate of that. 0 until the
+  // server's clock is set.
+  uint64_t NowMs(Moment now) const;
+  // Keys that expire up to this time have had their TTL.
+  uint64_t MinMs(Moment now) const;
+  // The lag for a time record of `time_ms`; see ShardTime::Stamp.
+  uint64_t LagMs(uint64_t time_ms, Moment now) const;
+  // Returns true if the primary must order time records although no key is due.
+  bool NeedsRecords(Moment now) const {
+    return !is_shared_ && lead_.NeedsRecords(now.server_ms);
+  }
+
+ private:
+  void Set(uint64_t time_ms, Moment now);
+  int64_t CountNs(Moment now) const;
+  uint64_t CountMs(Moment now) const;
+  uint64_t ByServerMs(Moment now) const;
+
+  const ShardTime* const time_;
+  bool is_shared_ = false;
+  bool leads_ = false;
+  int64_t count_ns_ = 0;
+  int64_t counted_at_ns_ = 0;  // on the machine's clock
+  ClockLead lead_;
+};
+
+}  // namespace whale::replica
+
+#endif  // WHALE_REPLICA_SHARD_CLOCK_H_

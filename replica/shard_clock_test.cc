@@ -1,0 +1,74 @@
+#include "replica/shard_clock.h"
+
+#include <gtest/gtest.h>
+
+#include "common/prng.h"
+#include "common/version.h"
+
+namespace whale::replica::shard_clock_test {
+namespace {
+
+constexpr uint64_t kStartMs = 1'000'000'000;
+
+class ShardClockTest : public testing::Test {
+ protected:
+  ShardClockTest() { clock_.BeginEpoch(kVersion17); }
+
+  void Pass(uint64_t ms) {
+    now_.machine_ns += static_cast<int64_t>(ms) * 1'000'000;
+    now_.server_ms += ms;
+    clock_.Turn(now_, 0);
+  }
+
+  ShardTime time_;
+  ShardClock clock_{&time_};
+  Moment now_{1, kStartMs};
+};
+
+TEST_F(ShardClockTest, RateStaysWithinTwoPercentWhateverTheServersClockDoes) {
+  clock_.Lead(now_);
+  Prng random(1);
+  for (int i = 0; i < 1000; ++i) {
+    const uint64_t before_ms = clock_.NowMs(now_);
+    now_.server_ms = before_ms - 500 + random.Below(1000);
+    const uint64_t steps = random.Below(200);
+    Pass(50 * steps);
+    ASSERT_LE(clock_.NowMs(now_), before_ms + 51 * steps);
+    ASSERT_GE(clock_.NowMs(now_), before_ms + 49 * steps);
+  }
+  Pass(60'000);
+  EXPECT_EQ(clock_.NowMs(now_), now_.server_ms);
+}
+
+TEST_F(ShardClockTest, WithoutACountTheOutageCountsAndTheLagStays) {
+  time_.LearnCommitted(kStartMs - 5000, /*lag_ms=*/5000);
+  Pass(10'000);
+  clock_.Lead(now_);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 5100);
+  EXPECT_EQ(clock_.LagMs(kStartMs + 5100, now_), 4900U);
+}
+
+TEST_F(ShardClockTest, BackupTrustsItsServerOnlyNearItsCount) {
+  time_.Learn(Lsn(64), kStartMs);
+  Pass(300);
+  clock_.SetByLog(now_);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 300);
+  EXPECT_EQ(clock_.MinMs(now_), kStartMs);
+  Pass(11'000);
+  clock_.SetByLog(now_);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs);
+}
+
+TEST_F(ShardClockTest, CountOfAnEarlierVersionLeadsTheFirstEpochOfVersion17) {
+  clock_.BeginEpoch(kVersion16);
+  time_.Learn(Lsn(64), kStartMs - 11'000);
+  clock_.SetByLog(now_);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs);
+  EXPECT_EQ(clock_.LagMs(kStartMs - 11'000, now_), 0U);
+  clock_.BeginEpoch(kVersion17);
+  clock_.Lead(now_);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs - 11'000);
+}
+
+}  // namespace
+}  // namespace whale::replica::shard_clock_test
