@@ -13,7 +13,7 @@
 # The first line that matches the path of a source decides. Other sources are hot.
 set(whale_levels
   "test  _tests?\\.cc|^sim/.*_main"
-  "warm  ^control/core/testing/(invariants|output_digest)|^sim/(crossing|volumes)/"
+  "warm  ^control/core/testing/(invariants|output_digest)|^sim/(clocks|crossing|volumes)/"
   "test  (^|/)(tests|testing|example|conformance|reference)/|/test_|^fabric/hostile|^sim/recovery/"
   "hot   ^daemon/(placement|snapshot|turn_times|worker_loop)\\.cc"
   "warm  ^daemon/(.*_metrics|log_queue|network_watch|status_)"

@@ -80,6 +80,7 @@ if(WHALE_BUILD_TESTS)
 endif()
 
 add_subdirectory(applications)
+add_subdirectory(clocks)
 add_subdirectory(disks)
 add_subdirectory(failover)
 add_subdirectory(links)

@@ -21,6 +21,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/rare_branch.h"
+#include "sim/clocks/run.h"
 #include "sim/crossing/run.h"
 #include "sim/run.h"
 #include "sim/scenario.h"
@@ -45,6 +46,7 @@ struct Arguments {
   whale::sim::Extras forced;
   bool crossing = false;
   bool small_pools = false;
+  bool clocks = false;
   bool aged = false;
   bool trace = false;
   bool check_determinism = false;
@@ -70,6 +72,7 @@ Report Run(uint64_t seed, const Arguments& arguments, FILE* trace) {
   if (arguments.crossing) return sim::RunCrossingScenario(seed, trace);
   if (arguments.small_pools) return sim::RunSmallPoolsScenario(seed, trace);
   if (arguments.aged) return sim::RunAgedScenario(seed, trace);
+  if (arguments.clocks) return sim::clocks::RunScenario(seed, trace);
   if (arguments.volumes) return sim::RunVolumeScenario(seed, trace);
   return sim::RunScenario(seed, arguments.forced, trace);
 }
@@ -79,6 +82,7 @@ std::string Describe(uint64_t seed, const Arguments& arguments) {
   if (arguments.crossing || arguments.small_pools || arguments.aged) {
     return sim::DescribeCrossing(seed);
   }
+  if (arguments.clocks) return sim::clocks::Describe(seed);
   if (arguments.volumes) return sim::DescribeVolumes(seed);
   return sim::Describe(sim::DrawScenario(seed, arguments.forced));
 }
@@ -94,6 +98,7 @@ void NoteReplay(uint64_t seed, const Arguments& arguments) {
                   arguments.crossing ? " --crossing" : "",
                   arguments.small_pools ? " --small-pools" : "",
                   arguments.aged ? " --aged" : "",
+                  arguments.clocks ? " --clocks" : "",
                   arguments.volumes ? " --volumes" : "",
                   arguments.forced.transfers ? " --transfers" : "",
                   arguments.forced.hostile_nics ? " --hostile-nics" : "",
@@ -268,6 +273,8 @@ int main(int argc, char** argv) {
                "Run plans on small pools with many shards instead");
   app.add_flag("--aged", arguments.aged,
                "Run all readers and writers on old, well-filled pools instead");
+  app.add_flag("--clocks", arguments.clocks,
+               "Cross stopped and wrong clocks with TTLs and locks instead");
   app.add_flag("--trace", arguments.trace, "Print what happens");
   app.add_flag("--check-determinism", arguments.check_determinism,
                "Run each seed twice and compare the traces");

@@ -1,0 +1,272 @@
+// A shard has one clock, whatever the clocks of its members show.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proto/shard_counts.h"
+#include "sim/clocks/lock_probe.h"
+#include "sim/clocks/rig.h"
+#include "tests/support/test_size.h"
+
+namespace whale::sim::clocks::clocks_test {
+namespace {
+
+using Form = TtlProbe::Form;
+
+constexpr int64_t kHourMs = 3'600'000;
+constexpr int64_t kTtlNs = 15 * kSecond;
+
+class OneClockTest : public testing::Test {
+ protected:
+  // The shard has a time record afterwards.
+  void Begin() {
+    client_.reset();
+    rig_.reset();
+    rig_ = std::make_unique<Rig>(
+        1, setup_,
+        std::getenv("WHALE_SIM_TRACE") != nullptr ? stdout : nullptr);
+    client_ = rig_->cluster().AddClient();
+    Put(kSecond);
+  }
+  void BeginOnVms() {
+    RunOnVms(/*long_lease=*/true, &setup_);
+    Begin();
+  }
+  void BeginSetBack() {
+    Begin();
+    rig_->ShiftClock(-kHourMs);
+    rig_->Restart({0, 1, 2}, kSecond, /*with_coordinator=*/true);
+  }
+  void Put(int64_t ttl_ns = kTtlNs, Form form = Form::kSmall) {
+    rig_->probe().Put(ttl_ns, form);
+    rig_->AwaitPuts();
+  }
+  void PausePrimary() { rig_->Pause(rig_->Member(0), 5 * kSecond); }
+  client::OperationResult Do(const client::Operation& operation) {
+    std::optional<client::OperationResult> result;
+    client_->Submit(operation, [&](client::OperationResult reply) {
+      result = std::move(reply);
+    });
+    rig_->Await("a reply comes", [&] { return result.has_value(); });
+    return result.value_or(
+        client::OperationResult{.status = absl::UnknownError("")});
+  }
+  void PutKey(int64_t ttl_ms) {
+    ASSERT_EQ(Do({.type = client::OperationType::kPut,
+                  .key = "key",
+                  .value = "v",
+                  .lifetime_ms = ttl_ms})
+                  .status,
+              absl::OkStatus());
+  }
+
+  Prng random_{1};
+  ClusterSetup setup_ = ShippedSetup(random_);
+  std::unique_ptr<Rig> rig_;
+  std::shared_ptr<ClientNode> client_;
+};
+
+// The first run shows that the probe sees the fault.
+TEST_F(OneClockTest, LockHasOneHolderAfterARebootFromVersion17On) {
+  for (const VersionRange versions : {kUpToVersion16, kReleaseVersions}) {
+    setup_.server_versions = versions;
+    BeginSetBack();
+    const size_t rebooted = rig_->Member(0);
+    rig_->Restart({rebooted}, 10 * kSecond, /*with_coordinator=*/true);
+    ASSERT_EQ(rig_->Member(0), rebooted);
+    const LockProbe lock(&rig_->cluster(), &rig_->checker());
+    rig_->Await("the lock is taken", [&] { return lock.grants() == 1; });
+    rig_->RestartGracefully(rebooted);
+    rig_->Await("it is taken again", [&] { return lock.grants() == 2; });
+    EXPECT_EQ(rig_->Finish(),
+              versions.Has(kVersion17) ? "" : "two owners hold the lock");
+  }
+}
+
+// Each step restarts one or two servers, which the bits of 1 to 6 name.
+TEST_F(OneClockTest, AllOrdersOfRestartsKeepTtls) {
+  const int steps = SampleOrFull(2, 3);
+  for (int order = 0; order < (steps == 2 ? 36 : 216); ++order) {
+    BeginSetBack();
+    if (order % 5 < 2) rig_->ShiftClock(2 * kHourMs);
+    for (int step = 0, rest = order; step < steps; ++step, rest /= 6) {
+      std::vector<size_t> servers;
+      for (size_t i = 0; i < Rig::kServers; ++i) {
+        if (((rest % 6 + 1) >> i & 1) != 0) servers.push_back(i);
+      }
+      Put(6 * kSecond);
+      rig_->Restart(servers, 2 * kSecond, /*with_coordinator=*/true);
+    }
+    Put(2 * kSecond);
+    rig_->RestartGracefully(rig_->Member(0));
+    ASSERT_EQ(rig_->Finish(), "") << "order " << order;
+  }
+}
+
+TEST_F(OneClockTest, WriteRightAfterAStoppedClockSetsTheBackups) {
+  for (const Form form : {Form::kSmall, Form::kLarge, Form::kBatch}) {
+    BeginOnVms();
+    PausePrimary();
+    Put(kTtlNs, form);
+    rig_->MakePrimary(rig_->Member(2));
+    EXPECT_EQ(rig_->Finish(), "") << static_cast<int>(form);
+  }
+}
+
+TEST_F(OneClockTest, TtlOfARequestThatCameDuringAPauseBeginsAfterIt) {
+  RunOnVms(/*long_lease=*/true, &setup_);
+  setup_.pauses_stop_clocks = false;
+  for (const VersionRange versions : {kUpToVersion16, kReleaseVersions}) {
+    setup_.server_versions = versions;
+    Begin();
+    rig_->cluster().world().After(4900 * kMillisecond,
+                                  [this] { rig_->probe().Put(3 * kSecond); });
+    PausePrimary();
+    EXPECT_EQ(rig_->Finish(), "");
+  }
+}
+
+TEST_F(OneClockTest, LearnerDoesNotBringItsOldClockBack) {
+  BeginOnVms();
+  const size_t learner = rig_->Member(2);
+  rig_->Exclude(learner, [this] {
+    Put(kSecond);
+    PausePrimary();
+    Put(30 * kSecond);
+  });
+  rig_->MakePrimary(learner);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+TEST_F(OneClockTest, RollingRestartOfAnIdleShardHandsTheClockOn) {
+  BeginOnVms();
+  ASSERT_EQ(rig_->Finish(), "");
+  PausePrimary();
+  Put();
+  for (const int position : {2, 1, 0})
+    rig_->Restart({rig_->Member(position)}, 0);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+// The primary survives the change with a put that only it has.
+TEST_F(OneClockTest, BackupThatIsMissingAPutDoesNotGiveItsClock) {
+  BeginOnVms();
+  PausePrimary();
+  rig_->Mute(rig_->Member(0));
+  rig_->probe().Put(30 * kSecond);
+  rig_->Run(5 * kMillisecond);
+  rig_->Restart({rig_->Member(2)}, 12 * kSecond);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+TEST_F(OneClockTest, OutageCountsAlthoughThePrimaryReturnsWithAnUnsentPut) {
+  Begin();
+  Put();
+  rig_->Mute(rig_->Member(0));
+  rig_->probe().Put(kSecond);
+  rig_->Run(5 * kMillisecond);
+  rig_->Restart({rig_->Member(0)}, 10 * kSecond, /*with_coordinator=*/true);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+TEST_F(OneClockTest, KeyOfAnIdleShardEndsWhilePrimariesKeepFailing) {
+  BeginSetBack();
+  Put(5 * kSecond);
+  const int64_t end_ns = rig_->cluster().world().now_ns() + 6 * kSecond;
+  for (size_t i = 0; i < 100 && rig_->cluster().world().now_ns() < end_ns;
+       ++i) {
+    rig_->MakePrimary(i % Rig::kServers);
+    rig_->Restart({i % Rig::kServers}, 0);
+  }
+  EXPECT_FALSE(rig_->probe().has_live_keys());
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+// Both backups learn a put 3 s late, so the shard's clock falls behind.
+TEST_F(OneClockTest, RestartOfAllKeepsTheLagOfTheShard) {
+  RunOnVms(/*long_lease=*/true, &setup_);
+  setup_.pauses_stop_clocks = false;
+  Begin();
+  rig_->probe().Put(kSecond);
+  rig_->cluster()
+      .server(rig_->Member(1))
+      .PauseUntil(rig_->cluster().world().now_ns() + 3 * kSecond);
+  rig_->cluster().world().After(50 * kMillisecond, [this] {
+    rig_->cluster().CrashServer(rig_->Member(0), /*power=*/false);
+  });
+  rig_->Pause(rig_->Member(2), 3 * kSecond);
+  rig_->Restart({rig_->Member(0)}, 0);
+  Put();
+  // Cleaning replaces the time record by a note.
+  const std::string value(8 << 10, 'v');
+  for (int i = 0; i < 500; ++i) {
+    ASSERT_TRUE(
+        Do({.type = client::OperationType::kPut, .key = "hot", .value = value})
+            .status.ok());
+  }
+  rig_->Restart({0, 1, 2}, kSecond);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+TEST_F(OneClockTest, StartInAnotherCenturyLeavesNoTimeInTheLog) {
+  Begin();
+  PutKey(kHourMs);
+  ASSERT_EQ(rig_->Finish(), "");
+  for (const int64_t years : {100, -100}) {
+    rig_->ShiftClock(years * 365 * 24 * kHourMs);
+    rig_->Restart({0, 1, 2}, kSecond, /*with_coordinator=*/true);
+  }
+  EXPECT_EQ(Do({.key = "key"}).status, absl::OkStatus());
+}
+
+TEST_F(OneClockTest, ChildTakesAParentsClockThatIsBehind) {
+  BeginOnVms();
+  PausePrimary();
+  Put(kSecond);
+  rig_->Restart({rig_->Member(0)},
+                0);  // now all servers are ahead of the shard
+  for (int i = 0; i < 8; ++i) Put(4 * kSecond);
+  // The copy takes long enough for the child to look for keys that are due.
+  rig_->cluster().coordinator().SetStoreDelay(100 * kMillisecond);
+  ASSERT_TRUE(rig_->BeginSplit(2));
+  EXPECT_EQ(rig_->Finish(), "");
+  EXPECT_EQ(CountsOf(*rig_->cluster().store().state()).kept, 2U);
+}
+
+TEST_F(OneClockTest, WithRightClocksEachReplicaIsExact) {
+  Begin();
+  for (uint32_t replica = 1; replica <= Rig::kServers; ++replica) {
+    PutKey(1000);
+    rig_->Run(200 * kMillisecond);
+    PutKey(1000);  // without a time record
+    rig_->Run(150 * kMillisecond);
+    const int64_t left_ms = Do({.key = "key", .replica = replica}).lifetime_ms;
+    EXPECT_THAT(left_ms, testing::AllOf(testing::Gt(840), testing::Lt(855)));
+    rig_->Run((left_ms + 5) * kMillisecond);
+    EXPECT_TRUE(
+        absl::IsNotFound(Do({.key = "key", .replica = replica}).status));
+  }
+}
+
+TEST_F(OneClockTest, StaleReadDoesNotEndAKeyByAServerThatIsAhead) {
+  BeginOnVms();
+  rig_->Pause(rig_->Member(0), kSecond);
+  PutKey(2000);
+  rig_->Run(1500 * kMillisecond);
+  for (int i = 0; i < 12; ++i) {
+    EXPECT_EQ(Do({.key = "key",
+                  .read_level = client::ReadLevel::kStale,
+                  .any_replica = true})
+                  .status,
+              absl::OkStatus());
+  }
+}
+
+}  // namespace
+}  // namespace whale::sim::clocks::clocks_test
