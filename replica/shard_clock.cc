@@ -14,9 +14,6 @@ constexpr int64_t kClockNsPerMs = 1'000'000;
 constexpr uint64_t kMaxCountMs = 2 * logstore::kMaxExpiry;
 // 2 %. A lock's holder leaves 3 %, of which the drift of machines takes one.
 constexpr int64_t kCorrectionDivisor = 50;
-// A recorded lag is taken to shrink by 1 %. The server's clock may itself have
-// gained 2 % since, and together they must stay within 3 %.
-constexpr uint64_t kLagDivisor = 100;
 // A count that is further behind the server's clock is not just late.
 constexpr uint64_t kMaxLateCountMs = 2000;
 
@@ -45,7 +42,8 @@ void ShardClock::BeginEpoch(uint32_t cluster_version) {
 }
 
 void ShardClock::Set(uint64_t time_ms, Moment now) {
-  count_ns_ = static_cast<int64_t>(std::min(time_ms, kMaxCountMs)) * kClockNsPerMs;
+  count_ns_ =
+      static_cast<int64_t>(std::min(time_ms, kMaxCountMs)) * kClockNsPerMs;
   counted_at_ns_ = now.machine_ns;
 }
 
@@ -60,6 +58,9 @@ void ShardClock::Advance(uint64_t time_ms, Moment now) {
 
 void ShardClock::Lead(Moment now) {
   leads_ = true;
+  // A coordinator that has booted in 1970 tells no time. A count from the last
+  // record would lose the outage, so Turn begins it once the time is known.
+  if (now.server_ms == 0) return;
   if (!is_shared_) return Set(lead_.ClockMs(now.server_ms), now);
   // Before the first time record, no key depends on the count.
   if (!runs() || time_->ordered_ms() == 0) Set(ByServerMs(now), now);
@@ -68,10 +69,13 @@ void ShardClock::Lead(Moment now) {
 }
 
 void ShardClock::Turn(Moment now, uint32_t jumps) {
-  // A turn's moment is older than one that was read within the turn.
-  if (now.server_ms == 0 || now.machine_ns < counted_at_ns_) return;
-  if (!is_shared_) lead_.Follow(time_->ordered_ms(), now.server_ms, jumps);
-  // The epoch may have begun before the server's clock was set.
+  if (now.server_ms == 0) return;
+  // A turn's moment is older than one that was read within the turn. By it, a
+  // primary would take its own last time record for a lead.
+  const bool is_old = now.machine_ns < counted_at_ns_;
+  if (!is_shared_ && (!is_old || !leads_))
+    lead_.Follow(time_->ordered_ms(), now.server_ms, jumps);
+  if (is_old) return;
   if (leads_ && (!is_shared_ || !runs())) return Lead(now);
   count_ns_ = CountNs(now);
   counted_at_ns_ = now.machine_ns;
@@ -99,9 +103,7 @@ uint64_t ShardClock::CountMs(Moment now) const {
 uint64_t ShardClock::ByServerMs(Moment now) const {
   const ShardTime::Stamp last = time_->ordered();
   const uint64_t then_ms = last.time_ms + last.lag_ms;
-  const uint64_t passed_ms = now.server_ms - std::min(now.server_ms, then_ms);
-  return last.time_ms + passed_ms +
-         std::min(last.lag_ms, passed_ms / kLagDivisor);
+  return last.time_ms + now.server_ms - std::min(now.server_ms, then_ms);
 }
 
 uint64_t ShardClock::NowMs(Moment now) const {

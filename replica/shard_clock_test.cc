@@ -44,8 +44,24 @@ TEST_F(ShardClockTest, WithoutACountTheOutageCountsAndTheLagStays) {
   time_.LearnCommitted(kStartMs - 5000, /*lag_ms=*/5000);
   Pass(10'000);
   clock_.Lead(now_);
-  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 5100);
-  EXPECT_EQ(clock_.LagMs(kStartMs + 5100, now_), 4900U);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 5000);
+  EXPECT_EQ(clock_.LagMs(kStartMs + 5000, now_), 5000U);
+}
+
+TEST_F(ShardClockTest, OutageCountsIfTheTimeIsToldAfterTheEpochHasBegun) {
+  time_.LearnCommitted(kStartMs - 43'200'000, /*lag_ms=*/0);
+  clock_.Lead({now_.machine_ns, /*server_ms=*/0});
+  EXPECT_FALSE(clock_.runs());
+  Pass(20'000);
+  EXPECT_EQ(clock_.NowMs(now_), now_.server_ms);
+}
+
+TEST_F(ShardClockTest, BackupOfAnEarlierVersionTakesALeadInTheSameTurn) {
+  clock_.BeginEpoch(kVersion16);
+  time_.Learn(Lsn(64), kStartMs + 31'000);
+  clock_.SetByLog({now_.machine_ns + 1, now_.server_ms});
+  clock_.Turn(now_, 0);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 31'000);
 }
 
 TEST_F(ShardClockTest, BackupTrustsItsServerOnlyNearItsCount) {

@@ -130,12 +130,14 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
   if (!Passes(waiting)) return;
   if (verdict.awaits_time) {
     WantTime();
-    // This server's clock may be ahead of the primary's.
-    if (waiting.get.level == ReadLevel::kStale &&
-        logstore::HasExpired(*verdict.record, parts_.MinMs())) {
+    if (waiting.get.level != ReadLevel::kStale) {
+      Refuse(waiting, wire::Result::kNotServing);
+    } else if (logstore::HasExpired(*verdict.record, parts_.MinMs())) {
       AnswerAbsent(waiting);
     } else {
-      Refuse(waiting, wire::Result::kNotServing);
+      // This server's clock may be ahead of the shard's. The count gets there
+      // without the primary, which a stale read must not depend on.
+      Refuse(waiting, wire::Result::kUnavailable);
     }
     return;
   }

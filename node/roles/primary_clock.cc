@@ -46,8 +46,9 @@ bool PrimaryClock::Begin() {
   state.clock.Lead(now);
   const uint64_t time_ms = state.clock.MinMs(now);
   // A time after all expiry times is wrong, and would end TTLs for good.
-  leads_ = !state.clock.is_shared() || state.time.ordered_ms() == 0 ||
-           time_ms > logstore::kMaxExpiry || Planted("epoch-without-time") ||
+  leads_ = !state.clock.is_shared() || !state.clock.runs() ||
+           state.time.ordered_ms() == 0 || time_ms > logstore::kMaxExpiry ||
+           Planted("epoch-without-time") ||
            ordering_->RecordTime({time_ms, state.clock.LagMs(time_ms, now)});
   return leads_;
 }

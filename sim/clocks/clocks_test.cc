@@ -254,18 +254,21 @@ TEST_F(OneClockTest, WithRightClocksEachReplicaIsExact) {
   }
 }
 
-TEST_F(OneClockTest, StaleReadDoesNotEndAKeyByAServerThatIsAhead) {
+TEST_F(OneClockTest, StaleReadWaitsForTheCountAndNotForThePrimary) {
   BeginOnVms();
   rig_->Pause(rig_->Member(0), kSecond);
   PutKey(2000);
+  const World& world = rig_->cluster().world();
+  const int64_t put_ns = world.now_ns();
   rig_->Run(1500 * kMillisecond);
-  for (int i = 0; i < 12; ++i) {
-    EXPECT_EQ(Do({.key = "key",
-                  .read_level = client::ReadLevel::kStale,
-                  .any_replica = true})
-                  .status,
-              absl::OkStatus());
-  }
+  const auto backup = static_cast<uint32_t>(rig_->Member(1) + 1);
+  rig_->cluster().server(rig_->Member(0)).PauseUntil(put_ns + kTtlNs);
+  EXPECT_TRUE(absl::IsNotFound(Do({.key = "key",
+                                   .read_level = client::ReadLevel::kStale,
+                                   .replica = backup})
+                                   .status));
+  EXPECT_GT(world.now_ns() - put_ns, 1940 * kMillisecond);
+  EXPECT_LT(world.now_ns() - put_ns, 3 * kSecond);
 }
 
 }  // namespace
