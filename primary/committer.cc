@@ -113,10 +113,9 @@ void Committer::Release() {
 
 bool Committer::HasCopies(Lsn lsn) const {
   // A member that has just joined may be missing records below A, and counts
-  // for min_replicas all the same.
-  const bool is_delivered = replicated_.CopiesOf(lsn + 1, [](size_t) {
-    return true;
-  }) > options_.backups || Planted("retry-skips-new-member");
+  // for min_replicas all the same. It has them once the epoch has committed.
+  const bool is_delivered = commit_.committed() > options_.committed_start ||
+                            Planted("retry-skips-new-member");
   return is_delivered &&
          replicated_.CopiesOf(lsn + 1) >=
              std::min<size_t>(options_.mirrors, options_.backups) + 1;

@@ -207,8 +207,10 @@ TEST_F(CommitterTest, ARetryFromAnEarlierEpochWaitsForANewMember) {
   Begin();
   committer_->SetStart(/*backup=*/1, lsn, lsn);  // its copy ends before it
   Wait(lsn, /*full_durability=*/false, ReplyKind::kEarlierWrite);
-  EXPECT_THAT(Advance(), IsEmpty());
   Append("k", "later");
+  committer_->OnOwnDurable(state_.log.end());
+  Deliver(0);
+  EXPECT_THAT(Advance(), IsEmpty());
   Deliver(1);
   EXPECT_THAT(Advance(), ElementsAre(lsn.value()));
 }
