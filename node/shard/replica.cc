@@ -384,6 +384,12 @@ bool Replica::Turn() {
   const bool goes_on = phase_ == Phase::kActive || phase_ == Phase::kLearning ||
                        Planted("fenced-serves");
   if (role == nullptr || !goes_on) {
+    // A change may wait a lease before it seals. A put that was learned only
+    // then would set the shard's clock back by all that time.
+    if (backup() != nullptr && wanted_.step() == proto::STEP_STOP &&
+        !Planted("stopped-learns-late")) {
+      backup()->AnnounceFinally();
+    }
     if (phase_ == Phase::kSealed) {
       repair_.Turn(wanted_);
       FetchHoles();

@@ -175,6 +175,16 @@ TEST_F(OneClockTest, OutageCountsAlthoughThePrimaryReturnsWithAnUnsentPut) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
+// The backups stop before they have looked at the last put, and the change
+// waits for the dead primary.
+TEST_F(OneClockTest, TimeCountsWhileAChangeWaits) {
+  BeginOnVms();
+  rig_->Run(3 * kSecond);
+  Put();
+  rig_->Restart({rig_->Member(0)}, 5 * kSecond);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
 TEST_F(OneClockTest, KeyOfAnIdleShardEndsWhilePrimariesKeepFailing) {
   BeginSetBack();
   Put(5 * kSecond);
