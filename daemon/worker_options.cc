@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <system_error>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -51,6 +52,25 @@ bool IsBlankDeviceDax(const std::string& path) {
          pmem::IsBlankDevice(file.get(), *device).value_or(false);
 }
 
+// The file is written before any pool, so a start that was refused leaves it.
+bool IsMadeForWorkers(const std::string& dir) {
+  namespace fs = std::filesystem;
+  if (!fs::exists(WorkersPath(dir))) return false;
+  std::error_code error;
+  for (fs::directory_iterator it(dir, error), end; !error && it != end;
+       it.increment(error)) {
+    if (!it->path().filename().string().starts_with("server-")) continue;
+    const fs::path pool = it->path() / kPoolName;
+    // A link to an absent device counts, and so does what cannot be examined.
+    std::error_code ignored;
+    if (fs::symlink_status(pool, ignored).type() != fs::file_type::not_found &&
+        !IsBlankDeviceDax(pool)) {
+      return true;
+    }
+  }
+  return static_cast<bool>(error);
+}
+
 }  // namespace
 
 std::string WorkerDirectory(const std::string& dir, uint32_t server) {
@@ -59,7 +79,7 @@ std::string WorkerDirectory(const std::string& dir, uint32_t server) {
 
 absl::StatusOr<uint32_t> ChooseWorkers(const std::string& dir) {
   const std::string path = WorkersPath(dir);
-  if (std::filesystem::exists(path)) {
+  if (IsMadeForWorkers(dir)) {
     WHALE_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
     uint32_t workers = 0;
     if (absl::SimpleAtoi(text, &workers) && workers >= 1 &&
@@ -77,8 +97,7 @@ absl::StatusOr<uint32_t> ChooseWorkers(const std::string& dir) {
 
 absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted) {
   const std::string pool = absl::StrCat(dir, "/", kPoolName);
-  if (wanted > 1 && !std::filesystem::exists(WorkersPath(dir)) &&
-      IsBlankDeviceDax(pool)) {
+  if (wanted > 1 && !IsMadeForWorkers(dir) && IsBlankDeviceDax(pool)) {
     return absl::FailedPreconditionError(
         absl::StrCat(pool, " is one blank device-dax, but each of ", wanted,
                      " workers needs its own; link them as ", dir,
@@ -86,23 +105,27 @@ absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted) {
                      "host 1), or give --workers 1"));
   }
   const bool has_single_pool = std::filesystem::exists(pool);
-  if (has_single_pool ? wanted == 1
-                      : !std::filesystem::exists(WorkersPath(dir))) {
+  if (has_single_pool ? wanted == 1 : !IsMadeForWorkers(dir)) {
     return wanted;
   }
   return ChooseWorkers(dir);
 }
 
 absl::Status KeepWorkers(const std::string& dir, uint32_t workers) {
-  const std::string path = WorkersPath(dir);
-  if (!std::filesystem::exists(path)) {
-    return ReplaceFile(path, absl::StrCat(workers, "\n"));
+  if (!IsMadeForWorkers(dir)) {
+    return ReplaceFile(WorkersPath(dir), absl::StrCat(workers, "\n"));
   }
   WHALE_ASSIGN_OR_RETURN(const uint32_t before, ChooseWorkers(dir));
   if (before == workers) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat(dir, " has pools made with --workers ", before, ", not ",
                    workers, "; give that number, or another --dir"));
+}
+
+void ForgetUnusedWorkers(const std::string& dir) {
+  std::error_code ignored;  // making the pool reports a directory's faults
+  if (!IsMadeForWorkers(dir))
+    std::filesystem::remove(WorkersPath(dir), ignored);
 }
 
 absl::StatusOr<ServerOptions> OptionsOfWorker(

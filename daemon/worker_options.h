@@ -1,7 +1,8 @@
 // The servers that `whale serve --workers N` runs on one host, one for each
 // processor.
 //
-// Thread-safety: pure functions, and three that use the file DIR/workers.
+// Thread-safety: pure functions, and four that use the file DIR/workers. That
+// file counts only once a worker has a pool.
 #ifndef WHALE_DAEMON_WORKER_OPTIONS_H_
 #define WHALE_DAEMON_WORKER_OPTIONS_H_
 
@@ -29,6 +30,11 @@ absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted);
 // Makes a new `dir` one for so many workers. Errors: kFailedPrecondition (it
 // was made for another number), kDataLoss, those of ReplaceFile.
 absl::Status KeepWorkers(const std::string& dir, uint32_t workers);
+
+// Removes the number that a refused start has left. Earlier releases would let
+// it outrank the pool of a single server. REQUIRES: the caller has locked
+// `dir`.
+void ForgetUnusedWorkers(const std::string& dir);
 
 // Returns the options of worker `worker` (from 1) of `workers`, made from those
 // of its host: it has its own id, directory, processor and port, and serves

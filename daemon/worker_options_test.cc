@@ -1,5 +1,8 @@
 #include "daemon/worker_options.h"
 
+#include <filesystem>
+#include <fstream>
+
 #include "daemon/private_directory.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -61,10 +64,27 @@ TEST(KeepWorkers, ADirectoryIsForOneNumber) {
   const std::string& path = (*dir)->path();
   EXPECT_GE(*ChooseWorkers(path), 1u);
   EXPECT_TRUE(KeepWorkers(path, 77).ok());
+  std::filesystem::create_directory(path + "/server-102");
+  std::filesystem::create_symlink("absent-device", path + "/server-102/pool");
+  EXPECT_EQ(*WorkersToRun(path, 1), 77u);
   EXPECT_TRUE(KeepWorkers(path, 77).ok());
   EXPECT_EQ(*ChooseWorkers(path), 77u);
   EXPECT_THAT(std::string(KeepWorkers(path, 3).message()),
               HasSubstr("made with --workers 77, not 3"));
+}
+
+TEST(KeepWorkers, NumberOfARefusedStartDoesNotCount) {
+  const auto dir = PrivateDirectory::Create(testing::TempDir());
+  ASSERT_TRUE(dir.ok()) << dir.status();
+  const std::string& path = (*dir)->path();
+  const uint32_t automatic = *ChooseWorkers(path);
+  ASSERT_TRUE(KeepWorkers(path, 77).ok());
+  std::filesystem::create_directory(path + "/server-101");
+  EXPECT_EQ(*ChooseWorkers(path), automatic);
+  EXPECT_EQ(*WorkersToRun(path, 1), 1u);
+  EXPECT_TRUE(KeepWorkers(path, 3).ok());
+  std::ofstream(path + "/pool") << "of the next start, with one worker";
+  EXPECT_EQ(*WorkersToRun(path, 3), 1u);
 }
 
 }  // namespace

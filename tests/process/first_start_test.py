@@ -1,0 +1,51 @@
+#!/usr/bin/python3 -B
+"""A first start that is refused leaves nothing that refuses the next one.
+
+  first_start_test.py WHALE
+"""
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import TestCase  # noqa: E402
+from support.cluster import COORDINATOR, DEADLINE_SECONDS  # noqa: E402
+
+
+class FirstStartTest(TestCase):
+    def setUp(self) -> None:
+        self.cluster = self.new_cluster()
+        self.cluster.coordinator_flags += ["--replicas", "1"]
+        self.cluster.start(COORDINATOR)
+
+    def start(self, server: int, flags: str) -> None:
+        self.cluster.server_flags = ["--pool-bytes", "144MiB", *flags.split()]
+        self.cluster.start(server)
+
+    def refused(self, server: int, flags: str, why: str) -> None:
+        self.start(server, flags)
+        self.assertEqual(self.cluster.processes.pop(server).wait(DEADLINE_SECONDS), 2)
+        self.assertIn(why, self.cluster.log(server))
+
+    def test_corrected_flags_count(self) -> None:
+        self.refused(1, "--workers 2 --shards 1", "fewer --workers")
+        self.refused(1, "--shards 2", "again with --shards 1")
+        self.start(1, "--shards 1")
+        self.cluster.wait_until_served_by(1)
+        self.cluster.tool("admin", "add-server", 2)
+        self.refused(2, "--workers 2 --shards 2", "was formed with --workers 1")
+        self.start(2, "--shards 1")
+        self.cluster.tool("admin", "add-server", 2, "--wait")
+        self.assertEqual(list(self.directory.glob("server-*/workers")), [])
+
+    def test_pool_of_an_earlier_start_stays(self) -> None:
+        self.start(1, "--shards 1")
+        self.cluster.wait_until_served_by(1)
+        self.refused(2, "--shards 2", "add-server")
+        self.cluster.tool("admin", "add-server", 2)
+        self.refused(2, "--shards 2", "again with --shards 1")
+        self.assertTrue((self.directory / "server-2/pool").exists())
+
+
+if __name__ == "__main__":
+    unittest.main()
