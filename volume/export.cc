@@ -1,6 +1,8 @@
-// Volume::Export.
+#include "volume/export.h"
+
 #include <string_view>
 
+#include "common/check.h"
 #include "common/status_macros.h"
 #include "volume/core/exporter.h"
 #include "volume/page_directory.h"
@@ -31,15 +33,11 @@ class ExportTarget final : public volume::Exporter::Target {
   VolumeInfo info_;
 };
 
-}  // namespace
-
-absl::StatusOr<VolumeInfo> Volume::Export(const ClientOptions& client,
-                                          const VolumeExport& to) {
-  return volume::PageDirectory().Export(client, to);
-}
-
-absl::StatusOr<VolumeInfo> volume::PageDirectory::Export(
-    const ClientOptions& client, const VolumeExport& to) const {
+// `loss`: null if a loss is an error.
+absl::StatusOr<VolumeInfo> RunExport(const ClientOptions& client,
+                                     const VolumeExport& to,
+                                     const volume::Exporter::Listed* listed,
+                                     volume::ExportLoss* loss) {
   if (!to.begin || !to.write || !to.zero) {
     return absl::InvalidArgumentError(
         "an export needs the functions `begin`, `write` and `zero`");
@@ -47,10 +45,9 @@ absl::StatusOr<VolumeInfo> volume::PageDirectory::Export(
   WHALE_ASSIGN_OR_RETURN(const auto session,
                          volume::Session::Connect(client, to.name));
   ExportTarget target(&to);
-  const auto listed = volumes_.find(to.name);
-  volume::Exporter exporter(
-      &session->access(), &target, to.from_offset,
-      listed == volumes_.end() ? nullptr : &listed->second);
+  volume::Exporter exporter(&session->access(), &target, to.from_offset,
+                            listed);
+  if (loss != nullptr) exporter.AcceptLoss();
   bool is_done = false;
   exporter.Run([&is_done] { is_done = true; });
   absl::Status reported;
@@ -63,7 +60,30 @@ absl::StatusOr<VolumeInfo> volume::PageDirectory::Export(
   WHALE_RETURN_IF_ERROR(reported);
   VolumeInfo info = target.info();
   info.position = exporter.position();
+  info.is_lost = exporter.loss() != volume::ExportLoss::kNone;
+  if (loss != nullptr) *loss = exporter.loss();
   return info;
+}
+
+}  // namespace
+
+absl::StatusOr<VolumeInfo> Volume::Export(const ClientOptions& client,
+                                          const VolumeExport& to) {
+  return volume::PageDirectory().Export(client, to);
+}
+
+absl::StatusOr<VolumeInfo> volume::PageDirectory::Export(
+    const ClientOptions& client, const VolumeExport& to) const {
+  const auto listed = volumes_.find(to.name);
+  return RunExport(client, to,
+                   listed == volumes_.end() ? nullptr : &listed->second,
+                   /*loss=*/nullptr);
+}
+
+absl::StatusOr<VolumeInfo> volume::ExportAcceptingLoss(
+    const ClientOptions& client, const VolumeExport& to, ExportLoss* loss) {
+  WHALE_CHECK(loss != nullptr);
+  return RunExport(client, to, /*listed=*/nullptr, loss);
 }
 
 }  // namespace whale

@@ -63,8 +63,28 @@ class LossMarkTest(TestCase):
             self.cluster.wipe(member)
         self.cluster.start(*members)
         wait_for("all servers", lambda: len(self.cluster.status().get("servers", [])) == 3)
+        if len(wiped) > 1:
+            self.assertIn(b"volume export", self.cluster.tool("admin", "recover").stdout)
+            self.assertIn(b"volume export",
+                          self.cluster.tool("admin", "recover", "--confirm", code=2).stderr)
         self.cluster.tool("admin", "recover", "--confirm", "--accept-loss")
         self.cluster.wait_until_served_by(*SERVERS)
+
+    def test_volume_returns_after_a_loss_that_took_nothing(self):
+        if FIRST != WHALE:
+            self.skipTest("it has no upgrade")
+        self.create("disk")
+        # With one mirror, the last values could still be on their way to the survivor.
+        self.cluster.tool("admin", "set-policy", "--mirrors", 2, "--wait")
+        self.cluster.wait_until_served_by(*SERVERS)
+        self.recover(wiped=[2, 3])
+        saved = self.directory / "saved"
+        done = self.cluster.tool("volume", "export", "disk", saved, "--accept-loss", "--json")
+        self.assertIn(b"may be torn: the last writes", done.stderr)
+        self.assertIn(b'"lost":true', done.stdout)
+        self.assertIn("--accept-loss` before any restore", self.exported("disk", WHALE))
+        self.cluster.tool("volume", "import", "disk", saved, "--replace")
+        self.assertEqual(self.exported("disk", WHALE), IMAGE)
 
     def test_mark_stays_as_it_was(self):
         names = [f"before{i}" for i in range(6)]

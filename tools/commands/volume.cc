@@ -15,10 +15,12 @@
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/progress.h"
+#include "tools/shell_word.h"
 #include "tools/table.h"
 #include "tools/volume/byte_progress.h"
 #include "tools/volume/image_file.h"
 #include "tools/volume/import_file.h"
+#include "volume/export.h"
 
 namespace whale::tools {
 namespace {
@@ -27,6 +29,7 @@ struct VolumeCommandFlags {
   ClusterFlags cluster;
   uint64_t size_bytes = 0;
   bool replace = false;
+  bool accept_loss = false;
   bool quiet = false;
   bool json = false;
   std::string name;
@@ -139,6 +142,17 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
   return absl::OkStatus();
 }
 
+void WarnOfTornFile(const VolumeCommandFlags& flags, volume::ExportLoss loss) {
+  PrintNote(absl::StrCat(
+      "whale: warning: the file may be torn: ",
+      loss == volume::ExportLoss::kCertain
+          ? "parts of the volume are gone, and it has zeros or older bytes in "
+            "their place. Prefer a backup"
+          : "the last writes may be missing, in whole or in part",
+      ". Check it, such as with fsck, before `whale volume import ", flags.name,
+      " ", ShellWord(flags.file), " --replace`"));
+}
+
 absl::Status ExportVolume(const VolumeCommandFlags& flags,
                           const ClientOptions& client) {
   if (flags.file == "-") {
@@ -150,8 +164,13 @@ absl::Status ExportVolume(const VolumeCommandFlags& flags,
   const Progress timer("export", /*is_quiet=*/true);
   VolumeExport to = file->ExportOf(flags.name);
   to.progress = ByteProgress("export " + flags.name, flags.quiet);
-  WHALE_ASSIGN_OR_RETURN(const VolumeInfo info, Volume::Export(client, to));
+  auto loss = volume::ExportLoss::kNone;
+  WHALE_ASSIGN_OR_RETURN(const VolumeInfo info,
+                         flags.accept_loss
+                             ? volume::ExportAcceptingLoss(client, to, &loss)
+                             : Volume::Export(client, to));
   WHALE_RETURN_IF_ERROR(file->Keep());
+  if (info.is_lost) WarnOfTornFile(flags, loss);
   PrintVolumeDone(flags, "exported", info, timer);
   return absl::OkStatus();
 }
@@ -229,8 +248,12 @@ void RegisterVolume(Program& program) {
       "transaction, with all that were\nacknowledged before. It is sparse, and "
       "appears only when it is complete. Exit code 1 when there is no\nsuch "
       "volume.");
-  to_file.options.AddArgument("FILE",
-                              &SetUpVolumeCommand(&to_file, ExportVolume)->file,
+  VolumeCommandFlags* const export_flags =
+      SetUpVolumeCommand(&to_file, ExportVolume);
+  to_file.options.AddFlag("accept-loss", &export_flags->accept_loss,
+                          "if the volume reports data loss, write what is left "
+                          "of it; the file may be torn");
+  to_file.options.AddArgument("FILE", &export_flags->file,
                               "file to create; it must not exist");
 }
 

@@ -81,8 +81,19 @@ void Access::Fail(absl::Status why) {
 absl::Status Access::LossError(std::string_view what) const {
   return absl::DataLossError(absl::StrCat(
       "data loss in volume ", layout_.name, ": ", std::string(what),
-      "; restore it from a backup, or run `whale volume delete ", layout_.name,
-      "`"));
+      "; save what is left with `whale volume export ", layout_.name,
+      " FILE --accept-loss` before any restore, which replaces it. Then import "
+      "that file with --replace, restore the volume from a backup, or run "
+      "`whale volume delete ",
+      layout_.name, "`"));
+}
+
+absl::Status Access::LostHeadError() const {
+  return absl::DataLossError(absl::StrCat(
+      "data loss in volume ", layout_.name,
+      ": its head is lost, so nothing of it can be exported; restore it from a "
+      "backup, or run `whale volume delete ",
+      layout_.name, "`"));
 }
 
 absl::Status Access::FencedError() const {

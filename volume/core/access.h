@@ -70,8 +70,9 @@ class Access {
 
   // Ends the access, unless it has failed before.
   void Fail(absl::Status why);
-  // `what`: such as "its head is lost".
+  // `what`: such as "a record is lost".
   absl::Status LossError(std::string_view what) const;
+  absl::Status LostHeadError() const;
   absl::Status FencedError() const;
 
   // OK until the access has failed.

@@ -36,15 +36,22 @@ void Exporter::StartOver() {
   LookUp(access_, [this](const Found& found) { Begin(found); });
 }
 
+bool Exporter::CanCopy(const Found& found) const {
+  return found.is_intact() || (accepts_loss_ && found.head.contents);
+}
+
 void Exporter::Begin(const Found& found) {
-  absl::Status status = CheckExists(*access_, found);
+  absl::Status status =
+      CanCopy(found) ? absl::OkStatus() : CheckExists(*access_, found);
   if (status.ok()) status = target_->Begin(found.head);
   if (!status.ok()) {
     access_->Fail(std::move(status));
     return;
   }
   contents_ = *found.head.contents;
-  access_->Bind(UINT64_MAX, contents_.loss_mark);
+  loss_ = found.loss.ok() ? ExportLoss::kNone : ExportLoss::kPossible;
+  access_->Bind(UINT64_MAX, found.loss.ok() ? contents_.loss_mark
+                                            : access_->store()->loss_mark());
   folded_ = found.head.folded;
   next_ = folded_ + 1;
   min_generation_ = found.head.folded_generation;
@@ -62,7 +69,24 @@ void Exporter::Begin(const Found& found) {
   } else {
     census_.Stop();
   }
-  ReadRecords();
+  if (loss_ == ExportLoss::kNone) return ReadRecords();
+  LookForLostSlots();
+}
+
+// The pages of an emptied shard look like holes. But a volume has all its
+// slots, and they lie in all shards.
+void Exporter::LookForLostSlots() {
+  pipeline_.Run(
+      [this, slot = uint64_t{0}]() mutable {
+        const Layout& layout = access_->layout();
+        if (slot == layout.slots || loss_ == ExportLoss::kCertain) return false;
+        access_->Read(layout.SlotKey(slot++), [this](const Stored& stored) {
+          if (!stored.exists()) loss_ = ExportLoss::kCertain;
+          pipeline_.OnJobDone();
+        });
+        return true;
+      },
+      [this] { ReadRecords(); });
 }
 
 void Exporter::ReadRecords() {
@@ -90,7 +114,9 @@ void Exporter::ReadRecords() {
 
 bool Exporter::TakeRecord(Stored stored) {
   const RecordPtr record = DecodeRecord(std::move(stored.value));
-  if (record == nullptr && !Planted("volume-slots-deleted")) {
+  if (record == nullptr && accepts_loss_) {
+    loss_ = ExportLoss::kCertain;
+  } else if (record == nullptr && !Planted("volume-slots-deleted")) {
     access_->Fail(access_->LossError("a record is lost"));
   }
   if (record == nullptr || record->header.number != next_ ||
@@ -136,7 +162,7 @@ void Exporter::CheckHead(bool is_at_gap) {
     return;
   }
   LookUp(access_, [this, is_at_gap](const Found& found) {
-    if (!found.is_intact() || found.head.contents->born != contents_.born) {
+    if (!CanCopy(found) || found.head.contents->born != contents_.born) {
       StartOver();
       return;
     }
@@ -241,8 +267,11 @@ void Exporter::ReadPage(uint64_t page, bool is_again) {
 }
 
 void Exporter::OnPage(uint64_t page, bool is_again, const Stored& stored) {
-  const absl::StatusOr<std::string_view> bytes =
-      DecodePage(*access_, page, stored);
+  absl::StatusOr<std::string_view> bytes = DecodePage(*access_, page, stored);
+  if (!bytes.ok() && accepts_loss_) {
+    loss_ = ExportLoss::kCertain;
+    bytes = std::string_view();
+  }
   if (!bytes.ok()) {
     access_->Fail(bytes.status());
     return;

@@ -33,6 +33,13 @@
 
 namespace whale::volume {
 
+// What an export that accepts loss has met; ordered.
+enum class ExportLoss : uint8_t {
+  kNone,
+  kPossible,  // a shard may have lost its last writes
+  kCertain,   // keys of the volume are gone
+};
+
 class Exporter {
  public:
   // As VolumeExport. An error ends the access.
@@ -58,8 +65,13 @@ class Exporter {
         from_offset_(from_offset),
         listed_(listed) {}
 
+  // Before Run. Copies a volume that reports data loss, too: its pages, with
+  // zeros for lost ones, and its records up to the first that is lost. A lost
+  // head, and a loss during the export, still fail it.
+  void AcceptLoss() { accepts_loss_ = true; }
   void Run(Done done);
 
+  ExportLoss loss() const { return loss_; }
   // Of the first pass over the pages.
   uint64_t done_bytes() const { return next_offset_; }
   // The number of the last record that it has read.
@@ -67,7 +79,9 @@ class Exporter {
 
  private:
   void StartOver();
+  bool CanCopy(const Found& found) const;
   void Begin(const Found& found);
+  void LookForLostSlots();
   void ReadRecords();
   // Returns false at a gap.
   bool TakeRecord(Stored stored);
@@ -89,6 +103,8 @@ class Exporter {
   const Listed* const listed_;
   Census census_{access_};
   Done done_;
+  bool accepts_loss_ = false;
+  ExportLoss loss_ = ExportLoss::kNone;
   int tries_ = 0;
   Contents contents_;
   Pipeline pipeline_;

@@ -61,7 +61,7 @@ void ReadHead(Access* access, std::optional<uint64_t> probed, FoundDone done) {
       return;
     } else if (*probed != 0 || stored.exists() || stored.is_lost) {
       found.head.generation = *probed + kGenerationsSkipped;
-      found.loss = access->LossError("its head is lost");
+      found.loss = access->LostHeadError();
     }
     done(std::move(found));
   });

@@ -84,7 +84,9 @@ class TestWriter {
 
 class TestExport final : Exporter::Target {
  public:
-  explicit TestExport(MemoryCluster* cluster) : store(cluster) {
+  explicit TestExport(MemoryCluster* cluster, bool accepts_loss = false)
+      : store(cluster) {
+    if (accepts_loss) exporter.AcceptLoss();
     exporter.Run([this] { is_done = true; });
   }
 
@@ -264,6 +266,13 @@ class VolumeLosses : public ::testing::Test {
     writer_.Fold();
   }
   void Lose(const std::string& key) { cluster_.keys[key] = {.is_lost = true}; }
+  void ExpectRemains(ExportLoss loss, const std::string& image) {
+    TestExport copy(&cluster_, /*accepts_loss=*/true);
+    copy.store.Run();
+    EXPECT_TRUE(copy.is_done) << copy.access.status();
+    EXPECT_EQ(copy.exporter.loss(), loss);
+    EXPECT_TRUE(copy.image == image);
+  }
   void ExpectLossUntilItIsReplaced() {
     EXPECT_TRUE(absl::IsDataLoss(TestWriter(&cluster_, kPage).access.status()));
     TestExport copy(&cluster_);
@@ -317,6 +326,50 @@ TEST_F(VolumeLosses, ValueOfAPageUntilItIsOverwritten) {
   ASSERT_TRUE(writer_.Commit());
   writer_.Fold();
   EXPECT_EQ(writer_.Read(kPage - 1, 2).value(), "ab");
+}
+
+TEST_F(VolumeLosses, AcceptedLossThatTookNothing) {
+  writer_.Write(0, "b");
+  ASSERT_TRUE(writer_.Commit());
+  const std::string image = "b" + std::string(2 * kPage - 1, 'a');
+  ExpectRemains(ExportLoss::kNone, image);
+  ++cluster_.loss_mark;
+  ExpectRemains(ExportLoss::kPossible, image);
+  ExpectLossUntilItIsReplaced();
+}
+
+TEST_F(VolumeLosses, AcceptedLossOfAShard) {
+  cluster_.keys.erase(layout_.PageKey(1, 1));
+  cluster_.keys.erase(layout_.SlotKey(layout_.slots - 1));
+  ++cluster_.loss_mark;
+  ExpectRemains(ExportLoss::kCertain,
+                std::string(kPage, 'a') + std::string(kPage, '\0'));
+}
+
+TEST_F(VolumeLosses, AcceptedLossOfValues) {
+  for (const char* bytes : {"b", "c", "d"}) {
+    writer_.Write(0, bytes);
+    ASSERT_TRUE(writer_.Commit());
+  }
+  Lose(layout_.PageKey(1, 0));
+  const std::string rest =
+      std::string(kPage - 1, '\0') + std::string(kPage, 'a');
+  ExpectRemains(ExportLoss::kCertain, "d" + rest);
+  Lose(layout_.SlotKey(writer_.journal->committed() - 1));
+  ExpectRemains(ExportLoss::kCertain, "b" + rest);
+}
+
+TEST_F(VolumeLosses, LaterLossAndLostHeadAreNotAccepted) {
+  ++cluster_.loss_mark;
+  TestExport copy(&cluster_, /*accepts_loss=*/true);
+  while (copy.tries == 0) ASSERT_TRUE(copy.store.Step());
+  ++cluster_.loss_mark;
+  copy.store.Run();
+  EXPECT_TRUE(absl::IsDataLoss(copy.access.status()));
+  cluster_.keys.erase(layout_.HeadKey());
+  TestExport headless(&cluster_, /*accepts_loss=*/true);
+  headless.store.Run();
+  EXPECT_EQ(headless.access.status(), headless.access.LostHeadError());
 }
 
 TEST(VolumeExports, ReadAgainWhatWasFoldedMeanwhile) {

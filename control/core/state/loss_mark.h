@@ -19,6 +19,13 @@ namespace whale::control {
 // Without some pools, a recovery skips so many epochs: those may know more.
 inline constexpr uint64_t kEpochsSkipped = 1'000'000;
 
+// For an operator, before the consent to a step that raises the mark.
+inline constexpr char kVolumesAfterLoss[] =
+    "All volumes report data loss afterwards, and no longer open. `whale "
+    "volume "
+    "export NAME FILE --accept-loss` saves what they have, which may be torn, "
+    "and `whale volume import NAME FILE --replace` brings them back";
+
 // Returns false for ranges that only keep old logs or versions out.
 inline bool IsLoss(const proto::LostWrites& writes) {
   return writes.begin() != writes.end() && !writes.only_skipped();
