@@ -162,6 +162,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .cluster = options.cluster,
            .given_flags = options.given_flags,
            .key_life = options.key_life,
+           .form_wait = options.form_wait,
            .version = Version(),
            .file_troubles =
                [&] {

@@ -165,6 +165,7 @@ const BY_CAUSE = {
   clients_refused: titled('New clients are refused',
                           'Disconnect some clients, or raise the limit.'),
   store_unusable: titled('The configuration store needs attention'),
+  other_cluster: titled('The data may be in another cluster'),
   token_removed: titled('Servers use a token that was removed'),
   server_slow: sick,
   server_unreachable: away,

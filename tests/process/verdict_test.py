@@ -53,6 +53,35 @@ class VerdictTest(TestCase):
                                     f'whale_coordinator_verdict_cause{{cause="{cause}"}} 1'})
         wait_for(f"the verdict {level}, {cause}", all_agree)
 
+    def test_empty_cluster_beside_the_real_one_and_the_way_back(self):
+        cluster = self.cluster
+
+        def lose_host_1():
+            cluster.kill(COORDINATOR, 1)
+            for member in COORDINATOR, 1:
+                cluster.wipe(member)
+            cluster.start(COORDINATOR, 1)
+
+        cluster.tool("put", "balance", 100)
+        cluster.tool("admin", "add-server", 2)
+        cluster.start(2)
+        cluster.tool("admin", "set-replicas", 2, "--wait")
+        cluster.pause(2)
+        lose_host_1()
+        self.expect("healthy", "none")
+        cluster.resume(2)
+        self.expect("degraded", "other_cluster")
+        self.assertEqual(cluster.status()["verdict"]["servers"], [2])
+
+        cluster.coordinator_flags += ["--form-wait", "1h"]
+        cluster.pause(2)
+        lose_host_1()
+        wait_for("server 1", lambda: "--form-wait" in str(cluster.status()))
+        cluster.resume(2)
+        self.expect("unavailable", "store_unusable")
+        cluster.tool("admin", "recover", "--confirm", "--accept-loss")
+        self.assertEqual(cluster.tool("get", "balance").stdout.strip(), b"100")
+
     def test_full_pool_is_degraded_and_still_whole(self):
         self.cluster.tool("bench", "ycsb", "--phase", "load", "--value-bytes", 500_000,
                           "--records", 150, code=None)

@@ -245,7 +245,8 @@ class Cluster(_Commands):
                 if self.domain and "--domain" not in words:
                     words += ["--domain", self.domain]
             words += ["--http-port", str(self.http_port(member))]
-            self.processes[member] = self._launch(member, whale, words)
+            # As a variable, which earlier releases ignore.
+            self.processes[member] = self._launch(member, whale, words, WHALE_FORM_WAIT="0s")
 
     def stop(self, *members: int, how: int = signal.SIGTERM) -> None:
         for member in members:

@@ -17,6 +17,7 @@
 # The environment may name a deployed cluster, its credentials and its data.
 unset WHALE_{CLUSTER,CONFIG,COORDINATOR,STORE,DIR,POOL,TOKENS,TOKEN_FILE} "${!WHALE_TLS@}" \
   "${!ETCD_@}" "${!ETCDCTL_@}"
+export WHALE_FORM_WAIT=0s
 
 # No live server loses it on a busy machine.
 : "${lease=10s}" "${await_seconds:=180}"

@@ -46,6 +46,7 @@ void ForgetDeployedCluster() {
 
 int main(int argc, char** argv) {
   ForgetDeployedCluster();
+  setenv("WHALE_FORM_WAIT", "0s", 1);
   testing::InitGoogleTest(&argc, argv);
   // GoogleTest owns its listeners.
   testing::UnitTest::GetInstance()->listeners().Append(new SkipPrinter);

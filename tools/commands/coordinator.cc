@@ -59,6 +59,10 @@ void RegisterCoordinator(Program& program) {
   command.options.AddString("backup-record", &flags->backup_record,
                             "file in which scheduled_backup.sh records its "
                             "last complete backup, for /metrics");
+  command.options.AddDuration(
+      "form-wait", &flags->form_wait,
+      "before a new cluster forms, wait so long for servers of an existing "
+      "one, whose store may be lost");
   AddFormationFlags(&command.options, &flags->cluster, /*shards=*/0);
   AddLogFlags(&command.options, &flags->log);
   command.run = [flags, &options = command.options] {

@@ -330,6 +330,7 @@ void DevCluster::AddMembers() {
       "--port",         absl::StrCat(options_.port),
       "--http-port",    absl::StrCat(options_.port + kHttpPortOffset - 1),
       "--socket-group", options_.server.fabric.socket_group,
+      "--form-wait",    "0s",
       "--key-life",     absl::FormatDuration(options_.key_life)};
   for (std::string& argument : FormationArguments(options_.cluster)) {
     coordinator.arguments.push_back(std::move(argument));

@@ -15,6 +15,8 @@ namespace {
 
 constexpr size_t kMaxStrangers = 64;
 constexpr int64_t kStrangerShownNs = 60'000'000'000;
+// Enough for other hosts to boot after the same outage.
+constexpr int64_t kJustFormedNs = 600'000'000'000;
 constexpr char kWaysToAStore[] =
     ". Nothing changes until you restart the coordinator with the current "
     "store, or start all servers and run `whale admin recover`";
@@ -24,6 +26,15 @@ bool WasEverAdded(uint32_t id, const proto::StoredState& state) {
          std::any_of(
              state.servers().begin(), state.servers().end(),
              [id](const auto& known) { return known.server_id() == id; });
+}
+
+bool ReportsNoData(const Registry& registry) {
+  return std::ranges::all_of(registry.servers(), [](const auto& server) {
+    return std::ranges::all_of(
+        server.second.report.shards(), [](const auto& own) {
+          return own.live_bytes() == 0 && own.fullness() == 0;
+        });
+  });
 }
 
 // Returns what the report knows of epochs that `state` does not; or none.
@@ -91,20 +102,63 @@ bool StoreCheck::TakeFirstReport(const proto::ServerReport& report) {
   return true;
 }
 
-void StoreCheck::NoteStranger(uint32_t server, std::string why,
-                              int64_t now_ns) {
-  if (strangers_.size() >= kMaxStrangers) strangers_.clear();
-  strangers_[server] = {now_ns, std::move(why)};
+void StoreCheck::NoteStranger(const proto::ServerReport& report,
+                              std::string why, int64_t now_ns) {
+  if (strangers_.size() >= kMaxStrangers &&
+      !strangers_.contains(report.server_id())) {
+    strangers_.erase(strangers_.begin());
+  }
+  Stranger& stranger = strangers_[report.server_id()];
+  stranger.heard_ns = now_ns;
+  stranger.why = std::move(why);
+  stranger.has_exited = report.ticket_key() == 0;
+  // A process has its key from a coordinator at this address. So it also tells
+  // a later leader, which does not know when the cluster formed.
+  stranger.was_here_first |=
+      report.ticket_key() != 0 ||
+      (formed_ns_ && now_ns - *formed_ns_ < kJustFormedNs);
 }
 
-void StoreCheck::AddWarnings(int64_t now_ns,
+bool StoreCheck::IsShown(uint32_t id, const Registry& registry,
+                         int64_t now_ns) const {
+  const Stranger& stranger = strangers_.at(id);
+  // Without a supervisor it never calls again, though it has the data. But one
+  // that has registered since had only a wrong --dir.
+  return now_ns - stranger.heard_ns <= kStrangerShownNs ||
+         (stranger.was_here_first && stranger.has_exited &&
+          registry.Find(id) == nullptr);
+}
+
+std::set<uint32_t> StoreCheck::Displaced(const Registry& registry,
+                                         int64_t now_ns) const {
+  std::set<uint32_t> servers;
+  for (const auto& [id, stranger] : strangers_) {
+    if (!IsShown(id, registry, now_ns)) continue;
+    if (stranger.was_here_first || ReportsNoData(registry)) servers.insert(id);
+  }
+  return servers;
+}
+
+void StoreCheck::AddWarnings(const Registry& registry, int64_t now_ns,
                              proto::ClusterStatus* status) const {
   if (!why_behind_ && !old_copy_.empty()) {
     status->add_warnings(old_copy_);
   }
+  // Without servers of its own, the store is simply the wrong one.
+  if (!registry.servers().empty() && !status->map().shards().empty() &&
+      !Displaced(registry, now_ns).empty()) {
+    status->add_warnings(
+        "this cluster may have formed in place of one whose store was lost. To "
+        "get that one back, stop the clients, the coordinators and this "
+        "cluster's servers, move the store and these servers' pools away, "
+        "start "
+        "the coordinators and all servers, and run `whale admin recover`. If "
+        "this cluster is the right one, stop the servers of the other, and "
+        "restart the coordinator");
+  }
   for (const auto& [server, stranger] : strangers_) {
-    if (now_ns - stranger.first > kStrangerShownNs) continue;
-    status->add_warnings(stranger.second);
+    if (!IsShown(server, registry, now_ns)) continue;
+    status->add_warnings(stranger.why);
   }
 }
 

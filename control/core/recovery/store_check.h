@@ -37,13 +37,28 @@ class StoreCheck {
   // leaders. Notes if the server remembers a newer store.
   bool TakeFirstReport(const proto::ServerReport& report);
   // A server with a pool of another cluster was turned away.
-  void NoteStranger(uint32_t server, std::string why, int64_t now_ns);
+  void NoteStranger(const proto::ServerReport& report, std::string why,
+                    int64_t now_ns);
+  // This leader has formed the cluster.
+  void NoteFormed(int64_t now_ns) { formed_ns_ = now_ns; }
+  // Returns the strangers whose cluster this one may have replaced by mistake.
+  // Only the status depends on it, so that a stray server stops nothing.
+  std::set<uint32_t> Displaced(const Registry& registry, int64_t now_ns) const;
 
   // Not empty: the store is an old copy that could be used.
   const std::string& old_copy() const { return old_copy_; }
-  void AddWarnings(int64_t now_ns, proto::ClusterStatus* status) const;
+  void AddWarnings(const Registry& registry, int64_t now_ns,
+                   proto::ClusterStatus* status) const;
 
  private:
+  struct Stranger {
+    int64_t heard_ns = 0;
+    std::string why;
+    bool was_here_first = false;
+    bool has_exited = false;  // because it was refused
+  };
+
+  bool IsShown(uint32_t id, const Registry& registry, int64_t now_ns) const;
   bool RemembersNewer(const proto::ServerReport& report) const;
 
   std::pair<uint64_t, uint64_t> loaded_;  // term and revision
@@ -51,7 +66,8 @@ class StoreCheck {
   std::optional<std::string> why_behind_;
   int64_t behind_since_ns_ = 0;
   std::string old_copy_;
-  std::map<uint32_t, std::pair<int64_t, std::string>> strangers_;
+  std::optional<int64_t> formed_ns_;
+  std::map<uint32_t, Stranger> strangers_;
 };
 
 // Cause and cure if the store is empty although a server that is there belongs

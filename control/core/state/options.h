@@ -67,6 +67,9 @@ struct CoreOptions {
   // So long after a coordinator began, a server from which it has not heard yet
   // may still be on its way back to it.
   int64_t register_grace_ns = 2'000'000'000;
+  // A new cluster forms so long after its servers have come. If the store was
+  // lost along with their pools, the other servers call meanwhile.
+  int64_t form_wait_ns = 0;
   // Between two rounds of moves that spread the primaries evenly.
   int64_t spread_pause_ns = 2'000'000'000;
   std::string description;  // version and store, for status

@@ -10,7 +10,8 @@
 
 namespace whale::control {
 
-FakeCluster::FakeCluster(const ClusterOptions& options) {
+FakeCluster::FakeCluster(const ClusterOptions& options, int64_t form_wait_ns) {
+  options_.form_wait_ns = form_wait_ns;
   options_.cluster = options;
   options_.new_cluster_uuid = "0123456789abcdef";
   options_.description = "test";

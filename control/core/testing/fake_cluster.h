@@ -35,7 +35,7 @@ inline ClusterOptions WithShards(uint32_t count) {
 
 class FakeCluster {
  public:
-  explicit FakeCluster(const ClusterOptions& options);
+  explicit FakeCluster(const ClusterOptions& options, int64_t form_wait_ns = 0);
 
   // ---- what happens
   // All servers 1 to n come up, blank, and the cluster settles.

@@ -1,0 +1,104 @@
+// A new cluster beside the servers of one whose store was lost.
+#include <cstdint>
+#include <string>
+
+#include "control/core/status/cluster_verdict.h"
+#include "control/core/testing/fake_cluster.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace whale::control::store_check_test {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+class OtherClusterTest : public ::testing::Test {
+ protected:
+  void FormWithData() {
+    cluster_.AddServer(1);
+    cluster_.Rounds(10);
+    cluster_.server(1).shard(0).set_live_bytes(100);
+    cluster_.Rounds(1);
+    ASSERT_EQ(Verdict().level(), "healthy");
+  }
+  // `key`: 0 for a process that no coordinator has directed.
+  void AddStranger(uint32_t id, uint32_t key = 0) {
+    cluster_.lost_reports = {id};
+    FakeServer& server = cluster_.AddServer(id);
+    server.base.set_cluster_uuid("fedcba9876543210");
+    server.base.set_ticket_key(key);
+    server.deaf = true;
+    cluster_.lost_reports.clear();
+    cluster_.Rounds(1);
+  }
+  void PassMinutes(int minutes) {
+    for (int i = 0; i < 2 * minutes; ++i) {
+      cluster_.Advance(30'000 * kMs);
+      cluster_.Rounds(2);
+    }
+  }
+  proto::ClusterVerdict Verdict() {
+    return VerdictOf(cluster_.Status(),
+                     cluster_.core().DisplacedServers(cluster_.now_ns));
+  }
+  void ExpectWarning(const std::string& text) {
+    EXPECT_THAT(cluster_.Status().warnings(),
+                ::testing::Contains(HasSubstr(text)));
+  }
+
+  FakeCluster cluster_{{.replicas = 1, .shard_count = 1},
+                       /*form_wait_ns=*/2000 * kMs};
+};
+
+TEST_F(OtherClusterTest, FormingWaitsAfterTheFoundersHaveCome) {
+  cluster_.Rounds(10);
+  cluster_.AddServer(1);
+  cluster_.Rounds(5);
+  ExpectWarning("--form-wait");
+  AddStranger(2);
+  cluster_.Rounds(10);
+  EXPECT_FALSE(cluster_.formed());
+  ExpectWarning("the configuration store is empty");
+}
+
+TEST_F(OtherClusterTest, LateServersAreNamedAlsoAfterTheRefusalHasEndedThem) {
+  FormWithData();
+  AddStranger(2);
+  AddStranger(3, /*key=*/1);
+  PassMinutes(11);
+  EXPECT_EQ(Verdict().level(), "degraded");
+  EXPECT_EQ(Verdict().cause(), "other_cluster");
+  EXPECT_THAT(Verdict().servers(), ElementsAre(2, 3));
+  ExpectWarning("may have formed in place of");
+  cluster_.Kill(2);
+  cluster_.Kill(3);
+  PassMinutes(2);
+  EXPECT_THAT(Verdict().servers(), ElementsAre(2));
+  cluster_.RestartCoordinator();
+  cluster_.Rounds(10);
+  EXPECT_EQ(Verdict().level(), "healthy");
+}
+
+TEST_F(OtherClusterTest, NextLeaderNamesAServerThatKeptRunning) {
+  FormWithData();
+  AddStranger(2, /*key=*/1);
+  cluster_.RestartCoordinator();
+  cluster_.Rounds(10);
+  EXPECT_EQ(Verdict().cause(), "other_cluster");
+}
+
+TEST_F(OtherClusterTest, StrayServerIsOnlyANoticeUnlessTheClusterIsEmpty) {
+  FormWithData();
+  PassMinutes(11);
+  AddStranger(2);
+  EXPECT_EQ(Verdict().level(), "healthy");
+  ExpectWarning("not to this one");
+  cluster_.server(1).shard(0).set_live_bytes(0);
+  cluster_.Rounds(1);
+  EXPECT_EQ(Verdict().cause(), "other_cluster");
+  EXPECT_TRUE(cluster_.AllActive());
+}
+
+}  // namespace
+}  // namespace whale::control::store_check_test
