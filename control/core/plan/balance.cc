@@ -34,6 +34,7 @@ struct Servers {
   Zones zones;
   std::map<uint32_t, int> loads;  // of those in service
   PoolFit pools;
+  std::vector<uint32_t> dead;  // keep their replicas, and get no more
 };
 
 // The improvements by moving a replica, in order of importance.
@@ -58,7 +59,7 @@ uint32_t BestPlace(const proto::StoredShard& shard, uint32_t from,
   uint32_t best = 0;
   std::tuple<bool, bool, int, int, Fit, int> least;
   for (const auto& [server, load] : servers.loads) {
-    if (Contains(shard.placed(), server) ||
+    if (Contains(shard.placed(), server) || Contains(servers.dead, server) ||
         !CanHold(servers.workers, server, shard.shard())) {
       continue;
     }
@@ -110,7 +111,9 @@ Gain GainOf(const proto::StoredShard& shard, uint32_t from, uint32_t to,
 }
 
 // Moves the replica that gains most. Returns false if none gains anything.
-bool MoveOne(proto::StoredState* state, Servers* servers) {
+// The replicas that `fixed` has stay where they are.
+bool MoveOne(proto::StoredState* state, Servers* servers,
+             const proto::StoredState* fixed = nullptr) {
   proto::StoredShard* best = nullptr;
   uint32_t best_from = 0;
   uint32_t best_to = 0;
@@ -119,6 +122,11 @@ bool MoveOne(proto::StoredState* state, Servers* servers) {
   for (proto::StoredShard& shard : *state->mutable_shards()) {
     for (const uint32_t from : shard.placed()) {
       if (servers->loads.count(from) == 0) continue;
+      if (fixed != nullptr &&
+          Contains(fixed->shards(static_cast<int>(shard.shard())).placed(),
+                   from)) {
+        continue;
+      }
       const uint32_t to = BestPlace(shard, from, *servers);
       if (to == 0 || !servers->pools.CanReceive(to, shard)) continue;
       Gain gain = GainOf(shard, from, to, *servers);
@@ -164,6 +172,17 @@ void Balance(proto::StoredState* state) {
   Servers servers(*state);
   Evacuate(state, &servers);
   while (MoveOne(state, &servers)) {
+  }
+}
+
+void EvacuateAround(const std::vector<uint32_t>& dead,
+                    proto::StoredState* state) {
+  const proto::StoredState before = *state;
+  Servers servers(*state);
+  servers.dead = dead;
+  Evacuate(state, &servers);
+  // An early shard may have taken the only server that a later one could use.
+  while (MoveOne(state, &servers, &before)) {
   }
 }
 

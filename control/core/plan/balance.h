@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "proto/control.pb.h"
@@ -26,6 +27,11 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
 void Balance(proto::StoredState* state);
 // The same, unless shards have so many replicas that none can move.
 void BalanceIfPossible(proto::StoredState* state);
+
+// Moves only the replicas of servers that are not in service, and none to
+// `dead`. A replica stays if no other server can take it.
+void EvacuateAround(const std::vector<uint32_t>& dead,
+                    proto::StoredState* state);
 
 // Says how much a shard wants a server, before zones and loads count.
 using Preference =

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
 #include "control/core/health/suspicions.h"
+#include "control/core/plan/evacuation.h"
 #include "control/core/plan/plans.h"
 #include "control/core/recovery/spare_server.h"
 
@@ -43,6 +44,7 @@ absl::StatusOr<std::string> PlanReplacement(const ClusterView& cluster,
   proto::ServerRequest request;
   request.set_server_id(id);
   WHALE_ASSIGN_OR_RETURN(std::string answer, PlanDrain(request, state));
+  WHALE_RETURN_IF_ERROR(PlanEvacuation(cluster, state));
   for (int s = 0; s < state->shards_size(); ++s) {
     for (const uint32_t to : state->shards(s).placed()) {
       if (Contains(cluster.wanted.shards(s).placed(), to) ||

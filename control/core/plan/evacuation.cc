@@ -1,0 +1,87 @@
+#include "control/core/plan/evacuation.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "control/core/plan/balance.h"
+#include "control/core/state/server_list.h"
+
+namespace whale::control {
+namespace {
+
+// Returns a shard that `plan` still has on a server that it takes out.
+std::optional<uint32_t> ShardToEvacuate(const proto::StoredState& now,
+                                        const proto::StoredState& plan) {
+  for (int i = 0; i < std::min(now.servers_size(), plan.servers_size()); ++i) {
+    const proto::StoredServer& server = plan.servers(i);
+    if (server.plan() == proto::SERVER_IN_SERVICE ||
+        server.plan() == now.servers(i).plan()) {
+      continue;
+    }
+    for (const proto::StoredShard& shard : plan.shards()) {
+      if (Contains(shard.placed(), server.server_id())) return shard.shard();
+    }
+  }
+  return std::nullopt;
+}
+
+// Nothing would move a replica back into its zone after a mere reboot. But the
+// servers of a zone that is lost must be removable one by one.
+absl::Status CheckKeepsZones(const ClusterView& cluster,
+                             const proto::StoredState& plan,
+                             const std::vector<uint32_t>& dead) {
+  const auto is_given_up = [&](uint32_t id) {
+    return !cluster.IsPresent(id) &&
+           std::ranges::any_of(plan.servers(), [id](const auto& server) {
+             return server.server_id() == id &&
+                    server.plan() == proto::SERVER_REMOVING;
+           });
+  };
+  for (int s = 0; s < plan.shards_size(); ++s) {
+    const ServerList& before = cluster.wanted.shards(s).placed();
+    if (std::ranges::any_of(before, is_given_up)) continue;
+    for (const uint32_t id : plan.shards(s).placed()) {
+      if (Contains(before, id)) continue;
+      const uint32_t better = BetterPlace(plan, plan.shards(s), id);
+      if (!Contains(dead, better)) continue;
+      return absl::FailedPreconditionError(absl::StrCat(
+          "replicas of shard ", s, " would share a zone, because server ",
+          better, " is unreachable: start or remove it first"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status PlanEvacuation(const ClusterView& cluster,
+                            proto::StoredState* plan) {
+  if (!ShardToEvacuate(cluster.wanted, *plan)) return absl::OkStatus();
+  const bool may_register = cluster.now_ns - cluster.leases.leading_since_ns() <
+                            cluster.options.register_grace_ns;
+  std::vector<uint32_t> dead;
+  for (const proto::StoredServer& server : plan->servers()) {
+    const uint32_t id = server.server_id();
+    if (server.plan() != proto::SERVER_IN_SERVICE ||
+        server.pool_uuid().empty() || cluster.IsPresent(id)) {
+      continue;
+    }
+    if (may_register && cluster.registry.Find(id) == nullptr) {
+      return absl::UnavailableError("the servers are still registering");
+    }
+    dead.push_back(id);
+  }
+  EvacuateAround(dead, plan);
+  const std::optional<uint32_t> left = ShardToEvacuate(cluster.wanted, *plan);
+  if (!left) return CheckKeepsZones(cluster, *plan, dead);
+  return absl::FailedPreconditionError(absl::StrCat(
+      "no running server can take shard ", *left, ": start the unreachable ",
+      dead.size() == 1 ? "server " : "servers ", absl::StrJoin(dead, ", "),
+      ", or name a new one with replace-server"));
+}
+
+}  // namespace whale::control

@@ -1,0 +1,96 @@
+#include "control/core/plan/evacuation.h"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "control/core/plan/balance.h"
+#include "control/core/plan/plans.h"
+#include "control/core/testing/fake_cluster.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace whale::control::evacuation_test {
+namespace {
+
+using ::testing::HasSubstr;
+using ByServer = std::map<uint32_t, int>;
+
+// Servers 1 to 3 have all four shards, and 4 and 5 have dropped them.
+class EvacuationTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    cluster_.zones = {{1, "a"}, {2, "b"}, {3, "c"}, {4, "d"}, {5, "a"}};
+    cluster_.Form();
+    cluster_.Rounds(10);
+    proto::SetReplicasRequest request;
+    request.set_replicas(3);
+    request.add_drop(4);
+    request.add_drop(5);
+    Effects effects;
+    ASSERT_EQ(cluster_.core()
+                  .SetReplicas(request, cluster_.now_ns, &effects)
+                  .status(),
+              absl::OkStatus());
+    cluster_.Execute(std::move(effects));
+    cluster_.Rounds(10);
+  }
+  std::string Ask(decltype(PlanDrain) planner, uint32_t id) {
+    cluster_.Settle();
+    proto::ServerRequest request;
+    request.set_server_id(id);
+    return cluster_.Ask(planner, request).status().ToString();
+  }
+  ByServer Replicas() const { return Loads(cluster_.stored()); }
+
+  FakeCluster cluster_{{.replicas = 5, .shard_count = 4}};
+};
+
+TEST_F(EvacuationTest, MovesNoReplicaOfOtherServers) {
+  EXPECT_EQ(Ask(PlanRemoveServer, 4), "OK");
+  EXPECT_EQ(Replicas(), (ByServer{{1, 4}, {2, 4}, {3, 4}, {5, 0}}));
+}
+
+TEST_F(EvacuationTest, SpreadsItsOwn) {
+  EXPECT_EQ(Ask(PlanDrain, 1), "OK");
+  EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {4, 2}, {5, 2}}));
+}
+
+TEST_F(EvacuationTest, DeadServerGetsNothingOnceTheLeaderKnows) {
+  cluster_.Kill(4);
+  cluster_.RestartCoordinator();
+  EXPECT_THAT(Ask(PlanRemoveServer, 1), HasSubstr("still registering"));
+  cluster_.Rounds(10);
+  EXPECT_EQ(Ask(PlanRemoveServer, 1), "OK");
+  EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {4, 0}, {5, 4}}));
+}
+
+TEST_F(EvacuationTest, NeedsAServerThatRunsOrHasNotStartedYet) {
+  cluster_.Kill(4);
+  cluster_.Kill(5);
+  const std::string refusal = Ask(PlanRemoveServer, 1);
+  EXPECT_THAT(refusal, HasSubstr("unreachable servers 4, 5"));
+  proto::ForecastRequest dry_run;
+  dry_run.set_remove_server(1);
+  EXPECT_EQ(
+      cluster_.core().Forecast(dry_run, cluster_.now_ns).status().ToString(),
+      refusal);
+  EXPECT_EQ(Replicas().at(1), 4);
+  for (const uint32_t id : {4, 5}) EXPECT_EQ(Ask(PlanRemoveServer, id), "OK");
+  EXPECT_EQ(Ask(PlanAddServer, 6), "OK");
+  EXPECT_EQ(Ask(PlanRemoveServer, 1), "OK");
+  EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {6, 4}}));
+}
+
+TEST_F(EvacuationTest, OnlyTheRemovalOfADeadServerGivesUpAZone) {
+  cluster_.Kill(4);
+  EXPECT_THAT(Ask(PlanRemoveServer, 3), HasSubstr("would share a zone"));
+  cluster_.Kill(3);
+  EXPECT_THAT(Ask(PlanDrain, 3), HasSubstr("server 4 is unreachable"));
+  EXPECT_EQ(Ask(PlanRemoveServer, 3), "OK");
+  EXPECT_EQ(Replicas().at(5), 4);
+}
+
+}  // namespace
+}  // namespace whale::control::evacuation_test
