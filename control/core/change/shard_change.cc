@@ -268,7 +268,7 @@ void ShardMachine::StoreCut(const ShardView& view, ShardDecision* decision) {
   // learner may have restarted its copy.
   std::erase_if(change.joining, [&](uint32_t learner) {
     if (NeedsRefill(view, change)) return false;
-    return WouldOverflow(view.stored(), *view.ReportOf(learner),
+    return WouldOverflow(view.stored(), learner, *view.ReportOf(learner),
                          *view.ReportOf(change.survivors.front())) ||
            std::any_of(change.survivors.begin(), change.survivors.end(),
                        [&](uint32_t member) {

@@ -11,6 +11,7 @@
 #include "control/core/members/second_member.h"
 #include "control/core/members/stand_ins.h"
 #include "control/core/state/next_policy.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/view/facts.h"
 #include "logstore/history_message.h"
 
@@ -64,9 +65,17 @@ absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view) {
 // A member without a free slot stops all writes, also those that make room.
 // That risk is taken only if writes have too few copies without the learner,
 // or if the primary is overfull, too.
-bool WouldOverflow(const proto::StoredShard& stored,
+bool WouldOverflow(const proto::StoredShard& stored, uint32_t server,
                    const proto::ShardReport& learner,
                    const proto::ShardReport& primary) {
+  // Each growth from one replica has too few copies by its next policy, yet
+  // nothing is lost while it waits. A cache evicts, and refuses no put.
+  if (IsAddedByGrowth(stored, server) && !stored.policy().evicts()) {
+    return learner.fullness() >= kFullForPuts ||
+           (learner.capacity_bytes() > 0 &&
+            primary.live_bytes() >=
+                learner.capacity_bytes() * kFullForPuts / kWholePool);
+  }
   const bool is_too_small = learner.fullness() > kWholePool ||
                             (learner.capacity_bytes() > 0 &&
                              primary.live_bytes() > learner.capacity_bytes());
@@ -81,7 +90,7 @@ bool HasCaughtUp(const ShardView& view, uint32_t server) {
   if (own == nullptr || primary == nullptr || own->damaged() ||
       own->phase() != proto::SHARD_LEARNING || own->epoch() != stored.epoch() ||
       LacksOldRecords(*own, *primary) ||
-      WouldOverflow(stored, *own, *primary)) {
+      WouldOverflow(stored, server, *own, *primary)) {
     return false;
   }
   // A member must tell apart what different epochs wrote above its copy.

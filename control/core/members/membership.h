@@ -18,9 +18,9 @@ namespace whale::control {
 // and cannot refill others.
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view);
 
-// Returns true if the shard does not fit into the pool of `learner`, and is
+// Returns true if the shard does not fit into the pool of `server`, and is
 // better off without it.
-bool WouldOverflow(const proto::StoredShard& stored,
+bool WouldOverflow(const proto::StoredShard& stored, uint32_t server,
                    const proto::ShardReport& learner,
                    const proto::ShardReport& primary);
 

@@ -5,7 +5,7 @@
 namespace whale::control {
 
 uint64_t PlannedReplica::ClusterFreeBytes() const {
-  const uint64_t limit = capacity_bytes * kFullForPuts / 1000;
+  const uint64_t limit = BytesForPuts();
   return static_cast<uint64_t>(
       static_cast<double>(limit - std::min(limit, live_bytes)) / part);
 }

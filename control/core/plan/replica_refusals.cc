@@ -164,12 +164,12 @@ absl::Status CheckDataFits(const ClusterView& cluster,
     const bool evicts =
         plan.shards(static_cast<int>(replica.shard)).policy().evicts();
     if (!receivers.contains(replica.server) || replica.is_assumed ||
-        (evicts ? 0 : replica.live_bytes) < replica.capacity_bytes)
+        (evicts ? 0 : replica.live_bytes) < replica.BytesForPuts())
       continue;
     return RefuseResize(
         plan.replicas(), " replicas do not fit: shard ", replica.shard, " has ",
         HumanBytes(replica.live_bytes), ", and server ", replica.server,
-        " would have space for ", HumanBytes(replica.capacity_bytes),
+        " would have space for ", HumanBytes(replica.BytesForPuts()),
         " of it. First add a server, restart server ", replica.server,
         " with a larger --pool-bytes, or delete keys");
   }

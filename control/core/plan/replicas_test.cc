@@ -226,8 +226,40 @@ TEST_F(SetReplicasTest, RefusesDataThatDoesNotFit) {
   };
   fill(60);
   EXPECT_THAT(Refusal(2), HasSubstr("2 replicas do not fit"));
+  fill(45);  // less than the slots hold, but too much for puts
+  EXPECT_THAT(Refusal(2), HasSubstr("2 replicas do not fit"));
   fill(30);
   Set(2);
+}
+
+TEST_F(SetReplicasTest, GrowthAdmitsNoReplicaThatWouldRefusePuts) {
+  Form({.replicas = 1, .shard_count = 1}, 1);
+  for (const uint32_t id : {2, 3}) Ask(PlanAddServer, id);
+  Set(3);
+  cluster_->server(1).shard(0).set_live_bytes(92 * kTestSegmentBytes);
+  FakeServer& second = cluster_->AddServer(2);
+  second.base.set_pool_segments(100);
+  second.shard(0).set_capacity_bytes(96 * kTestSegmentBytes);
+  FakeServer& third = cluster_->AddServer(3);
+  third.shard(0).set_fullness(920);
+  cluster_->Say(1);
+  cluster_->Rounds(20);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(1));
+  EXPECT_EQ(Progress(3), proto::PLAN_FAILED);
+  cluster_->server(1).shard(0).set_live_bytes(80 * kTestSegmentBytes);
+  third.shard(0).set_fullness(919);
+  cluster_->Rounds(20);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 2, 3));
+}
+
+TEST_F(SetReplicasTest, SuccessorOfAFailedMemberIsNoGrowth) {
+  Form(WithShards(1), 4);
+  cluster_->Kill(3);
+  cluster_->Rounds(20);
+  cluster_->server(4).shard(0).set_fullness(950);
+  Ask(PlanRemoveServer, 3);
+  cluster_->Rounds(20);
+  EXPECT_THAT(Shard().members(), UnorderedElementsAre(1, 2, 4));
 }
 
 }  // namespace

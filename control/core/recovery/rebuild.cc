@@ -20,6 +20,7 @@
 #include "control/core/state/loss_mark.h"
 #include "control/core/state/mode.h"
 #include "control/core/state/policy.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/state/unique_numbers.h"
 #include "control/core/state/workers.h"
 #include "control/core/view/peer_leases.h"
@@ -317,6 +318,7 @@ absl::Status Finish(const ClusterView& cluster, bool disks_lag,
   }
   *stored.mutable_reserved_members() = stored.members();
   CapMinReplicas(&stored);
+  AwaitAsFormerMembers(&stored);
   // Pools do not say which leases their epoch had.
   stored.set_older_peer_lease_us(
       FailsOverFast(state, stored.policy()) ? kMaxPeerLeaseUs : 0);

@@ -191,6 +191,7 @@ TEST_F(Recovery, AbsentServerNeedsConsentAndTheEndOfAnyLease) {
   EXPECT_TRUE(cluster_.stored_shard(0).lost(0).only_skipped());
   EXPECT_THAT(cluster_.Status().lost(), IsEmpty());
   cluster_.Start(3);
+  cluster_.server(3).shard(0).set_fullness(950);  // too full only for a growth
   cluster_.Rounds(10);
   EXPECT_THAT(cluster_.entry(0).members(), UnorderedElementsAre(1, 2, 3));
 }

@@ -8,6 +8,7 @@
 #include "control/core/recovery/lost_shard.h"
 #include "control/core/state/epochs.h"
 #include "control/core/state/next_policy.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/view/facts.h"
 #include "control/core/view/peer_leases.h"
 
@@ -37,6 +38,7 @@ void EmptyChild(const ShardView& parent, uint64_t epoch, uint64_t above_lsn,
           ? parent.first_lsn()
           : (std::max(HighestLsn(parent), above_lsn) / gap + 2) * gap;
   CapMinReplicas(child);
+  AwaitAsFormerMembers(child);
   BeginEmptyLogs(epoch, start, parent.first_lsn(),
                  /*lost_end=*/parent.first_lsn(), child);
 

@@ -118,7 +118,8 @@ bool KeepsLog(const ShardView& view) {
             report != nullptr &&
             (report->incomplete() ||
              !HasReportedPool(view.cluster, id, pool.pool_uuid()));
-        return view.IsPlaced(id) && !view.IsMember(id) && !copies_all;
+        return view.IsPlaced(id) && !view.IsMember(id) && !copies_all &&
+               !pool.pool_uuid().empty();
       });
 }
 
