@@ -9,6 +9,8 @@ whale_test(sim_crossing_tests SOURCES ledger_test.cc small_pools_test.cc DEPS wh
 if(WHALE_BUILD_TESTS AND NOT WHALE_PLANTED_BUGS)
   # Each event, and each pair.
   whale_sim_test(sim_crossing 0..131 sim --crossing)
+  # The store and one pool are lost, and the other pools are full.
+  whale_sim_test(sim_crossing_full_recovery 618033981003..618033981003 sim --crossing)
   whale_sim_test(sim_small_pools 1..4 sim --small-pools)
   whale_sim_test(sim_aged 1..4 sim --aged)
   whale_sim_test(sim_crossing_determinism 132..133 sim --crossing --check-determinism)

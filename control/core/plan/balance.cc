@@ -4,7 +4,6 @@
 #include <compare>
 #include <tuple>
 
-#include "common/check.h"
 #include "control/core/plan/pool_fit.h"
 #include "control/core/state/server_list.h"
 #include "control/core/state/workers.h"
@@ -195,7 +194,7 @@ void AddPlaces(Preference preference, proto::StoredState* state) {
   for (proto::StoredShard& shard : *state->mutable_shards()) {
     while (static_cast<uint32_t>(shard.placed_size()) < state->replicas()) {
       const uint32_t to = BestPlace(shard, /*from=*/0, servers, preference);
-      WHALE_CHECK(to != 0);
+      if (to == 0) break;
       shard.add_placed(to);
       servers.pools.OnMove(shard, /*from=*/0, to);
       servers.loads.at(to) += WeightOf(*state, shard);

@@ -38,8 +38,7 @@ using Preference =
     absl::FunctionRef<int(const proto::StoredShard& shard, uint32_t server)>;
 
 // Both make each shard's `placed` as long as `state->replicas()`, and move no
-// replica. REQUIRES of the first: enough servers in service can hold each
-// shard.
+// replica. It stays shorter if too few servers in service can hold the shard.
 void AddPlaces(Preference preference, proto::StoredState* state);
 void DropPlaces(Preference preference, proto::StoredState* state);
 

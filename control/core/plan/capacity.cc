@@ -6,6 +6,7 @@
 #include <span>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/hash_range.h"
 #include "common/planted_bug.h"
 #include "common/status_macros.h"
@@ -253,6 +254,32 @@ std::vector<PlannedReplica> PredictReplicas(const proto::StoredState& now,
     all.insert(all.end(), replicas.begin(), replicas.end());
   }
   return all;
+}
+
+bool HasSpaceFor(const proto::StoredState& state, const Registry& registry,
+                 uint32_t server, uint32_t shard) {
+  WHALE_CHECK(
+      !Contains(state.shards(static_cast<int>(shard)).placed(), server));
+  const ServerState* const pool = registry.Find(server);
+  if (pool == nullptr || pool->report.pool_segments() == 0) return true;
+  const ShardCounts counts = CountsOf(state);
+  // With so many shards, each has its own slots, whatever else the pool holds.
+  const bool shares_slots = state.shard_count() <= logstore::kShardMarks;
+  std::vector<ShardData> data(state.shards_size());
+  std::vector<PlannedReplica> replicas;
+  const auto add = [&](uint32_t number) {
+    data[number] = DataOfShard(state, number, registry);
+    replicas.push_back({.server = server,
+                        .shard = number,
+                        .part = counts.Width(number) / counts.first,
+                        .is_new = number == shard});
+  };
+  add(shard);
+  for (const proto::StoredShard& other : state.shards()) {
+    if (shares_slots && Contains(other.placed(), server)) add(other.shard());
+  }
+  PredictSlots(state, registry, pool->report, data, replicas);
+  return data[shard].live_bytes < replicas.front().capacity_bytes;
 }
 
 std::optional<proto::Capacity> PredictCapacity(const proto::StoredState& now,

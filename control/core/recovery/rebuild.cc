@@ -10,6 +10,7 @@
 #include "common/status_macros.h"
 #include "common/version.h"
 #include "control/core/plan/balance.h"
+#include "control/core/plan/capacity.h"
 #include "control/core/recovery/forks.h"
 #include "control/core/recovery/formation.h"
 #include "control/core/recovery/losses.h"
@@ -198,19 +199,28 @@ RebuiltShard RebuildOne(const ClusterView& cluster, uint32_t number,
   return shard;
 }
 
-// On those that have the shard, then on servers that are there and hold least.
-void Place(const std::vector<uint32_t>& holders, const ClusterView& cluster,
-           const proto::StoredState& state, proto::StoredShard* shard) {
-  std::vector<std::pair<int, uint32_t>> others;
-  for (const auto& [id, load] : Loads(state)) {
-    if (Contains(holders, id) || !CanHold(state, id, shard->shard())) continue;
-    others.emplace_back(cluster.IsPresent(id) ? load : INT32_MAX, id);
+// All holders come first: a server may be full of shards with higher numbers.
+// REQUIRES: `plan` has no shards yet.
+void Place(const ClusterView& cluster, proto::StoredState plan,
+           std::vector<RebuiltShard>* shards) {
+  for (const RebuiltShard& one : *shards) {
+    proto::StoredShard& shard = *plan.add_shards() = one.shard;
+    for (const uint32_t id : one.holders) {
+      if (std::cmp_less(shard.placed_size(), plan.replicas()))
+        shard.add_placed(id);
+    }
   }
-  std::sort(others.begin(), others.end());
-  std::vector<uint32_t> servers = holders;
-  for (const auto& [load, id] : others) servers.push_back(id);
-  servers.resize(std::min<size_t>(servers.size(), state.replicas()));
-  shard->mutable_placed()->Add(servers.begin(), servers.end());
+  AddPlaces(
+      [&](const proto::StoredShard& shard, uint32_t server) {
+        // An absent server may return, but a full one would never join.
+        if (!cluster.IsPresent(server)) return 1;
+        return HasSpaceFor(plan, cluster.registry, server, shard.shard()) ? 2
+                                                                          : 0;
+      },
+      &plan);
+  for (const proto::StoredShard& shard : plan.shards()) {
+    *(*shards)[shard.shard()].shard.mutable_placed() = shard.placed();
+  }
 }
 
 // Empty logs must not pass for the shard: it waits for the operator.
@@ -285,12 +295,10 @@ void SkipPossibleMarks(const std::vector<RebuiltShard>& shards,
   }
 }
 
-absl::Status Finish(const ClusterView& cluster, bool disks_lag,
-                    RebuiltShard shard, Rebuilt* rebuilt) {
+absl::Status Finish(bool disks_lag, RebuiltShard shard, Rebuilt* rebuilt) {
   proto::StoredState& state = rebuilt->state;
   proto::StoredShard& stored = shard.shard;
   const uint64_t first_lsn = state.segment_bytes();
-  Place(shard.holders, cluster, state, &stored);
   if (stored.placed().empty()) {
     return absl::FailedPreconditionError(absl::StrCat(
         "no server can hold shard ", stored.shard(), ": start all servers"));
@@ -374,11 +382,12 @@ absl::StatusOr<Rebuilt> Rebuild(const ClusterView& cluster) {
   AssumeFirstVersion(cluster.options.cluster.first_version, &shards);
   const RecoveredMark mark = RecoverMark(cluster.wanted, pools);
   KeepLossMark(mark, shards, &state);
+  Place(cluster, state, &shards);
   const bool disks_lag = std::any_of(
       pools.begin(), pools.end(),
       [](const auto* report) { return report->survives() == "interval"; });
   for (const RebuiltShard& shard : shards) {
-    WHALE_RETURN_IF_ERROR(Finish(cluster, disks_lag, shard, &rebuilt));
+    WHALE_RETURN_IF_ERROR(Finish(disks_lag, shard, &rebuilt));
   }
   if (!mark.is_exact) SkipPossibleMarks(shards, &state);
   // The coordinator judges silence by the lease of the default policy.
