@@ -31,7 +31,7 @@ whale_library(whale_tools
           backup/earlier_state.cc backup/folder.cc backup/rotation.cc backup/shard_copy.cc backup/shard_state.cc
           backup/breaks.cc backup/choice.cc backup/cluster_facts.cc backup/cluster_source.cc backup/first_version.cc
           backup/history.cc backup/inspection.cc backup/job.cc backup/pruning.cc backup/receipt.cc
-          backup/losses.cc backup/refill.cc backup/refill_plan.cc
+          backup/losses.cc backup/refill.cc backup/refill_marks.cc backup/refill_plan.cc backup/unrestored_file.cc
           backup/skipping.cc backup/volume_copy.cc backup/volume_image.cc volume/image_file.cc volume/import_file.cc
           options/cluster_flags.cc options/formation_flags.cc options/security_flags.cc options/serve_flags.cc
           pool/compare.cc pool/keys.cc pool/mapped_file.cc pool/salvage.cc pool/view.cc

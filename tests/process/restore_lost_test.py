@@ -143,6 +143,34 @@ class RestoreLostTest(TestCase):
             self.assertNotIn(b"open break", self.cluster.tool("backup", self.backups).stderr)
         self.assertEqual(self.values(), wanted)
 
+    def test_updates_and_a_second_loss_after_a_split(self) -> None:
+        self.fill("old")
+        other = self.enterContext(redis.Redis(port=PORT + 1, db=3, decode_responses=True))
+        other.hset("customer", "name", "old")
+        self.redis.set("counter", 1000, ex=86400)
+        self.cluster.tool("backup", self.backups)
+        self.lose_shard_0()
+        other.hset("customer", "seen", "today")
+        self.redis.incr("counter")
+        done = self.cluster.tool("restore", self.backups, "--lost", "--json")
+        report = json.loads(done.stdout)
+        saved, = report["saved_files"]
+        self.assertEqual((report["keys"], report["differing"]), (len(KEYS), 2))
+        self.assertRegex(done.stderr.decode(), f"2 records .*counter.*{re.escape(saved)}")
+        self.assertEqual(Path(saved).stat().st_mode & 0o777, 0o600)
+        self.cluster.tool("load", saved)
+        self.assertEqual(other.hgetall("customer"), {"name": "old"})
+        self.assertEqual(self.redis.get("counter"), "1000")
+        self.assertGreater(self.redis.ttl("counter"), 0)
+
+        self.split(2)
+        self.lose_shard_0()
+        deleted = list(self.values())[:20]
+        self.assertEqual(sum(map(self.redis.delete, deleted)), 20)
+        self.assertEqual(self.restore()["saved_files"], [])
+        self.assertEqual(self.values(), {key: "old" for key in KEYS if key not in deleted})
+        self.assertNotIn(b"open break", self.cluster.tool("backup", self.backups).stderr)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,6 +1,7 @@
 #include "tools/backup/cluster_target.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,11 +41,25 @@ class ClusterTarget final : public RefillTarget {
   }
 
   absl::Status Record(const RestoreReceipt& receipt) override {
-    // The receipt must not count keys that a full cache has evicted again.
+    return WriteReceipt(receipt, client_.get());
+  }
+
+  absl::Status RecordMarks(
+      const std::map<std::string, std::string>& marks) override {
+    // They must not count keys that a full cache has evicted again.
     if (std::exchange(has_written_, false)) {
       WHALE_RETURN_IF_ERROR(retention_.Check());
     }
-    return WriteReceipt(receipt, client_.get());
+    for (const auto& mark : marks) {
+      if (!Reserve(kMinBytes).ok()) break;
+      client_->PutAsync(mark.first, mark.second, {},
+                        [this, &mark](const absl::StatusOr<WriteResult>& put) {
+                          bytes_in_flight_ -= kMinBytes;
+                          if (!put.ok())
+                            Fail("writing", mark.first, put.status());
+                        });
+    }
+    return Drain();
   }
 
   absl::Status PutIfAbsent(const Entry& entry,
@@ -76,15 +91,19 @@ class ClusterTarget final : public RefillTarget {
   absl::Status Get(const std::string& key,
                    std::function<void(const std::string*)> done) override {
     WHALE_RETURN_IF_ERROR(Reserve(kGetBytes));
-    client_->GetAsync(key, {},
-                      [this, key, done = std::move(done)](
-                          const absl::StatusOr<ReadResult>& read) {
-                        bytes_in_flight_ -= kGetBytes;
-                        if (read.ok()) return done(&read->value);
-                        if (absl::IsNotFound(read.status()))
-                          return done(nullptr);
-                        Fail("reading", key, read.status());
-                      });
+    client_->GetAsync(
+        key, {},
+        [this, key,
+         done = std::move(done)](const absl::StatusOr<ReadResult>& read) {
+          bytes_in_flight_ -= kGetBytes;
+          if (read.ok()) return done(&read->value);
+          // A mark whose value was declared lost must not stop all refills.
+          if (absl::IsNotFound(read.status()) ||
+              (absl::IsDataLoss(read.status()) && !IsBackedUpAsKey(key))) {
+            return done(nullptr);
+          }
+          Fail("reading", key, read.status());
+        });
     return absl::OkStatus();
   }
 
@@ -128,7 +147,7 @@ class ClusterTarget final : public RefillTarget {
   const std::unique_ptr<Client> client_;
   const bool is_quiet_;
   Retention retention_;
-  bool has_written_ = false;  // since the last receipt
+  bool has_written_ = false;  // since the last marks
   uint64_t bytes_in_flight_ = 0;
   absl::Status status_;  // the first failure
 };

@@ -78,6 +78,12 @@ std::string SeriesName(uint32_t number, absl::Time now,
                          cluster.substr(0, kSeriesClusterDigits));
 }
 
+std::string OutsideOfSeries(const std::string& path) {
+  std::error_code ignored;
+  const std::filesystem::path real = std::filesystem::canonical(path, ignored);
+  return SeriesNamed(real) ? real.parent_path().string() : path;
+}
+
 std::string ListedBackup::Id() const {
   return absl::StrCat(series, ".", number);
 }

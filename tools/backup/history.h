@@ -37,6 +37,9 @@ struct BackupSeries {
 std::string SeriesName(uint32_t number, absl::Time now,
                        const std::string& cluster);
 
+// Returns `path`, or its parent if it is a series, which pruning may remove.
+std::string OutsideOfSeries(const std::string& path);
+
 struct ListedBackup {
   // SERIES.NUMBER, such as 2.15.
   std::string Id() const;

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
-#include "absl/container/flat_hash_set.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
+#include "absl/hash/hash.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/check.h"
@@ -15,12 +17,16 @@
 #include "common/status_macros.h"
 #include "tools/backup/history.h"
 #include "tools/backup/losses.h"
+#include "tools/backup/refill_marks.h"
 #include "tools/backup/refill_plan.h"
 #include "tools/backup/shard_state.h"
+#include "tools/backup/unrestored_file.h"
 #include "tools/progress.h"
 
 namespace whale::tools {
 namespace {
+
+constexpr size_t kMaxNamedDiffering = 5;
 
 // A backup, and the lost ranges that are still to be written from it.
 struct RefillPass {
@@ -28,6 +34,8 @@ struct RefillPass {
 
   BackupFolder folder;
   std::vector<EmptiedShard> losses;
+  std::map<uint32_t, SliceState> slices;  // of the losses; none is kDone
+  bool is_written = true;  // by an earlier run, so only the file is missing
 };
 
 class Refiller {
@@ -50,6 +58,7 @@ class Refiller {
     WHALE_ASSIGN_OR_RETURN(plan_, PlanRefill(history, job_.backup, facts_));
     report_.shortfalls = plan_.shortfalls;
     receipt_ = ReceiptForRefills(facts_);
+    if (!plan_.sources.empty()) WHALE_RETURN_IF_ERROR(ReadMarks());
     for (const auto& [index, losses] : plan_.sources) {
       WHALE_RETURN_IF_ERROR(AddPass(history.backups()[index], losses));
     }
@@ -75,6 +84,40 @@ class Refiller {
   const RefillReport& report() const { return report_; }
 
  private:
+  absl::Status ReadMarks() {
+    marks_ = RefillMarks(facts_);
+    absl::Status status;
+    for (uint32_t slice = 0; slice < marks_.slices() && status.ok(); ++slice) {
+      status = target_->Get(marks_.KeyOf(slice),
+                            [this, slice](const std::string* value) {
+                              if (value != nullptr) marks_.Parse(slice, *value);
+                            });
+    }
+    status.Update(target_->Drain());
+    return status;
+  }
+
+  // Returns true if any keys of the loss are left to write or to save.
+  bool AddLoss(const EmptiedShard& loss, RefillPass* pass) {
+    BeginRefill(pass->manifest(), loss, facts_, &receipt_);
+    const bool is_written = ReceiptOf(loss).step != RefillStep::kBegun;
+    const std::string source = FingerprintOf(pass->manifest());
+    bool has_keys = false;
+    for (const uint32_t slice : marks_.SlicesOf(loss)) {
+      const SliceState state = marks_.StateOf(slice, source);
+      // A restore without --lost leaves no marks, and neither does 0.16.0.
+      if (state == SliceState::kDone ||
+          (state == SliceState::kUnwritten && is_written))
+        continue;
+      pass->slices[slice] = state;
+      has_keys = true;
+    }
+    // The loss of any shard takes all volumes, so they need every source again.
+    if (has_keys || !is_written) pass->losses.push_back(loss);
+    pass->is_written &= is_written;
+    return has_keys;
+  }
+
   absl::Status AddPass(const ListedBackup& backup,
                        const std::vector<EmptiedShard>& losses) {
     WHALE_ASSIGN_OR_RETURN(BackupFolder folder,
@@ -84,30 +127,29 @@ class Refiller {
                                 .backup = backup.number,
                                 .time = pass.manifest().time};
     for (const EmptiedShard& loss : losses) {
-      BeginRefill(pass.manifest(), loss, facts_, &receipt_);
-      if (ReceiptOf(loss).step != RefillStep::kBegun) continue;
-      pass.losses.push_back(loss);
-      source.shards.insert(loss.shard);
+      if (AddLoss(loss, &pass)) source.shards.insert(loss.shard);
     }
     if (pass.losses.empty()) return absl::OkStatus();
     // A file's checksum is at its end, too late for the keys before it.
     Progress checks("verify", !job_.shows_progress);
     WHALE_RETURN_IF_ERROR(
         CheckBackup(pass.folder, backup.number, &checks).status());
+    if (!source.shards.empty() || !pass.manifest().volumes.empty()) {
+      report_.sources.push_back(std::move(source));
+    }
     passes_.push_back(std::move(pass));
-    report_.sources.push_back(std::move(source));
     return absl::OkStatus();
   }
 
   absl::Status RunPass(const RefillPass& pass) {
+    if (pass.is_written) return RefillKeys(pass);
     bool is_stale = false;
     if (std::ranges::any_of(pass.losses, [this](const EmptiedShard& loss) {
           return ReceiptOf(loss).may_be_stale;
         })) {
       WHALE_ASSIGN_OR_RETURN(is_stale, HasOtherValues(pass));
     }
-    WHALE_RETURN_IF_ERROR(VisitLostKeys(
-        pass, [this](const Entry& entry) { return RefillKey(entry); }));
+    WHALE_RETURN_IF_ERROR(RefillKeys(pass));
     for (const VolumeBackup& volume : pass.manifest().volumes) {
       WHALE_RETURN_IF_ERROR(RefillVolume(pass, volume));
     }
@@ -167,21 +209,86 @@ class Refiller {
     });
   }
 
-  absl::Status RefillKey(const Entry& entry) {
+  absl::Status RefillKeys(const RefillPass& pass) {
+    if (pass.slices.empty()) return absl::OkStatus();
+    UnrestoredFile file(job_.path);
+    WHALE_RETURN_IF_ERROR(VisitLostKeys(pass, [&](const Entry& entry) {
+      WHALE_RETURN_IF_ERROR(RefillKey(pass, entry));
+      return SaveDiffering(&file);
+    }));
+    absl::Status status = SaveDiffering(&file);
+    status.Update(target_->Drain());
+    if (!status.ok() || job_.is_dry_run) return status;
+
+    const absl::StatusOr<std::string> saved = file.Commit();
+    report_.why_unsaved.Update(saved.status());
+    if (saved.ok() && !saved->empty()) report_.saved_files.push_back(*saved);
+    const std::string source = FingerprintOf(pass.manifest());
+    std::map<std::string, std::string> values;
+    for (const auto& [slice, state] : pass.slices) {
+      marks_.Set(slice, source,
+                 saved.ok() ? SliceState::kDone : SliceState::kUnsaved);
+      values[marks_.KeyOf(slice)] = marks_.ValueOf(slice);
+    }
+    return target_->RecordMarks(values);
+  }
+
+  absl::Status RefillKey(const RefillPass& pass, const Entry& entry) {
+    const auto slice = pass.slices.find(marks_.SliceOf(entry.key));
+    const bool is_due = slice != pass.slices.end();
+    if (!is_due && !Planted("restore-lost-ignores-range"))
+      return absl::OkStatus();
     if (entry.expires_ms != 0 &&
         absl::FromUnixMillis(entry.expires_ms) <= absl::Now()) {
       ++report_.expired;
       return absl::OkStatus();
     }
-    const auto count = [this](bool wrote) {
+    if (is_due && slice->second == SliceState::kUnsaved) {
+      to_compare_.push_back(entry);
+      return absl::OkStatus();
+    }
+    if (job_.is_dry_run) return CountKey(entry);
+    return target_->PutIfAbsent(entry, [this, entry](bool wrote) {
       ++(wrote ? report_.keys : report_.existing);
-    };
-    if (!job_.is_dry_run) return target_->PutIfAbsent(entry, count);
-    const bool is_first =
-        passes_.size() == 1 || tried_keys_.insert(entry.key).second;
-    return target_->Get(entry.key, [=](const std::string* value) {
-      count(is_first && value == nullptr);
+      if (!wrote && !Planted("refill-trusts-existing-keys"))
+        to_compare_.push_back(entry);
     });
+  }
+
+  absl::Status CountKey(const Entry& entry) {
+    const size_t own = absl::HashOf(entry.value);
+    std::optional<size_t> earlier;  // what another pass would have written
+    if (passes_.size() > 1) {
+      const auto [tried, is_first] = tried_keys_.try_emplace(entry.key, own);
+      if (!is_first) earlier = tried->second;
+    }
+    return target_->Get(entry.key, [this, key = entry.key, own,
+                                    earlier](const std::string* value) {
+      const std::optional<size_t> found =
+          value != nullptr ? absl::HashOf(*value) : earlier;
+      ++(found ? report_.existing : report_.keys);
+      if (found && found != own) NoteDiffering(key);
+    });
+  }
+
+  // A key that exists need not be complete: one HSET creates a hash anew. One
+  // that is gone again never had the backup's value either, for all that is
+  // known.
+  absl::Status SaveDiffering(UnrestoredFile* file) {
+    for (const Entry& entry : std::exchange(to_compare_, {})) {
+      WHALE_RETURN_IF_ERROR(target_->Get(
+          entry.key, [this, file, entry](const std::string* value) {
+            if (value != nullptr && *value == entry.value) return;
+            NoteDiffering(entry.key);
+            if (!job_.is_dry_run) file->Add(entry);
+          }));
+    }
+    return absl::OkStatus();
+  }
+
+  void NoteDiffering(const std::string& key) {
+    if (++report_.differing <= kMaxNamedDiffering)
+      report_.first_differing.insert(key);
   }
 
   bool Opens(const std::string& volume) const {
@@ -223,7 +330,7 @@ class Refiller {
           "another backup was restored after the loss, so keys and volumes "
           "that exist may have older data than this backup");
     }
-    if (!report_.shortfalls.empty()) return;
+    if (!report_.shortfalls.empty() || !report_.why_unsaved.ok()) return;
     for (RefillReceipt* refill : refills) refill->step = RefillStep::kComplete;
   }
 
@@ -246,9 +353,12 @@ class Refiller {
   ClusterFacts facts_;
   RefillPlan plan_;
   RestoreReceipt receipt_;
+  RefillMarks marks_;
   std::vector<RefillPass> passes_;
+  std::vector<Entry> to_compare_;      // their puts have found a key
   std::map<std::string, bool> opens_;  // for each volume of the cluster
-  absl::flat_hash_set<std::string> tried_keys_;  // by a dry run
+  // By a dry run, with the hashes of their values.
+  absl::flat_hash_map<std::string, size_t> tried_keys_;
   RefillReport report_;
 };
 
@@ -264,10 +374,16 @@ absl::StatusOr<RefillReport> RunRefill(const RefillJob& job,
   const absl::Status status = refiller.Run();
   if (status.ok()) return refiller.report();
   if (job.is_dry_run) return status;
-  return absl::Status(
-      status.code(),
-      absl::StrCat(status.message(), " (", refiller.report().keys,
-                   " keys were written; run the same command again)"));
+  // The repeat skips what is saved, and so would not name these files.
+  std::string saved;
+  for (const std::string& path : refiller.report().saved_files) {
+    absl::StrAppend(&saved, "; records of keys with other values are in ",
+                    path);
+  }
+  return absl::Status(status.code(),
+                      absl::StrCat(status.message(), " (",
+                                   refiller.report().keys, " keys were written",
+                                   saved, "; run the same command again)"));
 }
 
 }  // namespace whale::tools

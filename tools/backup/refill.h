@@ -2,8 +2,10 @@
 // use the cluster.
 //
 // It writes only absent keys of the lost ranges, and volumes that do not open.
-// The receipt (receipt.h) records how far it came, so that a repeat does not
-// bring back what clients have deleted since.
+// Where a key exists with another value, the backup's record goes into a file
+// (unrestored_file.h). Then marks (refill_marks.h) and the receipt (receipt.h)
+// record how far it came, so that no later run brings back what clients have
+// deleted since.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_BACKUP_REFILL_H_
@@ -12,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -31,6 +34,9 @@ class RefillTarget {
 
   virtual absl::StatusOr<ClusterFacts> Look() = 0;
   virtual absl::Status Record(const RestoreReceipt& receipt) = 0;
+  // `marks`: values by key.
+  virtual absl::Status RecordMarks(
+      const std::map<std::string, std::string>& marks) = 0;
 
   // These two return the first failure so far. Unless the request fails, `done`
   // runs by the end of the next Drain.
@@ -61,13 +67,19 @@ struct RefillReport {
     std::string directory;
     size_t backup = 0;
     std::string time;
-    std::set<uint32_t> shards;  // their numbers at the time of the loss
+    // Their numbers at the time of the loss. Empty: only volumes need it.
+    std::set<uint32_t> shards;
   };
 
   std::vector<Source> sources;  // empty: earlier runs have written all
   uint64_t keys = 0;
   uint64_t existing = 0;
   uint64_t expired = 0;
+  // Records whose keys have other values now, and the first of these keys.
+  uint64_t differing = 0;
+  std::set<std::string> first_differing;
+  std::vector<std::string> saved_files;  // with those records; one per source
+  absl::Status why_unsaved;  // not ok: a file is missing, and no break closes
   std::set<std::string> volumes;
   std::set<std::string> kept_volumes;  // they open
   // A sentence on each thing that stays lost. With any, no break closes.

@@ -4,14 +4,20 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
+#include <csignal>
 #include <fstream>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "control/core/recovery/lost_shard.h"
+#include "absl/time/clock.h"
+#include "control/core/state/epochs.h"
+#include "control/core/state/options.h"
 #include "tools/backup/history.h"
+#include "tools/backup/refill_marks.h"
 #include "tools/backup/test_source.h"
 
 namespace whale::tools::refill_test {
@@ -154,6 +160,119 @@ TEST_F(RefillTest, BackupAndBreakOfOldReleasesAreEnough) {
   EXPECT_EQ(Refill(), "");
   EXPECT_EQ(Value(), "old");
   EXPECT_EQ(BackUp(), 0U);
+}
+
+TEST_F(RefillTest, SavesOnlyUnexpiredRecordsThatDifferAndBeforeItsMarks) {
+  const std::string expired = TestKey(1, 1);
+  const std::string expiring = TestKey(1, 2);
+  source_.Put(1, expired, "old", /*expires_ms=*/1);
+  source_.Put(1, expiring, "old",
+              absl::ToUnixMillis(absl::Now() + absl::Hours(1)));
+  BackUp();
+  source_.DeclareLost(1);
+  source_.Put(1, key_, "old");
+  for (const std::string& key : {expired, expiring}) source_.Put(1, key, "new");
+  source_.before_marks = [] { return absl::AbortedError("killed"); };
+  EXPECT_THAT(Refill(), HasSubstr(directory_.path() + "/unrestored-"));
+  const auto record = testing::MatchesRegex("key2\\+*\told\t.@3[0-9]{6}");
+  EXPECT_THAT(SavedLines(directory_.path()), ElementsAre(record));
+  EXPECT_EQ(BackUp(), 1U);
+  for (int run = 0; run < 2; ++run) EXPECT_EQ(Refill(), "");
+  EXPECT_THAT(SavedLines(directory_.path()), ElementsAre(record, record));
+  EXPECT_EQ(BackUp(), 0U);
+}
+
+TEST_F(RefillTest, SavedFileIsOutsideOfANamedSeries) {
+  ASSERT_TRUE(
+      RunBackupJob({.path = directory_.path(), .full_every = absl::Hours(1)},
+                   &source_)
+          .ok());
+  source_.DeclareLost(1);
+  source_.Put(1, key_, "new");
+  const std::string series =
+      BackupHistory::Read(directory_.path())->series().at(0).path;
+  ASSERT_TRUE(RunRefill({.path = series + "/"}, &source_).ok());
+  EXPECT_THAT(SavedLines(directory_.path()), ElementsAre(key_ + "\told"));
+}
+
+TEST_F(RefillTest, UnsavedRecordsKeepTheBreakOpenUntilARepeatSavesThem) {
+  source_.DeclareLost(1);
+  source_.Put(1, key_, "new");
+  // Permissions would not stop root.
+  rlimit usual{};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &usual), 0);
+  const rlimit none{.rlim_cur = 0, .rlim_max = usual.rlim_max};
+  ASSERT_NE(std::signal(SIGXFSZ, SIG_IGN), SIG_ERR);
+  for (int run = 0; run < 2; ++run) {
+    setrlimit(RLIMIT_FSIZE, &none);
+    const auto report = RunRefill({.path = directory_.path()}, &source_);
+    setrlimit(RLIMIT_FSIZE, &usual);
+    ASSERT_TRUE(report.ok()) << report.status();
+    EXPECT_TRUE(report->shortfalls.empty());
+    EXPECT_THAT(report->why_unsaved.ToString(), HasSubstr("cannot write"));
+    EXPECT_EQ(BackUp(), 1U);
+  }
+  source_.Delete(1, key_);
+  EXPECT_EQ(Refill(), "");
+  EXPECT_EQ(Value(), "");
+  EXPECT_THAT(SavedLines(directory_.path()), ElementsAre(key_ + "\told"));
+  EXPECT_EQ(BackUp(), 0U);
+}
+
+TEST_F(RefillTest, LaterLossRefillsExactlyItsRange) {
+  source_.DeclareLost(1);
+  EXPECT_EQ(Refill(), "");
+  source_.Delete(1, key_);
+  source_.DeclareLost(0);  // and the receipt
+  EXPECT_EQ(Refill(), "");
+  EXPECT_EQ(Value(), "");
+  source_.DeclareLost(1);
+  EXPECT_EQ(Refill(), "");
+  EXPECT_EQ(Value(), "old");
+  EXPECT_EQ(BackUp(), 0U);
+}
+
+TEST_F(RefillTest, MarksThatFollowAnotherLossDoNotCount) {
+  source_.DeclareLost(1);
+  source_.before_marks = [this] {
+    source_.DeclareLost(1);
+    return absl::OkStatus();
+  };
+  EXPECT_THAT(Refill(), HasSubstr("lost data again"));
+  EXPECT_EQ(Refill(), "");
+  EXPECT_EQ(Value(), "old");
+}
+
+TEST(RefillMarksTest, EachShardHasTheMarksOfItsSlices) {
+  for (const auto& [first, shards] :
+       {std::pair(1U, 1U), {1, 3}, {3, 5}, {7, 200}, {3, 256}, {300, 300}}) {
+    const KeyPlacement placement{
+        .shards = shards, .key_tags = first == 3, .first_shards = first};
+    const RefillMarks marks({.first_shards = first, .placement = placement});
+    uint32_t count = 0;
+    for (uint32_t shard = 0; shard < shards; ++shard) {
+      for (const uint32_t slice :
+           marks.SlicesOf({.shard = shard, .shards = shards})) {
+        const std::string& key = marks.KeyOf(slice);
+        EXPECT_EQ(placement.ShardOf(key, HashKey(key)).value(), shard);
+        ++count;
+      }
+    }
+    EXPECT_EQ(count, marks.slices());
+  }
+}
+
+TEST(RefillMarksTest, MalformedAndOutdatedOnesAreIgnored) {
+  RefillMarks marks({.first_shards = 1,
+                     .lost = {{.end = 9}},
+                     .receipt = RestoreReceipt{.began_us = 5}});
+  for (const char* value : {"", "5", "5\nx\ndone a", "5\n9\nlater a",
+                            "5\n8\ndone a", "4\n9\ndone a"}) {
+    marks.Parse(0, value);
+    EXPECT_EQ(marks.StateOf(0, "a"), SliceState::kUnwritten) << value;
+  }
+  marks.Parse(0, "5\n9\ndone a\nunsaved b c");
+  EXPECT_EQ(marks.ValueOf(0), "5\n9\ndone a\nunsaved b c");
 }
 
 TEST(EmptiedShardsTest, OldCoordinatorShowsThemOnlyAsLostVersions) {

@@ -12,13 +12,16 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
 #include "common/check.h"
+#include "common/input_file.h"
 #include "common/status_macros.h"
 #include "tools/backup/earlier_state.h"
 #include "tools/backup/job.h"
@@ -62,9 +65,12 @@ class TestSource final : public BackupSource, public RefillTarget {
  public:
   TestSource() { Replace(); }
 
-  void Put(uint32_t shard, const std::string& key, const std::string& value) {
-    shards_[shard].keys[key] = {
-        .version = shards_[shard].lsn++, .key = key, .value = value};
+  void Put(uint32_t shard, const std::string& key, const std::string& value,
+           int64_t expires_ms = 0) {
+    shards_[shard].keys[key] = {.version = shards_[shard].lsn++,
+                                .expires_ms = expires_ms,
+                                .key = key,
+                                .value = value};
   }
   void Delete(uint32_t shard, const std::string& key) {
     shards_[shard].keys.erase(key);
@@ -72,12 +78,24 @@ class TestSource final : public BackupSource, public RefillTarget {
   // Shard 0 has the receipt.
   void DeclareLost(uint32_t shard) {
     shards_[shard].keys.clear();
+    shards_[shard].marks.clear();
     facts.emptied.push_back(
         {.shard = shard, .lsn = ++shards_[shard].lsn, .shards = kTestShards});
     for (auto& [name, contents] : volumes) contents.reset();
     if (shard == 0) facts.receipt.reset();
     facts.marks.severe = ++facts.marks.all;
     stopped_shard.reset();
+  }
+  // No write happens to be lost.
+  void LosePower() {
+    ++facts.marks.all;
+    for (uint32_t shard = 0; shard < kTestShards; ++shard) {
+      const uint64_t lsn = shards_[shard].lsn++;
+      facts.lost.push_back({.shard = shard,
+                            .begin = lsn,
+                            .end = lsn + 1,
+                            .is_power_loss = true});
+    }
   }
   // A new, empty cluster takes its place.
   void Replace() {
@@ -146,6 +164,15 @@ class TestSource final : public BackupSource, public RefillTarget {
     facts.receipt = ParseReceipt(ToText(receipt), facts.cluster);
     return absl::OkStatus();
   }
+  absl::Status RecordMarks(
+      const std::map<std::string, std::string>& marks) override {
+    if (before_marks)
+      WHALE_RETURN_IF_ERROR(std::exchange(before_marks, nullptr)());
+    ++refill_writes;
+    for (const auto& [key, value] : marks)
+      shards_[TestShardOf(key)].marks[key].value = value;
+    return absl::OkStatus();
+  }
   absl::Status PutIfAbsent(const Entry& entry,
                            std::function<void(bool)> done) override {
     if (before_refill_put) WHALE_RETURN_IF_ERROR(before_refill_put());
@@ -158,7 +185,8 @@ class TestSource final : public BackupSource, public RefillTarget {
   }
   absl::Status Get(const std::string& key,
                    std::function<void(const std::string*)> done) override {
-    const auto& keys = shards_[TestShardOf(key)].keys;
+    const Shard& shard = shards_[TestShardOf(key)];
+    const auto& keys = IsBackedUpAsKey(key) ? shard.keys : shard.marks;
     done(keys.contains(key) ? &keys.at(key).value : nullptr);
     return absl::OkStatus();
   }
@@ -191,12 +219,14 @@ class TestSource final : public BackupSource, public RefillTarget {
   std::function<absl::Status(const NewBackup&)> during_copy;
   std::function<bool()> is_disk_full;
   std::function<absl::Status()> before_refill_put;
+  std::function<absl::Status()> before_marks;  // called once
   int refill_writes = 0;  // requests, also those that change nothing
 
  private:
   struct Shard {
     uint64_t lsn = 1;
     std::map<std::string, Entry> keys;
+    std::map<std::string, Entry> marks;
   };
 
   static absl::StatusOr<ShardBackup> Write(const Shard& shard,
@@ -239,6 +269,19 @@ class TestSource final : public BackupSource, public RefillTarget {
   std::array<Shard, kTestShards> shards_;
   uint64_t clusters_ = 0;
 };
+
+// Returns the lines of all files that refills have saved in the directory.
+inline std::multiset<std::string> SavedLines(const std::string& directory) {
+  std::multiset<std::string> lines;
+  for (const auto& entry : std::filesystem::directory_iterator(directory)) {
+    if (entry.path().extension() != ".tsv") continue;
+    const std::string text = ReadText(entry.path()).value();
+    for (const auto line : absl::StrSplit(text, '\n', absl::SkipEmpty())) {
+      lines.emplace(line);
+    }
+  }
+  return lines;
+}
 
 // Returns what a restore of the folder's last backup writes.
 inline absl::StatusOr<TestData> DataIn(const BackupFolder& folder) {

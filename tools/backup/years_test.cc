@@ -30,6 +30,9 @@ using ::testing::ContainsRegex;
 using ::testing::HasSubstr;
 
 constexpr absl::Duration kWeek = absl::Hours(168);
+// The numbers of the keys that clients update.
+constexpr uint64_t kHash = 100;
+constexpr uint64_t kCounter = 101;
 
 struct Made {
   std::string Path() const {
@@ -61,9 +64,10 @@ struct Gap {
 // A shard of the present cluster that was emptied, until its break closes.
 struct Loss {
   uint32_t shard = 0;
-  size_t position = 0;            // backups before it
-  bool is_written = false;        // by a restore --lost that has ended
-  bool is_repaired = false;       // and that has reported success
+  size_t position = 0;       // backups before it
+  bool is_written = false;   // by a restore --lost that has ended
+  bool is_repaired = false;  // and that has reported success
+  bool has_keys = false;  // as is_written, but outlasts losses of other shards
   bool precedes_restore = false;  // without --lost
 };
 
@@ -83,6 +87,7 @@ struct Seen {
   int refills = 0;
   int older_restores = 0;
   int freed_disks = 0;
+  int saved_updates = 0;
 };
 
 class Years {
@@ -98,6 +103,7 @@ class Years {
       CheckBreaks();
       CheckPlainRestore();
     }
+    EXPECT_TRUE(std::ranges::includes(SavedLines(directory_.path()), saved_));
   }
 
  private:
@@ -132,6 +138,17 @@ class Years {
       const std::string key = TestKey(shard, random_.Below(8));
       source_.Put(shard, key, absl::StrCat(random_.Below(1'000'000)));
     }
+    Update(shard);
+  }
+
+  // As HSET and INCR, which begin anew if the key is lost.
+  void Update(uint32_t shard) {
+    auto data = source_.Data()[shard];
+    const std::string hash = TestKey(shard, kHash);
+    source_.Put(shard, hash, absl::StrCat(data[hash], "field", ++fields_, ";"));
+    const std::string counter = TestKey(shard, kCounter);
+    source_.Put(shard, counter,
+                absl::StrCat(std::stoi("0" + data[counter]) + 1));
   }
 
   void WriteVolume() {
@@ -157,15 +174,18 @@ class Years {
     source_.DeclareLost(shard);
     if (shard == 0) is_half_restored_ = false;  // the receipt is lost, too
     has_lost_data_ = true;
-    ForgetRestores();
+    ForgetRestores(shard);
     if (!made_.empty() && made_.back().cluster == cluster_) {
       losses_.push_back({.shard = shard, .position = made_.size()});
     }
   }
 
-  void ForgetRestores() {
+  void ForgetRestores(std::optional<uint32_t> only_shard = std::nullopt) {
     restored_.reset();
-    for (Loss& loss : losses_) loss.is_written = loss.is_repaired = false;
+    for (Loss& loss : losses_) {
+      loss.is_written = loss.is_repaired = false;
+      if (!only_shard || only_shard == loss.shard) loss.has_keys = false;
+    }
   }
 
   void ReplaceCluster() {
@@ -178,7 +198,7 @@ class Years {
   }
 
   void LosePower() {
-    ++source_.facts.marks.all;
+    source_.LosePower();
     has_lost_power_ = true;
     ForgetRestores();
   }
@@ -252,14 +272,34 @@ class Years {
       ASSERT_TRUE(report.ok()) << report.status();
       EXPECT_EQ(Present(), wanted);
       EXPECT_EQ(report->shortfalls.empty(), !HasLost(wanted.second));
+      CheckNoValueIsDropped();
     }
     if (!report.ok()) return;
     EXPECT_TRUE(is_interrupted || dry->keys == report->keys);
+    EXPECT_TRUE(is_interrupted || dry->differing == report->differing);
     for (Loss& loss : losses_) {
-      loss.is_written = true;
+      loss.is_written = loss.has_keys = true;
       loss.is_repaired |= report->shortfalls.empty();
     }
     CheckRepeatWritesNothing();
+  }
+
+  // Clients have stopped for the refill.
+  void CheckNoValueIsDropped() {
+    const std::multiset<std::string> before =
+        std::exchange(saved_, SavedLines(directory_.path()));
+    EXPECT_TRUE(std::ranges::includes(saved_, before));
+    TestData now = source_.Data();
+    for (const Loss& loss : losses_) {
+      if (loss.has_keys) continue;
+      for (const auto& [key, value] :
+           made_[loss.position - 1].data[loss.shard]) {
+        if (now[loss.shard][key] == value) continue;
+        const std::string line = absl::StrCat(key, "\t", value);
+        EXPECT_GT(saved_.count(line), before.count(line)) << line;
+        seen_->saved_updates += key == TestKey(loss.shard, kHash);
+      }
+    }
   }
 
   void ChangeAllShards() {
@@ -304,7 +344,8 @@ class Years {
     for (auto loss = losses_.rbegin(); loss != losses_.rend(); ++loss) {
       if (loss->is_written) continue;
       Made made = made_[loss->position - 1];
-      contents.first[loss->shard].merge(made.data[loss->shard]);
+      if (!loss->has_keys)
+        contents.first[loss->shard].merge(made.data[loss->shard]);
       for (const auto& volume : made.volumes) {
         if (!contents.second[volume.first]) {
           contents.second[volume.first] = volume.second;
@@ -643,7 +684,9 @@ class Years {
   std::vector<Gap> gaps_;           // that are open
   bool has_changed_files_ = false;  // since they were last checked
   std::vector<Loss> losses_;
-  std::string notes_;  // of the last job
+  std::string notes_;                 // of the last job
+  std::multiset<std::string> saved_;  // by refills, when it was last checked
+  int fields_ = 0;
   int cluster_ = 0;
   uint32_t missing_ = 0;  // the shard of Made::is_missing_a_shard
   // Since the last backup.
@@ -664,6 +707,7 @@ TEST(YearsTest, DirectoryKeepsAndOffersWhatTheOperatorNeeds) {
   EXPECT_GT(seen.refusals, 0);
   EXPECT_GT(seen.migrations, 0);
   EXPECT_GT(seen.refills, 0);
+  EXPECT_GT(seen.saved_updates, 0);
   EXPECT_GT(seen.older_restores, 0);
   EXPECT_GT(seen.freed_disks, 0);
   EXPECT_GT(seen.pruned, 0);

@@ -246,8 +246,10 @@ void RegisterRestore(Program& program) {
       "time. Volumes are restored after the keys.\n\nIf the newest backup "
       "follows an open break, such as a new cluster or lost data, it restores "
       "nothing without --backup, and prints the command for each side.\n\n"
-      "After whale admin declare-lost has emptied shards, use --lost. Clients "
-      "can continue to write. Keys of those shards and volumes that were "
+      "After whale admin declare-lost has emptied shards, use --lost. Keys "
+      "that exist stay, and the backup's other values for them are saved in "
+      "DIR/unrestored-*.tsv. So stop clients that update hashes, sets or "
+      "counters until it ends. Keys of those shards and volumes that were "
       "deleted since the backup return. If something stays lost, the exit code "
       "is 2.");
   auto flags = std::make_shared<RestoreFlags>();

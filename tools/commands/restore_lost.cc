@@ -23,16 +23,23 @@ std::string RefillJson(const RefillReport& report, bool is_dry_run,
                        {"time", source.time},
                        {"shards", source.shards}});
   }
-  const nlohmann::ordered_json out = {{"dry_run", is_dry_run},
-                                      {"sources", sources},
-                                      {"keys", report.keys},
-                                      {"existing", report.existing},
-                                      {"expired", report.expired},
-                                      {"volumes", report.volumes.size()},
-                                      {"restored_volumes", report.volumes},
-                                      {"kept_volumes", report.kept_volumes},
-                                      {"unrestored", report.shortfalls},
-                                      {"seconds", seconds}};
+  auto files = nlohmann::ordered_json::array();
+  for (const std::string& path : report.saved_files)
+    files.push_back(Printable(path));
+  const nlohmann::ordered_json out = {
+      {"dry_run", is_dry_run},
+      {"sources", sources},
+      {"keys", report.keys},
+      {"existing", report.existing},
+      {"expired", report.expired},
+      {"differing", report.differing},
+      {"saved_files", files},
+      {"save_error", Printable(std::string(report.why_unsaved.message()))},
+      {"volumes", report.volumes.size()},
+      {"restored_volumes", report.volumes},
+      {"kept_volumes", report.kept_volumes},
+      {"unrestored", report.shortfalls},
+      {"seconds", seconds}};
   return out.dump() + "\n";
 }
 
@@ -42,7 +49,8 @@ std::string RefillText(const RefillReport& report, bool is_dry_run) {
   }
   std::string text;
   for (const RefillReport::Source& source : report.sources) {
-    absl::StrAppend(&text, source.shards.size() == 1 ? "shard " : "shards ",
+    const char* noun = source.shards.size() == 1 ? "shard " : "shards ";
+    absl::StrAppend(&text, source.shards.empty() ? "volumes" : noun,
                     absl::StrJoin(source.shards, ", "), ": from backup ",
                     source.backup, " of ", source.time, " in ",
                     PrintableLine(source.directory), "\n");
@@ -57,6 +65,30 @@ std::string RefillText(const RefillReport& report, bool is_dry_run) {
     absl::StrAppend(&text, "volume ", name, " opens, and stays as it is\n");
   }
   return text;
+}
+
+void WarnOfDiffering(const RefillReport& report, bool is_dry_run) {
+  std::string text = absl::StrCat(
+      "whale: warning: ", report.differing,
+      " records of the backup differ from the keys that stay, such as");
+  for (const std::string& key : report.first_differing) {
+    absl::StrAppend(&text, " ", QuotedInput(key));
+  }
+  text +=
+      ". A hash, set or counter that was updated after the loss is missing its "
+      "earlier contents";
+  if (is_dry_run) text += ". These records would be saved in a file";
+  if (!report.saved_files.empty()) {
+    absl::StrAppend(&text, ". The records are saved, as a dump, in ",
+                    PrintableLine(absl::StrJoin(report.saved_files, " and ")));
+  }
+  PrintNote(text);
+  if (report.why_unsaved.ok()) return;
+  PrintNote(absl::StrCat(
+      "whale: warning: not all of these records are saved, so the break stays "
+      "open, and keeps their backup: ",
+      report.why_unsaved.message(),
+      ". Fix that and run this again, or use whale backup --close-break"));
 }
 
 }  // namespace
@@ -82,6 +114,7 @@ absl::Status RestoreLost(const RestoreFlags& flags) {
         "whale: warning: keys of the lost shards and volumes that were deleted "
         "since the backup return, too");
   }
+  if (report.differing != 0) WarnOfDiffering(report, flags.dry_run);
   if (report.shortfalls.empty()) return absl::OkStatus();
   return absl::DataLossError(
       absl::StrCat("not all lost data ", flags.dry_run ? "would be" : "is",
