@@ -2,8 +2,8 @@
 # Installs the files of make_access.sh for the services of this host, which run as the
 # user whale. Needs root.
 #
-#   install_access.sh DIR [DESTINATION]
-#   install_access.sh --configure|--join [--no-doctor] DIR
+#   install_access.sh [--new-etcd] DIR [DESTINATION]
+#   install_access.sh --configure|--join [--no-doctor] [--new-etcd] DIR
 #   install_access.sh --replace-member HOST
 #
 # DESTINATION is /etc/whale by default. Run it again after each change of make_access.sh.
@@ -18,6 +18,9 @@
 #   --join        the same for a new or replaced host of a running cluster. It also
 #                 enables and starts Whale's services
 #   --replace-member HOST   on a survivor: lets a lost HOST join etcd again
+#   --new-etcd    after `make_access.sh --new-etcd`: stops the coordinator, sets etcd's data
+#                 aside, and starts an empty member with the new token. That happens once
+#                 for each token, and never without this flag
 set -eu
 parts=$(dirname "$(realpath "$0")")/access_parts
 # shellcheck source=access_parts/changes.sh
@@ -25,13 +28,14 @@ parts=$(dirname "$(realpath "$0")")/access_parts
 # shellcheck source=access_parts/etcd.sh
 . "$parts/etcd.sh"
 
-mode='' runs_doctor=yes
+mode='' runs_doctor=yes new_etcd=''
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage && exit ;;
     --configure | --join | --replace-member)
       [ -z "$mode" ] || fail "$mode and $1 need a run each"
       mode=$1 ;;
+    --new-etcd) new_etcd=yes ;;
     --no-doctor) runs_doctor= ;;
     -*) fail "there is no flag $1; see --help" ;;
     *) break ;;
@@ -94,6 +98,23 @@ check_new_host() {
   if [ ! -s "$from/tokens.taken" ] || [ $(($(date +%s) - $(cat "$from/tokens.taken"))) -gt 86400 ]; then
     fail "$from has no tokens of the last 24 hours. Run make_access.sh --tokens-from root@HOST:/etc/whale DIR, and copy it again"
   fi
+}
+
+check_new_etcd() {
+  runs coordinator || fail "$from is for a host without etcd: leave out --new-etcd"
+  need etcd " --hosts"
+  [ "$(etcd_serial "$from/etcd")" -gt 0 ] ||
+    fail "$from has no new token for etcd. Run make_access.sh --new-etcd DIR, and copy it again"
+  if ! has_settings /etc/default/etcd; then
+    [ -n "$mode" ] || fail "this host has no etcd yet: give --configure"
+    return
+  fi
+  grep -qxF "ETCD_NAME=$(etcd_setting NAME)" "$from/etcd" ||
+    fail "$from is not for the etcd member $(etcd_setting NAME): give this host's directory"
+  [ -n "$(etcd_setting DATA_DIR)" ] || fail "/etc/default/etcd has no ETCD_DATA_DIR: add it"
+  has_etcd_token_of "$from/etcd" ||
+    [ "$(etcd_serial "$from/etcd")" -gt "$(etcd_serial /etc/default/etcd)" ] ||
+    fail "$from has an older token for etcd than this host: copy the directory again"
 }
 
 # A rename, so that no process reads half a file.
@@ -189,13 +210,25 @@ umask 077
 trap 'exit 2' HUP INT TERM
 if [ "$mode" = --replace-member ]; then
   [ $# -eq 1 ] || fail "$mode takes one host"
+  [ -z "$new_etcd" ] || fail "$mode and --new-etcd need a run each"
   replace_etcd_member "$1"
   exit
 fi
 check_files
 [ -z "$mode" ] || check_new_host
+[ -z "$new_etcd" ] || check_new_etcd
 install -d -m 755 "$to"
 install_certificates
+if [ -e "$from/etcd" ] && has_settings /etc/default/etcd; then
+  if [ -n "$new_etcd" ]; then
+    leave_old_etcd "$from/etcd"
+    # An empty member reads the CA at its start, and has no peers to take turns with.
+    etcd_has_data || rm -f "$etcd_ca"
+    [ -n "$mode" ] || systemctl start --no-block etcd
+  elif [ "$(etcd_serial "$from/etcd")" -gt "$(etcd_serial /etc/default/etcd)" ]; then
+    say "warning: $from has a newer token for etcd, which only --new-etcd installs; see recovery.md"
+  fi
+fi
 if runs coordinator; then install_token_list; fi
 install_own_tokens
 install_settings

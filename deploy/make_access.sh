@@ -39,6 +39,8 @@
 #   --remove-host NAME   forgets one of these two
 #   --pool-bytes SIZE    for all servers
 #   --first-version N    for the cluster that takes a restore
+#   --new-etcd           a new cluster token for etcd, which keeps its old members out. Give
+#                        it whenever etcd is formed again; see install_access.sh --new-etcd
 #   --update             adds what earlier releases did not write: tokens for gateways and
 #                        backups, metrics ports that other machines can reach, and the
 #                        gateways' port and peers for Sentinel
@@ -60,7 +62,7 @@ set_mode() { # FLAG
   mode=$1
 }
 
-mode='' subject='' role='' survivor='' choices=''
+mode='' subject='' role='' survivor='' choices='' new_etcd=''
 size='[0-9]+(\.[0-9]+)?([KMGT]iB)?' host_name='[A-Za-z0-9][A-Za-z0-9.-]*'
 while [ $# -gt 0 ]; do
   case $1 in
@@ -72,6 +74,7 @@ while [ $# -gt 0 ]; do
       set_mode "$1" && check "$1" "${2-}" "$host_name" host4 && subject=$2 && shift ;;
     --role) check "$1" "${2-}" 'read-only|read-write|admin' read-only && role=$2 && shift ;;
     --tokens-from) check "$1" "${2-}" '[^-].*' root@host1:/etc/whale && survivor=$2 && shift ;;
+    --new-etcd) new_etcd=yes ;;
     --no-key-tags) choices="$choices key-tags=false" ;;
     --pool-bytes) choose "$1" "${2-}" "$size" 16GiB && shift ;;
     --segment-bytes) choose "$1" "${2-}" "$size" 64MiB && shift ;;
@@ -84,7 +87,7 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
-if [ -z "${1-}" ] || { [ $# -eq 1 ] && [ -z "$mode$survivor$choices" ]; }; then
+if [ -z "${1-}" ] || { [ $# -eq 1 ] && [ -z "$mode$survivor$choices$new_etcd" ]; }; then
   usage >&2
   exit 2
 fi
@@ -119,7 +122,7 @@ new_directory() { # NAME
 }
 
 begin_directory() { # NAME...
-  if [ "$mode" != --hosts ] && [ -n "$mode$survivor$choices" ]; then
+  if [ "$mode" != --hosts ] && [ -n "$mode$survivor$choices$new_etcd" ]; then
     fail "$dir does not exist: give the DIR that this script has made, or make one with --hosts"
   fi
   mkdir "$dir"
@@ -208,6 +211,7 @@ case $mode in
     [ -z "$(all_hosts)" ] || update_settings ;;
 esac
 for choice in $choices; do change_choice "${choice%=*}" "${choice#*=}"; done
+[ -z "$new_etcd" ] || renew_etcd_token
 [ -z "$(all_hosts)" ] || write_derived_files
 publish
 case $mode in --revoke-application)

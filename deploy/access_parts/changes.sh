@@ -64,6 +64,15 @@ change_token() { # FILE add|revoke NAME TOKEN ROLE
   fi
 }
 
+# etcd's cluster token is whale-SERIAL-RANDOM. The first etcd has none, and the serial 0.
+etcd_token() { sed -n 's/^ETCD_INITIAL_CLUSTER_TOKEN=//p' "$1" | tail -n 1 | tr -d "\"'"; } # FILE
+etcd_serial() { etcd_token "$1" | sed -n 's/^whale-\([1-9][0-9]*\)-.*/\1/p' | grep . || echo 0; }
+with_etcd_token() { # TOKEN: a filter
+  # The manual of 0.15.1 had the state added for a replacement. It keeps a new etcd from forming.
+  awk '!/^ETCD_INITIAL_CLUSTER_(TOKEN|STATE)=/'
+  echo "ETCD_INITIAL_CLUSTER_TOKEN=$1"
+}
+
 has_table() { grep -qs "^ *\[$2\]" "$1"; } # FILE TABLE
 
 setting() { # FILE TABLE KEY: prints the value as it is written

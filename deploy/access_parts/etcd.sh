@@ -56,12 +56,34 @@ restart_etcd_in_turn() { # PARTS CA_IN_USE
   fi
 }
 
+has_etcd_token_of() { [ "$(etcd_token "$1")" = "$(etcd_token /etc/default/etcd)" ]; } # FILE
+
+# The token changes last: a run that is interrupted before is repeated in full, and after
+# it, the data belongs to the new etcd.
+leave_old_etcd() { # FILE
+  if has_etcd_token_of "$1"; then
+    echo "This host has that token of etcd already, so its data stays."
+    return
+  fi
+  systemctl stop whale-coordinator etcd
+  data=$(realpath -m "$(etcd_setting DATA_DIR)")
+  if [ -e "$data/member" ]; then
+    # Not the directory itself, which may be a mount point.
+    aside=$(mktemp -d "$data.old.XXXX")
+    mv "$data/member" "$aside"
+    sync -f "$aside" "$data"
+    echo "The data of the old etcd is in $aside."
+  fi
+  rewrite /etc/default/etcd with_etcd_token "$(etcd_token "$1")"
+  sync -f /etc/default/etcd
+}
+
 replace_etcd_member() { # HOST
   etcd_has_data || fail "this host has no etcd member: run this on a survivor"
   use_etcdctl
   url=$(etcd_setting INITIAL_CLUSTER | tr , '\n' | awk -F= -v name="$1" '$1 == name { print $2 }')
   [ -n "$url" ] || fail "$1 is none of etcd's members: $(etcd_setting INITIAL_CLUSTER)"
-  if member_replies "$url"; then fail "the etcd member of $1 runs: name the host that is lost"; fi
+  if member_replies "$url"; then fail "the etcd member of $1 runs: name the host that is lost, or stop etcd on one that has returned"; fi
   patiently etcdctl endpoint health
   patiently remove_started_member "$url"
   patiently add_missing_member "$1" "$url"
@@ -93,7 +115,7 @@ join_etcd() {
 check_etcd_has_joined() {
   use_etcdctl
   (patiently etcdctl endpoint health) ||
-    fail "etcd has not joined. If this host is new, stop etcd, move $(etcd_setting DATA_DIR) away, and repeat this"
+    fail "etcd has not joined. If etcd was formed again without this host, add --new-etcd. If this host is new, stop etcd, move $(etcd_setting DATA_DIR) away, and repeat this"
 }
 
 # A member that started empty under its old id would have forgotten its votes.

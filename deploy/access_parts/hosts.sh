@@ -54,6 +54,19 @@ change_choice() { # KEY VALUE
   esac
 }
 
+# etcd derives its ids from the token and the URLs. With the same ids, a lost member that
+# returns has the higher term, and takes the new etcd over.
+renew_etcd_token() {
+  need_hosts
+  # By the clock, since this directory may be a copy from before the last token.
+  serial=$(date +%s)
+  for file in */etcd; do
+    [ "$(etcd_serial "$file")" -lt "$serial" ] || serial=$(($(etcd_serial "$file") + 1))
+  done
+  token=whale-$serial-$(openssl rand -hex 8)
+  for file in */etcd; do rewrite "$file" with_etcd_token "$token"; done
+}
+
 # Gateways agree on Sentinel's master only if each one lists all. Entries that the operator
 # has added stay.
 update_peers() { # [REMOVED_HOST]

@@ -29,6 +29,14 @@ def found(pattern: str, text: str) -> str:
     return match[match.lastindex or 0]
 
 
+def etcd_id(site: Deployment, host: str) -> str:
+    """Of the cluster that the host's member belongs to. Its peers' port needs no majority."""
+    ask = ("curl -sfi --cacert /etc/whale/ca.pem --cert /etc/whale/cert.pem "
+           f"--key /etc/whale/key.pem https://{host}:2380/members")
+    site.machines.until(host, ask)
+    return found(r"(?i)x-etcd-cluster-id: (\w+)", site.machines.run(host, ask))
+
+
 def first_day(site: Deployment) -> None:
     """A new user's set-up, on machines of its own, since the life begins with the old release."""
     site.provide("admin", "app", *HOSTS)
@@ -220,9 +228,10 @@ def replace_host(site: Deployment) -> None:
 
 def restore_store(site: Deployment) -> None:
     site.machines.run("host1", "systemctl start whale-backup")
+    old_etcd = etcd_id(site, "host1")
     site.follow("recovery#recover-the-configuration-store/1")
     site.follow("recovery#recover-the-configuration-store/2")
-    site.follow("recovery#recover-the-configuration-store/3")
+    assert etcd_id(site, "host1") != old_etcd
 
 
 def replace_two_hosts(site: Deployment) -> None:
@@ -231,6 +240,24 @@ def replace_two_hosts(site: Deployment) -> None:
     site.follow("recovery#two-lost-hosts/1", hosts=[2, 3])
     site.admin_until("whale admin recover | grep -c 'server [23] has a new pool' | grep -x 2")
     site.follow("recovery#two-lost-hosts/2")
+    site.follow("recovery#two-lost-hosts/3")
+
+
+def lost_host_returns(site: Deployment) -> None:
+    """Two hosts are lost again. One is replaced, and the other boots after the recovery."""
+    site.machines.cut_power("host3")
+    site.machines.destroy("host2")
+    site.provide("host2")
+    site.follow("recovery#two-lost-hosts/1", hosts=[2])
+    site.admin_until("whale admin recover | grep 'server 2 has a new pool'")
+    site.follow("recovery#two-lost-hosts/2")
+    site.machines.boot("host3")
+    new_etcd = etcd_id(site, "host1")
+    assert etcd_id(site, "host3") != new_etcd
+    site.admin_until("whale admin balance")  # a write to the new etcd
+    site.follow("recovery#a-lost-host-returns/1")
+    site.follow("recovery#two-lost-hosts/3")
+    assert etcd_id(site, "host3") == new_etcd
 
 
 def lose_all_pools(site: Deployment) -> None:
@@ -259,19 +286,22 @@ def restore_after_disaster(site: Deployment) -> None:
                                  "; test $(systemctl show -P ActiveState whale-backup) = inactive")
     site.start_counter(count)
     assert site.stop_counter() > count
+    old_etcd = etcd_id(site, "host1")
     site.machines.destroy(*HOSTS)
     site.provide(*HOSTS)
     listed = site.follow("backups#restore-after-a-disaster/1")
     site.follow("backups#restore-after-a-disaster/2",
                 first_version=found(r"--first-version (\d+)", listed))
     assert "fencing" not in site.follow("backups#restore-after-a-disaster/3")
+    assert etcd_id(site, "host1") != old_etcd
     site.start_counter(count)
 
 
 STEPS = (set_up_old_release, upgrade, follow_release_notes, monitor, schedule_backups, roll_back,
          upgrade_for_good, reboot_one_host, cut_all_power, add_application, revoke_application,
          add_host_and_gateway, renew_certificates, renew_carelessly, remove_host, grow_pools,
-         replace_host, restore_store, replace_two_hosts, lose_all_pools, restore_after_disaster)
+         replace_host, restore_store, replace_two_hosts, lost_host_returns, lose_all_pools,
+         restore_after_disaster)
 
 
 def main(root: Path, old: Path, new: Path) -> None:

@@ -20,9 +20,10 @@ from support.processes import run  # noqa: E402
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 FIRST_DAY = "--hosts --pool-bytes 1GiB --workers 2 access host1 host2 host3"
-# The installer sees only the users of the test.
+# The installer sees only the users and the etcd of the test.
 AS_HOST = ("unshare", "--mount", "sh", "-ec",
-           'mount --bind passwd /etc/passwd; mount --bind group /etc/group; exec "$@"', "-")
+           'mount --bind passwd /etc/passwd; mount --bind group /etc/group; '
+           'mount --bind default /etc/default; PATH=$PWD/bin:$PATH; exec "$@"', "-")
 
 
 def make(arguments: str, code: int = 0) -> str:
@@ -30,7 +31,8 @@ def make(arguments: str, code: int = 0) -> str:
 
 
 def install(source: str = "access/host1", to: str = "etc", code: int = 0) -> str:
-    return run(*AS_HOST, DEPLOY / "install_access.sh", source, to, code=code).stderr.decode()
+    return run(*AS_HOST, DEPLOY / "install_access.sh", *source.split(), to,
+               code=code).stderr.decode()
 
 
 def text(file: str) -> str:
@@ -65,6 +67,10 @@ class AccessTest(unittest.TestCase):
         self.enterContext(chdir(self.enterContext(tempfile.TemporaryDirectory())))
         Path("passwd").write_text("root:x:0:0::/:/bin/sh\nwhale:x:999:999::/:/bin/false\n")
         Path("group").write_text("root:x:0:\nwhale:x:999:\n")
+        Path("default").mkdir()
+        Path("bin").mkdir()
+        Path("bin/systemctl").write_text('#!/bin/sh\necho "$*" >>systemctl.log\n')
+        Path("bin/systemctl").chmod(0o755)
         make(FIRST_DAY)
         install()
         shutil.copy("access/host1/whale.toml", "etc")
@@ -148,6 +154,40 @@ class AccessTest(unittest.TestCase):
         peers.remove("four:6379")
         self.assertEqual(settings("etc")["redis"]["sentinel-peers"], peers)
         self.assertNotIn("four", text("access/prometheus.yml"))
+
+    def test_only_the_flag_begins_a_new_etcd_and_once_for_each_token(self) -> None:
+        def token(directory: str) -> list[str]:
+            return re.findall(r"(?m)^ETCD_INITIAL_CLUSTER_TOKEN=(.*)", text(f"{directory}/etcd"))
+
+        self.assertIn("no new token", install("--new-etcd access/host1", code=2))
+        shutil.copy("access/host1/etcd", "default")
+        edit("default/etcd", "/var/lib/etcd/whale", f"{Path.cwd()}/data")
+        log = Path("data/member/wal")
+        log.mkdir(parents=True)
+        for generation in 1, 2:
+            shutil.copytree("access/host1", "outdated", dirs_exist_ok=True)
+            make("--new-etcd --tokens-from etc access")
+            new, = token("access/host1")
+            make("--update access")
+            self.assertIn("only --new-etcd installs", install())
+            self.assertIn("this host's directory", install("--new-etcd access/host2", code=2))
+            self.assertEqual(token("default"), token("outdated"))
+            self.assertFalse(Path("systemctl.log").exists())
+            self.assertTrue(log.exists())
+
+            install("--new-etcd access/host1")
+            self.assertEqual(text("systemctl.log"),
+                             "stop whale-coordinator etcd\nstart --no-block etcd")
+            log.mkdir(parents=True)  # fails unless it was set aside
+            install("--new-etcd access/host1")
+            install("--new-etcd outdated", code=2)
+            install("outdated")
+            self.assertTrue(log.exists())
+            self.assertEqual(len(list(Path().glob("data.old.*/member/wal"))), generation)
+            for directory in "default", "access/host2", "access/host3":
+                self.assertEqual(token(directory), [new])
+            Path("systemctl.log").unlink()
+        self.assertEqual(settings("access/host1"), settings("etc"))
 
     def test_failed_repeat_changes_nothing(self) -> None:
         make("other host1")
