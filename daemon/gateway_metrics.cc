@@ -33,6 +33,12 @@ std::string GatewayMetricsText(const gateway::Facts& facts) {
                       "Logins refused because too many tokens were in use",
                       MetricType::Counter),
       static_cast<double>(gateway::Accounts::refusals()));
+  MetricFamilies::Add(
+      families.Family("gateway_refused_scripts_total",
+                      "Scripts refused for keys of several groups or at a "
+                      "limit; their library may lose locks",
+                      MetricType::Counter),
+      static_cast<double>(facts.refused_scripts));
   return families.Text();
 }
 

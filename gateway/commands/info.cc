@@ -104,6 +104,7 @@ void InfoStats(const InfoSource& source, InfoText& out) {
   out.Field("keyspace_hits", source.Sum(&Stats::hits));
   out.Field("keyspace_misses", source.Sum(&Stats::misses));
   out.Field("cross_group_commands", facts.cross_group_commands.load());
+  out.Field("refused_scripts", facts.refused_scripts.load());
   out.Field("total_error_replies", errors);
   out.Field("client_output_buffer_limit_disconnections", facts.cut_off.load());
 }

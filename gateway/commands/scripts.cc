@@ -1,4 +1,5 @@
-// Lua scripts. Each runs atomically on keys of one group, unless it lists keys.
+// Lua scripts. Each runs atomically on keys of one group, unless it lists keys
+// or only renews TTLs.
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -6,10 +7,12 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "common/hash.h"
 #include "gateway/call/arguments.h"
 #include "gateway/call/command_step.h"
+#include "gateway/exec/renewal.h"
 #include "gateway/lua/interpreter.h"
 #include "gateway/lua/script_scans.h"
 #include "gateway/lua/shared_scripts.h"
@@ -51,7 +54,7 @@ void Evaluate(Call& call, const Script& script, Draft& draft) {
 }
 
 // Redis would have run the script, so its program may not expect the error.
-// Symfony's RedisTagAwareAdapter continues, and serves stale entries.
+// Redisson and Symfony's RedisTagAwareAdapter only log it.
 void WarnOfStoppedScript(Call& call, const Script& script) {
   constexpr int64_t kPauseSeconds = 60;
   auto& pauses = call.facts().script_warnings_pause_until_s;
@@ -62,10 +65,10 @@ void WarnOfStoppedScript(Call& call, const Script& script) {
   const std::string& error = call.reply().text();
   call.facts().log(
       Severity::kWarning, "a script was refused",
-      absl::StrCat(script.sha, ": ", error.substr(1, error.size() - 3),
-                   ". A cache that invalidates by this script, such as "
-                   "Symfony's RedisTagAwareAdapter, now serves stale entries; "
-                   "see Caches in docs/redis.md"));
+      absl::StrCat(
+          script.sha, ": ", error.substr(1, error.size() - 3),
+          ". A library that ignores this error may lose its locks, or serve "
+          "stale entries; see Locks and Caches in docs/redis.md"));
 }
 
 // EVAL and its relatives, and SCRIPT LOAD.
@@ -74,15 +77,65 @@ struct ScriptStep final : CommandStep {
       : CommandStep(owner), script(std::move(to_run)) {}
 
   void Run(Draft& draft) override {
-    if (call.command().name != "script") return Evaluate(call, *script, draft);
-    if (Compiles(call, *script, draft)) call.reply().Bulk(script->sha);
+    if (call.command().name == "script") {
+      if (Compiles(call, *script, draft)) call.reply().Bulk(script->sha);
+      return;
+    }
+    Evaluate(call, *script, draft);
+    if (renewal == nullptr) return;
+    // Redisson probes for a cluster with a script that only reads. But after a
+    // conflict, the locks may just have been released.
+    const DraftKeys::Changes changes = draft.changes();
+    if (changes == DraftKeys::Changes::kOthers ||
+        (changes == DraftKeys::Changes::kNone && losses == 0)) {
+      draft.Fail(SecondGroupError(draft.has_batches()), Stop::kNotAtomic);
+    }
+  }
+
+  // Only a run can tell whether a script across groups is a renewal.
+  bool MayBeRenewal() const {
+    return effects.stop == Stop::kNotAtomic && !spans_groups &&
+           plan.may_write && !facts.refuses_cross_group &&
+           !(plan.is_one_group &&
+             plan.IsOneGroupIn(call.owner().keyspace().placement()));
+  }
+
+  void RunAsRenewal() {
+    own_renewal = std::make_unique<Renewal>(&call);
+    renewal = own_renewal.get();
+    spans_groups = true;
+    plan = {};
+    losses = 0;
+    AddKeysOf(call, call.database());
+    call.owner().executor().Submit(*this);
+  }
+
+  bool has_renewed() const {
+    return renewal != nullptr && renewal->has_written();
+  }
+
+  void Fail(const absl::Status& status) override {
+    if (!has_renewed()) return CommandStep::Fail(status);
+    call.AdmitCrossGroup();
+    call.FinishWithError(absl::StrCat(
+        "UNCERTAIN only some keys have their new TTL (",
+        absl::StripPrefix(status.message(), "nothing was written: "), ")"));
   }
 
   void Conclude() override {
+    if (MayBeRenewal()) return RunAsRenewal();
+    if (has_renewed() && effects.stop != Stop::kNone) {
+      ++facts.refused_scripts;
+      return Fail(absl::AbortedError(
+          "the script was refused when it ran again after a conflict"));
+    }
+    if (has_renewed()) call.AdmitCrossGroup();
     // Other commands of the pipeline may have overtaken a call that is not
     // alone.
-    if (effects.stop == Stop::kListsKeys && call.runs_alone()) {
+    if (effects.stop == Stop::kListsKeys && call.runs_alone() &&
+        !spans_groups) {
       if (!call.AdmitCrossGroup()) {
+        ++facts.refused_scripts;
         return call.FinishWithError(kCrossGroupRefused);
       }
       lists = std::make_unique<KeyLists>();
@@ -91,6 +144,7 @@ struct ScriptStep final : CommandStep {
     }
     Record();
     if (effects.stop != Stop::kNone && call.reply().is_error()) {
+      ++facts.refused_scripts;
       WarnOfStoppedScript(call, *script);
     }
     if (call.command().name == "script" && !call.reply().is_error() &&
@@ -101,6 +155,7 @@ struct ScriptStep final : CommandStep {
   }
 
   std::shared_ptr<const Script> script;
+  std::unique_ptr<Renewal> own_renewal;
 };
 
 // Returns false, with the call finished, if NUMKEYS is wrong.

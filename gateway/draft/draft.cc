@@ -42,12 +42,13 @@ std::string_view SecondGroupError(bool has_batches) {
 
 size_t MaxKeysOf(const Step& step) {
   if (step.lists != nullptr) return kMaxKeysAcrossGroups;
-  return step.spans_groups ? SIZE_MAX : kMaxBatchEntries;
+  return step.spans_groups && step.renewal == nullptr ? SIZE_MAX
+                                                      : kMaxBatchEntries;
 }
 
 std::string_view SizeErrorOf(const Step& step) {
   if (step.lists != nullptr) return kOverLimitsAcrossGroups;
-  if (!step.spans_groups) return kOverBatchLimits;
+  if (!step.spans_groups || step.renewal != nullptr) return kOverBatchLimits;
   return "ERR the sets have more than 64 MiB together; name fewer at a time";
 }
 

@@ -79,6 +79,8 @@ class Draft {
   Facts& facts() const { return step_.facts; }
   Call& call() const { return step_.call; }
   bool has_batches() const { return shared_.has_batches; }
+  bool has_one_group() const { return shared_.placement.shards == 1; }
+  DraftKeys::Changes changes() const { return shared_.keys.changes(); }
   // It runs between other clients' commands, and has small limits.
   bool is_quick() const { return !step_.is_slow; }
 

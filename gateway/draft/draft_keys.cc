@@ -56,6 +56,32 @@ void DraftKeys::Add(Observation&& observation) {
   read_bytes_ += slot.read->value_bytes();
 }
 
+void DraftKeys::ReadAgain(const std::string& key) {
+  const Slot dropped = std::exchange(slots_.at(key), {});
+  --reads_;
+  read_bytes_ -= dropped.read ? dropped.read->value_bytes() : 0;
+  wanted_.push_back(key);
+}
+
+DraftKeys::Changes DraftKeys::changes() const {
+  Changes changes = Changes::kNone;
+  for (const auto& [key, slot] : slots_) {
+    if (!slot.is_changed()) continue;
+    const Entry& entry = slot.entry();
+    // Redlock renews by a SET of the value that it has read.
+    const bool keeps_value = slot.use == KeyUse::kValue && slot.read &&
+                             slot.read->exists() &&
+                             entry.is_typed() == slot.read->is_typed() &&
+                             entry.value() == slot.read->value();
+    // A deleted key has no expiry.
+    if (!keeps_value || !entry.has_new_lifetime() || entry.expiry().stays()) {
+      return Changes::kOthers;
+    }
+    changes = Changes::kRenewals;
+  }
+  return changes;
+}
+
 size_t DraftKeys::DecodedBytes() const {
   size_t bytes = 0;
   for (const auto& [key, slot] : slots_) {

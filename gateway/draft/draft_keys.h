@@ -60,6 +60,8 @@ class DraftKeys {
   bool has_wanted() const { return !wanted_.empty(); }
   std::vector<std::string> TakeWanted() { return std::exchange(wanted_, {}); }
   void Add(Observation&& observation);
+  // Drops what was read of the key, and wants it again.
+  void ReadAgain(const std::string& key);
   bool has_read_more_than(size_t max_keys) const {
     return read_bytes_ > kMaxDraftValueBytes ||
            reads_ + wanted_.size() > max_keys;
@@ -82,6 +84,10 @@ class DraftKeys {
   const std::map<std::string, Slot>& slots() const { return slots_; }
   // How many keys this run has used.
   size_t used() const { return used_; }
+
+  // kRenewals: existing keys got a future expiry, and nothing else changed.
+  enum class Changes : uint8_t { kNone, kRenewals, kOthers };
+  Changes changes() const;
 
   // Has the run's writes if `writes`. Is empty if the replies stand without it.
   Batch ToBatch(bool writes, bool has_batches, bool has_any_version) const;

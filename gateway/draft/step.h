@@ -27,6 +27,7 @@ namespace whale::gateway {
 
 class Call;
 class Draft;
+class Renewal;
 struct KeyQueue;
 
 // Which keys a step names, before it runs.
@@ -102,6 +103,7 @@ struct Step {
   // Its keys may be of any group. It is not atomic: see key_by_key.h.
   bool spans_groups = false;
   std::unique_ptr<KeyLists> lists;  // if set, it may list keys
+  Renewal* renewal = nullptr;       // if set, it writes only TTLs, by this
   Effects effects;                  // of the last run
 
   // Random choices repeat, so that the next run uses the keys that were read.

@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "common/version.h"
 #include "gateway/exec/key_by_key.h"
+#include "gateway/exec/renewal.h"
 
 namespace whale::gateway {
 namespace {
@@ -55,6 +56,13 @@ bool NoteLoss(Step& step, const std::string& key) {
   if (step.losses++ == 0) step.first_lost = absl::Now();
   return absl::Now() - step.first_lost < step.call.facts().max_losing_time &&
          step.call.WaitedNs() <= step.call.facts().deadline.overdue_ns();
+}
+
+absl::Status Starved(const Step& step) {
+  return absl::UnavailableError(absl::StrCat(
+      "nothing was written: others have changed the keys ", step.losses,
+      " times meanwhile. On a busy counter, GETDEL, GETSET, and DECRBY of "
+      "what was read cannot starve"));
 }
 
 }  // namespace
@@ -256,7 +264,23 @@ void Attempt::OnRun() {
   Run();
 }
 
+void Attempt::Renew() {
+  first().renewal->Write(
+      std::move(batch_),
+      [this, self = shared_from_this()](const absl::Status& status,
+                                        const std::vector<std::string>& lost) {
+        if (!status.ok()) return OnError(status, /*may_be_of_one=*/false);
+        if (lost.empty()) return Conclude();
+        if (!NoteLoss(first(), lost.front())) {
+          return OnError(Starved(first()), /*may_be_of_one=*/false);
+        }
+        for (const std::string& key : lost) draft_.keys.ReadAgain(key);
+        Read();
+      });
+}
+
 void Attempt::Commit() {
+  if (first().renewal != nullptr) return Renew();
   const bool writes_one = batch_.mutations.size() == 1;
   if (first().spans_groups && writes_one) {
     std::erase_if(batch_.conditions, [this](const Condition& condition) {
@@ -350,11 +374,7 @@ void Attempt::OnLost(const std::string& key) {
       executor_.queues().Join(*step);
     }
   }
-  for (Step* const step : given_up) {
-    step->Fail(absl::UnavailableError(
-        absl::StrCat("nothing was written: others have changed the keys ",
-                     step->losses, " times meanwhile")));
-  }
+  for (Step* const step : given_up) step->Fail(Starved(*step));
   executor_.Continue();
 }
 

@@ -76,6 +76,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void RunSteps();
   void OnRun();
   void Commit();
+  void Renew();
   void OnCommitted(const absl::Status& status, std::optional<size_t> failed);
 
   // The ends.

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gateway/call/arguments.h"
 #include "gateway/call/command_step.h"
@@ -58,6 +59,15 @@ bool IsForScripts(const Command& command) {
          command.name == "time";
 }
 
+// Lock libraries publish a release. Where their renewals are refused, the error
+// is what keeps programs from relying on such locks.
+bool PublishesToNobody(const Context& context) {
+  return context.words.size() == 3 &&
+         absl::EqualsIgnoreCase(std::string(context.words[0]), "publish") &&
+         (!context.draft->facts().refuses_cross_group ||
+          context.draft->has_one_group());
+}
+
 // Runs the context's words, and leaves their reply in it. Calls no Lua.
 void RunWords(Context& context) {
   Reply& reply = context.command_reply;
@@ -67,6 +77,7 @@ void RunWords(Context& context) {
   }
   const Command* const command = FindCommand(context.words[0]);
   if (command == nullptr) {
+    if (PublishesToNobody(context)) return reply.Integer(0);
     reply.Error(WhyUnknown(context.words[0]));
   } else if (HasWrongSize(*command, context.words.size())) {
     reply.Error("ERR Wrong number of args calling Redis command from script");

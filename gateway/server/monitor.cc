@@ -41,6 +41,11 @@ void AddRefusals(const ErrorCounts& errors, proto::GatewayReport* report) {
   }
   std::stable_sort(sorted.begin(), sorted.end(),
                    [](auto* a, auto* b) { return a->second > b->second; });
+  // One refused renewal matters more than a million NOSCRIPTs.
+  std::stable_partition(sorted.begin(), sorted.end(), [](const auto* error) {
+    return error->first.first.starts_with("eval") &&
+           error->first.second == "CROSSSLOT";
+  });
   sorted.resize(std::min(sorted.size(), kMaxReportedRefusals));
   for (const auto* error : sorted) {
     proto::GatewayRefusal* const refusal = report->add_refusals();

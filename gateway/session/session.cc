@@ -183,8 +183,8 @@ bool Session::TakeNext() {
     // A script may use any key of its group, and any at all if it names none.
     state.is_exclusive = (flags & kExclusive) != 0 ||
                          ((flags & (kScript | kFindsKeys)) != 0 &&
-                          (state.key_hashes.empty() || database_ == nullptr ||
-                           database_->has_groups()));
+                          (state.key_hashes.size() != 1 ||
+                           database_ == nullptr || database_->has_groups()));
   }
   return true;
 }

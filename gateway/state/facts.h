@@ -80,6 +80,7 @@ struct Facts {
   std::atomic<uint64_t> refused_connections = 0;
   std::atomic<uint64_t> commands = 0;
   std::atomic<uint64_t> cross_group_commands = 0;  // also refused ones
+  std::atomic<uint64_t> refused_scripts = 0;       // that Redis would have run
   std::atomic<uint64_t> cut_off = 0;  // connections; see WorkerOptions
   // Unix time until which INFO does not wait for the cluster's key count.
   std::atomic<int64_t> count_pauses_until_s = 0;

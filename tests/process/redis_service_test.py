@@ -234,6 +234,19 @@ class GatewayTest(TestCase):
         cluster.resume(2)
         wait_for("200", lambda: http_status("/readyz") == 200)
 
+    def test_renewal_runs_and_a_refused_script_is_shown(self):
+        cluster = self.serving_cluster(shards=2)
+        cluster.start_gateway(FIRST, "--metrics-port", HTTP, *PATIENT)
+        client = self.client(FIRST)
+        client.mset({"a": 1, "b": 1})
+        each = "for _, key in ipairs(KEYS) do redis.call(ARGV[1], key, 9000) end"
+        client.eval(each, 2, "a", "b", "expire")
+        self.assertGreater(min(client.ttl("a"), client.ttl("b")), 8000)
+        self.assertRaises(redis.ResponseError, client.eval, each, 2, "a", "b", "incrby")
+        self.assertIn("whale_gateway_refused_scripts_total 1", str(http_get(HTTP, "/metrics")))
+        wait_for("the status", lambda: b"Scripts refused for keys of several groups: 1."
+                 in cluster.tool("status", code=None).stdout)
+
     def test_script_deletes_more_keys_than_unpack_takes(self):
         self.serving_cluster(shards=2).start_gateway(FIRST, "--script-timeout", "60s", *PATIENT)
         client = self.client(FIRST)

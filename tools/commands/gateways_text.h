@@ -28,6 +28,22 @@ inline std::string RefusalsText(const proto::GatewayReport& report) {
   return text.empty() ? "-" : text;
 }
 
+inline std::string RefusedScriptsText(const proto::ClusterStatus& status) {
+  uint64_t count = 0;
+  for (const proto::GatewayStatus& gateway : status.gateways()) {
+    for (const proto::GatewayRefusal& refusal : gateway.report().refusals()) {
+      if (refusal.command().starts_with("eval") &&
+          refusal.error() == "CROSSSLOT") {
+        count += refusal.count();
+      }
+    }
+  }
+  if (count == 0) return "";
+  return absl::StrCat(
+      "Scripts refused for keys of several groups: ", count,
+      ". Their library may lose locks; the gateway's log names them.\n");
+}
+
 // A table after an empty line. Returns nothing if no gateway has reported.
 inline std::string GatewaysText(const proto::ClusterStatus& status) {
   if (status.gateways().empty()) return "";
@@ -41,7 +57,7 @@ inline std::string GatewaysText(const proto::ClusterStatus& status) {
                HumanTime(gateway.report_age_us()) + " ago",
                RefusalsText(report)});
   }
-  return absl::StrCat("\n", table.Text());
+  return absl::StrCat("\n", table.Text(), RefusedScriptsText(status));
 }
 
 }  // namespace whale::tools
