@@ -21,7 +21,8 @@ whale_library(whale_gateway_commands
           lua/shared_scripts.cc
           protocol/glob.cc protocol/numbers.cc protocol/reply.cc protocol/request_parser.cc
           protocol/scan_cursor.cc protocol/words.cc
-          session/get_run.cc session/key_order.cc session/reply_queue.cc
+          session/barriers.cc session/get_run.cc session/key_order.cc session/queued_step.cc
+          session/replay.cc session/reply_queue.cc
           session/sentinel_addresses.cc session/session.cc session/transaction.cc
           state/fetch_budget.cc state/peers.cc state/readiness.cc state/script_cache.cc
           state/slow_log.cc state/stats.cc
@@ -43,7 +44,8 @@ whale_test(gateway_tests
           lua/pattern_trial_test.cc lua/script_scans_test.cc lua/scripts_test.cc
           lua/shared_scripts_test.cc
           protocol/request_parser_test.cc protocol/text_test.cc
-          session/get_run_test.cc session/retries_test.cc session/session_test.cc
+          session/get_run_test.cc session/key_order_test.cc session/replay_test.cc
+          session/retries_test.cc session/session_test.cc
           state/fetch_budget_test.cc state/peers_test.cc state/readiness_test.cc
   DEPS whale_gateway_commands)
 whale_test(gateway_property_test

@@ -39,6 +39,7 @@ struct GatewayOptions {
   bool refuses_cross_group = false;  // commands that would not be atomic
   absl::Duration script_timeout = absl::Seconds(1);  // of CPU time
   absl::Duration slowlog_threshold = absl::Milliseconds(100);
+  bool orders_by_group = false;  // scripts and EXEC are no barriers
   bool keeps_writes_apart = false;
   bool shares_scripts = false;
   bool has_plain_tryagain = false;

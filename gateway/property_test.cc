@@ -2,9 +2,10 @@
 // over a store that answers in any order, judged by a sequential model.
 //
 // Each round has new connections and keeps the keys. In some rounds the store
-// fails, a client leaves, replies must be deferred, or drafts go to the side
-// thread. With every second seed, all keys are one group. WHALE_GATEWAY_SEEDS
-// sets the number of seeds.
+// fails, a client leaves, deadlines pass, replies must be deferred, or drafts
+// go to the side thread. Each has either --pipeline-order. The seed chooses
+// whether a group is a key, a tag or all keys. WHALE_GATEWAY_SEEDS sets the
+// number of seeds.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -23,6 +24,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "common/prng.h"
+#include "gateway/exec/deadlines.h"
 #include "gateway/protocol/command.h"
 #include "gateway/session/session.h"
 #include "gateway/store/collection.h"
@@ -125,6 +127,17 @@ struct Visitor {
     session->Run();
   }
 
+  // As gateway/README.md says.
+  bool IsBarrier(const DueReply& due) const {
+    const bool by_group = session->facts().orders_by_group;
+    if (due.is_in_exec)
+      return IsWrite(due.command) && !(by_group && due.is_lone);
+    if (due.command[0] == "exec") return !by_group || due.is_watched;
+    return due.command[0].starts_with("eval") &&
+           (due.command[2] == "0" ||
+            (!by_group && session->database()->has_groups()));
+  }
+
   // The data commands of the first `units` units.
   void AddTo(std::vector<Observed>* history, size_t units) const {
     for (size_t i = 0; i < pipeline.replies.size(); ++i) {
@@ -135,6 +148,7 @@ struct Visitor {
                           .command = due.command,
                           .database = due.database,
                           .is_in_exec = due.is_in_exec,
+                          .is_barrier = IsBarrier(due),
                           .sent_at = sent_at[due.unit]});
       Observed& op = history->back();
       if (i < replies.size()) {
@@ -161,7 +175,8 @@ class World final : public Session::Host {
  public:
   explicit World(uint64_t seed) : random_(seed) {
     facts_.may_flush = true;
-    if (seed % 2 == 0) store_.memory.groups = {.shards = 1};
+    store_.memory.groups = {.shards = seed % 3 == 2 ? 1u : 3u,
+                            .key_tags = seed % 3 == 0};
     for (const auto& [name, source] : kTestScripts) {
       facts_.scripts.Add(std::make_shared<Script>(Script{name, source}),
                          /*is_loaded=*/true);
@@ -171,6 +186,7 @@ class World final : public Session::Host {
   // Returns what went wrong; empty if nothing did.
   std::string RunRounds() {
     for (int round = 0; round < kRoundsPerSeed; ++round) {
+      if (store_.memory.groups.key_tags && round % 2 == 0) StoreStringsToSwap();
       const ModelKeys before = Keys();
       Prepare();
       Play();
@@ -205,6 +221,14 @@ class World final : public Session::Host {
   }
 
  private:
+  // Else a script would rarely change a key that it has not declared.
+  void StoreStringsToSwap() {
+    for (const char* key : {"k:{x}a", "k:{x}b"}) {
+      const uint64_t version = ++store_.memory.last_version;
+      store_.memory.values[key] = {std::to_string(version), version};
+    }
+  }
+
   void Prepare() {
     using Code = absl::StatusCode;
     const std::vector<std::vector<Code>> kinds = {
@@ -216,6 +240,8 @@ class World final : public Session::Host {
     const uint64_t kind = random_.Below(12);
     store_.failures.clear();
     if (kind < kinds.size()) store_.failures = kinds[kind];
+    has_deadlines_ = kind == 3 || kind == 4;
+    facts_.orders_by_group = random_.Chance(0.6);
     leaves_at_ = kind < 10 ? -1 : static_cast<int64_t>(random_.Below(20));
     facts_.max_reply_bytes = random_.Chance(0.3) ? 64 : 1 << 20;
     facts_.quick_time =
@@ -225,14 +251,21 @@ class World final : public Session::Host {
     budget_ = random_.Chance(0.3) ? &no_memory_ : &any_memory_;
     visitors_.resize(1 + random_.Below(3));
     for (size_t i = 0; i < visitors_.size(); ++i) {
-      visitors_[i].pipeline =
-          pipelines_.Make({.client = i,
-                           .is_alone = visitors_.size() == 1,
-                           .store_fails = !store_.failures.empty(),
-                           .is_one_group = store_.memory.groups.shards == 1});
+      visitors_[i].pipeline = pipelines_.Make(
+          {.client = i,
+           .is_alone = visitors_.size() == 1,
+           .store_fails = !store_.failures.empty() || has_deadlines_,
+           .is_one_group = store_.memory.groups.shards == 1,
+           .has_key_tags = store_.memory.groups.key_tags});
       visitors_[i].session = std::make_unique<Session>(
           this, i, "", &gateways_[random_.Below(3) / 2]);
     }
+  }
+
+  void PassHalfATimeout() {
+    stats().set_now_ns(stats().now_ns() + facts_.deadline.timeout_ns / 2);
+    for (Database& gateway : gateways_)
+      FailOverdueCalls(gateway.executor(), stats().now_ns());
   }
 
   // Until nothing can happen any more.
@@ -243,6 +276,7 @@ class World final : public Session::Host {
         visitors_[0].has_left = true;
         visitors_[0].session->Abandon();
       }
+      if (has_deadlines_ && random_.Chance(0.15)) PassHalfATimeout();
       budget_->Grant();
       std::vector<Visitor*> ready;
       for (Visitor& visitor : visitors_) {
@@ -282,7 +316,11 @@ class World final : public Session::Host {
       if (due[i].is_watched && reply == "nil" && visitors_.size() == 1) {
         return "EXEC is refused although nobody has written. ";
       }
-      if (exec_has_failed && IsWrite(due[i].command)) {
+      // The commands of one step share its error.
+      if (due[i].is_in_exec && reply == "-UNCERTAIN" &&
+          !store_.failures.empty() && IsInUncertainStep(visitor, i)) {
+        exec_has_failed = true;
+      } else if (exec_has_failed && IsWrite(due[i].command)) {
         if (!IsRefusal(reply)) return "EXEC writes after a failure. ";
       } else if (!IsPossible(due[i].command, reply)) {
         return absl::StrCat("nothing can have caused ", reply, ". ");
@@ -291,6 +329,18 @@ class World final : public Session::Host {
           reply == "-OOM" || reply == "-TRYAGAIN" || reply == "-UNCERTAIN";
     }
     return "";
+  }
+
+  // Such a step begins with a read, and ends with a write.
+  static bool IsInUncertainStep(const Visitor& visitor, size_t i) {
+    const std::vector<DueReply>& due = visitor.pipeline.replies;
+    size_t last = i;
+    while (visitor.replies[i - 1] == "-UNCERTAIN") --i;
+    while (last + 1 < due.size() && due[last + 1].is_in_exec &&
+           visitor.replies[last + 1] == "-UNCERTAIN")
+      ++last;
+    return (!IsWrite(due[i].command) || due[i].command[0] == "getex") &&
+           IsWrite(due[last].command);
   }
 
   bool IsPossible(const Words& command, const std::string& reply) const {
@@ -302,7 +352,7 @@ class World final : public Session::Host {
       return fails_with(absl::StatusCode::kResourceExhausted);
     if (reply == "-NOPERM")
       return fails_with(absl::StatusCode::kPermissionDenied);
-    if (reply == "-TRYAGAIN") return times_out;
+    if (reply == "-TRYAGAIN") return times_out || has_deadlines_;
     if (reply != "-UNCERTAIN") return true;
     return IsWrite(command) &&
            (!store_.failures.empty() || command[0] == "rename" ||
@@ -378,12 +428,13 @@ class World final : public Session::Host {
   FetchBudget* budget_ = &any_memory_;
   std::vector<Visitor> visitors_;
   int64_t leaves_at_ = -1;
+  bool has_deadlines_ = false;
 };
 
 TEST(GatewayPropertyTest, RepliesAreThoseOfASequentialRedis) {
   const char* const given = std::getenv("WHALE_GATEWAY_SEEDS");
   const uint64_t seeds =
-      given == nullptr ? SampleOrFull(40u, 200u) : std::stoull(given);
+      given == nullptr ? SampleOrFull(60u, 300u) : std::stoull(given);
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     const std::string fault = World(seed).RunRounds();
     ASSERT_TRUE(fault.empty()) << "seed " << seed << ", " << fault;
@@ -418,7 +469,7 @@ TEST(GatewayPropertyTest, StoreThatLosesOneWriteInTenIsFound) {
 
 TEST(GatewayPropertyTest, BatchWhoseSecondConditionIsIgnoredIsFound) {
   std::string fault;
-  for (uint64_t seed = 2; seed <= 200 && fault.empty(); seed += 2) {
+  for (uint64_t seed = 2; seed <= 300 && fault.empty(); seed += 3) {
     World world(seed);
     world.memory().max_conditions = 1;
     fault = world.RunRounds();

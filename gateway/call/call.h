@@ -34,6 +34,7 @@ namespace whale::gateway {
 class Draft;
 class GetRun;
 class MGetReads;
+class Replay;
 struct Command;
 struct Step;
 
@@ -54,6 +55,7 @@ class Call {
     bool is_large_write = false;
     bool is_finished = false;
     bool is_deferred = false;
+    int16_t extra_places = 0;  // that it adds to the limit of running calls
     uint8_t further_gets = 0;  // that have joined it; see get_run.h
     uint32_t timed_for = 0;    // calls that its time stands for; 0: not timed
     int64_t started_ns = 0;
@@ -63,7 +65,8 @@ class Call {
     // For the slow log, while a direct write is being finished.
     const std::string* written_key = nullptr;
     size_t argument_bytes = 0;
-    size_t held_bytes = 0;  // by Hold
+    size_t held_bytes = 0;                     // by Hold
+    std::shared_ptr<Replay> replay = nullptr;  // of a queued call that runs
   };
 
   explicit Call(CallOwner* owner);

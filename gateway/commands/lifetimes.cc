@@ -10,6 +10,7 @@
 #include "gateway/call/lifetime_arguments.h"
 #include "gateway/exec/dispatch.h"
 #include "gateway/protocol/command.h"
+#include "gateway/session/session.h"
 #include "gateway/state/facts.h"
 
 namespace whale::gateway {
@@ -81,6 +82,7 @@ void RunExpire(Call& call) {
     write.type = MutationType::kSetLifetime;
     write.options = expiry->In({});
   }
+  if (call.draft() == nullptr) call.session().replies().CountAsExpire(call);
   call.Write(write, &ReplyWhetherDone);
 }
 
@@ -147,13 +149,13 @@ void ReplyLifetime(Call& call, const Entry& entry) {
 void RunTtl(Call& call) { call.Read(&ReplyLifetime); }
 
 constexpr Command kLifetimes[] = {
-    {"expire", -3, kWrites, kOneKey, "generic",
+    {"expire", -3, kUpdating, kOneKey, "generic",
      "Lets a key disappear after some seconds", &RunExpire},
-    {"pexpire", -3, kWrites, kOneKey, "generic",
+    {"pexpire", -3, kUpdating, kOneKey, "generic",
      "Lets a key disappear after some milliseconds", &RunExpire},
-    {"expireat", -3, kWrites, kOneKey, "generic",
+    {"expireat", -3, kUpdating, kOneKey, "generic",
      "Lets a key disappear at a time in seconds since 1970", &RunExpire},
-    {"pexpireat", -3, kWrites, kOneKey, "generic",
+    {"pexpireat", -3, kUpdating, kOneKey, "generic",
      "Lets a key disappear at a time in milliseconds since 1970", &RunExpire},
     {"persist", 2, kRewrites, kOneKey, "generic",
      "Lets a key stay that would have disappeared", &RunPersist},

@@ -1,6 +1,7 @@
 // MULTI queues commands, and EXEC runs them. Within a group of keys they take
 // effect in one step. Otherwise they run one after the other, and other clients
 // may see what the first ones did before the last one is done.
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,6 +14,7 @@
 #include "gateway/exec/key_by_key.h"
 #include "gateway/lua/shared_scripts.h"
 #include "gateway/protocol/command.h"
+#include "gateway/session/queued_step.h"
 #include "gateway/session/session.h"
 #include "gateway/store/database_keys.h"
 
@@ -43,21 +45,19 @@ bool NeedsReplay(Call& exec, const Call& queued, int* database) {
          (*database != 0 && !exec.session().database()->has_numbered());
 }
 
-// The replies of the commands follow, and complete that of EXEC.
-void StartReplay(Call& exec, bool is_admitted) {
-  Transaction& transaction = exec.session().transaction();
-  exec.reply().Start(exec.reply().protocol_version());
-  exec.reply().Array(transaction.queue().size());
-  transaction.Execute(is_admitted);
-}
-
-struct ExecStep final : CommandStep {
+// If EXEC is a barrier, its session's transaction is its own until it ends.
+// Otherwise that is the next one already.
+struct ExecStep final : QueuedStep {
   explicit ExecStep(Call* exec)
-      : CommandStep(exec), transaction(exec->session().transaction()) {
+      : QueuedStep(exec),
+        transaction(exec->session().transaction()),
+        queue(transaction.TakeQueue()),
+        is_barrier(exec->runs_alone()) {
     int database = call.database();
-    for (const auto& queued : transaction.queue()) {
+    for (const auto& queued : queue) {
       needs_replay |= NeedsReplay(call, *queued, &database);
       AddKeysOf(*queued, database);
+      commands.push_back(queued.get());
     }
     watched = transaction.watched();
     for (const Condition& condition : watched) plan.Add(condition.key, false);
@@ -67,21 +67,35 @@ struct ExecStep final : CommandStep {
     }
     plan.is_one_group &= !needs_replay;
   }
-  ~ExecStep() override { transaction.Discard(); }
+  ~ExecStep() override {
+    if (is_barrier) transaction.Discard();
+  }
+
+  void StartOrReplay() {
+    if (!plan.is_one_group || !watched.empty() || queue.size() > 1)
+      return Start();
+    // A single command is atomic by itself, and often needs no read.
+    StartReplay(/*is_admitted=*/false);
+    call.Finish();
+  }
+
+  // The replies of the commands follow, and complete that of EXEC.
+  void StartReplay(bool is_admitted) {
+    call.reply().Clear();
+    BeginReply();
+    Replay::Plan(queue, call, is_admitted);
+    if (is_barrier) return transaction.Execute(std::move(queue));
+    Session& session = call.session();
+    session.order().PassGroupOn(
+        call, session.replies().InsertAfter(call, std::move(queue)));
+  }
+
+  void BeginReply() override { call.reply().Array(commands.size()); }
 
   void Run(Draft& draft) override {
-    Reply& reply = call.reply();
-    if (transaction.has_appeared()) return reply.NullArray();
-    reply.Array(transaction.queue().size());
-    Reply element;
-    for (const auto& queued : transaction.queue()) {
-      // On the side thread, only scripts have a time limit.
-      if (draft.is_quick() && !draft.CheckTime()) return;
-      element.Start(reply.protocol_version());
-      RunOnDraft(draft, queued->command(), queued->arguments(), &element);
-      reply.Append(element);
-      if (!draft.CheckReply(reply)) return;
-    }
+    if (is_barrier && transaction.has_appeared())
+      return call.reply().NullArray();
+    QueuedStep::Run(draft);
   }
 
   void Conclude() override {
@@ -93,31 +107,44 @@ struct ExecStep final : CommandStep {
     } else if (effects.stop == Stop::kError || !watched.empty()) {
       if (needs_replay) call.reply().Error(kAllKeysInDraft);
     } else if (call.facts().AdmitCrossGroup("exec")) {
-      StartReplay(call, /*is_admitted=*/true);
+      StartReplay(/*is_admitted=*/true);
     } else {
       call.reply().Error(kCrossGroupRefused);
+    }
+    if (call.reply().is_error() &&
+        std::ranges::any_of(commands, [](const Call* queued) {
+          return (queued->command().flags & kScript) != 0;
+        })) {
+      ++facts.refused_scripts;
     }
     call.Finish();
   }
 
   Transaction& transaction;
+  QueuedCalls queue;
+  const bool is_barrier;
   bool needs_replay = false;
 };
 
 void StartExec(Call& call) {
-  Transaction& transaction = call.session().transaction();
-  auto step = std::make_unique<ExecStep>(&call);
-  if (!step->plan.is_one_group || !step->watched.empty() ||
-      transaction.queue().size() > 1) {
-    return call.session().database()->executor().Start(std::move(step));
+  auto owned = std::make_unique<ExecStep>(&call);
+  ExecStep& step = *owned;
+  call.KeepArguments();
+  call.set_step(std::move(owned));
+  if (step.is_barrier) return step.StartOrReplay();
+  Session& session = call.session();
+  session.replies().CountArguments(call, step.transaction.held_bytes());
+  step.transaction.Discard();
+  const Call& first = *step.queue.front();
+  if (session.order().EnterGroupOf(first[first.command().keys.first], call)) {
+    step.StartOrReplay();
   }
-  // A single command is atomic by itself, and often needs no read.
-  StartReplay(call, /*is_admitted=*/false);
-  step.reset();
-  call.Finish();
 }
 
 void RunExec(Call& call) {
+  // It has waited for its group.
+  if (call.step() != nullptr)
+    return static_cast<ExecStep*>(call.step())->StartOrReplay();
   Transaction& transaction = call.session().transaction();
   if (!transaction.is_queuing()) {
     return call.FinishWithError("ERR EXEC without MULTI");
@@ -127,7 +154,7 @@ void RunExec(Call& call) {
     return call.FinishWithError(error);
   }
   transaction.EndQueuing();
-  if (!SharesScripts(call)) return StartExec(call);
+  if (!SharesScripts(call) || !call.runs_alone()) return StartExec(call);
   // A draft cannot wait for a script.
   std::vector<std::string_view> shas;
   for (const auto& queued : transaction.queue()) {

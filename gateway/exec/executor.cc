@@ -55,6 +55,10 @@ void SpareThoseWithTimeLeft(KeyQueue* queue) {
 void Executor::Start(std::unique_ptr<Step> step) {
   Step& started = *step;
   started.call.Adopt(std::move(step));
+  Begin(started);
+}
+
+void Executor::Begin(Step& started) {
   if (started.call.IsOverdue()) {
     return started.Fail(WaitedTooLongFor("earlier commands of its connection"));
   }

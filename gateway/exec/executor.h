@@ -37,6 +37,8 @@ class Executor {
   void Write(Call* call, std::string_view key, bool needs_read);
   // The call takes the step. One of several groups is concluded at once.
   void Start(std::unique_ptr<Step> step);
+  // The same for a new step that its call has already.
+  void Begin(Step& started);
   // For a step that its call has, and that waits in no queue.
   void Submit(Step& step);
 

@@ -73,6 +73,20 @@ std::vector<Call*> ReplyQueue::Split(Call& run) {
   return all;
 }
 
+std::vector<Call*> ReplyQueue::InsertAfter(Call& exec, QueuedCalls calls) {
+  std::vector<Call*> added;
+  for (std::unique_ptr<Call>& call : calls) {
+    call->reply().Start(exec.reply().protocol_version());
+    call->state().database = exec.database();
+    call->state().waits_since_ns = exec.state().waits_since_ns;
+    added.push_back(&Add(std::move(call)));
+  }
+  const auto place =
+      std::ranges::find(calls_, &exec, &std::unique_ptr<Call>::get);
+  std::rotate(place + 1, calls_.end() - std::ssize(added), calls_.end());
+  return added;
+}
+
 void ReplyQueue::Defer(Call& call) {
   call.state().is_deferred = true;
   ++deferred_;
@@ -91,6 +105,11 @@ Call* ReplyQueue::Resume() {
   Call& call = **std::ranges::find_if(
       calls_, [](const auto& other) { return other->state().is_deferred; });
   if (call.runs_alone() && running_ > 1) return nullptr;
+  // The first call must run, since the large ones may be deferred behind it.
+  if (large_writes_ >= kMaxLargeWrites && !call.state().is_large_write &&
+      &call != calls_.front().get()) {
+    return nullptr;
+  }
   const size_t needed_bytes =
       &call == calls_.front().get()
           ? UnreadBytes()
@@ -111,6 +130,9 @@ void ReplyQueue::OnFinished(Call& call) {
   running_bytes_ -= state.argument_bytes;
   gathered_bytes_ -= std::exchange(state.held_bytes, 0);
   if (state.is_large_write) --large_writes_;
+  if (state.extra_places != 0) [[unlikely]] {
+    AddPlaces(call, 0);
+  }
   finished_bytes_ += call.reply().text().size();
   expected_bytes_ = std::max(call.reply().text().size(), expected_bytes_ / 2);
   while (!calls_.empty() && calls_.front()->state().is_finished) {

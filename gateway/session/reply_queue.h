@@ -12,6 +12,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gateway/call/call.h"
@@ -28,7 +29,7 @@ class ReplyQueue {
   std::unique_ptr<Call> NewCall(CallOwner* owner);
   // Returns true if another call may start.
   bool HasRoom() const {
-    return call_count_ < kMaxCalls && running_ + joined_ < kMaxRunning &&
+    return call_count_ < kMaxCalls && running_ + joined_ < max_running_ &&
            running_bytes_ < kMaxRunningBytes && deferred_ == 0 &&
            large_writes_ < kMaxLargeWrites &&
            ReplyBytes() + running_ * expected_bytes_ < facts_->max_reply_bytes;
@@ -36,11 +37,21 @@ class ReplyQueue {
   Call& Add(std::unique_ptr<Call> call);
   // The call may fetch a value, and cannot be deferred.
   void CountAsLargeWrite(Call& call);
-  // The call's last argument is the key of a GET that has joined it.
-  void OnJoined(Call& call) {
-    const size_t bytes = call.arguments().back().size();
+  // An EXPIRE mostly waits for the write before it. If it took a place among
+  // the running calls, only a third as many pairs as writes would share a sync.
+  void CountAsExpire(Call& call) {
+    if (max_running_ < 2 * kMaxRunning) AddPlaces(call, 1);
+  }
+  // The running call holds so much more, as if in its arguments.
+  void CountArguments(Call& call, size_t bytes) {
     call.state().argument_bytes += bytes;
     running_bytes_ += bytes;
+  }
+  // Makes them running calls whose replies follow that of `exec`.
+  std::vector<Call*> InsertAfter(Call& exec, QueuedCalls calls);
+  // The call's last argument is the key of a GET that has joined it.
+  void OnJoined(Call& call) {
+    CountArguments(call, call.arguments().back().size());
     ++call.state().further_gets;
     ++joined_;
   }
@@ -60,7 +71,7 @@ class ReplyQueue {
 
   std::string& output() { return output_; }
   const std::deque<std::unique_ptr<Call>>& calls() const { return calls_; }
-  size_t running() const { return running_; }  // deferred calls included
+  size_t running() const { return running_; }  // waiting calls included
   size_t joined() const { return joined_; }    // further GETs of running calls
   size_t reply_bytes() const { return output_.size() + finished_bytes_; }
   size_t gathered_bytes() const { return gathered_bytes_; }
@@ -81,6 +92,9 @@ class ReplyQueue {
   // Running writes that may each reply with a value of 4 MiB.
   static constexpr size_t kMaxLargeWrites = 16;
 
+  void AddPlaces(Call& call, int16_t places) {
+    max_running_ += places - std::exchange(call.state().extra_places, places);
+  }
   // Replies that the client must read before more are made. The writes of an
   // EXEC do not wait for it.
   size_t UnreadBytes() const {
@@ -97,6 +111,7 @@ class ReplyQueue {
   std::string output_;
   size_t call_count_ = 0;  // a deque has to compute its size
   size_t running_ = 0;
+  size_t max_running_ = kMaxRunning;
   size_t joined_ = 0;
   size_t deferred_ = 0;
   size_t large_writes_ = 0;    // running ones

@@ -72,11 +72,11 @@ TEST_F(RetriesTest, FlagKeepsThePlainWord) {
 }
 
 TEST_F(RetriesTest, GivingUpRepliesToEachCommandThatHasStarted) {
-  Send("ping\r\nincr a\r\nincr b\r\nget a\r\nincr c\r\n");
+  Send("ping\r\nincr a\r\nincr b\r\nget a\r\ndbsize\r\nincr c\r\n");
   store_.RunOne();
   session_->GiveUp();
   EXPECT_TRUE(session_->is_over());
-  EXPECT_EQ(CodesOf(Receive()), "+PONG -UNCERTAIN :1");
+  EXPECT_EQ(CodesOf(Receive()), "+PONG -UNCERTAIN :1 -UNCERTAIN");
   EXPECT_FALSE(store_.values.contains("c"));
 }
 

@@ -13,6 +13,7 @@
 #include "gateway/call/slow_calls.h"
 #include "gateway/exec/dispatch.h"
 #include "gateway/protocol/command.h"
+#include "gateway/session/barriers.h"
 #include "gateway/session/get_run.h"
 
 namespace whale::gateway {
@@ -23,6 +24,9 @@ constexpr uint32_t kTimingInterval = 16;
 // Limit for clients that have no rights yet.
 constexpr size_t kMaxStrangersRequestBytes = 16 * 1024;
 constexpr size_t kMaxRequestBytes = 32 << 20;
+// About the size of a call. It is fixed, so that what fits into a transaction
+// does not change with a release.
+constexpr size_t kQueuedCallBytes = 448;
 // The error shows so much of an unknown command.
 constexpr size_t kMostShownBytes = 128;
 
@@ -102,11 +106,18 @@ void Session::WaitForMemory(Call& call) {
 }
 
 void Session::DispatchLate(Call& call) {
+  // A copy, since the call may be gone when it is finished.
+  const std::shared_ptr<Replay> replay =
+      call.state().is_queued ? call.state().replay : nullptr;
+  if (replay != nullptr && replay->Skip(call)) return;
+  if (!call.state().has_run) CountRun(call, 1);
+  if (replay != nullptr && replay->FinishIfDone(call)) return;
   if (database_ == nullptr) return Dispatch(call);
   if ((call.command().flags & (kReads | kWrites)) != 0 && call.IsOverdue()) {
     return call.FinishWithError(
         WaitedTooLongFor("earlier commands of its connection"));
   }
+  if (replay != nullptr && replay->StartStep(call)) return;
   const RequestScope scope = call.Requests();
   Dispatch(call);
 }
@@ -140,17 +151,29 @@ bool Session::IsReplaying() const {
   return next_ != nullptr ? next_->state().is_queued : transaction_.has_next();
 }
 
-void Session::StartCalls() {
-  is_running_ = true;
+void Session::ResumeCalls() {
   while (Call* const call = replies_.Resume()) {
     call->state().ready_ns = stats_->now_ns();
     if (!is_stalled_) call->state().waits_since_ns = stats_->now_ns();
-    replies_.is_abandoned() ? call->Finish() : DispatchLate(*call);
+    // A call that has waited for its keys must run, since later ones have.
+    const bool is_needless = replies_.is_abandoned() && call->state().has_run &&
+                             call->step() == nullptr;
+    is_needless ? call->Finish() : DispatchLate(*call);
   }
+}
+
+void Session::StartCalls() {
+  is_running_ = true;
+  if (replies_.has_deferred()) ResumeCalls();
   uint64_t started = 0;
   while ((!is_over_ || IsReplaying()) && replies_.HasRoom() &&
-         (next_ != nullptr || TakeNext()) && order_.MayStart(*next_)) {
-    started += Start();
+         (next_ != nullptr || TakeNext())) {
+    if (order_.MayStart(*next_)) [[likely]] {
+      started += Start();
+    } else if (next_->state().is_queued || !order_.CloseLines()) {
+      if (!StartInLine()) break;
+      ++started;
+    }
   }
   is_running_ = false;
   if (started > 0) {
@@ -163,9 +186,7 @@ void Session::StartCalls() {
 bool Session::TakeNext() {
   if (transaction_.has_next()) {
     next_ = transaction_.TakeNext();
-    // Others must not see a later write without the earlier ones.
-    next_->state().is_exclusive =
-        (next_->state().command->flags & (kReads | kExclusive)) != kReads;
+    order_.OpenLines();  // so that Start need not know of replays
     return true;
   }
   parser_.set_max_request_bytes(database_ == nullptr ? kMaxStrangersRequestBytes
@@ -179,14 +200,31 @@ bool Session::TakeNext() {
   state.command = CommandNamed((*next_)[0]);
   if (state.command != nullptr) {
     FindKeys(*next_);
-    const uint32_t flags = state.command->flags;
-    // A script may use any key of its group, and any at all if it names none.
-    state.is_exclusive = (flags & kExclusive) != 0 ||
-                         ((flags & (kScript | kFindsKeys)) != 0 &&
-                          (state.key_hashes.size() != 1 ||
-                           database_ == nullptr || database_->has_groups()));
+    if ((state.command->flags & (kExclusive | kScript | kFindsKeys)) != 0)
+        [[unlikely]] {
+      state.is_exclusive = IsBarrier(*next_);
+    }
   }
   return true;
+}
+
+bool Session::IsBarrier(const Call& call) {
+  if (database_ == nullptr) return true;
+  const uint32_t flags = call.command().flags;
+  // A script may use any key of its group, and any at all if it names none.
+  if ((flags & kExclusive) == 0 && !database_->has_groups()) {
+    return call.state().key_hashes.size() != 1;
+  }
+  if (!facts_->orders_by_group) return true;
+  const KeyPlacement placement = database_->placement();
+  if (placement.shards == 1) return true;
+  const bool needs_only_group =
+      call.command().name == "exec"
+          ? StaysInOneGroup(transaction_, selected_, placement)
+          : (flags & kScript) != 0 && NamesOneGroup(call, selected_, placement);
+  if (!needs_only_group) return true;
+  order_.TrackGroups(placement.key_tags);
+  return false;
 }
 
 void Session::FindKeys(Call& call) const {
@@ -216,7 +254,7 @@ size_t Session::JoinGets(Call& call) {
   // After longer replies, a run would probably split, and saves little.
   constexpr size_t kMaxRunBytes = 48 * 1024;
   Call::State& state = call.state();
-  if (state.is_queued || is_stalled_ || call.command().name != "get" ||
+  if (is_stalled_ || call.command().name != "get" ||
       replies_.expected_bytes() > kMaxRunBytes) {
     return 0;
   }
@@ -231,15 +269,13 @@ size_t Session::JoinGets(Call& call) {
   return state.further_gets;
 }
 
-size_t Session::Start() {
-  Call& call = replies_.Add(std::move(next_));
-  order_.OnStarted(call);
+[[gnu::always_inline]] inline void Session::Stamp(Call& call) {
   call.reply().Start(protocol_version);
   call.state().database = selected_;
   call.state().ready_ns = call.state().waits_since_ns = stats_->now_ns();
-  if (!Check(call)) return 1;
-  // While only reads run, no GET has to wait for its key.
-  const size_t count = order_.has_only_reads() ? 1 + JoinGets(call) : 1;
+}
+
+[[gnu::always_inline]] inline void Session::CountRun(Call& call, size_t count) {
   call.state().has_run = true;
   Counter& calls = stats_->commands[IndexOf(call.command())].calls;
   calls.Add(count);
@@ -249,6 +285,16 @@ size_t Session::Start() {
         calls.value() <= kTimingInterval ? count : kTimingInterval;
     call.state().started_ns = absl::GetCurrentTimeNanos();
   }
+}
+
+size_t Session::Start() {
+  Call& call = replies_.Add(std::move(next_));
+  order_.OnStarted(call);
+  Stamp(call);
+  if (!Check(call)) return 1;
+  // While only reads run, no GET has to wait for its key.
+  const size_t count = order_.has_only_reads() ? 1 + JoinGets(call) : 1;
+  CountRun(call, count);
   if (is_stalled_) [[unlikely]] {
     call.state().waits_since_ns = host_->InputTimeNs();
     DispatchLate(call);
@@ -256,6 +302,33 @@ size_t Session::Start() {
     Dispatch(call);
   }
   return count;
+}
+
+bool Session::StartInLine() {
+  if (!order_.MayArrive(*next_)) return false;
+  order_.OpenLines();
+  Call& call = replies_.Add(std::move(next_));
+  order_.OnArrived(call);
+  Stamp(call);
+  if (call.state().is_queued && (call.command().flags & kWrites) != 0) {
+    transaction_.OnWriteDue();
+  }
+  if (!Check(call)) return true;
+  if (is_stalled_) call.state().waits_since_ns = host_->InputTimeNs();
+  // Such an EXEC first takes its commands, since the next MULTI may pass it.
+  const bool enters_itself =
+      call.command().name == "exec" && !call.runs_alone();
+  if (enters_itself || order_.Enter(call)) {
+    DispatchLate(call);
+    ResumeCalls();  // those of its replay
+    return true;
+  }
+  call.KeepArguments();
+  // Once others have passed the script, RunAlone would come too late.
+  if ((call.command().flags & kScript) != 0 && !PrepareToBePassed(call)) {
+    order_.MakeExclusive(call);
+  }
+  return true;
 }
 
 bool Session::Check(Call& call) {
@@ -270,11 +343,7 @@ bool Session::Check(Call& call) {
     call.Finish();
     return false;
   }
-  std::string error = WhyRefused(call);
-  if (call.state().is_queued && (call.command().flags & kWrites) != 0) {
-    const std::string_view skipped = transaction_.OnWriteDue();
-    if (error.empty()) error = skipped;
-  }
+  const std::string error = WhyRefused(call);
   if (!error.empty()) {
     transaction_.OnCommandRefused();
     call.FinishWithError(error);
@@ -323,7 +392,7 @@ void Session::Queue(Call& call) {
   queued->KeepArguments();
   queued->state().key_hashes = call.state().key_hashes;
   queued->state().is_queued = true;
-  const size_t bytes = sizeof(Call) + call.state().argument_bytes +
+  const size_t bytes = kQueuedCallBytes + call.state().argument_bytes +
                        call.size() * sizeof(std::string_view);
   if (!transaction_.Add(std::move(queued), bytes)) {
     transaction_.OnCommandRefused();
@@ -401,7 +470,7 @@ void Session::OnError(Call& call) {
   stats_->CountError(command, code);
   CommandStats& of_command = stats_->commands[IndexOf(call.command())];
   (call.state().has_run ? of_command.failed : of_command.rejected).Add(1);
-  if (call.state().is_queued) transaction_.OnError(code);
+  if (call.state().is_queued) call.state().replay->OnError(code);
   // Clients ignore these errors, and then rely on what they have asked for.
   if (command == "watch" && !transaction_.is_queuing()) {
     transaction_.OnWatchRefused();

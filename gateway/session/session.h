@@ -2,7 +2,8 @@
 //
 // Commands start as soon as they have come, so that a client that sends many at
 // once waits for the store once. Replies leave in the order of the commands.
-// Commands of the same key, of which one writes, run one after the other.
+// Commands of the same key, of which one writes, run one after the other, and
+// those of other keys pass them (key_order.h).
 //
 // Thread-safety: none. Ownership: the host outlives the session. A session must
 // live until it is idle, also if its client is gone, unless the store will not
@@ -106,7 +107,7 @@ class Session final : public CallOwner {
     return next_ != nullptr || parser_.has_input() || host_->HasUnreadInput();
   }
   // The client is gone, and replies are dropped. Nothing more starts but the
-  // rest of an EXEC that has begun.
+  // rest of an EXEC that has begun, and calls that wait for their keys.
   void Abandon();
   // As Abandon, but each command that has started gets a reply now: UNCERTAIN,
   // unless it is finished. Without a reply, libraries would send it again.
@@ -158,6 +159,7 @@ class Session final : public CallOwner {
   // still run; then the command's function runs again later.
   bool RunAlone(Call& call);
   Transaction& transaction() { return transaction_; }
+  KeyOrder& order() { return order_; }
   ReplyQueue& replies() { return replies_; }
 
  private:
@@ -183,17 +185,24 @@ class Session final : public CallOwner {
   void OnFinished(Call& call) override;
 
   void OnError(Call& call);
-  // As Dispatch, for a call of which some time may have passed.
+  // As Dispatch, for a call that may have waited, or is part of a replay.
   void DispatchLate(Call& call);
   void WaitForMemory(Call& call);
   void StartCalls();
+  void ResumeCalls();
   bool IsReplaying() const;
   // Makes the next call, if its command has come.
   bool TakeNext();
   void FindKeys(Call& call) const;
+  // For a command that may use more than the keys that it names.
+  bool IsBarrier(const Call& call);
   const Command* CommandNamed(std::string_view command_name);
   // Returns the number of commands.
   size_t Start();
+  // The same if the next call cannot simply start. Returns false at a barrier.
+  bool StartInLine();
+  void Stamp(Call& call);
+  void CountRun(Call& call, size_t count);
   // Adds the GETs that follow to this one, and returns their number.
   size_t JoinGets(Call& call);
   // Refuses what the client may not do now, or queues it. Returns true if the

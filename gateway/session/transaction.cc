@@ -55,10 +55,8 @@ std::string_view Transaction::WhyAborted() const {
   return {};
 }
 
-void Transaction::Execute(bool is_admitted) {
-  for (const auto& call : queue_) call->state().is_admitted = is_admitted;
-  replay_.swap(queue_);
-  skip_error_ = {};
+void Transaction::Execute(QueuedCalls calls) {
+  replay_ = std::move(calls);
   writes_left_ = std::ranges::count_if(replay_, [](const auto& call) {
     return (call->command().flags & kWrites) != 0;
   });
@@ -69,22 +67,6 @@ std::unique_ptr<Call> Transaction::TakeNext() {
   replay_.pop_front();
   if (replay_.empty()) bytes_ = 0;
   return call;
-}
-
-std::string_view Transaction::OnWriteDue() {
-  --writes_left_;
-  return skip_error_;
-}
-
-void Transaction::OnError(std::string_view code) {
-  if (!skip_error_.empty()) return;
-  if (code == "OOM") {
-    skip_error_ =
-        "OOM skipped: an earlier command of the transaction found no space";
-  } else if (code == "TRYAGAIN" || code == "UNCERTAIN") {
-    skip_error_ =
-        "TRYAGAIN skipped: an earlier command of the transaction has failed";
-  }
 }
 
 }  // namespace whale::gateway

@@ -1,23 +1,20 @@
 // What one client has watched, its commands between MULTI and EXEC, and their
-// replay if they cannot be atomic.
-//
-// In a replay the commands run one after the other, and other clients can see
-// the states in between. Once the store has failed one of them, the remaining
-// writes are skipped: a later write often relies on an earlier one.
+// replay (replay.h) if they cannot be atomic.
 //
 // Thread-safety: none.
 #ifndef WHALE_GATEWAY_SESSION_TRANSACTION_H_
 #define WHALE_GATEWAY_SESSION_TRANSACTION_H_
 
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "gateway/call/call.h"
+#include "gateway/session/replay.h"
 #include "whale/client.h"
 
 namespace whale::gateway {
@@ -29,7 +26,9 @@ class Transaction {
   bool is_queuing() const { return is_queuing_; }
   // Returns false if the queue is too long. `bytes`: the call's memory.
   bool Add(std::unique_ptr<Call> call, size_t bytes);
-  const std::deque<std::unique_ptr<Call>>& queue() const { return queue_; }
+  const QueuedCalls& queue() const { return queue_; }
+  // Their memory counts until Discard.
+  QueuedCalls TakeQueue() { return std::exchange(queue_, {}); }
   // Forgets the queue, the watched keys, and what was refused.
   void Discard();
 
@@ -57,17 +56,13 @@ class Transaction {
   // The error for EXEC; empty if the queue may run.
   std::string_view WhyAborted() const;
 
-  // Starts the replay. REQUIRES: no call of an earlier replay is running.
-  // `is_admitted`: EXEC has counted as a command across groups.
-  void Execute(bool is_admitted);
+  // The session takes these calls before any further command.
+  void Execute(QueuedCalls calls);
   bool has_next() const { return !replay_.empty(); }
   size_t calls_left() const { return replay_.size(); }
   std::unique_ptr<Call> TakeNext();
   bool has_writes_left() const { return writes_left_ > 0; }
-  // A write of the replay is due. Returns its error if it must be skipped.
-  std::string_view OnWriteDue();
-  // A call of the replay has ended with an error that has this code.
-  void OnError(std::string_view code);
+  void OnWriteDue() { --writes_left_; }
 
   size_t held_bytes() const { return bytes_ + watched_bytes_; }
 
@@ -81,10 +76,9 @@ class Transaction {
   bool watches_absent_ = false;
   bool has_appeared_ = false;
   size_t bytes_ = 0;
-  std::deque<std::unique_ptr<Call>> queue_;
-  std::deque<std::unique_ptr<Call>> replay_;
+  QueuedCalls queue_;
+  QueuedCalls replay_;
   size_t writes_left_ = 0;
-  std::string_view skip_error_;
 };
 
 }  // namespace whale::gateway

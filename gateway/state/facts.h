@@ -61,7 +61,8 @@ struct Facts {
   // A client's further commands wait while it has this many unread bytes.
   size_t max_reply_bytes = 1 << 20;
   bool refuses_cross_group = false;
-  bool merges_writes = true;  // that wait for the same key
+  bool orders_by_group = false;  // see session/barriers.h
+  bool merges_writes = true;     // that wait for the same key
   bool shares_scripts = false;
   bool has_plain_tryagain = false;  // never TRYAGAIN_ALONE
   // CPU time of a script, and of a draft on a worker's own thread.

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "common/placement.h"
 #include "common/units.h"
 #include "gateway/protocol/command.h"
 
@@ -64,6 +65,9 @@ constexpr const char* kCommandForms[] = {
 };
 constexpr const char* kFormOfGroups =
     "evalsha,swap,2,K,K|evalsha,swap,1,K,K|evalsha,swap,0,K,K";
+constexpr const char* kFormOfTags =
+    "evalsha,swap,2,K,K|evalsha,swap,1,K,K|evalsha,swap,1,K,K|mset,K,V,K,V|"
+    "append,K,V|get,K";
 constexpr const char* kFormsOnAllKeys[] = {
     "keys,k:*|scan,0,count,100|dbsize|randomkey|info,keyspace",
     "keys,k:*|scan,0,count,100|dbsize|randomkey|flushdb|flushall",
@@ -81,7 +85,9 @@ bool IsExclusive(const Words& words) {
 bool IsAtomic(const std::vector<Words>& commands, bool is_one_group) {
   std::set<std::string> keys;
   for (const Words& words : commands) {
-    std::ranges::copy_if(words, std::inserter(keys, keys.end()), &IsTestKey);
+    for (const std::string& word : words) {
+      if (IsTestKey(word)) keys.emplace(TagOfKey(word));
+    }
   }
   return (is_one_group || keys.size() <= 1) &&
          std::ranges::none_of(commands, &IsExclusive);
@@ -95,6 +101,7 @@ Pipeline RandomPipelines::Make(const Options& options) {
   database_ = 0;
   for (uint64_t n = 1 + random_->Below(options.is_alone ? 8 : 4); n > 0; --n) {
     pipeline_.units.emplace_back();
+    ChooseTag();
     const uint64_t kind = random_->Below(100);
     if (kind < 65) {
       AddCommand();
@@ -107,6 +114,10 @@ Pipeline RandomPipelines::Make(const Options& options) {
     }
   }
   return std::exchange(pipeline_, {});
+}
+
+void RandomPipelines::ChooseTag() {
+  tag_ = options_.has_key_tags ? OneOf({"{x}", "{x}", "{y}"}) : "";
 }
 
 void RandomPipelines::Send(const Words& words, const std::string& fixed_reply) {
@@ -131,13 +142,15 @@ void RandomPipelines::AddWatchedTransaction() {
 
 Words RandomPipelines::QueuedCommand(const std::string& key) {
   while (true) {
+    if (key.empty()) ChooseTag();
     Words words = DataCommand();
     // A key that is not declared could be a second one.
     if (words[0] == "evalsha" && words[2] == "0" && !options_.is_one_group) {
       continue;
     }
     if (key.empty()) return words;
-    if (!options_.is_one_group) std::ranges::replace_if(words, &IsTestKey, key);
+    if (!options_.is_one_group && tag_.empty())
+      std::ranges::replace_if(words, &IsTestKey, key);
     if (!IsExclusive(words)) return words;
   }
 }
@@ -146,7 +159,14 @@ void RandomPipelines::AddTransaction(const std::string& key, bool is_watched) {
   Send({"multi"}, "+OK");
   bool is_aborted = false;
   std::vector<Words> queued;
-  for (uint64_t n = random_->Below(4); n > 0; --n) {
+  // Sometimes it begins by collecting a key.
+  if (!is_select_refused_ && random_->Chance(0.15)) {
+    const std::string collected = key.empty() ? Fill("K") : key;
+    queued = {{OneOf({"get", "get", "hgetall"}), collected},
+              {"del", collected}};
+    for (const Words& words : queued) Send(words, "+QUEUED");
+  }
+  for (uint64_t n = random_->Below(4 - queued.size()); n > 0; --n) {
     const bool is_wrong = random_->Chance(0.03);
     const Words words = is_wrong ? Words{"set", "", "1"} : QueuedCommand(key);
     const bool is_refused =
@@ -171,10 +191,13 @@ void RandomPipelines::AddTransaction(const std::string& key, bool is_watched) {
   }
   Send({"exec"}, absl::StrCat("*", queued.size()));
   for (const Words& words : queued) {
-    pipeline_.replies.push_back({.unit = pipeline_.units.size() - 1,
-                                 .command = words,
-                                 .database = database_,
-                                 .is_in_exec = true});
+    pipeline_.replies.push_back(
+        {.unit = pipeline_.units.size() - 1,
+         .command = words,
+         .database = database_,
+         .is_in_exec = true,
+         .is_lone =
+             queued.size() == 1 && IsAtomic(queued, options_.is_one_group)});
   }
 }
 
@@ -203,6 +226,7 @@ Words RandomPipelines::DataCommand() {
           ? kFormsOnAllKeys[options_.store_fails ? 1 : random_->Below(2)]
           : kCommandForms[random_->Below(std::size(kCommandForms))];
   if (options_.is_one_group && random_->Chance(0.1)) form = kFormOfGroups;
+  if (options_.has_key_tags && random_->Chance(0.5)) form = kFormOfTags;
   Words words;
   for (const absl::string_view place : absl::StrSplit(form, ' ')) {
     const std::string choice = OneOf(absl::StrSplit(place, '|'));
@@ -218,6 +242,7 @@ std::string RandomPipelines::Fill(const std::string& placeholder) {
   const std::string own = absl::StrCat(kTestKeyPrefix, options_.client);
   if (placeholder == "K" || placeholder == "P") {
     if (options_.is_one_group) return kTestKeyPrefix + OneOf({"a", "b", "c"});
+    if (options_.has_key_tags) return kTestKeyPrefix + tag_ + OneOf({"a", "b"});
     const bool is_shared = options_.is_alone
                                ? random_->Chance(0.5)
                                : placeholder == "K" && random_->Chance(0.85);

@@ -1,9 +1,9 @@
 // Random pipelines for the property test, with what their replies must be.
 //
 // Commands on several groups are not atomic. So each of them names at most one
-// key that other clients use, unless all keys are one group. Commands on all
-// keys come only from a client that is alone. Then every command must look
-// atomic.
+// key that other clients use, unless all keys are one group. With key tags, the
+// keys of each command have one of two tags. Commands on all keys come only
+// from a client that is alone. Then every command must look atomic.
 #ifndef WHALE_GATEWAY_TESTING_RANDOM_PIPELINES_H_
 #define WHALE_GATEWAY_TESTING_RANDOM_PIPELINES_H_
 
@@ -53,6 +53,7 @@ struct DueReply {
   std::string fixed;  // the reply otherwise; "*N" is the beginning of an array
   int database = 0;
   bool is_in_exec = false;  // that is not atomic
+  bool is_lone = false;     // the only command of its EXEC, on one group
   // An atomic EXEC after WATCH and GET. Its command begins with that GET, which
   // must return what it has returned before MULTI.
   bool is_watched = false;
@@ -71,6 +72,7 @@ class RandomPipelines {
     bool is_alone = false;
     bool store_fails = false;  // INFO would hide the failures
     bool is_one_group = false;
+    bool has_key_tags = false;
   };
 
   RandomPipelines(Prng* random, int64_t now_ms)
@@ -86,6 +88,7 @@ class RandomPipelines {
   void AddWatchedTransaction();
   void AddConnectionCommand();
   void Send(const Words& words, const std::string& fixed_reply);
+  void ChooseTag();
   Words DataCommand();
   Words QueuedCommand(const std::string& key);
   std::string Fill(const std::string& placeholder);
@@ -98,6 +101,7 @@ class RandomPipelines {
   Pipeline pipeline_;
   bool is_select_refused_ = false;
   int database_ = 0;
+  std::string tag_;  // of the keys that Fill makes
 };
 
 }  // namespace whale::gateway

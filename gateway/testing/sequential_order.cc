@@ -45,8 +45,7 @@ bool MustPrecede(const Observed& first, const Observed& second,
   if (first.client != second.client || !is_sent_first) return false;
   const bool first_writes = IsWrite(first.command);
   const bool second_writes = IsWrite(second.command);
-  return (first.is_in_exec && first_writes) ||
-         (second.is_in_exec && second_writes) ||
+  return first.is_barrier || second.is_barrier ||
          ((first_writes || second_writes) &&
           Overlap(KeysOf(first), KeysOf(second)));
 }

@@ -63,22 +63,21 @@ int RunRedis(RedisFlags* flags, const Options& options) {
   return status.ok() ? kExitOk : PrintError(status);
 }
 
-void AddCrossGroupFlag(Options* options, bool* refuses) {
-  options->Add(
-      "cross-group", "TEXT", "allow",
-      "commands and transactions on several groups of keys are not atomic; "
-      "allow runs and counts them, refuse replies CROSSSLOT",
-      [refuses](std::string_view text) {
-        const std::string word = absl::AsciiStrToLower(std::string(text));
-        if (word != "allow" && word != "refuse") {
-          return absl::InvalidArgumentError("give allow or refuse");
-        }
-        *refuses = word == "refuse";
-        return absl::OkStatus();
-      });
+// A flag with two values, of which `usual` is the default.
+void AddChoice(Options* options, const char* name, const std::string& usual,
+               const std::string& other, bool* is_other, const char* help) {
+  options->Add(name, "TEXT", usual, help, [=](std::string_view text) {
+    const std::string word = absl::AsciiStrToLower(std::string(text));
+    if (word != usual && word != other) {
+      return absl::InvalidArgumentError("give " + usual + " or " + other);
+    }
+    *is_other = word == other;
+    return absl::OkStatus();
+  });
 }
 
 void AddSentinelFlags(Options* options, gateway::SentinelOptions* sentinel) {
+  const Options::Section section(options, "Sentinel");
   options->Add("sentinel-name", "TEXT", sentinel->name,
                "the master's name for Sentinel clients",
                [sentinel](std::string_view text) {
@@ -145,7 +144,15 @@ void RegisterRedis(Program& program) {
   options.AddFlag("allow-flush", &gateway.allow_flush,
                   "clients that may write may also delete all keys at once "
                   "(FLUSHALL, FLUSHDB)");
-  AddCrossGroupFlag(&options, &gateway.refuses_cross_group);
+  AddChoice(
+      &options, "cross-group", "allow", "refuse", &gateway.refuses_cross_group,
+      "commands and transactions on several groups of keys are not atomic; "
+      "allow runs and counts them, refuse replies CROSSSLOT");
+  AddChoice(&options, "pipeline-order", "connection", "group",
+            &gateway.orders_by_group,
+            "a script or EXEC keeps its place among all commands of its "
+            "connection, or "
+            "only among those of its group of keys, which is faster");
   options.AddFlag("no-merge-writes", &gateway.keeps_writes_apart,
                   "store each write by itself, so that watches see every value "
                   "of a hot key; this slows such keys down");

@@ -1,0 +1,88 @@
+// Transactions that collect a counter while others increment it.
+#include <gmock/gmock.h>
+
+#include <string>
+#include <vector>
+
+#include "common/units.h"
+#include "gateway/testing/session_fixture.h"
+
+namespace whale::gateway::replay_test {
+namespace {
+
+using ::testing::EndsWith;
+using ::testing::HasSubstr;
+
+class ReplayTest : public SessionTest {
+ protected:
+  // Sets the key to 1. Somebody increments it just before so many writes.
+  void Count(const std::string& counter, int times) {
+    store_.values[counter] = {.value = "1", .version = ++store_.last_version};
+    store_.before_write = [=, this](const std::string& key) mutable {
+      if (key != counter || times-- <= 0) return;
+      store_.values[key] = {
+          .value = std::to_string(std::stoi(store_.values[key].value) + 1),
+          .version = ++store_.last_version};
+    };
+    store_.writes = store_.gets = 0;
+  }
+};
+
+TEST_F(ReplayTest, ReadAndTheWriteThatResetsItLoseNoCount) {
+  store_.groups.key_tags = true;
+  for (std::vector<std::string> lines : std::vector<std::vector<std::string>>{
+           {"get n", "del n"},
+           {"get n", "set n 0"},
+           {"getex n", "del n"},
+           {"get n", "ttl n", "expire n 9", "unlink n"},
+           {"mget n a{n}", "del a{n} n"},
+           {"get n", "get a{n}", "del a{n}", "del n"}}) {
+    Count("n", 1);
+    lines.insert(lines.begin(), "get other");
+    lines.emplace_back("srem index n");
+    EXPECT_THAT(Exec(lines), HasSubstr("$1\r\n2\r\n")) << lines[2];
+  }
+}
+
+TEST_F(ReplayTest, OtherCommandsGainNoConflict) {
+  facts_.max_losing_time = absl::ZeroDuration();
+  for (const char* write :
+       {"incr n", "append n 0", "expire n 9", "set n 0 nx"}) {
+    Count("n", 100);
+    EXPECT_THAT(Exec({"set n 1", "get n", write, "set other 1"}),
+                EndsWith("+OK\r\n"));
+    EXPECT_EQ(store_.writes, 3) << write;
+  }
+}
+
+TEST_F(ReplayTest, BusyCounterIsCollectedByOneRequest) {
+  facts_.max_losing_time = absl::ZeroDuration();
+  Count("n", 100);
+  EXPECT_EQ(Exec({"get n", "del n"}), "*2\r\n$1\r\n2\r\n:1\r\n");
+  Count("n", 100);
+  EXPECT_EQ(Exec({"get n", "del n", "del other"}),
+            "*3\r\n$1\r\n2\r\n:1\r\n:0\r\n");
+  EXPECT_EQ(store_.gets, 0);
+  Count("n", 100);
+  EXPECT_THAT(Exec({"get n", "set n 0"}), HasSubstr("GETDEL, GETSET"));
+}
+
+TEST_F(ReplayTest, GetAndDelAlsoDeleteWhatOneRequestCannotReturn) {
+  Say("hset k f v");
+  EXPECT_THAT(Exec({"get k", "del k"}), EndsWith("kind of value\r\n:1\r\n"));
+  Do({"set", "k", std::string(kMaxOldValueBytes + 1, 'v')});
+  EXPECT_THAT(Exec({"get k", "del k"}), EndsWith("vv\r\n:1\r\n"));
+  EXPECT_EQ(Exec({"get k", "del k"}), "*2\r\n$-1\r\n:0\r\n");
+}
+
+TEST_F(ReplayTest, NoWriteOfAnUncertainStepCountsAsSkipped) {
+  Say("hset k n 1");
+  store_.next_write_answer = absl::DeadlineExceededError("x");
+  EXPECT_THAT(
+      Exec({"hget k n", "hdel k n", "incr other"}),
+      HasSubstr("*3\r\n-UNCERTAIN x\r\n-UNCERTAIN x\r\n-TRYAGAIN skipped"));
+  EXPECT_TRUE(store_.values.empty());
+}
+
+}  // namespace
+}  // namespace whale::gateway::replay_test
