@@ -95,7 +95,7 @@ update_settings() {
   for key in metrics-port metrics-host token-file; do
     record_setting redis $key '' "$(setting "$example/host1.toml" redis $key)"
   done
-  [ -e gateway.env ] || cp "$example/gateway.env" .
+  [ -e gateway.env ] || sed 's/^WHALE_PIPELINE_ORDER=/# &/' "$example/gateway.env" >gateway.env
   update_peers
 }
 

@@ -148,6 +148,7 @@ class AccessTest(unittest.TestCase):
         for directory in "etc", "access/host3", "access/four", "access/gate":
             self.assertEqual(settings(directory)["redis"]["sentinel-peers"], peers)
         self.assertIn("WHALE_SENTINEL_PORT=26379", text("gate/gateway.env"))
+        self.assertIn("\nWHALE_PIPELINE_ORDER=group", text("gate/gateway.env"))
         self.assertIn("WHALE_SENTINEL_PORT=0", text("etc/gateway.env"))
         make("--remove-host four access")
         install()
@@ -243,6 +244,7 @@ class AccessTest(unittest.TestCase):
                                            for service in ("gateway", "backup")})
         self.assertIn("backup.token", text("etc/client.toml"))
         self.assertIn("WHALE_SENTINEL_PORT=26379", text("etc/gateway.env"))
+        self.assertNotIn("\nWHALE_PIPELINE_ORDER", text("etc/gateway.env"))
 
 
 if __name__ == "__main__":
