@@ -19,7 +19,6 @@ constexpr size_t kMostReceivedAtOnce = 256 * 1024;
 constexpr size_t kKeptOutputBytes = 16 * 1024;
 // Replies wait for no others if they have so many bytes.
 constexpr size_t kLongOutputBytes = 8 * 1024;
-constexpr size_t kMaxAheadBytes = 1 << 20;
 
 // A buffer doubles as replies are added. The unused end of a very long one is
 // never touched, so it takes no memory.
@@ -169,8 +168,8 @@ size_t Connection::ReceiveInto(std::span<char> room) {
   return moved.bytes;
 }
 
-void Connection::ReadAhead(int64_t now_ns) {
-  while (is_held_back() && ahead_bytes_ < kMaxAheadBytes) {
+void Connection::ReadAhead(int64_t now_ns, size_t max_bytes) {
+  while (is_held_back() && ahead_bytes_ < max_bytes) {
     std::array<char, 4096> room;
     const size_t bytes = ReceiveInto(room);
     if (bytes == 0) return;

@@ -35,14 +35,18 @@ class Connection final : public Session::Host {
   // Reads, starts commands and sends replies, as far as that is possible now.
   // Returns false if there is more to read, and others should come first.
   bool Serve(int64_t now_ns);
-  // Returns true if the socket has commands that wait for running ones.
+  // Returns true if the socket has commands that wait for running ones, or for
+  // the client to read.
   bool is_held_back() const {
     return stream_ != nullptr && is_readable_ && !is_at_end_ &&
-           !session_.is_idle() && !session_.wants_input();
+           (!session_.is_idle() || !sending_.empty()) &&
+           !session_.wants_input();
   }
   // Takes such commands from the socket, to note when they have arrived. Else
   // a client that keeps sending would postpone their deadlines.
-  void ReadAhead(int64_t now_ns);
+  // And one that sends a whole pipeline before it reads would wait for ever.
+  void ReadAhead(int64_t now_ns, size_t max_bytes);
+  size_t ahead_bytes() const { return ahead_bytes_; }
   // Ends the connection at once.
   void CutOff();
   Session& session() { return session_; }

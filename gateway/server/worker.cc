@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/sdk/internals.h"
 #include "common/epoll_wait.h"
 #include "gateway/exec/deadlines.h"
@@ -36,6 +37,9 @@ constexpr int64_t kMaxRunWaitNs = 50'000'000;
 // A client with a backlog of replies that takes none for so long is not
 // reading.
 constexpr int64_t kMaxReadPauseNs = 100'000'000;
+// Are read ahead behind a slow command, or in one turn for a client that does
+// not read.
+constexpr size_t kAheadBytes = 1 << 20;
 
 bool MayNeedHelp(Connection& connection) {
   return connection.session().replies().joined() > 0 ||
@@ -113,7 +117,9 @@ void Worker::Admit(Guest guest) {
     epoll_event event{.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                       .data = {.ptr = raw}};
     if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, socket, &event) != 0) {
-      raw->CutOff();  // no memory
+      CutOff(raw,
+             "epoll refuses its socket; check the memory and "
+             "fs.epoll.max_user_watches");
     }
     List(raw);
   });
@@ -284,13 +290,24 @@ void Worker::AdvanceTime(int64_t now_ns) {
   }
 }
 
+size_t Worker::MaxAheadBytesOf(const Connection& connection,
+                               int64_t now_ns) const {
+  const size_t own = connection.ahead_bytes();
+  const bool reads = connection.waiting_since_ns() > now_ns - kMaxReadPauseNs;
+  // Reading ahead must not get a client disconnected, so a quarter stays free.
+  // And each leaves a third of the rest, so that the next pipeline ends, too.
+  const size_t all = options_.buffer_bytes / 4 * 3;
+  const size_t others = held_bytes_ - std::min(held_bytes_, own);
+  return std::min(kAheadBytes + (reads ? 0 : own),
+                  (all - std::min(all, others)) / 3 * 2);
+}
+
 void Worker::HelpSlowPipelines(int64_t now_ns) {
   std::erase_if(watched_, [this, now_ns](Connection* connection) {
     connection->session().SplitRunOlderThan(now_ns - kMaxRunWaitNs);
-    // Reading ahead must not get a client disconnected.
-    if (connection->is_held_back() && held_bytes_ < options_.buffer_bytes / 2 &&
+    if (connection->is_held_back() &&
         connection->session().progress_ns() < now_ns - kMaxRunWaitNs) {
-      connection->ReadAhead(now_ns);
+      connection->ReadAhead(now_ns, MaxAheadBytesOf(*connection, now_ns));
       Count(connection);
     }
     connection->is_watched = MayNeedHelp(*connection);
@@ -393,6 +410,13 @@ void Worker::Tick(int64_t now_ns) {
   }
 }
 
+void Worker::CutOff(Connection* connection, const std::string& why) {
+  facts_->log(Severity::kWarning, "a client was cut off",
+              absl::StrCat(connection->session().address(), ": ", why));
+  connection->CutOff();
+  List(connection);
+}
+
 void Worker::CutOffIfStalled(Connection* connection, int64_t now_ns) {
   const int64_t since_ns = connection->waiting_since_ns();
   const int64_t most_ns =
@@ -400,9 +424,19 @@ void Worker::CutOffIfStalled(Connection* connection, int64_t now_ns) {
           ? kLeavingNs
           : absl::ToInt64Nanoseconds(options_.stall_timeout);
   if (now_ns < since_ns || now_ns - since_ns < most_ns) return;
-  if (!connection->is_leaving()) ++facts_->cut_off;
-  connection->CutOff();
-  List(connection);
+  if (connection->is_leaving()) {
+    connection->CutOff();
+    return List(connection);
+  }
+  ++facts_->cut_off;
+  CutOff(connection,
+         absl::StrCat("it has read no reply for ",
+                      absl::FormatDuration(options_.stall_timeout),
+                      " (--stall-timeout)",
+                      connection->is_held_back()
+                          ? ", and its further commands do not fit; send "
+                            "shorter pipelines, or raise --buffer-bytes"
+                          : ""));
 }
 
 void Worker::Probe(int64_t now_ns) {
@@ -478,8 +512,12 @@ size_t Worker::CutOffLargest() {
   }
   if (largest == nullptr) return 0;
   ++facts_->cut_off;
-  largest->CutOff();
-  List(largest);
+  CutOff(
+      largest,
+      absl::StrCat(
+          "requests and replies exceed --buffer-bytes, and it holds the most, ",
+          largest->counted_bytes,
+          " bytes; raise that flag, or ask for less at a time"));
   return largest->counted_bytes;
 }
 

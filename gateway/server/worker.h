@@ -123,6 +123,7 @@ class Worker {
                      bool drains_commands);
   // Does what is due once a second, or more often during Drain.
   void Tick(int64_t now_ns);
+  void CutOff(Connection* connection, const std::string& why);
   void CutOffIfStalled(Connection* connection, int64_t now_ns);
   void Probe(int64_t now_ns);
   void LimitMemory();
@@ -130,6 +131,7 @@ class Worker {
   size_t CutOffLargest();
   // Splits slow runs of GETs, and reads what waits behind slow commands.
   void HelpSlowPipelines(int64_t now_ns);
+  size_t MaxAheadBytesOf(const Connection& connection, int64_t now_ns) const;
   void Remove(Connection* connection);
   void Watch(const Account& account);
   absl::StatusOr<Account*> AccountOf(

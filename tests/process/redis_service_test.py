@@ -345,6 +345,27 @@ class GatewayTest(TestCase):
         self.assertEqual([int(line[1:]) for line in replies if line.startswith(b":")],
                          list(range(1, 601)))
 
+    def test_long_pipeline_ends_beside_an_endless_one(self):
+        cluster = self.serving_cluster()
+        cluster.start_gateway(FIRST, "--buffer-bytes", "160MiB", "--stall-timeout", "1h", *PATIENT)
+        cluster.start_gateway(SECOND, "--buffer-bytes", "16MiB", "--stall-timeout", "1s")
+        reply = b"$100000\r\n" + b"v" * 100_000 + b"\r\n"
+        echo = b"*2\r\n$4\r\nECHO\r\n" + reply
+
+        def send_for_ever(connection):
+            with contextlib.suppress(OSError):
+                while True:
+                    connection.sendall(echo)
+        for port in FIRST, SECOND:
+            threading.Thread(target=send_for_ever, args=self.connect(port)[:1], daemon=True).start()
+        client = self.client(FIRST)
+        wait_for("half of the buffer",
+                 lambda: client.info("stats")["total_net_input_bytes"] > 75 << 20)
+        connection, replies = self.connect(FIRST)
+        connection.sendall(echo * 230)
+        self.assertTrue(replies.read(230 * len(reply)) == reply * 230)
+        wait_for("the reason", lambda: "--stall-timeout" in cluster.log(f"gateway-{SECOND}"))
+
     def test_writes_that_fetch_more_than_the_buffer_take_turns(self):
         cluster = self.serving_cluster()
         cluster.start_gateway(FIRST, "--buffer-bytes", "1MiB", *PATIENT)
