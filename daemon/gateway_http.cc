@@ -64,9 +64,9 @@ HttpResponse GatewayHttp::Health() const {
 HttpResponse GatewayHttp::Readiness() const {
   const std::lock_guard lock(mutex_);
   if (facts_ == nullptr) return GatewayUnavailable(kNoGatewayYet);
-  if (facts_->readiness.is_ready()) return {.body = "ok\n"};
-  return GatewayUnavailable(
-      facts_->readiness.is_stopping() ? "it stops" : gateway::kWhyCutOff);
+  const std::string_view why = facts_->readiness.WhyNotReady();
+  if (why.empty()) return {.body = "ok\n"};
+  return GatewayUnavailable(why);
 }
 
 }  // namespace whale::daemon

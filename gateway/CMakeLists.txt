@@ -24,8 +24,8 @@ whale_library(whale_gateway_commands
           session/barriers.cc session/get_run.cc session/key_order.cc session/queued_step.cc
           session/replay.cc session/reply_queue.cc
           session/sentinel_addresses.cc session/session.cc session/transaction.cc
-          state/fetch_budget.cc state/peers.cc state/readiness.cc state/script_cache.cc
-          state/slow_log.cc state/stats.cc
+          state/client_hosts.cc state/fetch_budget.cc state/peers.cc state/readiness.cc
+          state/script_cache.cc state/slow_log.cc state/stats.cc
           store/entry.cc store/keyspace.cc store/mutation.cc
   DEPS whale_collection whale_client_core whale_common OpenSSL::Crypto PkgConfig::LUA absl::any_invocable absl::function_ref
        absl::flat_hash_map absl::flat_hash_set absl::inlined_vector

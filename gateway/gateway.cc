@@ -1,6 +1,7 @@
 #include "gateway/gateway.h"
 
 #include <fcntl.h>
+#include <openssl/rand.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -9,15 +10,17 @@
 #include <array>
 #include <cerrno>
 #include <functional>
+#include <future>
 #include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include "absl/random/random.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "client/sdk/internals.h"
+#include "common/check.h"
 #include "common/socket_address.h"
 #include "common/status_macros.h"
 #include "control/rpc/credentials.h"
@@ -31,6 +34,17 @@ namespace {
 
 // A client whose machine is gone is noticed within this time.
 constexpr int64_t kDeadClientUs = 120'000'000;
+// For clients to take the replies that their hosts have.
+constexpr absl::Duration kTimeToRead = absl::Milliseconds(200);
+// Jedis waits 2 s for a reply.
+constexpr int64_t kMaxSettlingNs = 1'500'000'000;
+
+std::string NewPeerSecret() {
+  std::string bytes(16, 0);
+  WHALE_CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()),
+                         static_cast<int>(bytes.size())) == 1);
+  return absl::BytesToHexString(bytes);
+}
 
 // As TrustedUsers wants it.
 std::string PeerText(const HostPort& peer) {
@@ -108,7 +122,8 @@ class GatewayImpl final : public Gateway {
     facts_.shares_scripts = options.shares_scripts;
     facts_.has_plain_tryagain = options.has_plain_tryagain;
     facts_.sentinel.options = options.sentinel;
-    facts_.sentinel.id = absl::Uniform<uint64_t>(absl::BitGen(), 1, UINT64_MAX);
+    facts_.sentinel.secret = NewPeerSecret();
+    facts_.sentinel.id = IdOfSecret(facts_.sentinel.secret);
     if (options.probes_always) facts_.readiness.ProbeAlways();
     if (options.log) facts_.log = options.log;
   }
@@ -117,6 +132,14 @@ class GatewayImpl final : public Gateway {
 
   void Stop() override {
     if (facts_.readiness.is_stopping()) return;
+    // When go-redis loses one connection or hears of a new master, it drops all
+    // others, and sends their commands again.
+    facts_.readiness.OnStopSoon();
+    std::vector<std::future<void>> pauses;
+    pauses.reserve(workers_.size());
+    for (const auto& worker : workers_) pauses.push_back(worker->Pause());
+    for (const auto& pause : pauses) pause.wait();
+    if (facts_.sentinel.is_used) absl::SleepFor(kTimeToRead);
     facts_.readiness.OnStop();
     eventfd_write(stop_.get(), 1);
     if (thread_.joinable()) thread_.join();
@@ -144,12 +167,14 @@ class GatewayImpl final : public Gateway {
     if (options_.sentinel.port != 0) {
       WHALE_RETURN_IF_ERROR(Listen(options_.sentinel.port));
     }
-    // Early, so that the first client already gets the peers' choice.
+    WHALE_RETURN_IF_ERROR(StartWorkers());
+    facts_.sentinel.settles_by_ns = BootClock().NowNs() + kMaxSettlingNs;
     if (!options_.sentinel.peers.empty()) {
       WHALE_ASSIGN_OR_RETURN(auto tls, NewTlsContext());
-      peer_watch_.emplace(std::move(tls), &facts_);
+      peer_watch_.emplace(std::move(tls), &facts_, [this] {
+        for (const auto& worker : workers_) worker->OnPeersChanged();
+      });
     }
-    WHALE_RETURN_IF_ERROR(StartWorkers());
     if (options_.waives_client_certificates && !has_tokens_) {
       return absl::InvalidArgumentError(
           "with --no-client-cert, only tokens keep strangers out, and the "
@@ -204,6 +229,10 @@ class GatewayImpl final : public Gateway {
       if (client.ok()) {
         facts_.groups = GroupsOf((*client)->cluster());
         facts_.eviction.evicts = (*client)->cluster().evicts;
+        // Before the worker starts, so that it probes at once.
+        monitor_.Watch("");
+        if (i == 0 && options_.probes_always)
+          facts_.readiness.AwaitFirstProbe();
       }
       has_tokens_ = needs_token || !options_.cluster.token.empty();
       workers_.push_back(std::make_unique<Worker>(
@@ -214,7 +243,6 @@ class GatewayImpl final : public Gateway {
                          .monitor = &monitor_,
                          .workers = &workers_},
           needs_token ? nullptr : *std::move(client), has_tokens_));
-      if (!needs_token) monitor_.Watch("");
     }
     return absl::OkStatus();
   }

@@ -60,8 +60,8 @@ class Gateway {
   // Stops, unless that has happened.
   virtual ~Gateway() = default;
 
-  // Refuses new clients, replies to the commands that have come, and ends all
-  // connections. Returns within about 6 s. The facts stay valid.
+  // Replies to the commands that have come, and only then ends any connection.
+  // Returns within about 6 s. The facts stay valid.
   virtual void Stop() = 0;
 
   // Another cluster now serves at the coordinators' address. Only a new gateway

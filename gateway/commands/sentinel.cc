@@ -27,8 +27,8 @@ constexpr size_t kMaxSentinelNameBytes = 128;
 constexpr size_t kMaxSubscriptions = 64;
 
 constexpr std::string_view kSwitchMaster = "+switch-master";
-// The events that client libraries subscribe to. Only the first ever happens
-// here. node-redis omits its sign.
+// The events that client libraries subscribe to. Only the first and +sdown
+// happen here. node-redis omits the sign of the first, so it needs the other.
 constexpr std::array<std::string_view, 20> kSentinelEvents = {
     kSwitchMaster,
     "switch-master",
@@ -120,12 +120,29 @@ bool ReplyAboutMaster(Call& call, const std::optional<Master>& master) {
   return true;
 }
 
+// Returns true if the command's function will run again.
+bool WaitsUntilSettled(Call& call) {
+  if (IsSentinelSettled(call.facts(), call.owner().stats().now_ns()))
+    return false;
+  call.KeepArguments();
+  call.session().host().AtNextTick([&call] { call.command().run(call); });
+  return true;
+}
+
 void RunSentinel(Call& call) {
   Facts& facts = call.facts();
   SentinelClient& client = call.session().sentinel_client;
+  const bool is_of_peer = call.size() <= 3 && call.Is(1, "peer");
+  if (!is_of_peer && WaitsUntilSettled(call)) return;
+  if (call.Is(1, "get-master-addr-by-name") || call.Is(1, "master") ||
+      call.Is(1, "masters")) {
+    NoteQuestion(call.session());
+  }
   const std::optional<Master> master = MasterFor(call.session());
-  if (call.size() == 2 && call.Is(1, "peer")) {
-    call.reply().Simple(OwnReport(facts).Text());
+  if (is_of_peer) {
+    call.reply().Simple((call.size() == 2 ? OwnReport(facts)
+                                          : ReportFor(call[2], call.session()))
+                            .Text());
   } else if (call.size() == 2 && call.Is(1, "masters")) {
     const bool is_known = master && !master->is_presumed;
     call.reply().Array(is_known ? 1 : 0);
@@ -202,7 +219,7 @@ bool MayChangeSubscriptions(Call& call) {
 }
 
 void RunSubscribe(Call& call) {
-  if (!MayChangeSubscriptions(call)) return;
+  if (!MayChangeSubscriptions(call) || WaitsUntilSettled(call)) return;
   SentinelClient& client = call.session().sentinel_client;
   const auto names = call.arguments().subspan(1);
   for (const std::string_view name : names) {
@@ -228,7 +245,8 @@ void RunSubscribe(Call& call) {
   }
   client.has_asked = true;
   for (const std::string_view name : names) {
-    if (NamesEvent(call, name, kSwitchMaster)) {
+    if (NamesEvent(call, name, kSwitchMaster) ||
+        NamesEvent(call, name, "+sdown")) {
       sentinel.has_had_subscriber = true;
     }
     ConfirmSubscription(call, &*SubscribedNamesOf(call).emplace(name).first);
@@ -248,6 +266,23 @@ void RunUnsubscribe(Call& call) {
     ConfirmSubscription(call, &name);
   }
   call.Finish();
+}
+
+void PublishEvent(const std::string& channel, const std::string& text,
+                  Session& session) {
+  const SentinelClient& client = session.sentinel_client;
+  Reply reply;
+  reply.Start(session.protocol_version);
+  const auto add = [&](std::initializer_list<std::string_view> words) {
+    reply.Push(words.size());
+    for (const std::string_view word : words) reply.Bulk(word);
+  };
+  if (client.channels.contains(channel)) add({"message", channel, text});
+  for (const std::string& pattern : client.patterns) {
+    if (MatchesGlob(pattern, channel))
+      add({"pmessage", pattern, channel, text});
+  }
+  reply.MoveTo(&session.output());
 }
 
 constexpr uint32_t kSubscribing = kFree | kExclusive | kAtOnce;
@@ -303,25 +338,14 @@ bool PublishSwitch(const MasterSwitch& event, Session& session) {
     from = event.from;
   }
   if (from.host.empty()) from = to;
-  const std::string text = absl::StrCat(
+  const std::string old = absl::StrCat(
       client.master_name.empty() ? session.facts().sentinel.options.name
                                  : client.master_name,
-      " ", from.host, " ", from.port, " ", to.host, " ", to.port);
-  Reply reply;
-  reply.Start(session.protocol_version);
-  const auto add = [&](std::initializer_list<std::string_view> words) {
-    reply.Push(words.size());
-    for (const std::string_view word : words) reply.Bulk(word);
-  };
-  if (client.channels.contains(std::string(kSwitchMaster))) {
-    add({"message", kSwitchMaster, text});
-  }
-  for (const std::string& pattern : client.patterns) {
-    if (MatchesGlob(pattern, kSwitchMaster)) {
-      add({"pmessage", pattern, kSwitchMaster, text});
-    }
-  }
-  reply.MoveTo(&session.output());
+      " ", from.host, " ", from.port);
+  if (from.Text() != to.Text())
+    PublishEvent("+sdown", "master " + old, session);
+  PublishEvent(std::string(kSwitchMaster),
+               absl::StrCat(old, " ", to.host, " ", to.port), session);
   return !session.output().empty();
 }
 

@@ -52,6 +52,29 @@ TEST_F(SentinelTest, ListsItsPeersWithoutItself) {
               HasSubstr("num-other-sentinels\r\n$1\r\n1\r\n"));
 }
 
+TEST_F(SentinelTest, OnlyAPeerLearnsOfClients) {
+  facts_.sentinel.hosts.Note("10.1.2.3", Presence::kUses, 0);
+  facts_.sentinel.set_view({.peers = {{.report = {.id = IdOfSecret("its")}}}});
+  EXPECT_THAT(Say("sentinel peer"), EndsWith(" *\r\n"));
+  EXPECT_EQ(Say("sentinel peer another"), Say("sentinel peer"));
+  EXPECT_THAT(
+      Say("sentinel peer its"),
+      EndsWith(absl::StrCat(" :", ClientDigest(1, "10.1.2.3") + 3, ",\r\n")));
+}
+
+TEST_F(SentinelTest, OnlyAuthorizedCommandsOnKeysAreAUse) {
+  for (const char* line :
+       {"get k", "auth secret", "ping", "role", "info server"})
+    Say(line);
+  EXPECT_FALSE(session_->TakeUse());
+  for (int i = 0; i < 2; ++i) {
+    Say("get k");
+    EXPECT_TRUE(session_->TakeUse());
+    EXPECT_FALSE(session_->TakeUse());
+  }
+  EXPECT_THAT(Do({"", "k"}), StartsWith("-ERR unknown command"));
+}
+
 TEST_F(SentinelTest, NamesNoMasterUnlessReady) {
   Say("subscribe +switch-master");
   facts_.readiness.OnStop();
@@ -145,9 +168,14 @@ TEST_F(SentinelTest, PatternsGetPushesInResp3) {
   EXPECT_THAT(Say("psubscribe switch-master [-+]sdown *"),
               EndsWith(">3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:3\r\n"));
   facts_.sentinel.Switch({"old", 2});
-  EXPECT_EQ(Published(), ">" + Encode({"pmessage", "*", "+switch-master",
-                                       "mymaster old 2 10.0.0.1 6379"})
-                                   .substr(1));
+  const auto push = [](const char* pattern, const char* channel,
+                       const char* text) {
+    return ">" + Encode({"pmessage", pattern, channel, text}).substr(1);
+  };
+  EXPECT_EQ(Published(),
+            push("*", "+sdown", "master mymaster old 2") +
+                push("[-+]sdown", "+sdown", "master mymaster old 2") +
+                push("*", "+switch-master", "mymaster old 2 10.0.0.1 6379"));
 }
 
 TEST_F(SentinelTest, EventWaitsForTheEndOfAnExec) {

@@ -9,6 +9,7 @@
 
 #include "common/socket_address.h"
 #include "gateway/server/worker.h"
+#include "gateway/session/sentinel_addresses.h"
 
 namespace whale::gateway {
 namespace {
@@ -109,6 +110,35 @@ void Connection::AfterShortWait(absl::AnyInvocable<void()> task) {
   worker_->AfterShortWait(std::move(task));
 }
 
+void Connection::AtNextTick(absl::AnyInvocable<void()> task) {
+  worker_->AtNextTick(std::move(task));
+}
+
+void Connection::OnFirstUse() {
+  if (!is_ending_) NotePresence(session_, Presence::kHasUsed);
+  // So far it has only asked the sentinel, which Pause lets continue.
+  if (worker_->is_pausing() && session_.sentinel_client.has_asked)
+    session_.End();
+}
+
+void Connection::RepeatPresence() {
+  // After a pause, the gateway finds commands of clients that have moved on.
+  if (is_ending_ || is_closed()) return;
+  if (!session_.has_used()) return NotePresence(session_, Presence::kConnected);
+  // One redis-cli must not call its host's programs away from their gateway.
+  const bool lasts = std::exchange(was_used_, true);
+  NotePresence(session_, session_.TakeUse() && lasts ? Presence::kUses
+                                                     : Presence::kHasUsed);
+}
+
+bool Connection::is_flushed() {
+  if (is_closed() || is_leaving_) return true;
+  int bytes = 0;
+  return session_.is_over() && sending_.empty() && session_.output().empty() &&
+         (is_ending_ || ioctl(stream_->fd(), TIOCOUTQ, &bytes) != 0 ||
+          bytes == 0);
+}
+
 void Connection::ListClients(ClientsDone done) {
   worker_->ListClients(std::move(done));
 }
@@ -127,7 +157,7 @@ bool Connection::Serve(int64_t now_ns) {
   if (stream_ == nullptr) return true;
   // Replies that have left make room for further commands.
   const bool is_sent = sending_.empty() && session_.output().empty();
-  if (is_sent && !is_leaving_ && session_.is_over()) {
+  if (is_sent && !is_leaving_ && session_.is_over() && !worker_->is_pausing()) {
     // Closed now, what the client still sends could cost it the last reply.
     is_leaving_ = true;
     waiting_since_ns_ = now_ns;

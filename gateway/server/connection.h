@@ -59,6 +59,10 @@ class Connection final : public Session::Host {
   int64_t waiting_since_ns() const { return waiting_since_ns_; }
   // The client was told everything, and need only close.
   bool is_leaving() const { return is_leaving_; }
+  // Nothing runs, and the client's host has acknowledged all replies.
+  bool is_flushed();
+  // Once a second, for the sentinel.
+  void RepeatPresence();
   size_t held_bytes();
   std::string Describe() const { return session_.Describe(); }
 
@@ -77,6 +81,8 @@ class Connection final : public Session::Host {
   bool HasUnreadInput() const override;
   HostPort ReachedAt() const override;
   void AfterShortWait(absl::AnyInvocable<void()> task) override;
+  void AtNextTick(absl::AnyInvocable<void()> task) override;
+  void OnFirstUse() override;
   void ListClients(ClientsDone done) override;
   void Authenticate(
       std::string token,
@@ -116,6 +122,7 @@ class Connection final : public Session::Host {
   bool is_ending_ = false;
   bool is_at_end_ = false;  // everything has been received
   bool is_leaving_ = false;
+  bool was_used_ = false;  // at the last RepeatPresence
 };
 
 }  // namespace whale::gateway

@@ -197,7 +197,10 @@ void Monitor::RenewIdAfterOutage(Caller* caller) {
 
 void Monitor::ReadStatusIfNeeded(Caller* caller) {
   const auto begin = std::chrono::steady_clock::now();
-  const bool has_subscriber = facts_->sentinel.has_had_subscriber;
+  // Peers tell whether a client's own master is lost. ioredis drops its
+  // connection at any event, also if the master stays.
+  const bool has_subscriber = facts_->sentinel.has_had_subscriber &&
+                              facts_->sentinel.options.peers.empty();
   const bool counts = facts_->eviction.evicts && begin >= count_evictions_at_;
   if (!has_subscriber && !counts) return;
   const auto status = caller->coordinator.GetStatus(kMonitorTimeout);

@@ -11,6 +11,7 @@
 #include "common/name_cache.h"
 #include "common/socket_address.h"
 #include "fabric/tcp/sockets.h"
+#include "gateway/state/client_hosts.h"
 
 namespace whale::gateway {
 namespace {
@@ -21,7 +22,11 @@ constexpr int64_t kPeerTimeoutNs = 3'000'000'000;
 constexpr int64_t kPeerLookupNs = 50'000'000;
 // The kernel must not give up first: that would look as if the peer had closed.
 constexpr int64_t kDeadPeerSocketUs = 60'000'000;
-constexpr size_t kMaxPeerReplyBytes = 1024;
+// A client takes up to 14 bytes.
+constexpr size_t kMaxPeerReplyBytes = 16 * ClientHosts::kMaxHosts;
+constexpr size_t kMaxQuotedBytes = 1024;
+// A peer tells its clients once it has asked this gateway, if it ever does.
+constexpr int64_t kMaxHastyQuestions = 30;
 
 }  // namespace
 
@@ -39,7 +44,15 @@ void PeerLink::Advance(int64_t now_ns, bool has_event) {
   if (is_asking_ && now_ns >= due_ns_) Fail("no reply within 3 s", now_ns);
 }
 
+bool PeerLink::awaits_clients() const {
+  if (due_ns_ == INT64_MAX || !trouble_.empty()) return false;
+  return peer_.report.id == 0 ||
+         (peer_.report.missed && peer_.report.clients == nullptr &&
+          replies_ < kMaxHastyQuestions);
+}
+
 void PeerLink::Retire() {
+  replies_ = 0;
   dialing_ = FileDescriptor();
   stream_.reset();
   is_asking_ = false;
@@ -49,7 +62,10 @@ void PeerLink::Retire() {
 void PeerLink::Ask(int64_t now_ns) {
   is_asking_ = true;
   due_ns_ = now_ns + kPeerTimeoutNs;
-  unsent_ = "SENTINEL PEER\r\n";
+  // 0.16.0 refuses the secret, and a new connection may lead to that release.
+  unsent_ = replies_ > 0 && peer_.report.missed
+                ? "SENTINEL PEER " + secret_ + "\r\n"
+                : "SENTINEL PEER\r\n";
   received_.clear();
   if (stream_ == nullptr) Dial(now_ns);
 }
@@ -86,29 +102,44 @@ void PeerLink::OnDialed(int64_t now_ns) {
           : tls_->Connect(std::move(socket), peer_.listed.host, &no_limit_);
 }
 
+void PeerLink::OnReply(const std::string& line, int64_t now_ns) {
+  std::optional<PeerReport> report =
+      line.starts_with('+') && line.size() <= kMaxPeerReplyBytes
+          ? PeerReport::Parse(line.substr(1))
+          : std::nullopt;
+  if (!report) {
+    peer_.report.is_ready = false;
+    return Fail(line.starts_with("-ERR only SENTINEL")
+                    ? "its release is older"
+                    : "it replies " + line.substr(0, kMaxQuotedBytes),
+                now_ns);
+  }
+  // The first question of a new connection does not ask for them.
+  if (replies_ == 0 && report->id == peer_.report.id)
+    report->clients = peer_.report.clients;
+  peer_.report = *std::move(report);
+  peer_.silent_since_ns = INT64_MAX;
+  trouble_.clear();
+  is_asking_ = false;
+  due_ns_ = now_ns + (replies_ == 0      ? 0
+                      : awaits_clients() ? kPeerLookupNs
+                                         : kPeerIntervalNs);
+  ++replies_;
+}
+
 void PeerLink::Transfer(int64_t now_ns) {
-  std::array<char, kMaxPeerReplyBytes> buffer;
-  const fabric::tcp::Moved moved =
-      stream_->Receive(std::as_writable_bytes(std::span(buffer)));
-  received_.append(buffer.data(), moved.bytes);
+  std::array<char, 16 * 1024> buffer;
+  fabric::tcp::Moved moved;
+  // TLS may hold bytes of which poll does not tell.
+  do {
+    moved = stream_->Receive(std::as_writable_bytes(std::span(buffer)));
+    received_.append(buffer.data(), moved.bytes);
+  } while (moved.bytes > 0 && !moved.is_blocked && !moved.is_over &&
+           received_.size() <= kMaxPeerReplyBytes);
   const size_t end = received_.find("\r\n");
   if (end != std::string::npos || received_.size() > kMaxPeerReplyBytes) {
-    const std::string line = std::exchange(received_, {}).substr(0, end);
-    const std::optional<PeerReport> report =
-        line.starts_with('+') ? PeerReport::Parse(line.substr(1))
-                              : std::nullopt;
-    if (!report) {
-      peer_.report.is_ready = false;
-      return Fail(line.starts_with("-ERR only SENTINEL")
-                      ? "its release is older"
-                      : "it replies " + line,
-                  now_ns);
-    }
-    peer_.report = *report;
-    peer_.silent_since_ns = INT64_MAX;
-    trouble_.clear();
-    is_asking_ = false;
-    due_ns_ = now_ns + kPeerIntervalNs;
+    OnReply(std::exchange(received_, {}).substr(0, end), now_ns);
+    if (stream_ == nullptr) return;
   }
   if (moved.is_over) return OnClosed(now_ns);
   if (unsent_.empty()) return;

@@ -25,9 +25,11 @@ namespace whale::gateway {
 
 class PeerLink {
  public:
-  // `tls`: null for plaintext.
-  PeerLink(HostPort listed, fabric::tcp::TlsContext* tls)
-      : tls_(tls), peer_{.listed = std::move(listed)} {}
+  // `tls`: null for plaintext. `secret`: of the own id.
+  PeerLink(HostPort listed, fabric::tcp::TlsContext* tls, std::string secret)
+      : tls_(tls),
+        secret_(std::move(secret)),
+        peer_{.listed = std::move(listed)} {}
   PeerLink(const PeerLink&) = delete;
   PeerLink& operator=(const PeerLink&) = delete;
 
@@ -35,10 +37,15 @@ class PeerLink {
   void Advance(int64_t now_ns, bool has_event);
   pollfd awaited() const;
   int64_t due_ns() const { return due_ns_; }
+  void AskNow() {
+    if (!is_asking_ && stream_ != nullptr) due_ns_ = 0;
+  }
   // Closes the connection for good.
   void Retire();
 
   const Peer& peer() const { return peer_; }
+  // The peer has not told its clients, and probably will in a moment.
+  bool awaits_clients() const;
   // Of this end of the last connection. Empty: there was none.
   const std::string& own_ip() const { return own_ip_; }
   // Why the last question has failed. Empty: it has not.
@@ -49,10 +56,12 @@ class PeerLink {
   void Dial(int64_t now_ns);
   void OnDialed(int64_t now_ns);
   void Transfer(int64_t now_ns);
+  void OnReply(const std::string& line, int64_t now_ns);
   void OnClosed(int64_t now_ns);
   void Fail(std::string why, int64_t now_ns);
 
   fabric::tcp::TlsContext* const tls_;
+  const std::string secret_;
   const std::function<size_t(size_t)> no_limit_;
   Peer peer_;
   std::string own_ip_;
@@ -63,6 +72,7 @@ class PeerLink {
   size_t dials_ = 0;  // each takes the next of the name's addresses
   std::string unsent_;
   std::string received_;
+  int64_t replies_ = 0;  // on this connection
   bool is_asking_ = false;
   int64_t due_ns_ = 0;  // of the reply, or else of the next question
 };

@@ -5,6 +5,7 @@
 #define WHALE_GATEWAY_SERVER_PEER_WATCH_H_
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -20,8 +21,10 @@ namespace whale::gateway {
 
 class PeerWatch {
  public:
-  // `tls`: null for plaintext.
-  PeerWatch(std::unique_ptr<fabric::tcp::TlsContext> tls, Facts* facts);
+  // `tls`: null for plaintext. `on_loss` runs on the thread when a peer has
+  // stopped being ready.
+  PeerWatch(std::unique_ptr<fabric::tcp::TlsContext> tls, Facts* facts,
+            std::function<void()> on_loss);
   ~PeerWatch();
 
  private:
@@ -33,10 +36,13 @@ class PeerWatch {
 
   const std::unique_ptr<fabric::tcp::TlsContext> tls_;
   Facts* const facts_;
+  const std::function<void()> on_loss_;
   const FileDescriptor stop_;  // eventfd
   std::deque<PeerLink> links_;
   // By peer, since its last reply. The causes of one outage may alternate.
   std::map<std::string, std::set<std::string>> logged_;
+  int64_t holds_view_until_ns_ = INT64_MAX;  // INT64_MAX: it does not
+  bool has_loss_ = false;                    // that the view does not show yet
   std::thread thread_;
 };
 

@@ -1,6 +1,9 @@
 #include "gateway/server/probes.h"
 
+#include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
@@ -43,6 +46,34 @@ void SendProbes(client::Core& core, Readiness::Round round, int64_t now_ns,
   }
 }
 
+// One get for each server stands for all shards of which it is the primary.
+void ProbePrimaries(client::Core& core, PrimaryReach* reach) {
+  const proto::ClusterMap& map = core.map();
+  const int64_t round = reach->BeginRound(map.shards_size());
+  std::map<uint32_t, std::vector<uint32_t>> shards_of;
+  const auto primary_of = [&map](int shard) {
+    const proto::ShardEntry& entry = map.shards(shard);
+    return entry.members().empty() ? 0 : entry.members(0);
+  };
+  for (int shard = 0; shard < map.shards_size(); ++shard) {
+    if (primary_of(shard) != 0) shards_of[primary_of(shard)].push_back(shard);
+  }
+  // All gateways ask for the same keys, so a stopped shard costs all the same.
+  for (int i = 0; !shards_of.empty() && i < 64 * map.shards_size(); ++i) {
+    const std::string key = absl::StrCat("whale-gateway-probe:", i);
+    const auto server = shards_of.extract(
+        primary_of(PlacementOf(map).ShardOf(key, HashKey(key)).value()));
+    if (!server) continue;
+    core.Submit(
+        {.key = key, .replica = server.key(), .timeout_ns = kProbeTimeoutNs},
+        [reach, round, shards = std::move(server.mapped())](
+            const client::OperationResult& result) {
+          if (result.status.ok() || absl::IsNotFound(result.status))
+            reach->OnReply(round, shards);
+        });
+  }
+}
+
 }  // namespace
 
 void CheckReadiness(Client* client, int64_t now_ns, Facts* facts) {
@@ -52,6 +83,9 @@ void CheckReadiness(Client* client, int64_t now_ns, Facts* facts) {
                                      : readiness.BeginRound(now_ns);
   if (round != Readiness::Round::kNone) {
     SendProbes(ClientInternals::CoreOf(*client), round, now_ns, &readiness);
+    if (!facts->sentinel.options.peers.empty()) {
+      ProbePrimaries(ClientInternals::CoreOf(*client), &readiness.primaries);
+    }
   }
   switch (readiness.Judge(now_ns)) {
     case Readiness::Change::kNone:

@@ -25,7 +25,7 @@ constexpr int64_t kLeavingNs = 1'000'000'000;
 constexpr int kMostPolls = 8;
 // A reply waits so long for those behind it.
 constexpr int64_t kMostDelayNs = 50'000;
-// Commands that still run so long after Stop are given up.
+// Commands that still run so long after Pause are given up.
 constexpr int64_t kMaxStoppingNs = 5'000'000'000;
 // See Drain.
 constexpr int64_t kMaxDrainNs = 1'000'000'000;
@@ -44,6 +44,19 @@ constexpr size_t kAheadBytes = 1 << 20;
 bool MayNeedHelp(Connection& connection) {
   return connection.session().replies().joined() > 0 ||
          connection.is_held_back();
+}
+
+// Peers do, too.
+bool OnlyAsksSentinel(const Session& session) {
+  return session.sentinel_client.is_on_sentinel_port ||
+         (session.sentinel_client.has_asked && !session.has_used());
+}
+
+bool WaitsForCluster(Session& session, int64_t now_ns) {
+  const auto& calls = session.replies().calls();
+  return session.is_stalled() ||
+         (!calls.empty() &&
+          calls.front()->state().ready_ns < now_ns - kGatewayTickNs);
 }
 
 }  // namespace
@@ -71,12 +84,40 @@ Worker::Worker(const WorkerOptions& options, const Shared& shared,
 
 Worker::~Worker() = default;
 
+std::future<void> Worker::Pause() {
+  std::promise<void> paused;
+  std::future<void> result = paused.get_future();
+  Post([this, paused = std::move(paused)]() mutable {
+    paused_ = std::move(paused);
+    is_pausing_ = true;
+    give_up_at_ns_ = clock_.NowNs() + kMaxStoppingNs;
+    Drain(clock_.NowNs());
+  });
+  return result;
+}
+
+void Worker::ContinuePause(int64_t now_ns) {
+  tick_at_ns_ = now_ns + kDrainTickNs;
+  const bool is_flushed = std::all_of(
+      connections_.begin(), connections_.end(), [](const auto& entry) {
+        return OnlyAsksSentinel(entry.first->session()) ||
+               entry.first->is_flushed();
+      });
+  // A client that does not read must not hold up the others for ever.
+  if (paused_ && (is_flushed || now_ns >= give_up_at_ns_ + kMaxReadPauseNs)) {
+    paused_->set_value();
+    paused_.reset();
+  }
+}
+
 void Worker::Stop() {
   Post([this] {
     const int64_t now_ns = clock_.NowNs();
-    give_up_at_ns_ = now_ns + kMaxStoppingNs;
-    stop_at_ns_ = give_up_at_ns_ + kLeavingNs;
-    Drain(now_ns);
+    is_pausing_ = false;
+    stop_at_ns_ = std::max(now_ns, give_up_at_ns_) + kLeavingNs;
+    for (const auto& [connection, owner] : connections_)
+      connection->end_by_ns = now_ns;
+    tick_at_ns_ = now_ns;
   });
 }
 
@@ -113,6 +154,9 @@ void Worker::Admit(Guest guest) {
     Connection* const raw = connection.get();
     raw->session().sentinel_client.is_on_sentinel_port =
         guest.is_on_sentinel_port;
+    raw->RepeatPresence();
+    // If it were refused, its sentinel would only send it here again.
+    if (is_pausing_ && !guest.is_on_sentinel_port) raw->session().End();
     connections_.emplace(raw, std::move(connection));
     epoll_event event{.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                       .data = {.ptr = raw}};
@@ -196,6 +240,11 @@ void Worker::AfterShortWait(absl::AnyInvocable<void()> task) {
   waiting_tasks_.emplace_back(
       stats_->now_ns() + facts_->deadline.timeout_ns / kShortWaitsPerTimeout,
       std::move(task));
+}
+
+void Worker::AtNextTick(absl::AnyInvocable<void()> task) {
+  tick_tasks_.push_back(std::move(task));
+  tick_at_ns_ = std::min(tick_at_ns_, stats_->now_ns() + kDrainTickNs);
 }
 
 void Worker::RunAside(absl::AnyInvocable<void()> job,
@@ -393,8 +442,9 @@ void Worker::Remove(Connection* connection) {
 }
 
 void Worker::Tick(int64_t now_ns) {
-  tick_at_ns_ = now_ns + kGatewayTickNs;
   if (now_ns >= probe_at_ns_) Probe(now_ns);
+  tick_at_ns_ = probe_at_ns_;
+  for (auto& task : std::exchange(tick_tasks_, {})) task();
   const MasterSwitch master_switch = facts_->sentinel.last_switch();
   const bool drains_commands = std::any_of(
       connections_.begin(), connections_.end(), [](const auto& entry) {
@@ -408,6 +458,7 @@ void Worker::Tick(int64_t now_ns) {
     }
     CutOffIfStalled(connection, now_ns);
   }
+  if (is_pausing_) ContinuePause(now_ns);
 }
 
 void Worker::CutOff(Connection* connection, const std::string& why) {
@@ -454,10 +505,19 @@ void Worker::Probe(int64_t now_ns) {
   if (std::exchange(outages_, outages) != outages && facts_->sentinel.is_used) {
     Drain(now_ns);
   }
-  if (!SendsClientsAway(*facts_)) return;
-  // A client may have come back before its sentinel knew of the outage.
+  if (facts_->sentinel.options.peers.empty()) return;
+  facts_->sentinel.hosts.DropFaded(now_ns);
+  const bool sends_away = SendsClientsAway(*facts_);
+  const bool has_better_peer = HasBetterPeer(*facts_);
   for (const auto& [connection, owner] : connections_) {
-    if (connection->is_idle()) continue;
+    connection->RepeatPresence();
+    // A client may have come back before its sentinel knew of the outage. While
+    // some shards serve, only those that need the others must go.
+    const bool must_go =
+        sends_away
+            ? !connection->is_idle()
+            : has_better_peer && WaitsForCluster(connection->session(), now_ns);
+    if (!must_go) continue;
     connection->end_by_ns =
         std::min(connection->end_by_ns, now_ns + kMaxDrainNs);
   }
@@ -475,7 +535,8 @@ void Worker::ContinueDrain(Connection* connection, int64_t now_ns,
                            bool drains_commands) {
   tick_at_ns_ = now_ns + kDrainTickNs;
   Session& session = connection->session();
-  if (connection->is_leaving()) return;
+  if (connection->is_leaving() || (is_pausing_ && OnlyAsksSentinel(session)))
+    return;
   const bool is_late = now_ns >= connection->end_by_ns;
   if (now_ns >= give_up_at_ns_) {
     session.GiveUp();

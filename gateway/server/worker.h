@@ -1,16 +1,18 @@
 // One thread of the gateway with its connections and its clients of the store.
 // It sleeps in one epoll for all of them.
 //
-// Thread-safety: Post, Admit and clients from any thread; the rest is for the
-// worker's own connections.
+// Thread-safety: Post, Admit, OnPeersChanged, Pause, Stop and clients from any
+// thread; the rest is for the worker's own connections.
 #ifndef WHALE_GATEWAY_SERVER_WORKER_H_
 #define WHALE_GATEWAY_SERVER_WORKER_H_
 
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -67,8 +69,12 @@ class Worker {
   // REQUIRES: stopped, and the opener is gone.
   ~Worker();
 
-  // Ends all connections as Drain does. Commands that still run after some
-  // seconds get the reply UNCERTAIN.
+  // As Drain, but all connections stay open, and those to the sentinel work.
+  // The result is ready when clients have all replies. Commands that still run
+  // after some seconds get UNCERTAIN.
+  std::future<void> Pause();
+  bool is_pausing() const { return is_pausing_; }
+  // Ends all connections. REQUIRES: paused.
   void Stop();
   // Waits for the end of the thread. REQUIRES: stopped.
   void Join() { thread_.join(); }
@@ -76,6 +82,10 @@ class Worker {
   void Admit(Guest guest);
   // Runs `task` on the worker's thread.
   void Post(absl::AnyInvocable<void()> task);
+  // Subscribers hear of a new master now.
+  void OnPeersChanged() {
+    Post([this] { tick_at_ns_ = 0; });
+  }
   size_t clients() const { return clients_.load(std::memory_order_relaxed); }
 
   Facts& facts() { return *facts_; }
@@ -96,6 +106,7 @@ class Worker {
     return account.token.empty() || monitor_->IsValid(account.token);
   }
   void AfterShortWait(absl::AnyInvocable<void()> task);
+  void AtNextTick(absl::AnyInvocable<void()> task);
   // `lines`: those of the workers before number `next`.
   void ListClients(Session::Host::ClientsDone done, size_t next = 0,
                    std::string lines = "");
@@ -121,6 +132,7 @@ class Worker {
   // `drains_commands`: some connection that is to end has running commands.
   void ContinueDrain(Connection* connection, int64_t now_ns,
                      bool drains_commands);
+  void ContinuePause(int64_t now_ns);
   // Does what is due once a second, or more often during Drain.
   void Tick(int64_t now_ns);
   void CutOff(Connection* connection, const std::string& why);
@@ -171,8 +183,11 @@ class Worker {
   uint64_t outages_ = 0;  // of the readiness, when the last probe looked
   // Of AfterShortWait, with their times.
   std::deque<std::pair<int64_t, absl::AnyInvocable<void()>>> waiting_tasks_;
-  int64_t give_up_at_ns_ = INT64_MAX;  // on commands that still run
-  int64_t stop_at_ns_ = INT64_MAX;     // the thread ends then at the latest
+  std::vector<absl::AnyInvocable<void()>> tick_tasks_;
+  bool is_pausing_ = false;
+  std::optional<std::promise<void>> paused_;  // until it is
+  int64_t give_up_at_ns_ = INT64_MAX;         // on commands that still run
+  int64_t stop_at_ns_ = INT64_MAX;  // the thread ends then at the latest
 
   BootClock clock_;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};

@@ -1,5 +1,7 @@
 #include "gateway/session/sentinel_addresses.h"
 
+#include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -18,23 +20,71 @@ Chooser ChooserAt(HostPort address, const Facts& facts) {
           .served_after_ns = facts.readiness.served_after_ns()};
 }
 
+std::string ClientIpOf(Session& session) {
+  return session.facts().sentinel.AsPeersSee(
+      ParseHostPort(session.address()).value_or(HostPort()).host);
+}
+
 }  // namespace
 
 PeerReport OwnReport(const Facts& facts) {
   return {.id = facts.sentinel.id,
           .is_ready = facts.readiness.is_ready(),
           .sentinel_port = facts.sentinel.options.port,
-          .advertised = facts.sentinel.options.advertised};
+          .advertised = facts.sentinel.options.advertised,
+          .missed = facts.readiness.primaries.missed()};
+}
+
+PeerReport ReportFor(std::string_view secret, Session& session) {
+  const Sentinel& sentinel = session.facts().sentinel;
+  PeerReport report = OwnReport(session.facts());
+  const uint64_t id = IdOfSecret(secret);
+  if (std::ranges::any_of(sentinel.view().peers, [id](const Peer& peer) {
+        return peer.report.id == id;
+      })) {
+    report.clients = std::make_shared<const ClientDigests>(
+        sentinel.hosts.Digests(sentinel.id, session.stats().now_ns()));
+  }
+  return report;
+}
+
+bool IsSentinelSettled(const Facts& facts, int64_t now_ns) {
+  // After this host's boot, a peer may first have to give up a silent dial.
+  constexpr int64_t kRedialNs = 3'000'000'000;
+  const Sentinel& sentinel = facts.sentinel;
+  if (sentinel.settles_by_ns == 0 ||
+      now_ns >= sentinel.settles_by_ns + kRedialNs)
+    return true;
+  const PeerView view = sentinel.view();
+  if (now_ns < sentinel.settles_by_ns &&
+      (facts.readiness.is_new() || view.awaits_clients))
+    return false;
+  return std::ranges::none_of(view.peers, [&sentinel](const Peer& peer) {
+    const PeerReport& report = peer.report;
+    return report.id != sentinel.id && report.is_ready && report.missed &&
+           report.clients == nullptr;
+  });
+}
+
+void NotePresence(Session& session, Presence presence) {
+  Sentinel& sentinel = session.facts().sentinel;
+  if (sentinel.options.peers.empty()) return;
+  sentinel.hosts.Note(ClientIpOf(session), presence, session.stats().now_ns());
+}
+
+void NoteQuestion(Session& session) {
+  session.facts().sentinel.hosts.OnAsked(
+      ClientIpOf(session), MasterFor(session).value_or(Master()).unvisited_id,
+      session.stats().now_ns());
 }
 
 std::optional<Master> MasterFor(Session& session) {
-  const PeerView view = session.facts().sentinel.view();
-  std::string ip = ParseHostPort(session.address()).value_or(HostPort()).host;
-  // Debian resolves a host's own name to loopback, so a client on this host
-  // comes from another address than it does at the peers.
-  if (IsLoopbackHost(ip) && !view.own_ip.empty()) ip = view.own_ip;
-  return ChooseMaster(ChooserAt(OwnAddressFor(session), session.facts()),
-                      view.peers, ip);
+  const Sentinel& sentinel = session.facts().sentinel;
+  const PeerView view = sentinel.view();
+  const std::string ip = ClientIpOf(session);
+  Chooser chooser = ChooserAt(OwnAddressFor(session), session.facts());
+  sentinel.hosts.Describe(ip, session.stats().now_ns(), &chooser);
+  return ChooseMaster(chooser, view.peers, ip);
 }
 
 std::vector<HostPort> OtherSentinelsFor(Session& session) {
@@ -59,8 +109,15 @@ std::vector<HostPort> OtherSentinelsFor(Session& session) {
   return others;
 }
 
+bool HasBetterPeer(const Facts& facts) {
+  const PeerView view = facts.sentinel.view();
+  return ReachesFewerPrimaries(OwnReport(facts), ChooserAt({}, facts),
+                               view.peers);
+}
+
 bool SendsClientsAway(const Facts& facts) {
-  if (facts.readiness.is_ready()) return false;
+  // The clients of a new one have come without Sentinel.
+  if (facts.readiness.is_ready() || facts.readiness.is_new()) return false;
   const PeerView view = facts.sentinel.view();
   return ChooseMaster(ChooserAt({}, facts), view.peers, "").has_value();
 }

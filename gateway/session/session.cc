@@ -241,13 +241,22 @@ void Session::FindKeys(Call& call) const {
 }
 
 const Command* Session::CommandNamed(std::string_view command_name) {
-  if (command_name == last_name_) return last_command_;
+  if (command_name == last_name_) return named_command_;
   const Command* const command = FindCommand(command_name);
-  if (command != nullptr) {
-    last_name_ = command_name;
-    last_command_ = command;
-  }
+  if (command == nullptr) return nullptr;
+  last_name_ = command_name;
+  named_command_ = last_command_ = command;
+  // Only here, so that a repeated command pays nothing for it.
+  if (!has_new_use_ && (command->flags & (kReads | kWrites)) != 0) NoteUse();
   return command;
+}
+
+void Session::NoteUse() {
+  if (database_ == nullptr || sentinel_client.is_on_sentinel_port) return;
+  has_new_use_ = true;
+  if (!std::exchange(has_used_, true)) host_->OnFirstUse();
+  // The host has ended the session, so StartCalls must look again.
+  if (is_over_) order_.OpenLines();
 }
 
 size_t Session::JoinGets(Call& call) {
@@ -508,12 +517,14 @@ bool Session::MayWriteAfter(const Call& call) const {
 
 void Session::Authenticate(std::string token,
                            absl::AnyInvocable<void(absl::Status)> done) {
-  host_->Authenticate(std::move(token),
-                      [this, done = std::move(done)](
-                          absl::StatusOr<Database*> database) mutable {
-                        if (database.ok()) database_ = *database;
-                        done(database.status());
-                      });
+  host_->Authenticate(
+      std::move(token), [this, done = std::move(done)](
+                            absl::StatusOr<Database*> database) mutable {
+        if (database.ok()) database_ = *database;
+        // A pipeline's first command was looked at before it had rights.
+        if (next_ != nullptr && !next_->state().key_hashes.empty()) NoteUse();
+        done(database.status());
+      });
 }
 
 // What changes while a command runs.

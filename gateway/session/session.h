@@ -66,6 +66,10 @@ class Session final : public CallOwner {
     // Runs `task` on the session's thread, well before a request to the store
     // would time out. The session may be gone by then.
     virtual void AfterShortWait(absl::AnyInvocable<void()> /*task*/) {}
+    // The same in a few milliseconds.
+    virtual void AtNextTick(absl::AnyInvocable<void()> /*task*/) {}
+    // For the first time, the client uses its rights for a command on keys.
+    virtual void OnFirstUse() {}
     // Gives `done` the Describe of all sessions that the host knows of, now or
     // later.
     using ClientsDone = absl::AnyInvocable<void(const std::string&)>;
@@ -114,6 +118,15 @@ class Session final : public CallOwner {
   void GiveUp();
   // Sends the replies that a slow GET of their run has held back since then.
   void SplitRunOlderThan(int64_t time_ns);
+  // Returns true if the client has sent a command on keys since the last time.
+  bool TakeUse() {
+    // So CommandNamed looks at the next one, even if it repeats the last.
+    last_name_.clear();
+    named_command_ = nullptr;
+    return std::exchange(has_new_use_, false);
+  }
+  bool has_used() const { return has_used_; }
+  bool is_stalled() const { return is_stalled_; }
   // No call is running.
   bool is_idle() const { return replies_.running() == 0; }
   // All commands that have come are answered.
@@ -197,6 +210,7 @@ class Session final : public CallOwner {
   // For a command that may use more than the keys that it names.
   bool IsBarrier(const Call& call);
   const Command* CommandNamed(std::string_view command_name);
+  void NoteUse();
   // Returns the number of commands.
   size_t Start();
   // The same if the next call cannot simply start. Returns false at a barrier.
@@ -230,7 +244,10 @@ class Session final : public CallOwner {
   KeyOrder order_{&replies_};
   // Clients repeat their commands. The name is as they have sent it.
   std::string last_name_;
-  const Command* last_command_ = nullptr;
+  const Command* named_command_ = nullptr;
+  const Command* last_command_ = nullptr;  // for CLIENT LIST
+  bool has_used_ = false;
+  bool has_new_use_ = false;
 
   const int64_t connected_ns_ = stats_->now_ns();
   int64_t active_ns_ = connected_ns_;  // when a command last started

@@ -3,10 +3,13 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "gateway/state/client_hosts.h"
 
 namespace whale::gateway::peers_test {
 namespace {
@@ -83,8 +86,83 @@ TEST_F(PeersTest, AllNameTheAdvertisedAddress) {
   EXPECT_EQ(NamedBy(0), NamedBy(1));
 }
 
+// One client, which the hash sends to `first_`.
+class StayingTest : public PeersTest {
+ protected:
+  static constexpr char kIp[] = "fd00::0";
+
+  StayingTest() {
+    for (Peer& peer : peers_) peer.report.missed = {.ever = 0};
+  }
+  size_t Ask(size_t gateway) {
+    for (size_t i = 0; i < peers_.size(); ++i) {
+      PeerReport& report = peers_[i].report;
+      report.clients = std::make_shared<ClientDigests>(
+          hosts_[i].Digests(report.id, now_ns_));
+      report = PeerReport::Parse(report.Text()).value_or(PeerReport());
+    }
+    Chooser chooser = {.self = peers_[gateway]};
+    Note(gateway, Presence::kConnected);
+    hosts_[gateway].Describe(kIp, now_ns_, &chooser);
+    const Master master = ChooseMaster(chooser, peers_, kIp).value_or(Master());
+    hosts_[gateway].OnAsked(kIp, master.unvisited_id, now_ns_);
+    return master.address.host.back() - '0';
+  }
+  size_t KeepAsking(size_t gateway, int seconds) {
+    for (; seconds > 0; --seconds, now_ns_ += 1'000'000'000) Ask(gateway);
+    return Ask(gateway);
+  }
+  bool AllName(size_t master) {
+    return Ask(0) == master && Ask(1) == master && Ask(2) == master;
+  }
+  void Note(size_t gateway, Presence presence) {
+    hosts_[gateway].Note(kIp, presence, now_ns_);
+  }
+
+  std::array<ClientHosts, 3> hosts_;
+  int64_t now_ns_ = 1;
+  const size_t first_ = NamedBy(0)[0].back() - '0';
+  const size_t other_ = (first_ + 1) % 3;
+};
+
+TEST_F(StayingTest, UseOutranksTheHashAndAForgottenConnection) {
+  EXPECT_TRUE(AllName(first_));
+  Note(other_, Presence::kUses);
+  Note(first_, Presence::kHasUsed);
+  EXPECT_TRUE(AllName(other_));
+  Note(first_, Presence::kUses);
+  EXPECT_TRUE(AllName(first_));
+}
+
+TEST_F(StayingTest, OnlyTheHashCountsWhileAnOlderPeerIsReady) {
+  Note(other_, Presence::kUses);
+  peers_[first_].report.missed = {1, 1};
+  PeerReport& older = peers_[(first_ + 2) % 3].report;
+  older.missed.reset();
+  EXPECT_EQ(KeepAsking(other_, 8), first_);
+  older.is_ready = false;
+  EXPECT_EQ(Ask(other_), other_);
+}
+
+TEST_F(StayingTest, ClientLeavesOnlyForAGatewayThatCanWriteMore) {
+  Note(first_, Presence::kUses);
+  for (Peer& peer : peers_) peer.report.missed = {2, 2};
+  EXPECT_TRUE(AllName(first_));
+  peers_[other_].report.missed = {1, 1};
+  EXPECT_TRUE(AllName(other_));
+}
+
+TEST_F(StayingTest, ClientThatNeverArrivesGetsTheGatewayThatItAsks) {
+  EXPECT_EQ(KeepAsking(other_, 4), first_);
+  EXPECT_EQ(KeepAsking(other_, 2), other_);
+  Note(first_, Presence::kConnected);
+  EXPECT_EQ(KeepAsking(other_, 20), first_);
+}
+
 TEST(PeerReportTest, TakesFurtherWordsButNoOtherLines) {
-  for (const std::string line : {"7 ready 26379 ::1 6", "8 not-ready 0 * 0"}) {
+  for (const std::string line :
+       {"7 ready 26379 ::1 6", "8 not-ready 0 * 0", "9 ready 0 * 0 1 2 *",
+        "9 ready 0 * 0 0 0 :43,"}) {
     EXPECT_EQ(PeerReport::Parse(line + " new").value_or(PeerReport()).Text(),
               line);
   }

@@ -18,14 +18,22 @@ Readiness::Round Readiness::BeginRound(int64_t now_ns) {
   if (now_ns < next_round_ns_) return Round::kNone;
   next_round_ns_ = now_ns + kMinRoundNs;
   silent_rounds_ = std::min(silent_rounds_, kMaxSilentRounds) + 1;
-  return silent_rounds_ == 1 ? Round::kOneServer : Round::kManyServers;
+  return silent_rounds_ == 1 && !is_new_ ? Round::kOneServer
+                                         : Round::kManyServers;
 }
 
 void Readiness::OnAnswer(int64_t round_ns) {
   is_suspect_ = false;
+  is_new_ = false;
   const std::lock_guard lock(mutex_);
   silent_rounds_ = 0;
   served_after_ns_ = std::max(served_after_ns_.load(), round_ns);
+}
+
+std::string_view Readiness::WhyNotReady() const {
+  if (stops_soon_ || is_stopping_) return "it stops";
+  if (is_new_) return "no shard has served it a read yet";
+  return is_cut_off_ ? kWhyCutOff : "";
 }
 
 Readiness::Change Readiness::Judge(int64_t now_ns) {
@@ -34,11 +42,14 @@ Readiness::Change Readiness::Judge(int64_t now_ns) {
   if (now_ns > next_round_ns_ + kMaxRoundDelayNs) {
     silent_rounds_ = 0;
     served_after_ns_ = now_ns;
+    is_new_ = false;
+    primaries.Forget();
   }
   // The newest round has had no time for its answer.
   const bool is_cut_off = silent_rounds_ > kMaxSilentRounds;
   if (is_cut_off_.exchange(is_cut_off) == is_cut_off) return Change::kNone;
   if (!is_cut_off) return Change::kRegained;
+  is_new_ = false;
   ++outages_;
   return Change::kLost;
 }

@@ -4,7 +4,8 @@
 // is a linearizable get, which an isolated server cannot serve. One success at
 // any replica of any shard is enough, so a failover, a lost shard or an absent
 // coordinator does not take all gateways out. A gateway that cannot probe,
-// because it has no token, is ready.
+// because it has no token, is ready. A new one that can is ready after its
+// first success.
 //
 // Thread-safety: all functions from any thread.
 #ifndef WHALE_GATEWAY_STATE_READINESS_H_
@@ -14,6 +15,8 @@
 #include <cstdint>
 #include <mutex>
 #include <string_view>
+
+#include "gateway/state/primary_reach.h"
 
 namespace whale::gateway {
 
@@ -30,6 +33,8 @@ class Readiness {
   // Somebody asks for the readiness, so rounds continue for ever. Otherwise an
   // idle gateway sends the cluster nothing.
   void ProbeAlways() { probes_always_ = true; }
+  // Before the first round, if the gateway can probe.
+  void AwaitFirstProbe() { is_new_ = true; }
   // A command has timed out, so rounds continue until a probe succeeds.
   void Suspect() { is_suspect_ = true; }
 
@@ -39,16 +44,25 @@ class Readiness {
   void OnAnswer(int64_t round_ns);
   // Updates is_ready. Each change is returned to one caller.
   Change Judge(int64_t now_ns);
+  // Load balancers hear of a stop at once, and Sentinel clients after OnStop.
+  void OnStopSoon() { stops_soon_ = true; }
   void OnStop() { is_stopping_ = true; }
 
-  bool is_ready() const { return !is_cut_off_ && !is_stopping_; }
+  bool is_ready() const { return !is_new_ && !is_cut_off_ && !is_stopping_; }
+  // For /readyz. Empty: it is ready, and will stay.
+  std::string_view WhyNotReady() const;
+  bool is_new() const { return is_new_; }
   bool is_stopping() const { return is_stopping_; }
   // The gateway has reached the cluster after this time, or cannot probe.
   int64_t served_after_ns() const { return served_after_ns_; }
   // How often the change was kLost.
   uint64_t outages() const { return outages_; }
 
+  PrimaryReach primaries;
+
  private:
+  std::atomic<bool> is_new_ = false;
+  std::atomic<bool> stops_soon_ = false;
   std::atomic<bool> probes_always_ = false;
   std::atomic<bool> is_suspect_ = false;
   std::atomic<bool> is_cut_off_ = false;

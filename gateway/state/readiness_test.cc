@@ -45,6 +45,35 @@ TEST_F(ReadinessTest, IsLostAfterTenSilentRoundsAndRegainedByOneAnswer) {
   EXPECT_EQ(readiness_.outages(), 1u);
 }
 
+TEST_F(ReadinessTest, NewGatewayIsReadyAfterItsFirstReply) {
+  readiness_.ProbeAlways();
+  readiness_.AwaitFirstProbe();
+  Tick();
+  EXPECT_EQ(round_, Round::kManyServers);
+  EXPECT_FALSE(readiness_.is_ready());
+  readiness_.OnAnswer(now_ns_);
+  EXPECT_TRUE(readiness_.is_ready());
+}
+
+TEST(PrimaryReachTest, ShardThatIsLostForAllMakesNobodyWorse) {
+  PrimaryReach early, late, whole;
+  const uint32_t shard[] = {0};
+  for (int second = 0; second < 40; ++second) {
+    const auto probe = [&](PrimaryReach& reach, int lost_at) {
+      const int64_t round = reach.BeginRound(1);
+      if (second < lost_at || second >= lost_at + 10)
+        reach.OnReply(round, shard);
+    };
+    probe(early, 10);
+    probe(late, 13);
+    probe(whole, 99);
+    EXPECT_LE(early.missed().always, late.missed().ever);
+    EXPECT_LE(late.missed().always, early.missed().ever);
+    EXPECT_EQ(early.missed().always > whole.missed().ever,
+              second >= 15 && second <= 20);
+  }
+}
+
 TEST_F(ReadinessTest, ProbesOnlyWhileItMatters) {
   Tick();
   EXPECT_EQ(round_, Round::kNone);

@@ -3,8 +3,9 @@
 // All gateways are equal, so any ready one can be a client's master. peers.h
 // chooses it; a gateway without peers names itself. Most clients ask again when
 // they lose their connection. Jedis moves only on the event +switch-master, so
-// a gateway publishes that when its choice changes, and when the coordinator
-// misses any gateway. commands/sentinel.cc has the commands.
+// a gateway publishes that when its choice changes. Without peers, it does
+// when the coordinator misses any gateway. commands/sentinel.cc has the
+// commands.
 #ifndef WHALE_GATEWAY_STATE_SENTINEL_H_
 #define WHALE_GATEWAY_STATE_SENTINEL_H_
 
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "common/address.h"
+#include "gateway/state/client_hosts.h"
 #include "gateway/state/peers.h"
 
 namespace whale::gateway {
@@ -44,6 +46,7 @@ struct MasterSwitch {
 struct PeerView {
   std::vector<Peer> peers;  // in the order of the options
   std::string own_ip;       // as peers on other hosts see it; empty: not known
+  bool awaits_clients = false;  // a peer may be about to tell its own
 };
 
 // Thread-safety: all functions from any thread. Options and id do not change
@@ -68,8 +71,17 @@ class Sentinel {
     const std::lock_guard lock(mutex_);
     return view_;
   }
+  // Debian resolves a host's own name to loopback, so a client on this host
+  // comes from another address than it does at the peers.
+  std::string AsPeersSee(const std::string& ip) const {
+    const std::lock_guard lock(mutex_);
+    return !view_.own_ip.empty() && IsLoopbackHost(ip) ? view_.own_ip : ip;
+  }
 
   SentinelOptions options;
+  std::string secret;                            // of the id
+  int64_t settles_by_ns = 0;                     // see IsSentinelSettled
+  ClientHosts hosts;                             // only with peers
   uint64_t id = 1;                               // see PeerReport
   std::atomic<bool> is_used = false;             // somebody has sent SENTINEL
   std::atomic<bool> has_had_subscriber = false;  // of +switch-master
@@ -100,8 +112,9 @@ std::string WhyNotForSentinel(const Command& command);
 // A name must be one short word of the event +switch-master.
 bool IsMasterName(std::string_view name);
 
-// Adds +switch-master to a subscriber's output if its master has changed or it
-// has not had `event`, unless it is busy. Returns true if there is output.
+// Adds +sdown and +switch-master to a subscriber's output if its master has
+// changed or it has not had `event`, unless it is busy. Returns true if there
+// is output.
 bool PublishSwitch(const MasterSwitch& event, Session& session);
 
 }  // namespace whale::gateway

@@ -129,7 +129,11 @@ class SentinelTest(TestCase):
         for source in sources[:8]:
             wait_for("the last one", lambda: self.agreed(sentinels[2:], source) == masters[2])
         start(0)
-        self.client_of(masters[0], sentinels[::2], sources)
+        source = self.client_of(masters[0], sentinels[::2], sources)
+
+        # The gateway that a client uses outranks the one that its hash prefers.
+        wait_for("the client to stay", lambda: self.say(masters[2], source, login, "INCR visits")
+                 and self.agreed(sentinels[::2], source) == masters[2])
 
     def enter(self, namespace):
         """This thread's new sockets are in that network until the test ends."""

@@ -7,6 +7,7 @@ shared scripts, and the commands and examples of docs/redis.md.
 import contextlib
 import json
 import re
+import select
 import shlex
 import socket
 import sys
@@ -85,6 +86,8 @@ class GatewayTest(TestCase):
         for gateway in gateways:
             name = next(name for name, child in cluster.children.named.items() if child is gateway)
             wait_for("a gateway", lambda: "serving" in cluster.log(name))
+        if "/readyz" in script:
+            wait_for("the first probe", lambda: http_status("/readyz") == 200)
         return gateways, run("bash", "-ec", script).stdout
 
     def test_page_has_the_commands_of_the_table(self):
@@ -108,6 +111,7 @@ class GatewayTest(TestCase):
 
     def test_sentinel_example_continues(self):
         gateways, _ = self.follow(self.serving_cluster(), "Sentinel")
+        wait_for("a first probe", lambda: self.client(FIRST).sentinel_masters())
         program = {}
         exec(re.search(r"```python\n(.*?)```", example("Sentinel"), re.S)[1], program)
         used = gateways[program["master"].info("server")["tcp_port"] - FIRST]
@@ -170,6 +174,18 @@ class GatewayTest(TestCase):
         client = self.client(SECOND, password=reader, **tls)
         self.assertEqual(client.evalsha(client.script_load("return 7"), 0), 7)
         wait_for("a warning", lambda: "cannot store a script" in cluster.log(f"gateway-{SECOND}"))
+
+    def test_peers_hear_how_many_primaries_are_missed(self):
+        cluster = self.serving_cluster(shards=2)
+        cluster.start_gateway(FIRST, "--sentinel-peers", f"127.0.0.1:{SECOND}", *PATIENT)
+        client = self.client(FIRST)
+
+        def missed():
+            with contextlib.suppress(redis.ConnectionError):
+                return client.execute_command("SENTINEL", "PEER").split()[5:7]
+        wait_for("all primaries", lambda: missed() == [b"0", b"0"])
+        cluster.kill(*SERVERS)
+        wait_for("none", lambda: missed() == [b"2", b"2"])
 
     def test_bad_flags_are_refused(self):
         for flags, fix in ((["--no-client-cert"], "--tls"), (["--sentinel-name", "a b"], "spaces"),
@@ -316,6 +332,20 @@ class GatewayTest(TestCase):
         wait_for("the stop", lambda: http_status("/readyz") != 200)
         self.assertRegex(replies.read(), rb"^-UNCERTAIN the gateway stops[^\n]*\n$")
         self.assertEqual(gateway.wait(DEADLINE_SECONDS), 0)
+
+    def test_stop_closes_nothing_while_a_reply_is_missing(self):
+        cluster = self.serving_cluster()
+        gateway = cluster.start_gateway(FIRST, "--threads", 2, *PATIENT)
+        busy, idle, peer = lines = [self.connect(FIRST) for _ in range(3)]
+        for (connection, replies), command in zip(lines, (b"INCR n", b"INCR n", b"SENTINEL PEER")):
+            connection.sendall(command + b"\r\n")
+            replies.readline()
+        cluster.pause(*SERVERS)
+        busy[0].sendall(b"INCR n\r\n")
+        gateway.terminate()
+        readable, _, _ = select.select([idle[0], peer[0], busy[0]], [], [], DEADLINE_SECONDS)
+        self.assertIn(busy[0], readable)
+        self.assertEqual(idle[1].read() + peer[1].read(), b"")
 
     def test_pipeline_behind_a_stall_gets_its_errors_and_never_runs(self):
         cluster = self.serving_cluster()

@@ -1,0 +1,53 @@
+// What the clients of each IP have lately done at this gateway, for the choice
+// of their master (peers.h).
+//
+// All of it fades, so connections repeat theirs once a second. A program that
+// connects for each request thus counts in between.
+//
+// Thread-safety: all functions from any thread.
+#ifndef WHALE_GATEWAY_STATE_CLIENT_HOSTS_H_
+#define WHALE_GATEWAY_STATE_CLIENT_HOSTS_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <string>
+
+#include "absl/container/flat_hash_map.h"
+#include "gateway/state/peers.h"
+
+namespace whale::gateway {
+
+class ClientHosts {
+ public:
+  // Further ones get their master by the hash.
+  static constexpr size_t kMaxHosts = 65'536;
+
+  void Note(const std::string& ip, Presence presence, int64_t now_ns);
+  // The client has asked for its master. `unvisited_id`: as in Master.
+  void OnAsked(const std::string& ip, uint64_t unvisited_id, int64_t now_ns);
+  // Sets what the chooser knows of the client.
+  void Describe(const std::string& ip, int64_t now_ns, Chooser* chooser) const;
+  ClientDigests Digests(uint64_t own_id, int64_t now_ns) const;
+  void DropFaded(int64_t now_ns);
+
+ private:
+  struct Host {
+    Presence PresenceAt(int64_t now_ns) const;
+
+    std::array<int64_t, 4> until_ns = {};  // by presence
+    // Questions in a row, after which it has not come to this gateway.
+    uint64_t unvisited_id = 0;
+    int64_t questions = 0;
+    int64_t first_asked_ns = 0;
+    int64_t last_asked_ns = 0;
+  };
+
+  mutable std::mutex mutex_;  // guards the rest
+  absl::flat_hash_map<std::string, Host> hosts_;
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_STATE_CLIENT_HOSTS_H_
