@@ -13,7 +13,7 @@
 
 namespace whale::gateway {
 
-// Later times are refused.
+// Later times are shortened to this. Programs mean "for ever" by them.
 inline constexpr absl::Duration kLongestLifetime = absl::Hours(24 * 3650);
 
 struct TimeKind {

@@ -216,7 +216,12 @@ TEST_F(CommandsTest, Lifetimes) {
         {"expire k 10 zz", "-ERR Unsupported option zz"},
         {"expire k 10 gt lt",
          "-ERR GT and LT options at the same time are not compatible"}});
-  EXPECT_THAT(Say("set k v ex 315360001"), HasSubstr("within 10 years"));
+  for (const char* line :
+       {"set k v ex 2147483647", "expireat k 253402300799"}) {
+    Say("set k v");
+    Say(line);
+    EXPECT_EQ(Say("ttl k"), ":315360000\r\n") << line;
+  }
   const int64_t then = absl::ToUnixSeconds(absl::Now()) + 1000;
   EXPECT_EQ(Say(absl::StrCat("set k v exat ", then)), "+OK\r\n");
   EXPECT_EQ(Say("expiretime k"), absl::StrCat(":", then, "\r\n"));

@@ -152,16 +152,17 @@ class LoadRedisTest(ClusterTest):
             source.rpush(f"u/list{i}", "v")
         source.zadd("u/zset\x1b", {"v": 1})
         source.xadd("u/stream", {"field": "v"})
-        text = self.load(url, code=2, says="cannot take 19 of the keys.*--skip-unsupported")
+        text = self.load(url, code=2, says="cannot take 18 of the keys.*--skip-unsupported")
         self.assertRegex(text, r'skipped 12 keys of type list: ("u/list\d+", ){10}\.\.\.\n')
         self.assertIn('skipped 1 key of type zset: "u/zset\\x1b"\n', text)
-        self.assertEqual(self.stored(b"u/"), {b"u/fine": (b"v", None)})
+        stored = self.stored(b"u/")
+        self.assertAlmostEqual(stored.pop(b"u/lasting")[1], TEN_YEARS_MS, delta=3_600_000)
+        self.assertEqual(stored, {b"u/fine": (b"v", None)})
         reasons = json.loads(self.load(url, "--json", "--skip-unsupported"))["skipped_by_reason"]
         self.assertEqual(
             {reason: group["count"] for reason, group in reasons.items()},
             {"list": 12, **dict.fromkeys(
-                "zset stream key_empty key_too_long key_reserved value_too_large "
-                "ttl_too_long".split(), 1)})
+                "zset stream key_empty key_too_long key_reserved value_too_large".split(), 1)})
         self.assertEqual(reasons["value_too_large"]["first"], [{"key": "u/large"}])
         self.assertLess(source.info()["total_net_output_bytes"], MIB)
 

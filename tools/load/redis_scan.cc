@@ -362,14 +362,11 @@ class Scan {
       return UnexpectedReply("PTTL", ttl);
     }
     if (ttl.integer == kKeyIsGone) return absl::OkStatus();
-    if (ttl.integer > static_cast<int64_t>(wire::kMaxLifetimeMs)) {
-      skipped_->Add(kTtlIsTooLong, key.name);
-      return absl::OkStatus();
-    }
+    const int64_t ttl_ms = std::min<int64_t>(ttl.integer, wire::kMaxLifetimeMs);
     return options_.visit(key.name, bytes, key.type.has_value(),
                           ttl.integer == kKeyStays
                               ? absl::InfiniteFuture()
-                              : now + absl::Milliseconds(ttl.integer));
+                              : now + absl::Milliseconds(ttl_ms));
   }
 
   RedisConnection* const redis_;

@@ -20,7 +20,6 @@ std::string DescriptionOf(const std::string& reason) {
   if (reason == kKeyIsTooLong) return "with a name that is too long";
   if (reason == kKeyIsReserved) return "with Whale's reserved prefix";
   if (reason == kValueIsTooLarge) return "with a value of more than 4 MiB";
-  if (reason == kTtlIsTooLong) return "with a TTL of more than 10 years";
   if (reason == kFieldHasTtl) return "with a field that has its own TTL";
   return "of type " + reason;
 }

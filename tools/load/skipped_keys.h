@@ -20,7 +20,6 @@ inline constexpr std::string_view kKeyIsEmpty = "key_empty";
 inline constexpr std::string_view kKeyIsTooLong = "key_too_long";
 inline constexpr std::string_view kKeyIsReserved = "key_reserved";
 inline constexpr std::string_view kValueIsTooLarge = "value_too_large";
-inline constexpr std::string_view kTtlIsTooLong = "ttl_too_long";
 inline constexpr std::string_view kFieldHasTtl = "field_ttl";
 
 class SkippedKeys {
