@@ -186,7 +186,7 @@ const RecordHeader* FillKeyCount(const ReplicaState& state,
   }
   wire::KeyCount count{.keys = tally.keys, .expiring_keys = tally.expiring};
   if (is_first) {
-    count.live_bytes = state.live.total().live;
+    count.live_bytes = state.live.total().live - state.live.total().tombstones;
     count.capacity_bytes =
         std::max(state.cleaner.capacity(), state.cleaner.share_capacity()) /
         1000 * kMostForPuts;

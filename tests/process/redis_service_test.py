@@ -278,6 +278,14 @@ class GatewayTest(TestCase):
             return gone""", 0), 9000)
         self.assertEqual(client.keys(), [b"other"])
 
+    def test_deleted_keys_are_no_used_memory(self):
+        self.serving_cluster().start_gateway(FIRST, *PATIENT)
+        client = self.client(FIRST)
+        client.mset(dict.fromkeys(range(100), 1))
+        used = client.info()["used_memory"]
+        client.delete(*range(100))
+        wait_for("the memory", lambda: client.info()["used_memory"] < used / 10)
+
     def test_eviction_is_reported(self):
         cluster = self.serving_cluster()
         cluster.start_gateway(FIRST, *PATIENT)
