@@ -41,15 +41,20 @@ std::vector<Collection::Element> InReplyOrder(const Collection& collection) {
 struct ElementScan {
   std::string_view pattern = "*";
   uint64_t count = 0;  // 0: no COUNT
+  bool has_values = false;
 };
 
 // Returns nullopt, with the error as the reply, if an option is wrong.
 std::optional<ElementScan> ElementScanOf(Call& call) {
-  ElementScan scan;
+  const bool is_hash = call.command().name == "hscan";
+  ElementScan scan{.has_values = is_hash};
   std::string_view error;
   for (size_t i = 3; i < call.size() && error.empty(); i += 2) {
     const bool has_next = i + 1 < call.size();
-    if (has_next && call.Is(i, "match")) {
+    if (is_hash && call.Is(i, "novalues")) {
+      scan.has_values = false;
+      --i;  // it has no argument
+    } else if (has_next && call.Is(i, "match")) {
       scan.pattern = call[i + 1];
     } else if (has_next && call.Is(i, "count") && !ParseInteger(call[i + 1])) {
       error = kNotAnInteger;
@@ -84,7 +89,7 @@ uint64_t FindPageForScript(Call& call, const Collection& collection,
                    std::string(scan.pattern)},
        .cursor = static_cast<uint64_t>(ParseInteger(call[2]).value_or(0)),
        .count = scan.count,
-       .values_per_name = collection.type() == CollectionType::kHash ? 2u : 1u},
+       .values_per_name = scan.has_values ? 2u : 1u},
       [&] {
         std::vector<std::string> names;
         for (const auto& element : ElementsMatching(collection, scan.pattern)) {
@@ -179,14 +184,13 @@ void ReplyScanned(Call& call, const Collection& collection) {
   } else {
     found = ElementsMatching(collection, scan->pattern);
   }
-  const bool is_hash = collection.type() == CollectionType::kHash;
   Reply& reply = call.reply();
   reply.Array(2);
   reply.Bulk(std::to_string(cursor));
-  reply.Array(found.size() * (is_hash ? 2 : 1));
+  reply.Array(found.size() * (scan->has_values ? 2 : 1));
   for (const Collection::Element& element : found) {
     reply.Bulk(element.name);
-    if (is_hash) reply.Bulk(element.value);
+    if (scan->has_values) reply.Bulk(element.value);
   }
 }
 

@@ -31,6 +31,11 @@ void RunDelEx(Call& call) {
   call.Write(remove, &ReplyWhetherDone);
 }
 
+void RunDelIfEq(Call& call) {
+  call.Write({.type = MutationType::kDelete, .options = {.if_value = call[2]}},
+             &ReplyWhetherDone);
+}
+
 // MEMORY USAGE KEY [SAMPLES N]. The key is argument 2.
 void RunMemory(Call& call) {
   if (!call.Is(1, "usage") || call.size() < 3) {
@@ -78,6 +83,8 @@ constexpr Command kKeys[] = {
      "Returns the type of a key, or \"none\"", &RunType},
     {"delex", -2, kUpdating, kOneKey, "string",
      "Deletes a key, with IFEQ only if it has a value", &RunDelEx},
+    {"delifeq", 3, kUpdating, kOneKey, "string",
+     "Deletes a key if it has a value", &RunDelIfEq},
     {"memory", -2, kReads, kKeyAfterSubcommand, "server",
      "MEMORY USAGE returns the bytes that a key takes at each replica",
      &RunMemory},

@@ -197,6 +197,9 @@ void OpenSandbox(lua_State* state) {
     MakeReadOnly(state, mask);
     lua_setfield(state, globals, library.name);
   }
+  // Valkey's name for it.
+  lua_getfield(state, globals, "redis");
+  lua_setfield(state, globals, "server");
   // The metatable of all strings leads to the real string library.
   lua_pushliteral(state, "");
   lua_getmetatable(state, -1);

@@ -342,6 +342,16 @@ TEST_F(UpdatesTest, WaitingUpdatesOfOneKindShareARequest) {
             ":9223372036854775806\r\n");
 }
 
+TEST_F(UpdatesTest, FormsOfValkeyWork) {
+  Say("hset h f 1 g 2");
+  EXPECT_EQ(Say("hscan h 0 novalues match g"),
+            "*2\r\n$1\r\n0\r\n" + Encode({"g"}));
+  Say("set lock me");
+  EXPECT_EQ(Say("delifeq lock other"), ":0\r\n");
+  EXPECT_EQ(Do({"eval", "return server.call('delifeq', 'lock', 'me')", "0"}),
+            ":1\r\n");
+}
+
 TEST_F(UpdatesTest, LostRaceIsRunAgain) {
   Say("set n 10");
   int others = 3;

@@ -28,7 +28,7 @@ constexpr const char* kCommandForms[] = {
     "psetex K M V",
     "getdel K",
     "getdel K",
-    "delex K |ifeq,V",
+    "delex,K|delex,K,ifeq,V|delifeq,K,V",
     "getrange|substr K 0|1 -1",
     "setrange K 0|1|3 V",
     "getbit K 6|20",

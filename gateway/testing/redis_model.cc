@@ -70,7 +70,7 @@ class ModelCommand {
     if (Is({"evalsha"}) && words_[1] == "extend") return expires_ms() != 0;
     return name_.starts_with("eval") || name_.starts_with("get") ||
            name_.starts_with("incr") || name_.starts_with("decr") ||
-           Is({"strlen", "append", "substr", "setrange", "setbit"});
+           Is({"strlen", "append", "substr", "setrange", "setbit", "delifeq"});
   }
   int64_t Number(size_t i) const { return std::stoll(words_[i]); }
   bool exists() const { return keys_.contains(key_); }
@@ -132,8 +132,8 @@ class ModelCommand {
       Expire(name_ == "setex" ? "ex" : "px", 2);
       return "+OK";
     }
-    if (name_ == "delex") {
-      if (words_.size() > 2 && old != "$" + words_[3]) return ":0";
+    if (Is({"delex", "delifeq"})) {
+      if (words_.size() > 2 && old != "$" + words_.back()) return ":0";
       return IntegerReply(keys_.erase(key_) > 0);
     }
     if (!Is({"getset", "getdel"})) return std::nullopt;
