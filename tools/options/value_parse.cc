@@ -55,14 +55,22 @@ absl::StatusOr<uint64_t> ParseBytes(std::string_view text) {
 
 absl::StatusOr<absl::Duration> ParseDuration(std::string_view text) {
   absl::Duration duration;
-  if (!absl::ParseDuration(Absl(text), &duration) ||
+  // Abseil's largest unit is the hour.
+  const size_t end = text.find_first_not_of("0123456789");
+  uint32_t days = 0;
+  std::string_view rest = text;
+  if (end != std::string_view::npos && text[end] == 'd' &&
+      absl::SimpleAtoi(Absl(text.substr(0, end)), &days)) {
+    rest = end + 1 == text.size() ? "0" : text.substr(end + 1);
+  }
+  if (!absl::ParseDuration(Absl(rest), &duration) ||
       duration < absl::ZeroDuration() || duration == absl::InfiniteDuration()) {
     return absl::InvalidArgumentError(
         absl::StrCat("\"", Absl(text),
                      "\" is not a duration; write for example 250ms, 2s or "
                      "1m30s"));
   }
-  return duration;
+  return days * absl::Hours(24) + duration;
 }
 
 absl::StatusOr<uint64_t> ParseCount(std::string_view text, uint64_t min,

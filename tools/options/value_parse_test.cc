@@ -40,8 +40,11 @@ TEST(ExactBytes, IsReadBackAsTheSame) {
 TEST(ParseDuration, UnderstandsUnitsAndRefusesOthers) {
   EXPECT_EQ(*ParseDuration("250ms"), absl::Milliseconds(250));
   EXPECT_EQ(*ParseDuration("1m30s"), absl::Seconds(90));
+  EXPECT_EQ(*ParseDuration("30d"), absl::Hours(720));
+  EXPECT_EQ(*ParseDuration("1d12h"), absl::Hours(36));
   EXPECT_EQ(*ParseDuration("0"), absl::ZeroDuration());
-  for (const char* text : {"", "5", "-1s", "inf", "2 weeks"}) {
+  for (const char* text : {"", "5", "-1s", "inf", "2 weeks", "d", "-1d",
+                           "1d-1h", "1d1d", "1day"}) {
     EXPECT_FALSE(ParseDuration(text).ok()) << text;
   }
 }
