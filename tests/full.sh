@@ -206,6 +206,7 @@ run_redis() {
   tests/redis_compare.py build/release/tools/whale
   tests/process/redis_groups_test.py build/release/tools/whale 50
   tests/redis_clients/run.sh build/release/tools/whale
+  tests/redis_clients/restarts.sh build/release/tools/whale
   tests/redis_clients/sentinel.sh build/release/tools/whale
 }
 run_tables() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs small programs with other people's Redis clients against `whale dev`:
+# Runs small programs with other people's Redis clients on the cluster of layout.sh:
 # node-redis, ioredis, hiredis, PHP's sessions, django-redis, express-rate-limit,
 # express-session, rate-limiter-flexible, redlock, Python's limits and
 # docker-registry. All are unmodified. redis-py and redis-cli are in
@@ -12,16 +12,15 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 readonly here
 readonly CLIENTS=(node_redis ioredis hiredis php_sessions django_cache express node_limits
-                  python_limits docker_registry)
+                  node_locks python_limits python_locks docker_registry)
 [[ $# -gt 0 ]] || { echo "usage: $0 WHALE [CLIENT...]; clients: ${CLIENTS[*]}" >&2 && exit 2; }
 whale=$(realpath "$1")
 readonly whale
 shift
 [[ $# -gt 0 ]] || set -- "${CLIENTS[@]}"
 
-# shellcheck source=tests/support/cluster.sh
-source "$here/../support/cluster.sh"
-readonly redis=$((port + 50))
+# shellcheck source=tests/redis_clients/layout.sh
+source "$here/layout.sh"
 
 # The newest of the versions that these programs are written for.
 install_node_clients() {
@@ -39,8 +38,10 @@ run_node_redis() { node_program node_redis; }
 run_ioredis() { node_program ioredis; }
 run_express() { node_program express; }
 run_node_limits() { node_program node_limits; }
+run_node_locks() { node_program node_locks; }
+run_python_locks() { /usr/bin/python3 "$here/python_locks.py"; }
 run_python_limits() { /usr/bin/python3 "$here/python_limits.py" "127.0.0.1:$redis"; }
-run_docker_registry() { /usr/bin/python3 "$here/docker_registry.py" "$redis" $((redis + 1)); }
+run_docker_registry() { /usr/bin/python3 "$here/docker_registry.py" "$redis" $((port + 50)); }
 run_hiredis() {
   cc -Wall -o "$work/hiredis" "$here/hiredis.c" -lhiredis
   "$work/hiredis" 127.0.0.1 "$redis"
@@ -50,7 +51,7 @@ run_php_sessions() {
 }
 run_django_cache() { /usr/bin/python3 "$here/django_cache.py" "127.0.0.1:$redis"; }
 
-start_dev --redis-port "$redis" --dir "$work/data" --pool-bytes 256MiB
+start_layout
 
 failed=0
 for client in "$@"; do

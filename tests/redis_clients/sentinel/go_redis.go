@@ -1,7 +1,8 @@
-// go-redis in Sentinel mode; see ../sentinel.sh.
+// go-redis in Sentinel mode; see ../counters.sh.
 package main
 
 import (
+	"fmt"
 	"log"
 	"os"
 	"strings"
@@ -15,10 +16,19 @@ func main() {
 		MasterName:    "mymaster",
 		SentinelAddrs: strings.Split(os.Getenv("SENTINELS"), ","),
 	})
+	for i := 0; i < 3; i++ {
+		go count(client)
+	}
+	count(client)
+}
+
+func count(client *redis.Client) {
 	for {
-		if err := client.Incr(os.Getenv("KEY")).Err(); err != nil {
+		if number, err := client.Incr(os.Getenv("KEY")).Result(); err != nil {
 			log.Print(err)
+		} else {
+			fmt.Println(number)
 		}
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(5 * time.Millisecond)
 	}
 }

@@ -1,4 +1,4 @@
-// ioredis or node-redis in Sentinel mode; see ../sentinel.sh.
+// ioredis or node-redis in Sentinel mode; see ../counters.sh.
 //
 //   node.js ioredis|node_redis|node_redis_resp3
 const fs = require("node:fs");
@@ -32,7 +32,7 @@ async function connect(library) {
 
 connect(process.argv[2]).then(async (client) => {
   while (true) {
-    await client.incr(KEY).catch(console.error);
-    await sleep(50);
+    await client.incr(KEY).then(console.log, console.error);
+    await sleep(5);
   }
 });

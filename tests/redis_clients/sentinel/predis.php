@@ -1,5 +1,5 @@
 <?php
-// Predis in Sentinel mode; see ../sentinel.sh. Each round has its own client, as each
+// Predis in Sentinel mode; see ../counters.sh. Each round has its own client, as each
 // request to a PHP program does.
 error_reporting(E_ALL & ~E_DEPRECATED);
 require 'Predis/Autoloader.php';
@@ -9,9 +9,9 @@ $sentinels = array_map(fn($address) => "tcp://$address", explode(',', getenv('SE
 while (true) {
     try {
         $client = new Predis\Client($sentinels, ['replication' => 'sentinel', 'service' => 'mymaster']);
-        $client->incr(getenv('KEY'));
+        echo $client->incr(getenv('KEY')) . "\n";
     } catch (Predis\CommunicationException $error) {
         error_log($error->getMessage());
     }
-    usleep(50000);
+    usleep(5000);
 }

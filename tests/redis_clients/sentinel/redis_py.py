@@ -1,4 +1,4 @@
-"""redis-py in Sentinel mode; see ../sentinel.sh."""
+"""redis-py in Sentinel mode; see ../counters.sh."""
 import os
 import time
 
@@ -12,7 +12,7 @@ sentinel = Sentinel([(host, int(port)) for host, port in addresses], sentinel_kw
 master = sentinel.master_for("mymaster", password=os.environ.get("TOKEN"), **tls)
 while True:
     try:
-        master.incr(os.environ["KEY"])
+        print(master.incr(os.environ["KEY"]), flush=True)
     except redis.ConnectionError as error:
         print(error, flush=True)
-    time.sleep(0.05)
+    time.sleep(0.005)

@@ -1,4 +1,4 @@
-# redis-rb in Sentinel mode; see ../sentinel.sh.
+# redis-rb in Sentinel mode; see ../counters.sh.
 require "redis"
 
 sentinels = ENV["SENTINELS"].split(",").map do |address|
@@ -6,11 +6,12 @@ sentinels = ENV["SENTINELS"].split(",").map do |address|
   { host: host, port: port.to_i }
 end
 client = Redis.new(url: "redis://mymaster", sentinels: sentinels)
+$stdout.sync = true
 loop do
   begin
-    client.incr(ENV["KEY"])
+    puts client.incr(ENV["KEY"])
   rescue Redis::BaseConnectionError => error
     warn error
   end
-  sleep 0.05
+  sleep 0.005
 end
