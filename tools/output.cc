@@ -1,6 +1,8 @@
 #include "tools/output.h"
 
 #include <fcntl.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -21,6 +23,7 @@ constexpr size_t kMaxNoteBytes = 4 * kKiB;
 struct Output {
   std::string buffer;
   const bool is_terminal = isatty(STDOUT_FILENO) == 1;
+  uint64_t flushed_bytes = 0;
   int error = 0;  // errno of the first write that failed
 
   void Append(std::string_view bytes) {
@@ -29,6 +32,7 @@ struct Output {
   }
   void Flush() {
     if (error == 0) error = WriteAll(STDOUT_FILENO, buffer);
+    flushed_bytes += buffer.size();
     buffer.clear();
   }
 };
@@ -74,6 +78,16 @@ absl::Status FlushOutput() {
 }
 
 bool OutputArrives() { return StandardOutput().error == 0; }
+
+uint64_t FlushedOutputBytes() { return StandardOutput().flushed_bytes; }
+
+uint64_t UnreadOutputBytes() {
+  struct stat file = {};
+  int bytes = 0;
+  const bool is_pipe =
+      fstat(STDOUT_FILENO, &file) == 0 && S_ISFIFO(file.st_mode);
+  return is_pipe && ioctl(STDOUT_FILENO, FIONREAD, &bytes) == 0 ? bytes : 0;
+}
 
 bool OutputIsTerminal() { return isatty(STDOUT_FILENO) == 1; }
 

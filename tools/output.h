@@ -9,6 +9,7 @@
 #ifndef WHALE_TOOLS_OUTPUT_H_
 #define WHALE_TOOLS_OUTPUT_H_
 
+#include <cstdint>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -35,6 +36,10 @@ absl::Status FlushOutput();
 
 // Returns false once output could not be written: more of it is of no use.
 bool OutputArrives();
+
+// Of all that was flushed, and of the part that is still in a pipe.
+uint64_t FlushedOutputBytes();
+uint64_t UnreadOutputBytes();
 
 bool OutputIsTerminal();
 // Returns true if somebody can see notes at once.

@@ -5,6 +5,7 @@
 """
 import collections
 import json
+import select
 import shlex
 import signal
 import sys
@@ -113,6 +114,11 @@ class PositionTest(TestCase):
         self.stop(watch)
 
         self.client.commit([whale.Put("user/2", "b"), whale.Put("user/3", "c")])
+        # This reader leaves the changes in its pipe.
+        watch = self.watch()
+        self.assertTrue(select.select([watch.stdout], [], [], DEADLINE_SECONDS)[0])
+        watch.terminate()
+        self.assertEqual(watch.wait(DEADLINE_SECONDS), 0)
         for keys in (["user/2", "user/3"], ["user/3"]):
             watch = self.watch("--json")
             lines = [json.loads(watch.stdout.readline()) for _ in keys]

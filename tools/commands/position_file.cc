@@ -1,6 +1,8 @@
 #include "tools/commands/position_file.h"
 
+#include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <system_error>
 
 #include "absl/strings/ascii.h"
@@ -9,6 +11,7 @@
 #include "common/input_file.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
+#include "tools/output.h"
 
 namespace whale::tools {
 
@@ -27,7 +30,14 @@ absl::StatusOr<PositionFile> PositionFile::Open(const std::string& path) {
 absl::Status PositionFile::Store(const Watch& watch) {
   stored_ = absl::Now();
   if (path_.empty()) return absl::OkStatus();
-  std::string position = watch.position();
+  const uint64_t flushed = FlushedOutputBytes();
+  unread_[flushed] = watch.position();
+  // The pipe may also have notes, or the output of other programs.
+  const auto end =
+      unread_.upper_bound(flushed - std::min(flushed, UnreadOutputBytes()));
+  if (end == unread_.begin()) return absl::OkStatus();
+  std::string position = std::move(std::prev(end)->second);
+  unread_.erase(unread_.begin(), end);
   if (position == position_) return absl::OkStatus();
   WHALE_RETURN_IF_ERROR(ReplaceFile(path_, position + "\n"));
   position_ = std::move(position);

@@ -4,6 +4,8 @@
 #ifndef WHALE_TOOLS_COMMANDS_POSITION_FILE_H_
 #define WHALE_TOOLS_COMMANDS_POSITION_FILE_H_
 
+#include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -21,7 +23,8 @@ class PositionFile {
 
   // Empty if the file has none.
   const std::string& position() const { return position_; }
-  // Replaces the file durably, if the watch has moved.
+  // Replaces the file durably, if the watch has moved. The position never
+  // passes output that is still in a pipe, whose reader may end without it.
   absl::Status Store(const Watch& watch);
   // The writes of other keys move a quiet watch all the time. This says when
   // that is worth a sync.
@@ -34,6 +37,8 @@ class PositionFile {
 
   std::string path_;
   std::string position_;
+  // Positions that wait for the reader, by the bytes of output before them.
+  std::map<uint64_t, std::string> unread_;
   absl::Time stored_ = absl::InfinitePast();
 };
 

@@ -169,6 +169,10 @@ absl::Status FollowChanges(const WatchFlags& flags, PositionFile* file,
       WHALE_RETURN_IF_ERROR(StorePosition(watch, file));
     }
   }
+  // Else the next run would repeat what a live reader is about to take.
+  for (int i = 0; i < 30 && UnreadOutputBytes() > 0; ++i) {
+    absl::SleepFor(absl::Milliseconds(10));
+  }
   return StorePosition(watch, file);
 }
 
