@@ -154,6 +154,8 @@ void RunExec(Call& call) {
     return call.FinishWithError(error);
   }
   transaction.EndQueuing();
+  // A command that the session took now would run before a later replay.
+  if (call.runs_alone()) call.session().replies().TakeAllPlaces(call);
   if (!SharesScripts(call) || !call.runs_alone()) return StartExec(call);
   // A draft cannot wait for a script.
   std::vector<std::string_view> shas;

@@ -75,6 +75,11 @@ TEST_F(ReplayTest, GetAndDelAlsoDeleteWhatOneRequestCannotReturn) {
   EXPECT_EQ(Exec({"get k", "del k"}), "*2\r\n$-1\r\n:0\r\n");
 }
 
+TEST_F(ReplayTest, NextCommandFollowsAReplayThatBeginsLate) {
+  Send("multi\nincr a\neval \"return redis.call('dbsize')\" 0\nexec\nget a\n");
+  EXPECT_THAT(Receive(), EndsWith("*2\r\n:1\r\n:1\r\n$1\r\n1\r\n"));
+}
+
 TEST_F(ReplayTest, NoWriteOfAnUncertainStepCountsAsSkipped) {
   Say("hset k n 1");
   store_.next_write_answer = absl::DeadlineExceededError("x");

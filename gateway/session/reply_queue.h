@@ -9,6 +9,7 @@
 #define WHALE_GATEWAY_SESSION_REPLY_QUEUE_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <string>
@@ -41,6 +42,11 @@ class ReplyQueue {
   // the running calls, only a third as many pairs as writes would share a sync.
   void CountAsExpire(Call& call) {
     if (max_running_ < 2 * kMaxRunning) AddPlaces(call, 1);
+  }
+  // No further command is taken until this call is finished.
+  // REQUIRES: it runs alone.
+  void TakeAllPlaces(Call& call) {
+    AddPlaces(call, 1 - static_cast<int>(kMaxRunning));
   }
   // The running call holds so much more, as if in its arguments.
   void CountArguments(Call& call, size_t bytes) {
