@@ -100,10 +100,10 @@ class Whale(Store):
         return [sample for server in self.members for sample in self.cluster.children.wait_for(
             metric, lambda: self.cluster.samples(server, metric))]
 
-    def gateway(self) -> Store:
-        port = self.cluster.port + 1
+    def gateway(self, *flags: str, number: int = 1) -> Store:
+        port = self.cluster.port + number
         tls = ["--tls", *tls_flags(self.access)] if self.access else []
-        gateway = self.cluster.start_gateway(port, "--timeout", "50s", *tls)
+        gateway = self.cluster.start_gateway(port, "--timeout", "50s", *tls, *flags)
         return Store(self.conditions, [*self.servers, gateway],
                      {**self.endpoint, "role": "resp", "port": port})
 
