@@ -7,7 +7,7 @@ whale_library(whale_fabric
     shm/close_aside.cc shm/connect.cc shm/doorbell.cc shm/flush.cc shm/guard.cc shm/handshake.cc shm/listener.cc shm/mapping.cc shm/messages.cc shm/poll.cc
     shm/process.cc shm/regions.cc shm/remote_region.cc shm/ring.cc shm/shm_fabric.cc shm/socket.cc shm/wait.cc shm/work.cc
     tcp/acknowledgements.cc tcp/answers.cc tcp/callers.cc tcp/connect.cc tcp/connections.cc tcp/create.cc tcp/departing.cc tcp/greeting.cc tcp/output.cc tcp/poll.cc tcp/regions.cc
-    tcp/serve.cc tcp/sockets.cc tcp/stream.cc tcp/tls.cc tcp/tls_transport.cc tcp/transmit.cc tcp/work.cc
+    tcp/serve.cc tcp/sockets.cc tcp/stream.cc tcp/tls.cc tcp/tls_credentials.cc tcp/tls_transport.cc tcp/transmit.cc tcp/work.cc
   DEPS whale_common GnuTLS::GnuTLS absl::status absl::statusor absl::strings Threads::Threads)
 
 # The provider for adapters, and opening any provider by its name. Without

@@ -127,5 +127,31 @@ TEST(Channel, RunningServerAndClientUseRenewedCertificates) {
   EXPECT_EQ(old_client.GetStatus(absl::Seconds(20)).status(), absl::OkStatus());
 }
 
+TEST(Channel, IsSharedByAFewWhoStartTogetherWithEqualCertificates) {
+  const TestTlsFiles files;
+  files.Renew();
+  const Coordinator coordinator("127.0.0.1:0", files.paths());
+  absl::Time now = absl::Now();
+  std::multiset<std::shared_ptr<Channel>> opened;
+  // Returns how many have the channel now.
+  const auto open = [&](const ClientSecurity& security) {
+    return opened.count(
+        *opened.insert(*ChannelMaker::Create(security)->OpenShared(
+            coordinator.address(), now)));
+  };
+  ClientSecurity security{.tls = files.paths()};
+  for (size_t i = 0; i < 27; ++i) {
+    security.token = absl::StrCat("token-of-client-number-", i);
+    EXPECT_EQ(open(security), i % 25 + 1);
+  }
+  EXPECT_TRUE(CallOnce(**opened.begin()));
+  EXPECT_EQ(open({}), 1u);
+  files.Renew();
+  EXPECT_EQ(open(security), 1u);
+  EXPECT_EQ(open(security), 2u);
+  now += absl::Seconds(6);
+  EXPECT_EQ(open(security), 1u);
+}
+
 }  // namespace
 }  // namespace whale::control::channel_test

@@ -241,7 +241,7 @@ class ClusterClient::Impl {
   }
 
   absl::Status Open(const std::string& address) {
-    auto channel = maker_->OpenLasting(address);
+    auto channel = maker_->OpenShared(address);
     if (!channel.ok()) return channel.status();
     addresses_.push_back(address);
     channels_.push_back(*std::move(channel));

@@ -1,9 +1,13 @@
 #include "control/rpc/credentials.h"
 
 #include <openssl/crypto.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <map>
+#include <mutex>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +18,7 @@
 #include "control/rpc/channel.h"
 #include "control/rpc/local_user.h"
 #include "control/rpc/server_credentials.h"
+#include "control/rpc/server_limits.h"
 #include "control/rpc/token_source.h"
 
 namespace whale::control {
@@ -60,6 +65,27 @@ std::string KeptTarget(const HostPort& name) {
   }
   return target;
 }
+
+// Each user may have a few calls that wait for a new map.
+constexpr int kMaxChannelUsers = kMostCallsOfAConnection / 4;
+// After that, the peer may be gone unnoticed, or may not trust the certificate
+// any more. A new client must find that out with a connection of its own.
+constexpr absl::Duration kTimeToJoinChannel = absl::Seconds(5);
+
+struct YoungChannels {
+  // Without tokens, a coordinator admits the user who owns the socket. A forked
+  // process must not use its parent's.
+  using Name = std::tuple<std::string, uid_t, pid_t, const Certificates*>;
+  struct Entry {
+    std::weak_ptr<Channel> channel;
+    // Renewed ones may get the address of those in the name.
+    std::weak_ptr<const Certificates> certificates;
+    absl::Time opened;
+  };
+
+  std::mutex mutex;
+  std::map<Name, Entry> by_name;
+};
 
 }  // namespace
 
@@ -117,6 +143,27 @@ absl::StatusOr<std::shared_ptr<Channel>> ChannelMaker::OpenLasting(
         maker.has_slow_peer_,
         kept.empty() ? grpc::ChannelArguments() : ArgumentsForName(name));
   });
+}
+
+absl::StatusOr<std::shared_ptr<Channel>> ChannelMaker::OpenShared(
+    const std::string& address, absl::Time now) const {
+  static auto* const young = new YoungChannels;
+  const std::shared_ptr<const Certificates> current = certificates();
+  if (current == nullptr) return OpenLasting(address);
+  WHALE_RETURN_IF_ERROR(CheckSecurity(security_, address));
+  const std::lock_guard lock(young->mutex);
+  std::erase_if(young->by_name, [now](const auto& named) {
+    return named.second.certificates.expired() ||
+           absl::AbsDuration(now - named.second.opened) > kTimeToJoinChannel;
+  });
+  YoungChannels::Entry& entry =
+      young->by_name[{address, geteuid(), getpid(), current.get()}];
+  std::shared_ptr<Channel> channel = entry.channel.lock();
+  if (channel == nullptr || channel.use_count() > kMaxChannelUsers) {
+    WHALE_ASSIGN_OR_RETURN(channel, OpenLasting(address));
+    entry = {channel, current, now};
+  }
+  return channel;
 }
 
 void ChannelMaker::Authorize(grpc::ClientContext* context) const {

@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/clock.h"
 #include "control/rpc/local_user.h"
 #include "control/rpc/security.h"
 #include "control/rpc/tls_source.h"
@@ -49,6 +50,11 @@ class ChannelMaker {
   // For repeated blocking calls. Errors: as Open.
   absl::StatusOr<std::shared_ptr<Channel>> OpenLasting(
       const std::string& address) const;
+  // The same. With TLS, callers of this process that start at about the same
+  // time with the same certificates share a channel, and so one handshake.
+  // Tokens belong to calls, so they may differ.
+  absl::StatusOr<std::shared_ptr<Channel>> OpenShared(
+      const std::string& address, absl::Time now = absl::Now()) const;
   void Authorize(grpc::ClientContext* context) const;
   // Those that Open would use now; null without TLS.
   std::shared_ptr<const Certificates> certificates() const;

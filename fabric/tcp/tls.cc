@@ -13,6 +13,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "fabric/tcp/tls_credentials.h"
 #include "fabric/tcp/tls_transport.h"
 
 namespace whale::fabric::tcp {
@@ -31,11 +32,6 @@ constexpr char kPriorities[] =
     ":-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305"
     ":-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-SECP384R1";
 
-gnutls_datum_t DatumOf(const std::string& text) {
-  return {reinterpret_cast<unsigned char*>(const_cast<char*>(text.data())),
-          static_cast<unsigned>(text.size())};
-}
-
 // Turns a sentence of GnuTLS into a part of a longer message.
 std::string Clause(absl::string_view sentence) {
   return std::string(
@@ -43,7 +39,6 @@ std::string Clause(absl::string_view sentence) {
 }
 
 using Session = std::unique_ptr<gnutls_session_int, decltype(&gnutls_deinit)>;
-using Credentials = std::shared_ptr<gnutls_certificate_credentials_st>;
 
 // Returns what is wrong with the peer's certificate.
 std::string CertificateFault(gnutls_session_t session) {
@@ -273,7 +268,7 @@ absl::StatusOr<std::unique_ptr<TlsContext>> TlsContext::Create(
   std::unique_ptr<TlsContext> context(new TlsContext());
   context->renewed_ = certificates.renewed;
   int error = gnutls_priority_init(&context->priorities_, kPriorities, nullptr);
-  if (error >= 0) error = context->Load(certificates);
+  if (error >= 0) error = LoadCredentials(certificates, &context->credentials_);
   if (error < 0) {
     return absl::InvalidArgumentError("tcp: cannot use the TLS certificates: " +
                                       Clause(gnutls_strerror(error)));
@@ -281,29 +276,12 @@ absl::StatusOr<std::unique_ptr<TlsContext>> TlsContext::Create(
   return context;
 }
 
-int TlsContext::Load(const TcpTls& certificates) {
-  gnutls_certificate_credentials_t made = nullptr;
-  int result = gnutls_certificate_allocate_credentials(&made);
-  if (result < 0) return result;
-  Credentials credentials(made, &gnutls_certificate_free_credentials);
-  const gnutls_datum_t authorities = DatumOf(certificates.ca);
-  result = gnutls_certificate_set_x509_trust_mem(made, &authorities,
-                                                 GNUTLS_X509_FMT_PEM);
-  if (result <= 0) return result < 0 ? result : GNUTLS_E_NO_CERTIFICATE_FOUND;
-  const gnutls_datum_t chain = DatumOf(certificates.certificate);
-  const gnutls_datum_t key = DatumOf(certificates.key);
-  result = gnutls_certificate_set_x509_key_mem(made, &chain, &key,
-                                               GNUTLS_X509_FMT_PEM);
-  if (result >= 0) credentials_ = std::move(credentials);
-  return result;
-}
-
 void TlsContext::LoadRenewed() {
   if (!renewed_) return;
   std::shared_ptr<const TcpTls> texts = renewed_();
   if (texts == last_renewed_) return;
   last_renewed_ = std::move(texts);
-  Load(*last_renewed_);
+  LoadCredentials(*last_renewed_, &credentials_);
 }
 
 TlsContext::~TlsContext() {

@@ -47,9 +47,6 @@ class TlsContext {
 
  private:
   TlsContext() = default;
-  // Returns an error of GnuTLS, which is negative, and changes nothing if it
-  // fails.
-  int Load(const TcpTls& certificates);
   void LoadRenewed();
   // `host`: as for Connect. Nothing: this end is the server.
   std::unique_ptr<Stream> Wrap(std::unique_ptr<Stream> socket,

@@ -10,6 +10,7 @@
 
 #include "fabric/tcp/test_certificates.h"
 #include "fabric/tcp/tls.h"
+#include "fabric/tcp/tls_credentials.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -104,6 +105,29 @@ class TlsStreamTest : public testing::Test {
   SSL_CTX* const client_context_ = SSL_CTX_new(TLS_method());
   SSL* const client_ = SSL_new(client_context_);
 };
+
+TEST(TlsCredentials, AreSharedOnlyIfAllTextsAreEqual) {
+  const auto load = [](const TcpTls& pem) {
+    Credentials credentials;
+    LoadCredentials(pem, &credentials);
+    return credentials;
+  };
+  const TcpTls own = MakeTestTls();
+  const TcpTls other = MakeTestTls();
+  Credentials first = load(own);
+  ASSERT_NE(first, nullptr);
+  for (const auto text : {&TcpTls::ca, &TcpTls::certificate, &TcpTls::key}) {
+    TcpTls mixed = own;
+    mixed.*text = other.*text;
+    const Credentials loaded = load(mixed);
+    EXPECT_NE(loaded, first);
+    EXPECT_EQ(loaded != nullptr, text == &TcpTls::ca);
+    EXPECT_EQ(load(own), first);
+  }
+  const Credentials::weak_type kept = first;
+  first.reset();
+  EXPECT_TRUE(kept.expired());
+}
 
 TEST_F(TlsStreamTest, ClientWithoutACertificateIsRefused) {
   Handshake();

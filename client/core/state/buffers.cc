@@ -1,5 +1,7 @@
 #include "client/core/state/buffers.h"
 
+#include <cstdlib>
+#include <mutex>
 #include <optional>
 #include <utility>
 
@@ -12,6 +14,15 @@ namespace whale::client {
 namespace {
 
 constexpr uint64_t kGranuleBytes = 4 * kKiB;
+
+// Each result is a new string. glibc would return the pages of a large one to
+// the kernel, and fault them in again for the next. But it keeps free memory of
+// twice the largest block that was ever freed, unless the program has set its
+// thresholds. This block is never touched.
+void KeepPagesOfLargeResults() {
+  void* volatile block = std::malloc(2 * kMaxValueBytes);
+  std::free(block);
+}
 
 }  // namespace
 
@@ -31,6 +42,8 @@ ClientBuffer::~ClientBuffer() {
 }
 
 bool ClientBuffer::AddArena() {
+  static std::once_flag once;
+  std::call_once(once, KeepPagesOfLargeResults);
   absl::StatusOr<fabric::SharedMemory> memory =
       fabric::SharedMemory::Create(capacity_bytes_, "whale-client-buffer");
   if (!memory.ok()) {
