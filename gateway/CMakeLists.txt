@@ -14,6 +14,7 @@ whale_library(whale_gateway_commands
           commands/several_keys.cc commands/several_sets.cc commands/sort.cc commands/strings.cc
           commands/table.cc commands/transactions.cc
           draft/draft.cc draft/draft_keys.cc draft/key_lists.cc draft/step.cc
+          exec/edits.cc exec/element_reads.cc
           exec/attempt.cc exec/attempt_limits.cc exec/deadlines.cc exec/dispatch.cc exec/executor.cc
           exec/key_by_key.cc exec/key_queues.cc exec/overload.cc exec/renewal.cc
           lua/context.cc lua/conversions.cc lua/interpreter.cc lua/json.cc lua/libraries.cc
@@ -38,7 +39,7 @@ whale_library(whale_gateway
   DEPS whale_gateway_commands whale_client whale_control_rpc whale_fabric)
 
 whale_test(gateway_tests
-  SOURCES commands/collections_test.cc commands/commands_test.cc commands/databases_test.cc
+  SOURCES commands/collections_test.cc commands/commands_test.cc commands/databases_test.cc exec/elements_test.cc
           commands/diagnostics_test.cc commands/sentinel_test.cc commands/transactions_test.cc
           exec/deadline_test.cc exec/groups_test.cc exec/overload_test.cc exec/renewal_test.cc
           lua/pattern_trial_test.cc lua/script_scans_test.cc lua/scripts_test.cc
@@ -47,8 +48,8 @@ whale_test(gateway_tests
           session/get_run_test.cc session/key_order_test.cc session/replay_test.cc
           session/retries_test.cc session/session_test.cc
           state/fetch_budget_test.cc state/peers_test.cc state/readiness_test.cc
-  DEPS whale_gateway_commands)
+  DEPS whale_gateway_commands whale_elements)
 whale_test(gateway_property_test
   SOURCES property_test.cc testing/collections_model.cc
           testing/random_pipelines.cc testing/redis_model.cc testing/sequential_order.cc
-  DEPS whale_gateway_commands)
+  DEPS whale_gateway_commands whale_elements)

@@ -181,13 +181,24 @@ void Answers::NotFound(fabric::ConnectionId connection, uint64_t tag,
   clients_->Answer(connection, reply);
 }
 
+void Answers::SendBody(wire::RequestType type, fabric::ConnectionId connection,
+                       uint64_t tag, std::string_view body, Lsn seen) {
+  Sample(connection, tag, body.size());
+  wire::Reply reply = Make(type, tag, wire::Result::kOk);
+  reply.value_bytes = static_cast<uint32_t>(body.size());
+  reply.lsn = seen.value();
+  clients_->Answer(connection, reply, body);
+}
+
 void Answers::Listed(fabric::ConnectionId connection, uint64_t tag,
                      std::string_view page, Lsn seen) {
-  Sample(connection, tag, page.size());
-  wire::Reply reply = Make(wire::RequestType::kList, tag, wire::Result::kOk);
-  reply.value_bytes = static_cast<uint32_t>(page.size());
-  reply.lsn = seen.value();
-  clients_->Answer(connection, reply, page);
+  SendBody(wire::RequestType::kList, connection, tag, page, seen);
+}
+
+void Answers::Selected(fabric::ConnectionId connection, uint64_t tag,
+                       std::string_view body, Lsn seen) {
+  runtime_->counters.bytes_read += body.size();
+  SendBody(wire::RequestType::kSelect, connection, tag, body, seen);
 }
 
 void Answers::CountBundled(fabric::ConnectionId connection,

@@ -68,6 +68,9 @@ class Answers {
   // `page`: as wire::ListPage describes it.
   void Listed(fabric::ConnectionId connection, uint64_t tag,
               std::string_view page, Lsn seen);
+  // `body`: as proto/element_requests.h describes it.
+  void Selected(fabric::ConnectionId connection, uint64_t tag,
+                std::string_view body, Lsn seen);
   bool KnowsTypes(fabric::ConnectionId connection) const {
     return clients_->KnowsTypes(connection);
   }
@@ -91,6 +94,8 @@ class Answers {
   static uint64_t LogRoom(const wire::BufferGrant& buffer);
 
  private:
+  void SendBody(wire::RequestType type, fabric::ConnectionId connection,
+                uint64_t tag, std::string_view body, Lsn seen);
   wire::Reply MakeLogReply(uint64_t tag, Lsn committed) const;
   // Every reply to a request that the sampler times must pass here.
   void Sample(fabric::ConnectionId connection, uint64_t tag,

@@ -217,6 +217,7 @@ inline bool ClientPort::Take(fabric::ConnectionId connection,
        wire::ClientOf(request->header.session) == client.number &&
        type != wire::RequestType::kShowTicket) ||
       type == wire::RequestType::kList || type == wire::RequestType::kReadLog ||
+      type == wire::RequestType::kSelect ||
       // Ordering refuses it if it has writes.
       (type == wire::RequestType::kBatch && request->header.request == 0);
   return true;

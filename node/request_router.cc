@@ -113,12 +113,14 @@ WHALE_INLINE void RequestRouter::OnMessage(fabric::ConnectionId connection,
   }
   if (is_sampling()) sampler_.OnRequest(request);
   if (!polled.replica->Admit(request)) return;
-  if (type == wire::RequestType::kList || type == wire::RequestType::kReadLog) {
-    OnListOrLogRead(polled);
-  } else if (!request.key.empty() &&
-             !polled.replica->keys().Serves(request.key, polled.hash) &&
-             // The keys of a bundle are checked one by one later.
-             !wire::IsBundle(type, request.header.flags)) {
+  if (type != wire::RequestType::kGet && type != wire::RequestType::kPut &&
+      TakeOtherRead(polled)) {
+    return;
+  }
+  if (!request.key.empty() &&
+      !polled.replica->keys().Serves(request.key, polled.hash) &&
+      // The keys of a bundle are checked one by one later.
+      !wire::IsBundle(type, request.header.flags)) {
     OnKeyNotServed(polled);
   } else if (type == wire::RequestType::kGet) {
     gets_.push_back(&polled);
@@ -180,11 +182,25 @@ void RequestRouter::OnKeyNotServed(const Polled& polled) {
     Refuse(request, wire::Result::kUnavailable, wire::Reason::kStarting);
   } else if (!keys.HasGivenUp(request.key, polled.hash)) {
     Refuse(request, wire::Result::kInvalid);
-  } else if (request.header.type == wire::RequestType::kGet) {
+  } else if (!wire::Is<wire::kWrites>(request.header.type)) {
     Refuse(request, wire::Result::kMoved);
   } else {
     polled.replica->AnswerMoved(request);
   }
+}
+
+bool RequestRouter::TakeOtherRead(const Polled& polled) {
+  const ClientRequest& request = polled.request;
+  if (!wire::Is<wire::kBodyReply>(request.header.type)) return false;
+  if (request.header.type != wire::RequestType::kSelect) {
+    OnListOrLogRead(polled);
+  } else if (polled.replica->keys().Serves(request.key, polled.hash)) {
+    polled.replica->Select(request, polled.hash);
+    if (is_sampling()) sampler_.OnHandedOver(request);
+  } else {
+    OnKeyNotServed(polled);
+  }
+  return true;
 }
 
 void RequestRouter::OnListOrLogRead(const Polled& polled) {

@@ -81,7 +81,9 @@ class RequestRouter {
               wire::Reason reason = wire::Reason::kNone);
   // Takes a request that is not permitted, or is for no replica.
   [[gnu::noinline]] void OnStray(const Polled& polled);
-  [[gnu::noinline]] void OnListOrLogRead(const Polled& polled);
+  // Returns false unless the request reads, and is no get.
+  [[gnu::noinline]] bool TakeOtherRead(const Polled& polled);
+  void OnListOrLogRead(const Polled& polled);
   [[gnu::noinline]] void OnKeyNotServed(const Polled& polled);
   // Takes a write whose value is not in a short message.
   [[gnu::noinline]] void OnLargeWrite(Polled& polled);

@@ -18,6 +18,7 @@
 #include "node/link_load/link_load.h"
 #include "node/options.h"
 #include "node/page_buffer.h"
+#include "primary/scan_budget.h"
 #include "replica/shard_clock.h"
 #include "tickets/keys.h"
 
@@ -63,6 +64,9 @@ struct Runtime {
   // Where batches are planned; never holds anything between two posts.
   std::array<fabric::WorkRequest, 128> batch;
   PageBuffer pages;
+  // Apart, because writes come first in a turn and would leave nothing.
+  primary::ScanBudget rewrite_budget{&counters.turns};
+  primary::ScanBudget select_budget{&counters.turns};
 
   // The cluster's time; 0 until the coordinator has told it.
   uint64_t ClusterNowMs() const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/any_version.h"
 #include "common/check.h"
 #include "common/cluster_clock.h"
 #include "common/hash.h"
@@ -112,10 +113,12 @@ void Ordering::RetryDeferred() {
                        wire::Reason::kPoolFull);
     }
     deferred_.Pop();
+    deferred_edit_.reset();
   }
 }
 
 void Ordering::RefuseDeferred(wire::Result result, wire::Reason reason) {
+  deferred_edit_.reset();
   for (; !deferred_.empty(); deferred_.Pop()) {
     effects_->Refuse(deferred_.front(), result, reason);
   }
@@ -233,9 +236,20 @@ bool Ordering::TryOrder(const Write& write) {
     ordered = seen->state;
   }
   const WriteDecision decision = DecideWrite(write, ordered);
+  if (ordered.record != nullptr && logstore::IsTyped(*ordered.record) &&
+      (write.type == wire::RequestType::kCompareAndPut ||
+       write.type == wire::RequestType::kDeleteIf)) {
+    ReportCompare(write.connection, write, decision.append);
+  }
   if (!decision.append) {
     AnswerNoEffect(write, decision.result, decision.version, ordered.observed);
     return true;
+  }
+  const bool rewrites = wire::Is<wire::kRewrites>(write.type);
+  if (rewrites) {
+    if (!MayScan(ordered)) return false;
+    if (write.type == wire::RequestType::kEdit)
+      return TryOrderEdit(write, ordered);
   }
   const bool is_delete = decision.type == RecordType::kDelete;
   const bool keeps_value = write.type == wire::RequestType::kSetLifetime;
@@ -284,11 +298,101 @@ bool Ordering::TryOrder(const Write& write) {
     return false;
   }
   if (!PrepareAppend(record_bytes, /*has_ttl=*/expiry != 0)) return false;
+  if (rewrites) CountScan(ordered);
   const Lsn lsn =
       Append(write, decision.type, flags, parts, value_bytes, expiry);
   note_budget_.Spend(logstore::NoteBytes(
       write.has_answer() ? logstore::AnswerOf(state_->log.HeaderAt(lsn))
                          : std::nullopt));
+  committer_->Wait(write, wire::Result::kOk, lsn.value(), lsn,
+                   ReplyKind::kWrite);
+  return true;
+}
+
+bool Ordering::MayScan(const OrderedState& ordered) {
+  if (scan_budget() == nullptr || ordered.record == nullptr ||
+      (ordered.record->value_bytes <= ScanBudget::kSmallBytes &&
+       !has_deferred()) ||
+      scan_budget()->AdmitsWaiting()) {
+    return true;
+  }
+  waits_for_ = WaitReason::kPacing;
+  return false;
+}
+
+void Ordering::CountScan(const OrderedState& ordered) {
+  if (scan_budget() == nullptr || ordered.record == nullptr) return;
+  scan_budget()->Spend(ordered.record->value_bytes);
+}
+
+void Ordering::ReportCompare(fabric::ConnectionId client, const Write& read,
+                             bool all_hold) {
+  if (all_hold) return effects_->OnWon(read.hash);
+  const logstore::RecordHeader* newest = Newest(read.hash, read.key);
+  // Who asks whether the key exists gains nothing from a pause of its edits.
+  if (read.argument != 0 && read.argument != kAnyVersion && newest != nullptr &&
+      logstore::IsTyped(*newest) &&
+      logstore::VersionOf(*newest) != read.argument) {
+    effects_->OnLost(read.hash, client, Lsn(newest->lsn));
+  }
+}
+
+bool Ordering::TryOrderEdit(const Write& write, const OrderedState& ordered) {
+  // The client may have heard of the new version before this server.
+  if (state_->pool->version() < kVersion17) {
+    effects_->Refuse(write, wire::Result::kUnavailable,
+                     wire::Reason::kStarting);
+    return true;
+  }
+  const auto admit = [&](const EditRecord& record) {
+    return (!record.adds_data || HasRoom(record.bytes) ||
+            MayReplace(write, record.bytes)) &&
+           PrepareAppend(record.bytes, /*has_ttl=*/record.expiry != 0);
+  };
+  // Else each turn would scan the value, for as long as the window is full.
+  if (has_deferred() && deferred_edit_ && !admit(*deferred_edit_)) return false;
+  CountScan(ordered);
+  const logstore::RecordHeader* const old = ordered.record;
+  const wire::Result result =
+      write.lifetime_ms != 0 || (write.old_value_flags & ~wire::kIfPresent) != 0
+          ? wire::Result::kInvalid
+          : editor_.Apply(write.value,
+                          old == nullptr
+                              ? std::nullopt
+                              : std::optional(logstore::ValueOf(*old)));
+  if (result == wire::Result::kInvalid) {
+    effects_->Refuse(write, result, wire::Reason::kNone);
+    return true;
+  }
+  if (result != wire::Result::kOk) {
+    AnswerNoEffect(write, result, ordered.version, ordered.observed);
+    return true;
+  }
+  const bool is_delete = editor_.parts().empty();
+  const auto reply_bytes = static_cast<uint32_t>(editor_.reply().size());
+  static_assert(sizeof(reply_bytes) == logstore::kAnswerLengthBytes);
+  edit_parts_.assign(editor_.parts().begin(), editor_.parts().end());
+  edit_parts_.push_back(editor_.reply());
+  edit_parts_.emplace_back(reinterpret_cast<const char*>(&reply_bytes),
+                           sizeof(reply_bytes));
+  size_t value_bytes = 0;
+  for (const std::string_view part : edit_parts_) value_bytes += part.size();
+  const EditRecord record{
+      .bytes = logstore::RecordBytes(write.key.size(), value_bytes),
+      // Edits that create a key and empty it leave a tombstone for their reply.
+      .adds_data = !is_delete || old == nullptr,
+      .expiry = old == nullptr || editor_.was_emptied()
+                    ? 0
+                    : logstore::ExpiryOf(*old)};
+  if (!admit(record)) {
+    deferred_edit_ = record;
+    return false;
+  }
+  const Lsn lsn =
+      Append(write, is_delete ? RecordType::kDelete : RecordType::kPut,
+             logstore::kFlagAnswer | (is_delete ? 0 : logstore::kFlagTyped),
+             edit_parts_, value_bytes, record.expiry);
+  note_budget_.Spend(logstore::NoteBytes(editor_.reply()));
   committer_->Wait(write, wire::Result::kOk, lsn.value(), lsn,
                    ReplyKind::kWrite);
   return true;
@@ -311,6 +415,8 @@ bool Ordering::AnswerKnown(const Write& write) {
     case SessionTable::Answer::kDuplicate:
       RareBranch<"order: request is known">();
       if (Planted("retry-runs-again")) return false;
+      if (Planted("edit-runs-again") && write.type == wire::RequestType::kEdit)
+        return false;
       effects_->OnRetry();
       break;
   }

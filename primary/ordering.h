@@ -16,14 +16,17 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "common/ids.h"
 #include "primary/committer.h"
 #include "primary/deferred_writes.h"
+#include "primary/elements/editor.h"
 #include "primary/new_value.h"
 #include "primary/note_budget.h"
 #include "primary/parsed_batch.h"
 #include "primary/reply_queue.h"
+#include "primary/scan_budget.h"
 #include "primary/wait_reason.h"
 #include "primary/write.h"
 #include "primary/write_decision.h"
@@ -49,6 +52,10 @@ class OrderingEffects {
   virtual void OnRetry() {}
   // A write has begun to wait. For metrics.
   virtual void OnWait(WaitReason reason) {}
+  // A request has compared the version of a key that has a typed value. See
+  // EditHolds.
+  virtual void OnLost(uint64_t hash, fabric::ConnectionId loser, Lsn winner) {}
+  virtual void OnWon(uint64_t hash) {}
 };
 
 struct OrderingOptions {
@@ -58,7 +65,8 @@ struct OrderingOptions {
   Lsn unused_from;
   uint64_t window_bytes = 0;
   size_t max_deferred = 0;
-  uint64_t by_value_max_bytes = 0;  // see metadata_mcast::GoesByValue
+  uint64_t by_value_max_bytes = 0;    // see metadata_mcast::GoesByValue
+  ScanBudget* scan_budget = nullptr;  // outlives the ordering; null: no bound
 };
 
 class Ordering {
@@ -137,6 +145,7 @@ class Ordering {
   void set_end_limit(Lsn limit) { end_limit_ = limit; }
   void set_replicated(Lsn replicated) { replicated_ = replicated; }
 
+  ScanBudget* scan_budget() const { return options_.scan_budget; }
   bool has_deferred() const { return !deferred_.empty(); }
   // All records from here on go by value to every backup, and all but pads are
   // sent whole.
@@ -185,6 +194,16 @@ class Ordering {
   bool TryPlainPut(const Write& write);
   // False: it cannot be ordered now; see `waits_for_`.
   bool TryOrder(const Write& write);
+  // The end of TryOrder for an edit whose conditions hold.
+  [[gnu::noinline]] bool TryOrderEdit(const Write& write,
+                                      const OrderedState& ordered);
+  // Returns false if a write of wire::kRewrites must wait for the next turn.
+  bool MayScan(const OrderedState& ordered);
+  void CountScan(const OrderedState& ordered);
+  // Tells the effects of a compare with `read.argument`. `all_hold`: the
+  // conditions of its request.
+  void ReportCompare(fabric::ConnectionId client, const Write& read,
+                     bool all_hold);
   // Answers retries and requests of unknown sessions; false: it is new.
   bool AnswerKnown(const Write& write);
   // Answers what cannot be decided, or told, because a value is missing.
@@ -230,6 +249,15 @@ class Ordering {
   NoteBudget note_budget_;
   NewValue update_;    // of the write at hand
   ParsedBatch batch_;  // at hand
+  Editor editor_;
+  std::vector<std::string_view> edit_parts_;  // of its record
+  // The record that the first deferred write needs, if that is an edit.
+  struct EditRecord {
+    uint64_t bytes = 0;
+    bool adds_data = false;
+    uint64_t expiry = 0;
+  };
+  std::optional<EditRecord> deferred_edit_;
   uint64_t writable_segment_ = 0;
   Room room_;
   Lsn replicated_;

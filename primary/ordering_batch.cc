@@ -83,6 +83,14 @@ bool Ordering::Holds(const ParsedBatch::Condition& condition,
 Ordering::Progress Ordering::DecideConditions(const Write& request) {
   Lsn observed;
   uint64_t index = 0;
+  bool has_typed = false;
+  // All at once, or the batch would lose at one busy key after the other.
+  const auto report = [&](bool all_hold) {
+    if (!has_typed) return;
+    for (const ParsedBatch::Condition& condition : batch_.conditions()) {
+      ReportCompare(request.connection, condition.read, all_hold);
+    }
+  };
   for (const ParsedBatch::Condition& condition : batch_.conditions()) {
     const std::optional<Observation> seen = Observe(condition.read);
     if (!seen) return Progress::kMustWait;
@@ -91,7 +99,10 @@ Ordering::Progress Ordering::DecideConditions(const Write& request) {
       return Progress::kAnswered;
     }
     observed = std::max(observed, seen->state.observed);
+    has_typed |=
+        seen->state.record != nullptr && logstore::IsTyped(*seen->state.record);
     if (!Holds(condition, *seen)) {
+      report(/*all_hold=*/false);
       RareBranch<"batch: a condition fails">();
       if (Planted("batch-reply-uncommitted")) observed = Lsn();
       AnswerNoEffect(request, wire::Result::kCompareFailed, index, observed);
@@ -100,6 +111,7 @@ Ordering::Progress Ordering::DecideConditions(const Write& request) {
     if (Planted("batch-first-condition")) break;
     ++index;
   }
+  report(/*all_hold=*/true);
   if (!batch_.members().empty()) return Progress::kGoOn;
   AnswerNoEffect(request, wire::Result::kOk, /*version=*/0, observed);
   return Progress::kAnswered;

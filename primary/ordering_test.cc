@@ -14,6 +14,7 @@
 
 #include "common/hash.h"
 #include "common/units.h"
+#include "common/version.h"
 #include "logstore/missing.h"
 #include "replica/request_answers.h"
 #include "replica/test_replica.h"
@@ -66,7 +67,8 @@ class OrderingTest : public testing::Test,
                       OrderingOptions{.epoch = kEpoch,
                                       .start = start,
                                       .window_bytes = kWindowBytes,
-                                      .max_deferred = kMaxDeferred},
+                                      .max_deferred = kMaxDeferred,
+                                      .scan_budget = &budget_},
                       &*committer_, this);
     ordering_->set_writable_segment(1);
     ordering_->set_replicated(start);
@@ -141,6 +143,8 @@ class OrderingTest : public testing::Test,
   bool OthersMayLack(Lsn lsn) const override { return lsn == lacked_; }
   uint64_t NowMs() const override { return now_ms_; }
 
+  uint64_t turn_ = 0;
+  ScanBudget budget_{&turn_};
   TestReplica memory_;
   replica::ReplicaState state_;
   std::optional<Committer> committer_;
@@ -154,6 +158,32 @@ class OrderingTest : public testing::Test,
   std::optional<Lsn> lacked_;  // by others
   alignas(16) std::array<std::byte, 128> original_{};
 };
+
+TEST_F(OrderingTest, EditIsRefusedUntilTheServerKnowsOfVersion17) {
+  const Write edit = Request(RequestType::kEdit, "s", "sp\1\1m");
+  ordering_->Submit(edit);
+  EXPECT_EQ(refusals_, (std::vector<Refusal>{{edit.tag, Result::kUnavailable,
+                                              Reason::kStarting}}));
+}
+
+TEST_F(OrderingTest, DeferredEditsScanWithinTheBudgetAndOnlyIfTheyFit) {
+  memory_.pool().RaiseVersion(kVersion17);
+  EXPECT_EQ(Update(RequestType::kEdit, "s", "sp\1\1m"), "\1");
+  Put("filler", std::string(kWindowBytes, 'v'));
+  ordering_->Submit(Request(RequestType::kEdit, "s", "sp\1\1n"));
+  ordering_->Submit(Request(RequestType::kEdit, "s", "sp\1\1n"));
+  ++turn_;
+  budget_.Spend(ScanBudget::kTurnBytes - 1);
+  ordering_->RetryDeferred();
+  EXPECT_TRUE(budget_.AdmitsWaiting());
+  Replicate();
+  ordering_->RetryDeferred();
+  EXPECT_EQ(ValueAtLastAnswer(), "s\2\1m\1n");
+  EXPECT_TRUE(ordering_->has_deferred());
+  ++turn_;
+  ordering_->RetryDeferred();
+  EXPECT_EQ(LastAnswer().result, Result::kNotFound);
+}
 
 // ----------------------------------------------------------------- decisions
 

@@ -41,7 +41,7 @@ struct Write {
 
   // Returns true if the client gets an answer that is stored with the record.
   bool has_answer() const {
-    return wire::Is<wire::kNumberReply>(type) ||
+    return wire::Is<wire::kStoredReply>(type) ||
            (old_value_flags & wire::kReturnOld) != 0;
   }
 };

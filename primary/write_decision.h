@@ -51,7 +51,9 @@ inline WriteDecision DecideWrite(const Write& write,
   const auto no_effect = [&](wire::Result result) {
     return WriteDecision{.result = result, .version = state.version};
   };
-  if (state.record != nullptr && logstore::IsTyped(*state.record) &&
+  if (state.record != nullptr &&
+      logstore::IsTyped(*state.record) !=
+          (write.type == wire::RequestType::kEdit) &&
       (write.has_answer() || (write.old_value_flags & wire::kIfEqual) != 0)) {
     return no_effect(wire::Result::kWrongType);
   }
@@ -63,6 +65,7 @@ inline WriteDecision DecideWrite(const Write& write,
     case wire::RequestType::kPut:
     case wire::RequestType::kIncrement:
     case wire::RequestType::kAppend:
+    case wire::RequestType::kEdit:
       return {.append = true, .type = RecordType::kPut};
     case wire::RequestType::kSetLifetime:
       if (!state.exists) return no_effect(wire::Result::kNotFound);
@@ -89,6 +92,7 @@ inline WriteDecision DecideWrite(const Write& write,
     case wire::RequestType::kList:
     case wire::RequestType::kReadLog:
     case wire::RequestType::kBatch:
+    case wire::RequestType::kSelect:
       break;
   }
   return no_effect(wire::Result::kInvalid);

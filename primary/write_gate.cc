@@ -40,9 +40,29 @@ void WriteGate::OpenOrClose() {
   open_until_ = is_open ? state_->committed + max_bytes_ : Lsn();
 }
 
-void WriteGate::Hold(const Write& write) {
+void WriteGate::SubmitRewrite(const Write& write) {
+  const logstore::RecordHeader* old = ordering_->Newest(write.hash, write.key);
+  const uint64_t old_bytes = old == nullptr ? 0 : old->value_bytes;
+  const ScanBudget* const budget = ordering_->scan_budget();
+  write_bytes_ = old_bytes + write.value.size();
+  if (state_->log.end() + write_bytes_ < open_until_ &&
+      (budget == nullptr || budget->AdmitsNew(old_bytes))) {
+    ordering_->OrderOrDefer(write);
+  } else {
+    Hold(write, old_bytes);
+  }
+}
+
+// Ordering would defer it, and no other write could pass it there.
+bool WriteGate::FirstWaitsForScan() {
+  ScanBudget* const budget = ordering_->scan_budget();
+  return wire::Is<wire::kRewrites>(waiting_.front().type) &&
+         budget != nullptr && !budget->AdmitsWaiting();
+}
+
+void WriteGate::Hold(const Write& write, uint64_t old_bytes) {
   RareBranch<"order: a write waits for the link">();
-  waiting_.Push(write);
+  waiting_.Push(write, old_bytes);
   ordering_->CountWait();
   if (waiting_.size() > options_.max_waiting) OrderFirst();
   OpenOrClose();
@@ -67,6 +87,7 @@ bool WriteGate::Admit(size_t shards) {
   if (waiting_.empty() || ordering_->has_deferred()) return false;
   if (probe_ == Probe::kDrains) {
     if (state_->committed < drained_at_) return false;
+    if (FirstWaitsForScan()) return true;
     const Lsn end = state_->log.end();
     OrderFirst();
     if (state_->log.end() > end) probe_ = Probe::kOrdered;
@@ -81,7 +102,8 @@ bool WriteGate::Admit(size_t shards) {
   const Lsn round_end = staggers ? state_->log.end() + kMinBytes / 2 : kMaxLsn;
   while (!waiting_.empty() && !ordering_->has_deferred() &&
          state_->log.end() < round_end &&
-         Fits(BytesOf(waiting_.front()), std::max<size_t>(shards, 1))) {
+         Fits(waiting_.front_bytes(), std::max<size_t>(shards, 1))) {
+    if (FirstWaitsForScan()) return true;
     OrderFirst();
   }
   OpenOrClose();

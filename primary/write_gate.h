@@ -44,9 +44,13 @@ class WriteGate {
       Hold(write);
     }
   }
+  // The same for a write of wire::kRewrites. It counts with the key's value,
+  // and also waits for the scan budget.
+  void SubmitRewrite(const Write& write);
   bool has_waiting() const { return !waiting_.empty(); }
   // Orders waiting writes as far as the bound allows. Returns true if there
-  // were any. `shards`: of this server in which writes wait.
+  // were any, or if the next turn has some. `shards`: of this server in which
+  // writes wait.
   bool Admit(size_t shards);
   // Its writes must not take effect after their retries on a new connection.
   void OnConnectionLost(fabric::ConnectionId connection);
@@ -81,7 +85,8 @@ class WriteGate {
   // commit, then one write goes ahead of the others.
   enum class Probe : uint8_t { kNone, kDrains, kOrdered };
 
-  [[gnu::noinline]] void Hold(const Write& write);
+  [[gnu::noinline]] void Hold(const Write& write, uint64_t old_bytes = 0);
+  bool FirstWaitsForScan();
   [[gnu::noinline]] void TimeRound(Lsn begin, int64_t now_ns);
   [[gnu::noinline]] void OnSample(int64_t now_ns);
   int64_t ProbeIntervalNs() const;

@@ -105,6 +105,39 @@ class WriteGateTest : public testing::Test,
   std::vector<uint64_t> answered_;  // counted from there
 };
 
+TEST_F(WriteGateTest, AppendWaitsLikeItsRecordAndOnlyOtherKeysPassIt) {
+  MeasureQueueAndFillIt();
+  for (const std::string_view key : {"key", "other"}) {
+    ++requests_;
+    gate_->SubmitRewrite({.connection = {1},
+                          .tag = requests_,
+                          .type = wire::RequestType::kAppend,
+                          .session = kSession,
+                          .request = RequestNumber(requests_),
+                          .hash = HashKey(key),
+                          .key = key,
+                          .value = "x"});
+  }
+  Put(1, 1);
+  CommitAll();
+  EXPECT_THAT(answered_, ElementsAre(2, 1, 3));
+}
+
+TEST(ScanBudget, ThoseThatWaitComeBeforeNewRequests) {
+  uint64_t turn = 1;
+  ScanBudget budget(&turn);
+  EXPECT_TRUE(budget.AdmitsNew(kLarge));
+  budget.Spend(ScanBudget::kTurnBytes);
+  EXPECT_TRUE(budget.AdmitsNew(ScanBudget::kSmallBytes));
+  EXPECT_FALSE(budget.AdmitsNew(kLarge));
+  EXPECT_FALSE(budget.AdmitsWaiting());
+  ++turn;
+  EXPECT_FALSE(budget.AdmitsNew(kLarge));
+  EXPECT_TRUE(budget.AdmitsWaiting());
+  ++turn;
+  EXPECT_TRUE(budget.AdmitsNew(kLarge));
+}
+
 TEST_F(WriteGateTest, NothingWaitsBeforeAQueueIsMeasured) {
   for (int i = 0; i < 8; ++i) Put(1, kLarge);
   EXPECT_FALSE(gate_->has_waiting());

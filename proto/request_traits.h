@@ -18,6 +18,8 @@ enum Trait : uint8_t {
   kWrites = 8,        // it may change keys
   kNumberReply = 16,  // a successful reply has a number as text
   kBodyReply = 32,    // a successful reply has a value, keys or log records
+  kStoredReply = 64,  // the reply is stored with the record, for retries
+  kRewrites = 128,    // its record is about as long as the key's old value
 };
 
 // Returns the traits of any byte that a peer sends as a type.
@@ -30,12 +32,18 @@ constexpr unsigned TraitsOf(RequestType type) {
       return kKnown | kKeyed | kWrites | kValued;
     case RequestType::kDelete:
     case RequestType::kDeleteIf:
-    case RequestType::kSetLifetime:
       return kKnown | kKeyed | kWrites;
+    case RequestType::kSetLifetime:
+      return kKnown | kKeyed | kWrites | kRewrites;
     case RequestType::kIncrement:
-      return kKnown | kKeyed | kWrites | kNumberReply;
+      return kKnown | kKeyed | kWrites | kNumberReply | kStoredReply;
     case RequestType::kAppend:
-      return kKnown | kKeyed | kWrites | kValued | kNumberReply;
+      return kKnown | kKeyed | kWrites | kValued | kNumberReply | kStoredReply |
+             kRewrites;
+    case RequestType::kEdit:
+      return kKnown | kKeyed | kWrites | kValued | kStoredReply | kRewrites;
+    case RequestType::kSelect:
+      return kKnown | kKeyed | kValued | kBodyReply;
     case RequestType::kBatch:
       return kKnown | kWrites | kValued;
     case RequestType::kList:

@@ -103,6 +103,8 @@ enum class RequestType : uint8_t {
   kReadLog = 14,        // argument: LSN, 0: the commit watermark; the key, if
                         // any, is a filter (logstore/log_filter.h)
   kBatch = 15,          // no key; the value is described in proto/batch.h
+  kEdit = 16,           // changes elements of a hash or set, and
+  kSelect = 17,         // reads some; see proto/element_requests.h
 };
 
 // Request::flags
@@ -265,6 +267,8 @@ enum class Result : uint8_t {
   kTooLong = 15,     // kAppend: the new value would be longer than a value may
                      // be; kReturnOld: the old one is longer than an answer
   kWrongType = 16,   // kIncrement, kAppend, kIfEqual, kReturnOld: it is typed
+  // A kEdit may get any of these four.
+
   // A split has moved the key to another shard. The request has had no effect
   // in this one, and never will.
   kMoved = 17,

@@ -573,6 +573,7 @@ Report Run::Go() {
   report_.lists = lister_->listed();
   report_.snapshots = follower_->snapshots();
   report_.updates = updater_->answered();
+  report_.edits = updater_->edits();
   if (bank_ != nullptr) report_.transfers = bank_->acknowledged();
   if (splitter_ != nullptr) report_.splits = splitter_->finished();
   report_.changes = cluster_->store().changes();

@@ -39,6 +39,8 @@ struct Report {
   uint64_t splits = 0;        // finished
   uint64_t power_losses = 0;  // at which shards lost writes
   SimConfigStore::Changes changes;
+  // Acknowledged; only of runs in which clients edit hashes and sets.
+  std::optional<uint64_t> edits;
   // Only of runs in which gets start together.
   std::optional<uint64_t> bundled_values;
   // Only of runs with long values and the shipped defaults.

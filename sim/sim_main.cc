@@ -132,6 +132,8 @@ struct Totals {
   uint64_t updates = 0;
   uint64_t power_losses = 0;
   uint64_t hash = 0;
+  uint64_t editing_runs = 0;
+  uint64_t edits = 0;
   uint64_t bundling_runs = 0;
   uint64_t bundled_values = 0;
   uint64_t costly_runs = 0;
@@ -143,6 +145,7 @@ struct Totals {
            std::min({costly.long_requests, costly.long_replies,
                      costly.gets_at_backups}) == 0;
   }
+  bool MissesEdits() const { return editing_runs >= 5 && edits == 0; }
   bool MissesBundles() const {
     return bundling_runs >= 5 && bundled_values == 0;
   }
@@ -168,6 +171,8 @@ struct Totals {
     splits += report.splits;
     power_losses += report.power_losses;
     hash = hash * 31 + report.trace_hash;
+    editing_runs += report.edits ? 1 : 0;
+    edits += report.edits.value_or(0);
     bundling_runs += report.bundled_values ? 1 : 0;
     bundled_values += report.bundled_values.value_or(0);
     if (!report.costly) return;
@@ -195,6 +200,7 @@ struct Totals {
         ", shards that lost writes %" PRIu64 ", splits %" PRIu64 "\n",
         changes.stored, changes.left_out, changes.joined, changes.moved, plans,
         given_up, lists, snapshots, updates, transfers, power_losses, splits);
+    if (editing_runs > 0) std::printf("edits %" PRIu64 "\n", edits);
     if (scans > 0) std::printf("scans %" PRIu64 "\n", scans);
     if (bundling_runs > 0) {
       std::printf("with bundles: runs %" PRIu64 ", values in bundles %" PRIu64
@@ -321,6 +327,13 @@ int main(int argc, char** argv) {
   totals.Print(
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start)
           .count());
+  if (code == 0 && totals.MissesEdits()) {
+    std::printf(
+        "no edit was acknowledged, so these seeds have not tested them\n"
+        "replay one of them: %s\n",
+        replay);
+    return kPathMissed;
+  }
   if (code == 0 && totals.MissesBundles()) {
     std::printf(
         "no value came in a bundle, so these seeds have not tested them\n"

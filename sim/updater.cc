@@ -6,6 +6,9 @@
 #include "absl/strings/str_format.h"
 #include "common/integer_text.h"
 #include "common/units.h"
+#include "common/version.h"
+#include "primary/elements/selector.h"
+#include "proto/element_requests.h"
 #include "whale/write_outcome.h"
 
 namespace whale::sim {
@@ -25,6 +28,38 @@ constexpr int64_t kReadAgainNs = 20 * kMillisecond;
 // The whole text is written with each append.
 constexpr size_t kMostAppends = 100;
 
+constexpr std::string_view kCountedName = "\1n";  // with its length
+
+std::string EditsOf(UpdateKind kind, const checkers::Update& update) {
+  using wire::CollectionType, wire::Edit;
+  std::string edits;
+  if (kind == UpdateKind::kToggle) {
+    const std::string_view member[] = {"member"};
+    wire::AppendEdit(CollectionType::kSet,
+                     update.removes ? Edit::kRemove : Edit::kPut, member,
+                     &edits);
+    return edits;
+  }
+  const std::string_view last[] = {"last", update.piece};
+  const std::string_view count[] = {kCountedName.substr(1), "1"};
+  wire::AppendEdit(CollectionType::kHash, Edit::kPut, last, &edits);
+  wire::AppendEdit(CollectionType::kHash, Edit::kIncrement, count, &edits);
+  return edits;
+}
+
+int64_t LastEditNumber(std::string_view reply) {
+  int64_t last = 0;
+  while (const auto number = wire::TakeEditNumber(&reply)) last = *number;
+  return last;
+}
+
+// -1, which no checker accepts, if the reply to a select has no number.
+int64_t SelectedNumber(std::string_view reply) {
+  const auto selection = wire::Selection::Parse(reply);
+  if (!selection || selection->values.size() != 1) return -1;
+  return ParseInteger(selection->values[0].value_or("")).value_or(-1);
+}
+
 }  // namespace
 
 void Updater::After(int64_t most_ns, void (Updater::*action)()) {
@@ -40,6 +75,11 @@ void Updater::Start() {
   keys_ = {{.key = "updated-number", .kind = UpdateKind::kIncrement},
            {.key = "updated-text", .kind = UpdateKind::kAppend},
            {.key = "updated-turn", .kind = UpdateKind::kSwap}};
+  if (cluster_->setup().server_versions.Has(kVersion17)) {
+    keys_.push_back({.key = "updated-hash", .kind = UpdateKind::kEditField});
+    keys_.push_back({.key = "updated-set", .kind = UpdateKind::kToggle});
+    edits_ = 0;
+  }
   clients_.resize(kClients);
   const size_t in_flight = long_answers_ ? kInFlightInBursts : kInFlight;
   for (size_t i = 0; i < kClients * in_flight; ++i) {
@@ -67,7 +107,15 @@ void Updater::Update() {
   operation.value = key.updates.back().piece;
   operation.timeout_ns =
       static_cast<int64_t>((200 + random_.Below(2000)) * kMillisecond);
+  std::string edits;
   switch (key.kind) {
+    case UpdateKind::kToggle:
+      key.updates.back().removes = random_.Chance(0.5);
+      [[fallthrough]];
+    case UpdateKind::kEditField:
+      operation.type = OperationType::kEdit;
+      operation.value = edits = EditsOf(key.kind, key.updates.back());
+      break;
     case UpdateKind::kIncrement:
       operation.type = OperationType::kIncrement;
       operation.increment = 1;
@@ -82,6 +130,7 @@ void Updater::Update() {
   }
   std::shared_ptr<ClientNode>& client = clients_[random_.Below(kClients)];
   if (client == nullptr) client = cluster_->AddClient();
+  if (key.kind == UpdateKind::kEditField) Disturb(number, *client);
   ++in_flight_;
   client->Submit(operation, [this, number, update, alive = alive_](
                                 const client::OperationResult& result) {
@@ -89,10 +138,34 @@ void Updater::Update() {
   });
 }
 
+void Updater::Disturb(size_t key, ClientNode& client) {
+  const bool loses = random_.Chance(0.05);
+  ++in_flight_;
+  client.Submit(
+      {.type = loses ? OperationType::kCompareAndPut : OperationType::kSelect,
+       .key = keys_[key].key,
+       .value = kCountedName,
+       .expected_version = loses ? 1u : 0u,  // no record has version 1
+       .timeout_ns = kReadTimeoutNs},
+      [this, key, invoked = workload_->Stamp(),
+       alive = alive_](const client::OperationResult& result) {
+        if (!*alive) return;
+        --in_flight_;
+        const bool is_absent = absl::IsNotFound(result.status);
+        if (!is_absent && (!result.status.ok() || result.value.empty())) return;
+        keys_[key].reads.push_back(
+            {.number = is_absent ? 0 : SelectedNumber(result.value),
+             .invoked = invoked,
+             .answered = workload_->Stamp()});
+      });
+}
+
 void Updater::Finish(size_t key, size_t number,
                      const client::OperationResult& result) {
   --in_flight_;
   checkers::Update& update = keys_[key].updates[number];
+  const bool is_edit = keys_[key].kind == UpdateKind::kEditField ||
+                       keys_[key].kind == UpdateKind::kToggle;
   switch (result.status.code()) {
     case absl::StatusCode::kOk:
       update.answer = Answer::kOk;
@@ -100,6 +173,9 @@ void Updater::Finish(size_t key, size_t number,
       ++answered_;
       if (keys_[key].kind == UpdateKind::kSwap) {
         if (!result.value.empty()) update.old_value = result.value.substr(1);
+      } else if (is_edit) {
+        update.number = LastEditNumber(result.value);
+        edits_ = edits_.value_or(0) + 1;
       } else {
         update.number = ParseInteger(result.value).value_or(-1);
       }
@@ -136,6 +212,11 @@ void Updater::Read(size_t key) {
                                      const client::OperationResult& result) {
     if (!*alive) return;
     if (result.status.ok()) keys_[key].final_value = result.value;
+    if (result.status.ok() && keys_[key].kind == UpdateKind::kEditField) {
+      primary::Selector selector;
+      keys_[key].final_value = std::to_string(SelectedNumber(
+          selector.Select(kCountedName, result.value, kKiB).value_or("")));
+    }
     // Data loss: an operator gave the value up.
     if (result.status.ok() || absl::IsNotFound(result.status) ||
         absl::IsDataLoss(result.status)) {

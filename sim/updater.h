@@ -1,5 +1,6 @@
 // Clients that update a few keys of their own, and write down the answers: they
 // count, append to texts, and take turns at a key whose old value they get.
+// From cluster version 17 on, they also edit a hash and a set.
 //
 // Thread-safety: none. Ownership: what the constructor gets outlives it.
 #ifndef WHALE_SIM_UPDATER_H_
@@ -50,12 +51,16 @@ class Updater {
 
   const std::vector<checkers::UpdatedKey>& keys() const { return keys_; }
   uint64_t answered() const { return answered_; }
+  // Those of them that are edits; nothing: it makes none.
+  std::optional<uint64_t> edits() const { return edits_; }
 
  private:
   void After(int64_t most_ns, void (Updater::*action)());
   void Update();
   void Finish(size_t key, size_t update, const client::OperationResult& result);
   void Read(size_t key);
+  // Selects the hash's number, or loses a conflict there, which holds edits.
+  void Disturb(size_t key, ClientNode& client);
 
   Cluster* const cluster_;
   Workload* const workload_;
@@ -70,6 +75,7 @@ class Updater {
   std::optional<size_t> reads_left_;  // none: not begun
   std::string refusal_;
   uint64_t answered_ = 0;
+  std::optional<uint64_t> edits_;
 };
 
 }  // namespace whale::sim

@@ -34,7 +34,13 @@ enum class OperationType : uint8_t {
   kIncrement,
   kAppend,  // `value` goes behind that of the key
   kWaitReplicated,
-  kList  // a page of the keys that begin with `key`, from the cursor `value` on
+  kList,  // a page of the keys that begin with `key`, from the cursor `value`
+          // on
+  // `value` and the result are as in proto/element_requests.h. Of the options,
+  // an edit takes `if_present`. kUnimplemented: the cluster's version is
+  // below 17.
+  kEdit,
+  kSelect,
 };
 enum class ReadLevel : uint8_t { kLinearizable, kSession, kStale };
 

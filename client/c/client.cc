@@ -100,6 +100,19 @@ std::unique_ptr<ManyGets> RunManyGets(Client* sdk, const Request& request) {
   return gets;
 }
 
+client::Operation EditOf(const Request& request) {
+  return {.type = client::OperationType::kEdit,
+          .key = request.key,
+          .value = request.value,
+          .if_present = true};
+}
+
+absl::StatusOr<WriteResult> ResultOfEdit(
+    const client::OperationResult& edited) {
+  if (!edited.status.ok()) return edited.status;
+  return WriteResult{edited.version, static_cast<int>(edited.copies)};
+}
+
 template <typename AnyFinish>
 void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
              AnyFinish finish, const client::Caller& caller = {}) {
@@ -110,6 +123,13 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
       return StartManyGets(sdk, request, caller, std::move(finish));
     case WHALE_OBSERVE:
       return sdk->ObserveAsync(request.key, request.read, std::move(finish));
+    case kEditType:
+      return ClientInternals::Submit(
+          *sdk, EditOf(request),
+          [finish = std::move(finish)](
+              const client::OperationResult& edited) mutable {
+            finish(ResultOfEdit(edited));
+          });
     case kCommitType:
       return sdk->CommitAsync(request.batch, std::move(finish));
     case WHALE_COUNT_KEYS:
@@ -178,6 +198,9 @@ void whale_client::Run(const whale::c::Request& request,
       return result->Set(whale::c::RunManyGets(sdk.get(), request));
     case WHALE_OBSERVE:
       return result->Set(sdk->Observe(request.key, request.read));
+    case whale::c::kEditType:
+      return result->Set(whale::c::ResultOfEdit(
+          whale::ClientInternals::ImplOf(*sdk).Run(whale::c::EditOf(request))));
     case whale::c::kCommitType:
       return result->Set(sdk->Commit(request.batch));
     case WHALE_COUNT_KEYS:

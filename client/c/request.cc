@@ -77,6 +77,8 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
       return Traits{.flags = kValueFlags, .is_write = true, .has_amount = true};
     case WHALE_APPEND:
       return Traits{.flags = kValueFlags, .is_write = true, .has_value = true};
+    case kEditType:
+      return Traits{.is_write = true, .has_value = true};
     case WHALE_LIST_KEYS:
       return Traits{.flags = WHALE_WITH_RESERVED};
     case WHALE_COUNT_KEYS:

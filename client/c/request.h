@@ -16,6 +16,10 @@ namespace whale::c {
 // The type of a Request that commits its batch.
 inline constexpr uint32_t kCommitType = UINT32_MAX;
 
+// The type of a whale_mutation that edits an existing hash or set. Only the
+// Java client sends it (Native.java), because its value has the wire's bytes.
+inline constexpr uint32_t kEditType = 0x45444954;
+
 struct Request {
   // The result refers to this request. REQUIRES: the type is one of a write.
   Mutation mutation() const;

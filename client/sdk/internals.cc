@@ -1,5 +1,7 @@
 #include "client/sdk/internals.h"
 
+#include <utility>
+
 #include "client/sdk/sdk_impl.h"
 
 namespace whale {
@@ -22,6 +24,17 @@ void ClientInternals::GetInto(Client& client, std::string_view key,
                               uint32_t max_value_bytes) {
   Client::Impl& impl = *client.impl_;
   impl.GetInto(key, impl.GetOptionsOf(options), sink, index, max_value_bytes);
+}
+
+void ClientInternals::Submit(Client& client, client::Operation operation,
+                             client::Done&& done) {
+  Client::Impl& impl = *client.impl_;
+  operation.timeout_ns = impl.timeout_ns();
+  impl.current_core().Submit(operation, impl.Later(std::move(done)));
+}
+
+uint32_t ClientInternals::ClusterVersionOf(Client& client) {
+  return client.impl_->current_core().map().cluster_version();
 }
 
 bool ClientInternals::UsesSockets(const Client& client) {

@@ -30,6 +30,12 @@ class ClientInternals {
   static void GetInto(Client& client, std::string_view key,
                       const ReadOptions& options, client::ReadSink* sink,
                       uint32_t index, uint32_t max_value_bytes = 0);
+  // Starts an operation that has no public call, with the client's timeout.
+  // `done` runs inside Poll.
+  static void Submit(Client& client, client::Operation operation,
+                     client::Done&& done);
+  // As Client::cluster, which visits every shard.
+  static uint32_t ClusterVersionOf(Client& client);
   static bool UsesSockets(const Client& client);
   // For a caller that watches the descriptor, level-triggered, and has not
   // found it readable: the next Poll need not ask the kernel again.

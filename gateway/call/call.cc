@@ -192,15 +192,19 @@ void Call::Read(Answer answer) {
     }
     const Entry entry = is_hit ? Entry(*std::move(result)) : Entry();
     if (TakesTypeOf(entry)) answer(*this, entry);
-    // The connection counts the reply from now on, which suffices for a short
-    // one.
-    const size_t bytes = reply_.text().size();
-    const bool fits =
-        bytes <= FetchBudget::kStepBytes ? HoldReply(bytes) : Hold(bytes);
-    if (!fits) return Defer();
-    CountLookup(first_key(), is_hit);
-    Finish();
+    FinishRead(is_hit);
   });
+}
+
+void Call::FinishRead(bool is_hit) {
+  // The connection counts the reply from now on, which suffices for a short
+  // one.
+  const size_t bytes = reply_.text().size();
+  const bool fits =
+      bytes <= FetchBudget::kStepBytes ? HoldReply(bytes) : Hold(bytes);
+  if (!fits) return Defer();
+  CountLookup(first_key(), is_hit);
+  Finish();
 }
 
 void Call::Write(const Mutation& mutation, ReplyForm form) {

@@ -155,6 +155,8 @@ class Call {
   }
   // These use the command's first key, and finish the call.
   void Read(Answer answer);
+  // The end of a read whose reply is written. It may defer the call.
+  void FinishRead(bool is_hit);
   // For what a mutation can say; see mutation.h. It needs no key, and refers
   // only to arguments.
   void Write(const Mutation& mutation, ReplyForm form);

@@ -12,6 +12,7 @@
 
 #include "gateway/call/call.h"
 #include "gateway/draft/draft.h"
+#include "gateway/session/session.h"
 #include "gateway/store/collection.h"
 
 namespace whale::gateway {
@@ -28,13 +29,23 @@ const Collection* OpenCollection(const Entry& entry, CollectionType type,
 std::optional<size_t> PutElements(Call& call, Entry& entry, CollectionType type,
                                   std::vector<Collection::Element> elements);
 
+template <CollectionType kType, void (*kAnswer)(Call&, const Collection&)>
+void AnswerFromEntry(Call& call, const Entry& entry) {
+  const Collection* collection = OpenCollection(entry, kType, &call.reply());
+  if (collection != nullptr) kAnswer(call, *collection);
+}
 // For a command that only reads the collection that is argument 1.
 template <CollectionType kType, void (*kAnswer)(Call&, const Collection&)>
 void ReadCollection(Call& call) {
-  call.Read([](Call& read, const Entry& entry) {
-    const Collection* collection = OpenCollection(entry, kType, &read.reply());
-    if (collection != nullptr) kAnswer(read, *collection);
-  });
+  call.Read(&AnswerFromEntry<kType, kAnswer>);
+}
+// The same if it needs only the elements that its further arguments name, or
+// without any, their number.
+template <CollectionType kType, void (*kAnswer)(Call&, const Collection&)>
+void ReadElements(Call& call) {
+  if (call.draft() != nullptr) return ReadCollection<kType, kAnswer>(call);
+  call.session().database()->element_reads().Read(
+      {&call, kType, &AnswerFromEntry<kType, kAnswer>, kAnswer});
 }
 // As OpenCollection, for a command that changes argument 1 on a draft.
 Entry* UpdateCollection(Call& call, CollectionType type);

@@ -91,7 +91,7 @@ TEST_F(CollectionsTest, OneThatWouldPass4MiBIsNotWritten) {
   EXPECT_EQ(Do({"hset", "h", "a", half}), ":1\r\n");
   EXPECT_EQ(Do({"sadd", "s", half}), ":1\r\n");
   EXPECT_EQ(Do({"sadd", "t", half + "t"}), ":1\r\n");
-  store_.writes = 0;
+  const uint64_t version = store_.last_version;
   for (const std::vector<std::string>& words :
        {std::vector<std::string>{"hset", "h", "small", "1", "b", half},
         {"sadd", "s", half + "t"},
@@ -99,7 +99,7 @@ TEST_F(CollectionsTest, OneThatWouldPass4MiBIsNotWritten) {
         {"sunionstore", "u", "s", "t"}}) {
     EXPECT_THAT(Do(words), StartsWith("-ERR a hash or set has at most 4 MiB"));
   }
-  EXPECT_EQ(store_.writes, 0);
+  EXPECT_EQ(store_.last_version, version);
 }
 
 TEST_F(CollectionsTest, Version11NamesTheCure) {
@@ -115,7 +115,7 @@ TEST_F(CollectionsTest, TypedValueOfAnotherProgramIsNotChanged) {
   EXPECT_THAT(Say("hset bad f v"), HasSubstr("not a valid hash"));
   EXPECT_THAT(Say("sadd other v"), StartsWith("-WRONGTYPE"));
   EXPECT_EQ(Say("type other"), "+unknown\r\n");
-  EXPECT_EQ(store_.writes, 0);
+  EXPECT_EQ(store_.last_version, 0u);
   Do({"set", "text", "s\1\1x"});
   EXPECT_THAT(Say("smembers text"), StartsWith("-WRONGTYPE"));
 }

@@ -6,6 +6,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "gateway/commands/collections.h"
+#include "gateway/exec/edits.h"
 #include "gateway/protocol/command.h"
 #include "gateway/protocol/numbers.h"
 
@@ -143,11 +144,17 @@ void RunHIncrByFloat(Call& call) {
   });
 }
 
+constexpr EditForm kHSetEdit{kHashType, wire::Edit::kPut};
+constexpr EditForm kHMSetEdit{kHashType, wire::Edit::kPut, &ReplyOkIfDone};
+constexpr EditForm kHSetNxEdit{kHashType, wire::Edit::kPutIfAbsent};
+constexpr EditForm kHDelEdit{kHashType, wire::Edit::kRemove};
+constexpr EditForm kHIncrByEdit{kHashType, wire::Edit::kIncrement};
+
 constexpr Command kHashes[] = {
     {"hget", 3, kReads, kOneKey, "hash", "Returns the value of a field",
-     &ReadHash<&ReplyFields>},
+     &ReadElements<kHashType, &ReplyFields>},
     {"hmget", -3, kReads, kOneKey, "hash", "Returns the values of fields",
-     &ReadHash<&ReplyFields>},
+     &ReadElements<kHashType, &ReplyFields>},
     {"hgetall", 2, kReads, kOneKey, "hash", "Returns all fields and values",
      &ReadHash<&ReplyAllFields>},
     {"hkeys", 2, kReads, kOneKey, "hash", "Returns the names of all fields",
@@ -155,24 +162,27 @@ constexpr Command kHashes[] = {
     {"hvals", 2, kReads, kOneKey, "hash", "Returns the values of all fields",
      &ReadHash<&ReplyOfEachField<&Collection::Element::value>>},
     {"hlen", 2, kReads, kOneKey, "hash", "Counts the fields",
-     &ReadHash<&ReplySize>},
+     &ReadElements<kHashType, &ReplySize>},
     {"hexists", 3, kReads, kOneKey, "hash", "Tells whether a field exists",
-     &ReadHash<&ReplyWhetherFound>},
+     &ReadElements<kHashType, &ReplyWhetherFound>},
     {"hstrlen", 3, kReads, kOneKey, "hash",
-     "Returns the length of a field's value", &ReadHash<&ReplyFieldLength>},
+     "Returns the length of a field's value",
+     &ReadElements<kHashType, &ReplyFieldLength>},
     {"hscan", -3, kReads, kOneKey, "hash",
      "Returns the fields that match a pattern", &RunHScan},
     {"hrandfield", -2, kReads, kOneKey, "hash", "Returns fields at random",
      &RunHRandField},
     {"hset", -4, kRewrites, kOneKey, "hash", "Sets the values of fields",
-     &RunHSet},
-    {"hmset", -4, kRewrites, kOneKey, "hash", "The old form of HSET", &RunHSet},
+     &RunHSet, nullptr, &kHSetEdit},
+    {"hmset", -4, kRewrites, kOneKey, "hash", "The old form of HSET", &RunHSet,
+     nullptr, &kHMSetEdit},
     {"hsetnx", 4, kRewrites, kOneKey, "hash",
-     "Sets the value of a field that does not exist", &RunHSetNx},
+     "Sets the value of a field that does not exist", &RunHSetNx, nullptr,
+     &kHSetNxEdit},
     {"hdel", -3, kRewrites, kOneKey, "hash", "Deletes fields",
-     [](Call& call) { RemoveNamed(call, kHashType); }},
+     [](Call& call) { RemoveNamed(call, kHashType); }, nullptr, &kHDelEdit},
     {"hincrby", 4, kRewrites, kOneKey, "hash", "Adds to the number in a field",
-     &RunHIncrBy},
+     &RunHIncrBy, nullptr, &kHIncrByEdit},
     {"hincrbyfloat", 4, kRewrites, kOneKey, "hash",
      "Adds to a number with decimals in a field", &RunHIncrByFloat},
 };

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "gateway/commands/collections.h"
+#include "gateway/exec/edits.h"
 #include "gateway/protocol/command.h"
 #include "gateway/protocol/numbers.h"
 
@@ -66,22 +67,27 @@ void RunSPop(Call& call) {
   set->RemoveElements(names);
 }
 
+constexpr EditForm kSAddEdit{CollectionType::kSet, wire::Edit::kPut};
+constexpr EditForm kSRemEdit{CollectionType::kSet, wire::Edit::kRemove};
+
 constexpr Command kSets[] = {
     {"smembers", 2, kReads, kOneKey, "set", "Returns all members",
      &ReadSet<&ReplyAllMembers>},
     {"scard", 2, kReads, kOneKey, "set", "Counts the members",
-     &ReadSet<&ReplySize>},
+     &ReadElements<CollectionType::kSet, &ReplySize>},
     {"sismember", 3, kReads, kOneKey, "set", "Tells whether a set has a member",
-     &ReadSet<&ReplyWhetherFound>},
+     &ReadElements<CollectionType::kSet, &ReplyWhetherFound>},
     {"smismember", -3, kReads, kOneKey, "set", "Tells which members a set has",
-     &ReadSet<&ReplyWhichAreMembers>},
+     &ReadElements<CollectionType::kSet, &ReplyWhichAreMembers>},
     {"sscan", -3, kReads, kOneKey, "set",
      "Returns the members that match a pattern", &RunSScan},
     {"srandmember", -2, kReads, kOneKey, "set", "Returns members at random",
      &RunSRandMember},
-    {"sadd", -3, kRewrites, kOneKey, "set", "Adds members", &RunSAdd},
+    {"sadd", -3, kRewrites, kOneKey, "set", "Adds members", &RunSAdd, nullptr,
+     &kSAddEdit},
     {"srem", -3, kRewrites, kOneKey, "set", "Removes members",
-     [](Call& call) { RemoveNamed(call, CollectionType::kSet); }},
+     [](Call& call) { RemoveNamed(call, CollectionType::kSet); }, nullptr,
+     &kSRemEdit},
     {"spop", -2, kRewrites, kOneKey, "set",
      "Removes members at random, and returns them", &RunSPop},
 };

@@ -5,6 +5,7 @@
 #define WHALE_GATEWAY_EXEC_DATABASE_H_
 
 #include "common/placement.h"
+#include "gateway/exec/element_reads.h"
 #include "gateway/exec/executor.h"
 #include "gateway/store/keyspace.h"
 #include "gateway/store/store.h"
@@ -13,12 +14,15 @@ namespace whale::gateway {
 
 class Database : public Keyspace {
  public:
-  explicit Database(ClusterStore* store) : Keyspace(store), executor_(store) {}
+  explicit Database(ClusterStore* store)
+      : Keyspace(store), executor_(store), element_reads_(store) {}
 
   Executor& executor() { return executor_; }
+  ElementReads& element_reads() { return element_reads_; }
 
  private:
   Executor executor_;
+  ElementReads element_reads_;
 };
 
 }  // namespace whale::gateway

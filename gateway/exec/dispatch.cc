@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gateway/exec/edits.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
@@ -10,6 +11,7 @@ namespace whale::gateway {
 void Dispatch(Call& call) {
   const Command& command = call.command();
   if ((command.flags & kAtomic) == 0) return command.run(call);
+  if (command.edit != nullptr && TryEdit(call)) return;
   if (command.across != nullptr) {
     // On one key, that form is atomic, and takes the fewest requests.
     if (std::cmp_equal(call.size(), 1 + command.keys.step)) {

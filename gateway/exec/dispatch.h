@@ -1,6 +1,7 @@
 // Chooses how a command runs, by its row in the table. There are three ways:
 //
-// - Direct: one request, which the store decides (Call::Read and Call::Write).
+// - Direct: one request, which the store decides (Call::Read, Call::Write
+//   and edits.h).
 // - Atomic: on drafts, by the executor (exec/executor.h).
 // - Across groups: key by key, if the keys are of several groups or do not fit
 //   into a batch. The gateway counts this, and may refuse it.

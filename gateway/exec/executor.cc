@@ -8,6 +8,7 @@
 #include "common/units.h"
 #include "gateway/call/command_step.h"
 #include "gateway/exec/attempt.h"
+#include "gateway/exec/edits.h"
 
 namespace whale::gateway {
 namespace {
@@ -98,7 +99,10 @@ void Executor::Advance(KeyQueue* queue) {
 }
 
 Step& Executor::StepOf(Call& call, KeyQueue* queue) {
-  if (call.step() == nullptr) {
+  if (call.step() == nullptr && call.command().edit != nullptr) {
+    call.set_step(std::make_unique<CommandStep>(&call));
+    call.step()->queues = {queue};
+  } else if (call.step() == nullptr) {
     KeyPlan plan{.may_write = true};
     plan.Add(queue->key, !Overwrites(call.mutation()));
     call.set_step(std::make_unique<MutationStep>(&call, std::move(plan)));
@@ -142,6 +146,7 @@ ptrdiff_t Executor::CountDirect(const KeyQueue& queue) {
   const KeyQueue::Waiter& first = queue.waiters.front();
   if (!first.is_direct) return 0;
   if (!first.call->facts().merges_writes) return 1;
+  if (first.call->command().edit != nullptr) return CountEdits(queue.waiters);
   const Mutation& mutation = first.call->mutation();
   const ptrdiff_t max = std::min(std::ssize(queue.waiters), kMaxCallsTogether);
   int64_t sum = AmountOf(mutation);
@@ -173,6 +178,13 @@ void Executor::SendDirect(KeyQueue* queue, ptrdiff_t count) {
     if (waiter.call->WaitedNs() > oldest->WaitedNs()) oldest = waiter.call;
   }
   const RequestScope scope = oldest->Requests();
+  if (oldest->command().edit != nullptr) {
+    return store_->Edit(
+        queue->key, EncodeEdits(std::span(queue->waiters).first(count)),
+        [this, queue](const absl::StatusOr<std::string>& result) {
+          OnEdited(queue, result);
+        });
+  }
   store_->Write(sum, [this, queue](absl::StatusOr<WriteResult>&& result) {
     OnDirect(queue, std::move(result));
   });
@@ -189,12 +201,7 @@ void Executor::OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result) {
   } else {
     outcome = OutcomeOfRefusal(sent.front().call->mutation(), result.status());
   }
-  if (!outcome) {
-    for (KeyQueue::Waiter& waiter : sent) waiter.is_direct = false;
-    queue->taken = 0;
-    queues_.MarkDue(queue);
-    return Continue();
-  }
+  if (!outcome) return LeaveToDraft(queue);
   for (size_t i = sent.size(); i-- > 0;) {
     Call& call = *sent[i].call;
     call.reply().Clear();  // it may have that of a draft
@@ -202,6 +209,23 @@ void Executor::OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result) {
     if (i > 0) outcome->number -= AmountOf(call.mutation());
   }
   FinishDirect(queue, absl::OkStatus());
+}
+
+void Executor::OnEdited(KeyQueue* queue,
+                        const absl::StatusOr<std::string>& result) {
+  if (NeedsDraft(result.status())) return LeaveToDraft(queue);
+  if (absl::IsUnavailable(result.status())) SpareThoseWithTimeLeft(queue);
+  FinishDirect(
+      queue,
+      ReplyToEdits(std::span(queue->waiters).first(queue->taken), result));
+}
+
+void Executor::LeaveToDraft(KeyQueue* queue) {
+  for (; queue->taken > 0; --queue->taken) {
+    queue->waiters[queue->taken - 1].is_direct = false;
+  }
+  queues_.MarkDue(queue);
+  Continue();
 }
 
 // A client whose call is finished may add its next one, which waits.

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <list>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "gateway/call/call.h"
@@ -58,6 +59,9 @@ class Executor {
   static ptrdiff_t CountDirect(const KeyQueue& queue);
   void SendDirect(KeyQueue* queue, ptrdiff_t count);
   void OnDirect(KeyQueue* queue, absl::StatusOr<WriteResult>&& result);
+  void OnEdited(KeyQueue* queue, const absl::StatusOr<std::string>& result);
+  // The calls that were sent have had no effect, and run on a draft.
+  void LeaveToDraft(KeyQueue* queue);
   void FinishDirect(KeyQueue* queue, const absl::Status& status);
 
   ClusterStore* const store_;

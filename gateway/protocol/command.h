@@ -12,6 +12,7 @@
 namespace whale::gateway {
 
 class Call;
+struct EditForm;
 
 enum CommandFlag : uint32_t {
   kReads = 1 << 0,
@@ -87,6 +88,8 @@ struct Command {
   void (*run)(Call& call);
   // The form of a kAtomic command for keys of several groups.
   void (*across)(Call& call) = nullptr;
+  // The form in which the primary carries it out; see exec/edits.h.
+  const EditForm* edit = nullptr;
 };
 
 std::span<const Command> BitmapCommands();

@@ -34,7 +34,7 @@ class FetchBudgetTest : public WorkerTest {
 };
 
 constexpr const char* kFetchingCommands[] = {
-    "hset h# f v",
+    "hincrbyfloat h# f 1",
     "setrange a# 1 x",
     "setrange new# 100000 x",
     "getset a# x",
@@ -69,7 +69,7 @@ TEST_F(FetchBudgetTest, ManyClientsWaitAndGetTheRepliesOfAnIdleGateway) {
 TEST_F(FetchBudgetTest, FewLargeWritesAreInFlight) {
   shards_.stalled_prefix = "";
   shards_.serves_reads = true;
-  for (int i = 0; i < kClients; ++i) Arrive(Numbered("hset h# f v", i));
+  for (int i = 0; i < kClients; ++i) Arrive(Numbered("hincrbyfloat h# f 1", i));
   Serve();
   EXPECT_GT(shards_.stalled_writes, 1);
   EXPECT_LT(shards_.stalled_writes, kClients / 2);
@@ -107,15 +107,16 @@ TEST_F(FetchBudgetTest, WaitEndsAtTheDeadlineAndWritesNothing) {
 
 TEST_F(FetchBudgetTest, SmallCommandsPassThoseThatWait) {
   Occupy();
-  Session& large = Arrive("hset h0 f v\r\nhset h0 f w\r\nhget h0 f\r\n");
+  Session& large =
+      Arrive("hincrbyfloat h0 f 1\r\nhset h0 f w\r\nhget h0 f\r\n");
   Serve();
-  Session& small = Arrive("hset small f v\r\nset k v\r\nmget k k\r\n");
+  Session& small = Arrive("hincrbyfloat small f 1\r\nset k v\r\nmget k k\r\n");
   Serve();
-  EXPECT_EQ(CodesOf(small), ":1 +OK *2 $1 v $1 v");
+  EXPECT_EQ(CodesOf(small), "$1 1 +OK *2 $1 v $1 v");
   EXPECT_EQ(CodesOf(large), "");
   older_.Release();
   Serve();
-  EXPECT_EQ(CodesOf(large), ":1 :0 $1 w");
+  EXPECT_EQ(CodesOf(large), "$1 1 :0 $1 w");
 }
 
 TEST_F(FetchBudgetTest, SmallCommandsOnAStalledShardHoldUpNobody) {
@@ -125,17 +126,17 @@ TEST_F(FetchBudgetTest, SmallCommandsOnAStalledShardHoldUpNobody) {
   for (int i = 0; i < 100; ++i) Arrive("mget short stalled\r\n");
   Serve();
   ASSERT_GT(budget_.used_bytes(), kBufferBytes / 8);
-  Session& client =
-      Arrive("hset h0 f v\r\nsetbit huge 0 1\r\nhset small f v\r\n");
+  Session& client = Arrive(
+      "hincrbyfloat h0 f 1\r\nsetbit huge 0 1\r\nhincrbyfloat small f 1\r\n");
   Serve();
-  EXPECT_EQ(CodesOf(client), ":1 :0 :1");
+  EXPECT_EQ(CodesOf(client), "$1 1 :0 $1 1");
 }
 
 TEST_F(FetchBudgetTest, OldestProceedsWithoutAnySpace) {
   budget_.SetBuffered(kBufferBytes, /*is_draining=*/false);
-  for (int i = 0; i < kClients; ++i) Arrive(Numbered("hset h# f v", i));
+  for (int i = 0; i < kClients; ++i) Arrive(Numbered("hincrbyfloat h# f 1", i));
   Serve();
-  for (const auto& client : clients_) EXPECT_EQ(CodesOf(*client), ":1");
+  for (const auto& client : clients_) EXPECT_EQ(CodesOf(*client), "$1 1");
   EXPECT_LT(peak_bytes_, 4 * value_.size());
 }
 

@@ -50,12 +50,21 @@ class ClientStore final : public ClusterStore {
           });
     });
   }
+  void Edit(std::string_view key, std::string_view edits,
+            BytesDone done) override {
+    SubmitForBytes({client::OperationType::kEdit, key, edits}, std::move(done));
+  }
+  void Select(std::string_view key, std::string_view names,
+              BytesDone done) override {
+    SubmitForBytes({client::OperationType::kSelect, key, names},
+                   std::move(done));
+  }
   KeyPlacement placement() const override {
     const ClusterInfo cluster = client_->cluster();
     return {.shards = cluster.shards, .key_tags = cluster.key_tags};
   }
   uint32_t cluster_version() const override {
-    return client_->cluster().version;
+    return ClientInternals::ClusterVersionOf(*client_);
   }
   int64_t min_backups() const override {
     int members = INT32_MAX;
@@ -79,6 +88,16 @@ class ClientStore final : public ClusterStore {
     }
     ClientInternals::CoreOf(*client_).OnBehalfOf({.waited_ns = waited_ns()},
                                                  start);
+  }
+  void SubmitForBytes(const client::Operation& operation, BytesDone done) {
+    Submit([&] {
+      ClientInternals::Submit(
+          *client_, operation,
+          [done = std::move(done)](client::OperationResult&& result) mutable {
+            if (!result.status.ok()) return done(std::move(result.status));
+            done(std::move(result.value));
+          });
+    });
   }
   const proto::ClusterMap& map() const {
     return ClientInternals::CoreOf(*client_).map();

@@ -1,59 +1,18 @@
 #include "gateway/store/collection.h"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 namespace whale::gateway {
 namespace {
 
 constexpr uint32_t kMaxLinearSearches = 16;
-// Enough for any length in a value.
-constexpr size_t kMaxVarintBytes = 4;
 
 // The name of a gap points here.
 constexpr char kGap[1] = {};
 
 bool IsGap(const Collection::Element& element) {
   return element.name.data() == kGap;
-}
-
-size_t VarintBytes(size_t number) {
-  return (std::bit_width(number | 1) + 6) / 7;
-}
-
-void AppendVarint(size_t number, std::string* bytes) {
-  for (; number >= 0x80; number >>= 7) {
-    bytes->push_back(static_cast<char>((number & 0x7f) | 0x80));
-  }
-  bytes->push_back(static_cast<char>(number));
-}
-
-// Takes only the shortest form of a number.
-bool TakeVarint(std::string_view* bytes, size_t* number) {
-  *number = 0;
-  for (size_t i = 0; i < std::min(bytes->size(), kMaxVarintBytes); ++i) {
-    const auto byte = static_cast<unsigned char>((*bytes)[i]);
-    *number |= size_t{byte & 0x7fU} << (7 * i);
-    if (byte < 0x80) {
-      bytes->remove_prefix(i + 1);
-      return i == 0 || byte != 0;
-    }
-  }
-  return false;
-}
-
-void AppendSized(std::string_view text, std::string* bytes) {
-  AppendVarint(text.size(), bytes);
-  bytes->append(text);
-}
-
-bool TakeSized(std::string_view* bytes, std::string_view* text) {
-  size_t size = 0;
-  if (!TakeVarint(bytes, &size) || size > bytes->size()) return false;
-  *text = bytes->substr(0, size);
-  bytes->remove_prefix(size);
-  return true;
 }
 
 bool BeginsAs(std::string_view bytes, CollectionType type) {
@@ -67,7 +26,7 @@ std::optional<Collection> Collection::Decode(std::string_view bytes) {
   if (!is_hash && !BeginsAs(bytes, CollectionType::kSet)) return std::nullopt;
   bytes.remove_prefix(1);
   size_t count = 0;
-  if (!TakeVarint(&bytes, &count) || count == 0 || count > bytes.size()) {
+  if (!wire::TakeVarint(&bytes, &count) || count == 0 || count > bytes.size()) {
     return std::nullopt;
   }
   Collection decoded(is_hash ? CollectionType::kHash : CollectionType::kSet);
@@ -75,8 +34,8 @@ std::optional<Collection> Collection::Decode(std::string_view bytes) {
   decoded.elements_.reserve(count + 1);  // most changes add one
   decoded.elements_.resize(count);
   for (Element& element : decoded.elements_) {
-    if (!TakeSized(&bytes, &element.name) ||
-        (is_hash && !TakeSized(&bytes, &element.value))) {
+    if (!wire::TakeSized(&bytes, &element.name) ||
+        (is_hash && !wire::TakeSized(&bytes, &element.value))) {
       return std::nullopt;
     }
   }
@@ -87,23 +46,25 @@ std::optional<Collection> Collection::Decode(std::string_view bytes) {
 std::string Collection::Encode() const {
   std::string bytes(1, static_cast<char>(type_));
   bytes.reserve(encoded_bytes());
-  AppendVarint(size(), &bytes);
+  wire::AppendVarint(size(), &bytes);
   for (const Element& element : elements_) {
     if (IsGap(element)) continue;
-    AppendSized(element.name, &bytes);
-    if (type_ == CollectionType::kHash) AppendSized(element.value, &bytes);
+    wire::AppendSized(element.name, &bytes);
+    if (type_ == CollectionType::kHash)
+      wire::AppendSized(element.value, &bytes);
   }
   return bytes;
 }
 
 size_t Collection::BytesOf(const Element& element) const {
-  const size_t name = VarintBytes(element.name.size()) + element.name.size();
+  const size_t name =
+      wire::VarintBytes(element.name.size()) + element.name.size();
   if (type_ == CollectionType::kSet) return name;
-  return name + VarintBytes(element.value.size()) + element.value.size();
+  return name + wire::VarintBytes(element.value.size()) + element.value.size();
 }
 
 size_t Collection::encoded_bytes() const {
-  return 1 + VarintBytes(size()) + element_bytes_;
+  return 1 + wire::VarintBytes(size()) + element_bytes_;
 }
 
 std::span<const Collection::Element> Collection::elements() const {

@@ -17,11 +17,11 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "common/prng.h"
+#include "proto/elements.h"
 
 namespace whale::gateway {
 
-// The first byte of a typed value.
-enum class CollectionType : char { kHash = 'h', kSet = 's' };
+using wire::CollectionType;
 
 class Collection {
  public:

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -16,6 +17,7 @@
 #include "absl/time/time.h"
 #include "client/base/read_sink.h"
 #include "common/placement.h"
+#include "common/version.h"
 #include "whale/client.h"
 
 namespace whale::gateway {
@@ -82,6 +84,14 @@ class ClusterStore : public Store {
                               Client::WaitDone done) = 0;
   virtual void Observe(std::string_view key, Client::ObserveDone done) = 0;
   virtual void Commit(const Batch& batch, CommitDone done) = 0;
+  // Requests and replies are as in proto/element_requests.h.
+  // kFailedPrecondition: the edits do not suit the key's value.
+  using BytesDone = absl::AnyInvocable<void(absl::StatusOr<std::string>&&)>;
+  virtual void Edit(std::string_view key, std::string_view edits,
+                    BytesDone done) = 0;
+  virtual void Select(std::string_view key, std::string_view names,
+                      BytesDone done) = 0;
+  bool serves_elements() const { return cluster_version() >= kVersion17; }
   virtual uint32_t cluster_version() const = 0;
   virtual KeyPlacement placement() const = 0;
   // Of the shard with the fewest replicas, without its primary.

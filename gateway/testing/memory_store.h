@@ -28,6 +28,8 @@
 #include "common/units.h"
 #include "common/version.h"
 #include "gateway/store/store.h"
+#include "primary/elements/editor.h"
+#include "primary/elements/selector.h"
 
 namespace whale::gateway {
 
@@ -86,6 +88,26 @@ class MemoryStore final : public ClusterStore {
     Add([this, owned = OwnedMutation(mutation),
          done = std::move(done)]() mutable { done(Perform(owned.view())); });
   }
+  // These two use the primary's code, which tests compare with drafts.
+  void Edit(std::string_view key, std::string_view edits,
+            BytesDone done) override {
+    Add([this, key = std::string(key), edits = std::string(edits),
+         done = std::move(done)]() mutable { done(PerformEdits(key, edits)); });
+  }
+  void Select(std::string_view key, std::string_view names,
+              BytesDone done) override {
+    Add([this, key = std::string(key), names = std::string(names),
+         done = std::move(done)]() mutable {
+      ++selects;
+      const Value value = ValueUnder(key);
+      if (value.version == 0) return done(absl::NotFoundError("absent"));
+      primary::Selector selector;
+      const auto reply =
+          selector.Select(names, value.value, /*max_bytes=*/8000);
+      if (!reply) return done(absl::InvalidArgumentError("bad names"));
+      done(std::string(value.typed ? *reply : ""));
+    });
+  }
   // A few keys at a time, in the order of their hashes.
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
     Add([this, options, done = std::move(done)]() mutable {
@@ -143,6 +165,7 @@ class MemoryStore final : public ClusterStore {
   bool can_count = true;             // false: as the servers of older releases
   bool is_full = false;
   int gets = 0;
+  int selects = 0;
   int writes = 0;  // tried
   // Runs before each write takes effect: somebody else may be faster.
   std::function<void(const std::string& key)> before_write;
@@ -174,6 +197,31 @@ class MemoryStore final : public ClusterStore {
     }
     WHALE_RETURN_IF_ERROR(std::exchange(next_write_answer, {}));
     return result;
+  }
+
+  absl::StatusOr<std::string> PerformEdits(const std::string& key,
+                                           std::string_view edits) {
+    BeginWrite(key);
+    const Value old = ValueUnder(key);
+    if (old.version != 0 && !old.typed) return WrongType();
+    primary::Editor editor;
+    const wire::Result result = editor.Apply(
+        edits,
+        old.typed ? std::optional<std::string_view>(old.value) : std::nullopt);
+    if (result == wire::Result::kInvalid || version < kVersion17)
+      return absl::InvalidArgumentError("bad edits");
+    if (result == wire::Result::kNotFound) return absl::NotFoundError("same");
+    if (result != wire::Result::kOk) return absl::FailedPreconditionError("");
+    std::string value;
+    for (const std::string_view part : editor.parts()) value += part;
+    Mutation write =
+        value.empty() ? DeleteOf(key) : Mutation{.key = key, .value = value};
+    write.options.typed = true;
+    write.options.keep_lifetime = !editor.was_emptied();
+    if (HasNoSpaceFor(write)) return Full();
+    Apply(write);
+    WHALE_RETURN_IF_ERROR(std::exchange(next_write_answer, {}));
+    return std::string(editor.reply());
   }
 
   absl::Status Check(const Mutation& mutation, const Value& old) const {

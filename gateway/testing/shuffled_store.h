@@ -35,6 +35,18 @@ class ShuffledStore final : public ClusterStore {
       memory.Write(owned.view(), std::move(answer));
     });
   }
+  void Edit(std::string_view key, std::string_view edits,
+            BytesDone done) override {
+    Add(std::move(done),
+        [this, key = std::string(key), edits = std::string(edits)](
+            auto answer) { memory.Edit(key, edits, std::move(answer)); });
+  }
+  void Select(std::string_view key, std::string_view names,
+              BytesDone done) override {
+    Add(std::move(done),
+        [this, key = std::string(key), names = std::string(names)](
+            auto answer) { memory.Select(key, names, std::move(answer)); });
+  }
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
     Add(std::move(done), [this, options](auto answer) {
       memory.ListKeys(options, std::move(answer));

@@ -39,6 +39,17 @@ class StallingStore final : public ClusterStore {
     ++stalled_writes;
     Stall(std::move(done));
   }
+  void Edit(std::string_view key, std::string_view edits,
+            BytesDone done) override {
+    if (!Stalls(key)) return healthy_.Edit(key, edits, std::move(done));
+    ++stalled_writes;
+    Stall(std::move(done));
+  }
+  void Select(std::string_view key, std::string_view names,
+              BytesDone done) override {
+    if (StallsRead(key)) return Stall(std::move(done));
+    healthy_.Select(key, names, std::move(done));
+  }
   void Commit(const Batch& batch, CommitDone done) override {
     if (!Stalls("")) return healthy_.Commit(batch, std::move(done));
     ++stalled_writes;

@@ -59,6 +59,7 @@ PrimaryRole::PrimaryRole(const ShardParts& parts, Refill* refill,
       writes_(parts, configuration_, &backups_, &reads_),
       lists_(parts, &writes_.ordering()),
       log_reads_(parts),
+      selects_(parts),
       segments_(parts, configuration.epoch, &backups_, &writes_.ordering()),
       chain_(parts.runtime, parts.peers, &parts.state->log, &configuration_,
              /*position=*/0),
@@ -186,7 +187,8 @@ void PrimaryRole::OnConnectionLost(fabric::ConnectionId connection) {
   }
   chain_.OnConnectionLost(connection);
   log_reads_.OnConnectionLost(connection);
-  writes_.gate().OnConnectionLost(connection);
+  selects_.OnConnectionLost(connection);
+  writes_.OnConnectionLost(connection);
 }
 
 void PrimaryRole::OnCompletion(const WorkCookie& cookie,
@@ -231,6 +233,7 @@ bool PrimaryRole::Turn() {
   // No completion follows a commit that a progress cell or a disk has brought.
   busy |= writes_.gate().has_waiting() && parts_.state->committed > committed;
   log_reads_.Turn();
+  busy |= selects_.Turn();
   busy |= refill_->Turn(&writes_);
   parts_.runtime->urgent |= busy;
   return busy;
@@ -489,8 +492,7 @@ void PrimaryRole::Commit() {
 
 int64_t PrimaryRole::NextDeadlineNs() const {
   const int64_t now_ns = parts_.runtime->now_ns;
-  int64_t deadline =
-      std::max(writes_.next_session_scan_ns(), now_ns + 1'000'000);
+  int64_t deadline = std::max(writes_.next_timer_ns(), now_ns + 1'000'000);
   for (const BackupChannel& backup : backups_) {
     if (backup.owes_commit()) {
       deadline = std::min(deadline, CommitDueNs(backup));
@@ -527,6 +529,7 @@ void PrimaryRole::Stop() {
   log_reads_.Stop();
   confirm_.Stop();
   reads_.Stop();
+  selects_.Stop();
 }
 
 // Deliveries end with a flush where one is needed; the chain has none.

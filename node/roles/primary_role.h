@@ -29,6 +29,7 @@
 #include "node/roles/primary_lists.h"
 #include "node/roles/primary_reads.h"
 #include "node/roles/primary_segments.h"
+#include "node/roles/primary_selects.h"
 #include "node/roles/primary_writes.h"
 #include "node/roles/refill.h"
 #include "node/roles/role.h"
@@ -57,6 +58,7 @@ class PrimaryRole final : public Role {
   void Serve(const Get& get) { reads_.Serve(get); }
   void Serve(ListKeys list) { lists_.Serve(std::move(list)); }
   void Serve(const LogRead& read) { log_reads_.Serve(read); }
+  PrimarySelects& selects() { return selects_; }
   // Returns true if records wait for a turn to send them.
   bool has_unsent() const { return parts_.state->log.end() > sendable_; }
   // Commits and answers what the backups hold by now; Turn does, too.
@@ -130,6 +132,7 @@ class PrimaryRole final : public Role {
   PrimaryWrites writes_;
   PrimaryLists lists_;
   LogReads log_reads_;
+  PrimarySelects selects_;
   PrimarySegments segments_;
   ChainSender chain_;
   CopySource copy_source_;

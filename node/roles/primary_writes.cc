@@ -43,7 +43,8 @@ PrimaryWrites::PrimaryWrites(const ShardParts& parts,
                  .unused_from = configuration.unused_from,
                  .window_bytes = configuration.window_bytes,
                  .max_deferred = parts.runtime->options.max_deferred_writes,
-                 .by_value_max_bytes = configuration.by_value_max_bytes},
+                 .by_value_max_bytes = configuration.by_value_max_bytes,
+                 .scan_budget = &parts.runtime->rewrite_budget},
                 &committer_, this),
       gate_(parts.state, &ordering_,
             {.commits_wait_for_disk = WaitsForDisk(parts.state->pool->domain()),
@@ -100,10 +101,13 @@ WHALE_INLINE void PrimaryWrites::Take(const ClientRequest& request,
     case wire::RequestType::kWaitReplicated:
       WaitReplicated(write, Lsn(header.argument));
       return;
-    case wire::RequestType::kPut:
     case wire::RequestType::kSetLifetime:
-    case wire::RequestType::kIncrement:
     case wire::RequestType::kAppend:
+    case wire::RequestType::kEdit:
+      SubmitRewrite(write);
+      return;
+    case wire::RequestType::kPut:
+    case wire::RequestType::kIncrement:
       ++counters.puts;
       break;
     case wire::RequestType::kDelete:
@@ -129,21 +133,39 @@ WHALE_INLINE void PrimaryWrites::Take(const ClientRequest& request,
     case wire::RequestType::kShowTicket:
     case wire::RequestType::kList:
     case wire::RequestType::kReadLog:
+    case wire::RequestType::kSelect:
       break;
   }
   counters.bytes_written += header.value_bytes;
   Submit(write);
 }
 
-WHALE_INLINE void PrimaryWrites::Submit(const primary::Write& write) {
+WHALE_INLINE bool PrimaryWrites::Accept(const primary::Write& write) {
   const bool has_time =
       write.lifetime_ms == 0 || parts_.runtime->cluster_clock.is_set();
   if (!is_open_ || !has_time) {
     Refuse(write, wire::Result::kUnavailable, wire::Reason::kStarting);
-    return;
+    return false;
   }
   parts_.state->sessions.Touch(write.session, parts_.runtime->now_ns);
   if (write.lifetime_ms != 0) clock_.BeforeTtl();
+  return true;
+}
+
+void PrimaryWrites::SubmitRewrite(const primary::Write& write) {
+  Counters& counters = parts_.runtime->counters;
+  ++counters.puts;
+  counters.bytes_written += write.expected.size() + write.value.size();
+  if (!Accept(write)) return;
+  if (write.type == wire::RequestType::kEdit && holds_.Keep(write)) {
+    return OnWait(primary::WaitReason::kPacing);
+  }
+  gate_.SubmitRewrite(write);
+  window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
+}
+
+WHALE_INLINE void PrimaryWrites::Submit(const primary::Write& write) {
+  if (!Accept(write)) return;
   gate_.Submit(write);
   window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());
 }
@@ -199,14 +221,26 @@ void PrimaryWrites::WaitReplicated(const primary::Write& request, Lsn lsn) {
 
 bool PrimaryWrites::Turn() {
   if (ordering_.has_deferred()) ordering_.RetryDeferred();
-  const bool admitted = (gate_.has_waiting() || is_paced_) && AdmitWaiting();
-  ExpireSessions();
+  bool admitted = (gate_.has_waiting() || is_paced_) && AdmitWaiting();
+  if (parts_.runtime->now_ns >= timer_ns_) admitted |= OnTimer();
   if ((parts_.state->live.total().expiring > 0 ||
        parts_.state->time.committed_ms() != 0) &&
       parts_.runtime->now_ns >= time_at_ns_) {
     KeepTime();
   }
   return admitted;
+}
+
+bool PrimaryWrites::OnTimer() {
+  bool has_released = false;
+  holds_.Release(parts_.state->committed, parts_.runtime->now_ns,
+                 [&](const primary::Write& edit) {
+                   gate_.SubmitRewrite(edit);
+                   has_released = true;
+                 });
+  ExpireSessions();
+  timer_ns_ = std::min(session_scan_at_ns_, holds_.due_ns());
+  return has_released;
 }
 
 bool PrimaryWrites::AdmitWaiting() {
@@ -279,9 +313,11 @@ void PrimaryWrites::ExpireSessions() {
 
 void PrimaryWrites::Stop() {
   ordering_.RefuseDeferred(wire::Result::kWrongEpoch, wire::Reason::kNone);
-  gate_.Abandon([this](const primary::Write& write) {
+  const auto refuse = [this](const primary::Write& write) {
     Refuse(write, wire::Result::kWrongEpoch, wire::Reason::kNone);
-  });
+  };
+  gate_.Abandon(refuse);
+  holds_.Abandon(refuse);
   SetPaced(false);
   // Whether these took effect is unknown; the same request, asked again in the
   // next epoch, finds out.
@@ -298,6 +334,17 @@ void PrimaryWrites::Refuse(const primary::Write& write, wire::Result result,
                            wire::Reason reason) {
   parts_.answers->Refuse(write.connection, write.type, write.tag, result,
                          reason);
+}
+
+void PrimaryWrites::OnLost(uint64_t hash, fabric::ConnectionId loser,
+                           Lsn winner) {
+  holds_.OnLost(hash, loser, winner, parts_.runtime->now_ns);
+  timer_ns_ = std::min(timer_ns_, holds_.due_ns());
+}
+
+void PrimaryWrites::OnWon(uint64_t hash) {
+  holds_.OnWon(hash);
+  timer_ns_ = std::min(timer_ns_, holds_.due_ns());
 }
 
 bool PrimaryWrites::OthersMayLack(Lsn lsn) const {

@@ -17,6 +17,7 @@
 #include "node/roles/primary_reads.h"
 #include "node/roles/shard_parts.h"
 #include "primary/committer.h"
+#include "primary/edit_holds.h"
 #include "primary/ordering.h"
 #include "primary/write_gate.h"
 
@@ -46,7 +47,11 @@ class PrimaryWrites final : private primary::OrderingEffects,
   // Takes up waiting writes, and ends sessions whose lease is over. Returns
   // true if writes have passed the gate.
   bool Turn();
-  int64_t next_session_scan_ns() const { return session_scan_at_ns_; }
+  int64_t next_timer_ns() const { return timer_ns_; }
+  void OnConnectionLost(fabric::ConnectionId connection) {
+    holds_.OnConnectionLost(connection);
+    gate_.OnConnectionLost(connection);
+  }
   // Tells all that wait to ask again.
   void Stop();
 
@@ -61,11 +66,16 @@ class PrimaryWrites final : private primary::OrderingEffects,
 
  private:
   void Submit(const primary::Write& write);
+  [[gnu::noinline]] void SubmitRewrite(const primary::Write& write);
+  // Returns false if it has refused the write.
+  bool Accept(const primary::Write& write);
   void OpenSession(const primary::Write& request);
   void KeepAlive(const primary::Write& request);
   void WaitReplicated(const primary::Write& request, Lsn lsn);
   [[gnu::noinline]] bool AdmitWaiting();
   void SetPaced(bool is_paced);
+  // Returns true if it has released edits.
+  [[gnu::noinline]] bool OnTimer();
   void ExpireSessions();
   [[gnu::noinline]] void KeepTime();
   bool WantsTime() const;
@@ -83,6 +93,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   }
   void Refuse(const primary::Write& write, wire::Result result,
               wire::Reason reason) override;
+  void OnLost(uint64_t hash, fabric::ConnectionId loser, Lsn winner) override;
+  void OnWon(uint64_t hash) override;
   bool OthersMayLack(Lsn lsn) const override;
   uint64_t NowMs() const override { return clock_.NowMs(); }
   uint64_t LagMs() const override { return clock_.LagMs(); }
@@ -100,6 +112,8 @@ class PrimaryWrites final : private primary::OrderingEffects,
   primary::Ordering ordering_;
   primary::WriteGate gate_;
   PrimaryClock clock_{parts_, &ordering_};
+  primary::EditHolds holds_;
+  int64_t timer_ns_ = 0;   // of holds and sessions
   bool is_paced_ = false;  // counted in LinkLoad::paced_shards
   bool has_first_record_ = false;
   bool is_open_ = false;

@@ -136,6 +136,13 @@ class Replica final {
   void AnnounceForReads();
   void Serve(const Get& get);
   void Serve(ListKeys list);
+  // REQUIRES: Admit(request), a kSelect of a key that the shard serves.
+  void Select(const ClientRequest& request, uint64_t hash) {
+    ++runtime_->counters.gets;
+    ++reads_;
+    primary()->selects().Serve(request, hash);
+    if (primary()->selects().has_waiting()) SetDue();
+  }
   // Null unless the sorted copy is ready.
   const replica::SortedKeys* sorted_keys() const {
     const replica::SortedCopy* const copy = state_.sorted.get();

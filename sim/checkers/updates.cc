@@ -120,12 +120,47 @@ std::string CheckSwaps(const UpdatedKey& key) {
   return "";
 }
 
+// Additions and removals that have changed the set take turns.
+std::string CheckToggles(const UpdatedKey& key) {
+  int64_t min_members = 0;
+  int64_t max_members = 0;
+  for (const Update& update : key.updates) {
+    const int64_t step = update.removes ? -1 : 1;
+    if (update.answer == Answer::kOk) {
+      min_members += step * update.number;
+      max_members += step * update.number;
+    } else if (update.answer != Answer::kRefused) {
+      (update.removes ? min_members : max_members) += step;
+    }
+  }
+  const int64_t members = key.final_value ? 1 : 0;
+  if (min_members <= members && members <= max_members) return "";
+  return absl::StrCat("the set has ", members, " members, and by the replies ",
+                      min_members, " to ", max_members);
+}
+
+std::string CheckReadNumbers(const UpdatedKey& key) {
+  for (const Update& read : key.reads) {
+    for (const Update& update : key.updates) {
+      if (update.answer != Answer::kOk) continue;
+      if (update.number > read.number ? update.answered < read.invoked
+                                      : read.answered < update.invoked) {
+        return absl::StrCat("a read contradicts an update: ", ToString(read),
+                            "; ", ToString(update));
+      }
+    }
+  }
+  return "";
+}
+
 std::string CheckKey(const UpdatedKey& key) {
   if (key.kind == UpdateKind::kSwap) return CheckSwaps(key);
+  if (key.kind == UpdateKind::kToggle) return CheckToggles(key);
   std::string problem = CheckNumbers(key);
+  if (problem.empty()) problem = CheckReadNumbers(key);
   if (!problem.empty()) return problem;
   const std::string value = key.final_value.value_or("");
-  if (key.kind == UpdateKind::kIncrement) {
+  if (key.kind != UpdateKind::kAppend) {
     return CheckTotal(key, ParseInteger(value).value_or(0));
   }
   problem = CheckText(key, value);

@@ -23,6 +23,8 @@ enum class UpdateKind : uint8_t {
   kIncrement,  // by 1
   kAppend,     // of the update's piece
   kSwap,       // put the piece, and get the old value
+  kEditField,  // as kIncrement, in a hash, merged with another edit
+  kToggle,     // add or remove the only member of a set; 1: that has changed it
 };
 
 // All pieces have this length.
@@ -37,6 +39,7 @@ struct Update {
   std::optional<std::string> old_value;  // answers of kSwap
   int64_t invoked = 0;                   // as in Operation
   int64_t answered = kNever;
+  bool removes = false;  // kToggle
 };
 
 struct UpdatedKey {
@@ -45,6 +48,7 @@ struct UpdatedKey {
   std::vector<Update> updates;  // in order of invocation
   // After the last update; nothing: the key does not exist.
   std::optional<std::string> final_value;
+  std::vector<Update> reads = {};  // kEditField: selects of the number
 };
 
 // `answers_may_be_lost`: at some time, no server had a value. Values come back

@@ -41,6 +41,29 @@ TEST(UpdatesCheckerTest, CountersThatAreRight) {
       Problem(UpdateKind::kIncrement, {Counted(1, 1, 2), Unknown(3)}, "2"), "");
 }
 
+TEST(UpdatesCheckerTest, AdditionsAndRemovalsTakeTurns) {
+  const Update added = Counted(1, 1, 2);
+  Update removed = added;
+  removed.removes = true;
+  EXPECT_EQ(Problem(UpdateKind::kToggle, {added, removed, added}, "set"), "");
+  EXPECT_EQ(Problem(UpdateKind::kToggle, {Unknown(1)}, "set"), "");
+  removed.number = 0;  // as a retry that runs again would say
+  EXPECT_THAT(Problem(UpdateKind::kToggle, {added, removed, added}, "set"),
+              HasSubstr("2 to 2"));
+}
+
+TEST(UpdatesCheckerTest, ReadsAgainstRealTime) {
+  const auto is_right = [](const Update& read) {
+    return CheckUpdates(
+               {{"k", UpdateKind::kEditField, {Counted(1, 3, 6)}, "1", {read}}})
+        .ok();
+  };
+  EXPECT_TRUE(is_right(Counted(0, 4, 8)));
+  EXPECT_TRUE(is_right(Counted(1, 1, 4)));
+  EXPECT_FALSE(is_right(Counted(0, 7, 8)));
+  EXPECT_FALSE(is_right(Counted(1, 1, 2)));
+}
+
 TEST(UpdatesCheckerTest, SameAnswerTwice) {
   EXPECT_THAT(Problem(UpdateKind::kIncrement,
                       {Counted(1, 1, 9), Counted(1, 2, 8)}, "2"),

@@ -14,6 +14,7 @@
 #include "common/version.h"
 #include "proto/get_bundle.h"
 #include "proto/peer_messages.h"
+#include "proto/request_traits.h"
 #include "proto/wire.h"
 #include "sim/server_node.h"
 #include "sim/sim_fabric.h"
@@ -229,13 +230,13 @@ class Session {
     return message.replace(0, sizeof(request), Bytes(request));
   }
   static uint32_t MostValueBytes(const wire::Request& request) {
-    return request.type == wire::RequestType::kAppend ? kLargestSuffixBytes
-                                                      : kLargestValueBytes;
+    return wire::Is<wire::kRewrites>(request.type) ? kLargestSuffixBytes
+                                                   : kLargestValueBytes;
   }
   void SendRequest(fuzz::Input& input) {
     auto request = input.Take<wire::Request>();
     request.type =
-        static_cast<wire::RequestType>(1 + static_cast<int>(request.type) % 14);
+        static_cast<wire::RequestType>(1 + static_cast<int>(request.type) % 17);
     request.shard = 0;
     request.unsettled = 0;
     request.epoch = kEpoch;
@@ -247,10 +248,7 @@ class Session {
     std::string_view body = input.TakeString();
     if (request.type == wire::RequestType::kList)
       return SendList(request, body);
-    const bool keyed = request.type <= wire::RequestType::kDeleteIf ||
-                       request.type == wire::RequestType::kSetLifetime ||
-                       request.type == wire::RequestType::kIncrement ||
-                       request.type == wire::RequestType::kAppend;
+    const bool keyed = wire::Is<wire::kKeyed>(request.type);
     const bool compares = keyed && request.type != wire::RequestType::kGet &&
                           (request.flags & wire::kIfEqual) != 0;
     request.key_bytes =
@@ -264,9 +262,7 @@ class Session {
       message = Bytes(request) + Bytes(client_.Grant(request.value_bytes)) +
                 std::string(body.substr(0, request.key_bytes));
     } else {
-      const bool valued = request.type == wire::RequestType::kPut ||
-                          request.type == wire::RequestType::kCompareAndPut ||
-                          request.type == wire::RequestType::kAppend ||
+      const bool valued = wire::Is<wire::kValued>(request.type) ||
                           request.type == wire::RequestType::kShowTicket;
       request.value_bytes =
           valued || compares

@@ -94,7 +94,18 @@ std::string Client(uint8_t members) {
          Request(wire::RequestType::kDelete, 3, "k") +
          Request(wire::RequestType::kIncrement, 4, "k") +
          Request(wire::RequestType::kAppend, 5, "k1") +
+         Request(wire::RequestType::kPut, 6, "hh\1\1f\1v", wire::kTypedValue) +
+         Request(wire::RequestType::kEdit, 7, "hhi\1\1n\2-1r\1\1f") +
+         Request(wire::RequestType::kSelect, 0, "h\1n\1f") +
          Request(wire::RequestType::kReadLog, 0, "");
+}
+
+// A hash that is read, edited and emptied, and then a set.
+std::string Elements() {
+  return String("h\1\1f\1v") + String("\1f\1x") +
+         String("hi\1\1n\2-1p\1\1f\1wn\1\1f\1x") + String("\1n") +
+         String("hr\2\1f\1n") + String("") + String("sp\2\1x\1y") +
+         String("\1y");
 }
 
 // Three gets without a limit, and the reply to their bundle.
@@ -151,6 +162,7 @@ int main(int argc, char** argv) {
   write("messages", "client_at_primary", Client(2));
   write("messages", "client_at_backup", Client(1));
   write("bundle_reply", "all_kinds", BundleReply());
+  write("elements", "hash_and_set", Elements());
   write("messages", "hello", Hello());
   write("messages", "peers_of_backup", Peers(1));
   write("messages", "peers_of_primary", Peers(2));

@@ -412,9 +412,9 @@ class GatewayTest(TestCase):
             client.hset(f"h{number}", "long", "v" * 150_000)
         connections = [self.connect(FIRST) for _ in range(12)]
         for number, (connection, _) in enumerate(connections):
-            connection.sendall(b"HINCRBY h%d n 1\r\n" % number)
+            connection.sendall(b"HINCRBYFLOAT h%d n 1\r\n" % number)
         for _, replies in connections:
-            self.assertEqual(replies.readline(), b":1\r\n")
+            self.assertEqual(replies.read(7), b"$1\r\n1\r\n")
 
     def test_shared_scripts_are_no_data(self):
         cluster = self.serving_cluster(shards=2)

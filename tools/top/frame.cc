@@ -46,6 +46,8 @@ const char* RequestName(wire::RequestType type) {
       {Type::kSetLifetime, "ttl"},
       {Type::kIncrement, "increment"},
       {Type::kAppend, "append"},
+      {Type::kEdit, "edit"},
+      {Type::kSelect, "get"},
       {Type::kBatch, "batch"},
       {Type::kList, "list"},
       {Type::kOpenSession, "session"}};

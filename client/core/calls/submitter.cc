@@ -37,6 +37,10 @@ wire::RequestType RequestTypeOf(OperationType type) {
       return wire::RequestType::kWaitReplicated;
     case OperationType::kList:
       return wire::RequestType::kList;
+    case OperationType::kEdit:
+      return wire::RequestType::kEdit;
+    case OperationType::kSelect:
+      return wire::RequestType::kSelect;
   }
   WHALE_CHECK_MSG(false, "unknown operation type");
   return wire::RequestType::kGet;
@@ -166,11 +170,15 @@ void Submitter::FillIn(const Operation& operation, PendingOperation* pending) {
 
 void Submitter::Submit(const Operation& operation, Done&& done) {
   if (operation.type == OperationType::kWaitReplicated ||
-      operation.type == OperationType::kList) {
+      operation.type == OperationType::kList ||
+      operation.type == OperationType::kEdit ||
+      operation.type == OperationType::kSelect) {
     if (operation.type == OperationType::kList) {
       SubmitList(operation, std::move(done));
-    } else {
+    } else if (operation.type == OperationType::kWaitReplicated) {
       SubmitWaitReplicated(operation, std::move(done));
+    } else {
+      SubmitOnElements(operation, std::move(done));
     }
     return;
   }
@@ -190,6 +198,23 @@ void Submitter::Submit(const Operation& operation, Done&& done) {
     if (env_.reads_at_home() && home_reads_.SendsHome(pending)) return;
   }
   dispatcher_.Place(pending);
+}
+
+void Submitter::SubmitOnElements(const Operation& operation, Done&& done) {
+  PendingOperation* pending =
+      operations_.Start(std::move(done), operation.timeout_ns);
+  absl::Status limits = CheckLimits(operation);
+  const bool is_edit = operation.type == OperationType::kEdit;
+  // Servers fetch only the values of writes.
+  if (limits.ok() && !is_edit &&
+      !env_.FitsInline(operation.key.size(), operation.value.size())) {
+    limits = absl::OutOfRangeError(
+        "the names do not fit into a request; get the whole value");
+  }
+  if (!limits.ok()) return dispatcher_.Finish(pending, std::move(limits));
+  FillIn(operation, pending);
+  pending->is_write = is_edit;
+  dispatcher_.Route(pending);
 }
 
 void Submitter::SubmitList(const Operation& operation, Done done) {

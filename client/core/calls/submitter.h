@@ -66,6 +66,8 @@ class Submitter {
   // As FillIn, for Submit, whose every operation would pay for the call.
   [[gnu::always_inline]] inline void FillInInline(const Operation& operation,
                                                   PendingOperation* pending);
+  [[gnu::noinline]] void SubmitOnElements(const Operation& operation,
+                                          Done&& done);
   void SubmitList(const Operation& operation, Done done);
   void SubmitWaitReplicated(const Operation& operation, Done done);
   void SubmitWait(Shard* shard, int64_t timeout_ns, Done done);

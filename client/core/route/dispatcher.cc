@@ -56,6 +56,15 @@ void Dispatcher::ToShard(PendingOperation* operation) {
       return;
     }
   }
+  // An older server would close the connection. Callers ask each time, and the
+  // version watch brings the new map, so none is requested here.
+  if ((operation->type == wire::RequestType::kEdit ||
+       operation->type == wire::RequestType::kSelect) &&
+      cluster_.map().cluster_version() < kVersion17) {
+    return Finish(operation,
+                  absl::UnimplementedError(
+                      "requests for elements need cluster version 17"));
+  }
   const uint64_t number =
       operation->type == wire::RequestType::kList ||
               operation->type == wire::RequestType::kReadLog

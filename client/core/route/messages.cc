@@ -123,6 +123,10 @@ const char* LargeValueHint(const PendingOperation& operation) {
 // Why a write had no effect. The answer is one of those that depend on the key.
 absl::Status NoEffectStatus(const PendingOperation& operation,
                             const wire::Reply& reply) {
+  if (operation.type == wire::RequestType::kEdit) {
+    return absl::FailedPreconditionError(
+        "nothing was written: the edits do not suit the key's value");
+  }
   switch (reply.result) {
     case Result::kNotANumber:
       return absl::FailedPreconditionError(

@@ -32,16 +32,16 @@ bool ResultFits(Result result, RequestType type) {
   switch (result) {
     case Result::kNotFound:
       return type == RequestType::kGet || type == RequestType::kReadLog ||
-             wire::Is<wire::kWrites>(type);
+             type == RequestType::kSelect || wire::Is<wire::kWrites>(type);
     case Result::kCompareFailed:
     case Result::kTooLong:
     case Result::kWrongType:
       return wire::Is<wire::kWrites>(type);
     case Result::kNotANumber:
     case Result::kOverflow:
-      return type == RequestType::kIncrement;
+      return type == RequestType::kIncrement || type == RequestType::kEdit;
     case Result::kMoved:
-      return type == RequestType::kGet || wire::Is<wire::kWrites>(type);
+      return wire::Is<wire::kKeyed>(type) || wire::Is<wire::kWrites>(type);
     case Result::kBufferTooSmall:
       return type == RequestType::kGet;
     default:

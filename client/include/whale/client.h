@@ -151,7 +151,7 @@ struct WriteOptions {
   // machine's, the key lives for the time that was left at the call.
   absl::Time expires = absl::InfiniteFuture();
   // Put, CompareAndPut: the value is typed, such as a hash or set of the Redis
-  // gateway. Whale stores this flag with the value and does not interpret the
+  // gateway. Whale stores this flag with the value. The SDK does not parse the
   // bytes. Increment, Append, `if_value` and `return_old` refuse a key that has
   // a typed value (see IsWrongType), and clients of version 11 cannot read it.
   // Needs cluster version 12.

@@ -20,6 +20,7 @@ final class HashFormat {
   static final Charset RAW = ISO_8859_1;
 
   private static final byte HASH = 'h';
+  private static final byte PUT = 'p';
   private static final int MAX_LENGTH_BYTES = 4;
 
   private final byte[] bytes;
@@ -75,6 +76,13 @@ final class HashFormat {
       putLength(out, value.length).put(value);
     });
     return out.array();
+  }
+
+  /** Returns the edit that sets these fields (proto/element_requests.h). */
+  static byte[] encodeEdit(Map<String, byte[]> rawFields) {
+    byte[] hash = encode(rawFields);
+    return ByteBuffer.allocate(hash.length + 1).put(HASH).put(PUT)
+        .put(hash, 1, hash.length - 1).array();
   }
 
   private static long lengthBytes(int length) {

@@ -12,6 +12,7 @@ final class Native {
   static final int DELETE = 3;
   static final int COMPARE_AND_PUT = 4;
   static final int INCREMENT = 9;
+  static final int EDIT = 0x45444954; // client/c/request.h
 
   static final int KEEP_TTL = 2;
   static final int TYPED = 4096;

@@ -12,9 +12,9 @@ import java.util.concurrent.locks.LockSupport;
 /**
  * Records with named fields, stored as the hashes of Whale's Redis gateway.
  *
- * <p>A record is one value, so it has at most 4 MiB, and an update writes all of it. Names are
- * UTF-8. Delete and scan records with the {@link Client}. A key with another kind of value causes
- * {@link WhaleException.Code#FAILED_PRECONDITION}.
+ * <p>A record is one value, so it has at most 4 MiB, and servers log all of it for an update.
+ * Names are UTF-8. Delete and scan records with the {@link Client}. A key with another kind of
+ * value causes {@link WhaleException.Code#FAILED_PRECONDITION}.
  *
  * <p>It is thread-safe. Share one object, since it merges concurrent updates of a record.
  */
@@ -26,7 +26,6 @@ public final class Records {
   private final Client client;
   private final long retryTimeMs;
   private final MergedUpdates updates = new MergedUpdates(this::updateNow);
-  private final RecentRecords recent = new RecentRecords();
 
   /** Uses the client, which the caller closes. An update retries conflicts for 5 s. */
   public Records(Client client) {
@@ -46,26 +45,20 @@ public final class Records {
 
   /** Returns the record's fields, or null if the key is absent. */
   public Map<String, byte[]> get(byte[] key, ReadOption... options) {
-    Client.checkKey(key);
-    Entry entry = client.get(key.clone(), options);
-    if (entry == null) {
-      return null;
-    }
-    Map<String, byte[]> fields = fieldsOf(entry);
-    recent.remember(entry);
-    return fields;
+    Entry entry = client.get(key, options);
+    return entry == null ? null : fieldsOf(entry);
   }
 
   /** Replaces the key's value and TTL with a record of at least one field, in one request. */
   public void put(byte[] key, Map<String, byte[]> fields) {
     byte[] value = HashFormat.encode(HashFormat.withRawNames(fields));
     client.write(Native.PUT, Native.TYPED, key, value, 0, 0);
-    recent.forget(key);
   }
 
   /**
    * Sets these fields atomically, and keeps the other fields and the TTL. No concurrent update is
-   * lost, whichever process or gateway makes it.
+   * lost, whichever process or gateway makes it. From cluster version 17 on, an update of up to
+   * 1,024 fields takes one request, and has no conflicts.
    *
    * @return false if the key is absent. Then nothing is written
    * @throws WhaleException with {@link WhaleException.Code#ABORTED} if others have changed the
@@ -77,11 +70,7 @@ public final class Records {
   }
 
   private boolean updateNow(byte[] key, Map<String, byte[]> changes) {
-    Entry guess = recent.guess(key);
-    // Only the true record may be the reason to refuse an update as too large.
-    if (guess != null
-        && guess.value().length + HashFormat.encodedBytes(changes) <= Client.MAX_VALUE_BYTES
-        && replace(guess, changes)) {
+    if (edit(key, changes)) {
       return true;
     }
     long firstConflictNs = 0;
@@ -100,6 +89,25 @@ public final class Records {
     }
   }
 
+  /** Returns false if nothing was written, and a get and a put must do it or tell why not. */
+  private boolean edit(byte[] key, Map<String, byte[]> changes) {
+    byte[] edit = HashFormat.encodeEdit(changes);
+    try {
+      return edit.length <= Client.MAX_VALUE_BYTES
+          && client.write(Native.EDIT, 0, key, edit, 0, 0) != 0;
+    } catch (WhaleException failure) {
+      switch (failure.code()) {
+        case FAILED_PRECONDITION:
+        case UNIMPLEMENTED:
+        // A full pool may still take the put, which stores no reply and is a few bytes shorter.
+        case RESOURCE_EXHAUSTED:
+          return false;
+        default:
+          throw failure;
+      }
+    }
+  }
+
   /** Returns false if the record is not the old one any more. */
   private boolean replace(Entry old, Map<String, byte[]> changes) {
     Map<String, byte[]> fields = HashFormat.decode(old, HashFormat.RAW);
@@ -107,9 +115,6 @@ public final class Records {
     byte[] value = HashFormat.encode(fields);
     long version = client.write(
         Native.COMPARE_AND_PUT, Native.TYPED | Native.KEEP_TTL, old.key(), value, old.version(), 0);
-    // If the next update used the new record without a get, a busy process would write back to
-    // back, and could starve the updates of others.
-    recent.forget(old.key());
     return version != 0;
   }
 }

@@ -1,0 +1,73 @@
+// Holds back the edits of a key for a writer that has lost a conflict there.
+//
+// A script reads a hash, and writes it if it is unchanged. Edits never lose, so
+// beside a few of them it would never find the key unchanged. After its loss,
+// others' edits wait until a conditional write of the key succeeds, or until a
+// short time is over. That time doubles for a loser that returns too late.
+//
+// This only delays requests that have no LSN yet, as a network may. The edits
+// of one connection to one key keep their order, so no retry passes its
+// request.
+//
+// Pure. Thread-safety: none.
+#ifndef WHALE_PRIMARY_EDIT_HOLDS_H_
+#define WHALE_PRIMARY_EDIT_HOLDS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+
+#include "absl/functional/function_ref.h"
+#include "common/ids.h"
+#include "fabric/fabric.h"
+#include "primary/deferred_writes.h"
+#include "primary/write.h"
+
+namespace whale::primary {
+
+class EditHolds {
+ public:
+  // Both count from the commit of the record that has won.
+  static constexpr int64_t kFirstHoldNs = 16'000'000;
+  static constexpr int64_t kMaxHoldNs = 256'000'000;
+  static constexpr size_t kMaxKeys = 1024;
+
+  using Visit = absl::FunctionRef<void(const Write&)>;
+
+  // Keys are named by their hashes. `winner`: the key's newest record.
+  void OnLost(uint64_t hash, fabric::ConnectionId loser, Lsn winner,
+              int64_t now_ns);
+  void OnWon(uint64_t hash);
+  // Returns true if the edit must wait, and keeps a copy then.
+  bool Keep(const Write& edit);
+
+  int64_t due_ns() const { return released_.empty() ? check_at_ns_ : 0; }
+  // Passes on the edits whose wait is over. Call it from `due_ns` on.
+  void Release(Lsn committed, int64_t now_ns, Visit submit);
+  // Its edits must not take effect after their retries on a new connection.
+  void OnConnectionLost(fabric::ConnectionId connection);
+  // Passes on all edits.
+  void Abandon(Visit refuse);
+
+ private:
+  struct Hold {
+    bool is_active = false;
+    fabric::ConnectionId loser;
+    Lsn winner;  // 0: it is known to be committed
+    int64_t length_ns = 0;
+    int64_t end_ns = 0;
+    std::list<OwnedWrite> edits;
+  };
+
+  void Expire(Lsn committed, int64_t now_ns);
+  void PassOn(Visit visit);
+
+  std::map<uint64_t, Hold> holds_;  // also those that have lately expired
+  std::list<OwnedWrite> released_;
+  int64_t check_at_ns_ = INT64_MAX;
+};
+
+}  // namespace whale::primary
+
+#endif  // WHALE_PRIMARY_EDIT_HOLDS_H_

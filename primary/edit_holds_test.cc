@@ -1,0 +1,86 @@
+#include "primary/edit_holds.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <vector>
+
+namespace whale::primary::edit_holds_test {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+constexpr uint64_t kKey = 7;
+constexpr fabric::ConnectionId kLoser{1};
+constexpr Lsn kWinner{64};
+
+class EditHoldsTest : public testing::Test {
+ protected:
+  void Lose() { holds_.OnLost(kKey, kLoser, kWinner, now_ns_); }
+  bool Keeps(uint64_t client, uint64_t hash = kKey) {
+    return holds_.Keep({.connection = {client}, .tag = ++tags_, .hash = hash});
+  }
+  // Returns the tags of the edits that are released meanwhile.
+  std::vector<uint64_t> Pass(int ms, Lsn committed = kWinner + 64) {
+    std::vector<uint64_t> tags;
+    for (; ms > 0; --ms) {
+      now_ns_ += 1'000'000;
+      if (now_ns_ < holds_.due_ns()) continue;
+      holds_.Release(committed, now_ns_,
+                     [&](const Write& edit) { tags.push_back(edit.tag); });
+    }
+    return tags;
+  }
+
+  EditHolds holds_;
+  int64_t now_ns_ = 0;
+  uint64_t tags_ = 0;
+};
+
+TEST_F(EditHoldsTest, OthersEditsOfTheKeyWaitUntilTheWinAndKeepTheirOrder) {
+  Lose();
+  EXPECT_TRUE(Keeps(2));
+  EXPECT_FALSE(Keeps(kLoser.value));
+  EXPECT_FALSE(Keeps(2, kKey + 1));
+  holds_.OnWon(kKey);
+  EXPECT_TRUE(Keeps(2));
+  EXPECT_THAT(Pass(1), ElementsAre(1, 4));
+  EXPECT_FALSE(Keeps(2));
+}
+
+TEST_F(EditHoldsTest, TimeCountsFromTheWinnersCommit) {
+  Lose();
+  EXPECT_TRUE(Keeps(2));
+  EXPECT_THAT(Pass(1000, /*committed=*/kWinner), IsEmpty());
+  EXPECT_THAT(Pass(15), IsEmpty());
+  EXPECT_THAT(Pass(5), ElementsAre(1));
+  Pass(300);
+  EXPECT_EQ(holds_.due_ns(), INT64_MAX);
+}
+
+TEST_F(EditHoldsTest, EternalLoserLeavesEditsHalfOfTheTime) {
+  int free_ms = 0;
+  size_t longest_ms = 0;
+  for (int ms = 0; ms < 5000; ++ms) {
+    Lose();
+    if (!Keeps(2)) ++free_ms;
+    longest_ms = std::max(longest_ms, Pass(1).size());
+  }
+  EXPECT_NEAR(free_ms, 2500, 200);
+  EXPECT_NEAR(longest_ms, 256, 4);
+}
+
+TEST_F(EditHoldsTest, EditsEndWithTheirConnectionOrEpoch) {
+  Lose();
+  EXPECT_TRUE(Keeps(2) && Keeps(3));
+  holds_.OnConnectionLost({2});
+  std::vector<uint64_t> refused;
+  holds_.Abandon([&](const Write& edit) { refused.push_back(edit.tag); });
+  EXPECT_THAT(refused, ElementsAre(2));
+  EXPECT_THAT(Pass(100), IsEmpty());
+}
+
+}  // namespace
+}  // namespace whale::primary::edit_holds_test
