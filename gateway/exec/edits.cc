@@ -1,11 +1,13 @@
 #include "gateway/exec/edits.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
 #include "common/check.h"
 #include "common/integer_text.h"
 #include "common/units.h"
+#include "gateway/draft/step.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
@@ -54,6 +56,20 @@ bool TryEdit(Call& call) {
   // For the queue it is a put that depends on the key, so no SET absorbs it.
   call.Write({.options = {.keep_lifetime = true}}, form.reply);
   return true;
+}
+
+// Sent directly, HINCRBYs between EXPIREs would take a commit each. And the
+// primary holds other gateways' edits until the next draft arrives.
+bool RepeatsDraft(std::span<const KeyQueue::Waiter> waiters) {
+  constexpr int kMaxLosses = 8;
+  const Step* const step = waiters.front().call->step();
+  if (step == nullptr || step->losses == 0 || step->losses >= kMaxLosses)
+    return false;
+  const auto is_edit = [](const KeyQueue::Waiter& waiter) {
+    return waiter.call->command().edit != nullptr;
+  };
+  return std::ranges::any_of(waiters, is_edit) &&
+         !std::ranges::all_of(waiters, is_edit);
 }
 
 ptrdiff_t CountEdits(std::span<const KeyQueue::Waiter> waiters) {

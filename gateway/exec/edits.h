@@ -31,6 +31,8 @@ struct EditForm {
 // REQUIRES: its command has an EditForm.
 bool TryEdit(Call& call);
 
+// Returns true if the first call has lost on a draft that should be repeated.
+bool RepeatsDraft(std::span<const KeyQueue::Waiter> waiters);
 // How many of the first ones share a request. REQUIRES: the first is an edit.
 ptrdiff_t CountEdits(std::span<const KeyQueue::Waiter> waiters);
 std::string EncodeEdits(std::span<const KeyQueue::Waiter> sent);

@@ -89,6 +89,18 @@ TEST_F(ElementsTest, EditsThatWaitShareOneRequest) {
   EXPECT_EQ(Say("hget h n"), "$4\r\n-200\r\n");
 }
 
+TEST_F(ElementsTest, EditsBetweenOtherWritesStillShareADraftAfterAConflict) {
+  store_.before_write = [this](const std::string& key) {
+    if (store_.writes == 2) store_.values[key].version = ++store_.last_version;
+  };
+  std::vector<std::string> requests(20, "hincrby h n 1\r\n");
+  for (size_t i = 1; i < requests.size(); i += 2)
+    requests[i] = "expire h 99\r\n";
+  Together(requests);
+  EXPECT_EQ(store_.writes, 3);
+  EXPECT_EQ(Say("hget h n"), "$2\r\n10\r\n");
+}
+
 TEST_F(ElementsTest, EditInDoubtIsNotRepeatedOnADraft) {
   store_.next_write_answer = absl::DeadlineExceededError("no reply");
   EXPECT_THAT(Say("hincrby h n 1"), testing::StartsWith("-UNCERTAIN"));

@@ -146,6 +146,7 @@ ptrdiff_t Executor::CountDirect(const KeyQueue& queue) {
   const KeyQueue::Waiter& first = queue.waiters.front();
   if (!first.is_direct) return 0;
   if (!first.call->facts().merges_writes) return 1;
+  if (RepeatsDraft(queue.waiters)) return 0;
   if (first.call->command().edit != nullptr) return CountEdits(queue.waiters);
   const Mutation& mutation = first.call->mutation();
   const ptrdiff_t max = std::min(std::ssize(queue.waiters), kMaxCallsTogether);
