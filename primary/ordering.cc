@@ -313,7 +313,7 @@ bool Ordering::MayScan(const OrderedState& ordered) {
   if (scan_budget() == nullptr || ordered.record == nullptr ||
       (ordered.record->value_bytes <= ScanBudget::kSmallBytes &&
        !has_deferred()) ||
-      scan_budget()->AdmitsWaiting()) {
+      scan_budget()->AdmitsWaiting(this)) {
     return true;
   }
   waits_for_ = WaitReason::kPacing;

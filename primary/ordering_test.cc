@@ -175,7 +175,7 @@ TEST_F(OrderingTest, DeferredEditsScanWithinTheBudgetAndOnlyIfTheyFit) {
   ++turn_;
   budget_.Spend(ScanBudget::kTurnBytes - 1);
   ordering_->RetryDeferred();
-  EXPECT_TRUE(budget_.AdmitsWaiting());
+  EXPECT_TRUE(budget_.AdmitsWaiting(&*ordering_));
   Replicate();
   ordering_->RetryDeferred();
   EXPECT_EQ(ValueAtLastAnswer(), "s\2\1m\1n");

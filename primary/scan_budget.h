@@ -2,7 +2,7 @@
 //
 // A request of 80 bytes may be about a set of 4 MiB. A turn that served
 // hundreds of them would miss its leases. All shards of a server share the
-// budget, and each turn begins with another shard.
+// budget, and those that wait take turns.
 //
 // Thread-safety: none.
 #ifndef WHALE_PRIMARY_SCAN_BUDGET_H_
@@ -23,9 +23,21 @@ class ScanBudget {
   // `turns` counts the server's turns, and outlives this.
   explicit ScanBudget(const uint64_t* turns) : turns_(turns) {}
 
-  // For a request that waits, and asks again in the next turn.
-  bool AdmitsWaiting() {
-    if (spent_bytes() < kTurnBytes) return true;
+  // For a request that waits, and asks again in the next turn. `shard`: any
+  // address that stands for its shard.
+  bool AdmitsWaiting(const void* shard) {
+    if (owed_in_ == *turns_ && owed_to_ == shard) owed_in_ = kNoTurn;
+    if (owed_in_ != *turns_) {
+      if (spent_bytes() < kTurnBytes) {
+        last_admitted_ = shard;
+        return true;
+      }
+      // Among 256 shards, a busy one comes before its neighbour in 255 turns.
+      if (shard != last_admitted_ && owed_in_ != *turns_ + 1) {
+        owed_to_ = shard;
+        owed_in_ = *turns_ + 1;
+      }
+    }
     reserved_until_ = *turns_ + 2;
     return false;
   }
@@ -40,11 +52,17 @@ class ScanBudget {
   }
 
  private:
+  static constexpr uint64_t kNoTurn = UINT64_MAX;
+
   uint64_t spent_bytes() const {
     return spent_in_ == *turns_ ? spent_bytes_ : 0;
   }
 
   const uint64_t* turns_;
+  const void* last_admitted_ = nullptr;
+  // In that turn, no shard is admitted before this one has asked.
+  const void* owed_to_ = nullptr;
+  uint64_t owed_in_ = kNoTurn;
   uint64_t spent_in_ = 0;
   uint64_t spent_bytes_ = 0;
   uint64_t reserved_until_ = 0;  // earlier turns are for those that wait

@@ -57,7 +57,7 @@ void WriteGate::SubmitRewrite(const Write& write) {
 bool WriteGate::FirstWaitsForScan() {
   ScanBudget* const budget = ordering_->scan_budget();
   return wire::Is<wire::kRewrites>(waiting_.front().type) &&
-         budget != nullptr && !budget->AdmitsWaiting();
+         budget != nullptr && !budget->AdmitsWaiting(ordering_);
 }
 
 void WriteGate::Hold(const Write& write, uint64_t old_bytes) {

@@ -123,6 +123,20 @@ TEST_F(WriteGateTest, AppendWaitsLikeItsRecordAndOnlyOtherKeysPassIt) {
   EXPECT_THAT(answered_, ElementsAre(2, 1, 3));
 }
 
+TEST(ScanBudget, BusyShardsTakeTurnsAlthoughOneAlwaysAsksFirst) {
+  uint64_t turn = 0;
+  ScanBudget budget(&turn);
+  const std::string shards = "abc";
+  std::string served;
+  while (++turn <= 6) {
+    for (const char& shard : shards) {
+      for (; budget.AdmitsWaiting(&shard); served += shard)
+        budget.Spend(ScanBudget::kTurnBytes);
+    }
+  }
+  EXPECT_EQ(served, "abcabc");
+}
+
 TEST(ScanBudget, ThoseThatWaitComeBeforeNewRequests) {
   uint64_t turn = 1;
   ScanBudget budget(&turn);
@@ -130,10 +144,10 @@ TEST(ScanBudget, ThoseThatWaitComeBeforeNewRequests) {
   budget.Spend(ScanBudget::kTurnBytes);
   EXPECT_TRUE(budget.AdmitsNew(ScanBudget::kSmallBytes));
   EXPECT_FALSE(budget.AdmitsNew(kLarge));
-  EXPECT_FALSE(budget.AdmitsWaiting());
+  EXPECT_FALSE(budget.AdmitsWaiting(this));
   ++turn;
   EXPECT_FALSE(budget.AdmitsNew(kLarge));
-  EXPECT_TRUE(budget.AdmitsWaiting());
+  EXPECT_TRUE(budget.AdmitsWaiting(this));
   ++turn;
   EXPECT_TRUE(budget.AdmitsNew(kLarge));
 }

@@ -40,7 +40,7 @@ ReadVerdict PrimarySelects::Find(const Select& select) const {
 }
 
 bool PrimarySelects::ServeWaiting() {
-  for (; has_waiting() && parts_.runtime->select_budget.AdmitsWaiting();
+  for (; has_waiting() && parts_.runtime->select_budget.AdmitsWaiting(this);
        waiting_.pop_front()) {
     Reply(waiting_.front(), Find(waiting_.front()));
   }
