@@ -25,7 +25,7 @@ if(PROJECT_IS_TOP_LEVEL AND CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true
     CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true CCACHE_SLOPPINESS=locale,pch_defines,time_macros ${CCACHE})
 endif()
-add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
+add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${PROJECT_BINARY_DIR}/=)
 # Links five times as fast as the default linker. Debian's mold makes a few
 # programs that cannot start (rui314/mold#1151). Gold warns about each function
 # of clang's sanitizers, and misses libgcc's __cpu_features2 with link-time optimization.
