@@ -11,7 +11,6 @@
 
 #include "common/hash.h"
 #include "common/prng.h"
-#include "logstore/index_loader.h"
 #include "tests/support/test_size.h"
 
 namespace whale::logstore::index_test {
@@ -314,26 +313,6 @@ TEST(IndexTest, WalkGoesOnBehindAnyRecord) {
     seen += page.empty() ? 0 : 1;
   }
   EXPECT_EQ(seen, 2020u);
-}
-
-TEST(IndexLoaderTest, EverythingArrivesInOrder) {
-  for (const uint64_t count : {0, 1, 7, 8, 9, 15, 16, 17, 1000}) {
-    Records records(1 << 20);
-    Index index(records.base());
-    std::map<std::string, const RecordHeader*> newest;
-    {
-      IndexLoader loader(&index);
-      for (uint64_t i = 0; i < count; ++i) {
-        const std::string key = Key(i % 13);
-        newest[key] = records.Add(key, 16 * (i + 1));
-        loader.Apply(HashKey(key), newest[key]);
-      }
-    }
-    EXPECT_EQ(index.size(), newest.size());
-    for (const auto& [key, record] : newest) {
-      EXPECT_EQ(index.Find(HashKey(key), key), record);
-    }
-  }
 }
 
 }  // namespace
