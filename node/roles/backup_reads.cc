@@ -130,15 +130,9 @@ void BackupReads::AnswerRecord(const Waiting& waiting,
   if (!Passes(waiting)) return;
   if (verdict.awaits_time) {
     WantTime();
-    if (waiting.get.level != ReadLevel::kStale) {
-      Refuse(waiting, wire::Result::kNotServing);
-    } else if (logstore::HasExpired(*verdict.record, parts_.MinMs())) {
-      AnswerAbsent(waiting);
-    } else {
-      // This server's clock may be ahead of the shard's. The count gets there
-      // without the primary, which a stale read must not depend on.
-      Refuse(waiting, wire::Result::kUnavailable);
-    }
+    if (Planted("stale-ends-by-clock") && !NeedsLease(waiting))
+      return AnswerAbsent(waiting);
+    Refuse(waiting, wire::Result::kNotServing);
     return;
   }
   const Get& get = waiting.get;

@@ -33,8 +33,7 @@ void PrimaryReads::AnswerOnceConfirmed(const Get& get) {
 WHALE_INLINE void PrimaryReads::Answer(const Get& get) {
   using Kind = ReadVerdict::Kind;
   if (get.is_bundle) return AnswerBundle(get);
-  const ReadVerdict verdict =
-      ReadAtPrimary(parts_, get.hash, get.key, get.level);
+  const ReadVerdict verdict = ReadAtPrimary(parts_, get.hash, get.key);
   if (verdict.awaits_time) {
     AwaitTime(get, *verdict.record);
   } else if (verdict.kind == Kind::kHere) {
@@ -53,7 +52,7 @@ WHALE_INLINE void PrimaryReads::Answer(const Get& get) {
 
 void PrimaryReads::AnswerBundle(const Get& bundle) {
   ReplyToBundle(parts_, bundle, [&](uint64_t hash, std::string_view key) {
-    return ReadAtPrimary(parts_, hash, key, bundle.level);
+    return ReadAtPrimary(parts_, hash, key);
   });
 }
 

@@ -35,8 +35,7 @@ void PrimarySelects::Serve(const ClientRequest& request, uint64_t hash) {
 }
 
 ReadVerdict PrimarySelects::Find(const Select& select) const {
-  return ReadAtPrimary(parts_, select.hash, select.key,
-                       ReadLevel::kLinearizable);
+  return ReadAtPrimary(parts_, select.hash, select.key);
 }
 
 bool PrimarySelects::ServeWaiting() {

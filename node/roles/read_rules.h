@@ -20,15 +20,15 @@ namespace whale::node {
 
 struct ReadVerdict : replica::Visible {
   // With kHere: the record has expired by this server's clock, and not yet by
-  // the shard's time. Neither its value nor its absence may be told.
+  // the shard's time. Neither its value nor its absence may be told, even to
+  // a stale read: a failover may still set the clock back.
   bool awaits_time = false;
 };
 
 // The index has all that is committed, so nothing is uncommitted or elsewhere.
 [[gnu::always_inline]] inline ReadVerdict ReadAtPrimary(const ShardParts& parts,
                                                         uint64_t hash,
-                                                        std::string_view key,
-                                                        ReadLevel level) {
+                                                        std::string_view key) {
   using Kind = ReadVerdict::Kind;
   const replica::ReplicaState& state = *parts.state;
   const logstore::RecordHeader* record = state.index.Find(hash, key);
@@ -43,11 +43,8 @@ struct ReadVerdict : replica::Visible {
   const uint64_t expiry = logstore::ExpiryOf(*record);
   const bool has_expired =
       expiry != 0 && expiry <= std::max(parts.NowMs(), state.time.ordered_ms());
-  if (has_expired &&
-      (expiry <= state.time.committed_ms() ||
-       (level == ReadLevel::kStale && expiry <= parts.MinMs()))) {
+  if (has_expired && expiry <= state.time.committed_ms())
     return {{.kind = Kind::kAbsent}};
-  }
   return {{.kind = Kind::kHere, .record = record}, has_expired};
 }
 

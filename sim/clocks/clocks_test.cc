@@ -264,21 +264,24 @@ TEST_F(OneClockTest, WithRightClocksEachReplicaIsExact) {
   }
 }
 
-TEST_F(OneClockTest, StaleReadWaitsForTheCountAndNotForThePrimary) {
+// The backup's count passes the expiry time while the primary's clock stands.
+TEST_F(OneClockTest, KeyThatAStaleReadFindsAbsentNeverReturns) {
   BeginOnVms();
-  rig_->Pause(rig_->Member(0), kSecond);
-  PutKey(2000);
-  const World& world = rig_->cluster().world();
-  const int64_t put_ns = world.now_ns();
-  rig_->Run(1500 * kMillisecond);
+  PutKey(1000);
   const auto backup = static_cast<uint32_t>(rig_->Member(1) + 1);
-  rig_->cluster().server(rig_->Member(0)).PauseUntil(put_ns + kTtlNs);
-  EXPECT_TRUE(absl::IsNotFound(Do({.key = "key",
-                                   .read_level = client::ReadLevel::kStale,
-                                   .replica = backup})
-                                   .status));
-  EXPECT_GT(world.now_ns() - put_ns, 1940 * kMillisecond);
-  EXPECT_LT(world.now_ns() - put_ns, 3 * kSecond);
+  rig_->cluster()
+      .server(rig_->Member(0))
+      .PauseUntil(rig_->cluster().world().now_ns() + 3 * kSecond);
+  rig_->Run(2 * kSecond);
+  for (int i = 0; Do({.key = "key",
+                  .read_level = client::ReadLevel::kStale,
+                  .replica = backup})
+                      .status.ok();
+       ++i) {
+    ASSERT_LT(i, 30);
+    rig_->Run(100 * kMillisecond);
+  }
+  EXPECT_TRUE(absl::IsNotFound(Do({.key = "key"}).status));
 }
 
 }  // namespace
