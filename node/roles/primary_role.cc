@@ -523,6 +523,24 @@ int64_t PrimaryRole::NextLookNs() const {
 
 // ------------------------------------------------------------------- the end
 
+// The backups count from the last time record, which was up to 250 ms old at
+// the last put. If this primary leaves, all TTLs would grow by as much.
+void PrimaryRole::HandOverClock() {
+  const replica::ReplicaState& state = *parts_.state;
+  // After a failure, the change must not wait for a delivery to a dead member.
+  const bool all_take_part =
+      std::ranges::all_of(configuration_.members, [this](ServerId member) {
+        const auto& wanted = parts_.wanted->members();
+        return std::find(wanted.begin(), wanted.end(), member.value()) !=
+               wanted.end();
+      });
+  if (all_take_part && parts_.wanted->step() == proto::STEP_STOP &&
+      state.clock.is_shared() && state.time.ordered_ms() != 0 &&
+      writes_.ordering().OrderTime()) {
+    Turn();
+  }
+}
+
 void PrimaryRole::Stop() {
   writes_.Stop();
   lists_.Stop();

@@ -63,6 +63,8 @@ class PrimaryRole final : public Role {
   bool has_unsent() const { return parts_.state->log.end() > sendable_; }
   // Commits and answers what the backups hold by now; Turn does, too.
   void Commit();
+  // Call it once, before Stop, when a directive begins a change.
+  void HandOverClock();
 
   SplitParts ForSplit() {
     return {&parts_, &configuration_, &writes_, &copy_source_};

@@ -205,6 +205,8 @@ void Replica::Reconcile() {
   // From every phase, a change begins with the end of all earlier epochs.
   if ((wanted == proto::STEP_STOP || wanted == proto::STEP_SEAL) &&
       wanted_epoch() > durable_.ended_epoch()) {
+    if (phase_ == Phase::kActive && primary() != nullptr)
+      primary()->HandOverClock();
     EndEpochs(wanted_epoch());
   }
   while (true) {
