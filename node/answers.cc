@@ -181,24 +181,24 @@ void Answers::NotFound(fabric::ConnectionId connection, uint64_t tag,
   clients_->Answer(connection, reply);
 }
 
-void Answers::SendBody(wire::RequestType type, fabric::ConnectionId connection,
-                       uint64_t tag, std::string_view body, Lsn seen) {
-  Sample(connection, tag, body.size());
-  wire::Reply reply = Make(type, tag, wire::Result::kOk);
-  reply.value_bytes = static_cast<uint32_t>(body.size());
-  reply.lsn = seen.value();
-  clients_->Answer(connection, reply, body);
-}
-
 void Answers::Listed(fabric::ConnectionId connection, uint64_t tag,
                      std::string_view page, Lsn seen) {
-  SendBody(wire::RequestType::kList, connection, tag, page, seen);
+  Sample(connection, tag, page.size());
+  wire::Reply reply = Make(wire::RequestType::kList, tag, wire::Result::kOk);
+  reply.value_bytes = static_cast<uint32_t>(page.size());
+  reply.lsn = seen.value();
+  clients_->Answer(connection, reply, page);
 }
 
 void Answers::Selected(fabric::ConnectionId connection, uint64_t tag,
-                       std::string_view body, Lsn seen) {
-  runtime_->counters.bytes_read += body.size();
-  SendBody(wire::RequestType::kSelect, connection, tag, body, seen);
+                       const wire::BufferGrant& buffer, std::string_view body,
+                       Lsn seen) {
+  Sample(connection, tag, body.size());
+  wire::Reply reply = Make(wire::RequestType::kSelect, tag, wire::Result::kOk);
+  reply.lsn = seen.value();
+  // After an empty reply, the client gets the value, which needs no copy.
+  if (!SendCopy(connection, reply, buffer, body))
+    clients_->Answer(connection, reply);
 }
 
 void Answers::CountBundled(fabric::ConnectionId connection,
@@ -238,14 +238,21 @@ uint64_t Answers::LogRoom(const wire::BufferGrant& buffer) {
 bool Answers::FilteredLogBytes(fabric::ConnectionId connection, uint64_t tag,
                                const wire::BufferGrant& buffer,
                                std::string_view bytes, Lsn committed) {
+  return SendCopy(connection, MakeLogReply(tag, committed), buffer, bytes);
+}
+
+bool Answers::SendCopy(fabric::ConnectionId connection,
+                       const wire::Reply& reply,
+                       const wire::BufferGrant& buffer,
+                       std::string_view bytes) {
   std::shared_ptr<std::byte> copy;
-  if (!clients_->FitsIntoNextAnswer(connection, bytes.size())) {
+  if (!clients_->FitsIntoNextAnswer(connection, bytes.size()) &&
+      bytes.size() <= buffer.length_bytes) {
     copy = values_->Copy(connection, bytes);
     if (copy == nullptr) return false;
     bytes = {reinterpret_cast<const char*>(copy.get()), bytes.size()};
   }
-  if (clients_->AnswerValue(connection, MakeLogReply(tag, committed), buffer,
-                            bytes)) {
+  if (clients_->AnswerValue(connection, reply, buffer, bytes)) {
     values_->OnAnswerPosted(connection, std::move(copy));
   }
   return true;

@@ -70,7 +70,8 @@ class Answers {
               std::string_view page, Lsn seen);
   // `body`: as proto/element_requests.h describes it.
   void Selected(fabric::ConnectionId connection, uint64_t tag,
-                std::string_view body, Lsn seen);
+                const wire::BufferGrant& buffer, std::string_view body,
+                Lsn seen);
   bool KnowsTypes(fabric::ConnectionId connection) const {
     return clients_->KnowsTypes(connection);
   }
@@ -94,8 +95,9 @@ class Answers {
   static uint64_t LogRoom(const wire::BufferGrant& buffer);
 
  private:
-  void SendBody(wire::RequestType type, fabric::ConnectionId connection,
-                uint64_t tag, std::string_view body, Lsn seen);
+  // Returns false, and sends nothing, if there is no memory for the copy.
+  bool SendCopy(fabric::ConnectionId connection, const wire::Reply& reply,
+                const wire::BufferGrant& buffer, std::string_view bytes);
   wire::Reply MakeLogReply(uint64_t tag, Lsn committed) const;
   // Every reply to a request that the sampler times must pass here.
   void Sample(fabric::ConnectionId connection, uint64_t tag,

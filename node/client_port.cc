@@ -85,6 +85,12 @@ bool ParseWithBuffer(std::string_view rest, ClientRequest* request) {
   rest.remove_prefix(sizeof(wire::BufferGrant));
   request->key = {rest.data(), header.key_bytes};
   rest.remove_prefix(header.key_bytes);
+  // Its buffer is for the reply, and the names follow the key.
+  if (header.type == wire::RequestType::kSelect) {
+    request->value = rest;
+    request->more_pieces = {};
+    return rest.size() == header.value_bytes;
+  }
   request->value = {rest.data(), 0};
   request->more_pieces = rest;
   return rest.empty() ? request->buffer.length_bytes >= header.value_bytes

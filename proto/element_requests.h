@@ -12,7 +12,7 @@
 // Numbers are varints, and texts are sized (proto/elements.h). The edits of a
 // request take effect in their order, all or none. kNotFound: none changes
 // anything, so all numbers are 0. An empty reply to a kSelect: only a get can
-// tell what the key has.
+// tell what the key has. A kSelect may grant a buffer for its reply, as a get.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_PROTO_ELEMENT_REQUESTS_H_

@@ -15,8 +15,6 @@ namespace {
 
 // Shorter values are cheaper to fetch in a bundle than to select from.
 constexpr size_t kMinSelectedBytes = 2 << 10;
-// A field that was too large for a select may have shrunk.
-constexpr uint32_t kWholeReadsPerTrial = 64;
 
 std::span<const std::string_view> NamesOf(const Call& call) {
   return call.arguments().subspan(2);
@@ -24,10 +22,6 @@ std::span<const std::string_view> NamesOf(const Call& call) {
 
 uint64_t KeyHintOf(const Call& call) {
   return HashKey(call[1]) + call.database();
-}
-
-uint64_t ReplyHintOf(const Call& call) {
-  return KeyHintOf(call) + HashKey(call.arguments().back()) + call.size();
 }
 
 class SelectRequestSize {
@@ -101,10 +95,7 @@ void ElementReads::Read(const Reader& reader) {
   if (!store_->serves_elements() || !SelectRequestSize().Add(call))
     return ReadWhole(reader);
   if (!large_keys_.Has(KeyHintOf(call))) return Get(reader);
-  if (!large_replies_.Has(ReplyHintOf(call))) return Select(reader);
-  if (++whole_reads_ % kWholeReadsPerTrial == 0)
-    large_replies_.Remove(ReplyHintOf(call));
-  ReadWhole(reader);
+  Select(reader);
 }
 
 // With a limit, because a pipeline sends many reads before the first reply.
@@ -225,7 +216,6 @@ std::span<const ElementReads::Reader> ElementReads::Finish(
       break;
     } else {
       // It has had the whole reply. Two replies would be of two moments.
-      large_replies_.Add(ReplyHintOf(*reader.call));
       ReadWhole(reader);
     }
     first = end;

@@ -79,8 +79,6 @@ class ElementReads final : private client::ReadSink {
 
   ClusterStore* const store_;
   Hints large_keys_;
-  Hints large_replies_;  // of reads that no select can serve
-  uint32_t whole_reads_ = 0;
   std::vector<Reader> gets_;  // by the sink's index
   std::vector<uint32_t> free_gets_;
   ByKey selects_;  // by stored key

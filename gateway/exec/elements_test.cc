@@ -116,7 +116,9 @@ TEST_F(ElementsTest, OnlyLargeValuesAreSelectedFromAndWaitingReadsShareThat) {
             ":2\r\n:0\r\n*2\r\n$-1\r\n$1\r\nv\r\n:1\r\n");
   EXPECT_EQ(Requests(), "gets 0, selects 2, writes 0");
   for (int i = 0; i < 3; ++i) EXPECT_EQ(Say("hstrlen h long"), ":50000\r\n");
-  EXPECT_EQ(Requests(), "gets 3, selects 1, writes 0");
+  EXPECT_EQ(Requests(), "gets 0, selects 3, writes 0");
+  EXPECT_GT(Say("hmget h long long").size(), 100'000U);
+  EXPECT_EQ(Requests(), "gets 1, selects 1, writes 0");
   Say("hdel h long");
   for (int i = 0; i < 3; ++i) EXPECT_EQ(Say("hlen h"), ":1\r\n");
   EXPECT_EQ(Requests(), "gets 2, selects 1, writes 1");

@@ -103,7 +103,8 @@ class MemoryStore final : public ClusterStore {
       if (value.version == 0) return done(absl::NotFoundError("absent"));
       primary::Selector selector;
       const auto reply =
-          selector.Select(names, value.value, /*max_bytes=*/8000);
+          selector.Select(names, value.value,
+                          /*max_bytes=*/value.value.size() + names.size() + 16);
       if (!reply) return done(absl::InvalidArgumentError("bad names"));
       done(std::string(value.typed ? *reply : ""));
     });

@@ -1,10 +1,12 @@
 #include "node/roles/primary_selects.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "proto/element_requests.h"
+#include "proto/long_messages.h"
 
 namespace whale::node {
 
@@ -13,7 +15,8 @@ void PrimarySelects::Serve(const ClientRequest& request, uint64_t hash) {
   select.connection = request.connection;
   select.tag = request.header.tag;
   select.hash = hash;
-  if (request.header.flags != 0 ||
+  select.buffer = request.buffer;
+  if ((request.header.flags & ~wire::kHasBuffer) != 0 ||
       request.value.size() != request.header.value_bytes ||
       request.value.size() > wire::kMaxSelectBytes) {
     return Refuse(select, wire::Result::kInvalid);
@@ -55,12 +58,20 @@ void PrimarySelects::Reply(const Select& select, const ReadVerdict& verdict) {
       logstore::IsTyped(*verdict.record)) {
     const std::string_view value = logstore::ValueOf(*verdict.record);
     parts_.runtime->select_budget.Spend(value.size() + select.names.size());
-    body = selector_.Select(select.names, value,
-                            parts_.answers->RoomOfNext(select.connection));
+    // By repeating a name, a small request could ask for gigabytes.
+    const size_t each_once_bytes =
+        value.size() + select.names.size() + wire::kMaxVarintBytes;
+    body = selector_.Select(
+        select.names, value,
+        std::clamp<size_t>(each_once_bytes,
+                           parts_.answers->RoomOfNext(select.connection),
+                           kMaxValueBytes));
   }
   if (!body) return Refuse(select, wire::Result::kInvalid);
-  parts_.answers->Selected(select.connection, select.tag, *body,
+  parts_.answers->Selected(select.connection, select.tag, select.buffer, *body,
                            parts_.state->committed);
+  // Else each of a server's shards could keep 4 MiB.
+  if (body->size() > wire::kMaxLongValueBytes) std::exchange(selector_, {});
 }
 
 void PrimarySelects::Refuse(const Select& select, wire::Result result) const {

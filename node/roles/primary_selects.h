@@ -35,6 +35,7 @@ class PrimarySelects {
     fabric::ConnectionId connection;
     uint64_t tag = 0;
     uint64_t hash = 0;
+    wire::BufferGrant buffer = {};  // for a reply that exceeds a message
     std::string key;
     std::string names;
   };

@@ -207,13 +207,18 @@ void Submitter::SubmitOnElements(const Operation& operation, Done&& done) {
   const bool is_edit = operation.type == OperationType::kEdit;
   // Servers fetch only the values of writes.
   if (limits.ok() && !is_edit &&
-      !env_.FitsInline(operation.key.size(), operation.value.size())) {
+      !env_.FitsInline(sizeof(wire::BufferGrant) + operation.key.size(),
+                       operation.value.size())) {
     limits = absl::OutOfRangeError(
         "the names do not fit into a request; get the whole value");
   }
   if (!limits.ok()) return dispatcher_.Finish(pending, std::move(limits));
   FillIn(operation, pending);
   pending->is_write = is_edit;
+  if (!is_edit) {
+    pending->room_bytes = memory_.room_guess_bytes;
+    pending->room_is_guess = true;
+  }
   dispatcher_.Route(pending);
 }
 

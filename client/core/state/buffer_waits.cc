@@ -67,8 +67,11 @@ bool BufferWaits::Give(PendingOperation* operation, int64_t now_ns) {
   const std::string_view value = operation->value;
   operation->range =
       Take(operation->shard->number,
-           value.empty() ? operation->room_bytes : value.size(), now_ns);
+           operation->room_bytes != 0 ? operation->room_bytes : value.size(),
+           now_ns);
   if (operation->range == nullptr) return false;
+  // The space is for the reply. The names of a select stay in its request.
+  if (operation->room_bytes != 0) return true;
   CopyBytes(value, reinterpret_cast<char*>(buffer_.Data(*operation->range)));
   operation->value = {};
   return true;
@@ -127,7 +130,7 @@ void BufferWaits::Reclaim(PendingOperation* operation, int64_t now_ns) {
   if (operation->range == nullptr || operation->range->references > 1) return;
   if (operation->pieces != nullptr) {
     operation->value = ValueOf(*operation);
-  } else {
+  } else if (operation->room_bytes == 0) {
     operation->Keep(std::string(operation->key), {}, ValueOf(*operation));
   }
   Release(std::exchange(operation->range, nullptr), now_ns);

@@ -43,7 +43,7 @@ bool ResultFits(Result result, RequestType type) {
     case Result::kMoved:
       return wire::Is<wire::kKeyed>(type) || wire::Is<wire::kWrites>(type);
     case Result::kBufferTooSmall:
-      return type == RequestType::kGet;
+      return type == RequestType::kGet || type == RequestType::kSelect;
     default:
       return result <= Result::kForbidden;
   }
@@ -122,7 +122,7 @@ WHALE_INLINE void Replies::OnReply(Link* link, const fabric::Event& event) {
     operation->result.value.clear();
     operation->result.value.append(reinterpret_cast<const char*>(value),
                                    reply.value_bytes);
-    if ((in_buffer || room_bytes > 0) && reply.type == RequestType::kGet &&
+    if ((in_buffer || room_bytes > 0) && wire::Is<wire::kKeyed>(reply.type) &&
         event.length_bytes <= fabric::kMaxMessageBytes) {
       // A small value means that the next ones may well be small, too. After a
       // long message, the server may have no room for another.
