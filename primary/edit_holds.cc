@@ -8,6 +8,9 @@
 namespace whale::primary {
 namespace {
 
+// Both count from the commit of the record that has won.
+constexpr int64_t kFirstHoldNs = 16'000'000;
+constexpr int64_t kMaxHoldNs = 256'000'000;
 constexpr int64_t kCheckHoldsNs = 2'000'000;
 
 }  // namespace

@@ -3,11 +3,11 @@
 // A script reads a hash, and writes it if it is unchanged. Edits never lose, so
 // beside a few of them it would never find the key unchanged. After its loss,
 // others' edits wait until a conditional write of the key succeeds, or until a
-// short time is over. That time doubles for a loser that returns too late.
+// short time is over. That time grows for a loser that returns too late.
 //
 // This only delays requests that have no LSN yet, as a network may. The edits
 // of one connection to one key keep their order, so no retry passes its
-// request.
+// request (docs/spec/holds.pml).
 //
 // Pure. Thread-safety: none.
 #ifndef WHALE_PRIMARY_EDIT_HOLDS_H_
@@ -28,9 +28,6 @@ namespace whale::primary {
 
 class EditHolds {
  public:
-  // Both count from the commit of the record that has won.
-  static constexpr int64_t kFirstHoldNs = 16'000'000;
-  static constexpr int64_t kMaxHoldNs = 256'000'000;
   static constexpr size_t kMaxKeys = 1024;
 
   using Visit = absl::FunctionRef<void(const Write&)>;
