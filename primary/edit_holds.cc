@@ -1,6 +1,7 @@
 #include "primary/edit_holds.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/planted_bug.h"
 #include "common/rare_branch.h"
@@ -11,6 +12,10 @@ namespace {
 // Both count from the commit of the record that has won.
 constexpr int64_t kFirstHoldNs = 16'000'000;
 constexpr int64_t kMaxHoldNs = 256'000'000;
+// If a retry spans so few edits, their clients are about as slow as the loser,
+// which would sometimes win if they also read and wrote on condition.
+constexpr uint64_t kFewEdits = 32;
+constexpr int64_t kMaxSlowHoldNs = 1'000'000'000;
 constexpr int64_t kCheckHoldsNs = 2'000'000;
 
 }  // namespace
@@ -18,13 +23,20 @@ constexpr int64_t kCheckHoldsNs = 2'000'000;
 void EditHolds::OnLost(uint64_t hash, fabric::ConnectionId loser, Lsn winner,
                        int64_t now_ns) {
   if (holds_.size() >= kMaxKeys && !holds_.contains(hash)) return;
-  Hold& hold = holds_[hash];
+  Hold& hold = holds_.try_emplace(hash, Hold{.lost_ns = now_ns}).first->second;
+  const int64_t retry_ns = now_ns - std::exchange(hold.lost_ns, now_ns);
+  const bool are_all_slow = std::exchange(hold.new_edits, 0) <= kFewEdits;
   // A client may repeat a stale version for ever. Edits keep half of the time.
-  if (hold.is_active || now_ns < hold.end_ns + hold.length_ns) return;
+  const int64_t free_until_ns = hold.end_ns + hold.length_ns;
+  if (hold.is_active || now_ns < free_until_ns) return;
   hold.is_active = true;
   hold.loser = loser;
   hold.winner = winner;
+  // Losers that never retry must not stop a busy key for long.
+  if (now_ns >= free_until_ns + kMaxHoldNs) hold.length_ns = 0;
   hold.length_ns = std::clamp(2 * hold.length_ns, kFirstHoldNs, kMaxHoldNs);
+  if (are_all_slow)
+    hold.length_ns = std::clamp(2 * retry_ns, hold.length_ns, kMaxSlowHoldNs);
   check_at_ns_ = std::min(check_at_ns_, now_ns + kCheckHoldsNs);
 }
 
@@ -36,6 +48,7 @@ void EditHolds::OnWon(uint64_t hash) {
 
 bool EditHolds::Keep(const Write& edit) {
   const auto hold = holds_.find(edit.hash);
+  if (hold != holds_.end()) ++hold->second.new_edits;
   // At a gateway, the loser waits until its own earlier edits are done.
   if (hold != holds_.end() && hold->second.is_active &&
       hold->second.loser != edit.connection && !Planted("edits-never-held")) {
@@ -65,7 +78,8 @@ void EditHolds::Expire(Lsn committed, int64_t now_ns) {
     }
   }
   std::erase_if(holds_, [now_ns](const auto& entry) {
-    return now_ns >= entry.second.end_ns + entry.second.length_ns + kMaxHoldNs;
+    return now_ns >=
+           entry.second.end_ns + entry.second.length_ns + kMaxSlowHoldNs;
   });
   check_at_ns_ = holds_.empty() ? INT64_MAX : now_ns + kCheckHoldsNs;
 }

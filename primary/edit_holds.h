@@ -54,6 +54,8 @@ class EditHolds {
     Lsn winner;  // 0: it is known to be committed
     int64_t length_ns = 0;
     int64_t end_ns = 0;
+    int64_t lost_ns = 0;     // the last loss
+    uint64_t new_edits = 0;  // that have arrived since then
     std::list<OwnedWrite> edits;
   };
 

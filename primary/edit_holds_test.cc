@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <vector>
 
 namespace whale::primary::edit_holds_test {
@@ -56,7 +57,7 @@ TEST_F(EditHoldsTest, TimeCountsFromTheWinnersCommit) {
   EXPECT_THAT(Pass(1000, /*committed=*/kWinner), IsEmpty());
   EXPECT_THAT(Pass(15), IsEmpty());
   EXPECT_THAT(Pass(5), ElementsAre(1));
-  Pass(300);
+  Pass(1100);
   EXPECT_EQ(holds_.due_ns(), INT64_MAX);
 }
 
@@ -70,6 +71,20 @@ TEST_F(EditHoldsTest, EternalLoserLeavesEditsHalfOfTheTime) {
   }
   EXPECT_NEAR(free_ms, 2500, 200);
   EXPECT_NEAR(longest_ms, 256, 4);
+}
+
+TEST_F(EditHoldsTest, SlowLoserGetsItsTimeOnlyBesideSlowEditors) {
+  for (const auto& [edits, retry_ms, hold_ms] :
+       {std::array{8, 400, 800}, {8, 900, 1000}, {100, 400, 16}}) {
+    Lose();
+    Pass(retry_ms);
+    for (int i = 0; i < edits; ++i) ASSERT_FALSE(Keeps(2));
+    Lose();
+    EXPECT_TRUE(Keeps(2));
+    EXPECT_THAT(Pass(hold_ms - 1), IsEmpty());
+    EXPECT_THAT(Pass(5), ElementsAre(tags_));
+    holds_.OnWon(kKey);
+  }
 }
 
 TEST_F(EditHoldsTest, EditsEndWithTheirConnectionOrEpoch) {

@@ -183,6 +183,18 @@ TEST_F(EditsTest, ConditionalWriterSucceedsBesideEditsAlsoFromAfar) {
   }
 }
 
+// A try takes 400 ms. Without edits, all would have had the same chance.
+TEST_F(EditsTest, ConditionalWriterSucceedsBesideEditorsThatAreAsFar) {
+  FormWithCounters();
+  Do({.key = "h"});
+  cluster_->network().SetSlowness(client_->node(), 100);
+  for (const auto& other : others_)
+    cluster_->network().SetSlowness(other->node(), 100);
+  int tries = 1;
+  while (!GetAndDelete(/*in_batch=*/false)) ASSERT_LE(++tries, 3);
+  EXPECT_EQ(tries, 3);
+}
+
 TEST_F(EditsTest, TurnsScanABoundedNumberOfBytesAndOtherKeysPass) {
   constexpr size_t kRequests = 100;
   constexpr size_t kPerTurn = 2;
