@@ -157,6 +157,24 @@ TEST_F(EditsTest, TtlStaysUntilTheKeyIsEmptiedOrExpires) {
   EXPECT_EQ(Do({.key = "kept"}).lifetime_ms, 0u);
 }
 
+TEST_F(EditsTest, HeldEditFindsItsKeyExpired) {
+  Form(1, setup_);
+  const auto loser = cluster_->AddClient();
+  ASSERT_TRUE(Edit("other", kCountOne).status.ok());
+  const auto editor = std::exchange(client_, loser);
+  const uint64_t version = Do({.type = OperationType::kPut,
+                               .key = "h",
+                               .value = "h\1\1n\0017",
+                               .lifetime_ms = 10,
+                               .typed = true})
+                               .version;
+  ASSERT_EQ(Do(OperationType::kDeleteIf, "h", "", version + 64).version,
+            version);
+  client_ = editor;
+  EXPECT_EQ(Edit("h", kCountOne).value, "\1");
+  EXPECT_EQ(Do({.key = "h"}).lifetime_ms, 0u);
+}
+
 TEST_F(EditsTest, StringsAndMalformedRequestsAreLeftAlone) {
   Form(1, setup_);
   ASSERT_TRUE(Put("string", "s\1\1m").ok());

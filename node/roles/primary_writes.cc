@@ -148,7 +148,8 @@ WHALE_INLINE bool PrimaryWrites::Accept(const primary::Write& write) {
     return false;
   }
   parts_.state->sessions.Touch(write.session, parts_.runtime->now_ns);
-  if (write.lifetime_ms != 0) clock_.BeforeTtl();
+  // A TTL that is kept sets the backups' clocks, too.
+  if (write.lifetime_ms != 0 || write.keep_lifetime) clock_.BeforeTtl();
   return true;
 }
 
@@ -157,8 +158,9 @@ void PrimaryWrites::SubmitRewrite(const primary::Write& write) {
   ++counters.puts;
   counters.bytes_written += write.expected.size() + write.value.size();
   if (!Accept(write)) return;
-  if (write.type == wire::RequestType::kEdit && holds_.Keep(write)) {
-    return OnWait(primary::WaitReason::kPacing);
+  if (write.type == wire::RequestType::kEdit) {
+    clock_.BeforeTtl();  // it keeps the TTL without the flag
+    if (holds_.Keep(write)) return OnWait(primary::WaitReason::kPacing);
   }
   gate_.SubmitRewrite(write);
   window_high_water_ = std::max(window_high_water_, ordering_.WindowBytes());

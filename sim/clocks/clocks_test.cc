@@ -65,6 +65,12 @@ class OneClockTest : public testing::Test {
                   .status,
               absl::OkStatus());
   }
+  int64_t NowMs() { return rig_->cluster().world().now_ns() / kMillisecond; }
+  int64_t EndOfKeyMs() {
+    const auto primary = static_cast<uint32_t>(rig_->Member(0) + 1);
+    const int64_t left_ms = Do({.key = "key", .replica = primary}).lifetime_ms;
+    return NowMs() + left_ms;
+  }
 
   Prng random_{1};
   ClusterSetup setup_ = ShippedSetup(random_);
@@ -129,6 +135,40 @@ TEST_F(OneClockTest, TtlOfARequestThatCameDuringAPauseBeginsAfterIt) {
                                   [this] { rig_->probe().Put(3 * kSecond); });
     PausePrimary();
     EXPECT_EQ(rig_->Finish(), "");
+  }
+}
+
+// By the clock from before the pause, a new TTL would be 5 s short, and a kept
+// one would set the backups back by as much.
+TEST_F(OneClockTest, UpdateThatCameDuringAPauseGoesByTheTimeAfterIt) {
+  using Type = client::OperationType;
+  RunOnVms(/*long_lease=*/true, &setup_);
+  setup_.pauses_stop_clocks = false;
+  const client::Operation updates[] = {
+      {.type = Type::kEdit, .key = "key", .value = "sp\1\1n"},
+      {.type = Type::kAppend,
+       .key = "key",
+       .value = "v",
+       .keep_lifetime = true},
+      {.type = Type::kSetLifetime, .key = "key", .lifetime_ms = 25'000}};
+  for (const client::Operation& update : updates) {
+    SCOPED_TRACE(static_cast<int>(update.type));
+    Begin();
+    ASSERT_EQ(rig_->Finish(), "");
+    ASSERT_TRUE(Do({.type = Type::kPut,
+                    .key = "key",
+                    .value = "s\1\1m",
+                    .lifetime_ms = 30'000,
+                    .typed = update.type == Type::kEdit})
+                    .status.ok());
+    const int64_t put_ms = NowMs();
+    rig_->cluster()
+        .server(rig_->Member(0))
+        .PauseUntil((put_ms + 5000) * kMillisecond);
+    rig_->Run(4900 * kMillisecond);
+    ASSERT_EQ(Do(update).status, absl::OkStatus());
+    rig_->Restart({rig_->Member(0)}, 0);
+    EXPECT_NEAR(EndOfKeyMs() - put_ms, 30'000, 400);
   }
 }
 
