@@ -536,8 +536,9 @@ void PrimaryRole::HandOverClock() {
       });
   if (all_take_part && parts_.wanted->step() == proto::STEP_STOP &&
       state.clock.is_shared() && state.time.ordered_ms() != 0 &&
-      writes_.ordering().OrderTime()) {
-    Turn();
+      !Planted("clock-not-handed-over") && writes_.ordering().OrderTime()) {
+    PersistOwn();
+    relayed_.exists() ? DeliverRelayed() : Deliver();
   }
 }
 

@@ -184,6 +184,15 @@ TEST_F(OneClockTest, LearnerDoesNotBringItsOldClockBack) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
+TEST_F(OneClockTest, GracefulStopOfThePrimaryKeepsTtlsExact) {
+  Begin();
+  rig_->Run(200 * kMillisecond);
+  PutKey(30'000);  // without a time record
+  const int64_t end_ms = EndOfKeyMs();
+  rig_->RestartGracefully(rig_->Member(0));
+  EXPECT_NEAR(EndOfKeyMs(), end_ms, 20);
+}
+
 TEST_F(OneClockTest, RollingRestartOfAnIdleShardHandsTheClockOn) {
   BeginOnVms();
   ASSERT_EQ(rig_->Finish(), "");
