@@ -110,8 +110,10 @@ TEST_F(LifetimesTest, StatusWarnsOfAJumpUntilTheClockIsBack) {
   Run(kSecond);
   cluster_->coordinator().SetClockError(60'000);
   Run(kSecond);
-  EXPECT_THAT(cluster_->coordinator().Warnings(),
-              testing::HasSubstr("shard 0 is 59 s behind"));
+  EXPECT_THAT(
+      cluster_->coordinator().Warnings(),
+      testing::HasSubstr("shard 0 is 59 s behind this coordinator's: a server "
+                         "was paused, or a coordinator's clock has jumped"));
   cluster_->coordinator().SetClockError(0);
   Run(kSecond);
   EXPECT_EQ(cluster_->coordinator().Warnings(), "");
