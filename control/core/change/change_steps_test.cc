@@ -124,12 +124,11 @@ TEST_P(FaultInEveryStep, OfAChange) {
     ExpectServesAgain(cluster, step);
     EXPECT_GE(cluster.stored_shard(0).epoch(), 2u);
     // Committed records stay, and so does the rest of server 1, unless it
-    // counts as restarted. To a new coordinator it does once it has stopped.
+    // restarts before the cut, and needs the clock of server 3.
     EXPECT_GE(cluster.stored_shard(0).committed(), committed);
     const std::string& fault = GetParam().name;
-    const bool may_drop = fault == "FirstServerRestarts" ||
-                          fault == "ServerIsAwayForAWhile" ||
-                          fault.starts_with("Coordinator");
+    const bool may_drop =
+        fault == "FirstServerRestarts" || fault == "ServerIsAwayForAWhile";
     EXPECT_THAT(cluster.stored_shard(0).start() - committed,
                 ::testing::AnyOf(1024U, may_drop ? 0U : 1024U));
   }
