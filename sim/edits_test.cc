@@ -175,6 +175,27 @@ TEST_F(EditsTest, HeldEditFindsItsKeyExpired) {
   EXPECT_EQ(Do({.key = "h"}).lifetime_ms, 0u);
 }
 
+TEST_F(EditsTest, LargeFieldComesWithoutItsHash) {
+  Form(1, {.shards = 1, .segment_bytes = 2 << 20, .segment_slots = 8});
+  const std::string a(100'000, 'a');
+  const std::string b(300'000, 'b');
+  const std::string_view fields[] = {"a", a, "b", b, "c", "small"};
+  std::string edit;
+  wire::AppendEdit(wire::CollectionType::kHash, wire::Edit::kPut, fields,
+                   &edit);
+  ASSERT_EQ(Edit("h", edit).value, "\3");
+  // The client has no buffer for the reply, a large enough one, or a small one.
+  for (const size_t at : {0, 0, 2, 4, 2}) {
+    const std::string reply =
+        Do(OperationType::kSelect, "h", "\1"s.append(fields[at])).value;
+    EXPECT_TRUE(reply.ends_with(fields[at + 1]));
+    EXPECT_LT(reply.size(), fields[at + 1].size() + 16);
+  }
+  // No reply is much longer than the value.
+  EXPECT_LT(Do(OperationType::kSelect, "h", "\1b\1b").value.size(),
+            b.size() + 16);
+}
+
 TEST_F(EditsTest, StringsAndMalformedRequestsAreLeftAlone) {
   Form(1, setup_);
   ASSERT_TRUE(Put("string", "s\1\1m").ok());

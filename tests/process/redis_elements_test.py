@@ -69,6 +69,10 @@ class Elements(TestCase):
     def shard(self) -> Any:
         return self.cluster.status()["shards"][0]
 
+    def read_bytes(self) -> float:
+        return sum(sum(self.cluster.samples(server, "whale_read_bytes_total"))
+                   for server in SERVERS)
+
     def test_a_busy_counter_is_collected_exactly_across_a_failover(self) -> None:
         client = self.start("disk", gateways=3)
         counted: list[int] = []
@@ -113,9 +117,19 @@ class Elements(TestCase):
                 self.assertEqual(beside.hincrby("small", "n"), count)
         self.assertEqual((client.sadd("s", "new"), client.sismember("s", "new")), (1, 1))
         self.assertEqual(self.shard()["epoch"], epoch)
-        read_bytes = wait_for("the metrics", lambda: sum(
-            sum(self.cluster.samples(server, "whale_read_bytes_total")) for server in SERVERS))
-        self.assertLess(read_bytes, 1 << 20)
+        self.assertLess(wait_for("the metrics", self.read_bytes), 1 << 20)
+
+    def test_large_fields_move_without_their_hash(self) -> None:
+        client = self.start("shm", gateways=1)
+        fields = {size: bytes([size % 251]) * size for size in (1, 9000, 50_000, 200_000)}
+        client.hset("h", mapping={**fields, "rest": bytes(3 << 20)})
+        pipeline = client.pipeline(transaction=False)
+        for size, value in fields.items():
+            self.assertEqual(client.hget("h", size), value)
+            pipeline.hget("h", size)
+        self.assertEqual(pipeline.execute(), list(fields.values()))
+        wait_for("the metrics", lambda: self.read_bytes() >= 2 * sum(fields))
+        self.assertLess(self.read_bytes(), 1 << 20)
 
 
 if __name__ == "__main__":
