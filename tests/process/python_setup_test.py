@@ -4,6 +4,8 @@
   python_setup_test.py WHALE [unittest's arguments]
 """
 import os
+import re
+import shutil
 import sys
 import unittest
 from pathlib import Path
@@ -12,7 +14,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import WHALE, TestCase  # noqa: E402
 from support.cluster import (  # noqa: E402
-    COORDINATOR, DEADLINE_SECONDS, ROOT, import_sdk, run, wait_for)
+    COORDINATOR, DEADLINE_SECONDS, ROOT, growing_timeouts, import_sdk, run, wait_for)
 
 whale = import_sdk(WHALE)
 
@@ -43,10 +45,12 @@ class OneProcess(TestCase):
         self.cluster.start(COORDINATOR, 1)
         self.cluster.wait_until_served_by(1)
 
-    def connect(self, role: str) -> Any:
+    def connect(self, role: str, files: Path | None = None,
+                timeout: float = DEADLINE_SECONDS) -> Any:
+        files = files or self.access
         return whale.connect(
-            self.cluster.address, timeout=DEADLINE_SECONDS, tls_ca=f"{self.access}/ca.pem",
-            tls_cert=f"{self.access}/cert.pem", tls_key=f"{self.access}/key.pem",
+            self.cluster.address, timeout=timeout, tls_ca=f"{files}/ca.pem",
+            tls_cert=f"{files}/cert.pem", tls_key=f"{files}/key.pem",
             token=(self.access / f"{role}.token").read_text().strip())
 
     def test_each_client_has_only_the_rights_of_its_own_token(self) -> None:
@@ -62,6 +66,44 @@ class OneProcess(TestCase):
             with self.connect("read-only") as further:
                 self.assertRaisesRegex(whale.Error, "not known", self.connect, "read-write")
                 self.assertEqual(further.get("key"), b"value")
+
+    def test_open_client_lends_a_new_one_no_trust_in_a_withdrawn_ca(self) -> None:
+        self.start(tls=True)
+        own = self.directory / "own"
+        run(ROOT / "deploy/make_access.sh", own, "localhost")
+        own_ca, cluster_ca = ((files / "ca.pem").read_text() for files in (own, self.access))
+
+        def trust(files: Path, cas: str) -> None:
+            (files / "edited").write_text(cas)
+            (files / "edited").replace(files / "ca.pem")
+
+        def refusal() -> str:
+            """Of a new client; empty if it is served."""
+            for timeout in growing_timeouts():
+                try:
+                    with self.connect("read-only", own, timeout) as client:
+                        client.get("key")
+                    break
+                except whale.Error as error:
+                    if re.search("TLS|certificate", str(error)):
+                        return str(error)
+            return ""
+        for files in own, self.access:
+            trust(files, own_ca + cluster_ca)
+        wait_for("the cluster to trust the CA", lambda: not refusal())
+        with self.connect("read-write", own) as first:
+            first.put("key", b"value")
+            trust(own, own_ca)
+            self.assertTrue(refusal())
+            trust(own, own_ca + cluster_ca)
+            with self.connect("read-only", own):  # new clients share its connection
+                trust(self.access, cluster_ca)
+                wait_for("the cluster to refuse the CA", refusal)
+                for name in "cert.pem", "key.pem":
+                    shutil.copy(self.access / name, own)
+                with self.connect("read-only", own) as renewed:
+                    self.assertEqual(renewed.get("key"), b"value")
+            self.assertEqual(first.get("key"), b"value")
 
     def test_forked_process_and_its_parent_connect_again(self) -> None:
         self.start(tls=True)
