@@ -6,7 +6,8 @@ it again, and raises its version.
 
 Clients of both releases count in their own keys all the time, through a
 gateway of their release. No acknowledged count may be lost or doubled. At each
-step, the commands of both releases must work. tests/full.sh builds OLD_WHALE.
+step, the commands of both releases must work, and their gateways change the
+same hashes and sets. tests/full.sh builds OLD_WHALE.
 """
 import json
 import os
@@ -15,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Optional
@@ -104,6 +106,58 @@ def use_commands(cluster: Cluster, whale: str, key: str) -> None:
     tool("backup", cluster.directory / "backups", "--verify")
 
 
+def expect_equal(what: str, found: object, wanted: object) -> None:
+    if found != wanted:
+        raise AssertionError(f"{what}: {found!r:.200} is not {wanted!r:.200}")
+
+
+class Collections:
+    """Hashes and sets that outlive all steps. The old gateway writes them whole, and
+    the new one edits them once the version is raised."""
+
+    def __init__(self, ports: tuple[int, int]) -> None:
+        self.clients: list[Any] = [
+            redis.Redis("127.0.0.1", port, socket_timeout=120) for port in ports]
+        # By the length of their values: read whole, in a message, and through a buffer.
+        self.hashes: dict[int, dict[bytes, bytes]] = {1: {}, 3000: {}, 50_000: {}}
+        self.changes = 0
+        self.count = 0
+
+    def use(self) -> None:
+        for writer, reader in self.clients, self.clients[::-1]:
+            for length, fields in self.hashes.items():
+                self.change(writer, length, fields)
+                self.check(reader, length, fields)
+        with ThreadPoolExecutor(4) as pool:
+            counts = sorted(pool.map(lambda client: client.hincrby("shared", "n"),
+                                     self.clients * 20))
+        expect_equal("counts", counts, list(range(self.count + 1, self.count + 41)))
+        self.count = counts[-1]
+
+    def change(self, client: Any, length: int, fields: dict[bytes, bytes]) -> None:
+        self.changes += 1
+        name = b"%d" % self.changes
+        fields[name] = name.ljust(length)
+        replies = [client.hset(f"hash{length}", name, fields[name]),
+                   client.sadd(f"set{length}", fields[name])]
+        if len(fields) == 1:
+            replies.append(client.expire(f"hash{length}", 86_400))
+        if len(fields) > 3:  # the other release has added the oldest
+            name = next(iter(fields))
+            replies += [client.hdel(f"hash{length}", name),
+                        client.srem(f"set{length}", fields.pop(name))]
+        expect_equal("replies to changes", set(replies), {1})
+
+    @staticmethod
+    def check(client: Any, length: int, fields: dict[bytes, bytes]) -> None:
+        expect_equal("HGETALL", client.hgetall(f"hash{length}"), fields)
+        expect_equal("SMEMBERS", client.smembers(f"set{length}"), set(fields.values()))
+        expect_equal("a TTL", client.ttl(f"hash{length}") > 0, True)
+        for name, value in fields.items():
+            expect_equal("HGET", client.hget(f"hash{length}", name), value)
+            expect_equal("SISMEMBER", client.sismember(f"set{length}", value), True)
+
+
 def newest_version(whale: str) -> int:
     said = run(whale, "--version").stdout.decode()
     return int(re.findall(r"speaks versions? (?:\d+ to )?(\d+)", said)[0])
@@ -166,6 +220,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         cluster.wait_until_served_by(*SERVERS)
         counters = start_counters(stack, cluster, old, port + 1)
         counters += start_counters(stack, cluster, new, port + 2)
+        collections = Collections((port + 1, port + 2))
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
                 raise_version(cluster, new, gateway_port=port + 2)
@@ -177,6 +232,8 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
                 counter.wait_for_progress()
             use_commands(cluster, old, f"old{step}")
             use_commands(cluster, new, f"new{step}")
+            if newest_version(old) > 11:  # which has no hashes
+                collections.use()
             print(f"{fabric}: member {member} runs {whale}", flush=True)
         for counter in counters:
             counter.stops.set()
