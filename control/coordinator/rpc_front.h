@@ -36,15 +36,20 @@ class Desk {
     const std::lock_guard lock(mutex_);
     return loop_;
   }
-  grpc::Status Redirect(grpc::CallbackServerContext* context) const {
+  // `own`: what this coordinator's tokens say about the caller.
+  grpc::Status Redirect(grpc::CallbackServerContext* context,
+                        const grpc::Status& own) const {
     const std::lock_guard lock(mutex_);
     if (!leader_.empty()) context->AddTrailingMetadata(kLeaderHeader, leader_);
-    return grpc::Status(
-        grpc::StatusCode::UNAVAILABLE,
-        leader_.empty()
-            ? absl::StrCat("this coordinator stands by; nobody leads yet",
-                           trouble_.empty() ? "" : ": ", trouble_)
-            : absl::StrCat("this coordinator stands by; ", leader_, " leads"));
+    std::string text =
+        absl::StrCat("this coordinator stands by; ",
+                     leader_.empty() ? "nobody leads yet" : leader_ + " leads");
+    if (!own.ok()) {
+      absl::StrAppend(&text, "; also, ", own.error_message());
+    } else if (leader_.empty() && !trouble_.empty()) {
+      absl::StrAppend(&text, ": ", trouble_);
+    }
+    return grpc::Status(grpc::StatusCode::UNAVAILABLE, text);
   }
 
  private:
@@ -58,13 +63,23 @@ class Desk {
 struct Front {
   explicit Front(Guard the_guard) : guard(std::move(the_guard)) {}
 
+  // Callers take a refusal as final. But a standby's host may have been down
+  // while their token was added.
+  bool IsForLeaderToJudge(const grpc::CallbackServerContext& context) const {
+    if (guard.tokens() == nullptr || TokenOf(context).empty()) return false;
+    const std::shared_ptr<CoordinatorLoop> loop = desk.loop();
+    return loop == nullptr || !loop->Leads();
+  }
   // Why a call that needs this role is not worked on; ok: `*loop` does.
   grpc::Status Admit(grpc::CallbackServerContext* context, Role needed,
                      std::shared_ptr<CoordinatorLoop>* loop) const {
     const grpc::Status status = guard.Check(*context, needed);
-    if (!status.ok()) return status;
+    if (!status.ok()) {
+      return IsForLeaderToJudge(*context) ? desk.Redirect(context, status)
+                                          : status;
+    }
     *loop = desk.loop();
-    if (*loop == nullptr) return desk.Redirect(context);
+    if (*loop == nullptr) return desk.Redirect(context, status);
     return (*loop)->Hangs()
                ? grpc::Status(grpc::StatusCode::UNAVAILABLE, kLoopHangs)
                : grpc::Status::OK;

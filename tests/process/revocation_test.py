@@ -88,6 +88,29 @@ class SharedStore(TestCase):
         self.assertNotIn(digest, raw_reply("GetLeader", "read-write"))
         self.assertNotIn(digest, raw_reply("GetStatus", "read-only"))
 
+    def test_only_the_leader_judges_a_token(self) -> None:
+        cluster, ports = self.cluster, {"first": PORT, "second": STANDBY_PORT}
+        cluster.spawn("standby", "coordinator", "--store", self.etcd.store, "--port", STANDBY_PORT,
+                      "--tokens", self.write("second", without("read-write")))
+        self.write("first", without("read-only"))
+        wait_for("the revocation", lambda: "tokens reloaded" in cluster.log(COORDINATOR))
+        self.await_difference(True)
+        tokens = {"first": self.files["read-write"], "second": self.files["read-only"],
+                  "nobody": self.write("wrong", "token-that-no-list-has")}
+
+        def is_accepted(port: int, token: str) -> bool:
+            done = run(WHALE, "status", "--cluster", f"127.0.0.1:{port}", "--timeout", "1h",
+                       "--token-file", token, code=None)
+            self.assertEqual(b"token is not known" in done.stderr, done.returncode != 0)
+            return done.returncode == 0
+
+        # Either may lead on a busy machine, and that may change meanwhile.
+        def all_follow_the_leader() -> bool:
+            leader, = (one["address"] for one in cluster.status()["coordinators"] if one["leads"])
+            return all(is_accepted(port, token) == (leader == f"127.0.0.1:{ports.get(owner)}")
+                       for owner, token in tokens.items() for port in ports.values())
+        wait_for("the leader's word at both coordinators", all_follow_the_leader)
+
     def test_two_new_keys_end_the_open_connections_of_a_revoked_token(self) -> None:
         cluster = self.cluster
         # A request without a ticket waits for this time. So the others need retries.
