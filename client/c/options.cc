@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "common/duration_parse.h"
 #include "common/status_macros.h"
 
 namespace whale::c {
@@ -49,7 +50,7 @@ absl::Status Set(const std::string& name, const std::string& value,
   if (name == "cluster") {
     options->coordinators = absl::StrSplit(value, ',', absl::SkipWhitespace());
   } else if (name == "timeout") {
-    if (!absl::ParseDuration(value, &options->timeout)) {
+    if (!ParseDurationWithDays(value, &options->timeout)) {
       return Wrong(name, value, "a time with its unit, such as 250ms or 5s");
     }
   } else if (name == "allow-plaintext") {

@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "common/duration_parse.h"
 
 namespace whale::tools {
 namespace {
@@ -55,22 +56,14 @@ absl::StatusOr<uint64_t> ParseBytes(std::string_view text) {
 
 absl::StatusOr<absl::Duration> ParseDuration(std::string_view text) {
   absl::Duration duration;
-  // Abseil's largest unit is the hour.
-  const size_t end = text.find_first_not_of("0123456789");
-  uint32_t days = 0;
-  std::string_view rest = text;
-  if (end != std::string_view::npos && text[end] == 'd' &&
-      absl::SimpleAtoi(Absl(text.substr(0, end)), &days)) {
-    rest = end + 1 == text.size() ? "0" : text.substr(end + 1);
-  }
-  if (!absl::ParseDuration(Absl(rest), &duration) ||
+  if (!ParseDurationWithDays(std::string(text), &duration) ||
       duration < absl::ZeroDuration() || duration == absl::InfiniteDuration()) {
     return absl::InvalidArgumentError(
         absl::StrCat("\"", Absl(text),
-                     "\" is not a duration; write for example 250ms, 2s or "
-                     "1m30s"));
+                     "\" is not a duration; write for example 250ms, 2s, "
+                     "1m30s or 7d"));
   }
-  return days * absl::Hours(24) + duration;
+  return duration;
 }
 
 absl::StatusOr<uint64_t> ParseCount(std::string_view text, uint64_t min,

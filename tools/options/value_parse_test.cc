@@ -42,9 +42,11 @@ TEST(ParseDuration, UnderstandsUnitsAndRefusesOthers) {
   EXPECT_EQ(*ParseDuration("1m30s"), absl::Seconds(90));
   EXPECT_EQ(*ParseDuration("30d"), absl::Hours(720));
   EXPECT_EQ(*ParseDuration("1d12h"), absl::Hours(36));
+  EXPECT_EQ(*ParseDuration("1.5d"), absl::Hours(36));
   EXPECT_EQ(*ParseDuration("0"), absl::ZeroDuration());
-  for (const char* text : {"", "5", "-1s", "inf", "2 weeks", "d", "-1d",
-                           "1d-1h", "1d1d", "1day"}) {
+  for (const char* text :
+       {"", "5", "-1s", "inf", "2 weeks", "d", "-1d", "1d-1h", "1d1d", "1day",
+        ".d", "1d2", "1d+1h", "999999999999999d"}) {
     EXPECT_FALSE(ParseDuration(text).ok()) << text;
   }
 }
