@@ -4,6 +4,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "common/address.h"
@@ -47,12 +48,14 @@ bool Permits(Role has, Role needed) {
 absl::StatusOr<std::map<std::string, Role>> ParseTokens(std::string_view text) {
   std::map<std::string, Role> tokens;
   int number = 0;
-  for (absl::string_view line :
-       absl::StrSplit(absl::string_view(text.data(), text.size()), '\n')) {
+  const std::string lines =
+      absl::StrReplaceAll(absl::string_view(text.data(), text.size()),
+                          {{"\r\n", "\n"}, {"\r", "\n"}});
+  for (absl::string_view line : absl::StrSplit(lines, '\n')) {
     ++number;
     line = line.substr(0, line.find('#'));
     const std::vector<std::string> words =
-        absl::StrSplit(line, absl::ByAnyChar(" \t\r"), absl::SkipEmpty());
+        absl::StrSplit(line, absl::ByAnyChar(" \t"), absl::SkipEmpty());
     if (words.empty()) continue;
     const auto wrong = [number](const std::string& what) {
       return absl::InvalidArgumentError(

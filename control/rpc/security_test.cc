@@ -1,5 +1,6 @@
 #include "control/rpc/security.h"
 
+#include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -15,6 +16,18 @@ TEST(Tokens, OneRolePerLine) {
   ASSERT_TRUE(tokens.ok()) << tokens.status();
   EXPECT_EQ(tokens->at("0123456789abcdef"), Role::kAdmin);
   EXPECT_EQ(tokens->at("fedcba9876543210"), Role::kReadOnly);
+}
+
+TEST(Tokens, LinesMayHaveAnyEnd) {
+  for (const char* end : {"\n", "\r\n", "\r"}) {
+    const std::string text = absl::StrCat("admin 0123456789abcdef # first", end,
+                                          "server fedcba9876543210", end);
+    const auto tokens = ParseTokens(text);
+    ASSERT_TRUE(tokens.ok()) << tokens.status();
+    EXPECT_EQ(tokens->size(), 2u);
+    EXPECT_THAT(ParseTokens(text + "admin").status().ToString(),
+                HasSubstr("line 3 "));
+  }
 }
 
 TEST(Tokens, NonsenseNamesItsLine) {
