@@ -43,8 +43,8 @@ HttpResponse GatewayHttp::Metrics() const {
   // Some manifests have this path as their readiness probe.
   if (facts_ == nullptr) return GatewayUnavailable(kNoGatewayYet);
   return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
-          .body = GatewayMetricsText(*facts_) + tokens_->Metrics() +
-                  LogMetricsText()};
+          .body = GatewayMetricsText(*facts_) + certificates_->Metrics() +
+                  tokens_->Metrics() + LogMetricsText()};
 }
 
 HttpResponse GatewayHttp::Health() const {

@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "common/address.h"
+#include "daemon/certificate_watch.h"
 #include "daemon/http_endpoint.h"
 #include "daemon/token_watch.h"
 #include "gateway/state/facts.h"
@@ -20,8 +21,9 @@ namespace whale::daemon {
 
 class GatewayHttp {
  public:
-  // The tokens outlive it.
-  explicit GatewayHttp(const TokenWatch* tokens) : tokens_(tokens) {}
+  // Both outlive it.
+  GatewayHttp(const CertificateWatch* certificates, const TokenWatch* tokens)
+      : certificates_(certificates), tokens_(tokens) {}
 
   // Port 0: does nothing. Errors: as HttpEndpoint::Start.
   absl::Status Listen(const HostPort& address);
@@ -33,6 +35,7 @@ class GatewayHttp {
   HttpResponse Health() const;
   HttpResponse Readiness() const;
 
+  const CertificateWatch* const certificates_;
   const TokenWatch* const tokens_;
   mutable std::mutex mutex_;
   const gateway::Facts* facts_ = nullptr;   // guarded by mutex_

@@ -9,6 +9,11 @@ std::string GatewayMetricsText(const gateway::Facts& facts) {
   using prometheus::MetricType;
   MetricFamilies families;
   MetricFamilies::Add(
+      families.Family("gateway_ready",
+                      "Whether the gateway is ready, as at /readyz",
+                      MetricType::Gauge),
+      facts.readiness.WhyNotReady().empty() ? 1 : 0);
+  MetricFamilies::Add(
       families.Family("gateway_clients", "Connected Redis clients",
                       MetricType::Gauge),
       static_cast<double>(facts.clients));

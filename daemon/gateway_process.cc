@@ -73,7 +73,7 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
   with_version.version = Version();
   with_version.log = &LogForGateway;
   with_version.probes_always |= metrics.port != 0;
-  GatewayHttp http(&tokens);
+  GatewayHttp http(certificates.get(), &tokens);
   WHALE_RETURN_IF_ERROR(http.Listen(metrics));
   while (true) {
     WHALE_ASSIGN_OR_RETURN(const std::unique_ptr<gateway::Gateway> gateway,

@@ -23,10 +23,16 @@ echo 0 >"$work/record"
 start_coordinator --port $((port + 30)) --http-port $((port + 31)) --backup-record "$work/record"
 await grep -q serving "$logs/coordinator.log"
 scrape $((port + 31)) | grep whale_backup_ >>"$work/coordinator"
-cat "$work/coordinator" "$work/server" >"$work/metrics"
+await grep -q Ctrl-C "$logs/dev.log"
+eval "$(grep '^  export ' "$logs/dev.log")"
+start gateway "$whale" redis --cluster "127.0.0.1:$port" --port $((port + 32)) --metrics-port $((port + 33))
+await grep -q serving "$logs/gateway.log"
+scrape $((port + 33)) >"$work/gateway"
+cat "$work/coordinator" "$work/server" "$work/gateway" >"$work/metrics"
 
 if command -v promtool >/dev/null; then
   promtool check metrics <"$work/coordinator"
+  promtool check metrics <"$work/gateway"
   # This name has no base unit, and stays for existing dashboards.
   grep -v whale_shard_lag_microseconds "$work/server" | promtool check metrics
 fi

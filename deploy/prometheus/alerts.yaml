@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Scrape every server's and coordinator's /metrics. The rules
+# Alert rules for Prometheus. Scrape the /metrics of all of Whale's processes. The rules
 # are for one cluster; with several, load a copy for each and add its label matcher.
 groups:
   - name: whale
@@ -43,6 +43,24 @@ groups:
         annotations:
           summary: "{{ $value }} servers are unreachable"
           description: Its shards continue with fewer replicas. Restart the server, or replace it.
+      - alert: WhaleProcessDown
+        # The second label is the chart's. In a job of another name, a metric that all of
+        # Whale's processes have tells them from other programs.
+        expr: >-
+          max by (job, instance) (up{job="whale"} or up{app_kubernetes_io_name="whale"}
+          or up and on (job, instance) last_over_time(whale_log_dropped_lines_total[14d])) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is down, or cannot be scraped"
+          description: Start the process, or read its log. If it was retired, remove the target.
+      - alert: WhaleGatewayNotReady
+        expr: max by (instance) (whale_gateway_ready) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The gateway at {{ $labels.instance }} cannot serve"
+          description: Its /readyz says why. Check the network between it and the servers.
       - alert: WhaleDiskHangs
         expr: max(whale_coordinator_suspected_servers{cause="disk_hung"}) > 0
         for: 15s

@@ -62,7 +62,7 @@ bool PrintAllMetrics() {
   Print("# PROCESS Coordinator\n" + daemon::CoordinatorMetrics().Text(status) +
         daemon::BackupMetricsText("0") + tls + common);
   Print("# PROCESS Gateway\n" + daemon::GatewayMetricsText(gateway::Facts()) +
-        common);
+        tls + common);
   return FlushOutput().ok();
 }
 

@@ -7,5 +7,7 @@ metadata:
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: whale, app.kubernetes.io/instance: {{ quote .Release.Name }}}
+  # By this label, WhaleProcessDown also knows a pod that has never started.
+  podTargetLabels: [app.kubernetes.io/name]
   podMetricsEndpoints: [{port: http}]
 {{- end }}
