@@ -1,6 +1,7 @@
 // whale dev: a whole cluster on this machine.
 #include <unistd.h>
 
+#include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -13,6 +14,7 @@
 #include "common/status_macros.h"
 #include "daemon/signals.h"
 #include "tools/dev/cluster.h"
+#include "tools/installed.h"
 #include "tools/json_text.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/formation_flags.h"
@@ -78,6 +80,15 @@ bool WarnOfOtherCluster(uint16_t port) {
   return true;
 }
 
+// After a build from source, PATH has no `whale`, or another release.
+std::string CommandOfThisProgram() {
+  std::error_code error;
+  const auto own = std::filesystem::read_symlink("/proc/self/exe", error);
+  const std::string found = FindProgram("whale", "").value_or("");
+  if (error || std::filesystem::equivalent(own, found, error)) return "whale";
+  return ShellWord(own.string());
+}
+
 void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev,
                   bool has_other_cluster) {
   Say("whale: a cluster is running on this machine");
@@ -90,9 +101,6 @@ void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev,
   }
   if (!cluster.redis_address().empty()) {
     Say("  redis        " + cluster.redis_address());
-  } else if (dev.redis_port != 0) {
-    Say(absl::StrCat("  redis        not served: port ", dev.redis_port,
-                     " is in use; choose another with --redis-port"));
   }
   Say(absl::StrCat("  data         ", PrintableLine(cluster.dir()),
                    cluster.dir_is_private()
@@ -114,9 +122,16 @@ void SayWhatToTry(const DevCluster& cluster, const DevOptions& dev,
   for (const char* what :
        {"put greeting hello", "get greeting", "status",
         "bench ycsb --workload a --records 100000 --operations 100000"}) {
-    Say(absl::StrCat("  whale ", what, where));
+    Say(absl::StrCat("  ", CommandOfThisProgram(), " ", what, where));
   }
   Say("Ctrl-C stops it.");
+  // Last, where it is seen: the next `redis-cli set` would change other data.
+  if (cluster.redis_address().empty() && dev.redis_port != 0) {
+    Report(absl::StrCat(
+        "warning: port ", dev.redis_port,
+        " is in use, so redis-cli reaches another program, and not this "
+        "cluster; choose another port with --redis-port"));
+  }
 }
 
 // A file that appears, complete, when the cluster serves, and goes with it.
