@@ -22,7 +22,7 @@ embed_files(page_source page ${page_files})
 
 whale_library(whale_daemon
   SOURCES certificate_watch.cc coordinator_metrics.cc coordinator_page.cc coordinator_process.cc gateway_metrics.cc
-          backup_metrics.cc gateway_http.cc
+          backup_metrics.cc gateway_http.cc host_services_watch.cc
           gateway_process.cc host.cc host_process.cc
           http_endpoint.cc log_file.cc logging.cc merged_metrics.cc net.cc private_directory.cc placement.cc processors.cc server_fabric.cc server_metrics.cc
           log_queue.cc

@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <cstdint>
+#include <optional>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
@@ -11,29 +12,51 @@
 #include "daemon/metric_families.h"
 
 namespace whale::daemon {
+namespace {
+
+proto::BackupRecord ParseBackupRecord(const std::string& text) {
+  proto::BackupRecord record;
+  record.set_is_scheduled(absl::StripAsciiWhitespace(text) != "off");
+  int64_t complete_s = 0;
+  if (absl::SimpleAtoi(text, &complete_s) && complete_s > 0) {
+    record.set_last_complete_s(complete_s);
+  }
+  return record;
+}
+
+// Returns nullopt without the file. One that cannot be read is malformed.
+std::optional<std::string> BackupRecordText(const std::string& path) {
+  if (access(path.c_str(), F_OK) != 0 && errno == ENOENT) return std::nullopt;
+  return ReadText(path).value_or("");
+}
+
+}  // namespace
+
+proto::BackupRecord ReadBackupRecord(const std::string& path) {
+  return ParseBackupRecord(BackupRecordText(path).value_or("off"));
+}
 
 std::string BackupMetricsText(const std::string& record) {
-  uint64_t complete_s = 0;
-  if (!absl::SimpleAtoi(record, &complete_s)) complete_s = 0;
+  const proto::BackupRecord parsed = ParseBackupRecord(record);
   MetricFamilies families;
   MetricFamilies::Add(
       families.Family(
           "backup_scheduled",
           "Whether this host makes scheduled backups; absent if it never did",
           prometheus::MetricType::Gauge),
-      absl::StripAsciiWhitespace(record) == "off" ? 0 : 1);
+      parsed.is_scheduled() ? 1 : 0);
   MetricFamilies::Add(
       families.Family(
           "backup_last_complete_timestamp_seconds",
           "When the last complete scheduled backup began; 0: there is none",
           prometheus::MetricType::Gauge),
-      static_cast<double>(complete_s));
+      static_cast<double>(parsed.last_complete_s()));
   return families.Text();
 }
 
 std::string BackupMetricsOfFile(const std::string& path) {
-  if (access(path.c_str(), F_OK) != 0 && errno == ENOENT) return "";
-  return BackupMetricsText(ReadText(path).value_or(""));
+  const std::optional<std::string> record = BackupRecordText(path);
+  return record ? BackupMetricsText(*record) : "";
 }
 
 }  // namespace whale::daemon

@@ -11,7 +11,12 @@
 
 #include <string>
 
+#include "proto/control.pb.h"
+
 namespace whale::daemon {
+
+// For the status. Without the file, no backups are scheduled.
+proto::BackupRecord ReadBackupRecord(const std::string& path);
 
 // Returns text for Prometheus. A malformed record counts as 0.
 std::string BackupMetricsText(const std::string& record);

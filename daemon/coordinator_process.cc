@@ -18,6 +18,7 @@
 #include "daemon/coordinator_metrics.h"
 #include "daemon/coordinator_page.h"
 #include "daemon/host.h"
+#include "daemon/host_services_watch.h"
 #include "daemon/http_endpoint.h"
 #include "daemon/log_metrics.h"
 #include "daemon/net.h"
@@ -147,6 +148,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
                                    security.tokens_file));
   }
   const TokenWatch tokens(security.token_source);
+  HostServicesWatch services(&options);
   CoordinatorMetrics metrics;
   WHALE_ASSIGN_OR_RETURN(
       const auto server,
@@ -168,6 +170,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
                [&] {
                  return std::vector{tokens.Trouble(), certificates->Trouble()};
                },
+           .host_services = [&services] { return services.Current(); },
            .on_change =
                [&metrics](const control::ChangeRecord& record) {
                  metrics.Note(record);

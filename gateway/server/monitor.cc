@@ -55,6 +55,18 @@ void AddRefusals(const ErrorCounts& errors, proto::GatewayReport* report) {
   }
 }
 
+// By these, the coordinator finds the gateway in its own list of the peers.
+void AddOwnNames(const Facts& facts, proto::GatewayReport* report) {
+  const PeerView view = facts.sentinel.view();
+  for (const Peer& peer : view.peers) {
+    if (peer.report.id != facts.sentinel.id) continue;
+    report->add_names(peer.listed.Text());
+  }
+  const HostPort advertised =
+      WithAdvertised({"", facts.port}, facts.sentinel.options.advertised);
+  if (!advertised.host.empty()) report->add_names(advertised.Text());
+}
+
 // A store that was rebuilt may repeat versions of maps, but not epochs.
 bool Follows(const proto::ClusterMap& map, const proto::ClusterMap& known) {
   if (map.cluster_uuid() != known.cluster_uuid() ||
@@ -242,6 +254,8 @@ void Monitor::Report(Caller* caller, bool is_leaving) {
   report.set_refused_connections(facts_->refused_connections);
   report.set_commands(facts_->commands);
   report.set_leaving(is_leaving);
+  report.set_is_ready(facts_->readiness.WhyNotReady().empty());
+  AddOwnNames(*facts_, &report);
   AddRefusals(facts_->Errors(), &report);
   // Older coordinators refuse it, and the next report replaces it.
   caller->coordinator.ReportGateway(report, kReportTimeout).IgnoreError();

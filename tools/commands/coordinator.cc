@@ -1,6 +1,10 @@
 // whale coordinator: issues configurations and leases, tells clients the map.
+#include <filesystem>
 #include <memory>
+#include <string>
+#include <vector>
 
+#include "common/status_macros.h"
 #include "daemon/coordinator_process.h"
 #include "tools/options/formation_flags.h"
 #include "tools/options/security_flags.h"
@@ -9,6 +13,13 @@
 
 namespace whale::tools {
 namespace {
+
+absl::StatusOr<std::vector<std::string>> ReadSentinelPeers(
+    const std::string& path) {
+  WHALE_ASSIGN_OR_RETURN(const ConfigFile file, ConfigFile::Load(path));
+  const ConfigFile::Entry* entry = file.Find("redis", "sentinel-peers");
+  return ParseList(entry == nullptr ? "" : entry->value);
+}
 
 int RunCoordinatorCommand(const daemon::CoordinatorOptions& options) {
   if (options.store.empty()) {
@@ -56,9 +67,10 @@ void RegisterCoordinator(Program& program) {
   command.options.AddCount("http-port", &flags->http.port,
                            "port of a page that shows the cluster, and of "
                            "/metrics, /healthz, /readyz; 0: none");
-  command.options.AddString("backup-record", &flags->backup_record,
-                            "file in which scheduled_backup.sh records its "
-                            "last complete backup, for /metrics");
+  command.options.AddString(
+      "backup-record", &flags->backup_record,
+      "file in which scheduled_backup.sh records its "
+      "last complete backup, for the status and /metrics");
   command.options.AddDuration(
       "form-wait", &flags->form_wait,
       "before a new cluster forms, wait so long for servers of an existing "
@@ -68,6 +80,11 @@ void RegisterCoordinator(Program& program) {
   command.run = [flags, &options = command.options] {
     for (const std::string& name : options.names()) {
       if (options.Given(name)) flags->given_flags.insert(name);
+    }
+    const std::string path = options.ConfigPath(ProcessEnvironment());
+    // A pipe can be read only once.
+    if (std::error_code error; std::filesystem::is_regular_file(path, error)) {
+      flags->read_gateways = [path] { return ReadSentinelPeers(path); };
     }
     return RunCoordinatorCommand(*flags);
   };

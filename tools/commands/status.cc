@@ -1,6 +1,7 @@
 // whale status: servers, shards, roles, epochs, watermarks, lag. Also waits
 // until the next server may be stopped.
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "tools/commands/gateways_text.h"
 #include "tools/commands/host_access.h"
 #include "tools/commands/status_text.h"
+#include "tools/commands/status_wait.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/output.h"
 #include "tools/program.h"
@@ -32,7 +34,10 @@ struct StatusFlags {
   bool json = false;
   bool stages = false;
   bool wait_whole = false;
+  bool wait_all = false;
   bool check_host_loss = false;
+
+  bool waits() const { return wait_whole || wait_all; }
 };
 
 absl::Status PrintOnce(control::ClusterClient& client,
@@ -49,43 +54,47 @@ absl::Status PrintOnce(control::ClusterClient& client,
 }
 
 // Coordinators may be away meanwhile: they are upgraded, too.
-int WaitUntilWhole(control::ClusterClient& client, const StatusFlags& flags) {
-  const absl::Time deadline = flags.max_wait == absl::ZeroDuration()
-                                  ? absl::InfiniteFuture()
-                                  : absl::Now() + flags.max_wait;
-  std::string said;
+int RunStatusWait(control::ClusterClient& client, const StatusFlags& flags) {
+  StatusWait wait(
+      flags.wait_all ? StatusWait::Goal::kAll : StatusWait::Goal::kReplicas,
+      flags.max_wait);
+  const auto now = [start = std::chrono::steady_clock::now()] {
+    return absl::FromChrono(std::chrono::steady_clock::now() - start);
+  };
+  std::vector<std::string> said;
   while (true) {
+    const absl::Duration asked_at = now();
     // The last poll is at the deadline, and needs time for its reply.
     const auto status = client.GetStatus(std::min(
-        flags.timeout, std::max(deadline - absl::Now(), absl::Seconds(1))));
+        flags.timeout, std::max(wait.deadline() - asked_at, absl::Seconds(1))));
     const bool may_return = absl::IsUnavailable(status.status()) ||
                             absl::IsDeadlineExceeded(status.status());
     if (!status.ok() && !may_return) {
       return PrintError(WithCure(status.status()));
     }
-    std::string line = status.ok() ? WhyNotWhole(*status)
-                                   : std::string(status.status().message());
-    const bool is_whole = line.empty();
-    if (is_whole) line = "all replicas are in sync";
-    if (line != said) Print(PrintableLine(line) + "\n");
-    if (is_whole) return kExitOk;
+    StatusWait::Step step = wait.OnPoll(status, asked_at, now());
+    if (step.lines != said) {
+      for (const auto& line : step.lines) Print(PrintableLine(line) + "\n");
+    }
+    if (step.state == StatusWait::State::kDone) return kExitOk;
     if (!FlushOutput().ok()) return kExitError;
-    if (absl::Now() >= deadline) {
+    if (step.state == StatusWait::State::kTimedOut) {
       PrintError(absl::DeadlineExceededError(absl::StrCat(
-          "--max-wait of ", absl::FormatDuration(flags.max_wait),
-          " is over, and the replicas are not known to be in sync")));
+          "--max-wait of ", absl::FormatDuration(flags.max_wait), " is over",
+          flags.wait_all ? ", so stop no other host: " + step.lines.back()
+                         : ", and the replicas are not known to be in sync")));
       return status.ok() ? kExitNo : kExitError;
     }
-    said = std::move(line);
-    absl::SleepFor(std::min(flags.interval, deadline - absl::Now()));
+    said = std::move(step.lines);
+    absl::SleepFor(std::min(flags.interval, wait.deadline() - now()));
   }
 }
 
 int CheckHostLoss(control::ClusterClient& client, const StatusFlags& flags) {
-  if (flags.watch || flags.wait_whole || flags.stages) {
-    return PrintError(
-        absl::InvalidArgumentError("--check-host-loss cannot be combined with "
-                                   "--watch, --wait-whole or --stages"));
+  if (flags.watch || flags.waits() || flags.stages) {
+    return PrintError(absl::InvalidArgumentError(
+        "--check-host-loss cannot be combined with "
+        "--watch, --wait-all, --wait-whole or --stages"));
   }
   const auto status = client.GetStatus(flags.timeout);
   if (!status.ok()) return PrintError(WithCure(status.status()));
@@ -99,20 +108,22 @@ int CheckHostLoss(control::ClusterClient& client, const StatusFlags& flags) {
 }
 
 void WarnOfUnusedStatusFlags(const StatusFlags& flags, bool has_interval) {
-  WarnIfUnused(flags.wait_whole && flags.watch, "watch", "with --wait-whole");
-  WarnIfUnused(flags.wait_whole && flags.json, "json", "with --wait-whole");
-  WarnIfUnused(flags.wait_whole && flags.stages, "stages", "with --wait-whole");
-  WarnIfUnused(flags.max_wait != absl::ZeroDuration() && !flags.wait_whole,
-               "max-wait", "without --wait-whole");
-  WarnIfUnused(has_interval && !flags.wait_whole && !flags.watch, "interval",
-               "without --watch or --wait-whole");
+  const char* const with_wait =
+      flags.wait_all ? "with --wait-all" : "with --wait-whole";
+  WarnIfUnused(flags.waits() && flags.watch, "watch", with_wait);
+  WarnIfUnused(flags.waits() && flags.json, "json", with_wait);
+  WarnIfUnused(flags.waits() && flags.stages, "stages", with_wait);
+  WarnIfUnused(flags.max_wait != absl::ZeroDuration() && !flags.waits(),
+               "max-wait", "without --wait-whole or --wait-all");
+  WarnIfUnused(has_interval && !flags.waits() && !flags.watch, "interval",
+               "without --watch, --wait-whole or --wait-all");
 }
 
 int RunStatus(const StatusFlags& flags) {
   const auto client = OpenCoordinators(flags.cluster, flags.security);
   if (!client.ok()) return PrintError(client.status());
   if (flags.check_host_loss) return CheckHostLoss(**client, flags);
-  if (flags.wait_whole) return WaitUntilWhole(**client, flags);
+  if (flags.waits()) return RunStatusWait(**client, flags);
   while (true) {
     const absl::Status status = PrintOnce(**client, flags);
     if (!status.ok()) {
@@ -153,10 +164,14 @@ void RegisterStatus(Program& program) {
   command.options.AddFlag("wait-whole", &flags->wait_whole,
                           "wait until all replicas serve and have all values, "
                           "so that another server may be stopped");
+  command.options.AddFlag(
+      "wait-all", &flags->wait_all,
+      "as --wait-whole, and until all coordinators, etcd members and gateways "
+      "in sentinel-peers have been up for 5 s; use it between two hosts");
   command.options.AddDuration(
       "max-wait", &flags->max_wait,
-      "with --wait-whole: fail after this time, with exit code 1 if a "
-      "coordinator replies; 0: no limit");
+      "with --wait-whole or --wait-all: fail after this time, with exit code 1 "
+      "if a coordinator replies; 0: no limit");
   command.options.AddFlag("check-host-loss", &flags->check_host_loss,
                           "only say whether the cluster survives the loss of "
                           "any one host now; exit code 1 if not");

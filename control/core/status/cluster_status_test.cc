@@ -1,5 +1,7 @@
 // The status of the cluster, for operators.
 
+#include "control/core/status/cluster_status.h"
+
 #include "absl/strings/str_cat.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
@@ -26,6 +28,18 @@ TEST(Status, WarnsBeforeLiveDataFillsAPool) {
   EXPECT_THAT(cluster.core().Status(cluster.now_ns).warnings(),
               ElementsAre(HasSubstr("shard 1 fills 80 % of its part of the "
                                     "pool of server 2")));
+}
+
+TEST(Status, DemandsTheFlagForReplicasOnlyWhilePoolsLackTheNumber) {
+  proto::StoredState stored;
+  stored.set_replicas(5);
+  stored.set_shard_count(3);
+  for (const uint32_t version : {15, 16}) {
+    stored.set_cluster_version(version);
+    proto::ClusterStatus status;
+    AddWarnings(Registry(), WithShards(3), &stored, 1, 0, &status);
+    EXPECT_EQ(status.warnings_size(), version == 15 ? 1 : 0);
+  }
 }
 
 TEST(Status, NamesTheServerThatCleaningWaitsFor) {

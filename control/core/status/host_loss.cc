@@ -14,17 +14,6 @@
 namespace whale::control {
 namespace {
 
-LiveReports ReportsOfLiveServers(const proto::ClusterStatus& status) {
-  LiveReports reports;
-  for (const proto::ServerReport& report : status.reports()) {
-    reports[report.server_id()] = &report;
-  }
-  for (const proto::ServerEntry& server : status.map().servers()) {
-    if (!server.alive()) reports.erase(server.server_id());
-  }
-  return reports;
-}
-
 // How many are left without the host that has most of them.
 size_t LeftAfterLoss(const std::multiset<std::string>& hosts) {
   size_t most = 0;
@@ -203,6 +192,17 @@ void JudgeStoreWrites(proto::ClusterStatus* status) {
 }
 
 }  // namespace
+
+LiveReports ReportsOfLiveServers(const proto::ClusterStatus& status) {
+  LiveReports reports;
+  for (const proto::ServerReport& report : status.reports()) {
+    reports[report.server_id()] = &report;
+  }
+  for (const proto::ServerEntry& server : status.map().servers()) {
+    if (!server.alive()) reports.erase(server.server_id());
+  }
+  return reports;
+}
 
 void JudgeHostLoss(proto::ClusterStatus* status) {
   proto::ControlPlane* plane = status->mutable_control_plane();

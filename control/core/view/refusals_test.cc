@@ -199,8 +199,20 @@ TEST(SecondProcess, WithTheSameIdIsRefusedOnceTheFirstProvesItLives) {
     return refused;
   };
   EXPECT_EQ(told(), "");  // the first may be dead: not told anything yet
+  EXPECT_THAT(cluster.core().Status(cluster.now_ns).refused_rivals(),
+              IsEmpty());
   cluster.Rounds(2);
   EXPECT_THAT(told(), HasSubstr("another process with server id 2"));
+  const proto::ClusterStatus status = cluster.core().Status(cluster.now_ns);
+  ASSERT_EQ(status.refused_rivals_size(), 1);
+  EXPECT_EQ(status.refused_rivals(0).fabric_address(),
+            second.Report().fabric_address());
+  EXPECT_THAT(
+      status.warnings(),
+      ::testing::ElementsAre(HasSubstr("a second process with server id 2")));
+  EXPECT_THAT(
+      cluster.core().Status(cluster.now_ns + 60'000'000'000).refused_rivals(),
+      IsEmpty());
   EXPECT_TRUE(cluster.AllActive());
   EXPECT_EQ(cluster.stored_shard(0).epoch(), 1u);
   EXPECT_THAT(cluster.Violations(), IsEmpty());

@@ -51,14 +51,15 @@ Registry::Answer Registry::OnReport(const proto::ServerReport& report,
   }
   const bool holder_lives =
       state.attached && ListenedNs(state.heard_ns, now_ns) <= silence_ns;
-  if (holder_lives) return OnRival(state, report);
+  if (holder_lives) return OnRival(state, report, now_ns);
   state = ServerState();
   Accept(state, report, now_ns);
   return {Verdict::kAccepted, ""};
 }
 
 Registry::Answer Registry::OnRival(ServerState& state,
-                                   const proto::ServerReport& report) {
+                                   const proto::ServerReport& report,
+                                   int64_t now_ns) {
   state.rival = report.incarnation();
   state.rival_report = report;
   // Either the holder has just died and its stream is not closed yet, or two
@@ -71,6 +72,10 @@ Registry::Answer Registry::OnRival(ServerState& state,
       "): give each server its own id, or stop the other process");
   if (rejected_.size() >= kMaxRejected) rejected_.clear();
   rejected_[{report.server_id(), report.incarnation()}] = why;
+  state.refused.set_server_id(state.id());
+  state.refused.set_machine(report.machine());
+  state.refused.set_fabric_address(report.fabric_address());
+  state.refused_ns = now_ns;
   state.rival = 0;
   return {Verdict::kRefused, why};
 }

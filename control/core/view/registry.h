@@ -77,7 +77,8 @@ class Registry {
  private:
   void Accept(ServerState& state, const proto::ServerReport& report,
               int64_t now_ns);
-  Answer OnRival(ServerState& state, const proto::ServerReport& report);
+  Answer OnRival(ServerState& state, const proto::ServerReport& report,
+                 int64_t now_ns);
 
   std::map<uint32_t, ServerState> servers_;
   Stalls stalls_;

@@ -22,6 +22,9 @@ struct ServerState {
   // Another process that claims the same id while this one seems to live.
   uint64_t rival = 0;
   proto::ServerReport rival_report;  // its newest
+  // The last rival that was refused, and when. Server id 0: there was none.
+  proto::RefusedRival refused;
+  int64_t refused_ns = 0;
 
   uint32_t id() const { return report.server_id(); }
   uint64_t incarnation() const { return report.incarnation(); }
