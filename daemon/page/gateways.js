@@ -25,9 +25,11 @@ function createGateway() {
                        host, load, refused, refusals);
   const update = ({gateway, rate}) => {
     const silent = gateway.report_age_us > SILENT_US;
-    node.classList.toggle('away', silent);
+    // An older gateway does not say whether it is ready.
+    const unready = gateway.ready === false;
+    node.classList.toggle('away', silent || unready);
     setText(name, gateway.address);
-    setText(state, silent ? 'silent' : 'alive');
+    setText(state, silent ? 'silent' : unready ? 'not ready' : 'alive');
     setText(host, `on ${gateway.host}, up ${roughly(gateway.uptime_us / 1e6)}`);
     setText(load, plural(gateway.clients, 'client') +
                 (rate === undefined ? '' : `, ${count(rate)} commands/s`));
@@ -41,9 +43,22 @@ function createGateway() {
   return {node, update};
 }
 
+function createSilent({address}) {
+  const state = element('span', {class: 'state'});
+  const node = element(
+      'li', {class: 'away'},
+      element('div', {class: 'head'}, element('h3', {}, address), state),
+      element('p', {class: 'dim'}, 'listed in sentinel-peers'));
+  return {node, update: ({sure}) => setText(state, sure ? 'silent' : 'may be silent')};
+}
+
 export function showGateways(list, status, rates) {
-  showList(list,
-           status.gateways.map(
-               (gateway) => ({gateway, rate: rates.commands(gateway.id)})),
-           (item) => item.gateway.id, createGateway);
+  // An open page outlives a rollback of its coordinator.
+  const {silent = [], trouble} = status.listed_gateways ?? {};
+  const items = [
+    ...silent.map((address) => ({address, sure: !trouble})),
+    ...status.gateways.map((gateway) => ({gateway, rate: rates.commands(gateway.id)})),
+  ];
+  showList(list, items, (item) => item.address ?? item.gateway.id,
+           (item) => item.gateway ? createGateway() : createSilent(item));
 }

@@ -52,6 +52,13 @@ function showCapacity(capacity) {
   setProse(byId('capacity-advice'), `For more, ${capacity.advice}.`);
 }
 
+function showBackup(backup) {
+  byId('backup').hidden = !backup;
+  if (!backup) return;
+  byId('backup').classList.toggle('overdue', backup.overdue);
+  setText(byId('backup-text'), `Last backup: ${backup.summary}.`);
+}
+
 function show(status) {
   const now_ms = performance.now();
   heard_at = now_ms;
@@ -75,10 +82,11 @@ function show(status) {
     showChanges(byId('changes'), status);
   }
   showCapacity(status.capacity);
+  showBackup(status.backup);
   showServers(byId('servers'), status, rates);
   showCoordinators(byId('host-loss'), byId('coordinators'), status);
-  byId('redis').hidden = status.gateways.length === 0;
   showGateways(byId('gateways'), status, rates);
+  byId('redis').hidden = byId('gateways').childElementCount === 0;
 }
 
 // A coordinator that does not lead knows only who does.

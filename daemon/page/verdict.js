@@ -101,7 +101,7 @@ function away(status, {servers: gone}) {
                    'All keys are served, and every shard has all its copies.') +
         evidenceAgainst(status, gone[0]),
     cure: 'Nothing to do if the process restarts by itself. If its machine is ' +
-        `lost, run \`whale admin replace-server ${gone[0]} NEW\`.`,
+        'lost, follow "Replace a lost host" in recovery.md, which keeps the id.',
   };
 }
 
@@ -115,6 +115,17 @@ function catchingUp(status) {
         seconds > 0 ? `, about ${roughly(seconds)} left` : ''}. ` +
         'All keys are served meanwhile.',
     cure: 'Nothing to do.',
+  };
+}
+
+// No server has failed, or that would be the cause.
+function incomplete(status) {
+  const awaited = [...new Set(status.moves.filter((m) => !m.leaving).map((m) => m.server))];
+  if (awaited.length === 0) return {title: 'Replicas are missing', text: '', cure: ''};
+  return {
+    title: `Planned replicas wait for ${named('server', awaited)}`,
+    text: 'All keys are served meanwhile.',
+    cure: '',
   };
 }
 
@@ -172,7 +183,7 @@ const BY_CAUSE = {
   server_recovered: sick,
   splitting,
   catching_up: catchingUp,
-  replicas_missing: titled('Replicas are missing'),
+  replicas_missing: incomplete,
   pool_nearly_full: full,
   warnings: titled('All shards serve'),
   none: well,

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The coordinator's page in a real browser: it shows how the cluster forms, the
 # servers and roles of each shard, a Redis gateway, a server that dies and
-# returns, a split, and that the coordinator is gone. Skipped without Debian's
-# package chromium-driver.
+# returns, a split, and that the coordinator is gone. It fits 1 to 16 replicas into
+# wide and narrow windows. Skipped without Debian's package chromium-driver.
 #
 #   page_test.sh WHALE [FOLDER]     saves a picture of each state in FOLDER
 set -uo pipefail
@@ -62,7 +62,8 @@ created=$(driver POST "" '{"capabilities": {"alwaysMatch": {
   "goog:chromeOptions": {"args": ['"$arguments"']}}}}')
 session=$(jq -r .sessionId <<<"$created") || fail "no browser: $created"
 
-start_coordinator --shards 3
+: >"$work/whale.toml"
+start_coordinator --shards 3 --config "$work/whale.toml" --backup-record "$work/record"
 until curl -s "http://127.0.0.1:$((port + 9))/healthz" >/dev/null; do
   kill -0 "${pids[coordinator]}" 2>/dev/null || fail "the coordinator does not start"
 done
@@ -114,8 +115,52 @@ exec 3>&-
 kill "${pids[gateway]}"
 expect "the gateway leaves" '^true$' 'document.getElementById("redis").hidden'
 
+expect "no backups are scheduled" 'Last backup: none scheduled' "$(text_of backup)"
+echo $(($(date +%s) - 9 * 3600 - 60)) >"$work/record"
+echo 'redis.sentinel-peers = ["gateway-1.in-a-long-domain.example.com:6379"]' >"$work/whale.toml"
+expect "an old backup is shown" 'Last backup: 9 h ago' "$(text_of backup)"
+expect "a listed gateway is missed" 'example.com:6379 silent' "$(text_of gateways)"
+
+# Draws clusters of each size, in which a server is unreachable. Returns those in which
+# something spills out of its box, or out of the window.
+readonly SPILLS='
+  Promise.all([import("/chains.js"), import("/rates.js"), import("/servers.js"),
+               fetch("/status.json").then((reply) => reply.json())])
+    .then(([{Chains}, {Rates}, {showServers}, real]) => {
+      const byId = (id) => document.getElementById(id);
+      const range = (length, make) => Array.from({length}, (_, i) => make(i));
+      const chains = new Chains(byId("chains"), byId("tiles"));
+      const spills = [];
+      for (const shards of [1, 4, 13]) {
+        for (let count = 1; count <= 16; ++count) {
+          const servers = range(count, (i) => ({...real.servers[0], server: 101 + 100 * i, alive: i !== 3}));
+          const replicas = servers.map(({server}, i) => ({...real.shards[0].replicas[0], server,
+            durable: 1e13, role: ["primary", "mirror", "head", "unreachable"][i] ?? "middle"}));
+          const status = {...real, servers, shards: range(shards, (shard) => ({...real.shards[0], shard, replicas}))};
+          const rates = new Rates();
+          rates.add(status, 0);
+          chains.update(status, rates);
+          showServers(byId("servers"), status, rates);
+          const box = [...document.querySelectorAll("html, section, .chain, .station, button, ul > li")]
+            .find((node) => node.scrollWidth > node.clientWidth + 1);
+          if (box) spills.push([shards, "shards of", count, box.tagName, box.className].join(" "));
+        }
+      }
+      return [innerWidth, ...spills].join("; ");
+    }).catch(String).then(arguments[0]);'
+for width in 320 390 768 1024 1280; do
+  driver POST /goog/cdp/execute '{"cmd": "Emulation.setDeviceMetricsOverride", "params":
+    {"width": '$width', "height": 1500, "deviceScaleFactor": 1, "mobile": false}}' >/dev/null
+  spills=$(driver POST /execute/async "$(jq -n --arg script "$SPILLS" '{script: $script, args: []}')")
+  [[ $spills == "$width" ]] || fail "the page does not fit a width of $spills"
+  echo "passed: 1 to 16 replicas fit $width pixels"
+done
+: >"$work/whale.toml"
+rm "$work/record"
+
 kill -KILL "${pids[server-2]}"
 expect "a dead server is unreachable" "Server 2 is unreachable" "$TITLE"
+expect "the advice is that of the manual" 'Replace a lost host' "$(text_of verdict-cure)"
 expect "shards continue with two servers" "primary mirror unreachable" "$ROLES"
 expect "the verdict is that of the status" '^degraded: every shard serves' "$(text_of verdict-line)"
 expect "the change is listed" "server 2 left" 'document.getElementById("changes").innerText'
@@ -132,6 +177,11 @@ expect "a split shows its progress" \
 admin set-policy --copy-bytes-per-second 256MiB
 expect "four shards" '^(primary mirror tail; ){3}primary mirror tail$' "$ROLES"
 expect "the split is done" "All is well" "$TITLE"
+admin add-server 4
+admin set-replicas 4
+expect "a planned growth is no loss" "Planned replicas wait for server 4" "$TITLE"
+serve 4
+expect "the growth is done" "All is well" "$TITLE"
 # 503 is the documented reply of a coordinator that does not lead yet.
 errors=$(driver POST /se/log '{"type": "browser"}' |
   jq 'map(select(.message | test("/status.json - .* 503 ") | not))')
