@@ -15,8 +15,6 @@ namespace {
 
 constexpr size_t kMaxStrangers = 64;
 constexpr int64_t kStrangerShownNs = 60'000'000'000;
-// Enough for other hosts to boot after the same outage.
-constexpr int64_t kJustFormedNs = 600'000'000'000;
 constexpr char kWaysToAStore[] =
     ". Nothing changes until you restart the coordinator with the current "
     "store, or start all servers and run `whale admin recover`";
@@ -26,15 +24,6 @@ bool WasEverAdded(uint32_t id, const proto::StoredState& state) {
          std::any_of(
              state.servers().begin(), state.servers().end(),
              [id](const auto& known) { return known.server_id() == id; });
-}
-
-bool ReportsNoData(const Registry& registry) {
-  return std::ranges::all_of(registry.servers(), [](const auto& server) {
-    return std::ranges::all_of(
-        server.second.report.shards(), [](const auto& own) {
-          return own.live_bytes() == 0 && own.fullness() == 0;
-        });
-  });
 }
 
 // Returns what the report knows of epochs that `state` does not; or none.
@@ -112,11 +101,6 @@ void StoreCheck::NoteStranger(const proto::ServerReport& report,
   stranger.heard_ns = now_ns;
   stranger.why = std::move(why);
   stranger.has_exited = report.ticket_key() == 0;
-  // A process has its key from a coordinator at this address. So it also tells
-  // a later leader, which does not know when the cluster formed.
-  stranger.was_here_first |=
-      report.ticket_key() != 0 ||
-      (formed_ns_ && now_ns - *formed_ns_ < kJustFormedNs);
 }
 
 bool StoreCheck::IsShown(uint32_t id, const Registry& registry,
@@ -125,16 +109,14 @@ bool StoreCheck::IsShown(uint32_t id, const Registry& registry,
   // Without a supervisor it never calls again, though it has the data. But one
   // that has registered since had only a wrong --dir.
   return now_ns - stranger.heard_ns <= kStrangerShownNs ||
-         (stranger.was_here_first && stranger.has_exited &&
-          registry.Find(id) == nullptr);
+         (stranger.has_exited && registry.Find(id) == nullptr);
 }
 
 std::set<uint32_t> StoreCheck::Displaced(const Registry& registry,
                                          int64_t now_ns) const {
   std::set<uint32_t> servers;
   for (const auto& [id, stranger] : strangers_) {
-    if (!IsShown(id, registry, now_ns)) continue;
-    if (stranger.was_here_first || ReportsNoData(registry)) servers.insert(id);
+    if (IsShown(id, registry, now_ns)) servers.insert(id);
   }
   return servers;
 }

@@ -39,10 +39,9 @@ class StoreCheck {
   // A server with a pool of another cluster was turned away.
   void NoteStranger(const proto::ServerReport& report, std::string why,
                     int64_t now_ns);
-  // This leader has formed the cluster.
-  void NoteFormed(int64_t now_ns) { formed_ns_ = now_ns; }
-  // Returns the strangers whose cluster this one may have replaced by mistake.
-  // Only the status depends on it, so that a stray server stops nothing.
+  // Returns the strangers. This cluster may have replaced theirs by mistake,
+  // whatever its age or its data: their hosts may have been off for days. Only
+  // the status depends on it, so that a stray server stops nothing.
   std::set<uint32_t> Displaced(const Registry& registry, int64_t now_ns) const;
 
   // Not empty: the store is an old copy that could be used.
@@ -54,7 +53,6 @@ class StoreCheck {
   struct Stranger {
     int64_t heard_ns = 0;
     std::string why;
-    bool was_here_first = false;
     bool has_exited = false;  // because it was refused
   };
 
@@ -66,7 +64,6 @@ class StoreCheck {
   std::optional<std::string> why_behind_;
   int64_t behind_since_ns_ = 0;
   std::string old_copy_;
-  std::optional<int64_t> formed_ns_;
   std::map<uint32_t, Stranger> strangers_;
 };
 

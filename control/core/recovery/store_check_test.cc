@@ -88,15 +88,18 @@ TEST_F(OtherClusterTest, NextLeaderNamesAServerThatKeptRunning) {
   EXPECT_EQ(Verdict().cause(), "other_cluster");
 }
 
-TEST_F(OtherClusterTest, StrayServerIsOnlyANoticeUnlessTheClusterIsEmpty) {
+TEST_F(OtherClusterTest, FirstCallCountsAtAnyTimeAndStopsNothing) {
   FormWithData();
   PassMinutes(11);
   AddStranger(2);
-  EXPECT_EQ(Verdict().level(), "healthy");
-  ExpectWarning("not to this one");
-  cluster_.server(1).shard(0).set_live_bytes(0);
-  cluster_.Rounds(1);
   EXPECT_EQ(Verdict().cause(), "other_cluster");
+  ExpectWarning("not to this one");
+  cluster_.Kill(2);
+  cluster_.RestartCoordinator();
+  cluster_.Rounds(10);
+  AddStranger(3);
+  EXPECT_EQ(Verdict().level(), "degraded");
+  EXPECT_THAT(Verdict().servers(), ElementsAre(3));
   EXPECT_TRUE(cluster_.AllActive());
 }
 
