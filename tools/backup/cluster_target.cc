@@ -89,14 +89,14 @@ class ClusterTarget final : public RefillTarget {
   }
 
   absl::Status Get(const std::string& key,
-                   std::function<void(const std::string*)> done) override {
+                   std::function<void(const ReadResult*)> done) override {
     WHALE_RETURN_IF_ERROR(Reserve(kGetBytes));
     client_->GetAsync(
         key, {},
         [this, key,
          done = std::move(done)](const absl::StatusOr<ReadResult>& read) {
           bytes_in_flight_ -= kGetBytes;
-          if (read.ok()) return done(&read->value);
+          if (read.ok()) return done(&*read);
           // A mark whose value was declared lost must not stop all refills.
           if (absl::IsNotFound(read.status()) ||
               (absl::IsDataLoss(read.status()) && !IsBackedUpAsKey(key))) {

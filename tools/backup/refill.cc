@@ -88,10 +88,11 @@ class Refiller {
     marks_ = RefillMarks(facts_);
     absl::Status status;
     for (uint32_t slice = 0; slice < marks_.slices() && status.ok(); ++slice) {
-      status = target_->Get(marks_.KeyOf(slice),
-                            [this, slice](const std::string* value) {
-                              if (value != nullptr) marks_.Parse(slice, *value);
-                            });
+      status = target_->Get(
+          marks_.KeyOf(slice), [this, slice](const ReadResult* found) {
+            if (found != nullptr)
+              marks_.Parse(slice, found->value, found->version);
+          });
     }
     status.Update(target_->Drain());
     return status;
@@ -167,10 +168,10 @@ class Refiller {
     }
     bool differs = false;
     WHALE_RETURN_IF_ERROR(VisitLostKeys(pass, [&](const Entry& entry) {
-      return target_->Get(entry.key, [&differs, wanted = entry.value](
-                                         const std::string* value) {
-        differs |= value != nullptr && *value != wanted;
-      });
+      return target_->Get(
+          entry.key, [&differs, wanted = entry.value](const ReadResult* found) {
+            differs |= found != nullptr && found->value != wanted;
+          });
     }));
     return differs;
   }
@@ -263,9 +264,9 @@ class Refiller {
       if (!is_first) earlier = tried->second;
     }
     return target_->Get(entry.key, [this, key = entry.key, own,
-                                    earlier](const std::string* value) {
+                                    earlier](const ReadResult* read) {
       const std::optional<size_t> found =
-          value != nullptr ? absl::HashOf(*value) : earlier;
+          read != nullptr ? absl::HashOf(read->value) : earlier;
       ++(found ? report_.existing : report_.keys);
       if (found && found != own) NoteDiffering(key);
     });
@@ -276,9 +277,9 @@ class Refiller {
   // known.
   absl::Status SaveDiffering(UnrestoredFile* file) {
     for (const Entry& entry : std::exchange(to_compare_, {})) {
-      WHALE_RETURN_IF_ERROR(target_->Get(
-          entry.key, [this, file, entry](const std::string* value) {
-            if (value != nullptr && *value == entry.value) return;
+      WHALE_RETURN_IF_ERROR(
+          target_->Get(entry.key, [this, file, entry](const ReadResult* found) {
+            if (found != nullptr && found->value == entry.value) return;
             NoteDiffering(entry.key);
             if (!job_.is_dry_run) file->Add(entry);
           }));

@@ -23,6 +23,7 @@
 #include "absl/status/statusor.h"
 #include "tools/backup/cluster_facts.h"
 #include "tools/backup/folder.h"
+#include "whale/client.h"
 #include "whale/volume.h"
 
 namespace whale::tools {
@@ -42,10 +43,10 @@ class RefillTarget {
   // runs by the end of the next Drain.
   virtual absl::Status PutIfAbsent(const Entry& entry,
                                    std::function<void(bool wrote)> done) = 0;
-  // `value`: null if the key is absent.
+  // `found`: null if the key is absent.
   virtual absl::Status Get(
       const std::string& key,
-      std::function<void(const std::string* value)> done) = 0;
+      std::function<void(const ReadResult* found)> done) = 0;
   virtual absl::Status Drain() = 0;
 
   virtual absl::StatusOr<std::vector<VolumeInfo>> ListVolumes() = 0;

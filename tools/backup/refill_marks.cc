@@ -31,7 +31,7 @@ RefillMarks::RefillMarks(const ClusterFacts& facts)
   }
   const auto note = [this](const EmptiedShard& loss) {
     for (const uint32_t slice : SlicesOf(loss)) {
-      marks_[slice].lost_lsn = std::max(marks_[slice].lost_lsn, loss.lsn);
+      marks_[slice].loss_ends.insert(loss.lsn);
     }
   };
   for (const EmptiedShard& loss : facts.emptied) note(loss);
@@ -58,7 +58,8 @@ std::vector<uint32_t> RefillMarks::SlicesOf(const EmptiedShard& loss) const {
 }
 
 std::string RefillMarks::ValueOf(uint32_t slice) const {
-  std::string value = absl::StrCat(restore_us_, "\n", marks_[slice].lost_lsn);
+  std::string value =
+      absl::StrCat(restore_us_, "\n", *marks_[slice].loss_ends.rbegin());
   for (const auto& [source, state] : marks_[slice].sources) {
     absl::StrAppend(
         &value, state == SliceState::kDone ? "\ndone " : "\nunsaved ", source);
@@ -66,7 +67,8 @@ std::string RefillMarks::ValueOf(uint32_t slice) const {
   return value;
 }
 
-void RefillMarks::Parse(uint32_t slice, const std::string& value) {
+void RefillMarks::Parse(uint32_t slice, const std::string& value,
+                        uint64_t version) {
   const std::vector<absl::string_view> lines = absl::StrSplit(value, '\n');
   int64_t restore_us = 0;
   uint64_t lost_lsn = 0;
@@ -75,7 +77,10 @@ void RefillMarks::Parse(uint32_t slice, const std::string& value) {
     return;
   }
   // A loss during a refill takes keys, but not the mark that is written later.
-  if (lost_lsn < marks_[slice].lost_lsn) return;
+  // A loss after it takes the end of the log, and so the mark before any key.
+  const std::set<uint64_t>& ends = marks_[slice].loss_ends;
+  const auto next_loss = ends.upper_bound(lost_lsn);
+  if (next_loss != ends.end() && *next_loss <= version) return;
   // A later restore may have put older values over the refilled ones.
   if (restore_us_ != 0 && restore_us_ != restore_us) return;
   for (absl::string_view line : lines) {

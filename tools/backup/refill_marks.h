@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,8 +41,8 @@ class RefillMarks {
   const std::string& KeyOf(uint32_t slice) const { return marks_[slice].key; }
   std::string ValueOf(uint32_t slice) const;
   // Ignores a value that is malformed, or that a loss or a restore has
-  // outdated.
-  void Parse(uint32_t slice, const std::string& value);
+  // outdated. `version`: of its key.
+  void Parse(uint32_t slice, const std::string& value, uint64_t version);
 
   // `source`: FingerprintOf the backup.
   SliceState StateOf(uint32_t slice, const std::string& source) const;
@@ -51,7 +52,7 @@ class RefillMarks {
  private:
   struct Mark {
     std::string key;
-    uint64_t lost_lsn = 0;  // where the slice's newest loss ends
+    std::set<uint64_t> loss_ends = {0};  // LSNs, of the slice's losses
     std::map<std::string, SliceState> sources;
   };
 

@@ -243,6 +243,26 @@ TEST_F(RefillTest, MarksThatFollowAnotherLossDoNotCount) {
   EXPECT_EQ(Value(), "old");
 }
 
+TEST_F(RefillTest, LossOfLastWritesCountsOnlyDuringTheRefill) {
+  source_.DeclareLost(1);
+  source_.before_marks = [this] {
+    source_.Delete(1, key_);  // as the power loss may
+    source_.LosePower();
+    return absl::OkStatus();
+  };
+  EXPECT_THAT(Refill(), HasSubstr("lost data again"));
+  source_.LosePower();
+  EXPECT_EQ(Refill(), "");
+  EXPECT_EQ(Value(), "old");
+
+  source_.Delete(1, key_);
+  source_.LosePower();
+  source_.DeclareLost(0);
+  EXPECT_EQ(Refill(), "");
+  EXPECT_EQ(Value(), "");
+  EXPECT_EQ(BackUp(), 0U);
+}
+
 TEST(RefillMarksTest, EachShardHasTheMarksOfItsSlices) {
   for (const auto& [first, shards] :
        {std::pair(1U, 1U), {1, 3}, {3, 5}, {7, 200}, {3, 256}, {300, 300}}) {
@@ -268,10 +288,10 @@ TEST(RefillMarksTest, MalformedAndOutdatedOnesAreIgnored) {
                      .receipt = RestoreReceipt{.began_us = 5}});
   for (const char* value : {"", "5", "5\nx\ndone a", "5\n9\nlater a",
                             "5\n8\ndone a", "4\n9\ndone a"}) {
-    marks.Parse(0, value);
+    marks.Parse(0, value, /*version=*/9);
     EXPECT_EQ(marks.StateOf(0, "a"), SliceState::kUnwritten) << value;
   }
-  marks.Parse(0, "5\n9\ndone a\nunsaved b c");
+  marks.Parse(0, "5\n9\ndone a\nunsaved b c", /*version=*/9);
   EXPECT_EQ(marks.ValueOf(0), "5\n9\ndone a\nunsaved b c");
 }
 

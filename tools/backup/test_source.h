@@ -169,8 +169,10 @@ class TestSource final : public BackupSource, public RefillTarget {
     if (before_marks)
       WHALE_RETURN_IF_ERROR(std::exchange(before_marks, nullptr)());
     ++refill_writes;
-    for (const auto& [key, value] : marks)
-      shards_[TestShardOf(key)].marks[key].value = value;
+    for (const auto& [key, value] : marks) {
+      Shard& shard = shards_[TestShardOf(key)];
+      shard.marks[key] = {.version = shard.lsn++, .value = value};
+    }
     return absl::OkStatus();
   }
   absl::Status PutIfAbsent(const Entry& entry,
@@ -184,10 +186,16 @@ class TestSource final : public BackupSource, public RefillTarget {
     return absl::OkStatus();
   }
   absl::Status Get(const std::string& key,
-                   std::function<void(const std::string*)> done) override {
+                   std::function<void(const ReadResult*)> done) override {
     const Shard& shard = shards_[TestShardOf(key)];
     const auto& keys = IsBackedUpAsKey(key) ? shard.keys : shard.marks;
-    done(keys.contains(key) ? &keys.at(key).value : nullptr);
+    if (keys.contains(key)) {
+      const ReadResult found{.value = keys.at(key).value,
+                             .version = keys.at(key).version};
+      done(&found);
+    } else {
+      done(nullptr);
+    }
     return absl::OkStatus();
   }
   absl::Status Drain() override { return absl::OkStatus(); }

@@ -67,7 +67,7 @@ struct Loss {
   size_t position = 0;       // backups before it
   bool is_written = false;   // by a restore --lost that has ended
   bool is_repaired = false;  // and that has reported success
-  bool has_keys = false;  // as is_written, but outlasts losses of other shards
+  bool has_keys = false;  // as is_written, but until the shard is emptied again
   bool precedes_restore = false;  // without --lost
 };
 
@@ -88,6 +88,7 @@ struct Seen {
   int older_restores = 0;
   int freed_disks = 0;
   int saved_updates = 0;
+  int spared_shards = 0;
 };
 
 class Years {
@@ -103,6 +104,7 @@ class Years {
       CheckBreaks();
       CheckPlainRestore();
     }
+    LoseShardsInTurn();
     EXPECT_TRUE(std::ranges::includes(SavedLines(directory_.path()), saved_));
   }
 
@@ -174,17 +176,24 @@ class Years {
     source_.DeclareLost(shard);
     if (shard == 0) is_half_restored_ = false;  // the receipt is lost, too
     has_lost_data_ = true;
-    ForgetRestores(shard);
+    ForgetRestores();
+    for (Loss& loss : losses_) loss.has_keys &= loss.shard != shard;
     if (!made_.empty() && made_.back().cluster == cluster_) {
       losses_.push_back({.shard = shard, .position = made_.size()});
     }
   }
 
-  void ForgetRestores(std::optional<uint32_t> only_shard = std::nullopt) {
+  void ForgetRestores() {
     restored_.reset();
-    for (Loss& loss : losses_) {
-      loss.is_written = loss.is_repaired = false;
-      if (!only_shard || only_shard == loss.shard) loss.has_keys = false;
+    for (Loss& loss : losses_) loss.is_written = loss.is_repaired = false;
+  }
+
+  // By chance, a backup nearly always comes between two refills.
+  void LoseShardsInTurn() {
+    for (uint32_t shard = 0; shard < kTestShards; ++shard) {
+      DeclareLost(shard);
+      RestoreLost();
+      LosePower();
     }
   }
 
@@ -291,6 +300,7 @@ class Years {
     EXPECT_TRUE(std::ranges::includes(saved_, before));
     TestData now = source_.Data();
     for (const Loss& loss : losses_) {
+      seen_->spared_shards += loss.has_keys && !loss.is_written;
       if (loss.has_keys) continue;
       for (const auto& [key, value] :
            made_[loss.position - 1].data[loss.shard]) {
@@ -393,7 +403,10 @@ class Years {
       if (finishes) source_.volumes[name] = contents;
     }
     ForgetRestores();
-    for (Loss& loss : losses_) loss.precedes_restore = true;
+    for (Loss& loss : losses_) {
+      loss.precedes_restore = true;
+      loss.has_keys = false;
+    }
     if (finishes && !made.is_missing_a_shard) restored_ = index;
   }
 
@@ -708,6 +721,7 @@ TEST(YearsTest, DirectoryKeepsAndOffersWhatTheOperatorNeeds) {
   EXPECT_GT(seen.migrations, 0);
   EXPECT_GT(seen.refills, 0);
   EXPECT_GT(seen.saved_updates, 0);
+  EXPECT_GT(seen.spared_shards, 0);
   EXPECT_GT(seen.older_restores, 0);
   EXPECT_GT(seen.freed_disks, 0);
   EXPECT_GT(seen.pruned, 0);
