@@ -47,6 +47,8 @@ struct RefillReceipt {
   RefillStep step = RefillStep::kBegun;
   // Another backup was restored first, and its values may be in the way.
   bool may_be_stale = false;
+  // Records that differ from existing keys are in no file yet.
+  bool is_unsaved = false;
   // As below. After another loss, the step counts for nothing.
   uint64_t loss_mark = 0;
   uint64_t lost_values = 0;

@@ -223,6 +223,8 @@ class Refiller {
 
     const absl::StatusOr<std::string> saved = file.Commit();
     report_.why_unsaved.Update(saved.status());
+    for (const EmptiedShard& loss : pass.losses)
+      ReceiptOf(loss).is_unsaved = !saved.ok();
     if (saved.ok() && !saved->empty()) report_.saved_files.push_back(*saved);
     const std::string source = FingerprintOf(pass.manifest());
     std::map<std::string, std::string> values;

@@ -210,12 +210,17 @@ TEST_F(RefillTest, UnsavedRecordsKeepTheBreakOpenUntilARepeatSavesThem) {
     ASSERT_TRUE(report.ok()) << report.status();
     EXPECT_TRUE(report->shortfalls.empty());
     EXPECT_THAT(report->why_unsaved.ToString(), HasSubstr("cannot write"));
+    // That is what keeps 0.16.0 from completing it.
+    EXPECT_THAT(ToText(source_.facts.receipt.value_or(RestoreReceipt())),
+                HasSubstr(R"("may_be_stale":true)"));
     EXPECT_EQ(BackUp(), 1U);
   }
   source_.Delete(1, key_);
   EXPECT_EQ(Refill(), "");
   EXPECT_EQ(Value(), "");
   EXPECT_THAT(SavedLines(directory_.path()), ElementsAre(key_ + "\told"));
+  EXPECT_THAT(ToText(source_.facts.receipt.value_or(RestoreReceipt())),
+              HasSubstr(R"("may_be_stale":false)"));
   EXPECT_EQ(BackUp(), 0U);
 }
 
