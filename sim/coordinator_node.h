@@ -70,6 +70,7 @@ class CoordinatorNode {
   bool settled() const { return writes_under_way_ == 0; }
   // An operator's request; false: refused, or the coordinator is away.
   bool Ask(control::CoordinatorCore::Plan plan);
+  bool Balance();
   bool DeclareLost(const proto::DeclareLostRequest& request);
   absl::StatusOr<proto::RecoverReply> Recover(
       const proto::RecoverRequest& request);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "control/core/plan/plans.h"
 #include "control/core/state/policy.h"
 
 namespace whale::sim {
@@ -55,9 +54,7 @@ void Resizer::Resize(uint32_t replicas) {
   ++resizes_;
   // Complete replicas and --drop count more than zones.
   if (cluster_->setup().zones == 0) return;
-  cluster_->coordinator().Ask([](proto::StoredState* state) {
-    return control::PlanBalance({}, state);
-  });
+  cluster_->coordinator().Balance();
 }
 
 }  // namespace whale::sim

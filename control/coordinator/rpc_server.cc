@@ -223,7 +223,10 @@ class AdminService final : public proto::Admin::CallbackService {
   grpc::ServerUnaryReactor* Balance(grpc::CallbackServerContext* context,
                                     const proto::BalanceRequest* request,
                                     proto::AdminReply* response) override {
-    return Change(context, PlanBalance, request, response);
+    return front_->Handle(context, Role::kAdmin,
+                          [=](CoordinatorLoop& loop, auto* reactor) {
+                            loop.Balance(AnswerTo(reactor, *request, response));
+                          });
   }
   grpc::ServerUnaryReactor* Forecast(grpc::CallbackServerContext* context,
                                      const proto::ForecastRequest* request,

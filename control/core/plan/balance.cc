@@ -33,7 +33,8 @@ struct Servers {
   Zones zones;
   std::map<uint32_t, int> loads;  // of those in service
   PoolFit pools;
-  std::vector<uint32_t> dead;  // keep their replicas, and get no more
+  std::vector<uint32_t> dead;      // keep their replicas, and get no more
+  bool awaits_dead_zones = false;  // except as Balance says
 };
 
 // The improvements by moving a replica, in order of importance.
@@ -49,6 +50,15 @@ struct Gain {
 
 int NoPreference(const proto::StoredShard&, uint32_t) { return 0; }
 
+// Nothing would move the replica to that zone after a mere reboot. But one that
+// is still to be copied must not wait for a zone that may be lost.
+bool IsWorthWaitingFor(uint32_t dead, const proto::StoredShard& shard,
+                       uint32_t from, const Servers& servers) {
+  return servers.awaits_dead_zones && Contains(shard.members(), from) &&
+         servers.zones.Neighbours(dead, shard.placed(), from) <
+             servers.zones.Neighbours(from, shard.placed());
+}
+
 // The server in service that should hold the replica on `from` instead: one
 // whose pool can hold it, in the zone with the fewest other replicas, and there
 // the one with the least load. 0: all that can hold the shard do.
@@ -56,17 +66,20 @@ uint32_t BestPlace(const proto::StoredShard& shard, uint32_t from,
                    const Servers& servers,
                    Preference preference = NoPreference) {
   uint32_t best = 0;
-  std::tuple<bool, bool, int, int, Fit, int> least;
+  std::tuple<bool, bool, int, int, bool, Fit, int> least;
   for (const auto& [server, load] : servers.loads) {
-    if (Contains(shard.placed(), server) || Contains(servers.dead, server) ||
+    if (Contains(shard.placed(), server) ||
         !CanHold(servers.workers, server, shard.shard())) {
       continue;
     }
+    const bool is_dead = Contains(servers.dead, server);
+    if (is_dead && !IsWorthWaitingFor(server, shard, from, servers)) continue;
     const Fit fit = servers.pools.Of(server, /*more=*/1);
     const std::tuple cost(
         !servers.pools.CanReceive(server, shard), fit == Fit::kNone,
         -preference(shard, server),
-        servers.zones.Neighbours(server, shard.placed(), from), fit, load);
+        servers.zones.Neighbours(server, shard.placed(), from), is_dead, fit,
+        load);
     if (best != 0 && cost >= least) continue;
     best = server;
     least = cost;
@@ -167,9 +180,11 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard) {
   std::replace(chain->begin(), chain->end(), from, to);
 }
 
-void Balance(proto::StoredState* state) {
+void Balance(proto::StoredState* state, const std::vector<uint32_t>& dead) {
   Servers servers(*state);
+  servers.dead = dead;
   Evacuate(state, &servers);
+  servers.awaits_dead_zones = true;
   while (MoveOne(state, &servers)) {
   }
 }
@@ -185,8 +200,9 @@ void EvacuateAround(const std::vector<uint32_t>& dead,
   }
 }
 
-void BalanceIfPossible(proto::StoredState* state) {
-  if (state->replicas() < kMaxReplicas) Balance(state);
+void BalanceIfPossible(proto::StoredState* state,
+                       const std::vector<uint32_t>& dead) {
+  if (state->replicas() < kMaxReplicas) Balance(state, dead);
 }
 
 void AddPlaces(Preference preference, proto::StoredState* state) {

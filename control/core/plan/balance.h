@@ -24,9 +24,13 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
 // is room elsewhere. Then no zone has two replicas of a shard more than another
 // zone that has a free server. Spreads replicas evenly within this rule. A
 // server counts as free only if its pool can hold one more (pool_fit.h).
-void Balance(proto::StoredState* state);
+//
+// One of `dead` gets a replica only if no other server keeps the zones apart,
+// and only from a member, which serves it until then.
+void Balance(proto::StoredState* state, const std::vector<uint32_t>& dead = {});
 // The same, unless shards have so many replicas that none can move.
-void BalanceIfPossible(proto::StoredState* state);
+void BalanceIfPossible(proto::StoredState* state,
+                       const std::vector<uint32_t>& dead);
 
 // Moves only the replicas of servers that are not in service, and none to
 // `dead`. A replica stays if no other server can take it.

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "control/core/plan/balance.h"
+#include "control/core/plan/dead_servers.h"
 #include "control/core/state/server_list.h"
 
 namespace whale::control {
@@ -56,24 +58,31 @@ absl::Status CheckKeepsZones(const ClusterView& cluster,
   return absl::OkStatus();
 }
 
+// replace-server adds one, too, but has chosen its replicas.
+bool OnlyAddsServers(const proto::StoredState& now,
+                     const proto::StoredState& plan) {
+  const std::map<uint32_t, int> before = Loads(now);
+  const std::map<uint32_t, int> after = Loads(plan);
+  return after.size() > before.size() && std::ranges::includes(after, before);
+}
+
 }  // namespace
 
-absl::Status PlanEvacuation(const ClusterView& cluster,
-                            proto::StoredState* plan) {
+absl::Status CompletePlan(const ClusterView& cluster,
+                          proto::StoredState* plan) {
+  std::vector<uint32_t> dead = DeadServers(cluster);
+  // A drained server that is added again is not among the dead: like a new one,
+  // it may be started afterwards.
+  if (OnlyAddsServers(cluster.wanted, *plan)) BalanceIfPossible(plan, dead);
   if (!ShardToEvacuate(cluster.wanted, *plan)) return absl::OkStatus();
   const bool may_register = cluster.now_ns - cluster.leases.leading_since_ns() <
                             cluster.options.register_grace_ns;
-  std::vector<uint32_t> dead;
-  for (const proto::StoredServer& server : plan->servers()) {
-    const uint32_t id = server.server_id();
-    if (server.plan() != proto::SERVER_IN_SERVICE ||
-        server.pool_uuid().empty() || cluster.IsPresent(id)) {
-      continue;
-    }
+  const std::map<uint32_t, int> staying = Loads(*plan);
+  std::erase_if(dead, [&](uint32_t id) { return !staying.contains(id); });
+  for (const uint32_t id : dead) {
     if (may_register && cluster.registry.Find(id) == nullptr) {
       return absl::UnavailableError("the servers are still registering");
     }
-    dead.push_back(id);
   }
   EvacuateAround(dead, plan);
   const std::optional<uint32_t> left = ShardToEvacuate(cluster.wanted, *plan);

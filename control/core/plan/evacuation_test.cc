@@ -42,6 +42,15 @@ class EvacuationTest : public ::testing::Test {
     request.set_server_id(id);
     return cluster_.Ask(planner, request).status().ToString();
   }
+  std::string AskToBalance() {
+    cluster_.Settle();
+    Effects effects;
+    std::string answer =
+        cluster_.core().Balance(cluster_.now_ns, &effects).value();
+    cluster_.Execute(std::move(effects));
+    cluster_.Rounds(30);
+    return answer;
+  }
   ByServer Replicas() const { return Loads(cluster_.stored()); }
 
   FakeCluster cluster_{{.replicas = 5, .shard_count = 4}};
@@ -90,6 +99,51 @@ TEST_F(EvacuationTest, OnlyTheRemovalOfADeadServerGivesUpAZone) {
   EXPECT_THAT(Ask(PlanDrain, 3), HasSubstr("server 4 is unreachable"));
   EXPECT_EQ(Ask(PlanRemoveServer, 3), "OK");
   EXPECT_EQ(Replicas().at(5), 4);
+}
+
+TEST_F(EvacuationTest, NewServerSharesOnlyWithThoseThatRun) {
+  cluster_.Kill(4);
+  EXPECT_EQ(Ask(PlanAddServer, 6), "OK");
+  EXPECT_EQ(Replicas().at(4), 0);
+  EXPECT_GE(Replicas().at(6), 2);
+  // Its zone, and its small pool, each have the replicas spread again.
+  cluster_.zones[6] = "b";
+  cluster_.AddServer(6).base.set_pool_segments(8);
+  cluster_.Rounds(3);
+  EXPECT_EQ(Replicas().at(4), 0);
+}
+
+TEST_F(EvacuationTest, BalanceEndsWithoutADeadServer) {
+  cluster_.Kill(4);
+  EXPECT_THAT(AskToBalance(), HasSubstr("unreachable ones are back: 4"));
+  EXPECT_EQ(Replicas(), (ByServer{{1, 2}, {2, 4}, {3, 4}, {4, 0}, {5, 2}}));
+  proto::CheckPlanRequest check;
+  check.mutable_balance();
+  EXPECT_EQ(cluster_.core().CheckPlan(check, cluster_.now_ns).value().state(),
+            proto::PLAN_DONE);
+}
+
+TEST_F(EvacuationTest, OnlyACompleteReplicaWaitsForADeadZone) {
+  cluster_.Kill(3);
+  cluster_.Kill(4);
+  proto::StoredState plan = cluster_.stored();
+  plan.mutable_servers(2)->set_plan(proto::SERVER_REMOVING);
+  Balance(&plan, /*dead=*/{4});
+  // Server 5 restores the third copy, and server 1 serves until 4 is back.
+  EXPECT_EQ(Loads(plan), (ByServer{{1, 0}, {2, 4}, {4, 4}, {5, 4}}));
+}
+
+TEST_F(EvacuationTest, GrowthNeedsServersThatRun) {
+  cluster_.Kill(4);
+  cluster_.Settle();
+  proto::SetReplicasRequest request;
+  request.set_replicas(5);
+  Effects effects;
+  EXPECT_THAT(cluster_.core()
+                  .SetReplicas(request, cluster_.now_ns, &effects)
+                  .status()
+                  .ToString(),
+              HasSubstr("server 4 is unreachable, and would get"));
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -13,6 +14,7 @@
 #include "common/version.h"
 #include "control/core/plan/balance.h"
 #include "control/core/plan/capacity.h"
+#include "control/core/plan/dead_servers.h"
 #include "control/core/state/next_policy.h"
 #include "control/core/state/policy.h"
 #include "control/core/state/workers.h"
@@ -212,6 +214,7 @@ absl::Status CheckMayResize(const ClusterView& cluster, uint32_t replicas) {
 
 absl::Status CheckResized(const ClusterView& cluster,
                           const proto::StoredState& plan) {
+  const std::vector<uint32_t> dead = DeadServers(cluster);
   std::set<uint32_t> receivers;
   for (const proto::StoredShard& shard : plan.shards()) {
     const ServerList& before =
@@ -222,7 +225,14 @@ absl::Status CheckResized(const ClusterView& cluster,
     if (shard.placed_size() <= before.size()) continue;
     WHALE_RETURN_IF_ERROR(CheckNoneIsLeftOver(cluster, shard));
     for (const uint32_t id : shard.placed()) {
-      if (!Contains(before, id)) receivers.insert(id);
+      if (Contains(before, id)) continue;
+      receivers.insert(id);
+      // A shrink that is called off only keeps its members.
+      if (!Contains(dead, id) || Contains(shard.members(), id)) continue;
+      return RefuseResize(
+          "server ", id, " is unreachable, and would get a replica of shard ",
+          shard.shard(), ": start it, or run `whale admin remove-server ", id,
+          " --wait`");
     }
   }
   return CheckDataFits(cluster, plan, receivers);

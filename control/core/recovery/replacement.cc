@@ -44,7 +44,7 @@ absl::StatusOr<std::string> PlanReplacement(const ClusterView& cluster,
   proto::ServerRequest request;
   request.set_server_id(id);
   WHALE_ASSIGN_OR_RETURN(std::string answer, PlanDrain(request, state));
-  WHALE_RETURN_IF_ERROR(PlanEvacuation(cluster, state));
+  WHALE_RETURN_IF_ERROR(CompletePlan(cluster, state));
   for (int s = 0; s < state->shards_size(); ++s) {
     for (const uint32_t to : state->shards(s).placed()) {
       if (Contains(cluster.wanted.shards(s).placed(), to) ||

@@ -11,6 +11,7 @@
 #include "common/version.h"
 #include "control/core/members/links.h"
 #include "control/core/plan/balance.h"
+#include "control/core/plan/dead_servers.h"
 #include "control/core/recovery/not_serving.h"
 #include "control/core/split/split_child.h"
 #include "control/core/split/split_plan.h"
@@ -314,7 +315,7 @@ void SplitMachine::Drop(const Pair& pair, StateWriter* state) {
     next->mutable_split()->set_target_shards(target);
     next->mutable_split()->set_child(next->shard_count());
   } else {
-    BalanceIfPossible(next);
+    BalanceIfPossible(next, DeadServers(pair.parent.cluster));
   }
 }
 

@@ -250,7 +250,8 @@ proto::StoredState StateAfterSplits(const proto::StoredState& state,
     if (!servers.ok()) break;
     AssumeChild(*servers, &after);
   }
-  if (after.shard_count() != state.shard_count()) BalanceIfPossible(&after);
+  if (after.shard_count() != state.shard_count())
+    BalanceIfPossible(&after, /*dead=*/{});
   return after;
 }
 

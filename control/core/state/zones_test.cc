@@ -142,7 +142,7 @@ TEST_F(ZonesTest, ReplicasStayUntilTheOperatorMovesThemToAnotherZone) {
   EXPECT_THAT(Status().warnings(),
               ElementsAre(AllOf(HasSubstr("servers 1, 2 are in one zone, a"),
                                 HasSubstr("`whale admin balance`"))));
-  ASSERT_TRUE(Ask(PlanBalance, proto::BalanceRequest()).ok());
+  ASSERT_TRUE(Ask(PlanBalance, std::vector<uint32_t>()).ok());
   cluster_.Rounds(60);
   EXPECT_THAT(Status().shared_zones(), IsEmpty());
   EXPECT_THAT(Status().warnings(), IsEmpty());

@@ -13,6 +13,7 @@
 #include "control/core/members/links.h"
 #include "control/core/members/member_health.h"
 #include "control/core/plan/balance.h"
+#include "control/core/plan/dead_servers.h"
 #include "control/core/plan/misfits.h"
 #include "control/core/plan/replicas.h"
 #include "control/core/recovery/not_serving.h"
@@ -126,7 +127,7 @@ class PlanCheck {
     // Where a replica can go depends on those that are still moving.
     if (progress_.state() != proto::PLAN_DONE) return;
     proto::StoredState balanced = state_;
-    BalanceIfPossible(&balanced);
+    BalanceIfPossible(&balanced, DeadServers(cluster_));
     if (std::ranges::any_of(balanced.shards(), AwaitsPlaced)) {
       Fail(
           "the replicas are not spread evenly; run `whale admin balance` "

@@ -1,0 +1,29 @@
+// The servers that a plan must not count on.
+//
+// Thread-safety: pure functions.
+#ifndef WHALE_CONTROL_CORE_PLAN_DEAD_SERVERS_H_
+#define WHALE_CONTROL_CORE_PLAN_DEAD_SERVERS_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "control/core/view/shard_view.h"
+
+namespace whale::control {
+
+// Returns the servers in service that have run, and are unreachable. For a new
+// leader, these include the ones that are about to register.
+inline std::vector<uint32_t> DeadServers(const ClusterView& cluster) {
+  std::vector<uint32_t> dead;
+  for (const proto::StoredServer& server : cluster.wanted.servers()) {
+    if (server.plan() == proto::SERVER_IN_SERVICE &&
+        !server.pool_uuid().empty() && !cluster.IsPresent(server.server_id())) {
+      dead.push_back(server.server_id());
+    }
+  }
+  return dead;
+}
+
+}  // namespace whale::control
+
+#endif  // WHALE_CONTROL_CORE_PLAN_DEAD_SERVERS_H_
