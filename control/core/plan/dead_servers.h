@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "control/core/state/shard_plan.h"
 #include "control/core/view/shard_view.h"
 
 namespace whale::control {
@@ -16,8 +17,8 @@ namespace whale::control {
 inline std::vector<uint32_t> DeadServers(const ClusterView& cluster) {
   std::vector<uint32_t> dead;
   for (const proto::StoredServer& server : cluster.wanted.servers()) {
-    if (server.plan() == proto::SERVER_IN_SERVICE &&
-        !server.pool_uuid().empty() && !cluster.IsPresent(server.server_id())) {
+    if (server.plan() == proto::SERVER_IN_SERVICE && HasEverCome(server) &&
+        !cluster.IsPresent(server.server_id())) {
       dead.push_back(server.server_id());
     }
   }

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -144,6 +145,31 @@ TEST_F(EvacuationTest, GrowthNeedsServersThatRun) {
                   .status()
                   .ToString(),
               HasSubstr("server 4 is unreachable, and would get"));
+}
+
+TEST_F(EvacuationTest, ServerThatHasMissedARecoveryIsDeadUntilItReturns) {
+  cluster_.Kill(4);
+  cluster_.PutStoreBack(std::nullopt);
+  cluster_.Rounds(20);
+  proto::RecoverRequest request;
+  request.set_confirm(true);
+  request.set_accept_loss(true);
+  Effects effects;
+  ASSERT_EQ(cluster_.core()
+                .Recover(request, cluster_.now_ns, &effects)
+                .value()
+                .wait_us(),
+            0U);
+  cluster_.Execute(std::move(effects));
+  cluster_.Rounds(10);
+  cluster_.RestartCoordinator();
+  cluster_.Rounds(10);
+  EXPECT_EQ(Ask(PlanDrain, 1), "OK");
+  EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {4, 0}, {5, 4}}));
+  cluster_.Start(4);
+  cluster_.Rounds(3);
+  EXPECT_EQ(Ask(PlanDrain, 2), "OK");
+  EXPECT_EQ(Replicas().at(4), 4);
 }
 
 }  // namespace

@@ -17,6 +17,7 @@
 #include "control/core/plan/dead_servers.h"
 #include "control/core/state/next_policy.h"
 #include "control/core/state/policy.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/state/workers.h"
 #include "control/core/view/dropped_replicas.h"
 #include "control/core/view/facts.h"
@@ -97,7 +98,7 @@ absl::Status CheckPoolsHaveNumber(const ClusterView& cluster) {
     const ServerState* server = cluster.registry.Find(id);
     const bool is_awaited =
         server == nullptr
-            ? may_register && !stored.pool_uuid().empty()
+            ? may_register && HasEverCome(stored)
             : cluster.IsPresent(id) &&
                   (server->report.pool_replicas() < replicas ||
                    server->report.witness().replicas() != replicas);

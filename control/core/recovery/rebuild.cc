@@ -166,6 +166,7 @@ void RebuildServers(const ClusterView& cluster, std::set<uint32_t> servers,
                   removed.end());
     if (!cluster.IsPresent(id)) {
       rebuilt->risks.push_back(absl::StrCat("server ", id, " is not there"));
+      stored->set_missed_recovery(true);
       continue;
     }
     const proto::ServerReport& report = cluster.registry.Find(id)->report;

@@ -8,6 +8,7 @@
 #include "control/core/plan/evacuation.h"
 #include "control/core/plan/plans.h"
 #include "control/core/recovery/spare_server.h"
+#include "control/core/state/shard_plan.h"
 
 namespace whale::control {
 namespace {
@@ -20,7 +21,7 @@ bool IsDueForReplacement(const ClusterView& cluster,
   const uint32_t id = server.server_id();
   const int64_t since_ns = cluster.suspicions.Of(id).failed_since_ns;
   if (since_ns == 0 || server.plan() != proto::SERVER_IN_SERVICE ||
-      server.pool_uuid().empty()) {
+      !HasEverCome(server)) {
     return false;
   }
   const auto failed_us =

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/health/evidence.h"
 #include "control/core/health/suspicions.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/view/facts.h"
 #include "proto/evidence.h"
 
@@ -59,7 +60,7 @@ std::string WarningOf(const proto::Suspicion& suspicion, Cause cause) {
 void AddSuspicions(const ClusterView& cluster, proto::ClusterStatus* status) {
   status->set_false_alarms(cluster.suspicions.false_alarms());
   for (const proto::StoredServer& server : cluster.stored.servers()) {
-    if (server.pool_uuid().empty()) continue;  // it has never come
+    if (!HasEverCome(server)) continue;
     const uint32_t id = server.server_id();
     const Verdict verdict = SuspicionOf(cluster, id);
     if (verdict.cause == Cause::kNone) continue;

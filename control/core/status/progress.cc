@@ -149,8 +149,7 @@ class PlanCheck {
     // Until then, a recovery of the store would go back to the higher number.
     // But it stays for as long as a server is unreachable.
     for (const proto::StoredServer& server : state_.servers()) {
-      if (!server.pool_uuid().empty() &&
-          !cluster_.IsPresent(server.server_id()))
+      if (HasEverCome(server) && !cluster_.IsPresent(server.server_id()))
         return;
     }
     for (const auto& [id, server] : cluster_.registry.servers()) {

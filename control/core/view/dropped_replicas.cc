@@ -21,7 +21,7 @@ uint32_t ServerWithDroppedReplica(const ClusterView& cluster,
                                   const proto::StoredShard& shard) {
   for (const proto::StoredServer& server : cluster.wanted.servers()) {
     const uint32_t id = server.server_id();
-    if (Contains(shard.placed(), id) || server.pool_uuid().empty() ||
+    if (Contains(shard.placed(), id) || !HasEverCome(server) ||
         !CanHold(cluster.wanted, id, shard.shard()))
       continue;
     if (!cluster.IsPresent(id) || HasReplica(cluster, shard, id)) return id;
