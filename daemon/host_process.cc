@@ -43,7 +43,6 @@ constexpr absl::Duration kLeastPause = absl::Seconds(1);
 constexpr absl::Duration kMostPause = absl::Minutes(1);
 // Lives of this length are no failures: the coordinator refuses earlier.
 constexpr absl::Duration kLongLife = absl::Seconds(10);
-constexpr absl::Duration kPauseWithoutPool = absl::Seconds(30);
 
 struct HostServer {
   ServerOptions options;
@@ -252,14 +251,6 @@ absl::Status Host::OnEnd(HostServer* server) {
         what, " like all others of this host; each has said why above"));
   }
   server->restart_at = std::max(absl::Now(), server->started + server->pause);
-  // A refused server has removed its new pool. It must not make the next while
-  // the others are about to be refused, since the host then ends, and leaves
-  // it.
-  if (by_error &&
-      access((server->options.dir + "/" + kPoolName).c_str(), F_OK) != 0) {
-    server->restart_at =
-        std::max(server->restart_at, absl::Now() + kPauseWithoutPool);
-  }
   Log(LogLevel::kWarning, what + "; it is started again",
       {{"in", absl::FormatDuration(absl::Trunc(server->restart_at - absl::Now(),
                                                absl::Milliseconds(1)))}});

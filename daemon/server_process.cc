@@ -14,7 +14,6 @@
 #include "common/clock.h"
 #include "common/removed_server.h"
 #include "common/status_macros.h"
-#include "control/core/view/refusals.h"
 #include "control/rpc/control_link.h"
 #include "daemon/certificate_watch.h"
 #include "daemon/flag_advice.h"
@@ -85,7 +84,6 @@ class ServerProcess {
   std::unique_ptr<CertificateWatch> certificates_;
   std::unique_ptr<TokenWatch> tokens_;
   OpenedPool store_;
-  bool has_made_pool_ = false;
   fabric::Opened fabric_;
   std::unique_ptr<NetworkWatch> network_;
   std::unique_ptr<WorkerLoop> loop_;
@@ -133,7 +131,6 @@ absl::Status ServerProcess::OpenStore() {
   ForgetUnusedWorkers(options_.dir);
   // A new pool may take minutes to write, and a refused start would leave it.
   if (access((options_.dir + "/" + kPoolName).c_str(), F_OK) != 0) {
-    has_made_pool_ = true;
     WHALE_RETURN_IF_ERROR(CheckAddresses());
   }
   const OnProcessor near_worker(options_.processor);
@@ -320,22 +317,12 @@ absl::Status ServerProcess::RunToEnd() {
   server_.reset();
   store_.pool->domain().set_on_durable(nullptr);
   fabric_.fabric.reset();
-  const bool is_blank =
-      has_made_pool_ &&
-      store_.pool->geometry().cluster_uuid == logstore::Uuid{};
   store_.pool.reset();
   const absl::Status closed = store_.file->CloseClean();
   WHALE_RETURN_IF_ERROR(watch.RescueIfDeleted());
   WHALE_RETURN_IF_ERROR(fabric_failure_);
   if (why_over_.ends_with(RemovedServerRefusal(options_.id))) {
     return RemovalError(why_over_);
-  }
-  // The pool would outrank the corrected flags of the next start. After other
-  // refusals it stays, or a server that waits for add-server would write it
-  // anew at each restart.
-  if (is_blank && control::AsksForNewPool(why_over_) &&
-      unlink(store_.file->path().c_str()) == 0) {
-    why_over_ += ". The empty pool that this start has made is removed";
   }
   if (!why_over_.empty()) {
     return absl::FailedPreconditionError(why_over_);

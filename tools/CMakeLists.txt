@@ -34,7 +34,7 @@ whale_library(whale_tools
           backup/losses.cc backup/refill.cc backup/refill_marks.cc backup/refill_plan.cc backup/unrestored_file.cc
           backup/skipping.cc backup/volume_copy.cc backup/volume_image.cc volume/image_file.cc volume/import_file.cc
           options/cluster_flags.cc options/formation_flags.cc options/security_flags.cc options/serve_flags.cc
-          pool/compare.cc pool/keys.cc pool/mapped_file.cc pool/salvage.cc pool/view.cc
+          pool/blank_pools.cc pool/compare.cc pool/keys.cc pool/mapped_file.cc pool/salvage.cc pool/view.cc
   DEPS whale_tools_options whale_tools_stored whale_daemon whale_client whale_collection whale_volume whale_control_coordinator)
 file(RELATIVE_PATH modules_from_program ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR}/whale)
 target_compile_definitions(whale_tools PRIVATE WHALE_MODULES_FROM_PROGRAM="${modules_from_program}")

@@ -11,6 +11,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import TestCase  # noqa: E402
 from support.cluster import COORDINATOR, DEADLINE_SECONDS  # noqa: E402
 
+SECOND_SUPERBLOCK = 16384 + 4096  # after the guard and the first copy
+
 
 class FirstStartTest(TestCase):
     def setUp(self) -> None:
@@ -38,13 +40,28 @@ class FirstStartTest(TestCase):
         self.cluster.tool("admin", "add-server", 2, "--wait")
         self.assertEqual(list(self.directory.glob("server-*/workers")), [])
 
-    def test_pool_of_an_earlier_start_stays(self) -> None:
+    def test_wrong_id(self) -> None:
         self.start(1, "--shards 1")
         self.cluster.wait_until_served_by(1)
-        self.refused(2, "--shards 2", "add-server")
+        self.refused(2, "--id 7 --workers 2 --shards 2", "was formed with --workers 1")
+        self.refused(2, "--id 7 --shards 1", "server id 7 is not in this cluster")
+        self.assertEqual(list(self.directory.glob("server-2/*/pool")), [])
+        self.refused(2, "--id 1 --shards 1", "--id")
         self.cluster.tool("admin", "add-server", 2)
-        self.refused(2, "--shards 2", "again with --shards 1")
-        self.assertTrue((self.directory / "server-2/pool").exists())
+        self.start(2, "--shards 1")
+        self.cluster.tool("admin", "add-server", 2, "--wait")
+        # It holds no shard, but belongs to the cluster now.
+        self.cluster.kill(2)
+        self.refused(2, "--id 7 --shards 1", "pool of server 2, not of server 7")
+
+    def test_pool_stays_with_the_same_flags_or_if_it_is_corrupt(self) -> None:
+        for _ in range(2):
+            self.refused(2, "--shards 1", "not of the cluster to be formed")
+        with (self.directory / "server-2/pool").open("r+b") as pool:
+            pool.seek(SECOND_SUPERBLOCK)
+            pool.write(b"corrupt")
+        self.refused(2, "--id 7 --shards 1", "pool of server 2, not of server 7")
+        self.assertNotIn("removed an empty pool", self.cluster.log(2))
 
 
 if __name__ == "__main__":

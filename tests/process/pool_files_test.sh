@@ -41,5 +41,7 @@ stop coordinator
 start_server 3 --shards 1 --pool-bytes 80MiB --domain shm
 await grep serving "$work/server-3.log"
 stop server-3
-expect "a pool that never joined" 2 'never held a shard' "$whale" serve --id 2 --dir "$work/server-3"
+mv "$work/server-3/pool" "$work/linked"
+ln -s "$work/linked" "$work/server-3/pool"
+expect "a linked pool that never joined" 2 'never held a shard' "$whale" serve --id 2 --dir "$work/server-3"
 finish

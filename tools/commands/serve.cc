@@ -1,4 +1,5 @@
 // whale serve: one server, or all servers of a host.
+#include <algorithm>
 #include <memory>
 #include <string>
 
@@ -15,6 +16,7 @@
 #include "tools/options/formation_flags.h"
 #include "tools/options/security_flags.h"
 #include "tools/options/serve_flags.h"
+#include "tools/pool/blank_pools.h"
 #include "tools/program.h"
 
 namespace whale::tools {
@@ -26,6 +28,27 @@ struct ServeFlags {
   uint32_t workers = 1;  // 0: as many as there are processors
   uint32_t worker = 0;   // only this one; 0: all
 };
+
+absl::Status ForgetRefusedStart(const ServeFlags& flags) {
+  const daemon::ServerOptions& server = flags.server;
+  daemon::PoolOptions wanted = server.pool;
+  wanted.workers =
+      flags.workers != 0
+          ? flags.workers
+          : std::min(daemon::DefaultWorkers(daemon::UsableProcessors()),
+                     kMaxWorkers);
+  if (wanted.shards == 0) wanted.shards = kDefaultShards * wanted.workers;
+  for (const std::string& path :
+       RemoveOutdatedBlankPools(server.dir, server.id, wanted)) {
+    WHALE_RETURN_IF_ERROR(
+        daemon::StartLogging(server.log, absl::StrCat("host ", server.id)));
+    daemon::Log(daemon::LogLevel::kWarning,
+                "removed an empty pool that was made with other flags, and has "
+                "never joined a cluster",
+                {{"path", path}});
+  }
+  return absl::OkStatus();
+}
 
 // The number of workers decides the ids of the servers and their shards.
 absl::Status KeepWorkersOfPools(ServeFlags* flags) {
@@ -47,6 +70,7 @@ absl::Status KeepWorkersOfPools(ServeFlags* flags) {
 
 absl::Status Run(ServeFlags* flags) {
   daemon::ServerOptions& server = flags->server;
+  if (flags->worker == 0) WHALE_RETURN_IF_ERROR(ForgetRefusedStart(*flags));
   if (flags->workers == 0) {
     WHALE_ASSIGN_OR_RETURN(flags->workers, daemon::ChooseWorkers(server.dir));
   }

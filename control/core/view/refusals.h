@@ -35,10 +35,6 @@ bool UsesOtherFabric(const proto::ServerReport& report,
 // hexadecimal digits.
 std::string UuidText(std::string_view bytes);
 
-// Returns true if the refusal is about the pool's format, which no flag changes
-// any more. Coordinators of all releases send only the text.
-bool AsksForNewPool(const std::string& refusal);
-
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_VIEW_REFUSALS_H_
