@@ -150,6 +150,7 @@ struct Calls {
   whale_status (*shutdown)(whale_client* client, Message* why);
   void (*cancel)(whale_client* client, const void* context);
   const LockCalls* locks;
+  void (*wake_all)(whale_client* client);
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module

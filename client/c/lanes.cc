@@ -73,7 +73,23 @@ std::shared_ptr<Lane> Lanes::OfThisThread() const {
     if (lane->is_of(combiner_.get())) return lane;
   }
   std::erase_if(lanes, [](const auto& lane) { return lane->is_orphan(); });
-  return lanes.emplace_back(std::make_shared<Lane>(combiner_));
+  auto added = std::make_shared<Lane>(combiner_);
+  const std::lock_guard lock(mutex_);
+  std::erase_if(all_, [](const auto& lane) { return lane.expired(); });
+  all_.push_back(added);
+  return lanes.emplace_back(std::move(added));
+}
+
+void Lanes::WakeAll() const {
+  combiner_->Post([this] {
+    const std::lock_guard lock(mutex_);
+    for (const std::weak_ptr<Lane>& weak : all_) {
+      if (const std::shared_ptr<Lane> lane = weak.lock()) lane->Wake();
+    }
+  });
+  // A driver that sleeps in the engine sees a task only once a thread waits.
+  client::Combiner::Seat seat;
+  combiner_->Await(&seat, std::chrono::steady_clock::now()).IgnoreError();
 }
 
 }  // namespace whale::c

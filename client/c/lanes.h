@@ -54,6 +54,8 @@ class Lane : public std::enable_shared_from_this<Lane> {
   Finish Expect(std::unique_ptr<Result> result);
   // As whale_poll(). A callback may close the client.
   size_t Poll(absl::Duration wait);
+  // Ends a Poll now or the next one. Only for tasks, on any thread.
+  void Wake() { combiner_->Signal(&seat_); }
   size_t in_flight() const { return expected_ + results.finished.size(); }
 
   Results results;
@@ -77,9 +79,13 @@ class Lanes {
       : combiner_(combiner, [](client::Combiner*) {}) {}
 
   std::shared_ptr<Lane> OfThisThread() const;
+  // As whale_wake_all().
+  void WakeAll() const;
 
  private:
   const std::shared_ptr<client::Combiner> combiner_;  // owns nothing
+  mutable std::mutex mutex_;
+  mutable std::vector<std::weak_ptr<Lane>> all_;  // guarded by mutex_
 };
 
 }  // namespace whale::c

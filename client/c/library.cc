@@ -444,6 +444,10 @@ void whale_wake(whale_client* client) {
   if (client != nullptr) Module()->wake(client);
 }
 
+void whale_wake_all(whale_client* client) {
+  if (client != nullptr) Module()->wake_all(client);
+}
+
 int whale_descriptor(const whale_client* client) {
   return client != nullptr ? Module()->descriptor(client) : -1;
 }

@@ -294,6 +294,15 @@ void Wake(whale_client* client) {
   if (client->sdk != nullptr) client->sdk->Wake();
 }
 
+void WakeAll(whale_client* client) {
+  if (!client->lanes.has_value()) return Wake(client);
+  Message ignored;
+  CallSdk(&ignored, [&] {
+    client->lanes->WakeAll();
+    return absl::OkStatus();
+  });
+}
+
 int Descriptor(const whale_client* client) {
   return client->sdk != nullptr ? client->sdk->descriptor() : -1;
 }
@@ -338,7 +347,8 @@ constexpr Calls kCalls = {.run = Run,
                           .watches = &kWatchCalls,
                           .shutdown = Shutdown,
                           .cancel = Cancel,
-                          .locks = &kLockCalls};
+                          .locks = &kLockCalls,
+                          .wake_all = WakeAll};
 
 }  // namespace
 }  // namespace whale::c

@@ -92,6 +92,7 @@ static void CallsWithoutClientAreRefused(void) {
   CHECK(whale_cluster(NULL) == NULL && whale_details_of(NULL) == NULL);
   whale_free_changes(NULL);
   whale_wake(NULL);
+  whale_wake_all(NULL);
   whale_free(NULL);
   whale_close(NULL);
 }

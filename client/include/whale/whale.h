@@ -21,7 +21,7 @@
 //
 // Thread-safety: with the option "shared", any threads may use a client at the
 // same time, and calls that wait together travel together. Without it, use a
-// client from one thread at a time, except for whale_wake().
+// client from one thread at a time, except to wake it.
 //
 // fork(): close all clients before, and open new ones in each process. If a
 // client is open, all calls of the child fail. If Whale was built with a static
@@ -692,6 +692,9 @@ size_t whale_in_flight(const whale_client *client);
 // Ends the waiting of whale_poll() or whale_take(), now or the next time, and
 // makes the descriptor readable. Safe from any thread.
 void whale_wake(whale_client *client);
+// The same, but on a shared client it wakes each thread that has started an
+// operation. So one thread can start and take the operations of others.
+void whale_wake_all(whale_client *client);
 
 // For programs with an event loop of their own:
 //
