@@ -145,6 +145,37 @@ class TransactionsTest(unittest.TestCase):
                          ("hash", "aAFhAWI=", False))
         self.client.delete("typed")
 
+    def test_elements_are_decoded(self):
+        def decoded(decode):
+            try:
+                return decode()
+            except whale.WrongType:
+                return None
+
+        self.addCleanup(self.client.delete, "typed")
+        malformed = (b"", b"h", b"s\0", b"h\1\1a", b"h\1\1a\5b", b"s\1\0x", b"s\x81\0\0",
+                     b"h" + b"\xff" * 9, b"s\xff\xff\xff\x7f\0", b"x\1\0")
+        for value, fields, members, added in (
+                (b"h\2\3key\x80\1" + b"v" * 128 + b"\2\xc3\xa9\0",
+                 {b"key": b"v" * 128, b"\xc3\xa9": b""}, None,
+                 {"fields": {"key": "v" * 128, "\xe9": ""}}),
+                (b"h\1\1a\1\xff", {b"a": b"\xff"}, None, {"fields_base64": {"YQ==": "/w=="}}),
+                (b"s\2\1b\0", None, {b"b", b""}, {"members": ["b", ""]}),
+                (b"s\2\1a\1\xff", None, {b"a", b"\xff"}, {"members_base64": ["YQ==", "/w=="]}),
+                *((value, None, None, {}) for value in malformed)):
+            with self.subTest(value):
+                self.client.write(whale.Put("typed", value, typed=True))
+                for found in self.client.read("typed"), next(self.client.scan(prefix="typed")):
+                    self.assertEqual((decoded(found.fields), decoded(found.members)),
+                                     (fields, members))
+                shown = json.loads(subprocess.check_output(
+                    [program, "get", "--cluster", ADDRESS, "--timeout", "60s", "--json", "typed"]))
+                for released in "key", "typed_value_base64", "type", "version":
+                    del shown[released]
+                self.assertEqual(shown, added)
+        self.client.put("typed", b"h\1\1a\1b")
+        self.assertIsNone(decoded(self.client.read("typed").fields))
+
     def test_type_survives_dumps_and_backups(self):
         self.client.commit([whale.Put("{t}hash", b"\\!\t\xff", ttl=600, typed=True),
                             whale.Put("{t}text", b"\\!")], replicated=True)

@@ -1,8 +1,10 @@
 #include "tools/commands/operation.h"
 
+#include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/input_file.h"
 #include "common/printable.h"
@@ -17,6 +19,35 @@ namespace whale::tools {
 namespace {
 
 using Json = nlohmann::ordered_json;
+
+// Adds nothing unless the value is a valid hash or set. As with keys and
+// values, bytes that are not UTF-8 change the member's name.
+void AddElementsOf(const std::string& typed_value, Json* json) {
+  const auto collection = gateway::Collection::Decode(typed_value);
+  if (!collection) return;
+  const bool is_text =
+      std::ranges::all_of(collection->elements(), [](const auto& element) {
+        return IsUtf8(element.name) && IsUtf8(element.value);
+      });
+  const auto shown = [is_text](std::string_view bytes) {
+    return is_text ? std::string(bytes)
+                   : absl::Base64Escape(std::string(bytes));
+  };
+  const bool is_hash = collection->type() == gateway::CollectionType::kHash;
+  Json& elements = (*json)[absl::StrCat(is_hash ? "fields" : "members",
+                                        is_text ? "" : "_base64")];
+  elements = is_hash ? Json::object() : Json::array();
+  for (const auto& [name, value] : collection->elements()) {
+    if (is_hash) {
+      // operator[] would search all earlier fields, of which there may be
+      // 800,000.
+      elements.get_ref<Json::object_t&>().emplace_back(shown(name),
+                                                       shown(value));
+    } else {
+      elements.push_back(shown(name));
+    }
+  }
+}
 
 }  // namespace
 
@@ -71,6 +102,7 @@ int PrintRead(const std::string& key, const absl::StatusOr<ReadResult>& result,
     if (result->typed) out["type"] = gateway::TypeNameOf(result->value);
     out["version"] = result->version;
     AddLifetime(result->lifetime, &out);
+    if (result->typed) AddElementsOf(result->value, &out);
     PrintData(out.dump() + "\n");
     return kExitOk;
   }
@@ -79,7 +111,7 @@ int PrintRead(const std::string& key, const absl::StatusOr<ReadResult>& result,
         "key ", QuotedInput(key), " has a typed value (",
         std::string(gateway::TypeNameOf(result->value)),
         "), not a string; read it with a Redis client, or give --json for its "
-        "encoding")));
+        "encoding and elements")));
   }
   // Exactly the value's bytes; on a terminal the prompt gets its own line.
   PrintData(result->value);

@@ -55,7 +55,8 @@ class Conflict(FailedPrecondition):
 
 
 class WrongType(FailedPrecondition):
-    """The key has a typed value, and the call is for strings."""
+    """The key has a typed value, and the call is for strings. Or fields() or
+    members() has found another kind of value."""
 
 
 class Unimplemented(Error):

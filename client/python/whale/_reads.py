@@ -1,8 +1,9 @@
 """Reads, lists and counts with all options, and what they return."""
 from ctypes import sizeof, string_at
-from typing import Any, List, NamedTuple, Optional, Tuple
+from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from . import _library as lib
+from ._elements import fields_of, members_of
 from ._requests import RAISES, Data, Request, read_flags, to_bytes, unsigned
 
 
@@ -13,6 +14,14 @@ class ReadResult(NamedTuple):
     ttl: Optional[float]  # seconds until the key disappears; None: it stays
     expires: Optional[float]  # that moment, in seconds since 1970
     typed: bool = False  # see Put
+
+    def fields(self) -> Dict[bytes, bytes]:
+        """Decodes a Redis hash, or a record of Java or YCSB. Raises WrongType for other values."""
+        return fields_of(self.value, self.typed)
+
+    def members(self) -> Set[bytes]:
+        """Decodes a Redis set. Raises WrongType for other values."""
+        return members_of(self.value, self.typed)
 
 
 class Condition(NamedTuple):

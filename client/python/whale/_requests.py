@@ -108,7 +108,7 @@ def _value(result: Any) -> bytes:
 
 def typed_value_error() -> WrongType:
     return WrongType("the key has a typed value, such as a Redis hash or set; "
-                     "use a Redis client, or read() for its encoding")
+                     "use read(), and then fields() or members()")
 
 
 def string_of(result: Any) -> bytes:

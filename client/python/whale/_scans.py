@@ -1,9 +1,10 @@
 """Ordered scans, and the listing by prefix that uses them where it is free."""
 from ctypes import sizeof, string_at
-from typing import Any, List, NamedTuple, Optional, Tuple
+from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from . import _library as lib
 from . import _requests as requests
+from ._elements import fields_of, members_of
 from ._errors import FailedPrecondition, InvalidArgument, Unimplemented
 from ._requests import RAISES, Data, Request, to_bytes, unsigned
 
@@ -16,6 +17,14 @@ class ScanEntry(NamedTuple):
     version: int
     value_bytes: int  # also with keys_only
     typed: bool = False  # see Put
+
+    def fields(self) -> Dict[bytes, bytes]:
+        """As ReadResult.fields(). The scan must not be keys_only."""
+        return fields_of(self.value, self.typed)
+
+    def members(self) -> Set[bytes]:
+        """As ReadResult.members(). The scan must not be keys_only."""
+        return members_of(self.value, self.typed)
 
 
 class ScanPage(NamedTuple):
