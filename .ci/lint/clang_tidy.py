@@ -19,6 +19,7 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "whale-
 # The analyzer gives up on a function after so many steps. Its default is 225,000.
 PRODUCT_ANALYSIS = "max-nodes=30000"
 TEST_ANALYSIS = "mode=shallow,max-nodes=5000"
+PRECOMPILED = "precompiled_tests.pch"
 HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
 
 DIAGNOSTIC = re.compile(r"^(\S+):(\d+):\d+: (error|warning|note): (.*?)"
@@ -37,7 +38,7 @@ def prepare(build: Path | None) -> Path:
     build = build.resolve()
     _, targets = run(["ninja", "-C", build, "-t", "targets", "all"])
     run(["ninja", "-C", build,
-         *re.findall(r"^([^/]\S*\.h): CUSTOM_COMMAND$", targets, re.MULTILINE)])
+         *re.findall(rf"^([^/]\S*\.h|{PRECOMPILED}): CUSTOM_COMMAND$", targets, re.MULTILINE)])
     return build
 
 
@@ -103,6 +104,11 @@ def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path,
         entry = cache_entry(main, flags, unit, build)
         if entry.exists():
             return [Finding(*fields) for fields in json.loads(entry.read_text())]
+        # The product goes without, so that a missing include shows. With modules, clang-tidy
+        # would preprocess the header again.
+        if unit.has_precompiled_gtest:
+            flags += ["-include-pch", str(build / PRECOMPILED), "-Xclang", "-fno-validate-pch",
+                      "-Xclang", "-fno-cxx-modules"]
         begun = time.monotonic()
         failed, output = run(["clang-tidy", "--quiet", "--config-file=.clang-tidy",
                               f"--load={plugin}", main, "--", *flags], (0, 1), HUGE_PAGES)

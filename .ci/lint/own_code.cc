@@ -16,7 +16,7 @@ class ScopeSetter : public clang::ASTConsumer {
   void HandleTranslationUnit(clang::ASTContext& context) override {
     const clang::SourceManager& sources = context.getSourceManager();
     std::vector<clang::Decl*> own;
-    for (clang::Decl* decl : context.getTranslationUnitDecl()->decls()) {
+    for (clang::Decl* decl : context.getTranslationUnitDecl()->noload_decls()) {
       const clang::SourceLocation at =
           sources.getExpansionLoc(decl->getLocation());
       if (at.isValid() && !sources.isInSystemHeader(at) &&

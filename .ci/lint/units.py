@@ -28,6 +28,7 @@ SEPARATOR = ["#define WHALE_LINT_NEXT_FILE", "#undef WHALE_LINT_NEXT_FILE"]
 class Unit:
     flags: list[str]
     files: list[str] = field(default_factory=list)
+    has_precompiled_gtest: bool = False
 
     @property
     def is_test(self) -> bool:
@@ -95,7 +96,9 @@ def compiled_units(build: Path) -> Iterator[Unit]:
                      if name.endswith(".cc")]
         else:
             continue
-        yield Unit(parser_flags(entry["command"]), files)
+        command = entry["command"]
+        yield Unit(parser_flags(command), files,
+                   bool(re.search(r"/precompiled_(tests|sim)\.pch", command)))
 
 
 def plugin_flags() -> list[str]:
