@@ -2,6 +2,8 @@
 install(FILES systemd/whale-server.service systemd/whale-coordinator.service
   systemd/whale-redis.service systemd/whale-backup.service systemd/whale-backup.timer
   DESTINATION lib/systemd/system)
+install(FILES systemd/etcd-restart.conf DESTINATION lib/systemd/system/etcd.service.d
+  RENAME whale.conf)
 install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.conf)
 install(DIRECTORY example DESTINATION share/doc/whale)
 install(DIRECTORY access_parts DESTINATION share/whale)
