@@ -57,13 +57,23 @@ choose() { # FLAG VALUE PATTERN EXAMPLE
   check "$@"
   choices="$choices ${1#--}=\"$2\""
 }
+choose_size() { # FLAG VALUE MIN_MIB EXAMPLE
+  size=$(printf %s "$2" | sed 's/^\([0-9]*\) */\1/')
+  choose "$1" "$size" '[0-9]+([KMGTkmgt][Ii]?)?[Bb]?' "$4"
+  # As in `whale`, 16G is 16GiB, and only 16GB is decimal.
+  bytes=$(echo "$size" | tr '[:lower:]' '[:upper:]' | sed -E 's/([KMGT])(IB?)?$/\1i/; s/B$//' |
+    numfmt --from=auto 2>/dev/null | grep -Ex '[0-9]{1,18}') || fail "$1 $2 is too large; write for example $4"
+  [ "$bytes" -ge $(($3 << 20)) ] || fail "$1 $2 is $bytes bytes, less than $3MiB; write for example $4"
+  [ "$1" != --segment-bytes ] || [ $((bytes & (bytes - 1))) -eq 0 ] ||
+    fail "$1 $2 is not a power of two; write for example $4"
+}
 set_mode() { # FLAG
   [ -z "$mode" ] || fail "$mode and $1 need a run each"
   mode=$1
 }
 
 mode='' subject='' role='' survivor='' choices='' new_etcd=''
-size='[0-9]+(\.[0-9]+)?([KMGT]iB)?' host_name='[A-Za-z0-9][A-Za-z0-9.-]*'
+host_name='[A-Za-z0-9][A-Za-z0-9.-]*'
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage && exit ;;
@@ -76,8 +86,8 @@ while [ $# -gt 0 ]; do
     --tokens-from) check "$1" "${2-}" '[^-].*' root@host1:/etc/whale && survivor=$2 && shift ;;
     --new-etcd) new_etcd=yes ;;
     --no-key-tags) choices="$choices key-tags=false" ;;
-    --pool-bytes) choose "$1" "${2-}" "$size" 16GiB && shift ;;
-    --segment-bytes) choose "$1" "${2-}" "$size" 64MiB && shift ;;
+    --pool-bytes) choose_size "$1" "${2-}" 64 16GiB && shift ;;
+    --segment-bytes) choose_size "$1" "${2-}" 8 64MiB && shift ;;
     --workers) choose "$1" "${2-}" '[1-9][0-9]*|auto' 8 && shift ;;
     --shards) choose "$1" "${2-}" '[1-9][0-9]*' 24 && shift ;;
     --reads) choose "$1" "${2-}" 'leased|confirmed' confirmed && shift ;;

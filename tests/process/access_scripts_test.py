@@ -190,6 +190,15 @@ class AccessTest(unittest.TestCase):
             Path("systemctl.log").unlink()
         self.assertEqual(settings("access/host1"), settings("etc"))
 
+    def test_sizes_are_those_that_a_server_accepts(self) -> None:
+        for size in "16G", "1gb", "67108864":
+            make(f"--pool-bytes {size} access")
+            self.assertEqual(settings("access/host2")["serve"]["pool-bytes"], size)
+        for choice, why in (("pool-bytes 32", "is 32 bytes"), ("pool-bytes 64MB", "64000000 bytes"),
+                            ("pool-bytes 1.5GiB", "not valid"), ("pool-bytes 99999999T", "too large"),
+                            ("segment-bytes 4M", "less than 8MiB"), ("segment-bytes 24Mi", "of two")):
+            self.assertIn(why, make(f"--{choice} access", code=2))
+
     def test_failed_repeat_changes_nothing(self) -> None:
         make("other host1")
         before = contents("access")
