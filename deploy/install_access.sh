@@ -2,7 +2,7 @@
 # Installs the files of make_access.sh for the services of this host, which run as the
 # user whale. Needs root.
 #
-#   install_access.sh [--new-etcd] DIR [DESTINATION]
+#   install_access.sh [--new-etcd] [--add-ca] DIR [DESTINATION]
 #   install_access.sh --configure|--join [--no-doctor] [--new-etcd] DIR
 #   install_access.sh --replace-member HOST
 #
@@ -18,6 +18,8 @@
 #   --join        the same for a new or replaced host of a running cluster. It also
 #                 enables and starts Whale's services
 #   --replace-member HOST   on a survivor: lets a lost HOST join etcd again
+#   --add-ca      the first step to another CA: installs a ca.pem that has both, and keeps
+#                 this host's certificate and key
 #   --new-etcd    after `make_access.sh --new-etcd`: stops the coordinator, sets etcd's data
 #                 aside, and starts an empty member with the new token. That happens once
 #                 for each token, and never without this flag
@@ -27,8 +29,10 @@ parts=$(dirname "$(realpath "$0")")/access_parts
 . "$parts/changes.sh"
 # shellcheck source=access_parts/etcd.sh
 . "$parts/etcd.sh"
+# shellcheck source=access_parts/pem.sh
+. "$parts/pem.sh"
 
-mode='' runs_doctor=yes new_etcd=''
+mode='' runs_doctor=yes new_etcd='' keeps_certificate=''
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage && exit ;;
@@ -36,6 +40,7 @@ while [ $# -gt 0 ]; do
       [ -z "$mode" ] || fail "$mode and $1 need a run each"
       mode=$1 ;;
     --new-etcd) new_etcd=yes ;;
+    --add-ca) keeps_certificate=yes ;;
     --no-doctor) runs_doctor= ;;
     -*) fail "there is no flag $1; see --help" ;;
     *) break ;;
@@ -51,13 +56,27 @@ to=${2-/etc/whale}
 case $to in -*) fail "$to belongs before the directory" ;; esac
 # It exists from a change of the CA until etcd has restarted, so a repeat makes up for that.
 etcd_ca=$to/.ca-of-etcd.pem
+catch_up="Run make_access.sh --tokens-from root@HOST:/etc/whale DIR, and copy it again"
 
 has_settings() { grep -qs '^ *[^# ]' "$1"; }
 runs() { [ ! -e "$from/whale.toml" ] || has_table "$from/whale.toml" "$1"; } # TABLE
 need() { [ -s "$from/$1" ] || fail "$from/$1 is missing or empty: make_access.sh${2-} makes it"; }
 
-is_signed_by() { # CA
-  openssl verify -no_check_time -trusted "$1" -untrusted "$from/cert.pem" "$from/cert.pem" >/dev/null 2>&1
+check_against_installed_certificates() {
+  if [ -n "$keeps_certificate" ]; then
+    is_signed "$to/cert.pem" "$from/ca.pem" ||
+      fail "$from/ca.pem does not cover $to/cert.pem, which would cut this host off: it needs the old CA and the new one"
+    return
+  fi
+  [ ! -e "$to/ca.pem" ] || is_signed "$from/cert.pem" "$to/ca.pem" ||
+    fail "$from has another CA than $to, which would cut this host off. For a new cluster, move $to away; to change the CA, first give --add-ca on all hosts"
+  if [ ! -e "$to/cert.pem" ] || cmp -s "$from/cert.pem" "$to/cert.pem"; then return; fi
+  # make_access.sh never drops a name, so an old copy has signed this.
+  dropped=$(names_only_in "$to/cert.pem" "$from/cert.pem")
+  if [ -n "$dropped" ] && is_of_whale_ca "$from/cert.pem" && have_same_key "$from/cert.pem" "$to/cert.pem" &&
+    ! is_superseded "$from/cert.pem" "$to/cert.pem"; then
+    fail "$from/cert.pem is missing $dropped, which this host has. $catch_up"
+  fi
 }
 
 check_files() {
@@ -67,12 +86,11 @@ check_files() {
   for file in ca.pem cert.pem key.pem; do need $file; done
   if runs serve; then need server.token; fi
   if runs coordinator; then need tokens; fi
-  if ! is_signed_by "$from/ca.pem" ||
+  if ! is_signed "$from/cert.pem" "$from/ca.pem" ||
     [ "$(openssl pkey -in "$from/key.pem" -pubout)" != "$(openssl x509 -in "$from/cert.pem" -noout -pubkey)" ]; then
     fail "ca.pem, cert.pem and key.pem of $from do not belong together: copy the directory again"
   fi
-  [ ! -e "$to/ca.pem" ] || is_signed_by "$to/ca.pem" ||
-    fail "$from has another CA than $to, which would cut this host off. For a new cluster, move $to away; else see \"Your own CA\" in security.md"
+  check_against_installed_certificates
   # A revocation would seem to succeed with the directory of a host that has no list.
   if [ -e "$from/whale.toml" ] && has_table "$to/whale.toml" coordinator && ! runs coordinator; then
     fail "$from is for a host without a coordinator: give this host's directory"
@@ -96,7 +114,7 @@ check_new_host() {
   [ "$mode" = --join ] || return 0
   # An older list may have tokens that were since removed by hand.
   if [ ! -s "$from/tokens.taken" ] || [ $(($(date +%s) - $(cat "$from/tokens.taken"))) -gt 86400 ]; then
-    fail "$from has no tokens of the last 24 hours. Run make_access.sh --tokens-from root@HOST:/etc/whale DIR, and copy it again"
+    fail "$from has no tokens of the last 24 hours. $catch_up"
   fi
 }
 
@@ -124,15 +142,29 @@ put() { # FILE OWNER MODE
   mv -f "$to/.$1.new" "$to/$1"
 }
 
+undoes_renewal() { # FILE
+  is_superseded "$from/$1" "$to/$1" && say "warning: $to/$1 is newer than $from/$1, and stays. $catch_up"
+}
+
 install_certificates() {
-  if [ -e "$to/ca.pem" ] && [ ! -e "$etcd_ca" ] && ! cmp -s "$from/ca.pem" "$to/ca.pem" &&
-    grep -qsF "=$(realpath -s "$to")/ca.pem" /etc/default/etcd; then
-    cp "$to/ca.pem" "$etcd_ca"
+  if ! undoes_renewal ca.pem; then
+    if [ -e "$to/ca.pem" ] && [ ! -e "$etcd_ca" ] && ! cmp -s "$from/ca.pem" "$to/ca.pem" &&
+      grep -qsF "=$(realpath -s "$to")/ca.pem" /etc/default/etcd; then
+      cp "$to/ca.pem" "$etcd_ca"
+    fi
+    put ca.pem root 644
   fi
-  put ca.pem root 644
-  put cert.pem root 644
+  [ -z "$keeps_certificate" ] || return 0
+  undoes_renewal cert.pem || put cert.pem root 644
   # The group also has etcd, which needs the key, but no token.
   put key.pem root 640
+}
+
+keep_journal() { # FILE
+  merge_journals "$to/$1.changes" "$from/$1.changes" "$to/$1.changes"
+  if [ -e "$from/$1" ] && knows_more "$to/$1" "$from/$1"; then
+    say "warning: $from is an old copy: $to/$1 has later changes, which stay. $catch_up"
+  fi
 }
 
 install_token_list() {
@@ -141,11 +173,12 @@ install_token_list() {
     rm -f "$to/tokens" "$to/server.token" "$to/gateway.token" "$to/backup.token"
   fi
   if [ ! -e "$to/tokens" ]; then
-    rm -f "$to/tokens.done"
+    rm -f "$to/tokens.done" "$to/tokens.changes"
     put tokens.done root 600
     put tokens whale 400
   fi
   replay "$from/tokens.changes" "$to/tokens" change_token
+  keep_journal tokens
   [ "$(listed_tokens "$from/tokens")" = "$(listed_tokens "$to/tokens")" ] ||
     say "warning: $to/tokens differs from $from/tokens, and stays so. make_access.sh --tokens-from takes a host's edits"
 }
@@ -165,6 +198,7 @@ install_settings() {
   [ -e "$to/gateway.env" ] || put gateway.env root 640
   if has_settings "$to/whale.toml"; then
     replay "$from/whale.toml.changes" "$to/whale.toml" change_setting
+    keep_journal whale.toml
     [ -z "$mode" ] || cmp -s "$from/whale.toml" "$to/whale.toml" ||
       say "warning: $to/whale.toml differs from $from/whale.toml, and stays so"
   elif [ -n "$mode" ]; then
@@ -172,9 +206,10 @@ install_settings() {
       whale doctor --config "$from/whale.toml" ||
         fail "the server would not start. Fix that and repeat this, or add --no-doctor. make_access.sh --pool-bytes SIZE DIR chooses another size"
     fi
-    rm -f "$to/whale.toml.done"
+    rm -f "$to/whale.toml.done" "$to/whale.toml.changes"
     put whale.toml.done root 600
     put whale.toml root 644
+    keep_journal whale.toml
   fi
 }
 
@@ -206,6 +241,7 @@ start_services() {
 }
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root"
+[ -z "$mode" ] || [ -z "$keeps_certificate" ] || fail "$mode and --add-ca need a run each"
 umask 077
 trap 'exit 2' HUP INT TERM
 if [ "$mode" = --replace-member ]; then

@@ -5,6 +5,7 @@
 #   make_access.sh DIR NAME...
 #   make_access.sh --hosts --pool-bytes SIZE [CHOICE...] DIR HOST1 HOST2 HOST3 [NAME...]
 #   make_access.sh CHANGE DIR [NAME...]
+#   make_access.sh --take-over --tokens-from root@HOST:/etc/whale DIR
 #
 # The servers' certificate has all HOSTs and NAMEs: the names or addresses by which the
 # hosts are reached. Only you can read DIR. It gets:
@@ -25,6 +26,9 @@
 #
 # --reads confirmed is for hosts that may be paused.
 #
+# --take-over makes a new DIR for a running cluster, with its hosts, choices and tokens, and
+# a new CA beside the old one. hosts.md has the steps that follow.
+#
 # A repeat keeps all keys, tokens and names, and one that fails leaves DIR unchanged.
 # A CHANGE takes effect when install_access.sh has run on the hosts:
 #
@@ -32,15 +36,17 @@
 #   --revoke-application NAME
 #   --renew              signs the CA and all certificates for another ten years
 #   --tokens-from root@HOST:/etc/whale
-#                        takes a running host's tokens by scp, or from a local copy.
-#                        A new or replaced host needs this, so give it with the next two
-#   --add-host NAME      a server and a gateway, with the next id
+#                        takes a host's tokens, and what newer copies of DIR have changed
+#                        there, by scp or from a local copy. A backup's store/access works
+#                        too. A new or replaced host needs this, so give it with the next two
+#   --add-host NAME [--id N]    a server and a gateway, by default with the next id
 #   --add-gateway NAME   only a gateway
 #   --remove-host NAME   forgets one of these two
 #   --pool-bytes SIZE    for all servers
 #   --first-version N    for the cluster that takes a restore
 #   --new-etcd           a new cluster token for etcd, which keeps its old members out. Give
 #                        it whenever etcd is formed again; see install_access.sh --new-etcd
+#   --drop-old-ca        after --take-over, once all hosts and clients have new certificates
 #   --update             adds what earlier releases did not write: tokens for gateways and
 #                        backups, metrics ports that other machines can reach, and the
 #                        gateways' port and peers for Sentinel
@@ -72,18 +78,19 @@ set_mode() { # FLAG
   mode=$1
 }
 
-mode='' subject='' role='' survivor='' choices='' new_etcd=''
+mode='' subject='' role='' survivor='' choices='' new_etcd='' wanted_id=''
 host_name='[A-Za-z0-9][A-Za-z0-9.-]*'
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage && exit ;;
-    --hosts | --renew | --update) set_mode "$1" ;;
+    --hosts | --renew | --update | --take-over | --drop-old-ca) set_mode "$1" ;;
     --add-application | --revoke-application)
       set_mode "$1" && check "$1" "${2-}" '[A-Za-z0-9][A-Za-z0-9_-]*' shop && subject=$2 && shift ;;
     --add-host | --add-gateway | --remove-host)
       set_mode "$1" && check "$1" "${2-}" "$host_name" host4 && subject=$2 && shift ;;
     --role) check "$1" "${2-}" 'read-only|read-write|admin' read-only && role=$2 && shift ;;
     --tokens-from) check "$1" "${2-}" '[^-].*' root@host1:/etc/whale && survivor=$2 && shift ;;
+    --id) check "$1" "${2-}" '[1-9][0-9]{0,8}' 4 && wanted_id=$2 && shift ;;
     --new-etcd) new_etcd=yes ;;
     --no-key-tags) choices="$choices key-tags=false" ;;
     --pool-bytes) choose_size "$1" "${2-}" 64 16GiB && shift ;;
@@ -108,23 +115,32 @@ for name; do
   check "the name" "$name" '[A-Za-z0-9.:*_-]+' host1
 done
 [ -z "$role" ] || [ "$mode" = --add-application ] || fail "--role needs --add-application"
+[ -z "$wanted_id" ] || [ "$mode" = --add-host ] || fail "--id needs --add-host"
 case $survivor in '' | *:*) ;; *) survivor=$(realpath -m "$survivor") ;; esac
 case $mode in
-  --add-host | --add-gateway)
+  --add-host | --add-gateway | --take-over)
     [ -n "$survivor" ] || fail "$mode needs the present tokens: add --tokens-from root@HOST:/etc/whale" ;;
   --hosts)
     [ $# -ge 3 ] || fail "--hosts needs the names of three hosts"
     for name in "$1" "$2" "$3"; do check "the host" "$name" "$host_name" "host1 or 10.0.0.1"; done
     if [ "$1" = "$2" ] || [ "$1" = "$3" ] || [ "$2" = "$3" ]; then fail "a host is named twice"; fi ;;
 esac
+if [ "$mode" = --take-over ]; then
+  [ ! -e "$dir" ] || fail "$dir exists: --take-over makes a new directory"
+  [ $# -eq 0 ] || fail "--take-over takes the names from the host: give only DIR"
+fi
 
 ca_key=$dir/ca-key.pem draft=$dir/.draft
+# shellcheck source=access_parts/pem.sh
+. "$here/access_parts/pem.sh"
 # shellcheck source=access_parts/certificates.sh
 . "$here/access_parts/certificates.sh"
 # shellcheck source=access_parts/tokens.sh
 . "$here/access_parts/tokens.sh"
 # shellcheck source=access_parts/hosts.sh
 . "$here/access_parts/hosts.sh"
+# shellcheck source=access_parts/catch_up.sh
+. "$here/access_parts/catch_up.sh"
 
 new_directory() { # NAME
   if [ -e "$1" ] || [ -e "$dir/$1" ]; then fail "$dir/$1 is taken: choose another name"; fi
@@ -132,8 +148,8 @@ new_directory() { # NAME
 }
 
 begin_directory() { # NAME...
-  if [ "$mode" != --hosts ] && [ -n "$mode$survivor$choices$new_etcd" ]; then
-    fail "$dir does not exist: give the DIR that this script has made, or make one with --hosts"
+  if [ "$mode" != --hosts ] && [ "$mode" != --take-over ] && [ -n "$mode$survivor$choices$new_etcd" ]; then
+    fail "$dir does not exist: give the DIR that this script has made, or make one with --hosts. If it is lost, see --take-over"
   fi
   mkdir "$dir"
   # Half a directory would block the next attempt. Only the run that made it removes it.
@@ -142,10 +158,15 @@ begin_directory() { # NAME...
   cd "$draft"
   need_key "$ca_key"
   sign_ca
+  if [ "$mode" = --take-over ]; then
+    take_over "$survivor"
+    return
+  fi
   sign_for_servers "$@"
   write_first_tokens
   add_service_tokens
   add_first_applications
+  [ -z "$survivor" ] || catch_up "$survivor"
 }
 
 # All work is done in a copy, which is also the lock. The CA's key is only ever read.
@@ -157,6 +178,7 @@ begin_change() { # NAME...
   trap 'rm -rf "$draft"' EXIT
   for file in "$dir"/*; do [ "$file" = "$ca_key" ] || cp -RLp "$file" "$draft"; done
   cd "$draft"
+  [ -z "$survivor" ] || catch_up "$survivor"
   [ "$mode" != --renew ] || renew_ca
   if [ "$mode" = --renew ] || [ $# -gt 0 ]; then
     sign_for_servers "$@"
@@ -202,18 +224,16 @@ publish() {
 }
 
 umask 077
-# Else openssl spends half of its time on the public CAs, which play no part here.
-export SSL_CERT_FILE=/dev/null
 trap 'exit 2' HUP INT TERM
 if [ -e "$dir" ]; then begin_change "$@"; else begin_directory "$@"; fi
-[ -z "$survivor" ] || take_tokens "$survivor"
 update_tokens
 case $mode in
   --hosts) set_up_hosts "$1" "$2" "$3" ;;
   --renew) renew_clients ;;
+  --drop-old-ca) drop_old_ca ;;
   --add-application) add_application "$subject" "${role:-read-write}" ;;
   --revoke-application) revoke_application "$subject" ;;
-  --add-host) add_host "$subject" serve ;;
+  --add-host) add_host "$subject" serve "$wanted_id" ;;
   --add-gateway) add_host "$subject" redis ;;
   --remove-host) remove_host "$subject" ;;
   --update)
@@ -224,6 +244,9 @@ for choice in $choices; do change_choice "${choice%=*}" "${choice#*=}"; done
 [ -z "$new_etcd" ] || renew_etcd_token
 [ -z "$(all_hosts)" ] || write_derived_files
 publish
+case $mode,$survivor,$choices in ,,*first-version*)
+  say "warning: an old copy of $dir brings revoked tokens back. Add --tokens-from with the backup's store/access" ;;
+esac
 case $mode in --revoke-application)
   echo "The token of $subject works until install_access.sh has run on each coordinator's host."
   echo "Then end its open connections: run \`whale admin rotate-key\` twice." ;;

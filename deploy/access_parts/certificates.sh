@@ -43,8 +43,8 @@ alternative_names() { # NAME...
 # Keeps the names that the certificate has.
 sign_for_servers() { # NAME...
   if [ -e cert.pem ]; then
-    names=$(openssl x509 -in cert.pem -noout -ext subjectAltName)
-    names=$(echo "$names" | sed '1d; s/IP Address/IP/g; s/ //g; s/,/\n/g')
+    names=$(names_in cert.pem)
+    [ -n "$names" ] || fail "cert.pem has no names: put the servers' certificate back"
   else
     names=$(alternative_names localhost 127.0.0.1 ::1)
   fi
@@ -59,14 +59,27 @@ sign_for_gateway() {
   sign "$1" "whale gateway" "subjectAltName=$(alternative_names "$1" localhost 127.0.0.1 | paste -sd,)"
 }
 
+# Subdirectories in which the operator has put another file keep it.
+replace_copies() { # NAME NEW_FILE
+  for each in */"$1" "$1"; do
+    if cmp -s "$each" "$1"; then cp "$2" "$each"; fi
+  done
+}
+
+drop_old_ca() {
+  check_ca_key
+  openssl x509 -in ca.pem -out .first
+  replace_copies ca.pem .first
+}
+
 renew_ca() {
   check_ca_key
-  if [ "$(openssl x509 -in ca.pem -noout -issuer -nameopt RFC2253)" != "issuer=CN=whale CA" ]; then
+  if ! is_of_whale_ca ca.pem; then
     say "warning: your own CA is not renewed. All ends with it: $(openssl x509 -in ca.pem -noout -enddate)"
     return
   fi
   # While the CA is being changed, the file has two.
-  others=$(sed '1,/END CERTIFICATE/d' ca.pem)
+  others=$(after_first_certificate ca.pem)
   sign_ca
   [ -z "$others" ] || echo "$others" >>ca.pem
 }

@@ -3,7 +3,8 @@
 #
 # Operators also edit a host's tokens and settings, so these files are never replaced by
 # a copy. FILE.done has the ids of the changes that FILE has got. A change is therefore
-# applied once, and neither a repeat nor an old directory undoes an edit.
+# applied once, and neither a repeat nor an old directory undoes an edit. Hosts keep the
+# journals too, so that an old directory can catch up.
 #
 #   tokens.changes       ID|add|NAME|TOKEN|ROLE    ID|revoke|NAME|TOKEN
 #   whale.toml.changes   ID|TABLE|KEY|OLD|NEW      an empty OLD stands for no such key
@@ -12,6 +13,19 @@ say() { echo "${0##*/}: $*" >&2; }
 fail() { say "$@"; exit 2; }
 quietly() { said=$("$@" 2>&1) || fail "$said"; }
 usage() { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p;}' "$0"; }
+
+# Editors and version control may have written CR LF, or CR alone.
+unix_lines() { awk '{ sub(/\r$/, ""); gsub(/\r/, "\n"); print }'; }
+lines() { [ ! -e "$1" ] || unix_lines <"$1"; } # FILE, which may be absent
+
+# Whether FILE has got a change that OTHER has not.
+knows_more() { lines "$1.done" | grep . | grep -qvxF "$(lines "$2.done")"; } # FILE OTHER
+
+merge_journals() { # EARLIER LATER RESULT
+  { lines "$1" && lines "$2"; } | awk 'NF && !seen[$0]++' >"$3.new"
+  sync "$3.new"
+  mv -f "$3.new" "$3"
+}
 
 record() { # JOURNAL CHANGE
   change_id=$(openssl rand -hex 8)
@@ -30,24 +44,30 @@ rewrite() { # FILE COMMAND...
 
 replay() { # JOURNAL FILE FUNCTION
   touch "$2.done"
-  [ -e "$1" ] || return 0
-  while IFS='|' read -r change_id first second third fourth; do
-    if grep -qx "$change_id" "$2.done"; then continue; fi
+  applied=$(lines "$2.done")
+  lines "$1" | while IFS='|' read -r change_id first second third fourth; do
+    if echo "$applied" | grep -qxF "$change_id"; then continue; fi
     "$3" "$2" "$first" "$second" "$third" "$fourth"
     # After a power loss, a revocation must not count as done while its token is listed.
     sync "$2" "$(dirname "$2")"
     echo "$change_id" >>"$2.done"
-  done <"$1"
+  done
 }
 
-listed_tokens() { awk '{ sub(/[#\r].*/, "") } NF { print $1, $2 }' "$1" | sort -u; }
+# Prints ROLE TOKEN, and the line's comment if that is an application's name.
+named_tokens() { # FILE
+  lines "$1" | awk '{ name = $0; sub(/^[^#]*#?[ \t]*/, "", name); sub(/[ \t]+$/, "", name); sub(/#.*/, "") }
+    NF { print $1, $2, (name ~ /^[A-Za-z0-9][A-Za-z0-9_-]*$/ ? name : "") }'
+}
+listed_tokens() { named_tokens "$1" | cut -d' ' -f1,2 | sort -u; }
+tokens_named() { named_tokens "$1" | awk -v name="$2" '$3 "" == name { print $2 }'; } # FILE NAME
 
 # Tokens go through the environment, since all users see a process's arguments.
 role_of() { # FILE TOKEN
   listed_tokens "$1" | TOKEN=$2 awk '$2 "" == ENVIRON["TOKEN"] { print $1 }'
 }
 with_token() { # TOKEN LINE: a filter that replaces the token's lines by LINE, if any
-  TOKEN=$1 LINE=$2 awk '{ line = $0; sub(/[#\r].*/, "") }
+  unix_lines | TOKEN=$1 LINE=$2 awk '{ line = $0; sub(/#.*/, "") }
     $2 "" != ENVIRON["TOKEN"] { print line }
     END { if (ENVIRON["LINE"] != "") print ENVIRON["LINE"] }'
 }
@@ -56,8 +76,11 @@ change_token() { # FILE add|revoke NAME TOKEN ROLE
   if [ "$2" = add ]; then
     rewrite "$1" with_token "$4" "$5 $4 # $3"
     echo "Added the $5 token of $3."
-  elif [ -n "$(role_of "$1" "$4")" ]; then
-    rewrite "$1" with_token "$4" ''
+  elif [ -n "$(role_of "$1" "$4")$(tokens_named "$1" "$3")" ]; then
+    # An old directory may know only an earlier token of that application.
+    { echo "$4" && tokens_named "$1" "$3"; } | while read -r revoked; do
+      rewrite "$1" with_token "$revoked" ''
+    done
     echo "Revoked the token of $3."
   else
     say "warning: $1 did not list the token of $3. If you replaced it by hand, remove its successor by hand"

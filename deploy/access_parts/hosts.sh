@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # The hosts of make_access.sh, in the current directory. A host is a subdirectory with a
-# whale.toml. These files are the only record of the cluster's hosts and choices.
+# whale.toml.
 : "${example:?}"
 
 hosts_with() { # TABLE
@@ -10,6 +10,10 @@ hosts_with() { # TABLE
 }
 all_hosts() { hosts_with '[a-z]*'; }
 first_config() { echo "$(hosts_with coordinator | sed -n 1p)/whale.toml"; }
+hosts_of_list() { tr -d "[]\"' " | tr , '\n' | cut -d: -f1; }
+peers() { setting "$(first_config)" redis sentinel-peers | hosts_of_list; }
+unknown_hosts() { lines hosts.unknown | awk NF; }
+drop_unknown_host() { [ ! -e hosts.unknown ] || rewrite hosts.unknown sed "/^$1\$/d"; }
 need_hosts() { [ -n "$(all_hosts)" ] || fail "this needs a directory that --hosts has made"; }
 
 # Prints an example, which is host 1's, for another host. Only the lists name all three.
@@ -69,7 +73,7 @@ renew_etcd_token() {
 
 # Gateways agree on Sentinel's master only if each one lists all. Entries that the operator
 # has added stay.
-update_peers() { # [REMOVED_HOST]
+update_peers() { # ADDED_HOSTS [REMOVED_HOST]
   listed=$(setting "$(first_config)" redis sentinel-peers)
   case $listed in \[*\]) ;; *)
     say "warning: $(first_config) has no sentinel-peers as a list on one line, so list all gateways by hand"
@@ -77,14 +81,15 @@ update_peers() { # [REMOVED_HOST]
   esac
   peers=$({
     echo "$listed" | tr -d "[]\"' " | tr , '\n'
-    for host in $(hosts_with redis); do
+    for host in $1; do
+      has_table "$host/whale.toml" redis || continue
       port=$(setting "$host/whale.toml" redis port | sed 's/#.*//; s/[^0-9]//g')
       echo "$host:${port:-6379}"
     done
-  } | awk -F: -v removed="${1-}" 'NF && $1 != removed && !seen[$0]++ { printf "%s\"%s\"", n++ ? ", " : "", $0 }')
+  } | awk -F: -v removed="${2-}" 'NF && $1 != removed && !seen[$0]++ { printf "%s\"%s\"", n++ ? ", " : "", $0 }')
   [ "[$peers]" != "$listed" ] || return 0
   record_setting redis sentinel-peers "$listed" "[$peers]"
-  echo "The list of gateways has changed. For Sentinel clients, run install_access.sh on the other hosts, too, and restart their whale-redis."
+  echo "The list of gateways has changed. Run install_access.sh on the other hosts, too, and restart their whale-redis, one host at a time."
 }
 
 # What the example has gained since 0.15.1. That release knows all these keys, so a
@@ -95,24 +100,42 @@ update_settings() {
   for key in metrics-port metrics-host token-file; do
     record_setting redis $key '' "$(setting "$example/host1.toml" redis $key)"
   done
-  [ -e gateway.env ] || sed 's/^WHALE_PIPELINE_ORDER=/# &/' "$example/gateway.env" >gateway.env
-  update_peers
+  [ -e gateway.env ] || write_cautious_gateway_env
+  update_peers "$(all_hosts)"
+}
+
+# For a cluster that has programs already.
+write_cautious_gateway_env() { sed 's/^WHALE_PIPELINE_ORDER=/# &/' "$example/gateway.env" >gateway.env; }
+
+free_server_id() { # [WANTED_ID]
+  ids=$(for host in $(hosts_with serve); do setting "$host/whale.toml" serve id; done | sort -n)
+  if [ -n "$1" ]; then
+    if echo "$ids" | grep -qx "$1"; then fail "another host of this directory has the id $1: choose another, or remove that host"; fi
+    echo "$1"
+  else
+    [ -z "$(unknown_hosts)" ] ||
+      fail "another copy of this directory has added $(unknown_hosts | xargs), so the next id may be taken. See \`whale status\`, and give --id N"
+    echo $(($(echo "$ids" | tail -n 1) + 1))
+  fi
 }
 
 # The new host has the first one's settings, from TABLE on.
-add_host() { # NAME serve|redis
+add_host() { # NAME serve|redis [ID]
   need_hosts
   if [ -e "$1/whale.toml" ]; then
     [ "$(grep -m1 '^\[' "$1/whale.toml")" = "[$2]" ] ||
       fail "$1 exists with other services. To replace it, give only --tokens-from"
+    [ -z "${3-}" ] || [ "$(setting "$1/whale.toml" serve id)" = "$3" ] ||
+      fail "$1 exists with another id: first run --remove-host $1"
     return
   fi
   model=$(first_config)
-  id=$(for host in $(hosts_with serve); do setting "$host/whale.toml" serve id; done | sort -n | tail -n 1)
+  id=''
+  [ "$2" = redis ] || id=$(free_server_id "$3")
   new_directory "$1"
   { echo "# /etc/whale/whale.toml of $1, which runs neither a coordinator nor etcd."
     sed -e '/^\[/,$d; /^#/d' "$model"
-    sed -e "/^\[$2\]/,\$!d; s/^id = .*/id = $((id + 1))/" \
+    sed -e "/^\[$2\]/,\$!d; s/^id = .*/id = $id/" \
       -e "s/^\([a-z]*-advertise\) = .*/\1 = \"$1\"/" "$model"
   } >"$1/whale.toml"
   [ ! -e "$model.done" ] || cp "$model.done" "$1"
@@ -121,16 +144,19 @@ add_host() { # NAME serve|redis
   else
     sign_for_servers "$1"
     cp ca.pem cert.pem key.pem "$1"
-    echo "$1 has the id $((id + 1))."
+    echo "$1 has the id $id."
   fi
-  update_peers
+  drop_unknown_host "$1"
+  update_peers "$1"
 }
 
 remove_host() { # NAME
-  [ -e "$1/whale.toml" ] || fail "there is no host $1, only: $(all_hosts | xargs)"
+  [ -e "$1/whale.toml" ] || unknown_hosts | grep -qxF "$1" ||
+    fail "there is no host $1, only: $(all_hosts | xargs). If this is an old copy, add --tokens-from root@HOST:/etc/whale"
   [ ! -e "$1/etcd" ] || fail "$1 runs a coordinator and etcd, so it can only be replaced"
-  rm -r "$1"
-  update_peers "$1"
+  [ ! -e "$1/whale.toml" ] || rm -r "$1"
+  drop_unknown_host "$1"
+  update_peers '' "$1"
 }
 
 print_client_settings() { # PREFIX TOKEN_FILE
@@ -189,4 +215,6 @@ write_derived_files() {
     [ -e "$name/client.toml" ] || print_client_settings '' token >"$name/client.toml"
   done
   print_scrape_configuration >prometheus.yml
+  [ -z "$(unknown_hosts)" ] ||
+    say "warning: there are no files for $(unknown_hosts | xargs). Give each to --add-host with its --id, to --add-gateway, or to --remove-host"
 }

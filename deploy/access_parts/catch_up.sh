@@ -1,0 +1,132 @@
+# shellcheck shell=sh
+# What make_access.sh learns from the files of a host, or from a backup's copy of them.
+#
+# The current directory may be an old copy, and the host may have missed changes. So the
+# host's state is taken with the ids of its changes, and the journals then add what it is
+# missing. hosts.unknown names the hosts that another copy has added.
+
+fetch() { # [[USER@]HOST:]DIRECTORY [WITH_SETTINGS]: into .taken
+  mkdir .taken
+  case $1 in
+    /*) cp "$1"/*token* "$1"/c*.pem .taken && { [ ! -e "$1/whale.toml" ] || cp "$1"/whale.toml* .taken; } ;;
+    *) scp -q "$1/*token*" "$1/c*.pem" ${2:+"$1/whale.toml*"} .taken ;;
+  esac || fail "cannot copy from $1: give a host's files, as in root@host1:/etc/whale, or a backup's store/access"
+  [ -s .taken/tokens ] || fail "$1 has no list of tokens: name a host with a coordinator"
+}
+
+take_tokens() {
+  : >tokens.done
+  for file in tokens tokens.done server.token gateway.token backup.token; do
+    [ ! -e ".taken/$file" ] || lines ".taken/$file" >"$file"
+  done
+  merge_journals .taken/tokens.changes tokens.changes tokens.changes
+  update_tokens
+  date +%s >tokens.taken
+}
+
+# Edits by hand are in no journal, so only the operator knows which list is the newer one.
+report_tokens() { # SOURCE EARLIER_LIST
+  listed_tokens tokens | grep -vxFf "$2" | while read -r its_role token; do
+    name=$(named_tokens tokens | TOKEN=$token awk '$2 "" == ENVIRON["TOKEN"] { print $3 }')
+    echo "Took the $its_role token ${name:+of $name }that begins with $(printf %.4s "$token")."
+  done
+  for name in $(applications); do
+    [ -n "$(role_of tokens "$(token_of "$name")")" ] || say "warning: $1 does not accept $name/token"
+  done
+}
+
+take_certificates() {
+  if is_superseded ca.pem .taken/ca.pem; then replace_copies ca.pem .taken/ca.pem; fi
+  if cmp -s cert.pem .taken/cert.pem; then return; fi
+  # With the operator's own CA, each host may have its own key and names.
+  have_same_key cert.pem .taken/cert.pem || return 0
+  gained=$(names_only_in .taken/cert.pem cert.pem)
+  [ -n "$gained" ] || is_superseded cert.pem .taken/cert.pem || return 0
+  if [ -z "$(names_only_in cert.pem .taken/cert.pem)" ]; then
+    replace_copies cert.pem .taken/cert.pem
+  else
+    cp key.pem .taken
+    sign .taken whale "subjectAltName=$({ names_in cert.pem && names_in .taken/cert.pem; } | sort -u | paste -sd,)"
+    replace_copies cert.pem .taken/cert.pem
+  fi
+}
+
+# Prints nothing for a value that spans lines.
+taken_setting() { # TABLE KEY
+  setting .taken/whale.toml "$1" "$2" | sed 's/[[:space:]]*\(#.*\)\{0,1\}$//; /^\[[^]]*$/d'
+}
+
+# Only the keys that make_access.sh changes. The others may be edits for that one host.
+take_settings() { # SOURCE
+  known=$(peers && all_hosts)
+  merge_journals .taken/whale.toml.changes whale.toml.changes whale.toml.changes
+  for config in */whale.toml; do
+    for pair in serve:pool-bytes coordinator:first-version redis:sentinel-peers; do
+      table=${pair%:*} key=${pair#*:}
+      value=$(taken_setting "$table" "$key")
+      [ -z "$value" ] ||
+        change_setting "$config" "$table" "$key" "$(setting "$config" "$table" "$key")" "$value" >/dev/null
+    done
+    lines .taken/whale.toml.done >"$config.done"
+    replay whale.toml.changes "$config" change_setting >/dev/null
+  done
+  unknown=$({ unknown_hosts && peers | grep -vxF "$known"; } | grep -xF "$(peers)" | sort -u)
+  echo "$unknown" >hosts.unknown
+  for host in $(all_hosts); do
+    peers | grep -qxF "$host" ||
+      say "warning: $1 does not list $host. Run --remove-host $host, and add it again if it exists"
+  done
+  [ -e gateway.env ] || say "warning: this directory is from before 0.16.0: run --update"
+}
+
+catch_up() { # SOURCE
+  fetch "$1" "$(all_hosts)"
+  is_signed .taken/cert.pem ca.pem ||
+    fail "$1 has a certificate of another CA: name a host of this cluster. If its CA was changed since, see --take-over"
+  listed_tokens tokens >.taken/earlier
+  take_tokens
+  report_tokens "$1" .taken/earlier
+  take_certificates
+  if [ -n "$(all_hosts)" ] && knows_more .taken/whale.toml "$(first_config)"; then
+    echo "$1 has changes from a newer copy of this directory. Taking its pool size and its list of hosts."
+    take_settings "$1"
+  fi
+}
+
+# The first two applications have no name in the list.
+write_listed_applications() {
+  named_tokens tokens | while read -r its_role token name; do
+    case $its_role,$name in admin,) name=operator ;; read-write,) name=application ;; esac
+    if [ -z "$name" ] || [ -e "$name" ]; then continue; fi
+    mkdir "$name"
+    echo "$token" >"$name/token"
+    sign_for_client "$name"
+  done
+  echo "These applications keep their tokens, and have new certificates: $(applications | xargs)"
+}
+
+# REQUIRES: the current directory has only a new CA.
+take_over() { # SOURCE
+  origin=$1
+  fetch "$origin" yes
+  for file in ca.pem cert.pem server.token whale.toml; do
+    [ -s ".taken/$file" ] || fail "$origin has no $file: give all of a host's /etc/whale"
+  done
+  # shellcheck disable=SC2046
+  set -- $(taken_setting serve coordinator | hosts_of_list | grep -x '[A-Za-z0-9][A-Za-z0-9.-]*')
+  [ $# -eq 3 ] || fail "[serve] coordinator of $origin/whale.toml must list three hosts on one line, as --hosts writes it"
+  cat .taken/ca.pem >>ca.pem
+  cp .taken/cert.pem . # for its names
+  sign_for_servers "$@"
+  take_tokens
+  add_service_tokens
+  chosen=''
+  for pair in serve:workers serve:shards serve:segment-bytes coordinator:key-tags coordinator:reads; do
+    value=$(taken_setting "${pair%:*}" "${pair#*:}" | tr -d ' ')
+    chosen="$chosen ${value:+${pair#*:}=$value}"
+  done
+  write_first_hosts "$chosen" "$@"
+  write_cautious_gateway_env
+  take_settings "$origin"
+  write_listed_applications
+}

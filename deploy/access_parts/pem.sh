@@ -1,0 +1,28 @@
+# shellcheck shell=sh
+# What make_access.sh and install_access.sh ask about certificates.
+
+# Else openssl spends half of its time on the public CAs, which play no part here.
+export SSL_CERT_FILE=/dev/null
+
+is_signed() { # CERTIFICATE CA
+  openssl verify -no_check_time -trusted "$2" -untrusted "$1" "$1" >/dev/null 2>&1
+}
+is_of_whale_ca() { [ "$(openssl x509 -in "$1" -noout -issuer -nameopt RFC2253)" = "issuer=CN=whale CA" ]; }
+have_same_key() { [ "$(openssl x509 -in "$1" -noout -pubkey)" = "$(openssl x509 -in "$2" -noout -pubkey)" ]; }
+after_first_certificate() { sed '1,/END CERTIFICATE/d' "$1"; }
+
+names_in() { # CERTIFICATE: prints DNS:NAME and IP:ADDRESS
+  openssl x509 -in "$1" -noout -ext subjectAltName | sed '1d; s/IP Address/IP/g; s/ //g; s/,/\n/g'
+}
+names_only_in() { names_in "$1" | grep -vxF "$(names_in "$2")" | paste -sd' '; } # CERTIFICATE OTHER
+
+time_of() { date -d "$(openssl x509 -in "$1" -noout "-$2" | cut -d= -f2)" +%s; } # CERTIFICATE FIELD
+
+# Whether OTHER is a renewal of FILE. A file with other CAs after the first is a step in a
+# change of the CA instead.
+is_superseded() { # FILE OTHER
+  [ -e "$2" ] && ! cmp -s "$1" "$2" &&
+    [ "$(time_of "$1" startdate)" -lt "$(time_of "$2" startdate)" ] &&
+    [ "$(time_of "$1" enddate)" -lt "$(time_of "$2" enddate)" ] && have_same_key "$1" "$2" &&
+    [ "$(after_first_certificate "$1")" = "$(after_first_certificate "$2")" ]
+}
