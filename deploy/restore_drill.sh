@@ -22,7 +22,7 @@ expect_exit_2() {
   "$@" || code=$?
   [[ $code -eq 2 ]] || fail "the exit code is $code, not 2"
 }
-scheduled_backup() { show whale backup backups --full-every 168h --keep-full 4; }
+scheduled_backup() { show whale backup backups --full-every 7d --keep-full 4; }
 
 start_cluster() { # FLAG...
   echo "\$ whale dev $*"

@@ -10,6 +10,7 @@
 #
 #   data/    the backups, for `whale restore`
 #   store/   newest, and older-1 to older-4, for `whale admin restore-store`
+#   store/access/   this host's tokens and settings, for `make_access.sh --tokens-from`
 set -euo pipefail
 umask 077
 readonly settings=/etc/whale/whale.toml access=/etc/whale/client.toml
@@ -54,6 +55,12 @@ check_directory() { # DIRECTORY
     fail "only root may own and write $1: use chown and chmod, and no_root_squash for NFS"
 }
 
+warn_if_in_memory() { # DIRECTORY
+  case $(stat --file-system --format %T "$1") in tmpfs | ramfs)
+    echo "$0: warning: $1 is in RAM, so a reboot loses all backups; mount other storage" >&2 ;;
+  esac
+}
+
 check_host() {
   [[ -r $settings && -r $access ]] ||
     fail "$settings or $access is missing: install this host's files with install_access.sh"
@@ -73,6 +80,24 @@ rotate_copies() { # DIRECTORY
   mv -f "$1/next" "$1/newest"
 }
 
+# No private key is copied. The ids in FILE.done are read before FILE and published after it:
+# otherwise a revocation could count as done while the copy lists its token.
+save_access() { # DIRECTORY
+  local file ids=({tokens,whale.toml}.done)
+  local files=({tokens,whale.toml}{,.changes} {server,gateway,backup}.token {ca,cert}.pem)
+  rm -rf "$1/.next"
+  mkdir -p "$1/.next"
+  for file in "${ids[@]}" "${files[@]}"; do
+    [[ ! -e /etc/whale/$file ]] || install -m 600 "/etc/whale/$file" "$1/.next"
+  done
+  sync "$1"/.next/*
+  for file in "${files[@]}" "${ids[@]}"; do
+    if [[ -e $1/.next/$file ]]; then mv -f "$1/.next/$file" "$1"; else rm -f "$1/$file"; fi
+    sync "$1"
+  done
+  rmdir "$1/.next"
+}
+
 run() {
   local destination began part failed=
   # Also if the timer was enabled by hand, the alert must know of it.
@@ -85,12 +110,14 @@ run() {
     [[ -d $part ]] || fail "$part is absent: mount it, or run $0 enable DESTINATION"
     check_directory "$part"
   done
+  warn_if_in_memory "$destination"
   began=$(date +%s)
   # Either part is worth having when the other fails.
   whale backup --config "$access" "$destination/data" || failed=yes
   # Some file systems ignore modes.
   [[ $(stat -L -c %a "$destination/store") == *700 ]] ||
     fail "others could read copies of the store: give $destination/store the mode 700"
+  save_access "$destination/store/access"
   whale admin save-store --config "$settings" "$destination/store/next"
   rotate_copies "$destination/store"
   [[ -z $failed ]] || fail "the backup is not complete; the reason is above"
@@ -103,6 +130,7 @@ enable_backups() { # DESTINATION
   [[ -d $1 ]] || fail "$1 is not a directory: create or mount it first"
   destination=$(realpath -- "$1")
   check_directory "$destination"
+  warn_if_in_memory "$destination"
   mkdir -p "$destination"/{data,store}
   # A backup that is under way may have another destination.
   systemctl stop whale-backup.service

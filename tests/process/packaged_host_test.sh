@@ -104,16 +104,29 @@ fails_with "no destination" back_up
 
 echo "Backups run, and keep five private copies of the store."
 began=$(date +%s)
-"$backups" enable "$destination"
+said=$("$backups" enable "$destination" 2>&1) || fail "$said"
+[[ $said == *"is in RAM"* ]] || fail "no warning of a tmpfs: $said"
 grep -qx "enable --now whale-backup.timer" /run/calls || fail "no timer"
 (($(last_complete) >= began)) || fail "the metric is $(last_complete)"
 for _ in {1..5}; do
   as_admin admin rotate-key
   back_up
 done
-[[ $(cd "$destination/store" && echo *) == "$(echo newest older-{1..4})" ]] || fail "wrong copies"
+[[ $(cd "$destination/store" && echo *) == "$(echo access newest older-{1..4})" ]] || fail "wrong copies"
 fails_with "Permission denied" as_nobody env LC_ALL=C cat "$destination/store/newest"
 whale admin restore-store --store file:/run/mnt/restored "$destination/store/older-4"
+
+echo "The backup's tokens bring an old copy of access up to date, and it has no key."
+cp -r /etc/whale /run/old
+"$deploy/make_access.sh" --revoke-application application /etc/whale
+back_up
+"$deploy/make_access.sh" --tokens-from "$destination/store/access" /run/old
+for file in tokens{,.done,.changes} {server,gateway,backup}.token; do
+  cmp "/etc/whale/$file" "$destination/store/access/$file"
+  cmp "/etc/whale/$file" "/run/old/$file"
+done
+[[ -z $(find "$destination/store/access" -perm /077 -o ! -user root) ]] || fail "tokens are not private"
+if grep -r "PRIVATE KEY" "$destination"; then fail "the backup has a key"; fi
 
 echo "A failed run leaves the metric, and writes nothing to a wrong disk."
 echo 7 >/var/lib/whale-backup/record
