@@ -12,6 +12,7 @@ from support.processes import wait_for
 
 HOSTS = ("host1", "host2", "host3")
 APPLICATION = "/usr/local/bin/application.py"
+DEFAULTS = {"pool": "256MiB", "wait": "10m"}
 
 
 class Deployment:
@@ -49,7 +50,7 @@ class Deployment:
         text, shell = command.text, (command.machine, command.user)
         for word, substitute in manual.SUBSTITUTES.items():
             if word in text:
-                text = text.replace(word, substitute.format_map({"pool": "256MiB", **values}))
+                text = text.replace(word, substitute.format_map(DEFAULTS | values))
         print(f"  {command.machine}: {text}", flush=True)
         if text == "systemctl reboot":  # it may end its own shell
             self.machines.attempt(command.machine, text, command.user)

@@ -10,13 +10,14 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = ("docs/deploy.md", "docs/monitoring.md", "docs/backups.md", "docs/hosts.md",
          "docs/operations.md", "docs/security.md", "docs/recovery.md", "CHANGELOG.md")
-OLD_RELEASE = "32e136a4"
+OLD_RELEASE = "0a12ca9c"
 
 # The story gives the values in braces.
 SUBSTITUTES = {
     "16GiB": "{pool}",
     "32GiB": "320MiB",
     "whale_NEW.deb": "whale_{release}.deb",
+    "--max-wait 10m": "--max-wait {wait}",
     "VERSION": "{first_version}",
     "3.17": "{break_id}",
 }
@@ -32,6 +33,7 @@ NOT_RUN = {
     "recovery#replace-a-lost-host/2": "the cluster without TLS: any_host_test",
     "monitoring#read-the-status/2": "output",
     "monitoring#find-the-cause-of-a-load/1": "runs until it is interrupted",
+    **{f"changelog#0160/{n}": "for an upgrade from 0.15.1: access_scripts_test" for n in (1, 2, 3)},
 }
 
 

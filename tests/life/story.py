@@ -21,6 +21,8 @@ from support.processes import Failure, run  # noqa: E402
 MAKE = "/usr/share/whale/make_access.sh"
 INSTALL = "/usr/share/whale/install_access.sh"
 ETCD_START = "systemctl show -P InvocationID etcd"
+COORDINATOR_START = "systemctl show -P InvocationID whale-coordinator"
+WAIT_ALL = "whale status --wait-all --max-wait 5m"
 
 
 def found(pattern: str, text: str) -> str:
@@ -53,12 +55,14 @@ def first_day(site: Deployment) -> None:
 
 
 def set_up_old_release(site: Deployment) -> None:
-    """By its own page, and with the edits that its manual asks for."""
+    """By its own page, and with edits by hand."""
     site.provide("admin", "app", *HOSTS, release="OLD")
     page = run("git", "-C", manual.ROOT, "show", f"{manual.OLD_RELEASE}:docs/deploy.md").stdout
-    blocks = manual.blocks_of("deploy", page.decode().replace("host4", "app"))
-    for command in manual.commands_of(blocks["deploy#set-up-three-hosts/1"]):
-        site.type(command)
+    blocks = manual.blocks_of("deploy", page.decode())
+    for number in 1, 2:
+        for command in manual.commands_of(blocks[f"deploy#set-up-three-hosts/{number}"]):
+            site.type(command)
+    site.admin("cp -a access first-day")
     old, new = site.token("read-only.token"), secrets.token_hex(24)
     site.on_hosts(f"sed -i s/{old}/{new}/ /etc/whale/tokens; "
                   "echo 'max-clients = 777' >>/etc/whale/whale.toml")
@@ -69,8 +73,7 @@ def set_up_old_release(site: Deployment) -> None:
     site.start_counter(0)
 
 
-def upgrade(site: Deployment, release: str = "NEW") -> None:
-    site.follow("operations#upgrade/1", release=release)
+def check_release(site: Deployment, release: str) -> None:
     site.on_hosts(f"dpkg-deb -x whale_{release}.deb {release}")
     for host in HOSTS:
         for unit in "coordinator", "server", "redis":
@@ -78,13 +81,9 @@ def upgrade(site: Deployment, release: str = "NEW") -> None:
                                       f"/proc/$(systemctl show -P MainPID whale-{unit})/exe")
 
 
-def follow_release_notes(site: Deployment) -> None:
-    site.on_hosts("! systemctl is-enabled whale-backup.timer")
-    site.machines.run("admin", "apt install ./whale_NEW.deb")
-    assert site.revoked[0] not in site.follow("changelog#0160/1")
-    site.follow("changelog#0160/2")
-    site.follow("changelog#0160/3")
-    site.on_hosts("grep -x 'max-clients = 777' /etc/whale/whale.toml")
+def upgrade(site: Deployment) -> None:
+    site.follow("operations#upgrade/1", release="NEW")
+    check_release(site, "NEW")
 
 
 def monitor(site: Deployment, *others: str) -> None:
@@ -103,11 +102,14 @@ def monitor(site: Deployment, *others: str) -> None:
 
 
 def schedule_backups(site: Deployment) -> None:
+    site.on_hosts("! systemctl is-enabled whale-backup.timer")
     site.machines.refused("host1", "/usr/share/whale/scheduled_backup.sh enable /var/backups",
                           "file system")
     site.follow("backups#schedule-backups/1")
     found("all files are intact", site.follow("backups#schedule-backups/2"))
-    site.machines.refused("host1", "cat /mnt/backup/store/newest", "denied", "user")
+    for file in "newest", "access/tokens":
+        site.machines.refused("host1", f"cat /mnt/backup/store/{file}", "denied", "user")
+    site.admin_until("whale status | grep 'last backup:.* ago'")
     site.await_instances("whale_backup_last_complete_timestamp_seconds > 0", ["host1:7409"])
     site.machines.run("host1", "mount --bind /mnt/backup /media; mount --make-private /media; "
                                "umount /mnt/backup")
@@ -116,7 +118,12 @@ def schedule_backups(site: Deployment) -> None:
 
 
 def roll_back(site: Deployment) -> None:
-    upgrade(site, "OLD")
+    of_admin, *of_hosts = manual.commands_of(site.blocks["operations#upgrade/1"])
+    assert of_admin.machine == "admin"
+    for command in *of_hosts, of_admin:
+        site.type(command, release="OLD")
+    check_release(site, "OLD")
+    site.machines.run("host1", "systemctl start whale-backup")
 
 
 def upgrade_for_good(site: Deployment) -> None:
@@ -124,6 +131,31 @@ def upgrade_for_good(site: Deployment) -> None:
     found(r"has version \d+ now", site.follow("operations#upgrade/2"))
     site.machines.run("host1", "systemctl is-active whale-backup.timer; "
                                "systemctl cat whale-backup.timer | grep -x OnCalendar=hourly")
+
+
+def restart_with_wrong_setting(site: Deployment) -> None:
+    """All hosts have it, and the manual's wait must save the second and the third."""
+    starts = site.on_hosts(COORDINATOR_START)
+    site.on_hosts("sed -i.right 's/^port = .*/port = 99999/' /etc/whale/whale.toml")
+    try:
+        site.follow("operations#upgrade/1", release="NEW", wait="30s")
+        raise AssertionError("the restart has passed dead services")
+    except Failure as failure:
+        for pattern in "--wait-all", "coordinator.*host1", "gateway.*host1":
+            found(pattern, str(failure))
+    assert site.on_hosts(COORDINATOR_START)[1:] == starts[1:]
+    site.admin("whale status --wait-whole --max-wait 5m; whale put still served")
+    site.on_hosts("mv /etc/whale/whale.toml{.right,}")
+    site.admin(WAIT_ALL)
+
+
+def fail_etcd(site: Deployment) -> None:
+    """It exits with an error, and must return by itself once the cause is gone."""
+    site.machines.refused("host2", "systemctl stop etcd; chmod 0 /var/lib/etcd/whale; "
+                                   "systemctl start etcd", "error code")
+    found("etcd.*host2", site.admin("! whale status --wait-all --max-wait 20s"))
+    site.machines.run("host2", "chmod 700 /var/lib/etcd/whale")
+    site.admin(WAIT_ALL)
 
 
 def reboot_one_host(site: Deployment) -> None:
@@ -157,13 +189,18 @@ def revoke_application(site: Deployment) -> None:
     site.follow("security#revoke-access/2")
     site.machines.until("app", "test -e whale/refused", "user")
     site.admin_until("whale status >status; ! grep 'different tokens' status")
-    site.follow("security#revoke-access/3")
+    site.follow("hosts#if-access-is-old/1")
+    site.on_hosts("grep -x 'max-clients = 777' /etc/whale/whale.toml")
 
 
 def add_host_and_gateway(site: Deployment) -> None:
     site.provide("host4", "gateway1")
     site.follow("hosts#add-a-host/1")
     site.follow("hosts#add-a-host/2")
+    site.follow("hosts#add-a-host/3", hosts=[1, 2, 3, 4])
+    site.follow("hosts#add-a-host/4", hosts=[1, 2, 3, 4])
+    site.machines.refused("admin", f"{MAKE} --add-host host5 --tokens-from root@host1:/etc/whale "
+                                   "first-day", "give --id", "user")
     monitor(site, "host4:7408", "host4:7410", "gateway1:7408")
 
 
@@ -204,6 +241,9 @@ def remove_host(site: Deployment) -> None:
     site.machines.run("host4", 'test -n "$(ls /var/lib/whale)"; ! pgrep -u whale')
     site.machines.run("host4", "! ls /etc/systemd/system/*.wants/whale*")
     site.machines.destroy("host4", "gateway1")
+    site.admin(f"{MAKE} --remove-host gateway1 access")
+    site.follow("hosts#add-a-host/3")
+    site.follow("hosts#add-a-host/4")
 
 
 def grow_pools(site: Deployment) -> None:
@@ -278,6 +318,10 @@ def lose_all_pools(site: Deployment) -> None:
 
 
 def restore_after_disaster(site: Deployment) -> None:
+    """With the first day's `access`, which has all revoked tokens of that day, and no later one."""
+    kept = "cd /etc/whale; grep ^pool-bytes whale.toml; cat ca.pem cert.pem *.token"
+    before = site.on_hosts(kept)
+    site.admin("rm -r access; mv first-day access")
     count = site.stop_counter()
     last_run = site.machines.run("host1", "systemctl show -P ExecMainPID whale-backup").strip()
     site.set_backup_timer("host1", "1s")
@@ -294,14 +338,36 @@ def restore_after_disaster(site: Deployment) -> None:
                 first_version=found(r"--first-version (\d+)", listed))
     assert "fencing" not in site.follow("backups#restore-after-a-disaster/3")
     assert etcd_id(site, "host1") != old_etcd
+    assert site.on_hosts(kept) == before
     site.start_counter(count)
 
 
-STEPS = (set_up_old_release, upgrade, follow_release_notes, monitor, schedule_backups, roll_back,
-         upgrade_for_good, reboot_one_host, cut_all_power, add_application, revoke_application,
-         add_host_and_gateway, renew_certificates, renew_carelessly, remove_host, grow_pools,
-         replace_host, restore_store, replace_two_hosts, lost_host_returns, lose_all_pools,
-         restore_after_disaster)
+def lose_access(site: Deployment) -> None:
+    """And a host with it, which must be replaced before the CA can change."""
+    site.admin("mv access lost")
+    site.machines.destroy("host3")
+    site.provide("host3")
+    site.follow("hosts#if-access-is-lost/1", hosts=[])
+    site.admin("scp root@host1:/etc/whale/*.pem access/host3")
+    # Only the last command, the wait, needs a certificate that the survivors know.
+    for command in manual.commands_of(site.blocks["recovery#replace-a-lost-host/1"])[:-1]:
+        site.type(command)
+    site.admin("rm -r access")
+    site.follow("hosts#if-access-is-lost/1")
+    site.admin(WAIT_ALL)
+    site.check()
+    site.follow("hosts#if-access-is-lost/2")
+    site.check()
+    site.follow("hosts#if-access-is-lost/3")
+    site.admin(WAIT_ALL)
+    site.admin_until("! whale status --tls-cert lost/cert.pem --tls-key lost/key.pem")
+
+
+STEPS = (set_up_old_release, upgrade, monitor, schedule_backups, roll_back, upgrade_for_good,
+         restart_with_wrong_setting, fail_etcd, reboot_one_host, cut_all_power, add_application,
+         revoke_application, add_host_and_gateway, renew_certificates, renew_carelessly,
+         remove_host, grow_pools, replace_host, restore_store, replace_two_hosts,
+         lost_host_returns, lose_all_pools, restore_after_disaster, lose_access)
 
 
 def main(root: Path, old: Path, new: Path) -> None:

@@ -96,7 +96,7 @@ plug_in() { on switch ip link set "port$1" up; }   # HOST
 
 # Starts a command of docs/deploy.md on a host, with a folder of its own.
 start_line() { # HOST LINE
-  local words
-  read -ra words <<<"${2//\/var\/tmp/$work/$1}"
+  local words line=${2//\/srv\/cluster/\/var\/tmp}
+  read -ra words <<<"${line//\/var\/tmp/$work/$1}"
   start_on "$1" "${words[0]}-${words[1]#--}-$1" "${words[@]}"
 }

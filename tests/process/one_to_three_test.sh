@@ -16,7 +16,7 @@ mapfile -t of_each_host < <(sed -n 's/^    host[$]n[$] //p' "$readme")
 [[ ${#steps[@]} -eq 7 && ${#of_each_host[@]} -eq 3 ]] || fail "the manual has other commands"
 
 type_in() { # COMMAND
-  WHALE_TIMEOUT=100s on 1 timeout 120 sh -c "${1//\/var\/tmp/$work/1}" || fail "$1"
+  WHALE_TIMEOUT=100s on 1 timeout 120 sh -c "${1//\/srv\/cluster/$work/1}" || fail "$1"
 }
 start_everywhere() { # COMMAND
   for host in 1 2 3; do WHALE_MACHINE=host$host start_line $host "${1//\$n/$host}"; done

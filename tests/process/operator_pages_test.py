@@ -21,8 +21,13 @@ class PagesTest(unittest.TestCase):
             if manual.NOT_RUN.get(name) in ("a formula", "output"):
                 continue
             for command in manual.commands_of(lines):
-                if "--wait-whole" in command.text:
+                if re.search("--wait-(whole|all)", command.text):
                     self.assertIn("--max-wait", command.text, name)
+
+    def test_each_restart_is_followed_by_the_wait_for_all(self) -> None:
+        for name in FOLLOWED:
+            if re.search("restart whale-|systemctl reboot", "".join(BLOCKS[name])):
+                self.assertIn("whale status --wait-all", BLOCKS[name][-1], name)
 
     def test_new_block_and_missing_prompt_are_found(self) -> None:
         for block in "    whale status\n", "```sh\n# a comment\nwhale status\n```\n":
