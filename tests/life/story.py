@@ -69,7 +69,7 @@ def set_up_old_release(site: Deployment) -> None:
     site.machines.until("host3", "whale status --config /etc/whale/whale.toml "
                                  f"--token-file <(echo {new})")
     site.revoked, site.valid = [old], [new, site.token("application/token")]
-    site.application = "whale"
+    site.application = "application"
     site.start_counter(0)
 
 
@@ -181,13 +181,13 @@ def add_application(site: Deployment) -> None:
 def revoke_application(site: Deployment) -> None:
     site.revoked.append(site.token("application/token"))
     site.valid.remove(site.revoked[-1])
-    site.start_application("hold", "whale")
-    site.machines.until("app", "test -e whale/wrote", "user")
+    site.start_application("hold", "application")
+    site.machines.until("app", "test -e application/wrote", "user")
     site.follow("security#revoke-access/1", hosts=[1, 2])
     site.admin_until("whale status | grep 'different tokens'")
     site.follow("security#revoke-access/1", hosts=[3])
     site.follow("security#revoke-access/2")
-    site.machines.until("app", "test -e whale/refused", "user")
+    site.machines.until("app", "test -e application/refused", "user")
     site.admin_until("whale status >status; ! grep 'different tokens' status")
     site.follow("hosts#if-access-is-old/1")
     site.on_hosts("grep -x 'max-clients = 777' /etc/whale/whale.toml")
