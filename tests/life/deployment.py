@@ -21,7 +21,7 @@ class Deployment:
         self.packages = {"OLD": old, "NEW": new}
         self.blocks = manual.all_blocks()
         self.followed: set[str] = set()
-        self.shells: dict[tuple[str, str], str] = defaultdict(str)  # what each has sourced
+        self.shells: dict[tuple[str, str], str] = defaultdict(str)  # what each has exported
         self.application = ""  # the counter's directory on `app`
         self.valid: list[str] = []
         self.revoked: list[str] = []
@@ -58,7 +58,9 @@ class Deployment:
             return ""
         output = self.machines.run(command.machine, self.shells[shell] + text, command.user)
         if text.startswith((". ", "export ")):
-            self.shells[shell] += text + "\n"
+            # As in a real shell, the variables outlive the file.
+            self.shells[shell] = self.machines.run(
+                command.machine, f"{self.shells[shell]}{text}\nexport -p", command.user)
         return output
 
     def follow(self, block: str, hosts: Iterable[int] = (1, 2, 3), **values: str) -> str:

@@ -33,7 +33,7 @@ def found(pattern: str, text: str) -> str:
 
 def etcd_id(site: Deployment, host: str) -> str:
     """Of the cluster that the host's member belongs to. Its peers' port needs no majority."""
-    ask = ("curl -sfi --cacert /etc/whale/ca.pem --cert /etc/whale/cert.pem "
+    ask = ("curl -sfi --http1.1 --cacert /etc/whale/ca.pem --cert /etc/whale/cert.pem "
            f"--key /etc/whale/key.pem https://{host}:2380/members")
     site.machines.until(host, ask)
     return found(r"(?i)x-etcd-cluster-id: (\w+)", site.machines.run(host, ask))
