@@ -7,86 +7,27 @@ import os
 import re
 import shutil
 import sys
-import tempfile
 import time
-import tomllib
-import unittest
-from contextlib import chdir
 from pathlib import Path
-from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.processes import run, wait_for  # noqa: E402
-
-DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
-FIRST_DAY = "--hosts --pool-bytes 1GiB --workers 2 access host1 host2 host3"
-# The installer sees only the users and the etcd of the test.
-AS_HOST = ("unshare", "--mount", "sh", "-ec",
-           'mount --bind passwd /etc/passwd; mount --bind group /etc/group; '
-           'mount --bind default /etc/default; PATH=$PWD/bin:$PATH; exec "$@"', "-")
-
-
-def make(arguments: str, code: int = 0) -> str:
-    return run(DEPLOY / "make_access.sh", *arguments.split(), code=code).stderr.decode()
-
-
-def install(source: str = "access/host1", to: str = "etc", code: int = 0) -> str:
-    return run(*AS_HOST, DEPLOY / "install_access.sh", *source.split(), to,
-               code=code).stderr.decode()
+from support.access import (  # noqa: E402
+    FIRST_DAY,
+    FirstDayTest,
+    contents,
+    edit,
+    install,
+    main,
+    make,
+    roles,
+    settings,
+    text,
+    verify,
+)
+from support.processes import run  # noqa: E402
 
 
-def text(file: str) -> str:
-    return Path(file).read_text().strip()
-
-
-def edit(file: object, pattern: str, replacement: str) -> None:
-    changed, count = re.subn(pattern, replacement, text(str(file)) + "\n")
-    assert count, f"{file} has no {pattern}"
-    Path(str(file)).write_text(changed.strip())  # as some editors, without a last newline
-
-
-def roles(directory: str = "etc") -> dict[str, str]:
-    lines = (line.partition("#")[0].split() for line in text(f"{directory}/tokens").splitlines())
-    return {token: role for role, token in filter(None, lines)}
-
-
-def settings(directory: str) -> dict[str, Any]:
-    return tomllib.loads(text(f"{directory}/whale.toml"))
-
-
-def contents(directory: str, pattern: str = "*") -> dict[Path, object]:
-    return {file: file.is_dir() or file.read_bytes() for file in Path(directory).rglob(pattern)}
-
-
-def verify(ca: str, holder: str, *flags: object) -> None:
-    run("openssl", "verify", *flags, "-trusted", f"{ca}/ca.pem", f"{holder}/cert.pem")
-
-
-def next_second() -> None:
-    """Certificates have no finer time."""
-    began = int(time.time())
-    wait_for("the clock", lambda: time.time() > began + 1.05)
-
-
-class AccessTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.enterClassContext(chdir(cls.enterClassContext(tempfile.TemporaryDirectory())))
-        Path("passwd").write_text("root:x:0:0::/:/bin/sh\nwhale:x:999:999::/:/bin/false\n")
-        Path("group").write_text("root:x:0:\nwhale:x:999:\n")
-        Path("default").mkdir()
-        Path("bin").mkdir()
-        Path("bin/systemctl").write_text('#!/bin/sh\necho "$*" >>systemctl.log\n')
-        Path("bin/systemctl").chmod(0o755)
-        make(FIRST_DAY)
-        install()
-        shutil.copy("access/host1/whale.toml", "etc")
-
-    def setUp(self) -> None:
-        copy = self.enterContext(tempfile.TemporaryDirectory())
-        run("cp", "-a", ".", copy)
-        self.enterContext(chdir(copy))
-
+class AccessTest(FirstDayTest):
     def test_renewal_extends_all_and_keeps_tokens_that_were_edited(self) -> None:
         run("openssl", "x509", "-in", "etc/ca.pem", "-signkey", "access/ca-key.pem", "-days", 10,
             "-out", "access/ca.pem")
@@ -202,87 +143,6 @@ class AccessTest(unittest.TestCase):
             Path("systemctl.log").unlink()
         self.assertEqual(settings("access/host1"), settings("etc"))
 
-    def test_old_copy_revokes_by_name_and_passes_revocations_on(self) -> None:
-        expected = roles()
-        make("--add-application shop access")
-        install("access/host2", "stale")
-        shutil.copytree("access", "old")
-        del expected[text("access/application/token")]
-        for change in "revoke application", "revoke shop", "add shop", "add blog":
-            make("--{}-application {} access".format(*change.split()))
-        install()
-        make("--revoke-application shop old")
-        self.assertIn("is an old copy", install("old/host1"))
-        self.assertEqual(roles(), expected | {text("access/blog/token"): "read-write"})
-        self.assertIn("--tokens-from", make("--revoke-application blog old", code=2))
-        self.assertIn("another copy", make("--add-application blog --tokens-from etc old", code=2))
-        make("--revoke-application blog --tokens-from etc old")
-        make("--tokens-from stale old")  # as from a backup that precedes all revocations
-        for host in "etc", "stale", "new":
-            self.assertNotIn("old copy", install("old/host1", host))
-            self.assertEqual(roles(host), expected)
-
-    def test_old_copy_takes_settings_and_gives_no_id_twice(self) -> None:
-        make("--add-gateway gone --tokens-from etc access")
-        shutil.copytree("access", "old")
-        make("--add-host four --pool-bytes 2GiB --tokens-from etc access")
-        make("--remove-host gone access")
-        install()
-        Path("etc/whale.toml.changes").unlink()  # 0.16.0 kept none
-        make("--first-version 7 old")
-        self.assertRegex(make("--tokens-from etc old"), "not list gone.*\n.*no files for four")
-        self.assertIn("give --id", make("--add-host five --tokens-from etc old", code=2))
-        self.assertIn("has the id 3", make("--add-host four --id 3 --tokens-from etc old", code=2))
-        make("--add-host four --id 4 --tokens-from etc old")
-        self.assertEqual(settings("old/four"), settings("access/four"))
-        self.assertEqual(make("--add-host five --tokens-from etc old") + install("old/host1"), "")
-        self.assertEqual(settings("old/five")["serve"]["id"], 5)
-        self.assertEqual(settings("etc"), settings("old/host1"))
-        self.assertEqual(settings("etc")["coordinator"]["first-version"], "7")
-        self.assertEqual(settings("etc")["redis"]["sentinel-peers"][3:], ["four:6379", "five:6379"])
-
-    def test_old_copy_undoes_no_renewal_and_drops_no_name(self) -> None:
-        for copy in "old", "forked":
-            shutil.copytree("access", copy)
-        next_second()
-        make("--renew access 10.0.0.4")
-        install()
-        renewed = contents("etc", "*.pem")
-        self.assertIn("is newer", install("old/host1"))
-        make("forked 10.0.0.5")
-        self.assertIn("is missing IP:10.0.0.4", install("forked/host1", code=2))
-        self.assertEqual(contents("etc", "*.pem"), renewed)
-        make("--tokens-from etc old")
-        for file in "ca.pem", "cert.pem":
-            self.assertEqual(text(f"old/host3/{file}"), text(f"etc/{file}"))
-        make("--tokens-from etc forked")
-        install("forked/host1")
-        for address in "10.0.0.4", "10.0.0.5":
-            verify("etc", "etc", "-verify_ip", address)
-
-    def test_lost_directory_is_rebuilt_with_another_ca(self) -> None:
-        make("--add-application shop --pool-bytes 2GiB access 10.0.0.4")
-        install()
-        expected = roles()
-        self.assertIn("exists", make("--take-over --tokens-from etc access", code=2))
-        make("--take-over --tokens-from etc new")
-        self.assertEqual(settings("new/host2"), settings("access/host2"))
-        for name in "shop", "application", "operator":
-            self.assertEqual(text(f"new/{name}/token"), text(f"access/{name}/token"))
-        self.assertIn("--add-ca", install("new/host1", code=2))
-        self.assertEqual(install("--add-ca new/host1"), "")
-        for client in "access/shop", "new/shop":
-            verify("etc", client)
-            verify(client, "etc")
-        shutil.copytree("new/host1", "both")
-        make("--drop-old-ca new")
-        self.assertIn("does not cover", install("--add-ca new/host1", code=2))
-        self.assertEqual(install("both") + install("new/host1"), "")
-        verify("new/shop", "etc", "-verify_ip", "10.0.0.4")
-        run("openssl", "verify", "-trusted", "etc/ca.pem", "access/cert.pem", code=2)
-        self.assertIn("another CA", install(code=2))
-        self.assertEqual(roles(), expected)
-
     def test_lists_may_have_any_line_ends(self) -> None:
         edit("etc/tokens", ".*the backups", "")  # a repeated change would bring it back
         expected = roles()
@@ -363,7 +223,4 @@ class AccessTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if run("unshare", "--mount", "true", code=None).returncode != 0:
-        print("skipped: needs root, to make a mount namespace")
-        sys.exit(77)
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:])
+    main()

@@ -1,0 +1,113 @@
+#!/usr/bin/python3 -B
+"""The access scripts with an old or a lost directory. Needs root; exits with 77 otherwise."""
+import shutil
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.access import (  # noqa: E402
+    FirstDayTest,
+    contents,
+    install,
+    main,
+    make,
+    roles,
+    settings,
+    text,
+    verify,
+)
+from support.processes import run, wait_for  # noqa: E402
+
+
+def next_second() -> None:
+    """Certificates have no finer time."""
+    began = int(time.time())
+    wait_for("the clock", lambda: time.time() > began + 1.05)
+
+
+class OldAccessTest(FirstDayTest):
+    def test_old_copy_revokes_by_name_and_passes_revocations_on(self) -> None:
+        expected = roles()
+        make("--add-application shop access")
+        install("access/host2", "stale")
+        shutil.copytree("access", "old")
+        del expected[text("access/application/token")]
+        for change in "revoke application", "revoke shop", "add shop", "add blog":
+            make("--{}-application {} access".format(*change.split()))
+        install()
+        make("--revoke-application shop old")
+        self.assertIn("is an old copy", install("old/host1"))
+        self.assertEqual(roles(), expected | {text("access/blog/token"): "read-write"})
+        self.assertIn("--tokens-from", make("--revoke-application blog old", code=2))
+        self.assertIn("another copy", make("--add-application blog --tokens-from etc old", code=2))
+        make("--revoke-application blog --tokens-from etc old")
+        make("--tokens-from stale old")  # as from a backup that precedes all revocations
+        for host in "etc", "stale", "new":
+            self.assertNotIn("old copy", install("old/host1", host))
+            self.assertEqual(roles(host), expected)
+
+    def test_old_copy_takes_settings_and_gives_no_id_twice(self) -> None:
+        make("--add-gateway gone --tokens-from etc access")
+        shutil.copytree("access", "old")
+        make("--add-host four --pool-bytes 2GiB --tokens-from etc access")
+        make("--remove-host gone access")
+        install()
+        Path("etc/whale.toml.changes").unlink()  # 0.16.0 kept none
+        make("--first-version 7 old")
+        self.assertRegex(make("--tokens-from etc old"), "not list gone.*\n.*no files for four")
+        self.assertIn("give --id", make("--add-host five --tokens-from etc old", code=2))
+        self.assertIn("has the id 3", make("--add-host four --id 3 --tokens-from etc old", code=2))
+        make("--add-host four --id 4 --tokens-from etc old")
+        self.assertEqual(settings("old/four"), settings("access/four"))
+        self.assertEqual(make("--add-host five --tokens-from etc old") + install("old/host1"), "")
+        self.assertEqual(settings("old/five")["serve"]["id"], 5)
+        self.assertEqual(settings("etc"), settings("old/host1"))
+        self.assertEqual(settings("etc")["coordinator"]["first-version"], "7")
+        self.assertEqual(settings("etc")["redis"]["sentinel-peers"][3:], ["four:6379", "five:6379"])
+
+    def test_old_copy_undoes_no_renewal_and_drops_no_name(self) -> None:
+        for copy in "old", "forked":
+            shutil.copytree("access", copy)
+        next_second()
+        make("--renew access 10.0.0.4")
+        install()
+        renewed = contents("etc", "*.pem")
+        self.assertIn("is newer", install("old/host1"))
+        make("forked 10.0.0.5")
+        self.assertIn("is missing IP:10.0.0.4", install("forked/host1", code=2))
+        self.assertEqual(contents("etc", "*.pem"), renewed)
+        make("--tokens-from etc old")
+        for file in "ca.pem", "cert.pem":
+            self.assertEqual(text(f"old/host3/{file}"), text(f"etc/{file}"))
+        make("--tokens-from etc forked")
+        install("forked/host1")
+        for address in "10.0.0.4", "10.0.0.5":
+            verify("etc", "etc", "-verify_ip", address)
+
+    def test_lost_directory_is_rebuilt_with_another_ca(self) -> None:
+        make("--add-application shop --pool-bytes 2GiB access 10.0.0.4")
+        install()
+        expected = roles()
+        self.assertIn("exists", make("--take-over --tokens-from etc access", code=2))
+        make("--take-over --tokens-from etc new")
+        self.assertEqual(settings("new/host2"), settings("access/host2"))
+        for name in "shop", "application", "operator":
+            self.assertEqual(text(f"new/{name}/token"), text(f"access/{name}/token"))
+        self.assertIn("--add-ca", install("new/host1", code=2))
+        self.assertEqual(install("--add-ca new/host1"), "")
+        for client in "access/shop", "new/shop":
+            verify("etc", client)
+            verify(client, "etc")
+        shutil.copytree("new/host1", "both")
+        make("--drop-old-ca new")
+        self.assertIn("does not cover", install("--add-ca new/host1", code=2))
+        self.assertEqual(install("both") + install("new/host1"), "")
+        verify("new/shop", "etc", "-verify_ip", "10.0.0.4")
+        run("openssl", "verify", "-trusted", "etc/ca.pem", "access/cert.pem", code=2)
+        self.assertIn("another CA", install(code=2))
+        self.assertEqual(roles(), expected)
+
+
+if __name__ == "__main__":
+    main()
