@@ -6,6 +6,7 @@
 //
 // A running JVM may load this library after an upgrade of the package, with the
 // classes of an earlier release. So signatures never change.
+#include <dlfcn.h>
 #include <jni.h>
 
 #include <cstdint>
@@ -14,7 +15,9 @@
 #include <iterator>
 #include <memory>
 
+#include "client/lock/lock_call.h"
 #include "whale/whale.h"
+#include "whale/whale_lock.h"
 
 namespace {
 
@@ -27,6 +30,14 @@ using Result = std::unique_ptr<whale_result, decltype(&whale_free)>;
 
 whale_client* ClientOf(jlong handle) {
   return reinterpret_cast<whale_client*>(handle);
+}
+
+whale_lock* LockOf(jlong handle) {
+  return reinterpret_cast<whale_lock*>(handle);
+}
+
+const whale_result& ResultOf(jlong handle) {
+  return *reinterpret_cast<const whale_result*>(handle);
 }
 
 // The copy of a Java array. Without memory for it, an exception is pending.
@@ -138,6 +149,9 @@ jclass FindClass(JNIEnv* env, const char* name) {
 extern "C" {
 
 JNIEXPORT void Java_whale_Native_initialize(JNIEnv* env, jclass) {
+  // Only the system's own copy finds its NICs' drivers. If there is none, that
+  // of the archive stands in.
+  dlopen("libibverbs.so.1", RTLD_NOW);
   native_class = FindClass(env, "whale/Native");
   if (native_class == nullptr) return;
   entry_class = FindClass(env, "whale/Entry");
@@ -277,12 +291,93 @@ JNIEXPORT jlong Java_whale_Native_write(JNIEnv* env, jclass, jlong client,
     return increments ? whale_details_of(result)->number
                       : static_cast<jlong>(result->version);
   }
-  const bool is_reply =
-      (type == WHALE_DELETE && status == WHALE_NOT_FOUND) ||
-      (type == WHALE_COMPARE_AND_PUT &&
-       (status == WHALE_FAILED_PRECONDITION || status == WHALE_NOT_FOUND));
+  const bool compares =
+      type == WHALE_COMPARE_AND_PUT || type == WHALE_DELETE_IF;
+  const bool needs_key =
+      compares || type == WHALE_DELETE || type == WHALE_SET_LIFETIME;
+  const bool is_reply = (needs_key && status == WHALE_NOT_FOUND) ||
+                        (compares && status == WHALE_FAILED_PRECONDITION);
   if (!is_reply) Throw(env, status, whale_message(), whale_failure_outcome());
   return 0;
+}
+
+JNIEXPORT void Java_whale_Native_waitReplicated(JNIEnv* env, jclass,
+                                                jlong client,
+                                                jlong timeout_ms) {
+  const whale_operation wait = {.size = sizeof(wait),
+                                .type = WHALE_WAIT_REPLICATED,
+                                .timeout_ms = timeout_ms};
+  const whale_status status = whale_run(ClientOf(client), &wait, nullptr);
+  if (status != WHALE_OK) Throw(env, status, whale_message());
+}
+
+JNIEXPORT jlong Java_whale_Native_openLock(JNIEnv* env, jclass, jlong client,
+                                           jbyteArray name_array, jlong ttl_ms,
+                                           jint flags) {
+  const Bytes name(env, name_array);
+  if (env->ExceptionCheck()) return 0;
+  whale_lock* lock = nullptr;
+  const whale_status status = whale_lock_open(
+      ClientOf(client), name.data(), name.size(), ttl_ms, flags, &lock);
+  if (status != WHALE_OK) Throw(env, status, whale_message());
+  return reinterpret_cast<jlong>(lock);
+}
+
+JNIEXPORT void Java_whale_Native_closeLock(JNIEnv*, jclass, jlong lock) {
+  whale_lock_close(LockOf(lock));
+}
+
+JNIEXPORT jlong Java_whale_Native_lockToken(JNIEnv*, jclass, jlong lock) {
+  return static_cast<jlong>(whale_lock_token(LockOf(lock)));
+}
+
+JNIEXPORT jlong Java_whale_Native_lockRemainingMs(JNIEnv*, jclass, jlong lock) {
+  return whale_lock_remaining_ms(LockOf(lock));
+}
+
+JNIEXPORT jboolean Java_whale_Native_startLockCall(JNIEnv*, jclass, jlong lock,
+                                                   jint call, jlong wait_ms,
+                                                   jlong id) {
+  using whale::client::LockCall;
+  void* const context = reinterpret_cast<void*>(id);
+  whale_status status = WHALE_INTERNAL;
+  switch (static_cast<LockCall>(call)) {
+    case LockCall::kAcquire:
+      status =
+          whale_start_lock_acquire(LockOf(lock), wait_ms, nullptr, context);
+      break;
+    case LockCall::kHold:
+      status = whale_start_lock_hold(LockOf(lock), wait_ms, nullptr, context);
+      break;
+    case LockCall::kRelease:
+      status = whale_start_lock_release(LockOf(lock), nullptr, context);
+      break;
+  }
+  return status == WHALE_OK ? JNI_TRUE : JNI_FALSE;
+}
+
+JNIEXPORT jlong Java_whale_Native_take(JNIEnv*, jclass, jlong client) {
+  const whale_result* result = nullptr;
+  whale_take(ClientOf(client), /*wait_us=*/INT64_MAX, &result, 1);
+  return reinterpret_cast<jlong>(result);
+}
+
+JNIEXPORT jlong Java_whale_Native_idOf(JNIEnv*, jclass, jlong result) {
+  return reinterpret_cast<jlong>(ResultOf(result).context);
+}
+
+JNIEXPORT jint Java_whale_Native_statusOf(JNIEnv*, jclass, jlong result) {
+  return ResultOf(result).status;
+}
+
+JNIEXPORT jbyteArray Java_whale_Native_messageOf(JNIEnv* env, jclass,
+                                                 jlong result) {
+  const char* const message = ResultOf(result).message;
+  return ToJava(env, message, std::strlen(message));
+}
+
+JNIEXPORT void Java_whale_Native_wakeAll(JNIEnv*, jclass, jlong client) {
+  whale_wake_all(ClientOf(client));
 }
 
 }  // extern "C"

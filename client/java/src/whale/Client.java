@@ -26,8 +26,11 @@ import java.util.function.LongFunction;
  * have taken effect.
  *
  * <p>It is thread-safe. Share one client, since calls that wait together share packets. An
- * interrupt does not end a call, but {@link #close} does. A call of a virtual thread occupies its
- * carrier thread. The garbage collector does not close a client.
+ * interrupt does not end a call, but {@link #close} does. The garbage collector does not close a
+ * client.
+ *
+ * <p>A call blocks only its own thread. For virtual threads, a pool of platform threads makes up to
+ * 1,024 calls at a time. Further ones queue, and their timeout begins when they start.
  */
 public final class Client implements AutoCloseable {
   /** The max length of a key. The min is 1. */
@@ -36,15 +39,19 @@ public final class Client implements AutoCloseable {
   public static final int MAX_VALUE_BYTES = 4 << 20;
 
   private static final Duration MAX_DURATION = Duration.ofMillis(Long.MAX_VALUE);
+  private static final Duration DEFAULT_LOCK_TTL = Duration.ofSeconds(30);
   private static final byte[] EMPTY = {};
 
   // Calls share it and close() takes it alone, so that no call uses a freed client.
   private final StampedLock life = new StampedLock();
   private final Object closing = new Object();
+  private final PlatformThreads platformThreads = new PlatformThreads();
+  private final LockCalls lockCalls;
   private volatile long handle; // 0 once close() has begun
 
   private Client(ClientOptions options) {
     handle = Native.connect(options.toWords());
+    lockCalls = new LockCalls(handle);
   }
 
   /** Connects without TLS to the coordinators, given as HOST:PORT and separated by commas. */
@@ -54,7 +61,7 @@ public final class Client implements AutoCloseable {
 
   /** Connects, and returns once a coordinator has named the cluster's servers. */
   public static Client connect(ClientOptions options) {
-    return new Client(options);
+    return PlatformThreads.callUnpooled(() -> new Client(options));
   }
 
   /** Returns the key's entry, or null if the key is absent. */
@@ -112,6 +119,56 @@ public final class Client implements AutoCloseable {
     return write(Native.DELETE, 0, key, EMPTY, 0, 0) != 0;
   }
 
+  /** Deletes the key only if it has this version. Returns false if it has another, or is absent. */
+  public boolean deleteIf(byte[] key, long version) {
+    return write(Native.DELETE_IF, 0, key, EMPTY, version, 0) != 0;
+  }
+
+  /**
+   * Lets the key expire after the TTL, counted from now. Its value stays, also if it is a record.
+   *
+   * @return the key's new version, or 0 if it is absent
+   */
+  public long setTtl(byte[] key, Duration ttl) {
+    return write(Native.SET_TTL, 0, key, EMPTY, 0, millisOf("TTL", ttl));
+  }
+
+  /** As {@link #setTtl}, but the key no longer expires. */
+  public long removeTtl(byte[] key) {
+    return write(Native.SET_TTL, 0, key, EMPTY, 0, 0);
+  }
+
+  /**
+   * Waits until every replica has stored all writes that this client has had acknowledged. A large
+   * value is acknowledged before that. If this call fails, those writes are not undone.
+   */
+  public void waitReplicated(Duration timeout) {
+    long timeoutMs = millisOf("timeout", timeout);
+    call(client -> {
+      Native.waitReplicated(client, timeoutMs);
+      return null;
+    });
+  }
+
+  /** Makes a lock that is not acquired yet, with a TTL of 30 s. */
+  public FencedLock newLock(byte[] name) {
+    return newLock(name, DEFAULT_LOCK_TTL);
+  }
+
+  /**
+   * Makes a lock that is not acquired yet. Close it before this client.
+   *
+   * @param name the lock's key
+   * @param ttl for how long a crashed holder blocks the others. An acquire refuses less than 5 s
+   */
+  public FencedLock newLock(byte[] name, Duration ttl, LockOption... options) {
+    checkLength("name", name, 1, MAX_KEY_BYTES);
+    long ttlMs = millisOf("TTL", ttl);
+    int flags = Arrays.stream(options).mapToInt(option -> option.flag).reduce(0, (a, b) -> a | b);
+    return callHere(
+        client -> new FencedLock(lockCalls, Native.openLock(client, name, ttlMs, flags)));
+  }
+
   /**
    * Atomically adds the amount to the number that the key has as decimal text, and returns the sum.
    * An absent key counts as 0. The key keeps its TTL.
@@ -158,10 +215,18 @@ public final class Client implements AutoCloseable {
 
   /**
    * Closes the connections. Calls that wait fail with {@link WhaleException.Code#CANCELLED}, and
-   * later ones with an {@link IllegalStateException}. It may be repeated.
+   * later ones with an {@link IllegalStateException}. It may be repeated. A held lock stays taken
+   * until its TTL ends, since another thread may still work under it.
    */
   @Override
   public void close() {
+    PlatformThreads.callUnpooled(() -> {
+      closeHere();
+      return null;
+    });
+  }
+
+  private void closeHere() {
     synchronized (closing) {
       long client = handle;
       if (client == 0) {
@@ -170,6 +235,8 @@ public final class Client implements AutoCloseable {
       handle = 0;
       Native.shutdown(client);
       life.unlockWrite(life.writeLock());
+      lockCalls.stop();
+      platformThreads.stop();
       Native.close(client);
     }
   }
@@ -214,6 +281,13 @@ public final class Client implements AutoCloseable {
   }
 
   private <T> T call(LongFunction<T> function) {
+    if (PlatformThreads.isCallerVirtual()) {
+      return callHere(client -> platformThreads.call(() -> function.apply(client)));
+    }
+    return callHere(function);
+  }
+
+  private <T> T callHere(LongFunction<T> function) {
     long stamp = life.readLock();
     try {
       long client = handle;

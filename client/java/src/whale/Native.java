@@ -2,15 +2,13 @@ package whale;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.io.File;
-import java.net.URISyntaxException;
-import java.security.CodeSource;
-
-/** The functions of jni.cc, and the constants of whale/whale.h. Only {@link Client} calls them. */
+/** The functions of jni.cc, and the constants of whale/whale.h. */
 final class Native {
   static final int PUT = 2;
   static final int DELETE = 3;
   static final int COMPARE_AND_PUT = 4;
+  static final int DELETE_IF = 5;
+  static final int SET_TTL = 6;
   static final int INCREMENT = 9;
   static final int EDIT = 0x45444954; // client/c/request.h
 
@@ -19,12 +17,23 @@ final class Native {
 
   static final int MAX_GETS = 1024;
 
-  private static final int INVALID_ARGUMENT = 3;
-  private static final int OUTCOME_NOT_APPLIED = 1;
-  private static final int OUTCOME_APPLIED = 2;
+  // client/lock/lock_call.h
+  static final int LOCK_ACQUIRE = 0;
+  static final int LOCK_HOLD = 1;
+  static final int LOCK_RELEASE = 2;
+
+  static final int OK = 0;
+  static final int INVALID_ARGUMENT = 3;
+  static final int ALREADY_EXISTS = 6;
+  static final int RESOURCE_EXHAUSTED = 8;
+  static final int FAILED_PRECONDITION = 9;
+  static final int ABORTED = 10;
+
+  static final int OUTCOME_NOT_APPLIED = 1;
+  static final int OUTCOME_APPLIED = 2;
 
   static {
-    load();
+    NativeLibrary.load();
     initialize();
   }
 
@@ -47,15 +56,40 @@ final class Native {
 
   /**
    * An increment takes the amount as its number, and returns the sum. Other writes take the version
-   * to compare, and return the new one, or 0 if there was another version or nothing to delete.
+   * to compare, and return the new one, or 0 if there was another version or no key to change.
    */
   static native long write(
       long client, int type, int flags, byte[] key, byte[] value, long number, long ttlMs);
 
+  static native void waitReplicated(long client, long timeoutMs);
+
+  static native long openLock(long client, byte[] name, long ttlMs, int flags);
+
+  static native void closeLock(long lock);
+
+  static native long lockToken(long lock);
+
+  static native long lockRemainingMs(long lock);
+
+  /** Returns false without native memory. Otherwise this thread must {@link #take} the result. */
+  static native boolean startLockCall(long lock, int call, long waitMs, long id);
+
+  /** Waits for a started call. Returns its result, valid until the next take, or 0 for none. */
+  static native long take(long client);
+
+  static native long idOf(long result);
+
+  static native int statusOf(long result);
+
+  static native byte[] messageOf(long result);
+
+  /** Ends the wait of {@link #take}, now or the next time. */
+  static native void wakeAll(long client);
+
   private static native void initialize();
 
   /** Makes what jni.cc throws. */
-  private static RuntimeException failure(int status, int outcome, byte[] text) {
+  static RuntimeException failure(int status, int outcome, byte[] text) {
     String message = new String(text, UTF_8);
     if (status == INVALID_ARGUMENT) {
       return new IllegalArgumentException(message);
@@ -65,38 +99,5 @@ final class Native {
       return new WhaleException(code, outcome == OUTCOME_APPLIED, message);
     }
     return new UnknownOutcomeException(code, message);
-  }
-
-  private static void load() {
-    File library = libraryNearJar();
-    try {
-      if (library != null) {
-        System.load(library.getPath());
-      } else {
-        System.loadLibrary("whale_jni");
-      }
-    } catch (UnsatisfiedLinkError error) {
-      throw new UnsatisfiedLinkError(error.getMessage() + "; install Whale's package, or name the "
-          + "directory of libwhale_jni.so in -Djava.library.path");
-    }
-  }
-
-  /** Finds the library of the jar's own build directory or installation, or returns null. */
-  private static File libraryNearJar() {
-    CodeSource source = Native.class.getProtectionDomain().getCodeSource();
-    if (source == null || source.getLocation() == null) {
-      return null;
-    }
-    File jar;
-    try {
-      jar = new File(source.getLocation().toURI());
-    } catch (URISyntaxException | IllegalArgumentException withinAnotherJar) {
-      return null;
-    }
-    // A copy may be in a directory that others can write to, such as /tmp.
-    String path = jar.toPath().endsWith("share/java/whale.jar") ? "../../lib"
-        : jar.toPath().endsWith("client/java/whale.jar") ? "." : null;
-    File library = path == null ? null : new File(jar.getParentFile(), path + "/libwhale_jni.so");
-    return library != null && library.isFile() ? library : null;
   }
 }

@@ -51,8 +51,17 @@ public final class Records {
 
   /** Replaces the key's value and TTL with a record of at least one field, in one request. */
   public void put(byte[] key, Map<String, byte[]> fields) {
+    put(key, fields, 0);
+  }
+
+  /** As {@link #put(byte[], Map)}, and it expires after the TTL. See {@link Client#setTtl}. */
+  public void put(byte[] key, Map<String, byte[]> fields, Duration ttl) {
+    put(key, fields, Client.millisOf("TTL", ttl));
+  }
+
+  private void put(byte[] key, Map<String, byte[]> fields, long ttlMs) {
     byte[] value = HashFormat.encode(HashFormat.withRawNames(fields));
-    client.write(Native.PUT, Native.TYPED, key, value, 0, 0);
+    client.write(Native.PUT, Native.TYPED, key, value, 0, ttlMs);
   }
 
   /**

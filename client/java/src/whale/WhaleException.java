@@ -12,7 +12,7 @@ public class WhaleException extends RuntimeException {
 
   /** Kinds of failure. Later releases may add some. */
   public enum Code {
-    /** The client was closed during the call. */
+    /** The client or the lock was closed during the call. */
     CANCELLED(1),
     /** No reply came within the client's timeout. */
     DEADLINE_EXCEEDED(4),
@@ -20,9 +20,9 @@ public class WhaleException extends RuntimeException {
     PERMISSION_DENIED(7),
     /** A pool is full, or this process is out of memory or file descriptors. */
     RESOURCE_EXHAUSTED(8),
-    /** The value is not of the kind that the call needs, such as a number or a hash. */
+    /** The value is not of the kind that the call needs, or a lock is not in that state. */
     FAILED_PRECONDITION(9),
-    /** Other writers kept changing the record. */
+    /** Other writers kept changing the record, or a lock is lost. */
     ABORTED(10),
     /** A sum does not fit into 64 bits. */
     OUT_OF_RANGE(11),
