@@ -5,6 +5,7 @@
 
 dataintegrity gives a field the same bytes each time, so only java_test.py sees a lost update.
 """
+import json
 import os
 import sys
 import unittest
@@ -32,6 +33,7 @@ class YcsbTest(TestCase):
         properties = {"whale.cluster": self.cluster.address, "whale.timeout": "100s",
                       "whale.primary-reads": "true", "recordcount": records,
                       "operationcount": OPERATIONS, "dataintegrity": "true", "status.interval": 1,
+                      "whale.clients": 2,
                       # ycsb.sh does not pass a signal on to its JVM.
                       "maxexecutiontime": DEADLINE_SECONDS}
         self.children.launch(
@@ -72,6 +74,9 @@ class YcsbTest(TestCase):
             cluster.wait_until_served_by(*SERVERS)
         keys = cluster.tool("scan", "--keys-only", "--json").stdout.splitlines()
         self.assertEqual(len(keys), records)
+        record = json.loads(cluster.tool("get", "--json", json.loads(keys[0])["key"]).stdout)
+        self.assertEqual({name: len(value) for name, value in record["fields"].items()},
+                         {f"field{i}": 100 for i in range(10)})
 
 
 if __name__ == "__main__":

@@ -6,7 +6,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Paths;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.Set;
@@ -28,7 +30,8 @@ import whale.WhaleException;
  * YCSB's binding for Whale. add_binding.sh compiles it against an installed YCSB.
  *
  * <p>A record is the hash TABLE/KEY. A property whale.NAME is the client's option NAME, and
- * whale.token-file keeps the token out of the command line, which YCSB prints.
+ * whale.token-file keeps the token out of the command line, which YCSB prints. The threads are
+ * spread over whale.clients clients. By default they share one, so that their calls share packets.
  */
 public final class WhaleDB extends DB {
   private static final String PREFIX = "whale.";
@@ -36,13 +39,16 @@ public final class WhaleDB extends DB {
   private static final Duration RETRY_TIME = Duration.ofMinutes(1);
   private static final Set<Object> REPORTED = ConcurrentHashMap.newKeySet();
 
-  // YCSB makes a binding for each thread. They share a client, so that their calls share packets.
-  private static Client client;
-  private static Records records;
+  // YCSB makes a binding for each thread. The class's monitor guards what they share.
+  private static final List<Client> CLIENTS = new ArrayList<>();
+  private static final List<Records> RECORDS = new ArrayList<>();
+  private static int nextClient;
   private static int users;
   // Otherwise each thread in turn would wait for an unreachable cluster.
   private static String connectFailure;
 
+  private Client client;
+  private Records records;
   private boolean writesAllFields;
 
   @Override
@@ -53,9 +59,13 @@ public final class WhaleDB extends DB {
         connect(getProperties());
       }
       if (connectFailure != null) {
+        disconnect();
         throw new DBException("whale: " + connectFailure);
       }
       users++;
+      client = CLIENTS.get(nextClient);
+      records = RECORDS.get(nextClient);
+      nextClient = (nextClient + 1) % CLIENTS.size();
     }
   }
 
@@ -63,7 +73,7 @@ public final class WhaleDB extends DB {
   public void cleanup() {
     synchronized (WhaleDB.class) {
       if (--users == 0) {
-        client.close();
+        disconnect();
       }
     }
   }
@@ -122,22 +132,43 @@ public final class WhaleDB extends DB {
 
   private static void connect(Properties properties) {
     ClientOptions options = new ClientOptions();
+    int count = 1;
     try {
       for (String name : properties.stringPropertyNames()) {
         String value = properties.getProperty(name);
         if (name.equals(PREFIX + "token-file")) {
           options.token(new String(Files.readAllBytes(Paths.get(value)), UTF_8).trim());
+        } else if (name.equals(PREFIX + "clients")) {
+          count = clientCountOf(value.trim());
         } else if (name.startsWith(PREFIX)) {
           options.set(name.substring(PREFIX.length()), value);
         }
       }
-      client = Client.connect(options);
-      records = new Records(client, RETRY_TIME);
+      for (int i = 0; i < count; i++) {
+        CLIENTS.add(Client.connect(options));
+        RECORDS.add(new Records(CLIENTS.get(i), RETRY_TIME));
+      }
     } catch (IOException failure) {
       connectFailure = "cannot read whale.token-file: " + failure;
     } catch (WhaleException | IllegalArgumentException | UnsatisfiedLinkError failure) {
-      connectFailure = failure.getMessage();
+      connectFailure = failure.getMessage()
+          .replace("allow plaintext", "allow plaintext (-p whale.allow-plaintext=true)");
     }
+  }
+
+  private static int clientCountOf(String text) {
+    if (!text.matches("[1-9][0-9]{0,3}")) {
+      throw new IllegalArgumentException(
+          "whale.clients is \"" + text + "\"; give a number from 1 to 9999");
+    }
+    return Integer.parseInt(text);
+  }
+
+  private static void disconnect() {
+    CLIENTS.forEach(Client::close);
+    CLIENTS.clear();
+    RECORDS.clear();
+    nextClient = 0;
   }
 
   // After an exception, YCSB would exit with code 0 and no summary.

@@ -24,7 +24,6 @@ while [[ $# -gt 0 ]]; do
 done
 ycsb=${ycsb:-${YCSB_HOME-}}
 [[ -n $ycsb ]] || fail "name YCSB's directory, or set YCSB_HOME"
-jar=$(realpath -m "$jar")
 list=$ycsb/bin/bindings.properties
 PATH=${JAVA_HOME:+$JAVA_HOME/bin:}$PATH
 
@@ -32,6 +31,7 @@ PATH=${JAVA_HOME:+$JAVA_HOME/bin:}$PATH
 [[ -w $list && -w $ycsb ]] || fail "you may not write to $ycsb; run this as its owner"
 command -v javac >/dev/null || fail "javac is missing; install a JDK, such as default-jdk-headless"
 [[ -f $jar ]] || fail "$jar is missing; run deploy/build.sh --sdk, or give --jar"
+jar=$(realpath "$jar")
 # ycsb.sh tells the two layouts apart in this way.
 if [[ -f $ycsb/pom.xml ]]; then
   core=$ycsb/core/target binding=$ycsb/whale/target
@@ -51,5 +51,14 @@ jar cf "$binding/whale-binding.jar" -C "$classes" .
 [[ $jar -ef $binding/whale.jar ]] || ln -sf "$jar" "$binding/whale.jar"
 # YCSB's list ends without a newline.
 grep -q '^whale:' "$list" || printf '\nwhale:whale.ycsb.WhaleDB\n' >>"$list"
+# The launcher in Python has a table of its own.
+launcher=$ycsb/bin/ycsb
+if [[ -f $ycsb/pom.xml ]]; then
+  echo "In a checkout, use bin/ycsb.sh: bin/ycsb runs only the modules of YCSB's own POM."
+elif [[ -f $launcher ]] && ! grep -q '^ *"whale" *:' "$launcher"; then
+  grep -q '^DATABASES = {' "$launcher" ||
+    fail "$launcher has no table DATABASES; use bin/ycsb.sh, which now knows Whale"
+  sed -i 's/^DATABASES = {/&\n    "whale"        : "whale.ycsb.WhaleDB",/' "$launcher"
+fi
 echo "Added the binding to YCSB. In its directory, run:"
 echo "  bin/ycsb.sh load whale -P workloads/workloada -p whale.cluster=127.0.0.1:7400"
