@@ -1,4 +1,7 @@
+import java.lang.reflect.Field;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
@@ -12,7 +15,7 @@ import whale.ycsb.WhaleDB;
 
 /** Calls the binding as YCSB does. The system's properties are YCSB's. */
 final class BindingChecks {
-  public static void main(String[] arguments) throws DBException {
+  public static void main(String[] arguments) throws Exception {
     DB db = open();
     open().cleanup(); // the first one still needs the client
     for (String key : new String[] {"k1", "k2", "k3"}) {
@@ -40,6 +43,28 @@ final class BindingChecks {
     Check.equal(db.update("t", "k2", fields(Map.of("c", "all"))), Status.OK);
     Check.equal(read(db, "k2", null), "{c=all}");
     db.cleanup();
+
+    Check.equal(clientsOfFourThreads(), List.of(0, 0, 0, 0));
+    System.setProperty("whale.clients", "3");
+    Check.equal(clientsOfFourThreads(), List.of(0, 1, 2, 0));
+    System.setProperty("whale.clients", "0");
+    Check.equal(Check.fails(DBException.class, BindingChecks::open).getMessage(),
+        "whale: whale.clients is \"0\"; give a number from 1 to 9999");
+  }
+
+  /** Returns for each thread the first one that has the same client. */
+  private static List<Integer> clientsOfFourThreads() throws Exception {
+    Field client = WhaleDB.class.getDeclaredField("client");
+    client.setAccessible(true);
+    List<Object> clients = new ArrayList<>();
+    List<Integer> firsts = new ArrayList<>();
+    for (DB db : List.of(open(), open(), open(), open())) {
+      clients.add(client.get(db));
+      firsts.add(clients.indexOf(client.get(db)));
+      Check.equal(read(db, "k2", null), "{c=all}");
+      db.cleanup();
+    }
+    return firsts;
   }
 
   private static DB open() throws DBException {

@@ -1,9 +1,11 @@
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.time.Duration;
-import java.util.List;
+import java.util.Arrays;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import java.util.function.IntConsumer;
 import java.util.stream.IntStream;
 import whale.ClientOptions;
@@ -13,6 +15,10 @@ import whale.WhaleException;
 final class Check {
   static final Duration PATIENCE = Duration.ofSeconds(100);
   static final byte[] EMPTY = {};
+
+  interface Call {
+    void run() throws Exception;
+  }
 
   private Check() {}
 
@@ -38,33 +44,42 @@ final class Check {
     }
   }
 
-  static <T extends Exception> T fails(Class<T> type, Runnable call) {
+  static <T extends Exception> T fails(Class<T> type, Call call) {
     try {
       call.run();
-    } catch (RuntimeException failure) {
+    } catch (Exception failure) {
       if (failure.getClass() != type) {
-        throw failure;
+        throw new AssertionError("expected " + type, failure);
       }
       return type.cast(failure);
     }
     throw new AssertionError("there was no " + type);
   }
 
-  static void fails(WhaleException.Code code, Runnable call) {
+  static void fails(WhaleException.Code code, Call call) {
     equal(fails(WhaleException.class, call).code(), code);
   }
 
-  static void allFail(Class<? extends Exception> type, Runnable... calls) {
-    List.of(calls).forEach(call -> fails(type, call));
+  static void allFail(Class<? extends Exception> type, Call... calls) {
+    Arrays.asList(calls).forEach(call -> fails(type, call));
   }
 
-  /** Starts daemon threads with small stacks, as servers with many threads have them. */
   static CompletableFuture<Void> inThreads(int count, IntConsumer body) {
     return CompletableFuture.allOf(IntStream.range(0, count)
-        .mapToObj(i -> CompletableFuture.runAsync(() -> body.accept(i), task -> {
-          Thread thread = new Thread(null, task, "caller", 256 << 10);
-          thread.setDaemon(true);
-          thread.start();
-        })).toArray(CompletableFuture<?>[]::new));
+        .mapToObj(i -> new Caller(() -> body.accept(i)).result)
+        .toArray(CompletableFuture<?>[]::new));
+  }
+
+  /** The deadline is that of the whole program. */
+  static void waitFor(BooleanSupplier condition) {
+    while (!condition.getAsBoolean()) {
+      LockSupport.parkNanos(1_000_000);
+    }
+  }
+
+  /** Counts the platform threads whose names have this prefix. */
+  static long threadsNamed(String prefix) {
+    return Thread.getAllStackTraces().keySet().stream()
+        .filter(thread -> thread.getName().startsWith(prefix)).count();
   }
 }

@@ -35,6 +35,7 @@ final class ClientChecks {
     badArguments();
     writes();
     ttls();
+    sessions();
     increments();
     manyKeys();
     largeValues();
@@ -97,6 +98,22 @@ final class ClientChecks {
     while (client.get(KEY) != null) {
       Thread.yield();
     }
+  }
+
+  private static void sessions() {
+    Duration ttl = Duration.ofMinutes(90);
+    Check.that(client.setTtl(KEY, ttl) == 0 && client.removeTtl(KEY) == 0);
+    Check.that(!client.deleteIf(KEY, 7) && !client.deleteIf(KEY, 0));
+    long first = client.put(KEY, KEY);
+    Check.equal(client.setTtl(KEY, ttl), client.get(KEY).version());
+    Check.allFail(IllegalArgumentException.class,
+        () -> client.setTtl(KEY, Duration.ZERO), () -> client.waitReplicated(Duration.ZERO));
+    Check.equal(client.get(KEY).ttl().get().toHours(), 1L);
+    long last = client.removeTtl(KEY);
+    Check.that(client.get(KEY).ttl().isEmpty());
+    Check.that(!client.deleteIf(KEY, first) && !client.deleteIf(KEY, 0));
+    Check.equal(client.get(KEY).value(), KEY);
+    Check.that(client.deleteIf(KEY, last) && client.get(KEY) == null);
   }
 
   private static void increments() {

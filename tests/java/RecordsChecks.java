@@ -1,3 +1,4 @@
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import whale.Client;
@@ -14,6 +15,7 @@ final class RecordsChecks {
       Records records = new Records(client, Check.PATIENCE);
       besideRedis(client, records);
       changesOfOthers(client, records);
+      ttls(client, records);
       badArguments(records);
     }
   }
@@ -42,6 +44,16 @@ final class RecordsChecks {
     Check.equal(List.copyOf(records.get(KEY).keySet()), List.of("new", "one"));
     client.delete(KEY);
     Check.that(!records.update(KEY, ONE) && records.get(KEY) == null);
+  }
+
+  private static void ttls(Client client, Records records) {
+    records.put(KEY, Map.of("user", KEY), Duration.ofMinutes(90));
+    records.update(KEY, ONE);
+    Check.equal(client.get(KEY).ttl().get().toHours(), 1L);
+    long version = client.setTtl(KEY, Duration.ofMinutes(150));
+    Check.equal(client.get(KEY).ttl().get().toHours(), 2L);
+    Check.equal(List.copyOf(records.get(KEY).keySet()), List.of("user", "one"));
+    Check.that(client.deleteIf(KEY, version));
   }
 
   private static void badArguments(Records records) {

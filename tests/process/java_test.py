@@ -2,7 +2,11 @@
 """The Java client and YCSB's binding, by the programs of tests/java under -Xcheck:jni.
 
   java_test.py WHALE
+
+tests/java/versions.sh sets WHALE_TEST_JAVA and WHALE_TEST_THREADS for other JVMs.
 """
+import os
+import runpy
 import shutil
 import sys
 import tempfile
@@ -21,11 +25,19 @@ if not shutil.which("javac"):
     print("skipped: needs a JDK: deploy/install_packages.sh --tests")
     sys.exit(77)
 JAR = jar_of(WHALE)
+JAVA = os.environ.get("WHALE_TEST_JAVA", "java")
+# With one carrier, a single call that occupies it stops all virtual threads.
+THREADS = (f"-Dthreads={os.environ.get('WHALE_TEST_THREADS', 'platform')}",
+           "-Djdk.virtualThreadScheduler.maxPoolSize=1")
 FIELDS = [f"{process}{thread}" for process in "ab" for thread in range(3)]
 
 
 def sources(*patterns):
     return [file for pattern in patterns for file in ROOT.glob(pattern + "/*.java")]
+
+
+def chain_of(cluster):
+    return [replica["server"] for replica in cluster.status()["shards"][0]["replicas"]]
 
 
 class JavaTest(TestCase):
@@ -35,11 +47,13 @@ class JavaTest(TestCase):
     def setUpClass(cls):
         cls.classes = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         javac(cls.classes, "--release", 8, *sources("client/**", "tests/java/stand_in"))
-        javac(cls.classes, "-cp", cls.classes, *sources("tests/java", "bench/java"))
+        # Those that call nothing newer also run on Java 8.
+        javac(cls.classes, "-source", 8, "-target", 8, "-cp", cls.classes,
+              *sources("tests/java", "bench/java"))
         shutil.rmtree(cls.classes / "whale")  # the tests use the build's jar
 
     def command(self, *words, jars=JAR):
-        return ["env", "-u", "LD_LIBRARY_PATH", "java", "-Xcheck:jni", *SHORT_RUN,
+        return ["env", "-u", "LD_LIBRARY_PATH", JAVA, "-Xcheck:jni", *SHORT_RUN, *THREADS,
                 f"-XX:ErrorFile={self.directory}/crash", f"-Dcluster=127.0.0.1:{PORT}",
                 "-cp", f"{jars}:{self.classes}", *words]
 
@@ -48,9 +62,9 @@ class JavaTest(TestCase):
         result = run(*self.command(*words, **more), seconds=3 * DEADLINE_SECONDS)
         self.assertEqual(result.stdout.decode(), output)
 
-    def one_server(self, access=None):
+    def one_server(self, access=None, flags=()):
         cluster = self.new_cluster(shards=2)
-        cluster.coordinator_flags += ["--replicas", "1"]
+        cluster.coordinator_flags += ["--replicas", "1", *flags]
         cluster.server_flags = ["--shards", "2", "--pool-bytes", "256MiB"]
         cluster.use_tcp()
         if access:
@@ -59,6 +73,23 @@ class JavaTest(TestCase):
         cluster.start(0, 1)
         cluster.wait_until_served_by(1)
         return cluster
+
+    def three_servers(self):
+        cluster = self.new_cluster()
+        cluster.use_tcp()
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        return cluster
+
+    def start_until(self, line, name):
+        program = self.children.launch(name, *self.command(name), piped=True)
+        self.assertEqual(program.stdout.readline(), line, self.children.log(name))
+
+    def finish(self, name):
+        program = self.children.named[name]
+        printed = program.communicate(timeout=2 * DEADLINE_SECONDS)[0]
+        self.assertEqual(program.returncode, 0, self.children.log(name))
+        return printed
 
     def gateway(self, cluster):
         cluster.start_gateway(PORT + 1, "--timeout", "50s")
@@ -87,6 +118,75 @@ class JavaTest(TestCase):
             if write == b"UnknownOutcomeException":
                 break
 
+    def test_stalled_calls_hold_up_only_their_own_threads(self):
+        cluster = self.one_server()
+        self.start_until(b"ready\n", "Bystander")
+        cluster.pause(0, 1)
+        self.assertEqual(self.finish("Bystander"), b"")
+
+    def test_class_loaders_side_by_side(self):
+        self.one_server()
+        copies = self.directory / "copies"
+        refused = run(*self.command(f"-Djava.io.tmpdir={copies}", "Loaders"), code=1)
+        self.assertIn(b"set -Djava.io.tmpdir", refused.stderr)
+        copies.mkdir()
+        # As in a web application, which has its own copy of the jar.
+        self.java(f"-Djava.io.tmpdir={copies}", f"-Djava.library.path={JAR.parent}", "Loaders",
+                  jars=shutil.copy(JAR, self.directory), output="2345")
+        self.assertEqual(list(copies.iterdir()), [])
+
+    def test_waiting_for_all_replicas(self):
+        # Over shared memory, a commit does not need the tail's CPU.
+        cluster = self.new_cluster()
+        cluster.lease = "60s"
+        cluster.coordinator_flags += ["--failover", "lease"]
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        cluster.tool("put", "connected", "yes")
+        tail = chain_of(cluster)[-1]
+        cluster.pause(tail)
+        self.start_until(b"not replicated\n", "Replicated")
+        cluster.resume(tail)
+        self.assertEqual(self.finish("Replicated"), b"replicated\n")
+
+    def test_locks(self):
+        self.one_server()
+        self.java("LockChecks")
+
+    def test_lock_in_a_cache(self):
+        self.one_server(flags=("--when-full", "evict"))
+        self.java("LockChecks", "evicts")
+
+    def test_lock_excludes_python_across_a_killed_primary(self):
+        cluster = self.three_servers()
+        client = self.enterContext(import_sdk(WHALE).connect(cluster.address, timeout=100))
+        client.put("turns", "")
+        self.children.launch("java", *self.command("LockTurns"))
+        ours = []
+
+        def both_take_turns():
+            """Java adds tokens in the same way, so two holders would lose some."""
+            with client.lock("lock", ttl=100) as lock:
+                before = client.get("turns")
+                client.put("turns", before + b" %d" % lock.token)
+                changes.append(bool(ours) and int(before.split()[-1]) != ours[-1])
+                ours.append(lock.token)
+            return sum(changes) >= sample_or_full(15, 100)
+
+        changes = []
+        self.children.wait_for("turns", both_take_turns)
+        with client.lock("lock", ttl=100):
+            turns = client.get("turns")
+            cluster.kill(chain_of(cluster)[0])
+            client.put("failover", "done")
+            self.assertEqual(client.get("turns"), turns)
+        changes.clear()
+        self.children.wait_for("turns after the failover", both_take_turns)
+        client.put("stop", "")
+        self.finish("java")
+        self.assertEqual(list(map(int, client.get("turns").split())),
+                         sorted([*ours, *map(int, self.children.log("java").split())]))
+
     def test_records_are_the_hashes_of_the_gateway(self):
         cluster = self.one_server()
         gateway = self.gateway(cluster)
@@ -111,10 +211,7 @@ class JavaTest(TestCase):
                          for name in "ab"]
 
     def test_two_processes_lose_no_update_across_a_killed_primary(self):
-        cluster = self.new_cluster()
-        cluster.use_tcp()
-        cluster.start()
-        cluster.wait_until_served_by(*SERVERS)
+        cluster = self.three_servers()
         gateway, counters = self.start_counters(cluster, "update")
 
         def counts():
@@ -126,8 +223,7 @@ class JavaTest(TestCase):
                 count >= goal for count, goal in zip(counts(), goals)))
 
         wait_for_progress()
-        cluster.kill(*(replica["server"] for replica in cluster.status()["shards"][0]["replicas"]
-                       if replica["role"] == "primary"))
+        cluster.kill(chain_of(cluster)[0])
         wait_for_progress()
         printed = b"".join(each.communicate(timeout=DEADLINE_SECONDS)[0] for each in counters)
         self.assertEqual([each.returncode for each in counters], [0, 0],
@@ -145,11 +241,15 @@ class JavaTest(TestCase):
         for name in "bin", "lib":
             (home / name).mkdir(parents=True)
         (home / "bin/bindings.properties").write_text("other:without.Newline")
+        (home / "bin/ycsb").write_text('DATABASES = {\n    "other": "Other"\n}\n')
         run("jar", "cf", home / "lib/core.jar", "-C", self.classes, "site")
         for _ in range(2):
             run(ADD_BINDING, "--jar", JAR, home)
         self.assertEqual((home / "bin/bindings.properties").read_text().split(),
                          ["other:without.Newline", "whale:whale.ycsb.WhaleDB"])
+        self.assertEqual(runpy.run_path(str(home / "bin/ycsb"))["DATABASES"],
+                         {"other": "Other", "whale": "whale.ycsb.WhaleDB"})
+        self.assertEqual((home / "bin/ycsb").read_text().count("WhaleDB"), 1)
 
         cluster = self.one_server(access)
         cluster.tool("put", "text/k1", "no hash")
