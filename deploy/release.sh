@@ -5,8 +5,8 @@
 #   deploy/release.sh [--out DIR] [KIND...]
 #
 #   deb        the Debian package, with everything
-#   archive    runs wherever it is unpacked, without root or packages; has no SDK and no
-#              modules for volumes
+#   archive    runs wherever it is unpacked, without root or packages; has no SDK but
+#              that for Java, and no modules for volumes
 #   wheel      the Python client with the C library
 #   --out DIR  where they go (default: build/dist)
 #

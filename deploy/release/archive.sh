@@ -4,6 +4,7 @@
 #   bin/NAME      launcher.sh
 #   libexec/NAME  the dynamic loader, under the name that `ps` is to show
 #   lib/          the programs and all their libraries, with glibc
+#   lib/client/   the C library for lib/libwhale_jni.so, as in the wheel
 #   fallback/     openssl, for `whale dev --tls` on a system that has none
 set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
@@ -26,7 +27,14 @@ for launcher in bin/{whale,whale_replication} fallback/openssl; do
 done
 cp -L /usr/lib/ssl/openssl.cnf "$root/fallback"
 cp -r "$installed/share" "$root"
-rm -rf "$root"/share/{java,maven-repo,whale/ycsb} # they need the C library
+
+list=$(bundle_c_library "$installed" "$root/lib/client")
+mapfile -t -O "${#libraries[@]}" libraries <<<"$list"
+# A JVM has its system's glibc, so it must find none of the other libraries in lib/.
+# shellcheck disable=SC2016  # the loader expands it
+patchelf --set-rpath '$ORIGIN/client' --output "$root/lib/libwhale_jni.so" \
+  "$installed/lib/libwhale_jni.so"
+
 compiled_in=(/usr/include/{CLI/CLI.hpp,nlohmann/json.hpp,toml++/toml.h,xxhash.h})
 copy_licenses "$root/share/licenses" /usr/bin/openssl "${drivers[0]}" "${libraries[@]}" \
   "${compiled_in[@]}"

@@ -9,6 +9,44 @@ libraries_of() { # FILE...
   awk '$2 == "=>" { print $3 }' <<<"$list" | sort -u
 }
 
+# Copies libwhale.so.0 with private copies of its libraries, for a program that runs on its
+# system's glibc. Prints the originals of those.
+bundle_c_library() ( # INSTALLED_TREE DIRECTORY
+  set -e # which $(...) has turned off
+  # What PEP 600 lets a wheel expect of the system.
+  of_system='/lib(c|m|z|stdc\+\+|gcc_s|resolv)\.so'
+  library=$(find "$1" -name libwhale.so.0)
+  module=${library%/*}/whale/client.so
+  list=$(libraries_of "$module" | grep -Ev "$of_system")
+  mapfile -t libraries <<<"$list"
+  private=$2/whale
+  mkdir -p "$private"
+  cp -L "$library" "$private/.."
+  cp "$module" "$private"
+
+  # A process has one library per name, and Python's ssl or grpc must not get ours. Only
+  # libibverbs keeps its name, so that the system's copy can replace it.
+  renames=()
+  for file in "${libraries[@]}"; do
+    name=${file##*/}
+    if [[ $name == libibverbs.* ]]; then
+      cp -L "$file" "$private"
+    else
+      patchelf --set-soname "$name.whale" --output "$private/$name.whale" "$file"
+      renames+=(--replace-needed "$name" "$name.whale")
+    fi
+  done
+  for file in "$private"/*; do
+    patchelf "${renames[@]}" "$file"
+    # A RUNPATH would hide the interpreter's RPATH. A Python of conda would then get the system's
+    # libstdc++, which is too old for its own modules.
+    # shellcheck disable=SC2016  # the loader expands it
+    patchelf --force-rpath --set-rpath '$ORIGIN' "$file"
+  done
+  "$(dirname "${BASH_SOURCE[0]}")/weaken.py" "$private"/*
+  echo "$list"
+)
+
 package_of() { # FILE
   local path
   path=$(realpath "$1")

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tests the archive of deploy/release.sh as an ordinary user, in a root that has only
-# busybox, from a path with a space. Needs root, to make that system.
+# busybox, from a path with a space. Then it adds a JDK, and tests the binding in the YCSB of
+# $YCSB_HOME, or else in a stand-in. Needs root, to make that system.
 #
 #   tests/install/archive.sh ARCHIVE
 set -euo pipefail
@@ -16,7 +17,9 @@ fi
 
 ip link set lo up
 mount -t tmpfs -o mode=755 tmpfs "$2"
-install "$(dirname "$0")/use_archive.sh" "$2"
+tests=$(realpath "$(dirname "$0")/..")
+ycsb=${YCSB_HOME:+$(realpath "$YCSB_HOME")}
+install "$tests"/install/use_archive{,_java}.sh "$2"
 cd "$2"
 mkdir bin dev proc
 mkdir -m 1777 tmp dev/shm "my files"
@@ -26,4 +29,24 @@ cp /bin/busybox bin
 chroot . /bin/busybox --install -s /bin
 install -m 644 "$archive" whale.tar.gz
 chroot --userspec 1234:1234 --groups '' . /bin/env -i PATH=/bin /use_archive.sh
+
+jdk=$(realpath "$(dirname "$(realpath "$(command -v javac)")")/..")
+mkdir -p jdk usr/bin ycsb/{bin,lib}
+mount --bind -o ro "$jdk" jdk
+cp /bin/bash bin
+ln -s /bin/env usr/bin
+# Debian's JDK links to its settings. Of libraries, there are only glibc and what these need.
+mapfile -t needed < <(ldd /bin/bash "$jdk"/lib/{libjli,server/libjvm}.so | grep -o '/[^ ]* ' |
+  tr -d ' ' | sort -u)
+cp -rL --parents /etc/java-* "${needed[@]}" /lib/x86_64-linux-gnu/libresolv.so.2 .
+if [[ -n $ycsb ]]; then
+  cp -rL "$ycsb"/{bin,lib,workloads} ycsb
+else
+  javac -d ycsb/classes "$tests"/java/stand_in/*.java
+  jar cf ycsb/lib/core.jar -C ycsb/classes .
+  touch ycsb/bin/bindings.properties
+  cp "$tests"/java/{BindingChecks,Caller,Check}.java ycsb
+fi
+chown -R 1234 ycsb
+chroot --userspec 1234:1234 --groups '' . /bin/env -i PATH=/bin /use_archive_java.sh
 echo "the archive is good"
