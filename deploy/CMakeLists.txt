@@ -12,7 +12,7 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale
 install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
   set(staged [[${CMAKE_CURRENT_BINARY_DIR}/manual]])
   include([[${CMAKE_CURRENT_SOURCE_DIR}/install_manual.cmake]])")
-install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/whale)
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE debian/copyright DESTINATION share/doc/whale)
 # These libraries are compiled in from their headers, so no dependency brings their notices.
 foreach(package libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev)
   file(REAL_PATH /usr/share/doc/${package}/copyright notice)
@@ -36,6 +36,13 @@ endif()
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME whale)
 set(CPACK_PACKAGE_CONTACT "The Whale authors <whale@localhost>")
+set(CPACK_DEBIAN_PACKAGE_DESCRIPTION
+"Whale keeps replicas in memory, with linearizable reads and writes and
+automatic failover. It runs over TCP, shared memory or RDMA, and persists to
+disk or persistent memory.
+
+This package has the server, the coordinator, the gateway for Redis clients,
+their systemd units, and the clients for C++, C, Python and Java.")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)

@@ -42,6 +42,8 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/share/doc/whale/licenses/{libcli11,libtomlplusplus,libxxhash,nlohmann-json3}-dev \
     usr/share/java/whale.jar usr/lib/libwhale_jni.so usr/share/whale/ycsb/{WhaleDB.java,add_binding.sh} \
     "usr/share/maven-repo/whale/whale/$release/whale-$release"{.pom,.jar,-sources.jar} \
+    usr/share/maven-repo/whale/whale/0.16.0/whale-0.16.0.{pom,jar} \
+    usr/share/doc/whale/{copyright,changelog.gz} \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml usr/share/whale/restore_drill.sh; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done

@@ -43,6 +43,11 @@ class VersionTest(unittest.TestCase):
         page = (ROOT / "docs/releases.md").read_text()
         self.assertEqual(re.search(r"^\| (\d\S+)", page, re.M)[1], RELEASE)
 
+    def test_maven_repository_has_each_release_with_a_jar(self):
+        releases = re.findall(r"^\| (\d\S+)", (ROOT / "docs/releases.md").read_text(), re.M)
+        self.assertIn(f"set(maven_versions {' '.join(releases[releases.index('0.16.0')::-1])})",
+                      (ROOT / "client/java/CMakeLists.txt").read_text().splitlines())
+
     def test_programs_can_ask_for_this_or_an_earlier_release(self):
         work = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copy(BUILD / "client/whaleConfigVersion.cmake", work)
