@@ -21,8 +21,5 @@ endforeach()
 foreach(folder bench client gateway proto volume)
   stage_page(${folder}/README.md ${folder}-README.md)
 endforeach()
-# Where Debian's tools look for it.
-execute_process(COMMAND gzip -9n INPUT_FILE ${staged}/CHANGELOG.md OUTPUT_FILE ${staged}/changelog.gz
-  COMMAND_ERROR_IS_FATAL ANY)
 file(INSTALL ${staged}/ DESTINATION ${CMAKE_INSTALL_PREFIX}/share/doc/whale)
 file(REMOVE_RECURSE ${staged})
