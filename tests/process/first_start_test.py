@@ -46,7 +46,7 @@ class FirstStartTest(TestCase):
         self.refused(2, "--id 7 --workers 2 --shards 2", "was formed with --workers 1")
         self.refused(2, "--id 7 --shards 1", "server id 7 is not in this cluster")
         self.assertEqual(list(self.directory.glob("server-2/*/pool")), [])
-        self.refused(2, "--id 1 --shards 1", "--id")
+        self.refused(2, "--id 1 --shards 1", "its own id")
         self.cluster.tool("admin", "add-server", 2)
         self.start(2, "--shards 1")
         self.cluster.tool("admin", "add-server", 2, "--wait")
