@@ -15,7 +15,8 @@ constexpr int64_t kMaxHoldNs = 256'000'000;
 // If a retry spans so few edits, their clients are about as slow as the loser,
 // which would sometimes win if they also read and wrote on condition.
 constexpr uint64_t kFewEdits = 32;
-constexpr int64_t kMaxSlowHoldNs = 1'000'000'000;
+// It protects the third try, and three such tries fill the default timeout.
+constexpr int64_t kMaxSlowHoldNs = 1'500'000'000;
 constexpr int64_t kCheckHoldsNs = 2'000'000;
 
 }  // namespace

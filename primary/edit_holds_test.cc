@@ -57,7 +57,7 @@ TEST_F(EditHoldsTest, TimeCountsFromTheWinnersCommit) {
   EXPECT_THAT(Pass(1000, /*committed=*/kWinner), IsEmpty());
   EXPECT_THAT(Pass(15), IsEmpty());
   EXPECT_THAT(Pass(5), ElementsAre(1));
-  Pass(1100);
+  Pass(1600);
   EXPECT_EQ(holds_.due_ns(), INT64_MAX);
 }
 
@@ -75,7 +75,7 @@ TEST_F(EditHoldsTest, EternalLoserLeavesEditsHalfOfTheTime) {
 
 TEST_F(EditHoldsTest, SlowLoserGetsItsTimeOnlyBesideSlowEditors) {
   for (const auto& [edits, retry_ms, hold_ms] :
-       {std::array{8, 400, 800}, {8, 900, 1000}, {100, 400, 16}}) {
+       {std::array{8, 400, 800}, {8, 1400, 1500}, {100, 400, 16}}) {
     Lose();
     Pass(retry_ms);
     for (int i = 0; i < edits; ++i) ASSERT_FALSE(Keeps(2));
