@@ -317,6 +317,7 @@ TEST_F(OneClockTest, WithRightClocksEachReplicaIsExact) {
 TEST_F(OneClockTest, KeyThatAStaleReadFindsAbsentNeverReturns) {
   BeginOnVms();
   PutKey(1000);
+  rig_->Run(200 * kMillisecond);  // until the backup knows of the commit
   const auto backup = static_cast<uint32_t>(rig_->Member(1) + 1);
   rig_->cluster()
       .server(rig_->Member(0))
