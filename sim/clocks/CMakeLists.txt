@@ -1,6 +1,6 @@
-# Stopped and wrong clocks against TTLs, locks and restarts: whale_sim --clocks.
-whale_library(whale_sim_clocks SOURCES lock_probe.cc rig.cc run.cc ttl_checker.cc ttl_probe.cc
-  DEPS whale_sim_cluster)
+# Stopped and wrong clocks against TTLs, locks, edits and restarts: whale_sim --clocks.
+whale_library(whale_sim_clocks SOURCES counter_probe.cc lock_probe.cc rig.cc run.cc ttl_checker.cc
+  ttl_probe.cc DEPS whale_sim_cluster)
 target_link_libraries(whale_sim_program PRIVATE whale_sim_clocks)
 whale_test(sim_clocks_tests SOURCES clocks_test.cc ttl_checker_test.cc DEPS whale_sim_clocks)
 

@@ -4,6 +4,7 @@
 
 #include "common/version.h"
 #include "proto/shard_counts.h"
+#include "sim/clocks/counter_probe.h"
 #include "sim/clocks/lock_probe.h"
 #include "sim/clocks/rig.h"
 #include "sim/pick.h"
@@ -40,12 +41,14 @@ class ClockRun {
     return Pick<int64_t>(random_, {-3'600'000, -5000, -1500, 1500, 3'600'000});
   }
   void Put();
+  void Count();
   void Upgrade();
   void DisturbClocks();
   void DisturbMembers();
 
   Prng random_;
   Rig rig_;
+  CounterProbe counter_{&rig_.cluster(), &rig_.checker()};
   std::optional<LockProbe> lock_;
   uint32_t shards_ = 1;
 };
@@ -55,6 +58,14 @@ void ClockRun::Put() {
   const Form form = Pick(random_, {Form::kSmall, Form::kLarge, Form::kBatch});
   const int64_t max_ns = Pick<int64_t>(random_, {2, 15, 15}) * kSecond;
   rig_.probe().Put(200 * kMillisecond + UpTo(max_ns), form);
+}
+
+// The next fault meets edits at each point of their way.
+void ClockRun::Count() {
+  for (int64_t gap_ns = kMillisecond; gap_ns > kMicrosecond; gap_ns /= 2) {
+    counter_.Increment();
+    rig_.Run(UpTo(gap_ns));
+  }
 }
 
 // Without the faults that earlier versions do not survive.
@@ -70,6 +81,7 @@ void ClockRun::Upgrade() {
     Put();
     if (random_.Chance(0.5)) rig_.Restart({rig_.Member(0)}, UpTo(kSecond));
   }
+  Count();
   rig_.RaiseVersion();
 }
 
@@ -108,6 +120,7 @@ void ClockRun::DisturbMembers() {
     case 5:
       if (shards_ < 3 && rig_.BeginSplit(shards_ + 1)) ++shards_;
       rig_.Run(UpTo(100 * kMillisecond));
+      Count();
       break;
     case 6:
       rig_.Mute(server);
@@ -129,8 +142,12 @@ Report ClockRun::Go() {
     DisturbClocks();
     if (i == 0 || random_.Chance(0.7)) Put();
     rig_.Run(UpTo(Pick(random_, {kMillisecond, kSecond})));
+    if (random_.Chance(0.6)) Count();
     DisturbMembers();
   }
+  counter_.Increment();
+  rig_.Await("the edits have ended", [this] { return !counter_.is_writing(); });
+  if (counter_.edits() == 0) rig_.checker().Complain("no edit has succeeded");
   rig_.Await("the lock has changed hands",
              [this] { return !lock_ || lock_->grants() >= 2; });
   Report report{.problem = rig_.Finish(),
@@ -141,6 +158,7 @@ Report ClockRun::Go() {
                 .answered = rig_.probe().expired(),
                 .splits = CountsOf(*cluster.store().state()).kept - 1,
                 .changes = cluster.store().changes()};
+  report.edits = counter_.edits();
   if (!report.problem.empty()) {
     report.result = rig_.is_stalled() ? Result::kLiveness : Result::kSafety;
   }
