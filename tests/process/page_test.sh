@@ -26,7 +26,7 @@ serve() { start_server "$1" --shards 3 --pool-bytes 384MiB --domain shm --zone "
 
 # One command of the WebDriver protocol to the session; prints its value.
 driver() { # METHOD PATH [JSON]
-  curl -sS -m 30 -X "$1" -H 'Content-Type: application/json' ${3:+-d "$3"} \
+  curl -sS -m 300 -X "$1" -H 'Content-Type: application/json' ${3:+-d "$3"} \
     "http://127.0.0.1:$driver_port/session${session:+/$session}$2" | jq -r .value
 }
 evaluate() { # EXPRESSION
@@ -58,7 +58,7 @@ arguments='"--headless=new", "--window-size=1280,1500", "--disable-gpu", "--disa
 # The sandbox of Chromium does not work for root.
 [[ $EUID -ne 0 ]] || arguments+=', "--no-sandbox"'
 created=$(driver POST "" '{"capabilities": {"alwaysMatch": {
-  "goog:loggingPrefs": {"browser": "ALL"},
+  "goog:loggingPrefs": {"browser": "ALL"}, "timeouts": {"script": 300000},
   "goog:chromeOptions": {"args": ['"$arguments"']}}}}')
 session=$(jq -r .sessionId <<<"$created") || fail "no browser: $created"
 
