@@ -5,6 +5,7 @@
 """
 import os
 import re
+import shlex
 import sys
 import unittest
 from pathlib import Path
@@ -45,9 +46,20 @@ class TrialsTest(TestCase):
         self.addCleanup(dev.terminate)
         self.children.wait_for("whale dev", lambda: "Ctrl-C" in self.children.log("dev"))
         said = self.children.log("dev")
-        self.shell(re.search(r"terminal:\n(.*?whale put .*?\n)", said, re.S)[1])
+        self.shell(re.search(r"terminal:\n(.*? put .*?\n)", said, re.S)[1])
         switch = re.search(r"To use this one, run:\n((?:  .*\n)+)", said)[1]
         self.assertIn("hello", self.shell(switch + "whale get greeting"))
+
+    def test_dev_names_its_program_if_path_has_another(self):
+        (self.directory / "whale").touch(0o755)
+        dev = self.children.launch(
+            "dev", WHALE, "dev", "--port", PORT, *SMALL, orphan_signal="TERM",
+            environment={"PATH": f"{self.directory}:{os.environ['PATH']}"})
+        self.addCleanup(dev.wait, DEADLINE_SECONDS)
+        self.addCleanup(dev.terminate)
+        self.children.wait_for("whale dev", lambda: "Ctrl-C" in self.children.log("dev"))
+        put = shlex.split(re.search(r".* put .*", self.children.log("dev"))[0])
+        self.assertEqual(put[0], os.path.realpath(WHALE))
 
     def test_dev_warns_only_of_another_cluster(self):
         other = self.deployed["WHALE_CLUSTER"]
