@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "common/name_cache.h"
 #include "control/rpc/channel.h"
@@ -42,6 +43,19 @@ bool LacksName(const absl::Status& status) {
 // gRPC gives no code for that and would try for ever.
 bool IsUntrusted(const absl::Status& status) {
   return absl::StrContains(status.message(), "certificate verify failed");
+}
+
+// Returns how a standby that knows no leader would refuse the token, if it led;
+// else ok. Desk::Redirect words the reply.
+absl::Status RefusalWithoutLeader(const absl::Status& reply) {
+  absl::string_view why = reply.message();
+  if (!absl::ConsumePrefix(
+          &why, "this coordinator stands by; nobody leads yet; also, ")) {
+    return absl::OkStatus();
+  }
+  return absl::StrContains(why, "needs the role")
+             ? absl::PermissionDeniedError(why)
+             : absl::UnauthenticatedError(why);
 }
 
 // What gRPC's `error` means if the two sides disagree on TLS; else nothing.
@@ -133,6 +147,8 @@ class ClusterClient::Impl {
     std::string said;  // latest reason from a coordinator that was reached
     for (;;) {
       size_t untrusted = 0;
+      std::map<size_t, absl::Status> refusals;  // by channel
+      bool may_be_accepted = false;
       // A coordinator that stands by may name the leader, which is asked next.
       for (size_t i = 0, n = size(); i < n; ++i) {
         size_t at = Preferred(i);
@@ -141,6 +157,7 @@ class ClusterClient::Impl {
         last = Try<Service>(at, method, request, &reply, wait, deadline,
                             &redirected);
         if (redirected) {
+          may_be_accepted = true;
           const size_t standby = std::exchange(at, Preferred(0));
           last = Try<Service>(at, method, request, &reply, wait, deadline,
                               &redirected);
@@ -157,8 +174,18 @@ class ClusterClient::Impl {
         if (absl::IsUnavailable(last) && channel(at)->IsConnected()) {
           said = std::string(last.message());
         }
+        if (absl::Status why = RefusalWithoutLeader(last); !why.ok()) {
+          refusals[at] = std::move(why);
+        } else if (channel(at)->IsConnected()) {
+          may_be_accepted = true;
+        }
         untrusted += IsUntrusted(last);
         if (absl::Now() >= deadline) return NoAnswer(last, said);
+      }
+      // A wrong token must not wait for an election. But one stale standby may
+      // be all that replies for a moment, so this takes a majority.
+      if (!may_be_accepted && 2 * refusals.size() > given_) {
+        return refusals.begin()->second;
       }
       if (untrusted > 0 && untrusted == size()) {
         return absl::UnauthenticatedError(NoAnswer(last, said).message());

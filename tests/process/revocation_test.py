@@ -111,6 +111,21 @@ class SharedStore(TestCase):
                        for owner, token in tokens.items() for port in ports.values())
         wait_for("the leader's word at both coordinators", all_follow_the_leader)
 
+    def test_wrong_token_waits_for_no_election(self) -> None:
+        self.etcd.close()
+        wrong = self.write("wrong", "token-that-no-list-has")
+
+        def error_of(addresses: str, timeout: str) -> bytes:
+            return run(WHALE, "status", "--cluster", addresses, "--timeout", timeout,
+                       "--token-file", wrong, code=2).stderr
+
+        # One of two does not decide: the other may know the token.
+        wait_for("a standby without a leader",
+                 lambda: b"nobody leads yet; also" in error_of(self.cluster.address, "2s"))
+        error = error_of(f"127.0.0.1:{PORT}", "1h")
+        self.assertIn(b"token is not known", error)
+        self.assertNotIn(b"stands by", error)
+
     def test_two_new_keys_end_the_open_connections_of_a_revoked_token(self) -> None:
         cluster = self.cluster
         # A request without a ticket waits for this time. So the others need retries.
