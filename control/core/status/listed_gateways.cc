@@ -25,13 +25,22 @@ bool IsGatewayAt(const proto::GatewayReport& report, const std::string& entry) {
   return own.ok() && is_entry(HostPort{report.host(), own->port}.Text());
 }
 
+// A sidecar on loopback, or a gateway on another port, is not the listed one.
+bool MayBeGatewayAt(const proto::GatewayReport& report,
+                    const std::string& entry) {
+  const auto own = ParseHostPort(report.address());
+  const auto listed = ParseHostPort(entry);
+  return own.ok() && listed.ok() && own->port == listed->port &&
+         (!IsLoopbackHost(own->host) || IsLoopbackHost(listed->host));
+}
+
 }  // namespace
 
 void FindSilentGateways(const std::vector<const proto::GatewayReport*>& reports,
                         proto::ListedGateways* listed) {
   std::set<std::string> silent(listed->addresses().begin(),
                                listed->addresses().end());
-  size_t nameless = 0;
+  std::vector<const proto::GatewayReport*> nameless;
   for (const proto::GatewayReport* report : reports) {
     bool is_listed = false;
     for (const std::string& entry : listed->addresses()) {
@@ -39,14 +48,23 @@ void FindSilentGateways(const std::vector<const proto::GatewayReport*>& reports,
       is_listed = true;
       silent.erase(entry);
     }
-    if (!is_listed && !report->has_is_ready()) ++nameless;
+    if (!is_listed && !report->has_is_ready()) nameless.push_back(report);
+  }
+  // Each of them stands for at most one entry.
+  std::set<std::string> uncovered = silent;
+  for (const proto::GatewayReport* report : nameless) {
+    const auto entry =
+        std::ranges::find_if(uncovered, [report](const std::string& one) {
+          return MayBeGatewayAt(*report, one);
+        });
+    if (entry != uncovered.end()) uncovered.erase(entry);
   }
   listed->clear_silent();
   listed->clear_trouble();
-  if (silent.size() > nameless) {
+  if (!uncovered.empty()) {
     listed->mutable_silent()->Add(silent.begin(), silent.end());
   }
-  if (silent.empty() || nameless == 0) return;
+  if (uncovered == silent) return;
   listed->set_trouble(absl::StrCat(
       "the gateways at ", absl::StrJoin(silent, ", "),
       " are only counted, because those of an older release give no names"));
@@ -71,10 +89,10 @@ void AddListedGateways(const std::vector<std::string>& addresses,
   listed->mutable_addresses()->Add(addresses.begin(), addresses.end());
   FindSilentGateways(reports, listed);
   if (listed->silent().empty()) return;
-  status->add_warnings(
-      absl::StrCat("no report from ", SilentGatewaysText(*listed),
-                   "; start whale-redis there and read its log, or remove the "
-                   "entry from sentinel-peers on all hosts"));
+  status->add_warnings(absl::StrCat(
+      "no report from ", SilentGatewaysText(*listed),
+      "; start whale-redis there, give it a --token-file if the cluster has "
+      "tokens, or remove the entry from sentinel-peers on all hosts"));
 }
 
 }  // namespace whale::control

@@ -1,5 +1,6 @@
 #include "control/core/status/missing_services.h"
 
+#include <algorithm>
 #include <set>
 
 #include "absl/strings/str_cat.h"
@@ -49,6 +50,14 @@ void FindMissingCoordinators(const proto::ClusterStatus& status,
       found->missing.push_back(name);
     }
   }
+  const bool is_probed = std::ranges::any_of(reports, [](const auto& entry) {
+    return entry.second->coordinators_size() > 1;
+  });
+  if (!is_probed && !status.control_plane().store_members().empty()) {
+    found->unchecked.emplace_back(
+        "coordinators that the leader has not seen in the last hour, because "
+        "no server's --coordinator lists several");
+  }
   // The store also lists one that was just killed, or listens at a wrong
   // address.
   for (const auto& [id, report] : reports) {
@@ -84,8 +93,9 @@ void FindMissingGateways(const proto::ClusterStatus& status,
   proto::ListedGateways listed = status.listed_gateways();
   FindSilentGateways(ready, &listed);
   if (!listed.silent().empty()) {
-    found->missing.push_back(SilentGatewaysText(listed) +
-                             " (silent or not ready)");
+    found->missing.push_back(
+        SilentGatewaysText(listed) +
+        " (stopped, not ready, or without its own --token-file)");
   } else if (!listed.trouble().empty()) {
     found->unchecked.push_back(listed.trouble());
   } else if (listed.addresses().empty()) {

@@ -72,6 +72,7 @@ TEST_F(MissingServicesTest, OnlyProbesShowThatACoordinatorWasRetired) {
   server_->clear_coordinators();
   server_->add_coordinators()->set_address("balancer:7400");
   EXPECT_THAT(Found().missing, ElementsAre("the coordinator at host3:7400"));
+  EXPECT_THAT(Found().unchecked, ElementsAre(HasSubstr("has not seen")));
 }
 
 TEST_F(MissingServicesTest, GatewayMustBeReadyAndHeardLately) {
@@ -84,6 +85,11 @@ TEST_F(MissingServicesTest, GatewayMustBeReadyAndHeardLately) {
 TEST_F(MissingServicesTest, UnlistedGatewayReplacesNoListedOne) {
   Gateway(1)->clear_names();
   EXPECT_THAT(Found().missing, ElementsAre(HasSubstr("at host2:6379")));
+  Gateway(1)->clear_is_ready();
+  for (const char* address : {"127.0.0.1:6379", "0.0.0.0:6380"}) {
+    Gateway(1)->set_address(address);
+    EXPECT_THAT(Found().missing, ElementsAre(HasSubstr("at host2:6379")));
+  }
 }
 
 TEST_F(MissingServicesTest, OlderGatewaysAreFoundByHostNameOrCounted) {
