@@ -84,7 +84,12 @@ catch_up() { # SOURCE
   is_signed .taken/cert.pem ca.pem ||
     fail "$1 has a certificate of another CA: name a host of this cluster. If its CA was changed since, see --take-over"
   listed_tokens tokens >.taken/earlier
+  lines tokens.done >.taken/earlier.done
   take_tokens
+  # Hosts of 0.16.0 kept no journal, so a change that was taken from one cannot be replayed.
+  if knows_more .taken/earlier tokens; then
+    fail "$1 has missed changes of tokens, and could bring revoked ones back. Name another host, or DIR/HOST to keep this directory's tokens"
+  fi
   report_tokens "$1" .taken/earlier
   take_certificates
   if [ -n "$(all_hosts)" ] && knows_more .taken/whale.toml "$(first_config)"; then

@@ -45,7 +45,8 @@ rewrite() { # FILE COMMAND...
 replay() { # JOURNAL FILE FUNCTION
   touch "$2.done"
   applied=$(lines "$2.done")
-  lines "$1" | while IFS='|' read -r change_id first second third fourth; do
+  # A blank line would revoke all tokens that have no name.
+  lines "$1" | awk NF | while IFS='|' read -r change_id first second third fourth; do
     if echo "$applied" | grep -qxF "$change_id"; then continue; fi
     "$3" "$2" "$first" "$second" "$third" "$fourth"
     # After a power loss, a revocation must not count as done while its token is listed.
@@ -72,8 +73,15 @@ with_token() { # TOKEN LINE: a filter that replaces the token's lines by LINE, i
     END { if (ENVIRON["LINE"] != "") print ENVIRON["LINE"] }'
 }
 
+has_got_revocation() { # FILE TOKEN
+  lines "$1.changes" | TOKEN=$2 awk -F'|' '$2 == "revoke" && $4 "" == ENVIRON["TOKEN"] { print $1 }' |
+    grep -qxF "$(lines "$1.done")"
+}
+
 change_token() { # FILE add|revoke NAME TOKEN ROLE
   if [ "$2" = add ]; then
+    # Another copy of the directory may have brought the revocation first.
+    if has_got_revocation "$1" "$4"; then return; fi
     rewrite "$1" with_token "$4" "$5 $4 # $3"
     echo "Added the $5 token of $3."
   elif [ -n "$(role_of "$1" "$4")$(tokens_named "$1" "$3")" ]; then

@@ -47,6 +47,31 @@ class OldAccessTest(FirstDayTest):
             self.assertNotIn("old copy", install("old/host1", host))
             self.assertEqual(roles(host), expected)
 
+    def test_source_without_a_revocation_that_no_journal_has_is_refused(self) -> None:
+        install("access/host2", "stale")
+        shutil.copytree("access", "old")
+        make("--revoke-application application access")
+        install()
+        Path("etc/tokens.changes").unlink()  # 0.16.0 kept none
+        make("--tokens-from etc old")
+        self.assertIn("has missed changes", make("--tokens-from stale old", code=2))
+        make("--tokens-from old/host1 old")
+        self.assertEqual(roles("old/host2"), roles())
+
+    def test_addition_that_arrives_after_its_revocation_and_blank_line_do_nothing(self) -> None:
+        expected = roles()
+        install("access/host2", "stale")
+        shutil.copytree("access", "old")
+        make("--add-application shop access")
+        install()
+        Path("etc/tokens.changes").unlink()
+        make("--revoke-application shop --tokens-from etc old")
+        install("old/host2", "stale")
+        journal = "access/host2/tokens.changes"
+        Path(journal).write_text(text(journal) + "\n\n")
+        install("access/host2", "stale")
+        self.assertEqual(roles("stale"), expected)
+
     def test_old_copy_takes_settings_and_gives_no_id_twice(self) -> None:
         make("--add-gateway gone --tokens-from etc access")
         shutil.copytree("access", "old")
