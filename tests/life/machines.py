@@ -4,6 +4,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -16,6 +17,7 @@ DROPPED_CAPABILITIES = ("-sys_time,-sys_module,-sys_rawio,-sys_boot,-sys_pacct,-
                         "-mknod,-syslog,-wake_alarm,-block_suspend,-mac_admin,-mac_override,"
                         "-audit_control,-audit_read")
 COMMAND_SECONDS = 660
+RETRY_SECONDS = 0.8  # each attempt starts several programs
 IN_CGROUP = ("sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"')
 
 
@@ -103,8 +105,14 @@ class Machines:
             raise Failure(f"{name}: `{script}` must fail with '{why}'; it gave {code}:\n{output}")
 
     def until(self, name: str, script: str, user: str = "root") -> None:
+        def succeeds() -> bool:
+            if self.attempt(name, script, user)[0] == 0:
+                return True
+            time.sleep(RETRY_SECONDS)
+            return False
+
         with suppress(TimeoutError):
-            wait_for(script, lambda: self.attempt(name, script, user)[0] == 0)
+            wait_for(script, succeeds)
             return
         self.run(name, script, user)  # for its message
 

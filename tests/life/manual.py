@@ -18,6 +18,7 @@ SUBSTITUTES = {
     "32GiB": "320MiB",
     "whale_NEW.deb": "whale_{release}.deb",
     "--max-wait 10m": "--max-wait {wait}",
+    "--max-wait 1h": "--max-wait {wait}",  # else it is killed before it says what is missing
     "VERSION": "{first_version}",
     "3.17": "{break_id}",
 }
