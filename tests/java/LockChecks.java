@@ -9,7 +9,7 @@ import whale.LockOption;
 import whale.WhaleException;
 import whale.WhaleException.Code;
 
-/** LockChecks [evicts]: each call of a lock, or only what differs on a cluster that evicts. */
+/** Each call of a lock. With -Devicts=true, only what differs on a cluster that evicts. */
 final class LockChecks {
   private static final byte[] NAME = Check.bytes("lock");
   private static final Duration TTL = Duration.ofMinutes(10);
@@ -17,7 +17,7 @@ final class LockChecks {
 
   public static void main(String[] arguments) throws Exception {
     client = Client.connect(Check.options());
-    if (arguments.length > 0) {
+    if (Boolean.getBoolean("evicts")) {
       Check.fails(IllegalArgumentException.class, client.newLock(NAME)::acquire);
       Check.that(client.newLock(NAME, TTL, LockOption.ALLOW_EVICTION).tryAcquire(Duration.ZERO));
       return; // the JVM must exit with a held lock

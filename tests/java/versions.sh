@@ -18,6 +18,7 @@ test_on() { # version unittest's arguments...
   WHALE_TEST_JAVA=$jdk/bin/java "$top/tests/process/java_test.py" "$whale" "${@:2}"
 }
 
-# The other tests' own programs need Java 11.
-test_on 8 -k example -k lock -k class_loaders -k stalled
+# The other tests' own programs need Java 11, or have arguments, for which -Xcheck:jni warns
+# of Java 8's own launcher.
+test_on 8 -k lock -k class_loaders -k stalled
 WHALE_TEST_THREADS=virtual test_on 21

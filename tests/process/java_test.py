@@ -53,7 +53,9 @@ class JavaTest(TestCase):
         shutil.rmtree(cls.classes / "whale")  # the tests use the build's jar
 
     def command(self, *words, jars=JAR):
-        return ["env", "-u", "LD_LIBRARY_PATH", JAVA, "-Xcheck:jni", *SHORT_RUN, *THREADS,
+        # Java 8 warns of signals that a shell ignores for its background jobs.
+        return ["env", "--default-signal", "-u", "LD_LIBRARY_PATH",
+                JAVA, "-Xcheck:jni", *SHORT_RUN, *THREADS,
                 f"-XX:ErrorFile={self.directory}/crash", f"-Dcluster=127.0.0.1:{PORT}",
                 "-cp", f"{jars}:{self.classes}", *words]
 
@@ -155,7 +157,7 @@ class JavaTest(TestCase):
 
     def test_lock_in_a_cache(self):
         self.one_server(flags=("--when-full", "evict"))
-        self.java("LockChecks", "evicts")
+        self.java("-Devicts=true", "LockChecks")
 
     def test_lock_excludes_python_across_a_killed_primary(self):
         cluster = self.three_servers()
