@@ -44,7 +44,11 @@ final class Bystander {
       }
     })));
     begun.acquireUninterruptibly(calls.size());
-    new Caller(client::close).join();
+    new Caller(() -> {
+      synchronized (calls) { // it keeps the only carrier, so no caller can run meanwhile
+        client.close();
+      }
+    }).join();
     callers.forEach(Caller::join);
   }
 }

@@ -103,9 +103,19 @@ final class LockChecks {
     FencedLock holder = held();
     FencedLock waiter = client.newLock(NAME, TTL);
     Caller acquire = new Caller(() -> Check.fails(Code.CANCELLED, waiter::acquire)).waiting();
-    Caller hold = new Caller(holder::hold).waiting();
+    Caller again = new Caller(() -> {
+      holder.hold();
+      Check.that(holder.tryAcquire(Duration.ZERO));
+    }).waiting();
     waiter.close();
     acquire.join();
+    holder.release();
+    again.join();
+    Caller hold = new Caller(() -> {
+      holder.hold();
+      holder.close();
+      Check.equal(client.get(NAME), null);
+    }).waiting();
     holder.close();
     hold.join();
     for (int round = 0; round < 30; round++) {

@@ -165,8 +165,7 @@ public final class Client implements AutoCloseable {
     checkLength("name", name, 1, MAX_KEY_BYTES);
     long ttlMs = millisOf("TTL", ttl);
     int flags = Arrays.stream(options).mapToInt(option -> option.flag).reduce(0, (a, b) -> a | b);
-    return callHere(
-        client -> new FencedLock(lockCalls, Native.openLock(client, name, ttlMs, flags)));
+    return new FencedLock(lockCalls, lockCalls.open(name, ttlMs, flags));
   }
 
   /**
@@ -215,8 +214,8 @@ public final class Client implements AutoCloseable {
 
   /**
    * Closes the connections. Calls that wait fail with {@link WhaleException.Code#CANCELLED}, and
-   * later ones with an {@link IllegalStateException}. It may be repeated. A held lock stays taken
-   * until its TTL ends, since another thread may still work under it.
+   * queued or later ones with an {@link IllegalStateException}. It may be repeated. A held lock
+   * stays taken until its TTL ends, since another thread may still work under it.
    */
   @Override
   public void close() {
@@ -282,7 +281,7 @@ public final class Client implements AutoCloseable {
 
   private <T> T call(LongFunction<T> function) {
     if (PlatformThreads.isCallerVirtual()) {
-      return callHere(client -> platformThreads.call(() -> function.apply(client)));
+      return platformThreads.call(() -> callHere(function));
     }
     return callHere(function);
   }

@@ -39,6 +39,7 @@ public final class FencedLock implements AutoCloseable {
   // Not this object's own monitor, which a program may hold while it waits.
   private final Object guard = new Object();
   private CompletableFuture<Result> attempt; // the last acquire, unless a release has followed
+  private CompletableFuture<Result> lastRelease = CompletableFuture.completedFuture(null);
   private boolean isClosed;
   private long tokenAtClose;
 
@@ -119,29 +120,34 @@ public final class FencedLock implements AutoCloseable {
 
   /**
    * Calls {@link #release} if the lock is acquired or awaited, and frees this object even if that
-   * throws. It may be repeated.
+   * throws. It also waits for another thread's release. It may be repeated.
    */
   @Override
   public void close() {
-    CompletableFuture<Result> release;
+    CompletableFuture<Result> own = startClose();
+    // The caller may close the client next, which would cancel a release that is under way.
+    lastRelease().join();
+    // Another thread's acquire may have failed just now, which leaves nothing to release.
+    if (own != null && own.join().status != Native.FAILED_PRECONDITION) {
+      check(own.join());
+    }
+  }
+
+  /** Returns the release, or null if none is needed. */
+  private CompletableFuture<Result> startClose() {
     synchronized (guard) {
       if (isClosed) {
-        return;
+        return null;
       }
       try {
-        if (attempt == null || (attempt.isDone() && attempt.join().status != Native.OK)) {
-          return;
-        }
-        release = startRelease();
+        boolean mayHold =
+            attempt != null && (!attempt.isDone() || attempt.join().status == Native.OK);
+        return mayHold ? startRelease() : null;
       } finally {
         tokenAtClose = token();
         isClosed = true;
         leave();
       }
-    }
-    // Another thread's acquire may have failed just now, which leaves nothing to release.
-    if (release.join().status != Native.FAILED_PRECONDITION) {
-      check(release.join());
     }
   }
 
@@ -149,6 +155,8 @@ public final class FencedLock implements AutoCloseable {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
+    // Another thread's release ends an acquire or a hold before it has ended itself.
+    await(lastRelease());
     CompletableFuture<Result> own;
     synchronized (guard) {
       // The C library refuses this too. But an interrupt before its reply would make the second
@@ -182,7 +190,16 @@ public final class FencedLock implements AutoCloseable {
   private CompletableFuture<Result> startRelease() {
     synchronized (guard) {
       attempt = null;
-      return start(Native.LOCK_RELEASE, 0);
+      CompletableFuture<Result> release = start(Native.LOCK_RELEASE, 0);
+      lastRelease = release;
+      return release;
+    }
+  }
+
+  /** Concurrent releases end together, so the last one stands for all. */
+  private CompletableFuture<Result> lastRelease() {
+    synchronized (guard) {
+      return lastRelease;
     }
   }
 

@@ -49,6 +49,14 @@ final class LockCalls {
     this.client = client;
   }
 
+  /** Returns the handle of a new lock. */
+  synchronized long open(byte[] name, long ttlMs, int flags) {
+    if (isStopped) {
+      throw new IllegalStateException("the client is closed");
+    }
+    return Native.openLock(client, name, ttlMs, flags);
+  }
+
   /** Does not wait. The lock's handle must stay open until the result has come. */
   synchronized CompletableFuture<Result> start(long lock, int call, long waitMs) {
     if (isStopped) {

@@ -3,12 +3,13 @@ package whale;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodType;
+import java.util.ArrayDeque;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.Semaphore;
 import java.util.function.Supplier;
 
 /**
@@ -17,12 +18,17 @@ import java.util.function.Supplier;
  * <p>Native code occupies a virtual thread's carrier, and a JVM has only one for each core. So a
  * few calls that wait for a failover would stop all virtual threads. Each client has its own pool,
  * so that a stalled cluster holds up no calls to another. Thread-safe.
+ *
+ * <p>A waiting caller must own nothing that others wait for, such as a permit or a lock. Up to Java
+ * 23, callers within {@code synchronized} keep their carriers, so the owner might never run again.
  */
 final class PlatformThreads {
   private static final int MAX_CALLS = 1024;
   private static final MethodHandle IS_VIRTUAL = findIsVirtual();
 
-  private final Semaphore freeCalls = new Semaphore(MAX_CALLS, true);
+  // The monitor guards these.
+  private final Queue<Runnable> queue = new ArrayDeque<>();
+  private int busyThreads;
   private final ExecutorService pool =
       Executors.newCachedThreadPool(task -> newDaemon("whale-call", task));
 
@@ -50,17 +56,35 @@ final class PlatformThreads {
 
   /** Returns or throws what the call does. An interrupt stays set, and does not end it. */
   <T> T call(Supplier<T> call) {
-    freeCalls.acquireUninterruptibly();
-    try {
-      return callOn(pool, call);
-    } finally {
-      freeCalls.release();
-    }
+    return callOn(this::submit, call);
   }
 
-  /** Ends the idle threads, which would keep an application's class loader. No call may follow. */
-  void stop() {
+  /** Ends the idle threads, which would keep an application's class loader. */
+  synchronized void stop() {
     pool.shutdown();
+  }
+
+  private synchronized void submit(Runnable first) {
+    if (pool.isShutdown()) {
+      throw new IllegalStateException("the client is closed");
+    }
+    if (busyThreads == MAX_CALLS) {
+      queue.add(first);
+      return;
+    }
+    pool.execute(() -> {
+      for (Runnable task = first; task != null; task = nextOrIdle()) {
+        task.run();
+      }
+    });
+    busyThreads++;
+  }
+
+  private synchronized Runnable nextOrIdle() {
+    if (queue.isEmpty()) {
+      busyThreads--;
+    }
+    return queue.poll();
   }
 
   private static <T> T callOn(Executor executor, Supplier<T> call) {
