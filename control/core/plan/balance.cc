@@ -50,11 +50,12 @@ struct Gain {
 
 int NoPreference(const proto::StoredShard&, uint32_t) { return 0; }
 
-// Nothing would move the replica to that zone after a mere reboot. But one that
-// is still to be copied must not wait for a zone that may be lost.
+// Nothing would move the replica to that zone after a mere reboot. But a shard
+// that is missing a copy must not wait for a zone that may be lost.
 bool IsWorthWaitingFor(uint32_t dead, const proto::StoredShard& shard,
                        uint32_t from, const Servers& servers) {
-  return servers.awaits_dead_zones && Contains(shard.members(), from) &&
+  return servers.awaits_dead_zones &&
+         shard.members_size() >= shard.placed_size() &&
          servers.zones.Neighbours(dead, shard.placed(), from) <
              servers.zones.Neighbours(from, shard.placed());
 }

@@ -26,7 +26,7 @@ void MoveReplica(uint32_t from, uint32_t to, proto::StoredShard* shard);
 // server counts as free only if its pool can hold one more (pool_fit.h).
 //
 // One of `dead` gets a replica only if no other server keeps the zones apart,
-// and only from a member, which serves it until then.
+// and only of a shard that has all its copies meanwhile.
 void Balance(proto::StoredState* state, const std::vector<uint32_t>& dead = {});
 // The same, unless shards have so many replicas that none can move.
 void BalanceIfPossible(proto::StoredState* state,

@@ -124,14 +124,18 @@ TEST_F(EvacuationTest, BalanceEndsWithoutADeadServer) {
             proto::PLAN_DONE);
 }
 
-TEST_F(EvacuationTest, OnlyACompleteReplicaWaitsForADeadZone) {
+TEST_F(EvacuationTest, OnlyAShardWithAllCopiesWaitsForADeadZone) {
   cluster_.Kill(3);
   cluster_.Kill(4);
+  cluster_.Rounds(30);
+  ASSERT_EQ(cluster_.stored_shard(0).members_size(), 2);
   proto::StoredState plan = cluster_.stored();
   plan.mutable_servers(2)->set_plan(proto::SERVER_REMOVING);
   Balance(&plan, /*dead=*/{4});
-  // Server 5 restores the third copy, and server 1 serves until 4 is back.
-  EXPECT_EQ(Loads(plan), (ByServer{{1, 0}, {2, 4}, {4, 4}, {5, 4}}));
+  EXPECT_EQ(Loads(plan), (ByServer{{1, 4}, {2, 4}, {4, 0}, {5, 4}}));
+  for (proto::StoredShard& shard : *plan.mutable_shards()) shard.add_members(5);
+  Balance(&plan, /*dead=*/{4});
+  EXPECT_EQ(Loads(plan), (ByServer{{1, 2}, {2, 4}, {4, 4}, {5, 2}}));
 }
 
 TEST_F(EvacuationTest, GrowthNeedsServersThatRun) {
