@@ -316,6 +316,7 @@ TEST_F(OneClockTest, WithRightClocksEachReplicaIsExact) {
 // The backup's count passes the expiry time while the primary's clock stands.
 TEST_F(OneClockTest, KeyThatAStaleReadFindsAbsentNeverReturns) {
   BeginOnVms();
+  ASSERT_EQ(rig_->Finish(), "");  // the probe is not told of this pause
   PutKey(1000);
   rig_->Run(200 * kMillisecond);  // until the backup knows of the commit
   const auto backup = static_cast<uint32_t>(rig_->Member(1) + 1);
