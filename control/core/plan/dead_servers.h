@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "control/core/state/shard_plan.h"
 #include "control/core/view/shard_view.h"
 
@@ -23,6 +24,19 @@ inline std::vector<uint32_t> DeadServers(const ClusterView& cluster) {
     }
   }
   return dead;
+}
+
+// Fails while a new leader cannot tell yet whether all of `dead` are.
+inline absl::Status CheckNoneMayRegister(const ClusterView& cluster,
+                                         const std::vector<uint32_t>& dead) {
+  const bool is_new = cluster.now_ns - cluster.leases.leading_since_ns() <
+                      cluster.options.register_grace_ns;
+  for (const uint32_t id : dead) {
+    if (is_new && cluster.registry.Find(id) == nullptr) {
+      return absl::UnavailableError("the servers are still registering");
+    }
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace whale::control

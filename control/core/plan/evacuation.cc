@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/status_macros.h"
 #include "control/core/plan/balance.h"
 #include "control/core/plan/dead_servers.h"
 #include "control/core/state/server_list.h"
@@ -73,17 +74,14 @@ absl::Status CompletePlan(const ClusterView& cluster,
   std::vector<uint32_t> dead = DeadServers(cluster);
   // A drained server that is added again is not among the dead: like a new one,
   // it may be started afterwards.
-  if (OnlyAddsServers(cluster.wanted, *plan)) BalanceIfPossible(plan, dead);
+  if (OnlyAddsServers(cluster.wanted, *plan)) {
+    WHALE_RETURN_IF_ERROR(CheckNoneMayRegister(cluster, dead));
+    BalanceIfPossible(plan, dead);
+  }
   if (!ShardToEvacuate(cluster.wanted, *plan)) return absl::OkStatus();
-  const bool may_register = cluster.now_ns - cluster.leases.leading_since_ns() <
-                            cluster.options.register_grace_ns;
   const std::map<uint32_t, int> staying = Loads(*plan);
   std::erase_if(dead, [&](uint32_t id) { return !staying.contains(id); });
-  for (const uint32_t id : dead) {
-    if (may_register && cluster.registry.Find(id) == nullptr) {
-      return absl::UnavailableError("the servers are still registering");
-    }
-  }
+  WHALE_RETURN_IF_ERROR(CheckNoneMayRegister(cluster, dead));
   EvacuateAround(dead, plan);
   const std::optional<uint32_t> left = ShardToEvacuate(cluster.wanted, *plan);
   if (!left) return CheckKeepsZones(cluster, *plan, dead);

@@ -71,6 +71,7 @@ TEST_F(EvacuationTest, DeadServerGetsNothingOnceTheLeaderKnows) {
   cluster_.Kill(4);
   cluster_.RestartCoordinator();
   EXPECT_THAT(Ask(PlanRemoveServer, 1), HasSubstr("still registering"));
+  EXPECT_THAT(Ask(PlanAddServer, 6), HasSubstr("still registering"));
   cluster_.Rounds(10);
   EXPECT_EQ(Ask(PlanRemoveServer, 1), "OK");
   EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {4, 0}, {5, 4}}));
