@@ -5,6 +5,7 @@
 #include <ostream>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "control/core/state/server_list.h"
 #include "sim/links/link_fixture.h"
 #include "sim/recovery/recovery_fixture.h"
@@ -183,9 +184,12 @@ TEST_F(ResizedTest, AssumedNumberNeedsNoConsentDuringAMove) {
   Write(kKeys, 8 * kKeys);
   Write(kKeys);
   SetCopyRate(control::kMinCopyBytesPerSecond);
-  ASSERT_TRUE(Admin("move-shard 0 3 4"));
+  uint32_t spare = 1;
+  while (Contains(Shard().members(), spare)) ++spare;
+  ASSERT_TRUE(
+      Admin(absl::StrCat("move-shard 0 ", Shard().members(2), " ", spare)));
   Run(500 * kMillisecond);
-  ASSERT_FALSE(Contains(Shard().members(), 4));
+  ASSERT_FALSE(Contains(Shard().members(), spare));
   LoseStore(/*flag=*/3, /*kills_all=*/true);
   ASSERT_EQ(RecoverWith(All()).status(), absl::OkStatus());
   ExpectHealed(4);
