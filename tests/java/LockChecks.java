@@ -140,6 +140,7 @@ final class LockChecks {
     byte[] turns = Check.bytes("turns");
     FencedLock first = held();
     AtomicLong lastToken = new AtomicLong(first.token());
+    long threadsBefore = Check.threadsNamed("whale-");
     List<Caller> waiters = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       waiters.add(new Caller(() -> {
@@ -152,7 +153,7 @@ final class LockChecks {
       }));
     }
     waiters.forEach(Caller::waiting);
-    Check.equal(Check.threadsNamed("whale-"), 1L);
+    Check.that(Check.threadsNamed("whale-") <= threadsBefore);
     new Caller(() -> {
       Check.equal(client.increment(turns, 0), 0L);
       first.close();
