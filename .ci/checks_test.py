@@ -95,7 +95,9 @@ class GateTest(unittest.TestCase):
 
     def test_stage_continues_after_a_failed_check(self):
         self.program("tests/modern.sh", "exit 1")
-        self.program("build/modern-libraries/bin/actionlint")
+        for name in ("build/modern-libraries/bin/actionlint", "deploy/build.sh",
+                     "tests/java/versions.sh"):
+            self.program(name)
         code, output, failures = self.gate("modern")
         self.assertEqual((code, failures), (1, ["modern: tests/modern.sh --quick"]))
         self.assertIn("ran build/modern-libraries/bin/actionlint", output)

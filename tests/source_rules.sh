@@ -38,7 +38,7 @@ rule "a pool may be the last copy: advise by common/pool_advice.h" \
 starters=$(grep -rlPz --include='*.sh' --include='*.py' --exclude-dir=build \
   '(?m)(^[^#\n]*\b(dev|serve|coordinator|etcd) --(\\\n|.)*[^&]&$|Popen\(\s*\[[^]]*"(dev|coordinator|etcd|serve", "--id)")' \
   . | grep -vE '^./(tests/support|bench/cluster)/' |
-  grep -vxE './(deploy/(main_job|vm_demo)|tests/install/use_archive).sh|./tests/releases/interface.py')
+  grep -vxE './(deploy/(main_job|vm_demo)|tests/install/use_archive(_java)?).sh|./tests/releases/interface.py')
 if [[ -n $starters ]]; then
   broken=1
   printf '%s\n' "start Whale and etcd by tests/support/cluster.sh or cluster.py:" "$starters"
