@@ -28,8 +28,10 @@ void CounterProbe::Increment() {
 
 void CounterProbe::Check(int64_t count_before,
                          const client::OperationResult& result) {
-  // Before the client knows of cluster version 17.
-  if (absl::IsUnimplemented(result.status)) --max_count_;
+  if (absl::IsUnimplemented(result.status)) {
+    --max_count_;
+    client_->RequestMap(0);  // as the SDK's watch of the version would
+  }
   if (!result.status.ok()) return;
   std::string_view reply = result.value;
   const int64_t count = wire::TakeEditNumber(&reply).value_or(0);

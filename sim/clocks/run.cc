@@ -83,6 +83,7 @@ void ClockRun::Upgrade() {
   }
   Count();
   rig_.RaiseVersion();
+  Count();
 }
 
 void ClockRun::DisturbClocks() {
