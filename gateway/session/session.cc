@@ -233,6 +233,7 @@ void Session::FindKeys(Call& call) const {
   if (call.command().keys.last == 1 && call.size() > 1) {
     return hashes.push_back(HashKey(call[1]));
   }
+  if (call.command().keys.last < 0) hashes.reserve(call.size() - 1);
   ForEachKeyOf(call,
                [&](std::string_view key) { hashes.push_back(HashKey(key)); });
   if (hashes.size() < 2) return;
