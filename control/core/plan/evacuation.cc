@@ -10,8 +10,8 @@
 #include "absl/strings/str_join.h"
 #include "common/status_macros.h"
 #include "control/core/plan/balance.h"
-#include "control/core/plan/dead_servers.h"
 #include "control/core/state/server_list.h"
+#include "control/core/view/dead_servers.h"
 
 namespace whale::control {
 namespace {

@@ -14,11 +14,11 @@
 #include "common/version.h"
 #include "control/core/plan/balance.h"
 #include "control/core/plan/capacity.h"
-#include "control/core/plan/dead_servers.h"
 #include "control/core/state/next_policy.h"
 #include "control/core/state/policy.h"
 #include "control/core/state/shard_plan.h"
 #include "control/core/state/workers.h"
+#include "control/core/view/dead_servers.h"
 #include "control/core/view/dropped_replicas.h"
 #include "control/core/view/facts.h"
 

@@ -11,10 +11,10 @@
 #include "common/version.h"
 #include "control/core/members/links.h"
 #include "control/core/plan/balance.h"
-#include "control/core/plan/dead_servers.h"
 #include "control/core/recovery/not_serving.h"
 #include "control/core/split/split_child.h"
 #include "control/core/split/split_plan.h"
+#include "control/core/view/dead_servers.h"
 #include "proto/shard_counts.h"
 
 namespace whale::control {

@@ -13,7 +13,6 @@
 #include "control/core/members/links.h"
 #include "control/core/members/member_health.h"
 #include "control/core/plan/balance.h"
-#include "control/core/plan/dead_servers.h"
 #include "control/core/plan/misfits.h"
 #include "control/core/plan/replicas.h"
 #include "control/core/recovery/not_serving.h"
@@ -21,6 +20,7 @@
 #include "control/core/state/shard_plan.h"
 #include "control/core/state/workers.h"
 #include "control/core/status/shard_status.h"
+#include "control/core/view/dead_servers.h"
 
 namespace whale::control {
 namespace {

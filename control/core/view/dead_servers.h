@@ -1,8 +1,8 @@
 // The servers that a plan must not count on.
 //
 // Thread-safety: pure functions.
-#ifndef WHALE_CONTROL_CORE_PLAN_DEAD_SERVERS_H_
-#define WHALE_CONTROL_CORE_PLAN_DEAD_SERVERS_H_
+#ifndef WHALE_CONTROL_CORE_VIEW_DEAD_SERVERS_H_
+#define WHALE_CONTROL_CORE_VIEW_DEAD_SERVERS_H_
 
 #include <cstdint>
 #include <vector>
@@ -41,4 +41,4 @@ inline absl::Status CheckNoneMayRegister(const ClusterView& cluster,
 
 }  // namespace whale::control
 
-#endif  // WHALE_CONTROL_CORE_PLAN_DEAD_SERVERS_H_
+#endif  // WHALE_CONTROL_CORE_VIEW_DEAD_SERVERS_H_

@@ -1,6 +1,6 @@
 // What a change of policy takes away from the guarantees.
-#ifndef WHALE_CONTROL_CORE_PLAN_WEAKER_POLICY_H_
-#define WHALE_CONTROL_CORE_PLAN_WEAKER_POLICY_H_
+#ifndef WHALE_CONTROL_CORE_STATE_WEAKER_POLICY_H_
+#define WHALE_CONTROL_CORE_STATE_WEAKER_POLICY_H_
 
 #include <algorithm>
 #include <cstdint>
@@ -48,4 +48,4 @@ inline std::set<std::string> WeakerGuarantees(const proto::StoredState& before,
 
 }  // namespace whale::control
 
-#endif  // WHALE_CONTROL_CORE_PLAN_WEAKER_POLICY_H_
+#endif  // WHALE_CONTROL_CORE_STATE_WEAKER_POLICY_H_
