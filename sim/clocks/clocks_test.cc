@@ -120,7 +120,8 @@ TEST_F(OneClockTest, WriteRightAfterAStoppedClockSetsTheBackups) {
     BeginOnVms();
     PausePrimary();
     Put(kTtlNs, form);
-    rig_->MakePrimary(rig_->Member(2));
+    // A planned change would record the time first.
+    rig_->Restart({rig_->Member(0)}, kSecond);
     EXPECT_EQ(rig_->Finish(), "") << static_cast<int>(form);
   }
 }
