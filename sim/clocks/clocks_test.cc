@@ -185,6 +185,25 @@ TEST_F(OneClockTest, LearnerDoesNotBringItsOldClockBack) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
+// Unlike a planned change, this one records no time before the learner joins.
+TEST_F(OneClockTest, LearnerThatReplacesACrashedMemberBringsNoClock) {
+  for (const int position : {0, 1}) {
+    BeginOnVms();
+    rig_->Exclude(rig_->Member(2), [&] {
+      Put(kSecond);
+      PausePrimary();
+      Put(40 * kSecond);
+      Cluster* const cluster = &rig_->cluster();
+      const size_t server = rig_->Member(position);
+      cluster->CrashServer(server, /*power=*/false);
+      rig_->Run(10 * kSecond);
+      cluster->world().After(15 * kSecond,
+                             [=] { cluster->StartServer(server); });
+    });
+    EXPECT_EQ(rig_->Finish(), "") << position;
+  }
+}
+
 TEST_F(OneClockTest, GracefulStopOfThePrimaryKeepsTtlsExact) {
   Begin();
   rig_->Run(200 * kMillisecond);
