@@ -40,7 +40,13 @@ class Desk {
   grpc::Status Redirect(grpc::CallbackServerContext* context,
                         const grpc::Status& own) const {
     const std::lock_guard lock(mutex_);
-    if (!leader_.empty()) context->AddTrailingMetadata(kLeaderHeader, leader_);
+    if (!leader_.empty()) {
+      context->AddTrailingMetadata(kLeaderHeader, leader_);
+    } else if (own.error_code() == grpc::StatusCode::PERMISSION_DENIED) {
+      context->AddTrailingMetadata(kWrongRoleHeader, own.error_message());
+    } else if (!own.ok()) {
+      context->AddTrailingMetadata(kUnknownTokenHeader, own.error_message());
+    }
     std::string text =
         absl::StrCat("this coordinator stands by; ",
                      leader_.empty() ? "nobody leads yet" : leader_ + " leads");

@@ -22,6 +22,9 @@ namespace whale::control {
 // Metadata of an answer by a coordinator that stands by: the address of the one
 // that leads.
 inline constexpr char kLeaderHeader[] = "whale-leader";
+// While nobody leads: why this one would refuse the caller's token, if it led.
+inline constexpr char kUnknownTokenHeader[] = "whale-unknown-token-bin";
+inline constexpr char kWrongRoleHeader[] = "whale-wrong-role-bin";
 
 // How long one attempt to connect may take. Without TLS that is a round trip,
 // and a lost packet is sent again soonest by the next attempt. A handshake of

@@ -9,7 +9,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "common/name_cache.h"
 #include "control/rpc/channel.h"
@@ -45,17 +44,22 @@ bool IsUntrusted(const absl::Status& status) {
   return absl::StrContains(status.message(), "certificate verify failed");
 }
 
-// Returns how a standby that knows no leader would refuse the token, if it led;
-// else ok. Desk::Redirect words the reply.
-absl::Status RefusalWithoutLeader(const absl::Status& reply) {
-  absl::string_view why = reply.message();
-  if (!absl::ConsumePrefix(
-          &why, "this coordinator stands by; nobody leads yet; also, ")) {
-    return absl::OkStatus();
+// What a standby has said besides its error.
+struct StandbyReply {
+  bool names_leader = false;
+  absl::Status refusal;  // of the token, while nobody leads
+};
+
+absl::Status RefusalIn(const grpc::ClientContext& context) {
+  const auto& metadata = context.GetServerTrailingMetadata();
+  for (const auto& [header, code] :
+       {std::pair(kUnknownTokenHeader, absl::StatusCode::kUnauthenticated),
+        std::pair(kWrongRoleHeader, absl::StatusCode::kPermissionDenied)}) {
+    const auto it = metadata.find(header);
+    if (it == metadata.end()) continue;
+    return {code, {it->second.data(), it->second.size()}};
   }
-  return absl::StrContains(why, "needs the role")
-             ? absl::PermissionDeniedError(why)
-             : absl::UnauthenticatedError(why);
+  return absl::OkStatus();
 }
 
 // What gRPC's `error` means if the two sides disagree on TLS; else nothing.
@@ -153,14 +157,13 @@ class ClusterClient::Impl {
       for (size_t i = 0, n = size(); i < n; ++i) {
         size_t at = Preferred(i);
         Reply reply;
-        bool redirected = false;
-        last = Try<Service>(at, method, request, &reply, wait, deadline,
-                            &redirected);
-        if (redirected) {
+        StandbyReply hint;
+        last = Try<Service>(at, method, request, &reply, wait, deadline, &hint);
+        if (hint.names_leader) {
           may_be_accepted = true;
           const size_t standby = std::exchange(at, Preferred(0));
-          last = Try<Service>(at, method, request, &reply, wait, deadline,
-                              &redirected);
+          last =
+              Try<Service>(at, method, request, &reply, wait, deadline, &hint);
           // Behind a load balancer, the leader's own address may be out of
           // reach. Another connection to the balancer may lead to it.
           if (!WhyDeadEnd(at).ok()) channel(standby)->Replace();
@@ -174,8 +177,8 @@ class ClusterClient::Impl {
         if (absl::IsUnavailable(last) && channel(at)->IsConnected()) {
           said = std::string(last.message());
         }
-        if (absl::Status why = RefusalWithoutLeader(last); !why.ok()) {
-          refusals[at] = std::move(why);
+        if (!hint.refusal.ok()) {
+          refusals[at] = hint.refusal;
         } else if (channel(at)->IsConnected()) {
           may_be_accepted = true;
         }
@@ -201,11 +204,9 @@ class ClusterClient::Impl {
   template <typename Service, typename Method, typename Request, typename Reply>
   absl::Status Try(size_t at, Method method, const Request& request,
                    Reply* reply, absl::Duration wait, absl::Time deadline,
-                   bool* redirected) {
-    if (absl::Status why = WhyDeadEnd(at); !why.ok()) {
-      *redirected = false;
-      return why;
-    }
+                   StandbyReply* hint) {
+    *hint = {};
+    if (absl::Status why = WhyDeadEnd(at); !why.ok()) return why;
     const auto stub = Service::NewStub(channel(at)->ForCall());
     grpc::ClientContext context;
     maker_->Authorize(&context);
@@ -231,11 +232,11 @@ class ClusterClient::Impl {
       const bool was_searching = searching_.erase(&context) != 0;
       if (cancelled_) return Cancelled();
       if (was_searching && status.error_code() == grpc::StatusCode::CANCELLED) {
-        *redirected = true;
+        hint->names_leader = true;
         return absl::UnavailableError("another coordinator leads");
       }
     }
-    *redirected = !status.ok() && FollowLeader(context);
+    if (!status.ok()) *hint = {FollowLeader(context), RefusalIn(context)};
     if (!status.ok() && at >= given_ && !channel(at)->IsConnected()) {
       std::lock_guard lock(mutex_);
       dead_ends_[at] = {absl::Now() + kDeadEndTime, FromGrpc(status)};

@@ -125,6 +125,10 @@ class SharedStore(TestCase):
         error = error_of(f"127.0.0.1:{PORT}", "1h")
         self.assertIn(b"token is not known", error)
         self.assertNotIn(b"stands by", error)
+        error = run(WHALE, "admin", "balance", "--cluster", f"127.0.0.1:{PORT}", "--timeout", "1h",
+                    "--token-file", self.write("reader", TOKENS["read-only"]), code=2).stderr
+        self.assertIn(b"needs the role", error)
+        self.assertNotIn(b"stands by", error)
 
     def test_two_new_keys_end_the_open_connections_of_a_revoked_token(self) -> None:
         cluster = self.cluster
