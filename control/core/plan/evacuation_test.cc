@@ -8,6 +8,7 @@
 
 #include "control/core/plan/balance.h"
 #include "control/core/plan/plans.h"
+#include "control/core/split/split_plan.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -137,6 +138,13 @@ TEST_F(EvacuationTest, OnlyAShardWithAllCopiesWaitsForADeadZone) {
   for (proto::StoredShard& shard : *plan.mutable_shards()) shard.add_members(5);
   Balance(&plan, /*dead=*/{4});
   EXPECT_EQ(Loads(plan), (ByServer{{1, 2}, {2, 4}, {4, 4}, {5, 2}}));
+}
+
+TEST_F(EvacuationTest, ForecastOfASplitCountsOnNoDeadServer) {
+  EXPECT_GT(Loads(StateAfterSplits(cluster_.stored(), 8, {})).at(4), 0);
+  EXPECT_EQ(Loads(StateAfterSplits(cluster_.stored(), 8, {4})).at(4), 0);
+  EXPECT_EQ(StateAfterSplits(cluster_.stored(), 8, {3, 4, 5}).shard_count(),
+            8u);
 }
 
 TEST_F(EvacuationTest, GrowthNeedsServersThatRun) {

@@ -241,17 +241,26 @@ absl::StatusOr<ServerList> PlaceChild(const ClusterView& cluster) {
 }
 
 proto::StoredState StateAfterSplits(const proto::StoredState& state,
-                                    uint32_t shards) {
+                                    uint32_t shards,
+                                    const std::vector<uint32_t>& dead) {
+  const auto runs = [&dead](uint32_t server) {
+    return std::ranges::count(dead, server) == 0
+               ? absl::OkStatus()
+               : absl::UnavailableError("dead");
+  };
   proto::StoredState after = state;
   AssumeSplitIsDone(&after);
   while (after.shard_count() < std::min(shards, kMaxSplitShards)) {
-    const absl::StatusOr<ServerList> servers =
-        ChooseServers(after, [](uint32_t) { return absl::OkStatus(); });
+    absl::StatusOr<ServerList> servers = ChooseServers(after, runs);
+    // With too few servers that run, the split waits for the others.
+    if (!servers.ok()) {
+      servers = ChooseServers(after, [](uint32_t) { return absl::OkStatus(); });
+    }
     if (!servers.ok()) break;
     AssumeChild(*servers, &after);
   }
   if (after.shard_count() != state.shard_count())
-    BalanceIfPossible(&after, /*dead=*/{});
+    BalanceIfPossible(&after, dead);
   return after;
 }
 

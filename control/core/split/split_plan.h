@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "control/core/state/server_list.h"
@@ -32,9 +33,10 @@ std::string CancelSplit(proto::StoredState* state);
 absl::StatusOr<ServerList> PlaceChild(const ClusterView& cluster);
 
 // Returns the counts and the placement of replicas once there are `shards`
-// shards, if all servers have space. The new shards have no history.
+// shards, if all servers but `dead` have space. The new shards have no history.
 proto::StoredState StateAfterSplits(const proto::StoredState& state,
-                                    uint32_t shards);
+                                    uint32_t shards,
+                                    const std::vector<uint32_t>& dead);
 
 }  // namespace whale::control
 
