@@ -7,8 +7,7 @@ install(FILES systemd/etcd-restart.conf DESTINATION lib/systemd/system/etcd.serv
 install(FILES systemd/whale.sysusers DESTINATION lib/sysusers.d RENAME whale.conf)
 install(DIRECTORY example DESTINATION share/doc/whale)
 install(DIRECTORY access_parts DESTINATION share/whale)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale
-  PATTERN spec EXCLUDE PATTERN "*.md" EXCLUDE)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/whale PATTERN "*.md" EXCLUDE)
 install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
   set(staged [[${CMAKE_CURRENT_BINARY_DIR}/manual]])
   include([[${CMAKE_CURRENT_SOURCE_DIR}/install_manual.cmake]])")

@@ -8,12 +8,13 @@ function(stage_page path name)
   string(REGEX REPLACE "\\]\\((bench|client|gateway|proto|volume)/README" "](\\1-README"
     text "${text}")
   string(REGEX REPLACE "\\.\\./(CHANGELOG|CONTRIBUTING)" "\\1" text "${text}")
+  # The sources are not installed, so a link to them keeps only its text.
+  string(REGEX REPLACE "\\[([^]]+)\\]\\((\\.\\./)+(client|tests)/[^)]*\\)" "\\1" text "${text}")
   file(WRITE ${staged}/${name} "${text}")
 endfunction()
 
 file(REMOVE_RECURSE ${staged})
 file(GLOB_RECURSE pages RELATIVE ${source} ${source}/docs/*.md)
-list(FILTER pages EXCLUDE REGEX "^docs/spec/")
 foreach(page IN LISTS pages ITEMS README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md)
   string(REGEX REPLACE "^docs/" "" name ${page})
   stage_page(${page} ${name})

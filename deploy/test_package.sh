@@ -47,11 +47,10 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml usr/share/whale/restore_drill.sh; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done
-# Links between the manual's pages must lead somewhere.
-for page in $(grep -ohP '\]\(\K[^):#]+\.md' "$root"/usr/share/doc/whale/[a-z]*.md \
-  "$root"/usr/share/doc/whale/{README,CHANGELOG}.md --exclude='*-README.md' | sort -u); do
-  [[ -s $root/usr/share/doc/whale/$page ]] || fail "the manual links to $page, which is missing"
-done
+# The manual's links must lead somewhere.
+while IFS=: read -r page link; do
+  [[ -e ${page%/*}/$link ]] || fail "${page#"$root"} links to $link, which is missing"
+done < <(grep -roP --include='*.md' '\]\(\K[^):# ]+(?=[#)])' "$root/usr/share/doc/whale")
 for module in "$build"/tools/*.so; do
   compgen -G "$root/usr/lib*/whale/${module##*/}" >/dev/null ||
     compgen -G "$root/usr/lib/*/whale/${module##*/}" >/dev/null ||
