@@ -70,6 +70,9 @@ check_against_installed_certificates() {
   fi
   [ ! -e "$to/ca.pem" ] || is_signed "$from/cert.pem" "$to/ca.pem" ||
     fail "$from has another CA than $to, which would cut this host off. For a new cluster, move $to away; to change the CA, first give --add-ca on all hosts"
+  if [ -e "$to/ca.pem" ] && has_old_ca "$to/ca.pem" && ! have_same_key "$from/ca.pem" "$to/ca.pem"; then
+    fail "$from is from before --take-over, and would cut this host off: use the new directory"
+  fi
   if [ ! -e "$to/cert.pem" ] || cmp -s "$from/cert.pem" "$to/cert.pem"; then return; fi
   # make_access.sh never drops a name, so an old copy has signed this.
   dropped=$(names_only_in "$to/cert.pem" "$from/cert.pem")

@@ -120,7 +120,7 @@ take_over() { # SOURCE
   # shellcheck disable=SC2046
   set -- $(taken_setting serve coordinator | hosts_of_list | grep -x '[A-Za-z0-9][A-Za-z0-9.-]*')
   [ $# -eq 3 ] || fail "[serve] coordinator of $origin/whale.toml must list three hosts on one line, as --hosts writes it"
-  cat .taken/ca.pem >>ca.pem
+  old_ca_heading | cat - .taken/ca.pem >>ca.pem
   cp .taken/cert.pem . # for its names
   sign_for_servers "$@"
   take_tokens

@@ -18,10 +18,16 @@ names_only_in() { names_in "$1" | grep -vxF "$(names_in "$2")" | paste -sd' '; }
 
 time_of() { date -d "$(openssl x509 -in "$1" -noout "-$2" | cut -d= -f2)" +%s; } # CERTIFICATE FIELD
 
-# Whether OTHER is a renewal of FILE. A file with other CAs after the first is a step in a
-# change of the CA instead.
+# It stands before the CA that --take-over replaces. Readers of PEM skip such text.
+old_ca_heading() { echo "# The old CA, until --drop-old-ca"; }
+has_old_ca() { grep -qxF "$(old_ca_heading)" "$1"; }
+
+# Whether OTHER is a renewal of FILE, or has dropped its old CA. Any other difference in the
+# CAs after the first is a step in a change of the CA instead.
 is_superseded() { # FILE OTHER
-  [ -e "$2" ] && ! cmp -s "$1" "$2" &&
+  [ -e "$2" ] || return 1
+  if has_old_ca "$1" && ! has_old_ca "$2" && have_same_key "$1" "$2"; then return; fi
+  ! cmp -s "$1" "$2" &&
     [ "$(time_of "$1" startdate)" -lt "$(time_of "$2" startdate)" ] &&
     [ "$(time_of "$1" enddate)" -lt "$(time_of "$2" enddate)" ] && have_same_key "$1" "$2" &&
     [ "$(after_first_certificate "$1")" = "$(after_first_certificate "$2")" ]
