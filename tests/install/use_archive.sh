@@ -25,6 +25,7 @@ for fabric in tcp shm; do
   grep Throughput ycsb.log
   kill $!
   wait $!
+  grep " whale put greeting" dev.log >/dev/null # and not the path of the loader
   unset WHALE_TLS_CA WHALE_TLS_CERT WHALE_TLS_KEY WHALE_TOKEN_FILE WHALE_TIMEOUT
 done
 whale_replication --help | grep -e --hosts >/dev/null

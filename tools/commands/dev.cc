@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/own_program.h"
 #include "common/printable.h"
 #include "common/replacement_file.h"
 #include "common/status_macros.h"
@@ -83,9 +84,11 @@ bool WarnOfOtherCluster(uint16_t port) {
 // After a build from source, PATH has no `whale`, or another release.
 std::string CommandOfThisProgram() {
   std::error_code error;
-  const auto own = std::filesystem::read_symlink("/proc/self/exe", error);
+  const std::filesystem::path own = OwnProgramFile();
   const std::string found = FindProgram("whale", "").value_or("");
-  if (error || std::filesystem::equivalent(own, found, error)) return "whale";
+  if (own.empty() || std::filesystem::equivalent(own, found, error)) {
+    return "whale";
+  }
   return ShellWord(own.string());
 }
 
