@@ -16,6 +16,7 @@ namespace whale::tools {
 RefillMarks::RefillMarks(const ClusterFacts& facts)
     : first_shards_(facts.first_shards),
       placement_(facts.placement),
+      lost_(facts.lost),
       restore_us_(facts.receipt ? facts.receipt->began_us : 0),
       marks_(std::max(facts.first_shards, kMaxSplitShards)) {
   WHALE_CHECK(first_shards_ > 0);
@@ -59,7 +60,8 @@ std::vector<uint32_t> RefillMarks::SlicesOf(const EmptiedShard& loss) const {
 
 std::string RefillMarks::ValueOf(uint32_t slice) const {
   std::string value =
-      absl::StrCat(restore_us_, "\n", *marks_[slice].loss_ends.rbegin());
+      absl::StrCat(restore_us_, "\n", *marks_[slice].loss_ends.rbegin(), "\n",
+                   placement_.shards);
   for (const auto& [source, state] : marks_[slice].sources) {
     absl::StrAppend(
         &value, state == SliceState::kDone ? "\ndone " : "\nunsaved ", source);
@@ -67,20 +69,36 @@ std::string RefillMarks::ValueOf(uint32_t slice) const {
   return value;
 }
 
+bool RefillMarks::HasLossBetween(uint32_t slice, uint32_t shards,
+                                 uint64_t after, uint64_t until) const {
+  const auto is_between = [&](uint64_t end) {
+    return after < end && end <= until;
+  };
+  // A split moves a mark with its version, but the losses stay with the parent.
+  const auto was_at_parent = [&](const LostVersions& lost) {
+    return lost.shard < shards && is_between(lost.end) &&
+           std::ranges::binary_search(
+               SlicesOf({.shard = lost.shard, .shards = shards}), slice);
+  };
+  return std::ranges::any_of(marks_[slice].loss_ends, is_between) ||
+         std::ranges::any_of(lost_, was_at_parent);
+}
+
 void RefillMarks::Parse(uint32_t slice, const std::string& value,
                         uint64_t version) {
   const std::vector<absl::string_view> lines = absl::StrSplit(value, '\n');
   int64_t restore_us = 0;
   uint64_t lost_lsn = 0;
-  if (lines.size() < 2 || !absl::SimpleAtoi(lines[0], &restore_us) ||
-      !absl::SimpleAtoi(lines[1], &lost_lsn)) {
+  uint32_t shards = 0;
+  if (lines.size() < 3 || !absl::SimpleAtoi(lines[0], &restore_us) ||
+      !absl::SimpleAtoi(lines[1], &lost_lsn) ||
+      !absl::SimpleAtoi(lines[2], &shards) || shards < first_shards_ ||
+      shards > slices()) {
     return;
   }
   // A loss during a refill takes keys, but not the mark that is written later.
   // A loss after it takes the end of the log, and so the mark before any key.
-  const std::set<uint64_t>& ends = marks_[slice].loss_ends;
-  const auto next_loss = ends.upper_bound(lost_lsn);
-  if (next_loss != ends.end() && *next_loss <= version) return;
+  if (HasLossBetween(slice, shards, lost_lsn, version)) return;
   // A later restore may have put older values over the refilled ones.
   if (restore_us_ != 0 && restore_us_ != restore_us) return;
   for (absl::string_view line : lines) {

@@ -56,8 +56,14 @@ class RefillMarks {
     std::map<std::string, SliceState> sources;
   };
 
+  // Returns true if a log of the slice has a loss that ends in (after, until].
+  // `shards`: their number at that time.
+  bool HasLossBetween(uint32_t slice, uint32_t shards, uint64_t after,
+                      uint64_t until) const;
+
   uint32_t first_shards_ = 0;
   KeyPlacement placement_;
+  std::vector<LostVersions> lost_;
   int64_t restore_us_ = 0;  // RestoreReceipt::began_us
   std::vector<Mark> marks_;
 };

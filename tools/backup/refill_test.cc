@@ -291,13 +291,27 @@ TEST(RefillMarksTest, MalformedAndOutdatedOnesAreIgnored) {
   RefillMarks marks({.first_shards = 1,
                      .lost = {{.end = 9}},
                      .receipt = RestoreReceipt{.began_us = 5}});
-  for (const char* value : {"", "5", "5\nx\ndone a", "5\n9\nlater a",
-                            "5\n8\ndone a", "4\n9\ndone a"}) {
+  for (const char* value :
+       {"", "5", "5\nx\n1\ndone a", "5\n9\n1\nlater a", "5\n9\n0\ndone a",
+        "5\n8\n1\ndone a", "4\n9\n1\ndone a"}) {
     marks.Parse(0, value, /*version=*/9);
     EXPECT_EQ(marks.StateOf(0, "a"), SliceState::kUnwritten) << value;
   }
-  marks.Parse(0, "5\n9\ndone a\nunsaved b c", /*version=*/9);
-  EXPECT_EQ(marks.ValueOf(0), "5\n9\ndone a\nunsaved b c");
+  marks.Parse(0, "5\n9\n1\ndone a\nunsaved b c", /*version=*/9);
+  EXPECT_EQ(marks.ValueOf(0), "5\n9\n1\ndone a\nunsaved b c");
+}
+
+TEST(RefillMarksTest, ParentsLossDuringTheRefillCountsAfterASplit) {
+  const auto state = [](const char* value, uint64_t version) {
+    RefillMarks marks({.first_shards = 1,
+                       .lost = {{.shard = 0, .end = 20}},
+                       .placement = {.shards = 2, .first_shards = 1}});
+    marks.Parse(1, value, version);
+    return marks.StateOf(1, "a");
+  };
+  EXPECT_EQ(state("0\n9\n1\ndone a", 25), SliceState::kUnwritten);
+  EXPECT_EQ(state("0\n9\n1\ndone a", 15), SliceState::kDone);
+  EXPECT_EQ(state("0\n9\n2\ndone a", 999), SliceState::kDone);
 }
 
 TEST(EmptiedShardsTest, OldCoordinatorShowsThemOnlyAsLostVersions) {
