@@ -225,7 +225,10 @@ class Refiller {
     report_.why_unsaved.Update(saved.status());
     for (const EmptiedShard& loss : pass.losses)
       ReceiptOf(loss).is_unsaved = !saved.ok();
-    if (saved.ok() && !saved->empty()) report_.saved_files.push_back(*saved);
+    if (saved.ok() && !saved->empty()) {
+      report_.saved_files.push_back(*saved);
+      if (job_.on_saved) job_.on_saved(*saved);
+    }
     const std::string source = FingerprintOf(pass.manifest());
     std::map<std::string, std::string> values;
     for (const auto& [slice, state] : pass.slices) {

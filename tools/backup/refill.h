@@ -60,6 +60,9 @@ struct RefillJob {
   size_t backup = 0;  // as in PlanRefill
   bool is_dry_run = false;
   bool shows_progress = false;
+  // Called for each saved file before its marks, after which no repeat names
+  // it.
+  std::function<void(const std::string& path)> on_saved;
 };
 
 // Of a dry run: what a real one would do.

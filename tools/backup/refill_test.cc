@@ -287,6 +287,18 @@ TEST(RefillMarksTest, EachShardHasTheMarksOfItsSlices) {
   }
 }
 
+TEST_F(RefillTest, NamesTheFileBeforeItsMarks) {
+  source_.DeclareLost(1);
+  source_.Put(1, key_, "new");
+  source_.before_marks = [] { return absl::AbortedError("killed"); };
+  std::string named;
+  const RefillJob job{
+      .path = directory_.path(),
+      .on_saved = [&](const std::string& path) { named = path; }};
+  EXPECT_FALSE(RunRefill(job, &source_).ok());
+  EXPECT_THAT(named, HasSubstr("/unrestored-"));
+}
+
 TEST(RefillMarksTest, MalformedAndOutdatedOnesAreIgnored) {
   RefillMarks marks({.first_shards = 1,
                      .lost = {{.end = 9}},

@@ -91,6 +91,13 @@ void WarnOfDiffering(const RefillReport& report, bool is_dry_run) {
       ". Fix that and run this again, or use whale backup --close-break"));
 }
 
+// At once, since the run may be killed before its report.
+void NameSavedFile(const std::string& path) {
+  PrintNote(
+      absl::StrCat("whale: saved the records of keys with other values in ",
+                   PrintableLine(path)));
+}
+
 }  // namespace
 
 absl::Status RestoreLost(const RestoreFlags& flags) {
@@ -100,7 +107,8 @@ absl::Status RestoreLost(const RestoreFlags& flags) {
   const RefillJob job{.path = flags.folder,
                       .backup = flags.backup,
                       .is_dry_run = flags.dry_run,
-                      .shows_progress = !flags.quiet && NotesAreOnTerminal()};
+                      .shows_progress = !flags.quiet && NotesAreOnTerminal(),
+                      .on_saved = NameSavedFile};
   WHALE_ASSIGN_OR_RETURN(const RefillReport report,
                          RunRefill(job, target.get()));
   if (flags.json) {
