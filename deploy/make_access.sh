@@ -245,7 +245,7 @@ for choice in $choices; do change_choice "${choice%=*}" "${choice#*=}"; done
 [ -z "$(all_hosts)" ] || write_derived_files
 publish
 case $mode,$survivor,$choices in ,,*first-version*)
-  say "warning: an old copy of $dir brings revoked tokens back. Add --tokens-from with the backup's store/access" ;;
+  say "warning: an old copy of $dir brings revoked tokens back. Add --tokens-from with the backup's store/access, unless $dir is new or the backup is by 0.16.0" ;;
 esac
 case $mode in --revoke-application)
   echo "The token of $subject works until install_access.sh has run on each coordinator's host."

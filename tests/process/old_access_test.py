@@ -91,6 +91,16 @@ class OldAccessTest(FirstDayTest):
         self.assertEqual(settings("etc")["coordinator"]["first-version"], "7")
         self.assertEqual(settings("etc")["redis"]["sentinel-peers"][3:], ["four:6379", "five:6379"])
 
+    def test_old_copy_with_a_revoked_operator_makes_another(self) -> None:
+        shutil.copytree("access", "old")
+        make("--add-application boss --role admin access")
+        make("--revoke-application operator access")
+        install()
+        self.assertIn("does not accept operator/token", make("--tokens-from etc old"))
+        make("--add-application rescue --role admin old")
+        install("old/host1", "new")
+        self.assertEqual(roles("new")[text("old/rescue/token")], "admin")
+
     def test_old_copy_undoes_no_renewal_and_drops_no_name(self) -> None:
         for copy in "old", "forked":
             shutil.copytree("access", copy)
