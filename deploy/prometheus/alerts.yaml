@@ -27,7 +27,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Requests fail or wait, or are about to
+          summary: Requests fail or wait, or are about to, or may reach the wrong cluster
           description: The first line of `whale status` names the cause. See troubleshooting.md.
       - alert: WhaleShardsWait
         expr: sum(whale_coordinator_shards{state="waiting"}) > 0

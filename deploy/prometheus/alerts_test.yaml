@@ -228,7 +228,7 @@ tests:
         exp_alerts: &requests_fail
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: Requests fail or wait, or are about to
+              summary: Requests fail or wait, or are about to, or may reach the wrong cluster
               description: The first line of `whale status` names the cause. See troubleshooting.md.
       - {eval_time: 5m, alertname: WhaleRequestsFail, exp_alerts: *requests_fail}
       - {eval_time: 8m, alertname: WhaleRequestsFail, exp_alerts: *requests_fail}
