@@ -24,7 +24,7 @@ serve 2 --fabric-advertise-clients 10.90.0.2:7411
 serve 3 --fabric-advertise-clients 10.90.0.3
 until_ok "the client reaches no server" client put key value
 until_ok "not all servers are members" has_members 3
-client doctor | grep -c "has it, answers in" | grep -qx 3 ||
+client doctor --pool-bytes 1MiB | grep -c "has it, answers in" | grep -qx 3 ||
   fail "the client does not reach every server"
 
 refusal=$(on 4 whale serve --id 9 --dir "$work/9" --fabric shm --coordinator \
