@@ -97,7 +97,8 @@ public final class whale.UnknownOutcomeException extends java.lang.Exception {
         facts = interface.module_tables(
             header.replace("const LockCalls* locks;", "int added; const LockCalls* locks;"))
         self.assertEqual(missing(facts, "module Calls "),
-                         ["module Calls 26 const LockCalls* locks"])
+                         ["module Calls 26 const LockCalls* locks",
+                          "module Calls 27 void (*wake_all)(whale_client* client)"])
 
     def test_changed_json_is_found(self):
         facts = interface.json_output("put", b'{"key": "k", "version": "7"}')
