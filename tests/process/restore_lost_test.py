@@ -66,6 +66,15 @@ class RestoreLostTest(TestCase):
             "admin", "declare-lost", 0, "--discard-remains", "--confirm", code=None).stdout)
         self.cluster.start(3)
         self.cluster.wait_until_served_by(*SERVERS)
+        wait_for("the gateway's new session", self.has_certain_writes)
+
+    def has_certain_writes(self) -> bool:
+        """The old session is lost with the shard, so a write that it repeats stays in doubt."""
+        try:
+            return sum(self.redis.delete(f"absent{i}") for i in range(32)) == 0
+        except redis.ResponseError as error:
+            self.assertRegex(str(error), "UNCERTAIN.*ended this client's session")
+            return False
 
     def restore(self, *flags: str, code: int = 0) -> Any:
         return json.loads(self.cluster.tool("restore", self.backups, "--lost", "--json", *flags,
