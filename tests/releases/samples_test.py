@@ -215,6 +215,9 @@ class SamplesTest(unittest.TestCase):
     def test_format16_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(16)
 
+    def test_format17_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(17)
+
     def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
