@@ -26,6 +26,7 @@ aio = importlib.import_module("whale.aio")
 
 VALUE = bytes(range(256)) * 160  # 40 KiB
 CLIENTS = sample_or_full(48, 1000)
+FIRST_GETS = 64
 # The formula of docs/deploy.md, without the pool and without scans.
 MAX_HEAP_MIB = 64 + 192
 
@@ -97,15 +98,19 @@ class TcpPathsTest(unittest.TestCase):
         wait_for("the metrics", lambda: self.gets_at(self.primary) >= 10 * 200)
         self.assertEqual([self.gets_at(backup) for backup in self.backups], [0, 0])
 
-    async def open_clients(self, count):
+    async def open_clients(self, count, **options):
         clients = []
         for _ in range(count):
-            clients.append(await aio.connect(self.cluster.address, **self.options))
+            clients.append(await aio.connect(self.cluster.address, **self.options, **options))
             await clients[-1].put("session", "open")
         return clients
 
     async def ask_and_never_read(self, count):
-        clients = await self.open_clients(count)
+        clients = await self.open_clients(count, primary_reads=True)
+        # Until a client knows that its values are long, its gets share a bundle. It sends them
+        # singly only after it has read the reply to that.
+        for client in clients:
+            await asyncio.gather(*(client.get("key") for _ in range(FIRST_GETS)))
         gets = [client.get("key") for client in clients for _ in range(256)]
         await asyncio.sleep(0)  # sends them; the caller does not run this loop again
         return clients, gets
@@ -132,10 +137,11 @@ class TcpPathsTest(unittest.TestCase):
         self.addCleanup(silent_loop.close)
         with heap_peaks_mib(self.cluster) as peaks:
             silent, gets = silent_loop.run_until_complete(self.ask_and_never_read(CLIENTS // 3))
+            wait_for("the gets of the silent clients",
+                     lambda: self.gets_at(self.primary) >= len(gets) + FIRST_GETS * len(silent))
             asyncio.run(self.crowd(CLIENTS - len(silent)))
         print(f"{CLIENTS} clients: the peak heap is {max(peaks.values()):.0f} MiB")
         self.assertLess(max(peaks.values()), MAX_HEAP_MIB)
-        wait_for("the metrics", lambda: self.gets_at(self.primary) > 256 * len(silent))
         for server in SERVERS:
             for name in "whale_silent_clients_total", "whale_bad_messages_total":
                 self.assertEqual(self.cluster.samples(server, name), [0], name)
