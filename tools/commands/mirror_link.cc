@@ -8,6 +8,7 @@
 #include "common/status_macros.h"
 #include "control/rpc/setup_exchange.h"
 #include "fabric/open.h"
+#include "pmem/peer_flush.h"
 
 namespace whale::tools {
 
@@ -17,21 +18,19 @@ absl::StatusOr<std::unique_ptr<MirrorMachine>> MirrorMachine::Open(
   WHALE_ASSIGN_OR_RETURN(machine->memory, fabric::SharedMemory::Create(
                                               bench::mirror::kEndBytes,
                                               "mirror", /*prefault=*/true));
-  const auto persist = [domain = &machine->domain](const std::byte* address,
-                                                   size_t length_bytes) {
-    return domain->Persist(address, length_bytes);
-  };
   fabric::OpenOptions open = {.name = options.fabric};
-  open.shm = {.listen_path = listen, .persist = persist};
+  open.shm = {.listen_path = listen};
+  pmem::LetPeersFlush(&machine->domain, &open.shm);
   open.tcp = [&] {
-    return fabric::TcpOptions{.listen_address = listen,
-                              .allow_plaintext = options.allow_plaintext,
-                              .persist = persist};
+    fabric::TcpOptions tcp{.listen_address = listen,
+                           .allow_plaintext = options.allow_plaintext};
+    pmem::LetPeersFlush(&machine->domain, &tcp);
+    return tcp;
   };
   WHALE_ASSIGN_OR_RETURN(open.verbs, fabric::ParseVerbsOptions(options.verbs));
   open.verbs.max_connections = 8;
   open.verbs.flush.durable = true;
-  open.verbs.persist = persist;
+  pmem::LetPeersFlush(&machine->domain, &open.verbs);
   open.make_exchange = [&](const std::string&) {
     return control::MakeSetupExchange(
         {.listen_address = listen,
