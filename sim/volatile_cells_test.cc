@@ -146,6 +146,26 @@ TEST_F(VolatileCellsTest, AmplificationOfFewShardsDoesNotRise) {
   EXPECT_LE(after, 1.01 * before);
 }
 
+TEST_F(VolatileCellsTest, ChainAndProgressCellsStayOutOfThePool) {
+  for (const VersionRange versions : {kOnlyVersion11, kReleaseVersions}) {
+    ClusterSetup setup = OnPersistentMemory();
+    setup.server_versions = versions;
+    Form(1, setup);
+    ASSERT_TRUE(Put("key", std::string(2000, 'v')).ok());
+    Run(kSecond);
+    const proto::ShardReport& report =
+        cluster_->server(0).server()->last_report().shards(0);
+    EXPECT_EQ(report.replicated(), report.committed());
+    const Epoch epoch(report.epoch());
+    const auto progress = replica::NewestWhole<replica::ProgressCell>(
+        cluster_->server(0).pool()->Area(kShard).progress_cells, epoch);
+    const auto chain = replica::NewestWhole<replica::ChainCell>(
+        cluster_->server(2).pool()->Area(kShard).chain_cells, epoch);
+    EXPECT_EQ(progress.has_value(), versions == kOnlyVersion11);
+    EXPECT_EQ(chain.has_value(), versions == kOnlyVersion11);
+  }
+}
+
 TEST_F(VolatileCellsTest, CorruptByteAfterTheStoredCellLosesNothing) {
   uint64_t seed = 0;
   for (const int64_t disk_write_ns : {int64_t{0}, 100 * kMicrosecond}) {
