@@ -716,6 +716,26 @@ TEST_F(MockDevices, MessagesAreInlineAsFarAsTheDevicePermits) {
   }
 }
 
+TEST_F(MockDevices, WritesAreInlineAsFarAsTheDevicePermits) {
+  Host& a = Add({.max_inline_bytes = 128});
+  Host& b = Add({});
+  const ConnectionId id = Connect(a, b);
+  for (const uint32_t bytes : {64, 128, 129}) {
+    std::memset(a.memory.data(), static_cast<int>(bytes), bytes);
+    const uint64_t fetched = mock::CostsOf(a.number).fetched_sends;
+    const WorkRequest write{.signaled = true,
+                            .local = a.memory.data(),
+                            .length_bytes = bytes,
+                            .remote_key = b.grant().key,
+                            .remote_address = b.grant().address};
+    ASSERT_EQ(a.fabric->Post(id, {&write, 1}), PostResult::kOk);
+    EXPECT_EQ(Await(a, id, {EventKind::kCompleted}).event.outcome,
+              Outcome::kOk);
+    EXPECT_EQ(std::memcmp(a.memory.data(), b.memory.data(), bytes), 0);
+    EXPECT_EQ(mock::CostsOf(a.number).fetched_sends > fetched, bytes > 128);
+  }
+}
+
 TEST_F(MockDevices, InlineSizeThatTheDeviceLowersIsNotExceeded) {
   constexpr uint32_t kLength = 200;
   Host& a = Add({.max_inline_bytes = 128, .lowers_inline_bytes = true});

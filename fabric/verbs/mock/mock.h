@@ -106,7 +106,7 @@ int CommandsOfThisThread();
 // Work that crosses PCIe, as the open devices of `host` have counted it.
 struct Costs {
   uint64_t doorbells = 0;
-  uint64_t inline_sends = 0;
+  uint64_t inline_sends = 0;   // SENDs and WRITEs
   uint64_t fetched_sends = 0;  // whose bytes the NIC reads from memory
 };
 Costs CostsOf(uint8_t host);
