@@ -57,6 +57,7 @@ void Placement::Look(int64_t now_ns) {
   const int64_t elapsed_ns = now_ns - std::exchange(looked_ns_, now_ns);
   const int64_t switches =
       usage.ru_nivcsw - std::exchange(switches_, usage.ru_nivcsw);
+  core_.OnSwitches(switches, elapsed_ns);
   const IdleTimes before = std::exchange(idle_, {});
   if (switches < elapsed_ns / kSharedTurnNs) return;
   const std::vector<int> allowed = AllowedProcessors();

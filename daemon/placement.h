@@ -15,6 +15,8 @@
 #include <span>
 #include <string>
 
+#include "daemon/own_core.h"
+
 namespace whale::daemon {
 
 // Nanoseconds that each processor has idled since the machine started.
@@ -34,10 +36,12 @@ class Placement {
   // Call after work that somebody waited for. Makes system calls at most 20
   // times per second, and returns true then.
   bool OnWork(int64_t now_ns) {
+    core_.OnWork(now_ns);
     if (now_ns - looked_ns_ < kLookNs) return false;
     Look(now_ns);
     return true;
   }
+  const OwnCore& core() const { return core_; }
 
  private:
   // The kernel tells idle times in steps of 10 ms.
@@ -45,6 +49,7 @@ class Placement {
 
   void Look(int64_t now_ns);
 
+  OwnCore core_;
   // As of the last look:
   int64_t looked_ns_ = 0;
   int64_t switches_ = 0;  // to other threads, while this one could have run

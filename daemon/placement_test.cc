@@ -35,5 +35,30 @@ TEST(Placement, ChosenProcessorIsAllowedAndIdledMostOfTheTime) {
   EXPECT_EQ(idlest({4, 5}), std::nullopt);
 }
 
+constexpr int64_t kMs = 1'000'000;
+
+TEST(OwnCore, IsKeptForARoundAfterWork) {
+  OwnCore core;
+  core.OnSwitches(2, 50 * kMs);
+  core.OnWork(kMs);
+  EXPECT_TRUE(core.IsKept(kMs + 20'000));
+  EXPECT_FALSE(core.IsKept(kMs + OwnCore::kKeepNs));
+}
+
+TEST(OwnCore, IsOfferedIfItIsSharedOrThatIsUnknown) {
+  OwnCore core;
+  const auto is_kept = [&core] {
+    core.OnWork(kMs);
+    return core.IsKept(kMs);
+  };
+  EXPECT_FALSE(is_kept());
+  core.OnSwitches(0, 50 * kMs);
+  EXPECT_TRUE(is_kept());
+  core.OnSwitches(7, 50 * kMs);  // time slices of 4 ms
+  EXPECT_FALSE(is_kept());
+  core.OnSwitches(0, 5000 * kMs);
+  EXPECT_FALSE(is_kept());
+}
+
 }  // namespace
 }  // namespace whale::daemon::placement_test
