@@ -26,7 +26,8 @@ NetworkOptions DrawNetwork(Prng& random, bool power) {
   network.flush_method =
       !power ? fabric::FlushMethod::kNone
              : Pick(random, {fabric::FlushMethod::kNativeFlush,
-                             fabric::FlushMethod::kReadAfterWrite});
+                             fabric::FlushMethod::kReadAfterWrite,
+                             fabric::FlushMethod::kReceiverFlush});
   return network;
 }
 
