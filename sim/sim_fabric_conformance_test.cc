@@ -72,7 +72,8 @@ INSTANTIATE_TEST_SUITE_P(
     Sim, FabricConformance,
     testing::Values(Friendly(), Hostile(2, FlushMethod::kNone),
                     Hostile(3, FlushMethod::kNativeFlush),
-                    Hostile(4, FlushMethod::kReadAfterWrite)),
+                    Hostile(4, FlushMethod::kReadAfterWrite),
+                    Hostile(5, FlushMethod::kReceiverFlush)),
     [](const testing::TestParamInfo<Provider>& info) {
       return info.param.name;
     });
