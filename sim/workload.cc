@@ -83,7 +83,11 @@ void Workload::RestartClient(size_t position) {
 
 // After a while, one more operation.
 void Workload::Next(size_t position) {
-  const int64_t pause = world_->Between(0, 2 * options_.think_ns);
+  const int64_t period_ns = 2 * options_.think_ns;
+  const int64_t pause = options_.burst_ns == 0
+                            ? world_->Between(0, period_ns)
+                            : period_ns - world_->now_ns() % period_ns +
+                                  world_->Between(0, options_.burst_ns);
   world_->After(pause, [this, position, alive = clients_[position].alive] {
     if (*alive && !stopped_) SubmitRandom(position);
   });

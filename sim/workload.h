@@ -33,6 +33,8 @@ struct WorkloadOptions {
   uint64_t max_value_bytes = 2000;
   uint64_t max_key_bytes = 40;
   int64_t think_ns = 2 * kMillisecond;  // mean pause before the next operation
+  // Not 0: the operations of all clients start together, within so long.
+  int64_t burst_ns = 0;
   int64_t min_timeout_ns = 200 * kMillisecond;
   int64_t max_timeout_ns = 2 * kSecond;
   int64_t max_get_timeout_ns = INT64_MAX;
