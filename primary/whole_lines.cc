@@ -10,6 +10,10 @@
 namespace whale::primary {
 namespace {
 
+// The worker commits nothing and replies to nobody while it waits for the fence
+// of a round.
+constexpr uint64_t kMaxRoundBytes = 64 << 10;
+
 Lsn NextRecord(const logstore::Log& log, Lsn lsn) {
   return log.After(lsn, logstore::RecordBytes(log.HeaderAt(lsn)));
 }
@@ -23,6 +27,11 @@ RoundEnd WholeLines::EndOf(const logstore::Log& log, Lsn begin,
   due_ns_ = 0;
   // The last round may have left a rest of its segment that has no header.
   const Lsn first = metadata_mcast::SkipImplicitPad(log, begin, end);
+  if (end - first > kMaxRoundBytes) {
+    Lsn bound = first;
+    while (bound - first < kMaxRoundBytes) bound = NextRecord(log, bound);
+    if (bound < end) return {bound, bound};
+  }
   const Lsn line(end.value() / kLineBytes * kLineBytes);
   if (wait_ns == 0 || line == end) return {end, end};
   Lsn open = first;  // the first record that ends in the last line

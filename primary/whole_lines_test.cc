@@ -72,5 +72,13 @@ TEST_F(WholeLinesTest, RestOfASegmentIsNotTakenForARecord) {
   EXPECT_EQ(EndOf(begin), End(kSegmentBytes + 160, kSegmentBytes + 256));
 }
 
+TEST_F(WholeLinesTest, LongRoundEndsAfterTheRecordThatReachesTheBound) {
+  for (int i = 0; i < 5; ++i) Append(40'000);
+  by_value_from_ = primary_.log().end();
+  EXPECT_EQ(EndOf(0), End(80'000, 80'000));
+  EXPECT_EQ(lines_.due_ns(), 0);
+  EXPECT_EQ(EndOf(120'000), End(200'000, 200'000));
+}
+
 }  // namespace
 }  // namespace whale::primary::whole_lines_test
