@@ -19,7 +19,10 @@ constexpr Lsn kWinner{64};
 
 class EditHoldsTest : public testing::Test {
  protected:
-  void Lose() { holds_.OnLost(kKey, kLoser, kWinner, now_ns_); }
+  void Lose(bool is_first_try = false) {
+    holds_.OnLost(kKey, {.connection = kLoser, .is_first_try = is_first_try},
+                  kWinner, now_ns_);
+  }
   bool Keeps(uint64_t client, uint64_t hash = kKey) {
     return holds_.Keep({.connection = {client}, .tag = ++tags_, .hash = hash});
   }
@@ -85,6 +88,31 @@ TEST_F(EditHoldsTest, SlowLoserGetsItsTimeOnlyBesideSlowEditors) {
     EXPECT_THAT(Pass(5), ElementsAre(tags_));
     holds_.OnWon(kKey);
   }
+}
+
+TEST_F(EditHoldsTest, FirstTriesHoldBrieflyAtAnyInterval) {
+  for (const int interval_ms : {40, 150, 300, 520, 800, 1400}) {
+    for (int loss = 0; loss < 8; ++loss) {
+      Pass(interval_ms);
+      Lose(/*is_first_try=*/true);
+      if (!Keeps(2)) continue;
+      // The commit and the end are each noticed within 2 ms.
+      for (int ms = 1; Pass(1).empty(); ++ms)
+        ASSERT_LT(ms, 256 + 4) << interval_ms;
+    }
+  }
+}
+
+TEST_F(EditHoldsTest, RetryProlongsTheHoldOfAFirstTryOnce) {
+  Lose(/*is_first_try=*/true);
+  Pass(400);
+  Lose(/*is_first_try=*/true);
+  EXPECT_TRUE(Keeps(2));
+  for (int ms = 0; ms < 800; ms += 10) {
+    ASSERT_THAT(Pass(10), IsEmpty());
+    Lose();
+  }
+  EXPECT_THAT(Pass(5), ElementsAre(1));
 }
 
 TEST_F(EditHoldsTest, EditsEndWithTheirConnectionOrEpoch) {

@@ -8,7 +8,8 @@
 
    A writer reads the key's version and writes on that condition, up to TRIES
    times. It may also repeat an old version, or never return. Timers end at any
-   time, and commits take none. Checked besides the order:
+   time, which covers the short hold of a first try and one that a retry has
+   prolonged. Commits take no time. Checked besides the order:
    - a writer that reads and writes within one hold wins;
    - a hold that ends by time is followed by a time without one;
    - no edit waits without a timer that will release it.

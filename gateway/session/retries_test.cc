@@ -88,5 +88,32 @@ TEST_F(RetriesTest, GivingUpCompletesTheArrayOfAnExec) {
               testing::EndsWith("*4 :1 -UNCERTAIN -UNCERTAIN -UNCERTAIN"));
 }
 
+TEST_F(RetriesTest, ClusterHearsOfARetryOnlyFromTheConnectionThatHasLost) {
+  store_.groups = {.shards = 1};
+  const auto is_retry_after = [this](int64_t pause_ms) {
+    stats().set_now_ns(stats().now_ns() + pause_ms * 1'000'000);
+    Say("watch other h");
+    OtherSays("hincrby h n 1");
+    EXPECT_EQ(Exec({"set page v"}), "*-1\r\n");
+    return std::exchange(store_.retries, 0) > 0;
+  };
+  EXPECT_FALSE(is_retry_after(0));
+  EXPECT_TRUE(is_retry_after(0));
+  EXPECT_TRUE(is_retry_after(100));
+  EXPECT_FALSE(is_retry_after(800));
+  Connect(&database_);
+  EXPECT_FALSE(is_retry_after(0));
+}
+
+TEST_F(RetriesTest, ClusterHearsOfTheGatewaysOwnRetries) {
+  Say("hset h n 1");
+  int losses = 2;
+  store_.before_write = [&](const std::string& key) {
+    if (losses-- > 0) store_.values[key].version = ++store_.last_version;
+  };
+  EXPECT_EQ(Say("hincrbyfloat h n 1"), "$1\r\n2\r\n");
+  EXPECT_EQ(store_.retries, 2);
+}
+
 }  // namespace
 }  // namespace whale::gateway::retries_test

@@ -1,0 +1,43 @@
+#include "client/base/conflict_history.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace whale::client::conflict_history_test {
+namespace {
+
+constexpr int64_t kMs = 1'000'000;
+
+bool IsRetry(int64_t pause_ms, int64_t try_ms) {
+  ConflictHistory history;
+  history.OnLost("k", 0);
+  history.OnRead("k", pause_ms * kMs);
+  const int64_t now_ns = (pause_ms + try_ms) * kMs;
+  history.OnRead("k", now_ns);
+  EXPECT_FALSE(history.TakeRetry("other", now_ns));
+  const bool is_retry = history.TakeRetry("k", now_ns);
+  EXPECT_TRUE(history.empty());
+  return is_retry;
+}
+
+TEST(ConflictHistoryTest, OnlyAQuickTryAfterALongPauseIsANewOne) {
+  EXPECT_TRUE(IsRetry(0, 600));
+  EXPECT_TRUE(IsRetry(100, 0));
+  EXPECT_TRUE(IsRetry(800, 100));
+  EXPECT_FALSE(IsRetry(800, 10));
+  EXPECT_FALSE(IsRetry(6000, 600));
+}
+
+TEST(ConflictHistoryTest, FullHistoryStarvesNobodyAndEmptiesItself) {
+  ConflictHistory history;
+  for (size_t i = 0; i < ConflictHistory::kMaxKeys; ++i)
+    history.OnLost(std::to_string(i), 0);
+  history.OnLost("k", 0);
+  EXPECT_TRUE(history.TakeRetry("k", 0));
+  history.OnRead("k", 6000 * kMs);
+  EXPECT_TRUE(history.empty());
+}
+
+}  // namespace
+}  // namespace whale::client::conflict_history_test
