@@ -62,6 +62,36 @@ class TransactTest(TestCase):
         self.assertRaisesRegex(whale.Conflict, "another commit", self.client.transact, fail)
         self.assertEqual(self.client.get("count"), b"30")
 
+    def test_a_write_that_would_run_after_the_commit_raises(self):
+        def generator(transaction):
+            yield transaction.put("k", "late")
+
+        async def coroutine(transaction):
+            transaction.delete("k")
+
+        async def async_generator(transaction):
+            yield transaction.delete("k")
+
+        async def drain(items):
+            return [item async for item in items]
+
+        async def forgets_await(transaction):
+            return coroutine(transaction)
+
+        async def with_aio():
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                await (await client.transact(forgets_await))
+
+        transact = self.client.transact
+        kept = transact(lambda transaction: transaction)
+        kept.put("k", "reused")
+        kept.commit()
+        for finish, lazy in ((list, transact(generator)), (asyncio.run, transact(coroutine)),
+                             (asyncio.run, drain(transact(async_generator))),
+                             (asyncio.run, with_aio())):
+            self.assertRaisesRegex(TypeError, "never be stored", finish, lazy)
+        self.assertEqual(list(transact(lambda t: (t.get(key) for key in ["k"]))), [b"reused"])
+
     def test_an_error_after_torn_reads_is_a_conflict(self):
         def fail(transaction, error):
             self.runs += 1
