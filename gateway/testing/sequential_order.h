@@ -4,8 +4,8 @@
 //
 // The order must keep what docs/redis.md promises:
 //   - A command follows all commands whose reply came before it was sent.
-//   - Commands of one client keep their order if they share a key and one of
-//     them writes, or if one is on all keys or is a barrier.
+//   - Commands of one client keep their order if they share a key, unless both
+//     are the same reading command. Also if one is on all keys or is a barrier.
 //   - A command with OOM, TRYAGAIN or NOPERM has no effect.
 //   - A command on one key with UNCERTAIN takes effect at any later time, or
 //     never. The keys of other uncertain commands are not judged.
