@@ -89,5 +89,48 @@ TEST_F(ReplayTest, NoWriteOfAnUncertainStepCountsAsSkipped) {
   EXPECT_TRUE(store_.values.empty());
 }
 
+TEST_F(ReplayTest, SetsOfAGroupShareABatchAndKeepOrderAndReplies) {
+  store_.groups.key_tags = true;
+  Say("select 1");
+  for (const bool merges : {true, false}) {
+    facts_.merges_writes = merges;
+    store_.batches = 0;
+    std::string order;
+    store_.before_write = [&](const std::string& key) { order += key.back(); };
+    EXPECT_EQ(
+        Exec({"set {t}c 1", "setex {t}x 0 1", "set {t}a 1 ex 9",
+              "psetex {t}b 9000 1", "set z 1", "set {t}d 1", "set {t}d 2 nx"}),
+        "*7\r\n+OK\r\n-ERR invalid expire time in 'setex' "
+        "command\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n$-1\r\n");
+    EXPECT_EQ(order, "cabzdd");
+    EXPECT_EQ(store_.batches, merges ? 1 : 0);
+  }
+}
+
+TEST_F(ReplayTest, SetsBeyondOneBatchTakeAFew) {
+  store_.groups = {.shards = 1};
+  std::vector<std::string> sets(4200);
+  for (size_t i = 0; i < sets.size(); ++i)
+    sets[i] = absl::StrCat("set k", i, " v");
+  EXPECT_EQ(std::ranges::count(Exec(sets), '+'), 4200);
+  EXPECT_EQ(store_.values.size(), 4200u);
+  EXPECT_EQ(store_.batches, 9);
+}
+
+TEST_F(ReplayTest, SharedSetsFailAsSingleOnesUnlessTheyAreUncertain) {
+  store_.groups.key_tags = true;
+  const std::vector<std::string> sets = {"set {t}a 1", "set {t}b 1", "set z 1"};
+  store_.next_write_answer = absl::DeadlineExceededError("x");
+  EXPECT_THAT(Exec(sets),
+              HasSubstr("-UNCERTAIN x\r\n-UNCERTAIN x\r\n-TRYAGAIN skipped"));
+  store_.next_write_answer = absl::UnavailableError("x");
+  EXPECT_THAT(Exec(sets), HasSubstr("*3\r\n-TRYAGAIN x\r\n-TRYAGAIN skipped"));
+  store_.before_write = [this](const std::string& key) {
+    if (key == "{t}b")
+      store_.next_write_answer = absl::ResourceExhaustedError("x");
+  };
+  EXPECT_THAT(Exec(sets), HasSubstr("*3\r\n+OK\r\n-OOM x\r\n-OOM skipped"));
+}
+
 }  // namespace
 }  // namespace whale::gateway::replay_test
