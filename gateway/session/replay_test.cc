@@ -132,5 +132,22 @@ TEST_F(ReplayTest, SharedSetsFailAsSingleOnesUnlessTheyAreUncertain) {
   EXPECT_THAT(Exec(sets), HasSubstr("*3\r\n+OK\r\n-OOM x\r\n-OOM skipped"));
 }
 
+TEST_F(ReplayTest, BulkRunsAsAPipelineWithItsLastWriteLast) {
+  for (const auto& [bulk, together] : {std::pair{0, 1u}, {6, 1u}, {5, 2u}}) {
+    facts_.bulk_multi = bulk;
+    store_.values.clear();
+    store_.before_write = [this](const std::string& key) {
+      EXPECT_TRUE(key != "done" || store_.in_flight() == 0);
+      EXPECT_EQ(store_.values.contains("done"), key == "after");
+    };
+    Send(
+        "multi\nset a 1\nhset b f 1\nincr a\nset done 1\nget a\nexec\nset "
+        "after 1\n");
+    EXPECT_EQ(store_.in_flight(), together) << bulk;
+    EXPECT_THAT(Receive(),
+                EndsWith("*5\r\n+OK\r\n:1\r\n:2\r\n+OK\r\n$1\r\n2\r\n+OK\r\n"));
+  }
+}
+
 }  // namespace
 }  // namespace whale::gateway::replay_test

@@ -66,6 +66,16 @@ TEST_F(RetriesTest, SkippedWritesOfATransactionDoNotCount) {
             "+OK +QUEUED +QUEUED *2 -TRYAGAIN -TRYAGAIN");
 }
 
+TEST_F(RetriesTest, StartedWritesOfABulkCountAndItsLastIsSkipped) {
+  facts_.bulk_multi = 3;
+  for (const bool fails_first : {false, true}) {
+    EXPECT_THAT(WithHotKey("multi\nset hot v\nset a v\nset last v\nexec\n",
+                           fails_first),
+                testing::EndsWith("*3 -TRYAGAIN_ALONE +OK -TRYAGAIN"));
+    EXPECT_FALSE(store_.values.contains("last"));
+  }
+}
+
 TEST_F(RetriesTest, FlagKeepsThePlainWord) {
   facts_.has_plain_tryagain = true;
   EXPECT_EQ(WithHotKey("set hot v\r\nset a v\r\n", false), "-TRYAGAIN +OK");
