@@ -31,6 +31,29 @@ void ClientHosts::Note(const std::string& ip, Presence presence,
   }
 }
 
+bool ClientHosts::IsClaimDue(const std::string& ip, bool is_busy,
+                             int64_t now_ns) {
+  constexpr int64_t kClaimPauseNs = 500'000'000;
+  const std::lock_guard lock(mutex_);
+  const auto found = hosts_.find(ip);
+  if (found == hosts_.end()) return false;
+  int64_t& claim_at_ns = found->second.claim_at_ns[is_busy ? 1 : 0];
+  if (now_ns < claim_at_ns) return false;
+  claim_at_ns = now_ns + kClaimPauseNs;
+  return true;
+}
+
+void ClientHosts::Claim(const std::string& ip, const Master& master,
+                        bool is_busy, int64_t served_after_ns, int64_t now_ns) {
+  if (master.is_chooser) {
+    // The master also keeps a program that pauses. But while this gateway was
+    // cut off, the program may have moved, and left its connection behind.
+    Note(ip, Presence::kUses, is_busy ? now_ns : served_after_ns);
+  } else if (is_busy && master.presence != Presence::kUses) {
+    Note(ip, Presence::kUses, now_ns);
+  }
+}
+
 void ClientHosts::OnAsked(const std::string& ip, uint64_t unvisited_id,
                           int64_t now_ns) {
   const std::lock_guard lock(mutex_);

@@ -25,6 +25,14 @@ class ClientHosts {
   static constexpr size_t kMaxHosts = 65'536;
 
   void Note(const std::string& ip, Presence presence, int64_t now_ns);
+  // Returns true at most twice a second for each IP and `is_busy`, since the
+  // master for Claim is too costly to choose for each connection.
+  bool IsClaimDue(const std::string& ip, bool is_busy, int64_t now_ns);
+  // For a connection that has used keys. Notes kUses, unless that would move
+  // the IP's other programs. `is_busy`: it keeps sending commands.
+  // `served_after_ns`: see Readiness.
+  void Claim(const std::string& ip, const Master& master, bool is_busy,
+             int64_t served_after_ns, int64_t now_ns);
   // The client has asked for its master. `unvisited_id`: as in Master.
   void OnAsked(const std::string& ip, uint64_t unvisited_id, int64_t now_ns);
   // Sets what the chooser knows of the client.
@@ -36,7 +44,8 @@ class ClientHosts {
   struct Host {
     Presence PresenceAt(int64_t now_ns) const;
 
-    std::array<int64_t, 4> until_ns = {};  // by presence
+    std::array<int64_t, 4> until_ns = {};     // by presence
+    std::array<int64_t, 2> claim_at_ns = {};  // idle, busy
     // Questions in a row, after which it has not come to this gateway.
     uint64_t unvisited_id = 0;
     int64_t questions = 0;
