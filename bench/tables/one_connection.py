@@ -1,4 +1,5 @@
-"""Counters and a rate limiter on one Redis connection, on disks, beside Valkey."""
+"""Bulk writes, counters and a rate limiter on one Redis connection, on disks, beside Valkey."""
+import os
 import socket
 import time
 from functools import partial
@@ -13,8 +14,11 @@ from support.processes import DEADLINE_SECONDS, Failure
 PAGES = {"one_connection": "docs/evaluation/benchmarks.md"}
 TURNS, REQUESTS, IN_FLIGHT = 16, 1000, 64
 UNTAGGED, BARRIERS = "without key tags", "with the default order"
+SETS, BULK = "`SET`", "that `MULTI` with `--bulk-multi`"
 HIT = ("redis.call('set', KEYS[1], 0, 'ex', 600, 'nx') "
        "local n = redis.call('incr', KEYS[1]) redis.call('pttl', KEYS[1]) return n")
+# Each turn replaces it, since an HSET that changes nothing needs no commit.
+STAMP = "########"
 # Commands that are sent together, and the number of lines of their replies.
 Pipeline = tuple[list[Sequence[str]], int]
 
@@ -26,10 +30,13 @@ def loads(count: int) -> dict[str, list[Pipeline]]:
         command for key in keys for command in (("INCR", key), ("EXPIRE", key, "600"))]
     hits: list[Sequence[str]] = [("EVAL", HIT, "1", key) for key in keys]
     parts = [hits[at:at + IN_FLIGHT] for at in range(0, count, IN_FLIGHT)]
-    return {"`SET`": [(sets, count)],
+    multi: list[Pipeline] = [([("MULTI",), *sets, ("EXEC",)], 2 * count + 2)]
+    return {SETS: [(sets, count)],
+            "`HSET`": [([("HSET", f"{key}:profile", "seen", STAMP) for key in keys], count)],
             "`INCR` and `EXPIRE`": [(pairs, 2 * count)],
             f"a limiter's script, {IN_FLIGHT} at a time": [(part, len(part)) for part in parts],
-            "`SET`, all in one `MULTI`": [([("MULTI",), *sets, ("EXEC",)], 2 * count + 2)]}
+            "`SET`, all in one `MULTI`": multi,
+            BULK: multi}
 
 
 def encode(words: Sequence[str]) -> str:
@@ -37,7 +44,9 @@ def encode(words: Sequence[str]) -> str:
 
 
 def milliseconds(store: Store, pipelines: list[Pipeline]) -> float:
-    encoded = [("".join(map(encode, commands)).encode(), lines) for commands, lines in pipelines]
+    stamp = os.urandom(len(STAMP) // 2).hex()
+    encoded = [("".join(map(encode, commands)).replace(STAMP, stamp).encode(), lines)
+               for commands, lines in pipelines]
     address = ("127.0.0.1", int(str(store.endpoint["port"])))
     with socket.create_connection(address, DEADLINE_SECONDS) as line, line.makefile("rb") as file:
         line.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -53,15 +62,25 @@ def milliseconds(store: Store, pipelines: list[Pipeline]) -> float:
 def rows(lab: Lab) -> Iterator[Row]:
     conditions = Conditions(on_disk=True, tls=False)
     tagged, untagged = Whale(lab, conditions, "--key-tags"), Whale(lab, conditions)
-    stores = {"Whale": tagged.gateway("--pipeline-order", "group"),
-              UNTAGGED: untagged.gateway("--pipeline-order", "group"),
-              BARRIERS: tagged.gateway(number=2), **valkeys(lab, conditions)}
-    for title, pipelines in loads(lab.size(REQUESTS, 20)).items():
-        turns = lab.alternate(title, {name: partial(milliseconds, store, pipelines)
-                                      for name, store in stores.items()}, TURNS)
+
+    def gateways(number: int, *flags: str) -> dict[str, Store]:
+        return {"Whale": tagged.gateway("--pipeline-order", "group", *flags, number=number),
+                UNTAGGED: untagged.gateway("--pipeline-order", "group", *flags, number=number),
+                BARRIERS: tagged.gateway(*flags, number=number + 1)}
+
+    plain, bulk, rivals = gateways(1), gateways(3, "--bulk-multi", "17"), valkeys(lab, conditions)
+    by_title = loads(lab.size(REQUESTS, 20))
+    for title, pipelines in by_title.items():
+        stores = {**(bulk if title == BULK else plain), **rivals}
+        turns = lab.alternate(title, {
+            SETS: partial(milliseconds, stores["Whale"], by_title[SETS]),
+            **{name: partial(milliseconds, store, pipelines) for name, store in stores.items()}},
+            TURNS)
+        sets = turns.pop(SETS)
         times = keep_better(lab, title, turns, lambda own: [1 / one for one in own])
         yield Row({f"ms for {REQUESTS:,} keys": title}, {
             **{name: Median(own) for name, own in times.items()},
+            "Whale to its `SET`s": Ratio(times["Whale"], sets),
             "Whale to Valkey": Ratio(times["Whale"], times["Valkey"], title, lower_wins=True)})
-    for store in tagged, untagged, *stores.values():
+    for store in tagged, untagged, *plain.values(), *bulk.values(), *rivals.values():
         store.check()
