@@ -70,7 +70,8 @@ class ClusterClock {
 
  private:
   static constexpr int64_t kNsPerMs = 1'000'000;
-  // 2 %, which is twice as much as clocks may run apart.
+  // 2 %. While a time service slews the machine faster, this clock falls out of
+  // step.
   static constexpr int64_t kSlewDivisor = 50;
 
   int64_t AheadNs(int64_t now_ns) const {
