@@ -17,7 +17,7 @@
 
 namespace whale::client {
 
-// Leaves the holder 2.85 s; see LockCore::UsableNs.
+// Leaves the holder 2.46 s; see LockCore::UsableNs.
 inline constexpr int64_t kMinLockTtlNs = 5'000'000'000;
 
 class LockCore {

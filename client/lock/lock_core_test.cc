@@ -15,7 +15,7 @@ using Phase = LockCore::Phase;
 using Step = LockCore::Step;
 
 constexpr int64_t kSecond = 1'000'000'000;
-constexpr int64_t kUsable = 7'700'000'000;  // of a TTL of 10 s
+constexpr int64_t kUsable = 6'560'000'000;  // of a TTL of 10 s
 
 class LockCoreTest : public ::testing::Test {
  protected:
@@ -58,7 +58,7 @@ TEST_F(LockCoreTest, TimeCountsFromTheSendingAndTheTokenStays) {
   Exchange(Step::kTake, ok_, kSecond);
   EXPECT_EQ(core_.valid_until_ns(), kUsable);
   Exchange(Step::kRenew, ok_, 2 * kSecond);
-  EXPECT_EQ(core_.valid_until_ns(), kUsable / 4 + kUsable);
+  EXPECT_EQ(core_.valid_until_ns(), kUsable / 9 + kUsable);
   EXPECT_EQ(core_.token(), 1U);
 }
 
@@ -150,6 +150,19 @@ TEST_F(LockCoreTest, ReleaseReportsAKeyThatWentWhileItWasHeld) {
     core_.Release(now_);
     Exchange(Step::kDrop, absent_, delay);
     EXPECT_EQ(absl::IsAborted(core_.status()), delay == 0);
+  }
+}
+
+TEST(LockMargins, CoverSlewingClocksAndLeaveTimeForAnOutage) {
+  for (const int64_t ttl_s : {5, 6, 10, 30, 38, 3600, 315'360'000}) {
+    LockCore core("me-", ttl_s * kSecond);
+    core.Acquire(0, 0);
+    core.OnReply(core.TakeRequest(0).value_or(LockCore::Request{}).id, {}, 0);
+    const auto ttl = static_cast<double>(ttl_s);
+    const double held = static_cast<double>(core.valid_until_ns()) / 1e9;
+    const double renewal = static_cast<double>(core.NextDeadlineNs()) / 1e9;
+    EXPECT_LT(2 + held * 13 / 11 * 1.02, ttl);
+    EXPECT_GE(held - renewal, 0.7275 * ttl - 1.5);  // as in release 0.17.0
   }
 }
 

@@ -25,11 +25,11 @@ constexpr int64_t kTtlNs = 15 * kSecond;
 class OneClockTest : public testing::Test {
  protected:
   // The shard has a time record afterwards.
-  void Begin() {
+  void Begin(uint64_t seed = 1) {
     client_.reset();
     rig_.reset();
     rig_ = std::make_unique<Rig>(
-        1, setup_,
+        seed, setup_,
         std::getenv("WHALE_SIM_TRACE") != nullptr ? stdout : nullptr);
     client_ = rig_->cluster().AddClient();
     Put(kSecond);
@@ -92,6 +92,17 @@ TEST_F(OneClockTest, LockHasOneHolderAfterARebootFromVersion17On) {
     rig_->Await("it is taken again", [&] { return lock.grants() == 2; });
     EXPECT_EQ(rig_->Finish(),
               versions.Has(kVersion17) ? "" : "two owners hold the lock");
+  }
+}
+
+// With a short TTL, the holder's fixed 2 s would cover the rates, too.
+TEST_F(OneClockTest, LongLockHasOneHolderWhileClocksSlew) {
+  setup_.max_drift_ppm = kSlewPpm;
+  for (int seed = 1; seed <= SampleOrFull(8, 100); ++seed) {
+    Begin(seed);
+    const LockProbe lock(&rig_->cluster(), &rig_->checker(), 40 * kSecond);
+    rig_->Await("both have lost it", [&] { return lock.grants() == 3; });
+    ASSERT_EQ(rig_->Finish(), "") << "seed " << seed;
   }
 }
 

@@ -5,18 +5,18 @@
 namespace whale::sim::clocks {
 namespace {
 
-constexpr int64_t kLockTtlNs = 8 * kSecond;
+// What a holder leaves for a shard's clock that jumps.
+constexpr int64_t kToleratedJumpNs = 2 * kSecond;
 constexpr int64_t kLockTimeoutNs = 5 * kSecond;
 constexpr int64_t kTryPauseNs = 300 * kMillisecond;
 
 }  // namespace
 
-LockProbe::Owner::Owner(Cluster* cluster, const char* name)
+LockProbe::Owner::Owner(Cluster* cluster, const char* name, int64_t ttl_ns)
     : node(cluster->AddClient()),
       reads(node->core(), &waits, kLockTimeoutNs),
       locker(std::make_shared<client::Locker>(
-          "lock", LockOptions{.lifetime = absl::Nanoseconds(kLockTtlNs)},
-          name)) {
+          "lock", LockOptions{.lifetime = absl::Nanoseconds(ttl_ns)}, name)) {
   node->core()->OnMap(*cluster->coordinator().map());
 }
 
@@ -26,10 +26,11 @@ void LockProbe::Owner::Call(client::LockCall call, client::Locker::Done done) {
   node->Wake();
 }
 
-LockProbe::LockProbe(Cluster* cluster, TtlChecker* checker)
+LockProbe::LockProbe(Cluster* cluster, TtlChecker* checker, int64_t ttl_ns)
     : world_(&cluster->world()),
       checker_(checker),
-      owners_{Owner(cluster, "a"), Owner(cluster, "b")} {
+      ttl_ns_(ttl_ns),
+      owners_{Owner(cluster, "a", ttl_ns), Owner(cluster, "b", ttl_ns)} {
   Try(0);
   Try(1);
 }
@@ -49,10 +50,10 @@ void LockProbe::OnGrant(size_t index) {
   ++grants_;
   const Owner& other = owners_[1 - index];
   if (other.node->core()->NowNs() < other.locker->valid_until_ns() &&
-      checker_->ShiftSince(other.asked_ns).early_ns < Shift::kAnyNs) {
+      checker_->ShiftSince(other.asked_ns).early_ns <= kToleratedJumpNs) {
     checker_->Complain("two owners hold the lock");
   }
-  const int64_t until_ns = world_->now_ns() + kLockTtlNs + kSecond;
+  const int64_t until_ns = world_->now_ns() + ttl_ns_ + ttl_ns_ / 8;
   owners_[index].node->PauseUntil(until_ns);
   world_->At(until_ns, [=, this] {
     owners_[index].Call(client::LockCall::kRelease,

@@ -19,13 +19,14 @@ namespace whale::sim::clocks {
 class LockProbe {
  public:
   // Begins at once. REQUIRES: the coordinator runs.
-  LockProbe(Cluster* cluster, TtlChecker* checker);
+  LockProbe(Cluster* cluster, TtlChecker* checker,
+            int64_t ttl_ns = 8 * kSecond);
 
   uint64_t grants() const { return grants_; }
 
  private:
   struct Owner {
-    Owner(Cluster* cluster, const char* name);
+    Owner(Cluster* cluster, const char* name, int64_t ttl_ns);
     void Call(client::LockCall call, client::Locker::Done done);
 
     std::shared_ptr<ClientNode> node;
@@ -41,6 +42,7 @@ class LockProbe {
 
   World* const world_;
   TtlChecker* const checker_;
+  const int64_t ttl_ns_;
   std::array<Owner, 2> owners_;
   uint64_t grants_ = 0;
 };

@@ -42,6 +42,7 @@ void RunOnVms(bool long_lease, ClusterSetup* setup) {
 Rig::Rig(uint64_t seed, const ClusterSetup& setup, FILE* trace)
     : world_(seed),
       cluster_(&world_, setup),
+      checker_(setup.ClocksSlew() ? kSlewPpm : 0),
       has_old_version_(setup.server_versions.newest < kVersion17),
       wanted_shards_(setup.shards) {
   world_.set_trace(trace);
@@ -125,8 +126,13 @@ void Rig::Pause(size_t server, int64_t for_ns) {
 Shift Rig::ShiftOfFullRestart() {
   const bool may_jump = std::exchange(servers_may_lag_, false);
   const bool may_lead = was_set_back_ || cluster_.setup().pauses_stop_clocks;
-  return {.early_ns = may_jump ? Shift::kAnyNs : kServersApartNs,
-          .late_ns = may_lead ? Shift::kAnyNs : kServersApartNs};
+  // Servers cannot keep up with a coordinator that slews the other way.
+  const int64_t apart_ns =
+      kServersApartNs + (cluster_.setup().ClocksSlew()
+                             ? world_.now_ns() / 1'000'000 * 2 * kSlewPpm
+                             : 0);
+  return {.early_ns = may_jump ? Shift::kAnyNs : apart_ns,
+          .late_ns = may_lead ? Shift::kAnyNs : apart_ns};
 }
 
 void Rig::Restart(const std::vector<size_t>& servers, int64_t down_ns,

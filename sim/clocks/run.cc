@@ -17,10 +17,12 @@ constexpr int kClockRounds = 8;
 ClusterSetup DrawClockSetup(uint64_t seed) {
   Prng random(seed ^ 0x636c6f636b);
   ClusterSetup setup = ShippedSetup(random);
-  setup.max_drift_ppm = Pick<int64_t>(random, {0, 5000});
+  setup.max_drift_ppm = Pick<int64_t>(random, {0, 5000, kSlewPpm});
   if (random.Chance(kShippedShare)) return setup;
   if (random.Chance(0.7)) RunOnVms(random.Chance(0.6), &setup);
-  if (random.Chance(0.4)) setup.server_versions = kUpToVersion16;
+  // Below version 17, a failover shifts TTLs by all that clocks have slewed.
+  if (random.Chance(0.4) && !setup.ClocksSlew())
+    setup.server_versions = kUpToVersion16;
   return setup;
 }
 

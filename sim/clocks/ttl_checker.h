@@ -2,7 +2,8 @@
 //
 // A key must live for 97 % of its TTL from when its put was sent. It must be
 // gone after 104 % from the reply, and stay gone. Faults widen these bounds
-// only for keys that were alive during them.
+// only for keys that were alive during them. While clocks slew, the bounds are
+// those of the fastest and the slowest clock.
 //
 // Thread-safety: none.
 #ifndef WHALE_SIM_CLOCKS_TTL_CHECKER_H_
@@ -40,6 +41,11 @@ struct TtlKey {
 
 class TtlChecker {
  public:
+  explicit TtlChecker(int64_t slew_ppm = 0) : slew_ppm_(slew_ppm) {}
+
+  // Without faults.
+  int64_t MinLifeNs(int64_t ttl_ns) const;
+
   // The fault lasts until the next EndFaults.
   void BeginFault(int64_t now_ns, Shift shift) {
     faults_.push_back({{now_ns}, shift});
@@ -62,6 +68,7 @@ class TtlChecker {
     Shift shift;
   };
 
+  const int64_t slew_ppm_;
   std::vector<Fault> faults_;
   std::string problem_;
 };

@@ -38,5 +38,18 @@ TEST_F(TtlCheckerTest, NothingExcusesAReturn) {
   EXPECT_THAT(See(121, true), HasSubstr("has returned"));
 }
 
+TEST_F(TtlCheckerTest, BoundsFollowSlewingClocks) {
+  const auto allows = [this](int64_t at_s, bool is_found) {
+    TtlChecker checker(/*slew_ppm=*/83'333);
+    TtlKey key = key_;
+    checker.OnGet({at_s * kSecond, at_s * kSecond}, is_found, true, &key);
+    return checker.problem().empty();
+  };
+  EXPECT_TRUE(allows(190, false));
+  EXPECT_FALSE(allows(189, false));
+  EXPECT_TRUE(allows(223, true));
+  EXPECT_FALSE(allows(224, true));
+}
+
 }  // namespace
 }  // namespace whale::sim::clocks::ttl_checker_test
