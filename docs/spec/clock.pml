@@ -11,7 +11,8 @@
 
    Bounds: N, TICKS, CHANGES, RESTARTS, PAUSES. SET_BACK: the cluster has
    started with a clock that is behind the log. AHEAD: the coordinator's clock
-   has jumped forward. LEARNERS and SPLIT add those. VERSION_16 is the rule of
+   has jumped forward. LEARNERS and SPLIT add those, and PLAIN a put without a
+   TTL, which follows no time record and sets no clock. VERSION_16 is the rule of
    earlier cluster versions, which holds only without PAUSES and OUTAGE.
    Every other #ifdef is a rule broken on purpose. */
 #ifndef N
@@ -30,7 +31,7 @@
 #define PAUSES 0
 #endif
 
-#define L (CHANGES + TICKS + 5)
+#define L (CHANGES + TICKS + 6)
 #define NONE 255
 #define RECENT 1 /* a put needs no time record if the last is no older */
 #define MAXIMUM(a, b) ((a) > (b) -> (a) : (b))
@@ -38,7 +39,7 @@
 
 /* The log: the ordered time and its lag, as of each record. */
 byte ordered[L], lag[L], length;
-byte put_at = NONE;
+byte put_at = NONE, plain_at = NONE;
 byte start; /* T */
 #define ORDERED ordered[length - 1]
 
@@ -56,7 +57,7 @@ byte parent;         /* the parent's clock */
 #define IS_SERVING (primary != NONE && (split == WHOLE || split == SERVES))
 
 byte ticks, changes, restarts, pauses;
-bit has_put, has_swept, was_fast;
+bit has_put, has_plain, has_swept, was_fast;
 
 /* Ghosts. `due` is the least that the primary's clock must show. */
 byte allowed = NONE, due;
@@ -72,6 +73,13 @@ inline append(time) {
   known[primary] = length
 }
 
+inline append_put() {
+  ordered[length] = ORDERED;
+  lag[length] = lag[length - 1];
+  length++;
+  known[primary] = length
+}
+
 inline forget(r) { runs[r] = 0; count[r] = 0 }
 
 inline cut_at(end) {
@@ -79,12 +87,15 @@ inline cut_at(end) {
   :: length > end -> length--; ordered[length] = 0; lag[length] = 0
   :: else -> break
   od;
+  plain_at = (plain_at < length -> plain_at : NONE);
   EACH(i) { known[i] = (known[i] > length -> length : known[i]) }
 }
 
 inline find_lacking() {
   lacking = 0;
-  EACH(i) { lacking = lacking || (member[i] && known[i] < length) }
+  EACH(i) { /* a plain put that is late costs no time */
+    lacking = lacking || (member[i] && known[i] + (known[i] == plain_at) < length)
+  }
 }
 
 inline learn(r) {
@@ -93,7 +104,7 @@ inline learn(r) {
   :: true -> count[r] = MAXIMUM(count[r], ordered[known[r]]); runs[r] = 1
 #else
   /* A record of an earlier epoch may be days old. */
-  :: runs[r] || known[r] >= start ->
+  :: known[r] != plain_at && (runs[r] || known[r] >= start) ->
      if
 #ifdef ONLY_TIME_RECORDS
      :: known[r] == put_at
@@ -170,6 +181,8 @@ inline take_clock(p) {
     if
 #ifdef ADVANCE_WITHOUT_LOG
     :: member[i] && runs[i] ->
+#elif defined(SHORT_LOG_IGNORED)
+    :: member[i] && runs[i] && known[i] == length ->
 #else
     :: member[i] && runs[i] && (put_at == NONE || known[i] > put_at) ->
 #endif
@@ -270,11 +283,16 @@ proctype Shard() {
        put_at = length;
        allowed = count[primary];
        due = (due > ORDERED -> ORDERED : due);
-       ordered[length] = ORDERED;
-       lag[length] = lag[length - 1];
-       length++;
-       known[primary] = length
+       append_put()
      }
+#ifdef PLAIN
+  :: d_step {
+       IS_SERVING && !has_plain ->
+       has_plain = 1;
+       plain_at = length;
+       append_put()
+     }
+#endif
   :: d_step { /* another key is due */
        IS_SERVING && !has_swept && count[primary] > ORDERED ->
        has_swept = 1;
