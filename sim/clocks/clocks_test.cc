@@ -255,6 +255,32 @@ TEST_F(OneClockTest, OutageCountsAlthoughThePrimaryReturnsWithAnUnsentPut) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
+// The second coordinator finds the survivors stopped, and so keeps the put.
+TEST_F(OneClockTest, SurvivorThatIsMissingAPlainPutGivesItsClock) {
+  Begin();
+  PutKey(kHourMs);
+  const int64_t end_ms = EndOfKeyMs();
+  rig_->Run(20 * kSecond);
+  Cluster& cluster = rig_->cluster();
+  const client::Operation plain{
+      .type = client::OperationType::kPut, .key = "plain", .value = "v"};
+  ASSERT_EQ(Do(plain).status, absl::OkStatus());
+  const size_t primary = rig_->Member(0);
+  rig_->Mute(primary);
+  client_->Submit(plain, [](const client::OperationResult&) {});
+  rig_->Run(5 * kMillisecond);
+  // The change waits for this member.
+  cluster.server(rig_->Member(1))
+      .PauseUntil(cluster.world().now_ns() + 600 * kMillisecond);
+  cluster.CrashServer(primary, /*power=*/false);
+  cluster.StartServer(primary);
+  rig_->Run(100 * kMillisecond);
+  cluster.network().HealAllLinks();
+  rig_->Run(200 * kMillisecond);
+  rig_->Restart({}, 0, /*with_coordinator=*/true);
+  EXPECT_NEAR(EndOfKeyMs(), end_ms, 400);
+}
+
 // The backups stop before they have looked at the last put, and the change
 // waits for the dead primary.
 TEST_F(OneClockTest, TimeCountsWhileAChangeWaits) {
