@@ -1,4 +1,4 @@
-// Warnings of certificates that expire, for the status and for logs.
+// Warnings of certificates that expire or differ, for the status and for logs.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_RPC_CERTIFICATE_WARNINGS_H_
@@ -25,6 +25,11 @@ std::vector<std::string> ExpiryWarnings(const std::string& owner,
 // certificates, which may be null.
 void AddExpiryWarnings(const Certificates* coordinator, absl::Time now,
                        proto::ClusterStatus* status);
+
+// Names the running servers and gateways that are at another step of a change
+// of the CA than the coordinator. Their open connections hide that.
+void WarnOfOtherCas(const Certificates& coordinator,
+                    proto::ClusterStatus* status);
 
 }  // namespace whale::control
 

@@ -51,5 +51,32 @@ TEST(ExpiryWarnings, NameOwnersAndDates) {
                      "2030-01-14")));
 }
 
+TEST(WarnOfOtherCas, GoesByTheDigestOrElseByTheExpiry) {
+  proto::ClusterStatus status;
+  const auto add = [&](uint64_t digest, int64_t ca_s, bool alive = true) {
+    proto::ServerEntry* server = status.mutable_map()->add_servers();
+    server->set_server_id(status.map().servers_size());
+    server->set_alive(alive);
+    AddServer(server->server_id(), kNowS, ca_s, &status);
+    status.mutable_reports()->rbegin()->set_ca_digest(digest);
+  };
+  const Certificates own{.ca_expiry = absl::FromUnixSeconds(kNowS),
+                         .ca_digest = 7};
+  add(7, kNowS + kDayS);  // renewed
+  add(0, kNowS);
+  add(8, kNowS, /*alive=*/false);
+  proto::GatewayReport* gateway = status.add_gateways()->mutable_report();
+  WarnOfOtherCas(own, &status);
+  EXPECT_THAT(status.warnings(), IsEmpty());
+  add(8, kNowS);
+  add(0, kNowS + kDayS);
+  gateway->set_host("h");
+  gateway->set_ca_digest(8);
+  WarnOfOtherCas(own, &status);
+  EXPECT_THAT(status.warnings(),
+              ElementsAre(StartsWith(
+                  "the CAs of server 4, server 5, the gateway on h differ")));
+}
+
 }  // namespace
 }  // namespace whale::control::certificate_warnings_test

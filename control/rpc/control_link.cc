@@ -237,6 +237,7 @@ class ControlClient::Impl {
         report.set_certificate_expiry_s(
             absl::ToUnixSeconds(certificates->expiry));
         report.set_ca_expiry_s(absl::ToUnixSeconds(certificates->ca_expiry));
+        report.set_ca_digest(certificates->ca_digest);
       }
       ExpectReply(address);
       const bool written = stream->Write(report);

@@ -8,8 +8,12 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <ctime>
 #include <memory>
+#include <numeric>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -135,6 +139,23 @@ absl::Time CaExpiry(const std::vector<PemEntry>& cas, const PemEntry& top) {
   return std::ranges::max_element(cas, {}, &PemEntry::end)->end;
 }
 
+// By the CAs' keys, which a renewal keeps, and in any order. Processes of
+// different releases compare the result.
+uint64_t CaDigest(const std::vector<PemEntry>& cas, const PemEntry& top,
+                  absl::Time now) {
+  std::set<uint64_t> parts;
+  for (const PemEntry& ca : cas) {
+    if (!ca.IsValid(now)) continue;
+    std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
+    X509_pubkey_digest(ca.x509.get(), EVP_sha256(), hash.data(), nullptr);
+    std::array<uint64_t, 2> words{};
+    std::memcpy(words.data(), hash.data(), sizeof(words));
+    parts.insert(words[0]);
+    if (HasSigned(ca, top)) parts.insert(words[1]);
+  }
+  return std::accumulate(parts.begin(), parts.end(), uint64_t{0});
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> ReadNonEmpty(const std::string& path) {
@@ -167,7 +188,8 @@ absl::StatusOr<Certificates> CheckTlsFiles(const TlsFiles& files,
   Certificates checked{
       .pem = pem,
       .expiry = std::ranges::min_element(chain, {}, &PemEntry::end)->end,
-      .ca_expiry = CaExpiry(cas, chain.back())};
+      .ca_expiry = CaExpiry(cas, chain.back()),
+      .ca_digest = CaDigest(cas, chain.back(), now)};
   WHALE_ASSIGN_OR_RETURN(checked.pem.ca, ValidCas(files.ca, cas, now));
   WHALE_RETURN_IF_ERROR(CheckValidity(files.certificate, chain.front(), now));
   WHALE_RETURN_IF_ERROR(CheckKey(files, chain.front(), pem.key));

@@ -5,6 +5,7 @@
 #ifndef WHALE_CONTROL_RPC_TLS_FILES_H_
 #define WHALE_CONTROL_RPC_TLS_FILES_H_
 
+#include <cstdint>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -21,6 +22,7 @@ struct Certificates {
   // Of the CA that signed the own chain. If the bundle has no such CA, the
   // latest in the bundle.
   absl::Time ca_expiry;
+  uint64_t ca_digest = 0;  // as in proto::ServerReport
 };
 
 // Returns the contents of a file of secrets or certificates. Errors: as

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <filesystem>
+#include <set>
 #include <string>
 
 #include "control/rpc/test_tls_files.h"
@@ -57,6 +58,22 @@ TEST_F(TlsSourceTest, ExpiryIsOfTheCaThatSigned) {
   const auto later = source->Current(now_ + absl::Hours(3));
   EXPECT_EQ(later->pem.ca, first_.ca + second_.ca);
   EXPECT_EQ(HoursUntil(later->ca_expiry), 2);
+}
+
+TEST_F(TlsSourceTest, EachStepOfAChangeOfTheCaHasItsOwnDigest) {
+  const auto digest = [this](const std::string& cas, const TcpTls& own) {
+    absl::Time recheck_at;
+    return CheckTlsFiles(files_, {cas, own.certificate, own.key}, absl::Now(),
+                         &recheck_at)
+        .value()
+        .ca_digest;
+  };
+  const std::string both = first_.ca + second_.ca;
+  const std::set<uint64_t> steps = {digest(first_.ca, first_),
+                                    digest(both, first_), digest(both, second_),
+                                    digest(second_.ca, second_)};
+  EXPECT_EQ(steps.size(), 4U);
+  EXPECT_EQ(digest(second_.ca + both, first_), digest(both, first_));
 }
 
 TEST_F(TlsSourceTest, NewFilesAreReadOncePerSecond) {
