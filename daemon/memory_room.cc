@@ -1,18 +1,15 @@
 #include "daemon/memory_room.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <vector>
 
-#include "absl/algorithm/container.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/string_view.h"
-#include "absl/strings/strip.h"
 #include "common/input_file.h"
 #include "common/unit_text.h"
 #include "common/units.h"
+#include "daemon/cgroups.h"
 
 namespace whale::daemon {
 namespace {
@@ -21,20 +18,13 @@ using Words = std::vector<std::string>;
 
 // What one version of cgroups calls things.
 struct CgroupNames {
-  const char* file_system;
-  const char* controller;  // empty: all are in one tree
   const char* limit;
   const char* usage;
   const char* stat_prefix;  // of figures that include the groups below
 };
-constexpr CgroupNames kCgroupV1 = {"cgroup", "memory", "/memory.limit_in_bytes",
+constexpr CgroupNames kCgroupV1 = {"/memory.limit_in_bytes",
                                    "/memory.usage_in_bytes", "total_"};
-constexpr CgroupNames kCgroupV2 = {"cgroup2", "", "/memory.max",
-                                   "/memory.current", ""};
-
-Words LinesOfFile(const std::string& path) {
-  return absl::StrSplit(ReadText(path).value_or(""), '\n', absl::SkipEmpty());
-}
+constexpr CgroupNames kCgroupV2 = {"/memory.max", "/memory.current", ""};
 
 // Returns nothing for "max".
 std::optional<uint64_t> NumberOfFile(const std::string& path) {
@@ -56,51 +46,7 @@ std::optional<uint64_t> FigureOf(const Words& lines, const std::string& name) {
   return std::nullopt;
 }
 
-bool ListHas(const std::string& list, const std::string& name) {
-  const Words names = absl::StrSplit(list, ',');
-  return absl::c_linear_search(names, name);
-}
-
 uint64_t Excess(uint64_t a, uint64_t b) { return a - std::min(a, b); }
-
-// From the line "NUMBER:CONTROLLERS:PATH".
-std::optional<std::string> OwnCgroup(const std::string& root,
-                                     const CgroupNames& names) {
-  for (const std::string& line : LinesOfFile(root + "/proc/self/cgroup")) {
-    const Words parts = absl::StrSplit(line, absl::MaxSplits(':', 2));
-    if (parts.size() == 3 && ListHas(parts[1], names.controller)) {
-      return parts[2];
-    }
-  }
-  return std::nullopt;
-}
-
-// Returns the directories of the own group and of its visible parents. A
-// container may see only the part of the tree that begins with its group.
-Words CgroupDirectories(const std::string& root, const CgroupNames& names) {
-  const std::optional<std::string> group = OwnCgroup(root, names);
-  Words directories;
-  if (!group) return directories;
-  for (const std::string& line : LinesOfFile(root + "/proc/self/mountinfo")) {
-    // proc(5): ID PARENT DEVICE TOP DIRECTORY ... - TYPE SOURCE OPTIONS
-    const Words words = absl::StrSplit(line, ' ');
-    const size_t count = words.size();
-    if (count < 10 || words[count - 3] != names.file_system ||
-        (*names.controller != 0 && !ListHas(words.back(), names.controller))) {
-      continue;
-    }
-    absl::string_view below = absl::StripSuffix(*group, "/");
-    if (!absl::ConsumePrefix(&below, absl::StripSuffix(words[3], "/")) ||
-        (!below.empty() && below[0] != '/')) {
-      continue;
-    }
-    for (;; below = below.substr(0, below.rfind('/'))) {
-      directories.push_back(absl::StrCat(root, words[4], below));
-      if (below.empty()) break;
-    }
-  }
-  return directories;
-}
 
 // Returns nothing if the group does not limit swap.
 std::optional<uint64_t> SwapLeftIn(const std::string& directory,
@@ -150,10 +96,8 @@ std::optional<MemoryRoom> FindMemoryRoom(const std::string& root) {
   MemoryRoom room{
       .bytes = available_kib ? *available_kib * kKiB : UINT64_MAX,
       .swap_bytes = FigureOf(meminfo, "SwapFree:").value_or(0) * kKiB};
-  for (const CgroupNames& names : {kCgroupV1, kCgroupV2}) {
-    for (const std::string& directory : CgroupDirectories(root, names)) {
-      LimitByCgroup(directory, names, &room);
-    }
+  for (const Cgroup& group : OwnCgroups("memory", root)) {
+    LimitByCgroup(group.directory, group.is_v2 ? kCgroupV2 : kCgroupV1, &room);
   }
   if (room.bytes == UINT64_MAX) return std::nullopt;
   return room;

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "common/units.h"
+#include "daemon/processors.h"
 
 namespace whale::daemon::memory_room_test {
 namespace {
@@ -131,6 +132,27 @@ TEST(MemoryNeedTest, StartWarnsIfScansOfAllWorkersMayNotFit) {
   EXPECT_EQ(PeakWarning(need, 2, std::nullopt), "");
   EXPECT_THAT(PeakWarning(need, 2, room),
               ::testing::HasSubstr("/memory.max; raise that limit"));
+}
+
+using CpuQuotaTest = MemoryRoomTest;
+
+TEST_F(CpuQuotaTest, LowestOfGroupAndParentsCountsInV1) {
+  UseV1("/a", "/");
+  Write("/cg/cpu/other/cpu.cfs_period_us", "100000");
+  Write("/cg/cpu/other/cpu.cfs_quota_us", "-1");
+  EXPECT_EQ(OwnQuota(root_), std::nullopt);
+  Write("/cg/cpu/other/cpu.cfs_quota_us", "450000");
+  EXPECT_EQ(OwnQuota(root_), 4U);
+  Write("/cg/cpu/cpu.cfs_period_us", "50000");
+  Write("/cg/cpu/cpu.cfs_quota_us", "150000");
+  EXPECT_EQ(OwnQuota(root_), 3U);
+}
+
+TEST_F(CpuQuotaTest, ParentCountsInV2) {
+  UseV2("/a/b");
+  Write("/cg/a/b/cpu.max", "max 100000");
+  Write("/cg/a/cpu.max", "200000 100000");
+  EXPECT_EQ(OwnQuota(root_), 2U);
 }
 
 }  // namespace

@@ -7,32 +7,34 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 #include "common/input_file.h"
+#include "daemon/cgroups.h"
 
 namespace whale::daemon {
 namespace {
 
 constexpr size_t kFewProcessors = 4;
 
-// The quota of this process's own group, and of those around it.
-std::optional<size_t> OwnQuota() {
-  const std::string group = ReadText("/proc/self/cgroup").value_or("");
-  absl::string_view path = absl::StripSuffix(group, "\n");
-  if (!absl::ConsumePrefix(&path, "0::/")) return std::nullopt;
-  std::optional<size_t> least;
-  while (true) {
-    const auto quota = ProcessorsOfQuota(
-        ReadText(absl::StrCat("/sys/fs/cgroup/", path, "/cpu.max"))
-            .value_or(""));
-    if (quota) least = std::min(*quota, least.value_or(*quota));
-    if (path.empty()) return least;
-    const size_t slash = path.rfind('/');
-    path = path.substr(0, slash == absl::string_view::npos ? 0 : slash);
-  }
+// In the form of cpu.max. Version 1 has -1 for "max".
+std::string CpuMaxOf(const Cgroup& group) {
+  const auto read = [&](const char* name) {
+    return ReadText(group.directory + name).value_or("");
+  };
+  if (group.is_v2) return read("/cpu.max");
+  return absl::StrCat(read("/cpu.cfs_quota_us"), " ",
+                      read("/cpu.cfs_period_us"));
 }
 
 }  // namespace
+
+std::optional<size_t> OwnQuota(const std::string& root) {
+  std::optional<size_t> least;
+  for (const Cgroup& group : OwnCgroups("cpu", root)) {
+    const auto quota = ProcessorsOfQuota(CpuMaxOf(group));
+    if (quota) least = std::min(*quota, least.value_or(*quota));
+  }
+  return least;
+}
 
 std::vector<int> AllowedProcessors() {
   cpu_set_t set;

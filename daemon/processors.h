@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -20,6 +21,10 @@ std::vector<int> AllowedProcessors();
 // Returns how many processors' time the process may use: fewer than the above
 // in a container or service with a quota.
 size_t UsableProcessors();
+
+// Returns the lowest quota of the process's cgroups, in processors. `root` is
+// put before each path, for tests.
+std::optional<size_t> OwnQuota(const std::string& root = "");
 
 // Reads a cpu.max file of Linux: "200000 100000" are 2 processors. Returns
 // nothing if there is no quota. At least 1.
