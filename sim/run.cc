@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
 #include "proto/shard_counts.h"
@@ -289,6 +290,16 @@ bool Run::FinishSplits() {
 }
 
 bool Run::ZonesAreApart() {
+  // A plan has passed over a server that was down. The status advises a balance
+  // once that has registered.
+  for (int i = 0; i < 10 && !cluster_->CompareZones().ok(); ++i) {
+    if (absl::StrContains(cluster_->coordinator().Warnings(),
+                          "together; `whale admin balance`")) {
+      cluster_->coordinator().Balance();
+    }
+    world_.RunUntil(world_.now_ns() + kSecond);
+    if (!FinishMoves()) return false;
+  }
   const checkers::Verdict verdict = cluster_->CompareZones();
   return verdict.ok() || Fails(Result::kSafety, verdict.problem);
 }

@@ -32,33 +32,6 @@ std::optional<uint32_t> ShardToEvacuate(const proto::StoredState& now,
   return std::nullopt;
 }
 
-// Nothing would move a replica back into its zone after a mere reboot. But the
-// servers of a zone that is lost must be removable one by one.
-absl::Status CheckKeepsZones(const ClusterView& cluster,
-                             const proto::StoredState& plan,
-                             const std::vector<uint32_t>& dead) {
-  const auto is_given_up = [&](uint32_t id) {
-    return !cluster.IsPresent(id) &&
-           std::ranges::any_of(plan.servers(), [id](const auto& server) {
-             return server.server_id() == id &&
-                    server.plan() == proto::SERVER_REMOVING;
-           });
-  };
-  for (int s = 0; s < plan.shards_size(); ++s) {
-    const ServerList& before = cluster.wanted.shards(s).placed();
-    if (std::ranges::any_of(before, is_given_up)) continue;
-    for (const uint32_t id : plan.shards(s).placed()) {
-      if (Contains(before, id)) continue;
-      const uint32_t better = BetterPlace(plan, plan.shards(s), id);
-      if (!Contains(dead, better)) continue;
-      return absl::FailedPreconditionError(absl::StrCat(
-          "replicas of shard ", s, " would share a zone, because server ",
-          better, " is unreachable: start or remove it first"));
-    }
-  }
-  return absl::OkStatus();
-}
-
 // replace-server adds one, too, but has chosen its replicas.
 bool OnlyAddsServers(const proto::StoredState& now,
                      const proto::StoredState& plan) {
@@ -84,7 +57,7 @@ absl::Status CompletePlan(const ClusterView& cluster,
   WHALE_RETURN_IF_ERROR(CheckNoneMayRegister(cluster, dead));
   EvacuateAround(dead, plan);
   const std::optional<uint32_t> left = ShardToEvacuate(cluster.wanted, *plan);
-  if (!left) return CheckKeepsZones(cluster, *plan, dead);
+  if (!left) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "no running server can take shard ", *left, ": start the unreachable ",
       dead.size() == 1 ? "server " : "servers ", absl::StrJoin(dead, ", "),

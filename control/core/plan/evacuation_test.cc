@@ -6,9 +6,11 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "control/core/plan/balance.h"
 #include "control/core/plan/plans.h"
 #include "control/core/split/split_plan.h"
+#include "control/core/state/policy.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -53,6 +55,24 @@ class EvacuationTest : public ::testing::Test {
     cluster_.Rounds(30);
     return answer;
   }
+  std::string AskToMove(uint32_t from, uint32_t to) {
+    cluster_.Settle();
+    proto::MoveShardRequest move;
+    move.set_from_server_id(from);
+    move.set_to_server_id(to);
+    const auto reply = cluster_.Ask(PlanMoveShard, move);
+    return reply.value_or(reply.status().ToString());
+  }
+  void ReplaceAfterASecond() {
+    proto::SetPolicyRequest request;
+    request.add_fields("replace_after_us");
+    request.mutable_policy()->set_replace_after_us(1'000'000);
+    ASSERT_TRUE(cluster_.Ask(PlanPolicy, request).ok());
+    cluster_.Rounds(5);
+  }
+  std::string Warnings() const {
+    return absl::StrJoin(cluster_.Status().warnings(), "\n");
+  }
   ByServer Replicas() const { return Loads(cluster_.stored()); }
 
   FakeCluster cluster_{{.replicas = 5, .shard_count = 4}};
@@ -95,13 +115,38 @@ TEST_F(EvacuationTest, NeedsAServerThatRunsOrHasNotStartedYet) {
   EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {6, 4}}));
 }
 
-TEST_F(EvacuationTest, OnlyTheRemovalOfADeadServerGivesUpAZone) {
-  cluster_.Kill(4);
-  EXPECT_THAT(Ask(PlanRemoveServer, 3), HasSubstr("would share a zone"));
+TEST_F(EvacuationTest, DeadServerIsNoBetterPlaceOnceTheLeaderKnows) {
   cluster_.Kill(3);
-  EXPECT_THAT(Ask(PlanDrain, 3), HasSubstr("server 4 is unreachable"));
-  EXPECT_EQ(Ask(PlanRemoveServer, 3), "OK");
-  EXPECT_EQ(Replicas().at(5), 4);
+  EXPECT_THAT(AskToMove(3, 5), HasSubstr("the better place is server 4"));
+  cluster_.Kill(4);
+  cluster_.RestartCoordinator();
+  EXPECT_THAT(AskToMove(3, 5), HasSubstr("still registering"));
+  cluster_.Rounds(10);
+  EXPECT_THAT(
+      AskToMove(3, 5),
+      HasSubstr("to server 5\nreplicas will share a zone, because server 4"));
+}
+
+TEST_F(EvacuationTest, ReplyNamesADeadTarget) {
+  EXPECT_EQ(AskToMove(1, 5), "shard 0 moves from server 1 to server 5");
+  cluster_.Kill(4);
+  EXPECT_THAT(AskToMove(3, 4), HasSubstr("\nserver 4 is unreachable"));
+}
+
+TEST_F(EvacuationTest, ReplaceAfterPassesOverADeadZone) {
+  ReplaceAfterASecond();
+  for (const uint32_t id : {3, 4}) cluster_.Kill(id);
+  cluster_.Rounds(40);
+  EXPECT_EQ(Replicas(), (ByServer{{1, 4}, {2, 4}, {4, 0}, {5, 4}}));
+}
+
+TEST_F(EvacuationTest, StoppedShardIsOfferedASpareOfAnotherZoneFirst) {
+  for (const uint32_t id : {2, 3}) cluster_.Kill(id);
+  cluster_.Rounds(30);
+  EXPECT_THAT(Warnings(), ::testing::ContainsRegex("move-shard 0 [23] 4"));
+  cluster_.Kill(4);
+  cluster_.Rounds(30);
+  EXPECT_THAT(Warnings(), ::testing::ContainsRegex("move-shard 0 [23] 5"));
 }
 
 TEST_F(EvacuationTest, NewServerSharesOnlyWithThoseThatRun) {
@@ -126,18 +171,18 @@ TEST_F(EvacuationTest, BalanceEndsWithoutADeadServer) {
             proto::PLAN_DONE);
 }
 
-TEST_F(EvacuationTest, OnlyAShardWithAllCopiesWaitsForADeadZone) {
-  cluster_.Kill(3);
+TEST_F(EvacuationTest, BalanceAndItsAdviceWaitUntilADeadZoneRuns) {
   cluster_.Kill(4);
+  EXPECT_EQ(Ask(PlanDrain, 3), "OK");
   cluster_.Rounds(30);
-  ASSERT_EQ(cluster_.stored_shard(0).members_size(), 2);
-  proto::StoredState plan = cluster_.stored();
-  plan.mutable_servers(2)->set_plan(proto::SERVER_REMOVING);
-  Balance(&plan, /*dead=*/{4});
-  EXPECT_EQ(Loads(plan), (ByServer{{1, 4}, {2, 4}, {4, 0}, {5, 4}}));
-  for (proto::StoredShard& shard : *plan.mutable_shards()) shard.add_members(5);
-  Balance(&plan, /*dead=*/{4});
-  EXPECT_EQ(Loads(plan), (ByServer{{1, 2}, {2, 4}, {4, 4}, {5, 2}}));
+  EXPECT_THAT(Warnings(), HasSubstr("once server 4 runs, `whale admin bal"));
+  AskToBalance();
+  EXPECT_EQ(Replicas().at(4), 0);
+  cluster_.Start(4);
+  cluster_.Rounds(3);
+  EXPECT_THAT(Warnings(), HasSubstr("together; `whale admin balance`"));
+  AskToBalance();
+  EXPECT_EQ(Replicas().at(4), 4);
 }
 
 TEST_F(EvacuationTest, ForecastOfASplitCountsOnNoDeadServer) {

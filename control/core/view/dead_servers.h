@@ -26,6 +26,17 @@ inline std::vector<uint32_t> DeadServers(const ClusterView& cluster) {
   return dead;
 }
 
+// Also those that were added and have not started yet, and those out of
+// service.
+inline std::vector<uint32_t> AbsentServers(const ClusterView& cluster) {
+  std::vector<uint32_t> absent;
+  for (const proto::StoredServer& server : cluster.wanted.servers()) {
+    if (!cluster.IsPresent(server.server_id()))
+      absent.push_back(server.server_id());
+  }
+  return absent;
+}
+
 // Fails while a new leader cannot tell yet whether all of `dead` are.
 inline absl::Status CheckNoneMayRegister(const ClusterView& cluster,
                                          const std::vector<uint32_t>& dead) {
