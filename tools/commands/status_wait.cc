@@ -49,7 +49,18 @@ StatusWait::Step StatusWait::OnPoll(
     return why.empty() ? Step{State::kDone, {"all replicas are in sync"}}
                        : Miss(why, now);
   }
-  const control::MissingServices found = control::FindMissingServices(*status);
+  control::MissingServices found = control::FindMissingServices(*status);
+  for (const std::string& spare : found.spares) {
+    // Without a limit, a script would hang on a spare that was switched off.
+    if (max_wait_ == absl::InfiniteDuration()) {
+      found.unchecked.push_back(
+          spare +
+          " is unreachable, but holds no replica; --max-wait waits for it");
+    } else {
+      found.missing.push_back(spare +
+                              ", an unreachable spare (start or drain it)");
+    }
+  }
   if (!found.missing.empty()) {
     why = absl::StrCat("waits for ", absl::StrJoin(found.missing, "; "),
                        why.empty() ? "" : "; ", why);

@@ -82,5 +82,20 @@ TEST(StatusWaitTest, AdviceToStartServersComesLateOrAtTheLimit) {
   }
 }
 
+TEST(StatusWaitTest, DeadSpareIsAwaitedOnlyWithALimit) {
+  proto::ClusterStatus status = WholeWithEtcd(true);
+  status.mutable_map()->add_servers()->set_server_id(4);
+  StatusWait limited(Goal::kAll, absl::Seconds(9));
+  StatusWait endless(Goal::kAll, absl::ZeroDuration());
+  EXPECT_THAT(Poll(limited, 0, status).lines,
+              ElementsAre(HasSubstr("waits for server 4")));
+  EXPECT_EQ(Poll(limited, 9, status).state, State::kTimedOut);
+  Poll(endless, 0, status);
+  const StatusWait::Step last = Poll(endless, 9, status);
+  EXPECT_EQ(last.state, State::kDone);
+  EXPECT_THAT(last.lines,
+              ::testing::Contains(HasSubstr("server 4 is unreachable")));
+}
+
 }  // namespace
 }  // namespace whale::tools::status_wait_test

@@ -11,6 +11,7 @@
 #include "control/core/plan/plans.h"
 #include "control/core/split/split_plan.h"
 #include "control/core/state/policy.h"
+#include "control/core/status/missing_services.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -228,6 +229,18 @@ TEST_F(EvacuationTest, ServerThatHasMissedARecoveryIsDeadUntilItReturns) {
   cluster_.Rounds(3);
   EXPECT_EQ(Ask(PlanDrain, 2), "OK");
   EXPECT_EQ(Replicas().at(4), 4);
+}
+
+TEST_F(EvacuationTest, DeadSpareIsMissedByANewLeaderUnlessItIsDrained) {
+  const auto spares = [&] {
+    return FindMissingServices(cluster_.Status()).spares;
+  };
+  for (const uint32_t id : {3, 4, 5}) cluster_.Kill(id);
+  EXPECT_EQ(Ask(PlanDrain, 5), "OK");
+  EXPECT_THAT(spares(), ::testing::ElementsAre("server 4"));
+  cluster_.RestartCoordinator();
+  cluster_.Rounds(10);
+  EXPECT_THAT(spares(), ::testing::ElementsAre("server 4"));
 }
 
 }  // namespace

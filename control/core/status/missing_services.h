@@ -1,5 +1,5 @@
-// Which coordinators, etcd members and listed gateways a status misses, for the
-// wait between two hosts.
+// Which spare servers, coordinators, etcd members and listed gateways a status
+// misses, for the wait between two hosts.
 //
 // Thread-safety: a pure function.
 #ifndef WHALE_CONTROL_CORE_STATUS_MISSING_SERVICES_H_
@@ -20,6 +20,8 @@ inline constexpr uint64_t kTimeToMissUs = 5'000'000;
 struct MissingServices {
   std::vector<std::string> missing;    // such as "the etcd member host2"
   std::vector<std::string> unchecked;  // each with its reason
+  // Unreachable servers in service that no shard waits for, such as "server 4".
+  std::vector<std::string> spares;
 };
 
 MissingServices FindMissingServices(const proto::ClusterStatus& status);
