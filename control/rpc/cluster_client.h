@@ -81,6 +81,7 @@ class ClusterClient {
   absl::StatusOr<proto::AdminReply> TrustStore(
       const proto::TrustStoreRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> RotateKey(absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> DismissStrays(absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Split(const proto::SplitRequest& request,
                                           absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> RaiseVersion(

@@ -72,6 +72,8 @@ class VerdictTest(TestCase):
         cluster.resume(2)
         self.expect("degraded", "other_cluster")
         self.assertEqual(cluster.status()["verdict"]["servers"], [2])
+        self.assertIn(b"dismissed: server 2 on ", cluster.tool("admin", "dismiss-strays").stdout)
+        self.expect("healthy", "none")
 
         cluster.coordinator_flags += ["--form-wait", "1h"]
         cluster.pause(2)

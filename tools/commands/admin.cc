@@ -154,20 +154,35 @@ void RegisterSimple(Program& program, const Simple& simple) {
   command.run = [flags, &simple] { return RunSimple(simple, *flags); };
 }
 
+// For a request without arguments.
+void RunBy(absl::StatusOr<proto::AdminReply> (control::ClusterClient::*send)(
+               absl::Duration),
+           Command& command) {
+  auto flags = std::make_shared<AdminFlags>();
+  AddAdminFlags(&command.options, flags.get());
+  command.run = [flags, send] {
+    const auto client = OpenCoordinators(flags->cluster, flags->security);
+    if (!client.ok()) return PrintError(client.status());
+    return FinishRequest((**client.*send)(flags->timeout), {}, *flags,
+                         **client);
+  };
+}
+
 void RegisterRotateKey(Program& program) {
   Command& command = program.Add(
       "admin rotate-key", "Makes a new key for the tickets of clients",
       "Coordinators do this regularly, see --key-life. Clients fetch new "
       "tickets automatically. Run it\ntwice to invalidate all tickets, for "
       "example after a token was stolen.");
-  auto flags = std::make_shared<AdminFlags>();
-  AddAdminFlags(&command.options, flags.get());
-  command.run = [flags] {
-    const auto client = OpenCoordinators(flags->cluster, flags->security);
-    if (!client.ok()) return PrintError(client.status());
-    return FinishRequest((*client)->RotateKey(flags->timeout), {}, *flags,
-                         **client);
-  };
+  RunBy(&control::ClusterClient::RotateKey, command);
+}
+
+void RegisterDismissStrays(Program& program) {
+  Command& command = program.Add(
+      "admin dismiss-strays", "Ends the warning of another cluster's servers",
+      "Run it once you know that this cluster has your keys. Those servers "
+      "stay refused, and no data changes.");
+  RunBy(&control::ClusterClient::DismissStrays, command);
 }
 
 void RegisterRaiseVersion(Program& program) {
@@ -210,6 +225,7 @@ void RegisterAdmin(Program& program) {
   RegisterSaveStore(program);
   RegisterRestoreStore(program);
   RegisterChooseBranch(program);
+  RegisterDismissStrays(program);
 }
 
 }  // namespace whale::tools

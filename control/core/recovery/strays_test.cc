@@ -7,7 +7,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
-namespace whale::control::store_check_test {
+namespace whale::control::strays_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -18,7 +18,7 @@ class OtherClusterTest : public ::testing::Test {
   void FormWithData() {
     cluster_.AddServer(1);
     cluster_.Rounds(10);
-    cluster_.server(1).shard(0).set_live_bytes(100);
+    cluster_.server(1).shard(0).set_records(1);
     cluster_.Rounds(1);
     ASSERT_EQ(Verdict().level(), "healthy");
   }
@@ -32,6 +32,17 @@ class OtherClusterTest : public ::testing::Test {
     cluster_.lost_reports.clear();
     cluster_.Rounds(1);
   }
+  // One call by a process that exits when it is refused.
+  void Call(uint32_t id, char pool = 'p') {
+    proto::ServerReport report = cluster_.Status().reports(0);
+    report.set_server_id(id);
+    report.set_cluster_uuid("fedcba9876543210");
+    report.set_pool_uuid(std::string(16, pool));
+    report.set_machine("old-host");
+    report.clear_ticket_key();
+    Effects effects;
+    cluster_.core().OnReport(report, cluster_.now_ns, &effects);
+  }
   void PassMinutes(int minutes) {
     for (int i = 0; i < 2 * minutes; ++i) {
       cluster_.Advance(30'000 * kMs);
@@ -40,7 +51,7 @@ class OtherClusterTest : public ::testing::Test {
   }
   proto::ClusterVerdict Verdict() {
     return VerdictOf(cluster_.Status(),
-                     cluster_.core().DisplacedServers(cluster_.now_ns));
+                     cluster_.core().strays().Displaced(cluster_.now_ns));
   }
   void ExpectWarning(const std::string& text) {
     EXPECT_THAT(cluster_.Status().warnings(),
@@ -103,5 +114,38 @@ TEST_F(OtherClusterTest, FirstCallCountsAtAnyTimeAndStopsNothing) {
   EXPECT_TRUE(cluster_.AllActive());
 }
 
+TEST_F(OtherClusterTest, IdThatServesHereDegradesOnlyAnEmptyCluster) {
+  FormWithData();
+  Call(1);
+  PassMinutes(2);
+  EXPECT_EQ(Verdict().level(), "healthy");
+  EXPECT_THAT(
+      cluster_.Status().warnings(),
+      ElementsAre(HasSubstr(
+          "server 1 on old-host. If this cluster has your keys, stop")));
+  cluster_.server(1).shard(0).set_deleted_keys(1);
+  cluster_.Rounds(1);
+  EXPECT_EQ(Verdict().cause(), "other_cluster");
+}
+
+TEST_F(OtherClusterTest, WrongDirectoryOfAnOwnHostIsForgotten) {
+  FormWithData();
+  cluster_.server(1).base.set_machine("old-host");
+  Call(1);
+  PassMinutes(2);
+  EXPECT_EQ(Verdict().cause(), "none");
+}
+
+TEST_F(OtherClusterTest, DismissalHoldsOnlyForThePoolsThatWereShown) {
+  FormWithData();
+  Call(2);
+  EXPECT_THAT(cluster_.core().strays().Dismiss(cluster_.now_ns),
+              HasSubstr("dismissed: server 2 on old-host"));
+  Call(2);
+  EXPECT_EQ(Verdict().cause(), "none");
+  Call(2, /*pool=*/'q');
+  EXPECT_EQ(Verdict().cause(), "other_cluster");
+}
+
 }  // namespace
-}  // namespace whale::control::store_check_test
+}  // namespace whale::control::strays_test
