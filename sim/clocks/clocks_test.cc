@@ -48,6 +48,20 @@ class OneClockTest : public testing::Test {
     rig_->AwaitPuts();
   }
   void PausePrimary() { rig_->Pause(rig_->Member(0), 5 * kSecond); }
+  // A new coordinator finds all members stopped, and so takes the longest log
+  // for committed.
+  void RestartPrimaryAndKeepItsTail() {
+    Cluster& cluster = rig_->cluster();
+    const size_t primary = rig_->Member(0);
+    const uint32_t slow = cluster.server(rig_->Member(1)).node();
+    rig_->Run(5 * kMillisecond);
+    cluster.DelayDirectives(slow, 200 * kMillisecond);
+    cluster.CrashServer(primary, /*power=*/false);
+    cluster.StartServer(primary);
+    rig_->Run(350 * kMillisecond);
+    cluster.DelayDirectives(slow, 0);
+    rig_->Restart({}, 0, /*with_coordinator=*/true);
+  }
   client::OperationResult Do(const client::Operation& operation) {
     std::optional<client::OperationResult> result;
     client_->Submit(operation, [&](client::OperationResult reply) {
@@ -255,30 +269,27 @@ TEST_F(OneClockTest, OutageCountsAlthoughThePrimaryReturnsWithAnUnsentPut) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
-// The second coordinator finds the survivors stopped, and so keeps the put.
 TEST_F(OneClockTest, SurvivorThatIsMissingAPlainPutGivesItsClock) {
   Begin();
   PutKey(kHourMs);
   const int64_t end_ms = EndOfKeyMs();
   rig_->Run(20 * kSecond);
-  Cluster& cluster = rig_->cluster();
   const client::Operation plain{
       .type = client::OperationType::kPut, .key = "plain", .value = "v"};
   ASSERT_EQ(Do(plain).status, absl::OkStatus());
-  const size_t primary = rig_->Member(0);
-  rig_->Mute(primary);
+  rig_->Mute(rig_->Member(0));
   client_->Submit(plain, [](const client::OperationResult&) {});
-  rig_->Run(5 * kMillisecond);
-  // The change waits for this member.
-  cluster.server(rig_->Member(1))
-      .PauseUntil(cluster.world().now_ns() + 600 * kMillisecond);
-  cluster.CrashServer(primary, /*power=*/false);
-  cluster.StartServer(primary);
-  rig_->Run(100 * kMillisecond);
-  cluster.network().HealAllLinks();
-  rig_->Run(200 * kMillisecond);
-  rig_->Restart({}, 0, /*with_coordinator=*/true);
+  RestartPrimaryAndKeepItsTail();
   EXPECT_NEAR(EndOfKeyMs(), end_ms, 400);
+}
+
+TEST_F(OneClockTest, BackupThatIsMissingAPutBelowTheCutDoesNotGiveItsClock) {
+  BeginOnVms();
+  PausePrimary();
+  rig_->Mute(rig_->Member(0));
+  rig_->probe().Put(30 * kSecond);
+  RestartPrimaryAndKeepItsTail();
+  EXPECT_EQ(rig_->Finish(), "");
 }
 
 // The backups stop before they have looked at the last put, and the change
