@@ -152,6 +152,31 @@ class RestoreLostTest(TestCase):
             self.assertNotIn(b"open break", self.cluster.tool("backup", self.backups).stderr)
         self.assertEqual(self.values(), wanted)
 
+    def test_import_of_a_torn_volume_does_not_cost_the_good_one(self) -> None:
+        good = b"g" * 200_000 + bytes(50_000) + b"end"
+        names = [f"disk{n}" for n in range(6)]  # one whose head is lost cannot be exported
+        image, torn, back = (self.directory / name for name in ("image", "torn", "back"))
+        image.write_bytes(good)
+        self.split(2)
+        for name in names:
+            self.cluster.tool("volume", "import", name, image)
+        self.cluster.tool("backup", self.backups)
+        self.lose_shard_0()
+        name = next(name for name in names if b"under another name" in self.cluster.tool(
+            "volume", "export", name, torn, "--accept-loss", code=None).stderr)
+        self.assertNotEqual(torn.read_bytes(), good)
+        self.cluster.tool("volume", "import", name, torn, "--replace")
+        self.assertEqual(self.restore("--dry-run")["displaced_volumes"],
+                         [{"name": name, "file": ""}])
+        advice = self.cluster.tool("restore", self.backups, "--lost").stderr.decode()
+        command, = re.findall(r"whale (volume import .*)", advice)
+        self.cluster.tool(*shlex.split(command))
+        self.cluster.tool("volume", "export", name, back)
+        self.assertEqual(back.read_bytes(), good)
+        self.assertEqual(self.restore()["displaced_volumes"], [])
+        self.assertEqual(len(list(self.backups.glob("unrestored-*"))), 1)
+        self.assertNotIn(b"open break", self.cluster.tool("backup", self.backups).stderr)
+
     def test_updates_and_a_second_loss_after_a_split(self) -> None:
         self.fill("old")
         other = self.enterContext(redis.Redis(port=PORT + 1, db=3, decode_responses=True))

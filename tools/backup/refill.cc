@@ -63,7 +63,10 @@ class Refiller {
       WHALE_RETURN_IF_ERROR(AddPass(history.backups()[index], losses));
     }
     WHALE_ASSIGN_OR_RETURN(const auto volumes, target_->ListVolumes());
-    for (const VolumeInfo& one : volumes) opens_[one.name] = !one.is_lost;
+    for (const VolumeInfo& one : volumes) {
+      opens_[one.name] = !one.is_lost;
+      if (!one.is_lost) safe_volumes_.emplace(one.name, one.id);
+    }
     return absl::OkStatus();
   }
 
@@ -151,11 +154,14 @@ class Refiller {
       WHALE_ASSIGN_OR_RETURN(is_stale, HasOtherValues(pass));
     }
     WHALE_RETURN_IF_ERROR(RefillKeys(pass));
+    bool has_all_volumes = true;
     for (const VolumeBackup& volume : pass.manifest().volumes) {
       WHALE_RETURN_IF_ERROR(RefillVolume(pass, volume));
+      has_all_volumes &= SaveIfDisplaced(pass, volume);
     }
     for (const EmptiedShard& loss : pass.losses) {
-      ReceiptOf(loss).step = RefillStep::kWritten;
+      // A repeat skips the volumes of a loss that counts as written.
+      if (has_all_volumes) ReceiptOf(loss).step = RefillStep::kWritten;
       ReceiptOf(loss).may_be_stale = is_stale;
     }
     return absl::OkStatus();
@@ -315,7 +321,23 @@ class Refiller {
     }
     (stays ? report_.kept_volumes : report_.volumes).insert(volume.name);
     opens_[volume.name] = true;
+    if (!stays) safe_volumes_.emplace(volume.name, volume.id);
     return absl::OkStatus();
+  }
+
+  // A volume that opens need not be intact: it may be the import of a torn
+  // export, or a writer has created it anew. It may also have newer data, so it
+  // stays. Returns false if only the backup has the earlier one.
+  bool SaveIfDisplaced(const RefillPass& pass, const VolumeBackup& volume) {
+    if (safe_volumes_.contains({volume.name, volume.id})) return true;
+    absl::StatusOr<std::string> file = std::string();
+    if (!job_.is_dry_run)
+      file = SaveUnrestoredVolume(job_.path, pass.folder, volume);
+    report_.why_unsaved.Update(file.status());
+    report_.displaced_volumes.push_back(
+        {.name = volume.name, .file = file.value_or("")});
+    if (file.ok()) safe_volumes_.emplace(volume.name, volume.id);
+    return file.ok();
   }
 
   void Conclude() {
@@ -363,6 +385,9 @@ class Refiller {
   std::vector<RefillPass> passes_;
   std::vector<Entry> to_compare_;      // their puts have found a key
   std::map<std::string, bool> opens_;  // for each volume of the cluster
+  // Names and ids of those that open, or that this run has saved. Only a
+  // restore keeps an id.
+  std::set<std::pair<std::string, std::string>> safe_volumes_;
   // By a dry run, with the hashes of their values.
   absl::flat_hash_map<std::string, size_t> tried_keys_;
   RefillReport report_;
@@ -385,6 +410,10 @@ absl::StatusOr<RefillReport> RunRefill(const RefillJob& job,
   for (const std::string& path : refiller.report().saved_files) {
     absl::StrAppend(&saved, "; records of keys with other values are in ",
                     path);
+  }
+  for (const auto& [name, file] : refiller.report().displaced_volumes) {
+    if (!file.empty())
+      absl::StrAppend(&saved, "; the backup's volume ", name, " is in ", file);
   }
   return absl::Status(status.code(),
                       absl::StrCat(status.message(), " (",

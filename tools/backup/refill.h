@@ -2,10 +2,10 @@
 // use the cluster.
 //
 // It writes only absent keys of the lost ranges, and volumes that do not open.
-// Where a key exists with another value, the backup's record goes into a file
-// (unrestored_file.h). Then marks (refill_marks.h) and the receipt (receipt.h)
-// record how far it came, so that no later run brings back what clients have
-// deleted since.
+// Where a key exists with another value, or another volume has taken a name,
+// the backup's copy goes into a file (unrestored_file.h). Then marks
+// (refill_marks.h) and the receipt (receipt.h) record how far it came, so that
+// no later run brings back what clients have deleted since.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_BACKUP_REFILL_H_
@@ -74,6 +74,11 @@ struct RefillReport {
     // Their numbers at the time of the loss. Empty: only volumes need it.
     std::set<uint32_t> shards;
   };
+  // A volume of the backup whose name another one has taken.
+  struct DisplacedVolume {
+    std::string name;
+    std::string file;  // its image; empty in a dry run, or with `why_unsaved`
+  };
 
   std::vector<Source> sources;  // empty: earlier runs have written all
   uint64_t keys = 0;
@@ -86,6 +91,7 @@ struct RefillReport {
   absl::Status why_unsaved;  // not ok: a file is missing, and no break closes
   std::set<std::string> volumes;
   std::set<std::string> kept_volumes;  // they open
+  std::vector<DisplacedVolume> displaced_volumes;
   // A sentence on each thing that stays lost. With any, no break closes.
   std::set<std::string> shortfalls;
 };

@@ -224,6 +224,31 @@ TEST_F(RefillTest, UnsavedRecordsKeepTheBreakOpenUntilARepeatSavesThem) {
   EXPECT_EQ(BackUp(), 0U);
 }
 
+TEST_F(RefillTest, BreakStaysOpenUntilADisplacedVolumeIsSaved) {
+  source_.volumes = {{"imported", 'a'}, {"lost", 'b'}};
+  BackUp();
+  source_.DeclareLost(1);
+  source_.volumes["imported"] = 'c';
+  rlimit usual{};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &usual), 0);
+  const rlimit none{.rlim_cur = 0, .rlim_max = usual.rlim_max};
+  ASSERT_NE(std::signal(SIGXFSZ, SIG_IGN), SIG_ERR);
+  setrlimit(RLIMIT_FSIZE, &none);
+  auto report = RunRefill({.path = directory_.path()}, &source_);
+  setrlimit(RLIMIT_FSIZE, &usual);
+  ASSERT_TRUE(report.ok()) << report.status();
+  EXPECT_THAT(report->why_unsaved.ToString(), HasSubstr("cannot write"));
+  EXPECT_EQ(BackUp(), 1U);
+
+  report = RunRefill({.path = directory_.path()}, &source_);
+  ASSERT_TRUE(report.ok()) << report.status();
+  ASSERT_EQ(report->displaced_volumes.size(), 1U);
+  EXPECT_EQ(ReadText(report->displaced_volumes[0].file).value(),
+            std::string(kBackupPageBytes, 'a'));
+  EXPECT_EQ(source_.volumes, (TestVolumes{{"imported", 'c'}, {"lost", 'b'}}));
+  EXPECT_EQ(BackUp(), 0U);
+}
+
 TEST_F(RefillTest, LaterLossRefillsExactlyItsRange) {
   source_.DeclareLost(1);
   EXPECT_EQ(Refill(), "");

@@ -34,7 +34,7 @@ namespace whale::tools {
 
 inline constexpr uint32_t kTestShards = 2;
 using TestData = std::array<std::map<std::string, std::string>, kTestShards>;
-// By name: the byte that fills the only page; nothing if the volume is lost.
+// By name: the byte that fills the id and the only page; nothing if it is lost.
 using TestVolumes = std::map<std::string, std::optional<char>>;
 
 inline uint32_t TestShardOf(const std::string& key) {
@@ -202,7 +202,9 @@ class TestSource final : public BackupSource, public RefillTarget {
   absl::StatusOr<std::vector<VolumeInfo>> ListVolumes() override {
     std::vector<VolumeInfo> all;
     for (const auto& [name, contents] : volumes) {
-      all.push_back({.name = name, .is_lost = !contents});
+      all.push_back({.name = name,
+                     .id = std::string(32, contents.value_or(0)),
+                     .is_lost = !contents});
     }
     return all;
   }
@@ -267,6 +269,7 @@ class TestSource final : public BackupSource, public RefillTarget {
           file.Write(PageEntry(0, std::string(kBackupPageBytes, byte))));
       WHALE_RETURN_IF_ERROR(file.Commit());
       manifest->volumes.push_back({.name = name,
+                                   .id = std::string(32, byte),
                                    .bytes = kBackupPageBytes,
                                    .has_all_pages = true,
                                    .file = file.summary()});

@@ -1,7 +1,7 @@
-// The file with those records of one backup that a refill could not put back,
-// because clients have created their keys anew. `whale load` reads it.
+// The files with what a refill could not put back, because keys or volumes were
+// created anew. `whale load` and `whale volume import` read them.
 //
-// Durability: it appears complete and synced, under a name of its own, and
+// Durability: each appears complete and synced, under a name of its own, and
 // outside of all series. Nothing in Whale removes it. Thread-safety: none.
 #ifndef WHALE_TOOLS_BACKUP_UNRESTORED_FILE_H_
 #define WHALE_TOOLS_BACKUP_UNRESTORED_FILE_H_
@@ -13,9 +13,11 @@
 #include "absl/status/statusor.h"
 #include "common/replacement_file.h"
 #include "tools/backup/entry_file.h"
+#include "tools/backup/folder.h"
 
 namespace whale::tools {
 
+// The records of one backup.
 class UnrestoredFile {
  public:
   // `directory`: of backups, or of one series. Creates nothing yet.
@@ -34,6 +36,12 @@ class UnrestoredFile {
   std::optional<ReplacementFile> file_;
   absl::Status status_;
 };
+
+// Saves a volume of the folder's last backup as a sparse image, and returns its
+// path. `directory`: as above. Errors: as ImageFile and VolumeImage.
+absl::StatusOr<std::string> SaveUnrestoredVolume(const std::string& directory,
+                                                 const BackupFolder& folder,
+                                                 const VolumeBackup& volume);
 
 }  // namespace whale::tools
 

@@ -10,6 +10,7 @@
 #include "tools/backup/refill.h"
 #include "tools/output.h"
 #include "tools/progress.h"
+#include "tools/shell_word.h"
 
 namespace whale::tools {
 namespace {
@@ -26,6 +27,9 @@ std::string RefillJson(const RefillReport& report, bool is_dry_run,
   auto files = nlohmann::ordered_json::array();
   for (const std::string& path : report.saved_files)
     files.push_back(Printable(path));
+  auto displaced = nlohmann::ordered_json::array();
+  for (const auto& [name, file] : report.displaced_volumes)
+    displaced.push_back({{"name", name}, {"file", Printable(file)}});
   const nlohmann::ordered_json out = {
       {"dry_run", is_dry_run},
       {"sources", sources},
@@ -38,6 +42,7 @@ std::string RefillJson(const RefillReport& report, bool is_dry_run,
       {"volumes", report.volumes.size()},
       {"restored_volumes", report.volumes},
       {"kept_volumes", report.kept_volumes},
+      {"displaced_volumes", displaced},
       {"unrestored", report.shortfalls},
       {"seconds", seconds}};
   return out.dump() + "\n";
@@ -83,9 +88,26 @@ void WarnOfDiffering(const RefillReport& report, bool is_dry_run) {
                     PrintableLine(absl::StrJoin(report.saved_files, " and ")));
   }
   PrintNote(text);
-  if (report.why_unsaved.ok()) return;
+}
+
+void WarnOfDisplaced(const RefillReport::DisplacedVolume& volume,
+                     bool is_dry_run) {
+  std::string text = absl::StrCat(
+      "whale: warning: volume ", volume.name,
+      " was imported or created since the backup, so it may be torn or empty");
+  if (is_dry_run) text += ". The backup's volume would be saved in a file";
+  if (!volume.file.empty()) {
+    absl::StrAppend(&text,
+                    ". The backup's volume is saved. To put it back, run: "
+                    "whale volume import ",
+                    volume.name, " ", ShellWord(volume.file), " --replace");
+  }
+  PrintNote(text);
+}
+
+void WarnOfUnsaved(const RefillReport& report) {
   PrintNote(absl::StrCat(
-      "whale: warning: not all of these records are saved, so the break stays "
+      "whale: warning: not all of these are saved, so the break stays "
       "open, and keeps their backup: ",
       report.why_unsaved.message(),
       ". Fix that and run this again, or use whale backup --close-break"));
@@ -123,6 +145,9 @@ absl::Status RestoreLost(const RestoreFlags& flags) {
         "since the backup return, too");
   }
   if (report.differing != 0) WarnOfDiffering(report, flags.dry_run);
+  for (const auto& volume : report.displaced_volumes)
+    WarnOfDisplaced(volume, flags.dry_run);
+  if (!report.why_unsaved.ok()) WarnOfUnsaved(report);
   if (report.shortfalls.empty()) return absl::OkStatus();
   return absl::DataLossError(
       absl::StrCat("not all lost data ", flags.dry_run ? "would be" : "is",

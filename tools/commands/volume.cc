@@ -147,10 +147,12 @@ void WarnOfTornFile(const VolumeCommandFlags& flags, volume::ExportLoss loss) {
       "whale: warning: the file may be torn: ",
       loss == volume::ExportLoss::kCertain
           ? "parts of the volume are gone, and it has zeros or older bytes in "
-            "their place. Prefer a backup"
-          : "the last writes may be missing, in whole or in part",
-      ". Check it, such as with fsck, before `whale volume import ", flags.name,
-      " ", ShellWord(flags.file), " --replace`"));
+            "their place. Prefer a backup: after a lost shard, run `whale "
+            "restore DIR --lost`, and import this file under another name. "
+            "Without a backup, check it"
+          : "the last writes may be missing, in whole or in part. Check it",
+      ", such as with fsck, before `whale volume import ", flags.name, " ",
+      ShellWord(flags.file), " --replace`"));
 }
 
 absl::Status ExportVolume(const VolumeCommandFlags& flags,
