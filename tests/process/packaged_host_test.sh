@@ -65,6 +65,10 @@ environment_of() { sed -n 's/^Environment=//p' "$deploy/systemd/whale-$1.service
 as_admin() { whale "$@" --config /etc/whale/client.toml --token-file /etc/whale/admin.token; }
 as_nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }
 back_up() { systemctl start whale-backup.service; }
+on_other() { # COMMAND...: as a second host of the cluster
+  unshare --mount sh -ec 'mount --bind /run/other/whale /etc/whale
+    mount --bind /run/other/whale-backup /var/lib/whale-backup; exec "$@"' - "$@"
+}
 metric() { curl -s --noproxy '*' 127.0.0.1:7409/metrics | sed -n "s/^whale_backup_$1 //p"; }
 last_complete() { printf %.0f "$(metric last_complete_timestamp_seconds)"; }
 fails_with() { # TEXT COMMAND...
@@ -141,6 +145,29 @@ WHALE_TOKEN_FILE=/run/mnt/missing fails_with "not complete" back_up
 WHALE_STORE=file:/run/mnt/missing fails_with /run/mnt/missing/state back_up
 [[ $(last_complete) == 7 ]] || fail "a failed run counts"
 
+echo "A destination has one writer, also if two hosts have the same name."
+mkdir /run/other
+cp -r /etc/whale /var/lib/whale-backup /run/other
+rm /run/other/whale/backup-*
+on_other "$backups" enable "$destination"
+before=$(ls -lR --full-time "$destination")
+fails_with "belongs to $HOSTNAME" back_up
+[[ $(metric scheduled) == 1 && $(last_complete) == 0 ]] || fail "nobody hears of the refusal"
+"$backups" disable
+[[ $(ls -lR --full-time "$destination") == "$before" ]] || fail "it has changed another's destination"
+
+echo "An enable by 0.17.0 counts if it is the last, and without an owner all timers run."
+echo "$destination" >/etc/whale/backup-destination
+touch --date yesterday /etc/whale/backup-destination
+fails_with "belongs to" back_up
+touch /etc/whale/backup-destination
+back_up
+fails_with "belongs to" on_other "$backups" run
+mkdir "$destination/second"
+"$backups" enable "$destination/second"
+on_other systemctl start whale-backup.service
+[[ ! -e $destination/owner && -e $destination/second/owner ]] || fail "wrong owners"
+
 echo "An upgrade stops nothing, a removal everything, and a purge keeps the data."
 [[ -z $(calls_of prerm upgrade 1)$(calls_of postrm upgrade 1) ]] || fail "an upgrade stops services"
 [[ $(calls_of postinst configure 1) == *"start whale-backup.timer" ]] || fail "no timer again"
@@ -151,6 +178,7 @@ for unit in "$deploy"/systemd/whale-*; do
 done
 "$backups" disable
 [[ $(metric scheduled) == 0 ]] || fail "the alert stays"
+[[ ! -e $destination/second/owner ]] || fail "the claim stays"
 "$deploy/debian/postrm" purge
 rmdir /etc/systemd/system/test.target.wants || fail "units stay enabled"
 [[ -s /var/lib/whale/store/state && -s /etc/whale/key.pem ]] || fail "data is gone"
