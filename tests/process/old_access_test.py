@@ -9,6 +9,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.access import (  # noqa: E402
     FirstDayTest,
     contents,
+    edit,
     install,
     main,
     make,
@@ -146,6 +147,71 @@ class OldAccessTest(FirstDayTest):
         verify("new/shop", "etc", "-verify_ip", "10.0.0.4")
         run("openssl", "verify", "-trusted", "etc/ca.pem", "access/cert.pem", code=2)
         self.assertIn("another CA", install(code=2))
+        self.assertEqual(roles(), expected)
+
+    def test_new_tokens_end_every_old_one_and_cut_no_service_off(self) -> None:
+        make("--add-host four --tokens-from etc access")
+        install()
+        make("--add-application unseen access")  # reaches only host2
+        hosts = {"host1": "etc", "host2": "etc2", "four": "etc4"}
+        for host in "host2", "four":
+            install(f"access/{host}", hosts[host])
+        shutil.copy("access/host2/whale.toml", "etc2")
+        edit("etc/tokens", r"\Z", " admin by-hand\r\n# a comment\nread-write named # shop")
+        edit("etc2/tokens", r"\Z", "server only-here")
+        stolen = roles().keys() | roles("etc2").keys()
+        self.assertIn("needs --take-over", make("--new-tokens access", code=2))
+        self.assertRegex(make("--take-over --new-tokens --tokens-from etc new"),
+                         r"^.*admin token that begins with by-h.*\n.*no files for four")
+        self.assertIn("would cut off four", make("--drop-old-ca new", code=2))
+        make("--add-host four --id 4 --tokens-from etc new")
+
+        def install_all(flag: str = "") -> None:
+            for host, to in hosts.items():
+                install(f"{flag} new/{host}", to)
+                used = {text(str(file)) for file in Path().glob("etc*/*.token")}
+                self.assertLessEqual(used, roles().keys() & roles("etc2").keys())
+
+        install_all("--add-ca")
+        self.assertIn("add --new-tokens", make("--take-over --tokens-from etc other", code=2))
+        install_all()
+        self.assertLess(stolen, roles().keys() | roles("etc2").keys())
+        make("--drop-old-ca --tokens-from etc2 new")
+        install_all()
+        expected = {text(f"new/{file}"): role for role, files in {
+            "admin": ["operator/token"], "server": ["server.token"],
+            "read-write": ["application/token", "shop/token"],
+            "read-only": ["read-only.token", "gateway.token", "backup.token"],
+        }.items() for file in files}
+        self.assertEqual([roles(), roles("etc2")], [expected] * 2)
+        self.assertFalse(stolen & expected.keys())
+
+    def test_host_that_missed_all_steps_has_a_way_back(self) -> None:
+        stolen = roles()
+        next_second()
+        make("--take-over --new-tokens --tokens-from etc new")
+        make("--drop-old-ca new")
+        for flag in "", "--add-ca":
+            self.assertIn("--replace-ca", install(f"{flag} new/host1", code=2))
+        Path("default/etcd").write_text(f"ETCD_TRUSTED_CA_FILE={Path.cwd()}/etc/ca.pem\n")
+        self.assertEqual(install("--replace-ca new/host1"), "")
+        self.assertEqual(text("systemctl.log"), "restart --no-block etcd")
+        self.assertIn("old CA back", install("--replace-ca access/host1", code=2))
+        for file in "ca.pem", "cert.pem", "key.pem", "server.token", "tokens":
+            self.assertEqual(text(f"etc/{file}"), text(f"new/{file}"))
+        self.assertFalse(stolen.keys() & roles().keys())
+
+    def test_first_read_only_token_is_revoked_by_its_name(self) -> None:
+        expected = roles()
+        del expected[text("access/read-only.token")]
+        make("--take-over --tokens-from etc named")
+        for directory in "access", "etc":
+            edit(f"{directory}/tokens", " # read-only.token", "")  # as 0.17.0 wrote it
+        make("--take-over --tokens-from etc unnamed")
+        for directory in "access", "named", "unnamed":
+            make(f"--revoke-application read-only.token {directory}")
+            self.assertEqual(roles(directory), expected)
+        install()
         self.assertEqual(roles(), expected)
 
 
