@@ -7,6 +7,7 @@ docs/admin.md, reflection and the health service. No client code is Whale's.
 import importlib
 import os
 import re
+import socket
 import subprocess
 import sys
 import tempfile
@@ -90,7 +91,10 @@ class AdminApiTest(TestCase):
         client = [*self.tls, "--token-file", ACCESS / "read-write.token"]
         self.cluster.tool("put", "key", "value", *client)
         (WORK / "replace.py").write_text(re.search(r"```python\n(.*?)```", PAGE, re.S)[1])
-        with subprocess.Popen([sys.executable, "replace.py", self.address, "3", "4"],
+        dead = self.enterContext(socket.socket())
+        dead.bind(("127.0.0.1", 0))
+        coordinators = f"127.0.0.1:{dead.getsockname()[1]},{self.address}"
+        with subprocess.Popen([sys.executable, "replace.py", coordinators, "3", "4"],
                               cwd=WORK, stdout=subprocess.PIPE, text=True) as example:
             try:
                 self.assertIn("server 4 takes the place of server 3", example.stdout.readline())
