@@ -10,11 +10,12 @@ import json
 import signal
 import sys
 import time
+import tomllib
 from pathlib import Path
 
 import whale
 
-COORDINATORS = [f"host{n}:7400" for n in (1, 2, 3)]
+COORDINATORS = tomllib.loads(Path("client.toml").read_text())["cluster"]
 KEYS = [f"count-{n}" for n in range(8)]
 COUNTS = Path.home() / "counts"
 PAUSE_SECONDS = 0.05

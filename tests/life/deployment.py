@@ -11,6 +11,7 @@ from life.machines import HERE, Machines
 from support.processes import wait_for
 
 HOSTS = ("host1", "host2", "host3")
+NEW_HOSTS = ("new1", "new2", "new3")
 APPLICATION = "/usr/local/bin/application.py"
 DEFAULTS = {"pool": "256MiB", "wait": "10m"}
 
@@ -36,7 +37,7 @@ class Deployment:
             shutil.copy(HERE / "application.py", self.machines.path(name, APPLICATION))
             # A run at the full hour would change which backup is the newest.
             self.set_backup_timer(name, "1d")
-            if name not in HOSTS:
+            if name not in HOSTS + NEW_HOSTS:
                 self.machines.run(name, "systemctl disable --now etcd")
             self.machines.run(name, f"apt install ./whale_{release}.deb")
 
@@ -108,11 +109,14 @@ class Deployment:
         assert self.valid and self.revoked
         accepted = self._ask_application("ask " + " ".join(self.valid + self.revoked))
         assert list(accepted.values()) == [self.valid] * 3, (accepted, self.valid)
-        for name in sorted(self.machines.running.keys() - {"admin", "app"}):
+        for name in self.gateways():
             self.machines.until("app", f"cd {self.application}; REDISCLI_AUTH=$(cat token) "
                                 f"redis-cli --tls --cacert ca.pem -h {name} get count-0 | "
                                 "grep -x '[1-9][0-9]*'", "user")
         print(f"  the count is {self._count()}", flush=True)
+
+    def gateways(self) -> list[str]:
+        return sorted(self.machines.running.keys() - {"admin", "app"})
 
     def await_instances(self, query: str, expected: Iterable[str]) -> None:
         """Until Prometheus has results of exactly these processes."""

@@ -12,7 +12,8 @@ from support.network import Network, address_of
 from support.processes import Failure, Processes, children_of, run, wait_for
 
 HERE = Path(__file__).resolve().parent
-NAMES = ("admin", "host1", "host2", "host3", "host4", "gateway1", "app")
+NAMES = ("admin", "host1", "host2", "host3", "host4", "gateway1", "app", "new1", "new2", "new3")
+WITH_BACKUPS = ("host1", "host2", "new1")
 DROPPED_CAPABILITIES = ("-sys_time,-sys_module,-sys_rawio,-sys_boot,-sys_pacct,-sys_tty_config,"
                         "-mknod,-syslog,-wake_alarm,-block_suspend,-mac_admin,-mac_override,"
                         "-audit_control,-audit_read")
@@ -37,7 +38,7 @@ def remove_cgroup(cgroup: Path) -> None:
 class Machines:
     """Each has `root` below a disk of its own. They end with `cleanup`.
 
-    host1 mounts /mnt/backup, which is on another file system and outlives it.
+    WITH_BACKUPS share /mnt/backup, which is on another file system and outlives them.
     """
 
     def __init__(self, root: Path, cleanup: ExitStack) -> None:
@@ -129,7 +130,7 @@ class Machines:
         process = self._processes.launch(
             name, *IN_CGROUP, cgroup, *self._network.at(NAMES.index(name)), "setsid",
             "unshare", "--mount", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "--kill-child",
-            HERE / "boot.sh", name, self._root, disk, self._backups if name == "host1" else "",
+            HERE / "boot.sh", name, self._root, disk, self._backups if name in WITH_BACKUPS else "",
             environment={"DROPPED_CAPABILITIES": DROPPED_CAPABILITIES})
         self.running[name], = self._processes.wait_for(
             "process 1", lambda: children_of(process.pid), [name])

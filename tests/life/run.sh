@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The life of a cluster: the commands of the operator's pages on Debian machines with
-# systemd, from the last release's set-up to a restore after the loss of all hosts.
+# systemd, from the last release's set-up to a move to a new cluster.
 # Needs root, overlayfs and a mounted cgroup2.
 #
 #   tests/life/run.sh [--old DEB] [--new DEB] [--root DIR]
