@@ -49,7 +49,9 @@ END
 #!/bin/sh
 echo "\$*" >>/run/calls
 case \$* in
-  "start whale-backup.service") exec env $(environment_of backup) "$backups" run ;;
+  "start whale-backup.service") # with its ProtectSystem
+    exec unshare --mount sh -ec 'mount --bind -o ro /etc/whale /etc/whale; exec "\$@"' - \\
+      env $(environment_of backup) "$backups" run ;;
   *is-enabled*) test -e /etc/whale/backup-destination ;;
 esac
 END
@@ -148,7 +150,7 @@ WHALE_STORE=file:/run/mnt/missing fails_with /run/mnt/missing/state back_up
 echo "A destination has one writer, also if two hosts have the same name."
 mkdir /run/other
 cp -r /etc/whale /var/lib/whale-backup /run/other
-rm /run/other/whale/backup-*
+rm /run/other/whale/backup-destination /run/other/whale-backup/claim
 on_other "$backups" enable "$destination"
 before=$(ls -lR --full-time "$destination")
 fails_with "belongs to $HOSTNAME" back_up
