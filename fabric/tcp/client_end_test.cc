@@ -1,0 +1,95 @@
+#include "fabric/client_end.h"
+
+#include <poll.h>
+
+#include <string>
+
+#include "common/clock.h"
+#include "fabric/tcp/test_ends.h"
+#include "fabric/tcp/traffic.h"
+#include "gtest/gtest.h"
+
+namespace whale::fabric::tcp::client_end_test {
+namespace {
+
+class TcpClientEndTest : public testing::Test {
+ protected:
+  TcpClientEndTest() {
+    for (int i = 0; i < 2; ++i) client_.ConnectTo(server_);
+    end_.ExpectOnlyReplies();
+    client_.Poll();
+  }
+
+  uint64_t looks() const {
+    return dynamic_cast<TrafficCounter&>(*client_.fabric).traffic().looks;
+  }
+  void AwaitArrival() const {
+    pollfd source{.fd = client_.fabric->descriptor(), .events = POLLIN};
+    ASSERT_EQ(poll(&source, 1, 60'000), 1);
+  }
+  void PauseClient(int64_t pause_ns) {
+    const int64_t end_ns = BootClock().NowNs() + pause_ns;
+    while (BootClock().NowNs() < end_ns) server_.Poll();
+  }
+
+  TestEnd client_{TcpOptions()};
+  TestEnd server_{TcpOptions{.listen_address = "127.0.0.1:0"}};
+  ClientEnd& end_ = dynamic_cast<ClientEnd&>(*client_.fabric);
+};
+
+TEST_F(TcpClientEndTest, LooksDependOnTheTimeAndNotOnTheRequests) {
+  const uint64_t before = looks();
+  const int64_t begin_ns = BootClock().NowNs();
+  for (size_t i = 0; i < 200; ++i) {
+    client_.Send(i % 2, "request");
+    client_.Poll();
+    server_.Send(i % 2, "reply");
+    while (client_.messages.size() == i) client_.Poll();
+  }
+  EXPECT_LE(looks() - before, 1 + (BootClock().NowNs() - begin_ns) / 5'000'000);
+}
+
+TEST_F(TcpClientEndTest, ReplyIsReadByTheSecondPollOrAfterAPause) {
+  for (size_t i = 0; i < 8; ++i) {
+    client_.Send(0, "request");
+    server_.Send(0, "reply");
+    AwaitArrival();
+    i % 2 == 0 ? client_.Poll() : PauseClient(1'000'000);
+    client_.Poll();
+    ASSERT_EQ(client_.messages.size(), i + 1);
+  }
+}
+
+TEST_F(TcpClientEndTest, SilentPeerHidesNoReplyOfAnother) {
+  client_.Send(0, "request");
+  client_.Poll();
+  client_.Send(1, "request");
+  server_.Send(1, "reply");
+  AwaitArrival();
+  client_.Poll();
+  EXPECT_EQ(client_.messages.size(), 1u);
+}
+
+TEST_F(TcpClientEndTest, BusyClientNoticesTheEndOfAnIdleConnection) {
+  server_.fabric->Close(server_.connections[1]);
+  AwaitArrival();
+  const int64_t due_ns = BootClock().NowNs() + 10'000'000;
+  for (bool is_due = false; !is_due;) {
+    is_due = BootClock().NowNs() >= due_ns;
+    client_.messages.clear();
+    client_.Send(0, "request");
+    server_.Send(0, "reply");
+    while (client_.messages.empty()) client_.Poll();
+  }
+  EXPECT_EQ(client_.ended, 1);
+}
+
+TEST_F(TcpClientEndTest, WakeBringsALookAtOnce) {
+  client_.Send(0, "request");
+  client_.fabric->Wake();
+  client_.Poll();
+  EXPECT_EQ(client_.fabric->PrepareWait(), 0);
+}
+
+}  // namespace
+}  // namespace whale::fabric::tcp::client_end_test
