@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/clock.h"
+#include "common/prng.h"
 #include "fabric/tcp/test_ends.h"
 #include "fabric/tcp/traffic.h"
 #include "gtest/gtest.h"
@@ -89,6 +90,67 @@ TEST_F(TcpClientEndTest, WakeBringsALookAtOnce) {
   client_.fabric->Wake();
   client_.Poll();
   EXPECT_EQ(client_.fabric->PrepareWait(), 0);
+}
+
+class TcpStringTest : public TcpClientEndTest {
+ protected:
+  static constexpr uint32_t kMaxBytes = 1 << 20;
+
+  TcpStringTest() {
+    for (char& byte : source_) byte = static_cast<char>(random_.Next());
+    const Memory memory{reinterpret_cast<std::byte*>(source_.data()),
+                        source_.size()};
+    EXPECT_TRUE(server_.fabric->Register(memory, {}).ok());
+  }
+  void Write(uint32_t offset, uint32_t length_bytes) {
+    const WorkRequest write{
+        .signaled = true,
+        .local = source_.data() + offset,
+        .length_bytes = length_bytes,
+        .remote_key = client_.fabric->MakeGrant(region_, 0, kMaxBytes).key,
+        .remote_address = offset};
+    ASSERT_EQ(server_.fabric->Post(server_.connections[0], {&write, 1}),
+              PostResult::kOk);
+  }
+  void Turn() {
+    server_.Poll();
+    client_.Poll();
+  }
+
+  Prng random_{1};
+  std::string source_ = std::string(kMaxBytes + 1, '\0');
+  std::string target_;
+  const RegionId region_ = end_.RegisterString(&target_, kMaxBytes);
+};
+
+TEST_F(TcpStringTest, HasExactlyWhatWasWrittenBeforeTheReply) {
+  for (size_t i = 0; i < 40; ++i) {
+    const auto bytes =
+        static_cast<uint32_t>(kMaxBytes - random_.Below(kMaxBytes));
+    const auto first = static_cast<uint32_t>(random_.Below(bytes));
+    target_.clear();
+    Write(0, first);
+    Write(first, bytes - first);
+    server_.Send(0, "reply");
+    while (client_.messages.size() == i && client_.ended == 0) Turn();
+    ASSERT_TRUE(target_ == source_.substr(0, bytes)) << i;
+  }
+}
+
+TEST_F(TcpStringTest, DoesNotGrowBeyondItsLimit) {
+  Write(1, kMaxBytes);
+  while (client_.ended == 0) Turn();
+  EXPECT_TRUE(target_.empty());
+}
+
+TEST_F(TcpStringTest, DeregisterEndsAWriteInTheMiddle) {
+  Write(0, kMaxBytes);
+  while (target_.empty()) Turn();
+  Turn();
+  client_.fabric->Deregister(region_);
+  const std::string before = target_;
+  while (client_.ended == 0) Turn();
+  EXPECT_TRUE(target_ == before);
 }
 
 }  // namespace

@@ -39,6 +39,20 @@ absl::StatusOr<RegionId> Regions::Register(const Memory& memory,
   return region.id;
 }
 
+RegionId Regions::RegisterString(std::string* target, uint64_t max_bytes) {
+  regions_.push_back({.id = RegionId{next_id_++},
+                      .length_bytes = max_bytes,
+                      .access = {.remote_write = true},
+                      .key = MakeRegionKey(),
+                      .string = target});
+  return regions_.back().id;
+}
+
+bool Regions::IsString(uint64_t key) const {
+  const Region* const region = FindByKey(key);
+  return region != nullptr && region->string != nullptr;
+}
+
 void Regions::Deregister(RegionId id) {
   std::erase_if(regions_, [&](const Region& r) { return r.id == id; });
 }
@@ -65,7 +79,8 @@ bool Regions::Covers(const void* data, uint64_t length_bytes) const {
   const auto covers = [&](const Region& region) {
     const auto begin = reinterpret_cast<uintptr_t>(region.base);
     const auto from = reinterpret_cast<uintptr_t>(data);
-    return from >= begin && from - begin <= region.length_bytes &&
+    return region.string == nullptr && from >= begin &&
+           from - begin <= region.length_bytes &&
            length_bytes <= region.length_bytes - (from - begin);
   };
   if (last_local_ < regions_.size() && covers(regions_[last_local_])) {
@@ -77,14 +92,19 @@ bool Regions::Covers(const void* data, uint64_t length_bytes) const {
   return true;
 }
 
-std::byte* Regions::Find(const Request& request) const {
-  if (last_remote_ >= regions_.size() ||
-      regions_[last_remote_].key != request.key) {
-    const auto found = std::ranges::find(regions_, request.key, &Region::key);
+inline const Regions::Region* Regions::FindByKey(uint64_t key) const {
+  if (last_remote_ >= regions_.size() || regions_[last_remote_].key != key) {
+    const auto found = std::ranges::find(regions_, key, &Region::key);
     if (found == regions_.end()) return nullptr;
     last_remote_ = static_cast<size_t>(found - regions_.begin());
   }
-  const Region& region = regions_[last_remote_];
+  return &regions_[last_remote_];
+}
+
+std::byte* Regions::Find(const Request& request) const {
+  const Region* const found = FindByKey(request.key);
+  if (found == nullptr) return nullptr;
+  const Region& region = *found;
   const bool is_within =
       request.address <= region.length_bytes &&
       request.length_bytes <= region.length_bytes - request.address;
@@ -92,7 +112,10 @@ std::byte* Regions::Find(const Request& request) const {
       (region.is_pool && !request.both_trust)) {
     return nullptr;
   }
-  return region.base + request.address;
+  if (region.string == nullptr) return region.base + request.address;
+  const uint64_t end = request.address + request.length_bytes;
+  if (region.string->size() < end) region.string->resize(end);
+  return reinterpret_cast<std::byte*>(region.string->data()) + request.address;
 }
 
 }  // namespace whale::fabric::tcp

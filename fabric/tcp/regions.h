@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -21,6 +22,9 @@ class Regions {
  public:
   // Errors: kInvalidArgument (no memory).
   absl::StatusOr<RegionId> Register(const Memory& memory, const Access& access);
+  // See ClientEnd.
+  RegionId RegisterString(std::string* target, uint64_t max_bytes);
+  bool IsString(uint64_t key) const;
   void Deregister(RegionId id);
   Grant MakeGrant(RegionId id, uint64_t offset_bytes,
                   uint64_t length_bytes) const;
@@ -49,7 +53,10 @@ class Regions {
     Access access;
     uint64_t key = 0;  // 0: for local use only
     bool is_pool = false;
+    std::string* string = nullptr;  // instead of `base`
   };
+
+  const Region* FindByKey(uint64_t key) const;
 
   std::vector<Region> regions_;
   uint64_t next_id_ = 1;
