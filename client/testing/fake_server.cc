@@ -88,8 +88,12 @@ std::string FakeFabric::ReadGrant(const wire::BufferGrant& grant) const {
 
 void FakeFabric::WriteGrant(const wire::BufferGrant& grant,
                             std::string_view bytes) {
-  const fabric::Memory& memory = regions_.at(grant.key);
   WHALE_CHECK(bytes.size() <= grant.length_bytes);
+  if (strings.contains(grant.key)) {
+    strings[grant.key]->assign(bytes);
+    return;
+  }
+  const fabric::Memory& memory = regions_.at(grant.key);
   std::memcpy(memory.base + grant.address, bytes.data(), bytes.size());
 }
 
@@ -101,8 +105,14 @@ absl::StatusOr<fabric::RegionId> FakeFabric::Register(
   return fabric::RegionId{id};
 }
 
+fabric::RegionId FakeFabric::RegisterString(std::string* target, uint64_t) {
+  if (!is_costly) return {};
+  strings[next_id_] = target;
+  return {next_id_++};
+}
+
 void FakeFabric::Deregister(fabric::RegionId region) {
-  WHALE_CHECK(regions_.erase(region.value) == 1);
+  WHALE_CHECK(regions_.erase(region.value) + strings.erase(region.value) == 1);
 }
 
 fabric::Grant FakeFabric::MakeGrant(fabric::RegionId region,
@@ -177,6 +187,7 @@ void FakeFabric::FlushMessages() {
 
 size_t FakeFabric::Poll(std::span<fabric::Event> events) {
   polled_.clear();
+  if (std::exchange(skips_poll, false)) return 0;
   while (polled_.size() < events.size() && !events_.empty()) {
     polled_.push_back(std::move(events_.front()));
     events_.pop_front();
