@@ -5,7 +5,6 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
-import java.util.Properties;
 
 /**
  * Runs YCSB's own main() for each line of the input, which has its arguments between tabs.
@@ -19,14 +18,7 @@ final class YcsbTurns {
     private static final long serialVersionUID = 1;
   }
 
-  /** The arguments are bindings to keep open, with the system's properties. */
   public static void main(String[] arguments) throws Exception {
-    for (String name : arguments) {
-      Class<?> type = Class.forName(name);
-      Object binding = type.getConstructor().newInstance();
-      type.getMethod("setProperties", Properties.class).invoke(binding, System.getProperties());
-      type.getMethod("init").invoke(binding);
-    }
     System.setOut(new PrintStream(System.out, true) {
       @Override
       public void close() {

@@ -10,7 +10,7 @@ from publishing.lab import Lab, say
 from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Whale, valkey
 from support.cluster import ROOT
-from support.java import jar_of, successes, ycsb_with_binding
+from support.java import jar_of, javac, successes, ycsb_with_binding
 from support.processes import Failure
 
 PAGES = {"ycsb_java": "docs/evaluation/benchmarks.md"}
@@ -30,12 +30,12 @@ CASES = (("a", False), ("a", True), ("b", False), ("b", True), ("f", False), ("f
 class Jvm:
     """Runs YCSB again and again, so that its compiled code stays."""
 
-    def __init__(self, lab: Lab, home: Path, binding: str, *flags: str, kept: str = "") -> None:
+    def __init__(self, lab: Lab, home: Path, binding: str) -> None:
         self.home, self.processes = home, lab.processes()
         self.process = self.processes.launch(
-            "ycsb", "java", "-Xms512m", "-XX:+AlwaysPreTouch", *flags,
-            "-cp", f"{home}/lib/*:{home}/{binding}-binding/lib/*",
-            ROOT / "bench/java/YcsbTurns.java", *kept.split(), piped=True)
+            "ycsb", "java", "-Xms512m", "-XX:+AlwaysPreTouch",
+            "-cp", f"{home}/classes:{home}/lib/*:{home}/{binding}-binding/lib/*",
+            "YcsbTurns", piped=True)
 
     def summary(self, phase: str, workload: str, properties: dict[str, object]) -> str:
         assert self.process.stdin and self.process.stdout
@@ -62,7 +62,8 @@ class Contender:
 
     def __init__(self, jvm: Jvm, data: Data, properties: dict[str, object]) -> None:
         self.jvm, self.data = jvm, data
-        self.properties: dict[str, object] = {**properties, "threadcount": THREADS}
+        self.properties: dict[str, object] = {
+            **properties, "db": "KeptBinding", "threadcount": THREADS}
 
     def load(self) -> None:
         records = self.data.records
@@ -109,14 +110,11 @@ def measure(lab: Lab, home: Path, cases: tuple[tuple[str, bool], ...], records: 
     conditions, ours = Conditions(tls=False), Data(records)
     # With I/O threads, Valkey 9.1.0 can stop replying to a connection, and YCSB then exits.
     whale, other = Whale(lab, conditions), valkey(lab, conditions)
-    # YCSB's time includes connecting. For Whale that takes several calls to the coordinator,
-    # which a run of the usual length would not show. So its clients stay open between turns.
-    contenders = {name: Contender(
-        Jvm(lab, home, "whale", f"-Dwhale.cluster={whale.cluster.address}", "-Dwhale.timeout=50s",
-            f"-Dwhale.clients={clients}", kept=WHALE_BINDING),
-        ours, {**properties, "db": WHALE_BINDING}) for name, clients in CLIENTS.items()}
+    contenders = {name: Contender(Jvm(lab, home, "whale"), ours, {
+        **properties, "kept.db": WHALE_BINDING, "whale.cluster": whale.cluster.address,
+        "whale.timeout": "50s", "whale.clients": clients}) for name, clients in CLIENTS.items()}
     contenders["Valkey"] = Contender(Jvm(lab, home, "redis"), Data(records), {
-        **properties, "db": REDIS_BINDING, "redis.host": "127.0.0.1",
+        **properties, "kept.db": REDIS_BINDING, "redis.host": "127.0.0.1",
         "redis.port": other.endpoint["port"], "redis.timeout": 50_000})
     say("  load and warm-up")
     for name in "one client", "Valkey":
@@ -134,6 +132,7 @@ def rows(lab: Lab) -> Iterator[Row]:
     home = ycsb_with_binding(lab.directory(), jar_of(lab.whale))
     if not (home / "redis-binding/lib").is_dir():
         raise Failure("YCSB_HOME has no redis-binding/lib; use YCSB's complete release")
+    javac(home / "classes", "-cp", f"{home}/lib/*", *ROOT.glob("bench/java/*.java"))
     lab.peers.add("YCSB " + next(home.glob("lib/core-*.jar")).stem.removeprefix("core-"))
     with lab.scope():
         yield from measure(lab, home, CASES, lab.size(RECORDS, 200))

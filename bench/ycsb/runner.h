@@ -121,7 +121,8 @@ struct Progress {
 // ends the phase early.
 // `sequence` says which records there are (kRun) and is advanced by inserts.
 // `start` is called when all stores are open; it says when, on MonotonicNs, to
-// begin, and may wait for others to be ready.
+// begin, and may wait for others to be ready. It is called again before the
+// stores close, to wait until the others have finished.
 // Errors: what opening a store said; kCancelled (by `report`). Failures of
 // single operations are counted instead.
 absl::StatusOr<PhaseResult> RunPhase(

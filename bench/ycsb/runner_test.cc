@@ -18,6 +18,7 @@ struct Shared {
   std::map<std::string, std::string, std::less<>> map;
   std::set<uint64_t> scan_lengths;
   size_t most_in_flight = 0;
+  std::set<size_t> sizes_at_close;
   bool fail_writes = false;
   bool corrupt_reads = false;
 };
@@ -25,6 +26,10 @@ struct Shared {
 class MapStore final : public Store {
  public:
   explicit MapStore(Shared* shared) : shared_(shared) {}
+  ~MapStore() override {
+    const std::lock_guard<std::mutex> lock(shared_->mutex);
+    shared_->sizes_at_close.insert(shared_->map.size());
+  }
 
   void Read(std::string_view key, ReadDone done) override {
     absl::StatusOr<std::string> value = absl::NotFoundError("absent");
@@ -112,6 +117,12 @@ TEST_F(RunnerTest, LoadWritesEveryRecordOnce) {
   EXPECT_EQ(result->of(OperationKind::kInsert).ok, 500u);
   EXPECT_EQ(result->operations, 500u);
   EXPECT_EQ(shared_.most_in_flight, 7u);
+}
+
+TEST_F(RunnerTest, NoStoreClosesWhileOthersWork) {
+  options_.threads = 16;
+  ASSERT_TRUE(Run(Phase::kLoad).ok());
+  EXPECT_THAT(shared_.sizes_at_close, testing::ElementsAre(500));
 }
 
 TEST_F(RunnerTest, RunDoesAllOperationsInTheMixAsked) {

@@ -166,6 +166,11 @@ absl::StatusOr<PhaseResult> Team::Run(
   int64_t reported_ns = start_ns + 100'000'000;
   while (tally.finished < members_.size()) {
     WHALE_RETURN_IF_ERROR(Listen(&tally));
+    // The second time, they are ready to close their clients.
+    if (tally.ready == 2 * members_.size()) {
+      tally.ready = 0;
+      Say(absl::StrCat(kAfter, 0));
+    }
     const int64_t seconds = (MonotonicNs() - reported_ns) / 1'000'000'000;
     if (seconds < 1) continue;
     progress.recent_ns = seconds * 1'000'000'000;

@@ -59,5 +59,18 @@ TEST(Team, AProcessThatFailsOrDiesEndsThePhase) {
       testing::HasSubstr("died"));
 }
 
+TEST(Team, NoProcessClosesBeforeAllHaveFinished) {
+  const auto team =
+      Team::Fork(2, [](uint32_t process, Phase, const std::string&,
+                       const Report&, const Start& start) {
+        const int64_t slowest_ns = start() + 20'000'000;
+        while (process == 1 && MonotonicNs() < slowest_ns) usleep(1000);
+        start();
+        return PhaseResult{.operations = MonotonicNs() >= slowest_ns ? 1u : 0u};
+      });
+  ASSERT_TRUE(team.ok());
+  EXPECT_EQ((*team)->Run(Phase::kRun, "", 2, GoOn).value().operations, 2u);
+}
+
 }  // namespace
 }  // namespace whale::bench::ycsb::team_test

@@ -49,11 +49,9 @@ public final class WhaleDB extends DB {
 
   private Client client;
   private Records records;
-  private boolean writesAllFields;
 
   @Override
   public void init() throws DBException {
-    writesAllFields = Boolean.parseBoolean(getProperties().getProperty("writeallfields"));
     synchronized (WhaleDB.class) {
       if (users == 0 && connectFailure == null) {
         connect(getProperties());
@@ -105,7 +103,7 @@ public final class WhaleDB extends DB {
 
   @Override
   public Status update(String table, String key, Map<String, ByteIterator> fields) {
-    if (writesAllFields) {
+    if (Boolean.parseBoolean(getProperties().getProperty("writeallfields"))) {
       return insert(table, key, fields);
     }
     return statusOf(() -> records.update(keyOf(table, key), bytesOf(fields)));
