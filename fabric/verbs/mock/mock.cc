@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstdio>
@@ -60,6 +61,8 @@ bool AddTrait(std::string_view name, Profile* profile) {
     profile->late_write_ms = 300;
   } else if (name == "old-kernel") {
     profile->has_copy_on_fork = false;
+  } else if (name == "two-devices") {
+    profile->has_two_devices = true;
   } else {
     return name.empty();
   }
@@ -114,7 +117,7 @@ ibv_gid GidOf(const Profile& profile) {
     gid.raw[1] = 0x80;
   } else {
     gid.raw[10] = gid.raw[11] = 0xff;
-    gid.raw[12] = 127;
+    std::ranges::copy(profile.subnet, &gid.raw[12]);
   }
   gid.raw[15] = profile.host;
   return gid;

@@ -70,12 +70,16 @@ struct Profile {
   uint32_t late_write_ms = 0;
   uint32_t late_write_period = 100;
   bool has_copy_on_fork = true;  // of the kernel
+  // The host has the devices mock0 and mock1. As with soft-RoCE, each takes
+  // its GID from the network interface of its name. Packets stay in their /24.
+  bool has_two_devices = false;
+  std::array<uint8_t, 3> subnet = {127, 0, 0};
 };
 
 // Names with commas between them: infiniband, grh (implies infiniband), pkeys
 // (infiniband; a limited member at index 0, a full one at 1), nosrq,
 // late-flush, slow-rtr, unreachable, iwarp, norights, slow-firmware,
-// late-writes, old-kernel. Returns nothing for another name.
+// late-writes, old-kernel, two-devices. Returns nothing for another name.
 std::optional<Profile> ParseProfile(std::string_view text);
 
 // Sets the profile of the devices that this process opens from now on.

@@ -73,7 +73,7 @@ bool Reaches(const Pair& from, const Pair& to) {
        std::memcmp(path.grh.dgid.raw, gid.raw, sizeof(gid.raw)) != 0)) {
     return false;
   }
-  if (!sender.is_infiniband) return true;
+  if (!sender.is_infiniband) return sender.subnet == receiver.subnet;
   const uint16_t own = sender.partition_keys[from.attributes.pkey_index];
   const uint16_t other = receiver.partition_keys[to.attributes.pkey_index];
   return path.dlid == receiver.lid &&
