@@ -61,6 +61,11 @@ class Testbed:
                           *security, scratch_in=self.flags.dir if self.tls else "",
                           prepare=prepare, cleans_up=cleans_up)
 
+    def resolved(self, host: Host, by: Host) -> Host:
+        """Returns the host with the IP that its name has on another host, if that can tell."""
+        words = self.start("name", by, "getent", "ahosts", host.address).finish((0, 2, 127)).split()
+        return Host(host.name, words[0]) if words else host
+
     def _check_tls_files(self, host: Host) -> None:
         try:
             self.start("tls", host, "head", "-qc", 0, *self.tls[1::2]).finish()

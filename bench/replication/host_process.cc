@@ -65,6 +65,8 @@ void RunHostProcess(const Case& config, const Site& site, uint32_t process,
         .directory = site.directory,
         .address =
             site.hosts.empty() ? "127.0.0.1" : site.hosts[process].address,
+        .peer_address =
+            site.hosts.empty() ? "" : site.hosts[process == 0 ? 1 : 0].address,
         .tls = site.tls,
         .memory = memory->get(),
         .load = &load});

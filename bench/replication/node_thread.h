@@ -20,8 +20,9 @@ struct NodeThread {
   const System* system = nullptr;
   Place place;
   Mailbox* mailbox = nullptr;
-  std::string directory;  // for the sockets of shm
-  std::string address;    // of this host
+  std::string directory;     // for the sockets of shm
+  std::string address;       // of this host
+  std::string peer_address;  // of another host
   control::TlsFiles tls;
   HostMemory* memory = nullptr;
   Load* load = nullptr;

@@ -34,7 +34,8 @@ struct VerbsOptions {
   int gid_index = -1;          // -1: the best
   uint16_t partition_key = 0;  // InfiniBand's P_Key; 0: see partition.h
   // An IP address of this host, whose RoCE port is preferred. A fabric that
-  // only calls sets it by the route to its first peer.
+  // only calls sets it by the route to its first peer. One that listens, and is
+  // no server, takes that of its address by default.
   std::string preferred_ip;
   // --- The path, as ibv_modify_qp(3) has it ---
   uint32_t mtu_bytes = 0;        // 0: what both ports can
