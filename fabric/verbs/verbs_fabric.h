@@ -37,6 +37,9 @@ struct VerbsOptions {
   // only calls sets it by the route to its first peer. One that listens, and is
   // no server, takes that of its address by default.
   std::string preferred_ip;
+  // If that route decides, the first Connect blocks for up to `handshake_us`
+  // until the peer's name is resolved. False: it fails meanwhile.
+  bool waits_for_name = true;
   // --- The path, as ibv_modify_qp(3) has it ---
   uint32_t mtu_bytes = 0;        // 0: what both ports can
   uint32_t timeout = 14;         // resend after 4.096 us * 2^timeout or more
