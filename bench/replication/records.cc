@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/check.h"
+
 namespace whale::bench::replication {
 namespace {
 
@@ -12,22 +14,29 @@ constexpr uint8_t kRecordMagic = logstore::MagicOf(ShardId(0));
 
 const Record& MakeRecord(const RecordContent& content,
                          std::vector<std::byte>* buffer) {
-  buffer->assign(
-      logstore::RecordBytes(content.key.size(), content.value.size()),
-      std::byte{0});
+  buffer->resize(
+      logstore::RecordBytes(content.key.size(), content.value.size()));
+  return MakeRecord(content, *buffer);
+}
+
+const Record& MakeRecord(const RecordContent& content,
+                         std::span<std::byte> place) {
+  WHALE_CHECK(place.size() ==
+              logstore::RecordBytes(content.key.size(), content.value.size()));
+  std::ranges::fill(place.last(logstore::kRecordAlignment), std::byte{0});
   Record header{.magic = kRecordMagic,
                 .type = logstore::RecordType::kPut,
                 .key_bytes = static_cast<uint16_t>(content.key.size()),
                 .value_bytes = static_cast<uint32_t>(content.value.size()),
                 .lsn = content.version,
                 .session = content.committed};
-  std::byte* const body = buffer->data() + sizeof(header);
+  std::byte* const body = place.data() + sizeof(header);
   std::memcpy(body, content.key.data(), content.key.size());
   std::memcpy(body + content.key.size(), content.value.data(),
               content.value.size());
   header.checksum = logstore::ChecksumOf(header, body);
-  std::memcpy(buffer->data(), &header, sizeof(header));
-  return *reinterpret_cast<const Record*>(buffer->data());
+  std::memcpy(place.data(), &header, sizeof(header));
+  return *reinterpret_cast<const Record*>(place.data());
 }
 
 const Record* IntactRecord(std::span<const std::byte> memory) {

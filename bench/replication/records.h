@@ -35,6 +35,9 @@ struct RecordContent {
 // The result lies in `buffer`.
 const Record& MakeRecord(const RecordContent& content,
                          std::vector<std::byte>* buffer);
+// REQUIRES: `place` has exactly the record's size.
+const Record& MakeRecord(const RecordContent& content,
+                         std::span<std::byte> place);
 // Returns the record at the start of `memory` if it is intact, else nullptr.
 // A peer may be writing there.
 const Record* IntactRecord(std::span<const std::byte> memory);
