@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/huge_pages.h"
 
 namespace whale::fabric {
 namespace {
@@ -23,8 +24,11 @@ absl::StatusOr<std::byte*> MapPages(int fd, size_t length_bytes,
                                     bool prefault) {
   const int flags = (fd >= 0 ? MAP_SHARED : MAP_PRIVATE | MAP_ANONYMOUS) |
                     (prefault ? MAP_POPULATE : 0);
-  void* base =
-      mmap(nullptr, length_bytes, PROT_READ | PROT_WRITE, flags, fd, 0);
+  constexpr int kProtection = PROT_READ | PROT_WRITE;
+  // The owner may give its file huge pages.
+  void* base = fd >= 0 && length_bytes >= kHugePageBytes
+                   ? MapAligned(length_bytes, kProtection, flags, fd)
+                   : mmap(nullptr, length_bytes, kProtection, flags, fd, 0);
   if (base == MAP_FAILED) return Exhausted("mmap", length_bytes);
   return static_cast<std::byte*>(base);
 }

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "common/huge_pages.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "common/units.h"
@@ -104,8 +105,12 @@ absl::StatusOr<fabric::Memory> HostMemory::Take(uint64_t bytes) {
   if (path_.empty()) {
     WHALE_ASSIGN_OR_RETURN(
         ordinary_.emplace_back(),
-        fabric::SharedMemory::Create(bytes, "replication", /*prefault=*/true));
-    return ordinary_.back().memory();
+        fabric::SharedMemory::Create(bytes, "replication", /*prefault=*/false));
+    const fabric::Memory memory = ordinary_.back().memory();
+    // As a server's pool, where the kernel can.
+    BackWithHugePages(memory.fd, 0, memory.fd_offset + bytes);
+    std::memset(memory.base, 0, bytes);  // faults the pages in
+    return memory;
   }
   if (!is_device_) {
     WHALE_RETURN_IF_ERROR(Map(bytes));
