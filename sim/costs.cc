@@ -60,6 +60,10 @@ void Cpu::OnEvent(const fabric::Event& event, bool from_client) {
   Charge(from_client ? costs.request_ns : costs.message_ns);
 }
 
+void Cpu::OnApplied(uint64_t records) {
+  Charge(static_cast<int64_t>(records) * host_->costs().apply_ns);
+}
+
 void Cpu::OnWriteBack() {
   has_written_back_ = true;
   Charge(host_->costs().write_back_ns);

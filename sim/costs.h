@@ -1,8 +1,9 @@
 // What work costs in simulated time, for benchmarks.
 //
 // Costs are charged where a process uses its fabric or its memory, so they are
-// the same for all code that runs there. Work that uses neither is free. A
-// fabric or memory without a Cpu charges nothing, as in ordinary runs.
+// the same for all code that runs there. Other work is free, unless it is
+// reported by OnApplied. A fabric or memory without a Cpu charges nothing, as
+// in ordinary runs.
 //
 // Thread-safety: none. Ownership: a Host outlives its Cpus.
 #ifndef WHALE_SIM_COSTS_H_
@@ -32,6 +33,7 @@ struct Costs {
   int64_t message_ns = 350;         // from a server
   int64_t request_ns = 700;         // from a client
   int64_t reply_ns = 150;           // to a client
+  int64_t apply_ns = 200;           // a record that has come without a message
   int64_t write_back_ns = 60;
   int64_t fence_ns = 100;  // if the media's queue is not full
   // --- Shared by the processes of a host ---
@@ -80,6 +82,7 @@ class Cpu {
   void OnPost(std::span<const fabric::WorkRequest> requests);
   void OnSend(bool to_client);
   void OnEvent(const fabric::Event& event, bool from_client);
+  void OnApplied(uint64_t records);
   void OnWriteBack();
   void OnFence();
 

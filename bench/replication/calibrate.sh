@@ -68,6 +68,7 @@ jq -n 'input as $fabric | input as $core | input as $persist
      further_request_ns: (($fabric["BM_Write/192/16"] - $fabric["BM_Write/192/1"]) / 15),
      request_ns: ($message / 2 + per_record("Ordering", "Commit", "Apply")),
      message_ns: ($message / 2 + per_record("AnnounceValues", "Apply")),
+     apply_ns: per_record("AnnounceValues", "Apply"),
      write_back_ns: 0, fence_ns: 0, media_bytes_per_us: 1000000}
   + if $persist == null then
       {one_way_ns: ($fabric["BM_PingPong/1/0"] / 2), flush_ns: 0,

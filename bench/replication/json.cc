@@ -27,6 +27,7 @@ constexpr CostField kCostFields[] = {
     {"message_ns", &sim::Costs::message_ns},
     {"request_ns", &sim::Costs::request_ns},
     {"reply_ns", &sim::Costs::reply_ns},
+    {"apply_ns", &sim::Costs::apply_ns},
     {"write_back_ns", &sim::Costs::write_back_ns},
     {"fence_ns", &sim::Costs::fence_ns},
     {"link_bytes_per_us", &sim::Costs::link_bytes_per_us, 1},
