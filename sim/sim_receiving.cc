@@ -14,7 +14,7 @@ using fabric::Outcome;
 namespace {
 
 // Returns when the owner's CPU has persisted the range. As on verbs, a run of
-// flushes shares one message and one reply.
+// flushes shares one message, one fence and one reply.
 int64_t ChargeReceiverFlush(const Half& from, const std::shared_ptr<Work>& work,
                             Cpu* owner) {
   auto next = std::find(from.outstanding.begin(), from.outstanding.end(), work);
@@ -27,8 +27,10 @@ int64_t ChargeReceiverFlush(const Half& from, const std::shared_ptr<Work>& work,
                    /*from_client=*/false);
   }
   owner->OnWriteBack();
-  owner->OnFence();
-  if (ends_run) owner->OnSend(/*to_client=*/false);
+  if (ends_run) {
+    owner->OnFence();
+    owner->OnSend(/*to_client=*/false);
+  }
   return owner->free_at_ns();
 }
 
