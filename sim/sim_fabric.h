@@ -87,7 +87,7 @@ class SimFabric final : public fabric::Fabric {
                   size_t length_bytes) override;
   bool AllowLongMessages(fabric::ConnectionId connection) override;
   bool HasRoomForLongMessage(fabric::ConnectionId connection) const override;
-  void FlushMessages() override {}
+  void FlushMessages() override;
   size_t Poll(std::span<fabric::Event> events) override;
   void Wait(int64_t deadline_ns) override;
   void Wake() override;
@@ -107,6 +107,8 @@ class SimFabric final : public fabric::Fabric {
 
   // From now on, `cpu` pays for the use of this fabric. It outlives the fabric.
   void set_cpu(Cpu* cpu) { cpu_ = cpu; }
+  // From now on, a message leaves only with a doorbell, as on verbs.
+  void HoldMessages() { holds_messages_ = true; }
   Cpu* cpu() const { return cpu_; }
   bool has_events() const { return !ready_.empty(); }
 
@@ -145,6 +147,8 @@ class SimFabric final : public fabric::Fabric {
   };
 
   HalfPtr Find(fabric::ConnectionId id) const;
+  // Of all connections if `only` is null.
+  void SendHeld(const Half* only);
   void Push(Ready ready);
   void PushCompletion(const HalfPtr& half, const Work& work, size_t freed);
   void Forget(const HalfPtr& half);
@@ -164,6 +168,8 @@ class SimFabric final : public fabric::Fabric {
   uint64_t polls_ = 0;
   uint64_t long_requests_ = 0;
   int64_t stall_ns_ = 0;
+  bool holds_messages_ = false;
+  std::vector<std::pair<HalfPtr, std::shared_ptr<Work>>> held_;
   HalfPtr message_half_;
   std::vector<std::byte> message_;
   bool woken_ = false;
