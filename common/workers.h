@@ -17,6 +17,10 @@ namespace whale {
 inline constexpr uint32_t kMaxWorkers = 99;
 inline constexpr uint32_t kMaxWorkerHosts = 99;
 
+// Shards of a new cluster: with three replicas, one primary for each. If each
+// host runs several servers, for each of these.
+inline constexpr uint32_t kDefaultShards = 3;
+
 constexpr uint32_t WorkerServer(uint32_t host, uint32_t worker) {
   return host * (kMaxWorkers + 1) + worker;
 }

@@ -73,6 +73,8 @@ nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
       {"seed", config.seed}};
   if (config.method == "whale") {
     json["cluster_version"] = config.cluster_version;
+    json["any_replica"] = !config.has_default_reads;
+    json["waits_for_all"] = config.waits_for_all;
     json["mirrors"] = config.mirrors;
     json["window_bytes"] = config.window_bytes;
     json["by_value_max_bytes"] = config.ByValueMaxBytes();
