@@ -97,7 +97,8 @@ def make_parser() -> argparse.ArgumentParser:
     length("--operations", type=count,
            help="instead, so many with small values, and a twentieth with large ones")
     add("--depths", type=counts, default="1,4,16,64",
-        help="operations in flight, per process or worker (default: %(default)s)")
+        help="operations in flight, per process or worker; for `replication`, 1 is a single "
+        "client (default: %(default)s)")
     add("--pool-bytes", default="1GiB", help="of each worker (default: %(default)s)")
     return parser
 

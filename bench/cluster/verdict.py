@@ -59,8 +59,9 @@ def peak_rates(cases: Cases, method: str) -> list[float]:
 
 
 def lone_latencies(cases: Cases, method: str) -> list[float]:
-    return [case["put_p50_us"] for case in cases if case["method"] == method
-            and case["clients"] == case["workers"] and case["put_p50_us"]]
+    # In results of release 0.17.0, the lowest load is one client for each of two workers.
+    return [case["put_p50_us"] for case in next(iter(by_load(cases, method).values()), [])
+            if case["clients"] == case["workers"] and case["put_p50_us"]]
 
 
 def ratio_of(cases: Cases, measure: Measure, against_chain: bool) -> Optional[Ratio]:
@@ -162,7 +163,7 @@ def judge_claim(is_trial: bool, rate: Claim, latency: Claim) -> tuple[str, str]:
     if not rate.ratio:
         return UNDECIDED, "Whale and chain replication were not both measured."
     if not latency.ratio:
-        return UNDECIDED, "No run had a single put in flight per worker. Add 1 to --depths."
+        return UNDECIDED, "No run had a single put in flight. Add 1 to --depths."
     figures = (f"With large values, Whale has {rate.ratio.median:.2f} times the peak rate of chain "
                f"replication, and a lone put takes {latency.ratio.median:.2f} times as long.")
     verdicts = {rate.verdict, latency.verdict}
