@@ -1,10 +1,10 @@
 """The report of an evaluation: its verdict, then a section for each step that has results."""
 from operator import itemgetter
-from statistics import median
 from typing import Any, Iterator, Optional
 
 from markup import bullets, document, figure, folded, table, tag
-from verdict import FAILS, HOLDS, UNDECIDED, Claim, Judgment, by_load, judge
+from methods import all_cases, load_plot, overview
+from verdict import FAILS, HOLDS, UNDECIDED, Claim, Judgment, by_load, has_large_values, judge
 
 STYLES = {HOLDS: "good", FAILS: "bad", UNDECIDED: "open"}
 
@@ -21,9 +21,9 @@ def claim_row(claim: Claim) -> list[Optional[str]]:
         against += f": {ratio.other}"
     return [claim.measure, against, f"{ratio.median:.2f}" if ratio else "not measured",
             ratio and (f"{ratio.low:.2f} to {ratio.high:.2f}" if ratio.runs > 1 else "one run"),
+            claim.goal, claim.verdict,
             simulated and f"{simulated.median:.2f}" + (
-                "" if claim.against_chain else f" ({simulated.other})"),
-            claim.goal, claim.verdict]
+                "" if claim.against_chain else f" ({simulated.other})")]
 
 
 def problems(results: Any) -> Iterator[str]:
@@ -40,6 +40,9 @@ def answer(results: Any) -> Iterator[str]:
     judgment = judge(results)
     yield tag("p", headline(judgment), STYLES[judgment.verdict])
     yield from problems(results)
+    for comparison in filter(has_large_values, results.get("replication", [])):
+        yield from overview(comparison)
+    yield tag("h2", "The verdict in detail")
     yield tag("p", "The claim: with large values, Whale has the throughput of chain replication "
               "at a lower latency. The abstract of Lu et al. claims more: a much higher "
               "throughput and a lower latency than the leading protocols.")
@@ -48,17 +51,21 @@ def answer(results: Any) -> Iterator[str]:
     if judgment.conditions:
         yield tag("h3", "Conditions of this verdict")
         yield bullets(judgment.conditions)
+    is_simulated = any(one.get("simulated") for one in results.get("replication", []))
     for title, claims in reversed(judgment.claims.items()):
         yield tag("h3", title)
-        yield table(["Whale's", "divided by", "median", "range", "simulated", "goal", "verdict"],
-                    [claim_row(claim) for claim in claims], STYLES)
+        head = ["Whale's", "divided by", "median", "range", "goal", "verdict",
+                *(["simulated"] if is_simulated else [])]
+        yield table(head, [claim_row(claim) for claim in claims], STYLES)
     if judgment.utilization is not None:
         yield tag("p", "At Whale's peak, large values use "
                   f"{judgment.utilization:.0%} of the primary's link.")
     if judgment.claims:
         yield tag("p", "A range pairs Whale's worst run with the other method's best, and the "
-                  "reverse. It is undecided if the goal lies within it. The simulation has as "
-                  "many hosts, with assumed costs of 100 Gbit/s RDMA and persistent memory.")
+                  "reverse. It is undecided if the goal lies within it.")
+    if is_simulated:
+        yield tag("p", "The simulation has as many hosts, with assumed costs of 100 Gbit/s RDMA "
+                  "and persistent memory.")
 
 
 def summary(results: Any) -> Iterator[str]:
@@ -154,7 +161,7 @@ def replication(comparisons: Any) -> Iterator[str]:
     yield tag("p", "All methods use the same fabric, memory and flush method. Only Whale keeps "
               "sessions and has failover, which favors the others.")
     for comparison in comparisons:
-        cases = comparison["cases"]
+        cases = all_cases(comparison)
         yield tag("h3", comparison["title"])
         yield from (tag("p", line) for line in comparison["skipped"])
         if not cases:
@@ -163,11 +170,9 @@ def replication(comparisons: Any) -> Iterator[str]:
         loads = [(method, runs) for method in dict.fromkeys(one["method"] for one in cases)
                  for runs in by_load(cases, method).values()]
         yield tag("p", f"Runs per point: {len(loads[0][1])}; workers per host: "
-                  f"{first['workers']}; {' | '.join(dict.fromkeys(first['hardware']))}.")
-        yield figure(((method, median(one["operations_per_second"] for one in runs),
-                       median(one["put_p50_us"] for one in runs))
-                      for method, runs in loads if all(one["put_p50_us"] for one in runs)),
-                     "Latency under rising load", "operations/s", "median put, µs", y_scale="log")
+                  f"{max(one['workers'] for one in cases)}; "
+                  f"{' | '.join(dict.fromkeys(first['hardware']))}.")
+        yield load_plot(cases, {method: method for method, _ in loads})
         yield folded("All runs", table(
             ["method", "in flight", "operations", "operations/s", "put p50, µs", "put p99, µs",
              "get p50, µs"],

@@ -10,6 +10,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench/cluster"))
+import report  # noqa: E402
+from steps import Load, crowds  # noqa: E402
 from verdict import judge  # noqa: E402
 
 METHODS = "rpc write batch rowan chain craq hermes whale".split()
@@ -23,7 +25,7 @@ def cases_of(speeds, value_bytes, depths, **others):
     return [dict(method=method, clients=depth, workers=1, operations=1000, elapsed_us=2e6,
                  hardware=["mlx5_1 port 1, InfiniBand"], value_bytes=value_bytes, get_p50_us=None,
                  operations_per_second=1000 * depth * speed, put_p50_us=100 * depth / speed,
-                 put_p99_us=200 * depth / speed)
+                 put_p99_us=200 * depth / speed, replicas=5, mirrors=1)
             for whale in speeds for depth in depths for method in METHODS
             for speed in [whale if method == "whale" else others.get(method, 1)]]
 
@@ -60,6 +62,22 @@ class VerdictTest(unittest.TestCase):
             self.assertRegex(re.search("</h1>\n(.*)", page)[1], text)
             self.assertIn("<td>1.25</td>", page)
             self.assertNotIn("passed", page)
+
+    def test_plot_and_copies_follow_the_verdict_in_units_that_suit(self):
+        for speed, units, figure in (1, "µs.*GB/s", "100"), (0.01, "ms.*MB/s", "10"):
+            results = results_of([speed], **dict.fromkeys(METHODS, speed))
+            large = results["replication"][1]
+            large["waiting_for_all"] = [one for one in large["cases"] if one["method"] == "whale"]
+            _, _, plot, table = report.page(results).split("</h1>\n")[1].splitlines()[:4]
+            self.assertRegex(plot, "^<img")
+            self.assertRegex(table, units)
+            self.assertEqual(
+                dict(re.findall(rf"<td>([a-z, ]+)</td><td>[^<]+\D+(\d)\D+{figure}<", table)),
+                {**dict.fromkeys(METHODS, "5"), "whale": "2", "whale, waiting for all": "5"})
+
+    def test_a_lone_put_has_one_client_whatever_the_workers(self):
+        self.assertEqual(list(crowds(Load("", 2, 1, []), [16, 1, 4])), [
+            ["--workers", 1, "--clients", "1"], ["--workers", 2, "--clients", "8,32"]])
 
     def test_ratios_are_of_peaks_and_lone_puts_against_chain_and_the_best_other(self):
         results = results_of(TWICE, chain=1.6, rowan=4)
