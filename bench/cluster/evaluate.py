@@ -6,7 +6,8 @@ import signal
 import sys
 import time
 from contextlib import contextmanager
-from typing import Any, Iterator
+from pathlib import Path
+from typing import Any, Callable, Iterator
 
 import report
 import settings
@@ -49,13 +50,16 @@ class Evaluation:
             self.results["outcomes"][name] = str(failure)
             note(f"  {failure}")
 
+    def measure(self, name: str) -> None:
+        getattr(steps, name)(self.bed, self.results.setdefault(name, []))
+
     def _step(self, name: str) -> None:
         if name not in self.steps:
             return
         note(f"== {name}: step {self.steps.index(name) + 1} of {len(self.steps)} ==")
         self.results["outcomes"][name] = "interrupted"
         with self._attempt(name):
-            getattr(steps, name)(self.bed, self.results.setdefault(name, []))
+            self.measure(name)
             self.results["outcomes"][name] = "passed"
 
     def run(self) -> int:
@@ -70,10 +74,13 @@ class Evaluation:
         return 0 if set(self.results["outcomes"].values()) == {"passed"} else EXIT_FAILED
 
 
-def measure(flags: argparse.Namespace) -> int:
-    evaluation = Evaluation(flags)
-    if flags.out.exists() and any(flags.out.iterdir()):
-        raise Failure(f"{flags.out} is not empty; give --out a new directory")
+def check_is_empty(out: Path) -> None:
+    if out.exists() and any(out.iterdir()):
+        raise Failure(f"{out} is not empty; give --out a new directory")
+
+
+def measure(flags: argparse.Namespace, evaluation: Evaluation) -> int:
+    check_is_empty(flags.out)
     (flags.out / LOGS).mkdir(parents=True)
     try:
         evaluation.examine_hosts()
@@ -89,14 +96,11 @@ def measure(flags: argparse.Namespace) -> int:
         (flags.out / "results.json").write_text(json.dumps(evaluation.results, indent=1))
 
 
-def main() -> int:
-    flags = settings.parse()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, signal.default_int_handler)
+def conduct(flags: argparse.Namespace, kind: type[Evaluation]) -> int:
     if not shutil.which("gnuplot"):
         note("gnuplot is missing, so the report will have only tables. To add the plots, run "
              "--report-only on a machine that has it.")
-    code = 0 if flags.report_only else measure(flags)
+    code = 0 if flags.report_only else measure(flags, kind(flags))
     source, page = flags.out / "results.json", flags.out / "report.html"
     try:
         results = json.loads(source.read_text())
@@ -112,11 +116,17 @@ def main() -> int:
     return code
 
 
-if __name__ == "__main__":
+def exit_after(program: str, main: Callable[[], int]) -> None:
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, signal.default_int_handler)
     try:
         sys.exit(main())
     except KeyboardInterrupt:
         sys.exit(EXIT_INTERRUPTED)
     except (Failure, OSError) as problem:
-        note(f"cluster.sh: {problem}")
+        note(f"{program}: {problem}")
         sys.exit(EXIT_NOT_STARTED)
+
+
+if __name__ == "__main__":
+    exit_after("cluster.sh", lambda: conduct(settings.parse(), Evaluation))

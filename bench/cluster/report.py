@@ -86,7 +86,7 @@ def hosts(found: Any) -> Iterator[str]:
     yield table(["part", "hosts", "found"], [
         [name, "all" if len(names) == len(found) else ", ".join(names), value]
         for name, values in facts.items() for value, names in values.items()])
-    for host in found:
+    for host in filter(itemgetter("doctor"), found):
         yield folded(f"whale doctor on {host['name']}", table(
             ["check", "verdict", "found", "fix"],
             [[one[key] for key in ("what", "verdict", "text", "cure")] for one in host["doctor"]]))
@@ -186,4 +186,6 @@ def page(results: Any) -> str:
     for section in (hosts, status, persist, verify, ycsb, replication):
         if results.get(section.__name__):
             parts += section(results[section.__name__])
-    return document(f"Whale on {len(results['hosts'])} hosts, over {results['fabric']}", parts)
+    site = (f"one machine with links of {results['link_gbit'] * 1000:g} Mbit/s"
+            if results.get("is_one_machine") else f"{len(results['hosts'])} hosts")
+    return document(f"Whale on {site}, over {results['fabric']}", parts)

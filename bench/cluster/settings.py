@@ -41,6 +41,16 @@ def words(text: str) -> list[str]:
     return text.split(",")
 
 
+def add_shared_flags(parser: argparse.ArgumentParser) -> None:
+    """Those that here.sh has, too."""
+    add = parser.add_argument
+    add("--out", type=Path, required=True, metavar="DIR", help="a new or empty directory")
+    add("--report-only", action="store_true", help="draw the report again from DIR/results.json")
+    add("--json", action="store_true", help="print DIR/results.json instead of the report's path")
+    add("--bin", type=Path, metavar="DIR",
+        help="has whale and whale_replication, or is a build (default: of this installation)")
+
+
 def make_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="cluster.sh", usage="%(prog)s SERVERS --clients HOSTS --out DIR [FLAG...]",
@@ -51,17 +61,13 @@ def make_parser() -> argparse.ArgumentParser:
         "A host is [USER@]NAME, or NAME=ADDRESS if the others reach it at another address")
     add("--clients", type=host_list, metavar="HOSTS",
         help="the first also runs the coordinator (default: the first server)")
-    add("--out", type=Path, required=True, metavar="DIR", help="a new or empty directory")
     add("--steps", type=words, default=STEPS, help="only these, with commas")
-    add("--report-only", action="store_true", help="draw the report again from DIR/results.json")
-    add("--json", action="store_true", help="print DIR/results.json instead of the report's path")
+    add_shared_flags(parser)
 
     add = parser.add_argument_group("hosts").add_argument
     add("--launch", default=SSH, metavar="COMMAND",
         help="runs its arguments on {host} (default: %(default)s)")
-    add("--bin", type=Path, metavar="DIR",
-        help="has whale and whale_replication, or is a build (default: of this installation)")
-    add("--remote-bin", metavar="DIR", help="has them on the hosts (default: the paths here)")
+    add("--remote-bin", metavar="DIR", help="has the programs on the hosts (default: as here)")
     add("--fabric", choices=["tcp", "verbs"], default="tcp", help="(default: tcp)")
     add("--verbs", default="", metavar="SETTINGS", help="as for whale serve")
     add("--tls", metavar="DIR",

@@ -72,7 +72,7 @@ class Testbed:
         except Failure as failure:
             raise Failure(f"{failure}; copy the files of make_access.sh there") from None
 
-    def examine(self, host: Host) -> dict[str, Any]:
+    def facts_of(self, host: Host) -> dict[str, list[str]]:
         """Raises if the host or a program is missing."""
         flags = self.flags
         facts = {"Whale": [self.start("whale", host, self.whale, "--version").finish().strip()]}
@@ -85,6 +85,10 @@ class Testbed:
         for line in self.start("facts", host, "sh", "-c", script, "sh", peer).finish().splitlines():
             name, _, value = line.partition("\t")
             facts.setdefault(name, []).append(value)
+        return facts
+
+    def examine(self, host: Host) -> dict[str, Any]:
+        flags, facts = self.flags, self.facts_of(host)
         directory, pool_bytes = flags.dir, flags.pool_bytes if host in flags.servers else "1MiB"
         for path in (path for server, path in zip(flags.servers, flags.memory) if server == host):
             if self.start("memory", host, "ls", "-dlL", path).finish().startswith("d"):

@@ -147,7 +147,11 @@ def conditions_of(results: Any, cases: Cases) -> list[str]:
         conditions.append(f"Too few hosts: with {len(results['servers'])} servers the chain is "
                           f"short. Whale's gain in latency is clear only from {CLEAR_SERVERS} on.")
     machines = {host["boot_id"] for host in results["hosts"]}
-    if 0 < len(machines) < len(results["servers"]) + len(results["clients"]):
+    if results.get("is_one_machine"):
+        conditions.append("All hosts are network namespaces of one machine, and share its CPUs. "
+                          f"Each server can send {results['link_gbit'] * 1000:g} Mbit/s. The "
+                          "clients' link has no limit, and the logs are in RAM.")
+    elif 0 < len(machines) < len(results["servers"]) + len(results["clients"]):
         conditions.append("Some servers and clients share a machine, so they compete for its "
                           "CPUs, and their traffic crosses no cable.")
     if results["fabric"] != "verbs":
