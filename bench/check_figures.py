@@ -11,22 +11,18 @@ from typing import Iterator
 from publish import ROOT
 from publishing.lab import Lab
 from publishing.pages import Manual
-from publishing.rows import Median, Row, Saved, summarize
+from publishing.rows import Exact, Median, Row, Saved, summarize
 from publishing.simulator import Simulator
 from support.processes import Failure, run
-from tables import replication, simulated
+from tables import matrix, replication, simulated
 from tables.mirror import METHODS
 
 TOLERANCE = 0.03
 # The row and column that are repeated, by marker.
-SAMPLES = {"sustained": ("whale", "5 replicas, 64 KiB"),
-           "unloaded": ("whale", "5 replicas, 64 KiB"),
-           "headline": ("whale, one shard per worker", "3 GB/s: M/s"),
+SAMPLES = {"unloaded": ("whale", "5 replicas, 64 KiB"),
            "paper": ("whale", "mixed, 6 GB/s"),
            "assumptions": ("3 GB/s, a doorbell or message per record", "whale"),
-           "receiver": ("whale", "6 GB/s: M/s"),
-           "shards": ("Whale's amplification", "8, 24"),
-           "by-value": ("256", "1024 B")}
+           "shards": ("Whale's amplification", "8, 24")}
 
 
 def of_replication(lab: Lab) -> Iterator[Row]:
@@ -34,6 +30,16 @@ def of_replication(lab: Lab) -> Iterator[Row]:
     for marker in replication.PAGES:
         cell = cells[marker, SAMPLES[marker]]
         yield Row({cell.heading: cell.row}, {cell.column: cell.measure(Simulator(lab))}, marker)
+
+
+def of_matrix(lab: Lab) -> Iterator[Row]:
+    """The first row of each group, at its saved length."""
+    saved = numbers_by_cell((Manual(ROOT).results("matrix") or {}).get("rows", []))
+    for group, loads in matrix.LOADS.items():
+        name, load = next(iter(loads.items()))
+        (operations,) = saved.get(f"matrix | {group} | {name} | operations", [load.case.operations])
+        ratio = load.ratio(Simulator(lab), "chain", int(operations))
+        yield Row({"load": group, "": name}, {matrix.NAMED["chain"]: Exact([ratio], [2])})
 
 
 def of_simulated(lab: Lab) -> Iterator[Row]:
@@ -66,7 +72,8 @@ def main() -> int:
     parser.add_argument("build", type=Path, help="a build with tests and benchmarks")
     lab = Lab(parser.parse_args().build.resolve())
     stale = 0
-    for table, sample in ("replication", of_replication), ("simulated", of_simulated):
+    for table, sample in (("matrix", of_matrix), ("replication", of_replication),
+                          ("simulated", of_simulated)):
         saved = numbers_by_cell((Manual(ROOT).results(table) or {}).get("rows", []))
         for cell, measured in numbers_by_cell(summarize(table, sample(lab))).items():
             is_right = agrees(saved.get(cell, []), measured)

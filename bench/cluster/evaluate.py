@@ -9,12 +9,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Callable, Iterator
 
+import methods
 import report
 import settings
 import steps
 from remote import Failure
 from testbed import Testbed, note
-from verdict import as_json, judge
+from verdict import as_json, has_large_values, judge
 
 EXIT_FAILED, EXIT_NOT_STARTED, EXIT_INTERRUPTED = 1, 2, 130
 LOGS = "logs"
@@ -93,6 +94,8 @@ def measure(flags: argparse.Namespace, evaluation: Evaluation) -> int:
         return EXIT_INTERRUPTED
     finally:
         evaluation.results["verdict"] = as_json(judge(evaluation.results))
+        for comparison in filter(has_large_values, evaluation.results.get("replication", [])):
+            evaluation.results["large_values"] = methods.summary(comparison)
         (flags.out / "results.json").write_text(json.dumps(evaluation.results, indent=1))
 
 

@@ -29,6 +29,8 @@ def cell(figure: Saved, quartiles: bool = True) -> str:
         digits = 2 if figure["value"] < 10 else 1
         spread = " ({1:.{0}f}–{2:.{0}f})".format(digits, *figure["quartiles"]) if quartiles else ""
         return f"{figure['value']:.{digits}f}{spread}" + ", tie" * is_tie(figure["quartiles"])
+    if "range" in figure:
+        return f"{number(figure['value'])} ({'–'.join(map(number, figure['range']))})"
     return number(figure["value"]) if "value" in figure else str(figure.get("note", ""))
 
 

@@ -21,9 +21,11 @@ def is_tie(quartiles: Sequence[float]) -> bool:
 @dataclass
 class Median:
     samples: Sequence[float]  # one of each turn
+    shows_range: bool = False
 
     def summarize(self) -> Saved:
-        return {"value": statistics.median(self.samples), "turns": len(self.samples)}
+        return {"value": statistics.median(self.samples), "turns": len(self.samples),
+                **({"range": [min(self.samples), max(self.samples)]} if self.shows_range else {})}
 
 
 @dataclass

@@ -5,19 +5,24 @@ from dataclasses import dataclass, field
 from publishing.lab import Lab, say
 from support.processes import run
 
+MIB = 1 << 20
+OTHER_METHODS = ("rpc", "write", "batch", "rowan", "chain", "craq", "hermes")
+WHALE_DEFAULTS: dict[str, object] = {"default_shards": True, "default_reads": True}
+
 
 @dataclass(frozen=True)
 class Case:
     operations: int
-    flags: dict[str, object]  # by their names with underscores; True for a switch
-    message_ns: int = 0  # in place of the assumed cost
+    flags: dict[str, object]  # by their names with underscores; a bool for a switch
+    costs: dict[str, int] = field(default_factory=dict)  # in place of the assumed ones
 
     def but(self, **flags: object) -> "Case":
-        return Case(self.operations, {**self.flags, **flags}, self.message_ns)
+        return Case(self.operations, {**self.flags, **flags}, self.costs)
 
     def words(self) -> list[str]:
         return [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
-                for name, value in sorted(self.flags.items())]
+                for name, value in sorted({**WHALE_DEFAULTS, **self.flags}.items())
+                if value is not False]
 
 
 @dataclass
@@ -27,7 +32,7 @@ class Simulator:
 
     def result(self, case: Case) -> dict[str, float]:
         """The program's JSON, and its rate in `millions` of operations and in `gigabytes`."""
-        key = (case.operations, case.message_ns, *case.words())
+        key = (case.operations, *case.costs.items(), *case.words())
         if key not in self._results:
             with self.lab.scope():
                 self._results[key] = self._run(case)
@@ -35,9 +40,9 @@ class Simulator:
 
     def _run(self, case: Case) -> dict[str, float]:
         work, words = self.lab.directory(), case.words()
-        say("  " + " ".join(words))
-        if case.message_ns:
-            (work / "costs").write_text(json.dumps({"message_ns": case.message_ns}))
+        say(f"  {case.operations} of " + " ".join(words))
+        if case.costs:
+            (work / "costs").write_text(json.dumps(case.costs))
             words.append(f"--costs={work / 'costs'}")
         # Huge pages spare most page faults.
         run("env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1",

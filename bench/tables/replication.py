@@ -1,21 +1,18 @@
 """In simulated time: Whale and seven other methods of replication."""
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Iterator, Optional
 
 from plots import Plot
 from publishing.lab import Lab
 from publishing.rows import Exact, Note, Points, Row
-from publishing.simulator import Case, Simulator
+from publishing.simulator import MIB, OTHER_METHODS, Case, Simulator
 
-PAGES = dict.fromkeys(("headline", "paper", "assumptions", "receiver", "shards", "by-value",
-                       "sustained", "unloaded"), "docs/evaluation/replication.md")
+PAGES = dict.fromkeys(("paper", "assumptions", "shards", "unloaded"),
+                      "docs/evaluation/replication.md")
 IS_SIMULATED = True
 PLOTS = {
     "replication-claim": Plot("Five replicas, one primary, values of 64 KiB (simulated)",
                               "GB/s of values", "median put, µs"),
-    **{f"replication-load-{media}": Plot(
-        f"24, 96, 192 and 384 clients, media of {media} GB/s (simulated)",
-        "million operations/s", "median put, µs", y_scale="log") for media in (3, 6)},
     "replication-shards": Plot("Write amplification against shards (simulated)",
                                "shards", "amplification", "steps"),
     "replication-sizes": Plot("Puts against value size (simulated)",
@@ -23,22 +20,19 @@ PLOTS = {
     "replication-busy": Plot("Busy backups (simulated)", "length of a stall, µs",
                              "99th percentile of puts, µs", y_scale="log")}
 
-METHODS = ("rpc", "write", "batch", "rowan", "chain", "craq", "hermes", "whale")
+METHODS = (*OTHER_METHODS, "whale")
 # Rowan's advantage in Wang et al., OSDI 2023.
 PUBLISHED = {"rpc": "1.22, 1.77", "write": "1.39, 2.11", "batch": "the highest latency",
              "hermes": "1.98 in throughput"}
 NO_MIRROR = "whale, `--mirrors 0 --by-value-max-bytes 0`"
-MIB = 1 << 20
-PAPER = Case(20_000, dict(shards=72, keys=128, clients=192, media_gb_per_s=6))
-LAYOUTS = {**{method: PAPER.but(method=method) for method in METHODS},
-           "whale, one shard per worker":
-           PAPER.but(method="whale", shards=24, by_value_max_bytes=1024)}
+PAPER = Case(20_000, dict(keys=128, clients=192, media_gb_per_s=6))
 SHAPES = {f"{workers}, {shards}": Case(5000, dict(
-    workers=workers, shards=shards, workload="w", clients=4 * workers, keys=2400 // workers))
+    workers=workers, shards=shards, workload="w", clients=4 * workers, keys=2400 // workers,
+    default_shards=False))
     for workers, shards in ((1, 3), (4, 12), (8, 24), (24, 72), (24, 144), (24, 288))}
 
 # The results that a cell shows, and their decimals.
-RATE, P50, P50_P99 = {"millions": 1}, {"put_p50_us": 1}, {"put_p50_us": 1, "put_p99_us": 1}
+RATE, P50_P99 = {"millions": 1}, {"put_p50_us": 1, "put_p99_us": 1}
 
 
 @dataclass
@@ -68,18 +62,8 @@ def sized(value_bytes: int) -> Case:
 
 def busy_primary(operations: int, **flags: object) -> Case:
     return Case(operations, dict(
-        workers=2, shards=2, one_primary=True, workload="w", keys=8, log_bytes=64 * MIB,
+        workers=2, one_primary=True, workload="w", keys=8, log_bytes=30 * MIB,
         segment_bytes=8 * MIB, replicas=5, value_bytes=65536)).but(**flags)
-
-
-def headline() -> Iterator[Cell]:
-    for name, case in LAYOUTS.items():
-        row = "headline", "method", name
-        yield Cell(*row, "unloaded put, us", case.but(clients=24), P50)
-        for media in 3, 6:
-            yield Cell(*row, f"{media} GB/s: M/s", case.but(media_gb_per_s=media), RATE)
-            yield Cell(*row, f"{media} GB/s: p50, p99", case.but(media_gb_per_s=media), P50_P99)
-        yield Cell(*row, "amplification", case, {"amplification": 2})
 
 
 def against_paper() -> Iterator[Cell]:
@@ -95,56 +79,37 @@ def assumptions() -> Iterator[Cell]:
     slow = PAPER.but(media_gb_per_s=3)
     cases = {"3 GB/s, a doorbell or message per record": slow.but(no_coalescing=True),
              "3 GB/s, whole slots of 192 B as on `verbs`": slow.but(whole_slots=True),
-             **{f"6 GB/s, a message costs {ns} ns": Case(PAPER.operations, PAPER.flags, ns)
+             **{f"6 GB/s, a message costs {ns} ns": replace(PAPER, costs={"message_ns": ns})
                 for ns in (150, 700)},
-             "6 GB/s, five replicas": PAPER.but(shards=120, replicas=5)}
+             "6 GB/s, five replicas": PAPER.but(replicas=5)}
     for row, case in cases.items():
         for method in ["rowan"] if "whole_slots" in case.flags else METHODS:
             yield Cell("assumptions", "million operations/s", row, method,
                        case.but(method=method), RATE)
 
 
-def receiver_flush() -> Iterator[Cell]:
-    for method in METHODS:
-        for column, case, shown in (
-                ("unloaded put, us", PAPER.but(clients=24), P50),
-                ("6 GB/s: M/s", PAPER, RATE), ("p50, p99", PAPER, P50_P99),
-                ("64 KiB: GB/s", busy_primary(5000, clients=32), {"gigabytes": 2}),
-                ("64 KiB: unloaded put, us", busy_primary(625, clients=2), P50)):
-            yield Cell("receiver", "receiver flush", method, column,
-                       case.but(method=method, receiver_flush=True), shown)
-
-
 def settings() -> Iterator[Cell]:
     for shape, case in SHAPES.items():
         yield Cell("shards", "workers, shards", "Whale's amplification", shape,
                    case.but(method="whale"), {"amplification": 2})
-    for limit in 0, 256, 4096:
-        for size in 64, 256, 1024, 4000:
-            yield Cell("by-value", "`--by-value-max-bytes`", str(limit), f"{size} B",
-                       sized(size).but(method="whale", by_value_max_bytes=limit), {"millions": 2})
 
 
 def one_primary() -> Iterator[Cell]:
     for name in "rpc", "rowan", "chain", "whale", "whale, all mirrors", NO_MIRROR:
         for replicas in 3, 5:
-            # So many operations that all logs wrap and are cleaned.
-            for kib, operations in (4, 80_000), (64, 5000):
+            for kib, operations in (4, 1000), (64, 100):
                 flags = dict(method=name.split(",")[0], replicas=replicas, value_bytes=kib << 10)
                 if name.endswith("all mirrors"):
                     flags["mirrors"] = replicas - 1
                 if name == NO_MIRROR:
                     flags.update(mirrors=0, by_value_max_bytes=0)
                 column = f"{replicas} replicas, {kib} KiB"
-                yield Cell("sustained", "GB/s, p99 in us", name, column,
-                           busy_primary(operations, clients=32, **flags),
-                           {"gigabytes": 2, "put_p99_us": 0})
                 yield Cell("unloaded", "p50, p99 in us", name, column,
-                           busy_primary(operations // 8, clients=2, **flags), P50_P99)
+                           busy_primary(operations, workers=1, clients=1, **flags), P50_P99)
 
 
 def cells() -> Iterator[Cell]:
-    for table in headline, against_paper, assumptions, receiver_flush, settings, one_primary:
+    for table in against_paper, assumptions, settings, one_primary:
         yield from table()
 
 
@@ -154,10 +119,6 @@ def curves() -> Iterator[tuple[str, str, str, str, list[Case]]]:
         yield "claim", method, "gigabytes", "put_p50_us", [
             busy_primary(1000, method=method, clients=clients, window_bytes=4 * MIB)
             for clients in (2, 3, 4, 6, 8, 12)]
-    for media in 3, 6:
-        for name, case in LAYOUTS.items():
-            yield f"load-{media}", name, "millions", "put_p50_us", [
-                case.but(media_gb_per_s=media, clients=clients) for clients in (24, 96, 192, 384)]
     for method in METHODS:
         if method not in ("chain", "craq"):
             yield "shards", method, "shards", "amplification", [

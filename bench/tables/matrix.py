@@ -1,0 +1,114 @@
+"""In simulated time: Whale's rate to that of the other methods of replication."""
+from dataclasses import dataclass, field, replace
+from typing import Iterator
+
+from publishing.lab import Lab
+from publishing.rows import Exact, Note, Row
+from publishing.simulator import MIB, OTHER_METHODS, Case, Simulator
+from support.processes import Failure
+
+PAGES = {"matrix": "docs/evaluation/replication.md"}
+IS_SIMULATED = True
+NAMED = {"chain": "to chain", "rowan": "to Rowan", "hermes": "to Hermes"}
+MAX_CHANGE = 0.02  # of any ratio, in a run of twice the length
+MAX_DOUBLINGS = 5
+
+Flags = dict[str, object]
+ANY_REPLICA: Flags = {"default_reads": False}
+
+
+@dataclass
+class Load:
+    case: Case
+    whale: Flags = field(default_factory=dict)  # where it does not have its defaults
+    # Each method gets its best number of clients among those whose p99 is within this.
+    max_p99_us: float = 0
+
+    def result(self, simulator: Simulator, method: str, operations: int) -> dict[str, float]:
+        case = replace(self.case, operations=operations).but(
+            method=method, **(self.whale if method == "whale" else {}))
+        if not self.max_p99_us:
+            return simulator.result(case)
+        best = {"millions": 0.0}
+        for clients in range(2, 17, 2):
+            result = simulator.result(case.but(clients=clients))
+            if result["put_p99_us"] > self.max_p99_us:
+                break
+            best = max(best, result, key=lambda one: one["millions"])
+        return best
+
+    def ratio(self, simulator: Simulator, other: str, operations: int) -> float:
+        ours, theirs = (self.result(simulator, method, operations)["millions"]
+                        for method in ("whale", other))
+        if not theirs:
+            raise Failure(f"{other} never has a p99 within {self.max_p99_us} µs")
+        return ours / theirs
+
+
+SMALL = Case(20_000, dict(keys=128, clients=192))
+YCSB = Case(16_000, dict(workers=8, value_bytes=1000, clients=96))
+ONE_PRIMARY = Case(16_000, dict(workers=2, one_primary=True, value_bytes=1000, clients=32))
+GETS = ONE_PRIMARY.but(workload="b", keys=1024)
+PUTS = replace(ONE_PRIMARY, operations=8000).but(workload="w", keys=8, replicas=5)
+LARGE = PUTS.but(value_bytes=4096, log_bytes=30 * MIB, segment_bytes=8 * MIB)
+LOADS = {
+    "small values": {
+        "slow media": Load(SMALL.but(media_gb_per_s=3)),
+        "slow media, 768 clients": Load(SMALL.but(media_gb_per_s=3, clients=768)),
+        "fast media": Load(SMALL),
+        "fast media, 768 clients": Load(SMALL.but(clients=768)),
+        "receiver flush": Load(SMALL.but(receiver_flush=True))},
+    "YCSB, 1 kB": {
+        "A": Load(YCSB),
+        "A, `--by-value-max-bytes 256`": Load(YCSB, {"by_value_max_bytes": 256}),
+        "A, 5 replicas": Load(YCSB.but(replicas=5)),
+        "A, 5 replicas, 5 shards per worker": Load(YCSB.but(replicas=5), {"default_shards": False}),
+        "A, 7 replicas": Load(YCSB.but(replicas=7)),
+        "B": Load(YCSB.but(workload="b")),
+        "B, `any_replica`": Load(YCSB.but(workload="b"), ANY_REPLICA),
+        "C": Load(YCSB.but(workload="c")),
+        "C, `any_replica`": Load(YCSB.but(workload="c"), ANY_REPLICA)},
+    "one primary": {
+        "YCSB B": Load(GETS),
+        "YCSB B, `any_replica`": Load(GETS, ANY_REPLICA),
+        "1 kB, 5 replicas, 25 Gbit/s": Load(replace(PUTS, costs={"link_bytes_per_us": 3125})),
+        "4 KiB, 5 replicas": Load(LARGE),
+        "4 KiB, 5 replicas, 96 clients": Load(LARGE.but(clients=96)),
+        "16 KiB, 7 replicas, p99 within 30 µs": Load(
+            replace(PUTS, operations=400).but(value_bytes=16384, replicas=7), max_p99_us=30),
+        "64 KiB": Load(replace(LARGE, operations=600).but(value_bytes=65536, replicas=3))}}
+
+
+def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
+    """Returns a number of operations that is large enough, and the best other method there."""
+    # Hermes has no primary, so it ignores that flag.
+    rivals = [one for one in OTHER_METHODS
+              if one != "hermes" or "one_primary" not in load.case.flags]
+    for operations in (load.case.operations << shift for shift in range(MAX_DOUBLINGS)):
+        rates = {one: load.result(simulator, one, operations)["millions"] for one in rivals}
+        best = max(rates, key=rates.__getitem__)
+        if simulator.lab.quick or all(
+                abs(load.ratio(simulator, one, 2 * operations)
+                    / load.ratio(simulator, one, operations) - 1) < MAX_CHANGE
+                for one in (best, *NAMED)):
+            return operations, best
+        # A longer run changes a rate by a few percent.
+        rivals = [one for one in rivals if rates[one] > 0.9 * rates[best]]
+    raise Failure(f"the ratios of {' '.join(load.case.words())} do not settle")
+
+
+def rows(lab: Lab) -> Iterator[Row]:
+    simulator = Simulator(lab)
+    for group, loads in LOADS.items():
+        for name, load in loads.items():
+            operations, best = settle(simulator, load)
+            ours, theirs = (load.result(simulator, one, operations) for one in ("whale", best))
+            yield Row({"load": group, "": name}, {
+                "best other": Note(best),
+                **{column: Exact([load.ratio(simulator, other, operations)], [2])
+                   for other, column in ((best, "Whale to it"), *NAMED.items())},
+                "Whale, million/s": Exact([ours["millions"]], [2]),
+                "p99 of puts, µs: Whale, best other":
+                    Exact([ours["put_p99_us"], theirs["put_p99_us"]], [0, 0])
+                    if ours["put_p99_us"] else Note(""),
+                "operations": Exact([operations], [0])})
