@@ -15,6 +15,11 @@
 // processor for whole time slices again and again, offering it costs far more
 // than waking up does, so for a while the thread sleeps at once.
 //
+// On a busy host, the window closes because of the time that others take. Yet
+// a client that offers the processor there mostly has its reply when it is
+// back, without a wake-up. So where spinning ends, it may take a few such
+// turns, for as long as they cost less than the sleeps that they save.
+//
 // Work that nobody waits for, such as cleaning, is interrupted by offers, too.
 // Otherwise it would take whole time slices, and the others would stop
 // offering.
@@ -28,6 +33,7 @@
 
 #include "common/clock.h"
 #include "common/spin_budget.h"
+#include "common/turn_budget.h"
 
 namespace whale {
 
@@ -43,6 +49,12 @@ class AdaptiveSpin {
   // for sockets.
   void SpinOnlyWhileItPays(int64_t wake_ns = SpinBudget::kSocketWakeNs) {
     if (!budget_) budget_.emplace(wake_ns);
+  }
+
+  // For threads that wait for replies from sockets. Does nothing for one that
+  // must never spin.
+  void TakeTurnsWhileItPays() {
+    if (most_ns_ > 0) turns_.emplace();
   }
 
   // There was work that somebody waited for: an idle time is over.
@@ -67,13 +79,18 @@ class AdaptiveSpin {
   int64_t window_ns() const { return window_ns_; }
 
  private:
-  void Offer(int64_t now_ns);
+  // These two return as KeepLooking.
+  bool Spin(int64_t now_ns);
+  bool TakeTurn(int64_t now_ns);
+  // Returns the time at which the thread is back.
+  int64_t Offer(int64_t now_ns);
   void Adapt(int64_t idle_ns);
 
   Clock* const clock_;
   const int64_t most_ns_;
   int64_t window_ns_;
   std::optional<SpinBudget> budget_;
+  std::optional<TurnBudget> turns_;
   int64_t worked_ns_ = 0;                       // the last OnWork
   std::optional<int64_t> background_since_ns_;  // without a break
   int64_t idle_since_ns_ = 0;

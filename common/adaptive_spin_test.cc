@@ -148,5 +148,47 @@ TEST(AdaptiveSpin, ZeroNeverLooks) {
   EXPECT_FALSE(spin.KeepLooking(3));
 }
 
+struct Waits {
+  int offers = 0;
+  int sleeps = 0;
+};
+constexpr int kReplies = 5000;
+
+// A client whose replies take a millisecond. An offer lasts `away_ns`.
+Waits AwaitReplies(int64_t away_ns, int64_t most_ns = AdaptiveSpin::kMostNs) {
+  TestClock clock;
+  AdaptiveSpin spin(&clock, most_ns);
+  spin.SpinOnlyWhileItPays();
+  spin.TakeTurnsWhileItPays();
+  Waits waits;
+  int64_t now_ns = 0;
+  for (int i = 0; i < kReplies; ++i) {
+    for (const int64_t reply_ns = now_ns + kMs; now_ns < reply_ns;) {
+      const bool looks = Look(&spin, &clock, now_ns, away_ns);
+      if (!looks) spin.OnSleep();
+      ++(looks ? waits.offers : waits.sleeps);
+      now_ns = looks ? clock.now_ns : reply_ns;
+    }
+    spin.OnWork(now_ns);
+  }
+  return waits;
+}
+
+TEST(AdaptiveSpin, ClientsOfABusyHostTakeTurns) {
+  EXPECT_LT(AwaitReplies(kMs / 2).sleeps, kReplies / 100);
+}
+
+TEST(AdaptiveSpin, ClientOfAFarServerSleeps) {
+  EXPECT_LT(AwaitReplies(/*away_ns=*/5000).offers, kReplies / 20);
+}
+
+TEST(AdaptiveSpin, ClientBesideAComputingThreadSleeps) {
+  EXPECT_LT(AwaitReplies(3 * kMs).offers, kReplies / 100);
+}
+
+TEST(AdaptiveSpin, ZeroTakesNoTurns) {
+  EXPECT_EQ(AwaitReplies(kMs / 2, /*most_ns=*/0).offers, 0);
+}
+
 }  // namespace
 }  // namespace whale::adaptive_spin_test
