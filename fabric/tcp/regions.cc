@@ -113,7 +113,10 @@ std::byte* Regions::Find(const Request& request) const {
     return nullptr;
   }
   if (region.string == nullptr) return region.base + request.address;
-  const uint64_t end = request.address + request.length_bytes;
+  // New bytes are zeroed. In steps, they are still cached when the data comes.
+  region.string->reserve(request.address + request.length_bytes);
+  const uint64_t end =
+      request.address + std::min(request.used_bytes, request.length_bytes);
   if (region.string->size() < end) region.string->resize(end);
   return reinterpret_cast<std::byte*>(region.string->data()) + request.address;
 }

@@ -41,6 +41,7 @@ class Regions {
     uint64_t length_bytes = 0;
     bool Access::*right = nullptr;
     bool both_trust = false;  // both ends of the connection (Fabric::TrustPeer)
+    uint64_t used_bytes = 0;  // a string grows only over so much of the range
   };
   // Returns the memory, or null if the peer has no right to it.
   std::byte* Find(const Request& request) const;
