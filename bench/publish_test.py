@@ -174,6 +174,13 @@ class FiguresTest(unittest.TestCase):
                        for turns in ((5, 11, 12), (10, 10, 10)))
         self.assertNotIn("lost", LatencyContest(ours, [rival], "p50").summarize())
 
+    def test_the_readme_says_who_wins(self):
+        for ours, lower_wins, text in ((2, True, "50 times better"), (2, False, "50 times worse"),
+                                       (134, False, "1.34 times better"), (100, False, "level"),
+                                       (134, True, "1.34 times worse")):
+            figure = Ratio([ours], [100], "contest", lower_wins).summarize()
+            self.assertEqual(cell(figure, quartiles=False), text)
+
     def test_a_row_keeps_all_turns_of_the_better_valkey(self):
         lab, plain = Lab(ROOT), [10, 10, 10]
         for threaded, kept, gain in ([12, 5, 13], [12, 5, 13], 1.2), ([9, 50, 8], plain, 0.9):

@@ -21,13 +21,23 @@ def number(value: float) -> str:
     return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
 
 
+def in_words(ratio: Saved) -> str:
+    """Of a contest. Whether more or less wins differs from row to row."""
+    if is_tie(ratio["quartiles"]):
+        return "level"
+    factor = max(ratio["value"], 1 / ratio["value"])
+    return f"{factor:.{2 if factor < 10 else 0}f} times {'worse' if 'lost' in ratio else 'better'}"
+
+
 def cell(figure: Saved, quartiles: bool = True) -> str:
     if "values" in figure:
         return ", ".join(f"{value:.{decimals}f}"
                          for value, decimals in zip(figure["values"], figure["decimals"]))
     if "quartiles" in figure:
+        if not quartiles:
+            return in_words(figure)
         digits = 2 if figure["value"] < 10 else 1
-        spread = " ({1:.{0}f}–{2:.{0}f})".format(digits, *figure["quartiles"]) if quartiles else ""
+        spread = " ({1:.{0}f}–{2:.{0}f})".format(digits, *figure["quartiles"])
         return f"{figure['value']:.{digits}f}{spread}" + ", tie" * is_tie(figure["quartiles"])
     if "range" in figure:
         return f"{number(figure['value'])} ({'–'.join(map(number, figure['range']))})"
