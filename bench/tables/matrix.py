@@ -37,6 +37,13 @@ class Load:
             best = max(best, result, key=lambda one: one["millions"])
         return best
 
+    def columns(self, best: str) -> dict[str, tuple["Load", str]]:
+        """The ratios of its row: how Whale runs, and against which method."""
+        by_value = replace(self, whale={**self.whale, "by_value_max_bytes": 4096})
+        return {"Whale to it": (self, best),
+                **({} if "one_primary" in self.case.flags else {"with 4096": (by_value, best)}),
+                **{column: (self, other) for other, column in NAMED.items()}}
+
     def ratio(self, simulator: Simulator, other: str, operations: int) -> float:
         ours, theirs = (self.result(simulator, method, operations)["millions"]
                         for method in ("whale", other))
@@ -60,7 +67,6 @@ LOADS = {
         "receiver flush": Load(SMALL.but(receiver_flush=True))},
     "YCSB, 1 kB": {
         "A": Load(YCSB),
-        "A, `--by-value-max-bytes 256`": Load(YCSB, {"by_value_max_bytes": 256}),
         "A, 5 replicas": Load(YCSB.but(replicas=5)),
         "A, 5 replicas, 5 shards per worker": Load(YCSB.but(replicas=5), {"default_shards": False}),
         "A, 7 replicas": Load(YCSB.but(replicas=7)),
@@ -88,9 +94,9 @@ def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
         rates = {one: load.result(simulator, one, operations)["millions"] for one in rivals}
         best = max(rates, key=rates.__getitem__)
         if simulator.lab.quick or all(
-                abs(load.ratio(simulator, one, 2 * operations)
-                    / load.ratio(simulator, one, operations) - 1) < MAX_CHANGE
-                for one in (best, *NAMED)):
+                abs(own.ratio(simulator, other, 2 * operations)
+                    / own.ratio(simulator, other, operations) - 1) < MAX_CHANGE
+                for own, other in load.columns(best).values()):
             return operations, best
         # A longer run changes a rate by a few percent.
         rivals = [one for one in rivals if rates[one] > 0.9 * rates[best]]
@@ -105,8 +111,8 @@ def rows(lab: Lab) -> Iterator[Row]:
             ours, theirs = (load.result(simulator, one, operations) for one in ("whale", best))
             yield Row({"load": group, "": name}, {
                 "best other": Note(best),
-                **{column: Exact([load.ratio(simulator, other, operations)], [2])
-                   for other, column in ((best, "Whale to it"), *NAMED.items())},
+                **{column: Exact([own.ratio(simulator, other, operations)], [2])
+                   for column, (own, other) in load.columns(best).items()},
                 "Whale, million/s": Exact([ours["millions"]], [2]),
                 "p99 of puts, µs: Whale, best other":
                     Exact([ours["put_p99_us"], theirs["put_p99_us"]], [0, 0])
