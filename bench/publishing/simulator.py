@@ -47,7 +47,7 @@ class Simulator:
         # Huge pages spare most page faults.
         run("env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1",
             self.lab.program("bench/replication/whale_replication"), *words, "--json", work / "out",
-            "--operations", case.operations // self.lab.size(1, 20) + 1)
+            "--operations", case.operations // self.lab.size(1, 20) + 1, seconds=1800)
         (result,) = json.loads((work / "out").read_text())
         rate = result["operations_per_second"]
         return {**result, "millions": rate / 1e6, "gigabytes": rate * result["value_bytes"] / 1e9}
