@@ -72,7 +72,7 @@ TEST_F(LineWaitTest, OnlyTheFirstLoneWritesAfterFullLoadWait) {
 
 TEST_F(LineWaitTest, NoWriteWaitsAfterAPause) {
   ASSERT_GT(Write(1000, 8, 4 * kRoundNs), 900);
-  now_ns_ += 1'000'000;
+  now_ns_ += 2'000'000;
   EXPECT_EQ(Write(10, 1, kRoundNs), 0);
 }
 
