@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
-#include <cstring>
 #include <string>
 #include <utility>
 
@@ -62,14 +61,14 @@ TEST_F(WholeLinesTest, NothingIsHeldWithoutAWaitOrIfItGoesByMetadata) {
   EXPECT_EQ(EndOf(0), End(304, 304));
 }
 
-TEST_F(WholeLinesTest, RestOfASegmentIsNotTakenForARecord) {
-  const uint64_t begin = kSegmentBytes - 40;
+TEST_F(WholeLinesTest, PadOfASegmentEndsAtAWholeLine) {
+  const uint64_t begin = kSegmentBytes - 64;
   Append(begin);
-  std::memset(primary_.log().At(start_ + begin), 0x7f, 40);
   Append(160);
-  EXPECT_EQ(EndOf(begin), End(begin, begin));
+  EXPECT_EQ(EndOf(begin), End(kSegmentBytes, kSegmentBytes));
   Append(160);
-  EXPECT_EQ(EndOf(begin), End(kSegmentBytes + 160, kSegmentBytes + 256));
+  EXPECT_EQ(EndOf(kSegmentBytes),
+            End(kSegmentBytes + 160, kSegmentBytes + 256));
 }
 
 TEST_F(WholeLinesTest, LongRoundEndsAfterTheRecordThatReachesTheBound) {
