@@ -55,7 +55,7 @@ class LockCoreTest : public ::testing::Test {
 
 TEST_F(LockCoreTest, TimeCountsFromTheSendingAndTheTokenStays) {
   core_.Acquire(0, now_);
-  Exchange(Step::kTake, ok_, kSecond);
+  Exchange(Step::kTake, ok_, kSecond / 2);
   EXPECT_EQ(core_.valid_until_ns(), kUsable);
   Exchange(Step::kRenew, ok_, 2 * kSecond);
   EXPECT_EQ(core_.valid_until_ns(), kUsable / 9 + kUsable);
