@@ -125,7 +125,7 @@ TEST_F(LockTest, WaiterFollowsAPausedHolderAfterOneTtl) {
   EXPECT_TRUE(absl::IsAborted(Await(holder, 2 * kSecond)));
 }
 
-TEST_F(LockTest, WaiterSendsAboutOneRequestPerSecond) {
+TEST_F(LockTest, WaiterSendsOneRequestPerSecondAndOnePerRenewal) {
   FormShipped(4);
   constexpr uint64_t kWaiters = 20;
   constexpr int64_t kSeconds = 20;
@@ -139,7 +139,9 @@ TEST_F(LockTest, WaiterSendsAboutOneRequestPerSecond) {
       static_cast<double>(MessagesWithin(kSeconds * kSecond) - alone) /
       kWaiters / kSeconds;
   EXPECT_GT(each, 0.5) << "the count misses their requests";
-  EXPECT_LT(each, 2.0);
+  // Each renewal ends the long poll of a waiter's watch.
+  constexpr double kRenewalsPerSecond = 9 / 6.56;
+  EXPECT_LT(each, 1 + kRenewalsPerSecond);
 }
 
 TEST_F(LockTest, WaitersOfOneClientCostAFewRequestsForEachTurn) {
