@@ -47,8 +47,7 @@ class OddHostsTest(TestCase):
         cluster.server_flags = [flag.replace(str(new), str(host)) for flag in cluster.server_flags]
         cluster.start(COORDINATOR, 1)
         cluster.wait_until_served_by(1)
-        cluster.client_flags = [*tls_flags(host), "--token-file", f"{host}/admin.token"]
-        cluster.start_gateway(PORT + 9)
+        cluster.start_gateway(PORT + 1, *tls_flags(host), "--token-file", host / "admin.token")
         self.expect(r"the CAs of server 1 on \S+, the gateway on \S+ differ")
         shutil.copy(new / "ca.pem", host / "ca.pem")
         wait_for("no warning", lambda: cluster.status().get("warnings") == [])
