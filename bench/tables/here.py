@@ -25,7 +25,7 @@ def rows_of(replicas: int, summary: list[Any]) -> Iterator[Row]:
             f"{replicas}: lone put, ms": Median(latencies[0]),
             f"{replicas}: peak, MB/s": Median(max(megabytes, key=median))})
         if name := method["curve"]:
-            points = list(zip(map(median, megabytes), map(median, latencies)))
+            points = [(median(x), median(y)) for x, y in zip(megabytes, latencies)]
             yield Row({"curve": name}, {name: Points(points)}, f"here-{replicas}")
 
 
@@ -34,5 +34,6 @@ def rows(lab: Lab) -> Iterator[Row]:
         say(f"  {replicas} replicas")
         results = run(ROOT / "bench/here.sh", "--out", lab.directory(), "--bin", lab.build,
                       "--replicas", replicas, "--json",
-                      *lab.size([], ["--runs=1", "--run-seconds=0.05"]), seconds=1800).stdout
+                      "--runs", lab.size(3, 1), "--run-seconds", lab.size(1, 0.05),
+                      seconds=1800).stdout
         yield from rows_of(replicas, json.loads(results)["large_values"])
