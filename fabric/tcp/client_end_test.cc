@@ -102,6 +102,9 @@ class TcpStringTest : public TcpClientEndTest {
                         source_.size()};
     EXPECT_TRUE(server_.fabric->Register(memory, {}).ok());
   }
+  // The server may still send from `source_`.
+  ~TcpStringTest() override { server_.fabric->Close(server_.connections[0]); }
+
   void Write(uint32_t offset, uint32_t length_bytes) {
     const WorkRequest write{
         .signaled = true,
