@@ -65,7 +65,6 @@ absl::StatusOr<PeerDoorbell> PeerDoorbell::Open(int summary_fd, int sleep_fd,
 
 bool PeerDoorbell::Ring() {
   __atomic_fetch_or(word_, mask_, __ATOMIC_SEQ_CST);
-  std::atomic_thread_fence(std::memory_order_seq_cst);
   const uint64_t sleeping = __atomic_load_n(
       &reinterpret_cast<SleepPage*>(sleep_memory_.base())->sleeping,
       __ATOMIC_SEQ_CST);
