@@ -56,8 +56,8 @@ export function showNumbers(list, status, rates) {
   showList(list, [
     number('Writes', rates.writes(), (n) => `${count(n)} /s`),
     number('Reads', rates.reads(), (n) => `${count(n)} /s`),
-    number('Write, in servers', rates.writeTime(), duration, within),
-    number('Read, in servers', rates.readTime(), duration, within),
+    number('Write latency', rates.writeTime(), duration, within),
+    number('Read latency', rates.readTime(), duration, within),
     number('Keys', keys, count,
            'Expired keys count until their space is needed'),
     number('Fullest replica', full, (n) => `${percent(n)} live data`,

@@ -250,7 +250,8 @@ void RegisterRestore(Program& program) {
       "that exist stay, and the backup's other values for them are saved in "
       "DIR/unrestored-*.tsv. So stop clients that update hashes, sets or "
       "counters until it ends. Keys of those shards and volumes that were "
-      "deleted since the backup return. If something stays lost, the exit code "
+      "deleted since the backup return. A volume whose name is taken is saved "
+      "as DIR/unrestored-*.img. If something stays lost, the exit code "
       "is 2.");
   auto flags = std::make_shared<RestoreFlags>();
   AddClusterFlags(&command.options, &flags->cluster);
