@@ -3,13 +3,13 @@
 #
 #   setup_host.sh boot DISK WHALE    as process 1 of new namespaces
 #
-# Under the names scp and systemctl, it does what the manual needs of those.
+# Under the names scp, ssh and systemctl, it does what the manual needs of those.
 set -euo pipefail
 
 install_package() { # WHALE
   local deploy
   deploy=$(dirname "$(realpath "$0")")/../../deploy
-  install -D -t /usr/share/whale "$deploy"/{make,install}_access.sh
+  install -D -t /usr/share/whale "$deploy"/{make,install,push}_access.sh
   install -D -t /usr/share/whale/access_parts "$deploy"/access_parts/*
   install -D -t /usr/share/whale/example "$deploy"/example/{etcd,gateway.env,host1.toml}
   install -D -t /usr/lib/systemd/system "$deploy"/systemd/*.service
@@ -32,9 +32,16 @@ start_unit() { # NAME
   done) </dev/null &>>"$DISK/log/$1" &
 }
 
+serve_ssh() {
+  local script code=0
+  script=$(cat "$DISK/script")
+  PATH=/usr/local/bin:/usr/bin:/usr/sbin bash -c "$script" <"$DISK/input" &>"$DISK/output" || code=$?
+  echo $code | tee "$DISK/exit_code" >/dev/null
+}
+
 boot() { # DISK WHALE
   export DISK=$1 WHALE_MACHINE=$HOSTNAME
-  local directory unit hosts
+  local directory unit hosts name
   hosts=$(</etc/hosts)
   mkdir -p "$DISK"/{home,log,enabled}
   for directory in /etc /usr /var/lib; do
@@ -45,17 +52,25 @@ boot() { # DISK WHALE
   echo "$hosts" >/etc/hosts
   getent passwd whale >/dev/null || useradd --system --user-group whale
   [[ $2 == /usr/bin/whale ]] || install_package "$2"
-  ln -sf "$(realpath "$0")" /usr/local/bin/scp
-  ln -sf "$(realpath "$0")" /usr/local/bin/systemctl
+  for name in scp ssh systemctl; do ln -sf "$(realpath "$0")" /usr/local/bin/$name; done
+  [[ -p $DISK/script ]] || mkfifo "$DISK"/{script,exit_code}
   for unit in "$DISK"/enabled/*; do [[ ! -e $unit ]] || start_unit "${unit##*/}"; done
   touch "$DISK/up"
-  while :; do sleep 1000; done
+  while :; do serve_ssh; done
 }
 
 case ${0##*/} in
   scp) # -r SOURCE [USER@]MACHINE:[NAME]
     [[ $1 == -r && ${3/#app:/host4:} =~ host([0-9]):(.*) ]]
     cp -r "$2" "$DISK/../${BASH_REMATCH[1]}/home/${BASH_REMATCH[2]}"
+    ;;
+  ssh) # -o OPTION root@HOST SCRIPT
+    target=$DISK/../${3#root@host}
+    cat >"$target/input"
+    echo "$4" >"$target/script"
+    code=$(cat "$target/exit_code")
+    cat "$target/output"
+    exit "$code"
     ;;
   systemctl) # restart|enable FLAG... UNIT..., or is-active or start of etcd
     [[ $1 != is-active && $1 != start ]] || exit 0

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The commands of "Set up three hosts" in docs/deploy.md, word for word. Each host has
-# its own network, files and processes; setup_host.sh stands in for scp and systemd. Then
+# its own network, files and processes; setup_host.sh stands in for ssh and systemd. Then
 # etcd must be closed to other users and to applications, and each host is killed in turn.
 # Needs root, to make namespaces, and etcd; exits with 77 otherwise.
 #
@@ -43,8 +43,8 @@ for host in 1 2 3 4; do boot $host; done
 mapfile -t commands < <(python3 -B "$here/../life/manual.py")
 [[ ${#commands[@]} -le 15 && ${commands[-1]} == "app whale put "* ]] ||
   fail "docs/deploy.md has more than 15 commands, or they do not end with a put"
-shell_on 4 "${commands[0]#* }; ${commands[1]#* }" || fail "host 1 gets no files"
-refusal=$(WHALE_POOL_BYTES=900TiB shell_on 1 "${commands[2]#* }" 2>&1)
+shell_on 4 "${commands[0]#* }; scp -r access/host1 root@host1:" || fail "host 1 gets no files"
+refusal=$(WHALE_POOL_BYTES=900TiB shell_on 1 "/usr/share/whale/install_access.sh --configure host1" 2>&1)
 [[ $refusal == *"would not start"* ]] || fail "a pool that cannot fit is installed: $refusal"
 declare -A sourced
 export WHALE_TIMEOUT=60s
