@@ -131,7 +131,8 @@ class ManualTest(unittest.TestCase):
         self.manual.save("threads", results_of("threads", Row({"": "a"}, {
             "won": Ratio([2], [1], "rate"), "lost": Ratio([1], [2], "other rate"),
             "late": Ratio([2], [1], "latency", lower_wins=True), "no contest": Ratio([1], [2])})))
-        self.assertIn("\nWhale loses in: other rate; latency.\n",
+        self.assertIn("| a | 2.00 (2.00–2.00) | 0.50 (0.50–0.50), loss | 2.00 (2.00–2.00), loss "
+                      "| 0.50 (0.50–0.50) |\n",
                       (self.root / "docs/evaluation/benchmarks.md").read_text())
 
 

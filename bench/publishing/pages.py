@@ -52,8 +52,9 @@ def markdown(rows: list[Saved], quartiles: bool) -> str:
         texts = [row["labels"][label] for label in labels]
         if index and len(labels) > 1 and texts[0] == rows[index - 1]["labels"][labels[0]]:
             texts[0] = ""
-        lines.append(texts + [cell(row["figures"].get(column, {}), quartiles)
-                              for column in columns])
+        figures = [row["figures"].get(column, {}) for column in columns]
+        lines.append(texts + [cell(figure, quartiles) + ", loss" * (quartiles and "lost" in figure)
+                              for figure in figures])
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
@@ -98,9 +99,6 @@ def render(marker: str, results_by_table: Mapping[str, Optional[Saved]], *,
     if not rows:
         return "\n".join(parts)
     parts.append(markdown(rows, quartiles))
-    if losses := [figure["lost"] for row in rows for figure in row["figures"].values()
-                  if "lost" in figure]:
-        parts.append(f"Whale loses in: {'; '.join(losses)}.\n")
     return "\n".join(parts + plots + ([stamps(measured)] if stamped else []))
 
 

@@ -33,7 +33,7 @@ class Ratio:
     """Of turns in the same round, between which the machine's speed has drifted least."""
     samples: Sequence[float]
     base: Sequence[float]
-    # If Whale competes here, the page names this where it loses.
+    # If Whale competes here, the results name this where it loses, and the page marks the cell.
     contest: str = ""
     lower_wins: bool = False
 
@@ -83,7 +83,7 @@ class Note:
 
 @dataclass
 class LatencyContest:
-    """Shows Whale's latency. The page names `contest` if a rival's is lower, and no tie."""
+    """Shows Whale's latency. It has lost `contest` if a rival's is lower, and no tie."""
     ours: Percentile | Note  # a note: overloaded
     rivals: Sequence[Percentile | Note]
     contest: str
