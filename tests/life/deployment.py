@@ -64,10 +64,10 @@ class Deployment:
                 command.machine, f"{self.shells[shell]}{text}\nexport -p", command.user)
         return output
 
-    def follow(self, block: str, hosts: Iterable[int] = (1, 2, 3), **values: str) -> str:
+    def follow(self, block: str, **values: str) -> str:
         """Runs each command once, and returns all output."""
         output = "".join(self.type(command, **values)
-                         for command in manual.commands_of(self.blocks[block], hosts))
+                         for command in manual.commands_of(self.blocks[block]))
         self.followed.add(block)
         return output
 
