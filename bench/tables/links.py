@@ -51,5 +51,5 @@ def rows(lab: Lab) -> Iterator[Row]:
                 yield Row({**group, "": "1 shard to Valkey"}, {column: Ratio(
                     shares["Whale, 1 shard"], shares["Valkey"], f"{column}, {replicas} replicas")})
                 if (replicas, column) == (3, "64 KiB"):
-                    yield headline(f"puts of {column} on a saturated link: its utilization",
+                    yield headline(f"puts of {column} on a full link: share of it for new values",
                                    {**shares, "Whale": shares["Whale, 1 shard"]})

@@ -5,10 +5,11 @@ from typing import Iterator
 from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import Shape, ycsb_rate
-from publishing.rows import Median, Ratio, Row
+from publishing.rows import Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, etcd
 
-PAGES = {"ycsb": "docs/evaluation/benchmarks.md"}
+PAGES = {"ycsb": "docs/evaluation/benchmarks.md", "headline": "README.md"}
+HEADLINES = {"a": "half are updates", "c": "only reads"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
 ONE_PRIMARY = "`--primaries-on 1`"  # which is the shape of Valkey
@@ -28,12 +29,14 @@ def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
     return ycsb_rate(lab, store, *flags, warm_up_ms=WARM_UP_MS)
 
 
-def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> Row:
+def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> Iterator[Row]:
     turns = {name: lab.timed(partial(rate_of, lab, store, shape, "run", workload), TURN_SECONDS)
              for name, store in for_workload(stores, workload).items()}
     title = f"{workload.upper()}, {shape}"
     rates = keep_better(lab, title, lab.alternate(title, turns, TURNS, warm_up=False), list)
-    return Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
+    if shape == INDEPENDENT and workload in HEADLINES:
+        yield headline(f"YCSB {workload.upper()} ({HEADLINES[workload]}), {shape}, per s", rates)
+    yield Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
         **{name: Median(rates[name]) for name in ("Whale", "Valkey", "etcd")},
         **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")
            for name in ("Valkey", "etcd")},
@@ -52,7 +55,7 @@ def rows(lab: Lab) -> Iterator[Row]:
                       "etcd": etcd(lab, conditions)}
             for store in stores.values():
                 rate_of(lab, store, PIPELINED, "load", "e")
-            done = {workload: compare(lab, stores, shape, workload) for workload in workloads}
+            done = {one: list(compare(lab, stores, shape, one)) for one in workloads}
             for store in stores.values():
                 store.check()
-        yield from (done[workload] for workload in sorted(done))
+        yield from (row for workload in sorted(done) for row in done[workload])
