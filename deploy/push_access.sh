@@ -2,14 +2,13 @@
 # Installs a directory of `make_access.sh --hosts` on all its hosts, or on the named ones.
 # It copies each host's files by ssh as root, runs install_access.sh, and removes the copy.
 #
-#   push_access.sh [--start] [--restart all|gateways] [FLAG...] DIR [HOST...]
+#   push_access.sh [--restart all|gateways] [FLAG...] DIR [HOST...]
 #
 # A host that fails does not keep the change from the others. The exit code is then 2, and the
 # last line names it. A repeat is safe.
 #
 #   FLAG        of install_access.sh: --add-ca, --replace-ca, --configure, --join, --new-etcd,
-#               --no-doctor
-#   --start     with --configure: enables and starts Whale's services on each host
+#               --no-doctor, --start
 #   --restart   once all hosts have the files, restarts Whale's services or only the gateway,
 #               on one host at a time. It stops if `whale status --wait-all` fails
 set -eu
@@ -24,12 +23,6 @@ installer=/usr/share/whale/install_access.sh
 
 on_host() { ssh -o ConnectTimeout=30 "root@$1" "$2"; } # HOST SCRIPT
 
-units_of() { # HOST
-  for pair in coordinator:coordinator serve:server redis:redis; do
-    if has_table "$1/whale.toml" "${pair%:*}"; then printf ' whale-%s' "${pair#*:}"; fi
-  done
-}
-
 install_on() { # HOST
   # An installer of 0.17.0 would count the change as done, and keep all old tokens.
   tar -ch "$1" | on_host "$1" "set -e; copy=\$(mktemp -d); trap 'rm -r \"\$copy\"' EXIT
@@ -37,8 +30,7 @@ install_on() { # HOST
     if [ -e $1/tokens.generation ] && ! grep -q tokens.generation $installer; then
       echo 'files of --new-tokens need release 0.18.0 or later: upgrade this host' >&2; exit 2
     fi
-    $installer$flags $1
-    ${start:+systemctl enable --now --no-block $(units_of "$1")}"
+    $installer$flags $1"
 }
 
 wait_for_all() { # HOST
@@ -47,15 +39,15 @@ wait_for_all() { # HOST
 No further host is restarted. Repair that, and repeat this"
 }
 
-flags='' units='' start=''
+flags='' units=''
 while [ $# -gt 0 ]; do
   case $1,${2-} in
     -h,* | --help,*) usage && exit ;;
-    --start,*) start=yes ;;
     --restart,all) units='whale-coordinator whale-server whale-redis' && shift ;;
     --restart,gateways) units=whale-redis && shift ;;
     --restart,*) fail "--restart takes all or gateways" ;;
-    --add-ca,* | --replace-ca,* | --configure,* | --join,* | --new-etcd,* | --no-doctor,*) flags="$flags $1" ;;
+    --add-ca,* | --replace-ca,* | --configure,* | --join,* | --new-etcd,* | --no-doctor,* | --start,*)
+      flags="$flags $1" ;;
     -*) fail "there is no flag $1; see --help" ;;
     *) break ;;
   esac
@@ -65,7 +57,6 @@ if [ $# -eq 0 ]; then
   usage >&2
   exit 2
 fi
-[ -z "$start" ] || [ "${flags#*--configure}" != "$flags" ] || fail "--start needs --configure"
 dir=$1
 shift
 cd "$dir" 2>/dev/null || fail "cannot open $dir: give the directory that make_access.sh has made"

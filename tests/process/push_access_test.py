@@ -52,12 +52,6 @@ class PushTest(unittest.TestCase):
             [*INSTALLS, "host1 whale status", "host1 systemctl try-restart", "host1 whale status",
              "host2 systemctl try-restart", "host2 whale status"])
 
-    def test_services_start_only_where_the_files_were_installed(self) -> None:
-        first, second = (f"host{n} install_access.sh --configure" for n in (1, 2))
-        self.assertEqual(self.push("--configure --start access host1 host2", "on host1.", first),
-                         [first, second, "host2 systemctl enable"])
-        self.assertEqual(self.push("--start access", "needs --configure"), [])
-
     def test_old_installer_gets_no_new_tokens(self) -> None:
         Path("access/host1/tokens.generation").write_text("1\n")
         self.assertEqual(self.push("access host1", "upgrade this host"), [])

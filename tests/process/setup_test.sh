@@ -44,8 +44,11 @@ mapfile -t commands < <(python3 -B "$here/../life/manual.py")
 [[ ${#commands[@]} -le 15 && ${commands[-1]} == "app whale put "* ]] ||
   fail "docs/deploy.md has more than 15 commands, or they do not end with a put"
 shell_on 4 "${commands[0]#* }; scp -r access/host1 root@host1:" || fail "host 1 gets no files"
-refusal=$(WHALE_POOL_BYTES=900TiB shell_on 1 "/usr/share/whale/install_access.sh --configure host1" 2>&1)
+refusal=$(WHALE_POOL_BYTES=900TiB shell_on 1 "/usr/share/whale/install_access.sh --configure --start host1" 2>&1)
 [[ $refusal == *"would not start"* ]] || fail "a pool that cannot fit is installed: $refusal"
+refusal=$(shell_on 1 "/usr/share/whale/install_access.sh --start host1" 2>&1)
+[[ $refusal == *"needs --configure"* ]] || fail "services start without settings: $refusal"
+[[ ! -e $disks/1/enabled/whale-server ]] || fail "a refused host has started its server"
 declare -A sourced
 export WHALE_TIMEOUT=60s
 for command in "${commands[@]}"; do
