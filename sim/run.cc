@@ -42,6 +42,17 @@ namespace {
 inline constexpr int64_t kQuietNs = 30 * kSecond;
 inline constexpr int64_t kFinalNs = 60 * kSecond;
 
+bool IsAShardClockAhead(Cluster* cluster) {
+  for (size_t i = 0; i < cluster->server_count(); ++i) {
+    ServerNode& server = cluster->server(i);
+    if (!server.running()) continue;
+    for (const auto& shard : server.server()->last_report().shards()) {
+      if (shard.clock_ahead_ms() > 0) return true;
+    }
+  }
+  return false;
+}
+
 class Run {
  public:
   Run(uint64_t seed, const Extras& forced, FILE* trace)
@@ -504,6 +515,10 @@ std::vector<checkers::LostVersions> Run::LostOf(const std::string& name) {
 }
 
 bool Run::LogsAreIdentical() {
+  // A shard whose clock is far ahead orders a time record every 100 ms. On a
+  // longer route, one is always in flight.
+  if (options_.changes_delays && IsAShardClockAhead(cluster_.get()))
+    routes_->Shorten();
   // Values of the last writes may still be on their way down the chain.
   world_.RunUntil(world_.now_ns() + kSecond);
   if (!RunUntil(kFinalNs, [this] { return cluster_->LogsAreAtRest(); })) {

@@ -21,6 +21,11 @@ class Routes {
   void Start() { Change(); }
   // The delays stay, because they are no reason for anything to fail.
   void Stop() { is_stopped_ = true; }
+  void Shorten() {
+    for (size_t i = 0; i < cluster_->server_count(); ++i) {
+      cluster_->network().links().SetDistance(cluster_->server(i).node(), 0);
+    }
+  }
 
  private:
   void Change() {
