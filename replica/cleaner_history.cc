@@ -120,7 +120,7 @@ uint64_t Cleaner::SegmentsForOthers(uint64_t last) const {
   constexpr uint32_t kMaxWithTtls = 800;
   const logstore::LiveBytes::Use& use = state_->live.total();
   if (FreeSlots() <= kCleanerSlots || IsAboveShare() ||
-      now_ns_ < helps_until_ns_ ||
+      (now_ns_ < other_is_full_until_ns_ && !Planted("log-kept-from-full")) ||
       fullness() >= (use.expiring > 0 ? kMaxWithTtls : kMostToSpare)) {
     return 0;
   }
