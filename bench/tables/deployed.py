@@ -1,4 +1,4 @@
-"""Whale as it is deployed, beside Valkey, etcd and the floor; also the README's table."""
+"""Whale as it is deployed, beside Valkey and etcd; also the README's table."""
 from typing import Iterator
 
 from publishing.best_valkey import keep_better, valkeys
@@ -6,7 +6,7 @@ from publishing.lab import Lab
 from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of,
                               latency_among, promptness, rates)
 from publishing.rows import Figure, Median, Ratio, Row, headline
-from publishing.stores import Conditions, Store, Whale, etcd, floor
+from publishing.stores import Conditions, Store, Whale, etcd
 
 PAGES = {"deployed": "docs/performance.md", "headline": "README.md"}
 LOW_RATE = 1000
@@ -35,8 +35,7 @@ def at_low_rate(group: str, turns: Turns) -> Iterator[Row]:
 def independent(lab: Lab, conditions: Conditions, stores: dict[str, Store]) -> Iterator[Row]:
     shape = Shape(clients=lab.size(64, 4))
     group = f"{conditions.place}, {shape}"
-    crowds = connect(lab, {**stores, "etcd": etcd(lab, conditions),
-                           "floor": floor(lab, conditions, shape.value_bytes)}, shape)
+    crowds = connect(lab, {**stores, "etcd": etcd(lab, conditions)}, shape)
     yield from saturated(lab, group, "put", crowds)
     if not conditions.on_disk:  # no store reads its disk for a get
         yield from saturated(lab, group, "get", crowds)

@@ -35,7 +35,7 @@ def rows(lab: Lab) -> Iterator[Row]:
             crowds = connect(lab, {
                 "Whale": Whale(lab, conditions), **valkeys(lab, conditions),
                 "etcd": etcd(lab, conditions),
-                "floor": floor(lab, conditions, shape.value_bytes)}, shape)
+                "forwarder": floor(lab, conditions, shape.value_bytes)}, shape)
             for rate, percents in PERCENTS.items():
                 # A queue needs long turns to grow.
                 turns = compete(lab, crowds, "put", 4, seconds=1 if percents else 0.25, rate=rate)
