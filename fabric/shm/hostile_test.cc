@@ -109,8 +109,8 @@ TEST(ShmHostileTest, ScribblingPeersHarmOnlyThemselves) {
     Party client("");
     const ConnectionId connection = client.Connect(server.fabric().address());
     for (;;) {
-      const size_t first = client.seen().size();
-      const Party::Seen ping = client.Await(EventKind::kReceived, first);
+      // The first ping may have come in one poll with kConnected.
+      const Party::Seen ping = client.Await(EventKind::kReceived);
       if (ping.data == "stop") return 0;
       client.Send(connection, ping.data);
       client.seen().clear();
