@@ -68,6 +68,13 @@ measure_idle() {
   ((share < 150))
 }
 
+# The logs end with the guest. The stacks show a thread that its kernel holds.
+explain_failure() {
+  local pid
+  tail -v -n 15 /run/cluster/log/*
+  for pid in $(pgrep -f 'whale serve'); do head -v -n 6 "/proc/$pid"/task/*/stack; done
+}
+
 inside() {
   # shellcheck source=tests/guest/inside.sh
   source "$guest/inside.sh"
