@@ -18,8 +18,10 @@ from publishing.lab import Lab
 from publishing.machine import wait_until_idle
 from publishing.pages import Manual, cell, module_of, number
 from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row, summarize
+from publishing.simulator import Case, Simulator
 from support.processes import Failure
 from tables import NAMES
+from tables.replication import RATE, Cell
 
 PAGES = ROOT / "README.md", ROOT / "bench/README.md", *ROOT.glob("docs/**/*.md")
 
@@ -216,6 +218,16 @@ class FiguresTest(unittest.TestCase):
     def test_a_repeated_figure_must_agree_with_the_saved_one(self):
         self.assertEqual([agrees(saved, [100, 1]) for saved in ([102, 1], [100, 1.04], [])],
                          [True, False, False])
+
+    def test_a_simulated_run_grows_until_its_figure_settles(self):
+        def measure(rate_of):
+            simulator = Simulator(SimpleNamespace(quick=False))
+            simulator.result = lambda case: {"millions": rate_of(case.operations)}
+            return Cell("", "", "", "", Case(10, {}), RATE).measure(simulator).values
+
+        self.assertEqual(measure({10: 110, 20: 103, 40: 100, 80: 101}.get), [100])
+        with self.assertRaisesRegex(Failure, "do not settle"):
+            measure(float)
 
     def test_numbers_have_three_digits(self):
         self.assertEqual([number(value) for value in (0, 0.07123, 9, 99.96, 1234567)],

@@ -1,6 +1,7 @@
 """Simulated runs of whale_replication, which repeat exactly and so are made only once."""
 import json
 from dataclasses import dataclass, field
+from typing import Callable
 
 from publishing.lab import Lab, say
 from support.processes import run
@@ -8,6 +9,8 @@ from support.processes import run
 MIB = 1 << 20
 OTHER_METHODS = ("rpc", "write", "batch", "rowan", "chain", "craq", "hermes")
 WHALE_DEFAULTS: dict[str, object] = {"default_shards": True, "default_reads": True}
+MAX_CHANGE = 0.02  # of any figure, in a run of twice the length
+MAX_DOUBLINGS = 5
 
 
 @dataclass(frozen=True)
@@ -18,6 +21,10 @@ class Case:
 
     def but(self, **flags: object) -> "Case":
         return Case(self.operations, {**self.flags, **flags}, self.costs)
+
+    def lengths(self) -> list[int]:
+        """The numbers of operations to try until one is long enough."""
+        return [self.operations << shift for shift in range(MAX_DOUBLINGS)]
 
     def words(self) -> list[str]:
         return [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
@@ -37,6 +44,11 @@ class Simulator:
             with self.lab.scope():
                 self._results[key] = self._run(case)
         return self._results[key]
+
+    def is_long_enough(self, figures: Callable[[int], list[float]], operations: int) -> bool:
+        return self.lab.quick or all(
+            abs(longer / shorter - 1) < MAX_CHANGE
+            for shorter, longer in zip(figures(operations), figures(2 * operations)))
 
     def _run(self, case: Case) -> dict[str, float]:
         work, words = self.lab.directory(), case.words()

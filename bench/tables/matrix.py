@@ -1,5 +1,6 @@
 """In simulated time: Whale's rate to that of the other methods of replication."""
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Iterator
 
 from publishing.lab import Lab
@@ -10,8 +11,6 @@ from support.processes import Failure
 PAGES = {"matrix": "docs/evaluation/replication.md"}
 IS_SIMULATED = True
 NAMED = {"chain": "to chain", "rowan": "to Rowan", "hermes": "to Hermes"}
-MAX_CHANGE = 0.02  # of any ratio, in a run of twice the length
-MAX_DOUBLINGS = 5
 
 Flags = dict[str, object]
 ANY_REPLICA: Flags = {"default_reads": False}
@@ -50,6 +49,10 @@ class Load:
         if not theirs:
             raise Failure(f"{other} never has a p99 within {self.max_p99_us} µs")
         return ours / theirs
+
+    def ratios(self, simulator: Simulator, best: str, operations: int) -> list[float]:
+        return [own.ratio(simulator, other, operations)
+                for own, other in self.columns(best).values()]
 
 
 SMALL = Case(20_000, dict(keys=128, clients=192))
@@ -90,13 +93,10 @@ def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
     # Hermes has no primary, so it ignores that flag.
     rivals = [one for one in OTHER_METHODS
               if one != "hermes" or "one_primary" not in load.case.flags]
-    for operations in (load.case.operations << shift for shift in range(MAX_DOUBLINGS)):
+    for operations in load.case.lengths():
         rates = {one: load.result(simulator, one, operations)["millions"] for one in rivals}
         best = max(rates, key=rates.__getitem__)
-        if simulator.lab.quick or all(
-                abs(own.ratio(simulator, other, 2 * operations)
-                    / own.ratio(simulator, other, operations) - 1) < MAX_CHANGE
-                for own, other in load.columns(best).values()):
+        if simulator.is_long_enough(partial(load.ratios, simulator, best), operations):
             return operations, best
         # A longer run changes a rate by a few percent.
         rivals = [one for one in rivals if rates[one] > 0.9 * rates[best]]

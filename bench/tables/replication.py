@@ -1,11 +1,13 @@
 """In simulated time: Whale and seven other methods of replication."""
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Iterator, Optional
 
 from plots import Plot
 from publishing.lab import Lab
 from publishing.rows import Exact, Note, Points, Row
 from publishing.simulator import MIB, OTHER_METHODS, Case, Simulator
+from support.processes import Failure
 
 PAGES = dict.fromkeys(("paper", "assumptions", "shards", "unloaded"),
                       "docs/evaluation/replication.md")
@@ -45,13 +47,20 @@ class Cell:
     shown: dict[str, int]
     rival: Optional[Case] = None  # shows the factors by which that is better
 
-    def measure(self, simulator: Simulator) -> Exact:
-        own = simulator.result(self.case)
+    def figures(self, simulator: Simulator, operations: int) -> list[float]:
+        own = simulator.result(replace(self.case, operations=operations))
         if self.rival:
-            rival = simulator.result(self.rival)
+            rival = simulator.result(replace(self.rival, operations=operations))
             own = {"millions": rival["millions"] / own["millions"],
                    "put_p50_us": own["put_p50_us"] / rival["put_p50_us"]}
-        return Exact([own[name] for name in self.shown], list(self.shown.values()))
+        return [own[name] for name in self.shown]
+
+    def measure(self, simulator: Simulator) -> Exact:
+        figures = partial(self.figures, simulator)
+        for operations in self.case.lengths():
+            if simulator.is_long_enough(figures, operations):
+                return Exact(figures(operations), list(self.shown.values()))
+        raise Failure(f"the figures of {' '.join(self.case.words())} do not settle")
 
 
 def sized(value_bytes: int) -> Case:
