@@ -13,7 +13,7 @@ import unittest
 from pathlib import Path
 
 import yaml
-from kube import CHART, ROOT, Namespace, run
+from kube import CHART, ROOT, Namespace, run, until
 
 sys.path.insert(0, str(ROOT / "tests"))
 from support.cluster import Cluster  # noqa: E402
@@ -70,6 +70,18 @@ def pods(objects):
             yield item["metadata"]["name"], pod
 
 
+def run_script(container, volume, fails=False, **variables):
+    env = {entry["name"]: entry.get("value", "") for entry in container["env"]
+           if not entry["name"].startswith("WHALE_")} | variables
+    script = container["command"][2]
+    for path, here in (("/tmp", tempfile.mkdtemp()), ("/dev/termination-log", "log"),
+                       ("/var/lib/whale", volume),
+                       ("/var/run/secrets/kubernetes.io/serviceaccount", ACCOUNT)):
+        script = script.replace(path, str(here))
+    Path("hook.sh").write_text(script)
+    return run("env", *(f"{k}={v}" for k, v in env.items()), "bash", "hook.sh", fails=fails)
+
+
 def classes(schema, prefix=""):
     assert schema["additionalProperties"] is False, f"{prefix} takes values without a class"
     for name, entry in schema["properties"].items():
@@ -108,6 +120,35 @@ class Rendered(unittest.TestCase):
         self.assertTrue(without_hashes(*(f"{name}=null" for name in NEWER)) == without_hashes())
 
 
+class NewServers(unittest.TestCase):
+    def test_pods_of_servers_do_not_change_with_their_number(self):
+        self.assertEqual(*(dict(pods(render(values)))["whale"]
+                           for values in ("servers=3", "servers=5,replicas=4")))
+
+    def test_only_those_wait_that_would_be_refused(self):
+        container, = dict(pods(render("zoneLabel=")))["whale"]["spec"]["initContainers"]
+        cluster = self.enterContext(Cluster("whale", Path("forming").resolve(), 7600))
+        volume = Path(tempfile.mkdtemp())
+
+        def waiting(*servers):
+            return [n for n in servers if "waiting until" in run_script(
+                container, volume, POD=f"whale-{n}", WHALE_CLUSTER=cluster.address,
+                ADMISSION_SECONDS=3)]
+        cluster.start(0)
+        until(cluster.status)
+        self.assertEqual(waiting(1, 3, 4), [4])
+        cluster.start(1, 2, 3)
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assertEqual(waiting(3, 4), [4])
+        # One shard has no replica for some of them.
+        for server in range(4, 9):
+            cluster.tool("admin", "add-server", server)
+        self.assertEqual(waiting(*range(1, 10)), [9])
+        cluster.stop(0)
+        (volume / "server").mkdir()
+        self.assertEqual(waiting(9), [])
+
+
 class Hooks(unittest.TestCase):
     """One release. The cases run in order."""
 
@@ -134,17 +175,8 @@ class Hooks(unittest.TestCase):
     def hook(self, job, *values, fails=False, namespace=DB.name, settle_seconds=0):
         container, = (pod["spec"]["containers"][0] for name, pod in pods(render(*values))
                       if name.startswith(f"whale-{job}"))
-        env = {entry["name"]: entry.get("value", "") for entry in container["env"]
-               if not entry["name"].startswith("WHALE_")}
-        env.update(NAMESPACE=namespace, WHALE_CLUSTER=self.cluster.address,
-                   SETTLE_SECONDS=settle_seconds)
-        script = container["command"][2]
-        for path, here in (("/tmp", tempfile.mkdtemp()), ("/dev/termination-log", "log"),
-                           ("/var/lib/whale", os.getcwd()),
-                           ("/var/run/secrets/kubernetes.io/serviceaccount", ACCOUNT)):
-            script = script.replace(path, str(here))
-        Path("hook.sh").write_text(script)
-        return run("env", *(f"{k}={v}" for k, v in env.items()), "bash", "hook.sh", fails=fails)
+        return run_script(container, os.getcwd(), fails, NAMESPACE=namespace,
+                          WHALE_CLUSTER=self.cluster.address, SETTLE_SECONDS=settle_seconds)
 
     def test_1_checked_values_are_refused(self):
         refusal = self.hook("access", *FIXED, fails=True)

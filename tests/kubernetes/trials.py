@@ -161,8 +161,10 @@ class Trials(UnderLoad):
         DB.kubectl("create job backup --from cronjob/whale-backup")
         DB.kubectl("wait job/backup --for condition=Complete --timeout 3m")
         DB.kubectl("delete job backup")
-        deploy("restore.claim=backups", "servers=4", "poolSize=512Mi", release="copy")
         self.addCleanup(remove, "copy")
+        deploy("restore.claim=backups", "servers=4", "poolSize=512Mi", release="copy")
+        added, = DB.get("pod copy-whale-4")["status"]["containerStatuses"]
+        self.assertEqual(added["restartCount"], 0)
         self.assertGreater(len(keys), 20)
         self.assertEqual(len(keys - set(whale("dump -", "copy-whale-4").splitlines())), 0)
         self.check("backup and restore")

@@ -30,10 +30,14 @@ spec:
   template:
     {{- include "whale.pod" $pod | nindent 4 }}
       terminationGracePeriodSeconds: 60
+      {{- $env := dict "WORKERS" (include "whale.workers" .) "ADMISSION_SECONDS" 600 }}
+      {{- $init := dict "component" "admission" "scripts" "admission.sh" "env" $env }}
       {{- with .Values.zoneLabel }}
-      initContainers:
-        {{- include "whale.container" (dict "root" $ "component" "zone" "scripts" "zone.sh" "env" (dict "LABEL" .)) | nindent 8 }}
+      {{- /* In one container, since each further one delays a restart. */}}
+      {{- $init = dict "component" "zone" "scripts" "zone.sh admission.sh" "env" (set $env "LABEL" .) }}
       {{- end }}
+      initContainers:
+        {{- include "whale.container" (merge $init (dict "root" . "token" "server" "claim" "data")) | nindent 8 }}
       containers:
         {{- include "whale.container" $pod | nindent 8 }}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
