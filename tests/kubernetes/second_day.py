@@ -157,8 +157,8 @@ class SecondDay(UnderLoad):
         deploy("backup.keepFull=1")
         for number in 1, 2:
             log = back_up()
-            self.assertIn(f"backup {number} in", log)
-            self.assertNotIn(lost, log)
+            self.assertNotIn(lost, re.search(rf"backup {number} in \S+", log)[0])
+            self.assertIn(f"{lost} beyond --keep-full", log)
         start_load(self.nodes[-1])
         self.check("backup, loss, restore and backup")
 
