@@ -218,6 +218,9 @@ class SamplesTest(unittest.TestCase):
     def test_format17_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(17)
 
+    def test_format18_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(18)
+
     def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
