@@ -4,13 +4,16 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  schedule:
+    - cron: "17 2 * * 1"
+  workflow_dispatch:
 permissions:
   contents: read
 
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 300
     container:
       image: debian:12
       # Tests make network namespaces and mounts, and keep pools in /dev/shm.
@@ -24,7 +27,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # Each change passes the gate. All stages run weekly, on request, and for a release.
+      - run: .ci/run
+        id: gate
+        if: github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')
       - run: .ci/run --all
+        if: steps.gate.outcome == 'skipped'
       # The release needs the sources of the libraries that it bundles.
       - run: |
           sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
