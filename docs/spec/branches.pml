@@ -9,7 +9,8 @@
    1. The members of a configuration have equal logs.
    2. A pool gives up an acknowledged write only if an operator has rejected its branch.
    3. The shard stops only after an old copy was put back, and not for a rejected branch.
-   4. A marked store loses no write while no pool is an old copy.
+   4. A marked store loses no write while no pool is an old copy, and a current store
+      none while at most one is.
 
    1 and 2 hold for epochs that have ids.
 
@@ -41,8 +42,8 @@ byte base[CHANGES + 1], with_id, changes;
 /* Pools, the store, and their copies. */
 byte at[N], writes[N], running = 7, store;
 byte old_at[N], old_writes[N], old_store;
-byte acknowledged, written;
-bool raised, copied, store_is_old, pool_is_old, marked, was_marked, stopped, chosen;
+byte acknowledged, written, old_pools;
+bool raised, copied, store_is_old, marked, was_marked, stopped, chosen;
 
 #define COVERS(c, e) (HAS(with_id, c) && first[c] <= number[e] && number[e] <= number[c])
 #ifdef MISSING_ID_STOPS
@@ -92,7 +93,8 @@ inline Begin(a, b, epoch) {
   at[b] = store;
   running = members[store]
 }
-#define KEEPS_ALL(a) assert(pool_is_old || (store_is_old && !was_marked) || writes[a] == acknowledged)
+#define KEEPS_ALL(a) assert((old_pools & (old_pools - 1)) || \
+  (store_is_old && (old_pools || !was_marked)) || writes[a] == acknowledged)
 
 #define CHANGE(a, b) d_step { \
   a < b && MAY_CHANGE && SURVIVOR(a) && SURVIVOR(b) -> \
@@ -107,7 +109,7 @@ inline Begin(a, b, epoch) {
   writes[b] = writes[a]; KEEPS_ALL(a); \
   Begin(a, b, number[store] + 1) }
 #define MEET(p) d_step { \
-  !stopped && FORKED(p) -> assert((store_is_old || pool_is_old) && !REJECTED(p)); \
+  !stopped && FORKED(p) -> assert((store_is_old || old_pools) && !REJECTED(p)); \
   stopped = true; running = 0 }
 #ifdef REJECTED_STOPS
 #define BEGIN_ANEW skip
@@ -119,7 +121,8 @@ inline Begin(a, b, epoch) {
   stopped = false; chosen = true; marked = false; store = at[p]; Begin(p, p, SKIPPED); BEGIN_ANEW }
 #define OLD_POOL(p) d_step { \
   copied && !chosen && (at[p] != old_at[p] || writes[p] != old_writes[p]) -> \
-  pool_is_old = true; at[p] = old_at[p]; writes[p] = old_writes[p]; running = running & ~BIT(p) }
+  old_pools = old_pools | BIT(p); at[p] = old_at[p]; writes[p] = old_writes[p]; \
+  running = running & ~BIT(p) }
 #define OLD_STORE(mark) d_step { \
   copied && !store_is_old && !chosen && store != old_store -> \
   store_is_old = true; marked = mark; was_marked = mark; store = old_store; stopped = false }

@@ -4,9 +4,11 @@
    Replica 0 is the primary, 1 the mirror, 2 the chain backup. The log has L
    records, each small (by value to all) or large (metadata to the chain). One
    epoch runs to any point. Then each replica continues, restarts or stays
-   away; up to SHORTENED of the restarted logs lose their ends; and one cut is
-   made. With VOLATILE cells, a cell in the pool claims the log only up to its
-   last large record. Every other #ifdef is a rule broken on purpose. */
+   away; up to SHORTENED of the restarted logs are corrupt or old; and one cut is
+   made. All records are puts of one key, and the operator keeps its previous
+   value if the newest is missing ("Previous values"). With VOLATILE cells, a
+   cell in the pool claims the log only up to its last large record. Every other
+   #ifdef is a rule broken on purpose. */
 #define N 3
 #define L 2
 #ifndef SHORTENED
@@ -24,7 +26,15 @@ bit restarted[N], away[N];
 byte claimed[N]; /* by the newest delivery cell, if the log ends earlier */
 byte shortened;
 byte intact[N];  /* end of the intact records after a corrupt one */
-bit torn;
+bit torn, old;
+/* Versions count from 0, which all replicas have; record i writes i + 1. */
+byte cleaned;    /* the chain backup has dropped the versions below this */
+byte saved;      /* its durable floor */
+byte previous, opinion;
+#define ABSENT 254
+#define DATA_LOSS 255
+/* One is what the guarantees allow. A power loss, torn or not, is none. */
+#define FAULTY (away[0] + away[1] + away[2] + shortened)
 byte r, at, from, least, longest, bound, reach, A;
 
 #define VALUE(r, i) \
@@ -57,6 +67,17 @@ inline epoch() {
   od
 }
 
+inline clean() {
+  do
+  :: cleaned < committed && VALUE(2, cleaned) -> cleaned++
+  :: break
+  od;
+#ifndef CLEANED_ABOVE_FLOOR
+  saved = cleaned;
+#endif
+  skip
+}
+
 inline claim() {
   claimed[r] = has[r];
 #ifdef VOLATILE
@@ -81,7 +102,39 @@ inline restart() {
      if :: r > 0 -> claim() :: else fi;
      has[r]--;
      do :: has[r] > 0 -> has[r]-- :: break od
+  :: shortened < SHORTENED && r == 2 && chained > 0 && IN(chained - 1, large) ->
+     shortened++; chained-- /* a corrupt value, whose metadata is intact */
+  :: shortened < SHORTENED && has[r] > 0 -> /* an old copy, which claims nothing */
+     shortened++; old = 1;
+     if :: r == 2 -> cleaned = 0; saved = 0 :: else fi;
+     has[r]--;
+     do :: has[r] > 0 -> has[r]-- :: break od
+  fi;
+  /* Corruption below the floor is noticed, and such a log does not count. */
+  if
+  :: r == 2 && (saved > 0 && !VALUE(2, 0) || saved > 1 && !VALUE(2, 1)) ->
+     shortened--; away[2] = 1
+  :: else
   fi
+}
+
+/* Only the chain backup can have led the cut to a missing value. Another member
+   may lead by now, and may have been copied from a server that had that value. */
+inline keep_previous() {
+  opinion = (cleaned > previous -> ABSENT : previous);
+  if
+  :: skip
+  :: previous < committed -> /* to such a member, the key seems new */
+#ifdef PREVIOUS_UNCONFIRMED
+     opinion = ABSENT
+#else
+     if :: opinion != ABSENT -> assert(FAULTY > 1); goto done :: else fi
+#endif
+  fi;
+#ifdef DECLARED_LOST
+  opinion = DATA_LOSS;
+#endif
+  skip
 }
 
 inline cut() {
@@ -134,12 +187,15 @@ active proctype World() {
   select(large : 0 .. 3);
   epoch();
   atomic {
+    clean();
     EACH { if :: skip :: away[r] = 1 :: restart() fi }
     if :: away[0] && away[1] && away[2] -> goto done :: else fi;
     cut();
-    /* No acknowledged record goes that a survivor has. */
-    assert(A >= committed || A == longest);
-    /* No value is missing that nobody has lost. */
+    /* No acknowledged record goes. With more faults, none that a survivor has,
+       unless an old copy hides that it was delivered. */
+    assert(A >= committed || FAULTY > 1 && (A == longest || old));
+    /* A key waits for the operator only if the primary's copy is gone, and a
+       second log cannot rule out a commit. */
     for (at : 0 .. L - 1) {
       assert(at >= A || SOME_VALUE(at) || shortened > 0 ||
              (away[0] && (away[1] || torn))) }
@@ -148,6 +204,13 @@ active proctype World() {
       for (r : 0 .. 1) {
         assert(at >= A || SOME_VALUE(at) || !HIDES(r, at) || OFFERS(r) ||
                shortened > 1 || away[0] || away[1] || away[2]) } }
+    previous = A;
+    do :: previous > 0 && !SOME_VALUE(previous - 1) -> previous-- :: else -> break od;
+    if :: previous < A -> keep_previous() :: else -> opinion = A fi;
+    /* Then no acknowledged value is lost. */
+    assert(FAULTY > 1 || committed <= opinion && opinion <= A);
+    /* With any faults, the key gets what it had before the missing writes. */
+    assert(opinion == previous || opinion == DATA_LOSS)
   }
 done:
   skip
