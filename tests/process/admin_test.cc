@@ -73,6 +73,8 @@ TEST_F(Admin, ChangesTheClusterUnderLoad) {
           "the request is for epoch 77");
 
   Refused({"declare-lost", "9"}, "there is no shard 9");
+  Refused({"declare-lost", "0", "--keep-previous", "--discard-remains"},
+          "--keep-previous is for single values");
   const CommandResult lost =
       cluster_.Whale({"admin", "declare-lost", "0", "--confirm"});
   EXPECT_EQ(lost.exit_code, 0);
