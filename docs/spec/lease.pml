@@ -5,6 +5,10 @@
    activated. A second coordinator may take over; the first does not notice.
    LEASE is the shorter of what both sides count, so drift is in it.
 
+   Each directive repeats the grant for the newest request, at any later time.
+   Still, the first leader waits for only one lease after it has last heard the
+   replica.
+
    Each #ifdef is a rule broken on purpose. */
 #ifndef LEASE
 #define LEASE 2
@@ -17,6 +21,8 @@ byte now;
 /* One request and one reply under way; both may be late or lost. */
 bit requested, replied;
 byte request_sent, reply_to, request_for;
+bit heard; /* the request has arrived */
+byte heard_at;
 byte lease_end; /* as the replica counts */
 /* What each coordinator has granted, and whether it is leader. */
 byte granted_to[3];
@@ -40,12 +46,15 @@ bit clock_known;
 #endif
 
 inline grant() {
+#if defined(DIRECTIVE_PROLONGS_LEASE)
   granted_to[request_for] = now + LEASE;
+#elif defined(LEASE_WAIT_TOO_SHORT)
+  granted_to[request_for] = heard_at + LEASE - 1;
+#else
+  granted_to[request_for] = heard_at + LEASE;
+#endif
   replied = 1;
-  reply_to = request_sent;
-  requested = 0;
-  request_sent = 0;
-  request_for = 0
+  reply_to = request_sent
 }
 
 active proctype World() {
@@ -60,13 +69,16 @@ active proctype World() {
        :: second -> request_for = 2
        fi
      }
-  :: atomic { requested -> requested = 0; request_sent = 0; request_for = 0 }
+  :: atomic { requested && !heard -> heard = 1; heard_at = now }
+  :: atomic {
+       requested -> requested = 0; heard = 0; request_sent = 0; request_for = 0
+     }
   :: atomic { replied -> replied = 0; reply_to = 0 }
   :: atomic { /* the first leader renews its term at the store */
        !second && now < term_end -> term_end = now + LEASE
      }
   :: atomic {
-       requested && !replied && MAY_GRANT(request_for) &&
+       heard && !replied && MAY_GRANT(request_for) &&
        !left_out[request_for] ->
        grant()
      }
@@ -93,6 +105,7 @@ active proctype World() {
        second && left_out[2] && now >= granted_to[2] && OLD_LEASES_OVER ->
        activated = 1
      }
+  :: atomic { now >= heard_at + LEASE && now < granted_to[1] -> assert(false) }
 #ifdef LEASE_CHECKED_BEFORE
   /* The clock is read once, for later; the check uses what was read. */
   :: atomic { clock_read = now; clock_known = 1 }
