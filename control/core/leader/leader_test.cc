@@ -1,5 +1,9 @@
 // Leases that a coordinator grants, and how it begins and ends to lead.
 
+#include <algorithm>
+
+#include "common/workers.h"
+#include "control/core/state/policy.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -71,6 +75,92 @@ TEST(LeaseGrants, NoLeaseAfterTheLeadershipIsLost) {
   cluster.Say(1);
   cluster.Settle();
   EXPECT_EQ(cluster.directive(1).lease_us(), 0u);
+}
+
+// Hosts 1 to 3. The streams of frozen servers stay open.
+class FrozenHost {
+ public:
+  FrozenHost(uint32_t workers, bool waits_for_lease)
+      : cluster(Options(waits_for_lease)), workers_(workers) {
+    for (const uint32_t host : {1, 2, 3})
+      cluster.AddHost(host, workers, workers);
+    cluster.Rounds(20);
+    EXPECT_TRUE(cluster.AllActive());
+    cluster.awaits_peer_leases = false;
+    // So the exclusion of one worker is news for those that still count as
+    // present.
+    for (uint32_t worker = 1; worker <= workers; ++worker) {
+      Pass(40);
+      const uint32_t id = WorkerServer(3, worker);
+      cluster.Say(id);
+      cluster.Settle();
+      cluster.server(id).deaf = true;
+      cluster.lost_reports.insert(id);
+    }
+  }
+  void Pass(int duration_ms) {
+    for (; duration_ms > 0; duration_ms -= 40) {
+      cluster.Advance(40 * kMs);
+      for (uint32_t worker = 1; worker <= workers_; ++worker) {
+        for (const uint32_t host : {1, 2})
+          cluster.Say(WorkerServer(host, worker));
+      }
+      cluster.Settle();
+    }
+  }
+  bool AllServeWithoutIt() const {
+    return cluster.AllActive() &&
+           std::ranges::all_of(
+               cluster.stored().shards(),
+               [](const auto& shard) { return shard.members_size() == 2; });
+  }
+
+  FakeCluster cluster;
+
+ private:
+  static ClusterOptions Options(bool waits_for_lease) {
+    ClusterOptions options = WithShards(0);
+    options.waits_for_lease = waits_for_lease;
+    return options;
+  }
+
+  const uint32_t workers_;
+};
+
+TEST(LeaseWait, FrozenHostCostsOneLeaseWithAnyNumberOfWorkers) {
+  for (const bool waits_for_lease : {false, true}) {
+    for (const uint32_t workers : {2, 3, 6}) {
+      FrozenHost host(workers, waits_for_lease);
+      host.Pass(2000);
+      EXPECT_FALSE(host.AllServeWithoutIt()) << workers;
+      host.Pass(200);
+      EXPECT_TRUE(host.AllServeWithoutIt()) << workers;
+    }
+  }
+}
+
+TEST(LeaseWait, LaterDirectivesDoNotProlongIt) {
+  FrozenHost host(/*workers=*/2, /*waits_for_lease=*/false);
+  proto::SetPolicyRequest request;
+  request.add_fields("copy_bytes_per_second");
+  for (uint64_t change = 1; change <= 5; ++change) {
+    host.Pass(360);
+    request.mutable_policy()->set_copy_bytes_per_second(change << 25);
+    ASSERT_TRUE(host.cluster.Ask(PlanPolicy, request).ok());
+  }
+  host.Pass(400);
+  EXPECT_TRUE(host.AllServeWithoutIt());
+}
+
+// A server whose stream has closed is absent at once, but may still serve.
+TEST(LeaseWait, LastsAWholeLeaseFromTheLastReport) {
+  FrozenHost host(/*workers=*/2, /*waits_for_lease=*/true);
+  for (const uint32_t worker : {1, 2})
+    host.cluster.Kill(WorkerServer(3, worker));
+  host.Pass(2000);
+  EXPECT_FALSE(host.AllServeWithoutIt());
+  host.Pass(200);
+  EXPECT_TRUE(host.AllServeWithoutIt());
 }
 
 TEST(Leader, TellsNothingBeforeItsTermIsStored) {
