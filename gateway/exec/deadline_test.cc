@@ -189,6 +189,59 @@ TEST_F(OneDeadlineTest, WhatMakesProgressMayTakeManyTimeouts) {
   }
 }
 
+// Keys that begin with "s" stall. The test says when the others reply.
+class SentWriteTest : public OneDeadlineTest {
+ protected:
+  SentWriteTest() {
+    shards_.stalled_prefix = "s";
+    shards_.serves_reads = true;
+  }
+  void ReplyAfter(int64_t duration_ms) {
+    Pause(duration_ms);
+    ASSERT_TRUE(store_.RunFirst());
+  }
+};
+
+TEST_F(SentWriteTest, FailsOneTimeoutAfterTheLastEarlierReply) {
+  for (const std::string write :
+       {"hincrby s f 1", "sadd s m", "append s x", "incr s", "set s 1", "del s",
+        "expire s 9", "mset s 1 s2 2", "incrbyfloat s 1"}) {
+    SCOPED_TRACE(write);
+    store_.values.clear();
+    shards_.stalled_writes = 0;
+    Session& client =
+        Arrive("hset x f v\r\nhset y f v\r\n" + write + "\r\nhset s3 f v\r\n");
+    while (store_.in_flight() > 2) store_.RunOne();  // the read of a draft
+    ASSERT_GE(shards_.stalled_writes, 2);
+    ReplyAfter(4000);
+    ReplyAfter(4000);
+    Pause(4400);
+    EXPECT_EQ(CodesOf(client), ":1 :1");
+    Pause(100);
+    EXPECT_EQ(CodesOf(client), ":1 :1 -UNCERTAIN -UNCERTAIN");
+  }
+}
+
+TEST_F(SentWriteTest, GetsNoTimeFromLaterCommandsOrOtherConnections) {
+  Session& client = Arrive("hset s f v\r\nhset x f v\r\nhset s2 f v\r\n");
+  Arrive("hset y f v\r\nhset z f v\r\n");
+  ReplyAfter(2000);
+  ReplyAfter(2000);
+  Pass(500);
+  EXPECT_EQ(CodesOf(client), "-UNCERTAIN :1 -UNCERTAIN");
+}
+
+TEST_F(SentWriteTest, OfSeveralConnectionsKeepsItsDeadline) {
+  Arrive("hset s f v\r\n");
+  Pause(3000);
+  Arrive("hset x f v\r\nhset s f v\r\n");
+  Session& other = Arrive("hset s f v\r\n");
+  ReplyAfter(4000);
+  Pause(500);
+  EXPECT_EQ(shards_.stalled_writes, 2);
+  EXPECT_EQ(CodesOf(other), "-UNCERTAIN");
+}
+
 TEST_F(OneDeadlineTest, TimeInWhichTheClientDoesNotReadDoesNotCount) {
   facts_.max_reply_bytes = 4;
   Session& client = Arrive("ping\r\nincr k\r\n");

@@ -27,7 +27,7 @@ class WorkerTest : public SessionTest {
   // A new client, which has just sent these bytes.
   Session& Arrive(std::string_view bytes) {
     input_ns_ = stats().now_ns();
-    return *clients_.emplace_back(Other(bytes, &cluster_));
+    return *clients_.emplace_back(Other(bytes, &cluster_, 8 + clients_.size()));
   }
   // Meanwhile the healthy shards reply to nothing.
   void Pause(int64_t duration_ms) {
