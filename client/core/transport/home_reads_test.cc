@@ -236,5 +236,78 @@ TEST_F(HomeReadsTest, ClientsSpreadOverMoreServersThanReplicas) {
   }
 }
 
+constexpr uint32_t kNear = 2;
+
+// The home and the primary are in other zones.
+class NearReadsTest : public HomeReadsTest {
+ protected:
+  static constexpr int64_t kFarNs = 3 * kMs / 2;
+
+  void StartNear(const CoreOptions& options = {}) {
+    for (const uint32_t server : {kPrimary, kHome})
+      reply_ns_[server] = fabric_.server(server).further_ns = kFarNs;
+    reply_ns_[kNear] = kMs / 10;
+    Start(options);
+    ServerAfter(2);
+  }
+  int NearGetsOf(int gets) {
+    int count = 0;
+    for (int i = 0; i < gets; ++i) count += Serve() == kNear ? 1 : 0;
+    return count;
+  }
+};
+
+TEST_F(NearReadsTest, NewClientThatWritesReadsInItsZone) {
+  StartNear();
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_EQ(Serve({.type = OperationType::kPut, .key = "key"}), kPrimary);
+    ASSERT_EQ(Serve(), kNear);
+  }
+}
+
+TEST_F(NearReadsTest, OptionKeepsGetsAtThePrimary) {
+  StartNear({.primary_reads = true});
+  EXPECT_EQ(ServerAfter(100), kPrimary);
+  EXPECT_EQ(fabric_.server(kNear).connects, 0u);
+}
+
+TEST_F(NearReadsTest, OnlyThePendingKeyGoesToThePrimary) {
+  StartNear();
+  Get("key");
+  Reply(TakeOne(), Result::kNotServing);
+  EXPECT_EQ(TakeOne().server, kPrimary);
+  EXPECT_EQ(Serve(), kNear);
+}
+
+TEST_F(NearReadsTest, LargeValueStaysInTheZoneAndIsGivenTime) {
+  StartNear();
+  Get("key");
+  const SentRequest first = TakeOne();
+  wire::Reply reply{.result = Result::kBufferTooSmall};
+  reply.epoch = first.header.epoch;
+  reply.value_bytes = 1 << 20;
+  fabric_.Reply(first, reply);
+  Run();
+  EXPECT_EQ(TakeOne().server, kNear);
+  Advance(15 * kMs);
+  EXPECT_TRUE(Take().empty());
+  Advance(15 * kMs);
+  EXPECT_EQ(TakeOne().server, kPrimary);
+}
+
+TEST_F(NearReadsTest, QueueSendsGetsToOtherZonesWhileItLasts) {
+  StartNear();
+  reply_ns_[kNear] = kMs;
+  EXPECT_LT(NearGetsOf(2000), 150);
+  reply_ns_[kNear] = kMs / 10;
+  EXPECT_GT(NearGetsOf(2000), 1900);
+}
+
+TEST_F(NearReadsTest, GetsStayIfAllRepliesAreLate) {
+  StartNear();
+  for (auto& [server, reply_ns] : reply_ns_) reply_ns += kMs;
+  EXPECT_GT(NearGetsOf(2000), 1960);
+}
+
 }  // namespace
 }  // namespace whale::client::home_reads_test

@@ -1,0 +1,79 @@
+#include "client/core/route/read_choice.h"
+
+#include <algorithm>
+
+#include "common/check.h"
+#include "common/inline.h"
+
+namespace whale::client {
+namespace {
+
+bool IsAvailable(Link* member, int64_t now_ns, ReadChoice* choice) {
+  if (now_ns < member->avoided_until_ns) return false;
+  if (member->state == Link::State::kIdle && now_ns >= member->retry_at_ns &&
+      !member->address.empty()) {
+    choice->wanted = member;
+  }
+  return member->state == Link::State::kReady;
+}
+
+bool IsNearer(const Link& link, const Link& other) {
+  return other.round_trip_ns - link.round_trip_ns >
+         std::max(ReplyTimes::kMaxDetourNs, other.round_trip_ns / 4);
+}
+
+// If clients stayed until the queue took as long as the way to another zone,
+// those of one zone would have the rate of one server. Where the others reply
+// late, too, the cause is the client or the kind of read.
+bool IsOverloaded(const Link& near, const Shard& shard, int64_t now_ns) {
+  const int64_t excess_ns =
+      near.wait.SteadyNs(now_ns) -
+      std::max(ReplyTimes::kMaxDetourNs,
+               (shard.primary->round_trip_ns - near.round_trip_ns) / 6);
+  const auto is_quicker = [&](const Link* other) {
+    return other == &near || 2 * other->wait.RecentNs(now_ns) < excess_ns;
+  };
+  return excess_ns > 0 && is_quicker(shard.primary) && is_quicker(shard.home);
+}
+
+[[gnu::noinline]] ReadChoice ChooseNear(const Shard& shard, int64_t now_ns) {
+  ReadChoice choice;
+  Link* best = shard.primary;
+  const auto compare = [&](Link* member) {
+    // Only a connection tells how far a server is.
+    if (IsAvailable(member, now_ns, &choice) && IsNearer(*member, *best))
+      best = member;
+  };
+  // The home wins a tie, so that clients spread over the replicas of a zone.
+  compare(shard.home);
+  std::ranges::for_each(shard.members, compare);
+  if (best == shard.primary || IsOverloaded(*best, shard, now_ns))
+    return choice;
+  return {ReadChoice::Route::kNear, best, choice.wanted};
+}
+
+}  // namespace
+
+WHALE_INLINE ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
+                                     int64_t now_ns) {
+  ReadChoice choice;
+  // After a silence there may be no time to connect to the primary.
+  if (!shard.active || shard.primary == nullptr ||
+      shard.primary->state != Link::State::kReady) {
+    return choice;
+  }
+  WHALE_DCHECK(shard.home != nullptr);
+  if (routes.near) {
+    choice = ChooseNear(shard, now_ns);
+    if (choice.backup != nullptr) return choice;
+  }
+  if (routes.home && shard.home != shard.primary &&
+      IsAvailable(shard.home, now_ns, &choice) &&
+      shard.home->round_trip_ns <=
+          shard.primary->round_trip_ns + ReplyTimes::kMaxDetourNs) {
+    return {ReadChoice::Route::kHome, shard.home, choice.wanted};
+  }
+  return choice;
+}
+
+}  // namespace whale::client

@@ -1,0 +1,42 @@
+// Chooses the replica for a linearizable read whose caller has named none.
+// client/README.md, "Routing of gets", states the rule.
+//
+// Any choice is safe: a backup that cannot serve the read refuses it.
+//
+// Thread-safety: pure functions.
+#ifndef WHALE_CLIENT_CORE_ROUTE_READ_CHOICE_H_
+#define WHALE_CLIENT_CORE_ROUTE_READ_CHOICE_H_
+
+#include <cstdint>
+
+#include "client/core/state/link.h"
+#include "client/core/state/reply_times.h"
+#include "client/core/state/shard.h"
+
+namespace whale::client {
+
+// The routes that suit a read, besides the primary.
+struct ReadRoutes {
+  bool near = false;
+  bool home = false;
+};
+
+struct ReadChoice {
+  enum class Route : uint8_t { kPrimary, kNear, kHome };
+
+  Route route = Route::kPrimary;
+  Link* backup = nullptr;  // connected; null for kPrimary
+  // A member that later reads might use, if it were connected.
+  Link* wanted = nullptr;
+};
+
+// Returns true if another server could be clearly nearer.
+inline bool IsFar(const Link* link) {
+  return link != nullptr && link->round_trip_ns > ReplyTimes::kMaxDetourNs;
+}
+
+ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes, int64_t now_ns);
+
+}  // namespace whale::client
+
+#endif  // WHALE_CLIENT_CORE_ROUTE_READ_CHOICE_H_
