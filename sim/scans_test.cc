@@ -177,5 +177,92 @@ TEST_F(ScansTest, CallContinuesAtTheNextPrimaryAndTheLastKeepsItsCopy) {
   EXPECT_EQ(Scan({.if_sorted = true}), Stored());
 }
 
+// The client is in the zone of server 2, which is a backup.
+class NearScansTest : public ScansTest {
+ protected:
+  void SetUp() override {
+    ClusterSetup setup{.shards = 1, .lease_us = 10'000'000};
+    setup.network.has_costly_packets = setup.network.has_zones = true;
+    setup.key_life_ns = 600 * kSecond;
+    setup.scrub_bytes_per_second = 0;
+    Form(1, setup);
+    ASSERT_TRUE(Await([this] { return cluster_->IsWhole(); }));
+    Add("k", 50);
+    // The client finds the near server before its first scan.
+    for (int i = 0; i < 4; ++i) {
+      ASSERT_TRUE(Get("k0").ok());
+      Run(10 * kMillisecond);
+    }
+  }
+  const node::Counters& CountersOf(uint32_t server) {
+    return cluster_->server(server - 1).server()->counters();
+  }
+  // Returns how many requests the primary got.
+  uint64_t ScanAll() {
+    const uint64_t before = CountersOf(1).lists;
+    EXPECT_EQ(Scan(), Stored());
+    return CountersOf(1).lists - before;
+  }
+  void ScanUntilNear() {
+    for (int i = 0; i < 3; ++i) ScanAll();
+    ASSERT_EQ(ScanAll(), 0U);
+  }
+  // The backup has the record, and does not know of its commit yet.
+  void ExpectThatThePrimaryServesAPendingKey(const std::string& key) {
+    Add(key, 1);
+    EXPECT_EQ(ScanAll(), 1U);
+  }
+};
+
+TEST_F(NearScansTest, PageWithAPendingKeyComesFromThePrimary) {
+  ScanUntilNear();
+  for (const char* key : {"a", "k2x", "z"}) {
+    ExpectThatThePrimaryServesAPendingKey(key);
+    Run(100 * kMillisecond);
+    EXPECT_EQ(ScanAll(), 0U);
+  }
+  const uint64_t before = CountersOf(1).lists;
+  Add("b", 1);
+  EXPECT_EQ(Scan({.prefix = "k"}).size(), 51U);
+  EXPECT_EQ(CountersOf(1).lists, before);
+}
+
+TEST_F(NearScansTest, PrimaryBuildsItsCopyAndKeepsItBeyondAnHour) {
+  ScanAll();
+  ASSERT_EQ(Scan({.if_sorted = true}), Stored());
+  uint64_t at_primary = 0;
+  for (int i = 0; i < 63 * 6; ++i) {
+    Run(10 * kSecond);
+    ASSERT_GT(CountersOf(1).sorted_bytes, 0U) << i;
+    at_primary += ScanAll();
+  }
+  EXPECT_LE(at_primary, 70U);
+  EXPECT_EQ(Scan({.if_sorted = true}), Stored());
+  ExpectThatThePrimaryServesAPendingKey("a");
+}
+
+TEST_F(NearScansTest, ScansContinueAfterAFailover) {
+  ScanUntilNear();
+  cluster_->CrashServer(0, /*power=*/false);
+  Add("a", 5);
+  EXPECT_EQ(Scan(), Stored());
+  EXPECT_EQ(Scan({.if_sorted = true}), Stored());
+}
+
+TEST_F(NearScansTest, ScansSeeEachKeyThroughoutASplit) {
+  ScanUntilNear();
+  proto::SplitRequest request;
+  request.set_shards(2);
+  request.set_end_old_clients(true);
+  request.set_end_atomicity(true);
+  ASSERT_TRUE(cluster_->coordinator().Split(request).ok());
+  for (int i = 0; CountsOf(*cluster_->store().state()).kept < 2; ++i) {
+    ASSERT_LT(i, 2000);
+    ASSERT_EQ(Scan(), Stored());
+    Run(20 * kMillisecond);
+  }
+  for (int i = 0; i < 5; ++i) ASSERT_EQ(Scan(), Stored());
+}
+
 }  // namespace
 }  // namespace whale::sim::scans_test
