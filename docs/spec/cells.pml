@@ -205,7 +205,8 @@ active proctype Replica() {
   byte i;
   do
   :: atomic {
-       posted < CELLS && posted < committed + SLOTS - 1 ->
+       /* Only claims are bounded. In POWER, a batch ends with each. */
+       posted < CELLS ->
        posted++; told[posted] = committed;
        if :: large[posted] = 1 :: skip fi
      }
