@@ -20,6 +20,7 @@ import time
 from pathlib import Path
 from typing import Any, Iterator, Optional, Self, TypeVar
 
+from support.disks import Disk
 from support.network import Network, address_of
 from support.peers import tls_flags
 from support.processes import (DEADLINE_SECONDS, Process, Processes, accepts, children_of,
@@ -84,6 +85,7 @@ class _Commands:
         self.children = Processes(directory)
         self.client_flags: list[str] = []  # of `tool`
         self.network: Optional[Network] = None
+        self.disks: dict[object, Disk] = {}  # of the members whose disk is imitated
 
     def command_line(self, *words: object, whale: str = "") -> list[object]:
         """Of a client of this cluster."""
@@ -119,9 +121,10 @@ class _Commands:
         return self.network.at(name if isinstance(name, int) else 0) if self.network else []
 
     def _launch(self, name: object, whale: str, words: Any, **environment: str) -> Process:
+        disk = self.disks[name].prefix() if name in self.disks else []
         # Only if it is asked to stop does `whale dev` delete its data.
         return self.children.launch(
-            name, *self._host_of(name), whale or self.whale, *words, environment=environment,
+            name, *self._host_of(name), *disk, whale or self.whale, *words, environment=environment,
             orphan_signal="TERM" if name == "dev" else "KILL")
 
 

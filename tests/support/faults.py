@@ -1,35 +1,24 @@
 """A cluster whose hosts get lost and whose disks hang, without root.
 
-A lost host is a stopped process whose sockets drop every packet. A disk hangs in
-a preloaded library, which needs `cc`. Only the cluster's own processes are touched.
+A lost host is a stopped process whose sockets drop every packet.
+Only the cluster's own processes are touched.
 """
 import ctypes
 import errno
 import os
 import socket
 import struct
-import subprocess
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Iterator
 
-from support.cluster import Cluster, pause, run
+from support.cluster import SERVERS, Cluster, pause
+from support.disks import Disk
 
 SO_ATTACH_FILTER = 26
 SO_DETACH_FILTER = 27
 SYS_PIDFD_GETFD = 438
 BPF_RETURN = 6
 DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
-
-HANGING_SYNC = b"""
-#define _GNU_SOURCE
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-int fdatasync(int file) {
-  while (access(getenv("SYNC_WAITS_FOR"), F_OK) == 0) usleep(5000);
-  return (int)syscall(SYS_fdatasync, file);
-}
-"""
 
 
 def tcp_sockets_of(child: int) -> Iterator[socket.socket]:
@@ -72,30 +61,18 @@ class FaultyCluster(Cluster):
     # As shipped, because bench/tables/failover.py measures this cluster.
     lease = None
     domain = None
-    _preload = ""
 
     def use_disks(self) -> None:
         """Call it before the servers start."""
         self.server_flags += ["--domain", "disk"]
-        self._preload = str(self.directory / "hanging_sync.so")
-        run("cc", "-shared", "-fPIC", "-xc", "-o", self._preload, "-", stdin=HANGING_SYNC)
+        self.disks = {server: Disk(syncs_device=True) for server in SERVERS}
 
     def hang_disk(self, server: int) -> None:
-        self._hang_file(server).touch()
+        self.disks[server].stall()
 
     def repair_disk(self, server: int) -> None:
-        self._hang_file(server).unlink()
+        self.disks[server].resume()
 
     def members(self) -> list[int]:
         """Of shard 0, the primary first."""
         return [replica["server"] for replica in self.status()["shards"][0]["replicas"]]
-
-    def _hang_file(self, name: object) -> Path:
-        return self.directory / f"hang-{name}"
-
-    def _launch(self, name: object, whale: str, words: Any,
-                **environment: str) -> "subprocess.Popen[bytes]":
-        if self._preload and words[0] == "serve":
-            environment.update(LD_PRELOAD=self._preload,
-                               SYNC_WAITS_FOR=str(self._hang_file(name)))
-        return super()._launch(name, whale, words, **environment)
