@@ -297,7 +297,7 @@ size_t RedisStore::Finish(Connection* connection, Due due,
   if (due.write) {
     connection->unreplicated.push_back(std::move(due.write));
     if (options_.wait_replicas > 0) return 0;
-  } else if (reply != wait_answer_) {
+  } else if (reply < wait_answer_) {  // they have equally many digits
     status =
         absl::UnavailableError("fewer replicas than asked for have the write");
   }

@@ -88,6 +88,15 @@ TEST_F(RedisStoreTest, AWriteThatTooFewReplicasHaveFails) {
   EXPECT_EQ(written_[0].code(), absl::StatusCode::kUnavailable);
 }
 
+TEST_F(RedisStoreTest, MoreReplicasThanAwaitedMayHaveAWrite) {
+  options_.wait_replicas = 1;
+  Open();
+  Write("k");
+  Answer("+OK\r\n:2\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  EXPECT_THAT(written_, testing::ElementsAre(absl::OkStatus()));
+}
+
 TEST_F(RedisStoreTest, AnErrorFailsAllThatIsInFlightAndLater) {
   options_.gather = true;
   Open();
