@@ -12,6 +12,7 @@ from support.processes import DEADLINE_SECONDS
 
 PREFIX, KEYS = "ledger.", 384
 DELETES = 0.1
+LONE_WRITES = 4
 NOISE = random.Random(0).randbytes(1 << 20)
 
 
@@ -69,10 +70,14 @@ class Ledger:
         assert writers <= KEYS
         keys = self._draws.sample(list(self._allowed), KEYS)
         async with await self._connect() as client, asyncio.TaskGroup() as group:
-            tasks = [group.create_task(self._write(client, keys[n::writers], sizes))
-                     for n in range(writers)]
+            # One begins alone, because a primary recognizes a queue by the time of lone writes.
+            crowded_from = self.acknowledged + LONE_WRITES
+            tasks: list[asyncio.Task[None]] = []
             while not over.is_set():
-                await asyncio.sleep(0.02)
+                count = writers if self.acknowledged >= crowded_from else 1
+                tasks += [group.create_task(self._write(client, keys[n::writers], sizes))
+                          for n in range(len(tasks), count)]
+                await asyncio.sleep(0.01)
             for task in tasks:
                 task.cancel()
 

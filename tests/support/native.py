@@ -1,5 +1,4 @@
 """Compiles the C programs of this directory when they are needed, and shares memory with them."""
-import atexit
 import functools
 import mmap
 import os
@@ -13,15 +12,20 @@ from support.processes import Failure, run
 HERE = Path(__file__).resolve().parent
 
 
+def _path_of(file: int) -> str:
+    return f"/proc/{os.getpid()}/fd/{file}"
+
+
 @functools.cache
 def compiled(name: str, *flags: str) -> str:
     """Returns the path of what NAME.c compiles to, which lasts as long as this process."""
     if not shutil.which("cc"):
         raise Failure("cc is missing: install the package gcc")
-    directory = tempfile.mkdtemp(prefix="whale-native.")
-    atexit.register(shutil.rmtree, directory)
-    run("cc", "-O1", "-I", HERE.parents[1], "-o", f"{directory}/{name}", HERE / f"{name}.c", *flags)
-    return f"{directory}/{name}"
+    # An open file without a name leaves nothing behind, even if this process is killed.
+    with tempfile.TemporaryDirectory() as directory:
+        output = Path(directory, name)
+        run("cc", "-O1", "-I", HERE.parents[1], "-o", output, HERE / f"{name}.c", *flags)
+        return _path_of(os.open(output, os.O_RDONLY))
 
 
 class SharedMemory:
@@ -32,4 +36,4 @@ class SharedMemory:
         weakref.finalize(self, os.close, file)
         os.ftruncate(file, length_bytes)
         self.bytes = mmap.mmap(file, length_bytes)
-        self.path = f"/proc/{os.getpid()}/fd/{file}"
+        self.path = _path_of(file)

@@ -36,6 +36,15 @@ static int IsCached(int fd) {
          opened.st_ino == named.st_ino && opened.st_dev == named.st_dev;
 }
 
+// This and posix_fadvise keep the file in the page cache. The real disk would
+// only cost time, and refuse to read into the unaligned undo log.
+ssize_t pread(int fd, void* bytes, size_t length, off_t offset) {
+  if (IsCached(fd)) fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_DIRECT);
+  return syscall(SYS_pread64, fd, bytes, length, offset);
+}
+
+int posix_fadvise(int fd, off_t offset, off_t length, int advice) { return 0; }
+
 static void BeforeWrite(int fd, int64_t offset, int64_t length) {
   if (!IsCached(fd)) return;
   const int64_t head[] = {offset, length};
@@ -43,8 +52,6 @@ static void BeforeWrite(int fd, int64_t offset, int64_t length) {
   char* const entry = (char*)(disk + 1) + disk->undo_bytes;
   char* const old = entry + sizeof(head);
   Require(old - (char*)disk + length <= shared_bytes, "the undo log is full");
-  // The entry is not aligned, and the real disk would only cost time.
-  fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_DIRECT);
   memcpy(entry, head, sizeof(head));
   Require(pread(fd, old, length, offset) == length, "the file must not grow");
   // Last, because the process may be killed anywhere.
@@ -83,6 +90,3 @@ int io_uring_submit_and_wait(struct io_uring* ring, unsigned count) {
 
 int fdatasync(int fd) { return Sync(SYS_fdatasync, fd); }
 int fsync(int fd) { return Sync(SYS_fsync, fd); }
-
-// Keeps the file in the page cache, so that restarts are quick.
-int posix_fadvise(int fd, off_t offset, off_t length, int advice) { return 0; }
