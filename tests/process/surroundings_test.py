@@ -8,6 +8,7 @@ the broken thing, and then by itself after the repair.
   surroundings_test.py WHALE
 """
 import contextlib
+import errno
 import signal
 import sys
 import threading
@@ -22,6 +23,7 @@ import redis
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import COORDINATOR, ROOT, SERVERS, Cluster, sample_or_full  # noqa: E402
+from support.disks import Disk  # noqa: E402
 from support.peers import Etcd, tls_flags  # noqa: E402
 from support.processes import DEADLINE_SECONDS, pause, run, wait_for  # noqa: E402
 
@@ -43,6 +45,8 @@ class SurroundedCluster(Cluster):
         self.use_tcp()
         self.use_tls(self.access)
         self.has_small_disk = store == "small disk"
+        if store == "file":
+            self.disks[COORDINATOR] = Disk(syncs_device=True)
         self.etcd = None
 
     def _host_of(self, name):
@@ -53,8 +57,6 @@ class SurroundedCluster(Cluster):
                 self.directory / "coordinator"]
 
     def _launch(self, name, whale, words, **environment):
-        if name == COORDINATOR:
-            environment["HAS_STORE"] = "1"
         return super()._launch(name, whale, words, **environment, FAULTS=self.faults,
                                LD_PRELOAD=self.directory / "surroundings.so")
 
@@ -79,6 +81,21 @@ class SurroundedCluster(Cluster):
 
 
 # Each fault is a context manager, whose end is the repair.
+
+def store_disk(field, value):
+    @contextlib.contextmanager
+    def fault(cluster):
+        disk = cluster.disks[COORDINATOR].state
+        before = disk.syncs
+        setattr(disk, field, value)
+        wait_for("the fault", lambda: disk.syncs > before)
+        yield
+        setattr(disk, field, 0)
+    return fault
+
+
+hung_store = store_disk("stalled_until_us", sys.maxsize)
+
 
 def preloaded(row, column):
     @contextlib.contextmanager
@@ -179,9 +196,9 @@ TABLE = [
     Cell("log_slow", preloaded("log", "slow")),
     Cell("log_hung", preloaded("log", "hung"), in_sample=True),
     Cell("log_full", preloaded("log", "refusing")),
-    Cell("store_slow", preloaded("store", "slow")),
-    Cell("store_hung", preloaded("store", "hung"), "store cannot be written", fails_over=False),
-    Cell("store_refusing", preloaded("store", "refusing"), "Input/output error", fails_over=False),
+    Cell("store_slow", store_disk("sync_us", 700_000)),
+    Cell("store_hung", hung_store, "store cannot be written", fails_over=False),
+    Cell("store_refusing", store_disk("error", errno.EIO), "Input/output error", fails_over=False),
     Cell("store_full", full_disk, "is full", "small disk", in_sample=True),
     Cell("store_hung_etcd", hung_members(3), "etcd at", "etcd", serves_new_clients=False,
          fails_over=False),
@@ -241,7 +258,7 @@ class SurroundingsTest(TestCase):
 
     def test_all_hangs_and_a_request_names_the_store_and_a_server_exits(self):
         cluster = self.start()
-        with preloaded("store", "hung")(cluster), preloaded("files", "hung")(cluster):
+        with hung_store(cluster), preloaded("files", "hung")(cluster):
             wait_for("the log", lambda: "store cannot be written" in cluster.log(COORDINATOR))
             self.assertEqual(cluster.status()["verdict"]["cause"], "store_unusable")
             self.assertEqual(cluster.samples(COORDINATOR, "whale_coordinator_store_unusable"), [1])

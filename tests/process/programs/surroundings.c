@@ -35,11 +35,6 @@ ssize_t write(int fd, const void* bytes, size_t length) {
   return syscall(SYS_write, fd, bytes, length);
 }
 
-int fsync(int fd) {
-  if (getenv("HAS_STORE") != NULL && Fails("store", EIO)) return -1;
-  return (int)syscall(SYS_fsync, fd);
-}
-
 int open(const char* path, int flags, ...) {
   va_list more;
   va_start(more, flags);
