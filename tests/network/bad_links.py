@@ -16,14 +16,16 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from network.router import Router, address_of  # noqa: E402
+from network.router import Router  # noqa: E402
 from support.cluster import COORDINATOR, SERVERS, Cluster, wait_for  # noqa: E402
+from support.network import address_of  # noqa: E402
 from support.pools import POOL_DIRECTORY  # noqa: E402
 from support.rising_keys import RespStore, RisingKeys  # noqa: E402
 
 MIB = 1 << 20
 PORT = 7400
 VALUE_BYTES = 16384
+LOSSY = {"round_trip_ms": 20, "loss": 0.01}
 
 
 class Hosts(Cluster):
@@ -60,7 +62,7 @@ def ycsb(phase, records, *flags):
 
 class NetworkTest(unittest.TestCase):
     def start(self, *policy):
-        ROUTER.heal()
+        ROUTER.set(*SERVERS)
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         cluster = self.enterContext(Hosts(directory, *policy))
         cluster.start(COORDINATOR, *SERVERS)
@@ -102,8 +104,7 @@ class NetworkTest(unittest.TestCase):
 
     def test_usable_links_exclude_nobody(self):
         cluster, load = self.start()
-        for server in SERVERS:
-            ROUTER.round_trip_ms[server], ROUTER.loss[server] = 20, 0.01
+        ROUTER.set(*SERVERS, **LOSSY)
         end = time.monotonic() + 40
         while time.monotonic() < end:
             load.wait_for_writes()
@@ -114,16 +115,16 @@ class NetworkTest(unittest.TestCase):
 
     def test_two_of_three_serve_over_lossy_links(self):
         cluster, load = self.start("--reads", "confirmed")
-        for server in SERVERS:
-            ROUTER.round_trip_ms[server], ROUTER.loss[server] = 20, 0.01
+        ROUTER.set(*SERVERS, **LOSSY)
         for away, lost in ((3, 1), (1, 3)):
-            ROUTER.loss[away] = 1
+            ROUTER.set(away, loss=1)
             cluster.wait_until_served_by(2, lost)
             load.wait_for_writes()
-            ROUTER.loss[lost], ROUTER.loss[away] = 1, 0.01
+            ROUTER.set(lost, loss=1)
+            ROUTER.set(away, **LOSSY)
             cluster.wait_until_served_by(2, away)
             load.wait_for_writes()
-            ROUTER.loss[lost] = 0.01
+            ROUTER.set(lost, **LOSSY)
             cluster.wait_until_served_by(*SERVERS)
         self.assertEqual(load.finish(), [])
 
@@ -132,7 +133,7 @@ class NetworkTest(unittest.TestCase):
         cluster.kill(3)
         cluster.wipe(3)
         self.fill(cluster, 0.5)
-        ROUTER.round_trip_ms[3] = 300
+        ROUTER.set(3, round_trip_ms=300)
         cluster.start(3)
         cluster.wait_until_served_by(*SERVERS)
         load.wait_for_writes()
@@ -141,8 +142,7 @@ class NetworkTest(unittest.TestCase):
     def test_bulk_commands_finish_at_300_ms(self):
         cluster, load = self.start()
         cluster.tool(*ycsb("load", 500))
-        for server in SERVERS:
-            ROUTER.round_trip_ms[server] = 300
+        ROUTER.set(*SERVERS, round_trip_ms=300)
         cluster.spawn("watch", "watch", "--prefix", "key0")
         wait_for("a change", lambda: len(re.findall("key0", cluster.log("watch"))) > 2)
         cluster.tool("admin", "split", "--shards", 2, "--end-old-clients", "--end-atomicity",
@@ -163,5 +163,5 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     WHALE = os.path.abspath(sys.argv.pop(1))
     os.environ["WHALE_ALLOW_PLAINTEXT"] = "1"
-    ROUTER = Router()
-    unittest.main(verbosity=2)
+    with Router() as ROUTER, ROUTER.on(COORDINATOR):
+        unittest.main(verbosity=2)

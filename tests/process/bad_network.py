@@ -13,7 +13,6 @@ hosts lack. Reads commands from standard input, and ends with it:
   heal               ends all cuts
 """
 import os
-import random
 import sys
 from pathlib import Path
 
@@ -29,8 +28,8 @@ class Network:
             enter(os.open(f"/run/netns/{namespace}", os.O_RDONLY))
             self.devices.append(open_device("eth0", f"10.89.0.{number}", 1500))
         self.loss = 0.0
-        self.delay = 0.0
-        self.jitter = 0.0
+        self.delay_ms = 0.0
+        self.jitter_ms = 0.0
         self.cuts: set[tuple[int, int]] = set()
 
     def obey(self, line: str) -> None:
@@ -38,8 +37,8 @@ class Network:
             case ["loss", percent]:
                 self.loss = float(percent) / 100
             case ["delay", delay_ms, jitter_ms]:
-                self.delay = float(delay_ms) / 1000
-                self.jitter = float(jitter_ms) / 1000
+                self.delay_ms = float(delay_ms)
+                self.jitter_ms = float(jitter_ms)
             case ["cut", sender, receiver]:
                 self.cuts.add((int(sender), int(receiver)))
             case ["heal"]:
@@ -47,21 +46,14 @@ class Network:
             case _:
                 sys.exit(f"bad_network.py: no such command: {line!r}")
 
-    def delay_of(self, sender: int, receiver: int) -> float | None:
-        if (sender + 1, receiver + 1) in self.cuts or random.random() < self.loss:
-            return None
-        return self.delay + random.random() * self.jitter
-
     def run(self) -> None:
         """Until standard input ends."""
-        switch = Switch(self.devices, self.delay_of)
-        while True:
-            if switch.step(0):
-                lines = os.read(0, 4096).decode()
-                if not lines:
-                    return
-                for line in lines.splitlines():
-                    self.obey(line)
+        with Switch(self.devices) as switch:
+            for line in sys.stdin:
+                self.obey(line)
+                for (sender, receiver), link in switch.links.items():
+                    link.loss = 1 if (sender + 1, receiver + 1) in self.cuts else self.loss
+                    link.delay_ms, link.jitter_ms = self.delay_ms, self.jitter_ms
 
 
 Network(sys.argv[1:]).run()

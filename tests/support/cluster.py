@@ -25,6 +25,7 @@ from support.network import Network, address_of
 from support.peers import tls_flags
 from support.processes import (DEADLINE_SECONDS, Process, Processes, accepts, children_of,
                                http_get, pause, run, wait_for)
+from support.zones import Zones
 
 # Most tests need no other module.
 __all__ = ["DEADLINE_SECONDS", "accepts", "children_of", "pause", "run", "wait_for"]
@@ -87,9 +88,9 @@ class _Commands:
         self.network: Optional[Network] = None
         self.disks: dict[object, Disk] = {}  # of the members whose disk is imitated
 
-    def command_line(self, *words: object, whale: str = "") -> list[object]:
-        """Of a client of this cluster."""
-        return [*self._host_of("client"), whale or self.whale, *words,
+    def command_line(self, *words: object, whale: str = "", host: int = 0) -> list[object]:
+        """Of a client of this cluster. `host`: of its network."""
+        return [*self._host_of(host or "client"), whale or self.whale, *words,
                 "--cluster", self.address, "--timeout", "60s", *self.client_flags]
 
     def tool(self, *words: object, stdin: bytes = b"", code: Optional[int] = 0,
@@ -247,6 +248,8 @@ class Cluster(_Commands):
                          *self.server_flags]
                 if self.domain and "--domain" not in words:
                     words += ["--domain", self.domain]
+                if isinstance(self.network, Zones):
+                    words += ["--zone", f"zone{member}", "--machine", f"host{member}"]
             words += ["--http-port", str(self.http_port(member))]
             # As a variable, which earlier releases ignore.
             self.processes[member] = self._launch(member, whale, words, WHALE_FORM_WAIT="0s")

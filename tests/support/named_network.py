@@ -10,14 +10,12 @@ import struct
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Self
 
 from support.case import PORT, WHALE, TestCase
 from support.cluster import COORDINATOR, SERVERS, sample_or_full
 from support.network import Network, address_of
-from support.packets import enter
 from support.processes import run, wait_for
 
 CLIENTS = 4
@@ -76,12 +74,8 @@ class NamedNetwork(Network):
 
     def bind(self, host: int, kind: int, ip: str, port: int) -> socket.socket:
         """Returns a socket of this process on the host."""
-        def make() -> socket.socket:
-            with open(f"/run/netns/{self.namespace(host)}", "rb") as namespace:
-                enter(namespace.fileno())
-            return socket.socket(socket.AF_INET, kind)
-        with ThreadPoolExecutor(1) as other_thread:
-            made = other_thread.submit(make).result()
+        with self.on(host):
+            made = socket.socket(socket.AF_INET, kind)
         made.bind((ip, port))
         return made
 

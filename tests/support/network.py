@@ -7,16 +7,18 @@ import itertools
 import json
 import os
 import shutil
-from contextlib import ExitStack
-from typing import Self
+from contextlib import ExitStack, contextmanager
+from typing import Iterator, Self
 
+from support.packets import Switch, enter, open_device
 from support.processes import Failure, run
 
+SUBNET = "10.213.0"
 _numbers = itertools.count()
 
 
 def address_of(host: int) -> str:
-    return f"10.213.0.{host + 1}"
+    return f"{SUBNET}.{host + 1}"
 
 
 class Network:
@@ -31,7 +33,7 @@ class Network:
     def __enter__(self) -> Self:
         if not (shutil.which("ip") and shutil.which("tc")):
             raise Failure("ip or tc is missing: install the package iproute2")
-        with ExitStack() as cleanup:
+        with self._cleanup as cleanup:
             for host in ("switch", 0, *self.servers):
                 try:
                     run("ip", "netns", "add", self.namespace(host))
@@ -51,6 +53,17 @@ class Network:
     def at(self, host: int, *words: object) -> list[str]:
         """Returns the command that runs `words` on the host."""
         return ["ip", "netns", "exec", self.namespace(host), *map(str, words)]
+
+    @contextmanager
+    def on(self, host: int) -> Iterator[None]:
+        """Sockets and processes that this thread makes meanwhile belong to the host."""
+        with open("/proc/thread-self/ns/net", "rb") as here, \
+                open(f"/run/netns/{self.namespace(host)}", "rb") as there:
+            enter(there.fileno())
+            try:
+                yield
+            finally:
+                enter(here.fileno())
 
     def set_rate(self, host: int, mbit: float) -> None:
         run("tc", "-n", self.namespace(host), "qdisc", "replace", "dev", "link0", "root", "tbf",
@@ -72,3 +85,18 @@ class Network:
                 run(*inside, "link", "set", device, "up")
         for host in self.servers:
             self.set_rate(host, self.mbit)
+
+
+class SwitchedNetwork(Network):
+    """Its links have the delays and losses of `switch`, and no limit until `set_rate`."""
+
+    def __init__(self, servers: int, mtu: int) -> None:
+        super().__init__(servers, mbit=0)
+        self._mtu = mtu
+
+    def _connect(self) -> None:
+        devices = []
+        for host in (0, *self.servers):
+            with self.on(host):
+                devices.append(open_device("link0", address_of(host), self._mtu))
+        self.switch = self._cleanup.enter_context(Switch(devices))

@@ -3,9 +3,11 @@
 Both run once the constructor returns, and end with the `with` block.
 """
 import shutil
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Mapping, Optional, Sequence
 
+from support.disks import Disk
 from support.network import Network, address_of
 from support.processes import Failure, Process, Processes, http_get, run
 
@@ -16,41 +18,55 @@ def tls_flags(access: Path, ca: str = "--tls-ca", cert: str = "--tls-cert",
     return [ca, f"{access}/ca.pem", cert, f"{access}/cert.pem", key, f"{access}/key.pem"]
 
 
+def _prefix(member: int, network: Optional[Network], disks: Sequence[Disk]) -> list[str]:
+    return (network.at(member + 1) if network else []) + (disks[member].prefix() if disks else [])
+
+
 class Etcd(Processes):
     """Member N, from 0, serves clients on `port` + 2 N, and its peers on the next port.
 
-    With `access`, both need mutual TLS, and the metrics are on further ports.
+    With `access`, both need mutual TLS, and the metrics are on further ports. On a `network`,
+    they are too, and member N runs on host N + 1.
     """
 
     def __init__(self, directory: Path, port: int, *flags: object, members: int = 1,
-                 program: str = "etcd", access: Optional[Path] = None) -> None:
+                 program: str = "etcd", access: Optional[Path] = None,
+                 network: Optional[Network] = None, disks: Sequence[Disk] = ()) -> None:
         super().__init__(directory)
+        self._network = network
+        hosts = [address_of(n + 1) if network else "127.0.0.1" for n in range(members)]
         self.ports = [port + 2 * n for n in range(members)]
         scheme = "https" if access else "http"
-        self.urls = [f"{scheme}://127.0.0.1:{client}" for client in self.ports]
+        self.urls = [f"{scheme}://{host}:{client}" for host, client in zip(hosts, self.ports)]
         self.store = "etcd:" + ",".join(self.urls)  # for --store
-        peers = [f"{scheme}://127.0.0.1:{client + 1}" for client in self.ports]
-        self._metrics = [port + 2 * members + n for n in range(members)] if access else self.ports
+        peers = [f"{scheme}://{host}:{client + 1}" for host, client in zip(hosts, self.ports)]
+        self._metrics = ([port + 2 * members + n for n in range(members)] if access or network
+                         else self.ports)
 
-        def secure(n: int) -> list[str]:
-            return [] if access is None else [
-                "--listen-metrics-urls", f"http://127.0.0.1:{self._metrics[n]}",
-                *tls_flags(access, "--trusted-ca-file", "--cert-file", "--key-file"),
-                *tls_flags(access, "--peer-trusted-ca-file", "--peer-cert-file", "--peer-key-file")]
+        def metrics(n: int) -> list[str]:
+            return [] if self._metrics == self.ports else [
+                "--listen-metrics-urls", f"http://127.0.0.1:{self._metrics[n]}"]
+        secure = [] if access is None else [
+            *tls_flags(access, "--trusted-ca-file", "--cert-file", "--key-file"),
+            *tls_flags(access, "--peer-trusted-ca-file", "--peer-cert-file", "--peer-key-file")]
         with self.closed_on_failure():
             self.members = [self.launch(
-                f"etcd-{n}", program, "--name", f"etcd-{n}", "--data-dir", directory / f"etcd-{n}",
+                f"etcd-{n}", *_prefix(n, network, disks), program,
+                "--name", f"etcd-{n}", "--data-dir", directory / f"etcd-{n}",
                 "--listen-client-urls", url, "--advertise-client-urls", url,
                 "--listen-peer-urls", peers[n], "--initial-advertise-peer-urls", peers[n],
                 "--initial-cluster", ",".join(f"etcd-{i}={peer}" for i, peer in enumerate(peers)),
-                *secure(n), *flags) for n, url in enumerate(self.urls)]
+                *metrics(n), *secure, *flags) for n, url in enumerate(self.urls)]
             self.leader()
 
     def leader(self) -> int:
         """Waits for one. All members must run."""
         return self.wait_for("etcd's leader", lambda: [
-            n for n, port in enumerate(self._metrics)
-            if "\netcd_server_is_leader 1" in http_get(port, "/metrics")])[0]
+            n for n in range(len(self.ports)) if self._leads(n)])[0]
+
+    def _leads(self, member: int) -> bool:
+        with self._network.on(member + 1) if self._network else nullcontext():
+            return "\netcd_server_is_leader 1" in http_get(self._metrics[member], "/metrics")
 
 
 class Valkey(Processes):
@@ -63,7 +79,8 @@ class Valkey(Processes):
     def __init__(self, directory: Path, port: int, *flags: object, replicas: int = 0,
                  program: str = "", access: Optional[Path] = None,
                  network: Optional[Network] = None, primary_flags: Sequence[object] = (),
-                 environment: Optional[Mapping[str, object]] = None) -> None:
+                 environment: Optional[Mapping[str, object]] = None,
+                 disks: Sequence[Disk] = ()) -> None:
         super().__init__(directory)
         self.port = port
         self.host = address_of(1) if network else "127.0.0.1"
@@ -76,7 +93,7 @@ class Valkey(Processes):
                     "--port", 0, "--tls-port", port + n, "--tls-replication", "yes",
                     *tls_flags(access, "--tls-ca-cert-file", "--tls-cert-file", "--tls-key-file")]
                 self.members.append(self.launch(
-                    f"valkey-{n}", *(network.at(n + 1) if network else ()), self.program,
+                    f"valkey-{n}", *_prefix(n, network, disks), self.program,
                     "--bind", address_of(n + 1) if network else self.host, *listen,
                     "--protected-mode", "no" if network else "yes", "--save", "",
                     "--dir", self.socket(n).parent, "--unixsocket", self.socket(n),
