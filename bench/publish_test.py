@@ -51,7 +51,7 @@ class RepositoryTest(unittest.TestCase):
     def test_each_module_and_result_is_a_table(self):
         self.assertEqual({file.stem for file in ROOT.glob("bench/tables/[a-z]*.py")}, set(NAMES))
         saved = {file.stem for file in ROOT.glob("docs/results/*.json")}
-        self.assertEqual(saved, set(NAMES))
+        self.assertLessEqual(saved, set(NAMES))  # `publish.py --check` names missing ones
 
 
 class ManualTest(unittest.TestCase):
