@@ -3,7 +3,7 @@ import itertools
 import json
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Mapping, Sequence, TypeVar
+from typing import Any, Mapping, Optional, Sequence, TypeVar
 
 from publishing.lab import TURN_SECONDS, TURNS, Lab
 from publishing.rows import Figure, Histogram, LatencyContest, Note, Percentile, percentile_ms
@@ -131,17 +131,22 @@ def compete(lab: Lab, crowds: Mapping[K, Clients], operation: str, turns: int = 
     return results
 
 
-def ycsb_command(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0) -> list[object]:
-    """The same harness on each store. It prints JSON. The store has no TLS."""
+def ycsb_command(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0, host: int = 0,
+                 member: Optional[int] = None, awaited_replicas: int = 0) -> list[object]:
+    """The same harness on each store. It prints JSON. The store has no TLS.
+
+    It runs on `host`. By default it asks a rival's leader, and Valkey waits for all replicas."""
     flags += ("--seed", next(_seeds))
     if isinstance(store, Whale):
         return store.cluster.command_line("bench", "ycsb", "--quiet", "--json-only",
-                                          "--warmup", f"{warm_up_ms}ms", *flags)
-    remote = store.network.at(0) if store.network else []
+                                          "--warmup", f"{warm_up_ms}ms", *flags, host=host)
+    remote = store.network.at(host) if store.network else []
     return [*remote, lab.program("bench/whale_bench_peer"),
             "--store", "etcd" if store.endpoint["role"] == "etcd" else "redis",
-            *(("--host", address_of(1)) if remote else ()), "--port", store.endpoint["port"],
-            "--wait", store.conditions.replicas - 1, "--warmup-ms", warm_up_ms, *flags]
+            *(("--host", address_of(member or store.leader)) if remote else ()),
+            "--port", store.ports[member - 1] if member else store.endpoint["port"],
+            "--wait", awaited_replicas or store.conditions.replicas - 1,
+            "--warmup-ms", warm_up_ms, *flags]
 
 
 def ycsb_rate(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0) -> float:

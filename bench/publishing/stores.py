@@ -6,9 +6,11 @@ from typing import Optional, Sequence
 
 from publishing.lab import Lab
 from support.cluster import SERVERS, Cluster
+from support.disks import Disk
 from support.network import Network
 from support.peers import Etcd, Valkey, tls_flags
 from support.processes import Failure, Process
+from support.zones import ZONES, Zones
 
 DRIVER = "bench/deployed/whale_deployed_driver"
 POOL_MIB = 384
@@ -21,6 +23,8 @@ class Conditions:
     tls: bool = True
     replicas: int = 3
     mbit: int = 0  # of each server's link, in network namespaces; 0: loopback
+    round_trip_ms: float = 0  # between three imitated zones; 0: there are none
+    sync_us: int = 0  # of imitated disks; 0: the real one
 
     @property
     def place(self) -> str:
@@ -34,6 +38,9 @@ class Store:
     servers: list[Process]
     endpoint: dict[str, object]  # for the driver, whose --help lists the fields
     network: Optional[Network] = None
+    disks: Sequence[Disk] = ()  # of hosts 1, 2, .., if they are imitated
+    leader: int = 1  # the host of `endpoint`
+    ports: Sequence[int] = ()  # of hosts 1, 2, .., if each takes all requests
     keys: int = field(default=0, init=False)  # that the driver has loaded
 
     def check(self) -> None:
@@ -47,7 +54,15 @@ def _access(lab: Lab, conditions: Conditions) -> Optional[Path]:
 
 
 def _network(lab: Lab, conditions: Conditions) -> Optional[Network]:
+    if conditions.round_trip_ms:
+        assert conditions.replicas == len(ZONES) and not conditions.mbit
+        return lab.enter(Zones(conditions.round_trip_ms))
     return lab.enter(Network(conditions.replicas, conditions.mbit)) if conditions.mbit else None
+
+
+def _disks(conditions: Conditions) -> list[Disk]:
+    count = conditions.replicas if conditions.sync_us else 0
+    return [Disk(sync_us=conditions.sync_us) for _ in range(count)]
 
 
 def _endpoint(role: str, port: int, access: Optional[Path], **more: object) -> dict[str, object]:
@@ -78,11 +93,13 @@ class Whale(Store):
         if access:
             cluster.use_tls(access)
         self.members = range(1, conditions.replicas + 1)
+        disks = _disks(conditions)
+        cluster.disks = dict(zip(self.members, disks))
         cluster.start(0, *self.members)
         cluster.wait_until_served_by(*self.members)
         token = (access / "read-write.token").read_text().strip() if access else ""
         super().__init__(conditions, list(cluster.processes.values()),
-                         _endpoint("sdk", cluster.port, access, token=token), network)
+                         _endpoint("sdk", cluster.port, access, token=token), network, disks)
         self.access = access
         self._epochs = self._read_epochs()
 
@@ -111,7 +128,7 @@ class Whale(Store):
 def valkey(lab: Lab, conditions: Conditions, has_threads: bool = False) -> Store:
     program = lab.peer(lab.valkey, "--valkey")
     network, access = _network(lab, conditions), _access(lab, conditions)
-    directory = lab.directory(conditions.on_disk)
+    directory, disks = lab.directory(conditions.on_disk), _disks(conditions)
     # LD_PRELOAD cannot name a path with a space, which a build directory may have.
     no_delay = directory / "no_delay.so"
     no_delay.symlink_to(lab.program("bench/deployed/libwhale_no_delay.so"))
@@ -121,22 +138,23 @@ def valkey(lab: Lab, conditions: Conditions, has_threads: bool = False) -> Store
         "--appendonly", "yes" if conditions.on_disk else "no", "--appendfsync", "always",
         "--auto-aof-rewrite-percentage", 0, replicas=conditions.replicas - 1, program=program,
         access=access, network=network, primary_flags=("--io-threads", threads),
-        environment={"LD_PRELOAD": no_delay}))
+        environment={"LD_PRELOAD": no_delay}, disks=disks))
     if "LD_PRELOAD" in servers.log("valkey-0"):
         raise Failure(f"Valkey cannot preload {no_delay}; choose another --dir")
     return Store(conditions, servers.members, _endpoint("resp", servers.port, access, waits=True),
-                 network)
+                 network, disks)
 
 
 def etcd(lab: Lab, conditions: Conditions) -> Store:
-    assert not conditions.mbit
-    access = _access(lab, conditions)
+    network, access, disks = _network(lab, conditions), _access(lab, conditions), _disks(conditions)
     servers = lab.enter(Etcd(
         lab.directory(conditions.on_disk), lab.ports(), "--logger", "zap", "--log-level", "error",
         "--quota-backend-bytes", 8 << 30, *lab.size((), ("--election-timeout", 5000)),
-        members=conditions.replicas, program=lab.peer(lab.etcd, "--etcd"), access=access))
-    return Store(conditions, servers.members,
-                 _endpoint("etcd", servers.ports[servers.leader()], access))
+        members=conditions.replicas, program=lab.peer(lab.etcd, "--etcd"), access=access,
+        network=network, disks=disks))
+    leader = servers.leader()
+    return Store(conditions, servers.members, _endpoint("etcd", servers.ports[leader], access),
+                 network, disks, leader + 1, servers.ports)
 
 
 def floor(lab: Lab, conditions: Conditions, value_bytes: int) -> Store:
