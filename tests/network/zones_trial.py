@@ -1,0 +1,119 @@
+#!/usr/bin/python3 -B
+"""`whale bench verify` in three zones with TLS and slow disks, while servers are killed, paused
+and cut off. Needs root.
+
+  tests/network/zones_trial.py WHALE OLD_WHALE [unittest's arguments]
+"""
+import json
+import signal
+import sys
+import tempfile
+import unittest
+from contextlib import contextmanager
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import PORT, WHALE, next_program  # noqa: E402
+from support.cluster import COORDINATOR, ROOT, SERVERS, Cluster  # noqa: E402
+from support.disks import Disk  # noqa: E402
+from support.network import address_of  # noqa: E402
+from support.processes import DEADLINE_SECONDS, run, wait_for  # noqa: E402
+from support.zones import Zones, application_host  # noqa: E402
+
+OLD_WHALE = next_program()
+MEMBERS = (COORDINATOR, *SERVERS)
+# So long that a client finds the near replica on a busy machine, too.
+ROUND_TRIP_MS = 6
+
+
+class ZonesTrial(unittest.TestCase):
+    def start(self, *policy, old_members=()):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        run(ROOT / "deploy/make_access.sh", directory / "access", *map(address_of, MEMBERS))
+        self.zones = self.enterContext(Zones(ROUND_TRIP_MS))
+        cluster = self.cluster = self.enterContext(Cluster(WHALE, directory, PORT, shards=3))
+        cluster.lease, cluster.domain = None, "disk"
+        cluster.coordinator_flags += policy
+        cluster.disks = {server: Disk(sync_us=2000) for server in SERVERS}
+        cluster.use_network(self.zones)
+        cluster.use_tls(directory / "access")
+        self.programs = {member: OLD_WHALE if member in old_members else WHALE
+                         for member in MEMBERS}
+        for member, whale in self.programs.items():
+            cluster.start(member, whale=whale)
+        cluster.wait_until_served_by(*SERVERS)
+
+    @contextmanager
+    def killed(self, server):
+        self.cluster.kill(server)
+        yield
+        self.cluster.start(server, whale=self.programs[server])
+
+    @contextmanager
+    def paused(self, server):
+        self.cluster.pause(server)
+        yield
+        self.cluster.resume(server)
+
+    @contextmanager
+    def cut_off(self, server):
+        """Clients still reach all servers, so this one could serve them what is overwritten."""
+        links = [link for ends, link in self.zones.switch.links.items()
+                 if server in ends and set(ends) <= set(MEMBERS)]
+        for link in links:
+            link.loss = 1
+        yield
+        for link in links:
+            link.loss = 0
+
+    def commits(self, server):
+        with self.zones.on(server):
+            return sum(wait_for("metrics", lambda: self.cluster.samples(
+                server, "whale_commits_total")))
+
+    def wait_for_writes_at(self, servers):
+        self.cluster.wait_until_served_by(*servers)
+        goal = sum(map(self.commits, servers)) + 800
+        self.cluster.children.wait_for("writes", lambda: sum(map(self.commits, servers)) > goal,
+                                       self.verifiers)
+
+    def verify(self, *clients):
+        """Takes the program of each zone's client. So each fault is near one, and far from two."""
+        cluster = self.cluster
+        self.verifiers = {f"verify-{zone}": cluster.children.launch(
+            f"verify-{zone}", *cluster.command_line(
+                "bench", "verify", "--json", "--quiet", "--seconds", 3600, "--rate", 600,
+                "--keys", 16, "--max-value-bytes", "32KiB", "--gets-in-flight", zone,
+                whale=whale, host=application_host(zone)), piped=True)
+            for zone, whale in enumerate(clients, 1)}
+        self.wait_for_writes_at(SERVERS)
+        # A server that fails twice would have to wait before it rejoins.
+        for victim, fault in zip(SERVERS, (self.killed, self.paused, self.cut_off)):
+            with fault(victim):
+                self.wait_for_writes_at(set(SERVERS) - {victim})
+            self.wait_for_writes_at(SERVERS)
+        for verifier in self.verifiers.values():
+            verifier.send_signal(signal.SIGINT)
+        for name, verifier in self.verifiers.items():
+            output = verifier.communicate(timeout=2 * DEADLINE_SECONDS)[0]
+            self.assertEqual(verifier.returncode, 0, output.decode() + cluster.log(name))
+            report = json.loads(output)
+            print(name, {key: report[key] for key in ("verdict", "writes", "reads", "errors")})
+            self.assertGreater(min(report["writes"], report["reads"]), 100)
+
+    def test_leased_reads(self):
+        self.start()
+        self.verify(WHALE, WHALE, WHALE)
+
+    def test_confirmed_reads(self):
+        self.start("--reads", "confirmed")
+        self.verify(WHALE, WHALE, WHALE)
+
+    def test_beside_old_servers_and_clients(self):
+        """New clients are near an old and a new server, and an old client is near a new one."""
+        self.start(old_members=(COORDINATOR, 2))
+        self.verify(OLD_WHALE, WHALE, WHALE)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
