@@ -13,11 +13,8 @@
 
 enum { kUsPerSecond = 1000000 };
 
-static inline void Require(int condition, const char* what) {
-  if (condition) return;
-  perror(what);
-  _exit(2);
-}
+#define REQUIRE(condition, what) \
+  ((condition) ? (void)0 : (perror(what), _exit(2)))
 
 // The clock of Python's time.monotonic().
 static inline int64_t NowUs(void) {
@@ -35,11 +32,11 @@ static inline int PollUs(struct pollfd* files, int count, int64_t wait_us) {
 // Maps all of a `SharedMemory`, until the process ends.
 static inline void* MapShared(const char* path, int64_t* length_bytes) {
   const int file = open(path, O_RDWR);
-  Require(file >= 0, path);
+  REQUIRE(file >= 0, path);
   *length_bytes = lseek(file, 0, SEEK_END);
   void* const memory =
       mmap(NULL, *length_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-  Require(memory != MAP_FAILED, path);
+  REQUIRE(memory != MAP_FAILED, path);
   close(file);
   return memory;
 }

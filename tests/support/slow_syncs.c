@@ -34,13 +34,13 @@ static int InterceptSyncs(void) {
       BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW),
       BPF_STMT(BPF_RET, SECCOMP_RET_USER_NOTIF)};
   const struct sock_fprog filter = {sizeof(code) / sizeof(code[0]), code};
-  Require(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0, "no_new_privs");
+  REQUIRE(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0, "no_new_privs");
   // Without SPEC_ALLOW, older kernels would slow the whole program down.
   const int calls = (int)syscall(
       SYS_seccomp, SECCOMP_SET_MODE_FILTER,
       SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_SPEC_ALLOW,
       &filter);
-  Require(calls >= 0, "slow syncs need seccomp's user notifications");
+  REQUIRE(calls >= 0, "slow syncs need seccomp's user notifications");
   return calls;
 }
 
@@ -48,7 +48,7 @@ static void Take(int calls, struct Disk* disk) {
   struct seccomp_notif call = {0};
   // This fails, and so does a reply, if a signal has interrupted the caller.
   if (ioctl(calls, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0) return;
-  Require(taken - released < kMaxHeld, "too many syncs at once");
+  REQUIRE(taken - released < kMaxHeld, "too many syncs at once");
   const int64_t rate = disk->bytes_per_second;
   held[taken % kMaxHeld].id = call.id;
   held[taken++ % kMaxHeld].due_us =
@@ -75,15 +75,15 @@ static int64_t ReleaseDue(int calls, const struct Disk* disk) {
 }
 
 int main(int argc, char** argv) {
-  Require(argc > 2, "usage: slow_syncs SHARED_MEMORY PROGRAM [ARGUMENT...]");
+  REQUIRE(argc > 2, "usage: slow_syncs SHARED_MEMORY PROGRAM [ARGUMENT...]");
   int64_t shared_bytes = 0;
   struct Disk* const disk = MapShared(argv[1], &shared_bytes);
   struct pollfd calls = {.fd = InterceptSyncs(), .events = POLLIN};
   // The program keeps this process's id, so that signals reach it.
   const pid_t program = getpid();
   const pid_t child = fork();
-  Require(child >= 0, "fork");
-  if (child > 0) Require(execvp(argv[2], argv + 2) == 0, argv[2]);
+  REQUIRE(child >= 0, "fork");
+  if (child > 0) REQUIRE(execvp(argv[2], argv + 2) == 0, argv[2]);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   prctl(PR_SET_TIMERSLACK, 1);
   while (getppid() == program) {

@@ -44,7 +44,7 @@ static void Enqueue(struct Packet* packet) {
 static void Receive(int sender) {
   static unsigned char bytes[kMaxPacketBytes];
   const ssize_t length = read(devices[sender].fd, bytes, sizeof(bytes));
-  Require(length >= 0, "read from a TUN device");
+  REQUIRE(length >= 0, "read from a TUN device");
   if (length <= kLastByteOfDestination || bytes[0] >> 4 != 4) return;
   const int receiver = bytes[kLastByteOfDestination] - 1;
   if (receiver < 0 || receiver >= hosts) return;
@@ -53,7 +53,7 @@ static void Receive(int sender) {
   link->carried_bytes += length;
   const double delay_ms = link->delay_ms + drand48() * link->jitter_ms;
   struct Packet* const packet = malloc(sizeof(*packet) + length);
-  Require(packet != NULL, "malloc");
+  REQUIRE(packet != NULL, "malloc");
   packet->due_us = NowUs() + (int64_t)(1000 * delay_ms);
   packet->receiver = receiver;
   packet->length_bytes = length;
@@ -79,10 +79,10 @@ static int64_t DeliverDue(void) {
 int main(int argc, char** argv) {
   const pid_t parent = getppid();
   hosts = argc - 2;
-  Require(hosts > 0 && hosts <= kMaxHosts, "a switch has 1 to 32 devices");
+  REQUIRE(hosts > 0 && hosts <= kMaxHosts, "a switch has 1 to 32 devices");
   int64_t shared_bytes = 0;
   links = MapShared(argv[1], &shared_bytes);
-  Require(shared_bytes == (int64_t)sizeof(*links) * hosts * hosts,
+  REQUIRE(shared_bytes == (int64_t)sizeof(*links) * hosts * hosts,
           "`Link` differs from that of packets.py");
   for (int host = 0; host < hosts; ++host) {
     devices[host] = (struct pollfd){atoi(argv[host + 2]), POLLIN, 0};

@@ -24,7 +24,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 __attribute__((constructor)) static void Attach(void) {
   const char* const memory = getenv("DISK_MEMORY");
   path = getenv("DISK_FILE");
-  Require(memory != NULL && path != NULL, "set DISK_MEMORY and DISK_FILE");
+  REQUIRE(memory != NULL && path != NULL, "set DISK_MEMORY and DISK_FILE");
   disk = MapShared(memory, &shared_bytes);
   real_submit = dlsym(RTLD_NEXT, "io_uring_submit_and_wait");
 }
@@ -51,9 +51,9 @@ static void BeforeWrite(int fd, int64_t offset, int64_t length) {
   pthread_mutex_lock(&mutex);
   char* const entry = (char*)(disk + 1) + disk->undo_bytes;
   char* const old = entry + sizeof(head);
-  Require(old - (char*)disk + length <= shared_bytes, "the undo log is full");
+  REQUIRE(old - (char*)disk + length <= shared_bytes, "the undo log is full");
   memcpy(entry, head, sizeof(head));
-  Require(pread(fd, old, length, offset) == length, "the file must not grow");
+  REQUIRE(pread(fd, old, length, offset) == length, "the file must not grow");
   // Last, because the process may be killed anywhere.
   disk->undo_bytes += old + length - entry;
   pthread_mutex_unlock(&mutex);
