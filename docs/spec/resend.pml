@@ -7,6 +7,13 @@
    reported and the primary has delivered. No WRITE may land there. In the end,
    the backup must report all records.
 
+   With PIECES, the last two records are of the new epoch. The predecessor may
+   write a part of them ahead, unchecked and without a cell or a completion. No
+   piece may replace a good value, or land once the predecessor has stopped.
+
+   OLD_IN_PIECES cuts a record of an earlier epoch.
+   PIECE_HAS_CELL lets a cell cover a piece.
+   PIECE_NOT_DRAINED stops without a READ after the last piece.
    RESENT_COUNTED reports a value although the chain still sends it.
    UNANNOUNCED_COUNTED reports a value before the backup knows how it comes. */
 #define RECORDS 4
@@ -18,6 +25,19 @@ byte landed;               /* the chain has passed the records below */
 byte written, cell;        /* behind its last WRITE; what the backup read of that */
 byte resent_end;           /* behind the last announced record by metadata */
 byte durable, reported;
+byte piece;   /* 1 + the record of which a part is in flight; 0: none */
+bit unchecked[RECORDS], stopped;
+
+#ifdef PIECES
+#define OLD 2
+#else
+#define OLD RECORDS
+#endif
+#ifdef OLD_IN_PIECES
+#define FIRST_CUT 0
+#else
+#define FIRST_CUT OLD
+#endif
 
 #define REUSED MIN(reported, delivered)
 #ifdef UNANNOUNCED_COUNTED
@@ -35,7 +55,7 @@ active proctype World() {
   byte i;
   atomic {
     for (i : 0 .. RECORDS - 1) {
-      if :: i > 0 -> has[i] = 1 :: skip fi;
+      if :: i > 0 && i < OLD -> has[i] = 1 :: skip fi;
       if :: by_chain[i] = 1 :: skip fi
     }
   }
@@ -50,7 +70,26 @@ active proctype World() {
        announced++
      }
   :: atomic {
-       landed < RECORDS ->
+       !stopped && piece == 0 && landed >= FIRST_CUT && landed < RECORDS &&
+       by_chain[landed] && !unchecked[landed] -> piece = landed + 1
+     }
+  :: atomic {
+       piece > 0 ->
+       assert(!stopped && !has[piece - 1] && piece - 1 >= REUSED);
+       unchecked[piece - 1] = 1;
+#ifdef PIECE_HAS_CELL
+       written = piece;
+#endif
+       piece = 0
+     }
+#ifdef PIECE_NOT_DRAINED
+  :: atomic { !stopped -> stopped = 1 }
+#else
+  :: atomic { !stopped && piece == 0 -> stopped = 1 }
+#endif
+  :: atomic { /* on the connection of the pieces */
+       !stopped && piece == 0 && landed < RECORDS ->
+       unchecked[landed] = 0;
        if
        :: by_chain[landed] -> assert(landed >= REUSED); written = landed + 1
        :: else
@@ -61,10 +100,11 @@ active proctype World() {
   :: atomic {
        durable < RECORDS &&
        (has[durable] || (by_chain[durable] && durable < MIN(cell, announced))) ->
+       assert(!unchecked[durable]);
        durable++
      }
   :: atomic { reported < PROGRESS -> reported = PROGRESS }
   :: timeout -> break
   od;
-  assert(reported == RECORDS)
+  assert(landed < RECORDS || reported == RECORDS)
 }
