@@ -42,6 +42,10 @@ TEST_F(TcpClientEndTest, LooksDependOnTheTimeAndNotOnTheRequests) {
   const uint64_t before = looks();
   const int64_t begin_ns = BootClock().NowNs();
   for (size_t i = 0; i < 200; ++i) {
+    if (i < 2) {
+      client_.Send(i, "push");
+      end_.ExpectNoReply(client_.connections[i]);
+    }
     client_.Send(i % 2, "request");
     client_.Poll();
     server_.Send(i % 2, "reply");

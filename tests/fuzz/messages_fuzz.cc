@@ -14,6 +14,7 @@
 #include "common/version.h"
 #include "proto/get_bundle.h"
 #include "proto/peer_messages.h"
+#include "proto/pushed_values.h"
 #include "proto/request_traits.h"
 #include "proto/wire.h"
 #include "sim/server_node.h"
@@ -142,8 +143,9 @@ class Session {
       case 0:
         return client_.Send(Bounded(input.TakeString()));
       case 1:
-      case 2:
         return SendRequest(input);
+      case 2:
+        return SendPush(input);
       case 3:
         return peer_.Send(input.TakeString());
       case 4:
@@ -261,6 +263,7 @@ class Session {
       request.expected_bytes = compares ? request.value_bytes : 0;
       message = Bytes(request) + Bytes(client_.Grant(request.value_bytes)) +
                 std::string(body.substr(0, request.key_bytes));
+      if (request.tag % 2 == 0) message += Bytes(uint64_t{0});  // of a push
     } else {
       const bool valued = wire::Is<wire::kValued>(request.type) ||
                           request.type == wire::RequestType::kShowTicket;
@@ -276,6 +279,12 @@ class Session {
           std::string(body.substr(0, request.key_bytes + request.value_bytes));
     }
     client_.Send(message);
+  }
+  void SendPush(fuzz::Input& input) {
+    const wire::Push push{.value_bytes = input.Take<uint16_t>(),
+                          .offset = input.Take<uint8_t>(),
+                          .number = input.Take<uint8_t>() % 2U};
+    client_.Send(Bytes(push) + std::string(input.TakeString()));
   }
   // The body begins with the position.
   void SendList(wire::Request request, std::string_view body) {
@@ -311,7 +320,8 @@ class Session {
         message.resize(sizeof(wire::SuccessorReady) - sizeof(header));
         break;
       case Type::kWake:
-        message.clear();
+        if (!message.empty())
+          message.resize(sizeof(wire::PieceHint) - sizeof(header));
         break;
     }
     peer_.Send(Bytes(header) + message);

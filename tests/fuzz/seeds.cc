@@ -78,7 +78,8 @@ std::string Request(wire::RequestType type, uint64_t number,
   request.flags = flags;
   request.type = static_cast<wire::RequestType>(static_cast<int>(type) - 1);
   request.key_bytes = 1;
-  request.session = 1;  // the first of its client
+  request.value_bytes = 5;  // counts only with a buffer
+  request.session = 1;      // the first of its client
   request.request = number;
   return Byte(1) + Bytes(request) + String(body) + Byte(7);
 }
@@ -163,6 +164,9 @@ int main(int argc, char** argv) {
   write("messages", "client_at_backup", Client(1));
   write("bundle_reply", "all_kinds", BundleReply());
   write("elements", "hash_and_set", Elements());
+  write("messages", "push",
+        Client(0) + Byte(2) + Bytes(uint32_t{5}) + String("value") +
+            Request(wire::RequestType::kPut, 20, "k", wire::kHasBuffer));
   write("messages", "hello", Hello());
   write("messages", "peers_of_backup", Peers(1));
   write("messages", "peers_of_primary", Peers(2));

@@ -12,6 +12,7 @@
 #include "common/check.h"
 #include "common/units.h"
 #include "fabric/shm/mapping.h"
+#include "proto/pushed_values.h"
 
 namespace whale::lies {
 namespace {
@@ -454,13 +455,44 @@ std::vector<Lie> BufferLies() {
   };
 }
 
+// --- Values ahead of their puts ---
+
+// An honest push has `value_bytes` 5. The put after it grants no memory, so it
+// succeeds only by the push.
+Lie InPush(std::string name, wire::Push push, uint32_t put_bytes = 5) {
+  return {.name = "push: " + std::move(name),
+          .tell =
+              [=](RawClient& client) {
+                if (!client.Join()) return Reaction::kNone;
+                client.Send(BytesOf(push) + "value");
+                client.Send(client.PutFromBuffer({.length_bytes = put_bytes},
+                                                 put_bytes) +
+                            BytesOf(uint64_t{0}));
+                return client.Await();
+              },
+          .in_session = true};
+}
+
+std::vector<Lie> PushLies() {
+  return {
+      InPush("another mark", {.mark = 0x81, .value_bytes = 5}),
+      InPush("more than its value", {.value_bytes = 4}, 4),
+      InPush("less than its value", {.value_bytes = 6}, 6),
+      InPush("huge value", {.value_bytes = ~0u}),
+      InPush("gap", {.value_bytes = 6, .offset = 1}, 6),
+      InPush("offset that wraps", {.value_bytes = 5, .offset = ~uint64_t{1}}),
+      InPush("another number", {.value_bytes = 5, .number = 1}),
+      InPush("longer put", {.value_bytes = 5}, kValueBytes),
+  };
+}
+
 }  // namespace
 
 std::vector<Lie> AllLies() {
   std::vector<Lie> all;
   for (std::vector<Lie> some :
        {OpeningLies(), PacketLies(), RingLies(), RequestLies(), ListLies(),
-        LogReadLies(), BufferLies()}) {
+        LogReadLies(), BufferLies(), PushLies()}) {
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));
   }
