@@ -13,15 +13,25 @@ using fabric::Outcome;
 
 namespace {
 
+bool EndsRunOfFlushes(const Half& from, const std::shared_ptr<Work>& work) {
+  auto next = std::find(from.outstanding.begin(), from.outstanding.end(), work);
+  if (next != from.outstanding.end()) ++next;
+  return work->request.signaled || next == from.outstanding.end() ||
+         (*next)->request.opcode != Opcode::kRemoteFlush;
+}
+
+// As over TCP: flushes run in order, and a run of them takes one sync.
+bool SharesSync(const NetworkOptions& options, const Work& work) {
+  return options.has_costly_packets &&
+         options.flush_method == fabric::FlushMethod::kReceiverFlush &&
+         work.request.opcode == Opcode::kRemoteFlush;
+}
+
 // Returns when the owner's CPU has persisted the range. As on verbs, a run of
 // flushes shares one message, one fence and one reply.
 int64_t ChargeReceiverFlush(const Half& from, const std::shared_ptr<Work>& work,
                             Cpu* owner) {
-  auto next = std::find(from.outstanding.begin(), from.outstanding.end(), work);
-  if (next != from.outstanding.end()) ++next;
-  const bool ends_run = work->request.signaled ||
-                        next == from.outstanding.end() ||
-                        (*next)->request.opcode != Opcode::kRemoteFlush;
+  const bool ends_run = EndsRunOfFlushes(from, work);
   if (ends_run) {
     owner->OnEvent({.kind = fabric::EventKind::kReceived},
                    /*from_client=*/false);
@@ -261,7 +271,7 @@ void SimNetwork::ReceiveFetch(const HalfPtr& from, const HalfPtr& to,
     if (work->request.opcode == Opcode::kRemoteFlush) {
       at = std::max(at, cpu->host().DurableAt());
     }
-  } else {
+  } else if (!SharesSync(options_, *work)) {
     at += Delay(to->node, to->node);
   }
   world_->At(at, [this, from, to, work] { Execute(from, to, work); });
@@ -292,6 +302,11 @@ void SimNetwork::Execute(const HalfPtr& from, const HalfPtr& to,
       if (to->stream != nullptr &&
           to->stream->slots.IsWhole(remote, request.length_bytes)) {
         FlushSlots(*to, answer);
+      } else if (SharesSync(options_, *work) &&
+                 !EndsRunOfFlushes(*from, work) &&
+                 region->memory->disk() != nullptr && !region->memory->lags()) {
+        region->memory->disk()->WriteBack(remote, request.length_bytes);
+        answer(true);
       } else {
         region->memory->Flush(remote, request.length_bytes, answer);
       }
