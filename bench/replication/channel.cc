@@ -21,10 +21,12 @@ void Channel::Send(std::initializer_list<Bytes> parts, bool shares) {
   if (!shares) ends_.push_back(out_.size());
 }
 
-void Channel::Flush(fabric::Fabric* fabric, fabric::ConnectionId connection) {
+void Channel::Flush(fabric::Fabric* fabric, fabric::ConnectionId connection,
+                    size_t max_message_bytes) {
   while (sent_bytes_ < out_.size()) {
     const size_t end = ends_.empty() ? out_.size() : ends_.front();
-    const size_t bytes = std::min(end - sent_bytes_, fabric::kMaxMessageBytes);
+    const size_t bytes = std::min(
+        {end - sent_bytes_, max_message_bytes, fabric::kMaxMessageBytes});
     std::byte* const message = fabric->BeginMessage(connection, bytes);
     if (message == nullptr) return;
     std::memcpy(message, out_.data() + sent_bytes_, bytes);
@@ -49,6 +51,10 @@ void Channel::Receive(const fabric::Event& message,
     at = end;
   }
   in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(at));
+}
+
+Bytes Channel::IncompleteFrame() const {
+  return Bytes(in_).subspan(std::min(in_.size(), sizeof(uint64_t)));
 }
 
 }  // namespace whale::bench::replication

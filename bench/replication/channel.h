@@ -40,12 +40,15 @@ class Channel {
   // Queues one frame. `shares`: the next frame may be in the same message.
   void Send(std::initializer_list<Bytes> parts, bool shares);
   // Sends what the fabric takes.
-  void Flush(fabric::Fabric* fabric, fabric::ConnectionId connection);
+  void Flush(fabric::Fabric* fabric, fabric::ConnectionId connection,
+             size_t max_message_bytes = fabric::kMaxMessageBytes);
   bool has_backlog() const { return !out_.empty(); }
 
   // Visits the frames that `message` completes. They are aligned to 8 bytes.
   void Receive(const fabric::Event& message,
                absl::FunctionRef<void(Bytes)> visit);
+  // What has arrived of the next frame.
+  Bytes IncompleteFrame() const;
 
  private:
   std::vector<std::byte> out_;

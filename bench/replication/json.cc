@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "bench/replication/methods.h"
 
 namespace whale::bench::replication {
 namespace {
@@ -79,6 +80,7 @@ nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
     json["window_bytes"] = config.window_bytes;
     json["by_value_max_bytes"] = config.ByValueMaxBytes();
   }
+  if (HasPieces(config)) json["piece_bytes"] = config.piece_bytes;
   if (config.on == "sim") {
     json["receiver_flush"] = config.receiver_flushes;
     json["whole_slots"] = !config.packs_appends;

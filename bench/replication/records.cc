@@ -23,18 +23,26 @@ const Record& MakeRecord(const RecordContent& content,
                          std::span<std::byte> place) {
   WHALE_CHECK(place.size() ==
               logstore::RecordBytes(content.key.size(), content.value.size()));
+  StartRecord(content.key, place);
+  std::memcpy(place.data() + sizeof(Record) + content.key.size(),
+              content.value.data(), content.value.size());
+  return SealRecord(content, place);
+}
+
+void StartRecord(std::string_view key, std::span<std::byte> place) {
   std::ranges::fill(place.last(logstore::kRecordAlignment), std::byte{0});
+  std::memcpy(place.data() + sizeof(Record), key.data(), key.size());
+}
+
+const Record& SealRecord(const RecordContent& content,
+                         std::span<std::byte> place) {
   Record header{.magic = kRecordMagic,
                 .type = logstore::RecordType::kPut,
                 .key_bytes = static_cast<uint16_t>(content.key.size()),
                 .value_bytes = static_cast<uint32_t>(content.value.size()),
                 .lsn = content.version,
                 .session = content.committed};
-  std::byte* const body = place.data() + sizeof(header);
-  std::memcpy(body, content.key.data(), content.key.size());
-  std::memcpy(body + content.key.size(), content.value.data(),
-              content.value.size());
-  header.checksum = logstore::ChecksumOf(header, body);
+  header.checksum = logstore::ChecksumOf(header, place.data() + sizeof(header));
   std::memcpy(place.data(), &header, sizeof(header));
   return *reinterpret_cast<const Record*>(place.data());
 }

@@ -38,6 +38,10 @@ const Record& MakeRecord(const RecordContent& content,
 // REQUIRES: `place` has exactly the record's size.
 const Record& MakeRecord(const RecordContent& content,
                          std::span<std::byte> place);
+// The same in two steps, between which the caller copies the value.
+void StartRecord(std::string_view key, std::span<std::byte> place);
+const Record& SealRecord(const RecordContent& content,
+                         std::span<std::byte> place);
 // Returns the record at the start of `memory` if it is intact, else nullptr.
 // A peer may be writing there.
 const Record* IntactRecord(std::span<const std::byte> memory);
