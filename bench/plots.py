@@ -17,7 +17,7 @@ WHALE_COLOR = "#0047CC"
 OTHERS = [("#D55E00", 5), ("#009E73", 9), ("#CC79A7", 13), ("#777777", 11), ("#E69F00", 15),
           ("#8C564B", 7), ("#222222", 5)]
 SYSTEMS = {"chain": 0, "rowan": 1, "write": 2, "rpc": 3, "craq": 4, "hermes": 5, "batch": 6,
-           "valkey": 0, "etcd": 2, "forwarder": 3}
+           "pipeline": 0, "valkey": 0, "etcd": 2, "forwarder": 3}
 WHALE_LINES = [("1", 7), ("(9,4)", 13), ("(3,2)", 9), ("(12,3,3,3)", 5)]
 FRAME = "set border 3 lc '#555555'; set tics nomirror out scale 0.5; set grid lt 1 lc '#e6e6e6'"
 MARGIN = 0.05  # of an axis

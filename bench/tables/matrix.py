@@ -93,6 +93,9 @@ def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
     # Hermes has no primary, so it ignores that flag.
     rivals = [one for one in OTHER_METHODS
               if one != "hermes" or "one_primary" not in load.case.flags]
+    # With smaller values, it is the chain.
+    if int(str(load.case.flags.get("value_bytes", 0))) >= 8192:
+        rivals.append("pipeline")
     for operations in load.case.lengths():
         rates = {one: load.result(simulator, one, operations)["millions"] for one in rivals}
         best = max(rates, key=rates.__getitem__)

@@ -1,4 +1,4 @@
-"""In simulated time: Whale and seven other methods of replication."""
+"""In simulated time: Whale and eight other methods of replication."""
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Iterator, Optional
@@ -104,7 +104,7 @@ def settings() -> Iterator[Cell]:
 
 
 def one_primary() -> Iterator[Cell]:
-    for name in "rpc", "rowan", "chain", "whale", "whale, all mirrors", NO_MIRROR:
+    for name in "rpc", "rowan", "chain", "pipeline", "whale", "whale, all mirrors", NO_MIRROR:
         for replicas in 3, 5:
             for kib, operations in (4, 1000), (64, 100):
                 flags = dict(method=name.split(",")[0], replicas=replicas, value_bytes=kib << 10)
@@ -124,7 +124,7 @@ def cells() -> Iterator[Cell]:
 
 def curves() -> Iterator[tuple[str, str, str, str, list[Case]]]:
     """Yields each curve's plot and name, the results that are x and y, and its points."""
-    for method in "rowan", "chain", "whale":
+    for method in "rowan", "chain", "pipeline", "whale":
         yield "claim", method, "gigabytes", "put_p50_us", [
             busy_primary(1000, method=method, clients=clients, window_bytes=4 * MIB)
             for clients in (2, 3, 4, 6, 8, 12)]
@@ -137,6 +137,9 @@ def curves() -> Iterator[tuple[str, str, str, str, list[Case]]]:
         yield "busy", method, "backup_pause_us", "put_p99_us", [
             Case(3000, dict(method=method, workers=4, workload="w", one_primary=True, clients=8,
                             backup_pause_us=pause)) for pause in (0, 10, 50, 200)]
+    # With smaller values, it is the chain.
+    yield "sizes", "pipeline", "value_bytes", "gigabytes", [
+        sized(size).but(method="pipeline") for size in (4096, 16384, 65536)]
 
 
 def rows(lab: Lab) -> Iterator[Row]:
