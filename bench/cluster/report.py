@@ -2,16 +2,27 @@
 from operator import itemgetter
 from typing import Any, Iterator, Optional
 
+import distance
 from markup import bullets, document, figure, folded, table, tag
 from methods import all_cases, load_plot, overview
-from verdict import FAILS, HOLDS, UNDECIDED, Claim, Judgment, by_load, has_large_values, judge
+from verdict import (FAILS, HOLDS, LOSS, TIE, UNDECIDED, WIN, Claim, Judgment, by_load,
+                     has_large_values, judge)
 
-STYLES = {HOLDS: "good", FAILS: "bad", UNDECIDED: "open"}
+STYLES = {HOLDS: "good", FAILS: "bad", UNDECIDED: "open", WIN: "good", LOSS: "bad", TIE: "open"}
+
+
+def claim_line(judgment: Judgment) -> str:
+    verb = "is undecided" if judgment.verdict == UNDECIDED else judgment.verdict
+    text = f"Whale's claim {verb} on these hosts. {judgment.reason}"
+    if judgment.against_pipeline:
+        text += " That chain forwards whole values. Whale divided by one that forwards pieces:"
+    return text
 
 
 def headline(judgment: Judgment) -> str:
-    verb = "is undecided" if judgment.verdict == UNDECIDED else judgment.verdict
-    return f"Whale's claim {verb} on these hosts. {judgment.reason}"
+    return "\n  ".join([claim_line(judgment), *(
+        f"{one.setting}, {one.measure}: {one.ratio.median:.2f}, {one.outcome}"
+        for one in judgment.against_pipeline)])
 
 
 def claim_row(claim: Claim) -> list[Optional[str]]:
@@ -30,6 +41,8 @@ def problems(results: Any) -> Iterator[str]:
     for step, outcome in results["outcomes"].items():
         if outcome != "passed":
             yield tag("p", f"{step}: {outcome}", "bad")
+    if "distant_skipped" in results:
+        yield tag("p", results["distant_skipped"], "open")
     for host in results["hosts"]:
         for finding in host["doctor"]:
             if finding["verdict"] == "PROBLEM":
@@ -38,10 +51,15 @@ def problems(results: Any) -> Iterator[str]:
 
 def answer(results: Any) -> Iterator[str]:
     judgment = judge(results)
-    yield tag("p", headline(judgment), STYLES[judgment.verdict])
+    yield tag("p", claim_line(judgment), STYLES[judgment.verdict])
+    if judgment.against_pipeline:
+        yield table(["setting", "Whale's", "median", "range", "outcome"], [
+            [setting, measure, f"{ratio.median:.2f}", f"{ratio.low:.2f} to {ratio.high:.2f}", end]
+            for setting, measure, ratio, end in judgment.against_pipeline], STYLES)
     yield from problems(results)
+    yield from distance.overview(results)
     for comparison in filter(has_large_values, results.get("replication", [])):
-        yield from overview(comparison)
+        yield from overview(comparison, ", no delay" * ("delay_ms" in results))
     yield tag("h2", "The verdict in detail")
     yield tag("p", "The claim: with large values, Whale has the throughput of chain replication "
               "at a lower latency. The abstract of Lu et al. claims more: a much higher "

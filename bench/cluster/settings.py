@@ -4,7 +4,7 @@ the throughput of chain replication at a lower latency? After `whale doctor`, it
   persist      durable remote writes between each pair of servers (on verbs)
   verify       linearizability and lost writes; pull a cable meanwhile if you like
   ycsb         workloads A to F from all client hosts, and A under rising load
-  replication  Whale and seven other methods, with small and large values, in alternating runs
+  replication  Whale and eight other methods, with small and large values, in alternating runs
 
 It starts a temporary cluster, and touches no other. Without --tls, use a trusted network.
 Each host needs Whale and `sh`. This machine needs gnuplot, and must reach the first client host's

@@ -4,9 +4,11 @@ A ratio divides Whale's figure by another method's. Its range pairs Whale's wors
 other's best, and the reverse. A claim is decided only if the whole range is on one side."""
 import re
 from statistics import median
-from typing import Any, Callable, NamedTuple, Optional
+from typing import Any, Callable, Iterator, NamedTuple, Optional
 
 HOLDS, FAILS, UNDECIDED = "holds", "fails", "undecided"
+WIN, TIE, LOSS = "win", "tie", "loss"
+TIE_MARGIN = 0.03
 MIN_RUNS = 3
 MIN_RUN_SECONDS = 1
 CLEAR_SERVERS = 5  # with fewer, a chain is hardly longer than Whale's path to a commit
@@ -36,12 +38,21 @@ class Claim(NamedTuple):
     verdict: str
 
 
+class Contest(NamedTuple):
+    """Of Whale with the chain that forwards pieces."""
+    setting: str
+    measure: str
+    ratio: Ratio
+    outcome: str
+
+
 class Judgment(NamedTuple):
     verdict: str  # of Whale's claim: large values, against chain replication
     reason: str
     conditions: list[str]
     claims: dict[str, list[Claim]]  # by the comparison's title
     utilization: Optional[float]  # of the primary's link, by Whale's large values
+    against_pipeline: list[Contest]
 
 
 def by_load(cases: Cases, method: str) -> dict[int, Cases]:
@@ -107,6 +118,28 @@ def claims_of(comparison: Any) -> list[Claim]:
     return claims
 
 
+def outcome_of(ratio: Ratio, lower_wins: bool) -> str:
+    if ratio.runs < MIN_RUNS:
+        return UNDECIDED
+    if abs(ratio.median - 1) <= TIE_MARGIN:
+        return TIE
+    if ratio.low <= 1 <= ratio.high:
+        return UNDECIDED
+    return WIN if (ratio.median < 1) == lower_wins else LOSS
+
+
+def contests_of(results: Any, large: Any) -> Iterator[Contest]:
+    near = f"{len(results['servers'])} replicas" + ", no delay" * ("delay_ms" in results)
+    for setting, comparison, name in (
+            *((one["title"], one, LONE_LATENCY) for one in results.get("distant", [])),
+            (near, large, LONE_LATENCY), (near, large, PEAK_RATE)):
+        cases = [case for case in comparison["cases"] if case["method"] in ("whale", "pipeline")]
+        measure = peak_rates if name == PEAK_RATE else lone_latencies
+        if ratio := ratio_of(cases, measure, against_chain=False):
+            yield Contest(setting, name, ratio, UNDECIDED if comparison.get("is_trial")
+                          else outcome_of(ratio, lower_wins=name == LONE_LATENCY))
+
+
 def link_gbit(results: Any, cases: Cases) -> Optional[float]:
     """Returns the rate of the link of the first server, which is the primary."""
     if results.get("link_gbit"):
@@ -148,9 +181,11 @@ def conditions_of(results: Any, cases: Cases) -> list[str]:
                           f"short. Whale's gain in latency is clear only from {CLEAR_SERVERS} on.")
     machines = {host["boot_id"] for host in results["hosts"]}
     if results.get("is_one_machine"):
+        # Results of release 0.18.0 have no "delay_ms".
+        limit = "the same" if "delay_ms" in results else "no"
         conditions.append("All hosts are network namespaces of one machine, and share its CPUs. "
                           f"Each server can send {results['link_gbit'] * 1000:g} Mbit/s. The "
-                          "clients' link has no limit, and the logs are in RAM.")
+                          f"clients' link has {limit} limit, and the logs are in RAM.")
     elif 0 < len(machines) < len(results["servers"]) + len(results["clients"]):
         conditions.append("Some servers and clients share a machine, so they compete for its "
                           "CPUs, and their traffic crosses no cable.")
@@ -186,11 +221,12 @@ def judge(results: Any) -> Judgment:
     large = next(filter(has_large_values, comparisons), None)
     if large is None:
         return Judgment(UNDECIDED, "The step replication has not measured large values.", [],
-                        claims, None)
+                        claims, None, [])
     verdict, reason = judge_claim(
         large.get("is_trial", False), *(one for one in claims[large["title"]] if one.against_chain))
     return Judgment(verdict, reason, conditions_of(results, large["cases"]), claims,
-                    utilization_of(results, large["cases"], "whale"))
+                    utilization_of(results, large["cases"], "whale"),
+                    list(contests_of(results, large)))
 
 
 def as_json(value: Any) -> Any:

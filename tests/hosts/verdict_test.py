@@ -92,6 +92,25 @@ class VerdictTest(unittest.TestCase):
              ("rowan", 0.12, "fails"), ("rowan", 2, "fails")])
         self.assertEqual(judgment.verdict, "fails")
 
+    def test_wins_ties_and_losses_against_the_chain_of_pieces(self):
+        def with_pipeline(cases):
+            return cases + [{**one, "method": "pipeline", "put_p50_us": one["put_p50_us"] / 4,
+                             "operations_per_second": one["operations_per_second"] * 2}
+                            for one in cases if one["method"] == "chain"]
+        results = {**results_of(TWICE), "delay_ms": 5, "link_gbit": 0.1, "distant": [
+            {"title": "far", "cases": with_pipeline(cases_of(speeds, 65536, [1]))}
+            for speeds in ((8, 8, 8), (4.1, 4.1, 4.1), (3, 5, 6), (8, 8))]}
+        large = results["replication"][1]
+        large["cases"] = with_pipeline(large["cases"])
+        judgment = judge(results)
+        self.assertEqual([one.outcome for one in judgment.against_pipeline],
+                         ["win", "tie", "undecided", "undecided", "loss", "tie"])
+        self.assertEqual([claim.ratio.other for claim in judgment.claims[LARGE]],
+                         ["chain", "chain", "pipeline", "pipeline"])
+        self.assertIn("5 replicas, no delay, lone put latency: 2.00, loss",
+                      report.headline(judgment))
+        self.assertIn("<td class=bad>loss</td>", report.page(results).partition("<img")[0])
+
     def test_too_little_evidence_decides_nothing(self):
         without_whale = results_of(TWICE)
         without_whale["replication"][1]["cases"][7:] = []
