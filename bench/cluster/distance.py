@@ -26,7 +26,7 @@ def overview(results: Any) -> Iterator[str]:
     yield tag("h3", f"Hosts {delay_ms:g} ms apart")
     yield figure(((*point, latency) for point, latency in ms.items()),
                  f"A lone put of 64 KiB: links of {mbit:g} Mbit/s, {delay_ms:g} ms one way",
-                 "replicas", "median put, ms")
+                 "replicas", "median put, ms", "steps")
     yield table(["lone put, ms", *(f"{count} replicas" for count in counts)],
                 [[curve, *(ms.get((curve, count)) for count in counts)]
                  for curve in DECIDING.values()])
