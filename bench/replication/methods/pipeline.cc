@@ -106,8 +106,8 @@ class Pipeline final : public Method {
 };
 
 std::unique_ptr<Method> MakePipeline(Worker* worker) {
-  return HasPieces(worker->config()) ? MakeMethod<Pipeline>(worker)
-                                     : MakeChain(worker);
+  if (!HasPieces(worker->config())) return MakeChain(worker);
+  return MakeMethod<Pipeline>(worker);
 }
 
 }  // namespace
