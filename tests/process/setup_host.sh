@@ -72,8 +72,8 @@ case ${0##*/} in
     cat "$target/output"
     exit "$code"
     ;;
-  systemctl) # restart|enable FLAG... UNIT..., or is-active or start of etcd
-    [[ $1 != is-active && $1 != start ]] || exit 0
+  systemctl) # restart|enable FLAG... UNIT..., or is-active, start or enable of etcd
+    [[ $1 != is-active && $1 != start && $* != "enable --quiet etcd" ]] || exit 0
     if [[ $* == "restart etcd" ]]; then # the loop of start_unit starts it again
       kill -KILL "$(pgrep -x etcd)"
       exit
