@@ -125,6 +125,7 @@ class OldAccessTest(FirstDayTest):
         make("--add-application shop --pool-bytes 2GiB access 10.0.0.4")
         install()
         expected = roles()
+        edit("etc/tokens", " # (application|operator|the servers)", "")  # as 0.18.0 wrote them
         self.assertIn("exists", make("--take-over --tokens-from etc access", code=2))
         make("--take-over --tokens-from etc new")
         self.assertEqual(settings("new/host2"), settings("access/host2"))

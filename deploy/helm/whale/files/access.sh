@@ -50,7 +50,7 @@ load "$TOKENS" tokens
 if [[ -z $HAS_OWN_TOKENS && ! -e tokens/tokens ]]; then
   for role in "${roles[@]}"; do
     printf %s "$(openssl rand -hex 24)" >"tokens/$role"
-    echo "$role $(<"tokens/$role")" >>tokens/tokens
+    echo "$role $(<"tokens/$role") # the chart" >>tokens/tokens
   done
   save "$TOKENS" tokens
 fi
