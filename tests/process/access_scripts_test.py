@@ -7,11 +7,13 @@ import os
 import re
 import shutil
 import sys
+import tarfile
 import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.access import (  # noqa: E402
+    DEPLOY,
     FIRST_DAY,
     FirstDayTest,
     contents,
@@ -25,6 +27,17 @@ from support.access import (  # noqa: E402
     verify,
 )
 from support.processes import run  # noqa: E402
+
+
+def take_by_sudo(source: str, sudo: str, code: int = 0) -> str:
+    """From a host at which only `debian` may log in, who cannot read the tokens."""
+    ssh = '[ "$3" = debian@host1 ] && exec sh -c "$4"'
+    for name, script in ("scp", "exit 1"), ("ssh", ssh), ("sudo", f"cd '{Path.cwd()}'; {sudo}"):
+        Path("bin", name).write_text(f"#!/bin/sh\n{script}\n")
+        Path("bin", name).chmod(0o755)
+    return run("env", f"PATH={Path.cwd()}/bin:{os.environ['PATH']}", "WHALE_SSH_USER=debian",
+               DEPLOY / "make_access.sh", "--tokens-from", source, "access",
+               code=code).stderr.decode()
 
 
 class AccessTest(FirstDayTest):
@@ -78,6 +91,42 @@ class AccessTest(FirstDayTest):
         install("access/host3", "new")
         self.assertEqual(roles("new"), expected)
         self.assertEqual(text("new/server.token"), "b" * 32)
+
+    def test_tokens_come_through_sudo_also_from_the_hosts_own_links(self) -> None:
+        Path("secret").write_text("b" * 32)
+        Path("etc/server.token").rename("etc/server.token.bak")
+        Path("etc/server.token").symlink_to("../secret")
+        Path("etc").rename("host's etc")
+        take_by_sudo("host1:host's etc", 'shift; exec "$@"')
+        self.assertEqual(text("access/host2/server.token"), "b" * 32)
+        self.assertIn("sudo without a password", take_by_sudo("host1:etc", "exit 1", code=2))
+
+    def test_only_expected_regular_files_are_taken(self) -> None:
+        before, key = contents("access"), Path("access/ca-key.pem").resolve()
+        for name, kind in (("server.token", tarfile.SYMTYPE), ("server.token", tarfile.LNKTYPE),
+                           ("server.token", tarfile.DIRTYPE), ("../key.pem", tarfile.REGTYPE),
+                           ("ca-key.pem", tarfile.REGTYPE)):
+            with tarfile.open("sent.tar", "w") as archive:
+                for file in "tokens", "tokens.done", "tokens.changes", "ca.pem", "cert.pem":
+                    archive.add(f"etc/{file}", file)
+                member = tarfile.TarInfo(name)
+                member.type, member.linkname = kind, str(key)
+                archive.addfile(member)
+            self.assertIn("regular files", take_by_sudo("debian@host1:etc", "cat sent.tar", code=2))
+        Path("etc/server.token").unlink()
+        Path("etc/server.token").symlink_to(key)
+        self.assertIn("not a regular file", make("--tokens-from etc access", code=2))
+        self.assertEqual(contents("access"), before)
+
+    def test_each_token_has_a_name_and_long_names_are_marked(self) -> None:
+        long, like_token = "sixteen-bytes-ok", "0123456789abcdef"
+        for name in long, like_token:
+            make(f"--add-application {name} access")
+        install()
+        self.assertCountEqual(re.findall(r"(?m)^\S+ \w{48}(?: # (.*))?$", text("etc/tokens")), [
+            "read-only.token", "application", "operator", "the servers", "the gateways",
+            "the backups", long, like_token])
+        self.assertEqual(re.findall("(?m)^#.*", text("etc/tokens")), [f"# name={long}"])
 
     def test_added_machines_get_their_names_and_only_their_secrets(self) -> None:
         for change in "--add-host four", "--add-gateway gate", "--add-host four":
@@ -199,7 +248,7 @@ class AccessTest(FirstDayTest):
             for file in contents(".", pattern):
                 file.unlink()
         for file in contents(".", "tokens"):
-            edit(file, ".*#.*", "")
+            edit(file, ".*# the (gateway|backup)s| #.*", "")
         for file in contents(".", "whale.toml"):
             edit(file, "metrics-.*|.*gateway.token.*", "")
             edit(file, ', "host3:6379"', "")

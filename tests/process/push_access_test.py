@@ -11,8 +11,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.access import DEPLOY  # noqa: E402
 from support.processes import run  # noqa: E402
 
-SSH = 'HOST=${3#root@} exec sh -c "$(echo "$4" | sed "s|/usr/share/whale|$TOP|")"'
+SSH = 'AS=${3%@*} HOST=${3#*@} exec sh -c "$(echo "$4" | sed "s|/usr/share/whale|$TOP|")"'
 PROGRAM = 'call="$HOST ${0##*/} $1"; echo "$call" >>"$TOP/calls"; [ "$call" != "$FAILS" ]'
+SUDO = '[ "$AS $1" = "debian -n" ] && shift && AS=root exec "$@"'
 HOSTS = {"host1": "coordinator", "host2": "coordinator", "gateway": "redis"}
 INSTALLS = [f"{host} install_access.sh {host}" for host in HOSTS]
 
@@ -20,20 +21,21 @@ INSTALLS = [f"{host} install_access.sh {host}" for host in HOSTS]
 class PushTest(unittest.TestCase):
     def setUp(self) -> None:
         self.enterContext(chdir(self.enterContext(tempfile.TemporaryDirectory())))
-        for name in "ssh", "install_access.sh", "systemctl", "whale":
-            Path(name).write_text(f"#!/bin/sh\n{SSH if name == 'ssh' else PROGRAM}\n")
+        for name in "ssh", "sudo", "install_access.sh", "systemctl", "whale":
+            script = {"ssh": SSH, "sudo": SUDO}.get(name, f"[ $AS = root ] || exit; {PROGRAM}")
+            Path(name).write_text(f"#!/bin/sh\n{script}\n")
             Path(name).chmod(0o755)
         for host, table in HOSTS.items():
             Path("access", host).mkdir(parents=True)
             Path("access", host, "whale.toml").write_text(f"[{table}]\n")
 
-    def push(self, arguments: str, error: str = "", fails: str = "") -> list[str]:
+    def push(self, arguments: str, error: str = "", fails: str = "", user: str = "") -> list[str]:
         """Returns what the hosts have run."""
         top = Path.cwd()
         Path("calls").write_text("")
         done = run("env", f"PATH={top}:{os.environ['PATH']}", f"TOP={top}", f"TMPDIR={top}",
-                   f"FAILS={fails}", DEPLOY / "push_access.sh", *arguments.split(),
-                   code=2 if error else 0)
+                   f"FAILS={fails}", f"WHALE_SSH_USER={user}", DEPLOY / "push_access.sh",
+                   *arguments.split(), code=2 if error else 0)
         self.assertIn(error, done.stderr.decode())
         self.assertEqual(list(top.glob("tmp.*")), [], "secrets stay on a host")
         return Path("calls").read_text().splitlines()
@@ -51,6 +53,13 @@ class PushTest(unittest.TestCase):
             self.push("--restart all access", "No further host", "host2 whale status"),
             [*INSTALLS, "host1 whale status", "host1 systemctl try-restart", "host1 whale status",
              "host2 systemctl try-restart", "host2 whale status"])
+
+    def test_user_with_sudo_does_what_root_does(self) -> None:
+        self.assertEqual(self.push("--restart all access", user="debian"),
+                         self.push("--restart all access"))
+        self.assertEqual(self.push("access", "not installed on host1", user="guest"), [])
+        self.assertEqual(self.push("--user debian access", user="guest"), INSTALLS)
+        self.assertEqual(self.push("--user --join access", "name of a user"), [])
 
     def test_old_installer_gets_no_new_tokens(self) -> None:
         Path("access/host1/tokens.generation").write_text("1\n")
