@@ -154,6 +154,7 @@ rm /run/other/whale/backup-destination /run/other/whale-backup/claim
 on_other "$backups" enable "$destination"
 before=$(ls -lR --full-time "$destination")
 fails_with "belongs to $HOSTNAME" back_up
+fails_with "is lost, run $backups enable $(printf %q "$destination") here" back_up
 [[ $(metric scheduled) == 1 && $(last_complete) == 0 ]] || fail "nobody hears of the refusal"
 "$backups" disable
 [[ $(ls -lR --full-time "$destination") == "$before" ]] || fail "it has changed another's destination"
