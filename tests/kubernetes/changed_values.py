@@ -41,14 +41,15 @@ OTHERS = """
     gateway.resources.limits.memory=1Gi gateway.extraArgs={--threads=2} backup.claim=a
     backup.schedule=@hourly backup.directory=b backup.fullEveryDays=1 backup.keepFull=1
     backup.resources.limits.memory=1Gi restore.claim=a restore.directory=b/. monitoring.enabled=true
-    backup.closeBreak=1.2 restore.backup=2 replicas=4
+    backup.closeBreak=1.2 restore.backup=2 replicas=4 backup.alertAfterHours=2
     monitoring.labels.a=b podAnnotations.a=b podLabels.team=a priorityClassName=system-node-critical
     affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack
     extraVolumes[0].name=more extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more
     nodeSelector.a=b tolerations[0].key=a podSecurityContext.fsGroup=5 global.a=b""".split()
+MONITORED = "backup.claim=a,monitoring.enabled=true"
 # Those that a release of chart 0.1.0 does not have after --reuse-values.
 NEWER = """allowDegraded server.workers server.keys jobs backup.fullEveryDays backup.keepFull
-    backup.closeBreak restore.backup
+    backup.closeBreak restore.backup backup.alertAfterHours
     backup.resources podLabels priorityClassName affinity extraVolumes extraVolumeMounts""".split()
 
 
@@ -58,7 +59,7 @@ def render(*values):
 
 
 def apply(objects, *flags):
-    items = [item for item in objects if item["kind"] not in ("Pod", "PodMonitor")]
+    items = [item for item in objects if item["kind"] not in ("Pod", "PodMonitor", "PrometheusRule")]
     DB.kubectl("apply --validate=false -f -", *flags,
                stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
 
@@ -116,8 +117,33 @@ class Rendered(unittest.TestCase):
 
     def test_values_of_an_older_chart_get_the_defaults(self):
         def without_hashes(*values):
-            return re.sub(r"-[0-9a-f]{8}\b", "", str(render("backup.claim=a", *values)))
+            return re.sub(r"-[0-9a-f]{8}\b", "", str(render(MONITORED, *values)))
         self.assertTrue(without_hashes(*(f"{name}=null" for name in NEWER)) == without_hashes())
+
+    def test_alert_fires_unless_a_backup_has_succeeded_lately(self):
+        def rules(*values):
+            return [item["spec"] for item in render(*values) if item["kind"] == "PrometheusRule"]
+
+        def case(hour, fires, **metrics):
+            # Another release's backups succeed all the time.
+            series = [("status_last_successful_time", "other", "0+3600x70"),
+                      *((name, DB.name, f"{at * 3600}x70") for name, at in metrics.items())]
+            return {"interval": "1h", "input_series": [
+                {"series": f'kube_cronjob_{name}{{namespace="{space}",cronjob="whale-backup"}}',
+                 "values": values} for name, space, values in series],
+                "promql_expr_test": [{
+                    "expr": 'count(ALERTS{alertstate="firing"})', "eval_time": f"{hour}h",
+                    "exp_samples": [{"labels": "{}", "value": 1}] if fires else []}]}
+
+        for off in "backup.claim=", "backup.alertAfterHours=0", "monitoring.enabled=false":
+            self.assertEqual(rules(MONITORED, off), [])
+        Path("rules.yaml").write_text(yaml.dump(*rules(MONITORED)))
+        Path("cases.yaml").write_text(yaml.dump({
+            "rule_files": ["rules.yaml"], "evaluation_interval": "1h", "tests": [
+                case(35, False, created=0), case(37, True, created=0), case(1, True),
+                case(59, False, created=0, status_last_successful_time=24),
+                case(61, True, created=0, status_last_successful_time=24)]}))
+        run("promtool", "test", "rules", "cases.yaml")
 
 
 class NewServers(unittest.TestCase):

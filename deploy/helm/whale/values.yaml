@@ -94,6 +94,8 @@ backup:
   # An existing PersistentVolumeClaim. It turns the CronJob on.
   claim: ""
   schedule: "0 3 * * *"
+  # With monitoring.enabled, the age of the last success that raises an alert; 0: no alert.
+  alertAfterHours: 36
   # On the claim. Give each running release its own.
   directory: whale
   # A full backup starts a new subdirectory this often, and for a new cluster.
@@ -114,7 +116,7 @@ restore:
   backup: 0
 
 monitoring:
-  # A PodMonitor for the Prometheus Operator.
+  # A PodMonitor for the Prometheus Operator, and with backup.claim a PrometheusRule.
   enabled: false
   labels: {}
 
