@@ -1,6 +1,7 @@
 """Follows blocks of the manual on the machines, and checks their cluster."""
 import json
 import shutil
+import tarfile
 from collections import defaultdict
 from collections.abc import Iterable
 from pathlib import Path
@@ -13,13 +14,15 @@ from support.processes import wait_for
 HOSTS = ("host1", "host2", "host3")
 NEW_HOSTS = ("new1", "new2", "new3")
 APPLICATION = "/usr/local/bin/application.py"
-DEFAULTS = {"pool": "256MiB", "wait": "10m"}
+DEFAULTS = {"pool": "256MiB", "wait": "10m", "release": "NEW"}
 
 
 class Deployment:
-    def __init__(self, machines: Machines, old: Path, new: Path) -> None:
+    def __init__(self, machines: Machines, files: Path, has_archives: bool) -> None:
         self.machines = machines
-        self.packages = {"OLD": old, "NEW": new}
+        self.files = files
+        self.has_archives = has_archives
+        self.login = "user" if has_archives else "root"
         self.blocks = manual.all_blocks()
         self.followed: set[str] = set()
         self.shells: dict[tuple[str, str], str] = defaultdict(str)  # what each has exported
@@ -28,18 +31,35 @@ class Deployment:
         self.revoked: list[str] = []
 
     def provide(self, *names: str, release: str = "NEW") -> None:
-        """New machines with the package."""
+        """New machines with Whale."""
         self.machines.boot(*names)
         for name in names:
-            self.shells[name, "root"] = self.shells[name, "user"] = ""
-            for label, package in self.packages.items():
-                shutil.copy(package, self.machines.path(name, f"/root/whale_{label}.deb"))
+            self.shells[name, "root"] = ""
+            self.shells[name, "user"] = f"export WHALE_SSH_USER={self.login}\n"
+            shutil.copytree(self.files, self.machines.path(name, "/srv"), dirs_exist_ok=True)
+            self.machines.run(name, "ln -s /srv/* /root; ln -s /srv/* /home/user")
+            if self.login != "root":
+                self.machines.run(name, "rm /root/.ssh/authorized_keys")
             shutil.copy(HERE / "application.py", self.machines.path(name, APPLICATION))
             # A run at the full hour would change which backup is the newest.
             self.set_backup_timer(name, "1d")
-            if name not in HOSTS + NEW_HOSTS:
+            # host2 is as install_packages.sh leaves a machine, which 0.18.0 does not expect.
+            if name not in HOSTS + NEW_HOSTS or (name, release) == ("host2", "NEW"):
                 self.machines.run(name, "systemctl disable --now etcd")
-            self.machines.run(name, f"apt install ./whale_{release}.deb")
+            self.install(name, release)
+
+    def install(self, name: str, release: str = "NEW") -> None:
+        command, = manual.commands_of(self.blocks["deploy#install/2"])
+        self.type(command._replace(machine=name), release=release)
+        if self.has_archives and name == "app":
+            packages = "/usr/lib/python3/dist-packages"
+            self.machines.run(name, f"rm -rf {packages}/whale*; "
+                                    f"python3 -m zipfile --extract whale-{release}.whl {packages}")
+
+    def directory_of(self, release: str) -> str:
+        """The one that its archive has."""
+        with tarfile.open(self.files / f"whale-{release}-linux-x86_64.tar.gz") as archive:
+            return next(iter(archive)).name
 
     def set_backup_timer(self, name: str, delay: str) -> None:
         directory = self.machines.path(name, "/etc/systemd/system/whale-backup.timer.d")
@@ -49,9 +69,14 @@ class Deployment:
 
     def type(self, command: manual.Command, **values: str) -> str:
         text, shell = command.text, (command.machine, command.user)
+        values = DEFAULTS | values
+        if self.has_archives:
+            text = manual.for_archive(text, self.blocks)
+        if "/opt/" in text:
+            values["directory"] = self.directory_of(values["release"])
         for word, substitute in manual.SUBSTITUTES.items():
             if word in text:
-                text = text.replace(word, substitute.format_map(DEFAULTS | values))
+                text = text.replace(word, substitute.format_map(values))
         print(f"  {command.machine}: {text}", flush=True)
         if text == "systemctl reboot":  # it may end its own shell
             self.machines.attempt(command.machine, text, command.user)

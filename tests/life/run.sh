@@ -3,17 +3,22 @@
 # systemd, from the last release's set-up to a move to a new cluster.
 # Needs root, overlayfs and a mounted cgroup2.
 #
-#   tests/life/run.sh [--old DEB] [--new DEB] [--root DIR]
+#   tests/life/run.sh [--archive] [--old DEB] [--new DEB] [--root DIR]
 #
+#   --archive   the machines have Debian 13, refuse root's login, and get the archives and
+#               wheels that are made of the two packages' files
 #   --old DEB   the package of the release in manual.py; else it is built
 #   --new DEB   the package to test; else it is built from this tree
-#   --root DIR  keeps the machines' Debian there (default: build/life/root)
+#   --root DIR  keeps the machines' Debian there (default: build/life/CODENAME)
 set -euo pipefail
 here=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 top=${here%/tests/life}
-old='' new='' root=$top/build/life/root
+old='' new='' root='' form=package
+# shellcheck disable=SC1091
+debian=$(. /etc/os-release && echo "$VERSION_CODENAME")
 while [[ $# -gt 0 ]]; do
   case $1,${2:+given} in
+    --archive,*) form=archive debian=trixie && shift && continue ;;
     --old,given) old=$(realpath -e "$2") ;;
     --new,given) new=$(realpath -e "$2") ;;
     --root,given) root=$(realpath -m "$2") ;;
@@ -23,27 +28,56 @@ while [[ $# -gt 0 ]]; do
 done
 [[ $EUID -eq 0 ]] || { echo "skipped: needs root, to make machines"; exit 77; }
 cd "$top"
+umask 022
+root=${root:-$top/build/life/$debian}
+files=$top/build/life/files-$form
 
 build_package() { # SOURCE DEB
   "$1/deploy/build.sh" --sdk
+  "$1/deploy/build.sh" --comparison
   cpack --config "$1/build/release/CPackConfig.cmake" -B "$2.parts" >/dev/null
   mv "$2.parts"/whale_*.deb "$2"
   rm -r "$2.parts"
+}
+
+# This tree packs the old release too, since the archive of 0.18.0 had no installer.
+repack() ( # DEB OLD|NEW
+  mkdir "$files/parts"
+  cd "$files/parts"
+  dpkg-deb --extract "$1" .
+  "$top/deploy/release/archive.sh" "$PWD/usr"
+  mv whale-*.tar.gz "../whale-$2-linux-x86_64.tar.gz"
+  if [[ $form == archive ]]; then
+    "$top/deploy/release/wheel.sh" "$PWD/usr"
+    mv whale*.whl "../whale-$2.whl"
+  fi
+  rm -r "$files/parts"
+)
+
+prepare_files() {
+  rm -rf "$files"
+  mkdir -p "$files"
+  repack "$new" NEW
+  if [[ $form == archive ]]; then
+    repack "$old" OLD
+  else
+    cp "$old" "$files/whale_OLD.deb"
+    cp "$new" "$files/whale_NEW.deb"
+  fi
 }
 
 # The machines have no way out, so their root has all that the packages depend on.
 prepare_root() {
   local needs="systemd, systemd-sysv, dbus, sudo, openssl, openssh-server, etcd-server, etcd-client"
   needs+=", prometheus, curl, procps, redis-tools, python3-grpcio"
-  needs+=", $(dpkg-deb --field "$old" Depends), $(dpkg-deb --field "$new" Depends)"
+  [[ $form == archive ]] ||
+    needs+=", $(dpkg-deb --field "$old" Depends), $(dpkg-deb --field "$new" Depends)"
   [[ $(cat "$root/needs" 2>/dev/null) != "$needs" ]] || return 0
   echo "== Installing the machines' Debian in $root =="
   if [[ ! -e $root/etc/apt/sources.list || -e $root/debootstrap ]]; then
     deploy/install_packages.sh --machine
     mkdir -p "$root"
-    # shellcheck disable=SC1091
-    unshare --mount debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" \
-      "$root" >/dev/null
+    unshare --mount debootstrap --variant=minbase "$debian" "$root" >/dev/null
   fi
   { apt-config dump | sed -n '/^Acquire::\(http::Proxy\|Check-Valid-Until\)/p'
     echo 'APT::Get::Assume-Yes "true"; APT::Get::allow-downgrades "true";'
@@ -75,6 +109,7 @@ END
   echo "$needs" >"$root/needs"
 }
 
+deploy/install_packages.sh --release
 if [[ -z $old ]]; then
   release=$(sed -n 's/^OLD_RELEASE = "\(.*\)"/\1/p' "$here/manual.py")
   old=$top/build/life/$release.deb
@@ -89,4 +124,5 @@ if [[ -z $new ]]; then
   build_package "$top" "$new"
 fi
 prepare_root
-exec "$here/story.py" "$root" "$old" "$new"
+prepare_files
+exec "$here/story.py" "$root" "$files" "$form"
