@@ -59,7 +59,8 @@ def render(*values):
 
 
 def apply(objects, *flags):
-    items = [item for item in objects if item["kind"] not in ("Pod", "PodMonitor", "PrometheusRule")]
+    items = [item for item in objects
+             if item["kind"] not in ("Pod", "PodMonitor", "PrometheusRule")]
     DB.kubectl("apply --validate=false -f -", *flags,
                stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
 
