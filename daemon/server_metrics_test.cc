@@ -81,5 +81,21 @@ TEST(WhyNotReady, NamesTheFirstThingMissing) {
   EXPECT_EQ(WhyNotReady(snapshot.report), "full");
 }
 
+TEST(MetricsText, HasHistogramsOfWritesAndSyncs) {
+  Snapshot snapshot = Sample();
+  snapshot.counters.write_times.Add(15'000'000);
+  snapshot.counters.write_times.Add(60'000'000'000);
+  snapshot.counters.sync_times.Add(900'000);
+  const std::string text = MetricsText(snapshot);
+  for (const char* line :
+       {"whale_write_seconds_bucket{le=\"0.008\"} 0\n",
+        "whale_write_seconds_bucket{le=\"0.016\"} 1\n",
+        "whale_write_seconds_bucket{le=\"+Inf\"} 2\n",
+        "whale_write_seconds_sum 60.015\n",
+        "whale_disk_sync_seconds_bucket{le=\"0.001\"} 1\n"}) {
+    EXPECT_THAT(text, HasSubstr(line));
+  }
+}
+
 }  // namespace
 }  // namespace whale::daemon::server_metrics_test

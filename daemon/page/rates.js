@@ -4,9 +4,8 @@
 const RATE_MS = 3000;   // rates are averages over about this time
 const TIME_MS = 10000;  // few operations are timed, so these need longer
 
-// What a server does for an operation from its arrival to its answer. Counts
-// are exact. One occurrence in 64 is timed.
-const WRITE = ['queue', 'append', 'persist', 'post', 'delivery', 'commit'];
+// What a server does for a read from its arrival to its reply. Counts are
+// exact. One occurrence in 64 is timed.
 const READ = ['queue', 'lookup'];
 
 export class Rates {
@@ -22,6 +21,8 @@ export class Rates {
         at: now_ms - server.report_age_us / 1000,
         life: server.incarnation,
         stages: server.stages,
+        timed_writes: server.timed_writes,
+        timed_writes_ns: server.timed_writes_ns,
       });
     }
     for (const shard of status.shards) {
@@ -45,8 +46,21 @@ export class Rates {
 
   // Average time in ns within the servers, without the clients' network.
   // Undefined if there were no operations.
-  writeTime() { return this.#time('append', WRITE); }
-  readTime() { return this.#time('lookup', READ); }
+  writeTime() {
+    let writes = 0;
+    let ns = 0;
+    for (const id of this.#servers()) {
+      const [first, last] = this.#ends('servers', id, TIME_MS);
+      if (!first) continue;
+      writes += last.timed_writes - first.timed_writes;
+      ns += last.timed_writes_ns - first.timed_writes_ns;
+    }
+    return writes > 0 ? ns / writes : undefined;
+  }
+  readTime() {
+    if (!this.reads()) return undefined;
+    return READ.reduce((total, stage) => total + this.#mean(stage), 0);
+  }
 
   // Bytes per second that are appended to the log of a shard.
   logGrowth(shard) {
@@ -83,11 +97,6 @@ export class Rates {
       sum = (sum ?? 0) + count * 1000 / (last.at - first.at);
     }
     return sum;
-  }
-
-  #time(kind, stages) {
-    if (!this.#perSecond(kind)) return undefined;
-    return stages.reduce((total, stage) => total + this.#mean(stage), 0);
   }
 
   // Of all servers. If nothing was timed lately, since they started.
