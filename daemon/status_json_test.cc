@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "control/core/status/slow_replicas.h"
 #include "daemon/status_lookup.h"
 
 namespace whale::daemon::status_json_test {
@@ -92,6 +93,36 @@ TEST(RoleName, FollowsThePosition) {
   EXPECT_EQ(RoleName(2, 5, 0), "middle");
   EXPECT_EQ(RoleName(4, 5, 0), "tail");
   EXPECT_EQ(RoleName(2, 3, 2), "mirror");
+}
+
+TEST(StatusJson, NamesASlowReplicaWhileItRuns) {
+  proto::ClusterStatus status = Sample();
+  status.mutable_map()->mutable_shards(0)->set_active(true);
+  status.add_reports()->set_server_id(2);
+  for (proto::ServerReport& report : *status.mutable_reports()) {
+    report.set_domain("disk");
+    report.mutable_disk_evidence()->set_sync_us(report.server_id() == 2 ? 15'200
+                                                                        : 800);
+  }
+  Json json = Json::parse(StatusJson(status));
+  EXPECT_EQ(json["slow_replicas"], Json::array());
+  EXPECT_TRUE(json["servers"][1].at("sync_us").is_null());
+
+  status.mutable_map()->mutable_servers(1)->set_alive(true);
+  control::WarnOfSlowReplicas(&status);
+  json = Json::parse(StatusJson(status));
+  EXPECT_EQ(json["slow_replicas"],
+            Json::parse(R"([{"server": 2, "cause": "disk",
+      "time_us": 15200, "expected_us": 800, "shards": [0]}])"));
+  EXPECT_EQ(json["servers"][1]["sync_us"], 15'200);
+  EXPECT_EQ(json["warnings"][0],
+            "writes wait for the disk of server 2: a sync takes 15.2 ms, but "
+            "800 us at another replica. Check or replace that disk");
+  EXPECT_EQ(json["verdict"]["level"], "healthy");
+
+  // There is nothing to compare it with yet.
+  status.mutable_reports(0)->mutable_disk_evidence()->set_sync_us(0);
+  EXPECT_TRUE(control::FindSlowReplicas(status).empty());
 }
 
 }  // namespace

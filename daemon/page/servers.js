@@ -1,7 +1,7 @@
 // Servers: whether they are there, what they do, and how full they are.
 
 import {createGauge, element, setAttribute, setText, showList} from './dom.js';
-import {bytes, count, percent, plural} from './units.js';
+import {bytes, count, duration, percent, plural} from './units.js';
 
 const MANY = 12;  // more servers are shown smaller
 
@@ -13,11 +13,18 @@ function speedOf(server, rates) {
       count(rates.reads(server.server))} reads/s`;
 }
 
+function timesOf({sync_us, cpu_wait_us, round_trip_us}) {
+  return [['Sync', sync_us], ['CPU wait', cpu_wait_us], ['Round trip', round_trip_us]]
+      .filter(([, us]) => us)
+      .map(([name, us]) => `${name} ${duration(us * 1e3)}`).join(' · ');
+}
+
 function createServer() {
   const name = element('h3', {});
   const state = element('span', {class: 'state'});
   const duty = element('p', {});
   const speed = element('p', {});
+  const times = element('p', {class: 'dim', title: 'Medians of the last 5 s'});
   const gauge = createGauge();
   const data = element('p', {class: 'dim'});
   const memory = element('p', {
@@ -25,7 +32,7 @@ function createServer() {
     title: 'Logs also hold old versions and free space. Both are used again.',
   });
   const node = element('li', {}, element('div', {class: 'head'}, name, state),
-                       duty, speed, gauge.node, data, memory);
+                       duty, speed, gauge.node, data, memory, times);
   const update = ({server, leads, replicas, rates, plan}) => {
     setAttribute(node, 'data-server', String(server.server));
     node.classList.toggle('away', !server.alive);
@@ -33,6 +40,7 @@ function createServer() {
     setText(state, !server.alive ? 'unreachable' : plan || 'alive');
     setText(duty, `${plural(replicas.length, 'shard')}, primary of ${leads}`);
     setText(speed, speedOf(server, rates));
+    setText(times, timesOf(server));
     // The gauge has the measure by which puts are refused.
     const full = Math.max(0, ...replicas.map((r) => r.live_ratio ?? 0));
     gauge.set(Math.min(full, 1));

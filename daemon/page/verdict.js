@@ -166,6 +166,18 @@ function titled(title, cure = '') {
   return () => ({title, text: '', cure});
 }
 
+function noticed({slow_replicas}) {
+  if (slow_replicas.length === 0) return titled('All shards serve')();
+  const {server, cause, shards} =
+      slow_replicas.reduce((a, b) => b.time_us > a.time_us ? b : a);
+  return {
+    level: 'warn',
+    title: `Writes wait for the ${cause === 'cpu' ? 'CPU' : cause} of server ${server}`,
+    text: `It slows ${plural(shards.length, 'shard')}. All keys are served.`,
+    cure: '',
+  };
+}
+
 const BY_CAUSE = {
   forming,
   shards_stopped: paused,
@@ -185,7 +197,7 @@ const BY_CAUSE = {
   catching_up: catchingUp,
   replicas_missing: incomplete,
   pool_nearly_full: full,
-  warnings: titled('All shards serve'),
+  warnings: noticed,
   none: well,
 };
 

@@ -105,6 +105,23 @@ first=$(driver POST /execute/async "$(jq -n --arg script '
 [[ $first == *"<img src=x>"* && $first != *MARKUP* ]] || fail "names must stay text: $first"
 echo "passed: no rate before a measurement, and names stay text"
 
+# A second later, server 1 has timed ten more writes of 16 ms, and server 3 has a slow disk.
+slow=$(driver POST /execute/async "$(jq -n --arg script '
+  Promise.all([import("/rates.js"), import("/verdict.js"), fetch("/status.json").then((reply) => reply.json())])
+    .then(([{Rates}, {explain}, status]) => {
+      const rates = new Rates();
+      rates.add(status, 0);
+      status.servers[0].timed_writes += 10;
+      status.servers[0].timed_writes_ns += 160e6;
+      rates.add(status, 1000);
+      status.verdict.cause = "warnings";
+      status.slow_replicas.push({server: 3, cause: "disk", time_us: 1e9, shards: [0]});
+      return rates.writeTime() + " " + explain(status).title;
+    }).catch(String).then(arguments[0]);' '{script: $script, args: []}')")
+[[ $slow == "16000000 Writes wait for the disk of server 3" ]] || fail "with a slow disk: $slow"
+echo "passed: a slow disk is in the title and in the latency"
+expect "servers show their times" 'CPU wait [0-9].* Round trip [0-9]' "$(text_of servers)"
+
 start gateway "$whale" redis --port $((port + 5)) --cluster "127.0.0.1:$port"
 expect "a gateway appears" "127.0.0.1:$((port + 5)) alive .* 0 clients" "$(text_of gateways)"
 exec 3<>"/dev/tcp/127.0.0.1/$((port + 5))"
