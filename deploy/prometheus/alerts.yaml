@@ -75,6 +75,17 @@ groups:
         annotations:
           summary: A server is much slower than the others
           description: While it is excluded, one more failure may stop its shards. `whale status` names the server and the figure.
+      - alert: WhaleDiskSlow
+        # Unlike the median in the status, the mean also shows a disk that stalls now and then.
+        # Idle disks do not count.
+        expr: >-
+          max by (instance) (rate(whale_disk_sync_seconds_sum[5m]) / (rate(whale_disk_sync_seconds_count[5m]) > 0.1)) > 0.005
+          > 4 * scalar(min(rate(whale_disk_sync_seconds_sum[5m]) / (rate(whale_disk_sync_seconds_count[5m]) > 0.1)))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is over four times slower than another"
+          description: Writes wait for the slowest replica. Check or replace that disk.
       - alert: WhaleFailover
         expr: sum by (cause) (increase(whale_coordinator_failover_seconds_sum[10m])) / (sum by (cause) (increase(whale_coordinator_failover_seconds_count[10m])) > 0)
         labels: {severity: info}
