@@ -1,7 +1,12 @@
 #include "control/rpc/security.h"
 
-#include <array>
+#include <openssl/sha.h>
 
+#include <array>
+#include <set>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -32,6 +37,14 @@ absl::Status CheckPlaintext(bool allowed, std::string_view address) {
       std::string(address),
       " is not of loopback: use TLS, or allow plaintext in a network where "
       "everybody is trusted"));
+}
+
+std::string TokenFingerprint(const std::string& token) {
+  std::array<uint8_t, SHA256_DIGEST_LENGTH> hash{};
+  SHA256(reinterpret_cast<const uint8_t*>(token.data()), token.size(),
+         hash.data());
+  return "sha256:" + absl::BytesToHexString(
+                         {reinterpret_cast<const char*>(hash.data()), 4});
 }
 
 }  // namespace
@@ -65,9 +78,11 @@ absl::StatusOr<std::map<std::string, Role>> ParseTokens(std::string_view text) {
     size_t role = 0;
     while (role < kRoleNames.size() && kRoleNames[role] != words[0]) ++role;
     if (role == kRoleNames.size()) {
-      return wrong(absl::StrCat(words[0],
-                                " is none of read-only, read-write, server "
-                                "and admin"));
+      // The words may be swapped, and this error reaches logs and the status.
+      return wrong(absl::StrCat(
+          words[0].size() < kMinTokenBytes ? words[0] : "the first word",
+          " is none of read-only, read-write, server "
+          "and admin"));
     }
     if (words[1].size() < kMinTokenBytes) {
       return wrong(absl::StrCat("a token must have at least ", kMinTokenBytes,
@@ -79,6 +94,29 @@ absl::StatusOr<std::map<std::string, Role>> ParseTokens(std::string_view text) {
     return absl::InvalidArgumentError("there is no token in the file");
   }
   return tokens;
+}
+
+std::map<std::string, std::string> TokenNames(const std::string& text) {
+  std::map<std::string, std::string> names;
+  std::set<std::string> marked;
+  for (absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n"))) {
+    line = absl::StripAsciiWhitespace(line);
+    if (absl::ConsumePrefix(&line, "# name=")) {
+      marked.emplace(line);
+      continue;
+    }
+    const std::pair<std::string, std::string> parts = absl::StrSplit(line, '#');
+    const std::vector<std::string> words =
+        absl::StrSplit(parts.first, absl::ByAnyChar(" \t"), absl::SkipEmpty());
+    if (words.size() != 2) continue;
+    names[words[1]] = std::string(absl::StripAsciiWhitespace(parts.second));
+  }
+  for (auto& [token, name] : names) {
+    const bool is_safe = name.size() < kMinTokenBytes ||
+                         (marked.contains(name) && !names.contains(name));
+    if (name.empty() || !is_safe) name = TokenFingerprint(token);
+  }
+  return names;
 }
 
 bool IsLoopback(std::string_view address) {

@@ -65,6 +65,11 @@ bool Permits(Role has, Role needed);
 // The tokens of a file by their text. Errors: kInvalidArgument names the line.
 absl::StatusOr<std::map<std::string, Role>> ParseTokens(std::string_view text);
 
+// What logs call each token of that file: the comment on its line, or else a
+// fingerprint. A comment that is as long as a token may be one, so it counts
+// only if the file also has the line "# name=COMMENT".
+std::map<std::string, std::string> TokenNames(const std::string& text);
+
 // Returns true if "host:port" is of this machine's loopback, by its text.
 bool IsLoopback(std::string_view address);
 

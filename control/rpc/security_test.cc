@@ -81,5 +81,26 @@ TEST(Tls, NeedsAllItsFilesAndTokens) {
   EXPECT_TRUE(CheckSecurity(server, "10.0.0.1:1").ok());
 }
 
+TEST(Tokens, NameIsNeverWhatMayBeASecret) {
+  const auto name = [](const std::string& rest) {
+    return TokenNames("admin 0123456789abcdef" + rest).at("0123456789abcdef");
+  };
+  EXPECT_EQ(name(" # fifteen letters\r\n"), "fifteen letters");
+  EXPECT_EQ(name("#shop # was fedcba9876543210"), "shop");
+  EXPECT_EQ(name(" # billing-reconciliation\n # name=billing-reconciliation"),
+            "billing-reconciliation");
+  for (const char* rest :
+       {"", " #", " # fedcba9876543210", " # old: fedcba9876543210",
+        " # fedcba9876543210\n# name=fedcba", " # name=fedcba9876543210",
+        " # 0123456789abcdef\n# name=0123456789abcdef"}) {
+    EXPECT_EQ(name(rest), "sha256:9f9f5111") << rest;
+  }
+}
+
+TEST(Tokens, ErrorOfSwappedWordsHasNoToken) {
+  EXPECT_THAT(ParseTokens("0123456789abcdef admin").status().ToString(),
+              HasSubstr("line 1 of the tokens: the first word is none of"));
+}
+
 }  // namespace
 }  // namespace whale::control::security_test
