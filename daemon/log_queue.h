@@ -43,6 +43,7 @@ class LogQueue {
   // of a signal.
   bool Flush(int timeout_ms) const;
   uint64_t dropped() const { return dropped_; }
+  size_t queued_bytes() const { return bytes_; }
 
  private:
   void Run();

@@ -178,6 +178,11 @@ uint64_t DroppedLogLines() {
   return log_queue == nullptr ? 0 : log_queue->dropped();
 }
 
+bool IsLogBehind() {
+  return log_queue != nullptr &&
+         log_queue->queued_bytes() > kMaxQueuedLogBytes / 8;
+}
+
 void Log(LogLevel level, std::string_view event, LogFields fields) {
   const auto spdlog_level = SpdlogLevel(level);
   spdlog::logger* const logger =

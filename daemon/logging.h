@@ -35,6 +35,8 @@ void ReopenLog();
 // discarded from then on, so that a last message cannot keep the process alive.
 void FinishLogging();
 uint64_t DroppedLogLines();
+// So many lines wait that the remaining space should go to important ones.
+bool IsLogBehind();
 
 using LogFields = std::initializer_list<std::pair<const char*, std::string>>;
 void Log(LogLevel level, std::string_view event, LogFields fields = {});

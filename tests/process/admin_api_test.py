@@ -85,6 +85,18 @@ class AdminApiTest(TestCase):
         self.assertNotIn("falls", second)
         self.assertIn("mirrors falls from 1 to 0", self.cluster.log(COORDINATOR))
 
+    def test_a_callers_text_stays_within_its_field_of_the_log(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        request = pb.SetPolicyRequest(fields=['x" token=other\nadmin call \x1b[2J' + "y" * 5000])
+        self.assertEqual(self.refusal(lambda: services.AdminStub(self.channel).UpdatePolicy(
+            request, metadata=bearer("admin"))), "INVALID_ARGUMENT")
+        wait_for("the line", lambda: re.search("admin call.*\n", self.cluster.log(COORDINATOR)))
+        (line,) = re.findall("admin call.*", self.cluster.log(COORDINATOR))
+        self.assertRegex(re.sub(r'"(\\.|[^"\\])*"', "TEXT", line),
+                         r"^admin call call=UpdatePolicy from=\S+ token=TEXT request=TEXT result=TEXT$")
+        self.assertTrue(line.isprintable() and len(line) < 1500, line)
+
     def test_example_replaces_a_member(self):
         self.cluster.start(1, 2, 3)
         wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
