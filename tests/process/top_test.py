@@ -106,6 +106,22 @@ class TopTest(TestCase):
             self.assertNotIn("\x1b", self.cluster.log(name))
         self.assertIn(b"server 1 already serves 4", self.cluster.tool(*once, code=2).stderr)
 
+    def test_ranks_a_large_value_by_bytes_and_a_hot_key_by_requests(self):
+        self.start_alone()
+        self.cluster.tool("load", "-", "--format", "tsv", stdin=b"large\t" + b"v" * 1_000_000 + b"\n")
+        self.start_load()
+        self.top("top", "--json", "--limit", 1)
+
+        def found():
+            self.cluster.tool("get", "large")
+            return [frame for frame in self.frames() if [HOT, "large"] == [
+                row["key"] for row in frame["keys"] + frame["keys_by_bytes"]]]
+        wait_for("both keys", found)
+        frame = found()[0]
+        self.assertEqual(frame["clients_by_bytes"][0]["writes_per_s"], 0)
+        for row in frame["keys_by_bytes"] + frame["clients_by_bytes"]:
+            self.assertAlmostEqual(row["bytes_per_s"] / row["reads_per_s"], 1_000_000, places=3)
+
     def test_shows_a_request_that_waits_for_a_paused_backup(self):
         self.start("--failover", "lease", "--lease", "60s")
         self.cluster.start_gateway(PORT + 1, "--threads", 1, "--timeout", "120s")

@@ -34,8 +34,9 @@ struct TopRow {
 
 class TopFrame {
  public:
-  // REQUIRES: the sample's window is not empty.
-  void Add(uint32_t server, const ServerSample& sample);
+  // REQUIRES: both samples have the same window, which is not empty.
+  void Add(uint32_t server, const ServerSample& sample,
+           const ServerSample& by_bytes);
   // `why` continues "server 1 ".
   void AddMissing(uint32_t server, std::string why) {
     missing_[server] = std::move(why);
@@ -54,6 +55,8 @@ class TopFrame {
   std::map<uint64_t, TopRow> keys_;     // by hash
   std::map<uint64_t, TopRow> clients_;  // by number
   std::map<uint64_t, TopRow> slow_;     // in the order of Add
+  std::map<uint64_t, TopRow> keys_by_bytes_;
+  std::map<uint64_t, TopRow> clients_by_bytes_;
 };
 
 }  // namespace whale::tools

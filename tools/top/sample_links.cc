@@ -57,7 +57,8 @@ TopFrame SampleLinks::NextFrame() {
   TopFrame frame;
   for (auto& [server, link] : links_) {
     if (const auto sample = std::exchange(link.sample, std::nullopt)) {
-      frame.Add(server, *sample);
+      // Of an older server, at least the busiest rows can be ranked by bytes.
+      frame.Add(server, *sample, link.by_bytes.value_or(*sample));
     } else {
       frame.AddMissing(server, link.trouble.empty() ? "has only begun to sample"
                                                     : link.trouble);
@@ -124,11 +125,11 @@ void SampleLinks::Close(Link* link, std::string trouble) {
   link->trouble = std::move(trouble);
 }
 
-void SampleLinks::Ask(Link* link) {
+void SampleLinks::Ask(Link* link, uint64_t format) {
   wire::Request request{};
   request.type = wire::RequestType::kReadLog;
   request.shard = wire::kSampleShard;
-  request.argument = wire::kSampleFormat;
+  request.argument = link->format = format;
   // The longest round.
   request.lifetime_ms = absl::ToInt64Milliseconds(
       interval_ + 2 * (timeout_ + kTopCoordinatorWait));
@@ -195,7 +196,13 @@ void SampleLinks::OnReply(std::string_view message, Link* link) {
   wire::Reply reply{};
   ServerSample sample;
   const bool has_reply = TakeStruct(&message, &reply);
-  if (reply.result == wire::Result::kInvalid) {
+  if (link->format == wire::kByteSampleFormat) {
+    link->trouble.clear();
+    if (has_reply && ParseSample(message, &sample) &&
+        sample.header.window_ns > 0) {
+      link->by_bytes = std::move(sample);
+    }
+  } else if (reply.result == wire::Result::kInvalid) {
     link->trouble = "is too old for `whale top`; upgrade it to 0.15 or later";
   } else if (reply.result == wire::Result::kResourceExhausted) {
     link->trouble = absl::StrCat("already serves ", wire::kMaxSampleViewers,
@@ -204,7 +211,10 @@ void SampleLinks::OnReply(std::string_view message, Link* link) {
     Close(link, "sent a malformed reply; use the same release on both sides");
   } else {
     link->trouble.clear();
-    if (sample.header.window_ns > 0) link->sample = std::move(sample);
+    if (sample.header.window_ns <= 0) return;
+    link->sample = std::move(sample);
+    link->by_bytes.reset();
+    Ask(link, wire::kByteSampleFormat);
   }
 }
 
