@@ -94,7 +94,8 @@ class AdminApiTest(TestCase):
         wait_for("the line", lambda: re.search("admin call.*\n", self.cluster.log(COORDINATOR)))
         (line,) = re.findall("admin call.*", self.cluster.log(COORDINATOR))
         self.assertRegex(re.sub(r'"(\\.|[^"\\])*"', "TEXT", line),
-                         r"^admin call call=UpdatePolicy from=\S+ token=TEXT request=TEXT result=TEXT$")
+                         r"^admin call call=UpdatePolicy from=\S+ "
+                         "token=TEXT request=TEXT result=TEXT$")
         self.assertTrue(line.isprintable() and len(line) < 1500, line)
 
     def test_example_replaces_a_member(self):

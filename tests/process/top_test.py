@@ -108,7 +108,8 @@ class TopTest(TestCase):
 
     def test_ranks_a_large_value_by_bytes_and_a_hot_key_by_requests(self):
         self.start_alone()
-        self.cluster.tool("load", "-", "--format", "tsv", stdin=b"large\t" + b"v" * 1_000_000 + b"\n")
+        self.cluster.tool("load", "-", "--format", "tsv",
+                          stdin=b"large\t" + b"v" * 1_000_000 + b"\n")
         self.start_load()
         self.top("top", "--json", "--limit", 1)
 
