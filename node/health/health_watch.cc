@@ -34,23 +34,24 @@ uint64_t MovedBytes(const Runtime& runtime) {
 void HealthWatch::OnDirective(const proto::Directive& directive) {
   const bool was_on = is_on();
   lease_us_ = 0;
+  next_ns_ = INT64_MAX;
   peers_.Unshare();
   for (const proto::ShardDirective& shard : directive.shards()) {
     // The child of a canceled split has no policy.
-    if (directive.version() < kVersion13 || !shard.has_policy() ||
-        shard.policy().waits_for_lease()) {
-      continue;
+    if (directive.version() < kVersion13 || !shard.has_policy()) continue;
+    next_ns_ = 0;
+    if (!shard.policy().waits_for_lease()) {
+      const uint64_t lease_us = shard.policy().lease_us();
+      lease_us_ = is_fast() ? std::min(lease_us_, lease_us) : lease_us;
     }
-    const uint64_t lease_us = shard.policy().lease_us();
-    lease_us_ = is_on() ? std::min(lease_us_, lease_us) : lease_us;
     if (absl::c_linear_search(shard.members(), runtime_->options.id.value())) {
       peers_.Share(shard);
     }
   }
-  next_ns_ = is_on() ? 0 : INT64_MAX;
   dozes_ &= is_on();
   if (!is_on()) return;
   if (!was_on) tick_ns_ = runtime_->now_ns + kTickNs;
+  if (!is_fast()) return;
   const uint64_t call = directive.roll_call();
   is_called_ |= call != 0 && std::exchange(roll_call_, call) != call;
   disk_.Check(directive.disk_check());
@@ -70,7 +71,7 @@ bool HealthWatch::Turn() {
   if (dozes_ && HasMoved()) tick_ns_ = std::min(tick_ns_, runtime_->now_ns);
   if (runtime_->now_ns >= tick_ns_) has_news |= Tick();
   Plan();
-  return has_news;
+  return has_news && is_fast();
 }
 
 bool HealthWatch::HasMoved() const {

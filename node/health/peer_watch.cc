@@ -42,6 +42,7 @@ void PeerWatch::Unshare() {
 }
 
 void PeerWatch::Share(const proto::ShardDirective& shard) {
+  const bool is_fast = !shard.policy().waits_for_lease();
   for (int i = 0; i < shard.members_size(); ++i) {
     const ServerId id(shard.members(i));
     if (id == runtime_->options.id) continue;
@@ -52,10 +53,15 @@ void PeerWatch::Share(const proto::ShardDirective& shard) {
     const auto known = watched_.find(id);
     if (known != watched_.end() && (incarnation == Incarnation() ||
                                     incarnation == known->second.incarnation)) {
-      known->second.is_shared = true;
+      Watched& watched = known->second;
+      watched.fails_over_fast =
+          is_fast || (watched.is_shared && watched.fails_over_fast);
+      watched.is_shared = true;
     } else if (incarnation != Incarnation()) {
       watched_[id] = {.incarnation = incarnation,
+                      .fails_over_fast = is_fast,
                       .needed_at_ns = runtime_->now_ns};
+      usual_probes_.try_emplace(id);
     }
   }
 }
@@ -74,8 +80,10 @@ void PeerWatch::Tick() {
       watched.probes.Add(std::exchange(watched.probe_ns, -1), now_ns);
     }
     watched.probes.AdoptAfter(kNewRouteNs, now_ns);
-    if (watched.is_shared || IsSlowBeside(watched.probes.MedianUs(now_ns),
-                                          watched.probes.best_us())) {
+    const uint64_t median_us = watched.probes.MedianUs(now_ns);
+    usual_probes_.at(id).Add(median_us, now_ns);
+    if (watched.is_shared ||
+        IsSlowBeside(median_us, watched.probes.best_us())) {
       watched.needed_at_ns = now_ns;
     }
     Probe(id, watched);
@@ -124,7 +132,7 @@ bool PeerWatch::Look() {
   bool has_news = false;
   for (auto& [id, watched] : watched_) {
     has_news |= LookAtConnections(PeerOf(id, watched), watched);
-    has_news |= LookAtAcknowledgements(watched);
+    has_news |= watched.fails_over_fast && LookAtAcknowledgements(watched);
   }
   return has_news;
 }
@@ -135,6 +143,7 @@ bool PeerWatch::LookAtConnections(const Peer* peer, Watched& watched) const {
                                          ? peer->out_chain
                                          : fabric::ConnectionId();
   if (std::exchange(watched.chain, chain) != chain) watched.posted_ns.clear();
+  if (!watched.fails_over_fast) return false;
   const bool is_up = peer != nullptr && peer->up();
   const bool was_up = std::exchange(watched.was_up, is_up);
   if (was_up && !is_up) watched.redial_until_ns = now_ns + kAwaitRedialNs;
@@ -168,6 +177,7 @@ bool PeerWatch::LookAtAcknowledgements(Watched& watched) const {
 int64_t PeerWatch::NextLookNs() const {
   int64_t next_ns = INT64_MAX;
   for (const auto& [id, watched] : watched_) {
+    if (!watched.fails_over_fast) continue;
     const bool is_waiting =
         watched.posted_ns.empty()
             ? watched.unacknowledged_ns > 0 &&
@@ -191,7 +201,8 @@ bool PeerWatch::AwaitsProbe() const {
 
 bool PeerWatch::AwaitsRedial(ServerId id) const {
   const auto it = watched_.find(id);
-  return it != watched_.end() && it->second.redial_until_ns != 0;
+  return it != watched_.end() && it->second.fails_over_fast &&
+         it->second.redial_until_ns != 0;
 }
 
 void PeerWatch::FillReport(proto::ServerReport* report) const {
@@ -199,13 +210,15 @@ void PeerWatch::FillReport(proto::ServerReport* report) const {
     proto::PeerEvidence* evidence = report->add_peer_evidence();
     evidence->set_server_id(id.value());
     evidence->set_incarnation(watched.incarnation.value());
+    evidence->set_probe_us(watched.probes.MedianUs(runtime_->now_ns));
+    evidence->set_best_probe_us(watched.probes.best_us());
+    evidence->set_usual_probe_us(usual_probes_.at(id).us());
+    if (!watched.fails_over_fast) continue;
     evidence->set_redial_failed(watched.redial_failed);
     if (StepOf(watched.unacknowledged_ns) != 0) {
       evidence->set_unacknowledged_us(
           static_cast<uint64_t>(watched.unacknowledged_ns / 1000));
     }
-    evidence->set_probe_us(watched.probes.MedianUs(runtime_->now_ns));
-    evidence->set_best_probe_us(watched.probes.best_us());
   }
 }
 

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 
+#include "node/health/usual_time.h"
+
 namespace whale::node::recent_median_test {
 namespace {
 
@@ -48,6 +50,17 @@ TEST_F(RecentMedianTest, FewSlowSamplesCountOnlyIfTheyFillTheTime) {
   EXPECT_EQ(MedianUs(), 0u);
   Add(6, 1000, /*every_ms=*/1000);
   EXPECT_EQ(MedianUs(), 1'000'000u);
+}
+
+TEST(UsualTime, FollowsALongerTimeOnlyAfterADay) {
+  constexpr int64_t kDayNs = UsualTime::kAdoptAfterNs;
+  UsualTime usual;
+  for (const uint64_t us : {300, 200, 0}) usual.Add(us, 0);
+  usual.Add(250, kDayNs / 2);
+  usual.Add(9000, kDayNs);
+  EXPECT_EQ(usual.us(), 200u);
+  usual.Add(9000, kDayNs / 2 * 3);
+  EXPECT_EQ(usual.us(), 9000u);
 }
 
 }  // namespace
