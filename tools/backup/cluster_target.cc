@@ -14,6 +14,7 @@
 #include "common/version.h"
 #include "tools/backup/cluster_source.h"
 #include "tools/backup/volume_copy.h"
+#include "tools/load/bulk_client.h"
 #include "tools/load/retention.h"
 
 namespace whale::tools {
@@ -26,6 +27,7 @@ class ClusterTarget final : public RefillTarget {
       : flags_(flags),
         options_(std::move(options)),
         client_(std::move(client)),
+        bulk_(client_.get(), flags.timeout),
         is_quiet_(is_quiet),
         retention_(client_.get()) {}
 
@@ -52,12 +54,11 @@ class ClusterTarget final : public RefillTarget {
     }
     for (const auto& mark : marks) {
       if (!Reserve(kMinBytes).ok()) break;
-      client_->PutAsync(mark.first, mark.second, {},
-                        [this, &mark](const absl::StatusOr<WriteResult>& put) {
-                          bytes_in_flight_ -= kMinBytes;
-                          if (!put.ok())
-                            Fail("writing", mark.first, put.status());
-                        });
+      bulk_.PutAsync(mark.first, mark.second, {},
+                     [this, &mark](const absl::StatusOr<WriteResult>& put) {
+                       bytes_in_flight_ -= kMinBytes;
+                       if (!put.ok()) Fail("writing", mark.first, put.status());
+                     });
     }
     return Drain();
   }
@@ -72,7 +73,7 @@ class ClusterTarget final : public RefillTarget {
           std::max(absl::FromUnixMillis(entry.expires_ms) - absl::Now(),
                    absl::Milliseconds(1));
     }
-    client_->PutAsync(
+    bulk_.PutAsync(
         entry.key, entry.value, write,
         [this, bytes, write, key = entry.key,
          done = std::move(done)](const absl::StatusOr<WriteResult>& put) {
@@ -91,7 +92,7 @@ class ClusterTarget final : public RefillTarget {
   absl::Status Get(const std::string& key,
                    std::function<void(const ReadResult*)> done) override {
     WHALE_RETURN_IF_ERROR(Reserve(kGetBytes));
-    client_->GetAsync(
+    bulk_.GetAsync(
         key, {},
         [this, key,
          done = std::move(done)](const absl::StatusOr<ReadResult>& read) {
@@ -108,7 +109,7 @@ class ClusterTarget final : public RefillTarget {
   }
 
   absl::Status Drain() override {
-    while (bytes_in_flight_ != 0) client_->Poll(kPause);
+    while (bytes_in_flight_ != 0) bulk_.Poll(kPause);
     return status_;
   }
 
@@ -130,7 +131,7 @@ class ClusterTarget final : public RefillTarget {
   static constexpr uint64_t kGetBytes = kWindowBytes / 32;
 
   absl::Status Reserve(uint64_t bytes) {
-    while (bytes_in_flight_ >= kWindowBytes) client_->Poll(kPause);
+    while (bytes_in_flight_ >= kWindowBytes) bulk_.Poll(kPause);
     if (status_.ok()) bytes_in_flight_ += bytes;
     return status_;
   }
@@ -145,6 +146,7 @@ class ClusterTarget final : public RefillTarget {
   const ClusterFlags& flags_;
   const ClientOptions options_;
   const std::unique_ptr<Client> client_;
+  BulkClient bulk_;
   const bool is_quiet_;
   Retention retention_;
   bool has_written_ = false;  // since the last marks

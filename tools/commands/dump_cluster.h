@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "tools/load/bulk_client.h"
 #include "tools/progress.h"
 #include "tools/records/line_reader.h"
 #include "tools/records/record_writer.h"
@@ -21,8 +22,8 @@ class ClusterDump {
  public:
   // `client` and `output` outlive it. If `is_quiet` is false, it tells a
   // terminal how far it is.
-  ClusterDump(Client* client, const ReadOptions& read, RecordWriter* output,
-              bool is_quiet);
+  ClusterDump(Client* client, absl::Duration timeout, const ReadOptions& read,
+              RecordWriter* output, bool is_quiet);
   ClusterDump(const ClusterDump&) = delete;
   ClusterDump& operator=(const ClusterDump&) = delete;
 
@@ -38,23 +39,25 @@ class ClusterDump {
  private:
   struct Read {
     std::string key;
+    size_t bytes = 0;  // of the value; until it has come, as listed
     std::optional<absl::StatusOr<ReadResult>> result;
   };
 
   absl::Status AddListed(ListOptions list);
   // Begins to read a key, once there is room for its value.
-  absl::Status Add(std::string key);
+  absl::Status Add(std::string key, size_t listed_bytes = 0);
   absl::Status Finish();
   // Waits for values, and writes those whose turn it is.
   absl::Status Turn();
   absl::Status Write(const Read& read);
 
   Client* const client_;
+  BulkClient bulk_;
   const ReadOptions read_;
   RecordWriter* const output_;
   Progress progress_;
   std::deque<Read> reads_;    // in the order of the output
-  size_t waiting_bytes_ = 0;  // values in reads_
+  size_t waiting_bytes_ = 0;  // of reads_
   uint64_t absent_ = 0;
 };
 

@@ -29,15 +29,15 @@ absl::Status Loader::Put(const std::string& key, std::string_view value,
   bytes_in_flight_ += size;
   const std::string stored_key = key_prefix_ + key;
   retention_.Add(stored_key, options);
-  client_->PutAsync(stored_key, value, options,
-                    [this, position, size](absl::StatusOr<WriteResult> put) {
-                      Done(position, size, put.status());
-                    });
+  client_.PutAsync(stored_key, value, options,
+                   [this, position, size](absl::StatusOr<WriteResult> put) {
+                     Done(position, size, put.status());
+                   });
   return absl::OkStatus();
 }
 
 void Loader::Turn(absl::Duration max_wait) {
-  client_->Poll(max_wait);
+  client_.Poll(max_wait);
   progress_.Turn(records_);
 }
 
