@@ -27,12 +27,13 @@ class ClusterDump {
   ClusterDump(const ClusterDump&) = delete;
   ClusterDump& operator=(const ClusterDump&) = delete;
 
-  // Writes all keys, in no useful order. A key that is deleted meanwhile may
-  // lack. Errors: those of the client and of the output.
-  absl::Status DumpAll();
+  // Writes all keys, or those of one database, in no useful order. A key that
+  // is deleted meanwhile may lack. Errors: those of the client and of the
+  // output.
+  absl::Status DumpAll(std::optional<int> database);
   // Writes the keys that the lines name, in their order. The lines may go on
   // behind a tab.
-  absl::Status DumpKeys(LineReader* lines);
+  absl::Status DumpKeys(LineReader* lines, int database);
   // Keys that did not exist when they were read.
   uint64_t absent() const { return absent_; }
 

@@ -46,7 +46,7 @@ absl::Status DumpFormat3Pools(const std::vector<std::string>& paths,
     WHALE_ASSIGN_OR_RETURN(const format3::Keys keys,
                            format3::ReadKeys(pools, shard));
     for (const auto& [key, value] : keys) {
-      WHALE_RETURN_IF_ERROR(output->Write(key, value, /*lifetime_ms=*/0));
+      WHALE_RETURN_IF_ERROR(output->Write(key, value, /*expiry=*/{}));
     }
   }
   return absl::OkStatus();

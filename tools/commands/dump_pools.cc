@@ -83,10 +83,13 @@ absl::Status DumpShard(const std::vector<const PoolView*>& pools, ShardId shard,
     if (IsReceiptKey(KeyOf(*header)) || IsScriptKey(KeyOf(*header))) {
       continue;
     }
-    const uint64_t expiry = logstore::ExpiryOf(*header);
+    RecordWriter::Expiry expiry;
+    if (const uint64_t at_ms = logstore::ExpiryOf(*header); at_ms != 0) {
+      expiry = {at_ms - now_ms, absl::FromUnixMillis(kClusterTimeBeginsMs) +
+                                    absl::Milliseconds(at_ms)};
+    }
     WHALE_RETURN_IF_ERROR(output->Write(KeyOf(*header), ValueOf(*header),
-                                        expiry == 0 ? 0 : expiry - now_ms,
-                                        logstore::IsTyped(*header)));
+                                        expiry, logstore::IsTyped(*header)));
   }
   return absl::OkStatus();
 }
