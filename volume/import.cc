@@ -54,6 +54,7 @@ absl::StatusOr<std::unique_ptr<volume::Session>> TakeName(
       return replaces == volume::Replaces::kLost ? absl::OkStatus()
                                                  : found.loss;
     }
+    if (replaces == volume::Replaces::kIntact) return absl::OkStatus();
     return absl::AlreadyExistsError(
         absl::StrCat("volume ", from.name,
                      " exists; choose another name, or run `whale "

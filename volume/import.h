@@ -1,4 +1,4 @@
-// Volume::Import with a finer choice of what it may replace, for restores.
+// Volume::Import with a finer choice of what it may replace.
 #ifndef WHALE_VOLUME_IMPORT_H_
 #define WHALE_VOLUME_IMPORT_H_
 
@@ -11,7 +11,8 @@ namespace whale::volume {
 
 enum class Replaces : uint8_t {
   kNothing,
-  kLost,  // a volume that reports data loss
+  kLost,    // a volume that reports data loss
+  kIntact,  // one that does not; it stays if the import fails
   kAny,
 };
 

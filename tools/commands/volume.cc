@@ -21,6 +21,7 @@
 #include "tools/volume/image_file.h"
 #include "tools/volume/import_file.h"
 #include "volume/export.h"
+#include "volume/import.h"
 
 namespace whale::tools {
 namespace {
@@ -29,6 +30,7 @@ struct VolumeCommandFlags {
   ClusterFlags cluster;
   uint64_t size_bytes = 0;
   bool replace = false;
+  bool exact = false;
   bool accept_loss = false;
   bool quiet = false;
   bool json = false;
@@ -111,10 +113,20 @@ absl::Status DeleteVolume(const VolumeCommandFlags& flags,
   return absl::OkStatus();
 }
 
+volume::Replaces WhatImportReplaces(const VolumeCommandFlags& flags,
+                                    const ImportFile& file) {
+  if (!flags.replace || file.is_empty_pipe()) return volume::Replaces::kNothing;
+  // The remains of a volume with data loss are discarded before the first read,
+  // when the pipe may still turn out short.
+  return flags.exact && !file.has_known_size() ? volume::Replaces::kIntact
+                                               : volume::Replaces::kAny;
+}
+
 absl::Status ImportVolume(const VolumeCommandFlags& flags,
                           const ClientOptions& client) {
-  WHALE_ASSIGN_OR_RETURN(ImportFile file,
-                         ImportFile::Open(flags.file, flags.size_bytes));
+  WHALE_ASSIGN_OR_RETURN(
+      ImportFile file,
+      ImportFile::Open(flags.file, flags.size_bytes, flags.exact));
   const Progress timer("import", /*is_quiet=*/true);
   CatchImportInterrupts();
   const auto read = [&file](uint64_t offset, std::span<char> buffer) {
@@ -124,13 +136,26 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
                ? absl::CancelledError("interrupted; nothing was imported")
                : status;
   };
-  VolumeImport from{.name = flags.name,
-                    .bytes = file.volume_bytes(),
-                    .read = read,
-                    .replace = flags.replace};
+  VolumeImport from{
+      .name = flags.name, .bytes = file.volume_bytes(), .read = read};
   from.skip_zeros = [&file](uint64_t offset) { return file.SkipZeros(offset); };
   from.progress = ByteProgress("import " + flags.name, flags.quiet);
-  const absl::StatusOr<VolumeInfo> info = Volume::Import(client, from);
+  const volume::Replaces replaces = WhatImportReplaces(flags, file);
+  const auto info = volume::ImportReplacing(client, from, replaces);
+  const bool is_lost = absl::IsDataLoss(info.status());
+  if (file.is_empty_pipe() &&
+      (is_lost || absl::IsAlreadyExists(info.status()))) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the pipe is empty, so volume ", flags.name,
+                     " stays as it is; check the command that writes the pipe. "
+                     "For a volume of zeros, import /dev/null"));
+  }
+  if (is_lost && replaces == volume::Replaces::kIntact) {
+    return absl::DataLossError(
+        absl::StrCat("--exact replaces a volume with data loss only from a "
+                     "file, not from a pipe: ",
+                     info.status().message()));
+  }
   if (absl::IsAlreadyExists(info.status())) {
     return absl::AlreadyExistsError(
         absl::StrCat("volume ", flags.name,
@@ -138,6 +163,7 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
                      "discards its contents"));
   }
   WHALE_RETURN_IF_ERROR(info.status());
+  file.WarnIfShort();
   PrintVolumeDone(flags, "imported", *info, timer);
   return absl::OkStatus();
 }
@@ -229,8 +255,12 @@ void RegisterVolume(Program& program) {
 
   Command& from_file =
       program.Add("volume import", "Creates a volume with the bytes of a file",
-                  "The volume appears complete or not at all. Pages of zeros "
-                  "take no space.");
+                  "The volume appears atomically. Pages of zeros take no "
+                  "space. Input that is shorter than --size is\n"
+                  "padded with zeros, with a warning; an empty pipe replaces "
+                  "no volume. With a pipe, give --exact:\n"
+                  "  zcat disk.img.gz | whale volume import disk - --size 1GiB "
+                  "--exact --replace");
   VolumeCommandFlags* const flags =
       SetUpVolumeCommand(&from_file, ImportVolume);
   from_file.options.AddBytes("size", &flags->size_bytes,
@@ -240,6 +270,9 @@ void RegisterVolume(Program& program) {
   from_file.options.AddFlag(
       "replace", &flags->replace,
       "if the volume exists, fence its writer and replace it");
+  from_file.options.AddFlag(
+      "exact", &flags->exact,
+      "fail, and replace nothing, if the input is shorter than --size");
   from_file.options.AddArgument(
       "FILE", &flags->file,
       "raw image or block device, or - for standard input");
