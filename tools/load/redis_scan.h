@@ -9,7 +9,8 @@
 // large is never fetched. For hashes and sets, two more round trips ask for
 // their elements and memory, which bound them roughly. One with few elements is
 // fetched like a string. Another one is read by HSCAN or SSCAN until it is too
-// large, and so need not be of one moment.
+// large, and so need not be of one moment. Without MEMORY USAGE, a hash or set
+// may turn out huge, and its reply is then discarded as it arrives.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_LOAD_REDIS_SCAN_H_
