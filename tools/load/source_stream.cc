@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -76,10 +77,29 @@ absl::Status ConnectionBroke(int error) {
                                                       std::strerror(error)));
 }
 
+bool IsNameMismatch(int64_t error) {
+  return error == X509_V_ERR_HOSTNAME_MISMATCH ||
+         error == X509_V_ERR_IP_ADDRESS_MISMATCH;
+}
+
+// OpenSSL calls it for each finding, so all its other checks still count.
+int AcceptClusterHost(int is_valid, X509_STORE_CTX* store) {
+  if (is_valid == 1 || !IsNameMismatch(X509_STORE_CTX_get_error(store)))
+    return is_valid;
+  const auto* tls = static_cast<const SSL*>(
+      X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  const auto* host = static_cast<const std::string*>(SSL_get_app_data(tls));
+  if (X509_check_host(X509_STORE_CTX_get0_cert(store), host->data(),
+                      host->size(), /*flags=*/0, nullptr) != 1) {
+    return 0;
+  }
+  X509_STORE_CTX_set_error(store, X509_V_OK);
+  return 1;
+}
+
 absl::Status TlsFailure(const SSL* tls) {
   if (const auto result = SSL_get_verify_result(tls); result != X509_V_OK) {
-    const bool is_name = result == X509_V_ERR_HOSTNAME_MISMATCH ||
-                         result == X509_V_ERR_IP_ADDRESS_MISMATCH;
+    const bool is_name = IsNameMismatch(result);
     return absl::UnauthenticatedError(absl::StrCat(
         "its certificate is not accepted: ",
         X509_verify_cert_error_string(result),
@@ -140,6 +160,10 @@ absl::Status SourceStream::PrepareTls(const std::string& host) {
   WHALE_RETURN_IF_ERROR(LoadPemFiles(options_, context.get()));
   tls_.reset(SSL_new(context.get()));
   if (tls_ == nullptr) return absl::InternalError(TlsReason());
+  if (!options_.cluster_host.empty()) {
+    SSL_set_app_data(tls_.get(), &options_.cluster_host);
+    SSL_set_verify(tls_.get(), SSL_VERIFY_PEER, AcceptClusterHost);
+  }
   const bool is_ip = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls_.get()),
                                                    host.c_str()) == 1;
   if (!is_ip && (SSL_set1_host(tls_.get(), host.c_str()) != 1 ||

@@ -26,6 +26,9 @@ namespace whale::tools {
 struct SourceOptions {
   // PEM files. Without a CA, those of the system count.
   std::string ca_file, certificate_file, key_file;
+  // For a node of a Redis Cluster: the host that the user has named. Nodes
+  // often announce IP addresses, but share a certificate for that name.
+  std::string cluster_host;
   // Max time without a byte.
   absl::Duration timeout = absl::Seconds(30);
   // Runs before each read, and about every millisecond of a wait. Its error
@@ -37,7 +40,8 @@ class SourceStream {
  public:
   explicit SourceStream(SourceOptions options) : options_(std::move(options)) {}
 
-  // With TLS, the peer's certificate must be valid for `address.host`.
+  // With TLS, the peer's certificate must be valid for `address.host` or
+  // `cluster_host`.
   absl::Status Connect(const HostPort& address, bool has_tls);
   absl::Status Write(std::string_view bytes);
   // Reads at least one byte. The end of the stream is an error.
@@ -53,7 +57,7 @@ class SourceStream {
   // or returns why it failed. `events`: what a call without TLS needs.
   absl::Status AwaitRetry(int result, int events);
 
-  const SourceOptions options_;
+  SourceOptions options_;
   FileDescriptor socket_;
   std::unique_ptr<SSL, decltype(&SSL_free)> tls_{nullptr, &SSL_free};
 };
