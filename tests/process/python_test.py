@@ -6,9 +6,11 @@ libwhale.so.0, and PYTHONPATH that of the package.
   python_test.py WHALE [TEST...]
 """
 import asyncio
+import ctypes
 import datetime
 import gc
 import itertools
+import numbers
 import os
 import signal
 import subprocess
@@ -17,6 +19,7 @@ import tempfile
 import threading
 import time
 import unittest
+import warnings
 from pathlib import Path
 
 import whale
@@ -99,6 +102,27 @@ class ClientTest(unittest.TestCase):
         for number in (5, None, 1.5):
             with self.assertRaises(TypeError):
                 client.put("number", number)
+
+    def test_bytes_that_cannot_be_meant(self):
+        def record(kind):
+            return type("Record", (ctypes.Structure,), {"_fields_": [("POz", kind)]})()
+
+        client = self.client
+        with self.assertRaisesRegex(TypeError, "addresses"):
+            client.put("meant", (ctypes.py_object * 2)("Ada", "Grace"))
+        self.assertIsNone(client.get("meant"))
+        # Like NumPy's scalars, it is both a number and a buffer.
+        number = numbers.Number.register(type("uint8", (ctypes.c_uint8,), {}))(7)
+        for value, says in ((record(ctypes.py_object), "addresses"), (number, "bytes in memory"),
+                            ((ctypes.c_char_p * 1)(b"Ada"), "addresses")):
+            with self.assertWarnsRegex(RuntimeWarning, says) as caught:
+                client.put("meant", value)
+            self.assertEqual((caught.filename, client.get("meant")), (__file__, bytes(value)))
+        with self.assertWarnsRegex(RuntimeWarning, "pass a list"):
+            self.assertEqual(client.get_many("§¶"), [None, None])
+        with warnings.catch_warnings(action="error"):
+            client.put("meant", record(ctypes.c_double))
+        self.assertEqual(client.get("meant"), bytes(8))
 
     def test_absent_keys_are_answers(self):
         client = self.client
