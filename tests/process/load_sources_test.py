@@ -103,8 +103,11 @@ class SourcesTest(TestCase):
         for part in base, tail, manifest:
             self.assertEqual(self.refusal(part).partition("this is")[2], advice)
         self.assertIn("only one part", self.refusal(shutil.copy(base, self.directory)))
+        snapshot = base.read_bytes()
+        base.write_bytes(b"VALKEY080" + snapshot[9:])
+        self.assertIn("\n  valkey-server ", self.refusal(parts))
         # Before Redis 7, both were one file.
-        (files / "single").write_bytes(base.read_bytes() + tail.read_bytes())
+        (files / "single").write_bytes(snapshot + tail.read_bytes())
         self.assert_imports(files / "single", "an append-only file", everything)
 
     def test_rdb(self):
@@ -131,6 +134,11 @@ class SourcesTest(TestCase):
         said = self.follow(self.refusal(self.directory / "my snapshot"), "ready to serve client")
         self.assertRegex(said, 'lease will never expire.*"held"')
         self.assertEqual(self.take_keys(), {b"a/empty": b"", b"bytes": ALL_BYTES, b"held": b"v"})
+
+        self.assertNotIn("--skip-hash-check", self.refusal(self.directory / "my snapshot"))
+        member = shutil.copy(self.directory / "etcd-0/member/snap/db", self.directory)
+        self.follow(self.refusal(member), "ready to serve client")
+        self.assertEqual(self.take_keys()[b"bytes"], ALL_BYTES)
 
         get, load = ("get", "", "--prefix", "-w", "json"), ("-", "--format", "etcd")
         self.assertIn("--format etcd", self.refusal("-", stdin=etcdctl(*get)))
