@@ -2,18 +2,36 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>
 #include <map>
 
+#include "common/file_descriptor.h"
 #include "tools/options/nearest.h"
+#include "tools/options/security_flags.h"
 
 namespace whale::tools::options_test {
 namespace {
 
 using testing::HasSubstr;
+
+TEST(TokenFlagTest, TokenFromAPipeServesEachConnection) {
+  const std::string token(32, 'a');
+  int ends[2];
+  ASSERT_EQ(pipe(ends), 0);
+  const FileDescriptor reader(ends[0]);
+  ASSERT_EQ(write(FileDescriptor(ends[1]).get(), token.data(), 32), 32);
+  SecurityFlags flags;
+  flags.token_file = "/dev/fd/" + std::to_string(reader.get());
+  for (int i = 0; i < 2; ++i) {
+    const auto security = ClientSecurityOf(flags);
+    ASSERT_EQ(security.status(), absl::OkStatus());
+    EXPECT_EQ(security->token, token);
+  }
+}
 
 // One command's flags, as `whale serve` might have them.
 class OptionsTest : public testing::Test {

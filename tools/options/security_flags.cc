@@ -1,5 +1,12 @@
 #include "tools/options/security_flags.h"
 
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <system_error>
+
 #include "common/status_macros.h"
 #include "control/rpc/token_source.h"
 
@@ -10,6 +17,21 @@ void AddTls(Options* options, control::TlsFiles* tls, bool* allow_plaintext) {
   AddTlsFlags(options, tls);
   options->AddFlag("allow-plaintext", allow_plaintext,
                    "allow connections without TLS to other machines");
+}
+
+// A pipe can be read only once, and some commands connect several times.
+absl::StatusOr<std::shared_ptr<control::TokenSource>> OpenOwnToken(
+    const std::string& path) {
+  using control::TokenSource;
+  static std::mutex mutex;
+  static std::map<std::string, std::shared_ptr<TokenSource>> pipes;
+  const std::lock_guard lock(mutex);
+  if (pipes.contains(path)) return pipes[path];
+  auto source = TokenSource::Open(TokenSource::Kind::kOwn, path);
+  std::error_code ignored;
+  if (source.ok() && !std::filesystem::is_regular_file(path, ignored))
+    pipes[path] = *source;
+  return source;
 }
 
 }  // namespace
@@ -35,10 +57,7 @@ absl::StatusOr<control::ClientSecurity> ClientSecurityOf(
   security.tls = flags.tls;
   security.allow_plaintext = flags.allow_plaintext;
   if (flags.token_file.empty()) return security;
-  WHALE_ASSIGN_OR_RETURN(
-      security.token_source,
-      control::TokenSource::Open(control::TokenSource::Kind::kOwn,
-                                 flags.token_file));
+  WHALE_ASSIGN_OR_RETURN(security.token_source, OpenOwnToken(flags.token_file));
   security.token = security.token_source->Current()->own;
   return security;
 }
