@@ -7,7 +7,9 @@
 #define WHALE_SIM_OPERATOR_H_
 
 #include <cstdint>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "sim/checkers/history.h"
@@ -46,11 +48,20 @@ class Operator {
   void StartGivingUp();
   // Gives up what is missing at this moment.
   void GiveUp();
+  // Asks for the previous values of what is missing at this moment.
+  void KeepPrevious();
+  // Adds the writes that this has caused. Call once, when the history is
+  // complete.
+  void RecordRestoredValues();
+  uint64_t reverted() const { return reverted_; }
   uint64_t given_up() const { return given_up_; }
   uint64_t accepted() const { return accepted_; }
 
  private:
   void Plan();
+  void Declare(const proto::DeclareLostRequest& request);
+  // The key's name in the history; empty if it has none.
+  std::string NameOf(const proto::MissingValue& value) const;
   void AskForSomething();
   uint32_t AnyServer() {
     return 1 +
@@ -62,6 +73,8 @@ class Operator {
   bool stopped_ = false;
   uint64_t accepted_ = 0;
   uint64_t given_up_ = 0;
+  uint64_t reverted_ = 0;
+  std::set<std::pair<std::string, uint64_t>> restored_;  // keys and versions
   std::vector<std::string> keys_;
   checkers::History* history_ = nullptr;
 };

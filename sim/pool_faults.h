@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -38,6 +39,14 @@ struct StoredRecord {
 };
 // Returns the records of the run up to the first hole. REQUIRES: it runs.
 std::vector<StoredRecord> RecordsOfRun(ServerNode& server, ShardId shard);
+
+// What becomes of a primary's pool in a power loss.
+enum class PrimaryFate : uint8_t { kLost, kOld, kCorrupt };
+// Cuts the power of all servers while the first mirror syncs what `write` has
+// submitted to the shard, and starts them again. Runs the world meanwhile.
+// REQUIRES: the servers run and have disks, and the shard has a chain backup.
+void TearWrites(Cluster* cluster, ShardId shard, PrimaryFate fate,
+                const std::function<void()>& write);
 
 class PoolFaults {
  public:

@@ -124,6 +124,10 @@ class Run {
   bool PowerMayTakeValues() const;
   // Missing values come back, or are given up where they may be lost for good.
   bool FinishMissing();
+  // Loses the power and a primary's pool during large writes, several times.
+  bool SurviveTornWrites();
+  void StartLargePut(const std::string& key);
+  ShardId ShardOf(const std::string& key);
   // The servers that hold the key.
   std::vector<uint32_t> HoldersOf(const std::string& key);
   // The versions of the key that losses of power may have taken. `name`: as in
@@ -170,6 +174,8 @@ class Run {
   std::unique_ptr<Bank> bank_;          // may be null
   std::unique_ptr<Splitter> splitter_;  // may be null
   std::unique_ptr<FinalOperations> finals_;
+  bool has_torn_ = false;
+  uint64_t lacking_by_tears_ = 0;  // changes; no update was under way then
   Report report_;
 };
 
@@ -325,24 +331,81 @@ bool Run::FinishMissing() {
   // Values that went with a pool a moment ago are not known to be missing
   // before there is a configuration without it.
   const auto none = [this] {
-    return options_.faults.lose_values ? cluster_->IsWhole()
-                                       : !cluster_->store().lacks_values();
+    return options_.faults.lose_values || has_torn_
+               ? cluster_->IsWhole()
+               : !cluster_->store().lacks_values();
   };
-  const bool may_be_lost = faults_->pools_lost() > 0 || PowerMayTakeValues() ||
+  const bool may_be_lost = has_torn_ || faults_->pools_lost() > 0 ||
+                           PowerMayTakeValues() ||
                            pool_faults_->MayHaveTakenValues();
   if (RunUntil(may_be_lost ? 3 * kSecond : kFinalNs, none)) return true;
+  // Otherwise no missing write was acknowledged, and its key must lose nothing.
+  const bool exceeds_guarantees =
+      options_.faults.lose_values || PowerMayTakeValues();
   for (int i = 0; i < 30 && may_be_lost; ++i) {
-    operator_->GiveUp();
+    if (exceeds_guarantees) {
+      operator_->GiveUp();
+    } else {
+      operator_->KeepPrevious();
+    }
     operator_->AllowOneSurvivor();
     if (RunUntil(kSecond, none)) return true;
   }
   return Fails(Result::kLiveness, absl::StrCat("values stay missing", State()));
 }
 
+void Run::StartLargePut(const std::string& key) {
+  const std::string name = absl::StrCat("torn", workload_->Stamp());
+  const std::string value = MakeValue(name, 5000);
+  // The client may still retry it when the operator acts.
+  workload_->Submit(0,
+                    {.type = client::OperationType::kPut,
+                     .key = key,
+                     .value = value,
+                     .timeout_ns = world_.Between(kSecond, 5 * kSecond)},
+                    name, /*final_read=*/false, [](size_t) {});
+}
+
+bool Run::SurviveTornWrites() {
+  if (!options_.tears_writes) return true;
+  has_torn_ = true;
+  const uint64_t lacking = cluster_->store().changes().lacking;
+  const std::vector<std::string>& keys = workload_->keys();
+  for (const PrimaryFate fate :
+       {PrimaryFate::kLost, PrimaryFate::kOld, PrimaryFate::kCorrupt}) {
+    if (!FinishMissing()) return false;
+    const std::string& key = keys[world_.random().Below(keys.size())];
+    // Afterwards the client has a session, which needs the mirror's disk.
+    if (world_.random().Chance(0.2)) {
+      finals_->Delete(key);
+    } else {
+      StartLargePut(key);
+    }
+    if (!RunUntil(kFinalNs, [this] {
+          return workload_->Quiet() && cluster_->IsWhole();
+        })) {
+      return Succeeds("the cluster does not come to rest");
+    }
+    TearWrites(cluster_.get(), ShardOf(key), fate, [&] {
+      StartLargePut(key);
+      StartLargePut(keys[world_.random().Below(keys.size())]);
+    });
+    world_.RunUntil(world_.now_ns() + 100 * kMillisecond);
+    if (!FinishMissing()) return false;
+    for (const uint32_t server : HoldersOf(key)) finals_->Read(key, server);
+    if (!WaitForFinals("reads")) return false;
+  }
+  lacking_by_tears_ = cluster_->store().changes().lacking - lacking;
+  return true;
+}
+
+ShardId Run::ShardOf(const std::string& key) {
+  return PlacementOf(*cluster_->coordinator().map()).ShardOf(key, HashKey(key));
+}
+
 std::vector<uint32_t> Run::HoldersOf(const std::string& key) {
-  const proto::ClusterMap* map = cluster_->coordinator().map();
-  const uint32_t shard = PlacementOf(*map).ShardOf(key, HashKey(key)).value();
-  const auto& members = map->shards(static_cast<int>(shard)).members();
+  const auto& members =
+      cluster_->coordinator().map()->shards(ShardOf(key).value()).members();
   return {members.begin(), members.end()};
 }
 
@@ -369,10 +432,7 @@ bool Run::Safety() {
   if (options_.updates > 0) updater_->Start();
   if (bank_ != nullptr) bank_->Start();
   if (splitter_ != nullptr) splitter_->Start();
-  if (options_.faults.lose_values || PowerMayTakeValues() ||
-      options_.pool_faults.old_copy) {
-    operator_->RecordLosses(workload_->keys(), &history_);
-  }
+  operator_->RecordLosses(workload_->keys(), &history_);
   if (options_.faults.lose_values) operator_->StartGivingUp();
   for (int i = 0; i < options_.second_faults; ++i) {
     if (!Succeeds(second_faults_->RunEpisode())) return false;
@@ -538,6 +598,7 @@ bool Run::Check() {
     const checkers::Verdict scans = scanner_->AddTo(&history_);
     if (!scans.ok()) return Fails(Result::kSafety, scans.problem);
   }
+  operator_->RecordRestoredValues();
   // Without what was lost, the others must hold.
   checkers::History kept;
   const checkers::Verdict lost = checkers::RemoveLostWrites(
@@ -558,7 +619,8 @@ bool Run::Check() {
   if (updater_->has_final_values() && operator_->given_up() == 0 &&
       !lost_power) {
     const checkers::Verdict updates = checkers::CheckUpdates(
-        updater_->keys(), cluster_->store().changes().lacking > 0);
+        updater_->keys(),
+        cluster_->store().changes().lacking > lacking_by_tears_);
     if (!updates.ok()) return Fails(Result::kSafety, updates.problem);
   }
   // Eviction takes the keys of a batch one by one.
@@ -577,11 +639,11 @@ bool Run::Check() {
 }
 
 Report Run::Go() {
-  const bool healthy = FormCluster() && Age() && Safety() && Heal() &&
-                       FinishRecovery() && FinishMoves() && ZonesAreApart() &&
-                       FinishMissing() && FinishSplits() && MakeRoom() &&
-                       FinalReads() && FinalAudit() && FinalLists() &&
-                       FinalScans() && FinalWrites() && LogsAreIdentical();
+  const bool healthy =
+      FormCluster() && Age() && Safety() && Heal() && FinishRecovery() &&
+      FinishMoves() && ZonesAreApart() && FinishMissing() && FinishSplits() &&
+      MakeRoom() && SurviveTornWrites() && FinalReads() && FinalAudit() &&
+      FinalLists() && FinalScans() && FinalWrites() && LogsAreIdentical();
   // Clients' histories must be right also where liveness failed.
   if (healthy || report_.result == Result::kLiveness) Check();
   report_.trace_hash = world_.trace_hash();
@@ -595,7 +657,7 @@ Report Run::Go() {
   report_.faults = faults_->counts();
   report_.plans = operator_->accepted();
   report_.resizes = resizer_->resizes();
-  report_.given_up = operator_->given_up();
+  report_.given_up = operator_->given_up() + operator_->reverted();
   report_.lists = lister_->listed();
   report_.snapshots = follower_->snapshots();
   report_.updates = updater_->answered();

@@ -2,6 +2,8 @@
 
 #include "gtest/gtest.h"
 #include "sim/checkers/exactly_once.h"
+#include "sim/checkers/linearizability.h"
+#include "sim/checkers/restored_values.h"
 
 namespace whale::checkers::durability_test {
 namespace {
@@ -34,6 +36,23 @@ TEST(DurabilityTest, FinalReadsMustNotBeOlderThanWhatWasAcknowledged) {
   EXPECT_TRUE(CheckDurability(history).ok());
   history.Invoke(Final(Answer::kOk, "a", 16));
   EXPECT_FALSE(CheckDurability(history).ok());
+}
+
+TEST(DurabilityTest, OnlyTheLastAcknowledgedValueMayBeRestored) {
+  const auto accepts = [](Answer torn, uint64_t restored, const char* read) {
+    History history;
+    history.Invoke(Make(OperationType::kPut, Answer::kOk, "a", 16));
+    history.Invoke(Make(OperationType::kPut, Answer::kOk, "b", 32));
+    history.Invoke(
+        Make(OperationType::kPut, torn, "c", torn == Answer::kOk ? 48 : 0));
+    history.Invoke(Final(Answer::kOk, read, 64));
+    AddRestoredValue("k", restored, &history);
+    return CheckExactlyOnce(history).ok() && CheckLinearizability(history).ok();
+  };
+  EXPECT_TRUE(accepts(Answer::kUnknown, 32, "b"));
+  EXPECT_FALSE(accepts(Answer::kOk, 32, "b"));
+  EXPECT_FALSE(accepts(Answer::kUnknown, 32, "a"));
+  EXPECT_FALSE(accepts(Answer::kUnknown, 16, "a"));
 }
 
 // One client makes its final reads while another still writes.
