@@ -31,7 +31,7 @@ bool IsOverloaded(const Link& near, const Shard& shard, int64_t now_ns) {
       std::max(ReplyTimes::kMaxDetourNs,
                (shard.primary->round_trip_ns - near.round_trip_ns) / 6);
   const auto is_quicker = [&](const Link* other) {
-    return other == &near || 2 * other->wait.RecentNs(now_ns) < excess_ns;
+    return other == &near || other->wait.RecentNs(now_ns) < excess_ns;
   };
   return excess_ns > 0 && is_quicker(shard.primary) && is_quicker(shard.home);
 }

@@ -20,7 +20,10 @@ class WaitMean {
     const int64_t wait_ns =
         std::clamp<int64_t>(now_ns - sent_ns - round_trip_ns, 0, kFadeNs);
     steady_ns_ = (31 * SteadyNs(now_ns) + wait_ns) / 32;
-    recent_ns_ = (3 * RecentNs(now_ns) + wait_ns) / 4;
+    // After one late reply, a client would not ask here again for a long time.
+    const int64_t recent_ns = RecentNs(now_ns);
+    recent_ns_ =
+        (3 * recent_ns + std::min(wait_ns, 2 * recent_ns + round_trip_ns)) / 4;
     counted_at_ns_ = now_ns;
   }
 

@@ -306,7 +306,7 @@ TEST_F(NearReadsTest, QueueSendsGetsToOtherZonesWhileItLasts) {
 TEST_F(NearReadsTest, GetsStayIfAllRepliesAreLate) {
   StartNear();
   for (auto& [server, reply_ns] : reply_ns_) reply_ns += kMs;
-  EXPECT_GT(NearGetsOf(2000), 1960);
+  EXPECT_GT(NearGetsOf(2000), 1900);
 }
 
 }  // namespace
