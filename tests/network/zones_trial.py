@@ -24,6 +24,8 @@ OLD_WHALE = next_program()
 MEMBERS = (COORDINATOR, *SERVERS)
 # So long that a client finds the near replica on a busy machine, too.
 ROUND_TRIP_MS = 6
+# Of each zone's client. The larger ones are pushed or read, and forwarded in pieces.
+MAX_VALUES = ("256KiB", "32KiB", "256KiB")
 
 
 class ZonesTrial(unittest.TestCase):
@@ -83,7 +85,7 @@ class ZonesTrial(unittest.TestCase):
         self.verifiers = {f"verify-{zone}": cluster.children.launch(
             f"verify-{zone}", *cluster.command_line(
                 "bench", "verify", "--json", "--quiet", "--seconds", 3600, "--rate", 600,
-                "--keys", 16, "--max-value-bytes", "32KiB", "--gets-in-flight", zone,
+                "--keys", 16, "--max-value-bytes", MAX_VALUES[zone - 1], "--gets-in-flight", zone,
                 whale=whale, host=application_host(zone)), piped=True)
             for zone, whale in enumerate(clients, 1)}
         self.wait_for_writes_at(SERVERS)
