@@ -42,6 +42,7 @@ struct DoctorFlags {
   // For tests.
   std::string sysfs = "/sys";
   uint64_t open_files = 0;  // the limit; 0: that of this process
+  uint64_t page_bytes = 0;  // 0: the kernel's
 };
 
 // Kernel, processor, memory, room for pools, ports.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "common/processor.h"
 #include "fabric/verbs/probe.h"
 #include "fabric/verbs/verbs_fabric.h"
 #include "tools/doctor/checks.h"
@@ -145,6 +146,12 @@ void CheckChoice(const DoctorFlags& flags, Findings* findings) {
   const auto ports = fabric::verbs::ListPorts();
   const bool required =
       flags.fabric.starts_with("verbs") || !flags.verbs.empty();
+  if (kIsArm && (required || (ports.ok() && !ports->empty()))) {
+    findings->push_back(
+        {"servers on verbs", required ? Verdict::kProblem : Verdict::kNote,
+         "are refused on arm64; only clients can use the NIC here",
+         "give servers --fabric tcp"});
+  }
   if (options.ok() && ports.ok()) {
     AddChoice(*ports, *options, required, findings);
     if (const auto choice = fabric::verbs::ChoosePort(*ports, *options);
