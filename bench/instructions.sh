@@ -33,6 +33,10 @@ while [[ $# -gt 0 ]]; do
       ;;
   esac
 done
+if [[ $(uname -m) != x86_64 ]]; then
+  echo "skipped: the budgets are instructions of x86-64"
+  exit 0
+fi
 budget=bench/instructions_default.txt
 ! grep -qsx WHALE_OPTIMIZE_ALL:BOOL=ON "$build/CMakeCache.txt" || budget=bench/instructions.txt
 program=${program:-$build/bench/whale_one_process}

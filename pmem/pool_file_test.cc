@@ -19,6 +19,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/crc32c.h"
+#include "common/processor.h"
 #include "pmem/allocate.h"
 #include "pmem/pmem_domain.h"
 
@@ -341,6 +342,7 @@ TEST_F(PoolFileTest, DaxPath) {
   if (getenv("PMEM_IS_PMEM_FORCE") == nullptr) {
     GTEST_SKIP() << "needs DAX memory, or PMEM_IS_PMEM_FORCE=1";
   }
+  if (kIsArm) GTEST_SKIP() << "refused on arm64";
   auto file = PoolFile::Create(path_, kBytes, DomainKind::kPmem);
   ASSERT_TRUE(file.ok()) << file.status();
   // What claims to be DAX and is on no NVDIMM is ordinary memory.

@@ -12,6 +12,7 @@ if [[ $# -lt 2 ]]; then
   echo "skipped: needs a build with libibverbs and without a sanitizer"
   exit 77
 fi
+[[ $(uname -m) == x86_64 ]] || { echo "skipped: servers on verbs are refused on arm64"; exit 77; }
 export MOCK_VERBS_DIR=$work
 on_mock=(env "LD_PRELOAD=$2")
 older=${WHALE_OLDER:-$whale}

@@ -22,6 +22,9 @@ from harness import QEMU, Cluster, Run  # noqa: E402
 from support.cluster import wait_for  # noqa: E402
 from volume_standbys import KILLS, Standbys  # noqa: E402
 
+if os.uname().machine != "x86_64":
+    print("skipped: VMs are refused on arm64")
+    sys.exit(77)
 WHALE = sys.argv.pop(1)
 SMALL = [*QEMU, "-m", "16"]
 # Counts its boots in its own sector, shows the count, and powers off.

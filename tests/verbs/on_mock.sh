@@ -8,6 +8,7 @@ if [[ $# -lt 2 ]]; then
   sed -n '2,5s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
+[[ $(uname -m) == x86_64 ]] || { echo "skipped: servers on verbs are refused on arm64"; exit 77; }
 [[ $("$(dirname "$0")/../support/pool_directory.sh") == /dev/shm ]] ||
   { echo "skipped: /dev/shm has less than 2 GiB"; exit 77; }
 mock=$(realpath -e "$1")
