@@ -80,7 +80,7 @@ def parser_flags(command: str) -> list[str]:
     for word in words:
         if word == "-isystem":
             flags += [word, next(words)]
-        elif word.startswith(("-I", "-D", "-U", "-std=")):
+        elif word.startswith(("-I", "-D", "-U", "-std=", "--target=", "--sysroot=")):
             flags.append(word)
     return flags
 
