@@ -43,3 +43,35 @@ jobs:
           name: whale
           path: build/dist
           if-no-files-found: error
+
+  # The README's two commands on Arm hardware, and the files of a release for it.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 120
+    container:
+      image: debian:12
+      options: --privileged --init --shm-size=12g
+    steps:
+      - run: apt-get update && apt-get install -y ca-certificates git
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: deploy/quickstart.sh
+      - run: tests/run.sh
+      - run: |
+          sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
+          apt-get update
+      - run: deploy/release.sh && test ! -e build/dist/DO_NOT_DISTRIBUTE
+      - run: tests/install/archive.sh build/dist/*.tar.gz
+      - uses: actions/upload-artifact@v4
+        with:
+          name: whale-arm64
+          path: build/dist
+          if-no-files-found: error
+
+  # Without a container, so with Ubuntu's own compilers and libraries.
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: deploy/quickstart.sh
