@@ -20,6 +20,8 @@ from .findings import ROOT, run
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.MULTILINE)
 SDK_HEADERS = "client/include"
 PLUGIN = ".ci/lint/own_code.cc"
+# Of files that a script compiles.
+EXTRA_FLAGS = {"tests/arm64/orders.cc": ["-fno-access-control"]}
 # readability-duplicate-include forgets earlier includes at each macro.
 SEPARATOR = ["#define WHALE_LINT_NEXT_FILE", "#undef WHALE_LINT_NEXT_FILE"]
 
@@ -109,7 +111,8 @@ def default_flags(file: str, build: Path) -> list[str]:
     if file == PLUGIN:
         return plugin_flags()
     standard = "-std=gnu11" if tree.language(file) == "c" else "-std=c++20"
-    return [standard, f"-I{ROOT}", f"-I{build}", f"-I{ROOT / SDK_HEADERS}"]
+    return [standard, f"-I{ROOT}", f"-I{build}", f"-I{ROOT / SDK_HEADERS}",
+            *EXTRA_FLAGS.get(file, [])]
 
 
 def make_units(files: list[str], build: Path) -> list[Unit]:
