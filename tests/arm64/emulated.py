@@ -19,7 +19,7 @@ from support.java import SHORT_RUN, javac  # noqa: E402
 from support.processes import wait_for  # noqa: E402
 
 BUILD = Path(next_program())
-EMULATE, ARM = BUILD / "emulate", str(BUILD / "whale")
+EMULATE, ARM = BUILD / "emulate", str(BUILD / "emulated_whale")
 # Each length takes its own way through the checksum.
 VALUES = {b"\xff\x80%d" % length: random.Random(length).randbytes(length)
           for length in (*range(600), 4096, 4097, 70001, 900001)}
