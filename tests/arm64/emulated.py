@@ -26,8 +26,10 @@ VALUES = {b"\xff\x80%d" % length: random.Random(length).randbytes(length)
 
 
 class EmulatedTest(TestCase):
-    def start(self, *arm_members, tcp=True):
-        cluster = self.new_cluster()
+    in_memory = True
+
+    def start(self, *arm_members, tcp=True, shards=1):
+        cluster = self.new_cluster(shards=shards)
         cluster.server_flags += ["--spin", "0us"]
         if tcp:
             cluster.use_tcp()
@@ -63,9 +65,14 @@ class EmulatedTest(TestCase):
         self.assertGreater(json.loads(output)["writes"], 20)
         for gateway in gateways:
             self.assertEqual([key for key in VALUES if gateway.get(key) != VALUES[key]], [])
+        # As docs/limits.md says.
+        for gateway, stored in zip(gateways, (b"128.10000000000000001", b"128.1")):
+            gateway.set("number", 128)
+            gateway.incrbyfloat("number", 0.1)
+            self.assertEqual(gateway.get("number"), stored)
 
     def test_shared_memory_and_each_sdk(self):
-        cluster = self.start(COORDINATOR, *SERVERS, tcp=False)
+        cluster = self.start(COORDINATOR, *SERVERS, tcp=False, shards=3)
         root, libraries = BUILD / "root", f"LD_LIBRARY_PATH={BUILD}/client/c"
         self.assertIn(b"all passed", run(
             EMULATE, BUILD / "tests/process_test_c_client", cluster.address).stdout)
@@ -74,6 +81,9 @@ class EmulatedTest(TestCase):
             f"import whale; whale.connect('{cluster.address}', timeout=60).put('python', 'snake')")
         self.assertEqual(cluster.tool("get", "python").stdout.strip(), b"snake")
 
+        cluster.start_gateway(PORT + 1, "--timeout", "60s")
+        gateway = self.enterContext(redis.Redis(port=PORT + 1))
+        gateway.hset("counts", "unused", 0)
         jar = BUILD / "client/java/whale.jar"
         javac(self.directory, "-cp", jar, *(ROOT / f"tests/java/{name}.java"
                                             for name in ("Counter", "Check", "Caller")))
@@ -81,15 +91,15 @@ class EmulatedTest(TestCase):
             "java", "env", libraries, EMULATE, root / "usr/lib/jvm/default-java/bin/java",
             *SHORT_RUN, f"-Dcluster={cluster.address}", "-cp", f"{jar}:{self.directory}",
             "Counter", "java", "update", piped=True)
-        cluster.children.wait_for("Java's writes", lambda: b"counts" in cluster.tool("list").stdout)
+        cluster.children.wait_for("Java's writes", lambda: gateway.hget("counts", "java0"))
         output = java.communicate(timeout=DEADLINE_SECONDS)[0]
         self.assertEqual(java.returncode, 0, output)
 
     def test_refusals_give_their_reasons(self):
         cluster = self.new_cluster()
         cluster.start(COORDINATOR)
-        serve = (ARM, "serve", "--id", 1, "--coordinator", cluster.address, "--http-port", 0,
-                 "--shards", 1, "--pool-bytes", "72MiB", "--dir")
+        serve = (ARM, "serve", "--id", 1, "--coordinator", cluster.address, "--shards", 1,
+                 "--http-port", cluster.http_port(1), "--pool-bytes", "72MiB", "--dir")
         for reason, command in (
                 (b"servers cannot use verbs, because",
                  (*serve, self.directory / "verbs", "--fabric", "verbs", "--domain", "shm")),
