@@ -182,7 +182,7 @@ class StallTest(TestCase):
         self.cluster.pause(*SERVERS)
         for words in "load -", "dump --keys - -":
             self.shell(f'(echo "a\tb"; sleep $STALL_SECONDS) | ("$whale" {words} 2>&1; echo $?) |'
-                       """tr -d '\n' | grep 'key "a" failed.*2$'""")
+                       """tee /dev/stderr | tr -d '\n' | grep 'key "a" failed.*2$'""")
 
 
 if __name__ == "__main__":
