@@ -23,6 +23,7 @@ class Clients : public Node {
  public:
   explicit Clients(const Machine& machine);
   bool Step() final;
+  int64_t NextDeadlineNs() const final;
 
  protected:
   const Machine& machine() const { return machine_; }
@@ -30,6 +31,7 @@ class Clients : public Node {
   virtual void Issue(uint32_t number, const Operation& operation) = 0;
   // Sends what was issued, and takes replies.
   virtual void Exchange() = 0;
+  virtual int64_t NextExchangeNs() const = 0;
   void OnReply(uint32_t number, uint64_t version, std::string_view value);
 
  private:

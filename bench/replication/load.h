@@ -54,6 +54,8 @@ class Load {
   Phase phase() const { return phase_.load(); }
   // Turns a client's last operation into its next one. False: none for now.
   bool Next(uint32_t group, int64_t now_ns, Operation* operation);
+  // When the group's next operation arrives; INT64_MAX: not by the clock.
+  int64_t ArrivalNs(uint32_t group);
   // `version` 0: the key is absent.
   void OnReply(const Operation& operation, uint64_t version,
                std::string_view value, int64_t now_ns);
@@ -66,8 +68,11 @@ class Load {
   struct Group {
     Prng random;
     uint64_t inserted = 0;  // keys are used again after the last one
+    double arrival_ns = 0;  // with Case::rate; 0: the clock has not started
   };
 
+  // Returns false if the group's next operation has not arrived yet.
+  bool TakeArrival(Group& group, int64_t now_ns, int64_t* arrived_ns) const;
   void Choose(uint32_t group, Operation* operation);
   uint64_t ChooseKey(Group& group);
   uint32_t ChooseValueBytes(Prng& random) const;

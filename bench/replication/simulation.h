@@ -50,6 +50,7 @@ class Simulation {
     sim::Cpu cpu;
     std::unique_ptr<sim::SimMemory> memory;
     std::unique_ptr<sim::SimFabric> fabric;
+    std::vector<std::unique_ptr<sim::SimFabric>> further_fabrics;
     std::unique_ptr<Node> node;
     int64_t planned_ns = INT64_MAX;
   };
