@@ -11,6 +11,8 @@
 
 #include <cstdint>
 
+#include "node/base/options.h"
+
 namespace whale::daemon {
 
 class OwnCore {
@@ -20,12 +22,18 @@ class OwnCore {
 
   // Other threads took the core `switches` times in the last `elapsed_ns`.
   void OnSwitches(int64_t switches, int64_t elapsed_ns) {
-    is_own_ = elapsed_ns <= kMaxPeriodNs && switches * kMinGapNs <= elapsed_ns;
+    if (elapsed_ns <= kMaxPeriodNs && switches * kMinGapNs <= elapsed_ns) {
+      use_ = node::CoreUse::kOwn;
+    } else {
+      use_ = switches * kCrowdedGapNs > elapsed_ns ? node::CoreUse::kCrowded
+                                                   : node::CoreUse::kShared;
+    }
   }
   // There was work that somebody waited for.
   void OnWork(int64_t now_ns) {
-    keeps_until_ns_ = is_own_ ? now_ns + kKeepNs : 0;
+    keeps_until_ns_ = use_ == node::CoreUse::kOwn ? now_ns + kKeepNs : 0;
   }
+  node::CoreUse use() const { return use_; }
   bool IsKept(int64_t now_ns) const { return now_ns < keeps_until_ns_; }
 
  private:
@@ -33,8 +41,9 @@ class OwnCore {
   static constexpr int64_t kMaxPeriodNs = 100'000'000;
   // Longer than the time slices of two threads that never yield.
   static constexpr int64_t kMinGapNs = 10'000'000;
+  static constexpr int64_t kCrowdedGapNs = 2'000'000;
 
-  bool is_own_ = false;
+  node::CoreUse use_ = node::CoreUse::kShared;
   int64_t keeps_until_ns_ = 0;
 };
 

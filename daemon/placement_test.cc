@@ -37,6 +37,16 @@ TEST(Placement, ChosenProcessorIsAllowedAndIdledMostOfTheTime) {
 
 constexpr int64_t kMs = 1'000'000;
 
+TEST(OwnCore, IsCrowdedOnlyIfThatWasMeasured) {
+  OwnCore core;
+  core.OnSwitches(1, 50 * kMs);
+  EXPECT_EQ(core.use(), node::CoreUse::kOwn);
+  core.OnSwitches(100, 50 * kMs);
+  EXPECT_EQ(core.use(), node::CoreUse::kCrowded);
+  core.OnSwitches(1, 5000 * kMs);
+  EXPECT_EQ(core.use(), node::CoreUse::kShared);
+}
+
 TEST(OwnCore, IsKeptForARoundAfterWork) {
   OwnCore core;
   core.OnSwitches(2, 50 * kMs);
