@@ -26,6 +26,9 @@ class LineWait {
 
   // A turn found the log ending at `end`, and so many `writes` uncommitted.
   void OnLogEnd(Lsn end, Lsn committed, size_t writes, int64_t now_ns);
+  // The worker has had so many requests in all. While they are mostly gets,
+  // nothing waits.
+  void OnRequests(uint64_t gets, uint64_t writes);
   // A round that ends at `end` leaves.
   void OnRound(Lsn end, int64_t now_ns);
   // `cpus_flush`: rounds also wait for the backups' CPUs, and so vary more.
@@ -36,6 +39,9 @@ class LineWait {
   int64_t crowded_until_ns_ = 0;
   int lone_writes_ = 0;      // in a row
   bool is_crowded_ = false;  // at the last write
+
+  int64_t balance_ = 0;  // of all gets against all writes
+  int64_t recent_balance_ = 0;
 
   // One round at a time is timed.
   Lsn timed_end_ = kMaxLsn;

@@ -62,6 +62,13 @@ TEST_F(LineWaitTest, LastingQueueDoesNotBecomeTheReference) {
   EXPECT_GT(Write(100'000, 8, 20 * kRoundNs), 99'900);
 }
 
+TEST_F(LineWaitTest, NobodyWaitsAtAWorkerThatMostlyReads) {
+  wait_.OnRequests(/*gets=*/950, /*writes=*/50);
+  EXPECT_EQ(Write(1000, 8, 20 * kRoundNs), 0);
+  wait_.OnRequests(/*gets=*/1000, /*writes=*/100);
+  EXPECT_GT(Write(1000, 8, 20 * kRoundNs), 900);
+}
+
 TEST_F(LineWaitTest, OnlyTheFirstLoneWritesAfterFullLoadWait) {
   for (const int64_t jitter_ns : {int64_t{0}, 10 * kRoundNs}) {
     ASSERT_GT(Write(1000, 8, 20 * kRoundNs), 900);
