@@ -11,6 +11,14 @@
    write a part of them ahead, unchecked and without a cell or a completion. No
    piece may replace a good value, or land once the predecessor has stopped.
 
+   With MARKS, the last two records are of the new epoch, too. A mark before any
+   record raises or lowers the by-value limit. The primary follows those of its own
+   epoch, and the predecessor must choose the same route for each record.
+
+   RAISE_IGNORED has a predecessor that knows no marks, as before version 19.
+   LOWER_IGNORED has one that misses the marks which lower the limit.
+   OLD_MARK_COUNTS has one that follows the marks of an earlier epoch.
+   PIECES_IGNORE_MARKS cuts what the policy alone would leave to the chain.
    OLD_IN_PIECES cuts a record of an earlier epoch.
    PIECE_HAS_CELL lets a cell cover a piece.
    PIECE_NOT_DRAINED stops without a READ after the last piece.
@@ -20,6 +28,7 @@
 #define MIN(a, b) ((a) < (b) -> (a) : (b))
 
 bit has[RECORDS], by_chain[RECORDS];
+bit forwarded[RECORDS], cut[RECORDS]; /* what the predecessor takes for `by_chain` */
 byte delivered, announced; /* records below, in this epoch */
 byte landed;               /* the chain has passed the records below */
 byte written, cell;        /* behind its last WRITE; what the backup read of that */
@@ -28,15 +37,27 @@ byte durable, reported;
 byte piece;   /* 1 + the record of which a part is in flight; 0: none */
 bit unchecked[RECORDS], stopped;
 
-#ifdef PIECES
+#if defined(PIECES) || defined(MARKS)
 #define OLD 2
 #else
 #define OLD RECORDS
 #endif
 #ifdef OLD_IN_PIECES
 #define FIRST_CUT 0
-#else
+#elif defined(PIECES)
 #define FIRST_CUT OLD
+#else
+#define FIRST_CUT RECORDS
+#endif
+
+#if defined(RAISE_IGNORED)
+#define FOLLOWS false
+#elif defined(LOWER_IGNORED)
+#define FOLLOWS (i >= OLD && mark)
+#elif defined(OLD_MARK_COUNTS)
+#define FOLLOWS true
+#else
+#define FOLLOWS (i >= OLD)
 #endif
 
 #define REUSED MIN(reported, delivered)
@@ -53,11 +74,28 @@ bit unchecked[RECORDS], stopped;
 
 active proctype World() {
   byte i;
+  bit large, mark, raised, raised_there;
   atomic {
     for (i : 0 .. RECORDS - 1) {
       if :: i > 0 && i < OLD -> has[i] = 1 :: skip fi;
-      if :: by_chain[i] = 1 :: skip fi
+#ifdef MARKS
+      if :: mark = 0 :: mark = 1 fi;
+      if
+      :: raised = (i >= OLD -> mark : raised);
+         raised_there = (FOLLOWS -> mark : raised_there)
+      :: skip
+      fi;
+#endif
+      if :: large = 1 :: large = 0 fi;
+      by_chain[i] = large && !raised;
+      forwarded[i] = large && !raised_there;
+#ifdef PIECES_IGNORE_MARKS
+      cut[i] = large
+#else
+      cut[i] = forwarded[i]
+#endif
     }
+    large = 0; mark = 0; raised = 0; raised_there = 0
   }
   do
   :: atomic { delivered < RECORDS -> delivered++ }
@@ -71,7 +109,7 @@ active proctype World() {
      }
   :: atomic {
        !stopped && piece == 0 && landed >= FIRST_CUT && landed < RECORDS &&
-       by_chain[landed] && !unchecked[landed] -> piece = landed + 1
+       cut[landed] && !unchecked[landed] -> piece = landed + 1
      }
   :: atomic {
        piece > 0 ->
@@ -89,9 +127,9 @@ active proctype World() {
 #endif
   :: atomic { /* on the connection of the pieces */
        !stopped && piece == 0 && landed < RECORDS ->
-       unchecked[landed] = 0;
+       unchecked[landed] = by_chain[landed] && !forwarded[landed] && !has[landed];
        if
-       :: by_chain[landed] -> assert(landed >= REUSED); written = landed + 1
+       :: forwarded[landed] -> assert(landed >= REUSED); written = landed + 1
        :: else
        fi;
        landed++
