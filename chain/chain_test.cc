@@ -179,7 +179,7 @@ class Chain {
     delivery.epoch = kEpoch;
     delivery.start = kStart;
     delivery.mirror = b < policy_.mirrors;
-    delivery.by_value_max_bytes = policy_.by_value_max_bytes;
+    delivery.rule = &rule_;
     delivery.flush = policy_.flush;
     delivery.ring = memory.RingGrant();
     delivery.ring_slots = kRingSlots;
@@ -206,7 +206,7 @@ class Chain {
     ForwarderConfig config;
     config.epoch = kEpoch;
     config.start = kStart;
-    config.by_value_max_bytes = policy_.by_value_max_bytes;
+    config.rule = &rule_;
     config.chain_cells = memory.GrantOf(memory.area().chain_cells, 128);
     auto forwarder = std::make_unique<Forwarder>(config);
     forwarder->AddSegment(1, memory.SegmentGrant(1));
@@ -330,6 +330,7 @@ class Chain {
   }
 
   const Policy policy_;
+  const metadata_mcast::DeliveryRule rule_{policy_.by_value_max_bytes};
   Prng prng_;
   TestReplica primary_;
   std::vector<Backup> backups_;

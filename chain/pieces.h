@@ -28,15 +28,15 @@ inline constexpr size_t kSlotsBesidePieces = 16;
 
 // Returns the first adjacent records of `round` that the chain carries. They
 // are in one segment, because each ends with a pad (logstore::Log::Fits).
-inline replica::LsnRange FirstChainRun(const logstore::Log& log,
-                                       replica::LsnRange round,
-                                       uint64_t by_value_max_bytes) {
+inline replica::LsnRange FirstChainRun(
+    const logstore::Log& log, replica::LsnRange round,
+    const metadata_mcast::DeliveryRule& rule) {
   replica::LsnRange run;
   Lsn lsn = metadata_mcast::SkipImplicitPad(log, round.begin, round.end);
   while (lsn < round.end && (run.empty() || run.end == lsn)) {
     const logstore::RecordHeader& header = log.HeaderAt(lsn);
     const uint64_t bytes = logstore::RecordBytes(header);
-    if (!metadata_mcast::GoesByValue(header, by_value_max_bytes))
+    if (!rule.GoesByValue(header))
       run = {run.empty() ? lsn : run.begin, lsn + bytes};
     lsn = log.After(lsn, bytes);
   }

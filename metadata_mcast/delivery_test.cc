@@ -165,7 +165,7 @@ class Link {
     config.epoch = options_.epoch;
     config.start = options_.start;
     config.mirror = options_.mirror;
-    config.by_value_max_bytes = options_.by_value_max_bytes;
+    config.rule = &rule_;
     config.flush = options_.flush;
     config.ring = backup_->RingGrant();
     config.ring_slots = kRingSlots;
@@ -176,6 +176,7 @@ class Link {
   const Options options_;
   std::unique_ptr<TestReplica> primary_;
   std::unique_ptr<TestReplica> backup_;
+  DeliveryRule rule_{options_.by_value_max_bytes};
   DeliverySender sender_;
   Announcer announcer_;
   logstore::History history_;

@@ -53,7 +53,8 @@ class CommitterTest : public testing::Test, public CommitEffects {
       senders_.emplace_back(
           DeliveryConfig{.epoch = kEpoch,
                          .start = start,
-                         .by_value_max_bytes = mirror ? kMaxValueBytes : 256,
+                         .mirror = mirror,
+                         .rule = &rule_,
                          .ring = backups_[backup].RingGrant(),
                          .ring_slots = backups_[backup].ring_slots(),
                          .delivery_cells = backups_[backup].DeliveryGrant()});
@@ -112,6 +113,7 @@ class CommitterTest : public testing::Test, public CommitEffects {
   TestReplica memory_;
   replica::ReplicaState state_;
   TestReplica backups_[2];
+  const metadata_mcast::DeliveryRule rule_{256};
   std::vector<DeliverySender> senders_;
   std::optional<Committer> committer_;
   std::vector<uint64_t> answered_;

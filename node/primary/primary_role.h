@@ -99,6 +99,7 @@ class PrimaryRole final : public Role {
   const ShardParts parts_;
   Refill* const refill_;
   const Configuration configuration_;
+  metadata_mcast::DeliveryRule rule_{configuration_.by_value_max_bytes};
 
   std::vector<BackupChannel> backups_;
   EpochConfirm confirm_;

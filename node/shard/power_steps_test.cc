@@ -197,11 +197,12 @@ class FarRounds {
  private:
   replica::TestReplica primary_{16 << 10};
   replica::TestReplica mirror_{16 << 10};
+  const metadata_mcast::DeliveryRule rule_{256};
   metadata_mcast::DeliverySender sender_{
       {.epoch = kEpoch,
        .start = primary_.log().begin(),
        .mirror = true,
-       .by_value_max_bytes = 256,
+       .rule = &rule_,
        .flush = fabric::FlushMethod::kReceiverFlush,
        .ring = mirror_.RingGrant(),
        .ring_slots = mirror_.ring_slots(),
