@@ -34,15 +34,13 @@ LinkTotals Since(const LinkTotals& begin, const LinkTotals& end) {
           .queued_looks = end.queued_looks - begin.queued_looks};
 }
 
-// With primaries on all servers, relaying only moves bytes to other links that
-// are as full.
 bool MayGain(const LinkTotals& period, double rate) {
   return period.queued_looks >= 2 &&
          3 * period.queued_looks >= 2 * period.looks &&
          (period.committed_bytes >= kMinRecordBytes * period.writes ||
           rate < kSlowBytesPerNs) &&
          4 * period.large_bytes < 3 * period.committed_bytes &&
-         3 * period.backup_bytes < 2 * period.spared_bytes;
+         ChainSparesLink(period.spared_bytes, period.backup_bytes);
 }
 
 }  // namespace

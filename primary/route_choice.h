@@ -31,6 +31,12 @@ struct LinkTotals {
   uint64_t queued_looks = 0;
 };
 
+// With primaries on all servers, the chain only moves bytes to other links that
+// are as full.
+inline bool ChainSparesLink(uint64_t spared_bytes, uint64_t backup_bytes) {
+  return 3 * backup_bytes < 2 * spared_bytes;
+}
+
 class RouteChoice {
  public:
   bool relays() const { return relays_; }

@@ -47,6 +47,7 @@ struct ScenarioOptions {
   bool reorders_chains = false;  // see links/reorderer.h
   bool stops_servers = false;    // see stop_faults.h
   bool tears_writes = false;     // at the end; see pool_faults.h
+  bool has_host_routes = false;  // primary::HostRoute has records to route
   bool has_long_values = false;  // many, and a client that only reads
   bool changes_delays = false;   // see network/routes.h
   uint32_t resizes_from = 0;     // the lowest number of resizer.h; 0: it is off

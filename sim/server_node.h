@@ -5,6 +5,7 @@
 #ifndef WHALE_SIM_SERVER_NODE_H_
 #define WHALE_SIM_SERVER_NODE_H_
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -15,6 +16,7 @@
 #include "logstore/pool.h"
 #include "node/hand_over.h"
 #include "node/server.h"
+#include "primary/host_route.h"
 #include "sim/sim_clock.h"
 #include "sim/sim_fabric.h"
 #include "sim/sim_memory.h"
@@ -37,6 +39,7 @@ struct ServerNodeOptions {
   uint64_t scrub_bytes_per_second =
       node::ServerOptions().scrub_bytes_per_second;
   VersionRange versions = SpokenVersions();
+  int64_t host_route_period_ns = 0;  // as in ClusterSetup
 };
 
 class ServerNode final : public node::ControlLink {
@@ -143,6 +146,7 @@ class ServerNode final : public node::ControlLink {
   SimNetwork* const network_;
   ServerNodeOptions options_;
   const ReportSink reports_;
+  std::array<primary::HostRoute, 2> misled_hosts_;  // chain, by value
   SimMemory memory_;
   SimClock clock_;
   bool formatted_ = false;

@@ -70,6 +70,7 @@ class Simulation {
   sim::SimNetwork network_;
   Load load_;
   std::deque<sim::Host> hosts_;  // of the replicas, then one per client node
+  std::vector<primary::HostRoute> host_routes_{config_.replicas};
   std::vector<std::string> addresses_;
   std::deque<Thread> threads_;  // by NumberOf
   std::deque<Coordinator> coordinators_;

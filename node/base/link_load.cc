@@ -7,6 +7,19 @@
 
 namespace whale::node {
 
+void LinkLoad::ReportToHost(int64_t now_ns) {
+  // A worker that has only backups sleeps after its turns.
+  constexpr uint64_t kMaxUnreportedBytes = 32 << 10;
+  if (now_ns < report_at_ns_ &&
+      totals_.backup_bytes - reported_.backup_bytes < kMaxUnreportedBytes) {
+    return;
+  }
+  now_ns -= now_ns % primary::HostRoute::kReportNs;
+  report_at_ns_ = now_ns + primary::HostRoute::kReportNs;
+  host_route_->Report(reported_, totals_, now_ns);
+  reported_ = totals_;
+}
+
 std::optional<wire::CopyPace> LinkLoad::MeasureCopyPace(
     const Counters& counters, int64_t now_ns) {
   const wire::CopyPace pace{

@@ -1,8 +1,9 @@
 // The load on a server's network link, which all its shards share: how its
 // primaries route and pace their writes, and how fast its copies may read.
 //
-// The rules are in primary/route_choice.h, primary/write_gate.h and
-// chain/copy_yield.h. This class holds their state for the whole server.
+// The rules are in primary/route_choice.h, primary/host_route.h,
+// primary/write_gate.h and chain/copy_yield.h. This class holds their state for
+// the whole server.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_BASE_LINK_LOAD_H_
@@ -11,12 +12,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 
 #include "chain/copy_yield.h"
 #include "common/ids.h"
 #include "node/base/counters.h"
+#include "primary/host_route.h"
 #include "primary/route_choice.h"
 #include "proto/peer_messages.h"
 
@@ -28,6 +31,12 @@ class LinkLoad {
   primary::LinkTotals& totals() { return totals_; }
   const primary::LinkTotals& totals() const { return totals_; }
   primary::RouteChoice& route() { return route_; }
+  const primary::HostRoute& host_route() const { return *host_route_; }
+  // Without it, the server takes itself for the whole host. `route` outlives
+  // it.
+  void ShareHostRoute(primary::HostRoute* route) { host_route_ = route; }
+  // Call it after a turn with work.
+  void ReportToHost(int64_t now_ns);
   // The number of shards in which writes wait for the link.
   size_t paced_shards() const { return paced_shards_; }
   void AddPacedShard() { ++paced_shards_; }
@@ -59,6 +68,11 @@ class LinkLoad {
  private:
   primary::LinkTotals totals_;
   primary::RouteChoice route_;
+  const std::unique_ptr<primary::HostRoute> own_route_ =
+      std::make_unique<primary::HostRoute>();
+  primary::HostRoute* host_route_ = own_route_.get();
+  primary::LinkTotals reported_;
+  int64_t report_at_ns_ = 0;
   size_t paced_shards_ = 0;
   chain::SentRate sent_rate_;
   std::map<ServerId, chain::CopyYield> copy_yields_;  // by source

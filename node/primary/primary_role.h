@@ -112,7 +112,7 @@ class PrimaryRole final : public Role {
   ChainSender chain_;
   CopySource copy_source_;
   StalledBackups stalled_;
-  PrimaryRoute route_{parts_, &configuration_, backups_, &writes_};
+  PrimaryRoute route_{parts_, &configuration_, &rule_, backups_, &writes_};
   Replication replication_{parts_,   &configuration_, backups_,
                            &writes_, &chain_,         &route_};
   PrimarySpace space_{parts_,   &configuration_, backups_,

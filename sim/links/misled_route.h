@@ -9,6 +9,7 @@
 #include <cstdint>
 
 #include "common/check.h"
+#include "primary/host_route.h"
 #include "primary/route_choice.h"
 #include "sim/world.h"
 
@@ -28,6 +29,19 @@ inline primary::RouteChoice MisledRoute(bool relays) {
   }
   WHALE_CHECK(route.relays() == relays);
   return route;
+}
+
+// The same for a host whose load was even, or all its own.
+// REQUIRES: `route` is new.
+inline void MisleadHost(bool by_value, primary::HostRoute* route) {
+  for (const int64_t second : {1, 2}) {
+    route->Report({},
+                  {.commits = 100,
+                   .spared_bytes = 1 << 20,
+                   .backup_bytes = by_value ? 1U << 20 : 0},
+                  INT64_MAX / 2 + second * kSecond);
+  }
+  WHALE_CHECK(route->sends_by_value() == by_value);
 }
 
 }  // namespace whale::sim
