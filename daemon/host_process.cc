@@ -30,6 +30,7 @@
 #include "daemon/processors.h"
 #include "daemon/removal.h"
 #include "daemon/server_metrics.h"
+#include "daemon/shared_route.h"
 #include "daemon/signals.h"
 #include "daemon/worker_options.h"
 
@@ -84,6 +85,7 @@ class Host {
   const uint32_t workers_;
   std::vector<std::string> arguments_;
   std::unique_ptr<DirectoryLock> lock_;
+  const SharedRoute route_;
   std::vector<HostServer> servers_;
   std::unique_ptr<HttpEndpoint> http_;
 };
@@ -151,11 +153,12 @@ absl::Status Host::StartServer(HostServer* server) {
     arguments.push_back(std::move(word));
   }
   unlink(server->options.http_socket.c_str());
-  WHALE_ASSIGN_OR_RETURN(server->process,
-                         ChildProcess::Start({.arguments = std::move(arguments),
-                                              .program = OwnProgram(),
-                                              .environment = OwnEnvironment(),
-                                              .output_path = ""}));
+  ChildOptions child{.arguments = std::move(arguments),
+                     .program = OwnProgram(),
+                     .environment = OwnEnvironment(),
+                     .output_path = ""};
+  route_.PassTo(&child);
+  WHALE_ASSIGN_OR_RETURN(server->process, ChildProcess::Start(child));
   server->started = absl::Now();
   server->restart_at = absl::InfiniteFuture();
   Log(LogLevel::kInfo, "server started",

@@ -29,11 +29,13 @@
 #include "daemon/processors.h"
 #include "daemon/removal.h"
 #include "daemon/server_metrics.h"
+#include "daemon/shared_route.h"
 #include "daemon/signals.h"
 #include "daemon/token_watch.h"
 #include "daemon/version.h"
 #include "daemon/worker_loop.h"
 #include "daemon/worker_options.h"
+#include "node/base/link_load.h"
 #include "node/server.h"
 
 namespace whale::daemon {
@@ -231,6 +233,8 @@ absl::Status ServerProcess::StartServer() {
   WHALE_ASSIGN_OR_RETURN(
       server_, node::Server::Create(server, fabric_.fabric.get(),
                                     store_.pool.get(), &clock_, link_.get()));
+  if (primary::HostRoute* const route = SharedRoute::MapInherited())
+    server_->link_load().ShareHostRoute(route);
   WHALE_RETURN_IF_ERROR(store_.file->Keep());
   Log(LogLevel::kInfo, "recovered",
       {{"ms", absl::StrCat((clock_.NowNs() - start_ns) / 1'000'000)},
