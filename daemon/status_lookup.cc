@@ -29,6 +29,16 @@ std::string_view RoleName(size_t position, size_t members, uint32_t mirrors) {
   return position == mirrors + 1 ? "head" : "middle";
 }
 
+std::string_view RouteName(const proto::ClusterStatus& status,
+                           const proto::ShardEntry& shard) {
+  if (!shard.active() || shard.members().empty()) return "unknown";
+  const proto::ShardReport* const report =
+      ShardOf(ReportOf(status, shard.members(0)).report, shard.shard());
+  if (report == nullptr) return "unknown";
+  if (report->relays()) return "relayed";
+  return report->sends_by_value() ? "by_value" : "policy";
+}
+
 std::string PhaseName(proto::ShardPhase phase) {
   const std::string name = proto::ShardPhase_Name(phase);
   const size_t dash = name.find('_');

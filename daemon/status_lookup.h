@@ -29,6 +29,11 @@ const proto::ShardReport* ShardOf(const proto::ServerReport* report,
 // "primary", "mirror", "head", "middle", "tail".
 std::string_view RoleName(size_t position, size_t members, uint32_t mirrors);
 
+// The route of a shard's records, as its primary reported last: "policy",
+// "by_value" or "relayed". Without such a report it is "unknown".
+std::string_view RouteName(const proto::ClusterStatus& status,
+                           const proto::ShardEntry& shard);
+
 // "active" for SHARD_ACTIVE.
 std::string PhaseName(proto::ShardPhase phase);
 
