@@ -8,6 +8,7 @@
 #   put_*, get_*   by role, on a cluster in one thread: 100-byte values, 32 in
 #                  flight, three shards with one primary
 #   lone_*         at the primary, with one in flight
+#   spread_get_all a get while they spread over the replicas, all roles
 #   idle21_*       at the primary, beside 21 idle shards; at most 1.1 times as many
 #   batch10_all    a batch of 10 puts on one shard, all roles; at most puts10_all
 #   dump_json      all of `whale dump` on a sample pool, which grows if the linker has
@@ -83,6 +84,7 @@ count_dump() {
 
 count plain 20000
 count lone 3000 --depth 1
+count spread 20000 --spread
 count idle 20000 --idle-shards 21
 count puts 20000 --shards 1 --depth 30
 count batch 2000 --shards 1 --depth 3 --batch 10
@@ -92,6 +94,7 @@ count batch 2000 --shards 1 --depth 3 --batch 10
   sed -n '/put_primary/s/^/idle21_/p' "$work/idle"
   awk '/^put/ { sum += $2 } END { print "puts10_all", 10 * sum }' "$work/puts"
   awk '/^put/ { sum += $2 } END { print "batch10_all", sum }' "$work/batch"
+  awk '/^get/ { sum += $2 } END { print "spread_get_all", sum }' "$work/spread"
   count_dump
   bench/gateway_instructions.sh "$build"
 } | sort >"$work/counts"

@@ -39,7 +39,9 @@ struct ServerNodeOptions {
   uint64_t scrub_bytes_per_second =
       node::ServerOptions().scrub_bytes_per_second;
   VersionRange versions = SpokenVersions();
-  int64_t host_route_period_ns = 0;  // as in ClusterSetup
+  // As in ClusterSetup.
+  int64_t host_route_period_ns = 0;
+  bool is_always_busy = false;
 };
 
 class ServerNode final : public node::ControlLink {

@@ -128,9 +128,11 @@ absl::Status Cluster::AddServer(uint32_t id) {
           {.listen_path = absl::StrCat(directory_, "/", id, ".sock")}));
   WHALE_ASSIGN_OR_RETURN(
       server->server,
-      node::Server::Create({.id = ServerId(id), .incarnation = Incarnation(id)},
-                           server->fabric.get(), server->pool.get(), &clock_,
-                           server.get()));
+      node::Server::Create(
+          {.id = ServerId(id),
+           .incarnation = Incarnation(id),
+           .busy_gets = options_.spreads_gets ? 0 : UINT32_MAX},
+          server->fabric.get(), server->pool.get(), &clock_, server.get()));
   servers_.push_back(std::move(server));
   return absl::OkStatus();
 }

@@ -32,6 +32,7 @@ struct ClusterOptions {
   uint32_t replicas = 3;
   uint32_t shards = 3;
   uint32_t mirrors = 1;
+  bool spreads_gets = false;  // else the servers never say that they are busy
   uint64_t log_bytes = uint64_t{64} << 20;  // room per server
 };
 

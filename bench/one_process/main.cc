@@ -46,6 +46,7 @@ struct Flags {
   uint32_t shards = 3;
   uint32_t idle_shards = 0;
   uint64_t batch = 0;
+  bool spreads_gets = false;
 };
 
 class Driver {
@@ -103,7 +104,8 @@ class Driver {
       while (sent < count && sent - done_ < flags_.depth) submit(sent++);
       client(cluster_);
       primary(cluster_);
-      if (++turns_ % kTurnsPerBackupTurn == 0) backups(cluster_);
+      if (++turns_ % kTurnsPerBackupTurn == 0 || flags_.spreads_gets)
+        backups(cluster_);
       cluster_->TurnControl(kOperationNs * static_cast<int64_t>(flags_.depth));
     }
   }
@@ -157,6 +159,7 @@ int Run(const Flags& flags) {
   // Each busy shard has the same share, however many are idle.
   auto cluster =
       Cluster::Start({.shards = shards,
+                      .spreads_gets = flags.spreads_gets,
                       .log_bytes = writes * (flags.value_bytes + 160) * 2 *
                                    shards / flags.shards});
   if (!cluster.ok()) {
@@ -190,6 +193,8 @@ int Main(int argc, char** argv) {
   app.add_option("--shards", flags.shards)->check(CLI::Range(1, 3));
   app.add_option("--batch", flags.batch,
                  "each put is a batch of so many; needs --shards 1");
+  app.add_flag("--spread", flags.spreads_gets,
+               "gets spread over the replicas, as at a busy primary");
   CLI11_PARSE(app, argc, argv);
   return Run(flags);
 }

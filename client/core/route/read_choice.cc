@@ -1,6 +1,7 @@
 #include "client/core/route/read_choice.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/check.h"
 #include "common/inline.h"
@@ -52,6 +53,22 @@ bool IsOverloaded(const Link& near, const Shard& shard, int64_t now_ns) {
   return {ReadChoice::Route::kNear, best, choice.wanted};
 }
 
+// The replica that owes the client least. A client that waits for each reply is
+// owed nothing, and so asks them in turn.
+[[gnu::noinline]] ReadChoice ChooseSpread(const Shard& shard, int64_t now_ns) {
+  const auto rank = [](const Link* link) {
+    return std::pair(link->queue.used(), link->spread.last_turn());
+  };
+  ReadChoice choice;
+  Link* best = shard.primary;
+  for (Link* const member : shard.members) {
+    if (rank(member) < rank(best) && IsAvailable(member, now_ns, &choice))
+      best = member;
+  }
+  if (best == shard.primary) return choice;
+  return {ReadChoice::Route::kSpread, best, choice.wanted};
+}
+
 }  // namespace
 
 WHALE_INLINE ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
@@ -62,6 +79,8 @@ WHALE_INLINE ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
       shard.primary->state != Link::State::kReady) {
     return choice;
   }
+  // Only fabrics without the other two routes have this one.
+  if (routes.spread) return ChooseSpread(shard, now_ns);
   WHALE_DCHECK(shard.home != nullptr);
   if (routes.near) {
     choice = ChooseNear(shard, now_ns);

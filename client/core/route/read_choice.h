@@ -19,10 +19,11 @@ namespace whale::client {
 struct ReadRoutes {
   bool near = false;
   bool home = false;
+  bool spread = false;
 };
 
 struct ReadChoice {
-  enum class Route : uint8_t { kPrimary, kNear, kHome };
+  enum class Route : uint8_t { kPrimary, kNear, kHome, kSpread };
 
   Route route = Route::kPrimary;
   Link* backup = nullptr;  // connected; null for kPrimary

@@ -10,6 +10,7 @@
 #include "client/core/state/credit_queue.h"
 #include "client/core/state/operation.h"
 #include "client/core/state/reply_times.h"
+#include "client/core/state/spread.h"
 #include "client/core/state/wait_mean.h"
 #include "common/dial_target.h"
 #include "fabric/fabric.h"
@@ -43,12 +44,14 @@ struct Link {
   AbandonedWrites abandoned;
   OperationQueue held_writes;  // wait for one of those
 
+  int64_t avoided_until_ns = 0;  // as a backup that serves reads
+  uint32_t avoidances = 0;       // since it last served a get promptly as one
+  Spread spread;
+
   // Where packets are costly.
   int64_t long_puts_from_ns = 0;  // the server had no room for one
   int64_t round_trip_ns = 0;      // of the network
   bool is_on_this_machine = false;
-  int64_t avoided_until_ns = 0;  // as a home
-  uint32_t avoidances = 0;       // since it last served a get promptly as one
   ReplyTimes reply_times;
   // Of reads whose primary is far.
   WaitMean wait;
