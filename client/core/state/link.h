@@ -32,6 +32,7 @@ struct Link {
   tickets::Secret secret = {};
   uint32_t shown_key = 0;  // key of the newest ticket shown to the server
   uint32_t features = 0;   // of the server's hello
+  bool is_spare = false;   // see wire::kIsSpare
   bool send_queue_full = false;
   bool has_sent_pieces = false;  // so its end must revoke the server's access
   int64_t retry_at_ns = 0;       // kIdle: next attempt; kConnecting: time-out
