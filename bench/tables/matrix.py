@@ -12,8 +12,12 @@ PAGES = {"matrix": "docs/evaluation/replication.md"}
 IS_SIMULATED = True
 NAMED = {"chain": "to chain", "rowan": "to Rowan", "hermes": "to Hermes"}
 
+# Their backups apply records on threads that the simulator does not charge. Rowan's authors give
+# a server five such cores beside its 24 workers.
+APPLIES_FOR_FREE = ("write", "batch", "rowan")
+EQUAL_WORKERS = 29
+
 Flags = dict[str, object]
-ANY_REPLICA: Flags = {"default_reads": False}
 
 
 @dataclass
@@ -22,10 +26,13 @@ class Load:
     whale: Flags = field(default_factory=dict)  # where it does not have its defaults
     # Each method gets its best number of clients among those whose p99 is within this.
     max_p99_us: float = 0
+    has_equal_cores: bool = False
 
     def result(self, simulator: Simulator, method: str, operations: int) -> dict[str, float]:
         case = replace(self.case, operations=operations).but(
             method=method, **(self.whale if method == "whale" else {}))
+        if self.has_equal_cores and method not in APPLIES_FOR_FREE:
+            case = case.but(workers=EQUAL_WORKERS)
         if not self.max_p99_us:
             return simulator.result(case)
         best = {"millions": 0.0}
@@ -36,12 +43,15 @@ class Load:
             best = max(best, result, key=lambda one: one["millions"])
         return best
 
-    def columns(self, best: str) -> dict[str, tuple["Load", str]]:
-        """The ratios of its row: how Whale runs, and against which method."""
-        by_value = replace(self, whale={**self.whale, "by_value_max_bytes": 4096})
-        return {"Whale to it": (self, best),
-                **({} if "one_primary" in self.case.flags else {"with 4096": (by_value, best)}),
-                **{column: (self, other) for other, column in NAMED.items()}}
+    def has_pieces(self) -> bool:
+        """With smaller values, `pipeline` is the chain."""
+        return int(str(self.case.flags.get("value_bytes", 0))) >= 8192
+
+    def columns(self, best: str) -> dict[str, str]:
+        """The ratios of its row, and the method of each."""
+        if self.has_equal_cores:
+            return {f"{EQUAL_WORKERS} workers": best}
+        return {"Whale to it": best, **{column: other for other, column in NAMED.items()}}
 
     def ratio(self, simulator: Simulator, other: str, operations: int) -> float:
         ours, theirs = (self.result(simulator, method, operations)["millions"]
@@ -51,8 +61,7 @@ class Load:
         return ours / theirs
 
     def ratios(self, simulator: Simulator, best: str, operations: int) -> list[float]:
-        return [own.ratio(simulator, other, operations)
-                for own, other in self.columns(best).values()]
+        return [self.ratio(simulator, other, operations) for other in self.columns(best).values()]
 
 
 SMALL = Case(20_000, dict(keys=128, clients=192))
@@ -60,6 +69,7 @@ YCSB = Case(16_000, dict(workers=8, value_bytes=1000, clients=96))
 ONE_PRIMARY = Case(16_000, dict(workers=2, one_primary=True, value_bytes=1000, clients=32))
 GETS = ONE_PRIMARY.but(workload="b", keys=1024)
 PUTS = replace(ONE_PRIMARY, operations=8000).but(workload="w", keys=8, replicas=5)
+SLOW_LINK = replace(PUTS, costs={"link_bytes_per_us": 3125})
 LARGE = PUTS.but(value_bytes=4096, log_bytes=30 * MIB, segment_bytes=8 * MIB)
 LOADS = {
     "small values": {
@@ -74,13 +84,15 @@ LOADS = {
         "A, 5 replicas, 5 shards per worker": Load(YCSB.but(replicas=5), {"default_shards": False}),
         "A, 7 replicas": Load(YCSB.but(replicas=7)),
         "B": Load(YCSB.but(workload="b")),
-        "B, `any_replica`": Load(YCSB.but(workload="b"), ANY_REPLICA),
+        "B, independent clients": Load(YCSB.but(workload="b", independent_clients=True)),
         "C": Load(YCSB.but(workload="c")),
-        "C, `any_replica`": Load(YCSB.but(workload="c"), ANY_REPLICA)},
+        "C, independent clients": Load(YCSB.but(workload="c", independent_clients=True))},
     "one primary": {
         "YCSB B": Load(GETS),
-        "YCSB B, `any_replica`": Load(GETS, ANY_REPLICA),
-        "1 kB, 5 replicas, 25 Gbit/s": Load(replace(PUTS, costs={"link_bytes_per_us": 3125})),
+        "YCSB B, independent clients": Load(GETS.but(independent_clients=True)),
+        "1 kB, 5 replicas, 25 Gbit/s": Load(SLOW_LINK),
+        "the same with 1.5 kB, 8 workers, 64 clients": Load(
+            SLOW_LINK.but(value_bytes=1500, workers=8, clients=64)),
         "4 KiB, 5 replicas": Load(LARGE),
         "4 KiB, 5 replicas, 96 clients": Load(LARGE.but(clients=96)),
         "16 KiB, 7 replicas, p99 within 30 µs": Load(
@@ -93,8 +105,7 @@ def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
     # Hermes has no primary, so it ignores that flag.
     rivals = [one for one in OTHER_METHODS
               if one != "hermes" or "one_primary" not in load.case.flags]
-    # With smaller values, it is the chain.
-    if int(str(load.case.flags.get("value_bytes", 0))) >= 8192:
+    if load.has_pieces():
         rivals.append("pipeline")
     for operations in load.case.lengths():
         rates = {one: load.result(simulator, one, operations)["millions"] for one in rivals}
@@ -106,16 +117,23 @@ def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
     raise Failure(f"the ratios of {' '.join(load.case.words())} do not settle")
 
 
+def ratio_cells(simulator: Simulator, load: Load, operations: int, best: str) -> dict[str, Exact]:
+    return {column: Exact([load.ratio(simulator, other, operations)], [2])
+            for column, other in load.columns(best).items()}
+
+
 def rows(lab: Lab) -> Iterator[Row]:
     simulator = Simulator(lab)
     for group, loads in LOADS.items():
         for name, load in loads.items():
             operations, best = settle(simulator, load)
             ours, theirs = (load.result(simulator, one, operations) for one in ("whale", best))
+            cells = ratio_cells(simulator, load, operations, best)
+            if group == "small values":
+                equal = replace(load, has_equal_cores=True)
+                cells |= ratio_cells(simulator, equal, *settle(simulator, equal))
             yield Row({"load": group, "": name}, {
-                "best other": Note(best),
-                **{column: Exact([own.ratio(simulator, other, operations)], [2])
-                   for column, (own, other) in load.columns(best).items()},
+                "best other": Note(best), **cells,
                 "Whale, million/s": Exact([ours["millions"]], [2]),
                 "p99 of puts, µs: Whale, best other":
                     Exact([ours["put_p99_us"], theirs["put_p99_us"]], [0, 0])
