@@ -39,7 +39,12 @@ unset WHALE_CONFIG WHALE_TOKEN_FILE "${!WHALE_TLS@}"
 export WHALE_CLUSTER=127.0.0.1:$port
 
 run() {
-  printf '\n$ whale %s\n' "$*"
+  local word line=whale
+  for word; do
+    [[ $word != *' '* ]] || word=\"$word\"
+    line+=" $word"
+  done
+  printf '\n$ %s\n' "$line"
   "$whale" "$@"
 }
 
@@ -58,15 +63,19 @@ until [[ -e $work/ready ]]; do
   fi
   sleep 0.1
 done
-cat "$work/dev.log"
+# Its advice is for a cluster that keeps running.
+sed -e '/^Try, in another terminal/,/^Ctrl-C/d' -e 's/ (kept)$//' "$work/dev.log"
 
 run put greeting "hello, whale"
+echo "(A version is the write's position in its shard's log, so it does not begin at 1.)"
 run get greeting
 run delete greeting
 run get greeting || echo "(exit code $?: the key is gone)"
 run bench ycsb --workload a --records "${RECORDS-100000}" \
   --operations "${OPERATIONS-200000}" --threads 1 --pipeline 32 \
   --value-bytes 100
+echo "(That was shared memory, with values of 100 bytes and 32 requests in flight. The README's"
+echo "rates are far lower: they have TCP, 1,000 bytes, and clients that wait for each reply.)"
 run status
 
 printf '\n== Stop ==\n'

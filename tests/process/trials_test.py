@@ -36,7 +36,8 @@ class TrialsTest(TestCase):
         script = (ROOT / "deploy/main_job.sh").read_text().replace("7400", str(PORT))
         output = self.shell(script, WHALE, self.directory / "data", *SMALL)
         self.assertIn("$ whale get greeting\nhello, whale", output)
-        self.assertNotIn("another cluster", output)
+        self.assertIn('$ whale put greeting "hello, whale"\n', output)
+        self.assertNotRegex(output, r"another cluster|\(kept\)|Ctrl-C")
 
     def test_commands_that_dev_prints_reach_its_own_cluster(self):
         dev = self.children.launch(
