@@ -14,7 +14,9 @@ MAX_SAMPLES = 20
 
 def machine() -> str:
     models = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    return f"{len(os.sched_getaffinity(0))} cores ({(models or [os.uname().machine])[0]})"
+    kernel = ".".join(re.findall(r"\d+", os.uname().release)[:2])
+    return (f"{len(os.sched_getaffinity(0))} cores ({(models or [os.uname().machine])[0]}), "
+            f"Linux {kernel}")
 
 
 def _idle_seconds() -> float:
