@@ -16,8 +16,9 @@ from publish import ROOT, check, release_of_source
 from publishing.best_valkey import THREADED, keep_better
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
-from publishing.pages import Manual, cell, module_of, number
-from publishing.rows import LatencyContest, Median, Note, Percentile, Ratio, Row, summarize
+from publishing.pages import Manual, cell, markdown, module_of, number
+from publishing.rows import (LatencyContest, Median, Note, Percentile, Ratio, Row, headline,
+                             summarize)
 from publishing.simulator import Case, Simulator
 from support.processes import Failure
 from tables import NAMES
@@ -181,8 +182,18 @@ class FiguresTest(unittest.TestCase):
         for ours, lower_wins, text in ((2, True, "50 times better"), (2, False, "50 times worse"),
                                        (134, False, "1.34 times better"), (100, False, "level"),
                                        (134, True, "1.34 times worse")):
-            figure = Ratio([ours], [100], "contest", lower_wins).summarize()
-            self.assertEqual(cell(figure, quartiles=False), text)
+            self.assertEqual(self.verdict([ours], [100], lower_wins), text)
+
+    def test_the_readme_divides_the_figures_that_it_shows(self):
+        self.assertEqual(self.verdict([100, 150, 400], [50, 125, 200]), "1.20 times better")
+        self.assertEqual(self.verdict([30, 45.6, 60], [20, 44.1, 50]), "level")
+        # The medians favor Whale, and four of five pairs its rival.
+        self.assertEqual(self.verdict([1, 2, 30, 40, 50], [2, 3, 10, 45, 55]), "level")
+
+    @staticmethod
+    def verdict(ours, theirs, lower_wins=False):
+        row = headline("a", {"Whale": ours, "Valkey": theirs}, lower_wins)
+        return markdown(summarize("", [row]), quartiles=False).rsplit("|", 2)[1].strip()
 
     def test_a_row_keeps_all_turns_of_the_better_valkey(self):
         lab, plain = Lab(ROOT), [10, 10, 10]

@@ -21,21 +21,21 @@ def number(value: float) -> str:
     return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
 
 
-def in_words(ratio: Saved) -> str:
-    """Of a contest. Whether more or less wins differs from row to row."""
-    if is_tie(ratio["quartiles"]):
+def in_words(ratio: Saved, figures: Saved) -> str:
+    """The quotient of the figures that a row of the README shows, if the paired turns confirm it.
+    Whether more or less wins differs from row to row."""
+    ours, theirs = (float(f"{figures[name]['value']:.3g}") for name in ("Whale", "Valkey"))
+    factor = max(ours / theirs, theirs / ours)
+    if is_tie(ratio["quartiles"]) or (ours > theirs) != (ratio["value"] > 1) or factor < 1.05:
         return "level"
-    factor = max(ratio["value"], 1 / ratio["value"])
     return f"{factor:.{2 if factor < 10 else 0}f} times {'worse' if 'lost' in ratio else 'better'}"
 
 
-def cell(figure: Saved, quartiles: bool = True) -> str:
+def cell(figure: Saved) -> str:
     if "values" in figure:
         return ", ".join(f"{value:.{decimals}f}"
                          for value, decimals in zip(figure["values"], figure["decimals"]))
     if "quartiles" in figure:
-        if not quartiles:
-            return in_words(figure)
         digits = 2 if figure["value"] < 10 else 1
         spread = " ({1:.{0}f}–{2:.{0}f})".format(digits, *figure["quartiles"])
         return f"{figure['value']:.{digits}f}{spread}" + ", tie" * is_tie(figure["quartiles"])
@@ -53,8 +53,9 @@ def markdown(rows: list[Saved], quartiles: bool) -> str:
         if index and len(labels) > 1 and texts[0] == rows[index - 1]["labels"][labels[0]]:
             texts[0] = ""
         figures = [row["figures"].get(column, {}) for column in columns]
-        lines.append(texts + [cell(figure, quartiles) + ", loss" * (quartiles and "lost" in figure)
-                              for figure in figures])
+        lines.append(texts + [
+            in_words(figure, row["figures"]) if "quartiles" in figure and not quartiles
+            else cell(figure) + ", loss" * ("lost" in figure) for figure in figures])
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 

@@ -135,7 +135,8 @@ def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = Fal
     """A row of the README's table."""
     figures: dict[str, Figure] = {name: Median(samples[name])
                                   for name in ("Whale", "Valkey", "etcd") if name in samples}
-    figures["Whale to Valkey"] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
+    if "Valkey" in samples:
+        figures["Whale to Valkey"] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
     return Row({"": title}, figures, marker="headline")
 
 
