@@ -60,6 +60,8 @@ class Connections {
   bool AwaitsOthers() const;
 
  private:
+  // Frees a place of the client's own fabric, if it has a spare connection.
+  void CloseSpare();
   void OnConnectLate(Link* link);
   void EndConnection(Link* link, bool alive);
   void CondemnGrants(Link* link);

@@ -108,5 +108,16 @@ TEST_F(SpreadReadsTest, LostSpareConnectionDelaysNoOperationThatNeedsOne) {
   EXPECT_FALSE(IsSpare(2));
 }
 
+TEST_F(SpreadReadsTest, SpareConnectionGivesWayAtTheClientsOwnLimit) {
+  fabric_.connection_limit = 2;
+  fabric_.server(3).accepts = false;
+  StartSpreading();
+  ASSERT_TRUE(fabric_.IsConnected(2));
+  fabric_.server(3).accepts = true;
+  EXPECT_EQ(Serve(1, {.key = "key", .replica = 3}), (Counts{{3, 1}}));
+  EXPECT_TRUE(fabric_.IsConnected(1));
+  EXPECT_FALSE(fabric_.IsConnected(2));
+}
+
 }  // namespace
 }  // namespace whale::client::spread_reads_test
