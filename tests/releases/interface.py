@@ -39,6 +39,8 @@ CLUSTER_COMMANDS = (
     "volume export disk {0}/image", "volume import copy {0}/image",
     "volume delete disk", "scan", "usage", "admin set-replicas 2 --dry-run",
     "admin add-server 4 --dry-run")
+# They are null until a server has measured them.
+MEASURED_KEYS = ("sync_us", "cpu_wait_us", "round_trip_us")
 LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
                   "doctor --dir {0}")
 
@@ -82,7 +84,9 @@ def json_keys(path: str, value: object) -> Iterator[str]:
         for key, member in value.items():
             # The names of stages are data. Figures exist only on a disk.
             name = "*" if path.endswith(".stages") else key
-            if name != "figures":
+            if name in MEASURED_KEYS:
+                yield f"{path}.{name} number or null"
+            elif name != "figures":
                 yield from json_keys(f"{path}.{name}", member)
     elif isinstance(value, list):
         yield f"{path} array"

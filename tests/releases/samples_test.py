@@ -318,6 +318,9 @@ class SamplesTest(unittest.TestCase):
     def test_format18_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format18-crash")
 
+    def test_format19_is_served_after_failovers_cleaning_and_a_crash(self):
+        self.serve_and_restore("format19-crash")
+
     def serve_and_restore(self, sample):
         backups = self.serve(sample, shards=1)
         cluster = self.empty_cluster()
