@@ -51,7 +51,8 @@ class Load:
         """The ratios of its row, and the method of each."""
         if self.has_equal_cores:
             return {f"{EQUAL_WORKERS} workers": best}
-        return {"Whale to it": best, **{column: other for other, column in NAMED.items()}}
+        return {"Whale to it": best, **{column: other for other, column in NAMED.items()},
+                **({"to pipeline": "pipeline"} if self.has_pieces() else {})}
 
     def ratio(self, simulator: Simulator, other: str, operations: int) -> float:
         ours, theirs = (self.result(simulator, method, operations)["millions"]
@@ -97,7 +98,9 @@ LOADS = {
         "4 KiB, 5 replicas, 96 clients": Load(LARGE.but(clients=96)),
         "16 KiB, 7 replicas, p99 within 30 µs": Load(
             replace(PUTS, operations=400).but(value_bytes=16384, replicas=7), max_p99_us=30),
-        "64 KiB": Load(replace(LARGE, operations=600).but(value_bytes=65536, replicas=3))}}
+        "64 KiB": Load(replace(LARGE, operations=600).but(value_bytes=65536, replicas=3)),
+        "64 KiB, 5 replicas, one client": Load(
+            replace(LARGE, operations=100).but(value_bytes=65536, workers=1, clients=1))}}
 
 
 def settle(simulator: Simulator, load: Load) -> tuple[int, str]:
