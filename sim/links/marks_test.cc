@@ -221,9 +221,10 @@ TEST_F(MarksTest, RealRuleSendsByValueOnlyWhileTheLoadIsEven) {
     const uint64_t bytes = writer.acknowledged_bytes();
     const uint64_t before = Sum(&node::Counters::delivered_metadata);
     Run(30 * kMillisecond);
-    const uint64_t share = (Sum(&node::Counters::delivered_metadata) - before) *
-                           100'000 / (writer.acknowledged_bytes() - bytes);
-    EXPECT_EQ(share > 50, shards == 1) << share << " % by metadata";
+    const uint64_t puts = (writer.acknowledged_bytes() - bytes) / 1000;
+    const uint64_t chained = Sum(&node::Counters::delivered_metadata) - before;
+    ASSERT_GT(puts, 100U);
+    EXPECT_EQ(2 * chained > puts, shards == 1) << chained << " of " << puts;
   }
 }
 
