@@ -9,6 +9,8 @@
 namespace whale::client::spread_reads_test {
 namespace {
 
+constexpr uint64_t kExpiresMs = 1'800'000'000'000;
+
 using Counts = std::map<uint32_t, int>;  // by server
 
 class SpreadReadsTest : public CoreTest {
@@ -38,11 +40,13 @@ class SpreadReadsTest : public CoreTest {
       wire::Reply reply{};
       reply.epoch = request.header.epoch;
       reply.version = 16;
-      reply.detail = hints_[request.server];
+      reply.lifetime_ms = 1000;
+      wire::SetExpiresAt(kExpiresMs, &reply);
+      reply.detail |= hints_[request.server];
       fabric_.Reply(request, reply);
       Run();
       EXPECT_TRUE(outcome->has_value() && (*outcome)->status.ok() &&
-                  (*outcome)->expires_ms == 0);
+                  (*outcome)->expires_ms == kExpiresMs);
       ++counts[request.server];
     }
     return counts;
