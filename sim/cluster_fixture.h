@@ -20,7 +20,11 @@ using client::OperationType;
 class ClusterTest : public ::testing::Test {
  protected:
   // Another cluster takes the place of the last.
-  void Form(uint64_t seed, const ClusterSetup& setup) {
+  void Form(uint64_t seed, ClusterSetup setup) {
+    // A test that says what happens when must know the route of its records.
+    // Unless it chooses otherwise, that is the policy's.
+    if (setup.host_route_period_ns == 0 && !hosts_follow_load_)
+      setup.host_route_period_ns = INT64_MAX;
     client_.reset();
     cluster_.reset();
     world_ = std::make_unique<World>(seed);
@@ -95,6 +99,7 @@ class ClusterTest : public ::testing::Test {
 
   void Run(int64_t for_ns) { world_->RunUntil(world_->now_ns() + for_ns); }
 
+  bool hosts_follow_load_ = false;
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;
   std::shared_ptr<ClientNode> client_;

@@ -213,6 +213,7 @@ TEST_F(MarksTest, NoMarkBeforeTheClusterHasVersion19) {
 }
 
 TEST_F(MarksTest, RealRuleSendsByValueOnlyWhileTheLoadIsEven) {
+  hosts_follow_load_ = true;
   for (const uint32_t shards : {1, 3}) {
     Start({.shards = shards, .segment_slots = 36});
     Run(5 * kSecond);  // the primaries are spread
