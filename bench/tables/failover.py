@@ -189,3 +189,6 @@ def rows(lab: Lab) -> Iterator[Row]:
         yield Row({"fault; on disk, no TLS": title}, {"writes pause, s": Median(seconds)})
     crashes = dict(zip(("Whale", "etcd", "Valkey"), pauses.values()))
     yield headline("the primary crashes: pause of writes, s", crashes, lower_wins=True)
+    yield headline("its host is lost", {"Whale": pauses["the primary's host is lost"]})
+    yield headline("that host also led the coordinators",
+                   {"Whale": pauses["that host also led the coordinators and etcd"]})
