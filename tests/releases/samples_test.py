@@ -221,6 +221,9 @@ class SamplesTest(unittest.TestCase):
     def test_format18_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(18)
 
+    def test_format19_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(19)
+
     def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
