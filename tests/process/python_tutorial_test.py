@@ -1,5 +1,7 @@
 #!/usr/bin/python3 -B
-"""Follows the README's first steps, and then docs/tutorial.md. Only ports and timeouts differ.
+"""Follows the README's first steps, and the commands of docs/tutorial.md and docs/durability.md.
+
+Only ports and timeouts differ.
 
   python_tutorial_test.py WHALE [TEST...]
 """
@@ -22,8 +24,8 @@ from support.examples import as_trial, blocks_of  # noqa: E402
 BUILD = Path(sys.argv.pop(1)).resolve().parents[1]
 PORT = reserve_ports()
 README_PORT, REDIS_PORT = PORT + 20, PORT + 21
-TUTORIAL = as_trial("".join(blocks_of("tutorial.md", "sh")), PORT,
-                    "WHALE_TIMEOUT=60s WHALE_LEASE=10s")
+SETTINGS = "WHALE_TIMEOUT=60s WHALE_LEASE=10s"
+TUTORIAL = as_trial("".join(blocks_of("tutorial.md", "sh")), PORT, SETTINGS)
 os.environ.update(WHALE_LEASE="10s", PYTHONDONTWRITEBYTECODE="1")
 
 
@@ -82,6 +84,11 @@ class TutorialTest(unittest.TestCase):
         script = re.sub(r"^(pkill|sleep) .*| --rate \d+", "", TUTORIAL, flags=re.M)
         script = script.replace("--operations 20000", "--operations 200")
         self.assertIn("its process is gone", self.missing_output(script), self.output())
+
+    def test_durability(self):
+        paths = blocks_of("tutorial.md", "sh")[0]
+        script = as_trial(paths + "".join(blocks_of("durability.md", "sh")), PORT, SETTINGS)
+        self.assertEqual(self.missing_output(script), [], self.output())
 
 
 if __name__ == "__main__":
