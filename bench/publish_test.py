@@ -16,15 +16,16 @@ from publish import ROOT, check, release_of_source
 from publishing.best_valkey import THREADED, keep_better
 from publishing.lab import Lab
 from publishing.machine import wait_until_idle
-from publishing.pages import Manual, cell, markdown, module_of, number
+from publishing.pages import Manual, cell, headline_markdown, module_of, number
 from publishing.rows import (LatencyContest, Median, Note, Percentile, Ratio, Row, headline,
                              summarize)
 from publishing.simulator import Case, Simulator
+from publishing.wording import BY_MARKER, HEADLINE_GROUPS
 from support.processes import Failure
 from tables import NAMES
 from tables.replication import RATE, Cell
 
-PAGES = ROOT / "README.md", ROOT / "bench/README.md", *ROOT.glob("docs/**/*.md")
+PAGES = ROOT / "README.md", *ROOT.glob("docs/**/*.md")
 
 
 def results_of(table, *rows, release=release_of_source()):
@@ -54,6 +55,32 @@ class RepositoryTest(unittest.TestCase):
         saved = {file.stem for file in ROOT.glob("docs/results/*.json")}
         self.assertLessEqual(saved, set(NAMES))  # `publish.py --check` names missing ones
 
+    @staticmethod
+    def saved_rows(marker):
+        return [row for table in NAMES if marker in module_of(table).PAGES
+                for row in Manual(ROOT).results(table)["rows"] if row["marker"] == marker]
+
+    def test_each_wording_belongs_to_a_saved_name(self):
+        for marker, words in BY_MARKER.items():
+            names = {name for row in self.saved_rows(marker)
+                     for name in (*row["labels"], *row["labels"].values(), *row["figures"])}
+            self.assertEqual(set(words) - names, set(), marker)
+
+    def test_each_row_of_the_readme_has_a_group(self):
+        self.assertCountEqual([row["labels"][""] for row in self.saved_rows("headline")],
+                              [saved for group in HEADLINE_GROUPS.values() for saved in group])
+
+    def test_the_readmes_ratios_are_those_of_the_other_pages(self):
+        readme, *others = (page.read_text() for page in PAGES)
+        # The failover table has a row for each store, and so no ratios.
+        own = {cell(row["figures"]["Whale to Valkey"])
+               for row in Manual(ROOT).results("failover")["rows"]
+               if "Whale to Valkey" in row["figures"]}
+        ratios = set(re.findall(r"\| ([\d.]+ \([\d.]+–[\d.]+\)), (?:tie|\w+ wins)", readme))
+        self.assertGreater(len(ratios - own), 5)
+        for ratio in ratios - own:
+            self.assertTrue(any(f"| {ratio}" in page for page in others), ratio)
+
 
 class ManualTest(unittest.TestCase):
     def setUp(self):
@@ -76,9 +103,9 @@ class ManualTest(unittest.TestCase):
                       self.readme.read_text())
         self.assertEqual((self.manual.differences(), self.check("deployed")[0]), ([], 1))
         self.manual.save("deployed", results_of("deployed", *self.rows))
-        self.assertIn(f"| a | 1,230 |\n\nWhale {release_of_source()} (commit abc, default build), "
-                      "Other 1.0 on "
-                      "2 cores.\n<!-- /headline -->", self.readme.read_text())
+        self.assertIn(f"| a | 1,230 |\n\nAll rows were measured with Whale {release_of_source()} "
+                      "(commit abc, default build), Other 1.0 on 2 cores.\n<!-- /headline -->",
+                      self.readme.read_text())
         self.assertEqual((self.check("deployed")[0], self.check(*NAMES)[0]), (0, 1))
 
     def test_tables_share_a_marker_and_keep_their_stamps(self):
@@ -179,21 +206,25 @@ class FiguresTest(unittest.TestCase):
         self.assertNotIn("lost", LatencyContest(ours, [rival], "p50").summarize())
 
     def test_the_readme_says_who_wins(self):
-        for ours, lower_wins, text in ((2, True, "50 times better"), (2, False, "50 times worse"),
-                                       (134, False, "1.34 times better"), (100, False, "level"),
-                                       (134, True, "1.34 times worse")):
+        for ours, lower_wins, text in ((50, True, "0.50 (0.50–0.50), Whale wins"),
+                                       (50, False, "0.50 (0.50–0.50), Valkey wins"),
+                                       (134, False, "1.34 (1.34–1.34), Whale wins"),
+                                       (134, True, "1.34 (1.34–1.34), Valkey wins"),
+                                       (100, False, "1.00 (1.00–1.00), tie")):
             self.assertEqual(self.verdict([ours], [100], lower_wins), text)
 
-    def test_the_readme_divides_the_figures_that_it_shows(self):
-        self.assertEqual(self.verdict([100, 150, 400], [50, 125, 200]), "1.20 times better")
-        self.assertEqual(self.verdict([30, 45.6, 60], [20, 44.1, 50]), "level")
-        # The medians favor Whale, and four of five pairs its rival.
-        self.assertEqual(self.verdict([1, 2, 30, 40, 50], [2, 3, 10, 45, 55]), "level")
+    def test_the_readme_shows_the_median_of_paired_ratios(self):
+        # The quotient of the medians would be 1.20.
+        self.assertEqual(self.verdict([100, 150, 400], [50, 125, 200]),
+                         "2.00 (1.60–2.00), Whale wins")
+        # The medians favor Whale, and four of five pairs Valkey.
+        self.assertEqual(self.verdict([1, 2, 30, 40, 50], [2, 3, 10, 45, 55]),
+                         "0.89 (0.67–0.91), Valkey wins")
 
     @staticmethod
     def verdict(ours, theirs, lower_wins=False):
         row = headline("a", {"Whale": ours, "Valkey": theirs}, lower_wins)
-        return markdown(summarize("", [row]), quartiles=False).rsplit("|", 2)[1].strip()
+        return headline_markdown(summarize("", [row])).rsplit("|", 2)[1].strip()
 
     def test_a_row_keeps_all_turns_of_the_better_valkey(self):
         lab, plain = Lab(ROOT), [10, 10, 10]

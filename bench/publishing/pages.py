@@ -6,7 +6,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Mapping, Optional
 
-from publishing.rows import Saved, is_tie
+from publishing.rows import HEADLINE, HEADLINE_RATIO, Saved, is_tie
+from publishing.wording import BUILDS, HEADLINE_GROUPS, HEADLINE_SUBJECTS, shown
 from support.processes import Failure
 from tables import NAMES
 
@@ -19,16 +20,6 @@ def number(value: float) -> str:
     """Three significant digits."""
     rounded = float(f"{value:.3g}")
     return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
-
-
-def in_words(ratio: Saved, figures: Saved) -> str:
-    """The quotient of the figures that a row of the README shows, if the paired turns confirm it.
-    Whether more or less wins differs from row to row."""
-    ours, theirs = (float(f"{figures[name]['value']:.3g}") for name in ("Whale", "Valkey"))
-    factor = max(ours / theirs, theirs / ours)
-    if is_tie(ratio["quartiles"]) or (ours > theirs) != (ratio["value"] > 1) or factor < 1.05:
-        return "level"
-    return f"{factor:.{2 if factor < 10 else 0}f} times {'worse' if 'lost' in ratio else 'better'}"
 
 
 def cell(figure: Saved) -> str:
@@ -44,35 +35,81 @@ def cell(figure: Saved) -> str:
     return number(figure["value"]) if "value" in figure else str(figure.get("note", ""))
 
 
-def markdown(rows: list[Saved], quartiles: bool) -> str:
-    labels = list(rows[0]["labels"])
-    columns = list(dict.fromkeys(column for row in rows for column in row["figures"]))
-    lines = [labels + columns, ["---"] * len(labels + columns)]
+def as_table(header: list[str], lines: list[list[str]]) -> str:
+    return "".join(f"| {' | '.join(line)} |\n" for line in (header, ["---"] * len(header), *lines))
+
+
+def columns_of(rows: list[Saved]) -> list[str]:
+    return list(dict.fromkeys(column for row in rows for column in row["figures"]))
+
+
+def markdown(marker: str, rows: list[Saved]) -> str:
+    labels, columns, lines = list(rows[0]["labels"]), columns_of(rows), []
     for index, row in enumerate(rows):
-        texts = [row["labels"][label] for label in labels]
-        if index and len(labels) > 1 and texts[0] == rows[index - 1]["labels"][labels[0]]:
+        texts = [shown(marker, row["labels"][label]) for label in labels]
+        if index and len(labels) > 1 and (
+                row["labels"][labels[0]] == rows[index - 1]["labels"][labels[0]]):
             texts[0] = ""
         figures = [row["figures"].get(column, {}) for column in columns]
-        lines.append(texts + [
-            in_words(figure, row["figures"]) if "quartiles" in figure and not quartiles
-            else cell(figure) + ", loss" * ("lost" in figure) for figure in figures])
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines)
+        lines.append(texts + [cell(figure) + ", loss" * ("lost" in figure) for figure in figures])
+    return as_table([shown(marker, name) for name in labels + columns], lines)
 
 
-def stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
-    """A line for each build and machine. If there are several, each names its tables."""
+def headline_cell(column: str, figures: Saved) -> str:
+    """A ratio reads as on the page that has the measurement's details, and names the winner."""
+    if column not in figures:
+        return "" if column == HEADLINE_RATIO else "not measured"
+    figure = figures[column]
+    if "quartiles" not in figure or is_tie(figure["quartiles"]):
+        return cell(figure)
+    return f"{cell(figure)}, {'Valkey' if 'lost' in figure else 'Whale'} wins"
+
+
+def headline_markdown(rows: list[Saved]) -> str:
+    """The README's table. A row that no group lists comes first, under its saved name."""
+    columns = columns_of(rows)
+    cells = {row["labels"][""]: [headline_cell(column, row["figures"]) for column in columns]
+             for row in rows}
+    grouped = []
+    for heading, titles in HEADLINE_GROUPS.items():
+        if own := [[title, *cells.pop(saved)] for saved, title in titles.items() if saved in cells]:
+            grouped += [[heading, *[""] * len(columns)], *own]
+    return as_table([shown(HEADLINE, name) for name in ("", *columns)],
+                    [[saved, *own] for saved, own in cells.items()] + grouped)
+
+
+def tables_by_setup(results_by_table: Mapping[str, Optional[Saved]]) -> dict[str, list[str]]:
+    """Groups tables by the build and machine that measured them, and describes each of those."""
     builds: dict[tuple[str, str], dict[str, list[str]]] = {}
     for table, results in results_by_table.items():
         if results is not None:
             # Up to 0.16.0 there was one build, which was also that of the packages.
             preset = results.get("build", "shipped")
-            build = f"Whale {results['release']} (commit {results['commit']}, {preset} build)"
+            build = (f"Whale {results['release']} (commit {results['commit']}, "
+                     f"{BUILDS.get(preset, preset + ' build')})")
             builds.setdefault((build, results["machine"]), {})[table] = results["peers"]
-    text = ""
+    setups = {}
     for (build, machine), peers in builds.items():
         names = dict.fromkeys(name for of_table in peers.values() for name in of_table)
-        tables = f"- {', '.join(peers)}: " if len(builds) > 1 else ""
-        text += f"{tables}{', '.join([build, *names])} on {machine}.\n"
+        setups[f"{', '.join([build, *names])} on {machine}"] = list(peers)
+    return setups
+
+
+def stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
+    """A line for each build and machine. If there are several, each names its tables."""
+    setups = tables_by_setup(results_by_table)
+    return "".join(f"- {', '.join(tables)}: " * (len(setups) > 1) + f"{setup}.\n"
+                   for setup, tables in setups.items())
+
+
+def headline_stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
+    """As `stamps`, for readers who do not know the tables' names."""
+    setups, text = tables_by_setup(results_by_table), ""
+    for setup, tables in setups.items():
+        *others, last = (HEADLINE_SUBJECTS.get(table, table) for table in tables)
+        subjects = f"{', '.join(others)}, and {last}" if others else last
+        rows = f"The rows for {subjects}" if len(setups) > 1 else "All rows"
+        text += f"{rows} were measured with {setup}.\n"
     return text
 
 
@@ -84,8 +121,7 @@ def with_block(name: str, page: str, marker: str, block: str) -> str:
     return text
 
 
-def render(marker: str, results_by_table: Mapping[str, Optional[Saved]], *,
-           quartiles: bool = True, stamped: bool = True) -> str:
+def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
     measured = {table: saved for table, saved in results_by_table.items() if saved is not None}
     parts = [f"Not measured yet: run `bench/publish.py {table}`.\n"
              for table in results_by_table if table not in measured]
@@ -99,8 +135,9 @@ def render(marker: str, results_by_table: Mapping[str, Optional[Saved]], *,
             plots.append(f"![{module_of(table).PLOT.title}](../plots/{table}.svg)\n")
     if not rows:
         return "\n".join(parts)
-    parts.append(markdown(rows, quartiles))
-    return "\n".join(parts + plots + ([stamps(measured)] if stamped else []))
+    if marker == HEADLINE:
+        return "\n".join([*parts, headline_markdown(rows), headline_stamps(measured)])
+    return "\n".join([*parts, markdown(marker, rows), *plots])
 
 
 class Manual:
@@ -117,6 +154,7 @@ class Manual:
             results: Saved = json.loads(self.file_of(table).read_text())
             for marker in module_of(table).PAGES:
                 render(marker, {table: results})
+            stamps({table: results})
             return results
         except FileNotFoundError:
             return None
@@ -167,9 +205,10 @@ class Manual:
                        if name in module_of(one).PAGES.values()}
             results = {one: saved for one, saved in of_page.items()
                        if module_of(one).PAGES.get(marker) == name}
-            # The README has one short table. Other pages have many, which share a stamp.
-            is_readme = name == "README.md"
             text = with_block(name, texts.get(page) or page.read_text(), marker,
-                              render(marker, results, quartiles=not is_readme, stamped=is_readme))
-            texts[page] = text if is_readme else with_block(name, text, "stamps", stamps(of_page))
+                              render(marker, results))
+            # The README's table has its own stamp. Other pages have many tables, which share one.
+            if marker != HEADLINE:
+                text = with_block(name, text, "stamps", stamps(of_page))
+            texts[page] = text
         return texts

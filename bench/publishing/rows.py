@@ -8,6 +8,8 @@ from support.processes import Failure
 
 # A percentile with fewer requests above it shows single pauses of the machine.
 MIN_REQUESTS_ABOVE = 20
+# The marker of the README's table, and its column of ratios.
+HEADLINE, HEADLINE_RATIO = "headline", "Whale to Valkey"
 
 Histogram = Sequence[Sequence[int]]  # pairs of a bucket's max nanoseconds and its count
 Saved = dict[str, Any]
@@ -132,12 +134,12 @@ class Row:
 
 
 def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False) -> Row:
-    """A row of the README's table."""
+    """A row of the README's table. wording.py gives its group and its words."""
     figures: dict[str, Figure] = {name: Median(samples[name])
                                   for name in ("Whale", "Valkey", "etcd") if name in samples}
     if "Valkey" in samples:
-        figures["Whale to Valkey"] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
-    return Row({"": title}, figures, marker="headline")
+        figures[HEADLINE_RATIO] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)
+    return Row({"": title}, figures, marker=HEADLINE)
 
 
 def summarize(table: str, rows: Iterable[Row]) -> list[Saved]:

@@ -13,7 +13,7 @@ PAGES = dict.fromkeys(("here", "here-contests", "here-distant"), "docs/evaluatio
 PLOTS = {f"here-{replicas}": Plot(
     f"Puts of 64 KiB by 1, 4 and 8 clients: {replicas} replicas, links of 100 Mbit/s",
     "MB/s of values", "median put, ms", y_scale="log") for replicas in (3, 5)}
-PLOTS["here-replicas"] = Plot("A lone put of 64 KiB: links of 100 Mbit/s, 5 ms one way",
+PLOTS["here-replicas"] = Plot("A single put of 64 KiB: links of 100 Mbit/s, 5 ms one way",
                               "replicas", "median put, ms", "steps")
 
 

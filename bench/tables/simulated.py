@@ -8,8 +8,8 @@ from publishing.rows import Median, Row
 from support.processes import Failure, run
 from tables.mirror import EPOCHS, METHODS
 
-PAGES = {"scale": "docs/evaluation/benchmarks.md", "simulated-mirror": "bench/README.md",
-         "power-losses": "bench/README.md", "latency": "docs/evaluation/replication.md"}
+PAGES = {"scale": "docs/evaluation/benchmarks.md", "latency": "docs/evaluation/replication.md",
+         **dict.fromkeys(("simulated-mirror", "power-losses"), "docs/evaluation/mirroring.md")}
 IS_SIMULATED = True
 
 # What whale_scale prints for each row, and the row's unit. Several numbers are added.
