@@ -2,12 +2,20 @@
 # into one directory, and adapts their links. Needs `source`, and `staged` for its copies.
 function(stage_page path name)
   file(READ ${source}/${path} text)
+  # The project's README and the manual's have the same name, so the manual's becomes index.md.
+  if(path MATCHES "^docs/(.*/)?")
+    string(REGEX REPLACE "[^/]+" ".." up "${CMAKE_MATCH_1}")
+    string(REPLACE "](${up}README.md" "](${up}index.md" text "${text}")
+    string(REPLACE "](${up}../README.md" "](${up}README.md" text "${text}")
+  endif()
+  string(REGEX REPLACE "\\]\\((\\.\\./)?docs/README" "](index" text "${text}")
   string(REGEX REPLACE "\\]\\((\\.\\./)?docs/" "](" text "${text}")
   string(REGEX REPLACE "\\.\\./(bench|client|gateway|proto|volume)/README" "\\1-README"
     text "${text}")
   string(REGEX REPLACE "\\]\\((bench|client|gateway|proto|volume)/README" "](\\1-README"
     text "${text}")
-  string(REGEX REPLACE "\\.\\./(CHANGELOG|CONTRIBUTING)" "\\1" text "${text}")
+  string(REGEX REPLACE "\\.\\./(CHANGELOG|CONTRIBUTING|SECURITY)" "\\1" text "${text}")
+  string(REGEX REPLACE "\\]\\(((\\.\\./)*)\\.\\./deploy/example" "](\\1example" text "${text}")
   # The sources are not installed, so a link to them keeps only its text.
   string(REGEX REPLACE "\\[([^]]+)\\]\\((\\.\\./)+(client|tests)/[^)]*\\)" "\\1" text "${text}")
   file(WRITE ${staged}/${name} "${text}")
@@ -16,7 +24,8 @@ endfunction()
 file(REMOVE_RECURSE ${staged})
 file(GLOB_RECURSE pages RELATIVE ${source} ${source}/docs/*.md)
 foreach(page IN LISTS pages ITEMS README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md)
-  string(REGEX REPLACE "^docs/" "" name ${page})
+  string(REGEX REPLACE "^docs/README" "index" name ${page})
+  string(REGEX REPLACE "^docs/" "" name ${name})
   stage_page(${page} ${name})
 endforeach()
 foreach(folder bench client gateway proto volume)

@@ -3,6 +3,8 @@
 
 import os
 import re
+import shutil
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -80,6 +82,23 @@ class LinksTest(unittest.TestCase):
 
     def test_repository(self):
         self.assertEqual(problems(ROOT), [])
+
+    def test_installed_manual_has_all_pages_and_no_broken_link(self):
+        with tempfile.TemporaryDirectory() as prefix:
+            manual = Path(prefix, "share/doc/whale")
+            # deploy/CMakeLists.txt installs these beside the pages.
+            shutil.copytree(ROOT / "docs", manual, ignore=shutil.ignore_patterns("*.md"))
+            shutil.copytree(ROOT / "deploy/example", manual / "example")
+            shutil.copy(ROOT / "LICENSE", manual)
+            subprocess.run(["cmake", f"-Dsource={ROOT}", f"-Dstaged={prefix}/staged",
+                            f"-DCMAKE_INSTALL_PREFIX={prefix}", "-P",
+                            ROOT / "deploy/install_manual.cmake"],
+                           check=True, stdout=subprocess.DEVNULL)
+            installed = {page.read_text().partition("\n")[0] for page in manual.rglob("*.md")}
+            for page in ROOT / "README.md", *(ROOT / "docs").rglob("*.md"):
+                self.assertIn(page.read_text().partition("\n")[0], installed, page)
+            self.assertEqual([f"{page.relative_to(manual)}: {link}" for page in manual.rglob("*.md")
+                              for link in broken_links(page)], [])
 
     def test_pages_that_released_programs_print_stay(self):
         for name in "hardware", "kubernetes", "rdma", "redis", "troubleshooting", "vm", "volumes":
