@@ -140,8 +140,9 @@ class AdminApiTest(TestCase):
                     folder / "cert.pem")
 
     def test_page_names_every_call(self):
+        page = (ROOT / "docs/reference/errors.md").read_text()
         for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
-            self.assertIn(f"| `{method.name}` |", (ROOT / "proto/README.md").read_text())
+            self.assertIn(f"| `{method.name}` |", page)
 
     def test_reflection_describes_the_calls_to_callers_with_a_token(self):
         request = reflection.ServerReflectionRequest

@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs every example of docs/clients.md and client/README.md. Only the ports differ.
+"""Runs the C++, C and Python examples of the pages about clients. Only the ports differ.
 
   python_examples_test.py WHALE CPP_EXAMPLES C_EXAMPLES [TEST...]
 """

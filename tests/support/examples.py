@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Joins the examples of docs/clients.md and client/README.md into one program per language.
+"""Joins the examples of the pages about clients into one program per language.
 
   examples.py cpp|c|python FILE
 
@@ -10,6 +10,8 @@ import sys
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
+# tests/CMakeLists.txt names the same pages as dependencies.
+CLIENT_PAGES = "clients.md", "c.md", "reference/client_limits.md"
 ADDRESSES = {'"127.0.0.1:7400"': "WHALE_CLUSTER", '"host1:7400"': "WHALE_TLS_CLUSTER"}
 C_FUNCTION = re.compile(r"^static .*?^}\n", re.M | re.S)
 
@@ -40,7 +42,7 @@ def with_addresses(text: str, getenv: str) -> str:
 
 
 def program_of(language: str) -> str:
-    first, *others = blocks_of("clients.md", language) + blocks_of("../client/README.md", language)
+    first, *others = (block for page in CLIENT_PAGES for block in blocks_of(page, language))
     rest = "".join(others)
     if language == "python":
         return "import os\n" + with_addresses(first + rest, "os.getenv")
