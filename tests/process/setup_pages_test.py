@@ -1,0 +1,75 @@
+#!/usr/bin/python3 -B
+"""Runs the examples of docs/configuration.md, docs/checklist.md and docs/bugs.md.
+
+  setup_pages_test.py WHALE [TEST...]
+
+All of them use the cluster of the first page. Only ports and times differ from the pages.
+"""
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.cluster import DEADLINE_SECONDS, reserve_ports  # noqa: E402
+from support.examples import as_trial, blocks_of  # noqa: E402
+
+TOOLS = Path(sys.argv.pop(1)).resolve().parent
+PORT = reserve_ports()
+(SETTINGS,) = blocks_of("configuration.md", "toml")
+START, *CHANGES, STOP = blocks_of("configuration.md", "sh")
+# The other pages expect a shell in which `whale` reaches the cluster without flags.
+CONNECT = "export WHALE_CLUSTER=127.0.0.1:7700\n"
+
+
+class PagesTest(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def follow(self, *blocks):
+        """Runs the blocks in one shell, and looks for the output that their comments show."""
+        script = as_trial(f"cat >whale.toml <<'END'\n{SETTINGS}END\n{''.join(blocks)}", PORT,
+                          "WHALE_TIMEOUT=60s WHALE_LEASE=10s")
+        environment = {**os.environ, "PATH": f"{TOOLS}:{os.environ['PATH']}"}
+        with open(self.work / "output", "w") as file, subprocess.Popen(
+                ["bash", "-ec", script], cwd=self.work, env=environment,
+                stdout=file, stderr=file, start_new_session=True) as shell:
+            try:
+                shell.wait(5 * DEADLINE_SECONDS)
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(shell.pid, signal.SIGKILL)
+        output = rest = (self.work / "output").read_text()
+        self.assertEqual(shell.returncode, 0, output)
+        for shown in re.findall(r"^# (.*)", "".join(blocks), re.M):
+            self.assertIn(shown, rest, output)
+            rest = rest.partition(shown)[2]
+
+    def test_configuration(self):
+        self.follow(START, *CHANGES, "whale status --config whale.toml\n# evict\n", STOP)
+        self.assertTrue((self.work / "server1/pool").exists())
+
+    def test_checklist_passes_except_that_one_host_is_not_enough(self):
+        status, host_loss, verify = blocks_of("checklist.md", "sh")
+        self.follow(START, CONNECT, status,
+                    f'{host_loss.strip()} || echo "exit code $?"\n# exit code 1\n',
+                    re.sub(r"--seconds \d+", "--seconds 1", verify), STOP)
+
+    def test_bug_report_has_the_state_and_no_keys_or_values(self):
+        collect, check_pool = blocks_of("bugs.md", "sh")
+        self.follow(START, CONNECT, collect, STOP, "POOL=server1/pool\n", check_pool)
+        report = {file.name: file.read_text() for file in (self.work / "whale-report").iterdir()}
+        self.assertIn("verdict", json.loads(report["status.json"]))
+        for name, text in report.items():
+            self.assertTrue(text, name)
+            self.assertNotRegex(text, "greeting|hello", name)
+
+
+if __name__ == "__main__":
+    unittest.main()
