@@ -18,7 +18,7 @@ HEADLINE_GROUPS = {
         "the primary crashes: pause of writes, s": "The primary's process crashes",
         "its host is lost": "The primary's host is lost",
         "that host also led the coordinators":
-            "The lost host also ran the leading coordinator and the leader of its etcd"},
+            "That host also led the coordinators and their configuration store"},
     "**Write throughput as a fraction of the network link's speed** (higher is better)": {
         "puts of 64 KiB on a full link: share of it for new values":
             "Puts of 64 KiB that saturate a slow link, one shard"},
@@ -52,7 +52,7 @@ BY_MARKER = {
             "Valkey with Sentinel, waiting for no replica: the primary's process crashes",
         "the primary's host is lost": "Whale: the primary's host is lost",
         "that host also led the coordinators and etcd":
-            "Whale: the lost host also ran the leading coordinator and the leader of its etcd",
+            "Whale: the lost host also led the coordinators and their configuration store",
         "the primary's disk hangs": "Whale: the primary's disk hangs",
         "a replica becomes ten times slower: time until it is excluded":
             "Whale: a replica is stopped for 90 of every 100 ms (time until it is excluded)"},
@@ -117,7 +117,11 @@ BY_MARKER = {
         "refused per s": "requests refused per second",
         "given up per s": "requests abandoned by their clients per second",
         "until the backlog is gone, s": "seconds until the backlog is gone after the clients stop",
-        "max received by a watcher, %": "most that a watcher received, in % of the written bytes",
+        "1,000 gateway clients that give up after 0.5 s and retry on one hot key":
+            "1,000 impatient gateway clients write to one hot key",
+        "300 watchers of a quiet prefix, while 20 MB are written elsewhere":
+            "300 watchers follow one prefix, while 20 MB are written to other keys",
+        "max received by a watcher, %": "traffic to the busiest watcher, in % of the written bytes",
         "until all have caught up, s": "seconds until all watchers have caught up",
         **{f"{what} of the {which}, {unit}": f"{what} of the {which} backup, {unit}"
            for what, unit in (("memory", "MiB"), ("CPU time", "s"))
@@ -130,7 +134,9 @@ BY_MARKER = {
         "failover: until all shards serve, ms": "failover: time until all shards serve, ms",
         "failover: reports and directives": "failover: control messages",
         "failover: their MB": "failover: control traffic, MB",
-        "failover: writes of the state": "failover: writes of the configuration"},
+        "failover: writes of the state": "failover: writes of the configuration",
+        "a server's heap for each shard of the cluster, without keys, kB":
+            "a server's heap per shard, kB"},
     "volumes": {
         "shared memory": "operation", "µs": "operation, µs", "the other, µs": "comparison, µs",
         "compared with": "comparison", "ratio": "operation ÷ comparison",
@@ -151,7 +157,15 @@ BY_MARKER = {
         "29 workers": "Whale ÷ best other, with 29 workers",
         "Whale, million/s": "Whale, million operations/s", "operations": "operations in a run",
         "the same with 1.5 kB, 8 workers, 64 clients":
-            "1.5 kB, 5 replicas, 25 Gbit/s, 8 workers, 64 clients"},
+            "1.5 kB, 5 replicas, 25 Gbit/s, 8 workers, 64 clients",
+        "16 KiB, 7 replicas, p99 within 30 µs":
+            "16 KiB, 7 replicas, with a limit of 30 µs on the p99"},
+    "assumptions": {
+        "3 GB/s, a doorbell or message per record": "no batching; media of 3 GB/s",
+        "3 GB/s, whole slots of 192 B as on `verbs`": "fixed slots of 192 B; media of 3 GB/s",
+        **{f"6 GB/s, a message costs {ns} ns": f"a message costs {ns} ns; media of 6 GB/s"
+           for ns in (150, 700)},
+        "6 GB/s, five replicas": "five replicas; media of 6 GB/s"},
     "here-contests": {
         "": "set-up", "lone put latency": "latency of a single put", "peak rate": "peak throughput",
         "Whale to pipeline": "Whale ÷ pipeline", "lowest, highest": "lowest and highest ratio",
