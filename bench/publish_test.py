@@ -124,8 +124,8 @@ class ManualTest(unittest.TestCase):
             self.manual.save(table, results_of(table, row))
         self.assertEqual(page.read_text().count("commit abc"), 1)
         self.manual.save("values", results_of("values", row, release="0.1.0"))
-        self.assertIn("- values: Whale 0.1.0 ", page.read_text())
-        self.assertIn(f"- threads: Whale {release_of_source()} ", page.read_text())
+        self.assertIn("- *Value sizes*: Whale 0.1.0 ", page.read_text())
+        self.assertIn(f"- *Blocking threads*: Whale {release_of_source()} ", page.read_text())
 
     def test_results_of_an_older_release_fail_the_check(self):
         self.manual.save("deployed", results_of("deployed", *self.rows, release="0.1.0"))

@@ -95,15 +95,26 @@ def tables_by_setup(results_by_table: Mapping[str, Optional[Saved]]) -> dict[str
     return setups
 
 
-def stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
-    """A line for each build and machine. If there are several, each names its tables."""
+def sections_of(tables: list[str], page: str) -> list[str]:
+    """The headings under which `page` shows these tables. Without a heading, the table's name."""
+    names = {marker: table for table in tables for marker in module_of(table).PAGES}
+    heading, sections = "", []
+    for title, marker in re.findall(r"^(?:#+ (.*)|<!-- (\S+) -->)$", page, re.MULTILINE):
+        heading = title or heading
+        if marker in names:
+            sections.append(f"*{heading}*" if heading else names[marker])
+    return list(dict.fromkeys(sections))
+
+
+def stamps(results_by_table: Mapping[str, Optional[Saved]], page: str = "") -> str:
+    """A line for each build and machine. If there are several, each names its parts of `page`."""
     setups = tables_by_setup(results_by_table)
-    return "".join(f"- {', '.join(tables)}: " * (len(setups) > 1) + f"{setup}.\n"
+    return "".join(f"- {'; '.join(sections_of(tables, page))}: " * (len(setups) > 1) + f"{setup}.\n"
                    for setup, tables in setups.items())
 
 
 def headline_stamps(results_by_table: Mapping[str, Optional[Saved]]) -> str:
-    """As `stamps`, for readers who do not know the tables' names."""
+    """As `stamps`, for the README, whose one table has rows from several measurements."""
     setups, text = tables_by_setup(results_by_table), ""
     for setup, tables in setups.items():
         *others, last = (HEADLINE_SUBJECTS.get(table, table) for table in tables)
@@ -209,6 +220,6 @@ class Manual:
                               render(marker, results))
             # The README's table has its own stamp. Other pages have many tables, which share one.
             if marker != HEADLINE:
-                text = with_block(name, text, "stamps", stamps(of_page))
+                text = with_block(name, text, "stamps", stamps(of_page, text))
             texts[page] = text
         return texts

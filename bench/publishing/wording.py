@@ -18,7 +18,7 @@ HEADLINE_GROUPS = {
         "the primary crashes: pause of writes, s": "The primary's process crashes",
         "its host is lost": "The primary's host is lost",
         "that host also led the coordinators":
-            "That host also led the coordinators and their configuration store"},
+            "The primary's host is lost, along with the leading coordinator and etcd's leader"},
     "**Write throughput as a fraction of the network link's speed** (higher is better)": {
         "puts of 64 KiB on a full link: share of it for new values":
             "Puts of 64 KiB that saturate a slow link, one shard"},
