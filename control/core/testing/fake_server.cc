@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/version.h"
+#include "control/core/state/server_list.h"
 #include "proto/pool_replicas.h"
 #include "tickets/ticket.h"
 
@@ -99,6 +100,18 @@ bool FakeServer::Obey(const proto::Directive& directive) {
   return changed;
 }
 
+void FakeServer::FetchTail(const proto::ShardDirective& directive,
+                           proto::ShardReport* own) const {
+  if (directive.tail_source() == 0 || tail_fetch == TailFetch::kHangs) return;
+  if (tail_fetch == TailFetch::kSucceeds) {
+    if (own->durable() == own->announced())
+      own->set_durable(directive.tail_end());
+    own->set_announced(directive.tail_end());
+  } else if (!Contains(own->failed_tail_sources(), directive.tail_source())) {
+    own->add_failed_tail_sources(directive.tail_source());
+  }
+}
+
 bool FakeServer::ObeyShard(const proto::ShardDirective& directive) {
   proto::ShardReport& own = shards_[directive.shard()];
   *own.mutable_policy() = directive.policy();
@@ -122,6 +135,8 @@ bool FakeServer::ObeyShard(const proto::ShardDirective& directive) {
       } else if (own.fetched_from().empty()) {
         own.add_fetched_from(directive.fetch_from());  // it had none of them
       }
+      if (!seal) own.clear_failed_tail_sources();
+      FetchTail(directive, &own);
       if (directive.empty_epoch() > own.epoch()) {
         own.set_epoch(directive.empty_epoch());
         own.set_announced(directive.start());

@@ -38,6 +38,8 @@ class FakeServer {
   bool alive = true;
   bool deaf = false;  // takes no directive
   bool dials = true;  // connects to new peers
+  enum class TailFetch : uint8_t { kFails, kSucceeds, kHangs };
+  TailFetch tail_fetch = TailFetch::kFails;
   uint64_t lease_until_sequence = 0;
   std::string refused;
   std::string warning;
@@ -45,6 +47,8 @@ class FakeServer {
 
  private:
   bool ObeyShard(const proto::ShardDirective& directive);
+  void FetchTail(const proto::ShardDirective& directive,
+                 proto::ShardReport* own) const;
   void Adopt(const proto::ShardDirective& directive, proto::ShardReport* own);
 
   std::map<uint32_t, proto::ShardReport> shards_;
