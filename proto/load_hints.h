@@ -9,8 +9,8 @@ namespace whale::wire {
 
 // In Hello::features of a client: it takes the hints below.
 inline constexpr uint32_t kSpreadsGets = 1024;
-// The same: it has this connection only to spread gets, so the server may give
-// the place to another client. A kShowTicket without the bit ends that.
+// The same: no operation needs this connection, so the server may give the
+// place to another client. A kShowTicket without the bit ends that.
 inline constexpr uint32_t kIsSpare = 2048;
 
 // In Reply::detail of a get: gets leave the server no idle turn.

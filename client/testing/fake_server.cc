@@ -5,6 +5,7 @@
 
 #include "common/check.h"
 #include "common/dial_target.h"
+#include "common/matched_texts.h"
 #include "common/version.h"
 
 namespace whale::client {
@@ -136,6 +137,11 @@ fabric::ConnectionId FakeFabric::Connect(const std::string& address,
     return id;
   }
   ++server.connects;
+  if (server.is_full) {
+    events_.push_back({fabric::EventKind::kConnectFailed, id,
+                       std::string("all connections") + kConnectionsInUse});
+    return id;
+  }
   WHALE_CHECK(hello.size() == sizeof(wire::Hello));
   std::memcpy(&server.last_caller, hello.data(), hello.size());
   connections_[id.value] = server.id;

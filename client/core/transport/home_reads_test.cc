@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "client/testing/core_fixture.h"
+#include "proto/load_hints.h"
 #include "proto/long_messages.h"
 
 namespace whale::client::home_reads_test {
@@ -65,6 +66,10 @@ class HomeReadsTest : public CoreTest {
     return count;
   }
 
+  bool IsSpare(uint32_t server) {
+    return (fabric_.server(server).last_caller.features & wire::kIsSpare) != 0;
+  }
+
   std::map<uint32_t, int64_t> reply_ns_;  // by server
 };
 
@@ -72,6 +77,12 @@ TEST_F(HomeReadsTest, FewGetsOpenNoFurtherConnection) {
   Start();
   EXPECT_EQ(ServerAfter(10), kPrimary);
   EXPECT_EQ(fabric_.server(kHome).connects, 0u);
+}
+
+TEST_F(HomeReadsTest, ConnectionToTheHomeIsSpare) {
+  StartAtHome();
+  EXPECT_TRUE(IsSpare(kHome));
+  EXPECT_FALSE(IsSpare(kPrimary));
 }
 
 TEST_F(HomeReadsTest, ReaderPrefersItsOwnMachine) {
@@ -307,6 +318,34 @@ TEST_F(NearReadsTest, GetsStayIfAllRepliesAreLate) {
   StartNear();
   for (auto& [server, reply_ns] : reply_ns_) reply_ns += kMs;
   EXPECT_GT(NearGetsOf(2000), 1900);
+}
+
+TEST_F(NearReadsTest, OnlyThePrimarysConnectionIsNeeded) {
+  StartNear();
+  ASSERT_EQ(ServerAfter(10), kNear);
+  EXPECT_FALSE(IsSpare(kPrimary));
+  EXPECT_TRUE(IsSpare(kNear));
+  EXPECT_TRUE(IsSpare(kHome));
+}
+
+TEST_F(NearReadsTest, GetsReturnSoonAfterALostConnection) {
+  StartNear();
+  fabric_.Disconnect(kNear);
+  Run();
+  EXPECT_GT(NearGetsOf(200), 100);
+}
+
+TEST_F(NearReadsTest, FullServerIsAskedAgainOnlyAfterAPause) {
+  StartNear();
+  ASSERT_EQ(ServerAfter(10), kNear);
+  fabric_.server(kNear).is_full = true;
+  fabric_.Disconnect(kNear);
+  Run();
+  EXPECT_EQ(NearGetsOf(2000), 0);
+  EXPECT_EQ(fabric_.server(kNear).connects, 2u);
+  fabric_.server(kNear).is_full = false;
+  Advance(10 * kSecond);
+  EXPECT_GT(NearGetsOf(200), 100);
 }
 
 }  // namespace
