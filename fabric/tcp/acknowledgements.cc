@@ -24,8 +24,9 @@ struct KernelTcpInfo {
   uint32_t rcv_mss;
   uint32_t unacked;
   uint32_t sacked;
-  uint32_t before_last_ack[6];
-  uint32_t last_ack_recv;  // ms ago
+  uint32_t before_last_data[5];
+  uint32_t last_data_recv;  // ms ago
+  uint32_t last_ack_recv;   // ms ago
   uint32_t before_rtt[2];
   uint32_t rtt;  // us
   uint32_t before_bytes_acked[12];
@@ -40,6 +41,8 @@ struct KernelTcpInfo {
   uint32_t snd_wnd;
 };
 static_assert(offsetof(KernelTcpInfo, rtt) == offsetof(tcp_info, tcpi_rtt));
+static_assert(offsetof(KernelTcpInfo, last_data_recv) ==
+              offsetof(tcp_info, tcpi_last_data_recv));
 static_assert(sizeof(KernelTcpInfo) == 232);
 
 // Before Linux 5.4, a closed window cannot be told from a lost host.
@@ -72,6 +75,19 @@ int64_t Acknowledgements::RoundTripNs(int socket) {
   KernelTcpInfo info{};
   if (!ReadInfo(socket, &info)) return 0;
   return int64_t{std::min(info.min_rtt, info.rtt)} * 1000;
+}
+
+// If this end has not read for a while, the peer may have waited for its
+// window. That leaves bytes unread, or a frame that is only partly received.
+int64_t Acknowledgements::QuietNs(int socket, bool is_in_frame) {
+  KernelTcpInfo info{};
+  int unread = 0;
+  if (!ReadInfo(socket, &info) || ioctl(socket, FIONREAD, &unread) != 0)
+    return INT64_MAX;
+  const bool has_grown = std::exchange(bytes_received_, info.bytes_received) !=
+                         info.bytes_received;
+  if (unread > 0 || (is_in_frame && has_grown)) return 0;
+  return int64_t{info.last_data_recv} * 1'000'000;
 }
 
 int64_t Acknowledgements::UnacknowledgedNs(int socket) {

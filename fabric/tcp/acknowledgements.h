@@ -13,6 +13,8 @@ class Acknowledgements {
  public:
   // Always for the same socket. Returns 0 if the kernel does not tell.
   static int64_t RoundTripNs(int socket);
+  // See ClientEnd::QuietNs.
+  int64_t QuietNs(int socket, bool is_in_frame);
   int64_t UnacknowledgedNs(int socket);
   bool WaitsForLink(int socket);
   // Returns for how long calls have seen the same gap in either direction: a
@@ -25,6 +27,7 @@ class Acknowledgements {
   uint64_t progress_ = 0;
   int64_t progress_at_ns_ = 0;
   uint64_t bytes_acked_ = 0;      // at the last call of WaitsForLink
+  uint64_t bytes_received_ = 0;   // at the last call of QuietNs
   uint64_t gap_at_ = UINT64_MAX;  // bytes before it
   int64_t gap_since_ns_ = 0;
 };

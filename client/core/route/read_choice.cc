@@ -26,18 +26,29 @@ bool IsNearer(const Link& link, const Link& other) {
 // If clients stayed until the queue took as long as the way to another zone,
 // those of one zone would have the rate of one server. Where the others reply
 // late, too, the cause is the client or the kind of read.
-bool IsOverloaded(const Link& near, const Shard& shard, int64_t now_ns) {
-  const int64_t excess_ns =
-      near.wait.SteadyNs(now_ns) -
-      std::max(ReplyTimes::kMaxDetourNs,
-               (shard.primary->round_trip_ns - near.round_trip_ns) / 6);
+bool IsOverloaded(const Link& near, const Shard& shard,
+                  const TransferPace& far_pace, int64_t now_ns) {
+  const int64_t detour_ns = shard.primary->round_trip_ns - near.round_trip_ns;
+  // The transfer of a large value looks like a queue. If it takes about as long
+  // from other zones, the bottleneck is the client's own link. If it is much
+  // quicker from there, the bottleneck is the link of the near server.
+  if (const auto large = near.pace.CompareWith(far_pace, now_ns)) {
+    if (large->own_ns <= large->far_ns * 3 / 2) return false;
+    if (large->has_half_the_rate &&
+        large->own_ns > 2 * large->far_ns + detour_ns)
+      return true;
+  }
+  const int64_t excess_ns = near.wait.SteadyNs(now_ns) -
+                            std::max(ReplyTimes::kMaxDetourNs, detour_ns / 6);
   const auto is_quicker = [&](const Link* other) {
     return other == &near || other->wait.RecentNs(now_ns) < excess_ns;
   };
   return excess_ns > 0 && is_quicker(shard.primary) && is_quicker(shard.home);
 }
 
-[[gnu::noinline]] ReadChoice ChooseNear(const Shard& shard, int64_t now_ns) {
+[[gnu::noinline]] ReadChoice ChooseNear(const Shard& shard,
+                                        const TransferPace& far_pace,
+                                        int64_t now_ns) {
   ReadChoice choice;
   Link* best = shard.primary;
   const auto compare = [&](Link* member) {
@@ -48,7 +59,7 @@ bool IsOverloaded(const Link& near, const Shard& shard, int64_t now_ns) {
   // The home wins a tie, so that clients spread over the replicas of a zone.
   compare(shard.home);
   std::ranges::for_each(shard.members, compare);
-  if (best == shard.primary || IsOverloaded(*best, shard, now_ns))
+  if (best == shard.primary || IsOverloaded(*best, shard, far_pace, now_ns))
     return choice;
   return {ReadChoice::Route::kNear, best, choice.wanted};
 }
@@ -71,7 +82,14 @@ bool IsOverloaded(const Link& near, const Shard& shard, int64_t now_ns) {
 
 }  // namespace
 
+bool IsInAnotherZone(const Link& link, const Shard& shard) {
+  return std::ranges::any_of(shard.members, [&link](const Link* member) {
+    return member->state == Link::State::kReady && IsNearer(*member, link);
+  });
+}
+
 WHALE_INLINE ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
+                                     const TransferPace& far_pace,
                                      int64_t now_ns) {
   ReadChoice choice;
   // After a silence there may be no time to connect to the primary.
@@ -83,7 +101,7 @@ WHALE_INLINE ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
   if (routes.spread) return ChooseSpread(shard, now_ns);
   WHALE_DCHECK(shard.home != nullptr);
   if (routes.near) {
-    choice = ChooseNear(shard, now_ns);
+    choice = ChooseNear(shard, far_pace, now_ns);
     if (choice.backup != nullptr) return choice;
   }
   if (routes.home && shard.home != shard.primary &&

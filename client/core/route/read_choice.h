@@ -12,6 +12,7 @@
 #include "client/core/state/link.h"
 #include "client/core/state/reply_times.h"
 #include "client/core/state/shard.h"
+#include "client/core/state/transfer_pace.h"
 
 namespace whale::client {
 
@@ -36,7 +37,12 @@ inline bool IsFar(const Link* link) {
   return link != nullptr && link->round_trip_ns > ReplyTimes::kMaxDetourNs;
 }
 
-ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes, int64_t now_ns);
+// Returns true if a connected member of the shard is clearly nearer.
+bool IsInAnotherZone(const Link& link, const Shard& shard);
+
+// `far_pace` is that of the servers in other zones.
+ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
+                        const TransferPace& far_pace, int64_t now_ns);
 
 }  // namespace whale::client
 

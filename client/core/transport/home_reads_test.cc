@@ -197,6 +197,18 @@ TEST_F(HomeReadsTest, SilentHomeIsAvoidedUntilItReplies) {
   EXPECT_EQ(Serve(), kHome);
 }
 
+TEST_F(HomeReadsTest, ArrivingBytesExcuseOnlyAGetThatNoLaterOneHasPassed) {
+  StartAtHome();
+  fabric_.server(kHome).quiet_ns = 0;
+  Get("key");
+  ASSERT_EQ(TakeOne().server, kHome);
+  Advance(50 * kMs);
+  EXPECT_TRUE(Take().empty());
+  EXPECT_EQ(Serve(), kHome);
+  Advance(10 * kMs);
+  EXPECT_EQ(TakeOne().server, kPrimary);
+}
+
 TEST_F(HomeReadsTest, LostConnectionMovesAGetAtOnce) {
   StartAtHome();
   Get("key");
@@ -266,6 +278,34 @@ class NearReadsTest : public HomeReadsTest {
     for (int i = 0; i < gets; ++i) count += Serve() == kNear ? 1 : 0;
     return count;
   }
+  // Each takes so much longer than a small one from that server. Small gets lie
+  // between them.
+  int LargeNearGetsOf(int gets, int64_t near_ns, int64_t primary_ns) {
+    const std::string value(wire::kMaxLongValueBytes, 'v');
+    const std::map<uint32_t, int64_t> small_ns = reply_ns_;
+    int count = 0;
+    for (int i = 0; i < gets; ++i) {
+      for (auto& [server, reply_ns] : reply_ns_)
+        reply_ns += server == kNear ? near_ns : primary_ns;
+      count += Serve({.key = "key"}, value) == kNear ? 1 : 0;
+      reply_ns_ = small_ns;
+      ServerAfter(2);
+    }
+    return count;
+  }
+  // Starts gets whose values need the buffer, and returns their second
+  // requests.
+  std::vector<SentRequest> AskForMebibytes(int gets) {
+    for (int i = 0; i < gets; ++i) Get("key");
+    for (const SentRequest& first : Take()) {
+      wire::Reply reply{.result = Result::kBufferTooSmall};
+      reply.epoch = first.header.epoch;
+      reply.value_bytes = 1 << 20;
+      fabric_.Reply(first, reply);
+    }
+    Run();
+    return Take();
+  }
 };
 
 TEST_F(NearReadsTest, NewClientThatWritesReadsInItsZone) {
@@ -292,18 +332,68 @@ TEST_F(NearReadsTest, OnlyThePendingKeyGoesToThePrimary) {
 
 TEST_F(NearReadsTest, LargeValueStaysInTheZoneAndIsGivenTime) {
   StartNear();
-  Get("key");
-  const SentRequest first = TakeOne();
-  wire::Reply reply{.result = Result::kBufferTooSmall};
-  reply.epoch = first.header.epoch;
-  reply.value_bytes = 1 << 20;
-  fabric_.Reply(first, reply);
-  Run();
-  EXPECT_EQ(TakeOne().server, kNear);
+  EXPECT_EQ(AskForMebibytes(1).at(0).server, kNear);
   Advance(15 * kMs);
   EXPECT_TRUE(Take().empty());
   Advance(15 * kMs);
   EXPECT_EQ(TakeOne().server, kPrimary);
+  EXPECT_TRUE(fabric_.IsConnected(kNear));
+}
+
+TEST_F(NearReadsTest, SilenceCountsFromTheLastByte) {
+  StartNear();
+  ASSERT_EQ(AskForMebibytes(1).at(0).server, kNear);
+  fabric_.server(kNear).quiet_ns = 0;
+  Advance(kSecond);
+  EXPECT_TRUE(Take().empty());
+  fabric_.server(kNear).quiet_ns = 15 * kMs;
+  Advance(15 * kMs);
+  EXPECT_EQ(TakeOne().server, kPrimary);
+}
+
+TEST_F(NearReadsTest, TrickleLeavesThePrimaryHalfOfTheTimeout) {
+  StartNear();
+  fabric_.server(kNear).quiet_ns = 0;
+  Get("key", 2 * kSecond);
+  ASSERT_EQ(TakeOne().server, kNear);
+  Advance(kSecond - kMs);
+  EXPECT_TRUE(Take().empty());
+  Advance(kMs);
+  EXPECT_EQ(TakeOne().server, kPrimary);
+}
+
+TEST_F(NearReadsTest, GetsThatWaitForTheBufferStayInTheZone) {
+  StartNear({.buffer_bytes = 4 << 20});
+  const std::vector<SentRequest> first = AskForMebibytes(6);
+  ASSERT_EQ(first.size(), 4u);
+  for (const SentRequest& request : first) {
+    EXPECT_EQ(request.server, kNear);
+    Reply(request, Result::kNotFound);
+  }
+  const std::vector<SentRequest> rest = Take();
+  ASSERT_EQ(rest.size(), 2u);
+  for (const SentRequest& request : rest) EXPECT_EQ(request.server, kNear);
+}
+
+TEST_F(NearReadsTest, StoppedBackupDoesNotKeepTheBuffer) {
+  StartNear({.buffer_bytes = 4 << 20});
+  ASSERT_EQ(AskForMebibytes(6).size(), 4u);
+  Advance(30 * kMs);
+  const std::vector<SentRequest> again = Take();
+  ASSERT_EQ(again.size(), 4u);
+  for (const SentRequest& request : again) EXPECT_EQ(request.server, kPrimary);
+}
+
+TEST_F(NearReadsTest, LargeValuesStayIfTheClientsLinkIsSlow) {
+  StartNear();
+  EXPECT_GT(LargeNearGetsOf(3000, 8 * kMs, 8 * kMs), 2950);
+}
+
+TEST_F(NearReadsTest, LargeValuesLeaveWhileTheBackupsLinkIsSlow) {
+  StartNear();
+  LargeNearGetsOf(100, kMs, kMs);
+  EXPECT_LT(LargeNearGetsOf(3000, 8 * kMs, kMs), 150);
+  EXPECT_GT(LargeNearGetsOf(3000, kMs, kMs), 2400);
 }
 
 TEST_F(NearReadsTest, QueueSendsGetsToOtherZonesWhileItLasts) {
