@@ -438,5 +438,34 @@ TEST_F(NearReadsTest, FullServerIsAskedAgainOnlyAfterAPause) {
   EXPECT_GT(NearGetsOf(200), 100);
 }
 
+TEST_F(NearReadsTest, MemberThatWasCongestedAtFirstIsFound) {
+  // A backup, and then the primary, whose gets a backup takes at first.
+  for (const uint32_t congested : {kNear, kPrimary}) {
+    for (const uint32_t server : {kPrimary, kNear, kHome})
+      reply_ns_[server] = fabric_.server(server).further_ns = kFarNs;
+    fabric_.server(congested).further_ns = 3 * kFarNs;
+    Start();
+    ASSERT_NE(ServerAfter(100), congested);
+    // TCP notices the change only when something is sent.
+    answer_sessions_ = false;
+    int tickets = 0;
+    uint32_t server = 0;
+    for (int i = 0; i < 150; ++i) {
+      Advance(100 * kMs);
+      Get("key");
+      for (const SentRequest& request : Take()) {
+        const bool is_get = request.header.type == wire::RequestType::kGet;
+        is_get ? server = request.server : ++tickets;
+        if (request.server == congested)
+          fabric_.server(congested).further_ns = kMs / 10;
+        Reply(request, Result::kOk);
+      }
+    }
+    answer_sessions_ = true;
+    EXPECT_EQ(server, congested);
+    EXPECT_LE(tickets, 9);
+  }
+}
+
 }  // namespace
 }  // namespace whale::client::home_reads_test
