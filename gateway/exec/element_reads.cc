@@ -94,7 +94,12 @@ void ElementReads::Read(const Reader& reader) {
   call.KeepArguments();
   if (!store_->serves_elements() || !SelectRequestSize().Add(call))
     return ReadWhole(reader);
-  if (!large_keys_.Has(KeyHintOf(call))) return Get(reader);
+  const uint64_t hint = KeyHintOf(call);
+  if (!large_keys_.Has(hint) ||
+      (!too_long_keys_.Has(hint) &&
+       store_->HasNearBackup(StoredKey(call.database(), call[1])))) {
+    return Get(reader);
+  }
   Select(reader);
 }
 
@@ -131,7 +136,9 @@ void ElementReads::OnNoValue(uint32_t index, const absl::Status& status) {
 
 void ElementReads::OnTooLong(uint32_t index, size_t /*value_bytes*/) {
   const Reader reader = TakeGet(index);
-  large_keys_.Add(KeyHintOf(*reader.call));
+  const uint64_t hint = KeyHintOf(*reader.call);
+  large_keys_.Add(hint);
+  too_long_keys_.Add(hint);
   Select(reader);
 }
 
@@ -200,9 +207,10 @@ std::span<const ElementReads::Reader> ElementReads::Finish(
   }
   const std::optional<wire::Selection> selection =
       reply.ok() ? wire::Selection::Parse(*reply) : std::nullopt;
-  if (!selection || selection->value_bytes < kMinSelectedBytes) {
-    large_keys_.Remove(KeyHintOf(*readers.front().call));
-  }
+  const uint64_t hint = KeyHintOf(*readers.front().call);
+  const size_t value_bytes = selection ? selection->value_bytes : 0;
+  if (value_bytes < kMinSelectedBytes) large_keys_.Remove(hint);
+  if (value_bytes <= wire::kMaxLongValueBytes) too_long_keys_.Remove(hint);
   if (!selection) {
     for (const Reader& reader : readers) ReadWhole(reader);
     return {};

@@ -5,6 +5,9 @@
 // scan of the value, so the reads that arrive during one select of a key share
 // the next. A hot key thus takes one of the connection's credits, and not all.
 //
+// Only primaries select. So if a backup is nearer, values that fit into one
+// message are still fetched from there, which keeps the read in its zone.
+//
 // Thread-safety: none. Ownership: the database owns it.
 #ifndef WHALE_GATEWAY_EXEC_ELEMENT_READS_H_
 #define WHALE_GATEWAY_EXEC_ELEMENT_READS_H_
@@ -79,6 +82,7 @@ class ElementReads final : private client::ReadSink {
 
   ClusterStore* const store_;
   Hints large_keys_;
+  Hints too_long_keys_;       // for one message
   std::vector<Reader> gets_;  // by the sink's index
   std::vector<uint32_t> free_gets_;
   ByKey selects_;  // by stored key

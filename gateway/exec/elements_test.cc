@@ -124,6 +124,23 @@ TEST_F(ElementsTest, OnlyLargeValuesAreSelectedFromAndWaitingReadsShareThat) {
   EXPECT_EQ(Requests(), "gets 2, selects 1, writes 1");
 }
 
+TEST_F(ElementsTest, ValuesThatFitIntoAMessageAreFetchedFromANearBackup) {
+  const auto read_thrice = [this] {
+    Requests();
+    for (int i = 0; i < 3; ++i) EXPECT_EQ(Say("hget h f"), "$1\r\nv\r\n");
+    return Requests();
+  };
+  const std::string medium(40'000, 'x');
+  Do({"hset", "h", "f", "v", "long", medium});
+  EXPECT_EQ(read_thrice(), "gets 1, selects 2, writes 0");
+  store_.has_near_backup = true;
+  EXPECT_EQ(read_thrice(), "gets 3, selects 0, writes 0");
+  FillLargeHash();
+  EXPECT_EQ(read_thrice(), "gets 1, selects 3, writes 0");
+  Do({"hset", "h", "long", medium});
+  EXPECT_EQ(read_thrice(), "gets 2, selects 1, writes 0");
+}
+
 TEST_F(ElementsTest, ReadBehindAStalledSelectFailsJustInTime) {
   FillLargeHash();
   Arrive("hget h f\r\n");

@@ -467,5 +467,19 @@ TEST_F(NearReadsTest, MemberThatWasCongestedAtFirstIsFound) {
   }
 }
 
+TEST_F(NearReadsTest, AskingForANearBackupFindsItWithoutGets) {
+  for (const uint32_t server : {kPrimary, kHome})
+    fabric_.server(server).further_ns = kFarNs;
+  for (const bool primary_reads : {true, false}) {
+    Start({.primary_reads = primary_reads});
+    Serve({.type = OperationType::kPut, .key = "key"});
+    EXPECT_FALSE(core_->HasNearBackup("key"));
+    Run();
+    core_->HasNearBackup("key");
+    Run();
+    EXPECT_EQ(core_->HasNearBackup("key"), !primary_reads);
+  }
+}
+
 }  // namespace
 }  // namespace whale::client::home_reads_test
