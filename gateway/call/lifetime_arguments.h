@@ -20,6 +20,8 @@ struct TimeKind {
   bool in_seconds = false;   // else in milliseconds
   bool is_absolute = false;  // since 1970; else from now on
   bool may_be_past = false;  // the key is deleted then
+
+  bool operator==(const TimeKind&) const = default;
 };
 
 // The kind that the option at argument `i` announces: EX, PX, EXAT or PXAT.

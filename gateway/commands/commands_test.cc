@@ -89,6 +89,102 @@ TEST_F(CommandsTest, SetWithConditions) {
         {"exists k", ":0"}});
 }
 
+// The replies of the next four tests are those of Redis 8.8.
+TEST_F(CommandsTest, IfNotEqual) {
+  Talk({{"set k 1 ifne 1 ex 100", "+OK"},
+        {"set k 2 ifne 1", "$-1"},
+        {"set k 2 ifne 1 get", "$1\r\n1"},
+        {"set k 2 IFNE 3 get keepttl", "$1\r\n1"},
+        {"ttl k", ":100"},
+        {"set k 3 ifne 1 ifeq 2", kSyntaxError},
+        {"set k 3 xx ifne 1", kSyntaxError},
+        {"set k 3 ifne", kSyntaxError},
+        {"delex k ifne 2", ":0"},
+        {"delex k ifne", "-ERR wrong number of arguments for 'delex' command"},
+        {"delex k ifne 1", ":1"},
+        {"delex k ifne 1", ":0"},
+        {"hset h f 1", ":1"},
+        {"delex h ifne 1",
+         "-ERR Key should be of string type if conditions are specified"}});
+  EXPECT_THAT(Say("set h 1 ifne 2"), StartsWith("-WRONGTYPE"));
+}
+
+TEST_F(CommandsTest, MSetExWithinAndAcrossGroups) {
+  for (const uint32_t shards : {1, 3}) {
+    store_.groups.shards = shards;
+    Database database(&store_);
+    Connect(&database);
+    Talk({{"msetex 2 a 1 b 1 xx", ":0"},
+          {"msetex 2 a 1 b 1 nx pxat 1", ":1"},
+          {"msetex 3 a 0 b 2 a 1 nx ex 5 ex 100", ":1"},
+          {"msetex 2 c 1 b 1 nx", ":0"},
+          {"msetex 2 a 9 c 9 xx", ":0"},
+          {"mget a b c", "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$-1"},
+          {"msetex 2 a 3 b 4 keepttl xx", ":1"},
+          {"ttl b", ":100"},
+          {"msetex 2 a 5 b 6", ":1"},
+          {"ttl b", ":-1"},
+          {"msetex 0 a 1", "-ERR invalid numkeys value"},
+          {"msetex 3000000000 a 1", "-ERR invalid numkeys value"},
+          {"msetex 2 a 1 b", "-ERR wrong number of key-value pairs"},
+          {"msetex 2 a 1 b 1 ex 0",
+           "-ERR invalid expire time in 'msetex' command"},
+          {"msetex 2 a 1 b 1 ex x", kNoInteger},
+          {"msetex 2 a 1 b 1 nx xx", kSyntaxError},
+          {"msetex 2 a 1 b 1 ex 5 keepttl", kSyntaxError},
+          {"msetex 2 a 1 b 1 get", kSyntaxError},
+          {"msetex 2 a 1 b 1 ifne 1", kSyntaxError},
+          {"msetex 1 a 1 b 1", kSyntaxError},
+          {"get a", "$1\r\n5"},
+          {"msetex 2 a 1 b 1 pxat 1", ":1"},
+          {"exists a b", ":0"}});
+    store_.gets = 0;
+    Talk({{"msetex 2 x 1 y 1 px 5000", ":1"}});
+    EXPECT_EQ(store_.gets, 0);
+    Connect(&database_);
+  }
+}
+
+TEST_F(CommandsTest, HGetDel) {
+  Talk({{"hgetdel h fields 1 f", "*1\r\n$-1"},
+        {"hset h f 1 g 2", ":2"},
+        {"hgetdel h field 1 f",
+         "-ERR Mandatory argument FIELDS is missing or not at the right "
+         "position"},
+        {"hgetdel h fields 0 f",
+         "-ERR Number of fields must be a positive integer"},
+        {"hgetdel h fields 1 f g",
+         "-ERR The `numfields` parameter must match the number of arguments"},
+        {"hgetdel h FIELDS 3 f x f", "*3\r\n$1\r\n1\r\n$-1\r\n$-1"},
+        {"hgetdel h fields 2 g f", "*2\r\n$1\r\n2\r\n$-1"},
+        {"exists h", ":0"}});
+}
+
+TEST_F(CommandsTest, HSetEx) {
+  Talk({{"hsetex h fxx fields 1 f 1", ":0"},
+        {"exists h", ":0"},
+        {"hsetex h fnx fields 2 f 1 f 2", ":1"},
+        {"hsetex h fields 2 g 3 f 3 fnx", ":0"},
+        {"hsetex h fxx fields 2 f 3 g 3", ":0"},
+        {"hgetall h", "*2\r\n$1\r\nf\r\n$1\r\n2"},
+        {"hsetex h KEEPTTL FXX FIELDS 1 f 4", ":1"},
+        {"hsetex h fields 2 f 5", "-ERR wrong number of arguments"},
+        {"hsetex h fields 0 f 5", "-ERR invalid number of fields"},
+        {"hsetex h fields 1 f 5 g", "-ERR unknown argument: g"},
+        {"hsetex h fnx fxx fields 1 f 5",
+         "-ERR Only one of FXX or FNX arguments can be specified"},
+        {"hget h f", "$1\r\n4"}});
+}
+
+TEST_F(CommandsTest, TtlsOfFieldsAndTrackingAreRefused) {
+  for (const char* unit : {"ex", "px", "exat", "pxat"}) {
+    EXPECT_THAT(Do({"hsetex", "h", "fields", "1", "f", "1", unit, "9"}),
+                StartsWith("-ERR fields have no TTLs here"));
+  }
+  EXPECT_EQ(store_.writes, 0);
+  EXPECT_THAT(Say("client tracking on"), StartsWith("-ERR"));
+}
+
 TEST_F(CommandsTest, ValuesHaveTheStoresLimit) {
   const std::string value(kMaxValueBytes, 'v');
   EXPECT_EQ(Do({"set", "k", value}), "+OK\r\n");

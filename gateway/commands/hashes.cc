@@ -1,10 +1,15 @@
 // Commands on hashes.
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "common/check.h"
+#include "gateway/call/lifetime_arguments.h"
 #include "gateway/commands/collections.h"
 #include "gateway/exec/edits.h"
 #include "gateway/protocol/command.h"
@@ -85,6 +90,95 @@ void RunHSet(Call& call) {
   if (!added) return;
   if (call.command().name == "hmset") return call.reply().Ok();
   call.reply().Integer(static_cast<int64_t>(*added));
+}
+
+// HGETDEL KEY FIELDS COUNT FIELD...
+void RunHGetDel(Call& call) {
+  Entry* const hash = UpdateCollection(call, kHashType);
+  if (hash == nullptr) return;
+  Reply& reply = call.reply();
+  const auto names = call.arguments().subspan(4);
+  const int64_t count = ParseInteger(call[3]).value_or(0);
+  if (!call.Is(2, "fields")) {
+    return reply.Error(
+        "ERR Mandatory argument FIELDS is missing or not at the right "
+        "position");
+  }
+  if (count < 1)
+    return reply.Error("ERR Number of fields must be a positive integer");
+  if (count != std::ssize(names)) {
+    return reply.Error(
+        "ERR The `numfields` parameter must match the number of arguments");
+  }
+  reply.Array(names.size());
+  // One by one, since a field that is named twice is gone the second time.
+  for (const std::string_view& name : names) {
+    const Collection::Element* const field =
+        hash->exists() ? hash->collection()->Find(name) : nullptr;
+    field != nullptr ? reply.Bulk(field->value) : reply.Null();
+    hash->RemoveElements({&name, 1});
+  }
+}
+
+// HSETEX KEY [FNX | FXX] [KEEPTTL] FIELDS COUNT FIELD VALUE..., in any order.
+struct HSetExArguments {
+  // Returns the error for the client; else nothing.
+  std::string Parse(const Call& call) {
+    std::string error;
+    for (size_t i = 2; i < call.size() && error.empty(); ++i) {
+      if (call.Is(i, "fields")) {
+        error = TakeFields(call, &i);
+      } else if (call.Is(i, "fnx") || call.Is(i, "fxx")) {
+        if (must_exist)
+          return "ERR Only one of FXX or FNX arguments can be specified";
+        must_exist = call.Is(i, "fxx");
+      } else if (!call.Is(i, "keepttl") && !TimeKindOf(call, i)) {
+        return "ERR unknown argument: " + std::string(call[i]);
+      } else if (std::exchange(keeps_ttls, true)) {
+        return "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be "
+               "specified";
+      } else if (!call.Is(i, "keepttl")) {
+        return "ERR fields have no TTLs here, and nothing was written; leave "
+               "the TTL out, and use EXPIRE on the key";
+      }
+    }
+    return error;
+  }
+
+  // Leaves `*i` at the last value.
+  std::string_view TakeFields(const Call& call, size_t* i) {
+    constexpr std::string_view kTooFew = "ERR wrong number of arguments";
+    if (!fields.empty()) return "ERR FIELDS keyword specified multiple times";
+    if (++*i == call.size()) return kTooFew;
+    const int64_t count = ParseInteger(call[*i]).value_or(0);
+    if (count < 1 || count > INT32_MAX) return "ERR invalid number of fields";
+    if (*i + 2 * count >= call.size()) return kTooFew;
+    for (; std::ssize(fields) < count; *i += 2)
+      fields.push_back({call[*i + 1], call[*i + 2]});
+    return {};
+  }
+
+  std::vector<Collection::Element> fields;
+  std::optional<bool> must_exist;  // each of the fields; false: none may
+  bool keeps_ttls = false;
+};
+
+void RunHSetEx(Call& call) {
+  HSetExArguments given;
+  const std::string error = given.Parse(call);
+  if (!error.empty()) return call.FinishWithError(error);
+  // Without FIELDS, the arity needs more words than there are options.
+  WHALE_DCHECK(!given.fields.empty());
+  Entry* const hash = UpdateCollection(call, kHashType);
+  if (hash == nullptr) return;
+  const auto breaks_condition = [&](const Collection::Element& field) {
+    return given.must_exist !=
+           (hash->exists() && hash->collection()->Find(field.name) != nullptr);
+  };
+  if (given.must_exist && std::ranges::any_of(given.fields, breaks_condition))
+    return call.reply().Integer(0);
+  if (PutElements(call, *hash, kHashType, std::move(given.fields)))
+    call.reply().Integer(1);
 }
 
 // Sets the field of argument 2 to what `change` makes of it, or of null. That
@@ -179,6 +273,11 @@ constexpr Command kHashes[] = {
     {"hsetnx", 4, kRewrites, kOneKey, "hash",
      "Sets the value of a field that does not exist", &RunHSetNx, nullptr,
      &kHSetNxEdit},
+    {"hsetex", -6, kRewrites, kOneKey, "hash",
+     "Sets the values of fields, on a condition if asked, without a TTL",
+     &RunHSetEx},
+    {"hgetdel", -5, kRewrites, kOneKey, "hash",
+     "Deletes fields and returns their values", &RunHGetDel},
     {"hdel", -3, kRewrites, kOneKey, "hash", "Deletes fields",
      [](Call& call) { RemoveNamed(call, kHashType); }, nullptr, &kHDelEdit},
     {"hincrby", 4, kRewrites, kOneKey, "hash", "Adds to the number in a field",

@@ -4,6 +4,8 @@
 #include <optional>
 
 #include "absl/time/time.h"
+#include "gateway/draft/draft.h"
+#include "gateway/exec/dispatch.h"
 #include "gateway/protocol/command.h"
 #include "gateway/protocol/numbers.h"
 #include "gateway/session/session.h"
@@ -21,13 +23,28 @@ void RunType(Call& call) {
   });
 }
 
-// DELEX KEY [IFEQ VALUE]
-void RunDelEx(Call& call) {
-  if (call.size() != 2 && !(call.size() == 4 && call.Is(2, "ifeq"))) {
-    return call.FinishWithSyntaxError();
+// The store cannot check IFNE, so the gateway reads the key first.
+void DeleteUnlessEqual(Call& call) {
+  if (call.draft() == nullptr) return RunAtomically(call);
+  const Entry& entry = call.draft()->entry(call.database(), call[1]);
+  if (entry.is_typed()) {
+    return call.reply().Error(
+        "ERR Key should be of string type if conditions are specified");
   }
+  if (!entry.exists() || entry.value() == call[3])
+    return call.reply().Integer(0);
+  call.Write({.type = MutationType::kDelete}, &ReplyWhetherDone);
+}
+
+// DELEX KEY [IFEQ VALUE | IFNE VALUE]
+void RunDelEx(Call& call) {
   Mutation remove{.type = MutationType::kDelete};
-  if (call.size() > 2) remove.options.if_value = call[3];
+  if (call.size() == 2) return call.Write(remove, &ReplyWhetherDone);
+  if (call.size() != 4) return call.FinishWithWrongSize();
+  if (call.Is(2, "ifne")) return DeleteUnlessEqual(call);
+  if (!call.Is(2, "ifeq"))
+    return call.FinishWithError("ERR Invalid condition. Use IFEQ or IFNE");
+  remove.options.if_value = call[3];
   call.Write(remove, &ReplyWhetherDone);
 }
 
@@ -82,7 +99,7 @@ constexpr Command kKeys[] = {
     {"type", 2, kReads, kOneKey, "generic",
      "Returns the type of a key, or \"none\"", &RunType},
     {"delex", -2, kUpdating, kOneKey, "string",
-     "Deletes a key, with IFEQ only if it has a value", &RunDelEx},
+     "Deletes a key, with IFEQ or IFNE depending on its value", &RunDelEx},
     {"delifeq", 3, kUpdating, kOneKey, "string",
      "Deletes a key if it has a value", &RunDelIfEq},
     {"memory", -2, kReads, kKeyAfterSubcommand, "server",

@@ -3,16 +3,20 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
+#include "gateway/call/arguments.h"
 #include "gateway/call/fanout.h"
 #include "gateway/call/mget_reads.h"
+#include "gateway/call/set_options.h"
 #include "gateway/draft/draft.h"
 #include "gateway/protocol/command.h"
+#include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
 namespace {
@@ -50,20 +54,51 @@ void RunMGet(Call& call) {
   }
 }
 
-// MSET and MSETNX.
+// Of MSET, MSETNX or MSETEX. Returns nullopt, with the call finished, if the
+// arguments are wrong.
+std::optional<WriteOptions> MSetOptionsOf(Call& call) {
+  WriteOptions options;
+  if ((call.command().flags & kCountsKeys) == 0) {
+    options.if_absent = call.command().name == "msetnx";
+    if (call.size() % 2 == 1) return options;
+    call.FinishWithWrongSize();
+  } else if (const int64_t count = ParseInteger(call[1]).value_or(0);
+             count < 1 || count > INT32_MAX) {
+    call.FinishWithError("ERR invalid numkeys value");
+  } else if (std::cmp_greater(2 + 2 * count, call.size())) {
+    call.FinishWithError("ERR wrong number of key-value pairs");
+  } else if (ParseSetOptions(call, 2 + 2 * count, &options, nullptr)) {
+    return options;
+  }
+  return std::nullopt;
+}
+
+void ReplyWhetherSet(Call& call, bool is_set) {
+  if (call.command().name == "mset") return call.reply().Ok();
+  call.reply().Integer(is_set ? 1 : 0);
+}
+
+// MSET, MSETNX and MSETEX.
 void RunMSet(Call& call) {
-  if (call.size() % 2 == 0) return call.FinishWithWrongSize();
+  std::optional<WriteOptions> options = MSetOptionsOf(call);
+  if (!options) return;
   Draft& draft = *call.draft();
-  const bool if_absent = call.command().name == "msetnx";
+  // The conditions are about the keys as they were, even if one is named twice.
+  const bool if_absent = std::exchange(options->if_absent, false);
+  const bool if_present = std::exchange(options->if_present, false);
   bool is_met = true;
-  for (size_t i = 1; if_absent && i < call.size(); i += 2) {
-    is_met &= !draft.Exists(call.database(), call[i]);
+  if (if_absent || if_present) {
+    ForEachKeyOf(call, [&](std::string_view key) {
+      is_met &= draft.Exists(call.database(), key) == if_present;
+    });
   }
-  for (size_t i = 1; is_met && i < call.size(); i += 2) {
-    ApplyMutation({.value = call[i + 1]},
-                  draft.mutable_entry(call.database(), call[i], true));
+  const int last = LastKeyOf(call);
+  for (int i = call.command().keys.first; is_met && i <= last; i += 2) {
+    const Mutation put{.value = call[i + 1], .options = *options};
+    ApplyMutation(
+        put, draft.mutable_entry(call.database(), call[i], Overwrites(put)));
   }
-  if_absent ? call.reply().Integer(is_met ? 1 : 0) : call.reply().Ok();
+  ReplyWhetherSet(call, is_met);
 }
 
 // --------------------------------------------------------------- across groups
@@ -81,52 +116,54 @@ bool HasFewDistinctHashes(const Call& call, size_t key_count) {
 
 // The arguments that are keys, without those that are named again later.
 std::vector<size_t> DistinctKeys(const Call& call) {
-  const auto step = static_cast<size_t>(call.command().keys.step);
-  if (call.size() == 1 + step) return {1};
+  const int first = call.command().keys.first;
+  const int step = call.command().keys.step;
+  const int count = (LastKeyOf(call) - first) / step + 1;
+  const bool are_distinct = count == 1 || HasFewDistinctHashes(call, count);
   std::vector<size_t> keys;
-  keys.reserve(call.size() / step);
-  if (HasFewDistinctHashes(call, (call.size() - 1) / step)) {
-    for (size_t end = call.size(); end > 1; end -= step)
-      keys.push_back(end - step);
-    return keys;
-  }
+  keys.reserve(count);
   absl::flat_hash_set<std::string_view> seen;
-  seen.reserve(call.size() / step);
-  for (size_t end = call.size(); end > 1; end -= step) {
-    if (seen.insert(call[end - step]).second) keys.push_back(end - step);
+  if (!are_distinct) seen.reserve(count);
+  for (int i = first + (count - 1) * step; i >= first; i -= step) {
+    if (are_distinct || seen.insert(call[i]).second) keys.push_back(i);
   }
   return keys;
 }
 
-// DEL and MSET.
-class WriteKeys final : public Fanout {
+// The write of the pair at argument `key`. The store takes no TTL that is over.
+Mutation WriteOfPair(const Call& call, size_t key,
+                     const WriteOptions& options) {
+  const Mutation put{
+      .key = call[key], .value = call[key + 1], .options = options};
+  return SuitsStore(put) ? put : DeleteOf(put.key);
+}
+
+// DEL.
+class DeleteKeys final : public Fanout {
  public:
   using Fanout::Fanout;
 
   void Start() {
-    if (deletes_) call_.KeepArguments();
+    call_.KeepArguments();
     ForEach(
         keys_.size(), [this](size_t i) { Send(keys_[i]); },
         [this] {
-          deletes_ ? call_.reply().Integer(deleted_) : call_.reply().Ok();
+          call_.reply().Integer(deleted_);
           call_.Finish();
         });
   }
 
  private:
   void Send(size_t key) {
-    call_.store().Write(
-        deletes_ ? DeleteOf(call_[key])
-                 : Mutation{.key = call_[key], .value = call_[key + 1]},
-        OnWritten([this, key](const auto& written) {
-          if (!deletes_ || !written.ok()) return;
-          ++deleted_;
-          call_.OnKeyFound(call_[key]);
-        }));
+    call_.store().Write(DeleteOf(call_[key]),
+                        OnWritten([this, key](const auto& written) {
+                          if (!written.ok()) return;
+                          ++deleted_;
+                          call_.OnKeyFound(call_[key]);
+                        }));
   }
 
   const std::vector<size_t> keys_ = DistinctKeys(call_);
-  const bool deletes_ = call_.command().keys.step == 1;
   int64_t deleted_ = 0;
 };
 
@@ -159,22 +196,31 @@ class CountKeys final : public Fanout {
   std::vector<bool> is_hit_ = std::vector<bool>(call_.size() - 1);
 };
 
-// MSETNX: looks whether all keys are absent, writes them on that condition, and
-// takes back what it has written if somebody else was faster with one.
-class SetAllOrNone final : public Fanout {
+// MSET, MSETNX and MSETEX. With a condition, it looks whether all keys meet
+// that, and then writes each on the same condition. If another client was
+// faster with one, it takes back the keys that it has created.
+class SetKeys final : public Fanout {
  public:
-  using Fanout::Fanout;
+  SetKeys(Call* call, const WriteOptions& options)
+      : Fanout(call), options_(options) {}
 
   void Start() {
+    if (!options_.if_absent && !options_.if_present) return Write();
     call_.KeepArguments();
     ForEach(
         keys_.size(),
         [this](size_t i) {
           call_.store().Get(call_[keys_[i]], OnRead([this](const auto& read) {
-                              if (read.ok()) is_met_ = false;
+                              if (read.ok() != options_.if_present)
+                                is_met_ = false;
                             }));
         },
-        [this] { Write(); });
+        [this] {
+          // New keys whose TTL is over would be gone at once.
+          const bool is_void =
+              options_.if_absent && !SuitsStore({.options = options_});
+          is_met_ && !is_void ? Write() : Finish();
+        });
   }
 
  private:
@@ -185,23 +231,30 @@ class SetAllOrNone final : public Fanout {
 
   void Write() {
     ForEach(
-        is_met_ ? keys_.size() : 0,
+        keys_.size(),
         [this](size_t i) {
           const size_t key = keys_[i];
           call_.store().Write(
-              {.key = call_[key], .value = call_[key + 1], .if_version = 0},
+              WriteOfPair(call_, key, options_),
               OnWritten([this, key](const auto& put) {
+                if (!options_.if_absent && !options_.if_present) return;
                 if (put.ok()) return written_.push_back({key, put->version});
                 is_met_ = false;
                 Stop();
               }));
         },
-        [this] { TakeBack(); });
+        [this] { is_met_ || written_.empty() ? Finish() : TakeBack(); });
   }
 
   void TakeBack() {
+    // The values that it has overwritten are gone.
+    if (options_.if_present) {
+      return call_.FinishWithError(
+          "UNCERTAIN a key was not set because another client has just deleted "
+          "it, and other keys were set");
+    }
     ForEach(
-        is_met_ ? 0 : written_.size(),
+        written_.size(),
         [this](size_t i) {
           call_.store().Write(
               DeleteOf(call_[written_[i].key], written_[i].version),
@@ -219,29 +272,32 @@ class SetAllOrNone final : public Fanout {
           "UNCERTAIN a key was not set because it exists, and another client "
           "has changed a key that was set");
     }
-    call_.reply().Integer(is_met_ ? 1 : 0);
+    ReplyWhetherSet(call_, is_met_);
     call_.Finish();
   }
 
+  const WriteOptions options_;
   const std::vector<size_t> keys_ = DistinctKeys(call_);
   std::vector<Written> written_;
   bool is_met_ = true;
   bool is_taken_back_ = true;
 };
 
+void SetAcrossGroups(Call& call) {
+  if (const std::optional<WriteOptions> options = MSetOptionsOf(call))
+    std::make_shared<SetKeys>(&call, *options)->Start();
+}
+
 template <typename Form>
 void FanOut(Call& call) {
-  if (call.command().keys.step == 2 && call.size() % 2 == 0) {
-    return call.FinishWithWrongSize();
-  }
   std::make_shared<Form>(&call)->Start();
 }
 
 constexpr Command kSeveralKeys[] = {
     {"del", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
-     &RunOnExisting, &FanOut<WriteKeys>},
+     &RunOnExisting, &FanOut<DeleteKeys>},
     {"unlink", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
-     &RunOnExisting, &FanOut<WriteKeys>},
+     &RunOnExisting, &FanOut<DeleteKeys>},
     {"exists", -2, kReads | kAtomic, kOnlyKeys, "generic",
      "Counts those of the keys that exist", &RunOnExisting, &FanOut<CountKeys>},
     {"touch", -2, kReads | kAtomic, kOnlyKeys, "generic",
@@ -249,10 +305,14 @@ constexpr Command kSeveralKeys[] = {
     {"mget", -2, kReads | kAtomic, kOnlyKeys, "string",
      "Returns the values of keys", &RunMGet, &MGetReads::Read},
     {"mset", -3, kWrites | kAtomic, kKeyValuePairs, "string",
-     "Sets the values of keys", &RunMSet, &FanOut<WriteKeys>},
+     "Sets the values of keys", &RunMSet, &SetAcrossGroups},
     {"msetnx", -3, kWrites | kAtomic, kKeyValuePairs, "string",
      "Sets the values of keys if none of them exists", &RunMSet,
-     &FanOut<SetAllOrNone>},
+     &SetAcrossGroups},
+    {"msetex", -4, kWrites | kAtomic | kCountsKeys,
+     CountedKeysFrom(2, /*step=*/2), "string",
+     "Sets the values of keys, on a condition and for a time if asked",
+     &RunMSet, &SetAcrossGroups},
 };
 
 }  // namespace

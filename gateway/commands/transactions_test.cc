@@ -168,12 +168,12 @@ TEST_F(TransactionsTest, CommandsAcrossGroupsAreCountedAndMayBeRefused) {
     ++lines;
   };
   const std::vector<std::string> across = {
-      "mset a 1 b 2", "msetnx a 1 b 2", "mget a b",
-      "exists a b",   "copy a c",       "rename a c",
-      "renamenx c d", "unlink b c",     "copy d d db 1"};
+      "mset a 1 b 2",  "msetnx a 1 b 2",  "mget a b",     "exists a b",
+      "copy a c",      "rename a c",      "renamenx c d", "unlink b c",
+      "copy d d db 1", "msetex 2 a 1 b 2"};
   for (const std::string& line : across) EXPECT_NE(Say(line)[0], '-') << line;
   EXPECT_EQ(Exec({"mset a 1 b 2", "get b"}), "*2\r\n+OK\r\n$1\r\n2\r\n");
-  EXPECT_THAT(Say("info stats"), HasSubstr("cross_group_commands:10\r"));
+  EXPECT_THAT(Say("info stats"), HasSubstr("cross_group_commands:11\r"));
   EXPECT_EQ(lines, 1);
 
   facts_.refuses_cross_group = true;

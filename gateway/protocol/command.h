@@ -76,7 +76,9 @@ inline constexpr KeyShape kOnlyKeys = {1, -1, 1};
 inline constexpr KeyShape kKeyValuePairs = {1, -1, 2};
 inline constexpr KeyShape kKeyAfterSubcommand = {2, 2, 1};
 // For a command with kCountsKeys.
-constexpr KeyShape CountedKeysFrom(int first) { return {first, first, 1}; }
+constexpr KeyShape CountedKeysFrom(int first, int step = 1) {
+  return {first, first, step};
+}
 
 struct Command {
   std::string_view name;  // in lower case

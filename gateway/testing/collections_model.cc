@@ -83,6 +83,18 @@ class CollectionsModel {
     return (name_ == "hincrby" ? ":" : "$") + sum;
   }
 
+  std::string SetFields(Words& list) const {
+    const size_t first =
+        std::ranges::find(words_, "fields") - words_.begin() + 2;
+    for (size_t i = first; i < words_.size(); i += 2) {
+      if (Has(words_, Has(list, words_[i]) != 0 ? "fnx" : "fxx") != 0)
+        return ":0";
+    }
+    for (size_t i = first; i < words_.size(); i += 2)
+      SetField(list, words_[i], words_[i + 1]);
+    return ":1";
+  }
+
   std::string OnHash(Words& list) const {
     const size_t before = list.size() / 2;
     if (name_ == "hlen") return Number(before);
@@ -93,20 +105,22 @@ class CollectionsModel {
     if (name_ == "hexists") return Number(Has(list, words_[2]));
     if (name_ == "hstrlen") return Number(FieldOf(list, words_[2]).size());
     if (name_.starts_with("hincrby")) return AddToField(list);
+    if (name_ == "hsetex") return SetFields(list);
     const bool sets = name_.find("set") != std::string::npos;
     Words values;
-    for (size_t i = 2; i < words_.size(); i += sets ? 2 : 1) {
+    for (size_t i = name_ == "hgetdel" ? 4 : 2; i < words_.size();
+         i += sets ? 2 : 1) {
       const std::string old = FieldOf(list, words_[i]);
       values.push_back(old.empty() ? "nil" : "$" + old);
       if (sets && (name_ != "hsetnx" || old.empty())) {
         SetField(list, words_[i], words_[i + 1]);
-      } else if (name_ == "hdel" && !old.empty()) {
+      } else if (name_.ends_with("del") && !old.empty()) {
         const auto field = std::ranges::find(list, words_[i]);
         list.erase(field, field + 2);
       }
     }
     if (name_ == "hget") return values[0];
-    if (name_ == "hmget") return Array(values);
+    if (name_ == "hmget" || name_ == "hgetdel") return Array(values);
     if (name_ == "hmset") return "+OK";
     return Number(sets ? list.size() / 2 - before : before - list.size() / 2);
   }

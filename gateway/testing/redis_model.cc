@@ -38,7 +38,8 @@ class ModelCommand {
   ModelReply Run() {
     if (name_ == "randomkey" && !keys_.empty()) return {.any_of = AllKeys("")};
     if (NeedsString() && exists() && keys_[key_].type != "string") {
-      return {{"-WRONGTYPE"}};
+      return {
+          {name_ == "delex" && Option("ifne") != 0 ? "-ERR" : "-WRONGTYPE"}};
     }
     if (const Result reply = RunOnModelCollections(words_, &keys_)) {
       return {{*reply}};
@@ -64,7 +65,8 @@ class ModelCommand {
     return found == words_.end() ? 0 : found - words_.begin();
   }
   bool NeedsString() const {
-    if (Is({"set", "delex"})) return Option("get") + Option("ifeq") != 0;
+    if (Is({"set", "delex"}))
+      return Option("get") + Option("ifeq") + Option("ifne") != 0;
     if (Is({"evalsha"}) && words_[1] == "swap") return false;
     // It looks at the TTL first.
     if (Is({"evalsha"}) && words_[1] == "extend") return expires_ms() != 0;
@@ -109,7 +111,8 @@ class ModelCommand {
     const std::string old = ValueOf(key_);
     const bool is_met =
         (Option("nx") == 0 || !exists()) && (Option("xx") == 0 || exists()) &&
-        (Option("ifeq") == 0 || old == "$" + words_[Option("ifeq") + 1]);
+        (Option("ifeq") == 0 || old == "$" + words_[Option("ifeq") + 1]) &&
+        (Option("ifne") == 0 || old != "$" + words_[Option("ifne") + 1]);
     if (is_met) {
       if (Option("keepttl") == 0) keys_.erase(key_);
       keys_[key_].text = words_[2];
@@ -133,7 +136,8 @@ class ModelCommand {
       return "+OK";
     }
     if (Is({"delex", "delifeq"})) {
-      if (words_.size() > 2 && old != "$" + words_.back()) return ":0";
+      const bool is_equal = old == "$" + words_.back();
+      if (words_.size() > 2 && is_equal == (Option("ifne") != 0)) return ":0";
       return IntegerReply(keys_.erase(key_) > 0);
     }
     if (!Is({"getset", "getdel"})) return std::nullopt;
@@ -229,7 +233,24 @@ class ModelCommand {
                         unit_ms);
   }
 
+  // A SET of each pair, with the options that follow the condition.
+  std::string SetAll() {
+    const size_t end = 2 + 2 * Number(1);
+    for (size_t i = 2; i < end; i += 2) {
+      if (Option(keys_.contains(words_[i]) ? "nx" : "xx") != 0) return ":0";
+    }
+    const size_t rest = end + (Option("nx") + Option("xx") != 0 ? 1 : 0);
+    for (size_t i = 2; i < end; i += 2) {
+      Words set = {"set", words_[i], words_[i + 1]};
+      for (size_t at = rest; at < words_.size(); ++at)
+        set.push_back(words_[at]);
+      ModelCommand(set, now_ms_, &keys_).Set();
+    }
+    return ":1";
+  }
+
   Result SeveralKeys() {
+    if (name_ == "msetex") return SetAll();
     int64_t present = 0;
     if (Is({"mset", "msetnx"})) {
       for (size_t i = 1; i < words_.size(); i += 2) {

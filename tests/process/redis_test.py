@@ -521,6 +521,11 @@ class TokensTest(unittest.TestCase):
         self.assertEqual(len(reader.get("k")), 1000000)
         with self.assertRaisesRegex(redis.ResponseError, "role read-write"):
             reader.set("k", "v")
+        writer.hset("h", "f", 1)
+        for line in ("MSETEX 2 a 1 b 1 EX 9", "HGETDEL h FIELDS 1 f", "HSETEX h FIELDS 1 f 2",
+                     "SET k v IFNE x", "DELEX k IFNE x"):
+            with self.assertRaisesRegex(redis.ResponseError, "role read-write"):
+                reader.execute_command(*line.split())
         with self.assertRaisesRegex(redis.RedisError, "WRONGPASS|invalid user"):
             self.client(password="0123456789abcdef0123456789abcdef").get("k")
         with self.assertRaisesRegex(redis.RedisError, "Authentication required"):
