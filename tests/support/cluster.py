@@ -86,6 +86,7 @@ class _Commands:
         self.children = Processes(directory)
         self.client_flags: list[str] = []  # of `tool`
         self.network: Optional[Network] = None
+        self.prefix: list[str] = []  # a command that runs the processes started from now on
         self.disks: dict[object, Disk] = {}  # of the members whose disk is imitated
 
     def command_line(self, *words: object, whale: str = "", host: int = 0) -> list[object]:
@@ -125,8 +126,8 @@ class _Commands:
         disk = self.disks[name].prefix() if name in self.disks else []
         # Only if it is asked to stop does `whale dev` delete its data.
         return self.children.launch(
-            name, *self._host_of(name), *disk, whale or self.whale, *words, environment=environment,
-            orphan_signal="TERM" if name == "dev" else "KILL")
+            name, *self._host_of(name), *self.prefix, *disk, whale or self.whale, *words,
+            environment=environment, orphan_signal="TERM" if name == "dev" else "KILL")
 
 
 class DevCluster(_Commands):
