@@ -105,6 +105,24 @@ TEST_F(LifetimesTest, TtlKeepsItsLengthWhileTheClockJumps) {
   }
 }
 
+// These faults set the clock back and restart all servers twice, 2 s apart. The
+// shard of the key ttl2 has had no TTL before the first restart. With leases,
+// most servers are slow and most coordinators fast.
+TEST_F(LifetimesTest, TtlKeepsItsLengthWhileClocksJumpAndSlew) {
+  ClusterSetup setup;
+  setup.shards = 3;
+  setup.fast_failover = false;
+  setup.max_drift_ppm = kSlewPpm;
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    Form(seed, setup);
+    ClockFaults faults(cluster_.get(), /*seed=*/93);
+    faults.Start();
+    Run(10 * kSecond);
+    EXPECT_EQ(faults.problem(), "") << seed;
+    EXPECT_GE(faults.expired_keys(), 3u) << seed;
+  }
+}
+
 TEST_F(LifetimesTest, StatusWarnsOfAJumpUntilTheClockIsBack) {
   Form(1, {.shards = 1});
   Run(kSecond);
