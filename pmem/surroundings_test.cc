@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "common/file_extents.h"
 #include "common/units.h"
 #include "pmem/abandoned_memory.h"
 #include "pmem/direct_writer.h"
@@ -31,9 +32,17 @@
 
 namespace whale::pmem::surroundings_test {
 
-// These two replace the libraries' functions in this program.
+// These three replace the libraries' functions in this program.
 bool lacks_rename_flags = false;
 int ring_error = 0;  // of each write; 0: none
+// As on XFS, no longer range can be allocated, even if it has its blocks.
+off_t free_bytes = INT64_MAX;
+
+extern "C" int posix_fallocate(int fd, off_t offset, off_t len) {
+  static const auto real = reinterpret_cast<int (*)(int, off_t, off_t)>(
+      dlsym(RTLD_NEXT, "posix_fallocate"));
+  return len > free_bytes && IsOnDisk(fd) ? ENOSPC : real(fd, offset, len);
+}
 
 extern "C" int renameat2(int oldfd, const char* old, int newfd, const char* to,
                          unsigned flags) noexcept {
@@ -84,6 +93,7 @@ class PoolOnDisk : public ::testing::Test {
   ~PoolOnDisk() override {
     lacks_rename_flags = false;
     ring_error = 0;
+    free_bytes = INT64_MAX;
     fs::remove_all(top_);
   }
 
@@ -141,6 +151,45 @@ TEST_F(PoolOnDisk, IsCreatedWhereRenameHasNoFlags) {
   const TemporaryFile other = CreateTemporary(path_).value();
   EXPECT_TRUE(absl::IsAlreadyExists(Publish(other, path_)));
   EXPECT_GT(fs::file_size(path_), kMiB);
+}
+
+TEST_F(PoolOnDisk, OpensOnAFullFileSystem) {
+  // In the domain shm, most blocks are allocated but were never written.
+  for (const DomainKind domain : {DomainKind::kDisk, DomainKind::kShm}) {
+    free_bytes = INT64_MAX;
+    fs::remove(path_);
+    ASSERT_TRUE(Store(*Create(domain), 'a').ok());
+    free_bytes = 0;
+    EXPECT_EQ(FirstByteOf(path_), 'a');
+  }
+}
+
+TEST_F(PoolOnDisk, SparsePoolOpensOnlyIfItsHolesCanBeAllocated) {
+  // More extents than one request returns.
+  constexpr off_t kHoles = 200;
+  constexpr off_t kHoleBytes = 64 * kKiB;
+  ASSERT_TRUE(Store(*Create(DomainKind::kDisk, {}, 32 * kMiB), 'a').ok());
+  const FileDescriptor raw(open(path_.c_str(), O_RDWR | O_CLOEXEC));
+  const auto file_bytes = static_cast<off_t>(fs::file_size(path_));
+  for (off_t i = 1; i <= kHoles; ++i) {
+    ASSERT_EQ(fallocate(raw.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                        2 * i * kHoleBytes, kHoleBytes),
+              0);
+  }
+  // Blocks after the end hide the holes in the file's count of blocks.
+  ASSERT_EQ(fallocate(raw.get(), FALLOC_FL_KEEP_SIZE, file_bytes, 16 * kMiB),
+            0);
+
+  free_bytes = kHoleBytes - 1;
+  const absl::Status refusal = PoolFile::Open(path_).status();
+  EXPECT_TRUE(absl::IsResourceExhausted(refusal)) << refusal;
+  EXPECT_THAT(std::string(refusal.message()),
+              HasSubstr("needed " + std::to_string(kHoles * kHoleBytes)));
+
+  free_bytes = kHoleBytes;
+  EXPECT_EQ(FirstByteOf(path_), 'a');
+  const auto extents = ExamineExtents(raw.get(), 0, file_bytes);
+  EXPECT_TRUE(extents && extents->holes.empty());
 }
 
 TEST_F(PoolOnDisk, WritesThatTheRingRefusesReachTheDisk) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/file_extents.h"
 #include "common/sparse_file.h"
 #include "common/status_macros.h"
 #include "volume/core/extents.h"
@@ -49,10 +50,19 @@ class PoolTarget {
     const auto bytes = static_cast<off_t>(header->pool_bytes);
     // A store to a hole would end the program if the file system is full.
     return Result(WriteAt(fd_, 0, header_) && ftruncate(fd_, bytes) == 0 &&
-                  (fallocate(fd_, 0, 0, bytes) == 0 || errno == EOPNOTSUPP));
+                  Allocate(bytes));
   }
 
  private:
+  // Sets errno if it returns false.
+  bool Allocate(off_t bytes) const {
+    if (fallocate(fd_, 0, 0, bytes) == 0 || errno == EOPNOTSUPP) return true;
+    if (errno == ENOSPC || errno == EDQUOT) {
+      errno = AllocateHoles(fd_, 0, bytes);
+    }
+    return errno == 0;
+  }
+
   absl::Status Result(bool is_ok) const {
     if (is_ok) return absl::OkStatus();
     return absl::UnavailableError(
