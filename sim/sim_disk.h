@@ -59,6 +59,8 @@ class SimDisk {
   void set_delay_ns(int64_t delay_ns) { delay_ns_ = delay_ns; }
   // And so much longer for each of its bytes.
   void set_ns_per_byte(int64_t ns_per_byte) { ns_per_byte_ = ns_per_byte; }
+  // A crash leaves noise in all blocks that are being written.
+  void GarbleAtCrash() { garbles_ = true; }
   // No write finishes before this time.
   void HangUntil(int64_t time_ns) { hangs_until_ns_ = time_ns; }
   // Writes everything now: the simulator has no time in which to wait.
@@ -88,6 +90,7 @@ class SimDisk {
   int64_t rests_until_ns_ = 0;
   int64_t delay_ns_ = 0;
   int64_t ns_per_byte_ = 0;
+  bool garbles_ = false;
   int64_t hangs_until_ns_ = 0;
   int64_t started_at_ns_ = 0;             // of `writing_`
   pmem::PersistenceDomain::Syncs syncs_;  // without `running_ns`
