@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/hash.h"
+#include "common/rare_branch.h"
 
 namespace whale::sim {
 namespace {
@@ -102,6 +103,7 @@ void LinkFaults::Inject() {
   const std::string what = absl::StrCat(
       "links of server ", server, " with ", absl::StrJoin(others, ","),
       ", direction ", direction, ", kind ", fault);
+  RareBranch<"fault: fail-links">();
   cluster_->world().Trace(absl::StrCat("fault: ", what));
   if (pauses_) pauses_->Reset();
   FailLinks(cluster_, server, others, static_cast<Direction>(direction),

@@ -1,6 +1,7 @@
 #include "sim/stop_faults.h"
 
 #include "absl/strings/str_cat.h"
+#include "common/rare_branch.h"
 
 namespace whale::sim {
 
@@ -30,6 +31,7 @@ bool StopFaults::AreOver() const {
 }
 
 void StopFaults::StopServer(size_t index) {
+  RareBranch<"fault: orderly-stop">();
   cluster_->world().Trace(
       absl::StrCat("fault: orderly-stop of server ", index + 1));
   cluster_->StopServer(index, [this, index] {

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/rare_branch.h"
 #include "common/version.h"
 #include "control/core/change/chain_order.h"
 #include "proto/shard_counts.h"
@@ -108,6 +109,7 @@ void Rig::Settle() {
 }
 
 void Rig::ShiftClock(int64_t by_ms) {
+  RareBranch<"fault: jump-clock">();
   world_.Trace(absl::StrCat("fault: the clock jumps by ", by_ms, " ms"));
   (by_ms > 0 ? servers_may_lag_ : was_set_back_) = true;
   error_ms_ += by_ms;

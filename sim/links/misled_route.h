@@ -9,6 +9,7 @@
 #include <cstdint>
 
 #include "common/check.h"
+#include "primary/disk_route.h"
 #include "primary/host_route.h"
 #include "primary/route_choice.h"
 #include "sim/world.h"
@@ -42,6 +43,20 @@ inline void MisleadHost(bool by_value, primary::HostRoute* route) {
                   INT64_MAX / 2 + second * kSecond);
   }
   WHALE_CHECK(route->sends_by_value() == by_value);
+}
+
+// The same for disks whose syncs take far longer than a hop, or no time.
+inline primary::DiskRoute MisledDiskRoute(bool relays) {
+  primary::DiskRoute route;
+  for (int round = 0; relays && !route.relays(0); ++round) {
+    WHALE_CHECK(round < 1000);
+    route.OnCommitted({.has_large_record = true,
+                       .own_ns = kSecond,
+                       .mirror_ns = kSecond,
+                       .commit_ns = 2 * kSecond},
+                      {.further_hops = 1}, INT64_MAX / 2);
+  }
+  return route;
 }
 
 }  // namespace whale::sim

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/prng.h"
+#include "common/rare_branch.h"
 #include "sim/cluster.h"
 #include "sim/pick.h"
 
@@ -33,6 +34,7 @@ class Routes {
     const uint32_t node =
         cluster_->server(random_.Below(cluster_->server_count())).node();
     const auto ms = Pick<int64_t>(random_, {0, 0, 2, 25, 80, 150, 300});
+    RareBranch<"fault: change-delays">();
     cluster_->world().Trace(absl::StrCat("fault: a round trip to server ", node,
                                          " takes ", ms, " ms"));
     cluster_->network().links().SetDistance(node, ms * kMillisecond / 2);

@@ -24,6 +24,7 @@ void SecondFaults::RunFor(int64_t min_ms, int64_t max_ms) {
 
 void SecondFaults::Unplug(size_t index) {
   const uint32_t server = cluster_->server(index).node();
+  RareBranch<"fault: second-faults">();
   cluster_->world().Trace(
       absl::StrCat("fault: server ", server, " has no network"));
   for (const uint32_t node : cluster_->Nodes()) {
