@@ -54,10 +54,11 @@ class VolatileDisk(Disk):
     def __init__(self, file: Path) -> None:
         super().__init__()
         self.file = file
+        self.other_preloads: list[str] = []  # libraries that its programs load as well
 
     def prefix(self) -> list[str]:
         library = compiled("volatile_cache", "-shared", "-fPIC", "-ldl")
-        return [*super().prefix(), "env", f"LD_PRELOAD={library}",
+        return [*super().prefix(), "env", f"LD_PRELOAD={':'.join([library, *self.other_preloads])}",
                 f"DISK_MEMORY={self._memory.path}", f"DISK_FILE={self.file}"]
 
     def has_unsynced(self, text: bytes) -> bool:
