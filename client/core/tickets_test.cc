@@ -135,6 +135,58 @@ TEST_F(TicketsTest, WriteWaitsForAnOverdueRenewal) {
   EXPECT_TRUE((*put)->status.ok());
 }
 
+TEST_F(TicketsTest, OldTicketFromTheBackgroundIsOverdueToo) {
+  Ready();
+  clock_.Advance(10 * kRenewAfterNs);
+  proto::TicketReply reply;
+  tickets::PutPass(
+      tickets::MakePass(FakeFabric::KeyOf(1), wire::Role::kWriter, kClient),
+      &reply);
+  reply.set_session_lease_us(60'000'000);
+  reply.set_renew_after_us(kRenewAfterNs / 1000);
+  core_->OnTicket(reply, /*age_ns=*/3 * kRenewAfterNs);
+  const int asked = maps_.tickets_asked;
+  auto put = Put("key", "value");
+  EXPECT_TRUE(Take().empty());
+  Advance(50 * kMs);
+  EXPECT_EQ(maps_.tickets_asked, asked + 1);
+}
+
+TEST_F(TicketsTest, WatchedMapCountsOnlyIfItIsNewer) {
+  core_->OnMap(MakeMap(5, 5));
+  for (uint64_t version = 1; version <= 3; ++version) {
+    core_->OnWatchedMap(MakeMap(version, version));
+    Advance(10 * kSecond);
+  }
+  EXPECT_EQ(core_->map().version(), 5u);
+  core_->OnWatchedMap(MakeMap(6, 6));
+  EXPECT_EQ(core_->map().version(), 6u);
+}
+
+TEST_F(TicketsTest, ErrorSaysIfNoCoordinatorReplies) {
+  Ready();
+  fabric_.server(1).accepts = false;
+  fabric_.Disconnect(1);
+  const auto message_after = [this](int64_t timeout_ns, auto meanwhile) {
+    const auto get = Get("key", timeout_ns);
+    while (!get->has_value()) {
+      meanwhile();
+      Advance(10 * kMs);
+    }
+    return MessageOf(get);
+  };
+  EXPECT_THAT(message_after(200 * kMs, [] {}),
+              HasSubstr("no coordinator replies"));
+  const auto fail = [this] {
+    core_->OnMapError(absl::UnavailableError("host:7400 gives no answer"));
+  };
+  EXPECT_THAT(message_after(5 * kSecond, fail),
+              ::testing::ContainsRegex("no coordinator replies.*host:7400"));
+  EXPECT_THAT(
+      message_after(5 * kSecond, [this] { core_->OnMap(MakeMap(1, 1)); }),
+      ::testing::Not(HasSubstr("coordinator")));
+}
+
 TEST_F(TicketsTest, SilentCoordinatorDelaysAWriteOnlyBriefly) {
   Ready();
   clock_.Advance(3 * kRenewAfterNs);

@@ -1,11 +1,15 @@
 #include "client/sdk/coordinator_link.h"
 
+#include <unistd.h>
+
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
-#include "common/version.h"
+#include "client/sdk/shared_by_name.h"
+#include "client/shared/forks.h"
 #include "control/rpc/token_source.h"
 
 namespace whale::client {
@@ -23,38 +27,89 @@ std::string PoolName(const std::vector<std::string>& coordinators,
       "\n", security.token_source ? security.token_source->path() : "");
 }
 
-}  // namespace
+class GrpcCoordinators final : public Refresher::Coordinators {
+ public:
+  GrpcCoordinators(const std::vector<std::string>& coordinators,
+                   const control::ClientSecurity& security)
+      : client_(coordinators, security) {}
 
-template <typename T>
-void CoordinatorLink::Arrive(std::optional<absl::StatusOr<T>>* slot,
-                             absl::StatusOr<T> answer) {
-  {
-    const std::lock_guard lock(mutex_);
-    *slot = std::move(answer);
+  absl::StatusOr<proto::ClusterMap> GetMap(uint64_t known_version,
+                                           absl::Duration wait) override {
+    // ClusterClient lets the coordinator wait for half of the timeout at most.
+    return client_.GetMap(known_version, wait, 2 * wait + kTimeout);
   }
-  arrived_.store(true, std::memory_order_release);
-  fabric_->Wake();
+  Refresher::Ticket GetTicket(const proto::GetTicketRequest& request) override {
+    return client_.GetTicket(request, kTimeout);
+  }
+  void Cancel() override { client_.Cancel(); }
+
+ private:
+  control::ClusterClient client_;
+};
+
+std::shared_ptr<Refresher> RefresherOf(
+    const std::vector<std::string>& coordinators,
+    const control::ClientSecurity& security, const proto::ClusterMap& map) {
+  // Without tokens, the coordinator admits a local client by its user.
+  const std::string name =
+      absl::StrCat(PoolName(coordinators, security), "\n", geteuid(), "\n",
+                   security.allow_plaintext ? "1" : "0", map.cluster_uuid());
+  return SharedByName<Refresher>(name, [&] {
+    return std::make_shared<Refresher>(
+        std::make_unique<GrpcCoordinators>(coordinators, security), map);
+  });
 }
+
+}  // namespace
 
 CoordinatorLink::CoordinatorLink(
     const std::vector<std::string>& coordinators,
     const control::ClientSecurity& security,
     std::unique_ptr<control::ClusterClient> connected, fabric::Fabric* fabric,
-    const proto::ClusterMap& first_map)
+    const proto::ClusterMap& first_map, const proto::TicketReply& first_ticket)
     : fabric_(fabric),
       pool_(MapPool::Of(PoolName(coordinators, security))),
-      coordinator_(std::move(connected)) {
-  if (first_map.cluster_version() >= SpokenVersions().newest) return;
-  version_watch_.emplace(
-      coordinators, security, first_map, [this](proto::ClusterMap map) {
-        Arrive<proto::ClusterMap>(&raised_map_, std::move(map));
-      });
+      refresher_(RefresherOf(coordinators, security, first_map)),
+      id_(refresher_->Join(first_ticket, first_map.cluster_version(),
+                           [this] { Announce(); })),
+      coordinator_(std::move(connected)) {}
+
+CoordinatorLink::~CoordinatorLink() {
+  pool_->Leave(this);
+  if (HasInheritedClients()) {
+    // Only the parent has the refresher's thread, and ending the refresher here
+    // would cancel the parent's request on the socket that both now share.
+    std::ignore = new std::shared_ptr<Refresher>(refresher_);
+    return;  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): on purpose
+  }
+  refresher_->Leave(id_);
+}
+
+void CoordinatorLink::Announce() {
+  arrived_.store(true, std::memory_order_release);
+  fabric_->Wake();
 }
 
 void CoordinatorLink::RequestMap(uint64_t known_version) {
+  // The core gets the refresher's map only when it asks for one. A client whose
+  // servers reply has no use for a coordinator's opinion that they are dead.
+  // Version 0 asks for the map of this moment, which this one may not be.
+  Refresher::Map watched =
+      known_version == 0 ? nullptr : refresher_->TakeMap(id_);
+  if (watched != nullptr && watched->version() > known_version) {
+    known_version = watched->version();
+    watched_map_ = std::move(watched);
+    Announce();
+  }
   if (asking_map_) return;
   asking_map_ = true;
-  const auto done = [this](const MapPool::Reply& map) { Arrive(&map_, map); };
+  const auto done = [this](const MapPool::Reply& map) {
+    {
+      const std::lock_guard lock(mutex_);
+      map_ = map;
+    }
+    Announce();
+  };
   if (known_version == 0) {
     // It wants the map of this moment, which an earlier request may not bring.
     coordinator_.GetMap(0, kMapWait, kTimeout, done);
@@ -67,26 +122,25 @@ void CoordinatorLink::RequestMap(uint64_t known_version) {
 }
 
 void CoordinatorLink::RequestTicket(const proto::GetTicketRequest& request) {
-  if (asking_ticket_) return;
-  asking_ticket_ = true;
+  if (!refresher_->BeginRenewal(id_)) return;
   coordinator_.GetTicket(request, kTimeout,
                          [this](absl::StatusOr<proto::TicketReply> ticket) {
-                           Arrive(&ticket_, std::move(ticket));
+                           refresher_->EndRenewal(id_, std::move(ticket));
                          });
 }
 
 void CoordinatorLink::DeliverArrived(Core* core) {
-  std::optional<absl::StatusOr<proto::ClusterMap>> map;
-  std::optional<absl::StatusOr<proto::TicketReply>> ticket;
-  std::optional<absl::StatusOr<proto::ClusterMap>> raised_map;
+  std::optional<MapPool::Reply> map;
   arrived_.store(false, std::memory_order_relaxed);
   {
     const std::lock_guard lock(mutex_);
     map.swap(map_);
-    ticket.swap(ticket_);
-    raised_map.swap(raised_map_);
   }
-  if (raised_map.has_value()) core->OnMap(**raised_map);
+  const Refresher::News news = refresher_->TakeNews(id_);
+  if (news.raised_map != nullptr) core->OnWatchedMap(*news.raised_map);
+  if (const Refresher::Map watched = std::exchange(watched_map_, nullptr)) {
+    core->OnWatchedMap(*watched);
+  }
   if (map.has_value()) {
     asking_map_ = false;
     if (map->ok()) {
@@ -95,12 +149,11 @@ void CoordinatorLink::DeliverArrived(Core* core) {
       core->OnMapError(map->status());
     }
   }
-  if (ticket.has_value()) {
-    asking_ticket_ = false;
-    if (ticket->ok()) {
-      core->OnTicket(**ticket);
+  if (news.ticket.has_value()) {
+    if (news.ticket->ok()) {
+      core->OnTicket(**news.ticket, news.ticket_age_ns);
     } else {
-      core->OnMapError(ticket->status());
+      core->OnMapError(news.ticket->status());
     }
   }
 }

@@ -19,7 +19,7 @@
 #include "absl/status/statusor.h"
 #include "client/core/core.h"
 #include "client/sdk/map_pool.h"
-#include "client/sdk/version_watch.h"
+#include "client/sdk/refresher.h"
 #include "control/rpc/cluster_client.h"
 #include "fabric/fabric.h"
 
@@ -27,12 +27,13 @@ namespace whale::client {
 
 class CoordinatorLink final : public MapSource {
  public:
-  // Also brings the map in which the cluster version of `first_map` is raised.
+  // The refresher follows the map and the ticket that the client begins with.
   CoordinatorLink(const std::vector<std::string>& coordinators,
                   const control::ClientSecurity& security,
                   std::unique_ptr<control::ClusterClient> connected,
-                  fabric::Fabric* fabric, const proto::ClusterMap& first_map);
-  ~CoordinatorLink() override { pool_->Leave(this); }
+                  fabric::Fabric* fabric, const proto::ClusterMap& first_map,
+                  const proto::TicketReply& first_ticket);
+  ~CoordinatorLink() override;
 
   // Does nothing while an earlier request of the same kind is unanswered.
   void RequestMap(uint64_t known_version) override;
@@ -45,25 +46,22 @@ class CoordinatorLink final : public MapSource {
 
  private:
   void DeliverArrived(Core* core);
-  template <typename T>
-  void Arrive(std::optional<absl::StatusOr<T>>* slot, absl::StatusOr<T> answer);
+  void Announce();
 
   fabric::Fabric* const fabric_;
   const std::shared_ptr<MapPool> pool_;
   bool asking_map_ = false;
-  bool asking_ticket_ = false;
+  // The last map of the refresher, from the core's request to its next step.
+  Refresher::Map watched_map_;
 
   std::atomic<bool> arrived_ = false;
   std::mutex mutex_;
-  // Guarded by mutex_.
-  std::optional<absl::StatusOr<proto::ClusterMap>> map_;
-  std::optional<absl::StatusOr<proto::TicketReply>> ticket_;
-  std::optional<absl::StatusOr<proto::ClusterMap>> raised_map_;
+  std::optional<MapPool::Reply> map_;  // guarded by mutex_
 
-  // Declared last: their callbacks use the members above until they are
-  // destroyed.
+  std::shared_ptr<Refresher> refresher_;
+  const uint64_t id_;  // at the refresher
+  // Declared last: its callbacks use the members above until it is destroyed.
   control::AsyncClusterClient coordinator_;
-  std::optional<VersionWatch> version_watch_;
 };
 
 }  // namespace whale::client

@@ -2,22 +2,13 @@
 
 #include <utility>
 
+#include "client/sdk/shared_by_name.h"
+
 namespace whale::client {
 
 std::shared_ptr<MapPool> MapPool::Of(const std::string& name) {
-  struct Pools {
-    std::mutex mutex;
-    std::map<std::string, std::weak_ptr<MapPool>> by_name;
-  };
-  // Never destroyed: clients may outlive main().
-  static auto* const kPools = new Pools();
-  const std::lock_guard lock(kPools->mutex);
-  std::erase_if(kPools->by_name,
-                [](const auto& one) { return one.second.expired(); });
-  std::weak_ptr<MapPool>& known = kPools->by_name[name];
-  std::shared_ptr<MapPool> pool = known.lock();
-  if (pool == nullptr) known = pool = std::make_shared<MapPool>();
-  return pool;
+  return SharedByName<MapPool>(name,
+                               [] { return std::make_shared<MapPool>(); });
 }
 
 bool MapPool::Join(const void* client, uint64_t known_version, Done done) {

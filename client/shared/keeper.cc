@@ -1,33 +1,20 @@
 #include "client/shared/keeper.h"
 
-#include <pthread.h>
-
-#include <csignal>
 #include <string>
-#include <system_error>
 
 #include "client/shared/no_cancel.h"
+#include "client/shared/quiet_thread.h"
 #include "common/check.h"
 
 namespace whale::client {
 
 absl::Status Keeper::BeginJob() {
   if (!thread_.joinable()) {
-    // The thread inherits the mask.
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    std::string failure;
-    try {
-      thread_ = std::thread([this] { Run(); });
-    } catch (const std::system_error& error) {
-      failure = error.what();
-    }
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    if (!thread_.joinable()) {
+    const absl::Status started = StartQuietThread([this] { Run(); }, &thread_);
+    if (!started.ok()) {
       return absl::ResourceExhaustedError(
           "cannot start the thread that renews locks; raise `ulimit -u`: " +
-          failure);
+          std::string(started.message()));
     }
   }
   const std::lock_guard lock(mutex_);

@@ -8,6 +8,7 @@
 
 #include "absl/status/status.h"
 #include "client/core/state/cluster_view.h"
+#include "client/core/state/env.h"
 #include "client/core/state/held_ticket.h"
 #include "client/core/state/operation.h"
 #include "client/core/state/shard.h"
@@ -24,16 +25,18 @@ absl::Status CanceledStatus(const PendingOperation& operation);
 
 class ErrorTexts {
  public:
-  ErrorTexts(const ClusterView* cluster, const HeldTicket* ticket,
-             const ValueMemory* memory)
-      : cluster_(*cluster), ticket_(*ticket), memory_(*memory) {}
+  ErrorTexts(const Env* env, const ClusterView* cluster,
+             const HeldTicket* ticket, const ValueMemory* memory)
+      : env_(*env), cluster_(*cluster), ticket_(*ticket), memory_(*memory) {}
 
   std::string Describe(const PendingOperation& operation) const;
   absl::Status ExpiredStatus(const PendingOperation& operation) const;
 
  private:
   std::string DescribeTurn(const Shard& shard) const;
+  std::string DescribeSilence(const PendingOperation& operation) const;
 
+  const Env& env_;
   const ClusterView& cluster_;
   const HeldTicket& ticket_;
   const ValueMemory& memory_;

@@ -7,6 +7,7 @@
 #ifndef WHALE_CLIENT_CORE_STATE_CLUSTER_VIEW_H_
 #define WHALE_CLIENT_CORE_STATE_CLUSTER_VIEW_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -51,6 +52,15 @@ class ClusterView {
   int64_t next_request_ns() const {
     return map_wanted_ ? map_ask_at_ns_ : INT64_MAX;
   }
+  // When the oldest request was sent that no coordinator has replied to, for a
+  // map or for a ticket. INT64_MAX: there is none.
+  int64_t unanswered_since_ns() const { return unanswered_since_ns_; }
+  void OnAsked(int64_t now_ns) {
+    unanswered_since_ns_ = std::min(unanswered_since_ns_, now_ns);
+  }
+  void OnCoordinatorReply(int64_t sent_ns) {
+    if (sent_ns >= unanswered_since_ns_) unanswered_since_ns_ = INT64_MAX;
+  }
   const absl::Status& coordinator_error() const { return coordinator_error_; }
   void set_coordinator_error(absl::Status error) {
     coordinator_error_ = std::move(error);
@@ -62,6 +72,7 @@ class ClusterView {
   KeyPlacement placement_;
   bool map_wanted_ = true;
   int64_t map_ask_at_ns_ = 0;
+  int64_t unanswered_since_ns_ = INT64_MAX;
   absl::Status coordinator_error_;
   std::vector<std::unique_ptr<Link>> links_;  // in order of first appearance
   absl::flat_hash_map<uint32_t, Link*> links_by_server_;
