@@ -17,7 +17,7 @@ class ClientInternals {
  public:
   // As Client::Connect. With a source, the client follows its token.
   static absl::StatusOr<std::unique_ptr<Client>> Connect(
-      const ClientOptions& options,
+      ClientOptions options,
       std::shared_ptr<control::TokenSource> token_source);
   static client::Core& CoreOf(Client& client);
   static Client::Impl& ImplOf(Client& client) { return *client.impl_; }

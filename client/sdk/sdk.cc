@@ -55,8 +55,8 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Connect(
 }
 
 absl::StatusOr<std::unique_ptr<Client>> ClientInternals::Connect(
-    const ClientOptions& options,
-    std::shared_ptr<control::TokenSource> token_source) {
+    ClientOptions options, std::shared_ptr<control::TokenSource> token_source) {
+  options.coordinators = client::SplitAtCommas(options.coordinators);
   const client::NoCancel no_cancel;
   WHALE_RETURN_IF_ERROR(client::GrpcUse::Prepare());
   const client::GrpcUse grpc;

@@ -4,6 +4,8 @@
 #define WHALE_CLIENT_SDK_SDK_CONNECT_H_
 
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "control/rpc/cluster_client.h"
@@ -13,6 +15,9 @@
 #include "whale/client.h"
 
 namespace whale::client {
+
+// Returns the addresses in `lists`, whose elements may have several each.
+std::vector<std::string> SplitAtCommas(const std::vector<std::string>& lists);
 
 // The certificates and the token in `options`.
 control::ClientSecurity SecurityOf(const ClientOptions& options);

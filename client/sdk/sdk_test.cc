@@ -153,6 +153,21 @@ TEST_F(SdkTest, AnyCoordinatorThatAnswersWillDo) {
   EXPECT_TRUE(Client::Connect(options).ok());
 }
 
+TEST_F(SdkTest, CoordinatorsMayBeSeparatedByCommas) {
+  ClientOptions options = Options();
+  options.coordinators = {"127.0.0.1:1, " + coordinator_.address() + ","};
+  EXPECT_EQ(ConnectError(options), absl::OkStatus());
+  options.coordinators = {","};
+  ExpectError(ConnectError(options), absl::StatusCode::kInvalidArgument,
+              "no coordinator given");
+}
+
+TEST_F(SdkTest, ErrorOfConnectPrintsNoPayload) {
+  const absl::Status error = ConnectError(
+      {.coordinators = {"127.0.0.1:1"}, .timeout = absl::Milliseconds(100)});
+  EXPECT_EQ(error.ToString(), "UNAVAILABLE: " + std::string(error.message()));
+}
+
 TEST_F(SdkTest, ClusterWithoutShardsIsNotReady) {
   coordinator_.map.clear_shards();
   ExpectUnavailable("no shards yet", [](Client&) { return absl::OkStatus(); });

@@ -67,7 +67,7 @@ namespace whale {
 
 struct VolumeOptions {
   // 1 to 128 letters, digits, '.', '_' and '-'. Begins with a letter or digit.
-  std::string name;
+  std::string name = {};
   // 0: the volume must exist. Otherwise the volume is created with this size if
   // it does not exist, and must have this size if it does.
   uint64_t bytes = 0;
@@ -76,7 +76,7 @@ struct VolumeOptions {
   uint64_t owner = 0;
   // If set, Open fences only this owner or `owner` itself. Otherwise it fails
   // with kAborted. So a program that was replaced stays replaced.
-  std::optional<uint64_t> replaces;
+  std::optional<uint64_t> replaces = {};
 };
 
 struct VolumeInfo {
@@ -123,18 +123,19 @@ using VolumeProgress =
     std::function<absl::Status(uint64_t done_bytes, uint64_t total_bytes)>;
 
 struct VolumeImport {
-  std::string name;
+  std::string name = {};
   uint64_t bytes = 0;
   // Fills the buffer with the bytes from `offset` on. Offsets are multiples of
   // Volume::kPageBytes, and only grow. Without it, the volume has only zeros.
-  std::function<absl::Status(uint64_t offset, std::span<char> buffer)> read;
+  std::function<absl::Status(uint64_t offset, std::span<char> buffer)> read =
+      {};
   // If the volume exists: fence its writer and replace it, instead of failing.
   bool replace = false;
-  std::string id;           // as in VolumeInfo; empty: a new one
-  VolumeProgress progress;  // optional
+  std::string id = {};           // as in VolumeInfo; empty: a new one
+  VolumeProgress progress = {};  // optional
   // Optional, for sparse sources: returns how far there are only zeros from
   // `offset` on, as an offset. Without it, `read` is asked for all bytes.
-  std::function<uint64_t(uint64_t offset)> skip_zeros;
+  std::function<uint64_t(uint64_t offset)> skip_zeros = {};
   // As in VolumeOptions, for a program that opens the volume next. 0: none.
   uint64_t owner = 0;
 };
@@ -142,13 +143,14 @@ struct VolumeImport {
 // The target of an export: something like a file, which has only zeros at
 // first. Ranges come in any order, and may come again with newer bytes.
 struct VolumeExport {
-  std::string name;
+  std::string name = {};
   // Comes first. Comes again if the export has to start over: then the target
   // must have only zeros again.
-  std::function<absl::Status(const VolumeInfo& info)> begin;
-  std::function<absl::Status(uint64_t offset, std::string_view bytes)> write;
-  std::function<absl::Status(uint64_t offset, uint64_t bytes)> zero;
-  VolumeProgress progress;  // optional
+  std::function<absl::Status(const VolumeInfo& info)> begin = {};
+  std::function<absl::Status(uint64_t offset, std::string_view bytes)> write =
+      {};
+  std::function<absl::Status(uint64_t offset, uint64_t bytes)> zero = {};
+  VolumeProgress progress = {};  // optional
   // Bytes before it are left out. A multiple of Volume::kPageBytes.
   uint64_t from_offset = 0;
 };
