@@ -65,6 +65,7 @@ struct TransactionCalls {
   whale_status (*transact)(whale_client* client,
                            whale_transact_function* function, void* context,
                            uint32_t max_attempts, uint32_t flags, Message* why);
+  void (*set_timeout)(whale_transaction* transaction, int64_t timeout_ms);
 };
 extern const TransactionCalls kTransactionCalls;  // in the module
 
@@ -151,6 +152,10 @@ struct Calls {
   void (*cancel)(whale_client* client, const void* context);
   const LockCalls* locks;
   void (*wake_all)(whale_client* client);
+  whale_status (*read_changes_within)(whale_client* client, uint32_t shard,
+                                      uint64_t from, uint32_t flags,
+                                      uint32_t wait_ms, int64_t timeout_ms,
+                                      whale_changes** changes, Message* why);
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module

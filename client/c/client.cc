@@ -59,7 +59,7 @@ class OwnedRequest {
 };
 
 absl::Duration TimeoutOf(const Request& request, absl::Duration usual) {
-  return request.timeout == absl::ZeroDuration() ? usual : request.timeout;
+  return request.read.timeout.value_or(usual);
 }
 
 ListOptions ListOptionsOf(const Request& request) {
@@ -67,7 +67,8 @@ ListOptions ListOptionsOf(const Request& request) {
           .cursor = std::string(request.value),
           .most_keys = request.most_keys,
           .mode = request.list_mode,
-          .with_reserved = request.with_reserved};
+          .with_reserved = request.with_reserved,
+          .timeout = request.read.timeout};
 }
 
 ScanOptions ScanOptionsOf(const Request& request) {
@@ -77,7 +78,8 @@ ScanOptions ScanOptionsOf(const Request& request) {
           .limit = request.most_keys,
           .keys_only = request.keys_only,
           .with_reserved = request.with_reserved,
-          .if_sorted = request.if_sorted};
+          .if_sorted = request.if_sorted,
+          .timeout = request.read.timeout};
 }
 
 // The client sees one call, so whale_poll() and whale_in_flight() count one.
@@ -129,7 +131,8 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
           [finish = std::move(finish)](
               const client::OperationResult& edited) mutable {
             finish(ResultOfEdit(edited));
-          });
+          },
+          request.write.timeout);
     case kCommitType:
       return sdk->CommitAsync(request.batch, std::move(finish));
     case WHALE_COUNT_KEYS:
@@ -199,8 +202,9 @@ void whale_client::Run(const whale::c::Request& request,
     case WHALE_OBSERVE:
       return result->Set(sdk->Observe(request.key, request.read));
     case whale::c::kEditType:
-      return result->Set(whale::c::ResultOfEdit(
-          whale::ClientInternals::ImplOf(*sdk).Run(whale::c::EditOf(request))));
+      return result->Set(
+          whale::c::ResultOfEdit(whale::ClientInternals::ImplOf(*sdk).Run(
+              whale::c::EditOf(request), request.write.timeout)));
     case whale::c::kCommitType:
       return result->Set(sdk->Commit(request.batch));
     case WHALE_COUNT_KEYS:

@@ -214,11 +214,19 @@ whale_status whale_read_changes(whale_client* client, uint32_t shard,
 whale_status whale_wait_changes(whale_client* client, uint32_t shard,
                                 uint64_t from, uint32_t flags, uint32_t wait_ms,
                                 whale_changes** changes) {
+  return whale_wait_changes_within(client, shard, from, flags, wait_ms,
+                                   /*timeout_ms=*/0, changes);
+}
+
+whale_status whale_wait_changes_within(whale_client* client, uint32_t shard,
+                                       uint64_t from, uint32_t flags,
+                                       uint32_t wait_ms, int64_t timeout_ms,
+                                       whale_changes** changes) {
   if (changes == nullptr) return IsNull("changes");
   *changes = nullptr;
   if (client == nullptr) return NoClient();
-  return Waiting()->read_changes(client, shard, from, flags, wait_ms, changes,
-                                 &last_message);
+  return Waiting()->read_changes_within(client, shard, from, flags, wait_ms,
+                                        timeout_ms, changes, &last_message);
 }
 
 whale_status whale_watch_open(whale_client* client, const void* prefix,
@@ -318,6 +326,12 @@ whale_status whale_transaction_get(whale_transaction* transaction,
   if (transaction == nullptr) return IsNull("transaction");
   return Waiting()->transactions->get(transaction, key, key_bytes, result,
                                       &last_message);
+}
+
+void whale_transaction_set_timeout(whale_transaction* transaction,
+                                   int64_t timeout_ms) {
+  if (transaction == nullptr) return;
+  Module()->transactions->set_timeout(transaction, timeout_ms);
 }
 
 whale_status whale_transaction_write(whale_transaction* transaction,

@@ -143,13 +143,15 @@ whale_status Unregister(whale_client* client, const void* data, Message* why) {
   });
 }
 
-whale_status ReadChanges(whale_client* client, uint32_t shard, uint64_t from,
-                         uint32_t flags, uint32_t wait_ms,
-                         whale_changes** changes, Message* why) {
+whale_status ReadChangesWithin(whale_client* client, uint32_t shard,
+                               uint64_t from, uint32_t flags, uint32_t wait_ms,
+                               int64_t timeout_ms, whale_changes** changes,
+                               Message* why) {
   return CallSdk(why, [&]() -> absl::Status {
     WHALE_ASSIGN_OR_RETURN(ChangesOptions options,
                            ParseChanges(shard, from, flags));
     options.wait = absl::Milliseconds(wait_ms);
+    options.timeout = ParseTimeout(timeout_ms);
     WHALE_ASSIGN_OR_RETURN(
         ChangesResult read,
         client->Await<absl::StatusOr<ChangesResult>>(
@@ -160,6 +162,13 @@ whale_status ReadChanges(whale_client* client, uint32_t shard, uint64_t from,
     *changes = new Changes(std::move(read));
     return absl::OkStatus();
   });
+}
+
+whale_status ReadChanges(whale_client* client, uint32_t shard, uint64_t from,
+                         uint32_t flags, uint32_t wait_ms,
+                         whale_changes** changes, Message* why) {
+  return ReadChangesWithin(client, shard, from, flags, wait_ms,
+                           /*timeout_ms=*/0, changes, why);
 }
 
 void FreeChanges(whale_changes* changes) {
@@ -348,7 +357,8 @@ constexpr Calls kCalls = {.run = Run,
                           .shutdown = Shutdown,
                           .cancel = Cancel,
                           .locks = &kLockCalls,
-                          .wake_all = WakeAll};
+                          .wake_all = WakeAll,
+                          .read_changes_within = ReadChangesWithin};
 
 }  // namespace
 }  // namespace whale::c

@@ -26,7 +26,7 @@ constexpr size_t kFirstBatchSize =
 constexpr size_t kMostSize = 4096;
 constexpr size_t kMaxManyKeys = 1024;
 
-constexpr uint32_t kKnownFlags = 2 * WHALE_WITH_EXPIRY - 1;
+constexpr uint32_t kKnownFlags = 2 * WHALE_WITH_TIMEOUT - 1;
 constexpr uint32_t kMutationOnlyFlags = WHALE_IF_ABSENT | WHALE_IF_PRESENT |
                                         WHALE_IF_VALUE | WHALE_RETURN_OLD |
                                         WHALE_TYPED;
@@ -135,6 +135,7 @@ absl::StatusOr<std::string_view> Bytes(std::string_view name, const void* data,
 
 absl::Status ParseFlags(uint32_t flags, const Traits& traits,
                         Request* request) {
+  flags &= ~uint32_t{WHALE_WITH_TIMEOUT};  // every type takes it
   if (flags == 0) return absl::OkStatus();
   if ((flags & ~kKnownFlags) != 0) return NewerProgram("a flag");
   if ((flags & ~traits.flags) != 0) {
@@ -308,7 +309,13 @@ absl::StatusOr<Request> Parse(const whale_operation* operation) {
     }
     request.read.replica = static_cast<uint32_t>(given.version);
   }
-  request.timeout = absl::Milliseconds(given.timeout_ms);
+  // Earlier releases ignored the member for all other types, so a program may
+  // have left any value in it.
+  if ((given.flags & WHALE_WITH_TIMEOUT) != 0 ||
+      given.type == WHALE_WAIT_REPLICATED) {
+    request.read.timeout = request.write.timeout =
+        ParseTimeout(given.timeout_ms);
+  }
   request.most_keys = given.most_keys;
   if (given.type == WHALE_GET_MANY || given.key_count != 0) {
     WHALE_RETURN_IF_ERROR(ParseKeyLengths(given, &request));
@@ -334,6 +341,7 @@ absl::StatusOr<Request> Parse(const whale_mutation* mutation) {
   WHALE_RETURN_IF_ERROR(ParseShared(given, traits, &request));
   WHALE_RETURN_IF_ERROR(ParsePieces(given, &request));
   request.amount = given.amount;
+  request.write.timeout = ParseTimeout(given.timeout_ms);
   if (given.expires_unix_ms != 0) {
     request.write.expires = absl::FromUnixMillis(given.expires_unix_ms);
   }
@@ -350,10 +358,11 @@ absl::StatusOr<Request> ParseMember(const whale_mutation* mutation) {
   const uint32_t flags =
       request.type == WHALE_PUT ? WHALE_KEEP_LIFETIME | WHALE_TYPED : 0;
   if ((request.type != WHALE_PUT && request.type != WHALE_DELETE) ||
-      (mutation->flags & ~flags) != 0 || !request.pieces.empty()) {
+      (mutation->flags & ~flags) != 0 || !request.pieces.empty() ||
+      request.write.timeout) {
     return absl::InvalidArgumentError(
         "a transaction has only puts and deletes, without conditions, old "
-        "values, pieces or a durability of their own");
+        "values, pieces, or a durability or timeout of their own");
   }
   return request;
 }
@@ -381,8 +390,10 @@ absl::StatusOr<Request> Parse(const whale_batch* batch) {
   }
   Request request;
   request.type = kCommitType;
-  WHALE_ASSIGN_OR_RETURN(request.batch.durability,
-                         ParseDurability(given.flags));
+  WHALE_ASSIGN_OR_RETURN(
+      request.batch.durability,
+      ParseDurability(given.flags & ~uint32_t{WHALE_WITH_TIMEOUT}));
+  request.batch.timeout = ParseTimeout(given.timeout_ms);
   for (size_t i = 0; i < given.condition_count; ++i) {
     const whale_condition& condition = given.conditions[i];
     WHALE_ASSIGN_OR_RETURN(const std::string_view key,

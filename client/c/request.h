@@ -3,6 +3,7 @@
 #define WHALE_CLIENT_C_REQUEST_H_
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -32,8 +33,7 @@ struct Request {
   uint64_t version = 0;
   int64_t amount = 0;
   WriteOptions write;
-  ReadOptions read;
-  absl::Duration timeout;  // WHALE_WAIT_REPLICATED; zero: the client's
+  ReadOptions read;  // its timeout is also that of lists, scans and waits
   uint64_t most_keys = 0;
   ListMode list_mode = ListMode::kKeys;
   bool with_reserved = false;
@@ -54,6 +54,11 @@ absl::StatusOr<Request> Parse(const whale_mutation* mutation);
 absl::StatusOr<Request> Parse(const whale_batch* batch);
 // A put or delete of a batch.
 absl::StatusOr<Request> ParseMember(const whale_mutation* mutation);
+// Returns nothing for 0, which stands for the client's timeout.
+inline std::optional<absl::Duration> ParseTimeout(int64_t timeout_ms) {
+  if (timeout_ms == 0) return std::nullopt;
+  return absl::Milliseconds(timeout_ms);
+}
 // The flags of a commit.
 absl::StatusOr<Durability> ParseDurability(uint32_t flags);
 // The arguments of whale_read_changes(), with the same errors.

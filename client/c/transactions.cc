@@ -130,6 +130,10 @@ whale_status TransactInC(whale_client* client,
   });
 }
 
+void SetTimeout(whale_transaction* transaction, int64_t timeout_ms) {
+  transaction->sdk.set_timeout(ParseTimeout(timeout_ms));
+}
+
 void FreeTransaction(whale_transaction* transaction) { delete transaction; }
 
 }  // namespace
@@ -141,6 +145,7 @@ constinit const TransactionCalls kTransactionCalls = {
     .write = WriteInTransaction,
     .commit = CommitTransaction,
     .free = FreeTransaction,
-    .transact = TransactInC};
+    .transact = TransactInC,
+    .set_timeout = SetTimeout};
 
 }  // namespace whale::c

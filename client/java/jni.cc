@@ -109,14 +109,16 @@ Result Read(JNIEnv* env, jlong client, const whale_operation& operation) {
   return {nullptr, whale_free};
 }
 
-jobject Get(JNIEnv* env, jlong client, uint32_t flags, jbyteArray key) {
+jobject Get(JNIEnv* env, jlong client, uint32_t flags, jbyteArray key,
+            jlong timeout_ms) {
   const Bytes bytes(env, key);
   const Result got = Read(env, client,
                           {.size = sizeof(whale_operation),
                            .type = WHALE_GET,
-                           .flags = flags,
+                           .flags = flags | WHALE_WITH_TIMEOUT,
                            .key = bytes.data(),
-                           .key_bytes = bytes.size()});
+                           .key_bytes = bytes.size(),
+                           .timeout_ms = timeout_ms});
   if (got == nullptr) return nullptr;
   return NewEntry(env, key, *got, got->lifetime_ms,
                   whale_details_of(got.get())->typed);
@@ -190,16 +192,15 @@ JNIEXPORT void Java_whale_Native_close(JNIEnv*, jclass, jlong client) {
   whale_close(ClientOf(client));
 }
 
-JNIEXPORT jobject Java_whale_Native_get(JNIEnv* env, jclass, jlong client,
-                                        jint flags, jbyteArray key) {
-  return Get(env, client, flags, key);
+JNIEXPORT jobject Java_whale_Native_getWithin(JNIEnv* env, jclass, jlong client,
+                                              jint flags, jbyteArray key,
+                                              jlong timeout_ms) {
+  return Get(env, client, flags, key, timeout_ms);
 }
 
-JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass,
-                                                 jlong client, jint flags,
-                                                 jobjectArray keys,
-                                                 jbyteArray joined,
-                                                 jintArray key_lengths) {
+JNIEXPORT jobjectArray Java_whale_Native_getManyWithin(
+    JNIEnv* env, jclass, jlong client, jint flags, jobjectArray keys,
+    jbyteArray joined, jintArray key_lengths, jlong timeout_ms) {
   uint32_t lengths[1024];  // Native.MAX_GETS
   const size_t count = env->GetArrayLength(keys);
   if (count > std::size(lengths)) {
@@ -209,14 +210,16 @@ JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass,
   env->GetIntArrayRegion(key_lengths, 0, count,
                          reinterpret_cast<jint*>(lengths));
   const Bytes bytes(env, joined);
-  const Result got = Read(env, client,
-                          {.size = sizeof(whale_operation),
-                           .type = WHALE_GET_MANY,
-                           .flags = static_cast<uint32_t>(flags),
-                           .key = bytes.data(),
-                           .key_bytes = bytes.size(),
-                           .key_lengths = lengths,
-                           .key_count = count});
+  const Result got =
+      Read(env, client,
+           {.size = sizeof(whale_operation),
+            .type = WHALE_GET_MANY,
+            .flags = static_cast<uint32_t>(flags) | WHALE_WITH_TIMEOUT,
+            .key = bytes.data(),
+            .key_bytes = bytes.size(),
+            .timeout_ms = timeout_ms,
+            .key_lengths = lengths,
+            .key_count = count});
   if (got == nullptr) return nullptr;
   const whale_read* const reads = whale_details_of(got.get())->reads;
   return NewEntries(env, count, [&](size_t i) -> jobject {
@@ -229,7 +232,7 @@ JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass,
       case WHALE_NOT_FOUND:
         return nullptr;
       case WHALE_OUT_OF_RANGE:  // the result had no space for this value
-        return Get(env, client, flags, key);
+        return Get(env, client, flags, key, timeout_ms);
       default:
         Throw(env, read.status, read.message);
         return nullptr;
@@ -237,21 +240,22 @@ JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass,
   });
 }
 
-JNIEXPORT jobjectArray Java_whale_Native_scan(JNIEnv* env, jclass, jlong client,
-                                              jbyteArray prefix_array,
-                                              jbyteArray start_array,
-                                              jbyteArray end_array,
-                                              jint limit) {
+JNIEXPORT jobjectArray Java_whale_Native_scanWithin(
+    JNIEnv* env, jclass, jlong client, jbyteArray prefix_array,
+    jbyteArray start_array, jbyteArray end_array, jint limit,
+    jlong timeout_ms) {
   const Bytes prefix(env, prefix_array);
   const Bytes start(env, start_array);
   const Bytes end(env, end_array);
   const Result page = Read(env, client,
                            {.size = sizeof(whale_operation),
                             .type = WHALE_SCAN,
+                            .flags = WHALE_WITH_TIMEOUT,
                             .key = prefix.data(),
                             .key_bytes = prefix.size(),
                             .value = start.data(),
                             .value_bytes = start.size(),
+                            .timeout_ms = timeout_ms,
                             .most_keys = static_cast<uint64_t>(limit),
                             .end = end.data(),
                             .end_bytes = end.size()});
@@ -264,11 +268,12 @@ JNIEXPORT jobjectArray Java_whale_Native_scan(JNIEnv* env, jclass, jlong client,
   });
 }
 
-JNIEXPORT jlong Java_whale_Native_write(JNIEnv* env, jclass, jlong client,
-                                        jint type, jint flags,
-                                        jbyteArray key_array,
-                                        jbyteArray value_array, jlong number,
-                                        jlong ttl_ms) {
+JNIEXPORT jlong Java_whale_Native_writeWithin(JNIEnv* env, jclass, jlong client,
+                                              jint type, jint flags,
+                                              jbyteArray key_array,
+                                              jbyteArray value_array,
+                                              jlong number, jlong ttl_ms,
+                                              jlong timeout_ms) {
   const Bytes key(env, key_array);
   const Bytes value(env, value_array);
   if (env->ExceptionCheck()) return 0;
@@ -283,7 +288,8 @@ JNIEXPORT jlong Java_whale_Native_write(JNIEnv* env, jclass, jlong client,
       .value_bytes = value.size(),
       .version = static_cast<uint64_t>(increments ? 0 : number),
       .lifetime_ms = ttl_ms,
-      .amount = increments ? number : 0};
+      .amount = increments ? number : 0,
+      .timeout_ms = timeout_ms};
   whale_result* result = nullptr;
   const whale_status status = whale_write(ClientOf(client), &mutation, &result);
   const Result owner(result, whale_free);
@@ -378,6 +384,38 @@ JNIEXPORT jbyteArray Java_whale_Native_messageOf(JNIEnv* env, jclass,
 
 JNIEXPORT void Java_whale_Native_wakeAll(JNIEnv*, jclass, jlong client) {
   whale_wake_all(ClientOf(client));
+}
+
+// The classes of releases before 0.20.0 call these, which have no timeout.
+
+JNIEXPORT jobject Java_whale_Native_get(JNIEnv* env, jclass, jlong client,
+                                        jint flags, jbyteArray key) {
+  return Get(env, client, flags, key, /*timeout_ms=*/0);
+}
+
+JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass native,
+                                                 jlong client, jint flags,
+                                                 jobjectArray keys,
+                                                 jbyteArray joined,
+                                                 jintArray key_lengths) {
+  return Java_whale_Native_getManyWithin(env, native, client, flags, keys,
+                                         joined, key_lengths, /*timeout_ms=*/0);
+}
+
+JNIEXPORT jobjectArray Java_whale_Native_scan(JNIEnv* env, jclass native,
+                                              jlong client, jbyteArray prefix,
+                                              jbyteArray start, jbyteArray end,
+                                              jint limit) {
+  return Java_whale_Native_scanWithin(env, native, client, prefix, start, end,
+                                      limit, /*timeout_ms=*/0);
+}
+
+JNIEXPORT jlong Java_whale_Native_write(JNIEnv* env, jclass native,
+                                        jlong client, jint type, jint flags,
+                                        jbyteArray key, jbyteArray value,
+                                        jlong number, jlong ttl_ms) {
+  return Java_whale_Native_writeWithin(env, native, client, type, flags, key,
+                                       value, number, ttl_ms, /*timeout_ms=*/0);
 }
 
 }  // extern "C"

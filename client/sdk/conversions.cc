@@ -63,7 +63,7 @@ bool SuitsBatch(const Mutation& mutation) {
   return (mutation.type == MutationType::kPut ||
           (mutation.type == MutationType::kDelete && !options.typed)) &&
          !mutation.if_version && !options.if_absent && !options.if_present &&
-         !options.if_value && !options.return_old &&
+         !options.if_value && !options.return_old && !options.timeout &&
          options.durability == Durability::kCommitted;
 }
 
@@ -169,8 +169,8 @@ BatchRequest MakeBatch(const Batch& batch) {
     } else if (!SuitsBatch(mutation)) {
       request.Refuse(
           "a transaction has only puts and deletes, with no condition, old "
-          "value or durability of their own; get the key, and give the "
-          "durability to the commit");
+          "value, durability or timeout of their own; get the key, and give "
+          "the durability and the timeout to the commit");
     } else {
       request.Write(MakeWrite(mutation));
     }

@@ -27,9 +27,10 @@ void ClientInternals::GetInto(Client& client, std::string_view key,
 }
 
 void ClientInternals::Submit(Client& client, client::Operation operation,
-                             client::Done&& done) {
+                             client::Done&& done,
+                             const std::optional<absl::Duration>& timeout) {
   Client::Impl& impl = *client.impl_;
-  operation.timeout_ns = impl.timeout_ns();
+  operation.timeout_ns = impl.TimeoutNs(timeout);
   impl.current_core().Submit(operation, impl.Later(std::move(done)));
 }
 

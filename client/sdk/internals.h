@@ -5,6 +5,7 @@
 #define WHALE_CLIENT_SDK_INTERNALS_H_
 
 #include <memory>
+#include <optional>
 
 #include "client/base/read_sink.h"
 #include "client/core/core.h"
@@ -30,10 +31,11 @@ class ClientInternals {
   static void GetInto(Client& client, std::string_view key,
                       const ReadOptions& options, client::ReadSink* sink,
                       uint32_t index, uint32_t max_value_bytes = 0);
-  // Starts an operation that has no public call, with the client's timeout.
-  // `done` runs inside Poll.
+  // Starts an operation that has no public call, by default with the client's
+  // timeout. `done` runs inside Poll.
   static void Submit(Client& client, client::Operation operation,
-                     client::Done&& done);
+                     client::Done&& done,
+                     const std::optional<absl::Duration>& timeout = {});
   // As Client::cluster, which visits every shard.
   static uint32_t ClusterVersionOf(Client& client);
   static bool UsesSockets(const Client& client);

@@ -75,7 +75,8 @@ Client::~Client() {
 
 absl::StatusOr<ReadResult> Client::Get(std::string_view key,
                                        const ReadOptions& options) {
-  return client::ToReadResult(impl_->Run(MakeGet(key, options)));
+  return client::ToReadResult(
+      impl_->Run(MakeGet(key, options), options.timeout));
 }
 
 void Client::GetAsync(std::string_view key, const ReadOptions& options,
@@ -96,14 +97,14 @@ absl::StatusOr<std::vector<absl::StatusOr<ReadResult>>> Client::MultiGet(
 
 absl::StatusOr<Observation> Client::Observe(std::string_view key,
                                             const ReadOptions& options) {
-  return client::ToObservation(std::string(key),
-                               impl_->Run(MakeGet(key, options)));
+  return client::ToObservation(
+      std::string(key), impl_->Run(MakeGet(key, options), options.timeout));
 }
 
 void Client::ObserveAsync(std::string_view key, const ReadOptions& options,
                           ObserveDone done) {
   impl_->Submit(
-      MakeGet(key, options),
+      MakeGet(key, options), options.timeout,
       impl_->Later([owned = std::string(key),
                     done = std::move(done)](OperationResult&& result) mutable {
         done(client::ToObservation(std::move(owned), std::move(result)));
@@ -116,14 +117,15 @@ absl::StatusOr<BatchResult> Client::Commit(const Batch& batch) {
       request.offsets(), impl_->Await([&](Impl::Done&& done) {
         impl_->current_core().SubmitBatch(
             request, batch.durability == Durability::kReplicated,
-            impl_->timeout_ns(), std::move(done));
+            impl_->TimeoutNs(batch.timeout), std::move(done));
       }));
 }
 
 void Client::CommitAsync(const Batch& batch, CommitDone done) {
   const client::BatchRequest request = client::MakeBatch(batch);
   impl_->current_core().SubmitBatch(
-      request, batch.durability == Durability::kReplicated, impl_->timeout_ns(),
+      request, batch.durability == Durability::kReplicated,
+      impl_->TimeoutNs(batch.timeout),
       impl_->Later([offsets = request.offsets(),
                     done = std::move(done)](OperationResult&& result) mutable {
         done(client::ToBatchResult(std::move(offsets), std::move(result)));
@@ -132,7 +134,8 @@ void Client::CommitAsync(const Batch& batch, CommitDone done) {
 
 absl::StatusOr<ListResult> Client::ListKeys(const ListOptions& options) {
   // The map changes only before a step, so it is still that of the reply.
-  const OperationResult page = impl_->Run(client::MakeList(options));
+  const OperationResult page =
+      impl_->Run(client::MakeList(options), options.timeout);
   return client::ToListResult(page, options.cursor,
                               CountsOf(impl_->core().map()));
 }
@@ -145,7 +148,7 @@ void Client::ListKeysAsync(const ListOptions& options, ListDone done) {
                        const OperationResult& page) mutable {
         done(client::ToListResult(page, cursor, *counts));
       });
-  impl_->Submit(client::MakeList(options),
+  impl_->Submit(client::MakeList(options), options.timeout,
                 [impl = impl_.get(), counts,
                  later = std::move(later)](OperationResult&& page) mutable {
                   *counts = CountsOf(impl->core().map());

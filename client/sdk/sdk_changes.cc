@@ -83,8 +83,9 @@ void Client::Impl::StartReadChanges(const ChangesOptions& options,
       StartReadChanges(at_once, needed_bytes, std::move(done));
     }
   };
-  core_.ReadLog(options.shard, options.from, most_bytes, timeout_ns_,
-                Later(std::move(convert)), waits ? WaitMs(options) : 0);
+  core_.ReadLog(options.shard, options.from, most_bytes,
+                TimeoutNs(options.timeout), Later(std::move(convert)),
+                waits ? WaitMs(options) : 0);
 }
 
 absl::StatusOr<ChangesResult> Client::ReadChanges(
@@ -93,7 +94,7 @@ absl::StatusOr<ChangesResult> Client::ReadChanges(
   while (true) {
     const OperationResult part = impl_->Await([&](Impl::Done&& done) {
       impl_->core().ReadLog(options.shard, options.from, most_bytes,
-                            impl_->timeout_ns(), std::move(done),
+                            impl_->TimeoutNs(options.timeout), std::move(done),
                             WaitMs(options));
     });
     uint64_t needed_bytes = 0;

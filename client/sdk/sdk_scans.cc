@@ -11,7 +11,7 @@ namespace whale {
 absl::StatusOr<ScanResult> Client::Scan(const ScanOptions& options) {
   absl::StatusOr<ScanResult> result;
   bool is_done = false;
-  impl_->current_core().Scan(options, impl_->timeout_ns(),
+  impl_->current_core().Scan(options, impl_->TimeoutNs(options.timeout),
                              [&](absl::StatusOr<ScanResult>&& arrived) {
                                result = std::move(arrived);
                                is_done = true;
@@ -26,7 +26,7 @@ void Client::ScanAsync(const ScanOptions& options, ScanDone done) {
       [result, done = std::move(done)](const client::OperationResult&) mutable {
         done(std::move(*result));
       });
-  impl_->current_core().Scan(options, impl_->timeout_ns(),
+  impl_->current_core().Scan(options, impl_->TimeoutNs(options.timeout),
                              [result, in_poll = std::move(in_poll)](
                                  absl::StatusOr<ScanResult>&& arrived) mutable {
                                *result = std::move(arrived);

@@ -21,6 +21,8 @@
 #include "proto/wire.h"
 #include "tickets/ticket.h"
 #include "whale/client.h"
+#include "whale/shared_client.h"
+#include "whale/transact.h"
 
 namespace whale::sdk_test {
 namespace {
@@ -208,6 +210,52 @@ TEST_F(SdkTest, UnreachableServerIsNamed) {
   });
 }
 
+template <typename AnyClient>
+void ExpectOwnTimeouts(AnyClient& client) {
+  constexpr absl::Duration kOwn = absl::Milliseconds(7);
+  const std::vector<std::string_view> keys = {"a", "b"};
+  Batch batch{.timeout = kOwn};
+  batch.Add({.key = "key"});
+  Transaction transaction(&client);
+  transaction.set_timeout(kOwn);
+  const auto put = [](Transaction& each) {
+    each.Put("key", "value");
+    return absl::OkStatus();
+  };
+  for (const absl::Status& status :
+       {client.Get("key", {.timeout = kOwn}).status(),
+        client.MultiGet(keys, {.timeout = kOwn})->at(1).status(),
+        client.Observe("key", {.timeout = kOwn}).status(),
+        client.Put("key", "value", {.timeout = kOwn}).status(),
+        client.SetLifetime("key", absl::Hours(1), {.timeout = kOwn}).status(),
+        client.Commit(batch).status(),
+        client.ListKeys({.timeout = kOwn}).status(),
+        client.Scan({.timeout = kOwn}).status(),
+        client.ReadChanges({.timeout = kOwn}).status(),
+        transaction.Get("key").status(),
+        Transact(&client, put, {.timeout = kOwn}).status()}) {
+    ExpectError(status, absl::StatusCode::kUnavailable, "within 7 ms");
+  }
+  ExpectError(client.Put("key", "value", {.timeout = -kOwn}).status(),
+              absl::StatusCode::kUnavailable, "within 0 ms, nothing happened");
+}
+
+TEST_F(SdkTest, EachCallCanHaveItsOwnTimeout) {
+  ExpectOwnTimeouts(*MustConnect());
+  ExpectOwnTimeouts(*SharedClient::Connect(Options()).value());
+}
+
+TEST_F(SdkTest, CallsInFlightTimeOutInTheOrderOfTheirDeadlines) {
+  auto client = MustConnect();
+  std::vector<int> ended;
+  for (const int ms : {100'000, 3'600'000, 200'000, -1, 150'000, 5}) {
+    client->PutAsync("key", "value", {.timeout = absl::Milliseconds(ms)},
+                     [&ended, ms](const auto&) { ended.push_back(ms); });
+  }
+  while (ended.size() < 2) client->Poll(kLongTimeout);
+  EXPECT_THAT(ended, ::testing::ElementsAre(-1, 5));
+}
+
 TEST_F(SdkTest, EveryKeyOfMultiGetHasItsOwnResult) {
   ExpectUnavailable("server 1", [](Client& client) {
     const std::vector<std::string_view> keys = {"key", ""};
@@ -339,7 +387,8 @@ TEST_F(SdkTest, BatchTakesOnlyPlainPutsAndDeletes) {
       {.key = "k", .options = {.if_absent = true}},
       {.key = "k", .options = {.if_present = true}},
       {.key = "k", .options = {.if_value = ""}},
-      {.key = "k", .options = {.return_old = true}}};
+      {.key = "k", .options = {.return_old = true}},
+      {.key = "k", .options = {.timeout = absl::Seconds(1)}}};
   for (const Mutation& mutation : cases) {
     Batch batch;
     batch.Add(mutation);

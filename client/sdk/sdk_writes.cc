@@ -20,7 +20,7 @@ void Client::Impl::SubmitWrite(const Mutation& mutation, Done&& done) {
     return done({.status = absl::InvalidArgumentError(wrong)});
   }
   client::Operation operation = client::MakeWrite(mutation);
-  operation.timeout_ns = timeout_ns_;
+  operation.timeout_ns = TimeoutNs(mutation.options.timeout);
   if (mutation.pieces.empty()) {
     current_core().Submit(operation, std::move(done));
   } else {

@@ -15,6 +15,7 @@ absl::StatusOr<BatchResult> TransactOn(AnyClient* any_client,
   client::ConflictRetries retries(options.max_attempts);
   while (true) {
     Transaction transaction(any_client);
+    transaction.set_timeout(options.timeout);
     const absl::Status filled = function(transaction);
     if (!filled.ok() &&
         !TransactionInternals::PrepareCheck(filled.code(), &transaction)) {

@@ -38,8 +38,9 @@ absl::StatusOr<ReadResult> Transaction::Remember(
 
 absl::StatusOr<ReadResult> Transaction::Get(std::string_view key) {
   if (auto known = Known(key)) return *std::move(known);
-  return Remember(shared_ != nullptr ? shared_->Observe(key)
-                                     : client_->Observe(key));
+  const ReadOptions options{.timeout = timeout_};
+  return Remember(shared_ != nullptr ? shared_->Observe(key, options)
+                                     : client_->Observe(key, options));
 }
 
 void Transaction::GetAsync(std::string_view key, Client::ReadDone done) {
@@ -51,7 +52,7 @@ void Transaction::GetAsync(std::string_view key, Client::ReadDone done) {
     done(*std::move(known));
     return;
   }
-  client_->ObserveAsync(key, {},
+  client_->ObserveAsync(key, {.timeout = timeout_},
                         [this, done = std::move(done)](
                             absl::StatusOr<Observation> observed) mutable {
                           done(Remember(std::move(observed)));
@@ -108,6 +109,7 @@ absl::StatusOr<std::shared_ptr<Transaction::Attempt>> Transaction::BeginAttempt(
   }
   if (!last_->may_repeat) return last_->status;
   last_->batch.durability = durability;
+  last_->batch.timeout = timeout_;
   last_->may_repeat = false;
   last_->status = absl::DeadlineExceededError(
       "outcome unknown: an earlier commit of this transaction has not ended");

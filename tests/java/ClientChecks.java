@@ -35,6 +35,7 @@ final class ClientChecks {
     badArguments();
     writes();
     ttls();
+    timeouts();
     sessions();
     increments();
     manyKeys();
@@ -45,6 +46,18 @@ final class ClientChecks {
     }
     // The JVM must exit cleanly with calls under way.
     keepCalling(client);
+  }
+
+  private static void timeouts() {
+    byte[] key = Check.bytes("timed");
+    Client late = client.withTimeout(Duration.ofSeconds(-1));
+    for (Check.Call call : Arrays.<Check.Call>asList(() -> late.put(key, key), () -> late.get(key),
+        () -> late.getMany(Arrays.asList(key, KEY)), () -> late.scan(NONE, NONE, 1))) {
+      Check.fails(Code.UNAVAILABLE, call);
+    }
+    Check.equal(client.get(key), null);
+    client.withTimeout(Check.PATIENCE).put(key, key);
+    Check.that(client.withTimeout(Duration.ofSeconds(Long.MAX_VALUE)).delete(key));
   }
 
   private static void badArguments() {

@@ -144,6 +144,67 @@ static void LaterProgramsWorkUnlessTheyUseNewMembers(whale_client *client) {
   CHECK_SAYS("update libwhale");
 }
 
+// A negative timeout has passed, so no healthy cluster can hide that it counts.
+static void OperationsHaveTheirOwnTimeouts(whale_client *client) {
+  const uint32_t types[] = {WHALE_GET,       WHALE_PUT,        WHALE_OBSERVE,
+                            WHALE_LIST_KEYS, WHALE_COUNT_KEYS, WHALE_SCAN};
+  for (size_t i = 0; i < sizeof(types) / sizeof(*types); ++i) {
+    CHECK(whale_put(client, "timed", 5, "", 0, NULL) == WHALE_OK);
+    whale_operation operation = Operation(types[i], "timed", "");
+    operation.timeout_ms = -1;
+    CHECK(whale_run(client, &operation, NULL) == WHALE_OK);  // as released
+    operation.flags = WHALE_WITH_TIMEOUT;
+    CHECK(whale_run(client, &operation, NULL) == WHALE_UNAVAILABLE);
+    CHECK_SAYS("within 0 ms");
+    operation.timeout_ms = 0;
+    CHECK(whale_run(client, &operation, NULL) == WHALE_OK);
+  }
+
+  whale_mutation put = {.size = sizeof(put),
+                        .type = WHALE_PUT,
+                        .key = "timed",
+                        .key_bytes = 5,
+                        .timeout_ms = -1};
+  whale_batch batch = {.size = sizeof(batch),
+                       .mutations = &put,
+                       .mutation_count = 1,
+                       .timeout_ms = -1};
+  CHECK(whale_write(client, &put, NULL) == WHALE_UNAVAILABLE);
+  CHECK(whale_failure_outcome() == WHALE_OUTCOME_NOT_APPLIED);
+  CHECK(whale_commit(client, &batch, NULL) == WHALE_INVALID_ARGUMENT);
+  // The structs of an earlier header end before the timeout.
+  put.size = offsetof(whale_mutation, timeout_ms);
+  CHECK(whale_write(client, &put, NULL) == WHALE_OK);
+  CHECK(whale_commit(client, &batch, NULL) == WHALE_UNAVAILABLE);
+  batch.size = offsetof(whale_batch, timeout_ms);
+  CHECK(whale_commit(client, &batch, NULL) == WHALE_OK);
+
+  whale_transaction *transaction = whale_transaction_begin(client);
+  whale_transaction_set_timeout(transaction, -1);
+  CHECK(whale_transaction_get(transaction, "timed", 5, NULL) ==
+        WHALE_UNAVAILABLE);
+  whale_transaction_set_timeout(transaction, 0);
+  CHECK(whale_transaction_get(transaction, "timed", 5, NULL) == WHALE_OK);
+  whale_transaction_free(transaction);
+  whale_transaction_set_timeout(NULL, 1);
+  whale_changes *changes = NULL;
+  CHECK(whale_wait_changes_within(client, 0, 0, 0, 0, -1, &changes) ==
+        WHALE_UNAVAILABLE);
+  CHECK(whale_delete(client, "timed", 5) == WHALE_OK);
+}
+
+static void IfAbsentSaysThatTheKeyExists(whale_client *client) {
+  const whale_mutation put = {.size = sizeof(put),
+                              .type = WHALE_PUT,
+                              .flags = WHALE_IF_ABSENT,
+                              .key = "once",
+                              .key_bytes = 4};
+  CHECK(whale_write(client, &put, NULL) == WHALE_OK);
+  CHECK(whale_write(client, &put, NULL) == WHALE_FAILED_PRECONDITION);
+  CHECK_SAYS("the key exists");
+  CHECK(whale_delete(client, "once", 4) == WHALE_OK);
+}
+
 static void ValuesHaveAnyBytes(whale_client *client) {
   const size_t sizes[] = {0, 1, 5000, 4 << 20};
   char *value = malloc(4 << 20);
@@ -778,6 +839,8 @@ int main(int argc, char **argv) {
   if (getenv("LD_PRELOAD") == NULL) LibrariesInsideStayInside();
   BadOperationsAreRefused(client);
   LaterProgramsWorkUnlessTheyUseNewMembers(client);
+  OperationsHaveTheirOwnTimeouts(client);
+  IfAbsentSaysThatTheKeyExists(client);
   ValuesHaveAnyBytes(client);
   EveryOperationWorks(client);
   BadMutationsAreRefused(client);

@@ -29,12 +29,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 
 namespace whale {
 
@@ -53,6 +55,8 @@ struct ScanOptions {
   bool with_reserved = false;
   // Fails with kFailedPrecondition instead of making a primary sort its keys.
   bool if_sorted = false;
+  // As in WriteOptions. A ScanRange applies it to each of its calls.
+  std::optional<absl::Duration> timeout = {};
 };
 
 struct ScanEntry {

@@ -14,10 +14,12 @@
 #define WHALE_CLIENT_INCLUDE_WHALE_TRANSACT_H_
 
 #include <cstdint>
+#include <optional>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "whale/client.h"
 #include "whale/transaction.h"
 
@@ -28,6 +30,8 @@ struct TransactOptions {
   // The random pauses between them grow to at most 0.1 s.
   uint32_t max_attempts = 100;
   Durability durability = Durability::kCommitted;
+  // Of each get and each commit: see Transaction::set_timeout.
+  std::optional<absl::Duration> timeout = {};
 };
 
 // Fills a new transaction, and does not commit it. It may run several times,

@@ -29,6 +29,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "whale/client.h"
 
 namespace whale {
@@ -41,6 +42,12 @@ class Transaction {
   explicit Transaction(SharedClient* client) : shared_(client) {}
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
+
+  // Gives each later get and commit this timeout, as WriteOptions::timeout
+  // does. Without a value, they have the client's again.
+  void set_timeout(std::optional<absl::Duration> timeout) {
+    timeout_ = timeout;
+  }
 
   // As Client::Get. A key is read from the cluster once, and a key that this
   // transaction has written has that value, with version 0 and no TTL.
@@ -87,6 +94,7 @@ class Transaction {
   SharedClient* const shared_ = nullptr;
   std::shared_ptr<Attempt> last_;  // its callback may outlive the transaction
   Batch batch_;
+  std::optional<absl::Duration> timeout_;
   absl::Status misuse_;
   bool is_unavailable_ = false;  // the last get has found the shard so
   std::map<std::string, std::optional<ReadResult>, std::less<>> reads_;

@@ -24,12 +24,12 @@ class ChangeReader:
         self._is_closed = False
 
     def read(self, shard: int, position: int, with_reserved: bool,
-             wait: Optional[Time],
-             follows_splits: bool) -> "asyncio.Future[Changes]":
+             wait: Optional[Time], follows_splits: bool,
+             timeout: Optional[Time]) -> "asyncio.Future[Changes]":
         self._was_used = True
         return asyncio.get_running_loop().run_in_executor(
             None, self._read, shard, position, with_reserved, wait,
-            follows_splits)
+            follows_splits, timeout)
 
     async def close(self) -> None:
         """Waits for a read that is running."""
@@ -38,14 +38,14 @@ class ChangeReader:
             await asyncio.get_running_loop().run_in_executor(None, self._close)
 
     def _read(self, shard: int, position: int, with_reserved: bool,
-              wait: Optional[Time], follows_splits: bool) -> Changes:
+              wait: Optional[Time], follows_splits: bool, timeout: Optional[Time]) -> Changes:
         with self._lock:
             if self._is_closed:
                 raise Error("the client is closed")
             if self._session is None:
                 self._session = Session(self._options)
             return self._session.read_changes(shard, position, with_reserved,
-                                              wait, follows_splits)
+                                              wait, follows_splits, timeout)
 
     def _close(self) -> None:
         with self._lock:

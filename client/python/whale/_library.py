@@ -18,6 +18,7 @@ REPLICATED, KEEP_LIFETIME, ANY_REPLICA, SESSION, STALE = 1, 2, 4, 8, 16
 IF_ABSENT, IF_PRESENT, IF_VALUE, RETURN_OLD = 32, 64, 128, 256
 WITH_RESERVED, ESTIMATE, AT_REPLICA, TYPED = 512, 1024, 2048, 4096
 FOLLOWS_SPLITS, KEYS_ONLY, IF_SORTED, WITH_EXPIRY = 8192, 16384, 32768, 65536
+WITH_TIMEOUT = 131072
 
 
 class Operation(Structure):
@@ -51,7 +52,8 @@ class Mutation(Structure):
                 ("version", c_uint64), ("lifetime_ms", c_int64),
                 ("expires_unix_ms", c_int64), ("amount", c_int64),
                 ("if_value", c_char_p), ("if_value_bytes", c_size_t),
-                ("pieces", c_void_p), ("piece_count", c_size_t)]
+                ("pieces", c_void_p), ("piece_count", c_size_t),
+                ("timeout_ms", c_int64)]
 
 
 class Condition(Structure):
@@ -62,7 +64,8 @@ class Condition(Structure):
 class Batch(Structure):
     _fields_ = [("size", c_size_t), ("flags", c_uint32),
                 ("conditions", POINTER(Condition)), ("condition_count", c_size_t),
-                ("mutations", POINTER(Mutation)), ("mutation_count", c_size_t)]
+                ("mutations", POINTER(Mutation)), ("mutation_count", c_size_t),
+                ("timeout_ms", c_int64)]
 
 
 class Details(Structure):
@@ -166,6 +169,8 @@ _LATER = {
     "same_group": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_char_p, c_size_t),
     "wait_changes": (_waits, c_int, c_void_p, c_uint32, c_uint64, c_uint32,
                      c_uint32, POINTER(POINTER(Changes))),
+    "wait_changes_within": (_waits, c_int, c_void_p, c_uint32, c_uint64, c_uint32,
+                            c_uint32, c_int64, POINTER(POINTER(Changes))),
     "free_changes": (_brief, None, POINTER(Changes)),
     "cluster": (_waits, POINTER(ClusterInfo), c_void_p),
     "failure_outcome": (_brief, c_int),

@@ -7,7 +7,7 @@ from . import _library as lib
 from ._changes import Changes, changes_of
 from ._errors import Conflict, Error, WrongType, error_of
 from ._reads import ClusterInfo
-from ._requests import RAISES, Request, Time, to_ms, unsigned
+from ._requests import RAISES, Request, Time, to_ms, to_timeout_ms, unsigned
 
 T = TypeVar("T")
 
@@ -95,14 +95,17 @@ class Session:
             lib.free(result)
 
     def read_changes(self, shard: int, position: int, with_reserved: bool,
-                     wait: Optional[Time], follows_splits: bool) -> Changes:
+                     wait: Optional[Time], follows_splits: bool,
+                     timeout: Optional[Time]) -> Changes:
         changes = POINTER(lib.Changes)()
-        status = lib.later("wait_changes")(
+        # An older library has only the function without a timeout.
+        own_timeout = () if timeout is None else (to_timeout_ms(timeout),)
+        status = lib.later("wait_changes_within" if own_timeout else "wait_changes")(
             self._handle, unsigned(shard, 32, "number of a shard"),
             unsigned(position, 64, "position in a change feed"),
             (lib.WITH_RESERVED if with_reserved else 0) |
             (lib.FOLLOWS_SPLITS if follows_splits else 0),
-            min(max(to_ms(wait), 0), 1000), byref(changes))
+            min(max(to_ms(wait), 0), 1000), *own_timeout, byref(changes))
         if status:
             raise error_of(status, lib.message())
         try:

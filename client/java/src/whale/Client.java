@@ -21,9 +21,9 @@ import java.util.function.LongFunction;
  * }</pre>
  *
  * <p>The operations of all clients on one key are linearizable. Each request is retried until the
- * client's timeout, also across a failover, and a retried write takes effect once. A call that
- * fails throws a {@link WhaleException}, which is an {@link UnknownOutcomeException} if a write may
- * have taken effect.
+ * client's timeout or that of {@link #withTimeout}, also across a failover, and a retried write
+ * takes effect once. A call that fails throws a {@link WhaleException}, which is an {@link
+ * UnknownOutcomeException} if a write may have taken effect.
  *
  * <p>It is thread-safe. Share one client, since calls that wait together share packets. An
  * interrupt does not end a call, but {@link #close} does. The garbage collector does not close a
@@ -42,16 +42,27 @@ public final class Client implements AutoCloseable {
   private static final Duration DEFAULT_LOCK_TTL = Duration.ofSeconds(30);
   private static final byte[] EMPTY = {};
 
-  // Calls share it and close() takes it alone, so that no call uses a freed client.
-  private final StampedLock life = new StampedLock();
-  private final Object closing = new Object();
-  private final PlatformThreads platformThreads = new PlatformThreads();
-  private final LockCalls lockCalls;
-  private volatile long handle; // 0 once close() has begun
+  /** What a client shares with those that {@link #withTimeout} returns. */
+  private static final class Connection {
+    // Calls share it and close() takes it alone, so that no call uses a freed client.
+    final StampedLock life = new StampedLock();
+    final Object closing = new Object();
+    final PlatformThreads platformThreads = new PlatformThreads();
+    final LockCalls lockCalls;
+    volatile long handle; // 0 once close() has begun
 
-  private Client(ClientOptions options) {
-    handle = Native.connect(options.toWords());
-    lockCalls = new LockCalls(handle);
+    Connection(ClientOptions options) {
+      handle = Native.connect(options.toWords());
+      lockCalls = new LockCalls(handle);
+    }
+  }
+
+  private final Connection connection;
+  private final long timeoutMs; // as in Native
+
+  private Client(Connection connection, long timeoutMs) {
+    this.connection = connection;
+    this.timeoutMs = timeoutMs;
   }
 
   /** Connects without TLS to the coordinators, given as HOST:PORT and separated by commas. */
@@ -61,13 +72,33 @@ public final class Client implements AutoCloseable {
 
   /** Connects, and returns once a coordinator has named the cluster's servers. */
   public static Client connect(ClientOptions options) {
-    return PlatformThreads.callUnpooled(() -> new Client(options));
+    return PlatformThreads.callUnpooled(() -> new Client(new Connection(options), 0));
+  }
+
+  /**
+   * Returns a view of this client whose requests have this timeout in place of the client's. It
+   * costs one small object, so make one for each call that needs it:
+   *
+   * <pre>{@code
+   * client.withTimeout(Duration.ofMillis(200)).get(key);
+   * }</pre>
+   *
+   * <p>With zero or less, as when a deadline has passed, a request times out at once and is not
+   * sent. Locks keep the client's timeout. The view needs no {@link #close}, which would close
+   * this client too.
+   */
+  public Client withTimeout(Duration timeout) {
+    if (timeout.isNegative() || timeout.isZero()) {
+      return new Client(connection, -1);
+    }
+    return new Client(connection,
+        timeout.compareTo(MAX_DURATION) > 0 ? Long.MAX_VALUE : millisOf("timeout", timeout));
   }
 
   /** Returns the key's entry, or null if the key is absent. */
   public Entry get(byte[] key, ReadOption... options) {
     checkKey(key);
-    return call(client -> Native.get(client, ReadOption.flagsOf(options), key));
+    return call(client -> Native.getWithin(client, ReadOption.flagsOf(options), key, timeoutMs));
   }
 
   /**
@@ -143,9 +174,9 @@ public final class Client implements AutoCloseable {
    * value is acknowledged before that. If this call fails, those writes are not undone.
    */
   public void waitReplicated(Duration timeout) {
-    long timeoutMs = millisOf("timeout", timeout);
+    long waitMs = millisOf("timeout", timeout);
     call(client -> {
-      Native.waitReplicated(client, timeoutMs);
+      Native.waitReplicated(client, waitMs);
       return null;
     });
   }
@@ -165,7 +196,7 @@ public final class Client implements AutoCloseable {
     checkLength("name", name, 1, MAX_KEY_BYTES);
     long ttlMs = millisOf("TTL", ttl);
     int flags = Arrays.stream(options).mapToInt(option -> option.flag).reduce(0, (a, b) -> a | b);
-    return new FencedLock(lockCalls, lockCalls.open(name, ttlMs, flags));
+    return new FencedLock(connection.lockCalls, connection.lockCalls.open(name, ttlMs, flags));
   }
 
   /**
@@ -201,7 +232,8 @@ public final class Client implements AutoCloseable {
       List<Entry> entries = new ArrayList<>();
       byte[] next = start;
       while (entries.size() < limit) {
-        Entry[] page = Native.scan(client, prefix, next, end, limit - entries.size());
+        Entry[] page =
+            Native.scanWithin(client, prefix, next, end, limit - entries.size(), timeoutMs);
         entries.addAll(Arrays.asList(page).subList(0, page.length - 1));
         next = page[page.length - 1].value();
         if (next.length == 0) {
@@ -226,16 +258,16 @@ public final class Client implements AutoCloseable {
   }
 
   private void closeHere() {
-    synchronized (closing) {
-      long client = handle;
+    synchronized (connection.closing) {
+      long client = connection.handle;
       if (client == 0) {
         return;
       }
-      handle = 0;
+      connection.handle = 0;
       Native.shutdown(client);
-      life.unlockWrite(life.writeLock());
-      lockCalls.stop();
-      platformThreads.stop();
+      connection.life.unlockWrite(connection.life.writeLock());
+      connection.lockCalls.stop();
+      connection.platformThreads.stop();
       Native.close(client);
     }
   }
@@ -243,7 +275,8 @@ public final class Client implements AutoCloseable {
   long write(int type, int flags, byte[] key, byte[] value, long number, long ttlMs) {
     checkKey(key);
     checkLength("value", value, 0, MAX_VALUE_BYTES);
-    return call(client -> Native.write(client, type, flags, key, value, number, ttlMs));
+    return call(
+        client -> Native.writeWithin(client, type, flags, key, value, number, ttlMs, timeoutMs));
   }
 
   static void checkKey(byte[] key) {
@@ -268,7 +301,7 @@ public final class Client implements AutoCloseable {
     }
   }
 
-  private static Entry[] getPart(long client, int flags, byte[][] keys) {
+  private Entry[] getPart(long client, int flags, byte[][] keys) {
     ByteArrayOutputStream joined = new ByteArrayOutputStream();
     int[] lengths = new int[keys.length];
     for (int i = 0; i < keys.length; i++) {
@@ -276,26 +309,26 @@ public final class Client implements AutoCloseable {
       lengths[i] = keys[i].length;
       joined.write(keys[i], 0, lengths[i]);
     }
-    return Native.getMany(client, flags, keys, joined.toByteArray(), lengths);
+    return Native.getManyWithin(client, flags, keys, joined.toByteArray(), lengths, timeoutMs);
   }
 
   private <T> T call(LongFunction<T> function) {
     if (PlatformThreads.isCallerVirtual()) {
-      return platformThreads.call(() -> callHere(function));
+      return connection.platformThreads.call(() -> callHere(function));
     }
     return callHere(function);
   }
 
   private <T> T callHere(LongFunction<T> function) {
-    long stamp = life.readLock();
+    long stamp = connection.life.readLock();
     try {
-      long client = handle;
+      long client = connection.handle;
       if (client == 0) {
         throw new IllegalStateException("the client is closed");
       }
       return function.apply(client);
     } finally {
-      life.unlockRead(stamp);
+      connection.life.unlockRead(stamp);
     }
   }
 }

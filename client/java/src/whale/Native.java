@@ -46,20 +46,22 @@ final class Native {
 
   static native void close(long client);
 
-  static native Entry get(long client, int flags, byte[] key);
+  // A timeout of 0 is the client's, and a negative one has passed.
+  static native Entry getWithin(long client, int flags, byte[] key, long timeoutMs);
 
-  static native Entry[] getMany(
-      long client, int flags, byte[][] keys, byte[] joinedKeys, int[] keyLengths);
+  static native Entry[] getManyWithin(
+      long client, int flags, byte[][] keys, byte[] joinedKeys, int[] keyLengths, long timeoutMs);
 
   /** Returns a page, and then an entry whose value is the next page's start, or empty. */
-  static native Entry[] scan(long client, byte[] prefix, byte[] start, byte[] end, int limit);
+  static native Entry[] scanWithin(
+      long client, byte[] prefix, byte[] start, byte[] end, int limit, long timeoutMs);
 
   /**
    * An increment takes the amount as its number, and returns the sum. Other writes take the version
    * to compare, and return the new one, or 0 if there was another version or no key to change.
    */
-  static native long write(
-      long client, int type, int flags, byte[] key, byte[] value, long number, long ttlMs);
+  static native long writeWithin(long client, int type, int flags, byte[] key, byte[] value,
+      long number, long ttlMs, long timeoutMs);
 
   static native void waitReplicated(long client, long timeoutMs);
 
