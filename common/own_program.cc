@@ -2,14 +2,10 @@
 
 #include <sys/auxv.h>
 
-#include <algorithm>
-#include <cerrno>
 #include <system_error>
 
-#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "common/input_file.h"
-#include "common/status_macros.h"
+#include "common/check.h"
 
 namespace whale {
 namespace {
@@ -18,6 +14,11 @@ constexpr char kExecutedFile[] = "/proc/self/exe";
 
 // The kernel has loaded no interpreter if it executed the loader itself.
 bool RunsThroughLoader() { return getauxval(AT_BASE) == 0; }
+
+std::vector<std::string>& KeptArguments() {
+  static std::vector<std::string> arguments;
+  return arguments;
+}
 
 }  // namespace
 
@@ -34,15 +35,13 @@ std::filesystem::path OwnProgramFile() {
   return file.parent_path().parent_path() / "bin" / file.filename();
 }
 
-absl::StatusOr<std::vector<std::string>> OwnArguments() {
-  WHALE_ASSIGN_OR_RETURN(const std::string text,
-                         ReadText("/proc/self/cmdline"));
-  std::vector<std::string> arguments = absl::StrSplit(text, '\0');
-  arguments.pop_back();  // each ends with a zero
-  const auto name =
-      std::find(arguments.begin(), arguments.end(), program_invocation_name);
-  if (name != arguments.end()) arguments.erase(arguments.begin(), name);
-  return arguments;
+void KeepOwnArguments(int argc, const char* const* argv) {
+  KeptArguments().assign(argv, argv + argc);
+}
+
+const std::vector<std::string>& OwnArguments() {
+  WHALE_CHECK(!KeptArguments().empty());
+  return KeptArguments();
 }
 
 }  // namespace whale

@@ -4,15 +4,14 @@
 // archive, the script bin/NAME runs the program through a dynamic loader of its
 // own, libexec/NAME, and both files describe that loader.
 //
-// Thread-safety: all functions from any thread.
+// Thread-safety: KeepOwnArguments before other threads start, the rest from any
+// thread.
 #ifndef WHALE_COMMON_OWN_PROGRAM_H_
 #define WHALE_COMMON_OWN_PROGRAM_H_
 
 #include <filesystem>
 #include <string>
 #include <vector>
-
-#include "absl/status/statusor.h"
 
 namespace whale {
 
@@ -25,8 +24,10 @@ std::string OwnProgram();
 // are found relative to it. Empty without /proc.
 std::filesystem::path OwnProgramFile();
 
-// The arguments that main() received, with the program's name.
-absl::StatusOr<std::vector<std::string>> OwnArguments();
+// Copies the arguments of main().
+void KeepOwnArguments(int argc, const char* const* argv);
+// Those arguments, with the program's name. REQUIRES: main() has kept them.
+const std::vector<std::string>& OwnArguments();
 
 }  // namespace whale
 
