@@ -59,6 +59,11 @@ done
 chmod 700 /usr/outer
 refuses "cannot enter /usr/outer" $old
 chmod 755 /usr/outer
+for path in $place/old/bin{,/whale}; do
+  chmod 700 "$path"
+  refuses "the user whale cannot run" $old
+  chmod 755 "$path"
+done
 refuses "unpack the archive in /opt" /run/elsewhere/install.sh
 touch /usr/bin/whale
 refuses "apt remove whale" $old
