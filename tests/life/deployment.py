@@ -22,6 +22,7 @@ class Deployment:
         self.machines = machines
         self.files = files
         self.has_archives = has_archives
+        self.workers = manual.ARCHIVE_WORKERS if has_archives else 1
         self.login = "user" if has_archives else "root"
         self.blocks = manual.all_blocks()
         self.followed: set[str] = set()
@@ -43,8 +44,8 @@ class Deployment:
             shutil.copy(HERE / "application.py", self.machines.path(name, APPLICATION))
             # A run at the full hour would change which backup is the newest.
             self.set_backup_timer(name, "1d")
-            # host2 is as install_packages.sh leaves a machine, which 0.18.0 does not expect.
-            if name not in HOSTS + NEW_HOSTS or (name, release) == ("host2", "NEW"):
+            # host2 is as install_packages.sh leaves a machine.
+            if name not in HOSTS + NEW_HOSTS or name == "host2":
                 self.machines.run(name, "systemctl disable --now etcd")
             self.install(name, release)
 
@@ -60,6 +61,11 @@ class Deployment:
         """The one that its archive has."""
         with tarfile.open(self.files / f"whale-{release}-linux-x86_64.tar.gz") as archive:
             return next(iter(archive)).name
+
+    def servers_of(self, *hosts: int) -> list[int]:
+        if self.workers == 1:
+            return list(hosts)
+        return [100 * host + worker for host in hosts for worker in range(1, self.workers + 1)]
 
     def set_backup_timer(self, name: str, delay: str) -> None:
         directory = self.machines.path(name, "/etc/systemd/system/whale-backup.timer.d")

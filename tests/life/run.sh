@@ -6,7 +6,7 @@
 #   tests/life/run.sh [--archive] [--old DEB] [--new DEB] [--root DIR]
 #
 #   --archive   the machines have Debian 13, refuse root's login, and get the archives and
-#               wheels that are made of the two packages' files
+#               wheels that are made of the two packages' files. Each host has two workers
 #   --old DEB   the package of the release in manual.py; else it is built
 #   --new DEB   the package to test; else it is built from this tree
 #   --root DIR  keeps the machines' Debian there (default: build/life/CODENAME)
@@ -40,12 +40,17 @@ build_package() { # SOURCE DEB
   rm -r "$2.parts"
 }
 
-# This tree packs the old release too, since the archive of 0.18.0 had no installer.
 repack() ( # DEB OLD|NEW
   mkdir "$files/parts"
   cd "$files/parts"
   dpkg-deb --extract "$1" .
   "$top/deploy/release/archive.sh" "$PWD/usr"
+  if [[ $2 == OLD ]]; then
+    # If its launcher passes --argv0, 0.19.0 cannot start workers, and a cluster's workers are
+    # permanent. So only with this change can one life have both that release and several workers.
+    sed -i 's/ --argv0 "[$]0"//' whale-*/bin/whale
+    tar --owner=0 --group=0 --sort=name -czf whale-*.tar.gz whale-*/
+  fi
   mv whale-*.tar.gz "../whale-$2-linux-x86_64.tar.gz"
   if [[ $form == archive ]]; then
     "$top/deploy/release/wheel.sh" "$PWD/usr"
