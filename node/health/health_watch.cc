@@ -104,6 +104,7 @@ void HealthWatch::FillReport(proto::ServerReport* report) const {
   peers_.FillReport(report);
   report->set_turn_delay_us(turn_delays_.MedianUs(runtime_->now_ns));
   report->set_best_turn_delay_us(turn_delays_.best_us());
+  report->set_mean_turn_delay_us(turn_delays_.MeanUs(runtime_->now_ns));
   report->set_has_traffic(runtime_->now_ns < traffic_until_ns_);
 }
 

@@ -213,6 +213,7 @@ void PeerWatch::FillReport(proto::ServerReport* report) const {
     evidence->set_probe_us(watched.probes.MedianUs(runtime_->now_ns));
     evidence->set_best_probe_us(watched.probes.best_us());
     evidence->set_usual_probe_us(usual_probes_.at(id).us());
+    evidence->set_mean_probe_us(watched.probes.MeanUs(runtime_->now_ns));
     if (!watched.fails_over_fast) continue;
     evidence->set_redial_failed(watched.redial_failed);
     if (StepOf(watched.unacknowledged_ns) != 0) {

@@ -1,5 +1,6 @@
 // The median of the times measured in the last five seconds, and the lowest
-// such median so far. One long stall does not move it.
+// such median so far. One long stall does not move it. Their mean is there for
+// faults that hit fewer than half of the samples.
 //
 // Thread-safety: none. Allocates nothing.
 #ifndef WHALE_NODE_HEALTH_RECENT_MEDIAN_H_
@@ -24,6 +25,10 @@ class RecentMedian {
   // Both are at least 1, or 0 if there are too few samples to tell.
   uint64_t MedianUs(int64_t now_ns) const;
   uint64_t best_us() const { return best_us_; }
+  // Stalls count only if they recur: the largest sample is left out, and the
+  // result is at most three times the mean of the calmer half of the window.
+  // At least 1, or 0 if there are too few samples to tell.
+  uint64_t MeanUs(int64_t now_ns) const;
 
  private:
   struct Sample {

@@ -52,6 +52,23 @@ TEST_F(RecentMedianTest, FewSlowSamplesCountOnlyIfTheyFillTheTime) {
   EXPECT_EQ(MedianUs(), 1'000'000u);
 }
 
+TEST_F(RecentMedianTest, MeanShowsOnlyStallsThatRecur) {
+  const auto mean_us = [this] { return median_.MeanUs(now_ns_); };
+  Add(9, 1, /*every_ms=*/500);
+  EXPECT_EQ(mean_us(), 0u);
+  Add(60, 1);
+  Add(1, 900);
+  EXPECT_EQ(mean_us(), 1000u);
+  Add(5, 100);  // one burst
+  EXPECT_EQ(mean_us(), 3000u);
+  for (int i = 0; i < 20; ++i) {
+    Add(3, 1);
+    Add(1, 41);
+  }
+  EXPECT_EQ(MedianUs(), 1000u);
+  EXPECT_NEAR(static_cast<double>(mean_us()), 11'000, 1000);
+}
+
 TEST(UsualTime, FollowsALongerTimeOnlyAfterADay) {
   constexpr int64_t kDayNs = UsualTime::kAdoptAfterNs;
   UsualTime usual;

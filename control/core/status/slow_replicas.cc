@@ -48,100 +48,132 @@ const proto::PeerEvidence& ProbesOf(const proto::ServerReport& by,
   return proto::PeerEvidence::default_instance();
 }
 
-// The lower of both directions, since one may queue behind Whale's own data.
-uint64_t RoundTripBetweenUs(const proto::ServerReport& a,
-                            const proto::ServerReport& b) {
-  return std::min(ProbesOf(a, b.server_id()).probe_us(),
-                  ProbesOf(b, a.server_id()).probe_us());
-}
+// Compares the members of one shard, either by the medians of their times, or
+// by the means, which also show a fault that hits few of the samples.
+class MemberTimings {
+ public:
+  MemberTimings(const MemberReports& members, bool uses_means)
+      : members_(members), uses_means_(uses_means) {}
 
-Timing DiskTiming(const proto::ServerReport& own,
-                  const MemberReports& members) {
-  Timing timing{.time_us = own.disk_evidence().sync_us(),
-                .included_us = own.turn_delay_us()};
-  for (const proto::ServerReport* other : members) {
-    const uint64_t us = other->disk_evidence().sync_us();
-    // A disk that may lag is timed only while it is behind.
-    const bool zero_is_no_wait =
-        other->domain() != "disk" || other->survives() == "interval";
-    timing.expected_us =
-        std::min(timing.expected_us, zero_is_no_wait ? us : KnownOrMax(us));
-  }
-  return timing;
-}
-
-Timing CpuTiming(const proto::ServerReport& own, const MemberReports& members) {
-  Timing timing{.time_us = own.turn_delay_us()};
-  for (const proto::ServerReport* other : members) {
-    timing.expected_us =
-        std::min(timing.expected_us, KnownOrMax(other->turn_delay_us()));
-  }
-  return timing;
-}
-
-// Distance is no fault. So a path is compared with its own past, which either
-// end may remember, and with other paths only within one zone.
-Timing PathTiming(const proto::ServerReport& a, const proto::ServerReport& b,
-                  const MemberReports& members) {
-  Timing timing{.time_us = RoundTripBetweenUs(a, b),
-                .expected_us = std::min(
-                    KnownOrMax(ProbesOf(a, b.server_id()).usual_probe_us()),
-                    KnownOrMax(ProbesOf(b, a.server_id()).usual_probe_us())),
-                .included_us =
-                    std::max({a.turn_delay_us(), a.disk_evidence().sync_us(),
-                              b.turn_delay_us(), b.disk_evidence().sync_us()})};
-  // Without --zone, it is the host's name, which says nothing of distance.
-  if (a.zone().empty() || a.zone() == a.machine() || a.zone() != b.zone())
+  Timing Disk(const proto::ServerReport& own) const {
+    Timing timing{.time_us = SyncUs(own), .included_us = DelayUs(own)};
+    for (const proto::ServerReport* other : members_) {
+      const uint64_t us = SyncUs(*other);
+      // A disk that may lag is timed only while it is behind.
+      const bool zero_is_no_wait =
+          other->domain() != "disk" || other->survives() == "interval";
+      timing.expected_us =
+          std::min(timing.expected_us, zero_is_no_wait ? us : KnownOrMax(us));
+    }
     return timing;
-  for (const proto::ServerReport* third : members) {
-    if (third->zone() != a.zone()) continue;
-    timing.expected_us =
-        std::min({timing.expected_us, KnownOrMax(RoundTripBetweenUs(a, *third)),
-                  KnownOrMax(RoundTripBetweenUs(b, *third))});
   }
-  return timing;
-}
 
-// Writes wait for the paths between the primary and its backups. One end
-// of a slow path is at fault if the other end has a good path to a third.
-Timing LinkTiming(const proto::ServerReport& own,
-                  const MemberReports& members) {
-  if (members.size() < 2) return {};
-  const auto has_good_path = [&](const proto::ServerReport& from) {
-    return std::ranges::any_of(members, [&](const proto::ServerReport* to) {
-      const Timing path = PathTiming(from, *to, members);
-      return path.time_us != 0 && !path.is_slow();
+  Timing Cpu(const proto::ServerReport& own) const {
+    Timing timing{.time_us = DelayUs(own)};
+    for (const proto::ServerReport* other : members_) {
+      timing.expected_us =
+          std::min(timing.expected_us, KnownOrMax(DelayUs(*other)));
+    }
+    return timing;
+  }
+
+  // Writes wait for the paths between the primary and its backups. One end
+  // of a slow path is at fault if the other end has a good path to a third.
+  Timing Link(const proto::ServerReport& own) const {
+    if (members_.size() < 2) return {};
+    const bool is_primary = &own == members_[0];
+    const proto::ServerReport& other_end = *members_[is_primary ? 1 : 0];
+    const Timing path = Path(own, other_end);
+    if (!path.is_slow()) return {};
+    // If nothing tells the ends apart, the backup stands for the path.
+    const bool is_faulty =
+        is_primary ? HasGoodPath(other_end, path) && !HasGoodPath(own, path)
+                   : HasGoodPath(other_end, path) || members_.size() == 2;
+    return is_faulty ? path : Timing();
+  }
+
+ private:
+  uint64_t DelayUs(const proto::ServerReport& report) const {
+    return uses_means_ ? report.mean_turn_delay_us() : report.turn_delay_us();
+  }
+  uint64_t SyncUs(const proto::ServerReport& report) const {
+    const proto::DiskEvidence& disk = report.disk_evidence();
+    return uses_means_ ? disk.mean_wait_us() : disk.sync_us();
+  }
+  // The lower of both directions, since one may queue behind Whale's own data.
+  uint64_t RoundTripUs(const proto::ServerReport& a,
+                       const proto::ServerReport& b) const {
+    const proto::PeerEvidence& there = ProbesOf(a, b.server_id());
+    const proto::PeerEvidence& back = ProbesOf(b, a.server_id());
+    return uses_means_ ? std::min(there.mean_probe_us(), back.mean_probe_us())
+                       : std::min(there.probe_us(), back.probe_us());
+  }
+
+  // Distance is no fault. So a path is compared with its own past, which either
+  // end may remember, and with other paths only within one zone.
+  Timing Path(const proto::ServerReport& a,
+              const proto::ServerReport& b) const {
+    Timing timing{.time_us = RoundTripUs(a, b),
+                  .expected_us = std::min(
+                      KnownOrMax(ProbesOf(a, b.server_id()).usual_probe_us()),
+                      KnownOrMax(ProbesOf(b, a.server_id()).usual_probe_us())),
+                  .included_us =
+                      std::max({DelayUs(a), SyncUs(a), DelayUs(b), SyncUs(b)})};
+    // Without --zone, it is the host's name, which says nothing of distance.
+    if (a.zone().empty() || a.zone() == a.machine() || a.zone() != b.zone())
+      return timing;
+    for (const proto::ServerReport* third : members_) {
+      if (third->zone() != a.zone()) continue;
+      timing.expected_us =
+          std::min({timing.expected_us, KnownOrMax(RoundTripUs(a, *third)),
+                    KnownOrMax(RoundTripUs(b, *third))});
+    }
+    return timing;
+  }
+
+  bool HasGoodPath(const proto::ServerReport& from, const Timing& slow) const {
+    return std::ranges::any_of(members_, [&](const proto::ServerReport* to) {
+      const Timing path = Path(from, *to);
+      if (path.time_us == 0 || path.is_slow()) return false;
+      if (!uses_means_) return true;
+      // Of two paths that lose equally many packets, or are equally loaded, one
+      // may stay below the threshold by chance. So a good path must be clearly
+      // better than the slow one, in both directions.
+      const uint64_t mean_us =
+          std::max(ProbesOf(from, to->server_id()).mean_probe_us(),
+                   ProbesOf(*to, from.server_id()).mean_probe_us());
+      return mean_us - std::min(mean_us, path.expected_us) <=
+             slow.time_us / kNoticeFactor;
     });
-  };
-  const bool is_primary = &own == members[0];
-  const proto::ServerReport& other_end = *members[is_primary ? 1 : 0];
-  const Timing path = PathTiming(own, other_end, members);
-  if (!path.is_slow()) return {};
-  // If nothing tells the ends apart, the backup stands for the path.
-  const bool is_faulty = is_primary
-                             ? has_good_path(other_end) && !has_good_path(own)
-                             : has_good_path(other_end) || members.size() == 2;
-  return is_faulty ? path : Timing();
-}
+  }
+
+  const MemberReports& members_;
+  const bool uses_means_;
+};
 
 std::string SlowReplicaWarning(const SlowReplica& slow) {
   const std::string time = HumanTime(slow.time_us);
   const std::string expected = HumanTime(slow.expected_us);
+  const bool is_steady = !slow.is_intermittent;
+  const char* const mean = is_steady ? "" : " on average";
   switch (slow.part) {
     case SlowPart::kDisk:
-      return absl::StrCat("writes wait for the disk of server ", slow.server,
-                          ": a sync takes ", time, ", but ",
-                          slow.expected_us == 0 ? "no time" : expected,
-                          " at another replica. Check or replace that disk");
+      return absl::StrCat(
+          "writes wait for the disk of server ", slow.server,
+          is_steady ? ": a sync takes " : ": its stalls cost a write ", time,
+          mean, ", but ", slow.expected_us == 0 ? "no time" : expected,
+          " at another replica. Check or replace that disk");
     case SlowPart::kCpu:
       return absl::StrCat("writes wait for the CPU of server ", slow.server,
-                          ": it runs ", time, " late, but another replica ",
-                          expected, ". Check that host's load and CPU limits");
+                          ": it runs ", time, " late", mean,
+                          ", but another replica ", expected,
+                          ". Check that host's load and CPU limits");
     case SlowPart::kLink:
       return absl::StrCat("writes wait for the link of server ", slow.server,
-                          ": a round trip takes ", time, " instead of ",
+                          ": a round trip takes ", time, mean, " instead of ",
                           expected,
-                          ". Check whether that link is saturated or faulty");
+                          ". Check whether that link is saturated or ",
+                          is_steady ? "faulty" : "loses packets");
   }
   return "";
 }
@@ -166,19 +198,24 @@ std::vector<SlowReplica> FindSlowReplicas(const proto::ClusterStatus& status) {
     for (const uint32_t id : shard.members()) {
       if (running.contains(id)) members.push_back(running[id]);
     }
+    const MemberTimings medians(members, /*uses_means=*/false);
+    const MemberTimings means(members, /*uses_means=*/true);
     for (const proto::ServerReport* own : members) {
-      const auto judge = [&](SlowPart part, const Timing& timing) {
+      const auto judge = [&](SlowPart part, const Timing& median,
+                             const Timing& mean) {
+        const Timing& timing = median.is_slow() ? median : mean;
         if (!timing.is_slow()) return;
         const SlowReplica slow{.server = own->server_id(),
                                .part = part,
+                               .is_intermittent = !median.is_slow(),
                                .time_us = timing.time_us,
                                .expected_us = timing.expected_us};
         const auto entry = found.try_emplace({slow.server, part}, slow).first;
         entry->second.shards.push_back(shard.shard());
       };
-      judge(SlowPart::kDisk, DiskTiming(*own, members));
-      judge(SlowPart::kCpu, CpuTiming(*own, members));
-      judge(SlowPart::kLink, LinkTiming(*own, members));
+      judge(SlowPart::kDisk, medians.Disk(*own), means.Disk(*own));
+      judge(SlowPart::kCpu, medians.Cpu(*own), means.Cpu(*own));
+      judge(SlowPart::kLink, medians.Link(*own), means.Link(*own));
     }
   }
   std::vector<SlowReplica> all;

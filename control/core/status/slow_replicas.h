@@ -23,6 +23,8 @@ struct SlowReplica {
 
   uint32_t server = 0;
   Part part = Part::kDisk;
+  // The fault comes and goes, so the times are means instead of medians.
+  bool is_intermittent = false;
   uint64_t time_us = 0;
   // At the fastest member, or of the healthy link. 0: that member's writes wait
   // for no disk.
