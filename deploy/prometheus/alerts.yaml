@@ -75,12 +75,24 @@ groups:
         annotations:
           summary: A server is much slower than the others
           description: While it is excluded, one more failure may stop its shards. `whale status` names the server and the figure.
-      - alert: WhaleDiskSlow
-        # Unlike the median in the status, the mean also shows a disk that stalls now and then.
-        # Idle disks do not count.
+      # A server's mean sync, once for each shard that it serves. Unlike a median, the mean also
+      # shows a disk that stalls now and then. Idle disks do not count, and neither do those of
+      # servers that copy a shard.
+      - record: whale:disk_sync_seconds:mean5m
         expr: >-
-          max by (instance) (rate(whale_disk_sync_seconds_sum[5m]) / (rate(whale_disk_sync_seconds_count[5m]) > 0.1)) > 0.005
-          > 4 * scalar(min(rate(whale_disk_sync_seconds_sum[5m]) / (rate(whale_disk_sync_seconds_count[5m]) > 0.1)))
+          (rate(whale_disk_sync_seconds_sum[5m]) / (rate(whale_disk_sync_seconds_count[5m]) > 0.1)
+          unless rate(whale_copied_bytes_total[5m]) > 100000)
+          * on (instance, server) group_right () (whale_shard_active == 1)
+      - alert: WhaleDiskSlow
+        # A disk that has more to write takes longer. But the other replicas of its busiest shard
+        # have as much, so only a slow disk is slower than another replica in each of its shards.
+        expr: >-
+          max by (instance) (
+          min by (instance, server) (
+          whale:disk_sync_seconds:mean5m
+          / on (shard) group_left () min by (shard) (whale:disk_sync_seconds:mean5m)
+          and on (shard) count by (shard) (whale:disk_sync_seconds:mean5m) > 1) > 4
+          and on (instance, server) whale:disk_sync_seconds:mean5m > 0.005)
         for: 10m
         labels: {severity: warning}
         annotations:

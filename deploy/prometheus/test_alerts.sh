@@ -19,7 +19,7 @@ import yaml
 
 with open("alerts.yaml") as rules:
     wanted = {(rule["alert"], fires) for group in yaml.safe_load(rules)["groups"]
-              for rule in group["rules"] for fires in (True, False)}
+              for rule in group["rules"] if "alert" in rule for fires in (True, False)}
     tested = {(case["alertname"], bool(case.get("exp_alerts")))
               for path in Path().glob("*_test.yaml")
               for test in yaml.safe_load(path.read_text())["tests"] for case in test["alert_rule_test"]}
