@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "control/rpc/channel.h"
 
 namespace whale::control {
 
@@ -60,6 +61,7 @@ class AttachStream final
   // The stream owns itself until gRPC is done with it.
   void Begin(grpc::CallbackServerContext* context, RefusedServers* refused) {
     self_ = shared_from_this();
+    context_ = context;
     SetToken(TokenOf(*context));
     const grpc::Status status = front_->Admit(context, Role::kServer, &loop_);
     if (IsRefusal(status)) {
@@ -104,6 +106,9 @@ class AttachStream final
                              Incarnation(report_.incarnation()));
     if (!process_) {
       process_ = process;
+      // Before the stream is listed, so that no directive is written meanwhile.
+      context_->AddInitialMetadata(kRegisteredHeader, "1");
+      StartSendInitialMetadata();
       streams_->Add(process, self_);
     } else if (*process_ != process) {
       return Close(grpc::Status(
@@ -177,6 +182,7 @@ class AttachStream final
   std::shared_ptr<AttachStream> self_;
 
   // Used by the chain of reads only.
+  grpc::CallbackServerContext* context_ = nullptr;
   proto::ServerReport report_;
   std::optional<ProcessKey> process_;
 

@@ -22,6 +22,9 @@ namespace whale::control {
 // Metadata of an answer by a coordinator that stands by: the address of the one
 // that leads.
 inline constexpr char kLeaderHeader[] = "whale-leader";
+// In the initial metadata of Attach: the leader has the server's first report.
+// A directive may take long, since none is sent before the cluster has formed.
+inline constexpr char kRegisteredHeader[] = "whale-registered";
 // While nobody leads: why this one would refuse the caller's token, if it led.
 inline constexpr char kUnknownTokenHeader[] = "whale-unknown-token-bin";
 inline constexpr char kWrongRoleHeader[] = "whale-wrong-role-bin";

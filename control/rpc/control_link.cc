@@ -91,6 +91,11 @@ class ControlClient::Impl {
     return connected_;
   }
 
+  bool registered() const {
+    std::lock_guard lock(mutex_);
+    return registered_ || connected_;
+  }
+
   std::string last_error() const {
     std::lock_guard lock(mutex_);
     return last_error_;
@@ -165,12 +170,13 @@ class ControlClient::Impl {
     }
     const std::unique_ptr<Stream> stream = stub->Attach(&context);
     std::thread writer([&] { Write(stream.get(), address); });
+    AwaitRegistration(stream.get(), context, address);
     const absl::Status owner = Read(stream.get(), address, open);
     if (!owner.ok()) context.TryCancel();
     {
       std::lock_guard lock(mutex_);
       stream_over_ = true;
-      connected_ = false;
+      connected_ = registered_ = false;
       changed_.notify_all();
     }
     writer.join();
@@ -195,6 +201,19 @@ class ControlClient::Impl {
         !std::exchange(is_refused_, true)) {
       options_.on_refusal(status.error_message());
     }
+  }
+
+  // Also returns if the stream ends, or with the first directive of a
+  // coordinator that is older than the header.
+  void AwaitRegistration(Stream* stream, const grpc::ClientContext& context,
+                         const std::string& address) {
+    stream->WaitForInitialMetadata();
+    if (context.GetServerInitialMetadata().count(kRegisteredHeader) == 0 ||
+        !CheckOwner(options_.security, address).ok()) {
+      return;
+    }
+    std::lock_guard lock(mutex_);
+    registered_ = true;
   }
 
   // Not ok: the coordinator is not to be obeyed.
@@ -266,6 +285,7 @@ class ControlClient::Impl {
   bool ended_ = false;
   bool stream_over_ = false;
   bool connected_ = false;
+  bool registered_ = false;
   std::string last_error_;
   std::string leader_;  // as a standby or the search said; tried next
   bool has_found_leader_ = false;  // by the search
@@ -291,6 +311,7 @@ bool ControlClient::Flush(absl::Duration timeout) {
   return impl_->Flush(timeout);
 }
 bool ControlClient::connected() const { return impl_->connected(); }
+bool ControlClient::registered() const { return impl_->registered(); }
 std::string ControlClient::last_error() const { return impl_->last_error(); }
 
 }  // namespace whale::control

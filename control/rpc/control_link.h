@@ -53,6 +53,9 @@ class ControlClient {
 
   // A stream is open and has brought a directive.
   bool connected() const;
+  // A stream is open, and the leader has taken a report from it. Unlike
+  // connected(), this also holds while the cluster has not formed yet.
+  bool registered() const;
   // Why the last stream could not be opened or ended; empty: none did.
   std::string last_error() const;
 

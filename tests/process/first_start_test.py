@@ -8,8 +8,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.case import TestCase  # noqa: E402
-from support.cluster import COORDINATOR, DEADLINE_SECONDS  # noqa: E402
+from support.case import PORT, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, DEADLINE_SECONDS, wait_for  # noqa: E402
 
 SECOND_SUPERBLOCK = 16384 + 4096  # after the guard and the first copy
 
@@ -62,6 +62,21 @@ class FirstStartTest(TestCase):
             pool.write(b"corrupt")
         self.refused(2, "--id 7 --shards 1", "pool of server 2, not of server 7")
         self.assertNotIn("removed an empty pool", self.cluster.log(2))
+
+
+class UnformedClusterTest(TestCase):
+    def test_waiting_server_reports_no_network_trouble(self) -> None:
+        cluster = self.new_cluster()
+        cluster.start(COORDINATOR, 1)
+        wait_for("the registration", lambda: b" alive " in cluster.tool("status", code=None).stdout)
+        # This one begins to wait later, and really has no coordinator.
+        lonely = self.new_cluster("lonely", PORT + 20)
+        lonely.start(1)
+        wait_for("the real trouble", lambda: "no coordinator is reached" in lonely.log(1))
+        self.assertEqual(set(cluster.samples(1, "whale_network_trouble")), {0})
+        self.assertNotIn("no coordinator is reached", cluster.log(1))
+        cluster.stop(COORDINATOR)
+        wait_for("the trouble", lambda: 1 in cluster.samples(1, "whale_network_trouble"))
 
 
 if __name__ == "__main__":
