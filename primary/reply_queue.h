@@ -31,6 +31,7 @@ struct WaitingReply {
   bool has_answer = false;
   uint64_t version = 0;
   Lsn after;
+  int64_t arrived_ns = 0;  // as in Write
 };
 
 // The kind of request that is answered.
@@ -51,7 +52,8 @@ inline WaitingReply MakeReply(const Write& write, wire::Result result,
           .needs_copies = kind == ReplyKind::kEarlierWrite,
           .has_answer = write.has_answer(),
           .version = version,
-          .after = after};
+          .after = after,
+          .arrived_ns = write.arrived_ns};
 }
 
 // FIFO by order of arrival. A reply may wait behind one with a larger LSN; that
@@ -62,8 +64,9 @@ class ReplyQueue {
   // Builds it in its place: a copy, which reads 16 bytes at a time what was
   // just stored in smaller pieces, waits for all stores before it, those into
   // the log too.
-  void Push(const Write& write, wire::Result result, uint64_t version,
-            Lsn after, ReplyKind kind) {
+  [[gnu::always_inline]] void Push(const Write& write, wire::Result result,
+                                   uint64_t version, Lsn after,
+                                   ReplyKind kind) {
     queue_.push_back() = MakeReply(write, result, version, after, kind);
   }
   bool empty() const { return queue_.empty(); }

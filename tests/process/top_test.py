@@ -123,6 +123,32 @@ class TopTest(TestCase):
         for row in frame["keys_by_bytes"] + frame["clients_by_bytes"]:
             self.assertAlmostEqual(row["bytes_per_s"] / row["reads_per_s"], 1_000_000, places=3)
 
+    def test_counts_rewritten_values_and_the_replies_to_watches(self):
+        self.start_alone()
+        self.cluster.start_gateway(PORT + 1, "--threads", 1, "--timeout", "60s")
+        client = self.enterContext(redis.Redis("127.0.0.1", PORT + 1))
+        large = "v" * 100_000
+        client.mset({"log": large, "session": large})
+        client.hset("cart", "items", large)
+        self.top("top", "--json")
+
+        def await_row(table, command, matches):
+            def is_heavy(row):
+                return 0 < 10_000 * (row["reads_per_s"] + row["writes_per_s"]) < row["bytes_per_s"]
+
+            def found():
+                client.execute_command(*command)
+                return any(matches(row) and is_heavy(row)
+                           for frame in self.frames()[seen:] for row in frame[table])
+            seen = len(self.frames())
+            wait_for(f"the bytes of {command}", found)
+
+        for command in (("APPEND", "log", "."), ("EXPIRE", "session", 600),
+                        ("HINCRBY", "cart", "n", 1)):
+            await_row("keys_by_bytes", command, lambda row, key=command[1]: row["key"] == key)
+        self.cluster.spawn("watch", "watch", "--prefix", "log")
+        await_row("clients_by_bytes", ("APPEND", "log", "."), lambda row: not row["writes_per_s"])
+
     def test_shows_a_request_that_waits_for_a_paused_backup(self):
         self.start("--failover", "lease", "--lease", "60s")
         self.cluster.start_gateway(PORT + 1, "--threads", 1, "--timeout", "120s")
