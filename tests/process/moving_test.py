@@ -230,6 +230,37 @@ class MovingTest(TestCase):
         by_port[0].config_set("cluster-announce-port", FIRST + 1)
         wait_for("the address", lambda: "another node replies" in self.says("load", URL, code=None))
 
+    def test_keys_that_an_aborted_migration_has_left(self):
+        self.start_whale("--key-tags")
+        nodes = self.start_nodes()
+        added = self.start_redis(3, "--cluster-enabled", "yes", "--cluster-port", BUS + 3)
+        added.execute_command("CLUSTER", "MEET", "127.0.0.1", FIRST, BUS)
+        wait_for("the node without slots", lambda: all(
+            node.execute_command("CLUSTER", "NODES").count(b"master - ") == 4 and
+            b"cluster_state:ok" in node.execute_command("CLUSTER", "INFO")
+            for node in (*nodes, added)))
+        for node in nodes:
+            fill(node, 90)
+        owner = nodes[2]
+        owner.set("{k1}copy", "new")
+        slot = owner.execute_command("CLUSTER", "KEYSLOT", "k1")
+        for node, key in (nodes[0], "{k1}copy"), (added, "{k1}only"):
+            for command in (("CLUSTER", "SETSLOT", slot, "IMPORTING",
+                             owner.execute_command("CLUSTER", "MYID")),
+                            ("ASKING",), ("SET", key, "old"),
+                            ("CLUSTER", "SETSLOT", slot, "STABLE")):
+                node.execute_command(*command)
+        done = self.cluster.tool("load", URL, "--json", code=2)
+        summary = json.loads(done.stdout)
+        self.assertEqual((summary["records"], summary["skipped_by_reason"]), (91, {"wrong_node": {
+            "count": 2, "first": [{"key": "{k1}copy"}, {"key": "{k1}only"}]}}))
+        self.assertIn(b"only copy", done.stderr)
+        self.assertEqual(self.cluster.tool("get", "{k1}copy").stdout.strip(), b"new")
+        self.assertIn("only copy", self.says("load", URL, "--skip-unsupported"))
+
+        nodes[0].config_set("cluster-preferred-endpoint-type", "hostname")
+        self.assertIn("cluster-announce-hostname", self.says("load", URL, code=2))
+
     def test_huge_collections_among_small_ones(self):
         def load():
             process = self.children.launch("load", *self.cluster.command_line(

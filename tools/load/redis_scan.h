@@ -35,6 +35,9 @@ struct ScanOptions {
                              bool is_typed, absl::Time expires)>
       visit;
   std::function<void(const std::string&)> warn;
+  // Only in a Redis Cluster: whether another node owned the slot when the
+  // import began.
+  std::function<bool(size_t slot)> is_foreign_slot = nullptr;
 };
 
 // Adds the keys that Whale cannot take to `skipped`.

@@ -21,6 +21,8 @@ inline constexpr std::string_view kKeyIsTooLong = "key_too_long";
 inline constexpr std::string_view kKeyIsReserved = "key_reserved";
 inline constexpr std::string_view kValueIsTooLarge = "value_too_large";
 inline constexpr std::string_view kFieldHasTtl = "field_ttl";
+// Of any type: a node of a Redis Cluster has it without owning its slot.
+inline constexpr std::string_view kKeyIsAtWrongNode = "wrong_node";
 
 class SkippedKeys {
  public:
