@@ -6,6 +6,8 @@ from support.network import SUBNET, SwitchedNetwork, address_of
 from support.processes import run
 
 ZONES = (1, 2, 3)
+# As in clouds with jumbo frames. The switch is a process, and with 1,500 bytes it would handle six
+# times as many packets of large values on the cores that the measured stores need.
 MTU = 9000
 
 

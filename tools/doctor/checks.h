@@ -41,11 +41,12 @@ struct DoctorFlags {
   std::string domain;  // as for a server; empty: not known
   // For tests.
   std::string sysfs = "/sys";
+  std::string sysctl = "/proc/sys";
   uint64_t open_files = 0;  // the limit; 0: that of this process
   uint64_t page_bytes = 0;  // 0: the kernel's
 };
 
-// Kernel, processor, memory, room for pools, ports.
+// Kernel, processor, memory, room for pools, TCP, ports.
 void CheckHost(const DoctorFlags& flags, Findings* findings);
 // How much may be locked, how many files may be open, and huge pages.
 void CheckLimits(const DoctorFlags& flags, Findings* findings);
