@@ -45,7 +45,7 @@ std::optional<uint16_t> PortOf(std::string_view text, uint16_t least) {
 
 absl::Status NoAddress(std::string_view text, const std::string& cure) {
   return absl::InvalidArgumentError(
-      absl::StrCat("\"", std::string(text), "\" is not HOST:PORT; ", cure));
+      absl::StrCat("\"", WithoutPassword(text), "\" is not HOST:PORT; ", cure));
 }
 
 // The two parts, before they are checked. IPv6 addresses need brackets: the
@@ -58,9 +58,9 @@ absl::StatusOr<std::pair<std::string_view, std::string_view>> Split(
   const size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || text.ends_with(']')) {
     return NoAddress(
-        text,
-        absl::StrCat("the port is missing, as in ",
-                     text.empty() ? "127.0.0.1" : std::string(text), ":7400"));
+        text, absl::StrCat("the port is missing, as in ",
+                           text.empty() ? "127.0.0.1" : WithoutPassword(text),
+                           ":7400"));
   }
   return std::pair(text.substr(0, colon), text.substr(colon + 1));
 }
@@ -95,8 +95,31 @@ absl::StatusOr<std::string> ParseHost(std::string_view text) {
       brackets ? text.substr(1, text.size() - 2) : text;
   if (Ipv6Of(host) || (!brackets && IsName(host))) return std::string(host);
   return absl::InvalidArgumentError(absl::StrCat(
-      "\"", std::string(text),
+      "\"", WithoutPassword(text),
       "\" is not a host; write a name or an IP address, without a port"));
+}
+
+std::string WithoutPassword(std::string_view address) {
+  std::string text(address);
+  if (const size_t at = text.rfind('@'); at != std::string::npos) {
+    // The first colon tells a scheme from a user, whose password may contain
+    // "://" too. The URLs in --store have a prefix.
+    const size_t prefix = text.starts_with("etcd:") ? 5 : 0;
+    const size_t colon = text.find(':', prefix);
+    const bool has_scheme = colon < at && text.compare(colon, 3, "://") == 0;
+    const size_t begin = has_scheme ? colon + 3 : prefix;
+    text.replace(begin, at - begin, "***");
+  }
+  const size_t query = text.find('?');
+  if (query != std::string::npos && query + 1 < text.size()) {
+    text.replace(query + 1, std::string::npos, "***");
+  }
+  return text;
+}
+
+bool MayHavePassword(std::string_view text) {
+  const size_t last = text.find_last_of("@?");
+  return last != std::string_view::npos && text.find(':') < last;
 }
 
 bool IsLoopbackHost(std::string_view host) {

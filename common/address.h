@@ -35,6 +35,14 @@ absl::StatusOr<std::string> ParseHost(std::string_view text);
 // loopback interface, or "localhost".
 bool IsLoopbackHost(std::string_view host);
 
+// An address or URL as a message may show it: "***" replaces all between the
+// scheme and the last '@', and all after a '?'. Split a list only afterwards,
+// since a password may contain commas.
+std::string WithoutPassword(std::string_view address);
+// Whether a text of unknown meaning may be an address with a password, as in
+// "USER:PASSWORD@HOST" or "SCHEME://HOST?password=PASSWORD".
+bool MayHavePassword(std::string_view text);
+
 }  // namespace whale
 
 #endif  // WHALE_COMMON_ADDRESS_H_

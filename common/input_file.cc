@@ -5,8 +5,10 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "common/address.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 
@@ -29,7 +31,12 @@ std::string_view ReasonOf(int error) {
 
 absl::StatusOr<InputFile> InputFile::Open(const std::string& path) {
   FileDescriptor fd(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!fd.valid()) return CannotRead(path, ReasonOf(errno));
+  if (!fd.valid()) {
+    const std::string_view reason = ReasonOf(errno);
+    // A URL with a wrong scheme is taken for the name of a file.
+    const bool is_address = !path.starts_with('/') && MayHavePassword(path);
+    return CannotRead(is_address ? WithoutPassword(path) : path, reason);
+  }
   // Before anything else is done for it; Read would say so much later.
   struct stat info;
   if (fstat(fd.get(), &info) == 0 && S_ISDIR(info.st_mode)) {
@@ -83,6 +90,27 @@ absl::StatusOr<std::string> ReadText(const std::string& path) {
     return CannotRead(path, std::string(mark.status().message()));
   }
   return text.substr(*mark);
+}
+
+absl::Status CheckSecretPath(std::string_view option, const std::string& path) {
+  struct stat info;
+  if (stat(path.c_str(), &info) == 0) return absl::OkStatus();
+  const std::string_view reason = ReasonOf(errno);
+  std::filesystem::path directory = std::filesystem::path(path).parent_path();
+  while (directory.has_relative_path() && stat(directory.c_str(), &info) != 0) {
+    directory = directory.parent_path();
+  }
+  return CannotRead(
+      absl::StrCat(std::string(option), " ", (directory / "***").string()),
+      absl::StrCat(std::string(reason),
+                   "; give the path of a file, not its contents (*** hides the "
+                   "part that was not found, which may be a secret)"));
+}
+
+absl::Status CheckCertificatePath(std::string_view option,
+                                  const std::string& path) {
+  const bool is_name = path.ends_with(".pem") || path.ends_with(".crt");
+  return is_name ? absl::OkStatus() : CheckSecretPath(option, path);
 }
 
 }  // namespace whale

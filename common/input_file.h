@@ -44,6 +44,15 @@ absl::StatusOr<size_t> ByteOrderMarkBytes(std::string_view text);
 // The text of a small file (at most 16 MiB), without its byte order mark.
 absl::StatusOr<std::string> ReadText(const std::string& path);
 
+// Fails if `path`, the value of an option for a file with a key, token or
+// password, does not exist. The value may then be the secret itself, so the
+// error has only the option's name and the longest directory that exists.
+absl::Status CheckSecretPath(std::string_view option, const std::string& path);
+// The same for a certificate, whose option may get the key by mistake. A value
+// that ends like the name of such a file passes, so later errors show it.
+absl::Status CheckCertificatePath(std::string_view option,
+                                  const std::string& path);
+
 }  // namespace whale
 
 #endif  // WHALE_COMMON_INPUT_FILE_H_

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "common/address.h"
 #include "common/own_program.h"
 
 namespace whale::bench {
@@ -32,8 +33,9 @@ absl::StatusOr<Host> ParseBenchHost(const std::string& text) {
   host.address =
       text.substr((equals == std::string::npos ? text.rfind('@') : equals) + 1);
   if (IsPlainName(host.name) && IsPlainName(host.address)) return host;
-  return absl::InvalidArgumentError(absl::StrCat(
-      "\"", text, "\" is not a host; write NAME, USER@NAME or NAME=ADDRESS"));
+  return absl::InvalidArgumentError(
+      absl::StrCat("\"", MayHavePassword(text) ? WithoutPassword(text) : text,
+                   "\" is not a host; write NAME, USER@NAME or NAME=ADDRESS"));
 }
 
 std::string Launcher::Program() const {

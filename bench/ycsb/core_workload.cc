@@ -166,21 +166,21 @@ const char* WhyNoEffect(const std::string& name) {
 
 std::vector<std::string> WarningsOf(PropertyReader& in) {
   std::vector<std::string> warnings;
-  const auto warn = [&](const std::string& name, const char* why) {
-    warnings.push_back(
-        absl::StrCat(in.Describe(name), ", which has no effect: ", why));
-  };
   for (const auto& [name, honoured] :
        {std::pair{"readallfields", true}, std::pair{"writeallfields", true},
         std::pair{"readallfieldsbyname", false}}) {
     if (in.Flag(name).value_or(honoured) != honoured) {
-      warn(name,
-           "a record is one value, which is read and written whole; for single "
-           "fields, run the Java YCSB with Whale's binding (docs/ycsb.md)");
+      warnings.push_back(absl::StrCat(
+          in.Describe(name),
+          ", which has no effect: a record is one value, which is read and "
+          "written whole; for single fields, run the Java YCSB with Whale's "
+          "binding (docs/ycsb.md)"));
     }
   }
+  // Not their values: a workload file may have the password of another store.
   for (const auto& entry : in.unread()) {
-    warn(entry.first, WhyNoEffect(entry.first));
+    warnings.push_back(absl::StrCat(
+        in.Locate(entry.first), " has no effect: ", WhyNoEffect(entry.first)));
   }
   return warnings;
 }

@@ -164,8 +164,11 @@ absl::Status ReadProperties(const std::string& path, Properties* properties) {
 absl::Status SetProperty(std::string_view argument, Properties* properties) {
   const size_t equals = argument.find('=');
   if (equals == std::string_view::npos || equals == 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("-p ", QuotedInput(argument), ": write NAME=VALUE"));
+    // What follows another separator is a value, and may be a password.
+    const size_t end = argument.find_first_of("=: \t");
+    return absl::InvalidArgumentError(absl::StrCat(
+        "-p ", QuotedInput(argument.substr(0, end)),
+        end == std::string_view::npos ? "" : "...", ": write NAME=VALUE"));
   }
   (*properties)[WithoutBlanks(argument.substr(0, equals))] = {
       .value = WithoutBlanks(argument.substr(equals + 1)), .where = "-p"};

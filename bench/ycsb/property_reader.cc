@@ -82,10 +82,14 @@ void PropertyReader::Fail(std::initializer_list<std::string_view> names,
       given == names.end() ? why : absl::StrCat(Describe(*given), "; ", why)));
 }
 
+std::string PropertyReader::Locate(std::string_view name) const {
+  return absl::StrCat(all_.find(name)->second.where, ": ",
+                      PrintableLine(Abridged(name, 80)));
+}
+
 std::string PropertyReader::Describe(std::string_view name) const {
-  const Property& property = all_.find(name)->second;
-  return absl::StrCat(property.where, ": ", PrintableLine(Abridged(name, 80)),
-                      " is ", QuotedInput(property.value));
+  return absl::StrCat(Locate(name), " is ",
+                      QuotedInput(all_.find(name)->second.value));
 }
 
 }  // namespace whale::bench::ycsb

@@ -35,6 +35,8 @@ class PropertyReader {
             const std::string& why);
   // Returns 'FILE, line 3: NAME is "VALUE"'. REQUIRES: it was given.
   std::string Describe(std::string_view name) const;
+  // The same without the value.
+  std::string Locate(std::string_view name) const;
 
   const absl::Status& status() const { return status_; }
   const Properties& unread() const { return unread_; }

@@ -25,6 +25,14 @@ constexpr TextOption kTextOptions[] = {
     {"verbs", &ClientOptions::verbs},
 };
 
+// If a name is missing from the list, the token takes the place of a name.
+// Tokens have at least 16 characters, and the names of options fewer.
+std::string ShownName(const std::string& name) {
+  const std::string shown = name.substr(0, name.find('='));
+  if (shown.size() < 16) return shown == name ? name : shown + "=***";
+  return absl::StrCat("*** (", name.size(), " characters)");
+}
+
 absl::Status Wrong(const std::string& name, const std::string& value,
                    std::string_view cure) {
   return absl::InvalidArgumentError(absl::StrCat(
@@ -65,7 +73,7 @@ absl::Status Set(const std::string& name, const std::string& value,
     }
   } else {
     return absl::InvalidArgumentError(absl::StrCat(
-        "there is no option \"", name,
+        "there is no option \"", ShownName(name),
         "\"; options are allow-plaintext, buffer-bytes, cluster, fabric, "
         "primary-reads, shared, timeout, tls-ca, tls-cert, tls-key, token and "
         "verbs"));
@@ -81,7 +89,7 @@ absl::StatusOr<Options> ParseOptions(const char* const* options) {
   for (; options[0] != nullptr; options += 2) {
     if (options[1] == nullptr) {
       return absl::InvalidArgumentError(absl::StrCat(
-          "option ", options[0],
+          "option ", ShownName(options[0]),
           " has no value; give names and values in turn, then NULL"));
     }
     WHALE_RETURN_IF_ERROR(Set(options[0], options[1], &parsed));

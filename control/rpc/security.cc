@@ -34,7 +34,7 @@ absl::Status CheckFiles(const TlsFiles& tls) {
 absl::Status CheckPlaintext(bool allowed, std::string_view address) {
   if (allowed || IsLoopback(address)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
-      std::string(address),
+      WithoutPassword(address),
       " is not of loopback: use TLS, or allow plaintext in a network where "
       "everybody is trusted"));
 }

@@ -55,6 +55,12 @@ absl::Status FromEtcd(const grpc::Status& status) {
 }  // namespace
 
 absl::StatusOr<EtcdAddress> ParseEtcdAddress(std::string_view text) {
+  if (text.find_first_of("@?") != std::string_view::npos) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "'", WithoutPassword(text),
+        "' has a user, password or query, which Whale does not send to etcd; "
+        "give http(s)://HOST:PORT,..., and authenticate with a certificate"));
+  }
   EtcdAddress address;
   int with_tls = 0;
   const std::vector<std::string> urls = absl::StrSplit(

@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "common/address.h"
 #include "common/status_macros.h"
 #include "control/store/etcd_members.h"
 #include "control/store/etcd_store.h"
@@ -79,7 +80,7 @@ absl::StatusOr<std::unique_ptr<ConfigStore>> OpenConfigStore(
     return OpenEtcd(spec.substr(kEtcd.size()), std::string(spec), options);
   }
   return absl::InvalidArgumentError(absl::StrCat(
-      "'", std::string(spec),
+      "'", WithoutPassword(spec),
       "' is no configuration store; use file:DIR, kubernetes:NAME or "
       "etcd:http://HOST:PORT,..."));
 }

@@ -58,6 +58,10 @@ static void BadOptionsAreRefused(void) {
   CHECK(whale_connect(NULL, NULL) == WHALE_INVALID_ARGUMENT);
   CHECK(ConnectWith("clutser", "host:1") == WHALE_INVALID_ARGUMENT);
   CHECK_SAYS("no option \"clutser\"");
+  CHECK(ConnectWith("token=s3cret", "") == WHALE_INVALID_ARGUMENT);
+  CHECK_SAYS("no option \"token=***\"");
+  CHECK(ConnectWith("0123456789abcdef", NULL) == WHALE_INVALID_ARGUMENT);
+  CHECK_SAYS("option *** (16 characters) has no value");
   CHECK(ConnectWith("cluster", NULL) == WHALE_INVALID_ARGUMENT);
   CHECK_SAYS("cluster has no value");
   CHECK(ConnectWith("cluster", "") == WHALE_INVALID_ARGUMENT);

@@ -36,6 +36,9 @@ const char* TlsReason() {
 }
 
 absl::Status BadPem(const char* flag, const std::string& file) {
+  WHALE_RETURN_IF_ERROR(std::string_view(flag) == "--source-key"
+                            ? CheckSecretPath(flag, file)
+                            : CheckCertificatePath(flag, file));
   const absl::StatusOr<InputFile> opened = InputFile::Open(file);
   return absl::InvalidArgumentError(
       opened.ok()

@@ -86,7 +86,12 @@ Options::Flag* Options::NewFlag(const std::string& name, Setter setter) {
   flag.name = name;
   flag.setter = [&flag, setter = std::move(setter)](std::string_view text) {
     flag.text = text;
-    return setter(text);
+    absl::Status status = setter(text);
+    if (status.ok() || !MayHavePassword(text)) return status;
+    // The setter's error may quote any part, such as an element of a list.
+    return absl::InvalidArgumentError(
+        absl::StrCat("\"", WithoutPassword(text),
+                     "\" is not valid; this flag takes no user or password"));
   };
   return &flag;
 }

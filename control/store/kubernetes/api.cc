@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "common/address.h"
+#include "common/input_file.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "control/rpc/tls_files.h"
@@ -19,7 +20,9 @@ namespace {
 constexpr int kTooManyRequests = 429;
 
 absl::StatusOr<std::string> ReadAccountFile(const std::string& path) {
-  const absl::StatusOr<std::string> text = ReadNonEmpty(path);
+  const absl::Status found = CheckSecretPath("--service-account", path);
+  const absl::StatusOr<std::string> text =
+      found.ok() ? ReadNonEmpty(path) : absl::StatusOr<std::string>(found);
   if (text.ok()) return std::string(absl::StripAsciiWhitespace(*text));
   return absl::InvalidArgumentError(absl::StrCat(
       text.status().message(),
