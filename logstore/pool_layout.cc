@@ -96,7 +96,10 @@ ShardState StateOf(const StatePage& page) {
       .floor = page.floor,
       .incomplete = page.incomplete != 0,
       .restored = page.restored != 0,
-      .is_learner = page.is_learner != 0,
+      .is_learner = (page.flags & kLearnerFlag) != 0,
+      .syncs_majority = (page.flags & kSyncsMajorityFlag) != 0,
+      .spare_syncs = uint32_t{page.flags} >> kSpareSyncsShift,
+      .may_lag = (page.flags & kMayLagFlag) != 0,
       .lineage = LineageOf(page),
   };
 }
@@ -357,7 +360,12 @@ void FillState(ShardId shard, const ShardState& state, uint64_t generation,
   page->ring = static_cast<uint8_t>(state.ring);
   page->incomplete = state.incomplete ? 1 : 0;
   page->restored = state.restored ? 1 : 0;
-  page->is_learner = state.is_learner ? 1 : 0;
+  WHALE_CHECK(state.spare_syncs <= UINT8_MAX >> kSpareSyncsShift);
+  page->flags =
+      static_cast<uint8_t>((state.is_learner ? kLearnerFlag : 0) |
+                           (state.syncs_majority ? kSyncsMajorityFlag : 0) |
+                           (state.may_lag ? kMayLagFlag : 0) |
+                           state.spare_syncs << kSpareSyncsShift);
   const auto entries = state.history.entries();
   page->history_count = static_cast<uint16_t>(entries.size());
   for (size_t i = 0; i < entries.size(); ++i) {

@@ -41,6 +41,9 @@ ShardState SomeState(uint64_t salt) {
   state.floor = 1 + salt;
   state.incomplete = salt % 3 == 1;
   state.is_learner = salt % 2 == 1;
+  state.syncs_majority = salt % 3 == 1;
+  state.spare_syncs = salt % 4;
+  state.may_lag = salt % 5 < 2;
   return state;
 }
 
@@ -57,6 +60,9 @@ void ExpectSame(const ShardState& a, const ShardState& b) {
   EXPECT_EQ(a.floor, b.floor);
   EXPECT_EQ(a.incomplete, b.incomplete);
   EXPECT_EQ(a.is_learner, b.is_learner);
+  EXPECT_EQ(a.syncs_majority, b.syncs_majority);
+  EXPECT_EQ(a.spare_syncs, b.spare_syncs);
+  EXPECT_EQ(a.may_lag, b.may_lag);
 }
 
 std::vector<uint64_t> Numbers(const Pool& pool, ShardId shard) {

@@ -81,6 +81,8 @@ Ticket DiskDomain::durable() {
 
 PersistenceDomain::Unwritten DiskDomain::unwritten() const {
   if (blocks_.unwritten_bytes() == 0) return {};
+  // Without an interval, a sync starts as soon as there is something to write.
+  if (!lags()) return {blocks_.unwritten_bytes(), writer_.syncs().running_ns};
   return {.bytes = blocks_.unwritten_bytes(),
           .age_ns =
               std::chrono::nanoseconds(Clock::now() - written_until_).count()};

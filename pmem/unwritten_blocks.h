@@ -85,6 +85,8 @@ class UnwrittenBlocks {
     return marked_.empty() ? last_closed_ : last_closed_ + 1;
   }
 
+  uint64_t last_closed() const { return last_closed_; }
+
   // Returns the next group to write, which is closed if it still grows.
   // Returns nullptr if nothing is unwritten, or if a group is being written.
   const BlockGroup* Take();
