@@ -30,6 +30,7 @@ struct Cut {
   std::vector<uint32_t> old_pools;
   // Writes may be lost, because all members have lost power.
   std::optional<proto::LostWrites> lost;
+  uint64_t unused_from = 0;  // see proto::StoredShard
 };
 
 struct CutRules {

@@ -13,9 +13,14 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "control/core/logs/completeness.h"
 #include "control/core/view/shard_view.h"
 
 namespace whale::control {
+
+// The survivors whose logs say how far the shard has come.
+std::vector<SealedMember> SourcesAmong(const ShardView& view,
+                                       const std::vector<uint32_t>& survivors);
 
 // Errors: kFailedPrecondition, with the command that consents: only one of
 // `survivors` has a usable log, it has restarted, and a member that is not

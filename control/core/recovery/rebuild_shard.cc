@@ -28,6 +28,7 @@ void TakeNewestEpoch(const std::vector<SealedMember>& reports,
   for (const SealedMember& holder : reports) {
     const proto::ShardReport& report = *holder.report;
     if (report.epoch() != shard.epoch()) continue;
+    shard.set_spare_syncs(report.spare_syncs());
     committed = std::max(committed, report.epoch_committed());
     if (report.damaged()) continue;
     committed = std::max(committed, report.committed());
@@ -48,7 +49,7 @@ bool MayBeMember(const proto::ShardReport& report,
   switch (report.phase()) {
     case proto::SHARD_RECOVERED:
       return report.epoch() == epoch &&
-             (report.damaged() || report.restored() ||
+             (report.damaged() || report.restored() || report.may_lag() ||
               report.announced() >= rebuilt.known_committed);
     case proto::SHARD_SEALED:
       return report.epoch() == epoch || report.ended_epoch() == epoch;
@@ -78,6 +79,7 @@ void AddMembers(const std::vector<SealedMember>& reports, uint64_t first_lsn,
     // A process that kept running may not have announced the last commits yet.
     const bool may_be_short = holder.report->has_adopted() ||
                               holder.report->restored() ||
+                              holder.report->may_lag() ||
                               holder.report->phase() == proto::SHARD_ACTIVE;
     const LogFacts facts{
         .first_lsn = first_lsn,
@@ -137,6 +139,7 @@ RebuiltShard RebuildShard(const proto::StoredShard& old,
   shard.set_committed(old.committed());
   shard.set_start(old.start());
   shard.set_reached(old.reached());
+  shard.set_unused_from(old.unused_from());
   *shard.mutable_history() = old.history();
   *shard.mutable_lineage() = old.lineage();
   *shard.mutable_lost() = old.lost();
@@ -194,11 +197,13 @@ void AllowForLoss(uint64_t segment_bytes, bool is_lossy,
   proto::StoredShard& shard = rebuilt->shard;
   ReserveEpoch(shard.reserved_epoch() + kEpochsSkipped, &shard);
   AddLost(shard.reserved_epoch(), rebuilt->known_committed,
-          std::max(
-              {rebuilt->longest_log, rebuilt->known_committed, shard.start()}) +
+          std::max({rebuilt->longest_log, rebuilt->known_committed,
+                    shard.start(), shard.unused_from()}) +
               shard.policy().window_bytes() + 2 * segment_bytes,
           &shard);
   shard.mutable_lost()->rbegin()->set_only_skipped(!is_lossy);
+  // The operator has accepted the loss, and is not asked a second time.
+  if (is_lossy) shard.clear_spare_syncs();
 }
 
 }  // namespace whale::control

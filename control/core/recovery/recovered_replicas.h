@@ -37,6 +37,9 @@ class RecoveredReplicas {
   uint32_t MinCopies(const proto::StoredShard& shard) const;
 
  private:
+  // Pools store this one setting, so it survives the restart of all servers.
+  void TakeSyncsFromPools(const proto::StoredShard& shard,
+                          proto::Policy* policy, proto::Policy* next) const;
   proto::Policy PolicyOfFlags(uint32_t replicas) const;
   // Null: no old store has the shard.
   const proto::StoredShard* OldShard(uint32_t shard) const;

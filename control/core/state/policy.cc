@@ -32,6 +32,7 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
   policy.set_evicts(options.evicts);
   if (options.waits_for_lease) policy.set_waits_for_lease(true);
   if (options.confirms_reads) policy.set_confirms_reads(true);
+  if (options.syncs_majority) policy.set_syncs_majority(true);
   policy.set_min_replicas(
       options.min_replicas.value_or(options.replicas >= 3 ? 2 : 1));
   return policy;
@@ -134,6 +135,9 @@ proto::Policy Completed(const proto::Policy& wanted,
   if (!policy.has_confirms_reads() && current.confirms_reads()) {
     policy.set_confirms_reads(true);
   }
+  if (!policy.has_syncs_majority() && current.syncs_majority()) {
+    policy.set_syncs_majority(true);
+  }
   if (!policy.has_waits_for_lease() && current.waits_for_lease()) {
     policy.set_waits_for_lease(true);
   }
@@ -175,6 +179,7 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
       {"min-replicas", asked.min_replicas() != stored.min_replicas()},
       {"failover", asked.waits_for_lease() != stored.waits_for_lease()},
       {"reads", asked.confirms_reads() != stored.confirms_reads()},
+      {"syncs", asked.syncs_majority() != stored.syncs_majority()},
       {"when-full", asked.evicts() != stored.evicts()}};
   std::vector<std::string> warnings;
   for (const auto& [flag, differs] : differences) {
@@ -210,6 +215,7 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
   if (!request.fields().empty()) {
     proto::Policy kept = Completed(current, state.policy());
     kept.set_confirms_reads(current.confirms_reads());
+    kept.set_syncs_majority(current.syncs_majority());
     kept.set_waits_for_lease(current.waits_for_lease());
     WHALE_ASSIGN_OR_RETURN(policy, WithFieldsOf(request, std::move(kept)));
   }
@@ -225,6 +231,14 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
         "--reads confirmed needs cluster version ", kVersion14,
         ", because an older server would still read by its lease. This cluster "
         "has version ",
+        state.cluster_version(),
+        ": upgrade all servers, then run `whale admin raise-version`"));
+  }
+  if (policy.syncs_majority() && state.cluster_version() < kVersion20) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--syncs majority needs cluster version ", kVersion20,
+        ", because an older release would take a lagging disk for a complete "
+        "one. This cluster has version ",
         state.cluster_version(),
         ": upgrade all servers, then run `whale admin raise-version`"));
   }

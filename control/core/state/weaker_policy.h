@@ -39,6 +39,11 @@ inline std::set<std::string> WeakerGuarantees(const proto::StoredState& before,
           "availability is lower: with a min_replicas of ", now.min_replicas(),
           ", a shard stops whenever one of its servers is down"));
     }
+    if (now.syncs_majority() && !old.syncs_majority()) {
+      warnings.insert(
+          "durability is lower: writes are acknowledged before all disks have "
+          "them");
+    }
     if (now.evicts() && !old.evicts()) {
       warnings.insert("durability is lower: a full pool now evicts keys");
     }

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "control/core/state/spare_syncs.h"
 #include "control/core/status/leader_loss.h"
 
 namespace whale::control {
@@ -56,7 +57,7 @@ std::string WhyShardNeedsAHost(const proto::ShardEntry& shard,
   std::multiset<std::string> acknowledging;  // have a value before its reply
   uint32_t position = 0;
   for (const uint32_t member : shard.members()) {
-    const bool acknowledges = position++ <= shard.policy().mirrors();
+    const bool acknowledges = position++ <= MirrorsInForce(shard);
     const auto it = reports.find(member);
     if (it == reports.end() || !HasAllValuesOf(*it->second, shard.shard()))
       continue;

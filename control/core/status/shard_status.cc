@@ -95,6 +95,7 @@ proto::ShardEntry EntryFor(const ShardView& view) {
   *entry.mutable_members() = stored.members();
   *entry.mutable_policy() = stored.policy();
   entry.set_peer_lease_us(stored.peer_lease_us());
+  entry.set_spare_syncs(stored.spare_syncs());
   *entry.mutable_placed() = stored.placed();
   *entry.mutable_fixed_chain() = stored.fixed_chain();
   entry.set_active(view.serves() || ServesUntilReserved(view));
