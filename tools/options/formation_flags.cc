@@ -92,6 +92,22 @@ void AddReads(Options* options, bool* confirms_reads, const char* shown) {
                });
 }
 
+void AddSyncs(Options* options, bool* syncs_majority, const char* shown) {
+  options->Add(
+      "syncs", "all|majority", shown,
+      "how many disks a write waits for. With `majority` and three replicas, "
+      "writes "
+      "do not wait for one stalled disk, but the loss of two disks can take "
+      "the last acknowledged writes",
+      [syncs_majority](std::string_view text) -> absl::Status {
+        if (text != "all" && text != "majority") {
+          return absl::InvalidArgumentError("it must be `all` or `majority`");
+        }
+        *syncs_majority = text == "majority";
+        return absl::OkStatus();
+      });
+}
+
 void AddBalance(Options* options, bool* balances_load, const char* shown) {
   options->Add(
       "balance", "count|load", shown,
@@ -145,6 +161,7 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                   "a server that is silent for this time is excluded");
   AddFailover(options, &cluster->waits_for_lease);
   AddReads(options, &cluster->confirms_reads, "leased");
+  AddSyncs(options, &cluster->syncs_majority, "all");
   options->Add("replace-after", "TIME|never", "never", kReplaceAfterHelp,
                [cluster](std::string_view text) -> absl::Status {
                  WHALE_ASSIGN_OR_RETURN(cluster->replace_after_us,
@@ -220,6 +237,9 @@ std::vector<std::string> FormationArguments(
   }
   if (cluster.confirms_reads) {
     arguments.insert(arguments.end(), {"--reads", "confirmed"});
+  }
+  if (cluster.syncs_majority) {
+    arguments.insert(arguments.end(), {"--syncs", "majority"});
   }
   if (cluster.waits_for_lease) {
     arguments.insert(arguments.end(), {"--failover", "lease"});

@@ -93,6 +93,22 @@ bool EndsInAnUnfinishedCopy(const PoolCopies& copies) {
   return std::ranges::max_element(copies, {}, rank)->view.state.is_learner;
 }
 
+uint32_t PoolsNeeded(const PoolCopies& copies) {
+  const auto epoch = [](const PoolCopy& copy) { return copy.view.state.epoch; };
+  const logstore::ShardState& newest =
+      std::ranges::max_element(copies, {}, epoch)->view.state;
+  uint32_t lagging = 0;
+  for (const PoolCopy& copy : copies) {
+    const logstore::ShardState& state = copy.view.state;
+    if (state.epoch != newest.epoch || state.is_learner) continue;
+    if (!state.may_lag) return 0;
+    lagging += copy.view.walk.damage.empty() ? 1 : 0;
+  }
+  return newest.spare_syncs > 0 && lagging <= newest.spare_syncs
+             ? newest.spare_syncs + 1
+             : 0;
+}
+
 // Sets the end of each copy, and returns that of the log.
 //
 // After a crash, writes may have been acknowledged although no pool says that
@@ -261,6 +277,7 @@ absl::StatusOr<SalvagedShard> SalvageShard(
   SalvagedShard salvaged;
   FindLostRanges(copies, SetEnds(&copies), &salvaged.lost);
   FindLostSettled(copies, &salvaged.lost);
+  salvaged.pools_needed = PoolsNeeded(copies);
   if (EndsInAnUnfinishedCopy(copies)) {
     salvaged.lost.emplace_back("the writes after an unfinished copy");
   }

@@ -34,6 +34,9 @@ struct SalvagedShard {
   // lost a delete. The majority has decided, and a tie keeps the key.
   std::vector<std::string_view> disputed;
   bool has_corruption = false;  // in any pool
+  // Not 0: under `--syncs majority`, these pools may all be missing the last
+  // acknowledged writes. It takes this many intact pools to rule that out.
+  uint32_t pools_needed = 0;
 };
 
 // Keys expire by the shard's time, or by `now_ms` if that is later. Errors:

@@ -89,6 +89,10 @@ absl::StatusOr<ShardView> PoolView::Walk(
                                                            view.state.epoch)) {
     floors.announced = std::max(floors.announced, Lsn(cell->delivered));
   }
+  if (const auto cell = NewestWhole<replica::CommitCell>(area.commit_cells,
+                                                         view.state.epoch)) {
+    floors.announced = std::max(floors.announced, Lsn(cell->synced));
+  }
   if (view.state.epoch == Epoch()) return view;  // nothing was ever here
   const auto visit = [&](Lsn lsn, const logstore::RecordHeader& header) {
     if (header.type == logstore::RecordType::kTime && lsn < view.committed) {

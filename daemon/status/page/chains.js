@@ -25,7 +25,9 @@ function progressOf(move) {
 
 // The servers of a shard: its replicas, then those that are to become replicas.
 function stationsOf(shard, status, alive) {
-  const mirrors = shard.policy.mirrors;
+  // If a write does not wait for every disk, all backups are mirrors.
+  const mirrors = shard.disks_per_write < shard.replicas.length ?
+      shard.replicas.length : shard.policy.mirrors;
   const stations = shard.replicas.map((replica, i) => ({
     ...replica,
     trouble: !alive.has(replica.server) ? 'unreachable' :

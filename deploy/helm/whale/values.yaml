@@ -28,6 +28,9 @@ keyTags: false
 # `leased` is faster, but a paused VM may then serve an old value.
 # To change it, first run `whale admin set-policy --reads`.
 reads: confirmed
+# With `majority`, writes do not wait for the slowest disk; see docs/durability.md.
+# To change it, first run `whale admin set-policy --syncs`.
+syncs: all
 
 server:
   # Servers in each pod, each with a core and a pool of its own. Fixed at the first install.

@@ -73,6 +73,12 @@ before=$(running server pool-bytes)
   fail "reads=$READS does not change an existing cluster; first run:" \
     "whale admin set-policy --reads $READS"
 
+syncs=$(running coordinator syncs)
+[[ $EVENT == rollback || ${syncs:-all} == "$SYNCS" ]] ||
+  jq -e 'all(.shards[]; (.policy.syncs // "all") == env.SYNCS)' status.json >/dev/null ||
+  fail "syncs=$SYNCS does not change an existing cluster; first run:" \
+    "whale admin set-policy --syncs $SYNCS"
+
 while [[ $EVENT == upgrade && $CHANGE != "$ALLOWED" && $SECONDS -lt $end && -n $(troubles) ]]; do
   sleep 2
   has_cluster || true

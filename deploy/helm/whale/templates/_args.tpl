@@ -49,6 +49,9 @@
 - --http-port=7409
 - --replicas={{ .Values.replicas }}
 - --reads={{ .Values.reads }}
+{{- if eq (.Values.syncs | default "all") "majority" }}
+- --syncs=majority
+{{- end }}
 {{- if .Values.keyTags }}
 - --key-tags
 {{- end }}

@@ -6,6 +6,7 @@
       "DRAIN_SECONDS" (int .Values.drainTimeoutSeconds) }}
 {{- $ready := dict "CHANGE" (include "whale.change" .) "ALLOWED" (.Values.allowDegraded | default "")
       "POOL_MIB" (include "whale.mib" .Values.poolSize) "READS" .Values.reads
+      "SYNCS" (.Values.syncs | default "all")
       "TLS" (include "whale.tlsSecret" .) "TOKEN_SECONDS" 180 "SETTLE_SECONDS" 20 }}
 {{- range list "upgrade" "rollback" }}
 {{ include "whale.job" (merge (dict "name" . "hook" (list (print "pre-" .) 2) "account" "hooks"
