@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "sim/cluster.h"
+#include "sim/disk_stalls.h"
 #include "sim/workload.h"
 
 namespace whale::sim {
@@ -110,6 +111,7 @@ class Faults {
   Cluster* const cluster_;
   Workload* const workload_;
   const FaultOptions options_;
+  DiskStalls stalls_{cluster_};
   bool healed_ = false;
   bool at_next_store_ = false;
   int64_t isolated_until_ns_ = 0;

@@ -23,6 +23,9 @@ struct Extras {
   // WRITEs land out of order, and the firmware is slow. Only by the flag, since
   // the manual asks for ordered placement.
   bool hostile_nics = false;
+  // Disks stall by turns, and commits wait for a majority of them. Only by the
+  // flag, since it is not the default.
+  bool majority_syncs = false;
 };
 
 struct ScenarioOptions {

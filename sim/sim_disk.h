@@ -39,6 +39,7 @@ class SimDisk {
   pmem::Ticket Fence();
   pmem::Ticket Start();
   pmem::Ticket durable() const { return blocks_.written(); }
+  pmem::Ticket closed() const { return blocks_.last_closed(); }
   bool is_behind() const { return blocks_.has_too_many(); }
   void CountBackground(pmem::Background kind, uint64_t bytes) {
     blocks_.CountBackground(kind, bytes);

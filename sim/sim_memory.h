@@ -69,6 +69,7 @@ class SimMemory final : public pmem::PersistenceDomain {
   pmem::Ticket Fence() override;
   pmem::Ticket Start() override;
   pmem::Ticket newest() override;
+  pmem::Ticket closed() const override { return disk_ ? disk_->closed() : 0; }
   pmem::Ticket durable() override;
   bool is_behind() const override;
   void CountBackground(pmem::Background kind, uint64_t bytes) override;

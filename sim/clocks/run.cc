@@ -7,6 +7,7 @@
 #include "sim/clocks/counter_probe.h"
 #include "sim/clocks/lock_probe.h"
 #include "sim/clocks/rig.h"
+#include "sim/disk_stalls.h"
 #include "sim/pick.h"
 
 namespace whale::sim::clocks {
@@ -14,22 +15,26 @@ namespace {
 
 constexpr int kClockRounds = 8;
 
-ClusterSetup DrawClockSetup(uint64_t seed) {
+ClusterSetup DrawClockSetup(uint64_t seed, bool syncs_majority) {
   Prng random(seed ^ 0x636c6f636b);
   ClusterSetup setup = ShippedSetup(random);
   setup.max_drift_ppm = Pick<int64_t>(random, {0, 5000, kSlewPpm});
+  if (syncs_majority) UseMajoritySyncs(seed, &setup);
   if (random.Chance(kShippedShare)) return setup;
   if (random.Chance(0.7)) RunOnVms(random.Chance(0.6), &setup);
   // Below version 17, a failover shifts TTLs by all that clocks have slewed.
-  if (random.Chance(0.4) && !setup.ClocksSlew())
+  if (random.Chance(0.4) && !setup.ClocksSlew() && !syncs_majority)
     setup.server_versions = kUpToVersion16;
   return setup;
 }
 
 class ClockRun {
  public:
-  ClockRun(uint64_t seed, FILE* trace)
-      : random_(seed ^ 0x74746c), rig_(seed, DrawClockSetup(seed), trace) {}
+  ClockRun(uint64_t seed, bool syncs_majority, FILE* trace)
+      : random_(seed ^ 0x74746c),
+        rig_(seed, DrawClockSetup(seed, syncs_majority), trace) {
+    stalls_.Start();
+  }
 
   Report Go();
 
@@ -50,6 +55,7 @@ class ClockRun {
 
   Prng random_;
   Rig rig_;
+  DiskStalls stalls_{&rig_.cluster()};
   CounterProbe counter_{&rig_.cluster(), &rig_.checker()};
   std::optional<LockProbe> lock_;
   uint32_t shards_ = 1;
@@ -170,13 +176,14 @@ Report ClockRun::Go() {
 
 }  // namespace
 
-std::string Describe(uint64_t seed) {
-  return "clocks;" + SettingsText(DrawClockSetup(seed));
+std::string Describe(uint64_t seed, bool syncs_majority) {
+  return "clocks;" + SettingsText(DrawClockSetup(seed, syncs_majority));
 }
 
-Report RunScenario(uint64_t seed, FILE* trace) {
-  if (trace != nullptr) std::fprintf(trace, "%s\n", Describe(seed).c_str());
-  return ClockRun(seed, trace).Go();
+Report RunScenario(uint64_t seed, bool syncs_majority, FILE* trace) {
+  if (trace != nullptr)
+    std::fprintf(trace, "%s\n", Describe(seed, syncs_majority).c_str());
+  return ClockRun(seed, syncs_majority, trace).Go();
 }
 
 }  // namespace whale::sim::clocks

@@ -15,9 +15,9 @@
 namespace whale::sim::clocks {
 
 // The report's operations are puts, answered once their keys have expired.
-Report RunScenario(uint64_t seed, FILE* trace);
+Report RunScenario(uint64_t seed, bool syncs_majority, FILE* trace);
 // One line.
-std::string Describe(uint64_t seed);
+std::string Describe(uint64_t seed, bool syncs_majority);
 
 }  // namespace whale::sim::clocks
 

@@ -23,7 +23,7 @@ constexpr int64_t kVolumeFaultsNs = 1200 * kMillisecond;
 constexpr int64_t kVolumePatienceNs = 60 * kSecond;
 constexpr size_t kMaxOwners = 4;  // at a time
 
-ClusterSetup DrawVolumeCluster(uint64_t seed) {
+ClusterSetup DrawVolumeCluster(uint64_t seed, bool syncs_majority) {
   Prng random(seed ^ 0x766f6c756d65);
   ClusterSetup setup;
   setup.shards = 1 + random.Below(2);
@@ -38,6 +38,7 @@ ClusterSetup DrawVolumeCluster(uint64_t seed) {
   setup.by_value_max_bytes = Pick<uint64_t>(random, {100, 4096, 4096});
   setup.network.max_delay_ns = Pick<int64_t>(random, {10, 200}) * kMicrosecond;
   DrawSettings(random, &setup);
+  if (syncs_majority) UseMajoritySyncs(seed, &setup);
   return setup;
 }
 
@@ -77,10 +78,11 @@ VolumeStage DrawStage(Cluster* cluster, VolumeHistory* history) {
 
 class VolumeRun {
  public:
-  VolumeRun(uint64_t seed, FILE* trace)
-      : world_(seed), cluster_(&world_, DrawVolumeCluster(seed)) {
+  VolumeRun(uint64_t seed, bool syncs_majority, FILE* trace)
+      : world_(seed),
+        cluster_(&world_, DrawVolumeCluster(seed, syncs_majority)) {
     world_.set_trace(trace);
-    world_.Trace(DescribeVolumes(seed));
+    world_.Trace(DescribeVolumes(seed, syncs_majority));
   }
 
   Report Go();
@@ -234,12 +236,12 @@ std::string VolumeRun::Finish() {
 
 }  // namespace
 
-std::string DescribeVolumes(uint64_t seed) {
-  return "a volume;" + SettingsText(DrawVolumeCluster(seed));
+std::string DescribeVolumes(uint64_t seed, bool syncs_majority) {
+  return "a volume;" + SettingsText(DrawVolumeCluster(seed, syncs_majority));
 }
 
-Report RunVolumeScenario(uint64_t seed, FILE* trace) {
-  return VolumeRun(seed, trace).Go();
+Report RunVolumeScenario(uint64_t seed, bool syncs_majority, FILE* trace) {
+  return VolumeRun(seed, syncs_majority, trace).Go();
 }
 
 }  // namespace whale::sim

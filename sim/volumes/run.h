@@ -17,9 +17,9 @@
 namespace whale::sim {
 
 // The report's operations are transactions, and its snapshots are exports.
-Report RunVolumeScenario(uint64_t seed, FILE* trace);
+Report RunVolumeScenario(uint64_t seed, bool syncs_majority, FILE* trace);
 // One line.
-std::string DescribeVolumes(uint64_t seed);
+std::string DescribeVolumes(uint64_t seed, bool syncs_majority);
 
 }  // namespace whale::sim
 
