@@ -24,7 +24,13 @@ HEADLINE_GROUPS = {
             "Puts of 64 KiB that saturate a slow link, one shard"},
     "**Mean latency in ms across three emulated zones**, on disk (lower is better)": {
         "three zones, on disk: YCSB A, ms": "YCSB A (50 % updates)",
-        "the same for B (95 % are reads)": "YCSB B (95 % reads)"}}
+        "the same for B (95 % are reads)": "YCSB B (95 % reads)"},
+    "**p99 latency of puts in ms in those zones**, while one follower's disk stalls for 100 of "
+    "every 300 ms (lower is better)": {
+        "p99 of puts beside a stalling disk, `--syncs all`":
+            "Whale waits for every disk (the default)",
+        "p99 of puts beside a stalling disk, `--syncs majority`":
+            "Whale waits for two of three disks (`--syncs majority`)"}}
 # What the README calls the rows of each table when it says where they were measured.
 HEADLINE_SUBJECTS = {"deployed": "puts and gets", "ycsb": "YCSB in memory",
                      "failover": "the pauses", "links": "the slow link", "zones": "the zones"}
@@ -67,7 +73,7 @@ BY_MARKER = {
         "1 client, 32 in flight": "1 client with 32 requests in flight",
         **{store: f"{store}, operations/s" for store in ("Whale", "Valkey", "etcd")},
         "`--primaries-on 1` to Valkey": "Whale with `--primaries-on 1` ÷ Valkey"},
-    "zones": {"": "storage", "YCSB": "workload", "one disk has spikes": "one disk stalls"},
+    "zones": {"": "storage", "YCSB": "workload"},
     "zones-idle": {"idle, kB/s between zones": "traffic between zones while idle, kB/s"},
     "ycsb_java": {
         "operations/s": "workload", "one client to Valkey": "Whale with one client ÷ Valkey",

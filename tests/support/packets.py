@@ -40,7 +40,8 @@ class Link(ctypes.Structure):
     _fields_ = [("delay_ms", ctypes.c_double),
                 ("jitter_ms", ctypes.c_double),  # up to so much more, which reorders packets
                 ("loss", ctypes.c_double),  # 1: all packets
-                ("carried_bytes", ctypes.c_int64)]
+                ("carried_bytes", ctypes.c_int64),
+                ("carried_packets", ctypes.c_int64)]
 
 
 class Switch:

@@ -14,7 +14,7 @@ enum { kMaxHosts = 32, kMaxPacketBytes = 65536, kLastByteOfDestination = 19 };
 // As `Link` of packets.py.
 struct Link {
   volatile double delay_ms, jitter_ms, loss;
-  volatile int64_t carried_bytes;
+  volatile int64_t carried_bytes, carried_packets;
 };
 
 struct Packet {
@@ -51,6 +51,7 @@ static void Receive(int sender) {
   struct Link* const link = &links[sender * hosts + receiver];
   if (drand48() < link->loss) return;
   link->carried_bytes += length;
+  ++link->carried_packets;
   const double delay_ms = link->delay_ms + drand48() * link->jitter_ms;
   struct Packet* const packet = malloc(sizeof(*packet) + length);
   REQUIRE(packet != NULL, "malloc");

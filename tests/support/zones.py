@@ -28,6 +28,9 @@ class Zones(SwitchedNetwork):
         """Of all IP packets between zones so far."""
         return sum(link.carried_bytes for link in self._far_links)
 
+    def crossed_packets(self) -> int:
+        return sum(link.carried_packets for link in self._far_links)
+
     def _connect(self) -> None:
         super()._connect()
         self._far_links = [link for (sender, receiver), link in self.switch.links.items()
