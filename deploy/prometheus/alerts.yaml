@@ -97,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is over four times slower than another"
-          description: Writes wait for the slowest replica. Check or replace that disk.
+          description: Writes wait for it, unless the policy is --syncs majority. Check or replace that disk.
       - alert: WhaleFailover
         expr: sum by (cause) (increase(whale_coordinator_failover_seconds_sum[10m])) / (sum by (cause) (increase(whale_coordinator_failover_seconds_count[10m])) > 0)
         labels: {severity: info}

@@ -17,7 +17,7 @@ tests:
           - exp_labels: {severity: warning, instance: b}
             exp_annotations:
               summary: The disk of b is over four times slower than another
-              description: Writes wait for the slowest replica. Check or replace that disk.
+              description: Writes wait for it, unless the policy is --syncs majority. Check or replace that disk.
       - {eval_time: 25m, alertname: WhaleDiskSlow}
   - name: all are slow, beside an idle one
     interval: 1m
@@ -72,7 +72,7 @@ tests:
           - exp_labels: {severity: warning, instance: c}
             exp_annotations:
               summary: The disk of c is over four times slower than another
-              description: Writes wait for the slowest replica. Check or replace that disk.
+              description: Writes wait for it, unless the policy is --syncs majority. Check or replace that disk.
   - name: shard 0 has large values, and is not on c
     interval: 1m
     input_series:
@@ -119,4 +119,4 @@ tests:
           - exp_labels: {severity: warning, instance: b}
             exp_annotations:
               summary: The disk of b is over four times slower than another
-              description: Writes wait for the slowest replica. Check or replace that disk.
+              description: Writes wait for it, unless the policy is --syncs majority. Check or replace that disk.

@@ -158,6 +158,14 @@ std::string SlowReplicaWarning(const SlowReplica& slow) {
   const char* const mean = is_steady ? "" : " on average";
   switch (slow.part) {
     case SlowPart::kDisk:
+      if (!slow.delays_writes) {
+        return absl::StrCat(
+            "the disk of server ", slow.server,
+            " is slow, but writes do not wait for it: it needs ", time, mean,
+            " to store a write, and another replica ",
+            slow.expected_us == 0 ? "no time" : expected,
+            ". Check or replace that disk");
+      }
       return absl::StrCat(
           "writes wait for the disk of server ", slow.server,
           is_steady ? ": a sync takes " : ": its stalls cost a write ", time,
@@ -200,6 +208,10 @@ std::vector<SlowReplica> FindSlowReplicas(const proto::ClusterStatus& status) {
     }
     const MemberTimings medians(members, /*uses_means=*/false);
     const MemberTimings means(members, /*uses_means=*/true);
+    const bool spares_slow_disks =
+        std::ranges::count_if(members, [&](const proto::ServerReport* own) {
+          return medians.Disk(*own).is_slow() || means.Disk(*own).is_slow();
+        }) <= shard.spare_syncs();
     for (const proto::ServerReport* own : members) {
       const auto judge = [&](SlowPart part, const Timing& median,
                              const Timing& mean) {
@@ -212,6 +224,8 @@ std::vector<SlowReplica> FindSlowReplicas(const proto::ClusterStatus& status) {
                                .expected_us = timing.expected_us};
         const auto entry = found.try_emplace({slow.server, part}, slow).first;
         entry->second.shards.push_back(shard.shard());
+        entry->second.delays_writes |=
+            part != SlowPart::kDisk || !spares_slow_disks;
       };
       judge(SlowPart::kDisk, medians.Disk(*own), means.Disk(*own));
       judge(SlowPart::kCpu, medians.Cpu(*own), means.Cpu(*own));

@@ -25,6 +25,8 @@ struct SlowReplica {
   Part part = Part::kDisk;
   // The fault comes and goes, so the times are means instead of medians.
   bool is_intermittent = false;
+  // False for a disk that the commits of all these shards can do without.
+  bool delays_writes = false;
   uint64_t time_us = 0;
   // At the fastest member, or of the healthy link. 0: that member's writes wait
   // for no disk.

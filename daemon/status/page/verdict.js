@@ -70,7 +70,7 @@ function evidenceAgainst(status, server) {
 
 // A server that reports, and would hold the others up.
 function sick(status, {servers: [server]}) {
-  const {cause, evidence, member_of, rejoin_in_us} =
+  const {cause, evidence, member_of, spared_in = [], rejoin_in_us} =
       status.suspicions.find((s) => s.server === server);
   if (rejoin_in_us > 0) {
     return {
@@ -81,12 +81,13 @@ function sick(status, {servers: [server]}) {
     };
   }
   const hangs = cause === 'disk_hung';
-  const holds = member_of.length > 0;
+  const held = member_of.filter((shard) => !spared_in.includes(shard));
+  const holds = held.length > 0;
   return {
     title: hangs ? `The disk of server ${server} hangs` :
                    `Server ${server} is slow`,
     text: `${capitalized(evidence)}. ${
-        holds ? `Writes to ${named('shard', member_of)} wait for it.` :
+        holds ? `Writes to ${named('shard', held)} wait for it.` :
                 'All keys are served, from fewer copies.'}`,
     cure: 'Check its machine. It rejoins by itself when it has recovered. To ' +
         `move its replicas, run \`whale admin drain ${server}\`.`,
@@ -168,8 +169,17 @@ function titled(title, cure = '') {
 
 function noticed({slow_replicas}) {
   if (slow_replicas.length === 0) return titled('All shards serve')();
+  const delaying = slow_replicas.filter((slow) => slow.delays_writes !== false);
+  if (delaying.length === 0) {
+    return {
+      level: 'warn',
+      title: `The disk of server ${slow_replicas[0].server} is slow`,
+      text: 'Writes do not wait for it. All keys are served.',
+      cure: '',
+    };
+  }
   const {server, cause, shards} =
-      slow_replicas.reduce((a, b) => b.time_us > a.time_us ? b : a);
+      delaying.reduce((a, b) => b.time_us > a.time_us ? b : a);
   return {
     level: 'warn',
     title: `Writes wait for the ${cause === 'cpu' ? 'CPU' : cause} of server ${server}`,
