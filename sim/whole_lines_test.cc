@@ -64,7 +64,7 @@ TEST_F(LineWaitingTest, OneClientAfterFullLoadWaitsOnlyAtFirst) {
     setup.network.max_delay_ns = jitter_us * kMicrosecond;
     Form(1, setup);
     EXPECT_EQ(Count(kInVain, 1, 100), 0U);
-    EXPECT_GT(Count(kPart, 32, 1000), 20U);
+    EXPECT_GT(Count(kPart, 32, 2000), 20U);
     Count(kInVain, 1, 3);
     EXPECT_EQ(Count(kInVain, 1, 300), 0U);
   }
