@@ -17,6 +17,12 @@
    claims it after the power failed. The stored floor is never above what is
    durable.
 
+   BOTH_KINDS: from version 20 on, a large batch has only its claim, and every
+   other batch only its volatile cell. The backup reads one kind after the
+   other while more cells land. It then knows of every batch that had committed
+   before it began, and it never takes a batch for relayed that was not. A claim
+   of an earlier epoch, which is still in the pool, is no news.
+
    Each other #ifdef is a rule broken on purpose. */
 #ifndef SLOTS
 #define SLOTS 2
@@ -245,6 +251,78 @@ active proctype Replica() {
          assert(i > committed || !large[i] || claim >= i)
        }
        break
+     }
+  od
+}
+#endif
+
+#ifdef BOTH_KINDS
+#define CELL 0
+#define CLAIM 1
+byte posted, landed, committed;
+bit kind[CELLS + 1], is_relayed[CELLS + 1];
+byte newest[2];        /* the newest batch of each kind that has landed */
+bit has_old_claim = 1; /* until the first claim of this epoch replaces it */
+byte taken[2];         /* the same batches, as the backup has read them */
+byte delivered, relayed_end;
+
+active proctype Primary() {
+  do
+  :: atomic {
+       posted < CELLS ->
+       posted++;
+       if :: kind[posted] = CELL :: kind[posted] = CLAIM fi;
+       /* Nothing follows a relayed range before that has committed. */
+       if
+       :: is_relayed[posted] = 1
+       :: !is_relayed[posted - 1] || committed == posted - 1
+       fi
+     }
+  :: atomic {
+       landed < posted ->
+       landed++; newest[kind[landed]] = landed;
+       has_old_claim = has_old_claim && kind[landed] != CLAIM
+     }
+  :: atomic { committed < landed -> committed++ }
+  od
+}
+
+inline take(k) {
+  if
+  :: newest[k] > taken[k] ->
+     taken[k] = newest[k];
+     delivered = (taken[k] > delivered -> taken[k] : delivered);
+     if
+#ifdef OLDER_CLAIM_RELAYS
+     :: is_relayed[taken[k]] -> relayed_end = delivered
+#else
+     :: is_relayed[taken[k]] && taken[k] == delivered -> relayed_end = delivered
+#endif
+     :: else
+     fi
+  :: else
+  fi
+}
+
+#ifdef OLD_CLAIM_IS_NEWS
+#define HAS_NEW_CLAIM (newest[CLAIM] > taken[CLAIM] || has_old_claim)
+#else
+#define HAS_NEW_CLAIM (newest[CLAIM] > taken[CLAIM])
+#endif
+
+active proctype Backup() {
+  byte committed_before, landed_before;
+  do
+  :: atomic { committed_before = committed; landed_before = landed };
+     atomic { take(CELL) };
+#ifndef CLAIMS_NOT_READ /* as a backup of 0.19.0 */
+     atomic { take(CLAIM) };
+#endif
+     atomic {
+       assert(delivered >= committed_before);
+       assert(relayed_end == 0 || is_relayed[relayed_end]);
+       /* Otherwise the backup would never sleep. */
+       assert(landed > landed_before || !HAS_NEW_CLAIM)
      }
   od
 }
