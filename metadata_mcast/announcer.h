@@ -36,6 +36,9 @@ struct AnnouncerConfig {
   Lsn start;      // the first LSN that this epoch's primary delivers
   Lsn committed;  // known to be committed when the epoch begins
   const std::byte* delivery_cells = nullptr;  // kDeliveryCells
+  // The cells in the pool, if those above are volatile. A delivery may have
+  // either, and each kind has a sequence of its own.
+  const std::byte* claims = nullptr;
   const std::byte* ring = nullptr;
   uint32_t ring_slots = 0;  // power of two
   // So many calls in a row may find the same record not whole.
@@ -79,8 +82,8 @@ class Announcer {
   Lsn known_committed() const { return known_committed_; }
   // The largest limit of the floors that the primary has told.
   Lsn known_limit() const { return known_limit_; }
-  // The sequence number of the newest cell that was read.
-  uint64_t deliveries() const { return cell_sequence_; }
+  // The cells that were written, up to the newest that were read.
+  uint64_t deliveries() const { return cell_sequence_ + claim_sequence_; }
   // Ring entries read so far.
   uint64_t ring_read() const { return ring_read_; }
   // The entry read last. REQUIRES: ring_read() > 0.
@@ -104,6 +107,8 @@ class Announcer {
 
   // Takes over the newest cell. Cheap if there is none newer than the last.
   void ReadCell();
+  void TakeNewest(const std::byte* slots, uint64_t* sequence);
+  bool HasNewClaim() const;
   void JudgeBatches();
   // The record at announced_.
   Found FindNext(const logstore::Log& log, const logstore::History& history,
@@ -131,6 +136,7 @@ class Announcer {
   Lsn known_limit_;
   replica::LsnRange relayed_;
   uint64_t cell_sequence_ = 0;
+  uint64_t claim_sequence_ = 0;
   uint64_t ring_end_ = 0;  // by the newest cell
   uint64_t ring_read_ = 0;
   uint64_t ring_released_ = 0;

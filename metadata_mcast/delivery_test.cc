@@ -551,5 +551,36 @@ INSTANTIATE_TEST_SUITE_P(
                     Mix{true, 0, FlushMethod::kNone},
                     Mix{true, 0, FlushMethod::kReceiverFlush}));
 
+TEST(ClaimsTest, OlderClaimsAreNoNewsAndRelayNothing) {
+  const std::unique_ptr<TestReplica> backup = Link::MakeReplica();
+  std::array<replica::DeliveryCell, logstore::kDeliveryCells> slots{};
+  auto* const cells = reinterpret_cast<std::byte*>(slots.data());
+  std::byte* const claims = backup->area().delivery_cells;
+  const Lsn start(kSegmentBytes);
+  Announcer announcer({.epoch = Epoch(2),
+                       .start = start,
+                       .delivery_cells = cells,
+                       .claims = claims,
+                       .ring = backup->area().rings[0],
+                       .ring_slots = kRingSlots});
+  replica::StoreOwnCell(claims,
+                        replica::DeliveryCell{.epoch = 1, .sequence = 5});
+  EXPECT_FALSE(announcer.HasNewCell());
+
+  replica::StoreOwnCell(claims,
+                        replica::DeliveryCell{.epoch = 2,
+                                              .delivered = start.value(),
+                                              .sequence = 1,
+                                              .relayed_from = start.value()});
+  EXPECT_TRUE(announcer.HasNewCell());
+  replica::StoreOwnCell(
+      cells, replica::DeliveryCell{
+                 .epoch = 2, .delivered = start.value() + 64, .sequence = 1});
+  announcer.Announce(backup->log(), logstore::History(),
+                     [](const Announced&) {});
+  EXPECT_EQ(announcer.deliveries(), 2u);
+  EXPECT_TRUE(announcer.relayed().empty());
+}
+
 }  // namespace
 }  // namespace whale::metadata_mcast::delivery_test
