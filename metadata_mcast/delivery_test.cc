@@ -72,7 +72,7 @@ class Link {
   }
   std::vector<WorkRequest> Plan() {
     const size_t count =
-        sender_.Plan(log(), log().end(), sender_.acked(), out_.data(),
+        sender_.Plan(log(), {log().end(), sender_.acked()}, out_.data(),
                      kCapacity, {primary_->area().rings[0], kRingSlots}, 0);
     // The cell is sent inline: taken along at the time of posting.
     std::vector<WorkRequest> batch(out_.begin(), out_.begin() + count);

@@ -24,6 +24,11 @@ inline Lsn SkipImplicitPad(const logstore::Log& log, Lsn lsn, Lsn end) {
   return std::min(segment_end, end);
 }
 
+// REQUIRES: a record lies at `lsn`.
+inline Lsn NextRecord(const logstore::Log& log, Lsn lsn) {
+  return log.After(lsn, logstore::RecordBytes(log.HeaderAt(lsn)));
+}
+
 // Whether a record of `record_bytes` at `lsn` stays within its segment and
 // below `end`.
 inline bool FitsBelow(const logstore::Log& log, Lsn lsn, uint64_t record_bytes,

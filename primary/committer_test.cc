@@ -73,7 +73,7 @@ class CommitterTest : public testing::Test, public CommitEffects {
   void Deliver(size_t backup) {
     std::array<fabric::WorkRequest, 16> out;
     DeliverySender& sender = senders_[backup];
-    ASSERT_GT(sender.Plan(state_.log, state_.log.end(), state_.committed,
+    ASSERT_GT(sender.Plan(state_.log, {state_.log.end(), state_.committed},
                           out.data(), out.size(),
                           {memory_.area().rings[0], memory_.ring_slots()}, 1),
               0u);

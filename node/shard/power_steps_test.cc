@@ -175,7 +175,7 @@ class FarRounds {
     primary_.Append(kEpoch, "key", std::string(value_bytes, 'v'));
     std::array<fabric::WorkRequest, 16> out;
     const size_t count =
-        sender_.Plan(primary_.log(), primary_.log().end(), Lsn(), out.data(),
+        sender_.Plan(primary_.log(), {primary_.log().end(), Lsn()}, out.data(),
                      out.size(), {nullptr, mirror_.ring_slots()}, 0);
     for (const fabric::WorkRequest& request : std::span(out).first(count)) {
       const fabric::Grant cells = mirror_.DeliveryGrant();
