@@ -26,6 +26,8 @@ struct Extras {
   // Disks stall by turns, and commits wait for a majority of them. Only by the
   // flag, since it is not the default.
   bool majority_syncs = false;
+  // Primaries get random advice in place of the pacer's. Only by the flag.
+  bool random_advice = false;
 };
 
 struct ScenarioOptions {
