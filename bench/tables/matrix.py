@@ -71,6 +71,7 @@ ONE_PRIMARY = Case(16_000, dict(workers=2, one_primary=True, value_bytes=1000, c
 GETS = ONE_PRIMARY.but(workload="b", keys=1024)
 PUTS = replace(ONE_PRIMARY, operations=8000).but(workload="w", keys=8, replicas=5)
 SLOW_LINK = replace(PUTS, costs={"link_bytes_per_us": 3125})
+ONE_WORKER = replace(PUTS, operations=4000).but(workers=1, replicas=3)
 LARGE = PUTS.but(value_bytes=4096, log_bytes=30 * MIB, segment_bytes=8 * MIB)
 LOADS = {
     "small values": {
@@ -78,7 +79,8 @@ LOADS = {
         "slow media, 768 clients": Load(SMALL.but(media_gb_per_s=3, clients=768)),
         "fast media": Load(SMALL),
         "fast media, 768 clients": Load(SMALL.but(clients=768)),
-        "receiver flush": Load(SMALL.but(receiver_flush=True))},
+        "receiver flush": Load(SMALL.but(receiver_flush=True)),
+        "receiver flush, 768 clients": Load(SMALL.but(receiver_flush=True, clients=768))},
     "YCSB, 1 kB": {
         "A": Load(YCSB),
         "A, 5 replicas": Load(YCSB.but(replicas=5)),
@@ -91,6 +93,8 @@ LOADS = {
     "one primary": {
         "YCSB B": Load(GETS),
         "YCSB B, independent clients": Load(GETS.but(independent_clients=True)),
+        "100 B, one worker, 8 clients": Load(ONE_WORKER.but(value_bytes=100, clients=8)),
+        "1 kB, one worker, 4 clients": Load(ONE_WORKER.but(clients=4)),
         "1 kB, 5 replicas, 25 Gbit/s": Load(SLOW_LINK),
         "the same with 1.5 kB, 8 workers, 64 clients": Load(
             SLOW_LINK.but(value_bytes=1500, workers=8, clients=64)),
