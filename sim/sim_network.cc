@@ -315,6 +315,7 @@ void SimNetwork::Send(const HalfPtr& half, std::shared_ptr<Work> work) {
   const bool now = work->is_message || work->request.inline_data ||
                    world_->random().Chance(0.5);
   if (now) Capture(half, work);
+  const bool has_packet = !work->joins_next;
   half->wire.push_back(work);
   auto travel = [this, half, work = std::move(work),
                  delay_ns](int64_t left_ns) {
@@ -322,7 +323,8 @@ void SimNetwork::Send(const HalfPtr& half, std::shared_ptr<Work> work) {
     if (!half->wire.empty()) SchedulePump(half, half->wire.front()->ready_ns);
   };
   if (Cpu* const cpu = CpuOf(*half)) {
-    return travel(cpu->host().Transmit(cpu->free_at_ns(), bytes));
+    return travel(has_packet ? cpu->host().Transmit(cpu->free_at_ns(), bytes)
+                             : cpu->free_at_ns());
   }
   links_.Transmit(half->node, half->id, world_->now_ns(), bytes, travel);
 }
