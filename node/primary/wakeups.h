@@ -54,7 +54,6 @@ class Wakeups {
     int64_t readers_until_ns = 0;
     int64_t told_at_ns = 0;  // of its newest progress cell
     int64_t woken_at_ns = 0;
-    Lsn hinted;  // see BackupChannel::hinted
     Lsn acked_at_wake;
     int64_t acked_at_ns = 0;  // when a wake-up first saw it
   };
@@ -86,9 +85,11 @@ class Wakeups {
   // A commit watermark that no delivery carries is sent after this long, if
   // somebody may wait for it.
   const int64_t idle_commit_ns_;
+  const BackupChannel* const hinted_;  // the one that may get hints, or null
 
   std::array<Backup, logstore::kMaxBackups> backups_;
   chain::MirrorFeed feed_;
+  Lsn seen_hint_;
   int64_t last_delivery_ns_ = 0;
   int64_t progress_read_at_ns_ = 0;
   int64_t lag_since_ns_;
