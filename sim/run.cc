@@ -342,7 +342,7 @@ bool Run::FinishMissing() {
   // Otherwise no missing write was acknowledged, and its key must lose nothing.
   const bool exceeds_guarantees =
       options_.faults.lose_values || PowerMayTakeValues();
-  for (int i = 0; i < 30 && may_be_lost; ++i) {
+  for (int i = 0; i < kFinalNs / kSecond && may_be_lost; ++i) {
     if (exceeds_guarantees) {
       operator_->GiveUp();
     } else {
