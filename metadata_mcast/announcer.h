@@ -36,8 +36,8 @@ struct AnnouncerConfig {
   Lsn start;      // the first LSN that this epoch's primary delivers
   Lsn committed;  // known to be committed when the epoch begins
   const std::byte* delivery_cells = nullptr;  // kDeliveryCells
-  // The cells in the pool, if those above are volatile. A delivery may have
-  // either, and each kind has a sequence of its own.
+  // If not null, the cells in the pool, while those above are volatile. A
+  // delivery then has one of the two, and each kind has a sequence of its own.
   const std::byte* claims = nullptr;
   const std::byte* ring = nullptr;
   uint32_t ring_slots = 0;  // power of two
@@ -82,6 +82,7 @@ class Announcer {
   Lsn known_committed() const { return known_committed_; }
   // The largest limit of the floors that the primary has told.
   Lsn known_limit() const { return known_limit_; }
+  bool reads_claims() const { return config_.claims != nullptr; }
   // The cells that were written, up to the newest that were read.
   uint64_t deliveries() const { return cell_sequence_ + claim_sequence_; }
   // Ring entries read so far.
