@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <new>
 #include <tuple>
 #include <utility>
 
@@ -79,7 +80,7 @@ CoordinatorLink::~CoordinatorLink() {
   if (HasInheritedClients()) {
     // Only the parent has the refresher's thread, and ending the refresher here
     // would cancel the parent's request on the socket that both now share.
-    std::ignore = new std::shared_ptr<Refresher>(refresher_);
+    std::ignore = new (std::nothrow) std::shared_ptr<Refresher>(refresher_);
     return;  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): on purpose
   }
   refresher_->Leave(id_);

@@ -81,7 +81,7 @@ class MajorityTest(unittest.TestCase):
             cluster.wait_until_served_by(*SERVERS)
             self.assertEqual(ledger.check(SERVERS), [])
             self.assertEqual(self.shard()["lost_writes"], [])
-        print(f"{CUTS} cuts, {ledger.acknowledged} acknowledged writes, {lost_sectors} lost sectors")
+        print(f"{CUTS} cuts, {ledger.acknowledged} writes, {lost_sectors} lost sectors")
         self.assertGreater(lost_sectors, 0)
 
     def test_status_and_dump_know_that_a_disk_lags(self):

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_join.h"
-#include "control/core/plan/plans.h"
+#include "control/core/state/policy.h"
 #include "control/core/state/spare_syncs.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"

@@ -73,8 +73,8 @@ before=$(running server pool-bytes)
   fail "reads=$READS does not change an existing cluster; first run:" \
     "whale admin set-policy --reads $READS"
 
-syncs=$(running coordinator syncs)
-[[ $EVENT == rollback || ${syncs:-all} == "$SYNCS" ]] ||
+policy=$(running coordinator syncs)
+[[ $EVENT == rollback || ${policy:-all} == "$SYNCS" ]] ||
   jq -e 'all(.shards[]; (.policy.syncs // "all") == env.SYNCS)' status.json >/dev/null ||
   fail "syncs=$SYNCS does not change an existing cluster; first run:" \
     "whale admin set-policy --syncs $SYNCS"
