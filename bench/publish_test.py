@@ -73,9 +73,12 @@ class RepositoryTest(unittest.TestCase):
     def test_the_readmes_ratios_are_those_of_the_other_pages(self):
         readme, *others = (page.read_text() for page in PAGES)
         # The failover table has a row for each store, and so no ratios.
-        own = {cell(row["figures"]["Whale to Valkey"])
-               for row in Manual(ROOT).results("failover")["rows"]
-               if "Whale to Valkey" in row["figures"]}
+        # The table of stalling disks has ratios only for `--syncs majority`.
+        rows = Manual(ROOT).results("failover")["rows"] + [
+            row for row in Manual(ROOT).results("zones")["rows"]
+            if row["labels"].get("", "").endswith("`--syncs all`")]
+        own = {cell(row["figures"]["Whale to Valkey"]).removesuffix(", loss")
+               for row in rows if "Whale to Valkey" in row["figures"]}
         ratios = set(re.findall(r"\| ([\d.]+ \([\d.]+–[\d.]+\)), (?:tie|\w+ wins)", readme))
         self.assertGreater(len(ratios - own), 5)
         for ratio in ratios - own:

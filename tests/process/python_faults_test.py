@@ -150,8 +150,10 @@ class WaitingShardTest(ClusterTest):
             keys[shard] = self.client.read_changes(shard, positions[shard]).changes[0].key
         hasty = self.connect(0.3)
         watch = retry(hasty.watch)
-        self.cluster.tool("admin", "set-policy", "--shards", "0", "--min-replicas", "3")
+        self.cluster.tool("admin", "set-policy", "--shards", "0", "--min-replicas", "3", "--wait")
         self.cluster.kill(3)
+        # On a busy machine, a hasty get may time out while the shard still serves.
+        wait_for("shard 0 to stop", lambda: not self.cluster.status()["shards"][0]["active"])
         self.assertRaises(STALLS, wait_for, "shard 0 to wait",
                           lambda: hasty.get(keys[0]) is None)
 

@@ -98,7 +98,7 @@ class GatewayTest(TestCase):
 
         def named(heading):
             return set(re.findall(r"\b[A-Z][A-Z_]+\b", section(heading)))
-        options = {"IFEQ", "NX", "PX", "LOAD", "FLUSH", "USAGE"}
+        options = {"IFEQ", "IFNE", "NX", "PX", "LOAD", "FLUSH", "USAGE"}
         self.assertEqual(named("What is the same") - options, table)
         self.assertEqual(named("What is missing") & table, {"CLIENT", "CONFIG", "SET"})
 

@@ -45,7 +45,7 @@ class Doctor(TestCase):
     def test_missing_certificate_is_a_problem(self) -> None:
         table = "".join(f'tls-{part} = "{self.directory}/no.pem"\n'
                         for part in ("ca", "cert", "key"))
-        self.assertRegex(self.findings(table), "PROBLEM TLS files: .*no.pem")
+        self.assertRegex(self.findings(table), "PROBLEM TLS files: cannot read tls-key")
 
 
 class Server(TestCase):
