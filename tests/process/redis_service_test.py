@@ -100,7 +100,7 @@ class GatewayTest(TestCase):
             return set(re.findall(r"\b[A-Z][A-Z_]+\b", section(heading)))
         options = {"IFEQ", "IFNE", "NX", "PX", "LOAD", "FLUSH", "USAGE"}
         self.assertEqual(named("What is the same") - options, table)
-        self.assertEqual(named("What is missing") & table, {"CLIENT", "CONFIG", "SET"})
+        self.assertEqual(named("What is missing") & table, {"CLIENT", "CONFIG", "HSETEX", "SET"})
 
         self.assertEqual(self.client(FIRST, db=3).client_info()["db"], 3)
         addresses = Path("/proc/net/if_inet6")
