@@ -7,6 +7,7 @@
 #include "common/status_macros.h"
 #include "logstore/log.h"
 #include "logstore/metadata_record.h"
+#include "logstore/missing.h"
 #include "logstore/settled_log.h"
 #include "replica/cells.h"
 
