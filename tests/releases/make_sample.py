@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Lets a release write a sample with failovers and a crash in its history.
 
-  make_sample.py WHALE NAME
+  make_sample.py WHALE NAME [--majority]
 
 Writes samples/NAME.tar.xz. It contains the directory NAME of the cluster, and
 NAME.jsonl with the writes that the cluster acknowledged. A release that has
@@ -10,6 +10,10 @@ The keys of backup N are in NAME-backup-N.jsonl.
 
 Server 1 is killed under load and returns. Then server 2 is killed and stays
 away, so its pool is stale. After more writes, all processes are killed.
+
+With --majority, the cluster has the policy `--syncs majority`, and server 2
+returns, too. Its disk then stalls during the last writes, and all hosts lose
+power. So server 2 is a member whose pool lacks acknowledged writes.
 """
 import base64
 import json
@@ -23,7 +27,8 @@ from pathlib import Path
 from pack import pack
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import Cluster, reserve_ports, run  # noqa: E402
+from support.cluster import SERVERS, Cluster, reserve_ports, run  # noqa: E402
+from support.disks import VolatileDisk  # noqa: E402
 
 TTL_MS = 5 * 365 * 86_400_000
 # Small values go to all replicas at once, large ones along the chain.
@@ -83,7 +88,19 @@ def kill_under_load(cluster: Cluster, writer: Writer, server: int) -> None:
     writer.put({key: b"after server %d" % server for key in keys})
 
 
-def write_history(whale: str, work: Path, name: str) -> None:
+def lose_power_while_disk_lags(cluster: Cluster, writer: Writer,
+                               disks: dict[int, VolatileDisk]) -> None:
+    cluster.start(2)
+    cluster.wait_until_served_by(*SERVERS)
+    disks[2].stall()
+    writer.round(4)
+    cluster.children.close()
+    cluster.processes.clear()
+    for disk in disks.values():
+        disk.lose_power(lambda _: True)
+
+
+def write_history(whale: str, work: Path, name: str, majority: bool) -> None:
     has_backups = b"backup" in run(whale, "--help").stdout
     with Cluster(whale, work / name, reserve_ports(),
                  shards=1 if has_backups else 2) as cluster:
@@ -97,6 +114,11 @@ def write_history(whale: str, work: Path, name: str) -> None:
 
         if has_backups:
             cluster.server_flags += ["--domain", "disk"]
+        disks = {server: VolatileDisk(work / name / f"server-{server}" / "pool")
+                 for server in SERVERS if majority}
+        if majority:
+            cluster.coordinator_flags += ["--syncs", "majority"]
+            cluster.disks = dict(disks)
         cluster.start()
         cluster.wait_until_served_by(1, 2, 3)
         writer.round(0)
@@ -116,20 +138,22 @@ def write_history(whale: str, work: Path, name: str) -> None:
         kill_under_load(cluster, writer, 2)
         cluster.wait_until_served_by(1, 3)
         writer.round(3)
+        if majority:
+            lose_power_while_disk_lags(cluster, writer, disks)
         writer.save(work / f"{name}.jsonl")
     shutil.rmtree(work / name / "log")
     for sockets in (work / name).glob("*/run"):
         shutil.rmtree(sockets)
 
 
-def main(whale: str, name: str) -> None:
+def main(whale: str, name: str, majority: bool) -> None:
     with tempfile.TemporaryDirectory() as directory:
         work = Path(directory)
-        write_history(whale, work, name)
+        write_history(whale, work, name, majority)
         pack(work, name)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3 or sys.argv[3:] not in ([], ["--majority"]):
         sys.exit(__doc__)
-    main(*sys.argv[1:])
+    main(sys.argv[1], sys.argv[2], majority=len(sys.argv) == 4)

@@ -324,6 +324,22 @@ class SamplesTest(unittest.TestCase):
     def test_format19_is_served_after_failovers_cleaning_and_a_crash(self):
         self.serve_and_restore("format19-crash")
 
+    def test_format20_is_served_after_a_power_loss_beside_a_lagging_disk(self):
+        self.serve_and_restore("format20-majority")
+
+    def test_format20_keeps_its_policy_and_its_writes_if_a_disk_is_lost(self):
+        name = "format20-majority"
+        cluster = self.unpack(name)
+        lagging = self.dump_pools([cluster.pools()[1]])
+        self.assertIn(b"at least 2 of its servers", lagging.stderr)
+        self.assertNotIn(b"key179", records(lagging.stdout))
+        cluster.wipe(1)
+        cluster.start()
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assert_has(self.dump(cluster), name)
+        self.assertIn(b"key179", records(self.dump(cluster).stdout))
+        self.assertIn(b"a write waits for 2 of 3 disks", cluster.tool("status").stdout)
+
     def serve_and_restore(self, sample):
         backups = self.serve(sample, shards=1)
         cluster = self.empty_cluster()
