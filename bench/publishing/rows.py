@@ -133,9 +133,10 @@ class Row:
     curve: str = ""  # its name in the table's plot, if it is there
 
 
-def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False) -> Row:
+def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False,
+             shows_range: bool = False) -> Row:
     """A row of the README's table. wording.py gives its group and its words."""
-    figures: dict[str, Figure] = {name: Median(samples[name])
+    figures: dict[str, Figure] = {name: Median(samples[name], shows_range)
                                   for name in ("Whale", "Valkey", "etcd") if name in samples}
     if "Valkey" in samples:
         figures[HEADLINE_RATIO] = Ratio(samples["Whale"], samples["Valkey"], title, lower_wins)

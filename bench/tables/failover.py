@@ -10,6 +10,7 @@ import random
 import signal
 import time
 from functools import partial
+from pathlib import Path
 from typing import Any, Callable, Iterator, Optional
 
 from publishing.lab import Lab
@@ -24,6 +25,10 @@ PAGES = {"failover": "docs/performance.md", "headline": "README.md"}
 # Also long enough for the servers to learn their usual figures.
 WARM_UP_SECONDS = 3
 MAX_SLOW_SECONDS = 60
+# etcd and Sentinel begin their elections after a random time, so a few turns say little.
+TURNS = 9
+PACKAGED_ETCD = Path(__file__).resolve().parents[2] / "deploy/example/etcd"
+ELECTION_SETTINGS = ("heartbeat-interval", "election-timeout", "pre-vote")
 DOWN_AFTER_MS = 2000  # as Whale's --lease; Sentinel's own default is 30 s
 
 
@@ -77,8 +82,16 @@ def new_cluster(lab: Lab) -> FaultyCluster:
     return cluster
 
 
+def election_flags() -> list[str]:
+    """Returns the flags with which etcd elects a leader as Whale's package sets it up."""
+    settings = dict(line.split("=", 1) for line in PACKAGED_ETCD.read_text().splitlines()
+                    if line.startswith("ETCD_"))
+    return [f"--{name}={settings['ETCD_' + name.upper().replace('-', '_')]}"
+            for name in ELECTION_SETTINGS]
+
+
 def new_etcd(lab: Lab) -> Etcd:
-    return lab.enter(Etcd(lab.directory(on_disk=True), lab.ports(), members=3,
+    return lab.enter(Etcd(lab.directory(on_disk=True), lab.ports(), *election_flags(), members=3,
                           program=lab.peer(lab.etcd, "--etcd")))
 
 
@@ -183,12 +196,16 @@ def rows(lab: Lab) -> Iterator[Row]:
     def turn(title: str) -> float:
         with lab.scope():
             return FAULTS[title](lab)
-    pauses = lab.alternate("faults", {title: partial(turn, title) for title in FAULTS}, turns=3,
+    pauses = lab.alternate("faults", {title: partial(turn, title) for title in FAULTS}, TURNS,
                            warm_up=False)
     for title, seconds in pauses.items():
-        yield Row({"fault; on disk, no TLS": title}, {"writes pause, s": Median(seconds)})
+        yield Row({"fault; on disk, no TLS": title},
+                  {"writes pause, s": Median(seconds, shows_range=True)})
     crashes = dict(zip(("Whale", "etcd", "Valkey"), pauses.values()))
-    yield headline("the primary crashes: pause of writes, s", crashes, lower_wins=True)
-    yield headline("its host is lost", {"Whale": pauses["the primary's host is lost"]})
+    yield headline("the primary crashes: pause of writes, s", crashes, lower_wins=True,
+                   shows_range=True)
+    yield headline("its host is lost", {"Whale": pauses["the primary's host is lost"]},
+                   shows_range=True)
     yield headline("that host also led the coordinators",
-                   {"Whale": pauses["that host also led the coordinators and etcd"]})
+                   {"Whale": pauses["that host also led the coordinators and etcd"]},
+                   shows_range=True)
