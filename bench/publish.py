@@ -25,7 +25,7 @@ from plots import PlotError  # noqa: E402
 from publishing.lab import Lab, say  # noqa: E402
 from publishing.machine import busy_cores, machine, wait_until_idle  # noqa: E402
 from publishing.pages import Manual, module_of, render, stamps  # noqa: E402
-from publishing.rows import Saved, summarize  # noqa: E402
+from publishing.rows import HEADLINE, Saved, summarize  # noqa: E402
 from support.processes import Failure, run  # noqa: E402
 from tables import NAMES  # noqa: E402
 
@@ -115,11 +115,17 @@ def measurable(tables: list[str]) -> list[str]:
 
 
 def check(tables: list[str], manual: Manual) -> int:
-    problems = manual.differences()
-    if names := stale(tables, manual):
-        problems.append(f"not measured with {release_of_source()}: run bench/publish.py "
-                        + shlex.join(names))
-    print("\n".join(problems) or "the pages show their results, which are of this release")
+    """The README's rows must be of this release. Any other table may keep an older result while
+    its subject has not changed, since its page names the release that it measured."""
+    problems, release = manual.differences(), release_of_source()
+    older = stale(tables, manual)
+    due = [table for table in older
+           if HEADLINE in module_of(table).PAGES or manual.results(table) is None]
+    if due:
+        problems.append(f"not measured with {release}: run bench/publish.py {shlex.join(due)}")
+    if kept := [table for table in older if table not in due]:
+        print(f"older than {release}; measure those whose subject has changed: {shlex.join(kept)}")
+    print("\n".join(problems) or f"the pages show their results, and the README is of {release}")
     return 1 if problems else 0
 
 
@@ -139,7 +145,7 @@ def parse_flags() -> argparse.Namespace:
     add("--quick", action="store_true", help="try the tables with tiny sizes, and save nothing")
     add("--render", action="store_true", help="only write the pages from the saved results")
     add("--check", action="store_true",
-        help="fail if a page differs from the results, or a table is not of this release")
+        help="fail if a page differs from the results, or the README is not of this release")
     flags = parser.parse_intermixed_args()
     if unknown := set(flags.tables) - set(NAMES):
         parser.error(f"no table is called {unknown.pop()}; there are {', '.join(NAMES)}")

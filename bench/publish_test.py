@@ -130,9 +130,15 @@ class ManualTest(unittest.TestCase):
         self.assertIn("- *Value sizes*: Whale 0.1.0 ", page.read_text())
         self.assertIn(f"- *Blocking threads*: Whale {release_of_source()} ", page.read_text())
 
-    def test_results_of_an_older_release_fail_the_check(self):
+    def test_older_results_fail_the_check_only_in_the_readme(self):
         self.manual.save("deployed", results_of("deployed", *self.rows, release="0.1.0"))
         self.assertEqual(self.check("deployed")[0], 1)
+        self.assertEqual(self.check("values")[0], 1)  # it has no results at all
+        row = Row({"": "a"}, {"b": Median([7])})
+        self.manual.save("values", results_of("values", row, release="0.1.0"))
+        code, output = self.check("values")
+        self.assertEqual(code, 0)
+        self.assertIn("whose subject has changed: values", output)
 
     def test_an_edited_figure_or_stamp_fails_the_check(self):
         self.manual.save("deployed", results_of("deployed", *self.rows))
