@@ -108,7 +108,10 @@ std::string WithoutPassword(std::string_view address) {
     const size_t colon = text.find(':', prefix);
     const bool has_scheme = colon < at && text.compare(colon, 3, "://") == 0;
     const size_t begin = has_scheme ? colon + 3 : prefix;
-    text.replace(begin, at - begin, "***");
+    // In "a:b?c@d", either the password has a '?', or the query has an '@'.
+    // The secret may then be on either side of the '@'.
+    const size_t end = text.find('?') < at ? text.size() : at;
+    text.replace(begin, end - begin, "***");
   }
   const size_t query = text.find('?');
   if (query != std::string::npos && query + 1 < text.size()) {

@@ -71,6 +71,16 @@ TEST(ParseHost, BracketsAreOptional) {
   }
 }
 
+TEST(WithoutPassword, HidesWhateverMayBeASecret) {
+  EXPECT_EQ(WithoutPassword("host:1"), "host:1");
+  EXPECT_EQ(WithoutPassword("redis://me:a@b@host:1"), "redis://***@host:1");
+  EXPECT_EQ(WithoutPassword("me:a@host:1?password=b"), "***@host:1?***");
+  EXPECT_EQ(WithoutPassword("redis://host?user=me@example.com&password=a"),
+            "redis://***");
+  EXPECT_EQ(WithoutPassword("host:1?password=a@b"), "***");
+  EXPECT_EQ(WithoutPassword("etcd:http://me:a?b@host"), "etcd:http://***");
+}
+
 TEST(IsLoopbackHost, OnlyAddressesOfTheLoopbackInterface) {
   for (const char* host : {"localhost", "LocalHost", "127.0.0.1", "127.1.2.3",
                            "::1", "0:0:0:0:0:0:0:1", "::ffff:127.0.0.1"}) {
