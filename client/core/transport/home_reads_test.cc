@@ -362,6 +362,15 @@ TEST_F(NearReadsTest, TrickleLeavesThePrimaryHalfOfTheTimeout) {
   EXPECT_EQ(TakeOne().server, kPrimary);
 }
 
+TEST_F(NearReadsTest, TrickleIsAwaitedWithAnInfiniteTimeout) {
+  StartNear();
+  fabric_.server(kNear).quiet_ns = 0;
+  Get("key", INT64_MAX);
+  ASSERT_EQ(TakeOne().server, kNear);
+  Advance(kSecond);
+  EXPECT_TRUE(Take().empty());
+}
+
 TEST_F(NearReadsTest, GetsThatWaitForTheBufferStayInTheZone) {
   StartNear({.buffer_bytes = 4 << 20});
   const std::vector<SentRequest> first = AskForMebibytes(6);
