@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Upgrades a cluster of an earlier release under load, rolls it back, upgrades
-it again, and raises its version.
+it again, raises its version, and switches `--syncs majority` on.
 
   rolling_upgrade.py OLD_WHALE NEW_WHALE
 
@@ -185,10 +185,27 @@ def raise_version(cluster: Cluster, new: str, gateway_port: int) -> None:
         except redis.ResponseError:
             return False
 
+    if cluster.status()["cluster_version"] < 20:
+        expect_failure(cluster.tool("admin", "set-policy", "--syncs", "majority", whale=new,
+                                    code=None), b"raise-version")
     if has_databases() != (cluster.status()["cluster_version"] > 11):
         raise AssertionError("database 1 does not begin with version 12")
     cluster.tool("admin", "raise-version", whale=new)
     wait_for("the running gateway to notice the raise", has_databases)
+
+
+def switch_to_majority(cluster: Cluster, new: str) -> None:
+    cluster.tool("admin", "set-policy", "--syncs", "majority", "--wait", whale=new)
+    expect_disks_per_write(cluster, new, 2)
+
+
+def expect_disks_per_write(cluster: Cluster, new: str, disks: int) -> None:
+    def is_there() -> bool:
+        status = json.loads(cluster.tool("status", "--json", whale=new, code=None).stdout)
+        return all(shard["disks_per_write"] == disks and len(shard["replicas"]) == len(SERVERS)
+                   for shard in status["shards"])
+
+    wait_for(f"writes that wait for {disks} disks", is_there)
 
 
 def end_old_clients(cluster: Cluster, old: str, new: str) -> None:
@@ -210,6 +227,9 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
     raise_at = len(steps)
     # Each shard gets an epoch with the new formats.
     steps += [(member, new) for member in SERVERS[:2]]
+    switch_at = len(steps)
+    # The policy outlives restarts, and the old release's clients do not notice it.
+    steps += [(member, new) for member in (COORDINATOR, SERVERS[2])]
     with ExitStack() as stack:
         cluster = stack.enter_context(Cluster(old, work, port, shards=2))
         cluster.lease = None  # as the release ships it
@@ -224,6 +244,8 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
                 raise_version(cluster, new, gateway_port=port + 2)
+            if step == switch_at:
+                switch_to_majority(cluster, new)
             expect_version(cluster, newest_version(old if step < raise_at else new))
             cluster.stop(member)
             cluster.start(member, whale=whale)
@@ -235,6 +257,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
             if newest_version(old) > 11:  # which has no hashes
                 collections.use()
             print(f"{fabric}: member {member} runs {whale}", flush=True)
+        expect_disks_per_write(cluster, new, 2)
         for counter in counters:
             counter.stops.set()
             counter.join()
