@@ -101,7 +101,7 @@ class RoutesTest(TestCase):
             cluster.start(member)
             cluster.wait_until_served_by(*SERVERS)
             self.await_metadata()
-            if FIRST != WHALE:
+            if cluster.status()["cluster_version"] < 19:  # which introduced that route
                 self.assertNotIn("by_value", self.routes())
         cluster.tool("admin", "raise-version")
         wait_for("a mark", lambda: "by_value" in self.routes())
