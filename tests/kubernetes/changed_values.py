@@ -31,7 +31,8 @@ FIXED = {
 BY_OBJECTS = {
     "storage.size=3Gi": "--cascade=orphan", "storage.className=fast": "storage.className",
     "tls.existingSecret=none": "none is missing", "tokens.existingSecret=none": "none is missing"}
-BY_CLUSTER = {"poolSize=192Mi": "cannot shrink", "reads=leased": "set-policy --reads leased"}
+BY_CLUSTER = {"poolSize=192Mi": "cannot shrink", "reads=leased": "set-policy --reads leased",
+              "syncs=majority": "set-policy --syncs majority"}
 OTHERS = """
     image=other imagePullPolicy=Never imagePullSecrets[0].name=a servers=4 drainTimeoutSeconds=9
     coordinators=5 oneNode=true allowDegraded=change-00000000 server.cpu=1 server.keys=9
@@ -49,7 +50,7 @@ OTHERS = """
 MONITORED = "backup.claim=a,monitoring.enabled=true"
 # Those that a release of chart 0.1.0 does not have after --reuse-values.
 NEWER = """allowDegraded server.workers server.keys jobs backup.fullEveryDays backup.keepFull
-    backup.closeBreak restore.backup backup.alertAfterHours
+    backup.closeBreak restore.backup backup.alertAfterHours syncs
     backup.resources podLabels priorityClassName affinity extraVolumes extraVolumeMounts""".split()
 
 
@@ -220,6 +221,14 @@ class Hooks(unittest.TestCase):
         self.hook("access", *OTHERS, "poolSize=1Gi")
         self.hook("upgrade", *OTHERS, "poolSize=1Gi,servers=3,replicas=3")
         apply(render(*OTHERS), "--dry-run=server")
+
+    def test_2_syncs_change_after_the_policy(self):
+        self.assertNotIn("--syncs", str(dict(pods(render()))["whale-coordinator"]))
+        self.assertIn("--syncs=majority",
+                      str(dict(pods(render("syncs=majority")))["whale-coordinator"]))
+        for syncs in "majority", "all":
+            self.cluster.tool("admin", "set-policy", "--syncs", syncs, "--wait")
+            self.hook("upgrade", f"syncs={syncs}", settle_seconds=60)
 
     def test_2_replicas_change_between_adding_and_draining(self):
         def placed():
