@@ -42,8 +42,12 @@ class ArchiveLauncherTest(TestCase):
 
     def launched_children(self, parent):
         """Those that run through the archive's loader."""
-        return {pid for pid in children_of(parent.pid)
-                if os.path.realpath(f"/proc/{pid}/exe") == str(self.loader)}
+        def is_launched(pid):
+            try:
+                return os.readlink(f"/proc/{pid}/exe") == str(self.loader.resolve())
+            except (FileNotFoundError, ProcessLookupError):  # it has just ended
+                return False
+        return set(filter(is_launched, children_of(parent.pid)))
 
     def check_restart(self, cluster, parent, victim):
         others = self.launched_children(parent) - {victim}
