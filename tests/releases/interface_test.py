@@ -96,7 +96,8 @@ public final class whale.UnknownOutcomeException extends java.lang.Exception {
         header = (SOURCE / "client/c/calls.h").read_text()
         facts = interface.module_tables(
             header.replace("const LockCalls* locks;", "int added; const LockCalls* locks;"))
-        self.assertEqual(missing(facts, "module Calls "),
+        # All later members move too, and each release may append more.
+        self.assertEqual(missing(facts, "module Calls ")[:2],
                          ["module Calls 26 const LockCalls* locks",
                           "module Calls 27 void (*wake_all)(whale_client* client)"])
 
