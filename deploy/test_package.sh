@@ -71,11 +71,12 @@ for archive in "$root"/usr/lib*/libwhale_*.a; do
 done
 
 # All commands must know every key of the examples. They stop at the first file or
-# group that this machine lacks.
+# group that this machine lacks. For a secret's file, they hide the missing part of its path.
 for config in "$root"/usr/share/doc/whale/example/host*.toml; do
   for command in coordinator serve redis; do
     said=$("$root/usr/bin/whale" "$command" --config "$config" 2>&1) && fail "$command started"
-    grep -Eq '/etc/whale/|no group "whale"' <<<"$said" || fail "$command --config $config: $said"
+    grep -Eq '/etc/(whale/|\*\*\*: No such file)|no group "whale"' <<<"$said" ||
+      fail "$command --config $config: $said"
   done
 done
 
