@@ -44,6 +44,11 @@ std::optional<FileExtents> ExamineExtents(int fd, uint64_t begin,
                  sizeof(fiemap) + kExtentsAtOnce * sizeof(fiemap_extent)>
           buffer{};
   auto* const map = reinterpret_cast<fiemap*>(buffer.data());
+  // Older kernel headers give `fm_extents` the length 0, so that GCC takes each
+  // access through that member for one out of bounds.
+  const auto* const found =
+      reinterpret_cast<const fiemap_extent*>(buffer.data() + sizeof(fiemap));
+  static_assert(offsetof(fiemap, fm_extents) == sizeof(fiemap));
   FileExtents extents;
   uint64_t at = begin;
   for (bool has_more = true; has_more && at < end;) {
@@ -52,7 +57,7 @@ std::optional<FileExtents> ExamineExtents(int fd, uint64_t begin,
     map->fm_extent_count = kExtentsAtOnce;
     if (ioctl(fd, FS_IOC_FIEMAP, map) != 0) return std::nullopt;
     for (const fiemap_extent& extent :
-         std::span(&map->fm_extents[0], map->fm_mapped_extents)) {
+         std::span(found, map->fm_mapped_extents)) {
       const uint64_t from = std::clamp<uint64_t>(extent.fe_logical, at, end);
       AddHole(at, from, &extents);
       at = std::clamp<uint64_t>(extent.fe_logical + extent.fe_length, at, end);
