@@ -27,16 +27,17 @@ WARM_UP_SECONDS = 3
 MAX_SLOW_SECONDS = 60
 # etcd and Sentinel begin their elections after a random time, so a few turns say little.
 TURNS = 9
+# During a competitor's failover, a request can stay without a reply for much longer than the
+# failover takes. Its clients therefore repeat it after this time.
+RETRY_SECONDS = 0.1
 PACKAGED_ETCD = Path(__file__).resolve().parents[2] / "deploy/example/etcd"
 ELECTION_SETTINGS = ("heartbeat-interval", "election-timeout", "pre-vote")
 DOWN_AFTER_MS = 2000  # as Whale's --lease; Sentinel's own default is 30 s
 
 
 class EtcdStore:
-    """A request to a dead leader waits for seconds, so it is repeated after 100 ms."""
-
     def __init__(self, port: int) -> None:
-        self._connection = http.client.HTTPConnection("127.0.0.1", port, timeout=0.1)
+        self._connection = http.client.HTTPConnection("127.0.0.1", port, timeout=RETRY_SECONDS)
 
     def _call(self, path: str, **fields: object) -> Any:
         body = {name: base64.b64encode(str(value).encode()).decode()
@@ -174,11 +175,12 @@ def crash_valkey(lab: Lab) -> float:
     valkey.start_sentinels(range(port + 3, port + 6), DOWN_AFTER_MS)
 
     def primary_port() -> int:
-        sentinel = RespStore(lambda: port + 3)
+        sentinel = RespStore(lambda: port + 3, RETRY_SECONDS)
         reply = sentinel.call("SENTINEL", "get-master-addr-by-name", "main")
         sentinel.close()
         return int(reply[1]) if reply else port
-    return pause_after(start_load(lab, lambda: RespStore(primary_port)), valkey.members[0].kill)
+    load = start_load(lab, lambda: RespStore(primary_port, RETRY_SECONDS))
+    return pause_after(load, valkey.members[0].kill)
 
 
 FAULTS: dict[str, Callable[[Lab], float]] = {

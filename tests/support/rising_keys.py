@@ -26,8 +26,9 @@ class Store(Protocol):
 class RespStore:
     """`port` is asked before each attempt to connect."""
 
-    def __init__(self, port: Callable[[], int]) -> None:
+    def __init__(self, port: Callable[[], int], timeout_seconds: float = 60) -> None:
         self._port = port
+        self._timeout_seconds = timeout_seconds
         self._socket: Optional[socket.socket] = None
         self._replies: Optional[BinaryIO] = None
 
@@ -35,7 +36,8 @@ class RespStore:
         """Returns the strings of the reply. After an error it connects anew."""
         try:
             if self._socket is None or self._replies is None:
-                self._socket = socket.create_connection(("127.0.0.1", self._port()), 60)
+                self._socket = socket.create_connection(("127.0.0.1", self._port()),
+                                                        self._timeout_seconds)
                 self._replies = self._socket.makefile("rb")
             self._socket.sendall(f"*{len(words)}\r\n".encode() + b"".join(
                 f"${len(str(word))}\r\n{word}\r\n".encode() for word in words))
