@@ -41,7 +41,7 @@ IN_ALL_TABLES = {"Whale to Valkey": "Whale ÷ Valkey", "Whale to etcd": "Whale �
                  "one run": "result of one run"}
 
 BY_MARKER = {
-    "headline": {"": "measurement"},
+    "headline": {"": "measurement", "Whale to Valkey": "Whale ÷ Valkey, median of the rounds"},
     "deployed": {
         "": "load",
         "in memory, 1 client, 32 in flight": "in memory, 1 client with 32 requests in flight",
