@@ -29,7 +29,7 @@ struct VersionRange {
 
 // This release reads and writes these versions. CONTRIBUTING.md says when they
 // are raised.
-inline constexpr VersionRange kReleaseVersions = {.oldest = 11, .newest = 20};
+inline constexpr VersionRange kReleaseVersions = {.oldest = 11, .newest = 21};
 
 // Adds values in pieces and typed values (proto/wire.h), batches
 // (proto/batch.h), key tags (common/placement.h) and volatile delivery cells
@@ -62,6 +62,9 @@ inline constexpr uint32_t kVersion19 = 19;
 // The version of release 0.20.0 (docs/releases.md).
 inline constexpr uint32_t kVersion20 = 20;
 
+// The version of release 0.21.0 (docs/releases.md).
+inline constexpr uint32_t kVersion21 = 21;
+
 // What earlier releases speak. Tests of upgrades limit a program to these.
 inline constexpr VersionRange kOnlyVersion11 = {.oldest = 11, .newest = 11};
 inline constexpr VersionRange kUpToVersion12 = {.oldest = 11, .newest = 12};
@@ -72,6 +75,7 @@ inline constexpr VersionRange kUpToVersion16 = {.oldest = 11, .newest = 16};
 inline constexpr VersionRange kUpToVersion17 = {.oldest = 11, .newest = 17};
 inline constexpr VersionRange kUpToVersion18 = {.oldest = 11, .newest = 18};
 inline constexpr VersionRange kUpToVersion19 = {.oldest = 11, .newest = 19};
+inline constexpr VersionRange kOnlyVersion20 = {.oldest = 20, .newest = 20};
 
 // Versions that this process speaks: those of the release, except in tests.
 VersionRange SpokenVersions();
