@@ -34,3 +34,5 @@
 #include "grpcpp/grpcpp.h"
 #include "nlohmann/json.hpp"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
+#include "proto/stored.pb.h"

@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 
 namespace whale::node {
 

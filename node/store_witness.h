@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 
 namespace whale::node {
 

@@ -10,6 +10,7 @@
 #include "common/hash_range.h"
 #include "common/placement.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale {
 

@@ -11,7 +11,8 @@
 
 #include "common/version.h"
 #include "fabric/fabric.h"
-#include "proto/control.pb.h"
+#include "proto/directives.pb.h"
+#include "proto/stored.pb.h"
 #include "proto/wire.h"
 #include "sim/server_node.h"
 #include "tickets/ticket.h"

@@ -16,7 +16,7 @@
 #include "control/rpc/leader_search.h"
 #include "control/rpc/local_user.h"
 #include "control/rpc/token_trial.h"
-#include "proto/control.grpc.pb.h"
+#include "proto/directives.grpc.pb.h"
 
 namespace whale::control {
 namespace {

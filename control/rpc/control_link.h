@@ -22,6 +22,7 @@
 #include "absl/time/time.h"
 #include "control/rpc/security.h"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 
 namespace whale::control {
 

@@ -8,6 +8,7 @@
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "proto/control.grpc.pb.h"
+#include "proto/directives.grpc.pb.h"
 
 namespace whale::control {
 namespace {

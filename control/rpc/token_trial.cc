@@ -4,7 +4,7 @@
 
 #include "absl/time/clock.h"
 #include "control/rpc/credentials.h"
-#include "proto/control.grpc.pb.h"
+#include "proto/directives.grpc.pb.h"
 
 namespace whale::control {
 namespace {

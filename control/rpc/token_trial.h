@@ -22,6 +22,7 @@
 #include "control/rpc/repeater.h"
 #include "control/rpc/token_source.h"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 
 namespace whale::control {
 

@@ -28,6 +28,7 @@
 #include "node/health/link_deaths.h"
 #include "node/peers/peers.h"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 
 namespace whale::node {
 

@@ -12,7 +12,7 @@
 #include <cstdint>
 
 #include "common/ids.h"
-#include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 #include "proto/peer_messages.h"
 #include "replica/replica_state.h"
 

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 #include "replica/replica_state.h"
 
 namespace whale::node {

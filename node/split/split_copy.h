@@ -26,7 +26,7 @@
 #include "node/shard/replica.h"
 #include "node/split/range_import.h"
 #include "node/split/range_source.h"
-#include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 #include "proto/peer_messages.h"
 
 namespace whale::node {

@@ -17,6 +17,7 @@
 #include "control/core/logs/cut.h"
 #include "control/core/view/shard_view.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

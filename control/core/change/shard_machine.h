@@ -18,7 +18,7 @@
 #include "control/core/state/change_record.h"
 #include "control/core/view/shard_state.h"
 #include "control/core/view/shard_view.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

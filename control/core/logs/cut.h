@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "control/core/logs/completeness.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

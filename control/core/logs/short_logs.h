@@ -14,7 +14,7 @@
 
 #include "control/core/logs/completeness.h"
 #include "control/core/logs/holding.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

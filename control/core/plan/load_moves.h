@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "control/core/plan/load_rates.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -12,6 +12,7 @@
 #include <map>
 
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

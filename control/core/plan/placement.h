@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "control/core/view/health_state.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -13,7 +13,7 @@
 #include <map>
 
 #include "absl/status/status.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

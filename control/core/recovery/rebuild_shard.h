@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "control/core/logs/completeness.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "control/core/change/shard_machine.h"
 #include "control/core/view/shard_view.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

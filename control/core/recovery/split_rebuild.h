@@ -14,6 +14,7 @@
 #include <string>
 
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

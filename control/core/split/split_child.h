@@ -11,7 +11,7 @@
 
 #include "control/core/state/server_list.h"
 #include "control/core/view/shard_view.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

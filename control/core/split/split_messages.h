@@ -8,6 +8,8 @@
 
 #include "control/core/view/shard_view.h"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

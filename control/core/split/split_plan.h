@@ -13,6 +13,7 @@
 #include "control/core/state/server_list.h"
 #include "control/core/view/shard_view.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

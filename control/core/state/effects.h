@@ -12,6 +12,8 @@
 #include "common/ids.h"
 #include "control/core/state/change_record.h"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -13,6 +13,7 @@
 #include <cstdint>
 
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -7,6 +7,7 @@
 
 #include "common/version.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -9,6 +9,7 @@
 #define WHALE_CONTROL_CORE_STATE_NEXT_POLICY_H_
 
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "control/core/state/effects.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -5,7 +5,7 @@
 #define WHALE_CONTROL_CORE_STATE_STORED_STATE_H_
 
 #include "absl/status/status.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

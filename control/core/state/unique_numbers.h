@@ -11,6 +11,7 @@
 #include <cstdint>
 
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

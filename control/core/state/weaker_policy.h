@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/state/next_policy.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

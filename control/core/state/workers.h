@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "common/workers.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

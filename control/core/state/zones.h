@@ -10,7 +10,7 @@
 
 #include "control/core/state/options.h"
 #include "control/core/state/server_list.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

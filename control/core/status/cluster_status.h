@@ -10,6 +10,7 @@
 #include "control/core/view/copy_progress.h"
 #include "control/core/view/registry.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

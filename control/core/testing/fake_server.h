@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 
 namespace whale::control {
 

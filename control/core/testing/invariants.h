@@ -9,7 +9,7 @@
 
 #include "control/core/coordinator_core.h"
 #include "control/core/view/shard_state.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -14,6 +14,7 @@
 #include "control/core/view/registry.h"
 #include "control/core/view/shard_view.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

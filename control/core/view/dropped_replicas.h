@@ -10,7 +10,7 @@
 #include <cstdint>
 
 #include "control/core/view/shard_view.h"
-#include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -13,6 +13,7 @@
 
 #include "control/core/state/options.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -17,6 +17,7 @@
 #include "control/core/view/server_state.h"
 #include "control/core/view/stalls.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 

@@ -10,7 +10,8 @@
 #define WHALE_CONTROL_CORE_VIEW_TICKET_KEYS_H_
 
 #include "control/core/view/registry.h"
-#include "proto/control.pb.h"
+#include "proto/directives.pb.h"
+#include "proto/stored.pb.h"
 #include "tickets/keys.h"
 
 namespace whale::control {

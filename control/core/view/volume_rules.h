@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "control/core/view/server_state.h"
 #include "proto/control.pb.h"
+#include "proto/stored.pb.h"
 
 namespace whale::control {
 
