@@ -51,7 +51,7 @@ TEST(ExpiryWarnings, NameOwnersAndDates) {
                      "2030-01-14")));
 }
 
-TEST(WarnOfOtherCas, GoesByTheDigestOrElseByTheExpiry) {
+TEST(WarnOfOtherCas, GoesByTheDigest) {
   proto::ClusterStatus status;
   const auto add = [&](uint64_t digest, int64_t ca_s, bool alive = true) {
     proto::ServerEntry* server = status.mutable_map()->add_servers();
@@ -63,13 +63,13 @@ TEST(WarnOfOtherCas, GoesByTheDigestOrElseByTheExpiry) {
   const Certificates own{.ca_expiry = absl::FromUnixSeconds(kNowS),
                          .ca_digest = 7};
   add(7, kNowS + kDayS);  // renewed
-  add(0, kNowS);
+  add(0, 0);              // without TLS
   add(8, kNowS, /*alive=*/false);
   proto::GatewayReport* gateway = status.add_gateways()->mutable_report();
   WarnOfOtherCas(own, &status);
   EXPECT_THAT(status.warnings(), IsEmpty());
   add(8, kNowS);
-  add(0, kNowS + kDayS);
+  add(9, kNowS + kDayS);
   gateway->set_host("h");
   gateway->set_ca_digest(8);
   WarnOfOtherCas(own, &status);

@@ -48,7 +48,6 @@ class ClusterClient {
   absl::Status ReportGateway(const proto::GatewayReport& report,
                              absl::Duration timeout);
 
-  // kUnimplemented: the request has `fields`, and the coordinator is too old.
   absl::StatusOr<proto::AdminReply> SetPolicy(
       const proto::SetPolicyRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> AddServer(
@@ -66,7 +65,6 @@ class ClusterClient {
   absl::StatusOr<proto::AdminReply> SetReplicas(
       const proto::SetReplicasRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Balance(absl::Duration timeout);
-  // kUnimplemented: the coordinator is too old.
   absl::StatusOr<proto::PlanProgress> CheckPlan(
       const proto::CheckPlanRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::ForecastReply> Forecast(

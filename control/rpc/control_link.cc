@@ -37,6 +37,13 @@ absl::Status CheckOwner(const ClientSecurity& security,
                    " and root only; run both as one user, or use TLS"));
 }
 
+// By this call, the server also complains that its leader does not reply.
+grpc::Status CallFindLeader(const std::shared_ptr<grpc::Channel>& channel,
+                            grpc::ClientContext* context,
+                            proto::LeaderReply* reply) {
+  return proto::Control::NewStub(channel)->FindLeader(context, {}, reply);
+}
+
 // How long an open stream may take to end by itself when the client stops.
 constexpr std::chrono::milliseconds kGracefulEnd{500};
 
@@ -56,7 +63,7 @@ class ControlClient::Impl {
                     ? nullptr
                     : std::make_unique<LeaderSearch>(
                           options.coordinators, options.security,
-                          /*complains=*/true,
+                          CallFindLeader,
                           [this](const std::string& address, uint64_t term) {
                             OnLeader(address, term);
                           })),
@@ -203,8 +210,7 @@ class ControlClient::Impl {
     }
   }
 
-  // Also returns if the stream ends, or with the first directive of a
-  // coordinator that is older than the header.
+  // Also returns if the stream ends.
   void AwaitRegistration(Stream* stream, const grpc::ClientContext& context,
                          const std::string& address) {
     stream->WaitForInitialMetadata();

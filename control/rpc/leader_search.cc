@@ -8,7 +8,6 @@
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "proto/control.grpc.pb.h"
-#include "proto/directives.grpc.pb.h"
 
 namespace whale::control {
 namespace {
@@ -23,12 +22,18 @@ constexpr absl::Duration kCalmRound = absl::Milliseconds(500);
 
 }  // namespace
 
+grpc::Status CallGetLeader(const std::shared_ptr<grpc::Channel>& channel,
+                           grpc::ClientContext* context,
+                           proto::LeaderReply* reply) {
+  return proto::Cluster::NewStub(channel)->GetLeader(context, {}, reply);
+}
+
 class LeaderCalls::Impl {
  public:
   explicit Impl(const ClientSecurity& security)
       : maker_(ChannelMaker::Create(security)) {}
 
-  grpc::StatusCode Call(const std::string& address, bool complains,
+  grpc::StatusCode Call(const std::string& address, LeaderCall call,
                         absl::Duration timeout, proto::LeaderReply* reply) {
     const std::shared_ptr<grpc::Channel> channel = ChannelTo(address);
     if (channel == nullptr) return grpc::StatusCode::UNAVAILABLE;
@@ -36,12 +41,7 @@ class LeaderCalls::Impl {
     maker_->Authorize(&context);
     context.set_deadline(absl::ToChronoTime(absl::Now() + timeout));
     if (!SetContext(&context)) return grpc::StatusCode::CANCELLED;
-    const proto::LeaderRequest request;
-    const grpc::Status status =
-        complains ? proto::Control::NewStub(channel)->FindLeader(&context,
-                                                                 request, reply)
-                  : proto::Cluster::NewStub(channel)->GetLeader(&context,
-                                                                request, reply);
+    const grpc::Status status = call(channel, &context, reply);
     SetContext(nullptr);
     return status.error_code();
   }
@@ -81,11 +81,10 @@ LeaderCalls::LeaderCalls(const ClientSecurity& security)
 LeaderCalls::~LeaderCalls() = default;
 void LeaderCalls::Cancel() { impl_->Cancel(); }
 
-uint64_t LeaderCalls::TermOf(const std::string& address, bool complains,
+uint64_t LeaderCalls::TermOf(const std::string& address, LeaderCall call,
                              absl::Duration timeout) {
   proto::LeaderReply reply;
-  const grpc::StatusCode code =
-      impl_->Call(address, complains, timeout, &reply);
+  const grpc::StatusCode code = impl_->Call(address, call, timeout, &reply);
   return code == grpc::StatusCode::OK && reply.leads() ? reply.leader_term()
                                                        : 0;
 }
@@ -93,9 +92,8 @@ uint64_t LeaderCalls::TermOf(const std::string& address, bool complains,
 bool LeaderCalls::Replies(const std::string& address, absl::Duration timeout,
                           proto::LeaderReply* reply, bool* refuses_token) {
   proto::LeaderReply unused;
-  const grpc::StatusCode code =
-      impl_->Call(address, /*complains=*/false, timeout,
-                  reply != nullptr ? reply : &unused);
+  const grpc::StatusCode code = impl_->Call(address, CallGetLeader, timeout,
+                                            reply != nullptr ? reply : &unused);
   if (refuses_token != nullptr) {
     *refuses_token = code == grpc::StatusCode::UNAUTHENTICATED;
   }
@@ -105,10 +103,10 @@ bool LeaderCalls::Replies(const std::string& address, absl::Duration timeout,
 }
 
 LeaderSearch::LeaderSearch(std::vector<std::string> coordinators,
-                           const ClientSecurity& security, bool complains,
+                           const ClientSecurity& security, LeaderCall call,
                            OnFound on_found)
     : coordinators_(std::move(coordinators)),
-      complains_(complains),
+      call_(call),
       on_found_(std::move(on_found)),
       calls_(security),
       thread_([this] { Run(); }) {}
@@ -162,7 +160,7 @@ void LeaderSearch::AskOthers(const std::string& silent,
                              absl::Duration timeout) {
   for (const std::string& address : coordinators_) {
     if (address == silent) continue;
-    const uint64_t term = calls_.TermOf(address, complains_, timeout);
+    const uint64_t term = calls_.TermOf(address, call_, timeout);
     if (term != 0) on_found_(address, term);
   }
 }

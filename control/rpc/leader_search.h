@@ -19,10 +19,24 @@
 #include "control/rpc/security.h"
 #include "proto/control.pb.h"
 
+namespace grpc {
+class Channel;
+class ClientContext;
+class Status;
+}  // namespace grpc
+
 namespace whale::control {
 
 // A reply that takes so much longer than it should is late.
 inline constexpr absl::Duration kLateReply = absl::Milliseconds(300);
+
+// The call that asks one coordinator whether it leads. Servers have their own,
+// which the SDK must not link (proto/CMakeLists.txt).
+using LeaderCall = grpc::Status (*)(const std::shared_ptr<grpc::Channel>&,
+                                    grpc::ClientContext*, proto::LeaderReply*);
+grpc::Status CallGetLeader(const std::shared_ptr<grpc::Channel>& channel,
+                           grpc::ClientContext* context,
+                           proto::LeaderReply* reply);
 
 // Asks single coordinators whether they lead.
 // Thread-safety: one thread at a time, except Cancel.
@@ -32,8 +46,7 @@ class LeaderCalls {
   ~LeaderCalls();
 
   // Returns the coordinator's term; 0 if it does not lead, or does not reply.
-  // `complains`: the caller is a server whose leader does not reply.
-  uint64_t TermOf(const std::string& address, bool complains,
+  uint64_t TermOf(const std::string& address, LeaderCall call,
                   absl::Duration timeout);
   // Returns true if the coordinator replies, be it with a refusal.
   // `refuses_token`: it does not know the caller's token.
@@ -55,9 +68,8 @@ class LeaderSearch {
   using OnFound =
       std::function<void(const std::string& address, uint64_t term)>;
 
-  // `complains`: as in LeaderCalls.
   LeaderSearch(std::vector<std::string> coordinators,
-               const ClientSecurity& security, bool complains,
+               const ClientSecurity& security, LeaderCall call,
                OnFound on_found);
   ~LeaderSearch();
 
@@ -74,7 +86,7 @@ class LeaderSearch {
   void AskOthers(const std::string& silent, absl::Duration timeout);
 
   const std::vector<std::string> coordinators_;
-  const bool complains_;
+  const LeaderCall call_;
   const OnFound on_found_;
   LeaderCalls calls_;
 

@@ -71,11 +71,7 @@ void TokenTrial::TryTokenOfFile() {
       proto::Control::NewStub(channel)->ShowToken(&context, process, &reply);
   lock.lock();
   if (channel_ != channel) return;
-  // A coordinator of an earlier release cannot tell. If it refuses the next
-  // stream, the server returns to the accepted token.
-  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-    Use(of_file, of_file);
-  } else if (status.ok()) {
+  if (status.ok()) {
     accepted_ = of_file;
     Use(of_file, of_file);
   } else if (IsRefusal(status)) {
