@@ -85,7 +85,7 @@ void MGetReads::WriteReply() {
   reply.Reserve(value_bytes_ + call_.size() * BulkStrings::kMaxFramingBytes);
   reply.Array(slots_.size());
   for (uint32_t i = 0; i < slots_.size(); ++i) {
-    call_.CountLookup(call_[i + 1], slots_[i].is_hit);
+    call_.CountLookup(slots_[i].is_hit);
     if (slots_[i].is_long) {
       reply.Bulk(long_values_.extract(i).mapped());
     } else {

@@ -102,13 +102,6 @@ TEST_F(CollectionsTest, OneThatWouldPass4MiBIsNotWritten) {
   EXPECT_EQ(store_.last_version, version);
 }
 
-TEST_F(CollectionsTest, Version11NamesTheCure) {
-  store_.version = kVersion12 - 1;
-  EXPECT_THAT(Say("hset h f v"), HasSubstr("whale admin raise-version"));
-  EXPECT_THAT(Exec({"sadd s a", "expire s 9"}), HasSubstr("raise-version"));
-  EXPECT_TRUE(store_.values.empty());
-}
-
 TEST_F(CollectionsTest, TypedValueOfAnotherProgramIsNotChanged) {
   store_.values["bad"] = {.value = "h\5", .version = 1, .typed = true};
   store_.values["other"] = {.value = "z", .version = 1, .typed = true};

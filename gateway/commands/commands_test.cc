@@ -429,13 +429,6 @@ TEST_F(CommandsTest, AllKeys) {
   EXPECT_EQ(chosen.size(), 10u);
 }
 
-TEST_F(CommandsTest, KeysAreCountedAlsoByServersThatOnlyList) {
-  for (int i = 0; i < 10; ++i) Say(absl::StrCat("set key", i, " v"));
-  store_.can_count = false;
-  EXPECT_EQ(Say("dbsize"), ":10\r\n");
-  EXPECT_EQ(Say("info keyspace"), "$12\r\n# Keyspace\r\n\r\n");
-}
-
 TEST_F(CommandsTest, TtlIsNotLongerThanByTheGatewaysClock) {
   facts_.max_clock_lag = absl::Minutes(10);
   store_.values["k"] = {.version = 1,

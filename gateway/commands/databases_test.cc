@@ -70,13 +70,12 @@ TEST_F(DatabasesTest, ThePrefixCountsTowardsTheLimitOfKeys) {
 }
 
 TEST_F(DatabasesTest, NothingIsWrittenAfterARefusedSelect) {
-  store_.version = 11;
   EXPECT_EQ(Say("select 16"), "-ERR DB index is out of range\r\n");
   EXPECT_THAT(Say("select x"), StartsWith("-ERR value is not an integer"));
-  EXPECT_THAT(Say("select 1"), HasSubstr("whale admin raise-version"));
   EXPECT_THAT(Say("set k v"), StartsWith("-ERR the last SELECT"));
   Say("select 0");
-  EXPECT_THAT(Exec({"select 1", "set k v"}), HasSubstr("-ERR the last SELECT"));
+  EXPECT_THAT(Exec({"select 16", "set k v"}),
+              HasSubstr("-ERR the last SELECT"));
   EXPECT_EQ(store_.writes, 0);
 }
 

@@ -247,17 +247,17 @@ void CountCluster(Call& call, void (*finish)(Call&, std::optional<KeyCount>)) {
                call.facts().count_pauses_until_s =
                    absl::ToUnixSeconds(absl::Now()) + kCountPauseSeconds;
              }
-             // A server of an older release would have to list all its keys.
-             const bool has_count = page.ok() && page->count;
-             if (has_count) {
-               sum.keys += page->count->keys;
-               sum.expiring_keys += page->count->expiring_keys;
-               sum.live_bytes += page->count->live_bytes;
-               sum.capacity_bytes += page->count->capacity_bytes;
-               if (!page->cursor.empty()) return true;
-               call.facts().eviction.capacity_bytes = sum.capacity_bytes;
+             if (!page.ok()) {
+               finish(call, std::nullopt);
+               return false;
              }
-             finish(call, has_count ? std::optional(sum) : std::nullopt);
+             sum.keys += page->count->keys;
+             sum.expiring_keys += page->count->expiring_keys;
+             sum.live_bytes += page->count->live_bytes;
+             sum.capacity_bytes += page->count->capacity_bytes;
+             if (!page->cursor.empty()) return true;
+             call.facts().eviction.capacity_bytes = sum.capacity_bytes;
+             finish(call, sum);
              return false;
            });
 }

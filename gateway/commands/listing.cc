@@ -12,7 +12,6 @@
 #include "absl/strings/ascii.h"
 #include "common/check.h"
 #include "common/units.h"
-#include "common/version.h"
 #include "gateway/call/fanout.h"
 #include "gateway/draft/draft.h"
 #include "gateway/lua/script_scans.h"
@@ -87,11 +86,10 @@ std::string PrefixOf(std::string_view pattern) {
 
 // ----------------------------------------------------------------- SCAN, KEYS
 
-// Bits of a cursor that tell the cluster. Gateways of version 12 set none.
+// Bits of a cursor that tell the cluster.
 constexpr uint64_t kCursorTagUnit = kScanCursorsPerShard << 16;
 uint64_t CursorTag(Call& call) {
   const ClusterStore& cluster = call.session().database()->cluster();
-  if (cluster.cluster_version() < kVersion13) return 0;
   return 1 + cluster.cluster_hash() % 255;
 }
 
@@ -263,7 +261,7 @@ void RunKeys(Call& call) { StartSearch(call, {}, {.pattern = call[1]}); }
 void RunDbSize(Call& call) {
   WalkOnce(call, {.mode = ListMode::kCount},
            [&call, count = uint64_t{0}](const ListResult& page) mutable {
-             count += page.count ? page.count->keys : page.keys.size();
+             count += page.count->keys;
              if (!page.cursor.empty()) return true;
              call.reply().Integer(static_cast<int64_t>(count));
              call.Finish();
@@ -293,21 +291,17 @@ void ChooseKeyFrom(Call& call, uint64_t shard) {
 }
 
 // A shard's chance is its share of the keys. Only database 0 has cheap counts,
-// and only from servers of cluster version 12 on. Otherwise all have the same.
+// so in other databases all shards have the same chance.
 void RunRandomKey(Call& call) {
   if (call.draft() != nullptr) return ChooseKeyFrom(call, 0);
   Walk(call, 0, {.mode = ListMode::kEstimate},
        [&call, shard = uint64_t{0}, chosen = uint64_t{0},
         sum = uint64_t{0}](const ListResult& page) mutable {
-         const uint64_t weight =
-             page.count && call.database() == 0 ? page.count->keys : 1;
+         const uint64_t weight = call.database() == 0 ? page.count->keys : 1;
          sum += weight;
          if (weight > 0 && call.random().Below(sum) < weight) chosen = shard;
          shard = ShardAt(page.cursor);
-         if (page.count && !page.cursor.empty()) return true;
-         ClusterStore& cluster = call.session().database()->cluster();
-         if (!page.count)
-           chosen = call.random().Below(cluster.placement().shards);
+         if (!page.cursor.empty()) return true;
          ChooseKeyFrom(call, chosen);
          return false;
        });
@@ -323,8 +317,7 @@ class Flush final : public Fanout {
       : Fanout(call),
         store_(
             call->session().database()->store(of_all ? 0 : call->database())),
-        has_more_databases_(of_all &&
-                            call->session().database()->has_numbered()) {}
+        has_more_databases_(of_all) {}
 
   void Next() {
     options_.cursor = page_.cursor;

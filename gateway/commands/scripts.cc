@@ -88,7 +88,7 @@ struct ScriptStep final : CommandStep {
     const DraftKeys::Changes changes = draft.changes();
     if (changes == DraftKeys::Changes::kOthers ||
         (changes == DraftKeys::Changes::kNone && losses == 0)) {
-      draft.Fail(SecondGroupError(draft.has_batches()), Stop::kNotAtomic);
+      draft.Fail(kSecondGroup, Stop::kNotAtomic);
     }
   }
 
@@ -148,7 +148,7 @@ struct ScriptStep final : CommandStep {
       WarnOfStoppedScript(call, *script);
     }
     if (call.command().name == "script" && !call.reply().is_error() &&
-        SharesScripts(call)) {
+        call.facts().shares_scripts) {
       return StoreScript(call, call[2], [this] { call.Finish(); });
     }
     call.Finish();
@@ -211,7 +211,8 @@ void RunEvalSha(Call& call) {
   auto script = call.facts().scripts.Find(call[1]);
   // EXEC has fetched the scripts of its draft. A call that runs again, after
   // later ones have started, cannot wait for those.
-  if (script != nullptr || call.draft() != nullptr || !SharesScripts(call) ||
+  if (script != nullptr || call.draft() != nullptr ||
+      !call.facts().shares_scripts ||
       call.session().replies().calls().back().get() != &call) {
     return StartIfKnown(call, std::move(script));
   }
@@ -248,7 +249,7 @@ void RunScriptExists(Call& call) {
     }
     call.Finish();
   };
-  if (!SharesScripts(call)) return finish();
+  if (!call.facts().shares_scripts) return finish();
   call.KeepArguments();
   FetchScripts(call, call.arguments().subspan(2), finish);
 }
@@ -259,7 +260,7 @@ void RunScriptFlush(Call& call) {
     call.reply().Ok();
     call.Finish();
   };
-  SharesScripts(call) ? DeleteStoredScripts(call, finish) : finish();
+  call.facts().shares_scripts ? DeleteStoredScripts(call, finish) : finish();
 }
 
 void RunScriptCommand(Call& call) {

@@ -29,7 +29,7 @@ void RunOnExisting(Call& call) {
     const bool exists = draft.Exists(call.database(), key);
     if (exists) ++found;
     if ((call.command().flags & kWrites) == 0) {
-      call.CountLookup(key, exists);
+      call.CountLookup(exists);
     } else if (exists) {
       draft.mutable_entry(call.database(), key, /*overwrites=*/true).Delete();
     }
@@ -43,7 +43,7 @@ void RunMGet(Call& call) {
   size_t bytes = 0;
   for (const std::string_view key : call.arguments().subspan(1)) {
     const Entry& entry = call.draft()->entry(call.database(), key);
-    call.CountLookup(key, entry.exists());
+    call.CountLookup(entry.exists());
     if (!entry.exists() || entry.is_typed()) {
       reply.Null();
     } else if ((bytes += entry.value().size()) <= kMaxMGetBytes) {
@@ -156,10 +156,8 @@ class DeleteKeys final : public Fanout {
  private:
   void Send(size_t key) {
     call_.store().Write(DeleteOf(call_[key]),
-                        OnWritten([this, key](const auto& written) {
-                          if (!written.ok()) return;
-                          ++deleted_;
-                          call_.OnKeyFound(call_[key]);
+                        OnWritten([this](const auto& written) {
+                          if (written.ok()) ++deleted_;
                         }));
   }
 
@@ -186,9 +184,7 @@ class CountKeys final : public Fanout {
 
  private:
   void Finish() {
-    for (size_t i = 0; i < is_hit_.size(); ++i) {
-      call_.CountLookup(call_[i + 1], is_hit_[i]);
-    }
+    for (const bool is_hit : is_hit_) call_.CountLookup(is_hit);
     call_.reply().Integer(std::ranges::count(is_hit_, true));
     call_.Finish();
   }

@@ -112,7 +112,6 @@ TEST_F(TransactionsTest, WatchNoticesAChangeThatWouldShareItsWrite) {
 }
 
 TEST_F(TransactionsTest, ClientThatHasSeenAnAbsentKeyComeDoesNotCommit) {
-  store_.version = kVersion12 - 1;
   for (const std::vector<std::string>& look :
        {std::vector<std::string>{"get", "k"},
         {"mget", "other", "k"},

@@ -10,15 +10,13 @@ namespace {
 
 // Returns nullopt if the key stays as it is.
 std::optional<Mutation> MutationOf(const std::string& key,
-                                   const DraftKeys::Slot& slot,
-                                   bool has_batches) {
+                                   const DraftKeys::Slot& slot) {
   if (!slot.is_changed()) return std::nullopt;
   const Entry& entry = slot.entry();
   const bool was_absent =
       slot.use != KeyUse::kNothing && slot.read && !slot.read->exists();
   if (!entry.exists()) {
-    if (was_absent && !(has_batches && slot.came_and_went()))
-      return std::nullopt;
+    if (was_absent && !slot.came_and_went()) return std::nullopt;
     return DeleteOf(key);
   }
   Mutation put{.key = key,
@@ -115,15 +113,15 @@ DraftKeys::Slot& DraftKeys::Use(const std::string& key, KeyUse use) {
   return slot;
 }
 
-bool DraftKeys::Expect(const Condition& watched, bool has_batches, Step* step) {
+bool DraftKeys::Expect(const Condition& watched, Step* step) {
   const Slot& slot = slots_[watched.key];
   if (slot.is_changed()) return false;
-  if (slot.read || !has_batches) {
+  if (slot.read) {
     // The read may be older than the WATCH, so the batch checks it in any case.
     const Entry& read = Use(watched.key, KeyUse::kValue).entry();
     if (read.version() != watched.version) return false;
     // Only a batch notices that an absent key came and went.
-    if (read.exists() || !has_batches) return true;
+    if (read.exists()) return true;
   }
   watched_.push_back(watched);
   watchers_.push_back(step);
@@ -135,24 +133,22 @@ bool DraftKeys::NeedsTombstone() const {
       slots_, [](const auto& slot) { return slot.second.came_and_went(); });
 }
 
-Batch DraftKeys::ToBatch(bool writes, bool has_batches,
-                         bool has_any_version) const {
+Batch DraftKeys::ToBatch(bool writes) const {
   Batch batch{.conditions = watched_};
   for (const auto& [key, slot] : slots_) {
-    const auto mutation =
-        writes ? MutationOf(key, slot, has_batches) : std::nullopt;
+    const auto mutation = writes ? MutationOf(key, slot) : std::nullopt;
     if (mutation) batch.Add(*mutation);
   }
-  AddChecksOfReads(has_any_version, &batch);
+  AddChecksOfReads(&batch);
   return batch;
 }
 
 // Steps take effect when the batch is decided. If they only read, the moment of
 // the last read will do: then one hot key that is read last spoils nothing.
-void DraftKeys::AddChecksOfReads(bool has_any_version, Batch* batch) const {
+void DraftKeys::AddChecksOfReads(Batch* batch) const {
   uint64_t first = UINT64_MAX;
   uint64_t last = 0;
-  bool needs_values = !has_any_version;
+  bool needs_values = false;
   for (const auto& [key, slot] : slots_) {
     if (slot.use == KeyUse::kNothing) continue;
     first = std::min(first, slot.watermark);
@@ -165,8 +161,7 @@ void DraftKeys::AddChecksOfReads(bool has_any_version, Batch* batch) const {
     if (slot.use == KeyUse::kNothing || !slot.read) continue;
     const uint64_t version = slot.read->version();
     if (!is_at_last_read) {
-      const bool takes_any =
-          has_any_version && slot.use == KeyUse::kPresence && version != 0;
+      const bool takes_any = slot.use == KeyUse::kPresence && version != 0;
       batch->conditions.push_back({key, takes_any ? kAnyVersion : version});
     } else if (slot.watermark != last) {
       batch->conditions.push_back({key, version, slot.absent_since});

@@ -92,8 +92,7 @@ void ElementReads::Read(const Reader& reader) {
   Call& call = *reader.call;
   WHALE_DCHECK(call.draft() == nullptr);
   call.KeepArguments();
-  if (!store_->serves_elements() || !SelectRequestSize().Add(call))
-    return ReadWhole(reader);
+  if (!SelectRequestSize().Add(call)) return ReadWhole(reader);
   const uint64_t hint = KeyHintOf(call);
   if (!large_keys_.Has(hint) ||
       (!too_long_keys_.Has(hint) &&

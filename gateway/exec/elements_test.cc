@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
 #include "common/prng.h"
 #include "gateway/testing/worker_fixture.h"
 
@@ -51,9 +52,8 @@ std::string RandomLine(Prng& random) {
 }
 
 TEST_F(ElementsTest, RepliesAndStoredBytesAreThoseOfDrafts) {
-  MemoryStore old_store;
-  old_store.version = kVersion16;
-  Database old_database(&old_store);
+  MemoryStore draft_store;
+  Database draft_database(&draft_store);
   const auto run = [this](const std::string& lines, MemoryStore& store,
                           Database& database) {
     const auto client = Other(lines, &database);
@@ -69,13 +69,23 @@ TEST_F(ElementsTest, RepliesAndStoredBytesAreThoseOfDrafts) {
   Prng random(1);
   for (int round = 0; round < 300; ++round) {
     std::string lines = absl::StrCat("select ", round % 2, "\r\n");
-    for (uint64_t i = random.Below(10); i > 0; --i) lines += RandomLine(random);
-    ASSERT_EQ(run(lines, store_, database_),
-              run(lines, old_store, old_database))
+    // A transaction of several commands always runs on a draft.
+    std::string transactions = lines;
+    for (uint64_t i = random.Below(10); i > 0; --i) {
+      const std::string line = RandomLine(random);
+      lines += line;
+      absl::StrAppend(&transactions, "multi\r\n", line, "ping\r\nexec\r\n");
+    }
+    ASSERT_EQ(
+        run(lines, store_, database_),
+        absl::StrReplaceAll(
+            run(transactions, draft_store, draft_database),
+            {{"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n", ""}, {"+PONG\r\n", ""}}))
         << lines;
   }
   EXPECT_GT(store_.selects, 50);
-  EXPECT_EQ(old_store.selects, 0);
+  EXPECT_GT(store_.edit_requests, 50);
+  EXPECT_EQ(draft_store.selects + draft_store.edit_requests, 0);
 }
 
 TEST_F(ElementsTest, EditsThatWaitShareOneRequest) {

@@ -48,17 +48,6 @@ TEST_F(GroupsTest, TagsMakeGroupsAlsoAcrossDatabases) {
   EXPECT_EQ(store_.values.size(), 3U);
 }
 
-TEST_F(GroupsTest, EachKeyIsAGroupAtVersion11) {
-  store_.version = kVersion12 - 1;
-  EXPECT_EQ(Say("mset a 1 b 2"), "+OK\r\n");
-  EXPECT_EQ(facts_.cross_group_commands, 1U);
-  Say("watch c");
-  EXPECT_EQ(Exec({"incr c", "incr c"}), "*2\r\n:1\r\n:2\r\n");
-  EXPECT_THAT(Do({"eval", "return 1", "2", "a", "b"}),
-              HasSubstr("whale admin raise-version"));
-  EXPECT_EQ(store_.batches, 0);
-}
-
 TEST_F(GroupsTest, WatchNoticesAnAbsentKeyThatCameAndWent) {
   for (const char* line : {"set k 1", "set other 1", "ping"}) {
     Say("watch k");

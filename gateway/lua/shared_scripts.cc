@@ -144,12 +144,6 @@ bool IsSha1(std::string_view text) {
 
 }  // namespace
 
-// Servers of cluster version 11 would list the keys as those of a user.
-bool SharesScripts(Call& call) {
-  return call.facts().shares_scripts &&
-         call.session().database()->has_numbered();
-}
-
 void StoreScript(Call& call, std::string_view text,
                  absl::AnyInvocable<void()> done) {
   TryToStore(std::make_shared<ScriptToStore>(ScriptToStore{

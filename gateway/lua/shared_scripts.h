@@ -1,5 +1,5 @@
 // The scripts that gateways with --share-scripts keep in the cluster for each
-// other (script_keys.h).
+// other (script_keys.h). All functions require that option.
 //
 // Sharing never fails a command. If the token may not write, the pools are full
 // or the shard does not reply soon, the gateway logs that and continues with
@@ -17,9 +17,6 @@
 #include "gateway/call/call.h"
 
 namespace whale::gateway {
-
-// The other functions require it.
-bool SharesScripts(Call& call);
 
 // Stores a script. If its key is full, the oldest scripts there make way.
 void StoreScript(Call& call, std::string_view text,

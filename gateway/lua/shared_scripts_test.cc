@@ -127,9 +127,6 @@ TEST_F(SharedScriptsTest, StoppedShardDelaysCommandsOnlyShortly) {
 TEST_F(SharedScriptsTest, NothingElseIsStored) {
   Do({"eval", "return 1", "0"});
   Do({"script", "load", "no Lua"});
-  store_.version = kVersion12 - 1;
-  LoadElsewhere(kDouble);
-  store_.version = kVersion12;
   facts_.shares_scripts = false;
   LoadElsewhere(kDouble);
   EXPECT_TRUE(store_.values.empty());

@@ -257,7 +257,7 @@ void Monitor::Report(Caller* caller, bool is_leaving) {
   report.set_is_ready(facts_->readiness.WhyNotReady().empty());
   AddOwnNames(*facts_, &report);
   AddRefusals(facts_->Errors(), &report);
-  // Older coordinators refuse it, and the next report replaces it.
+  // If the report is lost, the next one replaces it.
   caller->coordinator.ReportGateway(report, kReportTimeout).IgnoreError();
 }
 

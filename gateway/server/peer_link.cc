@@ -47,8 +47,7 @@ void PeerLink::Advance(int64_t now_ns, bool has_event) {
 bool PeerLink::awaits_clients() const {
   if (due_ns_ == INT64_MAX || !trouble_.empty()) return false;
   return peer_.report.id == 0 ||
-         (peer_.report.missed && peer_.report.clients == nullptr &&
-          replies_ < kMaxHastyQuestions);
+         (peer_.report.clients == nullptr && replies_ < kMaxHastyQuestions);
 }
 
 void PeerLink::Retire() {
@@ -62,10 +61,7 @@ void PeerLink::Retire() {
 void PeerLink::Ask(int64_t now_ns) {
   is_asking_ = true;
   due_ns_ = now_ns + kPeerTimeoutNs;
-  // 0.16.0 refuses the secret, and a new connection may lead to that release.
-  unsent_ = replies_ > 0 && peer_.report.missed
-                ? "SENTINEL PEER " + secret_ + "\r\n"
-                : "SENTINEL PEER\r\n";
+  unsent_ = "SENTINEL PEER " + secret_ + "\r\n";
   received_.clear();
   if (stream_ == nullptr) Dial(now_ns);
 }
@@ -109,21 +105,13 @@ void PeerLink::OnReply(const std::string& line, int64_t now_ns) {
           : std::nullopt;
   if (!report) {
     peer_.report.is_ready = false;
-    return Fail(line.starts_with("-ERR only SENTINEL")
-                    ? "its release is older"
-                    : "it replies " + line.substr(0, kMaxQuotedBytes),
-                now_ns);
+    return Fail("it replies " + line.substr(0, kMaxQuotedBytes), now_ns);
   }
-  // The first question of a new connection does not ask for them.
-  if (replies_ == 0 && report->id == peer_.report.id)
-    report->clients = peer_.report.clients;
   peer_.report = *std::move(report);
   peer_.silent_since_ns = INT64_MAX;
   trouble_.clear();
   is_asking_ = false;
-  due_ns_ = now_ns + (replies_ == 0      ? 0
-                      : awaits_clients() ? kPeerLookupNs
-                                         : kPeerIntervalNs);
+  due_ns_ = now_ns + (awaits_clients() ? kPeerLookupNs : kPeerIntervalNs);
   ++replies_;
 }
 

@@ -37,7 +37,7 @@ void Transaction::Unwatch() {
   watched_.clear();
   watched_keys_.clear();
   watched_bytes_ = 0;
-  is_watch_refused_ = watches_absent_ = has_appeared_ = false;
+  is_watch_refused_ = false;
 }
 
 void Transaction::OnCommandRefused() {

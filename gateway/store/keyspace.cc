@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/units.h"
-#include "common/version.h"
 #include "gateway/protocol/numbers.h"
 
 namespace whale::gateway {
@@ -55,14 +54,6 @@ class NumberedStore final : public Store {
 };
 
 }  // namespace
-
-bool Keyspace::has_numbered() const {
-  return store_->cluster_version() >= kVersion12;
-}
-
-KeyPlacement Keyspace::placement() const {
-  return has_numbered() ? store_->placement() : KeyPlacement{.shards = 2};
-}
 
 bool Keyspace::has_groups() const {
   const KeyPlacement groups = placement();

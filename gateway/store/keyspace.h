@@ -20,13 +20,10 @@ class Keyspace {
 
   // The keys of one database, under the names that its clients use.
   Store& store(int number) { return number == 0 ? *store_ : Open(number); }
-  // Servers before cluster version 12 would list the keys of the other
-  // databases as those of database 0.
-  bool has_numbered() const;
 
   ClusterStore& cluster() { return *store_; }
-  // Which stored keys one step can change. Without batches, each is by itself.
-  KeyPlacement placement() const;
+  // Which stored keys one step can change.
+  KeyPlacement placement() const { return store_->placement(); }
   // Returns true if a group can have more than one key.
   bool has_groups() const;
 

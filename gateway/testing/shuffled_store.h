@@ -79,7 +79,6 @@ class ShuffledStore final : public ClusterStore {
         });
   }
   KeyPlacement placement() const override { return memory.placement(); }
-  uint32_t cluster_version() const override { return memory.cluster_version(); }
 
   // Runs something else among the requests and replies.
   void Later(absl::AnyInvocable<void()> step) {
